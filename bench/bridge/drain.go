@@ -142,11 +142,12 @@ type broker struct {
 	process     *exec.Cmd
 	dir         string
 	port, admin int
+	release     func() // the ports
 }
 
 func (d *draining) start(ctx context.Context, settings string) (b *broker, err error) {
 	b = new(broker)
-	if b.port, b.admin, err = freePorts(ctx); err != nil {
+	if b.port, b.admin, b.release, err = reservePorts(); err != nil {
 		return nil, err
 	}
 	if b.dir, err = os.MkdirTemp("", "bridge"); err != nil {
@@ -163,6 +164,7 @@ func (d *draining) start(ctx context.Context, settings string) (b *broker, err e
 func (b *broker) end() {
 	_, _ = b.process.Process.Kill(), b.process.Wait() // it keeps nothing of use
 	_ = os.RemoveAll(b.dir)
+	b.release()
 }
 
 func (b *broker) ask(ctx context.Context, method, path string) ([]byte, error) {

@@ -17,12 +17,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"syscall"
+
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 func main() {
@@ -128,10 +129,11 @@ func (b *bridging) measure(ctx context.Context, n int, away bool) (figures strin
 		return "", err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // what is left is of no use
-	here, there, err := freePorts(ctx)
+	here, there, release, err := reservePorts()
 	if err != nil {
 		return "", err
 	}
+	defer release()
 	var other, publishers *actor
 	if !away {
 		if other, err = start(ctx, b.to, there, n); err != nil {
@@ -190,17 +192,16 @@ func (b *bridging) start(ctx context.Context, dir, file, text string) (*exec.Cmd
 	return p, p.Start()
 }
 
-func freePorts(ctx context.Context) (a, b int, err error) {
-	var ports [2]int
-	for i := range ports {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-		if err != nil {
-			return 0, 0, err
-		}
-		defer l.Close()
-		if address, ok := l.Addr().(*net.TCPAddr); ok {
-			ports[i] = address.Port
-		}
+// reservePorts reserves two ports until release is called.
+func reservePorts() (a, b int, release func(), err error) {
+	a, releaseA, err := testport.Reserve()
+	if err != nil {
+		return 0, 0, nil, err
 	}
-	return ports[0], ports[1], nil
+	b, releaseB, err := testport.Reserve()
+	if err != nil {
+		releaseA()
+		return 0, 0, nil, err
+	}
+	return a, b, func() { releaseA(); releaseB() }, nil
 }

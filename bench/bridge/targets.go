@@ -22,6 +22,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/mysqlurl"
 	"github.com/linnetmq/linnet/test/testdb"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // target is a kind of system that bridges forward to.
@@ -56,11 +57,12 @@ const (
 
 // serve starts a role that takes messages until end.
 func serve(ctx context.Context, role string) (port int, end func(), err error) {
-	if port, _, err = freePorts(ctx); err != nil {
+	port, release, err := testport.Reserve()
+	if err != nil {
 		return 0, nil, err
 	}
 	a, err := start(ctx, role, port, 0)
-	return port, func() { _, _ = a.Process.Kill(), a.Wait() }, err
+	return port, func() { _, _ = a.Process.Kill(), a.Wait(); release() }, err
 }
 
 func startKafka(ctx context.Context, d *draining) (*otherSide, error) {

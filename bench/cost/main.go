@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +25,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // works are arguments of "linnet bench".
@@ -93,12 +94,12 @@ func run(ctx context.Context, b broker, client, bench string) (usage *syscall.Ru
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	port, release, err := testport.Reserve()
 	if err != nil {
 		return nil, err
 	}
-	address := l.Addr().String()
-	l.Close()
+	defer release()
+	address := fmt.Sprint("127.0.0.1:", port)
 	cmd := exec.CommandContext(ctx, b.program, "-p", address, "-ws", "off", "--admin", b.admin, "--data", filepath.Join(dir, "data")) //nolint:gosec // the program that the user names
 	log, err := cmd.StderrPipe()
 	if err == nil {

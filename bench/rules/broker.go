@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // payload has 70 bytes.
@@ -47,12 +48,12 @@ func start(ctx context.Context, linnet string, s *scenario) (_ *broker, err erro
 			b.stop()
 		}
 	}()
-	free, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	port, release, err := testport.Reserve()
 	if err != nil {
 		return nil, err
 	}
-	address := free.Addr().String()
-	_ = free.Close()
+	defer release() // by then the broker has it
+	address := fmt.Sprint("127.0.0.1:", port)
 	var rules []string
 	for i := range s.rules {
 		rules = append(rules, strings.ReplaceAll("{name: r#, "+s.rule+"}", "#", strconv.Itoa(i)))

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,11 +68,6 @@ func (b *broker) start() {
 		}
 	}
 	b.t.Fatalf("the broker did not start:\n%s", seen.String())
-}
-
-// keepAddress has the next start serve the page where it is now.
-func (b *broker) keepAddress() {
-	b.args[slices.Index(b.args, "--admin")+1] = strings.TrimSuffix(strings.TrimPrefix(b.page, "http://"), "/")
 }
 
 // stop ends the program gently.

@@ -347,7 +347,6 @@ func TestBrokerComesBack(t *testing.T) {
 	p := logIn(t, b)
 	p.open("#/server")
 	p.see("main", "Listeners")
-	b.keepAddress()
 	b.stop()
 	p.see("[role=alert]", "does not answer")
 	b.start()

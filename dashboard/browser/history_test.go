@@ -19,7 +19,6 @@ func TestHistory(t *testing.T) {
 		}
 	}
 	p := logIn(t, b)
-	b.keepAddress()
 	b.stop()
 	b.start()
 	p.open("#/access")

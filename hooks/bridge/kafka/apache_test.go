@@ -5,7 +5,6 @@ package kafka_test
 import (
 	"crypto/tls"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,6 +24,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/crash"
 	"github.com/linnetmq/linnet/test/testcert"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // apache is a node of Apache Kafka on this machine, in KRaft mode. Its classes are those
@@ -47,8 +47,8 @@ func startApache(t *testing.T) *apache {
 	if os.Getenv(classpath) == "" {
 		t.Fatalf("%s is not set: run make acceptance", classpath)
 	}
-	a := &apache{t: t, dir: t.TempDir(), plain: freeAddress(t), secure: freeAddress(t)}
-	controller := freeAddress(t)
+	a := &apache{t: t, dir: t.TempDir(), plain: testport.Address(t), secure: testport.Address(t)}
+	controller := testport.Address(t)
 	cert := testcert.Local()
 	a.write("server.pem", cert.KeyPEM()+cert.PEM())
 	a.write("server.properties", `
@@ -77,16 +77,6 @@ transaction.state.log.min.isr=1
 	a.Start()
 	t.Cleanup(a.Kill)
 	return a
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 func (a *apache) write(name, text string) {

@@ -23,6 +23,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/rocketmq"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // apache is an Apache RocketMQ on this machine: a name server, and a proxy with the broker in
@@ -56,7 +57,7 @@ func startApache(t *testing.T) *apache {
 	if os.Getenv(classpath) == "" {
 		t.Fatalf("%s is not set: run make acceptance", classpath)
 	}
-	names, broker, proxy := freePort(t), freePort(t), freePort(t)
+	names, broker, proxy := testport.For(t), brokerPort(t), testport.For(t)
 	a := &apache{t: t, dir: t.TempDir(), names: "127.0.0.1:" + names, proxy: "127.0.0.1:" + proxy}
 	a.write("conf/tools.yml", "accessKey: admin\nsecretKey: secret\n")
 	a.write("names.properties", "bindAddress=127.0.0.1\nlistenPort="+names+"\n")
@@ -65,7 +66,7 @@ bindAddress=127.0.0.1
 brokerIP1=127.0.0.1
 brokerIP2=127.0.0.1
 listenPort=` + broker + `
-haListenPort=` + freePort(t) + `
+haListenPort=` + testport.For(t) + `
 namesrvAddr=` + a.names + `
 storePathRootDir=` + filepath.Join(a.dir, "store") + `
 storePathCommitLog=` + filepath.Join(a.dir, "store/commitlog") + `
@@ -75,7 +76,7 @@ authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.
 authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider
 `
 	settings := map[string]any{
-		"proxyMode": "local", "grpcServerPort": proxy, "remotingListenPort": freePort(t), "namesrvAddr": a.names,
+		"proxyMode": "local", "grpcServerPort": proxy, "remotingListenPort": testport.For(t), "namesrvAddr": a.names,
 		"brokerConfigPath":               filepath.Join(a.dir, "broker.properties"),
 		"authenticationMetadataProvider": "org.apache.rocketmq.proxy.auth.ProxyAuthenticationMetadataProvider",
 		"authorizationMetadataProvider":  "org.apache.rocketmq.proxy.auth.ProxyAuthorizationMetadataProvider",
@@ -97,18 +98,12 @@ authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.Lo
 	return a
 }
 
-// freePort finds one of which the second below is free too: the broker listens there as well.
-func freePort(t *testing.T) string {
+// brokerPort reserves a port of which the second below is free too: the broker listens there as well.
+func brokerPort(t *testing.T) string {
 	t.Helper()
 	for {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		below, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port-2))
-		_ = l.Close()
-		if err == nil {
+		port := testport.Number(t)
+		if below, err := net.Listen("tcp", ":"+strconv.Itoa(port-2)); err == nil {
 			_ = below.Close()
 			return strconv.Itoa(port)
 		}

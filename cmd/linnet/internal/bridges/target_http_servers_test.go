@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/test/testcert"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // realServer is a program on this machine that speaks HTTP. scripts/acceptance-http.sh says where it is.
@@ -41,18 +41,7 @@ func newRealServer(t *testing.T, scheme, variable string) (s *realServer, progra
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	return &realServer{t: t, dir: dir, address: scheme + "://127.0.0.1:" + unusedPort(t)}, program
-}
-
-func unusedPort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
+	return &realServer{t: t, dir: dir, address: scheme + "://" + testport.Address(t)}, program
 }
 
 func (s *realServer) port() string { return s.address[strings.LastIndexByte(s.address, ':')+1:] }
@@ -160,7 +149,7 @@ wal-dir = "wal"
 [http]
 bind-address = "127.0.0.1:%s"
 auth-enabled = true
-`, unusedPort(t), s.port()))
+`, testport.For(t), s.port()))
 	s.start(exec.Command(program, "-config", "influxdb.conf"), "/ping")
 	query := func(q string, words ...string) {
 		s.ask("POST", "/query?db=sensors&q="+url.QueryEscape(q), "", words...)
@@ -187,7 +176,7 @@ transport.port: %s
 cluster.routing.allocation.disk.threshold_enabled: false
 xpack.security.enabled: true
 xpack.security.http.ssl: {enabled: true, certificate: cert.pem, key: key.pem}
-`, s.port(), unusedPort(t)))
+`, s.port(), testport.For(t)))
 	if out, err := exec.Command(filepath.Join(s.dir, "bin", "elasticsearch-users"), "useradd", "ann", "-p", "secret", "-r", "superuser").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
