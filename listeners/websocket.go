@@ -138,7 +138,7 @@ func (l *Websocket) hijack(w http.ResponseWriter, r *http.Request, protocol stri
 	if _, secure := conn.(*tls.Conn); !secure {      // which has a junction inside
 		conn = &junction{Conn: conn}
 	}
-	c := newWebsocketConn(conn, slices.Clone(early))
+	c := newWebsocketConn(conn, early)
 	c.from = provenanceOf(r, l.cfg.ProxyTrusted)
 	return c, nil
 }

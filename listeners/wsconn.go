@@ -36,7 +36,7 @@ type WebsocketConn struct {
 	conn    net.Conn
 	source  net.Addr // that an HTTP proxy names, or nil
 	from    provenance
-	early   []byte // sent after the handshake, not yet read
+	early   string // sent after the handshake, not yet read
 	decoder wsDecoder
 	readErr error // ends all reading
 
@@ -45,10 +45,10 @@ type WebsocketConn struct {
 	closing atomic.Bool
 }
 
-// newWebsocketConn wraps a connection whose handshake is done. It owns early,
-// the bytes that were received after the handshake.
+// newWebsocketConn wraps a connection whose handshake is done. early is
+// what was received after the handshake.
 func newWebsocketConn(conn net.Conn, early []byte) *WebsocketConn {
-	return &WebsocketConn{conn: conn, early: early, decoder: newWSDecoder(), writer: newWSWriter(conn)}
+	return &WebsocketConn{conn: conn, early: string(early), decoder: newWSDecoder(), writer: wsWriter{conn: conn}}
 }
 
 // NetConn returns the connection inside, which is a *tls.Conn for wss.
@@ -85,7 +85,7 @@ func (c *WebsocketConn) receive(p []byte) (int, error) {
 	if len(c.early) > 0 {
 		n := copy(p, c.early)
 		if c.early = c.early[n:]; len(c.early) == 0 {
-			c.early = nil
+			c.early = "" // which keeps no memory
 		}
 		return n, nil
 	}

@@ -188,8 +188,8 @@ func TestWebsocketWriteIsOneFrame(t *testing.T) {
 			}
 			client, conn := wsPair(t, cfg)
 			if name == "proxy" {
-				conn.writer = newWSWriter(&junction{Conn: &ProxyConn{Conn: conn.writer.under.Conn}})
-				if !conn.writer.vectors {
+				conn.writer.conn = &junction{Conn: &ProxyConn{Conn: tcpIn(conn.writer.conn)}}
+				if tcpIn(conn.writer.conn) == nil {
 					t.Error("no writev behind a proxy")
 				}
 			}

@@ -1,7 +1,7 @@
 package listeners
 
 import (
-	"bytes"
+	"io"
 
 	"github.com/gobwas/ws"
 )
@@ -10,18 +10,27 @@ import (
 // never collected, whatever length it declares: its payload goes through as it
 // comes. It belongs to the reader.
 type wsDecoder struct {
-	state ws.State
+	frame   ws.Header // its Length counts the payload bytes that are still to come
+	control []byte    // payload of a control frame, at most 125 bytes
+	head    wsHead
+	state   ws.State
+	inside  bool  // frame is the current one, its payload not complete
+	offset  uint8 // position in the mask
+}
 
-	head   [ws.MaxHeaderSize]byte // header bytes of the next frame so far
-	have   int                    // how many
-	parser bytes.Reader           // over head
-	spare  [ws.MaxHeaderSize]byte // the parser's scratch space
+// wsHead is the header of the next frame, as far as it has come.
+type wsHead struct {
+	bytes      [ws.MaxHeaderSize]byte
+	have, read uint8
+}
 
-	frame   ws.Header
-	inside  bool   // frame is the current one, its payload not complete
-	left    int64  // payload bytes to come
-	offset  int    // position in the mask
-	control []byte // payload of a control frame, at most 125 bytes
+// Read is for the parser, which asks for no more than a complete header has.
+func (h *wsHead) Read(p []byte) (int, error) {
+	n := copy(p, h.bytes[h.read:h.have])
+	if h.read += uint8(n); n == 0 {
+		return 0, io.EOF
+	}
+	return n, nil
 }
 
 func newWSDecoder() wsDecoder { return wsDecoder{state: ws.StateServerSide} }
@@ -40,19 +49,19 @@ func (d *wsDecoder) next(buf []byte, r, w int) (_, _ int, control bool, err erro
 				break
 			}
 		}
-		n := int(min(d.left, int64(len(buf)-r)))
+		n := int(min(d.frame.Length, int64(len(buf)-r)))
 		if d.frame.OpCode.IsControl() {
 			d.control = append(d.control, buf[r:r+n]...)
-			ws.Cipher(d.control[len(d.control)-n:], d.frame.Mask, d.offset)
+			ws.Cipher(d.control[len(d.control)-n:], d.frame.Mask, int(d.offset))
 		} else {
 			copy(buf[w:], buf[r:r+n])
-			ws.Cipher(buf[w:w+n], d.frame.Mask, d.offset)
+			ws.Cipher(buf[w:w+n], d.frame.Mask, int(d.offset))
 			w += n
 		}
 		r += n
-		d.left -= int64(n)
-		d.offset = (d.offset + n) % len(d.frame.Mask)
-		d.inside = d.left > 0
+		d.frame.Length -= int64(n)
+		d.offset = uint8((int(d.offset) + n) % len(d.frame.Mask))
+		d.inside = d.frame.Length > 0
 		if !d.inside && d.frame.OpCode.IsControl() {
 			return r, w, true, nil
 		}
@@ -63,40 +72,36 @@ func (d *wsDecoder) next(buf []byte, r, w int) (_, _ int, control bool, err erro
 // readHeader takes header bytes from b and returns how many it took. When the
 // header is complete and right, the decoder is inside the frame.
 func (d *wsDecoder) readHeader(b []byte) (n int, err error) {
-	for {
-		need := d.headerSize() - d.have
-		if need == 0 {
-			break
-		}
-		took := copy(d.head[d.have:d.have+need], b[n:])
-		n, d.have = n+took, d.have+took
-		if took < need {
+	h := &d.head
+	for size := h.size(); h.have < size; size = h.size() {
+		took := copy(h.bytes[h.have:size], b[n:])
+		n, h.have = n+took, h.have+uint8(took)
+		if h.have < size {
 			return n, nil
 		}
 	}
-	d.parser.Reset(d.head[:d.have])
-	d.have = 0
-	frame, err := ws.ReadHeaderBuffer(&d.parser, d.spare[:])
+	frame, err := ws.ReadHeaderBuffer(h, h.bytes[:]) // as its scratch space it overwrites only what it has read
+	h.have, h.read = 0, 0
 	if err != nil {
 		return n, &wsError{ws.StatusProtocolError, err.Error()}
 	}
 	return n, d.begin(frame)
 }
 
-// headerSize returns how long the header in head is, 2 as long as that is not known.
-func (d *wsDecoder) headerSize() int {
+// size returns how long the header is, 2 as long as that is not known.
+func (h *wsHead) size() uint8 {
 	const masked, length = 0x80, 0x7f
-	size := ws.MinHeaderSize
-	if d.have < size {
+	size := uint8(ws.MinHeaderSize)
+	if h.have < size {
 		return size
 	}
-	switch d.head[1] & length {
+	switch h.bytes[1] & length {
 	case 126:
 		size += 2
 	case 127:
 		size += 8
 	}
-	if d.head[1]&masked != 0 {
+	if h.bytes[1]&masked != 0 {
 		size += 4
 	}
 	return size
@@ -117,6 +122,6 @@ func (d *wsDecoder) begin(frame ws.Header) error {
 	} else {
 		d.state = d.state.Set(ws.StateFragmented)
 	}
-	d.frame, d.inside, d.left, d.offset = frame, true, frame.Length, 0
+	d.frame, d.inside, d.offset = frame, true, 0
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/gobwas/ws"
 )
@@ -16,59 +15,14 @@ const wsChunk = 16 << 10
 
 var wsChunks = sync.Pool{New: func() any { return new([wsChunk]byte) }}
 
-// wsWriter writes whole frames, one writer at a time. Its lock is a channel: it
-// is held while the socket blocks, and it can be tried, or waited for with a
-// timeout.
+// wsWriter writes whole frames, one writer at a time.
 type wsWriter struct {
-	token chan struct{} // holds one element while locked
+	wsLock
 
 	// The fields below belong to the holder of the lock.
-	conn    net.Conn
-	under   *junction // conn is inside it, nil if in none
-	vectors bool      // conn does writev
-	head    [ws.MaxHeaderSize]byte
-	vector  [2][]byte
-	buffers net.Buffers
-	err     error // ends all writing: a frame was cut in two, or a close frame sent
-}
-
-func newWSWriter(conn net.Conn) wsWriter {
-	under, ok := conn.(*junction)
-	if ok {
-		conn = under.NetConn()
-	}
-	if proxied, ok := conn.(*ProxyConn); ok {
-		conn = proxied.NetConn()
-	}
-	_, vectors := conn.(*net.TCPConn)
-	return wsWriter{token: make(chan struct{}, 1), conn: conn, under: under, vectors: vectors}
-}
-
-func (w *wsWriter) lock()   { w.token <- struct{}{} }
-func (w *wsWriter) unlock() { <-w.token }
-
-func (w *wsWriter) tryLock() bool {
-	select {
-	case w.token <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-// lockWithin waits for the lock no longer than d.
-func (w *wsWriter) lockWithin(d time.Duration) bool {
-	if w.tryLock() {
-		return true
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case w.token <- struct{}{}:
-		return true
-	case <-timer.C:
-		return false
-	}
+	conn net.Conn
+	head [ws.MaxHeaderSize]byte
+	err  error // ends all writing: a frame was cut in two, or a close frame sent
 }
 
 // endLocked makes all later writes fail.
@@ -84,20 +38,34 @@ func (w *wsWriter) frameLocked(op ws.OpCode, payload []byte) (int, error) {
 		return 0, w.err
 	}
 	head := appendServerHeader(w.head[:0], op, len(payload))
-	var n int
-	var err error
-	switch {
-	case w.under != nil && w.under.other != nil:
-		n, err = writeBoth(w.under, head, payload)
-	case w.vectors:
-		n, err = w.writeVector(head, payload)
-	default:
-		n, err = w.writeJoined(head, payload)
-	}
+	n, err := w.write(head, payload)
 	if err != nil && n > 0 {
 		w.err = err // the client waits for the rest of this frame
 	}
 	return max(0, n-len(head)), err
+}
+
+// write sends header and payload in the way that suits the connection.
+func (w *wsWriter) write(head, payload []byte) (int, error) {
+	if under, ok := w.conn.(*junction); ok && under.other != nil {
+		return writeBoth(under, head, payload)
+	}
+	if tcp := tcpIn(w.conn); tcp != nil {
+		return writeVector(tcp, head, payload)
+	}
+	return w.writeJoined(head, payload)
+}
+
+// tcpIn returns the socket that takes the bytes of conn as they are; nil if there is none.
+func tcpIn(conn net.Conn) *net.TCPConn {
+	if under, ok := conn.(*junction); ok {
+		conn = under.NetConn()
+	}
+	if proxied, ok := conn.(*ProxyConn); ok {
+		conn = proxied.NetConn()
+	}
+	tcp, _ := conn.(*net.TCPConn)
+	return tcp
 }
 
 // writeBoth is for a connection that joins writes itself.
@@ -110,12 +78,22 @@ func writeBoth(conn io.Writer, head, payload []byte) (int, error) {
 	return n + m, err
 }
 
+// wsVector is what writeVector would otherwise allocate.
+type wsVector struct {
+	parts   [2][]byte
+	buffers net.Buffers
+}
+
+var wsVectors = sync.Pool{New: func() any { return new(wsVector) }}
+
 // writeVector lets the kernel join header and payload.
-func (w *wsWriter) writeVector(head, payload []byte) (int, error) {
-	w.vector = [2][]byte{head, payload}
-	w.buffers = w.vector[:]
-	n, err := w.buffers.WriteTo(w.conn)
-	w.vector, w.buffers = [2][]byte{}, nil // payload is the caller's again
+func writeVector(tcp *net.TCPConn, head, payload []byte) (int, error) {
+	v, _ := wsVectors.Get().(*wsVector) // it holds nothing else
+	v.parts = [2][]byte{head, payload}
+	v.buffers = v.parts[:]
+	n, err := v.buffers.WriteTo(tcp)
+	*v = wsVector{} // payload is the caller's again
+	wsVectors.Put(v)
 	return int(n), err
 }
 
