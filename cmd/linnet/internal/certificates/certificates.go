@@ -17,9 +17,17 @@ import (
 // Live holds a listener's certificates, which track their files; a reload
 // replaces them. A connection keeps the ones it started with.
 type Live struct {
-	current atomic.Pointer[tlsconf.Source]
+	current atomic.Pointer[source]
 	tickets *tlsconf.Tickets // nil: their keys are in memory
 }
+
+// source is a Source with its configuration, which is too large to be made for each handshake.
+type source struct {
+	*tlsconf.Source
+	config *tls.Config
+}
+
+func (c *Live) use(s *tlsconf.Source) { c.current.Store(&source{s, s.Config()}) }
 
 // New loads the certificates of a listener; see Load.
 func New(l *config.Listener, changed func(), log *slog.Logger) (*Live, error) {
@@ -33,7 +41,7 @@ func NewWithTickets(l *config.Listener, tickets *tlsconf.Tickets, changed func()
 		return nil, err
 	}
 	c := &Live{tickets: tickets}
-	c.current.Store(loaded)
+	c.use(loaded)
 	return c, nil
 }
 
@@ -43,11 +51,7 @@ func (c *Live) Config() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, // the current one may ask for more
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			current := c.current.Load().Config()
-			if current.GetConfigForClient != nil {
-				return current.GetConfigForClient(hello)
-			}
-			return current, nil
+			return c.current.Load().config.GetConfigForClient(hello)
 		},
 	}
 }
@@ -122,7 +126,7 @@ func (s Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (ap
 	}
 	return func() {
 		for certs, c := range loaded {
-			certs.current.Store(c)
+			certs.use(c)
 		}
 		clients.Recheck()
 	}, errors.Join(mistakes...)
