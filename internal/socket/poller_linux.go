@@ -5,6 +5,7 @@ import (
 	"os"
 	"sync/atomic"
 	"syscall"
+	"unsafe"
 )
 
 // Poller is an epoll instance for parked sockets: level-triggered, so that
@@ -66,7 +67,7 @@ func (p *Poller) Wait(ready func(fd int32, generation uint32)) error {
 	n, err := 0, error(nil)
 	poll := func(epoll uintptr) bool {
 		for n, err = 0, syscall.EINTR; errors.Is(err, syscall.EINTR); {
-			n, err = syscall.EpollWait(int(epoll), events, 0)
+			n, err = readyNow(epoll, events)
 		}
 		return n > 0 || err != nil
 	}
@@ -80,6 +81,16 @@ func (p *Poller) Wait(ready func(fd int32, generation uint32)) error {
 			ready(e.Fd, uint32(e.Pad))
 		}
 	}
+}
+
+// readyNow is epoll_wait without waiting. It does not tell Go's scheduler that it may block, which
+// in a quiet program wakes a thread that watches over it, and costs more than the call.
+func readyNow(epoll uintptr, events []syscall.EpollEvent) (int, error) {
+	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, epoll, uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0) //nolint:gosec // the kernel uses it during the call only
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
 }
 
 // Close ends Wait.
