@@ -42,6 +42,10 @@ const maximumShortParks = 3
 // their goroutines to be given back to the system.
 const waveSize = 1000
 
+// crowdSize is how many connections must be awake for one that parks to count towards a wave.
+// What a few give up one after another is used by the next, and not worth a collection.
+const crowdSize = 100
+
 // firstParks is how many times a new connection counts towards a wave, even if it gave up
 // no memory: it waits for its CONNECT, its SUBSCRIBE, and what comes then.
 const firstParks = 3
@@ -342,7 +346,7 @@ func (p *parker) takeSlot(fd int32, c *Client, fresh bool) (generation uint32) {
 	slot := &p.slots[fd]
 	slot.client = c
 	slot.generation++
-	if fresh || c.parks < firstParks {
+	if fresh && len(p.awake) >= crowdSize || c.parks < firstParks {
 		p.wave++
 	}
 	c.parks = min(c.parks+1, firstParks)

@@ -201,15 +201,20 @@ func TestMemoryIsGivenBackAfterAWave(t *testing.T) {
 }
 
 // What a new connection needed for its CONNECT and SUBSCRIBE is given back, though it
-// never was open; what one needs to say something once in a while is not.
+// never was open; what one needs to say something once in a while is not, nor is what
+// it gives up while few are awake.
 func TestWhichParkingGivesMemoryBack(t *testing.T) {
 	t.Parallel()
 	p := &parker{awake: make(map[*Client]struct{})}
 	c := new(Client)
 	for i, tc := range []struct {
 		fresh bool
+		awake int
 		wave  int
-	}{{true, 1}, {false, 2}, {false, 3}, {false, 3}, {true, 4}, {false, 4}} {
+	}{{true, 0, 1}, {false, 0, 2}, {false, 0, 3}, {false, 0, 3}, {true, crowdSize - 1, 3}, {true, crowdSize, 4}, {false, crowdSize, 4}} {
+		for len(p.awake) < tc.awake {
+			p.note(new(Client))
+		}
 		p.takeSlot(3, c, tc.fresh)
 		if p.wave != tc.wave {
 			t.Errorf("after rest %d the wave is %d, want %d", i+1, p.wave, tc.wave)
