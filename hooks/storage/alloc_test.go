@@ -3,6 +3,7 @@
 package storage_test
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/storage"
@@ -50,5 +51,29 @@ func TestAllocations(t *testing.T) {
 		if n := testing.AllocsPerRun(2000, run); n > 0 {
 			t.Errorf("%s: %v allocations", test.name, n)
 		}
+	}
+}
+
+// A check, which is part of each backup, leaves no garbage for a message.
+func TestCheckAllocations(t *testing.T) {
+	const messages = 1000
+	d := newDisk()
+	store := mustOpen(t, d.open, storage.Options{})
+	defer mustClose(t, store)
+	commit(t, store, func(tx mqtt.StoreTx) {
+		tx.PutSession(&mqtt.StoredSession{Session: 1, ClientID: "c"})
+		for i := range uint64(messages) {
+			tx.Enqueue(&mqtt.StoredBody{Topic: "t", Payload: make([]byte, 256), QoS: 1}, []mqtt.StoredReference{{Session: 1, Place: i + 1}})
+			tx.Retain(&mqtt.StoredBody{Topic: strconv.FormatUint(i, 10), Payload: make([]byte, 256), Retain: true})
+		}
+	})
+	allocations := testing.AllocsPerRun(1, func() {
+		found, err := storage.Check(d.KV, "test", func(p *storage.Problem) { t.Errorf("reported: %v", p) })
+		if err != nil || found.Records[storage.KindReference].Records != messages || found.Records[storage.KindRetained].Records != messages {
+			t.Errorf("Check = %+v, %v", found, err)
+		}
+	})
+	if allocations > messages/5 {
+		t.Errorf("%v allocations for %d messages", allocations, 2*messages)
 	}
 }

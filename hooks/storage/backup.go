@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/yield"
 )
 
 // OpenDir opens the engine's store in an existing directory. Backup and Restore read the
@@ -37,6 +38,7 @@ const (
 // exists: until then it has a temporary name, and after an error nothing is left
 // behind. The error matches errors.ErrUnsupported if the engine cannot copy
 // itself. Damaged records are copied as they are; the manifest counts them.
+// Reading back slows down while the rest of the program is busy.
 func Backup(source kv.Snapshotter, dir, engine string, open OpenDir) (*Manifest, error) {
 	m, err := backup(source, filepath.Clean(dir), engine, open)
 	if err != nil {
@@ -51,7 +53,12 @@ func backup(source kv.Snapshotter, dir, engine string, open OpenDir) (m *Manifes
 		if err := source.Snapshot(data); err != nil {
 			return err
 		}
-		found, err := inspect(data, open)
+		pace := yield.NewPace()
+		defer pace.Close()
+		found, err := inspect(data, func(dir string) (kv.KV, error) {
+			store, err := open(dir)
+			return pacedKV{store, pace}, err
+		})
 		if err != nil {
 			return err
 		}
@@ -63,6 +70,20 @@ func backup(source kv.Snapshotter, dir, engine string, open OpenDir) (m *Manifes
 		return writeFile(filepath.Join(partial, manifestName), append(text, '\n'))
 	})
 	return m, err
+}
+
+// pacedKV is read at a pace that leaves the processors to the broker.
+type pacedKV struct {
+	kv.KV
+	pace *yield.Pace
+}
+
+// Range implements kv.KV.
+func (p pacedKV) Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) error {
+	return p.KV.Range(from, to, reverse, func(k, v []byte) bool {
+		p.pace.Pass()
+		return fn(k, v)
+	})
 }
 
 // ReadManifest returns what Backup recorded about the backup in dir.

@@ -73,7 +73,7 @@ func (d *decoder) body(b *mqtt.StoredBody) error {
 		d.err = errFlags
 	}
 	payload := d.remaining()
-	if d.err != nil {
+	if d.err != nil || d.skims {
 		return d.err
 	}
 	// One allocation for two: there may be millions of messages.

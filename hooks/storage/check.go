@@ -58,7 +58,7 @@ func Check(store kv.KV, name string, report func(*Problem)) (*Inventory, error) 
 	if c.sessions, err = numbers(store, name, prefixSession); err != nil { // session records sort before them
 		return nil, fmt.Errorf("check store %s: %w", name, err)
 	}
-	err = Records(store, name, func(key, value []byte, r *Record, err error) bool {
+	err = records(store, name, skimmer(), func(key, value []byte, r *Record, err error) bool {
 		c.record(key, value, r, err)
 		return c.failed == nil
 	})

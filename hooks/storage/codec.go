@@ -47,6 +47,8 @@ func openRecord(value []byte) (decoder, error) {
 type decoder struct {
 	rest []byte
 	err  error
+	// skims says that messages are only checked: their topics, properties and payloads are not copied.
+	skims bool
 }
 
 func (d *decoder) fail() { d.rest, d.err = nil, errShort }

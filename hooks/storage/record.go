@@ -66,36 +66,44 @@ type Receiver struct {
 // DecodeRecord parses a key and its value. An error says what is wrong with
 // them; kind and key of the result are set regardless.
 func DecodeRecord(key, value []byte) (*Record, error) {
-	r := &Record{Kind: KindUnknown, Key: hex.EncodeToString(key), Bytes: len(key) + len(value)}
+	r := &Record{Key: hex.EncodeToString(key)}
+	return r, r.read(key, value, false)
+}
+
+// read fills in an empty record, but for its key. If it skims, it finds the same errors and
+// leaves out Message and Reference.
+func (r *Record) read(key, value []byte, skims bool) error {
+	r.Kind, r.Bytes = KindUnknown, len(key)+len(value)
 	if len(key) == 0 {
-		return r, errKeyShape
+		return errKeyShape
 	}
 	kind, known := kinds[key[0]]
 	if !known && ignorable(key) { // from a later release
 		_, err := kv.Unseal(value)
-		return r, err
+		return err
 	}
 	if !known {
-		return r, fmt.Errorf("key of no known kind: %q", key)
+		return fmt.Errorf("key of no known kind: %q", key)
 	}
 	r.Kind = kind
 	if err := r.readKey(key); err != nil {
-		return r, err
+		return err
 	}
 	if kind == KindVersion {
 		var err error
 		r.Number, err = decodeVersion(value)
-		return r, err
+		return err
 	}
 	d, err := openRecord(value)
 	if err != nil {
-		return r, err
+		return err
 	}
 	if kind == KindNote {
 		r.Note, err = decodeNote(key, d.rest)
-		return r, err
+		return err
 	}
-	return r, r.readContents(d)
+	d.skims = skims
+	return r.readContents(d)
 }
 
 // keySizes are the lengths of keys of fixed length.
@@ -133,6 +141,9 @@ func (r *Record) readContents(d decoder) (err error) {
 	case KindReference:
 		return r.readReference(d)
 	case KindBody, KindRetained:
+		if d.skims {
+			return d.body(new(mqtt.StoredBody))
+		}
 		r.Message = new(mqtt.StoredBody)
 		return d.body(r.Message)
 	case KindReceivers:
@@ -157,9 +168,12 @@ func (r *Record) readReference(d decoder) (err error) {
 	if r.SharedBody, err = d.delivery(&delivery); err != nil {
 		return err
 	}
-	r.Reference, r.Released = &delivery.Reference, delivery.Released
+	if r.Released = delivery.Released; d.skims {
+		return nil
+	}
+	r.Reference = new(delivery.Reference)
 	if !r.Released && r.SharedBody == 0 {
-		r.Message = &delivery.Body
+		r.Message = new(delivery.Body)
 	}
 	return nil
 }
@@ -169,16 +183,30 @@ func (r *Record) readReference(d decoder) (err error) {
 // known; where a whole block is damaged, r stands for all its records. name
 // identifies the store in errors.
 func Records(store kv.KV, name string, f func(key, value []byte, r *Record, err error) bool) error {
+	return records(store, name, DecodeRecord, f)
+}
+
+// skimmer returns a DecodeRecord that skims, and uses one Record again and again. The garbage
+// of a backup's check would have the broker's whole heap collected.
+func skimmer() func(key, value []byte) (*Record, error) {
+	r := new(Record)
+	return func(key, value []byte) (*Record, error) {
+		*r = Record{}
+		return r, r.read(key, value, true)
+	}
+}
+
+func records(store kv.KV, name string, decode func(key, value []byte) (*Record, error), f func(key, value []byte, r *Record, err error) bool) error {
 	ended := false
 	report := func(key []byte, err error) {
-		if r, _ := DecodeRecord(key, nil); !ended {
+		if r, _ := decode(key, nil); !ended {
 			ended = !f(key, nil, r, err)
 		}
 	}
 	w := walker{name: name, from: store, damaged: report}
 	return w.walk(nil, nil, func(key, value []byte) bool {
 		if !ended {
-			r, err := DecodeRecord(key, value)
+			r, err := decode(key, value)
 			ended = !f(key, value, r, err)
 		}
 		return !ended

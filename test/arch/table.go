@@ -43,7 +43,7 @@ var doors = []door{
 	{packages: "hooks/auth/redis", may: []string{"hooks/auth", "hooks/auth/directory", "internal/redisurl"}, modules: []string{"github.com/redis/go-redis/v9"}},
 	{packages: "hooks/auth", may: append([]string{"internal/clientcert", "internal/erlang", "internal/filewatch", "internal/textfile"}, core...), modules: []string{"golang.org/x/crypto", "go.yaml.in/yaml/v4"}}, // mqtttest hands it to users
 	{packages: "hooks/auth/passwd", may: []string{"internal/filewatch", "internal/textfile", "internal/wholefile"}, modules: []string{"golang.org/x/crypto"}},
-	{packages: "hooks/storage", may: append([]string{"hooks/storage/kv", "internal/retry"}, core...)},
+	{packages: "hooks/storage", may: append([]string{"hooks/storage/kv", "internal/retry", "internal/yield"}, core...)},
 	{packages: "hooks/storage/kv", may: []string{"internal/retry"}},
 	{packages: "hooks/storage/kv/kvtest", may: []string{"hooks/storage/kv", "hooks/storage/memory"}},
 	{packages: "hooks/storage/internal/*", may: []string{"hooks/storage/kv", "internal/retry"}, modules: []string{"**"}},

@@ -1,0 +1,64 @@
+package yield
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Work rests after each stretch while others are busy, and for a short time after that.
+func TestPace(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		crowded := false
+		p := &Pace{crowded: func() bool { return crowded }}
+		for _, step := range []struct {
+			name       string
+			crowded    bool
+			work, want time.Duration
+		}{
+			{"alone", false, stretch, 0},
+			{"within a stretch", true, stretch / 2, 0},
+			{"at its end", true, stretch / 2, rest},
+			{"soon after", false, stretch, rest},
+			{"alone again", false, wary, 0},
+		} {
+			crowded = step.crowded
+			<-time.After(step.work)
+			began := time.Now()
+			if p.Pass(); time.Since(began) != step.want {
+				t.Errorf("%s: it rests for %v, want %v", step.name, time.Since(began), step.want)
+			}
+		}
+	})
+}
+
+// The runtime tells whether others compute.
+func TestPaceSeesOthers(t *testing.T) { // not parallel: it counts goroutines
+	p := NewPace()
+	defer p.Close()
+	await := func(want bool) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); p.crowded() != want; <-time.After(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("crowded is never %v", want)
+			}
+		}
+	}
+	await(false)
+	var over atomic.Bool
+	var others sync.WaitGroup
+	defer others.Wait()
+	defer over.Store(true)
+	for range runtime.GOMAXPROCS(0) {
+		others.Go(func() {
+			for !over.Load() {
+				runtime.Gosched()
+			}
+		})
+	}
+	await(true)
+}
