@@ -3,6 +3,8 @@ package listeners
 import (
 	"io"
 	"net"
+
+	"github.com/linnetmq/linnet/internal/bare"
 )
 
 // junction is the connection under TLS and WebSocket. It lets the code that
@@ -18,6 +20,16 @@ type junction struct {
 
 // NetConn returns the connection inside.
 func (j *junction) NetConn() net.Conn { return j.Conn }
+
+// Strip replaces the socket by one that is bare while it is idle, which saves the memory that
+// package net keeps for it. Like Divert it must be called before somebody else uses the connection.
+func (j *junction) Strip() {
+	if proxied, ok := j.Conn.(*ProxyConn); ok {
+		proxied.Conn = bare.Stripped(proxied.Conn)
+	} else {
+		j.Conn = bare.Stripped(j.Conn)
+	}
+}
 
 // Divert redirects all further reads and writes of the layers above to other
 // instead of the connection inside. Its Read may return a temporary net.Error

@@ -2,9 +2,11 @@ package mqtt_test
 
 import (
 	"fmt"
+	"net"
 	"sync"
 	"testing"
 
+	baresocket "github.com/linnetmq/linnet/internal/bare"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -60,4 +62,39 @@ func TestLayersPark(t *testing.T) {
 			sweeper.Wait()
 		})
 	}
+}
+
+// The socket below the layers is bare while it is parked, and stays so when it is written to.
+func TestLayersRestBare(t *testing.T) {
+	t.Parallel()
+	for _, transport := range layered {
+		t.Run(transport, func(t *testing.T) {
+			t.Parallel()
+			s, dial := serveLayered(t, transport, nil)
+			conn := dial()
+			c := mqtttest.NewClient(t, conn, packets.V5)
+			c.Send(cleanConnect(packets.V5, "c"))
+			mqtttest.Expect[*packets.Connack](c)
+			c.Subscribe("t", 0)
+			mqtt.Park(t, s.Server, "c")
+			if err := s.Publish("t", []byte("x"), false, 0); err != nil {
+				t.Fatal(err)
+			}
+			expectPublish(t, c, "x")
+			client, _ := s.Client("c")
+			if got, want := client.RemoteAddr(), conn.LocalAddr().String(); got != want {
+				t.Errorf("it is at %s, want %s", got, want)
+			}
+			if socket, ok := innermost(client.Conn()).(*baresocket.Conn); !ok || socket.Opened() != nil {
+				t.Errorf("its socket, a %T, is not bare", innermost(client.Conn()))
+			}
+		})
+	}
+}
+
+func innermost(conn net.Conn) net.Conn {
+	if outer, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return innermost(outer.NetConn())
+	}
+	return conn
 }

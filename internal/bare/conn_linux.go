@@ -60,6 +60,17 @@ func Of(conn net.Conn) *Conn {
 	return c
 }
 
+// Stripped takes over a *net.TCPConn and makes it bare; whoever still has conn has a closed
+// connection. Any other connection is returned as it is.
+func Stripped(conn net.Conn) net.Conn {
+	c := Of(conn)
+	if c == nil {
+		return conn
+	}
+	_ = c.Strip(func(int) {}, func(fd int) error { SayLeft(fd); return nil }) // without a free descriptor it stays open
+	return c
+}
+
 // Opened returns the open connection, nil while it is bare.
 func (c *Conn) Opened() *Open { return c.open.Load() }
 

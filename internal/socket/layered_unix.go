@@ -19,7 +19,7 @@ import (
 // write is gathered and written in one piece. So neither blocks, and the
 // connection parks like a plain one.
 type layeredTransport struct {
-	rawTransport
+	wire
 	conn   net.Conn // the outermost layer
 	socket net.Conn
 	owing  func() // requests a flush of what the layers wrote on their own
@@ -36,10 +36,39 @@ type layeredTransport struct {
 	closed   bool
 }
 
+// wire is the transport of the socket below the layers.
+type wire interface {
+	Transport
+	Park(poller *Poller, note func(fd int32, again bool) (generation uint32)) error
+	Unpark() error
+}
+
 // junction is a connection whose bytes can be redirected.
 type junction interface {
 	NetConn() net.Conn
+	Strip()
 	Divert(other io.ReadWriteCloser)
+}
+
+// layeredOf returns the transport of a connection with layers; nil if it has no junction,
+// or no socket below that.
+func layeredOf(conn net.Conn, size int) *layeredTransport {
+	j := layersOf(conn)
+	if j == nil {
+		return nil
+	}
+	j.Strip()
+	below := bareWire(socketIn(j.NetConn()), size)
+	if below == nil {
+		raw, ok := rawTransportOf(j.NetConn(), size)
+		if !ok {
+			return nil
+		}
+		below = &raw
+	}
+	t := &layeredTransport{wire: below, conn: conn, socket: j.NetConn()}
+	j.Divert(t)
+	return t
 }
 
 // layersOf finds the junction below the layers of conn; nil if there is none.
@@ -60,32 +89,58 @@ func layersOf(conn net.Conn) junction {
 // such as the answer to a ping. The reader calls it.
 func (t *layeredTransport) OnOwing(f func()) { t.owing = f }
 
-func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
-	return serveReads(t.read, buf, feed)
-}
+// maximumFruitless is how many reads in a row may bring nothing through the layers, such as
+// pings of WebSocket, before the read deadline is looked at. Otherwise it is the Feeder that
+// ends the reading of a socket that never runs dry.
+const maximumFruitless = 16
 
-// read waits for at least one byte and appends what there is to buf.
-func (t *layeredTransport) read(buf []byte) ([]byte, error) {
-	for held := len(buf); ; {
-		if !t.dry.Load() {
-			var err error
-			buf, err = t.open(buf)
-			if t.owes() {
-				t.owing()
-			}
-			if err != nil || len(buf) > held {
-				return buf, err
-			}
-		}
-		buf = buffer.Shrink(buf)
-		sealed, err := t.rawTransport.read(nil)
-		if err != nil {
-			buffer.GiveBack(sealed)
-			return buf, err
-		}
+var errFruitless = errors.New("nothing came through the layers")
+
+func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
+	fruitless := 0
+	pass := func(sealed []byte, _ int) (_ []byte, err error) {
 		t.sealed, t.used = sealed, 0
 		t.dry.Store(false)
+		fed := false
+		if buf, fed, err = t.drain(buf, feed); fed || err != nil {
+			fruitless = 0
+			return nil, err
+		}
+		if fruitless++; fruitless%maximumFruitless == 0 {
+			return nil, errFruitless
+		}
+		return nil, nil
 	}
+	buf, _, err := t.drain(buf, feed)
+	for err == nil {
+		var empty []byte
+		empty, err = t.wire.Serve(nil, pass)
+		buffer.GiveBack(empty)
+		if errors.Is(err, errFruitless) {
+			err = t.Unpark() // a bare socket has no deadline
+		}
+	}
+	return buf, err
+}
+
+// drain hands to feed what the layers make of what was read, until they are dry, and reports
+// whether that was anything.
+func (t *layeredTransport) drain(buf []byte, feed Feeder) (_ []byte, fed bool, err error) {
+	for err == nil && !t.dry.Load() {
+		held := len(buf)
+		buf, err = t.open(buf)
+		if t.owes() {
+			t.owing()
+		}
+		if len(buf) > held { // then open has returned no error
+			buf, err = feed(buf, len(buf)-held)
+			fed = true
+		}
+	}
+	if err == nil {
+		buf = buffer.Shrink(buf)
+	}
+	return buf, fed, err
 }
 
 // open appends to buf what the layers make of what was read, until buf is full
@@ -117,7 +172,7 @@ func (t *layeredTransport) Unread() (more, known bool) {
 	if !t.dry.Load() {
 		return true, true
 	}
-	return t.rawTransport.Unread()
+	return t.wire.Unread()
 }
 
 // Read gives the layers what was read from the socket.
@@ -139,11 +194,11 @@ func (t *layeredTransport) Read(p []byte) (int, error) {
 const sealAtOnce = 48<<10 - 16
 
 func (t *layeredTransport) TryWrite(b []byte) (n int, all bool, err error) {
-	return t.seal(b, t.rawTransport.TryWrite)
+	return t.seal(b, t.wire.TryWrite)
 }
 
 func (t *layeredTransport) WriteAll(b []byte) error {
-	_, _, err := t.seal(b, func(b []byte) (int, bool, error) { return len(b), true, t.rawTransport.WriteAll(b) })
+	_, _, err := t.seal(b, func(b []byte) (int, bool, error) { return len(b), true, t.wire.WriteAll(b) })
 	return err
 }
 
@@ -218,7 +273,7 @@ func (t *layeredTransport) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.writing && !t.closed && len(t.out) > 0 && t.socket.SetWriteDeadline(time.Time{}) == nil { // clear the deadline that TLS has set
-		_, _, _ = t.rawTransport.TryWrite(t.out) // nothing depends on it
+		_, _, _ = t.wire.TryWrite(t.out) // nothing depends on it
 	}
 	t.closed = true
 	return nil

@@ -63,12 +63,8 @@ func NewTransport(conn net.Conn, size int) Transport {
 	if t := socketOf(conn, size); t != nil {
 		return t
 	}
-	if j := layersOf(conn); j != nil {
-		if raw, ok := rawTransportOf(j.NetConn(), size); ok {
-			t := &layeredTransport{rawTransport: raw, conn: conn, socket: j.NetConn()}
-			j.Divert(t)
-			return t
-		}
+	if t := layeredOf(conn, size); t != nil {
+		return t
 	}
 	if raw, ok := rawTransportOf(conn, size); ok {
 		return &raw
@@ -76,18 +72,23 @@ func NewTransport(conn net.Conn, size int) Transport {
 	return &streamTransport{conn: conn, size: size}
 }
 
-// rawTransportOf returns the transport of a socket. A wrapper that only
-// changes addresses, such as that of the PROXY protocol, exposes its socket
-// through NetConn and reports through Buffered that it holds no bytes back.
-func rawTransportOf(conn net.Conn, size int) (t rawTransport, ok bool) {
+// socketIn looks through a wrapper that only changes addresses, such as that of the PROXY
+// protocol. It exposes its socket through NetConn and reports through Buffered that it
+// holds no bytes back.
+func socketIn(conn net.Conn) net.Conn {
 	if w, ok := conn.(interface {
 		NetConn() net.Conn
 		Buffered() []byte
 	}); ok && len(w.Buffered()) == 0 {
-		conn = w.NetConn()
+		return w.NetConn()
 	}
+	return conn
+}
+
+// rawTransportOf returns the transport of a socket.
+func rawTransportOf(conn net.Conn, size int) (t rawTransport, ok bool) {
 	var socket syscall.Conn
-	switch c := conn.(type) {
+	switch c := socketIn(conn).(type) {
 	case *net.TCPConn:
 		socket = c
 	case *net.UnixConn:

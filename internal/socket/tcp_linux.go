@@ -29,6 +29,14 @@ func socketOf(conn net.Conn, size int) Transport {
 	return &socket{Conn: c, size: int32(size)}
 }
 
+// bareWire returns the transport of a connection that can be bare; nil if conn is none.
+func bareWire(conn net.Conn, size int) wire {
+	if c, ok := conn.(*bare.Conn); ok {
+		return &socket{Conn: c, size: int32(size)}
+	}
+	return nil
+}
+
 // Park makes the socket bare and has the poller wait for it, with the generation that
 // note returns; again tells note that the poller knows the descriptor. Nobody writes
 // to it meanwhile.

@@ -12,3 +12,6 @@ func socketOf(net.Conn, int) Transport { return nil }
 
 // send writes once.
 func send(fd int, b []byte) (int, error) { return syscall.Write(fd, b) }
+
+// bareWire returns nil: no connection is ever bare.
+func bareWire(net.Conn, int) wire { return nil }

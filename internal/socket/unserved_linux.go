@@ -37,17 +37,7 @@ func NewUnserved() *Unserved {
 // The peer is sent farewell when it ends. Keep reports false if the connection is in
 // use or is not a socket.
 func (u *Unserved) Keep(t Transport, farewell []byte) bool {
-	fd, err := -1, error(nil)
-	switch t := t.(type) {
-	case *socket:
-		_, err = t.IfBare(func(own int) (err error) { fd, err = bare.Duplicate(own); return err })
-	case *layeredTransport:
-		if t.silence() {
-			fd, err = t.duplicate()
-		}
-	case *rawTransport:
-		fd, err = t.duplicate()
-	}
+	fd, err := duplicate(t)
 	if err != nil || fd < 0 {
 		return false
 	}
@@ -60,6 +50,22 @@ func (u *Unserved) Keep(t Transport, farewell []byte) bool {
 	u.conns = append(u.conns, unserved{int32(fd), farewell})
 	u.open++
 	return true
+}
+
+// duplicate returns another descriptor for the socket of a transport; -1 if it is in use.
+func duplicate(t Transport) (fd int, err error) {
+	fd = -1
+	switch t := t.(type) {
+	case *socket:
+		_, err = t.IfBare(func(own int) (err error) { fd, err = bare.Duplicate(own); return err })
+	case *layeredTransport:
+		if fd, err = duplicate(t.wire); fd >= 0 && !t.silence() {
+			return -1, syscall.Close(fd)
+		}
+	case *rawTransport:
+		fd, err = t.duplicate()
+	}
+	return fd, err
 }
 
 func (t *rawTransport) duplicate() (fd int, err error) {
