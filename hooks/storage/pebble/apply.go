@@ -73,8 +73,11 @@ func (s *Store) fillBatch(b *kv.Batch) (batch *pebble.Batch, err error) {
 	return batch, nil
 }
 
-// rangeKeys is the number of keys at which a range is deleted with a single record.
-const rangeKeys = 1000
+// A range with more keys or bytes than these is deleted with a single record, without reading the rest.
+const (
+	rangeKeys  = 1000
+	rangeBytes = 4 << 20
+)
 
 // deleteRange deletes key by key unless there are too many: each range deletion
 // in the write buffer makes reads slower, and a hundred thousand of them that
@@ -86,11 +89,15 @@ func deleteRange(batch *pebble.Batch, from, to []byte) error {
 	}
 	var keys []byte
 	var ends []int
-	for ok := it.First(); ok && len(ends) <= rangeKeys; ok = it.Next() {
+	size, large := 0, false
+	for ok := it.First(); ok && !large; ok = it.Next() {
 		keys = append(keys, it.Key()...)
 		ends = append(ends, len(keys))
+		value := it.LazyValue()
+		size += value.Len()
+		large = len(ends) > rangeKeys || size > rangeBytes
 	}
-	if it.Close() != nil || len(ends) > rangeKeys { // damage is no reason not to delete
+	if it.Close() != nil || large { // damage is no reason not to delete
 		return batch.DeleteRange(from, to, nil)
 	}
 	start := 0
