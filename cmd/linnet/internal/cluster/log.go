@@ -102,6 +102,21 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
+// scratch is memory for an entry on its way to the log or the replica, which both copy it.
+type scratch struct {
+	kv.Batch
+
+	value []byte
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
+func takeScratch() *scratch {
+	b, _ := scratches.Get().(*scratch)
+	b.Reset()
+	return b
+}
+
 // StoreLog appends an entry.
 func (s *logStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
@@ -111,16 +126,16 @@ func (s *logStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.
 // entries replace others it waits for room as Set does: if they were refused, Raft would still count
 // the removed ones.
 func (s *logStore) StoreLogs(entries []*raft.Log) error {
-	var b kv.Batch
-	var value []byte
+	b := takeScratch()
+	defer scratches.Put(b)
 	for _, e := range entries {
-		value = binary.BigEndian.AppendUint64(value[:0], e.Term)
-		value = append(append(value, byte(e.Type)), e.Data...)
-		b.Note(entryKey(e.Index), value)
+		b.value = binary.BigEndian.AppendUint64(b.value[:0], e.Term)
+		b.value = append(append(b.value, byte(e.Type)), e.Data...)
+		b.Note(entryKey(e.Index), b.value)
 	}
-	err := s.apply(&b)
+	err := s.apply(&b.Batch)
 	for errors.Is(err, kv.ErrNoSpace) && s.wasCut() && !s.stopped() {
-		err = s.apply(&b)
+		err = s.apply(&b.Batch)
 	}
 	if err != nil {
 		return fmt.Errorf("append to the log: %w", err)

@@ -279,7 +279,7 @@ func (p *port) introduce(ctx context.Context, c *portConn, to string, k kind) er
 		if conf.ServerName, _, err = net.SplitHostPort(to); err != nil {
 			return err
 		}
-		secure := tls.Client(c.raw, conf)
+		secure := secureClient(c.raw, conf, k)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			return aboutCertificate(err)
 		}
@@ -287,6 +287,19 @@ func (p *port) introduce(ctx context.Context, c *portConn, to string, k kind) er
 	}
 	_, err := c.Write([]byte{byte(k)})
 	return err
+}
+
+// secureConn is a connection with TLS.
+type secureConn interface {
+	net.Conn
+	HandshakeContext(ctx context.Context) error
+}
+
+func secureClient(raw net.Conn, conf *tls.Config, k kind) secureConn {
+	if k == kindRaft {
+		return newGatheringClient(raw, conf)
+	}
+	return tls.Client(raw, conf)
 }
 
 // streams is what Raft's transport needs of the port.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
@@ -110,11 +109,12 @@ func (s *state) apply(entry *raft.Log) error {
 	if len(data) == 0 || data[0] != entryVersion {
 		return errVersion
 	}
-	var b kv.Batch
+	b := takeScratch()
+	defer scratches.Put(b)
 	if err := b.UnmarshalBatch(data[1:]); err != nil {
 		return err
 	}
-	return s.current().Apply(&b, false)
+	return s.current().Apply(&b.Batch, false)
 }
 
 // StoreConfiguration lets Raft count entries that say which machines there are, so that a
