@@ -3,10 +3,12 @@ package directory
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
+	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -107,14 +109,16 @@ func samePassword(a, b *entry) bool {
 
 // verify compares the password, unless it is the one already verified. For an
 // unknown user it takes as long as for the last known one.
-func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (bool, error) {
-	if e.proof.is(r) {
-		return true, nil
-	}
-	remembered, login := s.stored(e, r)
-	if remembered.Has(login) {
-		e.proof.put(r, e.asked)
-		return true, nil
+func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool, err error) {
+	if user := maphash.String(glanceSeed, e.where); s.glances.Take(user, time.Now()) {
+		defer func() {
+			if err == nil {
+				s.glances.Add(user, -1, time.Now())
+			}
+		}()
+		if s.remembers(e, r) {
+			return true, nil
+		}
 	}
 	if err := takeTurn(ctx, s.hashing, r); err != nil {
 		return false, err
@@ -131,8 +135,32 @@ func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (bool, e
 		return false, nil
 	}
 	e.proof.put(r, e.asked)
+	remembered, login := s.stored(e, r)
 	remembered.Add(login)
 	return true, nil
+}
+
+// A glance compares a password with the remembered one. The lack of a quick answer tells a guesser that
+// it is wrong, without the wait for a hash after which it counts as a failure. So a user has only so many
+// glances without an answer; further logins wait for their turn.
+var (
+	glanceRate = ratelimit.Rate{PerSecond: 0.5, Burst: 20}
+	glanceSeed = maphash.MakeSeed()
+)
+
+// glancedUsers is for how many users glances are counted.
+const glancedUsers = 1 << 17
+
+// remembers reports whether the password is known to be right without a hash.
+func (s *Source) remembers(e *entry, r *auth.Request) bool {
+	if e.proof.is(r) {
+		return true
+	}
+	if remembered, login := s.stored(e, r); !remembered.Has(login) {
+		return false
+	}
+	e.proof.put(r, e.asked)
+	return true
 }
 
 // stored returns where a login is remembered over a restart, and as what. That is nowhere if the

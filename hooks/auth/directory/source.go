@@ -59,6 +59,7 @@ type Source struct {
 	log     *slog.Logger
 	hashing *ratelimit.Queue              // one turn per password being hashed
 	asking  *ratelimit.Queue              // one turn per login that asks the Backend
+	glances *ratelimit.Counter[uint64]    // see glanceRate
 	standIn atomic.Pointer[passwd.Stored] // compared against for unknown users
 	flights singleflight.Group            // queries in progress
 	health  health
@@ -120,7 +121,8 @@ func New(backend Backend, o Options) (*Source, error) {
 	s := &Source{
 		o: o, backend: backend, log: o.Logger, users: map[string]*entry{}, notify: func() {},
 		hashing: ratelimit.NewQueue(max(1, runtime.GOMAXPROCS(0)/2)), asking: ratelimit.NewQueue(concurrentLogins),
-		wake: make(chan struct{}, 1), changed: make(chan struct{}, 1), doubt: make(chan struct{}, 1),
+		glances: ratelimit.NewCounter[uint64](glanceRate, glancedUsers),
+		wake:    make(chan struct{}, 1), changed: make(chan struct{}, 1), doubt: make(chan struct{}, 1),
 	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)

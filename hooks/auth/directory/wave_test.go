@@ -139,6 +139,33 @@ func TestRememberedOverRestart(t *testing.T) {
 	})
 }
 
+// A remembered password has its quick answer only behind a few guesses.
+func TestRememberedPasswordBehindGuesses(t *testing.T) {
+	t.Parallel()
+	for guesses, wantWaiting := range map[int]int{19: 19, 20: 21} {
+		synctest.Test(t, func(t *testing.T) {
+			source := open(t, &table{users: map[string]User{"ann": {Password: "x"}}}, Options{})
+			s := serve(t, source)
+			for range 30 {
+				beginLogin(t, s, "ann", "x")()
+			}
+			source.hashing = ratelimit.NewQueue(0)
+			for i := range guesses {
+				beginLogin(t, s, "ann", strconv.Itoa(i))
+			}
+			synctest.Wait()
+			answer := beginLogin(t, s, "ann", "x")
+			synctest.Wait()
+			if n := source.Stats().Waiting; n != wantWaiting {
+				t.Errorf("behind %d guesses %d wait, want %d", guesses, n, wantWaiting)
+			}
+			source.hashing.Leave()
+			answer()
+			<-time.After(time.Minute) // for the other answers
+		})
+	}
+}
+
 // counted is a table with a version, which counts its lookups.
 type counted struct {
 	table

@@ -214,17 +214,16 @@ var (
 // an error without details for others.
 func (g *Guard) verify(cl *mqtt.Client, l login, password []byte) error {
 	k := flightKey{g.o.Source.Generation(), g.memory.mac(l.user, password)}
-	// A wrong password counts only once it is hashed. If a remembered one could overtake any number
-	// of them, the lack of a quick answer would tell a guesser enough, and nothing would limit that.
-	scope, burst := g.limiter.scope(l)
-	if g.hasher.unanswered(scope) < burst && g.remembers(k, l, password) {
+	settled, glanced := g.limiter.glance(l, time.Now())
+	if glanced && g.remembers(k, l, password) {
+		settled()
 		g.remembered.Add(1)
 		return nil
 	}
 	before := g.stored(l, password)
 	wait := patience{client: cl, limit: g.o.Wait}
 	defer wait.end()
-	ok, err := g.hasher.verify(k, l, scope, password, wait.begin, func() error {
+	ok, err := g.hasher.verify(k, l, password, wait.begin, func() error {
 		if g.limiter.exhausted(l, time.Now()) {
 			return errLimited
 		}
@@ -237,7 +236,8 @@ func (g *Guard) verify(cl *mqtt.Client, l login, password []byte) error {
 		g.failed.Add(1)
 		g.log.Error("password cannot be verified", "username", l.user, "remote", l.address, "err", err)
 		return packets.ErrServerUnavailable
-	case !ok:
+	}
+	if settled(); !ok {
 		return errWrong
 	}
 	g.verified.Add(1)

@@ -20,8 +20,7 @@ type hasher struct {
 
 	mu      sync.Mutex
 	flights map[flightKey]*flight
-	open    map[pair]int // how many flights each scope has
-	wrong   float64      // share of wrong passwords among those hashed recently
+	wrong   float64 // share of wrong passwords among those hashed recently
 }
 
 type flightKey struct {
@@ -31,15 +30,14 @@ type flightKey struct {
 
 // flight is a verification that several logins may wait for.
 type flight struct {
-	scope pair          // see limiter.scope
-	done  chan struct{} // closed once ok and err are set
-	ok    bool
-	err   error
+	done chan struct{} // closed once ok and err are set
+	ok   bool
+	err  error
 }
 
 func newHasher(source Source, workers, queue int) *hasher {
 	return &hasher{
-		source: source, slots: ratelimit.NewQueue(workers), queue: int64(queue), flights: map[flightKey]*flight{}, open: map[pair]int{},
+		source: source, slots: ratelimit.NewQueue(workers), queue: int64(queue), flights: map[flightKey]*flight{},
 	}
 }
 
@@ -49,8 +47,8 @@ var errAbandoned = errors.New("abandoned")
 // verify calls the source when its turn comes, or waits for the result of an
 // identical call. admit is called just before the source; if it fails, its error
 // is the result. patience is called before a wait, and says when to give up.
-func (h *hasher) verify(k flightKey, l login, scope pair, password []byte, patience func() context.Context, admit func() error) (ok bool, err error) {
-	f, first := h.join(k, scope)
+func (h *hasher) verify(k flightKey, l login, password []byte, patience func() context.Context, admit func() error) (ok bool, err error) {
+	f, first := h.join(k)
 	for !first {
 		select {
 		case <-f.done:
@@ -60,7 +58,7 @@ func (h *hasher) verify(k flightKey, l login, scope pair, password []byte, patie
 		if !errors.Is(f.err, errAbandoned) {
 			return f.ok, f.err
 		}
-		f, first = h.join(k, scope)
+		f, first = h.join(k)
 	}
 	defer h.land(k, f)
 	if !h.enter(l, patience) {
@@ -79,33 +77,22 @@ func (h *hasher) verify(k flightKey, l login, scope pair, password []byte, patie
 }
 
 // join returns the flight of a key. The first caller makes it, and must land it.
-func (h *hasher) join(k flightKey, scope pair) (f *flight, first bool) {
+func (h *hasher) join(k flightKey) (f *flight, first bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if f = h.flights[k]; f != nil {
 		return f, false
 	}
-	f = &flight{scope: scope, done: make(chan struct{}), err: errBusy} // the answer if the source panics
+	f = &flight{done: make(chan struct{}), err: errBusy} // the answer if the source panics
 	h.flights[k] = f
-	h.open[scope]++
 	return f, true
 }
 
 func (h *hasher) land(k flightKey, f *flight) {
 	h.mu.Lock()
 	delete(h.flights, k)
-	if h.open[f.scope]--; h.open[f.scope] == 0 {
-		delete(h.open, f.scope)
-	}
 	h.mu.Unlock()
 	close(f.done)
-}
-
-// unanswered returns how many different passwords of a scope are being hashed or wait for it.
-func (h *hasher) unanswered(scope pair) int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.open[scope]
 }
 
 // rest is how long a slot stays idle, as a multiple of its working time,

@@ -20,6 +20,7 @@ type limiter struct {
 	addresses boundedmap.Map[netip.Prefix, ratelimit.Bucket]
 	users     boundedmap.Map[uint64, ratelimit.Bucket]
 	pairs     boundedmap.Map[pair, ratelimit.Bucket] // of users who logged in from there before
+	glances   boundedmap.Map[pair, ratelimit.Bucket] // that have no answer
 }
 
 // pair is a login, with the hash of its user.
@@ -34,6 +35,7 @@ func newLimiter(o *Options) *limiter {
 		addresses: boundedmap.New[netip.Prefix, ratelimit.Bucket](2 * o.Remember),
 		users:     boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
 		pairs:     boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
+		glances:   boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
 	}
 }
 
@@ -57,16 +59,24 @@ func (l *limiter) exhausted(who login, now time.Time) bool {
 	return l.exhaustedLocked(p, now)
 }
 
-// scope returns what a failure of the login counts for, its pair or its user at any address, and
-// how many are tolerated there at once.
-func (l *limiter) scope(who login) (scope pair, burst int) {
-	p := l.pair(who)
+// glance reports whether a login may be compared with the remembered password. A wrong one counts as a
+// failure only once it is hashed, and the lack of a quick answer tells a guesser as much. So glances have
+// the limit of failures, by pair or by user. Call settled when the login has its answer.
+func (l *limiter) glance(who login, now time.Time) (settled func(), ok bool) {
+	p, rate := l.pair(who), l.perPair
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pairs.Find(p) != nil {
-		return p, int(l.perPair.Burst)
+	if l.pairs.Find(p) == nil {
+		p, rate = pair{user: p.user}, l.perUser
 	}
-	return pair{user: p.user}, int(l.perUser.Burst)
+	if !l.glances.Get(p).Take(rate, 1, now) {
+		return func() {}, false
+	}
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.glances.Get(p).Add(rate, -1, now)
+	}, true
 }
 
 // failed counts a wrong password, unless there were too many before.

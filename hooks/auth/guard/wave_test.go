@@ -82,6 +82,32 @@ func TestRememberedPasswordBehindGuesses(t *testing.T) {
 	}
 }
 
+// Guesses that leave before their hash count, too: each has seen that there was no quick answer.
+func TestRememberedPasswordBehindGuessesThatLeft(t *testing.T) {
+	t.Parallel()
+	for guesses, wantQuick := range map[int]uint64{2: 1, 3: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			var guesser atomic.Pointer[mqtt.Client]
+			o := guard.Options{Source: &source{takes: time.Second}, Workers: 1, PerPair: guard.Rate{Burst: 3, Every: time.Hour}}
+			s, g := serve(t, o, &noter{&guesser})
+			login(t, s, packets.V5, "ann", "ann")
+			mqtttest.NewClient(t, s.Conn(t), packets.V5).Send(mqtttest.Login("", "bob", "bob"))
+			synctest.Wait()
+			for i := range guesses {
+				guesser.Store(nil)
+				mqtttest.NewClient(t, s.Conn(t), packets.V5).Send(mqtttest.Login("", "ann", strconv.Itoa(i)))
+				synctest.Wait()
+				guesser.Load().Close()
+				synctest.Wait()
+			}
+			if ack, _ := login(t, s, packets.V5, "ann", "ann"); ack.Code != packets.CodeSuccess || g.Stats().Remembered != wantQuick {
+				t.Errorf("behind %d guesses: %v, %+v", guesses, ack.Code, g.Stats())
+			}
+			<-time.After(time.Minute) // for the other answer
+		})
+	}
+}
+
 // A login that ends while it waits leaves its place to an equal one.
 func TestWaitingLoginEnds(t *testing.T) {
 	t.Parallel()
