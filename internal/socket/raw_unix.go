@@ -119,7 +119,7 @@ func (t *rawTransport) read(buf []byte) ([]byte, error) {
 func (c *rawCall) readReady(fd uintptr) bool {
 	buf := roomToRead(c.buf, c.size)
 	held := len(buf)
-	n, err := ignoringEINTR(syscall.Read, int(fd), buf[held:cap(buf)])
+	n, err := ignoringEINTR(receive, int(fd), buf[held:cap(buf)])
 	switch {
 	case errors.Is(err, syscall.EAGAIN):
 		c.buf = buffer.Shrink(buf)

@@ -65,6 +65,12 @@ func (s *socket) waiting(open *bare.Open) rawTransport {
 	return rawTransport{raw: open.Raw, most: s.size}
 }
 
+// receive reads once.
+func receive(fd int, b []byte) (int, error) {
+	n, _, err := bare.Receive(fd, b)
+	return n, err
+}
+
 // send writes once.
 func send(fd int, b []byte) (int, error) { return bare.Send(fd, b) }
 

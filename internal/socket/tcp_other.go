@@ -7,6 +7,9 @@ import (
 	"syscall"
 )
 
+// receive reads once.
+func receive(fd int, b []byte) (int, error) { return syscall.Read(fd, b) }
+
 // socketOf takes over no connection: where nothing parks, none is ever bare.
 func socketOf(net.Conn, int) Transport { return nil }
 
