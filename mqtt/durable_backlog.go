@@ -99,10 +99,15 @@ func (b *backlog) bytes() int64 {
 
 // assign gives d its place and returns what the store keeps of it.
 func (b *backlog) assign(d *delivery) StoredReference {
+	b.place(d)
+	return b.reference(d, b.total)
+}
+
+// place gives d its place.
+func (b *backlog) place(d *delivery) {
 	d.place = b.next
 	b.next++
 	b.total += uint64(d.msg.size())
-	return b.reference(d, b.total)
 }
 
 // reference is what the store keeps of a delivery that has its place.

@@ -92,15 +92,19 @@ type peer struct {
 	bit     uint32        // stands for it in sets of members
 	turn    chan struct{} // holds one while a link is served
 
-	lease    atomic.Pointer[lease] // nil: its filters are not known
-	waiting  atomic.Int64          // mirrors the length of its queue
-	sent     atomic.Int64
-	received atomic.Int64
-	compare  atomic.Bool   // its retained messages may differ
-	hasTold  atomic.Bool   // all its filters were known at some time
-	seen     atomic.Uint64 // the place of the last preview from it
+	lease   atomic.Pointer[lease] // nil: its filters are not known
+	waiting atomic.Int64          // mirrors the length of its queue
+	compare atomic.Bool           // its retained messages may differ
+	hasTold atomic.Bool           // all its filters were known at some time
+	seen    atomic.Uint64         // the place of the last preview from it
 
 	fullThere atomic.Pointer[fullFilters] // what it has told on this link
+
+	_        cacheLine // publishers on all cores read what is above for each message
+	sent     atomic.Int64
+	_        cacheLine
+	received atomic.Int64
+	_        cacheLine
 
 	// Guarded by session.mu.
 	riders    riders
@@ -117,6 +121,9 @@ type peer struct {
 	doubts    doubts
 	echoed    uint64 // the highest number that it has echoed
 }
+
+// cacheLine keeps apart what different cores write.
+type cacheLine [64]byte
 
 // newMembers returns nil for a server without members.
 func newMembers(s *Server, o *MembersOptions) (*Members, error) {

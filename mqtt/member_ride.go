@@ -1,7 +1,7 @@
 package mqtt
 
 import (
-	"sync"
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -14,11 +14,39 @@ import (
 // rideTime is how long a publisher waits for a member's answer, give or take a pingInterval.
 const rideTime = time.Second
 
-// ride is what the acknowledgement of one PUBLISH waits for.
+// rideSize is how many riders share a ride at most: the first acknowledgement waits for the last answer.
+const rideSize = 64
+
+// ride is what the acknowledgements of PUBLISHes wait for that were read together.
 type ride struct {
-	waits   atomic.Int32 // one for each rider, and one until acks is set
+	waits   atomic.Int32 // one for each rider, and one until its router is done with it
+	riders  int32        // of the router
 	failure atomic.Pointer[error]
-	acks    *ackQueue
+	acks    atomic.Pointer[ackQueue] // nil while no acknowledgement waits for it
+}
+
+// board returns the ride for one more rider of a publication.
+func (pub *publication) board() *ride {
+	r := pub.router
+	if pub.ride == nil {
+		if r.ride == nil || r.ride.riders >= rideSize {
+			r.endBoarding()
+			r.ride = new(ride)
+			r.ride.waits.Store(1)
+		}
+		pub.ride = r.ride
+	}
+	pub.ride.riders++
+	pub.ride.waits.Add(1)
+	return pub.ride
+}
+
+// endBoarding lets the router's ride be over when its riders are answered.
+func (r *router) endBoarding() {
+	if r.ride != nil {
+		r.ride.arrive(nil)
+		r.ride = nil
+	}
 }
 
 // arrive ends one wait, with the reason to refuse the publisher if there is one; x may be nil.
@@ -29,18 +57,26 @@ func (x *ride) arrive(err error) {
 	if err != nil {
 		x.fail(err)
 	}
-	if x.waits.Add(-1) == 0 {
-		x.acks.poke()
+	if x.waits.Add(-1) > 0 {
+		return
+	}
+	if acks := x.acks.Load(); acks != nil {
+		acks.poke()
 	}
 }
 
 func (x *ride) fail(err error) { x.failure.Store(&err) }
 
-// await says where the acknowledgement waits; x may be nil.
-func (x *ride) await(acks *ackQueue) {
-	if x != nil {
-		x.acks = acks
-		x.arrive(nil)
+// awaitRide says that the acknowledgement which was deferred last waits for a ride; x may be nil.
+func (in *inbound) awaitRide(x *ride) {
+	if x == nil {
+		return
+	}
+	if x.acks.Load() == nil {
+		x.acks.Store(in.acks)
+	}
+	if x != in.ride { // a flush came in between, so it may be over
+		in.acks.poke()
 	}
 }
 
@@ -69,10 +105,10 @@ func (q *ackQueue) poke() {
 type riders struct {
 	list    []rider // from head on
 	head    int
-	first   uint64     // the place of the one at head
-	spent   *riderCopy // of the last one that was answered, which its delivery still refers to for a moment
-	slow    bool       // the member has not answered since some were stored: none rides
-	ignored bool       // it has said that it answers none on this link: none rides
+	first   uint64 // the place of the one at head
+	copies  riderCopies
+	slow    bool // the member has not answered since some were stored: none rides
+	ignored bool // it has said that it answers none on this link: none rides
 
 	answered  bool    // something was, since watchAnswers looked
 	keptUpAt  instant // when it last found an answer, or that none was due
@@ -80,43 +116,35 @@ type riders struct {
 }
 
 type rider struct {
-	ride     *ride      // nil if the publisher does not wait
-	copy     *riderCopy // nil if others share its message
-	total    uint64     // see StoredReference
+	ride     *ride  // nil if the publisher does not wait
+	total    uint64 // see StoredReference
 	came     instant
+	copied   bool // its message is in riders.copies
 	answered bool
 }
 
-// riderCopy is a message that one rider has to itself, so its memory can be used again. answerRider gives it
-// back; one that was stored is left to the garbage collector. See bench/members.
-type riderCopy struct {
-	Message
-	bytes []byte
-}
-
-var riderCopies = sync.Pool{New: func() any { return new(riderCopy) }}
-
-// maximumRiderCopy bounds the bytes of one: an outbound queue copies that much, and keeps no reference.
-const maximumRiderCopy = min(4<<10, minimumShared-1)
-
 // sendCopied lets a publication ride that nobody else needs as a Message, and reports whether it does.
 func (p *peer) sendCopied(pub *publication, rc *receiver) bool {
-	s, n := p.session, len(pub.payload)
-	if pub.qos != 1 || !pub.mayRide || pub.message != nil || n+len(pub.properties) > maximumRiderCopy ||
-		s.backlog == nil || s.online.Load() == nil || s.waiting.Load() != waitsNothing {
+	s, x := p.session, &p.riders
+	if pub.qos != 1 || !pub.mayRide || pub.message != nil || len(pub.payload)+len(pub.properties) > maximumRiderCopy || s.backlog == nil {
 		return false
 	}
-	x, _ := riderCopies.Get().(*riderCopy) // the pool holds nothing else
-	x.bytes = append(append(x.bytes[:0], pub.payload...), pub.properties...)
-	x.Message = pub.messageOf(x.bytes)
-	d := delivery{msg: &x.Message, subscriptionIDs: rc.subscriptionIDs, qos: 1, retain: pub.retain, came: pub.router.now}
 	s.mu.Lock()
-	rides := s.backlog.opened.Load() && s.sendRider(pub, &d, x)
-	s.unlockFor(pub.router)
-	if !rides {
-		riderCopies.Put(x)
+	c := s.linkToRide()
+	if c != nil {
+		msg := x.copies.add(pub, s.backlog.next, x.oldest())
+		s.ride(c, pub, &delivery{msg: msg, subscriptionIDs: rc.subscriptionIDs, qos: 1, retain: pub.retain, came: pub.router.now}, true)
 	}
-	return rides
+	s.unlockFor(pub.router)
+	return c != nil
+}
+
+// oldest returns the place of the oldest rider, the highest one if none rides.
+func (x *riders) oldest() uint64 {
+	if len(x.list) == 0 {
+		return math.MaxUint64
+	}
+	return x.first
 }
 
 // at returns the rider at a place, nil if there is none.
@@ -127,27 +155,50 @@ func (x *riders) at(place uint64) *rider {
 	return nil
 }
 
-// sendRider sends a delivery without storing it, if it may ride. own may be nil. s.mu is held.
-func (s *session) sendRider(pub *publication, d *delivery, own *riderCopy) bool {
-	c, b, x := s.online.Load(), s.backlog, &s.peer.riders
-	if !pub.mayRide || d.qos != 1 || c == nil || x.slow || x.ignored || !b.idle() || len(b.uncertain) > 0 || len(s.resend) > 0 ||
-		!s.hasRoom(c) || !s.window.hasFree(identifier(b.next)) {
+// sendRider sends a delivery without storing it, if it may ride. s.mu is held.
+func (s *session) sendRider(pub *publication, d *delivery) bool {
+	if !pub.mayRide || d.qos != 1 {
 		return false
 	}
+	c := s.linkToRide()
+	if c != nil {
+		s.ride(c, pub, d, false)
+	}
+	return c != nil
+}
+
+// linkToRide returns the member's connection if the next delivery may ride, else nil. s.mu is held.
+func (s *session) linkToRide() *Client {
+	c, b, x := s.online.Load(), s.backlog, &s.peer.riders
+	if c == nil || !b.opened.Load() || x.slow || x.ignored || !b.idle() || len(b.uncertain) > 0 || len(s.resend) > 0 ||
+		!s.hasRoom(c) || !s.window.hasFree(identifier(b.next)) {
+		return nil
+	}
+	return c
+}
+
+// ride sends a delivery on the connection that linkToRide has returned. s.mu is held.
+func (s *session) ride(c *Client, pub *publication, d *delivery, copied bool) {
+	b, x := s.backlog, &s.peer.riders
+	var awaited *ride
 	if pub.durability != DurabilityNone {
-		if pub.ride == nil {
-			pub.ride = new(ride)
-			pub.ride.waits.Store(1)
-		}
-		pub.ride.waits.Add(1)
+		awaited = pub.board()
 	}
 	if len(x.list) == 0 {
 		x.first = b.next
 	}
-	x.list = append(x.list, rider{ride: pub.ride, copy: own, total: b.assign(d).Total, came: pub.router.now})
+	b.place(d)
 	b.advanceFrom()
-	s.sendLocked(c, *d, pub)
-	return true
+	x.list = append(x.list, rider{ride: awaited, total: b.total, came: pub.router.now, copied: copied})
+	if !copied || !pub.isPlainFor(c, s.peer.noteFor(d)) {
+		s.sendLocked(c, *d, pub)
+		return
+	}
+	d.state = awaitAck
+	slot, _ := s.enterWindow(*d) // it is new
+	s.countInflight(1, *slot)
+	s.outstanding++
+	pub.sendPlain(c, slot)
 }
 
 // answerRider notes that the delivery at a place is over, and reports whether it rode. s.mu is held.
@@ -159,10 +210,7 @@ func (s *session) answerRider(place uint64) bool {
 	}
 	s.backlog.settle(place)
 	r.ride.arrive(nil)
-	if x.spent != nil {
-		riderCopies.Put(x.spent)
-	}
-	x.spent, *r = r.copy, rider{answered: true}
+	r.ride, r.answered = nil, true
 	for x.head < len(x.list) && x.list[x.head].answered {
 		x.head++
 		x.first++
@@ -191,6 +239,9 @@ func (s *session) storeRiders() {
 			r.ride.arrive(nil)
 			continue
 		}
+		if r.copied {
+			d.msg = ownCopy(d.msg)
+		}
 		body, ref := s.server.storedBody(d.msg), s.backlog.reference(d, r.total)
 		tx.Enqueue(&body, []StoredReference{ref})
 		c.deliveries, c.rides = append(c.deliveries, durableDelivery{s, d.place}), append(c.rides, r.ride)
@@ -209,6 +260,7 @@ func (l *link) watchAnswers(now instant) {
 		s.storeRiders()
 		x.slow = true
 	}
+	x.copies.trim(x.oldest())
 	if x.answered || s.window.used == 0 {
 		x.answered, x.keptUpAt = false, now
 	}

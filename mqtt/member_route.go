@@ -21,8 +21,9 @@ func (pub *publication) forward(local *route) (receivers int) {
 		plain = newNote(noteRetain, uint64(pub.message.stamp()))
 	}
 	plain = plain.timed(pub.mark)
+	rc := receiver{qos: 2, retainAsPublished: true}
 	for _, p := range *m.peers.Load() {
-		rc := receiver{session: p.session, qos: 2, retainAsPublished: true, subscriptionIDs: plain}
+		rc.session, rc.subscriptionIDs = p.session, plain
 		switch {
 		case pub.qos == 0 && p.session.online.Load() == nil && !r.server.options.Capabilities.QueueQoS0Messages:
 			continue
@@ -97,10 +98,10 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 	}
 	rt := in.lookup(pk.Topic)
 	pk.Topic = rt.topic
-	pub := publication{
-		router: &in.router, from: in.client, packetID: pk.PacketID, sentQoS: pk.QoS, unaltered: true, admitted: true, arrived: true,
-		topic: rt.topic, payload: pk.Payload, qos: pk.QoS, retain: pk.Retain, originID: in.client.clientID,
-	}
+	var pub publication // a literal would be built elsewhere and copied
+	pub.router, pub.from, pub.packetID, pub.sentQoS = &in.router, in.client, pk.PacketID, pk.QoS
+	pub.unaltered, pub.admitted, pub.arrived = true, true, true
+	pub.topic, pub.payload, pub.qos, pub.retain, pub.originID = rt.topic, pk.Payload, pk.QoS, pk.Retain, in.client.clientID
 	if err := in.describe(&pub, pk, frame); err != nil {
 		return err
 	}
@@ -172,10 +173,14 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 
 // receivers returns those of a route that a message with a note is for, valid until the next call.
 func (x *intake) receivers(rt *route, n note) *route {
-	other := func(rc receiver) bool { return !n.isFor(&rc) }
-	if rt.collectors == nil && !n.has(noteOnly) && !slices.ContainsFunc(rt.receivers, other) {
+	all := rt.collectors == nil && !n.has(noteOnly)
+	for i := 0; all && i < len(rt.receivers); i++ {
+		all = n.isFor(&rt.receivers[i])
+	}
+	if all {
 		return rt
 	}
+	other := func(rc receiver) bool { return !n.isFor(&rc) }
 	x.to = route{topic: rt.topic, receivers: slices.DeleteFunc(append(x.to.receivers[:0], rt.receivers...), other)}
 	if !n.has(noteOnly | notePreview) {
 		x.to.denied = rt.denied

@@ -29,7 +29,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 	if in.stores() {
 		if pub.durability != DurabilityNone {
 			in.deferAck(a)
-			a.ride.await(in.acks)
+			in.awaitRide(a.ride)
 			in.commit(pub.durability.level(), in.acks, 1)
 			in.awaitRoom()
 			return
@@ -43,7 +43,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 		in.acknowledge(a)
 	} else if a.ready = true; in.confirmOrStop() {
 		in.deferAck(a)
-		a.ride.await(in.acks)
+		in.awaitRide(a.ride)
 		in.awaitRoom()
 	}
 }

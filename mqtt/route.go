@@ -32,6 +32,7 @@ type router struct {
 	lent    bool             // the queues of receivers refer to what was read: flush before it changes
 	copies  map[*byte][]byte // of large payloads that were lent, by their first byte
 
+	ride   *ride   // that still takes riders, nil if none does
 	wall   int64   // wallNow, for leases
 	wallAt instant // the value of now for which that was read
 
@@ -185,18 +186,16 @@ func (pub *publication) asMessage() *Message {
 		return pub.message
 	}
 	m, b := newMessage(len(pub.payload) + len(pub.properties))
-	*m = pub.messageOf(append(append(b, pub.payload...), pub.properties...))
+	pub.fill(m, append(append(b, pub.payload...), pub.properties...))
 	pub.message = m
 	return m
 }
 
-// messageOf returns the publication as a Message, given a copy of its payload and its properties in one piece.
-func (pub *publication) messageOf(b []byte) Message {
+// fill makes m the publication, given a copy of its payload and its properties in one piece. m has no stamp.
+func (pub *publication) fill(m *Message, b []byte) {
 	n := len(pub.payload)
-	return Message{
-		Topic: pub.topic, Payload: b[:n:n], QoS: pub.qos, Retain: pub.retain, Origin: pub.originID,
-		properties: b[n:], expires: pub.expires,
-	}
+	m.Topic, m.Payload, m.QoS, m.Retain, m.Origin = pub.topic, b[:n:n], pub.qos, pub.retain, pub.originID
+	m.properties, m.expires = b[n:], pub.expires
 }
 
 // asMessageFor returns the publication as a Message for s. In the durable session of a client it
@@ -257,6 +256,12 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 		o.messages++
 		o.noteSampleLocked(pub.sample())
 		r.traffic.countOut(c, 0, len(pub.frame))
+		r.noteAndUnlock(c)
+		return
+	}
+	if pub.isPlainFor(c, rc.subscriptionIDs) {
+		pub.appendPlainLocked(c, 0, retain, 0)
+		o.noteSampleLocked(pub.sample())
 		r.noteAndUnlock(c)
 		return
 	}

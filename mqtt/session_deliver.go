@@ -72,25 +72,36 @@ func (s *session) sendUncopied(pub *publication, rc *receiver, qos byte, retain 
 	if s.backlog != nil || s.server.options.RetryInterval != 0 {
 		return false
 	}
-	out := pub.outgoing(rc.subscriptionIDs, retain, s.server.clock)
-	out.qos = qos
 	s.mu.Lock()
 	c := s.online.Load()
-	if c == nil || c.hooks().wantsMessages() || s.durable() || s.over || s.ended || s.calling || len(s.after) > 0 ||
-		s.queue.len > 0 || len(s.resend) > 0 || !s.hasRoom(c) ||
-		c.refusesSize(&out) {
-		s.unlock()
-		return false
+	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
+		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) && s.transmitUncopied(c, pub, rc, qos, retain)
+	s.unlock()
+	return ok
+}
+
+// transmitUncopied is the part of sendUncopied for a connection that has room. s.mu is held.
+func (s *session) transmitUncopied(c *Client, pub *publication, rc *receiver, qos byte, retain bool) bool {
+	var out *outgoing
+	if !pub.isPlainFor(c, rc.subscriptionIDs) {
+		whole := pub.outgoing(rc.subscriptionIDs, retain, s.server.clock)
+		if out, whole.qos = &whole, qos; c.refusesSize(out) {
+			return false
+		}
 	}
 	slot := s.window.add(delivery{msg: uncopied, subscriptionIDs: rc.subscriptionIDs, qos: qos, retain: retain, state: awaitAck, came: pub.router.now})
-	if slot != nil {
-		s.countInflight(1, *slot)
-		s.outstanding++
-		out.packetID, out.sample = slot.packetID, slot.sample()
-		c.appendPublish(&out, pub)
+	if slot == nil {
+		return false
 	}
-	s.unlock()
-	return slot != nil
+	s.countInflight(1, *slot)
+	s.outstanding++
+	if out == nil {
+		pub.sendPlain(c, slot)
+	} else {
+		out.packetID, out.sample = slot.packetID, slot.sample()
+		c.appendPublish(out, pub)
+	}
+	return true
 }
 
 // wantsMessages reports whether hooks may want to see a message on its way to a

@@ -1,0 +1,54 @@
+package mqtt
+
+import "github.com/linnetmq/linnet/packets"
+
+// Most PUBLISHes that leave are plain: a topic and a small payload. They are encoded straight from their
+// publication, without an outgoing. See bench/members.
+
+// plainOverhead is the most that a plain PUBLISH has besides its topic and payload.
+const plainOverhead = 5 + 2 + 2 + 1
+
+// isPlainFor reports whether the publication is plain for a connection, and not too large.
+func (pub *publication) isPlainFor(c *Client, subscriptionIDs []uint32) bool {
+	n := len(pub.payload)
+	return len(pub.properties) == 0 && pub.expires == 0 && len(subscriptionIDs) == 0 && c.out.aliases.maximum == 0 && !pub.lends(n) &&
+		(c.maximumPacketSize == 0 || uint64(len(pub.topic)+n+plainOverhead) <= uint64(c.maximumPacketSize))
+}
+
+// appendPlainLocked queues such a publication in an open queue. c.out.mu is held.
+func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, packetID uint16) {
+	o, first, size := &c.out, byte(packets.TypePublish)<<4|qos<<1, 2+len(pub.topic)+len(pub.payload)
+	if retain {
+		first |= 1
+	}
+	if qos > 0 {
+		size += 2
+	}
+	if c.version == packets.V5 {
+		size++
+	}
+	whole := 1 + varintSize(uint32(size)) + size
+	b := packets.AppendHeader(o.roomLocked(whole), first, size)
+	b = append(append(b, byte(len(pub.topic)>>8), byte(len(pub.topic))), pub.topic...)
+	if qos > 0 {
+		b = append(b, byte(packetID>>8), byte(packetID))
+	}
+	if c.version == packets.V5 {
+		b = append(b, 0)
+	}
+	o.setBufferLocked(append(b, pub.payload...))
+	o.messages++
+	pub.router.traffic.countOut(c, qos, whole)
+}
+
+// sendPlain queues such a publication as a delivery that is in the window.
+func (pub *publication) sendPlain(c *Client, d *delivery) {
+	o := &c.out
+	o.mu.Lock()
+	if !o.closed {
+		pub.appendPlainLocked(c, d.qos, d.retain, d.packetID)
+		o.noteSampleLocked(d.sample())
+		pub.router.touchLocked(c)
+	}
+	o.mu.Unlock()
+}
