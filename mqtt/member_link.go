@@ -3,6 +3,7 @@ package mqtt
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"net"
 	"sync/atomic"
 	"time"
@@ -280,9 +281,11 @@ func (l *link) say(topic string, yes bool, rest []byte) {
 func (l *link) talk() {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
+	all, stop := iter.Pull(l.members.own.subscribes)
+	defer stop()
 	l.ping()
 	for {
-		l.tell()
+		l.tell(all)
 		l.tellDoubts()
 		l.client.flush()
 		select {

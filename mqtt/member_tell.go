@@ -3,6 +3,7 @@ package mqtt
 import (
 	"time"
 
+	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -39,6 +40,8 @@ type idleFilter struct {
 
 // teller is what a link has to say about filters.
 type teller struct {
+	walks       bool     // it is still telling all filters, which come first
+	walkFrom    uint64   // the number of the last change before the link
 	untold      []change // the oldest first
 	unconfirmed []batch  // the oldest first
 	bytes       int      // of those
@@ -156,16 +159,37 @@ func (m *Members) noteChange(filter string) {
 // tellAll has a new link tell all filters. Members.mu is held.
 func (l *link) tellAll() {
 	own := &l.members.own
-	if len(own.byName) == 0 {
+	if l.walks, l.walkFrom = len(own.byName) > 0, own.changes; !l.walks {
 		l.confirmUpTo(own.changes)
-		return
 	}
-	l.untold = make([]change, 0, len(own.byName))
-	for filter := range own.byName {
-		l.untold = append(l.untold, change{filter: filter})
-	}
-	l.untold[len(l.untold)-1].number = own.changes
 }
+
+// walk returns the next packet of ownFilters.subscribes. Members.mu is held.
+type walk func() (pk *packets.Subscribe, more bool)
+
+// subscribes yields all filters, in one packet that it uses again: garbage would start a collection of a
+// heap with all their sessions. Members.mu is held for each step only, so it may miss those that come
+// meanwhile, which are told as changes.
+func (x *ownFilters) subscribes(yield func(*packets.Subscribe) bool) {
+	pk, bytes := subscribeWith(0), 0
+	for filter, f := range x.byName {
+		weight := &pk.Properties.SubscriptionIDs[0]
+		if bytes >= tellBatch || bytes > 0 && *weight != uint32(f.connected)+1 {
+			if !yield(pk) {
+				return
+			}
+			pk.Subscriptions, bytes = pk.Subscriptions[:0], 0
+		}
+		*weight = uint32(f.connected) + 1
+		pk.Subscriptions, bytes = append(pk.Subscriptions, linkSubscription(filter)), bytes+toldSize(filter)
+	}
+	if bytes > 0 {
+		yield(pk)
+	}
+}
+
+// toldSize is what a filter counts in tellBatch and tellWindow.
+func toldSize(filter string) int { return len(filter) + 8 }
 
 // owePingresp handles a PINGREQ that came at a time.
 func (l *link) owePingresp(at instant) {
@@ -177,15 +201,21 @@ func (l *link) owePingresp(at instant) {
 }
 
 // tell queues what there is to tell, as far as the member keeps up.
-func (l *link) tell() {
-	for pk := l.next(); pk != nil; pk = l.next() {
+func (l *link) tell(all walk) {
+	scratch := buffer.Borrow(buffer.Large) // appendPacket would grow a small one for each batch
+	defer buffer.GiveBack(scratch)
+	for pk := l.next(all); pk != nil; pk = l.next(all) {
 		if pk.Type() == packets.TypePingresp { // a server that was replaced must not keep its filters valid
 			if err := l.members.server.options.confirmed(); err != nil {
 				l.client.kill(err)
 				return
 			}
 		}
-		if err := l.client.appendPacket(pk); err != nil {
+		b, err := l.client.encode(scratch, pk)
+		if err == nil {
+			err = l.client.appendBytes(pk.Type(), b)
+		}
+		if err != nil {
 			l.client.stop(err)
 			return
 		}
@@ -193,12 +223,17 @@ func (l *link) tell() {
 }
 
 // next returns the packet for the next changes, nil if there is none for now.
-func (l *link) next() packets.Packet {
+func (l *link) next(all walk) packets.Packet {
 	m := l.members
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if l.walks && l.bytes < tellWindow {
+		if pk := l.nextOfAll(all); pk != nil {
+			return pk
+		}
+	}
 	switch {
-	case len(l.untold) == 0:
+	case l.walks, len(l.untold) == 0:
 		return nil
 	case l.untold[0].filter == "":
 		shift(&l.untold)
@@ -215,25 +250,54 @@ func (l *link) next() packets.Packet {
 		}
 		c := shift(&l.untold)
 		filters = append(filters, c.filter)
-		b = batch{max(b.number, c.number), b.bytes + len(c.filter) + 8}
+		b = batch{max(b.number, c.number), b.bytes + toldSize(c.filter)}
 	}
-	l.unconfirmed, l.bytes = append(l.unconfirmed, b), l.bytes+b.bytes
-	l.packetID = l.packetID%identifiers + 1
 	if !exists {
-		return &packets.Unsubscribe{PacketID: l.packetID, Filters: filters}
+		return &packets.Unsubscribe{PacketID: l.sending(b), Filters: filters}
 	}
-	return subscribeFor(l.packetID, filters, first.connected)
-}
-
-// subscribeFor is the SUBSCRIBE of a link. Its Subscription Identifier is one more than the number of
-// connected clients in each of its shared subscriptions.
-func subscribeFor(packetID uint16, filters []string, connected int32) *packets.Subscribe {
-	pk := &packets.Subscribe{PacketID: packetID, Subscriptions: make([]packets.Subscription, len(filters))}
-	pk.Properties.SubscriptionIDs = []uint32{uint32(connected) + 1}
+	pk := subscribeWith(first.connected)
+	pk.PacketID, pk.Subscriptions = l.sending(b), make([]packets.Subscription, len(filters))
 	for i, filter := range filters {
-		pk.Subscriptions[i] = packets.Subscription{Filter: filter, QoS: 2, RetainAsPublished: true, RetainHandling: 2}
+		pk.Subscriptions[i] = linkSubscription(filter)
 	}
 	return pk
+}
+
+// nextOfAll takes a step of the walk, and returns nil at its end. Members.mu is held.
+func (l *link) nextOfAll(all walk) *packets.Subscribe {
+	pk, more := all()
+	switch {
+	case more:
+		var b batch
+		for i := range pk.Subscriptions {
+			b.bytes += toldSize(pk.Subscriptions[i].Filter)
+		}
+		pk.PacketID = l.sending(b)
+		return pk
+	case len(l.unconfirmed) > 0:
+		l.unconfirmed[len(l.unconfirmed)-1].number = l.walkFrom
+	default:
+		l.confirmUpTo(l.walkFrom)
+	}
+	l.walks = false
+	return nil
+}
+
+// sending notes that a batch is on its way, and returns its packet identifier.
+func (t *teller) sending(b batch) uint16 {
+	t.unconfirmed, t.bytes = append(t.unconfirmed, b), t.bytes+b.bytes
+	t.packetID = t.packetID%identifiers + 1
+	return t.packetID
+}
+
+// subscribeWith begins the SUBSCRIBE of a link. Its Subscription Identifier is one more than the number of
+// connected clients in each of its shared subscriptions.
+func subscribeWith(connected int32) *packets.Subscribe {
+	return &packets.Subscribe{Properties: packets.Properties{SubscriptionIDs: []uint32{uint32(connected) + 1}}}
+}
+
+func linkSubscription(filter string) packets.Subscription {
+	return packets.Subscription{Filter: filter, QoS: 2, RetainAsPublished: true, RetainHandling: 2}
 }
 
 // confirm handles SUBACK and UNSUBACK, which come in the order of what they answer.
