@@ -80,7 +80,7 @@ func (in *inbound) carryOutSubscribe(pk *packets.Subscribe) (*packets.Suback, er
 			qos, err = c.grant(set, wish.plain)
 		}
 		if err == nil {
-			err = quota.take(c, wanted.Filter)
+			err = quota.take(wanted.Filter)
 		}
 		if err == nil && wish.prefix > 0 {
 			err = in.session().claimExclusive(wanted.Filter)
@@ -169,7 +169,7 @@ func (s *session) subscriptionQuota(wanted int) *subscriptionQuota {
 }
 
 // take counts a filter to which the session has no subscription yet.
-func (p *subscriptionQuota) take(c *Client, filter string) error {
+func (p *subscriptionQuota) take(filter string) error {
 	if p.ample {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (p *subscriptionQuota) take(c *Client, filter string) error {
 		p.taken[filter] = struct{}{}
 		return nil
 	}
-	maximum := c.server.options.Capabilities.MaximumSubscriptionsPerClient
+	maximum := p.session.server.options.Capabilities.MaximumSubscriptionsPerClient
 	return protocolErrorf(packets.ErrQuotaExceeded, "this client has reached its limit of %d subscriptions", maximum)
 }
 
@@ -343,6 +343,7 @@ func (in *inbound) carryOutUnsubscribe(pk *packets.Unsubscribe) (answer *packets
 			answer.Codes[i] = packets.CodeNoSubscriptionExisted
 		}
 	}
+	s.members.noteUnsubscribed(c.clientID, pk.Filters, &changes)
 	if in.session().backlog != nil {
 		err = in.unsubscribed(pk, answer, in.awaitStore(&changes))
 	}

@@ -73,6 +73,7 @@ type Members struct {
 
 	changing sync.Mutex // held while members are added or removed; taken before all others
 	begun    bool
+	loadedAt instant // when it began: subscriptions up to then are from the store
 
 	mu       sync.Mutex // a leaf, but for the outbound queues of links and the store
 	byName   map[string]*peer
@@ -119,6 +120,7 @@ type peer struct {
 	confirmed uint64  // it knows the changes of own filters up to this number
 	pinged    instant // when its last PINGREQ came; before the first, when it was added
 	doubts    doubts
+	heirs     heirs
 	echoed    uint64 // the highest number that it has echoed
 }
 
@@ -291,6 +293,7 @@ func (m *Members) begin() {
 	m.begun = true
 	wanted, former := m.known()
 	if first {
+		m.loadedAt = m.server.clock.now()
 		for _, p := range wanted {
 			p.begin()
 		}

@@ -24,9 +24,13 @@ type doubt struct {
 	Member   string `json:"member"`
 	ClientID string `json:"client_id"`
 	Clean    bool   `json:"clean,omitempty"` // the client asked for Clean Start
-	// Heir is the member's session as it was at the first ruling for it, nil before that.
+	// Heir is the member's session, with the filters that it had at each ruling; nil before the first.
 	Heir   *sessionFacts `json:"heir,omitempty"`
 	Merges bool          `json:"merges,omitempty"` // the session is being merged into that
+	// Awaits are the third members whose messages are all that the merge still has to move.
+	Awaits []string `json:"awaits,omitempty"`
+
+	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
 
 	stored bool
 	said   bool // on this link
@@ -39,6 +43,8 @@ type sessionFacts struct {
 	Owner    string   `json:"owner,omitempty"`
 	Expiry   uint32   `json:"expiry,omitempty"`  // Session Expiry Interval
 	Filters  []string `json:"filters,omitempty"` // see queueingFilters; only in a ruling
+
+	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"` // only in a doubt
 }
 
 func (s *session) facts() *sessionFacts {
@@ -101,7 +107,7 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 		}
 		d := &doubt{Member: p.name, ClientID: c.clientID, Clean: c.cleanStart, stored: a.session.backlog != nil}
 		if old != nil && a.present {
-			d.Clean, d.Heir = old.Clean, old.Heir
+			d.Clean, d.Heir, d.Unsubscribed = old.Clean, old.Heir, old.Unsubscribed
 		}
 		if !d.stored {
 			m.unstoreDoubt(old)
@@ -204,7 +210,7 @@ func (l *link) tellDoubts() {
 	m.mu.Unlock()
 	for _, d := range next {
 		if sess := m.liveSession(d.ClientID); sess != nil {
-			l.sayDoubt(d, sess.facts())
+			l.sayDoubt(d, sess.factsFor(d))
 		} else {
 			l.ruled(&sessionFacts{ClientID: d.ClientID}, false)
 		}
@@ -250,7 +256,7 @@ func (l *link) judge(theirs *sessionFacts, clean bool) {
 	open := m.isOpenTo(ours, theirs.Owner)
 	stays := !clean && ours.Expiry > 0 || !open
 	if own != nil {
-		l.sayDoubt(own, ours) // before the ruling ends the member's doubt, so that it judges by the same rule
+		l.sayDoubt(own, sess.factsFor(own)) // before the ruling ends the member's doubt, so that it judges by the same rule
 		if stays = m.name < l.name; (ours.Expiry > 0) != (theirs.Expiry > 0) {
 			stays = ours.Expiry > 0
 		}
@@ -258,6 +264,7 @@ func (l *link) judge(theirs *sessionFacts, clean bool) {
 	switch {
 	case stays && open:
 		sess.renew(theirs)
+		l.inherit(sess, theirs)
 		ours.Filters = sess.queueingFilters()
 	case !stays && own == nil: // else the ruling on the doubt here follows
 		l.yield(sess)
@@ -332,9 +339,7 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	case d == nil || x.untold[theirs.ClientID] != nil: // the client has connected since: the next ruling counts
 		stays = false
 	case merges && m.merging[d.ClientID] == nil:
-		if d.Merges = true; d.Heir == nil || d.Heir.Number != theirs.Number {
-			d.Heir = theirs
-		}
+		d.Merges, d.Heir = true, theirs.since(d.Heir)
 		m.merging[d.ClientID] = d
 		m.storeDoubt(d, nil)
 		signal(l.merges)
@@ -352,6 +357,19 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 			m.server.spawn(func() { c.stop(errSessionElsewhere) })
 		}
 	}
+}
+
+// since returns an heir with only the filters that it has had since an earlier ruling, which may be nil.
+func (x *sessionFacts) since(earlier *sessionFacts) *sessionFacts {
+	if earlier != nil && earlier.Number == x.Number {
+		x.Filters = slices.DeleteFunc(x.Filters, func(filter string) bool { return !earlier.has(filter) })
+	}
+	return x
+}
+
+func (x *sessionFacts) has(filter string) bool {
+	_, has := slices.BinarySearch(x.Filters, filter)
+	return has
 }
 
 // errSessionElsewhere ends a connection, whose client connects again and is handed on.

@@ -314,6 +314,7 @@ func (l *link) watch() {
 		c.kill(errors.New("the store works again: a new link brings what could not be stored"))
 	}
 	l.watchAnswers(now)
+	l.forgetHeirs(now)
 }
 
 // holdsShutdown reports whether a server that stops keeps the link: for the Will Messages of its clients,

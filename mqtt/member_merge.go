@@ -3,6 +3,7 @@ package mqtt
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/topics"
@@ -10,12 +11,15 @@ import (
 
 // A durable session that loses against another member's is merged into that, its heir. It has no client
 // meanwhile, and goes on getting messages until all that were published before the heir had its
-// subscriptions have come. The heir has got what its own filters match by itself.
+// subscriptions have come. The heir has got what its own filters match by itself. If a third member is away,
+// the session lingers: the heir has all the rest, and gets what that member brings when it is back.
 
 const (
 	// mergePause is how often a merge looks at what it waits for.
 	mergePause = 20 * time.Millisecond
-	// mergePatience is how long after a link began its merges wait for a third member that is away.
+	// mergeRound is how often merges are taken up again that could not be finished.
+	mergeRound = time.Second
+	// mergePatience is how long after a link began its merges wait for a third member that is away, before they linger.
 	mergePatience = 10 * time.Second
 	// echoInterval is the time after which an echo is asked for again.
 	echoInterval = 5 * time.Second
@@ -26,38 +30,54 @@ type merger struct {
 	*doubt
 	session *session
 	added   []addedSubscription // those that the heir may lack
+	awaits  []string            // a copy of Awaits
 }
 
 // mergeSessions merges sessions into the member's until the link is over. The next link goes on with the rest.
 func (l *link) mergeSessions() {
 	for {
-		if !l.merge(l.mergers()) {
-			if !l.pause(time.Second) {
-				return
-			}
-			continue
+		var again <-chan time.Time
+		if fresh, lingering := l.mergers(); !l.merge(fresh) || !l.linger(lingering) || l.hasMergers() {
+			again = time.After(mergeRound)
 		}
 		select {
 		case <-l.over:
 			return
 		case <-l.merges:
+		case <-again:
 		}
 	}
 }
 
-func (l *link) mergers() (all []*merger) {
+// mergers leaves out a session into which another one is still being merged: the rest of that would be lost.
+func (l *link) mergers() (fresh, lingering []*merger) {
 	m := l.members
 	m.mu.Lock()
 	for _, d := range m.merging {
-		if d.Member == l.name {
-			all = append(all, &merger{doubt: d})
+		switch {
+		case d.Member != l.name || m.isHeir(d.ClientID):
+		case len(d.Awaits) > 0:
+			lingering = append(lingering, &merger{doubt: d, awaits: d.Awaits})
+		default:
+			fresh = append(fresh, &merger{doubt: d})
 		}
 	}
 	m.mu.Unlock()
-	for _, x := range all {
+	for _, x := range slices.Concat(fresh, lingering) {
 		x.session = m.server.registry.find(x.ClientID)
 	}
-	return all
+	return fresh, lingering
+}
+
+func (l *link) hasMergers() bool {
+	l.members.mu.Lock()
+	defer l.members.mu.Unlock()
+	for _, d := range l.members.merging {
+		if d.Member == l.name {
+			return true
+		}
+	}
+	return false
 }
 
 // merge reports whether it is done. What was on its way to the sessions goes before their subscriptions, so
@@ -74,17 +94,56 @@ func (l *link) merge(all []*merger) bool {
 			subscriptions = append(subscriptions, &parcel{
 				ClientID: x.ClientID, Number: x.Heir.Number, Owner: x.session.owner(), Subscriptions: x.added,
 			})
-		} else if !l.finish(x) {
+		} else if !l.finish(x, nil) {
 			return false
 		}
 	}
 	if len(waiting) == 0 {
 		return true
 	}
-	peers := *l.members.peers.Load()
-	return l.echo(peers...) && every(waiting, l.moveQueue) &&
-		l.post(subscriptions...) == nil && l.echo(l.peer) &&
-		l.echo(peers...) && every(waiting, l.finish)
+	echoed := func(peers ...*peer) bool {
+		_, ok := l.echo(peers)
+		return ok
+	}
+	return echoed(*l.members.peers.Load()...) && every(waiting, l.moveQueue) &&
+		l.post(subscriptions...) == nil && echoed(l.peer) && l.finishAfterEcho(waiting)
+}
+
+// linger finishes the merges whose third members are back or removed, and empties the queues of the others.
+func (l *link) linger(all []*merger) bool {
+	isAway := func(name string) bool {
+		p := l.members.wantedPeer(name)
+		return p != nil && p.isAway()
+	}
+	var due []*merger
+	for _, x := range all {
+		if x.session == nil || !slices.ContainsFunc(x.awaits, isAway) {
+			due = append(due, x)
+		} else if !l.moveQueue(x) {
+			return false
+		}
+	}
+	return len(due) == 0 || l.finishAfterEcho(due)
+}
+
+// finishAfterEcho finishes merges when all has come that members have routed by the old filters.
+func (l *link) finishAfterEcho(all []*merger) bool {
+	away, ok := l.echo(*l.members.peers.Load())
+	return ok && every(all, func(x *merger) bool {
+		return l.finish(x, slices.DeleteFunc(slices.Clone(away), func(name string) bool { return !x.takesFrom(name) }))
+	})
+}
+
+// takesFrom reports whether a member may have messages for the session that the heir does not get by itself.
+func (x *merger) takesFrom(member string) bool {
+	return len(x.awaits) == 0 || slices.Contains(x.awaits, member)
+}
+
+// moves reports whether a delivery is one that the heir does not get by itself.
+func (x *merger) moves(d *delivery) bool {
+	matches := func(filter string) bool { return topics.Match(filter, d.msg.Topic) }
+	member, crossed := strings.CutPrefix(d.msg.Origin, MemberPrefix)
+	return d.group != nil || (len(x.awaits) == 0 || crossed && x.takesFrom(member)) && !slices.ContainsFunc(x.Heir.Filters, matches)
 }
 
 func every(all []*merger, step func(*merger) bool) bool {
@@ -116,19 +175,23 @@ func (x *merger) findAdded() {
 	x.session.mu.Lock()
 	defer x.session.mu.Unlock()
 	x.session.subscriptions.all(func(sub *subscription) {
-		if _, has := slices.BinarySearch(x.Heir.Filters, sub.filter); !has {
+		if !x.Heir.has(sub.filter) {
 			x.added = append(x.added, addedSubscription{sub.filter, sub.qos, sub.noLocal, sub.retainAsPublished, sub.id})
 		}
 	})
 }
 
-// finish moves the rest of a session's queue, and ends it.
-func (l *link) finish(x *merger) bool {
+// finish moves the rest of a session's queue, and ends it unless it awaits members.
+func (l *link) finish(x *merger, awaits []string) bool {
 	m, s := l.members, l.members.server
 	if !l.moveQueue(x) {
 		return false
 	}
 	if x.session != nil && l.goesOn(x) && !x.session.isOver() {
+		if len(awaits) > 0 {
+			l.beginLingering(x, awaits)
+			return true
+		}
 		if s.limited.allows() {
 			s.log.Info("session merged into that of another member", "client_id", x.ClientID, "member", l.name)
 		}
@@ -143,6 +206,20 @@ func (l *link) finish(x *merger) bool {
 	return true
 }
 
+func (l *link) beginLingering(x *merger, awaits []string) {
+	m := l.members
+	if m.server.limited.allows() {
+		m.server.log.Info("session merged into that of another member, but for messages that wait at members which are away",
+			"client_id", x.ClientID, "member", l.name, "away", awaits)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.merging[x.ClientID] == x.doubt {
+		x.Awaits = awaits
+		m.storeDoubt(x.doubt, nil)
+	}
+}
+
 // moveQueue moves what a session has now. A message leaves it when the member's queue has it.
 func (l *link) moveQueue(x *merger) bool {
 	until := uint64(math.MaxUint64)
@@ -151,8 +228,7 @@ func (l *link) moveQueue(x *merger) bool {
 		owner := x.session.owner()
 		var parcels []*parcel
 		for _, d := range list {
-			matches := func(filter string) bool { return topics.Match(filter, d.msg.Topic) }
-			if d.group != nil || !slices.ContainsFunc(x.Heir.Filters, matches) {
+			if x.moves(&d) {
 				parcels = append(parcels, parcelOf(x.Heir, owner, &d))
 			}
 		}
@@ -233,28 +309,40 @@ func (s *session) moved(list []delivery) {
 }
 
 // echo waits until members have handled what was posted to them, and all that they had queued for this one
-// by then has come. It reports whether the link has lasted.
-func (l *link) echo(peers ...*peer) bool {
+// by then has come. It returns the third members that it has given up on, and whether the link has lasted.
+func (l *link) echo(peers []*peer) (missing []string, ok bool) {
 	m, clock := l.members, l.members.server.clock
 	m.mu.Lock()
 	m.echoes = max(m.echoes+1, uint64(m.stampNow())) // higher than those of earlier runs
 	number := m.echoes
 	m.mu.Unlock()
 	var again [MaximumMembers]instant
-	return l.await(func() bool {
+	ok = l.await(func() bool {
 		done, now := true, clock.now()
+		missing = missing[:0]
 		for i, p := range peers {
 			m.mu.Lock()
-			came, away := p.echoed >= number, p.link == nil || p.link.stalled.Load()
+			came := p.echoed >= number
 			m.mu.Unlock()
-			if came || away && p != l.peer && now-l.began >= instant(mergePatience) {
-				continue
-			}
-			if done = false; !away && now >= again[i] {
-				again[i] = now + instant(echoInterval)
+			switch away := p.isAway(); {
+			case came:
+			case away && p != l.peer && now-l.began >= instant(mergePatience):
+				missing = append(missing, p.name)
+			case away || now < again[i]:
+				done = false
+			default:
+				done, again[i] = false, now+instant(echoInterval)
 				_ = p.post(&parcel{Echo: number}) // it is asked for again
 			}
 		}
 		return done
 	})
+	return missing, ok
+}
+
+// isAway reports whether the member cannot answer an echo.
+func (p *peer) isAway() bool {
+	p.members.mu.Lock()
+	defer p.members.mu.Unlock()
+	return p.link == nil || p.link.stalled.Load()
 }

@@ -166,25 +166,149 @@ func TestMergedMessagesComeBeforeNewOnes(t *testing.T) {
 	})
 }
 
-func TestMergeWaitsForAThirdMemberOnlyAWhile(t *testing.T) {
-	for away, want := range map[time.Duration][]string{5 * time.Second: {"at a", "at c"}, time.Minute: {"at a"}} {
-		t.Run(away.String(), func(t *testing.T) {
+// The client gets all else meanwhile, and nothing twice that was published at the other two.
+func TestMergeLosesNothingOfAThirdMemberThatIsAway(t *testing.T) {
+	for name, meanwhile := range map[string]func(*mesh){
+		"nothing happens":       func(*mesh) {},
+		"the stand-in restarts": func(m *mesh) { m.crash("a") },
+		"the third restarts":    func(m *mesh) { m.crash("c") },
+	} {
+		t.Run(name, func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b", "c")
-				m.standIn().Close()
-				m.wire("a", "c").cut()
-				publish(t, m.at("a"), "new", "at a", 2, false)
-				publish(t, m.at("c"), "new", "at c", 2, false)
-				m.wire("a", "b").mend()
-				if advance(away); away < time.Minute {
-					m.wire("a", "c").mend()
-					advance(time.Second)
+				m := mergeWithoutThird(t)
+				c := m.durable("b", "x")
+				expectByTopic(t, c, map[string][]string{"new": {"at a"}})
+				meanwhile(m)
+				advance(5 * time.Second)
+				for _, name := range []string{"a", "b"} {
+					publish(t, m.at(name), "new", "later at "+name, 2, false)
+					expectByTopic(t, c, map[string][]string{"new": {"later at " + name}})
 				}
+				m.wire("a", "c").mend()
+				advance(3 * time.Second)
 				m.expectSessionAt("x", "b")
-				expectByTopic(t, m.durable("b", "x"), map[string][]string{"new": want})
+				expectByTopic(t, c, map[string][]string{"new": {"at c"}})
+				m.expectAccounted()
 			})
 		})
 	}
+}
+
+// mergeWithoutThird lets a merge go as far as it can while c has a message for it, and cannot reach the stand-in.
+func mergeWithoutThird(t *testing.T) *mesh {
+	m := newMesh(t, "a", "b", "c")
+	m.standIn().Close()
+	m.wire("a", "c").cut()
+	publish(t, m.at("a"), "new", "at a", 2, false)
+	publish(t, m.at("c"), "new", "at c", 2, false)
+	m.wire("a", "b").mend()
+	advance(time.Minute)
+	return m
+}
+
+func TestMergeEndsWhenTheThirdMemberIsRemoved(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := mergeWithoutThird(t)
+		m.expectSessionAt("x", "a", "b")
+		if err := m.at("a").Members().Remove("c"); err != nil {
+			t.Fatal(err)
+		}
+		advance(time.Second)
+		m.expectSessionAt("x", "b")
+	})
+}
+
+// The client's member is away, and then its stand-in is, too. The second stand-in is merged into the first,
+// which is merged into the oldest session.
+func TestMergeIntoASessionThatIsMergedItself(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b", "c")
+		offline(t, m.at("c"), durable("x"), "c", 2)
+		m.wire("a", "c").cut()
+		m.wire("b", "c").cut()
+		offline(t, m.at("b"), durable("x"), "b", 2)
+		m.wire("a", "b").cut()
+		offline(t, m.at("a"), durable("x"), "a", 2)
+		for _, name := range m.names {
+			publish(t, m.at(name), name, "kept", 2, false)
+		}
+		m.wire("a", "b").mend()
+		advance(time.Second) // a waits for c
+		m.wire("b", "c").mend()
+		advance(2 * time.Second)
+		m.wire("a", "c").mend()
+		advance(20 * time.Second)
+		m.expectSessionAt("x", "c")
+		publish(t, m.at("c"), "a", "afterwards", 2, false)
+		expectByTopic(t, m.durable("c", "x"), map[string][]string{"a": {"kept", "afterwards"}, "b": {"kept"}, "c": {"kept"}})
+	})
+}
+
+func TestUnsubscribeHoldsAfterAMerge(t *testing.T) {
+	leave := func(c *mqtttest.Client, filter string) *mqtttest.Client {
+		c.Send(&packets.Unsubscribe{PacketID: 1, Filters: []string{filter}})
+		mqtttest.Expect[*packets.Unsuback](c)
+		return c
+	}
+	for name, tc := range map[string]struct {
+		before, during func(m *mesh, atStandIn *mqtttest.Client)
+		want           []string
+	}{
+		"at the stand-in": {before: func(_ *mesh, c *mqtttest.Client) { leave(c, "old") }, want: []string{"new"}},
+		"and both restart": {before: func(m *mesh, c *mqtttest.Client) {
+			leave(c, "old")
+			advance(time.Second)
+			m.crash("a")
+			m.crash("b")
+		}, want: []string{"new"}},
+		"and it connects again": {before: func(m *mesh, c *mqtttest.Client) {
+			leave(c, "old").Close()
+			m.durable("a", "x")
+		}, want: []string{"new"}},
+		"and it subscribes again there": {before: func(_ *mesh, c *mqtttest.Client) { leave(c, "old").Subscribe("old", 2) }, want: []string{"old", "new"}},
+		"and it subscribes again at the heir": {before: func(m *mesh, c *mqtttest.Client) {
+			leave(c, "old").Close()
+			advance(time.Second)
+			offline(m.t, m.at("b"), durable("x"), "old", 2)
+		}, want: []string{"old", "new"}},
+		"at the heir": {during: func(m *mesh, _ *mqtttest.Client) { leave(m.durable("b", "x"), "new").Close() }, want: []string{"old"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMesh(t, "a", "b", "c")
+				c := m.standIn()
+				if tc.before != nil {
+					tc.before(m, c)
+				}
+				m.wire("a", "c").cut() // the merge waits for it
+				m.wire("a", "b").mend()
+				if advance(4 * time.Second); tc.during != nil {
+					tc.during(m, c)
+				}
+				m.wire("a", "c").mend()
+				advance(time.Second)
+				m.expectSessionAt("x", "b")
+				for _, topic := range []string{"old", "new"} {
+					publish(t, m.at("b"), topic, topic, 1, false)
+				}
+				expectAcross(t, m.durable("b", "x"), tc.want...)
+			})
+		})
+	}
+}
+
+func TestMergeKeepsToTheLimitOfSubscriptions(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Capabilities.MaximumSubscriptionsPerClient = 3 }, "a", "b")
+		offline(t, m.at("b"), durable("x"), "other", 1)
+		m.standIn().Subscribe("one too many", 1)
+		m.wire("a", "b").mend()
+		m.expectSessionAt("x", "b")
+		for _, topic := range []string{"other", "old", "new", "one too many"} {
+			publish(t, m.at("b"), topic, topic, 1, false)
+		}
+		expectAcross(t, m.durable("b", "x"), "other", "old", "new")
+	})
 }
 
 func TestDurableSessionsOnBothSidesOfACutAreMerged(t *testing.T) {

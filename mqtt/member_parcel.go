@@ -80,7 +80,7 @@ func (l *link) unpack(in *inbound, pub *publication) {
 	if in.noted = 0; pub.topic != topicParcel || json.Unmarshal(head, x) != nil {
 		return
 	}
-	sess := m.server.registry.find(x.ClientID)
+	sess, ended := m.server.registry.find(x.ClientID), l.parcelCame(x.ClientID, in.now)
 	if sess != nil && (sess.peer != nil || sess.collector != nil || sess.number() != x.Number || !sess.giveTo(x.Owner)) {
 		sess = nil
 	}
@@ -97,7 +97,7 @@ func (l *link) unpack(in *inbound, pub *publication) {
 		m.mu.Unlock()
 	case topics.ValidName(x.Topic) != nil:
 		if sess != nil {
-			sess.adopt(x.Subscriptions, in.changes(""))
+			sess.adopt(x.Subscriptions, ended, in.changes(""))
 		}
 	case sess == nil:
 		in.traffic.matched++
@@ -122,12 +122,23 @@ func (s *session) clientMayGet(topic string) bool {
 	return check == nil || (*check)(topic)
 }
 
-// adopt makes the subscriptions that another member has granted to the session's client.
-func (s *session) adopt(all []addedSubscription, changes *storeChanges) {
-	server, c := s.server, s.current()
+// adopt makes the subscriptions that another member has granted to the session's client, unless that has
+// ended them since or they exceed its limit.
+func (s *session) adopt(all []addedSubscription, ended unsubscribed, changes *storeChanges) {
+	server, c, quota := s.server, s.current(), s.subscriptionQuota(len(all))
 	for _, x := range all {
 		old := s.subscriptionTo(x.Filter)
-		if x.QoS > 2 || topics.ValidFilter(x.Filter) != nil || old != nil && old.qos >= x.QoS || s.claimExclusive(x.Filter) != nil {
+		if _, is := ended[x.Filter]; is || x.QoS > 2 || topics.ValidFilter(x.Filter) != nil || old != nil && old.qos >= x.QoS {
+			continue
+		}
+		err := quota.take(x.Filter)
+		if err == nil {
+			err = s.claimExclusive(x.Filter)
+		}
+		if err != nil {
+			if server.limited.allows() {
+				server.log.Warn("a subscription that the client made at another member is dropped", "client_id", s.clientID, "filter", x.Filter, "err", err)
+			}
 			continue
 		}
 		wanted := packets.Subscription{Filter: x.Filter, NoLocal: x.NoLocal, RetainAsPublished: x.RetainAsPublished, RetainHandling: 2}
