@@ -12,6 +12,7 @@ import (
 type lifeEvent struct {
 	Event    string    `json:"event" enum:"connected,disconnected,subscribed,unsubscribed,session_expired"`
 	At       time.Time `json:"at"`
+	Member   string    `json:"member,omitzero" doc:"The member that has the client, where several share the load."`
 	ClientID string    `json:"client_id"`
 	Username string    `json:"username,omitzero"`
 	Remote   string    `json:"remote,omitzero"`

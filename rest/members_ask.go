@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -15,6 +16,8 @@ type MemberQuestion struct {
 	URI    string `json:"uri"`
 	Accept string `json:"accept,omitempty"`
 	Scope  Scope  `json:"scope"` // of whoever asks; more than ScopeRead is never granted
+	// Who says for the log who asks, and at which member.
+	Who string `json:"who,omitempty"`
 	// Alone has the member answer for itself, where it would else ask all the others.
 	Alone bool `json:"alone,omitempty"`
 }
@@ -31,7 +34,8 @@ func (h *Handler) isForOther(r *http.Request) bool {
 // askMember has another member answer a request. Changes are not passed on: they belong in the audit log
 // of the member that makes them, under a login that it knows.
 func (h *Handler) askMember(w *response, r *http.Request, who *identity) {
-	q := MemberQuestion{URI: r.URL.RequestURI(), Accept: r.Header.Get("Accept"), Scope: passedScope(who)}
+	q := h.questionOf(who, r.URL.RequestURI())
+	q.Accept = r.Header.Get("Accept")
 	if r.Method != http.MethodGet {
 		h.refuse(w, r, &refusal{http.StatusForbidden, "only questions are passed on to another member: make changes at its own management API"})
 		return
@@ -49,6 +53,11 @@ func (h *Handler) askMember(w *response, r *http.Request, who *identity) {
 	default:
 		h.refuse(w, r, &refusal{http.StatusBadGateway, omission{member, err.Error()}.text()})
 	}
+}
+
+// questionOf returns a question as it is passed on.
+func (h *Handler) questionOf(who *identity, uri string) MemberQuestion {
+	return MemberQuestion{URI: uri, Scope: passedScope(who), Who: who.name + " at member " + h.ownName()}
 }
 
 // passedScope is what a login may read at other members; "": nothing.
@@ -83,7 +92,7 @@ func (w *passedAnswer) Write(b []byte) (int, error) {
 
 // AnswerMember answers a question that another member has passed on. The caller knows that it is a member.
 func (h *Handler) AnswerMember(ctx context.Context, q MemberQuestion, w http.ResponseWriter) {
-	who := &identity{alone: q.Alone}
+	who := &identity{name: cmp.Or(q.Who, "another member"), alone: q.Alone}
 	if ScopeRead.includes(q.Scope) {
 		who.scopes = []Scope{q.Scope}
 	}

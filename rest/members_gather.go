@@ -45,7 +45,8 @@ func (h *Handler) otherMembers(ctx context.Context) (names []string) {
 
 // askAlone has a member, which may be this one, answer for itself, with the rights of whoever asks here.
 func (h *Handler) askAlone(ctx context.Context, member, uri string, w *memberReply) error {
-	q := MemberQuestion{URI: "/api/v1" + uri, Scope: passedScope(identityOf(ctx)), Alone: true}
+	q := h.questionOf(identityOf(ctx), "/api/v1"+uri)
+	q.Alone = true
 	if member == h.ownName() {
 		h.AnswerMember(ctx, q, w)
 	} else if err := h.options.AskMember(ctx, member, q, w); err != nil {

@@ -88,11 +88,12 @@ type eventsInput struct {
 func (h *Handler) streamOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "streamEvents", method: http.MethodGet, path: "/events", scope: ScopeInspect, tag: "streams",
-		summary: "Watch clients come and go", about: streamAbout,
+		summary: "Watch clients come and go",
+		about:   streamAbout + " It covers all members that share the load; an event \"partial\" names a member whose events are missing until it is back, and the reason.",
 	}, typeSchema[lifeEvent](a), h.streamEvents)
 	registerStream(a, operation{
 		id: "streamMessages", method: http.MethodGet, path: "/messages", scope: ScopeRead, tag: "streams",
-		summary: "Watch messages", about: streamAbout,
+		summary: "Watch messages", about: streamAbout + " Where several members share the load it has the messages of all, but only its own $SYS topics.",
 	}, typeSchema[receivedView](a), h.streamMessages)
 }
 
@@ -114,13 +115,22 @@ func registerStream[I any](a huma.API, op operation, data *huma.Schema, f func(c
 	huma.Register(a, described, f)
 }
 
-func (h *Handler) streamEvents(_ context.Context, in *eventsInput) (*huma.StreamResponse, error) {
+func (h *Handler) streamEvents(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
+	own := h.ownName()
 	return h.stream(func(f *feed) (stop func(), err error) {
 		h.life.join(f)
-		return func() { h.life.leave(f) }, nil
+		stopOthers := h.eventsOfOthers(ctx, in, f)
+		return func() {
+			stopOthers()
+			h.life.leave(f)
+		}, nil
 	}, nil, func(e *feedEvent) bool {
 		life, ok := e.data.(lifeEvent)
-		return ok && (in.ClientID == "" || life.ClientID == in.ClientID) && (len(in.Event) == 0 || slices.Contains(in.Event, life.Event))
+		if ok && life.Member == "" {
+			life.Member = own
+			e.data = life
+		}
+		return !ok || (in.ClientID == "" || life.ClientID == in.ClientID) && (len(in.Event) == 0 || slices.Contains(in.Event, life.Event))
 	})
 }
 

@@ -40,4 +40,8 @@ func TestMembers(t *testing.T) {
 	p.see(".trouble", "Member b does not answer")
 	p.fill("Member", "a")
 	p.see("main", "Not found so far")
+	p.open("#/topics?topic=orders")
+	p.see("main", "the messages of all members")
+	p.open("#/topics?topic=$SYS/%23")
+	p.see("main", "the messages of member a")
 }

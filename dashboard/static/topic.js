@@ -1,10 +1,10 @@
 // One topic, or all that a filter matches: its messages as they come, and who gets
 // them.
 
-import { every, get, listenWhileVisible, send } from './api.js';
+import { every, get, listenWhileVisible, member, send } from './api.js';
 import { Chart } from './chart.js';
 import { ask, attempt } from './dialog.js';
-import { h, put } from './dom.js';
+import { h, put, say } from './dom.js';
 import { clientLink } from './facts.js';
 import { count, counted, now, timeOfDay, visible } from './format.js';
 import { keptOf } from './kept.js';
@@ -19,6 +19,15 @@ const perSecond = 20;
 const longestInURL = 8000; // what every server and proxy takes: RFC 9110, 4.1
 
 /**
+ * Says whose messages these are, where several brokers share the load. The stream comes from the one that serves the page.
+ * @param {string} filter
+ */
+function scopeOf(filter) {
+  return /^\$SYS(\/|$)/.test(filter) ? `These are the messages of member ${member.own}: each member shows its $SYS in its own dashboard.`
+    : `These are the messages of all members. “Who listens” is about member ${member.shown} alone.`;
+}
+
+/**
  * @param {string} filter
  * @param {AbortSignal} signal
  * @param {import('./main.js').View['may']} may
@@ -30,6 +39,7 @@ export function watchTopic(filter, signal, may) {
   chart.element.hidden = true;
   const list = h('ol', { class: 'history', 'aria-label': 'Messages' });
   const state = h('p', { class: 'quiet', role: 'status' }, 'Waiting for messages …');
+  const whose = h('p', { class: 'quiet', hidden: true });
   const properties = h('p', { class: 'quiet' });
   const readers = h('div', {}, '…');
   /** @type {Message[]} */
@@ -83,6 +93,8 @@ export function watchTopic(filter, signal, may) {
 
   every(5000, signal, async () => {
     const found = await get('subscriptions', { [many ? 'filter' : 'topic']: filter, limit: 20 }, signal);
+    whose.hidden = !member.own; // it may not be known yet when the page opens
+    say(whose, member.own && scopeOf(filter));
     const others = found.subscriptions.filter((/** @type {any} */ s) => !s.inline);
     put(readers, others.length === 0 ? h('p', { class: 'quiet' }, many ? 'Nobody subscribes to exactly this filter.' : 'Nobody. Messages on this topic go to no client.')
       : h('ul', { class: 'plain-list' }, others.map((/** @type {import('./types.js').Subscription} */ s) => h('li', {},
@@ -101,7 +113,7 @@ export function watchTopic(filter, signal, may) {
   };
   return h('div', {},
     h('section', { class: 'card' },
-      h('h2', { class: 'id' }, visible(filter)), state, payload.element, properties,
+      h('h2', { class: 'id' }, visible(filter)), whose, state, payload.element, properties,
       h('div', { class: 'actions' },
         !many && may('publish') && h('a', { class: 'button', href: to(['try'], { topic: filter }) }, 'Publish here'),
         may('admin') && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Write a rule'),

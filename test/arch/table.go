@@ -67,7 +67,7 @@ var doors = []door{
 	{packages: "metrics", may: core, modules: []string{"**"}},
 	{packages: "dashboard", may: []string{"internal/manual", "mqtt", "rest"}, modules: []string{"github.com/klauspost/compress/gzhttp"}},
 	{packages: "rest/adapt", may: append([]string{"hooks/auth", "hooks/auth/passwd", "hooks/bridge", "hooks/limits", "hooks/rules", "internal/ruleview", "rest"}, core...)},
-	{packages: "rest", may: append([]string{"internal/client", "internal/quote", "internal/ratelimit", "internal/textfile", "internal/wholefile"}, core...), modules: []string{"**"}},
+	{packages: "rest", may: append([]string{"internal/client", "internal/quote", "internal/ratelimit", "internal/retry", "internal/textfile", "internal/wholefile"}, core...), modules: []string{"**"}},
 
 	// The program: each room imports only those below it.
 	{packages: "cmd/linnet", may: []string{"cmd/linnet/internal/commands"}},

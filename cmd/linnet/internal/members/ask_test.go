@@ -250,6 +250,25 @@ func TestTraceAcrossMembers(t *testing.T) {
 	}
 }
 
+func TestEventsAndMessagesOfAllMembers(t *testing.T) {
+	t.Parallel()
+	a, b, c := manage(t)
+	var events *bufio.Reader
+	for _, m := range []*managed{a, b} {
+		c.await(t, "the event", func() bool {
+			_, events = a.open(t, a.token, "GET /api/v1/events?event=subscribed,unsubscribed")
+			m.client(t, "at-"+m.name, "orders")
+			return seeEvent(t, events, `"event":"subscribed"`, `"member":"`+m.name+`"`, `"client_id":"at-`+m.name+`"`)
+		})
+	}
+	_, messages := c.open(t, c.token, "GET /api/v1/messages?filter=news")
+	seeEvent(t, messages, "event: ready")
+	b.client(t, "pub").Send(&packets.Publish{Topic: "news", QoS: 1, PacketID: 1})
+	seeEvent(t, messages, `"topic":"news"`)
+	b.server.Close()
+	seeEvent(t, events, "event: partial")
+}
+
 // The member is linked and reports, but its answer does not come.
 func TestAnswerThatHangs(t *testing.T) {
 	t.Parallel()
