@@ -49,9 +49,25 @@ func placeAcrossMembers() {
 		if !atOtherMember.MatchString(clientID) {
 			return s.Conn(t)
 		}
-		other, _ := secondMembers.LoadOrStore(s, sync.OnceValue(func() *mqtttest.Server { return addMember(t, s) }))
-		b := other.(func() *mqtttest.Server)()
+		b := ofPublishers(t, s)
 		return settledConn{b.Conn(t), s.Members(), b.Members()}
+	}
+}
+
+// ofPublishers returns the server to which the publishers of s connect.
+func ofPublishers(t testing.TB, s *mqtttest.Server) *mqtttest.Server {
+	if os.Getenv(acrossMembers) == "" {
+		return s
+	}
+	other, _ := secondMembers.LoadOrStore(s, sync.OnceValue(func() *mqtttest.Server { return addMember(t, s) }))
+	return other.(func() *mqtttest.Server)()
+}
+
+// hookPublishers adds a hook to that server.
+func hookPublishers(t *testing.T, s *mqtttest.Server, hook any) {
+	t.Helper()
+	if err := ofPublishers(t, s).AddHook(hook, nil); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -81,7 +97,10 @@ func addMember(t testing.TB, a *mqtttest.Server) *mqtttest.Server {
 	var linked sync.WaitGroup
 	t.Cleanup(linked.Wait)
 	o := a.Options()
-	o.Store, o.Members = nil, &mqtt.MembersOptions{Name: "b", Others: []string{a.Members().Name()}}
+	o.Members = &mqtt.MembersOptions{Name: "b", Others: []string{a.Members().Name()}}
+	if o.Store != nil {
+		o.Store = newDisk().store(t.(*testing.T))
+	}
 	b := mqtttest.NewServerWith(t, &o)
 	if err := a.Members().Add("b"); err != nil {
 		t.Fatal(err)
@@ -95,17 +114,14 @@ func addMember(t testing.TB, a *mqtttest.Server) *mqtttest.Server {
 
 // notAcrossMembers are the tests of the specification that do not run that way.
 var notAcrossMembers = []string{
-	// Its hook holds up the goroutine that retains a message, which is the reader of the link. SUBACKs wait for that.
+	// Its hook holds up the goroutine that retains a message, which is the reader of the link, and SUBACKs wait
+	// for that. TestRetainedAtTheMomentOfSubscribe has the same race.
 	"TestRetainedStoredWhileSubscribing",
-	// It expects the refusal of a large packet from the server whose memory is spent.
+	// It expects the refusal of a large packet from the publisher's member, and each member has its own memory.
 	"TestMemoryBudget",
-	// Its publisher must be at the server whose disk the next one gets.
-	"TestRetainedMessageOf31OutlivesTheServer",
 	// They expect the publisher's member to know at once that a queue is full or has room, which takes a moment.
 	// TestFullQueueAtAMemberRefusesPublishers is their counterpart.
 	"TestRejectPublish", "TestRejectPublishForSharedSubscription",
-	// Their hooks must see the publisher, and the second member has none: a hook belongs to one server.
-	"TestIdentifierIsFreeAfterRefusal", "TestRetainedAtTheMomentOfSubscribe",
 }
 
 // The tests of the specification that have such clients run once more, in a process of their own: those of

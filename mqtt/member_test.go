@@ -364,6 +364,33 @@ func TestRidersKeepTheirPayloads(t *testing.T) {
 	})
 }
 
+// The memory of messages that ride is used again while the first of them still wait for their answers.
+func TestManyRidersKeepTheirPayloads(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		sub, pub := m.clean("b", "sub"), m.clean("a", "pub")
+		sub.Subscribe("t", 1)
+		var want []string
+		send := func(n int) {
+			for range n {
+				want = append(want, fmt.Sprintf("%0*d", 1+len(want)*7%4000, len(want)))
+				pub.Send(qos1(uint16(len(want)), "t", want[len(want)-1]))
+			}
+			synctest.Wait()
+		}
+		send(200)
+		m.wire("a", "b").silence()
+		send(200)
+		advance(time.Millisecond)
+		want = append(want, "stored") // and so are those that ride
+		publish(t, m.at("a"), "t", "stored", 2, false)
+		send(200)
+		advance(4 * time.Second)
+		m.wire("a", "b").mend()
+		expectAcross(t, sub, want...)
+	})
+}
+
 func TestWillIsStoredForAMember(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")

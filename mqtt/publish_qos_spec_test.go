@@ -240,7 +240,8 @@ func TestExpiryDoesNotBreakTheFlow(t *testing.T) {
 // [MQTT-4.3.3-9]
 func TestIdentifierIsFreeAfterRefusal(t *testing.T) {
 	t.Parallel()
-	s := mqtttest.NewServer(t, refuseBad{})
+	s := mqtttest.NewServer(t)
+	hookPublishers(t, s, refuseBad{})
 	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
 	c.Subscribe("t", 2)
 	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))

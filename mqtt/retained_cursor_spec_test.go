@@ -91,8 +91,6 @@ type subscribeAmid struct {
 	server *mqtt.Server
 }
 
-func (h *subscribeAmid) Attach(s *mqtt.Server) { h.server = s }
-
 func (h *subscribeAmid) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 	if string(pk.Payload) != "new" {
 		return pk, nil
@@ -109,7 +107,8 @@ func (h *subscribeAmid) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets
 func TestRetainedAtTheMomentOfSubscribe(t *testing.T) {
 	t.Parallel()
 	overVersions(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServer(t, new(subscribeAmid))
+		s := mqtttest.NewServer(t)
+		hookPublishers(t, s, &subscribeAmid{s.Server})
 		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
 		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 		pub.Publish("t", "old", 1, true)
