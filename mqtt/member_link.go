@@ -92,6 +92,15 @@ func (c *Client) isLink() bool {
 	return sess != nil && sess.peer != nil
 }
 
+// fewMessages is up to how many messages for each receiver the writes cost more than all the rest.
+const fewMessages = 8
+
+// leavesWrites reports whether the router leaves the writing to its many receivers to other cores. The
+// reader of a link does, since all messages of a member wait for that one goroutine.
+func (r *router) leavesWrites() bool {
+	return r.self != nil && r.self.peer != nil && int(r.traffic.matched) <= fewMessages*len(r.touched)
+}
+
 // ofLinks are the hooks that concern a link. Those that decide about a message, change it or count it
 // have run where it was published.
 func (set *hookSet) ofLinks() *hookSet {

@@ -40,7 +40,7 @@ func (r *router) flushIfLarge(c *Client) {
 func (r *router) flush() {
 	r.endBoarding()
 	if len(r.touched) >= jointReceivers && !r.lent { // a goroutine that writes for others copies lent payloads
-		r.server.joint.flush(r.server, r.touched)
+		r.server.joint.flush(r.server, r.touched, r.leavesWrites())
 	} else {
 		flushEach(r.touched, r)
 	}
@@ -135,8 +135,8 @@ const (
 )
 
 // flush gets the clients' queues written, by the caller or by an active writer.
-// It uses the slice.
-func (j *jointFlush) flush(s *Server, clients []*Client) {
+// It uses the slice. A caller that is urgent starts a writer instead of being one.
+func (j *jointFlush) flush(s *Server, clients []*Client, urgent bool) {
 	if j.full() {
 		flushEach(clients, nil)
 		return
@@ -148,7 +148,7 @@ func (j *jointFlush) flush(s *Server, clients []*Client) {
 			n++
 		}
 	}
-	if budget := j.add(clients[:n]); budget > 0 && j.write(budget) && !s.spawn(j.writeAll) {
+	if budget := j.add(clients[:n]); budget > 0 && (urgent || j.write(budget)) && !s.spawn(j.writeAll) {
 		j.writeAll() // the server stops; what was sent before is to arrive
 	}
 }

@@ -70,7 +70,7 @@ func TestJointFlush(t *testing.T) {
 			}
 			j.list = append(j.list, others...)
 			clients, ends := listedClients(t, s, jointReceivers)
-			j.flush(s, append(clients, others...))
+			j.flush(s, append(clients, others...), false)
 			if tc.busy && !tc.full {
 				if len(j.list) != jointReceivers {
 					t.Fatalf("%d are listed", len(j.list))

@@ -15,7 +15,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"runtime/pprof"
 	"sync"
 	"syscall"
 	"time"
@@ -42,7 +41,7 @@ func start(name, link string) (*broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &broker{cmd: exec.CommandContext(context.Background(), self, "-broker", name, "-profile", *profile, link)} //nolint:gosec // this program
+	b := &broker{cmd: exec.CommandContext(context.Background(), self, "-broker", name, link)} //nolint:gosec // this program
 	b.cmd.Stderr = os.Stderr
 	if b.in, err = b.cmd.StdinPipe(); err != nil {
 		return nil, err
@@ -65,11 +64,14 @@ func (b *broker) stop() {
 	_ = b.cmd.Wait() // it has said what went wrong
 }
 
-func (b *broker) processorTime() (d time.Duration, err error) {
-	if _, err = fmt.Fprintln(b.in); err == nil {
-		_, err = fmt.Fscanln(b.out, (*int64)(&d))
+func (b *broker) processorTime() (time.Duration, error) { return b.ask("") }
+
+// ask sends a line for followProfile.
+func (b *broker) ask(line string) (processorTime time.Duration, err error) {
+	if _, err = fmt.Fprintln(b.in, line); err == nil {
+		_, err = fmt.Fscanln(b.out, (*int64)(&processorTime))
 	}
-	return d, err
+	return processorTime, err
 }
 
 // serve is the other end of that.
@@ -88,7 +90,6 @@ func serve(name, dial string) error {
 	o := &mqtt.Options{Store: store, Hooks: []any{new(auth.AllowHook)}, Listeners: []mqtt.Listener{clients}}
 	if other, ok := map[string]string{"a": "b", "b": "a"}[name]; ok {
 		o.Members = &mqtt.MembersOptions{Name: name, Others: []string{other}}
-		defer writeProfiles(name)()
 	}
 	links, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -105,6 +106,9 @@ func serve(name, dial string) error {
 	linking.Go(func() { _ = link(s.Members(), links, dial) }) // without it the load fails
 	_, _ = fmt.Fprintln(os.Stdout, clients.Address(), links.Addr())
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		if err := followProfile(in.Text()); err != nil {
+			return err
+		}
 		var use syscall.Rusage
 		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {
 			return err
@@ -140,25 +144,4 @@ func link(m *mqtt.Members, links net.Listener, dial string) error {
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}}, MinVersion: tls.VersionTLS13}
 	return m.ServeAccepted(tls.Server(listeners.Beneath(conn), config), nil)
-}
-
-// writeProfiles begins the profiles, if they are asked for, and returns what ends them.
-func writeProfiles(name string) (end func()) {
-	if *profile == "" {
-		return func() {}
-	}
-	create := func(kind string) io.Writer {
-		f, err := os.Create(*profile + name + "." + kind)
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "members:", err)
-			return io.Discard
-		}
-		return f
-	}
-	runtime.SetMutexProfileFraction(1)
-	_ = pprof.StartCPUProfile(create("cpu")) // it is the only one
-	return func() {
-		pprof.StopCPUProfile()
-		_ = pprof.Lookup("mutex").WriteTo(create("mutex"), 0) // pprof says so if it is incomplete
-	}
 }

@@ -2,7 +2,7 @@
 
 // Members measures the processor time that a message costs one broker, and two members when it goes from
 // one to the other over TLS, in alternating runs. From that it computes how much more load several members
-// carry than one broker.
+// carry than one broker, and up to how many cores the one link of a pair keeps up.
 //
 //	go run ./bench/members
 package main
@@ -21,7 +21,7 @@ var (
 	rounds  = flag.Int("rounds", 3, "runs of each load; the median counts")
 	period  = flag.Duration("period", time.Second, "how long one run takes")
 	only    = flag.Int("load", -1, "run only the load in this row, counted from 0")
-	profile = flag.String("profile", "", "write the members' processor and mutex profiles to files that begin with this")
+	profile = flag.String("profile", "", "keep the members' processor and mutex profiles, of the last load, in this `folder`")
 	role    = flag.String("broker", "", "be one of the brokers (the benchmark starts them)")
 )
 
@@ -45,18 +45,27 @@ func main() {
 	}
 }
 
-// cost is processor time for a message in microseconds.
-type cost struct{ alone, from, to float64 }
+// cost is processor time for a message in microseconds. reader is the part of to that the link's reader takes.
+type cost struct{ alone, from, to, reader float64 }
 
 // growth is how many times the load of one broker n members carry, if publishers and subscribers are spread
 // evenly. copies is what a member's work is multiplied by for keeping copies of it.
-func (c cost) growth(n, copies float64) float64 {
-	return n * c.alone / (copies*c.alone + (n-1)/n*(c.from+c.to-c.alone))
+func (c cost) growth(n, copies float64) float64 { return n * c.alone / c.atMember(n, copies) }
+
+// atMember is the time that each of n members takes for each message that is published there.
+func (c cost) atMember(n, copies float64) float64 {
+	return copies*c.alone + (n-1)/n*(c.from+c.to-c.alone)
 }
+
+// linkRate is how many messages a link carries in a microsecond, in each direction, when its reader has a core.
+func (c cost) linkRate() float64 { return 1 / c.reader }
+
+// cores is how many cores each of n members keeps busy at that rate. A link carries an nth of what is published at a member.
+func (c cost) cores(n float64) float64 { return n * c.linkRate() * c.atMember(n, 1) }
 
 func report(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "us a message\tone broker\tpublisher's member\tsubscriber's\tmore\tgrowth: 3\t5\t9 members")
+	_, _ = fmt.Fprintln(w, "us a message\tone broker\tpublisher's member\tsubscriber's\tmore\tgrowth: 3\t5\t9 members\ta link is full at: 1000/s\tcores in each of 3\t5\t9")
 	for i, l := range loads {
 		if *only >= 0 && i != *only {
 			continue
@@ -65,10 +74,11 @@ func report(out io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.1f\t%.1f\t%.1f\n",
-			l.name, c.alone, c.from, c.to, c.from+c.to-c.alone, c.growth(3, 1), c.growth(5, 1), c.growth(9, 1))
+		_, _ = fmt.Fprintf(w, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.1f\t%.1f\t%.1f\t%.0f\t%.0f\t%.0f\t%.0f\n",
+			l.name, c.alone, c.from, c.to, c.from+c.to-c.alone, c.growth(3, 1), c.growth(5, 1), c.growth(9, 1),
+			1000*c.linkRate(), c.cores(3), c.cores(5), c.cores(9))
 		if l.durable { // not measured: that each of two followers takes half of the leader's time
-			_, _ = fmt.Fprintf(w, "  computed for three disks each\t\t\t\t\t%.1f\t%.1f\t%.1f\n", c.growth(3, 2), c.growth(5, 2), c.growth(9, 2))
+			_, _ = fmt.Fprintf(w, "  computed for three disks each\t\t\t\t\t%.1f\t%.1f\t%.1f\t\t\t\t\n", c.growth(3, 2), c.growth(5, 2), c.growth(9, 2))
 		}
 	}
 	return w.Flush() // which is when it writes
@@ -97,7 +107,8 @@ func measure(l load) (cost, error) {
 		}
 		alone, from, to = append(alone, one[0]), append(from, two[0]), append(to, two[1])
 	}
-	return cost{median(alone), median(from), median(to)}, nil
+	share, err := readerShare(l, brokers[1], brokers[2])
+	return cost{median(alone), median(from), median(to), share * median(to)}, err
 }
 
 func median(values []float64) float64 {
