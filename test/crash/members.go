@@ -179,6 +179,7 @@ func (m *Members) isLinked(ctx context.Context, i int, drained bool) error {
 // memberStatus is what one member says of another, or of itself.
 type memberStatus struct {
 	Name, State string
+	Intake      bool
 	Link        struct {
 		Filters    int
 		Waiting    int `json:"waiting_messages"`

@@ -36,10 +36,15 @@ func membersWithManyFilters(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		down, slowest := began, time.Duration(0) // down: when its API last did not answer
+		down, answers, slowest := began, false, time.Duration(0) // down: when its API last did not answer
 		m.awaitFilters(t, b, sessions, func() {
-			if _, err := m.status(t.Context(), victim); err != nil {
-				down = time.Now()
+			if !answers { // a question waits while the store is loaded, and that wait is part of the start
+				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+				_, err := m.status(ctx, victim)
+				if cancel(); err != nil {
+					down = time.Now()
+				}
+				answers = err == nil
 			}
 			id := clientAt(len(owed) * 7919 % sessions)
 			owed, slowest = append(owed, id), max(slowest, command(t, publisher, id))

@@ -19,7 +19,8 @@ func TestMembers(t *testing.T) {
 	t.Run("roaming", func(t *testing.T) { membersHold(t, planMembers(t, &Members{Clustered: true, Roaming: true}), many) })
 	t.Run("full disk", membersWithFullDisks)
 	t.Run("slow disk", membersWithSlowDisks)
-	t.Run("upgrade", membersAreUpgraded)
+	t.Run("two releases", membersOfTwoReleases)
+	t.Run("kafka", membersTakeOverKafka)
 	t.Run("million", membersWithManyFilters)
 }
 

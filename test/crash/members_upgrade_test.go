@@ -1,24 +1,44 @@
 package crash
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/program"
 )
 
-var earlier = flag.String("earlier", "", "absolute path of the `program` from which TestMembers/upgrade upgrades (default: the present one)")
+// firstWithMembers is the earliest commit whose program the present one must work with.
+const firstWithMembers = "446c870d"
+
+var earlierFlag = flag.String("earlier", "", "absolute path of the `program` that TestMembers takes for the earlier release (default: built from "+firstWithMembers+")")
+
+// membersOfTwoReleases runs members with the earlier program beside the present one.
+func membersOfTwoReleases(t *testing.T) {
+	earlier := *earlierFlag
+	if earlier == "" {
+		earlier = program.Commit(t, firstWithMembers)
+	}
+	t.Run("upgrade", func(t *testing.T) { membersAreUpgraded(t, earlier) })
+	for name, roaming := range map[string]bool{"faults": false, "roaming": true} {
+		t.Run(name, func(t *testing.T) {
+			m := planMembers(t, &Members{Roaming: roaming})
+			m.serving(1).Program = earlier // it dials one member, and is dialed by the other
+			membersHold(t, m, Config{Kills: 2 * len(memberFaults), Events: 3000})
+		})
+	}
+}
 
 // membersAreUpgraded upgrades one member in each round, as the manual says, while clients work. Kills come
 // between, so each of the two programs also recovers beside the other.
-func membersAreUpgraded(t *testing.T) {
+func membersAreUpgraded(t *testing.T, earlier string) {
 	m := planMembers(t, new(Members))
 	for _, p := range m.machines() {
 		p.Program = filepath.Join(m.Dir, "linnet-"+filepath.Base(p.Dir))
-		if err := os.Symlink(cmp.Or(*earlier, m.Program), p.Program); err != nil {
+		if err := os.Symlink(earlier, p.Program); err != nil {
 			t.Fatal(err)
 		}
 	}

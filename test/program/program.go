@@ -26,6 +26,22 @@ func Raced(t testing.TB) string {
 	return must(t, raced)
 }
 
+// Commit returns the path of linnet as it was at a commit.
+func Commit(t testing.TB, commit string) string {
+	t.Helper()
+	root, dir, source := must(t, moduleRoot), t.TempDir(), t.TempDir()
+	archive, path := filepath.Join(dir, "source.tar.gz"), filepath.Join(dir, "linnet")
+	for _, args := range [][]string{{"git", "-C", root, "archive", "-o", archive, commit}, {"tar", "-xzf", archive, "-C", source}} {
+		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil { //nolint:gosec // our own arguments
+			t.Fatalf("get commit %s, which needs a clone with the whole history: %s: %v\n%s", commit, args[0], err, out)
+		}
+	}
+	if _, err := Go("build", "-C", source, "-buildvcs=false", "-o", path, "./cmd/linnet"); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 var (
 	usual = sync.OnceValues(func() (string, error) { return build("linnet", "0") })
 	raced = sync.OnceValues(func() (string, error) { return build("linnet-race", "1", "-race") }) // which needs C
@@ -46,10 +62,12 @@ func Go(args ...string) (string, error) { return command("0", args...) }
 
 const module = "github.com/linnetmq/linnet"
 
+func moduleRoot() (string, error) { return Go("list", "-m", "-f", "{{.Dir}}", module) }
+
 // build leaves out the state of the work tree: a file that some test makes there for a
 // moment would have the program written anew while others start it ("text file busy").
 func build(name, cgo string, flags ...string) (string, error) {
-	root, err := command(cgo, "list", "-m", "-f", "{{.Dir}}", module)
+	root, err := moduleRoot()
 	if err != nil {
 		return "", err
 	}

@@ -21,7 +21,7 @@ func TestFormatRisesAtFirstUse(t *testing.T) {
 	t.Parallel()
 	self, earlier := program.Linnet(t), ""
 	if os.Getenv("LINNET_LONG") == "1" {
-		earlier = buildCommit(t, lastOfFormat1)
+		earlier = program.Commit(t, lastOfFormat1)
 	}
 	config := filepath.Join(t.TempDir(), "linnet.yaml")
 	if err := os.WriteFile(config, []byte("history: [{name: kept, filters: [kept]}]\n"), 0o600); err != nil {
@@ -52,23 +52,6 @@ func TestFormatRisesAtFirstUse(t *testing.T) {
 			}
 		})
 	}
-}
-
-// buildCommit returns the path of linnet as it was at a commit.
-func buildCommit(t *testing.T, commit string) string {
-	t.Helper()
-	dir := t.TempDir()
-	archive, source, path := filepath.Join(dir, "source.tar.gz"), t.TempDir(), filepath.Join(dir, "linnet")
-	if out, err := exec.CommandContext(t.Context(), "git", "-C", "../..", "archive", "-o", archive, commit).CombinedOutput(); err != nil {
-		t.Fatalf("git archive: %v: it needs a clone with the whole history\n%s", err, out)
-	}
-	if out, err := exec.CommandContext(t.Context(), "tar", "-xzf", archive, "-C", source).CombinedOutput(); err != nil {
-		t.Fatalf("tar: %v\n%s", err, out)
-	}
-	if _, err := program.Go("build", "-C", source, "-buildvcs=false", "-o", path, "./cmd/linnet"); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // mustServe wants the session and the retained message from a program.
