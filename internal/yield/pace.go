@@ -13,6 +13,13 @@ const (
 	rest    = time.Millisecond
 )
 
+// Where others compute without a break, the work gets its processor back only after tens of milliseconds.
+// The next stretch is then longer, so that the work keeps its share of the time.
+const (
+	pausePerWork   = 9
+	maximumStretch = 10 * time.Millisecond
+)
+
 // wary is how long work keeps resting after it has met others: a single look misses most of
 // those that run often and briefly.
 const wary = 10 * time.Millisecond
@@ -53,7 +60,8 @@ func (p *Pace) Pass() {
 	} else {
 		p.point.Pass() // those whose input Go has not seen yet are not counted
 	}
-	p.next = time.Now().Add(stretch)
+	back := time.Now()
+	p.next = back.Add(min(max(stretch, back.Sub(now)/pausePerWork), maximumStretch))
 }
 
 // Close gives the descriptors back.

@@ -36,6 +36,24 @@ func TestPace(t *testing.T) {
 	})
 }
 
+// Work that has had to wait long for a processor goes on for longer, so that it still ends.
+func TestPaceKeepsItsShare(t *testing.T) {
+	t.Parallel()
+	for paused, want := range map[time.Duration]time.Duration{
+		rest:                  stretch,
+		27 * time.Millisecond: 3 * time.Millisecond,
+		time.Minute:           maximumStretch,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &Pace{crowded: func() bool { <-time.After(paused - rest); return true }}
+			p.Pass()
+			if got := time.Until(p.next); got != want {
+				t.Errorf("after a pause of %v it works for %v, want %v", paused, got, want)
+			}
+		})
+	}
+}
+
 // The runtime tells whether others compute.
 func TestPaceSeesOthers(t *testing.T) { // not parallel: it counts goroutines
 	p := NewPace()
