@@ -3,6 +3,8 @@ package listeners
 import (
 	"io"
 	"net"
+	"net/netip"
+	"unique"
 
 	"github.com/linnetmq/linnet/internal/bare"
 )
@@ -16,6 +18,7 @@ type junction struct {
 	first []byte // what was read first, as far as it has room
 	// endTurn ends the turn of a TLS handshake; nil if it has none. See handshakes.
 	endTurn func()
+	local   unique.Handle[netip.AddrPort] // noted by Strip: a bare socket forgets it when it is closed
 }
 
 // NetConn returns the connection inside.
@@ -24,11 +27,22 @@ func (j *junction) NetConn() net.Conn { return j.Conn }
 // Strip replaces the socket by one that is bare while it is idle, which saves the memory that
 // package net keeps for it. Like Divert it must be called before somebody else uses the connection.
 func (j *junction) Strip() {
+	if local, ok := j.Conn.LocalAddr().(*net.TCPAddr); ok {
+		j.local = unique.Make(local.AddrPort())
+	}
 	if proxied, ok := j.Conn.(*ProxyConn); ok {
 		proxied.Conn = bare.Stripped(proxied.Conn)
 	} else {
 		j.Conn = bare.Stripped(j.Conn)
 	}
+}
+
+// LocalAddr returns this end of the connection inside, also after it was closed.
+func (j *junction) LocalAddr() net.Addr {
+	if j.local == (unique.Handle[netip.AddrPort]{}) {
+		return j.Conn.LocalAddr()
+	}
+	return net.TCPAddrFromAddrPort(j.local.Value())
 }
 
 // Divert redirects all further reads and writes of the layers above to other
