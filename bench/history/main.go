@@ -22,7 +22,7 @@ import (
 )
 
 func main() {
-	sent := flag.Int("sent", 100_000, "messages of each run that measures processor time")
+	sent := flag.Int("sent", 200_000, "messages of each run that measures processor time")
 	kept := flag.Int("kept", 10_000_000, "messages of the large history")
 	broker := flag.String("broker", "", "be the broker of a run, with or without history, until standard input ends")
 	flag.Parse()
@@ -80,7 +80,16 @@ func serve(out io.Writer, dir string, keeps bool) error {
 	}
 	say(out, "%s", l.Address())
 	_, err = io.Copy(io.Discard, os.Stdin)
-	return errors.Join(err, s.Close())
+	return errors.Join(err, s.Close(), compact(dir))
+}
+
+// compact does the work that the engine has put off, so that it counts.
+func compact(dir string) error {
+	engine, err := pebble.Open(pebble.Options{Dir: dir})
+	if err != nil {
+		return err
+	}
+	return errors.Join(engine.Compact(), engine.Close())
 }
 
 func say(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }

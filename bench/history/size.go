@@ -32,19 +32,24 @@ func measureSize(ctx context.Context, out io.Writer, dir string, messages int) e
 	if err := errors.Join(fill(out, s, messages), s.Close()); err != nil {
 		return err
 	}
-	began := time.Now()
+	// The first reader may have to wait for the disk. The second finds the files in the operating system's cache.
+	for range 2 {
+		if err := startAndSeek(ctx, out, dir); err != nil {
+			return err
+		}
+	}
 	if s, err = open(dir, unbounded); err != nil {
 		return err
 	}
 	bytes := s.MessageHistories()[0].Bytes
-	say(out, "start with %d MiB of history: %v", bytes>>20, since(began))
-	if err := errors.Join(seek(ctx, out, s), readBeside(ctx, out, s), s.Close()); err != nil {
+	if err := errors.Join(readBeside(ctx, out, s), s.Close()); err != nil {
 		return err
 	}
 	if s, err = open(dir, bytes/2); err != nil {
 		return err
 	}
-	for began = time.Now(); s.MessageHistories()[0].Bytes > bytes/2 && time.Since(began) < time.Minute; {
+	began := time.Now()
+	for s.MessageHistories()[0].Bytes > bytes/2 && time.Since(began) < time.Minute {
 		<-time.After(time.Millisecond)
 	}
 	say(out, "cut to %d MiB: %v", s.MessageHistories()[0].Bytes>>20, since(began))
@@ -82,15 +87,25 @@ func fill(out io.Writer, s *mqtt.Server, messages int) (err error) {
 	return err
 }
 
+func startAndSeek(ctx context.Context, out io.Writer, dir string) error {
+	began := time.Now()
+	s, err := open(dir, unbounded)
+	if err != nil {
+		return err
+	}
+	say(out, "start with %d MiB of history: %v", s.MessageHistories()[0].Bytes>>20, since(began))
+	return errors.Join(seek(ctx, out, s), s.Close())
+}
+
 // seek reads the one topic, first with nothing in the store's cache.
 func seek(ctx context.Context, out io.Writer, s *mqtt.Server) error {
-	for range 3 {
+	for _, when := range []string{"first", "again"} {
 		began, n := time.Now(), 0
 		q := mqtt.HistoryQuery{Filter: soughtTopic, From: began.Add(-time.Hour)}
 		if err := s.ReadMessageHistory(ctx, q, func(*mqtt.HistoryMessage) bool { n++; return true }); err != nil {
 			return err
 		}
-		say(out, "%d messages of one topic: %v", n, since(began))
+		say(out, "%d messages of one topic, %s: %v", n, when, since(began))
 	}
 	return nil
 }
