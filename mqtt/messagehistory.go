@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -128,9 +129,9 @@ type pendingMark struct {
 type messageHistory struct {
 	MessageHistory
 	owner    *messageHistories
-	prefix   string     // of its keys
-	segments []*segment // oldest first
-	open     *segment   // the last of them while it takes messages, else nil
+	prefix   string      // of its keys
+	segments []*segment  // by their first marks
+	open     [2]*segment // those of them that take messages, or nil: one for those in time, one for late ones
 	kept     int64
 
 	// Of the goroutine that trims.
@@ -183,19 +184,18 @@ func (in *inbound) keep(pub *publication, from provenance) bool {
 	if h == nil {
 		return false
 	}
-	value := in.server.appendKept(in.record[:0], pub, from)
+	value := in.server.appendKept(buffer.Borrow(len(pub.payload)+len(pub.properties)+keptHead), pub, from)
 	note := ownNote{notebook: messagesNotebook, owner: h, size: int64(h.keySize(pub.topic) + len(value))}
 	var seg mark
 	seg, pub.mark = h.place(note.size, from)
 	note.key = h.messageKey(seg, pub.topic, pub.mark)
 	in.putOwnNote(note, value)
-	if cap(value) <= keptRecordBuffer {
-		in.record = value
-	}
+	buffer.GiveBack(value)
 	return true
 }
 
-const keptRecordBuffer = 16 << 10
+// keptHead is what a record seldom exceeds beside its payload and properties.
+const keptHead = 128
 
 // withReplays returns the route with those receivers of a newer one that asked for history and are not in it.
 func (rt *route) withReplays(newer *route) *route {
@@ -216,18 +216,10 @@ func (h *messageHistory) place(size int64, from provenance) (seg, at mark) {
 	defer x.mu.Unlock()
 	x.last = max(x.last+1, now, from.followed(now))
 	x.pending = append(x.pending, pendingMark{at: x.last})
-	if h.open == nil || h.isFull(h.open, x.last) {
-		h.open = &segment{first: x.last, earliest: x.last}
-		h.segments = append(h.segments, h.open)
-		select {
-		case x.wake <- struct{}{}:
-		default:
-		}
-	}
-	h.open.last, h.open.earliest = x.last, min(h.open.earliest, from.timeOf(x.last))
-	h.open.messages++
-	h.open.bytes += size
-	return h.open.first, x.last
+	published := from.timeOf(x.last)
+	open := h.segmentLocked(x.last, published)
+	open.count(x.last, published, size)
+	return open.first, x.last
 }
 
 // settle notes that the commit of a message is over.

@@ -21,27 +21,73 @@ const messagesNotebook = "messages"
 
 // segment is named by the mark with which it began.
 type segment struct {
-	first, last     mark
-	earliest        mark // of the times of its messages
-	messages, bytes int64
-	summed          bool // the store has its figures
+	first, last      mark
+	earliest, latest mark // of the times of its messages
+	began            mark // the time of the first of them, while it is open
+	messages, bytes  int64
+	summed           bool // the store has its figures
 }
 
 // A segment is closed at this size, or when it has its share of the history's bytes or age.
 const (
-	segmentMessages = 16 << 10
+	segmentMessages = 32 << 10
 	segmentBytes    = 4 << 20
 	leastSegments   = 16
 )
 
-func (h *messageHistory) isFull(seg *segment, now mark) bool {
+// A message is late if it comes from a member this long after its time. Late ones have segments of their own, so that
+// they are removed when their time has come. So two segments can be open, but only among the last openSegments.
+const (
+	lateness     = clockLead
+	openSegments = 4
+)
+
+// isFull reports whether a message of some time needs a new segment.
+func (h *messageHistory) isFull(seg *segment, time mark) bool {
 	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, h.MaximumBytes/leastSegments) ||
-		h.MaximumAge > 0 && int64(now-seg.first) >= h.MaximumAge.Microseconds()/leastSegments
+		h.MaximumAge > 0 && int64(time-seg.began) >= h.MaximumAge.Microseconds()/leastSegments
 }
 
-// indexLocked returns the place of the first segment that reaches a mark. The owner's lock is held.
+// segmentLocked returns the open segment for a message with a mark and a time. The owner's lock is held.
+func (h *messageHistory) segmentLocked(at, time mark) *segment {
+	open := &h.open[0]
+	if at-time > lateness {
+		open = &h.open[1]
+	}
+	if *open != nil && !h.isFull(*open, time) {
+		return *open
+	}
+	if n := len(h.segments) - openSegments; n >= 0 {
+		h.closeLocked(func(seg *segment) bool { return seg.first <= h.segments[n].first })
+	}
+	*open = &segment{first: at, earliest: time, began: time}
+	h.segments = append(h.segments, *open)
+	select {
+	case h.owner.wake <- struct{}{}:
+	default:
+	}
+	return *open
+}
+
+// closeLocked closes the chosen ones of the open segments. The owner's lock is held.
+func (h *messageHistory) closeLocked(chosen func(*segment) bool) {
+	for i, seg := range h.open {
+		if seg != nil && chosen(seg) {
+			h.open[i] = nil
+		}
+	}
+}
+
+// count adds a message to the figures.
+func (seg *segment) count(at, time mark, size int64) {
+	seg.last, seg.earliest, seg.latest = max(seg.last, at), min(seg.earliest, time), max(seg.latest, time)
+	seg.messages++
+	seg.bytes += size
+}
+
+// indexLocked returns the place of the first segment that begins at a mark or later. The owner's lock is held.
 func (h *messageHistory) indexLocked(at mark) int {
-	return sort.Search(len(h.segments), func(i int) bool { return h.segments[i].last >= at })
+	return sort.Search(len(h.segments), func(i int) bool { return h.segments[i].first >= at })
 }
 
 // topicInKey is how much of a topic is in the key. The rest is in the value.
@@ -146,15 +192,7 @@ func (r *keptRecord) parse(h *messageHistory, key string, value []byte) (ok bool
 // each calls f for the messages of a segment that may match a filter, by topic and then by time; with ""
 // for all. For a single topic it may leave out those up to the mark after.
 func (h *messageHistory) each(seg mark, filter string, after mark, f func(*keptRecord)) error {
-	stem, exact := topics.Stem(filter)
-	from := h.segmentKey(seg) + keyPart(stem)
-	to := from + "\xff" // which is in no topic
-	switch {
-	case exact && stem != "":
-		from, to = h.messageKey(seg, stem, after+1), from+"\x01"
-	case stem != "" && len(stem) < topicInKey:
-		to = from + "0" // which follows the slash
-	}
+	from, to := h.keysOf(seg, filter, after)
 	var r keptRecord
 	return h.owner.book.Range(from, to, func(key string, value []byte) bool {
 		if r.parse(h, key, value) {
@@ -164,8 +202,30 @@ func (h *messageHistory) each(seg mark, filter string, after mark, f func(*keptR
 	})
 }
 
+// keysOf returns the range that each reads.
+func (h *messageHistory) keysOf(seg mark, filter string, after mark) (from, to string) {
+	stem, exact := topics.Stem(filter)
+	from = h.segmentKey(seg) + keyPart(stem)
+	switch {
+	case exact && stem != "":
+		return h.messageKey(seg, stem, after+1), from + "\x01"
+	case stem != "" && len(stem) < topicInKey:
+		return from, from + "0" // which follows the slash
+	}
+	return from, from + "\xff" // which is in no topic
+}
+
 func (h *messageHistory) figuresNote(seg segment) Note {
-	return Note{Key: h.figuresKey(seg.first), Value: appendNumbers(nil, int64(seg.last), int64(seg.earliest), max(0, seg.messages), max(0, seg.bytes))}
+	value := appendNumbers(nil, int64(seg.last), int64(seg.earliest), max(0, seg.messages), max(0, seg.bytes), int64(seg.last-seg.latest))
+	return Note{Key: h.figuresKey(seg.first), Value: value}
+}
+
+// lastOf returns the latest mark in some segments.
+func lastOf(segments []*segment) (last mark) {
+	for _, seg := range segments {
+		last = max(last, seg.last)
+	}
+	return last
 }
 
 // load finds the histories in the store, and their segments.
@@ -203,7 +263,7 @@ func (x *messageHistories) loadHistory(name string) error {
 		i, x.all = len(x.all), append(x.all, x.newHistory(MessageHistory{Name: name}))
 	}
 	x.all[i].segments = segments
-	x.last = max(x.last, segments[len(segments)-1].last)
+	x.last = max(x.last, lastOf(segments))
 	x.mu.Unlock()
 	if i >= len(x.active) {
 		x.server.log.Warn("the store has a message history that is not configured: its messages take space until they are deleted", "name", name)
@@ -219,6 +279,7 @@ func (h *messageHistory) loadSegments() (segments []*segment, err error) {
 		seg := &segment{last: mark(fields.number()), earliest: mark(fields.number()), messages: fields.number(), bytes: fields.number(), summed: true}
 		if len(key) == len(h.prefix)+1+orderedSize && !fields.short {
 			seg.first = mark(orderedIn(key[len(h.prefix)+1:]))
+			seg.latest = seg.last - mark(fields.number()) // which may be missing
 			segments, next = append(segments, seg), seg.first+1
 		}
 		return true
@@ -231,11 +292,7 @@ func (h *messageHistory) loadSegments() (segments []*segment, err error) {
 			break
 		}
 		seg := &segment{first: first, last: first, earliest: first}
-		err = h.each(first, "", 0, func(r *keptRecord) {
-			seg.last, seg.earliest = max(seg.last, r.at), min(seg.earliest, r.time)
-			seg.messages++
-			seg.bytes += r.size
-		})
+		err = h.each(first, "", 0, func(r *keptRecord) { seg.count(r.at, r.time, r.size) })
 		segments, next = append(segments, seg), first+1
 	}
 	return segments, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // sweep merges segments into pages, in the order of a reader's places. Segments overlap in time where they are of
@@ -16,6 +17,7 @@ type sweep struct {
 	after, until mark    // it finds the places with after < place <= until
 	reached      mark    // the step up to which it has returned everything
 	spans        []*span // by next
+	ahead        int     // how many of them were last preloaded
 }
 
 type sweepWay byte
@@ -31,6 +33,7 @@ type span struct {
 	history    *messageHistory
 	segment    mark
 	next, last mark
+	preloaded  bool
 }
 
 // foundMessage is a message on a page. Its time and its member identify it.
@@ -63,14 +66,17 @@ func (w *sweep) addSpans(h *messageHistory) {
 	after := max(w.after, h.expiredUntil())
 	h.owner.mu.Lock()
 	defer h.owner.mu.Unlock()
-	for _, seg := range h.segments[h.indexLocked(after+1):] {
+	for _, seg := range h.segments[max(0, h.indexLocked(after+1)-openSegments):] {
 		first, last := seg.first, min(seg.last, w.until)
 		if first <= w.reader.began {
 			first = seg.earliest
 		}
+		if seg.last <= w.reader.began {
+			last = min(last, seg.latest)
+		}
 		if first = max(first, after+1); first <= last {
 			a, b := w.step(first), w.step(last)
-			w.spans = append(w.spans, &span{h, seg.first, min(a, b), max(a, b)})
+			w.spans = append(w.spans, &span{history: h, segment: seg.first, next: min(a, b), last: max(a, b)})
 		}
 	}
 }
@@ -93,6 +99,9 @@ func (w *sweep) page(ctx context.Context) ([]foundMessage, error) {
 		page.until = w.spans[0].last
 	}
 	for len(w.spans) > 0 && w.spans[0].next <= page.until {
+		if err := w.preload(ctx); err != nil {
+			return nil, err
+		}
 		if err := w.scan(ctx, w.spans[0], &page); err != nil {
 			return nil, err
 		}
@@ -109,6 +118,51 @@ func (w *sweep) page(ctx context.Context) ([]foundMessage, error) {
 		w.reached = w.until
 	}
 	return page.messages, nil
+}
+
+// Few topics have a few messages in each of many segments, so their reader mostly waits for the disk. A sweep
+// therefore asks for the beginnings of its next spans all at once, and then finds them in the store's cache.
+const (
+	preloadSpans = 64      // at a time
+	preloadBytes = 4 << 10 // of each
+	preloaders   = 8
+)
+
+// preload does that if the next span needs it. It begins with few, since the sweep may not get far.
+func (w *sweep) preload(ctx context.Context) error {
+	if w.spans[0].preloaded || len(w.spans) == 1 {
+		return nil
+	}
+	x := w.reader.owner
+	if err := x.take(ctx, x.reading); err != nil {
+		return err
+	}
+	defer func() { <-x.reading }()
+	w.ahead = min(max(2, 2*w.ahead), preloadSpans)
+	spans := w.spans[:min(w.ahead, len(w.spans))]
+	var wg sync.WaitGroup
+	for part := range slices.Chunk(spans, (len(spans)+preloaders-1)/preloaders) { // neighbors share a table
+		wg.Go(func() {
+			for _, s := range part {
+				s.preload(w.reader.filter)
+			}
+		})
+	}
+	wg.Wait()
+	return nil
+}
+
+func (s *span) preload(filter string) {
+	if s.preloaded {
+		return
+	}
+	s.preloaded = true
+	from, to := s.history.keysOf(s.segment, filter, 0)
+	left := preloadBytes
+	_ = s.history.owner.book.Range(from, to, func(key string, value []byte) bool { // the scan meets the error again
+		left -= len(key) + len(value)
+		return left > 0
+	})
 }
 
 // scan adds to a page what a span has for it.

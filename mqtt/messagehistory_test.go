@@ -1,6 +1,7 @@
 package mqtt_test
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -258,6 +259,50 @@ func TestHistoryStaysWithinItsBounds(t *testing.T) {
 		if info := sc.MessageHistories()[0]; info.Messages != 3 {
 			t.Errorf("its figures: %+v", info)
 		}
+	})
+}
+
+// These are records as the first version with histories wrote them: a segment's figures end with its bytes.
+func TestHistoryOfAnEarlierVersionIsRead(t *testing.T) {
+	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+		sc := newScenarioWith(t, v, keeping(mqtt.MessageHistory{MaximumAge: time.Hour}))
+		first := uint64(time.Now().Add(-30 * time.Minute).UnixMicro())
+		last, next := first+1e6, first+600e6
+		ordered := func(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
+		message := func(segment, at uint64, topic, payload string) mqtt.Note {
+			return mqtt.Note{Key: "sensors\x00m" + ordered(segment) + topic + "\x00" + ordered(at), Value: []byte("\x01\x00\x00\x03pub\x00" + payload)}
+		}
+		figures := mqtt.Note{Key: "sensors\x00s" + ordered(first), Value: append(binary.AppendUvarint(binary.AppendUvarint(nil, last), first), 2, 76)}
+		err := sc.Notebook("messages").Write(t.Context(),
+			message(first, first, "s/b", "1"), message(first, last, "s/a", "2"), figures, message(next, next, "s/a", "3"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		sc.crash()
+		sc.keep("s/a", "4")
+		advance(time.Minute)
+		sc.wantKept("#", "1", "2", "3", "4")
+		advance(30 * time.Minute)
+		if info := sc.MessageHistories()[0]; info.Messages != 2 {
+			t.Errorf("when the first segment has expired: %+v", info)
+		}
+	})
+}
+
+func TestTopicIsFoundInManySegments(t *testing.T) {
+	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+		sc := newScenarioWith(t, v, keeping(mqtt.MessageHistory{MaximumAge: time.Hour}))
+		var want []string
+		for i := range 200 {
+			if want = append(want, fmt.Sprint(i)); i%2 == 0 {
+				sc.keep("s/b", "other")
+			}
+			sc.keep("s/a", want[i])
+			if _, err := sc.DeleteMessageHistory(t.Context(), "s/none"); err != nil { // which closes the segment
+				t.Fatal(err)
+			}
+		}
+		sc.wantKept("s/a", want...)
 	})
 }
 

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,66 +50,88 @@ func (h *messageHistory) maintain(ctx context.Context) error {
 	return errors.Join(h.thin(ctx), h.sumUp(ctx))
 }
 
-// closed returns the segments that take no more messages, once the commits of those they have are over. The
-// open one is closed first if it ends with a mark up to closeUntil.
-func (h *messageHistory) closed(ctx context.Context, closeUntil mark) (segments []*segment, err error) {
+// closed returns the segments that take no more messages, once the commits of those they have are over, and the
+// first mark of those that do. An open one is closed first if it has no time after closeUntil.
+func (h *messageHistory) closed(ctx context.Context, closeUntil mark) (segments []*segment, firstOpen mark, err error) {
 	x := h.owner
 	x.mu.Lock()
-	if h.open != nil && h.open.last <= closeUntil {
-		h.open = nil
-	}
-	if segments = slices.Clone(h.segments); h.open != nil {
-		segments = segments[:len(segments)-1]
-	}
+	h.closeLocked(func(seg *segment) bool { return seg.latest <= closeUntil })
+	segments, open := slices.Clone(h.segments), h.open
 	x.mu.Unlock()
-	if len(segments) == 0 {
-		return nil, nil
-	}
-	return segments, x.awaitSettled(ctx, segments[len(segments)-1].last)
+	firstOpen = lastMark
+	segments = slices.DeleteFunc(segments, func(seg *segment) bool {
+		isOpen := slices.Contains(open[:], seg)
+		if isOpen {
+			firstOpen = min(firstOpen, seg.first)
+		}
+		return isOpen
+	})
+	return segments, firstOpen, x.awaitSettled(ctx, lastOf(segments))
 }
 
-// trim removes the oldest segments, as far as they are too old or too much.
+// trim removes the segments with the oldest messages, as far as they are too old or too much.
 func (h *messageHistory) trim(ctx context.Context) error {
 	x, expired := h.owner, h.expiredUntil()
-	segments, err := h.closed(ctx, expired)
+	segments, _, err := h.closed(ctx, expired)
 	if err != nil {
 		return err
 	}
+	slices.SortFunc(segments, func(a, b *segment) int { return cmp.Compare(a.latest, b.latest) })
 	x.mu.Lock()
 	var bytes int64
 	for _, seg := range h.segments {
 		bytes += seg.bytes
 	}
 	n := 0
-	for ; n < len(segments) && (bytes > h.MaximumBytes || segments[n].last <= expired); n++ {
+	for ; n < len(segments) && (bytes > h.MaximumBytes || segments[n].latest <= expired); n++ {
 		bytes -= segments[n].bytes
 	}
 	x.mu.Unlock()
 	if n == 0 {
 		return nil
 	}
-	return h.drop(ctx, segments[0].first, segments[n-1].first)
+	return h.drop(ctx, segments[:n]...)
 }
 
-// drop removes the closed segments from first to last.
-func (h *messageHistory) drop(ctx context.Context, first, last mark) error {
-	x := h.owner
+// drop removes closed segments. Neighbors go as one range.
+func (h *messageHistory) drop(ctx context.Context, segments ...*segment) error {
+	x, goes := h.owner, make(map[*segment]bool)
+	for _, seg := range segments {
+		goes[seg] = true
+	}
+	var runs []struct{ first, last mark }
+	x.mu.Lock()
+	all := slices.Clone(h.segments)
+	x.mu.Unlock()
+	for i, seg := range all {
+		if !goes[seg] {
+			continue
+		}
+		if i == 0 || !goes[all[i-1]] {
+			runs = append(runs, struct{ first, last mark }{first: seg.first})
+		}
+		runs[len(runs)-1].last = seg.first
+	}
 	if err := x.book.commit(ctx, func(tx NoteTx) {
-		tx.DeleteNotes(messagesNotebook, h.segmentKey(first), h.segmentKey(last+1))
-		tx.DeleteNotes(messagesNotebook, h.figuresKey(first), h.figuresKey(last+1))
+		for _, run := range runs {
+			tx.DeleteNotes(messagesNotebook, h.segmentKey(run.first), h.segmentKey(run.last+1))
+			tx.DeleteNotes(messagesNotebook, h.figuresKey(run.first), h.figuresKey(run.last+1))
+		}
 	}); err != nil {
 		return err
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	h.segments = slices.DeleteFunc(h.segments, func(seg *segment) bool { return seg.first >= first && seg.first <= last })
+	h.segments = slices.DeleteFunc(h.segments, func(seg *segment) bool { return goes[seg] })
 	return nil
 }
 
-// sumUp stores the figures of the closed segments that have none yet.
+// sumUp stores the figures of the closed segments that have none yet. A start looks for segments without figures only
+// behind the last with some, so those behind an open one have to wait.
 func (h *messageHistory) sumUp(ctx context.Context) error {
-	segments, err := h.closed(ctx, 0)
-	if segments = slices.DeleteFunc(segments, func(seg *segment) bool { return seg.summed }); err != nil || len(segments) == 0 {
+	segments, firstOpen, err := h.closed(ctx, 0)
+	segments = slices.DeleteFunc(segments, func(seg *segment) bool { return seg.summed || seg.first > firstOpen })
+	if err != nil || len(segments) == 0 {
 		return err
 	}
 	err = h.owner.book.commit(ctx, func(tx NoteTx) {
@@ -153,7 +176,7 @@ func (h *messageHistory) thin(ctx context.Context) error {
 
 // remove deletes the chosen messages among those that may match a filter, and counts them.
 func (h *messageHistory) remove(ctx context.Context, filter string, chosen func(*keptRecord) bool) (removed int64, err error) {
-	segments, err := h.closed(ctx, lastMark)
+	segments, _, err := h.closed(ctx, lastMark)
 	if err != nil {
 		return 0, err
 	}
@@ -213,7 +236,7 @@ func (h *messageHistory) removeIn(ctx context.Context, seg *segment, filter stri
 	seg.messages, seg.bytes = left.messages, left.bytes
 	x.mu.Unlock()
 	if left.messages <= 0 && h.isEmpty(seg) {
-		err = h.drop(ctx, seg.first, seg.first)
+		err = h.drop(ctx, seg)
 	}
 	return removed, err
 }

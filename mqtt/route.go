@@ -38,7 +38,6 @@ type router struct {
 
 	// Until the next commit.
 	storing *storing
-	record  []byte // used again for each message that a history keeps
 }
 
 // publication is one PUBLISH on its way through the router: the per-publication state, created
