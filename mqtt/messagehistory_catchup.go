@@ -26,11 +26,12 @@ const (
 //     and keeps those that are not here;
 //  3. stores how far it has all of them.
 //
-// Readers wait for the first round.
+// Readers wait for the first round, as long as it makes progress.
 type catchUp struct {
 	*link
 	histories *messageHistories
 
+	awaited  bool // by readers
 	hasBegun bool
 	previous mark  // the member's latest in the round before
 	losses   int64 // the member's and this one's, at that time
@@ -74,7 +75,7 @@ func (l *link) startCatchingUp() {
 	if s.histories.active == nil {
 		return
 	}
-	c, caughtUp := &catchUp{link: l, histories: &s.histories}, s.histories.links.fallBehind()
+	c, caughtUp := &catchUp{link: l, histories: &s.histories, awaited: true}, s.histories.links.fallBehind()
 	s.spawn(func() {
 		defer caughtUp()
 		for ctx := l.client.Context(); ; {
@@ -82,7 +83,7 @@ func (l *link) startCatchingUp() {
 				s.log.Warn("the history may lack messages of a member: it is asked again soon", "member", l.name, "err", err)
 			}
 			caughtUp()
-			if !c.pause(catchUpInterval) {
+			if c.awaited = false; !c.pause(catchUpInterval) {
 				return
 			}
 		}
@@ -99,6 +100,7 @@ func (c *catchUp) round(ctx context.Context) error {
 		return err
 	}
 	defer func() { <-x.links.fetching }()
+	c.advance()
 	q, err := c.firstQuestion(st.latest)
 	if err != nil {
 		return err
@@ -111,7 +113,7 @@ func (c *catchUp) round(ctx context.Context) error {
 		has = st.latest
 	}
 	if has > q.after {
-		if err := x.links.book.Write(ctx, Note{Key: c.name, Value: appendNumbers(nil, int64(has))}); err != nil {
+		if err := c.noteHas(ctx, has, false); err != nil {
 			return err
 		}
 	}
@@ -119,14 +121,33 @@ func (c *catchUp) round(ctx context.Context) error {
 	return nil
 }
 
-// firstQuestion asks for what may be missing. A new member takes the messages of all members from the first one
-// that has any: some may be away, or gone for good.
+// noteHas stores the time up to which the member's messages are here, and whether this member is still new.
+func (c *catchUp) noteHas(ctx context.Context, until mark, stillNew bool) error {
+	value := appendNumbers(nil, int64(until))
+	if stillNew {
+		value = append(value, 1)
+	}
+	return c.histories.links.book.Write(ctx, Note{Key: c.name, Value: value})
+}
+
+// advance has readers go on waiting.
+func (c *catchUp) advance() {
+	if c.awaited {
+		c.histories.links.advance()
+	}
+}
+
+// firstQuestion asks for what may be missing. A new member asks for the messages of all members, until one has given it
+// all of them: some may be away, or gone for good.
 func (c *catchUp) firstQuestion(until mark) (q pageQuestion, err error) {
 	q.until = until
 	err = c.histories.links.book.Range("", "", func(member string, value []byte) bool {
-		if q.member = c.name; member == c.name {
-			fields := fieldReader{rest: value}
-			q.after = mark(fields.number())
+		fields := fieldReader{rest: value}
+		if has := mark(fields.number()); member == c.name {
+			q.after = has
+		}
+		if stillNew := fields.number() != 0; !stillNew {
+			q.member = c.name
 		}
 		return true
 	})
@@ -162,6 +183,7 @@ func (c *catchUp) awaitQueue(ctx context.Context) (memberState, error) {
 		before := st.unsent
 		if st, err = c.askState(ctx); st.unsent > before {
 			deadline = clock.after(catchUpPatience)
+			c.advance()
 		}
 	}
 	return first, err
@@ -230,7 +252,7 @@ func readCopy(fields *fieldReader, pub *publication) (from provenance, err error
 	return from, nil
 }
 
-// fetch keeps those of the messages that are not here.
+// fetch keeps those of the messages that are not here. It notes each page, so that the next goes on from there.
 func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
 	x := c.histories
 	own := x.reader("", x.latest())
@@ -250,9 +272,13 @@ func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
 			return errUnexpected("page of a history")
 		}
 		n, err := c.keepCopies(ctx, fields, &known)
+		if err == nil && reached < q.until {
+			err = c.noteHas(ctx, reached, q.member == "")
+		}
 		if q.after, fetched = reached, fetched+n; err != nil {
 			return err
 		}
+		c.advance()
 	}
 	if fetched > 0 {
 		x.server.log.Info("history fetched from a member", "member", c.name, "messages", fetched,

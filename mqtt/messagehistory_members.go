@@ -85,6 +85,7 @@ type historyLinks struct {
 	name     string        // of this member, "" if it is none
 	book     *Notebook     // by member, the time up to which its messages are here
 	fetching chan struct{} // has one during the round of a catchUp: two members may have the same messages
+	advanced atomic.Int64  // the instant at which a catchUp that readers wait for last made progress
 
 	mu       sync.Mutex
 	behind   int           // links that are new, and whose members' messages are not all here
@@ -100,6 +101,7 @@ func (x *historyLinks) init(s *Server) {
 
 // fallBehind has readers wait until the returned function is called, once or more often.
 func (x *historyLinks) fallBehind() (caughtUp func()) {
+	x.advance()
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.behind++; x.behind == 1 {
@@ -115,6 +117,8 @@ func (x *historyLinks) fallBehind() (caughtUp func()) {
 	})
 }
 
+func (x *historyLinks) advance() { x.advanced.Store(int64(x.server.clock.now())) }
+
 // awaited returns a channel that is closed when this member is not behind any more, nil if it is not now.
 func (x *historyLinks) awaited() <-chan struct{} {
 	x.mu.Lock()
@@ -124,20 +128,32 @@ func (x *historyLinks) awaited() <-chan struct{} {
 
 func (x *historyLinks) isBehind() bool { return x.awaited() != nil }
 
-// awaitCaughtUp waits until the members have had their time to link, and their messages are here.
-func (x *historyLinks) awaitCaughtUp(ctx context.Context) error {
+// awaitCaughtUp waits until the members have had their time to link, and their messages are here, or none
+// has come for as long as its patience lasts.
+func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration) error {
 	m := x.server.members
 	if m == nil || !m.serves.Load() {
 		return nil
 	}
-	for awaited := m.Ready(); awaited != nil; awaited = x.awaited() {
-		select {
-		case <-awaited:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-x.server.done:
-			return ErrServerClosed
+	err := x.await(ctx, m.Ready(), nil)
+	for caughtUp := x.awaited(); err == nil && caughtUp != nil; caughtUp = x.awaited() {
+		left := patience - time.Duration(x.server.clock.now()-instant(x.advanced.Load()))
+		if left <= 0 {
+			break
 		}
+		err = x.await(ctx, caughtUp, time.After(left))
+	}
+	return err
+}
+
+func (x *historyLinks) await(ctx context.Context, event <-chan struct{}, timeout <-chan time.Time) error {
+	select {
+	case <-event:
+	case <-timeout:
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-x.server.done:
+		return ErrServerClosed
 	}
 	return nil
 }

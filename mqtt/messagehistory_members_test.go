@@ -107,6 +107,107 @@ func TestNewMemberFetchesTheHistory(t *testing.T) {
 	})
 }
 
+func TestReadersDoNotWaitLongForAMemberThatHangs(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b")
+		m.say("b", "s/1", "1", 1)
+		m.wire("a", "b").cut()
+		advance(time.Minute)
+		m.say("a", "s/1", "2", 0)
+		release := m.disks["a"].holdReads()
+		for m.wire("a", "b").mend(); !m.status("b", "a").Linked; {
+			advance(100 * time.Millisecond)
+		}
+		began, sub := time.Now(), m.clean("b", "sub")
+		subscribeSince(sub, packets.V311, "s/#", "1h", 1)
+		got, _ := m.kept("b", mqtt.HistoryQuery{Filter: "#"})
+		expectAcross(t, sub, "1")
+		if took := time.Since(began); took < time.Second || took > 4*time.Second || !slices.Equal(got, []string{"1"}) {
+			t.Errorf("%q after %v", got, took)
+		}
+		release()
+		advance(time.Second)
+		m.wantKept(mqtt.HistoryQuery{Filter: "#"}, "1", "2")
+	})
+}
+
+// A reader waits for all of a fetch that makes progress, however long it is.
+func TestInterruptedFetchGoesOnWhereItWas(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		const pages, trip = 16, time.Second
+		m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b", "c")
+		var want []string
+		for i := range pages {
+			want = append(want, fmt.Sprint(i))
+			m.say(m.names[i%2], "s/1", want[i]+strings.Repeat(" ", 1<<20), 1)
+		}
+		advance(time.Minute)
+		m.kill("b") // whose messages a has to give, too
+		m.kill("c")
+		m.disks["c"] = newDisk()
+		m.wire("a", "c").slow(trip / 2)
+		for m.start("c"); m.at("c").MessageHistories()[0].Messages < pages-5; {
+			advance(trip / 10)
+		}
+		for m.crash("c"); !m.status("c", "a").Linked; {
+			advance(trip / 10)
+		}
+		began := time.Now()
+		got, _ := m.kept("c", mqtt.HistoryQuery{Filter: "#"})
+		if took := time.Since(began); took > pages*trip/2 || !slices.Equal(got, want) {
+			t.Errorf("%q after %v", got, took)
+		}
+	})
+}
+
+func TestLateMessagesAreRemovedAtTheirAge(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := keepingMesh(t, mqtt.MessageHistory{MaximumAge: 6 * time.Minute}, "a", "b")
+		m.wire("a", "b").cut()
+		advance(5 * time.Second)
+		m.say("a", "s/1", "queued", 1)
+		advance(time.Minute)
+		m.say("a", "s/1", "fetched", 0)
+		advance(3 * time.Minute)
+		m.say("b", "s/1", "before", 1)
+		m.wire("a", "b").mend()
+		advance(30 * time.Second)
+		m.say("b", "s/1", "after", 1)
+		m.wantKept(mqtt.HistoryQuery{Filter: "#"}, "queued", "fetched", "before", "after")
+		for _, want := range []int64{4, 4, 3, 2} {
+			m.crash("b")
+			if n := m.at("b").MessageHistories()[0].Messages; n != want {
+				t.Fatalf("b stores %d messages, want %d", n, want)
+			}
+			advance(time.Minute)
+		}
+		m.wantKept(mqtt.HistoryQuery{Filter: "#"}, "before", "after")
+	})
+}
+
+func TestLateMessagesAreTheFirstToMakeRoom(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := keepingMesh(t, mqtt.MessageHistory{MaximumBytes: 16 << 10}, "a", "b")
+		m.wire("a", "b").cut()
+		advance(time.Minute)
+		var all []string
+		for _, name := range m.names {
+			for range 50 {
+				all = append(all, fmt.Sprint(len(all)))
+				m.say(name, "s/1", all[len(all)-1]+strings.Repeat(" ", 200), 0)
+			}
+			advance(2 * time.Minute)
+		}
+		m.wire("a", "b").mend()
+		advance(time.Minute)
+		m.crash("b")
+		got, _ := m.kept("b", mqtt.HistoryQuery{Filter: "#"})
+		if len(got) <= 50 || len(got) == len(all) || !slices.Equal(got, all[len(all)-len(got):]) {
+			t.Errorf("b has %q, want the latest that fit", got)
+		}
+	})
+}
+
 func TestHistoryGetsWhatTheQueueForAMemberHasDropped(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b")

@@ -66,14 +66,14 @@ func parseAge(text string) (time.Duration, bool) {
 
 // ReadMessageHistory calls f for the messages that were kept before the call and match q, oldest first, until
 // f returns false. Access rules do not apply. f may keep what it gets, and may take its time: nobody waits for it.
-// A member first fetches what it has missed from those that are linked.
+// A member first fetches what it has missed from those that are linked, unless they hang.
 func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(*HistoryMessage) bool) error {
 	if err := validPlainFilter(q.Filter); err != nil {
 		return fmt.Errorf("read the history of %.200q: %w", q.Filter, err)
 	}
 	err := s.prepare()
 	if err == nil {
-		err = s.histories.links.awaitCaughtUp(ctx)
+		err = s.histories.links.awaitCaughtUp(ctx, memberPatience)
 	}
 	if err != nil {
 		return fmt.Errorf("read the history of %q: %w", q.Filter, err)

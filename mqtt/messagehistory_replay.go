@@ -254,7 +254,7 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 func (s *session) beginReplay(c *Client, r *replay) {
 	x := &s.server.histories
 	s.inBackground(r, func() (func(), error) {
-		switch err := x.links.awaitCaughtUp(c.Context()); {
+		switch err := x.links.awaitCaughtUp(c.Context(), memberPatience); {
 		case c.Ending():
 			return func() {}, nil
 		case err != nil:

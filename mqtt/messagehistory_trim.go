@@ -267,7 +267,7 @@ func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (delet
 
 // delete is DeleteMessageHistory for this member alone.
 func (x *messageHistories) delete(ctx context.Context, filter string) (deleted int64, err error) {
-	if err = x.links.awaitCaughtUp(ctx); err == nil {
+	if err = x.links.awaitCaughtUp(ctx, catchUpPatience); err == nil {
 		err = x.take(ctx, x.changing)
 	}
 	if err != nil {
