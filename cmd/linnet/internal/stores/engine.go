@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
@@ -28,7 +30,7 @@ type engine struct {
 }
 
 var engines = map[string]engine{
-	"pebble": {"pebble", openPebble(pebble.Options{}), openPebble(pebble.Options{CacheSize: 1 << 20, MemTableSize: 1 << 20})},
+	"pebble": {"pebble", openPebble(pebble.Options{}), openPebble(pebble.Options{CacheSize: 1 << 20, MemTableSize: 1 << 20, FS: pacedFS{vfs.Default}})},
 	"bolt":   {"bolt", openBolt, openBolt},
 	"badger": {"badger", openBadger, openBadger},
 }
