@@ -146,6 +146,18 @@ func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration
 	return err
 }
 
+// awaitFetched is awaitCaughtUp that also waits for a fetch under way, which readers do not.
+func (x *historyLinks) awaitFetched(ctx context.Context) error {
+	if err := x.awaitCaughtUp(ctx, catchUpPatience); err != nil {
+		return err
+	}
+	if err := x.server.histories.take(ctx, x.fetching); err != nil {
+		return err
+	}
+	<-x.fetching
+	return nil
+}
+
 func (x *historyLinks) await(ctx context.Context, event <-chan struct{}, timeout <-chan time.Time) error {
 	select {
 	case <-event:

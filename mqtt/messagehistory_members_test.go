@@ -289,6 +289,29 @@ func TestHistoryIsDeletedAtAllMembers(t *testing.T) {
 	})
 }
 
+// A member that has missed a message asks for it again within a round. Deleting begins at each moment of that round.
+func TestFetchDoesNotBringBackWhatIsDeleted(t *testing.T) {
+	const trip = time.Second
+	for wait := time.Duration(0); wait < 13*time.Second; wait += trip * 3 / 4 {
+		t.Run(wait.String(), func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b")
+				m.wire("a", "b").slow(trip / 2)
+				m.disks["b"].fillUp()
+				m.say("a", "s/ann", "missed", 0)
+				advance(trip)
+				m.disks["b"].fail(nil)
+				advance(wait)
+				if _, err := m.at("b").DeleteMessageHistory(t.Context(), "s/ann"); err != nil {
+					t.Fatal(err)
+				}
+				advance(time.Minute)
+				m.wantKept(mqtt.HistoryQuery{Filter: "#"})
+			})
+		})
+	}
+}
+
 func TestDeletingFailsWhileTwoOtherMembersHaveNoLink(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b", "c")

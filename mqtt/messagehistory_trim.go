@@ -254,10 +254,12 @@ func (h *messageHistory) isEmpty(seg *segment) bool {
 func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (deleted int64, err error) {
 	x := &s.histories
 	if err = errors.Join(validPlainFilter(filter), s.prepare()); err == nil {
-		deleted, err = x.delete(ctx, filter)
+		deleted, err = x.deleteEverywhere(ctx, filter)
 	}
-	if err == nil {
-		err = x.links.deleteAtMembers(ctx, filter)
+	if err == nil && s.members != nil { // one may have fetched from another that had yet to delete
+		var fetched int64
+		fetched, err = x.deleteEverywhere(ctx, filter)
+		deleted += fetched
 	}
 	if err != nil {
 		return deleted, fmt.Errorf("delete the history of %.200q: %w", filter, err)
@@ -265,9 +267,17 @@ func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (delet
 	return deleted, nil
 }
 
+// deleteEverywhere deletes here, then at the other members.
+func (x *messageHistories) deleteEverywhere(ctx context.Context, filter string) (deleted int64, err error) {
+	if deleted, err = x.delete(ctx, filter); err != nil {
+		return deleted, err
+	}
+	return deleted, x.links.deleteAtMembers(ctx, filter)
+}
+
 // delete is DeleteMessageHistory for this member alone.
 func (x *messageHistories) delete(ctx context.Context, filter string) (deleted int64, err error) {
-	if err = x.links.awaitCaughtUp(ctx, catchUpPatience); err == nil {
+	if err = x.links.awaitFetched(ctx); err == nil {
 		err = x.take(ctx, x.changing)
 	}
 	if err != nil {
