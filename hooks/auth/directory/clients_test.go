@@ -3,6 +3,7 @@ package directory
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -236,6 +237,32 @@ func TestAdmitKnownByJudge(t *testing.T) {
 		login(mqtt.Pass)
 		b.fail(errors.New("away"))
 		login(mqtt.Deny)
+	})
+}
+
+func TestAdmitKnownLimitsGuesses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := &judge{table{users: map[string]User{"ann": {Password: "ann"}}}}
+		s := open(t, b, Options{AdmitKnown: time.Hour})
+		login := func(times int, from, password string, want mqtt.Decision) {
+			t.Helper()
+			r := request("ann", password)
+			r.Remote.AddrPort = netip.MustParseAddrPort(from + ":1")
+			for range times {
+				if d, _, err := s.Authenticate(t.Context(), r); d != want {
+					t.Fatalf("%q from %s: %v, %v, want %v", password, from, d, err, want)
+				}
+			}
+		}
+		const home, stranger = "192.0.2.1", "192.0.2.2"
+		login(1, home, "ann", mqtt.Allow)
+		b.fail(errors.New("away"))
+		login(30, stranger, "guess", mqtt.Deny)
+		login(1, stranger, "ann", mqtt.Deny)
+		login(30, home, "ann", mqtt.Allow)
+		<-time.After(3 * time.Second)
+		login(1, stranger, "ann", mqtt.Allow)
 	})
 }
 

@@ -26,7 +26,7 @@ func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decisi
 	e, ok, err := s.login(ctx, key, r)
 	if err != nil {
 		e = s.known(key)
-		if e == nil || e.user == nil || !e.proof.is(r) || time.Since(s.confirmed(e)) > s.o.AdmitKnown {
+		if e == nil || e.user == nil || !s.admitsKnown(e, r) {
 			return mqtt.Deny, "", err
 		}
 		ok = true
@@ -40,6 +40,17 @@ func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decisi
 		return mqtt.Deny, e.where + ": " + e.user.refusal(), nil
 	}
 	return mqtt.Allow, e.where, nil
+}
+
+// admitsKnown reports whether Options.AdmitKnown admits a client. Its refusal counts as no failure, so
+// glances are the only limit on guesses. They count by address, so that a stranger cannot lock the user out.
+func (s *Source) admitsKnown(e *entry, r *auth.Request) bool {
+	who := maphash.String(glanceSeed, e.where+"\x00"+ratelimit.Visitor(r.Remote.Addr()).String())
+	if time.Since(s.confirmed(e)) > s.o.AdmitKnown || !s.glances.Take(who, time.Now()) || !e.proof.is(r) {
+		return false
+	}
+	s.glances.Add(who, -1, time.Now())
+	return true
 }
 
 // refusal says why a user is kept out whatever the password is, "" if it is not.
@@ -112,7 +123,7 @@ func samePassword(a, b *entry) bool {
 func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool, err error) {
 	if user := maphash.String(glanceSeed, e.where); s.glances.Take(user, time.Now()) {
 		defer func() {
-			if err == nil {
+			if ok {
 				s.glances.Add(user, -1, time.Now())
 			}
 		}()
@@ -142,7 +153,7 @@ func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool
 
 // A glance compares a password with the remembered one. The lack of a quick answer tells a guesser that
 // it is wrong, without the wait for a hash after which it counts as a failure. So a user has only so many
-// glances without an answer; further logins wait for their turn.
+// glances that are not known to be right; further logins wait for their turn.
 var (
 	glanceRate = ratelimit.Rate{PerSecond: 0.5, Burst: 20}
 	glanceSeed = maphash.MakeSeed()

@@ -166,6 +166,29 @@ func TestRememberedPasswordBehindGuesses(t *testing.T) {
 	}
 }
 
+// A guess that was hashed still counts. Otherwise each failure that is tolerated would bring a burst of glances.
+func TestRememberedPasswordAfterWrongGuesses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source := open(t, &table{users: map[string]User{"ann": {Password: "x"}}}, Options{})
+		s := serve(t, source)
+		beginLogin(t, s, "ann", "x")()
+		for i := range 20 {
+			beginLogin(t, s, "ann", strconv.Itoa(i))()
+		}
+		source.hashing = ratelimit.NewQueue(0)
+		answer := beginLogin(t, s, "ann", "x")
+		synctest.Wait()
+		if n := source.Stats().Waiting; n != 1 {
+			t.Errorf("%d wait, want 1", n)
+		}
+		source.hashing.Leave()
+		if code := answer(); code != packets.CodeSuccess {
+			t.Errorf("in its turn: %v", code)
+		}
+	})
+}
+
 // counted is a table with a version, which counts its lookups.
 type counted struct {
 	table
