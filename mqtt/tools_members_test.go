@@ -289,7 +289,11 @@ func (w *wire) carry(from, to net.Conn) {
 	})
 	lost := false
 	for p := range parts {
-		<-time.After(time.Until(p.due))
+		// A timer that is due runs on its reader's thread. Two of those at once in one bubble share a
+		// context of the race detector, which crashes (runtime.timer.maybeRunChan, Go 1.26).
+		if left := time.Until(p.due); left > 0 {
+			<-time.After(left)
+		}
 		w.set(func() { w.lossy = w.lossy || w.silent; lost = lost || w.lossy })
 		if !lost {
 			to.Write(p.b)
