@@ -40,7 +40,7 @@ func NewPace() *Pace {
 	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
 	crowded := func() bool {
 		metrics.Read(samples)
-		others := int(samples[0].Value.Uint64()+samples[1].Value.Uint64()) - 1 //nolint:gosec // there are not that many
+		others := int(samples[0].Value.Uint64()+samples[1].Value.Uint64()) - 1
 		return 2*others >= runtime.GOMAXPROCS(0)
 	}
 	return &Pace{point: New(), crowded: crowded}
