@@ -66,10 +66,7 @@ func (s *socket) waiting(open *bare.Open) rawTransport {
 }
 
 // receive reads once.
-func receive(fd int, b []byte) (int, error) {
-	n, _, err := bare.Receive(fd, b)
-	return n, err
-}
+func receive(fd int, b []byte) (int, error) { return bare.Read(fd, b) }
 
 // send writes once.
 func send(fd int, b []byte) (int, error) { return bare.Send(fd, b) }
