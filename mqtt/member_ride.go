@@ -248,6 +248,7 @@ func (s *session) storeRiders() {
 	}
 	clear(x.list)
 	x.list, x.head = x.list[:0], 0
+	x.copies = riderCopies{} // not used again: a payload that is not written yet may be lent to the link
 	tx.Commit(StoreSynced, c.done)
 }
 

@@ -16,7 +16,7 @@ type riderBlock struct {
 	bytes    [32 << 10]byte
 }
 
-// maximumRiderCopy bounds the bytes of one: an outbound queue copies that much, and keeps no reference.
+// maximumRiderCopy bounds the bytes of one: an outbound queue refers to that much only until it is flushed.
 const maximumRiderCopy = min(4<<10, minimumShared-1)
 
 // add copies a publication for the rider at a place. The messages before the place oldest are overwritten.
