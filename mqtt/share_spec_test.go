@@ -95,7 +95,10 @@ func TestNoRetainedMessagesForSharedSubscriptions(t *testing.T) {
 	})
 }
 
-// shareOf publishes n messages to each of the topics by each of the publishers
+// shareKeys is how many topics and publishers shareOf has: too many to fall to one member by chance.
+const shareKeys = 20
+
+// shareOf publishes two messages to each of the topics by each of the publishers
 // and tells who got what.
 func shareOf(t *testing.T, strategy mqtt.ShareStrategy, v packets.Version) (byMember map[string]int, topics, publishers map[string]map[string]bool) {
 	t.Helper()
@@ -107,10 +110,10 @@ func shareOf(t *testing.T, strategy mqtt.ShareStrategy, v packets.Version) (byMe
 		members[id] = mqtttest.Dial(t, s, cleanConnect(v, id))
 		members[id].Subscribe("$share/g/#", 0)
 	}
-	for p := range 8 {
+	for p := range shareKeys {
 		pub := mqtttest.Dial(t, s, cleanConnect(v, fmt.Sprint("pub", p)))
-		for topic := range 8 {
-			for range 5 {
+		for topic := range shareKeys {
+			for range 2 {
 				pub.Send(&packets.Publish{Topic: fmt.Sprint("t/", topic), Payload: []byte(fmt.Sprint("pub", p))})
 			}
 		}
@@ -145,7 +148,7 @@ func TestShareStrategies(t *testing.T) {
 		}
 		return n
 	}
-	const all = 8 * 8 * 5
+	const all = shareKeys * shareKeys * 2
 	tests := []struct {
 		name     string
 		strategy mqtt.ShareStrategy
