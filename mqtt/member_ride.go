@@ -14,50 +14,49 @@ import (
 // rideTime is how long a publisher waits for a member's answer, give or take a pingInterval.
 const rideTime = time.Second
 
-// rideSize is how many riders share a ride at most: the first acknowledgement waits for the last answer.
+// rideSize is how many PUBLISHes share a ride at most: the first acknowledgement waits for the last answer.
 const rideSize = 64
 
 // ride is what the acknowledgements of PUBLISHes wait for that were read together.
 type ride struct {
 	waits   atomic.Int32 // one for each rider, and one until its router is done with it
-	riders  int32        // of the router
+	seats   uint8        // that are taken; of the router
 	failure atomic.Pointer[error]
+	refused atomic.Uint64            // a bit for each seat that the failure concerns
 	acks    atomic.Pointer[ackQueue] // nil while no acknowledgement waits for it
 }
 
-// board returns the ride for one more rider of a publication.
-func (pub *publication) board() *ride {
+// seat is the share of one PUBLISH in a ride. Without a ride its publisher waits for no member.
+type seat struct {
+	ride   *ride
+	number uint8
+}
+
+// board returns the seat for one more rider of a publication.
+func (pub *publication) board() seat {
 	r := pub.router
-	if pub.ride == nil {
-		if r.ride == nil || r.ride.riders >= rideSize {
+	if pub.seat.ride == nil {
+		if r.ride == nil || r.ride.seats == rideSize {
 			r.endBoarding()
 			r.ride = new(ride)
 			r.ride.waits.Store(1)
 		}
-		pub.ride = r.ride
+		pub.seat = seat{r.ride, r.ride.seats}
+		r.ride.seats++
 	}
-	pub.ride.riders++
-	pub.ride.waits.Add(1)
-	return pub.ride
+	pub.seat.ride.waits.Add(1)
+	return pub.seat
 }
 
 // endBoarding lets the router's ride be over when its riders are answered.
 func (r *router) endBoarding() {
-	if r.ride != nil {
-		r.ride.arrive(nil)
-		r.ride = nil
-	}
+	r.ride.arrive()
+	r.ride = nil
 }
 
-// arrive ends one wait, with the reason to refuse the publisher if there is one; x may be nil.
-func (x *ride) arrive(err error) {
-	if x == nil {
-		return
-	}
-	if err != nil {
-		x.fail(err)
-	}
-	if x.waits.Add(-1) > 0 {
+// arrive ends one wait; x may be nil.
+func (x *ride) arrive() {
+	if x == nil || x.waits.Add(-1) > 0 {
 		return
 	}
 	if acks := x.acks.Load(); acks != nil {
@@ -65,7 +64,15 @@ func (x *ride) arrive(err error) {
 	}
 }
 
-func (x *ride) fail(err error) { x.failure.Store(&err) }
+// stored ends the wait of a rider with the outcome of its commit.
+func (s seat) stored(err error) {
+	if s.ride != nil && err != nil {
+		failure := err // a copy of its own keeps err off the heap
+		s.ride.failure.Store(&failure)
+		s.ride.refused.Or(1 << s.number)
+	}
+	s.ride.arrive()
+}
 
 // awaitRide says that the acknowledgement which was deferred last waits for a ride; x may be nil.
 func (in *inbound) awaitRide(x *ride) {
@@ -80,7 +87,7 @@ func (in *inbound) awaitRide(x *ride) {
 	}
 }
 
-// isOver reports whether the acknowledgement may go, and gives it the ride's failure; x may be nil.
+// isOver reports whether the acknowledgement may go, and gives it the failure of its seat; x may be nil.
 func (x *ride) isOver(a *pendingAck) bool {
 	if x == nil {
 		return true
@@ -88,8 +95,8 @@ func (x *ride) isOver(a *pendingAck) bool {
 	if x.waits.Load() > 0 {
 		return false
 	}
-	if err := x.failure.Load(); err != nil {
-		a.failure = worse(a.failure, *err)
+	if x.refused.Load()>>a.seat&1 != 0 {
+		a.failure = worse(a.failure, *x.failure.Load())
 	}
 	return true
 }
@@ -116,7 +123,7 @@ type riders struct {
 }
 
 type rider struct {
-	ride     *ride  // nil if the publisher does not wait
+	seat     seat
 	total    uint64 // see StoredReference
 	came     instant
 	copied   bool // its message is in riders.copies
@@ -180,7 +187,7 @@ func (s *session) linkToRide() *Client {
 // ride sends a delivery on the connection that linkToRide has returned. s.mu is held.
 func (s *session) ride(c *Client, pub *publication, d *delivery, copied bool) {
 	b, x := s.backlog, &s.peer.riders
-	var awaited *ride
+	var awaited seat
 	if pub.durability != DurabilityNone {
 		awaited = pub.board()
 	}
@@ -189,7 +196,7 @@ func (s *session) ride(c *Client, pub *publication, d *delivery, copied bool) {
 	}
 	b.place(d)
 	b.advanceFrom()
-	x.list = append(x.list, rider{ride: awaited, total: b.total, came: pub.router.now, copied: copied})
+	x.list = append(x.list, rider{seat: awaited, total: b.total, came: pub.router.now, copied: copied})
 	if !copied || !pub.isPlainFor(c, s.peer.noteFor(d)) {
 		s.sendLocked(c, *d, pub)
 		return
@@ -209,8 +216,8 @@ func (s *session) answerRider(place uint64) bool {
 		return false
 	}
 	s.backlog.settle(place)
-	r.ride.arrive(nil)
-	r.ride, r.answered = nil, true
+	r.seat.ride.arrive()
+	r.seat, r.answered = seat{}, true
 	for x.head < len(x.list) && x.list[x.head].answered {
 		x.head++
 		x.first++
@@ -236,7 +243,7 @@ func (s *session) storeRiders() {
 		}
 		d := s.window.find(identifier(x.first + uint64(i)))
 		if d == nil { // the member was removed
-			r.ride.arrive(nil)
+			r.seat.ride.arrive()
 			continue
 		}
 		if r.copied {
@@ -244,7 +251,7 @@ func (s *session) storeRiders() {
 		}
 		body, ref := s.server.storedBody(d.msg), s.backlog.reference(d, r.total)
 		tx.Enqueue(&body, []StoredReference{ref})
-		c.deliveries, c.rides = append(c.deliveries, durableDelivery{s, d.place}), append(c.rides, r.ride)
+		c.deliveries, c.seats = append(c.deliveries, durableDelivery{s, d.place}), append(c.seats, r.seat)
 	}
 	clear(x.list)
 	x.list, x.head = x.list[:0], 0

@@ -331,6 +331,33 @@ func TestPublisherIsRefusedIfNeitherMemberHasItsMessage(t *testing.T) {
 	})
 }
 
+// Messages that are read together wait together, but each has an answer of its own.
+func TestMessageThatAMemberHasIsNotRefusedWithOthers(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b", "c")
+		offline(t, m.at("b"), durable("near"), "b", 1)
+		offline(t, m.at("c"), durable("far"), "c", 1)
+		pub := m.clean("a", "pub")
+		m.wire("a", "c").silence()
+		m.disks["a"].fillUp()
+		var batch []packets.Packet
+		var want []packets.Code
+		for i := range uint16(100) {
+			topic, code := "b", packets.CodeSuccess
+			if i%3 == 1 {
+				topic, code = "c", packets.ErrQuotaExceeded
+			}
+			batch, want = append(batch, qos1(i+1, topic, "x")), append(want, code)
+		}
+		pub.Send(batch...)
+		for _, code := range want {
+			if ack := mqtttest.Expect[*packets.Puback](pub); ack.Code != code {
+				t.Fatalf("PUBACK %d says %v, want %v", ack.PacketID, ack.Code, code)
+			}
+		}
+	})
+}
+
 // A message that is stored must not overtake an earlier one that rode and was lost with its member.
 func TestOrderSurvivesTheDeathOfThePublishersMember(t *testing.T) {
 	inMesh(t, func(t *testing.T) {

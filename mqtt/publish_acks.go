@@ -18,7 +18,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 		in.commitRest()
 		return
 	}
-	a := pendingAck{t: pub.answerType(), id: pub.packetID, ride: pub.ride}
+	a := pendingAck{t: pub.answerType(), id: pub.packetID, ride: pub.seat.ride, seat: pub.seat.number}
 	if receivers == 0 {
 		a.code = packets.CodeNoMatchingSubscribers
 	}
@@ -221,6 +221,7 @@ type pendingAck struct {
 	again   bool // of a PUBREC: for a PUBLISH whose first copy may wait for the store still
 	code    packets.Code
 	id      uint16
+	seat    uint8  // in its ride
 	reason  string // the Reason String of a refused PUBLISH, or empty
 	failure error  // why it could not be stored, nil if it was
 	ride    *ride  // nil if it waits for no member

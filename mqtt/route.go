@@ -85,7 +85,7 @@ type publication struct {
 	// Among members.
 	arrived   bool   // it came by a link
 	mayRide   bool   // its acknowledgement can wait for a ride
-	ride      *ride  // nil if that waits for no member
+	seat      seat   // in that ride
 	toMembers *route // of its topic, if it is forwarded to them
 }
 

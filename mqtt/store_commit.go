@@ -152,9 +152,9 @@ type commit struct {
 	server *Server
 	followUp
 	acks    *ackQueue
-	answers int     // how many in acks wait for it
-	pokes   bool    // it is no commit: rides that acks waits for are over
-	rides   []*ride // that wait for it
+	answers int    // how many in acks wait for it
+	pokes   bool   // it is no commit: rides that acks waits for are over
+	seats   []seat // of the riders that it stores
 
 	session *session // whose PUBRELs follow on client, nil if none
 	client  *Client
@@ -248,8 +248,8 @@ func (s *Server) complete(list []*commit) {
 			done.session.sendPubrels(done.client, done.pubrels, done.err)
 			pump[done.session] = struct{}{}
 		}
-		for _, x := range done.rides {
-			x.arrive(done.err)
+		for _, x := range done.seats {
+			x.stored(done.err)
 		}
 		if done.pokes {
 			done.acks.poked.Store(false)
