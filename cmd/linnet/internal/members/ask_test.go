@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,7 +29,25 @@ type managed struct {
 	web   *httptest.Server
 	keys  *rest.Keys
 	token string
-	leave func() // ends the last request: only four traces may run
+	leave func()    // ends the last request: only four traces may run
+	log   logBuffer // of the API
+}
+
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *logBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *logBuffer) has(text string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return strings.Contains(b.text.String(), text)
 }
 
 // forbidding lets nobody publish to the topic "forbidden".
@@ -53,7 +72,7 @@ func manage(t *testing.T) (a, b, c *managed) {
 		}
 		m.token = m.key(t, rest.ScopeAdmin)
 		o := rest.Options{
-			Server: m.server, Logger: slog.New(slog.DiscardHandler), Keys: m.keys, Secret: "correct horse battery staple",
+			Server: m.server, Logger: slog.New(slog.NewTextHandler(&m.log, nil)), Keys: m.keys, Secret: "correct horse battery staple",
 			Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Query().Has("begin") {
 					_, _ = io.WriteString(w, "the beginning\n") // else the test waits in vain
@@ -248,6 +267,25 @@ func TestTraceAcrossMembers(t *testing.T) {
 	if line, _ := stream.ReadString('\n'); !strings.Contains(line, `"member":`) {
 		t.Errorf("the trace is partial because of %s", line)
 	}
+}
+
+func TestMembersLogWhoTraces(t *testing.T) {
+	t.Parallel()
+	a, b, c := manage(t)
+	key, token, err := c.keys.Create("ann", []rest.Scope{rest.ScopeInspect}, time.Time{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	who := `msg=trace who="key ` + key.ID + ` (ann)`
+	c.await(t, "a trace of all members", func() bool {
+		c.open(t, token, "GET /api/v1/trace?client_id=all")
+		atOthers := who + ` at member c" client_id=all`
+		return c.log.has(who+`" client_id=all`) && a.log.has(atOthers) && b.log.has(atOthers)
+	})
+	c.await(t, "a trace that another member answers", func() bool {
+		c.open(t, token, "GET /api/v1/trace?client_id=asked b")
+		return b.log.has(who+` at member c" client_id=asked`) && a.log.has(who+` at member c at member b" client_id=asked`)
+	})
 }
 
 func TestEventsAndMessagesOfAllMembers(t *testing.T) {
