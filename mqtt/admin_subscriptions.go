@@ -23,7 +23,7 @@ type SubscriptionInfo struct {
 	Prefix string
 	// Replaying reports whether it has asked for history and has not got all of it yet.
 	Replaying bool
-	// At is when it was made or last replaced.
+	// At is when it was made or last replaced; for one from an earlier run, when its client was last connected.
 	At time.Time
 	// Connected reports whether the subscriber has a connection.
 	Connected bool

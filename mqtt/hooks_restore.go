@@ -239,6 +239,7 @@ func (s *Server) reenter(sess *session, from *StoredSubscription) {
 	_ = sess.claimExclusive(sub.filter) // those that an older release has granted to several stay
 	sess.mu.Lock()
 	defer sess.unlock()
+	sub.at = sess.leftAt // its own time is not stored
 	s.enter(sess, sub, false)
 	if from.RetainedUntil > 0 {
 		sess.addCursor(s.retained.resume(sub, from.RetainedAfter))

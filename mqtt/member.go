@@ -73,7 +73,6 @@ type Members struct {
 
 	changing sync.Mutex // held while members are added or removed; taken before all others
 	begun    bool
-	loadedAt instant // when it began: subscriptions up to then are from the store
 
 	mu       sync.Mutex // a leaf, but for the outbound queues of links and the store
 	byName   map[string]*peer
@@ -293,7 +292,6 @@ func (m *Members) begin() {
 	m.begun = true
 	wanted, former := m.known()
 	if first {
-		m.loadedAt = m.server.clock.now()
 		for _, p := range wanted {
 			p.begin()
 		}

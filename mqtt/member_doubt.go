@@ -23,14 +23,14 @@ const (
 type doubt struct {
 	Member   string `json:"member"`
 	ClientID string `json:"client_id"`
-	Clean    bool   `json:"clean,omitempty"` // the client asked for Clean Start
-	// Heir is the member's session, with the filters that it had at each ruling; nil before the first.
+	Since    int64  `json:"since,omitempty"` // when the session was made, in microseconds since 1970; 0: unknown
+	// Heir is the member's session; nil before the ruling.
 	Heir   *sessionFacts `json:"heir,omitempty"`
 	Merges bool          `json:"merges,omitempty"` // the session is being merged into that
 	// Awaits are the third members whose messages are all that the merge still has to move.
 	Awaits []string `json:"awaits,omitempty"`
 
-	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
+	deeds
 
 	stored bool
 	said   bool // on this link
@@ -42,9 +42,11 @@ type sessionFacts struct {
 	Number   uint64   `json:"number,omitempty"` // tells it from later sessions with its ClientID
 	Owner    string   `json:"owner,omitempty"`
 	Expiry   uint32   `json:"expiry,omitempty"`  // Session Expiry Interval
-	Filters  []string `json:"filters,omitempty"` // see queueingFilters; only in a ruling
+	Filters  []string `json:"filters,omitempty"` // only in a ruling: the queueingFilters that are older than the other session
 
-	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"` // only in a doubt
+	// Only in a doubt.
+	Since        int64        `json:"since,omitempty"`
+	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
 }
 
 func (s *session) facts() *sessionFacts {
@@ -93,6 +95,7 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 		return
 	}
 	var crowded []*peer
+	owner := a.session.owner()
 	m.mu.Lock()
 	resumed := m.merging[c.clientID]
 	delete(m.merging, c.clientID)
@@ -102,12 +105,14 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 		switch {
 		case resumed != nil && resumed.Member == p.name:
 			old = resumed
-		case unasked&p.bit == 0 && (old == nil || a.present):
+		case unasked&p.bit == 0 && (old == nil || a.present && old.Owner == owner):
 			continue
 		}
-		d := &doubt{Member: p.name, ClientID: c.clientID, Clean: c.cleanStart, stored: a.session.backlog != nil}
-		if old != nil && a.present {
-			d.Clean, d.Heir, d.Unsubscribed = old.Clean, old.Heir, old.Unsubscribed
+		d := &doubt{Member: p.name, ClientID: c.clientID, deeds: deeds{Owner: owner, Clean: c.cleanStart}, stored: a.session.backlog != nil}
+		if !a.present {
+			d.Since = microsecondsOf(m.server.clock.lasting())
+		} else if old != nil {
+			d.Since, d.deeds = old.Since, old.of(owner)
 		}
 		if !d.stored {
 			m.unstoreDoubt(old)
@@ -228,7 +233,7 @@ func (l *link) sayDoubt(d *doubt, facts *sessionFacts) {
 	}
 	if x.told[d.ClientID] == d && !d.said && l.link == l {
 		d.said = true
-		l.say(topicDoubt, d.Clean, b)
+		l.say(topicDoubt, d.of(facts.Owner).Clean, b)
 	}
 }
 
@@ -265,7 +270,7 @@ func (l *link) judge(theirs *sessionFacts, clean bool) {
 	case stays && open:
 		sess.renew(theirs)
 		l.inherit(sess, theirs)
-		ours.Filters = sess.queueingFilters()
+		ours.Filters = sess.queueingFiltersSince(m.server.clock.atMicroseconds(theirs.Since))
 	case !stays && own == nil: // else the ruling on the doubt here follows
 		l.yield(sess)
 	}
@@ -339,7 +344,7 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	case d == nil || x.untold[theirs.ClientID] != nil: // the client has connected since: the next ruling counts
 		stays = false
 	case merges && m.merging[d.ClientID] == nil:
-		d.Merges, d.Heir = true, theirs.since(d.Heir)
+		d.Merges, d.Heir = true, theirs
 		m.merging[d.ClientID] = d
 		m.storeDoubt(d, nil)
 		signal(l.merges)
@@ -357,14 +362,6 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 			m.server.spawn(func() { c.stop(errSessionElsewhere) })
 		}
 	}
-}
-
-// since returns an heir with only the filters that it has had since an earlier ruling, which may be nil.
-func (x *sessionFacts) since(earlier *sessionFacts) *sessionFacts {
-	if earlier != nil && earlier.Number == x.Number {
-		x.Filters = slices.DeleteFunc(x.Filters, func(filter string) bool { return !earlier.has(filter) })
-	}
-	return x
 }
 
 func (x *sessionFacts) has(filter string) bool {

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"encoding/binary"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -56,10 +57,13 @@ func (q *fullQueue) filtersNow() []string {
 }
 
 // queueingFilters returns the sorted filters by which the session itself gets QoS 1 and 2.
-func (s *session) queueingFilters() (filters []string) {
+func (s *session) queueingFilters() []string { return s.queueingFiltersSince(math.MaxInt64) }
+
+// queueingFiltersSince returns those that it has had since an instant.
+func (s *session) queueingFiltersSince(at instant) (filters []string) {
 	s.mu.Lock()
 	s.subscriptions.all(func(sub *subscription) {
-		if sub.group == nil && sub.qos > 0 {
+		if sub.group == nil && sub.qos > 0 && sub.at <= at {
 			filters = append(filters, sub.plain())
 		}
 	})

@@ -18,6 +18,22 @@ const (
 	heirTime = 15 * time.Second
 )
 
+// deeds are what the clients of a stand-in have done that takes something from the older session.
+type deeds struct {
+	Owner        string       `json:"owner,omitempty"` // of the stand-in at that time
+	Clean        bool         `json:"clean,omitempty"` // Clean Start
+	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
+}
+
+// of returns the deeds that count while a user owns the stand-in. Those from before it had an owner do not:
+// the older session may be that user's, and would have refused their client.
+func (x deeds) of(owner string) deeds {
+	if x.Owner != owner {
+		return deeds{Owner: owner}
+	}
+	return x
+}
+
 // unsubscribed says when a client has unsubscribed from filters, in microseconds since 1970. It is immutable.
 type unsubscribed map[string]int64
 
@@ -71,7 +87,7 @@ func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *s
 // factsFor returns what a doubt says about its session.
 func (s *session) factsFor(d *doubt) *sessionFacts {
 	facts := s.facts()
-	facts.Unsubscribed = maps.Clone(d.Unsubscribed)
+	facts.Since, facts.Unsubscribed = d.Since, maps.Clone(d.of(facts.Owner).Unsubscribed)
 	maps.DeleteFunc(facts.Unsubscribed, func(filter string, _ int64) bool { return s.subscriptionTo(filter) != nil })
 	return facts
 }
@@ -81,8 +97,7 @@ func (s *session) factsFor(d *doubt) *sessionFacts {
 func (l *link) inherit(sess *session, from *sessionFacts) {
 	m, s := l.members, l.members.server
 	for filter, at := range from.Unsubscribed {
-		sub := sess.subscriptionTo(filter)
-		if sub != nil && (sub.at <= m.loadedAt || microsecondsOf(s.clock.wall(sub.at)) <= at) {
+		if sub := sess.subscriptionTo(filter); sub != nil && sub.at <= s.clock.atMicroseconds(at) {
 			s.unsubscribe(sess, filter, nil)
 		}
 	}

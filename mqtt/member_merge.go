@@ -11,7 +11,7 @@ import (
 
 // A durable session that loses against another member's is merged into that, its heir. It has no client
 // meanwhile, and goes on getting messages until all that were published before the heir had its
-// subscriptions have come. The heir has got what its own filters match by itself. If a third member is away,
+// subscriptions have come. The heir has got by itself what its older filters match. If a third member is away,
 // the session lingers: the heir has all the rest, and gets what that member brings when it is back.
 
 const (
@@ -30,6 +30,7 @@ type merger struct {
 	*doubt
 	session *session
 	added   []addedSubscription // those that the heir may lack
+	lacking []string            // the queueingFilters that are not among the heir's
 	awaits  []string            // a copy of Awaits
 }
 
@@ -64,7 +65,9 @@ func (l *link) mergers() (fresh, lingering []*merger) {
 	}
 	m.mu.Unlock()
 	for _, x := range slices.Concat(fresh, lingering) {
-		x.session = m.server.registry.find(x.ClientID)
+		if x.session = m.server.registry.find(x.ClientID); x.session != nil {
+			x.lacking = slices.DeleteFunc(x.session.queueingFilters(), x.Heir.has)
+		}
 	}
 	return fresh, lingering
 }
@@ -139,11 +142,13 @@ func (x *merger) takesFrom(member string) bool {
 	return len(x.awaits) == 0 || slices.Contains(x.awaits, member)
 }
 
-// moves reports whether a delivery is one that the heir does not get by itself.
+// moves reports whether a delivery is one that the heir may not get by itself. One that filters of both kinds
+// match is: the client may end the heir's subscription before the message is there.
 func (x *merger) moves(d *delivery) bool {
 	matches := func(filter string) bool { return topics.Match(filter, d.msg.Topic) }
 	member, crossed := strings.CutPrefix(d.msg.Origin, MemberPrefix)
-	return d.group != nil || (len(x.awaits) == 0 || crossed && x.takesFrom(member)) && !slices.ContainsFunc(x.Heir.Filters, matches)
+	due := len(x.awaits) == 0 || crossed && x.takesFrom(member)
+	return d.group != nil || due && (slices.ContainsFunc(x.lacking, matches) || !slices.ContainsFunc(x.Heir.Filters, matches))
 }
 
 func every(all []*merger, step func(*merger) bool) bool {
@@ -197,13 +202,37 @@ func (l *link) finish(x *merger, awaits []string) bool {
 		}
 		s.deleteSession(x.session, errSessionElsewhere)
 	}
+	m.forgetMerge(x.doubt)
+	return true
+}
+
+func (m *Members) forgetMerge(d *doubt) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.merging[x.ClientID] == x.doubt {
-		delete(m.merging, x.ClientID)
-		m.unstoreDoubt(x.doubt)
+	if m.merging[d.ClientID] == d {
+		delete(m.merging, d.ClientID)
+		m.unstoreDoubt(d)
 	}
-	return true
+}
+
+// endLingering ends a lingering session if the heir's member has answered that it has none: the heir has
+// ended, and no client may resume what is left of it here.
+func (m *Members) endLingering(x *claim) {
+	sess := m.server.registry.find(x.clientID)
+	if sess == nil {
+		return
+	}
+	m.mu.Lock()
+	d := m.merging[x.clientID]
+	lingers := d != nil && len(d.Awaits) > 0
+	m.mu.Unlock()
+	if !lingers {
+		return
+	}
+	if p := m.wantedPeer(d.Member); p != nil && x.unanswered&p.bit == 0 {
+		m.server.deleteSession(sess, errSessionElsewhere)
+		m.forgetMerge(d)
+	}
 }
 
 func (l *link) beginLingering(x *merger, awaits []string) {

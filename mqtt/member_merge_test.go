@@ -244,12 +244,135 @@ func TestMergeIntoASessionThatIsMergedItself(t *testing.T) {
 	})
 }
 
-func TestUnsubscribeHoldsAfterAMerge(t *testing.T) {
-	leave := func(c *mqtttest.Client, filter string) *mqtttest.Client {
-		c.Send(&packets.Unsubscribe{PacketID: 1, Filters: []string{filter}})
-		mqtttest.Expect[*packets.Unsuback](c)
-		return c
+func leave(c *mqtttest.Client, filter string) *mqtttest.Client {
+	c.Send(&packets.Unsubscribe{PacketID: 1, Filters: []string{filter}})
+	mqtttest.Expect[*packets.Unsuback](c)
+	return c
+}
+
+func TestMergeMovesWhatTheHeirHasSubscribedToLater(t *testing.T) {
+	for name, tc := range map[string]struct {
+		meanwhile func(*mesh)
+		copies    int // of what the older filter matches
+	}{
+		"nothing happens":       {func(*mesh) {}, 1},
+		"the stand-in restarts": {func(m *mesh) { m.crash("a") }, 1},
+		"the member restarts":   {func(m *mesh) { m.crash("b") }, 2}, // and cannot tell which filter is the older one
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMesh(t, "a", "b")
+				c := m.standIn()
+				c.Subscribe("late", 2)
+				c.Close()
+				publish(t, m.at("b"), "late", "waits at b", 2, false)
+				publish(t, m.at("a"), "old", "at a", 2, false)
+				advance(time.Second)
+				offline(t, m.at("b"), durable("x"), "late", 2)
+				advance(time.Second)
+				tc.meanwhile(m)
+				m.wire("a", "b").mend()
+				advance(3 * time.Second)
+				m.expectSessionAt("x", "b")
+				expectByTopic(t, m.durable("b", "x"), map[string][]string{"late": {"waits at b"}, "old": slices.Repeat([]string{"at a"}, tc.copies)})
+			})
+		})
 	}
+}
+
+// The usual case: the member dies under its client, which subscribes to the same filter at the stand-in.
+func TestMergeLeavesOutWhatTheHeirHas(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		m.durable("b", "x").Subscribe("old", 2)
+		advance(time.Minute)
+		m.kill("b")
+		offline(t, m.at("a"), durable("x"), "old", 2)
+		publish(t, m.at("a"), "old", "once", 2, false)
+		advance(time.Minute)
+		m.start("b")
+		m.expectSessionAt("x", "b")
+		expectByTopic(t, m.durable("b", "x"), map[string][]string{"old": {"once"}})
+	})
+}
+
+// The message comes late from a third member, and matches a filter that the client keeps.
+func TestMergeMovesWhatTheHeirUnsubscribesFrom(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b", "c")
+		c := m.standIn()
+		c.Subscribe("+", 2)
+		c.Close()
+		m.wire("b", "c").cut()
+		publish(t, m.at("c"), "old", "waits at c", 2, false)
+		m.wire("a", "c").slow(500 * time.Millisecond) // the merge waits for it
+		m.wire("a", "b").mend()
+		advance(500 * time.Millisecond)
+		c = leave(m.durable("b", "x"), "old")
+		advance(10 * time.Second)
+		m.expectSessionAt("x", "b")
+		expectByTopic(t, c, map[string][]string{"old": {"waits at c"}})
+	})
+}
+
+func TestClientComesToALingeringSession(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before  func(*mesh)
+		present bool
+		stays   string
+		want    map[string][]string
+	}{
+		"it is handed on":       {func(*mesh) {}, true, "b", map[string][]string{"new": {"at c"}}},
+		"its member is away":    {func(m *mesh) { m.wire("a", "b").cut() }, true, "b", map[string][]string{"new": {"at c"}}},
+		"its session has ended": {before: func(m *mesh) { m.clean("b", "x").Disconnect(packets.CodeSuccess) }, stays: "a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := mergeWithoutThird(t)
+				c := m.durable("b", "x")
+				expectByTopic(t, c, map[string][]string{"new": {"at a"}})
+				c.Close()
+				tc.before(m)
+				advance(time.Second)
+				if c = m.durable("a", "x"); c.Connack.SessionPresent != tc.present {
+					t.Errorf("%+v", c.Connack)
+				}
+				c.Close()
+				m.wire("a", "b").mend()
+				m.wire("a", "c").mend()
+				advance(5 * time.Second)
+				m.expectSessionAt("x", tc.stays)
+				expectByTopic(t, m.durable("a", "x"), tc.want)
+			})
+		})
+	}
+}
+
+// A client without a user name makes the stand-in, and then the owner of the older session resumes that.
+func TestMergeIgnoresWhatAStrangerDid(t *testing.T) {
+	for name, clean := range map[string]bool{"UNSUBSCRIBE": false, "Clean Start": true} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMesh(t, "a", "b")
+				owner, stranger := durable("x"), durable("x")
+				owner.Username, stranger.CleanStart = "owner", clean
+				offline(t, m.at("b"), owner, "old", 1)
+				offline(t, m.at("b"), owner, "other", 1)
+				m.wire("a", "b").cut()
+				advance(time.Second)
+				leave(mqtttest.Dial(t, m.at("a"), stranger), "old").Close()
+				leave(mqtttest.Dial(t, m.at("a"), owner), "other").Close()
+				m.wire("a", "b").mend()
+				m.expectSessionAt("x", "b")
+				publish(t, m.at("b"), "other", "unsubscribed by the owner", 1, false)
+				publish(t, m.at("b"), "old", "still subscribed", 1, false)
+				expectAcross(t, mqtttest.Dial(t, m.at("b"), owner), "still subscribed")
+			})
+		})
+	}
+}
+
+func TestUnsubscribeHoldsAfterAMerge(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before, during func(m *mesh, atStandIn *mqtttest.Client)
 		want           []string
@@ -270,6 +393,13 @@ func TestUnsubscribeHoldsAfterAMerge(t *testing.T) {
 			leave(c, "old").Close()
 			advance(time.Second)
 			offline(m.t, m.at("b"), durable("x"), "old", 2)
+		}, want: []string{"old", "new"}},
+		"and it subscribes again at the heir, which restarts": {before: func(m *mesh, c *mqtttest.Client) {
+			leave(c, "old").Close()
+			advance(time.Second)
+			offline(m.t, m.at("b"), durable("x"), "old", 2)
+			advance(time.Second)
+			m.crash("b")
 		}, want: []string{"old", "new"}},
 		"at the heir": {during: func(m *mesh, _ *mqtttest.Client) { leave(m.durable("b", "x"), "new").Close() }, want: []string{"old"}},
 	} {

@@ -77,6 +77,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	if x.owner != nil {
 		return x, &elsewhere{x.owner.name, bytes.Clone(in.buf)}
 	}
+	m.endLingering(x)
 	return x, nil
 }
 

@@ -39,6 +39,9 @@ func (c clock) at(t time.Time) instant {
 	return now + instant(t.Sub(wall))
 }
 
+// atMicroseconds is at for a time that microsecondsOf has made.
+func (c clock) atMicroseconds(t int64) instant { return c.at(time.UnixMicro(t)) }
+
 // wall is the wall clock time of an instant, by the wall clock as it is now.
 func (c clock) wall(at instant) time.Time {
 	wall, now := c.walls.both()

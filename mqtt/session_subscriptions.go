@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -89,7 +90,7 @@ func (sub *subscription) stored() *StoredSubscription {
 // the client asks for it now, and so for retained messages, which come by the
 // cursor returned; nil if none do. sess.mu is held.
 func (s *Server) enter(sess *session, sub *subscription, fresh bool) *retainedCursor {
-	sub.session, sub.at = sess, s.clock.now()
+	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.now())
 	share, filter, shared := topics.SplitShare(sub.plain())
 	old := sess.subscriptions.put(sub)
 	if sub.inheritReplay(old); sub.replay != nil {
