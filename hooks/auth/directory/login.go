@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/hooks/auth/internal/glance"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
@@ -45,11 +46,14 @@ func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decisi
 // admitsKnown reports whether Options.AdmitKnown admits a client. Its refusal counts as no failure, so
 // glances are the only limit on guesses. They count by address, so that a stranger cannot lock the user out.
 func (s *Source) admitsKnown(e *entry, r *auth.Request) bool {
-	who := maphash.String(glanceSeed, e.where+"\x00"+ratelimit.Visitor(r.Remote.Addr()).String())
-	if time.Since(s.confirmed(e)) > s.o.AdmitKnown || !s.glances.Take(who, time.Now()) || !e.proof.is(r) {
+	if time.Since(s.confirmed(e)) > s.o.AdmitKnown {
 		return false
 	}
-	s.glances.Add(who, -1, time.Now())
+	giveBack, ok := s.glance(e.where + "\x00" + ratelimit.Visitor(r.Remote.Addr()).String())
+	if !ok || !e.proof.is(r) {
+		return false
+	}
+	giveBack()
 	return true
 }
 
@@ -121,10 +125,10 @@ func samePassword(a, b *entry) bool {
 // verify compares the password, unless it is the one already verified. For an
 // unknown user it takes as long as for the last known one.
 func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool, err error) {
-	if user := maphash.String(glanceSeed, e.where); s.glances.Take(user, time.Now()) {
+	if giveBack, may := s.glance(e.where); may {
 		defer func() {
 			if ok {
-				s.glances.Add(user, -1, time.Now())
+				giveBack()
 			}
 		}()
 		if s.remembers(e, r) {
@@ -151,13 +155,14 @@ func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool
 	return true, nil
 }
 
-// A glance compares a password with the remembered one. The lack of a quick answer tells a guesser that
-// it is wrong, without the wait for a hash after which it counts as a failure. So a user has only so many
-// glances that are not known to be right; further logins wait for their turn.
-var (
-	glanceRate = ratelimit.Rate{PerSecond: 0.5, Burst: 20}
-	glanceSeed = maphash.MakeSeed()
-)
+// glance reports whether a password may be compared with the remembered one. A Source may have no guard
+// that counts failures, so only a right password gives its glance back.
+func (s *Source) glance(who string) (giveBack func(), ok bool) {
+	rate := ratelimit.Rate{PerSecond: 1 / glance.Every.Seconds(), Burst: glance.Burst}
+	return s.glances.Take(maphash.String(glanceSeed, who), rate, time.Now())
+}
+
+var glanceSeed = maphash.MakeSeed()
 
 // glancedUsers is for how many users glances are counted.
 const glancedUsers = 1 << 17

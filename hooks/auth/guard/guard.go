@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/auth/internal/glance"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
@@ -74,6 +75,8 @@ type Options struct {
 	// default 50 and 5 a second. PerUser counts for a user name, from any
 	// address; default 20 and one in 2 s. PerPair replaces both if the user has
 	// logged in from that address before; default 10 and one in 2 s.
+	// The last two also limit quick answers for the Source's remembered passwords. For
+	// those of databases and services that limit is always the default of PerUser.
 	PerAddress, PerUser, PerPair Rate
 	// Remember bounds each of the tables of addresses, users and pairs; default
 	// 65536, and a table holds at most twice that.
@@ -118,7 +121,7 @@ func New(o Options) (*Guard, error) {
 	setDefault(&o.Workers, max(1, runtime.GOMAXPROCS(0)/2))
 	setDefault(&o.Queue, math.MaxInt)
 	setDefault(&o.PerAddress, Rate{50, time.Second / 5})
-	setDefault(&o.PerUser, Rate{20, 2 * time.Second})
+	setDefault(&o.PerUser, Rate{glance.Burst, glance.Every})
 	setDefault(&o.PerPair, Rate{10, 2 * time.Second})
 	setDefault(&o.Remember, 1<<16)
 	setDefault(&o.Delay, time.Second)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/auth/internal/glance"
 	"github.com/linnetmq/linnet/internal/boundedmap"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
@@ -15,12 +16,12 @@ import (
 type limiter struct {
 	perAddress, perUser, perPair ratelimit.Rate
 	seed                         maphash.Seed
+	glances                      *glance.Limit[pair] // that have no answer
 
 	mu        sync.Mutex
 	addresses boundedmap.Map[netip.Prefix, ratelimit.Bucket]
 	users     boundedmap.Map[uint64, ratelimit.Bucket]
 	pairs     boundedmap.Map[pair, ratelimit.Bucket] // of users who logged in from there before
-	glances   boundedmap.Map[pair, ratelimit.Bucket] // that have no answer
 }
 
 // pair is a login, with the hash of its user.
@@ -35,7 +36,7 @@ func newLimiter(o *Options) *limiter {
 		addresses: boundedmap.New[netip.Prefix, ratelimit.Bucket](2 * o.Remember),
 		users:     boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
 		pairs:     boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
-		glances:   boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
+		glances:   glance.NewLimit[pair](2 * o.Remember),
 	}
 }
 
@@ -59,24 +60,16 @@ func (l *limiter) exhausted(who login, now time.Time) bool {
 	return l.exhaustedLocked(p, now)
 }
 
-// glance reports whether a login may be compared with the remembered password. A wrong one counts as a
-// failure only once it is hashed, and the lack of a quick answer tells a guesser as much. So glances have
-// the limit of failures, by pair or by user. Call settled when the login has its answer.
+// glance reports whether a login may be compared with the remembered password. Glances have the limit
+// of failures, by pair or by user. Call settled when the login has its answer.
 func (l *limiter) glance(who login, now time.Time) (settled func(), ok bool) {
 	p, rate := l.pair(who), l.perPair
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	if l.pairs.Find(p) == nil {
 		p, rate = pair{user: p.user}, l.perUser
 	}
-	if !l.glances.Get(p).Take(rate, 1, now) {
-		return func() {}, false
-	}
-	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.glances.Get(p).Add(rate, -1, now)
-	}, true
+	l.mu.Unlock()
+	return l.glances.Take(p, rate, now)
 }
 
 // failed counts a wrong password, unless there were too many before.
