@@ -2,8 +2,10 @@ package rest
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 )
@@ -26,7 +28,7 @@ func (h *Handler) backupOperations(a huma.API) {
 		id: "backup", method: http.MethodPost, path: "/backup", scope: ScopeAdmin, tag: "node",
 		summary: "Copy the store while the server runs, and verify the copy",
 		about:   "Everything that was acknowledged before the call is in it.",
-		errors:  []int{http.StatusConflict, http.StatusNotImplemented},
+		errors:  []int{http.StatusConflict, http.StatusNotImplemented, http.StatusServiceUnavailable},
 	}, h.backup)
 }
 
@@ -35,8 +37,22 @@ func (h *Handler) backup(ctx context.Context, in *backupInput) (*body[Backup], e
 	if h.options.Backup == nil {
 		return nil, huma.Error501NotImplemented("this server keeps nothing that could be copied")
 	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // it goes on if the caller leaves
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		select {
+		case <-h.done:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
 	made, err := h.options.Backup(ctx, in.Body.Name)
-	if err != nil {
+	switch {
+	case errors.Is(err, context.Canceled):
+		return nil, huma.Error503ServiceUnavailable("the server is shutting down: no backup was made")
+	case err != nil:
 		return nil, huma.Error409Conflict(err.Error()) // such as one with this name
 	}
 	return answer(made), nil

@@ -88,7 +88,7 @@ func New(o Options) (*Handler, error) {
 	return h, nil
 }
 
-// Close ends all streams and stops observing the server, and stores the history: call it
+// Close ends all streams and backups, stops observing the server, and stores the history: call it
 // before the server ends. Requests that come later are answered, but streams end at once.
 func (h *Handler) Close() {
 	h.once.Do(func() {

@@ -93,7 +93,7 @@ type Options struct {
 	// LogLevel controls the log level of the process; nil: it cannot be changed.
 	LogLevel *slog.LevelVar
 	// Backup copies the store under a name that was not used yet; nil if there is
-	// nothing to copy.
+	// nothing to copy. ctx is canceled when the Handler is closed.
 	Backup func(ctx context.Context, name string) (Backup, error)
 
 	// Connect returns a connection to the server for the clients of /api/v1/try, which

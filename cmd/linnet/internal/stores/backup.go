@@ -1,6 +1,7 @@
 package stores
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -28,12 +32,12 @@ func backups(kind string, store mqtt.Store, parent string) func(context.Context,
 	if !ok || !known {
 		return nil
 	}
-	return func(_ context.Context, name string) (rest.Backup, error) {
+	return func(ctx context.Context, name string) (rest.Backup, error) {
 		if err := os.MkdirAll(parent, 0o700); err != nil {
 			return rest.Backup{}, fmt.Errorf("backup: %w", err)
 		}
 		dir := filepath.Join(parent, filepath.Base(name))
-		m, err := storage.Backup(source, dir, engine.name, engine.inspect)
+		m, err := storage.Backup(source, dir, engine.name, engine.inspect(ctx))
 		if err != nil {
 			return rest.Backup{}, err
 		}
@@ -42,6 +46,30 @@ func backups(kind string, store mqtt.Store, parent string) func(context.Context,
 		}
 		return rest.Backup{Directory: dir, Records: records(&m.Inventory), Damaged: m.Inventory.Damaged}, nil
 	}
+}
+
+// inspect opens a copy that is read once, beside a running broker. Reading fails when ctx ends.
+func (e engine) inspect(ctx context.Context) storage.OpenDir {
+	open := e.open
+	if e.name == config.Pebble {
+		open = openPebble(pebble.Options{CacheSize: 1 << 20, MemTableSize: 1 << 20, FS: pacedFS{vfs.Default, ctx.Err}})
+	}
+	return func(dir string) (kv.KV, error) {
+		opened, err := open(dir)
+		return engineOf(cancelableKV{opened, ctx.Err}, err)
+	}
+}
+
+// cancelableKV ends a Range as soon as canceled returns an error.
+type cancelableKV struct {
+	kv.KV
+	canceled func() error
+}
+
+// Range implements kv.KV.
+func (c cancelableKV) Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) error {
+	err := c.KV.Range(from, to, reverse, func(k, v []byte) bool { return c.canceled() == nil && fn(k, v) })
+	return cmp.Or(c.canceled(), err)
 }
 
 // LoginsNotebook is the name of the notebook with the logins to the dashboard.

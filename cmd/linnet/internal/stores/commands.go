@@ -2,6 +2,7 @@ package stores
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -238,7 +239,7 @@ func (s *storeCommand) backup(store offlineStore, dir string) error {
 		if !ok {
 			return fmt.Errorf("a %s store cannot be copied while it is open: copy %s", store.name, store.dir)
 		}
-		m, err := storage.Backup(source, dir, store.name, store.inspect)
+		m, err := storage.Backup(source, dir, store.name, store.inspect(context.Background()))
 		if err != nil {
 			return store.withCure(err)
 		}
@@ -273,7 +274,7 @@ func (s *storeCommand) restore(dir string) error {
 		return err
 	}
 	defer release()
-	if m, err = storage.Restore(dir, target, with.inspect); err != nil {
+	if m, err = storage.Restore(dir, target, with.inspect(context.Background())); err != nil {
 		return err
 	}
 	if err := (offlineStore{with, target}).endLogins(); err != nil {

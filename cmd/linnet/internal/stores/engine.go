@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
@@ -24,15 +22,14 @@ const dirName = "store"
 
 // engine opens the files of one kind of store.
 type engine struct {
-	name    string
-	open    storage.OpenDir
-	inspect storage.OpenDir // for a copy that is read once, beside a running broker
+	name string
+	open storage.OpenDir
 }
 
 var engines = map[string]engine{
-	"pebble": {"pebble", openPebble(pebble.Options{}), openPebble(pebble.Options{CacheSize: 1 << 20, MemTableSize: 1 << 20, FS: pacedFS{vfs.Default}})},
-	"bolt":   {"bolt", openBolt, openBolt},
-	"badger": {"badger", openBadger, openBadger},
+	"pebble": {"pebble", openPebble(pebble.Options{})},
+	"bolt":   {"bolt", openBolt},
+	"badger": {"badger", openBadger},
 }
 
 func openPebble(o pebble.Options) storage.OpenDir {

@@ -8,16 +8,19 @@ import (
 
 // pacedFS has Pebble make way for the broker while it opens a backup: it replays the log then,
 // and writes what was in it to tables. What follows is paced by storage.Backup.
-type pacedFS struct{ vfs.FS }
+type pacedFS struct {
+	vfs.FS
+	canceled func() error // with an error it hurries: Pebble cannot be interrupted there
+}
 
 // Open implements vfs.FS.
 func (p pacedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	return paced(p.FS.Open(name, opts...))
+	return p.paced(p.FS.Open(name, opts...))
 }
 
 // Create implements vfs.FS.
 func (p pacedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return paced(p.FS.Create(name, category))
+	return p.paced(p.FS.Create(name, category))
 }
 
 // Unwrap implements vfs.FS.
@@ -26,14 +29,15 @@ func (p pacedFS) Unwrap() vfs.FS { return p.FS }
 // pacedFile is read and written in sequence at a pace. Tables are read by ReadAt, which has none.
 type pacedFile struct {
 	vfs.File
-	pace *yield.Pace // nil until it is needed: it takes descriptors
+	canceled func() error
+	pace     *yield.Pace // nil until it is needed: it takes descriptors
 }
 
-func paced(f vfs.File, err error) (vfs.File, error) {
+func (p pacedFS) paced(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pacedFile{File: f}, nil
+	return &pacedFile{File: f, canceled: p.canceled}, nil
 }
 
 // Read implements vfs.File.
@@ -49,6 +53,9 @@ func (f *pacedFile) Write(p []byte) (int, error) {
 }
 
 func (f *pacedFile) pass() {
+	if f.canceled() != nil {
+		return
+	}
 	if f.pace == nil {
 		f.pace = yield.NewPace()
 	}

@@ -1,0 +1,41 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestCloseEndsABackup(t *testing.T) {
+	t.Parallel()
+	var a *testAPI
+	a = newTestAPI(t, func(o *Options) {
+		o.Backup = func(ctx context.Context, _ string) (Backup, error) {
+			a.handler.Close()
+			select {
+			case <-ctx.Done():
+				return Backup{}, ctx.Err()
+			case <-time.After(20 * time.Second):
+				return Backup{}, nil
+			}
+		}
+	})
+	if status, text := a.text("POST", "/api/v1/backup", `{"name":"monday"}`); status != http.StatusServiceUnavailable || !strings.Contains(text, "shutting down") {
+		t.Errorf("%d %s", status, text)
+	}
+}
+
+// A proxy may give up long before a backup under load is done.
+func TestBackupOutlastsItsRequest(t *testing.T) {
+	t.Parallel()
+	a := newTestAPI(t, func(o *Options) {
+		o.Backup = func(ctx context.Context, _ string) (Backup, error) { return Backup{}, ctx.Err() }
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := a.handler.backup(ctx, new(backupInput)); err != nil {
+		t.Error(err)
+	}
+}
