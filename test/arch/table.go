@@ -142,6 +142,7 @@ var doors = []door{
 	{packages: "bench/bridge", may: append([]string{"internal/client", "internal/mysqlurl", "listeners", "hooks/auth", "rest", "test/testdb", "test/testport"}, core...), modules: []string{"github.com/jackc/pgx/v5/pgconn", "github.com/rabbitmq/amqp091-go", "github.com/twmb/franz-go"}},
 	{packages: "bench/rules", may: []string{"internal/client", "packets", "test/testport"}},
 	{packages: "bench/growth", may: []string{"packets"}},
+	{packages: "bench/cluster", may: []string{"internal/bench", "test/testport"}},
 	{packages: "bench/cost", may: []string{"test/testport"}},
 	{packages: "bench/history", may: []string{"hooks/auth", "hooks/storage", "hooks/storage/pebble", "listeners", "mqtt", "packets"}},
 	{packages: "bench/members", may: []string{"hooks/auth", "hooks/storage", "hooks/storage/pebble", "listeners", "mqtt", "packets"}},

@@ -1,0 +1,98 @@
+//go:build unix
+
+// Command cluster gives one broker and a cluster of three the same work, and
+// compares their processor time from start to end. Messages are queued for a durable session and
+// then taken, often enough that compaction and shortening Raft's log count, too.
+//
+//	go build ./cmd/linnet && go run ./bench/cluster ./linnet
+//
+// Several builds may be named. They are measured in the same rounds.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/bench"
+)
+
+// work is one queue, as long as a session's may be by default.
+var work = bench.Config{Pattern: "offline", QoS: 1, Size: 256, Publishers: 16, Inflight: 16, Count: 100_000}
+
+// options are the flags.
+type options struct {
+	rounds, queues int
+	profiles       string
+}
+
+func main() {
+	var o options
+	flag.IntVar(&o.rounds, "rounds", 5, "rounds, of which the median counts")
+	flag.IntVar(&o.queues, "queues", 10, "queues of 100,000 messages for each in a round")
+	flag.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of the last round")
+	flag.Parse()
+	if flag.NArg() == 0 || o.rounds < 1 || o.queues < 1 {
+		fmt.Fprintln(os.Stderr, "cluster: want the path of linnet, at least one round and one queue")
+		os.Exit(2)
+	}
+	if err := o.compare(context.Background(), os.Stdout, flag.Args()); err != nil {
+		fmt.Fprintln(os.Stderr, "cluster:", err)
+		os.Exit(1)
+	}
+}
+
+func (o options) compare(ctx context.Context, out io.Writer, programs []string) error {
+	ratios := make([][]float64, len(programs))
+	for range o.rounds {
+		for i, program := range programs {
+			one, three, err := o.round(ctx, program)
+			if err != nil {
+				return err
+			}
+			ratios[i] = append(ratios[i], three[0]/one[0])
+			say(out, "%s: us for a message: one broker %.2f, the leader %.2f, the others %.2f", program, one[0], three[0], three[1:])
+		}
+	}
+	for i, r := range ratios {
+		slices.Sort(r)
+		say(out, "%s: the leader takes %.2f times as much (%.2f to %.2f); wanted: at most 1.5", programs[i], r[len(r)/2], r[0], r[len(r)-1])
+	}
+	return nil
+}
+
+// round returns the microseconds that a message has cost one broker, and each of three machines, the
+// leader first. The two get their queues alternately, since the speed of a shared machine drifts.
+func (o options) round(ctx context.Context, program string) (one, three []float64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(o.queues)*time.Minute)
+	defer cancel()
+	single, cluster := &group{program: program, profiles: o.profiles}, &group{program: program, profiles: o.profiles}
+	if err = cluster.start(ctx, 3); err == nil {
+		err = single.start(ctx, 1)
+	}
+	for i := 0; i < o.queues && err == nil; i++ {
+		err = errors.Join(fillAndEmpty(ctx, single.machines[0].address), fillAndEmpty(ctx, cluster.machines[0].address))
+	}
+	if err := errors.Join(err, single.stop(), cluster.stop()); err != nil {
+		return nil, nil, err
+	}
+	messages := int64(o.queues) * work.Count
+	return single.costs(messages), cluster.costs(messages), nil
+}
+
+func fillAndEmpty(ctx context.Context, address string) error {
+	cfg := work
+	cfg.URL = "tcp://" + address
+	res, err := bench.Run(ctx, cfg)
+	if err == nil && !res.OK() {
+		err = fmt.Errorf("%d of %d messages arrived, %d out of order", res.Received, res.Expected, res.Disordered)
+	}
+	return err
+}
+
+func say(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }
