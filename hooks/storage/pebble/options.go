@@ -37,6 +37,10 @@ type Options struct {
 	// Apply never refuses for lack of space. Call Room before adding to the owner's log.
 	Replica bool
 
+	// Sequential is for a store whose keys are added in ascending order and removed with Trim,
+	// such as a log. Its tables are written once, and never compacted.
+	Sequential bool
+
 	Logger *slog.Logger // nil: none
 	FS     vfs.FS       // nil: the operating system's; tests inject crashes and faults with others
 }
@@ -86,6 +90,10 @@ func (o Options) engine(f *fence, events *events) *pebble.Options {
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 	}
 	opts.Experimental.SpanPolicyFunc = tableEnd
+	if o.Sequential {
+		opts.L0CompactionThreshold = 2                                           // each table goes down alone, so it is moved; several would be rewritten
+		opts.Experimental.DisableIngestAsFlushable = func() bool { return true } // Trim leaves the write-ahead log alone
+	}
 	return opts
 }
 

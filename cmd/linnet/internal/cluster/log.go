@@ -37,13 +37,13 @@ type logStore struct {
 
 	mu          sync.Mutex
 	first, last uint64
-	bytes       uint64                  // stored since the process began
-	cut         bool                    // entries at the end were removed, and none has followed yet
-	writing     map[*kv.Batch]time.Time // what is under way, and since when
+	bytes       uint64              // stored since the process began
+	cut         bool                // entries at the end were removed, and none has followed yet
+	writing     map[*time.Time]bool // when the writes that are under way began
 }
 
 func newLogStore(db *pebble.Store, stop <-chan struct{}, failed func(error)) (*logStore, error) {
-	s := &logStore{db: db, stop: stop, failed: failed, writing: map[*kv.Batch]time.Time{}}
+	s := &logStore{db: db, stop: stop, failed: failed, writing: map[*time.Time]bool{}}
 	return s, s.findEnds()
 }
 
@@ -154,9 +154,7 @@ func (s *logStore) StoreLogs(entries []*raft.Log) error {
 // DeleteRange removes a range of entries: old ones, or those at the end which another
 // leader has replaced.
 func (s *logStore) DeleteRange(from, to uint64) error {
-	var b kv.Batch
-	b.DeleteRange(entryKey(from), entryKey(to+1))
-	if err := s.apply(&b); err != nil {
+	if err := s.write(func() error { return s.db.Trim(entryKey(from), entryKey(to+1)) }); err != nil {
 		return fmt.Errorf("shorten the log: %w", err)
 	}
 	s.mu.Lock()
@@ -255,14 +253,19 @@ func (s *logStore) GetUint64(name []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(value), nil
 }
 
-// apply writes b and reports it if the store has become unusable.
 func (s *logStore) apply(b *kv.Batch) error {
+	return s.write(func() error { return s.db.Apply(b, true) })
+}
+
+// write runs a change of the store, and reports it if the store has become unusable.
+func (s *logStore) write(change func() error) error {
+	began := time.Now()
 	s.mu.Lock()
-	s.writing[b] = time.Now()
+	s.writing[&began] = true
 	s.mu.Unlock()
-	err := s.db.Apply(b, true)
+	err := change()
 	s.mu.Lock()
-	delete(s.writing, b)
+	delete(s.writing, &began)
 	s.mu.Unlock()
 	if err != nil && !kv.Refused(err) {
 		s.failed(err)
@@ -289,8 +292,8 @@ func (s *logStore) room() error {
 func (s *logStore) waits() (longest time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, since := range s.writing {
-		longest = max(longest, time.Since(since))
+	for since := range s.writing {
+		longest = max(longest, time.Since(*since))
 	}
 	return longest
 }

@@ -122,7 +122,7 @@ func (n *Node) openFiles() error {
 	}
 	var err error
 	// Removals need a little room in the log, too. The leader keeps more free.
-	n.db, err = pebble.Open(pebble.Options{Dir: filepath.Join(o.Dir, logDir), Reserve: max(o.Reserve/4, 1), Logger: o.Logger, FS: o.fs})
+	n.db, err = pebble.Open(pebble.Options{Dir: filepath.Join(o.Dir, logDir), Reserve: max(o.Reserve/4, 1), Sequential: true, Logger: o.Logger, FS: o.fs})
 	if err != nil {
 		return err
 	}
