@@ -114,6 +114,58 @@ func TestRetainedReachesTheThirdMemberWhenTheFirstDies(t *testing.T) {
 	})
 }
 
+func TestRetainedCopyGoesOnToAThirdMember(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b", "c")
+		m.wire("a", "b").cut()
+		m.wire("a", "c").cut()
+		advance(time.Minute)
+		publish(t, m.at("a"), "t", "x", 0, true) // which is not queued
+		m.wire("a", "b").mend()
+		advance(6 * time.Second)
+		m.expectRetained("t=x")
+	})
+}
+
+func TestRetainedIsCopiedAfterItWasDroppedForALinkedMember(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.MaximumMessages = 2 }, "a", "b")
+		offline(t, m.at("b"), durable("x"), "large", 1)
+		m.wire("a", "b").slow(100 * time.Millisecond)
+		for i := range 20 { // more than the link takes at once
+			if publish(t, m.at("a"), "large", strings.Repeat(" ", 900<<10), 1, false); i == 15 {
+				publish(t, m.at("a"), "t", "x", 1, true)
+			}
+		}
+		advance(10 * time.Second)
+		m.expectRetained("t=x")
+		if st, links := m.status("a", "b"), m.wire("a", "b").connections(); st.Dropped == 0 || links != 1 {
+			t.Errorf("%d links: %+v", links, st)
+		}
+	})
+}
+
+func TestRetainedFromAMemberMeetsTheHooksOfItsReceivers(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, retained := planMesh(t, nil, "a", "b"), make(chan string, 1)
+		m.start("a")
+		m.start("b", fnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) { retained <- pk.Topic }),
+			fnSelect(func(all *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
+				delete(all.Subscriptions, "left out")
+				return all
+			}))
+		chosen, leftOut := m.clean("b", "chosen"), m.clean("b", "left out")
+		chosen.Subscribe("t", 1)
+		leftOut.Subscribe("t", 1)
+		publish(t, m.at("a"), "t", "x", 1, true)
+		expectAcross(t, chosen, "x")
+		expectAcross(t, leftOut)
+		if len(retained) != 1 {
+			t.Error("OnRetainMessage was not called")
+		}
+	})
+}
+
 func TestNewMemberHasAllRetainedBeforeItServes(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := planMesh(t, nil, "a", "b")

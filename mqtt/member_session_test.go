@@ -85,6 +85,18 @@ func TestOneClientIDAtAllMembersAtOnce(t *testing.T) {
 	}
 }
 
+func TestClaimHoldsWhileItWaitsForASlowMember(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b", "c")
+		m.wire("a", "b").slow(300 * time.Millisecond)
+		for _, name := range []string{"a", "c"} {
+			mqtttest.NewClient(t, m.at(name).Conn(t), packets.V5).Send(durable("x"))
+			advance(100 * time.Millisecond)
+		}
+		m.expectSessionAt("x", "a")
+	})
+}
+
 func TestSessionMadeWhileItsMemberWasAway(t *testing.T) {
 	stranger := mqtttest.Login("x", "stranger", "")
 	for _, tc := range []struct {
@@ -133,7 +145,10 @@ func TestSessionsMadeOnBothSidesOfACut(t *testing.T) {
 		advance(time.Second)
 		m.clean("a", "x")
 		m.clean("b", "x")
+		m.clean("a", "y")
+		m.durable("b", "y")
 		m.wire("a", "b").mend()
 		m.expectSessionAt("x", "a")
+		m.expectSessionAt("y", "b")
 	})
 }
