@@ -29,6 +29,9 @@ func noteRange(notebook, from, to string) (first, end []byte) {
 	return first, end
 }
 
+// IsNote reports whether a key is that of a note.
+func IsNote(key []byte) bool { return len(key) > 0 && key[0] == prefixNote }
+
 // RunEnd returns the first key after the run that a key is in, nil if there is none. A run is a kind of record,
 // a notebook, or the messages of one history. Each grows by itself, so an engine may do well to keep them apart.
 func RunEnd(key []byte) []byte {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
@@ -48,29 +49,60 @@ func (s *Store) abandonBatch(err error) error {
 }
 
 // fillBatch returns b as a Pebble batch, an indexed one if that is needed.
+//
+// Notes are added after the other keys, but before the next range is deleted, which has the same effect. The write buffer
+// needs no search for a key that follows the one before, as those of a queue do, and a history has a note between any two.
 func (s *Store) fillBatch(b *kv.Batch) (batch *pebble.Batch, err error) {
 	batch = s.batch
 	for op := range b.Ops() {
-		switch op.Kind {
-		case kv.Put:
-			err = batch.Set(op.Key, op.Value, nil)
-		case kv.Delete:
-			err = batch.Delete(op.Key, nil)
-		case kv.DeleteRange:
+		switch {
+		case op.Kind == kv.DeleteRange:
 			if batch != s.indexed { // to see what has been put so far
 				err = s.indexed.Apply(batch, nil)
 				batch.Reset()
 				batch = s.indexed
 			}
 			if err == nil {
+				err = s.addNotes(batch)
+			}
+			if err == nil {
 				err = deleteRange(batch, op.Key, op.Value)
 			}
+		case storage.IsNote(op.Key):
+			s.notes = append(s.notes, op)
+		default:
+			err = add(batch, op)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return batch, nil
+	return batch, s.addNotes(batch)
+}
+
+// addNotes adds those that fillBatch has put off.
+func (s *Store) addNotes(batch *pebble.Batch) error {
+	for _, op := range s.notes {
+		if err := add(batch, op); err != nil {
+			return err
+		}
+	}
+	clear(s.notes) // they are views of the caller's batch
+	if s.notes = s.notes[:0]; cap(s.notes) > keptNotes {
+		s.notes = nil
+	}
+	return nil
+}
+
+// keptNotes is for how many notes a Store keeps room: more than the usual commit has.
+const keptNotes = 8 << 10
+
+// add adds a Put or a Delete.
+func add(batch *pebble.Batch, op kv.Op) error {
+	if op.Kind == kv.Delete {
+		return batch.Delete(op.Key, nil)
+	}
+	return batch.Set(op.Key, op.Value, nil)
 }
 
 // A range with more keys or bytes than these is deleted with a single record, without reading the rest.

@@ -31,6 +31,7 @@ type Store struct {
 	mu      sync.Mutex // one Apply at a time; guards the batches
 	batch   *pebble.Batch
 	indexed *pebble.Batch      // for batches that delete ranges
+	notes   []kv.Op            // see fillBatch
 	work    chan *pebble.Batch // to writer; unbuffered
 	results chan error         // from writer; capacity 1, in case the caller has gone
 	writer  chan struct{}      // closed when the writer has ended
