@@ -2,6 +2,8 @@ package pebble
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -18,16 +20,36 @@ func (s *Store) Trim(from, to []byte) error {
 	if b.Err() != nil || string(from) >= string(to) || !s.mayExcise(to) {
 		return s.Apply(&b, true)
 	}
-	err := s.aside("trim", func() error {
+	before, err := s.neighbours(from, to)
+	if err != nil || before[1] == "" { // damage is no reason not to delete; without a later key a new one may come meanwhile
+		return s.Apply(&b, true)
+	}
+	if err := s.excise(from, to); err != nil {
+		return err
+	}
+	if after, err := s.neighbours(from, to); err != nil || after != before {
+		s.fence.fail(errors.Join(fmt.Errorf("trim store %s: a table could not be read, and keys beside the range may be lost", s.opts.Dir), err))
+	}
+	return s.fence.err()
+}
+
+// neighbours returns the keys of the run next to a range. Pebble 2.1 looks for them to cut their tables, and
+// drops a whole table if that read fails (determineRightTableBounds in its excise.go).
+func (s *Store) neighbours(from, to []byte) (keys [2]string, err error) {
+	err = errors.Join(
+		s.Range(from[:1], from, true, func(k, _ []byte) bool { keys[0] = string(k); return false }),
+		s.Range(to, storage.RunEnd(to), false, func(k, _ []byte) bool { keys[1] = string(k); return false }),
+	)
+	return keys, err
+}
+
+func (s *Store) excise(from, to []byte) error {
+	return s.aside("trim", func() error {
 		if err := s.db.Excise(context.Background(), pebble.KeyRange{Start: from, End: to}); err != nil {
 			s.fence.fail(err) // nobody knows what is left
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return s.fence.err()
 }
 
 // mayExcise reports whether the keys before to have left the write buffer, since later ones have, and

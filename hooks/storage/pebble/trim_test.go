@@ -71,6 +71,31 @@ func TestTrimDropsTables(t *testing.T) {
 	}
 }
 
+// A damaged block at the end of the range takes no other keys with it.
+func TestTrimBesideDamage(t *testing.T) {
+	t.Parallel()
+	const keys, size = 10, 16 << 10 // a block for each
+	files := vfs.NewCrashableMem()
+	store := openSequential(t, files)
+	value := make([]byte, size)
+	for i := range keys {
+		_, _ = rand.Read(value) // crypto/rand never fails
+		mustPut(t, store, key(i), string(value), i == keys-1)
+	}
+	damaged := files.CrashClone(vfs.CrashCloneCfg{})
+	edit(t, damaged, newest(t, damaged, ".sst"), func(table []byte) []byte { table[size+size/2] ^= 1; return table })
+	store = openSequential(t, damaged)
+	if _, err := store.Get([]byte(key(1)), nil); err == nil {
+		t.Fatal("the second key is not damaged")
+	}
+	if err := store.Trim([]byte(key(0)), []byte(key(1))); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := store.Get([]byte(key(keys-1)), nil); err != nil || !slices.Equal(got, value) {
+		t.Errorf("the last key has %d bytes, %v", len(got), err)
+	}
+}
+
 func openSequential(t *testing.T, files vfs.FS) *pebble.Store {
 	t.Helper()
 	store, err := pebble.Open(pebble.Options{Dir: "store", FS: files, Sequential: true})
