@@ -22,7 +22,7 @@ type subscriptionView struct {
 	RetainHandling    byte      `json:"retain_handling"`
 	SubscriptionID    uint32    `json:"subscription_id,omitzero"`
 	ShareName         string    `json:"share_name,omitzero"`
-	At                time.Time `json:"at" doc:"When it was made or last replaced."`
+	At                time.Time `json:"at" doc:"When it was made or last replaced; after a restart, when its client was last connected."`
 	Connected         bool      `json:"connected" doc:"Whether the client is connected."`
 	Inline            bool      `json:"inline,omitzero" doc:"It is one of the broker's own process."`
 	Replaying         bool      `json:"replaying,omitzero" doc:"It has asked for history, and has not got all of it yet."`
