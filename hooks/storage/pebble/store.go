@@ -36,6 +36,8 @@ type Store struct {
 	results chan error         // from writer; capacity 1, in case the caller has gone
 	writer  chan struct{}      // closed when the writer has ended
 
+	trimming sync.Mutex // one Trim at a time; taken before mu
+
 	reclaimer chan struct{} // closed when reclaiming has ended
 	stop      func()        // stops the reclaiming
 }

@@ -13,8 +13,11 @@ import (
 
 // Trim removes every key k with from <= k < to, as a batch with DeleteRange does, and returns when
 // that is on the disk. It is for the oldest keys of an Options.Sequential store: their tables are
-// dropped without being read, and no record of the removal makes Pebble rewrite the others.
+// dropped without being read, and no record of the removal makes Pebble rewrite the others. No Apply may
+// change the keys next to the range meanwhile.
 func (s *Store) Trim(from, to []byte) error {
+	s.trimming.Lock()
+	defer s.trimming.Unlock()
 	var b kv.Batch
 	b.DeleteRange(from, to)
 	if b.Err() != nil || string(from) >= string(to) || !s.mayExcise(to) {
