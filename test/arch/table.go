@@ -34,7 +34,7 @@ var doors = []door{
 
 	{packages: "hooks/auth/directory", may: append([]string{"hooks/auth", "hooks/auth/internal/glance", "hooks/auth/passwd", "hooks/auth/verified", "internal/ratelimit"}, core...), modules: []string{"golang.org/x/sync"}},
 	{packages: "hooks/auth/verified", may: core},
-	{packages: "hooks/auth/internal/glance", may: []string{"internal/boundedmap", "internal/ratelimit"}},
+	{packages: "hooks/auth/internal/glance", may: []string{"internal/ratelimit"}},
 	{packages: "hooks/auth/internal/*", may: []string{"hooks/auth", "hooks/auth/directory", "hooks/auth/internal/placeholder"}},
 	{packages: "hooks/auth/postgresql", may: []string{"hooks/auth/directory", "hooks/auth/internal/sqlusers", "internal/pgurl"}, modules: []string{"github.com/jackc/pgx/v5/pgconn"}}, // the rest of pgx is five times as large
 	{packages: "hooks/auth/mysql", may: []string{"hooks/auth/directory", "hooks/auth/internal/sqlusers", "internal/mysqlurl"}, modules: []string{"github.com/go-sql-driver/mysql"}},

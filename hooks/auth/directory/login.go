@@ -158,8 +158,7 @@ func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool
 // glance reports whether a password may be compared with the remembered one. A Source may have no guard
 // that counts failures, so only a right password gives its glance back.
 func (s *Source) glance(who string) (giveBack func(), ok bool) {
-	rate := ratelimit.Rate{PerSecond: 1 / glance.Every.Seconds(), Burst: glance.Burst}
-	return s.glances.Take(maphash.String(glanceSeed, who), rate, time.Now())
+	return glance.Take(s.glances, maphash.String(glanceSeed, who), time.Now())
 }
 
 var glanceSeed = maphash.MakeSeed()

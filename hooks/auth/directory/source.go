@@ -60,7 +60,7 @@ type Source struct {
 	log     *slog.Logger
 	hashing *ratelimit.Queue              // one turn per password being hashed
 	asking  *ratelimit.Queue              // one turn per login that asks the Backend
-	glances *glance.Limit[uint64]         // that are not known to be right
+	glances *ratelimit.Counter[uint64]    // that are not known to be right
 	standIn atomic.Pointer[passwd.Stored] // compared against for unknown users
 	flights singleflight.Group            // queries in progress
 	health  health
@@ -122,7 +122,7 @@ func New(backend Backend, o Options) (*Source, error) {
 	s := &Source{
 		o: o, backend: backend, log: o.Logger, users: map[string]*entry{}, notify: func() {},
 		hashing: ratelimit.NewQueue(max(1, runtime.GOMAXPROCS(0)/2)), asking: ratelimit.NewQueue(concurrentLogins),
-		glances: glance.NewLimit[uint64](glancedUsers),
+		glances: ratelimit.NewCounter[uint64](ratelimit.Rate{PerSecond: 1 / glance.Every.Seconds(), Burst: glance.Burst}, glancedUsers),
 		wake:    make(chan struct{}, 1), changed: make(chan struct{}, 1), doubt: make(chan struct{}, 1),
 	}
 	if s.log == nil {

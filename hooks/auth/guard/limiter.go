@@ -16,7 +16,8 @@ import (
 type limiter struct {
 	perAddress, perUser, perPair ratelimit.Rate
 	seed                         maphash.Seed
-	glances                      *glance.Limit[pair] // that have no answer
+	userGlances                  *ratelimit.Counter[uint64] // that have no answer
+	pairGlances                  *ratelimit.Counter[pair]   // the same, of pairs
 
 	mu        sync.Mutex
 	addresses boundedmap.Map[netip.Prefix, ratelimit.Bucket]
@@ -33,10 +34,11 @@ type pair struct {
 func newLimiter(o *Options) *limiter {
 	return &limiter{
 		perAddress: o.PerAddress.limit(), perUser: o.PerUser.limit(), perPair: o.PerPair.limit(), seed: maphash.MakeSeed(),
-		addresses: boundedmap.New[netip.Prefix, ratelimit.Bucket](2 * o.Remember),
-		users:     boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
-		pairs:     boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
-		glances:   glance.NewLimit[pair](2 * o.Remember),
+		addresses:   boundedmap.New[netip.Prefix, ratelimit.Bucket](2 * o.Remember),
+		users:       boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
+		pairs:       boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
+		userGlances: ratelimit.NewCounter[uint64](o.PerUser.limit(), 2*o.Remember),
+		pairGlances: ratelimit.NewCounter[pair](o.PerPair.limit(), 2*o.Remember),
 	}
 }
 
@@ -63,13 +65,14 @@ func (l *limiter) exhausted(who login, now time.Time) bool {
 // glance reports whether a login may be compared with the remembered password. Glances have the limit
 // of failures, by pair or by user. Call settled when the login has its answer.
 func (l *limiter) glance(who login, now time.Time) (settled func(), ok bool) {
-	p, rate := l.pair(who), l.perPair
+	p := l.pair(who)
 	l.mu.Lock()
-	if l.pairs.Find(p) == nil {
-		p, rate = pair{user: p.user}, l.perUser
-	}
+	known := l.pairs.Find(p) != nil
 	l.mu.Unlock()
-	return l.glances.Take(p, rate, now)
+	if known {
+		return glance.Take(l.pairGlances, p, now)
+	}
+	return glance.Take(l.userGlances, p.user, now)
 }
 
 // failed counts a wrong password, unless there were too many before.

@@ -4,10 +4,8 @@
 package glance
 
 import (
-	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/boundedmap"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
 
@@ -17,28 +15,11 @@ const (
 	Every = 2 * time.Second
 )
 
-// Limit counts glances for a bounded number of keys. It is safe for concurrent use.
-type Limit[K comparable] struct {
-	mu      sync.Mutex
-	buckets boundedmap.Map[K, ratelimit.Bucket]
-}
-
-// NewLimit returns a Limit that tracks up to most keys.
-func NewLimit[K comparable](most int) *Limit[K] {
-	return &Limit[K]{buckets: boundedmap.New[K, ratelimit.Bucket](most)}
-}
-
 // Take counts a glance if there is room for one. Call giveBack when the password has turned out right,
 // or counts as a failure elsewhere; it does nothing if there was no room.
-func (l *Limit[K]) Take(key K, rate ratelimit.Rate, now time.Time) (giveBack func(), ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.buckets.Get(key).Take(rate, 1, now) {
+func Take[K comparable](glances *ratelimit.Counter[K], key K, now time.Time) (giveBack func(), ok bool) {
+	if !glances.Take(key, now) {
 		return func() {}, false
 	}
-	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.buckets.Get(key).Add(rate, -1, now)
-	}, true
+	return func() { glances.Add(key, -1, now) }, true
 }
