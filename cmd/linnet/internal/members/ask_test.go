@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/test/logbuffer"
 )
 
 // managed is a member with its management API.
@@ -29,26 +29,11 @@ type managed struct {
 	web   *httptest.Server
 	keys  *rest.Keys
 	token string
-	leave func()    // ends the last request: only four traces may run
-	log   logBuffer // of the API
+	leave func()           // ends the last request: only four traces may run
+	log   logbuffer.Buffer // of the API
 }
 
-type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *logBuffer) has(text string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return strings.Contains(b.text.String(), text)
-}
+func (m *managed) logged(text string) bool { return strings.Contains(m.log.String(), text) }
 
 // forbidding lets nobody publish to the topic "forbidden".
 type forbidding struct{}
@@ -280,11 +265,11 @@ func TestMembersLogWhoTraces(t *testing.T) {
 	c.await(t, "a trace of all members", func() bool {
 		c.open(t, token, "GET /api/v1/trace?client_id=all")
 		atOthers := who + ` at member c" client_id=all`
-		return c.log.has(who+`" client_id=all`) && a.log.has(atOthers) && b.log.has(atOthers)
+		return c.logged(who+`" client_id=all`) && a.logged(atOthers) && b.logged(atOthers)
 	})
 	c.await(t, "a trace that another member answers", func() bool {
 		c.open(t, token, "GET /api/v1/trace?client_id=asked b")
-		return b.log.has(who+` at member c" client_id=asked`) && a.log.has(who+` at member c at member b" client_id=asked`)
+		return b.logged(who+` at member c" client_id=asked`) && a.logged(who+` at member c at member b" client_id=asked`)
 	})
 }
 
