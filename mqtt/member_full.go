@@ -63,7 +63,7 @@ func (s *session) queueingFilters() []string { return s.queueingFiltersSince(mat
 func (s *session) queueingFiltersSince(at instant) (filters []string) {
 	s.mu.Lock()
 	s.subscriptions.all(func(sub *subscription) {
-		if sub.group == nil && sub.qos > 0 && sub.at <= at {
+		if sub.group == nil && sub.qos > 0 && sub.since <= at {
 			filters = append(filters, sub.plain())
 		}
 	})

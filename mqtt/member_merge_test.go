@@ -296,6 +296,56 @@ func TestMergeLeavesOutWhatTheHeirHas(t *testing.T) {
 	})
 }
 
+// The client is back at its member before that is linked, and subscribes again, as most do.
+func TestMergeAfterTheClientHasSubscribedAgain(t *testing.T) {
+	for name, meanwhile := range map[string]func(*mesh){
+		"nothing happens":           func(*mesh) {},
+		"the member restarts":       func(m *mesh) { m.crash("b") },
+		"the member restarts twice": func(m *mesh) { m.crash("b"); advance(time.Minute); m.crash("b") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMesh(t, "a", "b")
+				m.standIn().Close()
+				publish(t, m.at("a"), "old", "once", 2, false)
+				meanwhile(m)
+				for range 2 {
+					advance(time.Second)
+					offline(t, m.at("b"), durable("x"), "old", 2)
+				}
+				m.wire("a", "b").mend()
+				m.expectSessionAt("x", "b")
+				expectByTopic(t, m.durable("b", "x"), map[string][]string{"old": {"once"}})
+			})
+		})
+	}
+}
+
+// The heir's filter is older than the stand-in, but has not queued the message.
+func TestMergeMovesWhatTheHeirHasMissed(t *testing.T) {
+	for name, pause := range map[string]func(*mqtttest.Client){
+		"QoS 0":       func(c *mqtttest.Client) { c.Subscribe("old", 0) },
+		"UNSUBSCRIBE": func(c *mqtttest.Client) { leave(c, "old") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMesh(t, "a", "b")
+				m.standIn().Close()
+				advance(time.Second)
+				c := m.durable("b", "x")
+				pause(c)
+				c.Close()
+				advance(time.Second)
+				publish(t, m.at("b"), "old", "missed", 2, false)
+				offline(t, m.at("b"), durable("x"), "old", 2)
+				m.wire("a", "b").mend()
+				m.expectSessionAt("x", "b")
+				expectByTopic(t, m.durable("b", "x"), map[string][]string{"old": {"missed"}})
+			})
+		})
+	}
+}
+
 // The message comes late from a third member, and matches a filter that the client keeps.
 func TestMergeMovesWhatTheHeirUnsubscribesFrom(t *testing.T) {
 	inMesh(t, func(t *testing.T) {

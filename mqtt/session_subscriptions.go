@@ -23,17 +23,17 @@ type subscription struct {
 	noLocal           bool
 	retainAsPublished bool
 	retainHandling    byte
-	id                uint32 // Subscription Identifier, 0 none
+	id                uint32       // Subscription Identifier, 0 none
+	memberIndex       atomic.Int32 // among the members of its group
 
 	check atomic.Pointer[deliveryCheck] // nil: everything may be delivered
-	at    instant
+	at    instant                       // of the last SUBSCRIBE
+	since instant                       // the same, but replacing a subscription of QoS 1 or 2 does not change it
 
 	// newest is the last retained message stored before the subscription: messages
 	// up to it come through the cursor, not as they are published; 0 if there is no
 	// cursor.
 	newest uint64
-
-	memberIndex atomic.Int64 // among the members of its group
 }
 
 func (sub *subscription) ids() []uint32 {
@@ -93,6 +93,9 @@ func (s *Server) enter(sess *session, sub *subscription, fresh bool) *retainedCu
 	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.now())
 	share, filter, shared := topics.SplitShare(sub.plain())
 	old := sess.subscriptions.put(sub)
+	if sub.since = sub.at; old != nil && old.qos > 0 {
+		sub.since = old.since
+	}
 	if sub.inheritReplay(old); sub.replay != nil {
 		defer sess.startReplay(sub)
 	}

@@ -66,7 +66,7 @@ func (x *members) put(m, old *subscription) {
 	if table == nil || n == len(*table) {
 		table = x.resize(max(smallestTable, 2*n))
 	}
-	m.memberIndex.Store(int64(n))
+	m.memberIndex.Store(int32(n))
 	x.changes.Add(1)
 	(*table)[n].Store(m)
 	x.len.Store(int64(n + 1))
