@@ -134,7 +134,7 @@ func TestNoLocal(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
 	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
-	other := mqtttest.Dial(t, s, cleanConnect(packets.V5, "other"))
+	other := mqtttest.Dial(t, s, cleanConnect(packets.V5, "publisher"))
 	c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t", QoS: 2, NoLocal: true})
 	for qos := range byte(3) {
 		c.Publish("t", "own", qos, false)
@@ -219,10 +219,11 @@ func TestReplacingLosesNothing(t *testing.T) {
 		c.Subscribe("t", 1)
 		const n = 300
 		done := make(chan error, 1)
+		from := ofPublishers(t, s)
 		go func() {
 			defer close(done)
 			for i := range n {
-				if err := s.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1); err != nil {
+				if err := from.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1); err != nil {
 					done <- err
 				}
 			}
@@ -304,9 +305,11 @@ func TestUnsubscribe(t *testing.T) {
 				t.Errorf("UNSUBACK %d with % X, want %d with % X", got.PacketID, got.Codes, id, want)
 			}
 		}
+		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 		hears := func(topic string, want bool) {
 			t.Helper()
-			c.Send(&packets.Publish{Topic: topic, Payload: []byte(topic)})
+			pub.Publish(topic, topic, 0, false)
+			pub.Ping()
 			if want {
 				expectPublish(t, c, topic)
 			}

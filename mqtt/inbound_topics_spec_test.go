@@ -121,14 +121,17 @@ func TestMatching(t *testing.T) {
 				s := mqtttest.NewServer(t)
 				c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
 				c.Subscribe(tt.filter, 0)
-				c.Send(&packets.Publish{Topic: tt.topic})
+				pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+				pub.Send(&packets.Publish{Topic: tt.topic})
+				pub.Ping()
 				if tt.want {
 					if got := mqtttest.Expect[*packets.Publish](c); got.Topic != tt.topic {
 						t.Errorf("the topic is %q", got.Topic)
 					}
 				}
 				c.Ping()
-				c.Publish(tt.topic, "retained", 0, true)
+				pub.Publish(tt.topic, "retained", 0, true)
+				pub.Ping()
 				if tt.want {
 					mqtttest.Expect[*packets.Publish](c)
 				}

@@ -54,13 +54,14 @@ func TestIdentifiersOfBothWaysIn31(t *testing.T) {
 		s := mqtttest.NewServer(t)
 		c := mqtttest.Dial(t, s, cleanConnect(packets.V31, "c"))
 		c.Subscribe("t", 1)
-		publish(t, s, "t", "1", 1, false)
+		publish(t, ofPublishers(t, s), "t", "1", 1, false)
 		got := mqtttest.Expect[*packets.Publish](c)
 		c.Send(&packets.Publish{Topic: "t", Payload: []byte("2"), QoS: 2, PacketID: got.PacketID})
 		mqtttest.Expect[*packets.Publish](c)
 		if ack := mqtttest.Expect[*packets.Pubrec](c); ack.PacketID != got.PacketID {
 			t.Errorf("PUBREC %d, want %d", ack.PacketID, got.PacketID)
 		}
+		synctest.Wait()
 		if n := s.Stats().Inflight; n != 2 {
 			t.Errorf("%d messages are in flight, want 2", n)
 		}
@@ -92,8 +93,8 @@ func TestSubackIn31(t *testing.T) {
 		if ack.PacketID != 300 || !slices.Equal(ack.Codes, []packets.Code{2, 1, 0, 2}) {
 			t.Errorf("SUBACK %d with %v", ack.PacketID, ack.Codes)
 		}
-		publish(t, s, "secret", "x", 1, false)
-		publish(t, s, "b", "x", 1, false)
+		publish(t, ofPublishers(t, s), "secret", "x", 1, false)
+		publish(t, ofPublishers(t, s), "b", "x", 1, false)
 		wantMessage(t, c, "b", "x")
 		if n := s.Stats().Refused[packets.ErrNotAuthorized.String()]; n != 1 {
 			t.Errorf("%d refusals are counted, want 1", n)
@@ -122,7 +123,7 @@ func TestGrantedQoSIn31(t *testing.T) {
 		c := mqtttest.Dial(t, s, cleanConnect(packets.V31, "c"))
 		c.Subscribe("t", granted)
 		for published := range byte(3) {
-			publish(t, s, "t", "x", published, false)
+			publish(t, ofPublishers(t, s), "t", "x", published, false)
 			if got := c.Message(); got.QoS != min(granted, published) {
 				t.Errorf("published with QoS %d, granted %d, got %d", published, granted, got.QoS)
 			}
@@ -141,12 +142,13 @@ func TestUnsubscribeIn31(t *testing.T) {
 		if ack := mqtttest.Expect[*packets.Unsuback](c); int(ack.PacketID) != i+1 {
 			t.Errorf("UNSUBACK %d, want %d", ack.PacketID, i+1)
 		}
-		publish(t, s, "a/b", filter, 0, false)
+		publish(t, ofPublishers(t, s), "a/b", filter, 0, false)
 		wantMessage(t, c, "a/b", filter)
 	}
 	c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"a/+"}})
 	mqtttest.Expect[*packets.Unsuback](c)
-	publish(t, s, "a/b", "x", 0, false)
+	publish(t, ofPublishers(t, s), "a/b", "x", 0, false)
+	awaitArrival(t, s)
 	c.Send(&packets.Pingreq{})
 	mqtttest.Expect[*packets.Pingresp](c)
 }

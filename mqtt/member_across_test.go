@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -80,16 +79,36 @@ type settledConn struct {
 
 func (c settledConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	for i := range 2000 {
-		a, b := c.a.Status()[0], c.b.Status()[0]
+	settle(c.a, c.b)
+	return n, err
+}
+
+// settle waits until no message is on the link between two members.
+func settle(first, second *mqtt.Members) {
+	for i := range 6000 {
+		a, b := first.Status()[0], second.Status()[0]
 		if !a.Linked || a.Received+b.Dropped >= b.Sent && b.Received+a.Dropped >= a.Sent {
-			break
+			return
 		}
 		if runtime.Gosched(); i >= 1000 {
 			advance(time.Millisecond)
 		}
 	}
-	return n, err
+}
+
+// awaitArrival waits until s has what the program has published at ofPublishers.
+func awaitArrival(t *testing.T, s *mqtttest.Server) {
+	if other := ofPublishers(t, s); other != s {
+		settle(s.Members(), other.Members())
+	}
+}
+
+// letMembersTell passes the fake time in which a member learns that a queue at another is full or has room,
+// or that a shared subscription has ended there. One broker gets no such time.
+func letMembersTell() {
+	if os.Getenv(acrossMembers) != "" {
+		advance(time.Second)
+	}
 }
 
 // addMember starts a member like a, without its hooks, and returns when they are in sync.
@@ -112,26 +131,15 @@ func addMember(t testing.TB, a *mqtttest.Server) *mqtttest.Server {
 	return b
 }
 
-// notAcrossMembers are the tests of the specification that do not run that way.
-var notAcrossMembers = []string{
-	// Its hook holds up the goroutine that retains a message, which is the reader of the link, and SUBACKs wait
-	// for that. TestRetainedAtTheMomentOfSubscribe has the same race.
-	"TestRetainedStoredWhileSubscribing",
-	// It expects the refusal of a large packet from the publisher's member, and each member has its own memory.
-	"TestMemoryBudget",
-	// They expect the publisher's member to know at once that a queue is full or has room, which takes a moment.
-	// TestFullQueueAtAMemberRefusesPublishers is their counterpart.
-	"TestRejectPublish", "TestRejectPublishForSharedSubscription",
-}
-
-// The tests of the specification that have such clients run once more, in a process of their own: those of
-// PUBLISH, and with LINNET_LONG=1 all.
+// The tests of the specification run once more, in a process of their own: those of PUBLISH, and with
+// LINNET_LONG=1 all. A publisher stays at its subscriber's member only where that is the subject: it is the same
+// connection, or the message must come at one moment inside that server, such as during a hook or a lack of memory.
 func TestSpecificationAcrossMembers(t *testing.T) {
 	t.Parallel()
 	files, least := []string{"publish_spec_test.go"}, 5
 	if long {
 		files, _ = filepath.Glob("*_spec_test.go")
-		least = 60
+		least = 180
 	}
 	var names []string
 	for _, file := range files {
@@ -141,7 +149,7 @@ func TestSpecificationAcrossMembers(t *testing.T) {
 		}
 		for function := range strings.SplitSeq(string(src), "\nfunc ") {
 			name, _, _ := strings.Cut(function, "(")
-			if strings.HasPrefix(name, "Test") && !slices.Contains(notAcrossMembers, name) && (strings.Contains(function, `"pub`) || strings.Contains(function, "watcher(")) {
+			if strings.HasPrefix(name, "Test") {
 				names = append(names, name)
 			}
 		}

@@ -153,6 +153,7 @@ func TestMemoryBudget(t *testing.T) {
 			c.Subscribe("t", 1)
 			c.Close()
 			synctest.Wait()
+			here := mqtttest.Dial(t, s, cleanConnect(v, "here")) // each member has its own memory
 			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 			for range 15 {
 				pub.Publish("t", string(make([]byte, 64<<10)), 1, false)
@@ -168,8 +169,8 @@ func TestMemoryBudget(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			pub.Write(large[:1000])
-			expectFault(t, pub, v, packets.ErrQuotaExceeded)
+			here.Write(large[:1000])
+			expectFault(t, here, v, packets.ErrQuotaExceeded)
 			advance(61 * time.Second) // the session expires
 			mqtttest.Dial(t, s, cleanConnect(v, "new")).Ping()
 		})
@@ -184,18 +185,20 @@ func TestRetainedMessagesLeaveRoomForLiveOnes(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 64 << 10}})
 		const retained, live = 100, 10
 		for i := range retained {
-			if err := s.Publish("r/"+string(rune('a'+i)), make([]byte, 4<<10), true, 0); err != nil {
+			if err := ofPublishers(t, s).Publish("r/"+string(rune('a'+i)), make([]byte, 4<<10), true, 0); err != nil {
 				t.Fatal(err)
 			}
+			awaitArrival(t, s)
 		}
 		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
 		c.Subscribe("t", 0)
 		c.Subscribe("r/#", 0)
 		for range live {
-			if err := s.Publish("t", []byte("live"), false, 0); err != nil {
+			if err := ofPublishers(t, s).Publish("t", []byte("live"), false, 0); err != nil {
 				t.Fatal(err)
 			}
 		}
+		awaitArrival(t, s)
 		if got := s.Stats().MessagesDropped; got != 0 {
 			t.Errorf("%d messages were dropped", got)
 		}

@@ -12,7 +12,7 @@ import (
 func TestAckReasonCodes(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
 	sub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "sub"))
 	sub.Subscribe("heard", 0)
 	tests := []struct {

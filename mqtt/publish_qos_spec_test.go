@@ -61,7 +61,7 @@ func TestIdentifiersInUseArePassedOver(t *testing.T) {
 	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
 	c.Subscribe("t", 2)
 	send := func(qos byte) {
-		if err := s.Publish("t", nil, false, qos); err != nil {
+		if err := ofPublishers(t, s).Publish("t", nil, false, qos); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -275,7 +275,7 @@ func TestSameIdentifiersBothWays(t *testing.T) {
 		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
 		c.Subscribe("in", 2)
 		for i := range 4 {
-			if err := s.Publish("in", []byte{byte(i)}, false, byte(1+i%2)); err != nil {
+			if err := ofPublishers(t, s).Publish("in", []byte{byte(i)}, false, byte(1+i%2)); err != nil {
 				t.Fatal(err)
 			}
 			got := mqtttest.Expect[*packets.Publish](c)

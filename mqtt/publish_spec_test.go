@@ -253,7 +253,7 @@ func TestMaximumQoS(t *testing.T) {
 				}
 			}
 			for qos := range byte(3) {
-				c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+				c := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 				c.Send(&packets.Publish{Topic: "t/2", Payload: []byte("x"), QoS: qos, PacketID: uint16(qos)})
 				switch {
 				case int(qos) <= maximum:

@@ -18,12 +18,14 @@ func TestManyRetainedMessages(t *testing.T) {
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 		MaximumInflight: 20, MaximumClientWritesPending: 256 << 10, MaximumQueueMessages: n,
 	}})
+	from := ofPublishers(t, s)
 	topic := func(i int) string { return fmt.Sprint("r/", i%100, "/", i) }
 	for i := range n {
-		if err := s.Publish(topic(i), []byte("old"), true, 1); err != nil {
+		if err := from.Publish(topic(i), []byte("old"), true, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
+	awaitArrival(t, s)
 	round := 0
 	for _, v := range []packets.Version{packets.V311, packets.V5} {
 		for qos := range byte(2) {
@@ -34,7 +36,7 @@ func TestManyRetainedMessages(t *testing.T) {
 			go func() {
 				var err error
 				for i := 0; i < n && err == nil; i += 97 {
-					err = s.Publish(topic(i), []byte(value), true, 1)
+					err = from.Publish(topic(i), []byte(value), true, 1)
 				}
 				replaced <- err
 			}()
@@ -60,6 +62,7 @@ func TestManyRetainedMessages(t *testing.T) {
 			if err := <-replaced; err != nil {
 				t.Fatal(err)
 			}
+			awaitArrival(t, s)
 			for quiet := false; !quiet; { // PINGRESP overtakes what waits for room in the window
 				quiet = true
 				c.Send(&packets.Pingreq{})
@@ -154,7 +157,7 @@ func TestRetainedStoredWhileSubscribing(t *testing.T) {
 					<-goOn
 				}))
 				before := mqtttest.Dial(t, s, cleanConnect(packets.V5, "before"))
-				before.Subscribe("a/+", 2)
+				before.Subscribe("a/b", 2) // so another member knows the filter, and no SUBACK waits for the link that the hook holds up
 				both := mqtttest.Dial(t, s, cleanConnect(packets.V5, "both"))
 				both.SubscribeWith(packets.Properties{SubscriptionIDs: []uint32{1}}, packets.Subscription{Filter: "a/#", QoS: 2})
 				during := mqtttest.Dial(t, s, cleanConnect(packets.V5, "during"))

@@ -3,6 +3,7 @@ package mqtt_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
@@ -107,38 +108,42 @@ func TestRejectPublish(t *testing.T) {
 	t.Parallel()
 	for qos := byte(1); qos <= 2; qos++ {
 		overVersions(t, func(t *testing.T, v packets.Version) {
-			over := make(ends, 10)
-			s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
-				MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish,
-			}}, over)
-			c := mqtttest.Dial(t, s, durableConnect(v, "c"))
-			c.Subscribe("t", 1)
-			c.Close()
-			<-over
-			other := mqtttest.Dial(t, s, cleanConnect(v, "other"))
-			other.Subscribe("#", 0)
-			pub := mqtttest.Dial(t, s, durableConnect(v, "pub"))
-			pub.Publish("t", "fits", 1, false)
-			expectMessages(t, other, "fits")
-			refused := &packets.Publish{Topic: "t", Payload: []byte("refused"), QoS: qos, PacketID: 9, Retain: true}
-			pub.Send(refused)
-			pub = expectRejected(t, s, pub, v, qos)
-			other.Ping()
-			other.Subscribe("t", 0) // no retained message
-			other.Ping()
-			if got := s.Stats().Dropped["queue_full"]; got != 1 {
-				t.Errorf("%d dropped, want 1", got)
-			}
-			pub.Publish("elsewhere", "free", 1, false)
-			expectMessages(t, other, "free")
-			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("zero")}, &packets.Pingreq{}) // QoS 0 is no reason to refuse
-			mqtttest.Expect[*packets.Pingresp](pub)
-			expectMessages(t, other, "zero")
-			c = mqtttest.Dial(t, s, durableConnect(v, "c"))
-			expectMessages(t, c, "fits")
-			refused.Dup = true
-			pub.Send(refused) // now there is room
-			expectMessages(t, c, "refused")
+			synctest.Test(t, func(t *testing.T) {
+				over := make(ends, 10)
+				s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
+					MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish,
+				}}, over)
+				c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+				c.Subscribe("t", 1)
+				c.Close()
+				<-over
+				other := mqtttest.Dial(t, s, cleanConnect(v, "other"))
+				other.Subscribe("#", 0)
+				pub := mqtttest.Dial(t, s, durableConnect(v, "pub"))
+				pub.Publish("t", "fits", 1, false)
+				expectMessages(t, other, "fits")
+				letMembersTell()
+				refused := &packets.Publish{Topic: "t", Payload: []byte("refused"), QoS: qos, PacketID: 9, Retain: true}
+				pub.Send(refused)
+				pub = expectRejected(t, s, pub, v, qos)
+				other.Ping()
+				other.Subscribe("t", 0) // no retained message
+				other.Ping()
+				if got := ofPublishers(t, s).Stats().Dropped["queue_full"]; got != 1 {
+					t.Errorf("%d dropped, want 1", got)
+				}
+				pub.Publish("elsewhere", "free", 1, false)
+				expectMessages(t, other, "free")
+				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("zero")}, &packets.Pingreq{}) // QoS 0 is no reason to refuse
+				mqtttest.Expect[*packets.Pingresp](pub)
+				expectMessages(t, other, "zero")
+				c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+				expectMessages(t, c, "fits")
+				letMembersTell()
+				refused.Dup = true
+				pub.Send(refused) // now there is room
+				expectMessages(t, c, "refused")
+			})
 		})
 	}
 }
@@ -166,24 +171,27 @@ func expectRejected(t *testing.T, s *mqtttest.Server, pub *mqtttest.Client, v pa
 // A shared subscription refuses when none of its members has room.
 func TestRejectPublishForSharedSubscription(t *testing.T) {
 	t.Parallel()
-	over := make(ends, 10)
-	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
-		MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish,
-	}}, over)
-	for _, id := range []string{"a", "b"} {
-		c := mqtttest.Dial(t, s, durableConnect(packets.V5, id))
-		c.Subscribe("$share/g/t", 1)
-		c.Close()
-		<-over
-	}
-	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
-	for i, want := range []packets.Code{packets.CodeSuccess, packets.CodeSuccess, packets.ErrQuotaExceeded} {
-		pub.Send(&packets.Publish{Topic: "t", Payload: []byte{byte(i)}, QoS: 1, PacketID: uint16(i + 1)})
-		if ack := mqtttest.Expect[*packets.Puback](pub); ack.Code != want {
-			t.Errorf("message %d: PUBACK %v, want %v", i, ack.Code, want)
+	synctest.Test(t, func(t *testing.T) {
+		over := make(ends, 10)
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
+			MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish,
+		}}, over)
+		for _, id := range []string{"a", "b"} {
+			c := mqtttest.Dial(t, s, durableConnect(packets.V5, id))
+			c.Subscribe("$share/g/t", 1)
+			c.Close()
+			<-over
 		}
-	}
-	c := mqtttest.Dial(t, s, durableConnect(packets.V5, "a"))
-	receiveMessages(t, c, 2) // also what waits for the other
-	c.Ping()
+		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		for i, want := range []packets.Code{packets.CodeSuccess, packets.CodeSuccess, packets.ErrQuotaExceeded} {
+			letMembersTell()
+			pub.Send(&packets.Publish{Topic: "t", Payload: []byte{byte(i)}, QoS: 1, PacketID: uint16(i + 1)})
+			if ack := mqtttest.Expect[*packets.Puback](pub); ack.Code != want {
+				t.Errorf("message %d: PUBACK %v, want %v", i, ack.Code, want)
+			}
+		}
+		c := mqtttest.Dial(t, s, durableConnect(packets.V5, "a"))
+		receiveMessages(t, c, 2) // also what waits for the other
+		c.Ping()
+	})
 }

@@ -176,10 +176,11 @@ func TestStreamAcrossTakeOvers(t *testing.T) {
 		c.Subscribe("t", 1)
 		const n = 2000
 		published := make(chan error, 1)
+		from := ofPublishers(t, s)
 		go func() {
 			var err error
 			for i := 0; i < n && err == nil; i++ {
-				err = s.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1)
+				err = from.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1)
 			}
 			published <- err
 		}()

@@ -336,10 +336,11 @@ func TestSharedStreamWhileMembersComeAndGo(t *testing.T) {
 		b := mqtttest.Dial(t, s, durableConnect(v, "b"))
 		b.Subscribe("$share/g/t", 1)
 		published := make(chan error, 1)
+		from := ofPublishers(t, s)
 		go func() {
 			var err error
 			for i := 0; i < n && err == nil; i++ {
-				err = s.Publish("t", []byte(fmt.Sprint(i)), false, 1)
+				err = from.Publish("t", []byte(fmt.Sprint(i)), false, 1)
 			}
 			published <- err
 		}()
@@ -372,13 +373,16 @@ func TestSharedStreamWhileMembersComeAndGo(t *testing.T) {
 // Nobody is left: the message is counted as dropped, and the publisher told so.
 func TestSharedSubscriptionWithoutMembers(t *testing.T) {
 	t.Parallel()
-	x := newSharing(t, packets.V5, durableConnect(packets.V5, "a"))
-	for _, c := range []*mqtttest.Client{x.a, x.b} {
-		c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/t"}})
-		mqtttest.Expect[*packets.Unsuback](c)
-	}
-	x.pub.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 1})
-	if ack := mqtttest.Expect[*packets.Puback](x.pub); ack.Code != packets.CodeNoMatchingSubscribers {
-		t.Errorf("PUBACK with %v", ack.Code)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		x := newSharing(t, packets.V5, durableConnect(packets.V5, "a"))
+		for _, c := range []*mqtttest.Client{x.a, x.b} {
+			c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/t"}})
+			mqtttest.Expect[*packets.Unsuback](c)
+		}
+		letMembersTell()
+		x.pub.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 1})
+		if ack := mqtttest.Expect[*packets.Puback](x.pub); ack.Code != packets.CodeNoMatchingSubscribers {
+			t.Errorf("PUBACK with %v", ack.Code)
+		}
+	})
 }
