@@ -33,6 +33,7 @@ type Member struct {
 	Intake    bool           `json:"intake" doc:"Whether it is the one that fetches from Kafka and from other brokers."`
 	Figures   *MemberFigures `json:"figures,omitzero" doc:"About a second old; missing: it does not report."`
 	Link      *MemberLink    `json:"link,omitzero" doc:"Between it and the member that answers; missing for that one."`
+	Unlinked  []string       `json:"unlinked,omitempty" doc:"The members with which it has no link, by its last report."`
 	Differs   []string       `json:"differs" nullable:"false" doc:"Sections of the configuration in which it differs from the member that answers, and bans or keys if those do."`
 	Problems  []string       `json:"problems" nullable:"false" doc:"What is wrong with it, and how to fix it."`
 }

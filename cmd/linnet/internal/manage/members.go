@@ -90,8 +90,12 @@ func addOmissions(all map[string]error, body json.RawMessage) {
 	}
 }
 
+// areLinked reports whether each member is linked with each other one. The one that answers knows its own links best.
 func areLinked(s *rest.MembersState) bool {
-	return !slices.ContainsFunc(s.Members, func(m rest.Member) bool { return m.State != rest.MemberHere && m.State != rest.MemberLinked })
+	isThird := func(name string) bool { return name != s.Member }
+	return !slices.ContainsFunc(s.Members, func(m rest.Member) bool {
+		return m.State != rest.MemberHere && m.State != rest.MemberLinked || slices.ContainsFunc(m.Unlinked, isThird)
+	})
 }
 
 func showMembers(std cli.Streams, s *rest.MembersState) error {

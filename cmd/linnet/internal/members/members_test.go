@@ -466,6 +466,7 @@ func TestOneMoreAndOneLess(t *testing.T) {
 	serve(t, c)
 	a.knows(t, b.entry(), c.entry())
 	a.awaitProblem(t, "it has no link with b")
+	a.await(t, "c to lack only b", func() bool { return slices.Equal(a.State().Members[2].Unlinked, []string{"b"}) })
 	a.awaitProblem(t, "it differs from member a in members")
 	b.knows(t, a.entry(), c.entry())
 	linked(t, a, b, c)

@@ -158,6 +158,7 @@ func (s *Set) each(f func(*rest.Member, []problem)) {
 		problems := s.linkProblems(&n, &l)
 		if n.silence == nil && !n.heard.IsZero() {
 			m.Figures, m.Intake, m.Differs = &n.report.Figures, n.report.Intake, append(m.Differs, differing(&own, &n.report)...)
+			m.Unlinked = n.report.Unlinked
 			problems = append(problems, s.reportProblems(&own, &n)...)
 		}
 		f(&m, problems)
