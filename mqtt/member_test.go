@@ -81,7 +81,7 @@ func TestMembersLeaveHooksAndCollectorsWhereItWasPublished(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := planMesh(t, nil, "a", "b")
 		var seen, chosen atomic.Int32
-		a := m.start("a")
+		a := m.start("a", fnQosPublish(func(*mqtt.Client, *packets.Publish, time.Time, int) { seen.Add(1) })) // a link is no client
 		b := m.start("b", fnPublished(func(*mqtt.Client, *packets.Publish) { seen.Add(1) }),
 			fnRead(func(c *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
 				if c.ID() != "sub" {
