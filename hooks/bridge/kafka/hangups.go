@@ -73,19 +73,23 @@ func (t *Target) newClient() (*kgo.Client, error) {
 		defer t.mu.Unlock()
 		if !t.closed {
 			t.recall()
-			t.running.Go(t.replaceClient)
+			t.running.Go(func() { t.replaceClient(errHungUp) })
 		}
 	}}
 	return kgo.NewClient(append(slices.Clone(t.options), kgo.WithHooks(&t.dials, h))...)
 }
 
-// replaceClient makes all records come back. An idempotent producer never gives up on one that was
-// sent and not answered, unless the producer is closed.
-func (t *Target) replaceClient() {
+// replaceClient makes all records come back, with the reason. An idempotent producer never gives up on
+// one that was sent and not answered, unless the producer is closed.
+func (t *Target) replaceClient(reason error) {
 	next, err := t.newClient()
 	if err != nil {
 		return // these options have made a client before
 	}
+	t.mu.Lock()
+	t.replaced = reason
+	t.recall() // frees a Send that waits for room in the client; nothing passes the records that come back
+	t.mu.Unlock()
 	t.producing.Lock()
 	old := t.client.Swap(next)
 	t.producing.Unlock()

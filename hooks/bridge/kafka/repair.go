@@ -66,8 +66,8 @@ func (t *Target) tell(err error) {
 	}
 }
 
-// look checks that Kafka is reachable and, if the topic is fixed, that it exists.
-func (t *Target) look() error {
+// ping checks that some broker answers.
+func (t *Target) ping() error {
 	ctx, cancel := context.WithTimeout(t.ctx, lookTimeout)
 	defer cancel()
 	client := t.client.Load()
@@ -75,7 +75,12 @@ func (t *Target) look() error {
 	if errors.Is(err, io.EOF) { // an idle connection had ended
 		err = client.Ping(ctx)
 	}
-	if err != nil {
+	return err
+}
+
+// look checks that Kafka is reachable and, if the topic is fixed, that it exists.
+func (t *Target) look() error {
+	if err := t.ping(); err != nil {
 		return t.explain("", err)
 	}
 	name, fixed := t.encoder.topic.Constant()
@@ -87,7 +92,9 @@ func (t *Target) look() error {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = append(request.Topics, topic)
 	request.AllowAutoTopicCreation = t.createTopics
-	answer, err := request.RequestWith(ctx, client)
+	ctx, cancel := context.WithTimeout(t.ctx, lookTimeout)
+	defer cancel()
+	answer, err := request.RequestWith(ctx, t.client.Load())
 	if err != nil {
 		return t.explain(name, err)
 	}
@@ -195,7 +202,9 @@ func (t *Target) again(queue []*sending) {
 		t.mu.Unlock()
 		return
 	}
-	t.underWay += len(queue)
+	for _, s := range queue {
+		t.beginLocked(s)
+	}
 	ctx := t.records
 	t.mu.Unlock()
 	for _, s := range queue {

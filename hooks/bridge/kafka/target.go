@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,11 +23,12 @@ type Target struct {
 	maxMessage   int
 	username     string
 	createTopics bool
+	linger       time.Duration
 
 	link      bridge.Link
 	client    atomic.Pointer[kgo.Client]
 	dials     dials
-	ctx       context.Context // of run; ends with Close
+	ctx       context.Context // of run and watch; ends with Close
 	cancel    context.CancelFunc
 	running   sync.WaitGroup
 	producing sync.RWMutex  // is read-locked while a record is given to the client, which forgets those that come after its end
@@ -37,6 +39,8 @@ type Target struct {
 	sent     uint64
 	underWay int
 	finished uint64             // how many are no longer under way
+	cohort   cohort             // the oldest of those under way
+	replaced error              // why the client was last replaced
 	back     []*sending         // what Kafka did not take, to be sent again
 	lanes    map[lane]struct{}  // theirs
 	holding  bool               // Send waits until all that came back is there
@@ -50,6 +54,7 @@ type Target struct {
 type sending struct {
 	record *kgo.Record
 	number uint64 // they are counted
+	cohort uint64 // the number of the cohort when it got under way; it belongs to the next
 	done   func(error)
 	err    error // why it came back
 }
@@ -69,7 +74,7 @@ func New(o Options) (*Target, error) {
 	}
 	t := &Target{
 		options: options, encoder: e, maxMessage: cmp.Or(o.MaximumMessageSize, defaultMaximum), username: o.Username, createTopics: o.CreateTopics,
-		dials: dials{news: make(chan struct{}, 1)}, trouble: make(chan struct{}, 1), lanes: map[lane]struct{}{}, refused: map[string]bool{},
+		linger: o.Linger, dials: dials{news: make(chan struct{}, 1)}, trouble: make(chan struct{}, 1), lanes: map[lane]struct{}{}, refused: map[string]bool{},
 	}
 	t.change.L = &t.mu
 	return t, nil
@@ -86,6 +91,7 @@ func (t *Target) Open(link bridge.Link) error {
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.records, t.recall = context.WithCancel(t.ctx)
 	t.running.Go(t.run)
+	t.running.Go(t.watch)
 	return nil
 }
 
@@ -106,7 +112,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	if !closed && !recalled {
 		t.sent++
 		s.number = t.sent
-		t.underWay++
+		t.beginLocked(s)
 		delete(t.refused, s.record.Topic) // not while a record waits for it
 	}
 	t.mu.Unlock()
@@ -164,13 +170,21 @@ func (t *Target) outcome(s *sending, err error) {
 	s.done(bridge.Refuse(err))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.finishLocked()
+	t.finishLocked(s)
 	if err != nil {
 		t.refused[s.record.Topic] = true
 	}
 }
 
-func (t *Target) finishLocked() {
+func (t *Target) beginLocked(s *sending) {
+	t.underWay++
+	s.cohort = t.cohort.number
+}
+
+func (t *Target) finishLocked(s *sending) {
+	if s.cohort < t.cohort.number {
+		t.cohort.left--
+	}
 	t.underWay--
 	t.finished++
 	if t.underWay == 0 {
@@ -184,7 +198,7 @@ func (t *Target) keep(s *sending, err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
-		t.finishLocked()
+		t.finishLocked(s)
 		return true
 	}
 	if _, final := errors.AsType[*refusal](err); final || err == nil && len(t.lanes) == 0 {
@@ -202,7 +216,7 @@ func (t *Target) keep(s *sending, err error) bool {
 	t.back = append(t.back, s)
 	t.holding = true
 	t.recall()
-	t.finishLocked()
+	t.finishLocked(s)
 	select {
 	case t.trouble <- struct{}{}:
 	default:
@@ -221,8 +235,10 @@ func (t *Target) judge(s *sending, err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, kgo.ErrClientClosed) { // by replaceClient
-		return errHungUp
+	if errors.Is(err, kgo.ErrClientClosed) { // by replaceClient, or Close
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return cmp.Or(t.replaced, err)
 	}
 	missing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed)
 	if errors.Is(err, kerr.InvalidTopicException) || missing && !t.encoder.fixedTopic() {

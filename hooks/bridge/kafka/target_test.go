@@ -1,6 +1,8 @@
 package kafka_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -45,10 +47,20 @@ func open(t *testing.T, c *kfake.Cluster, o kafka.Options) (*kafka.Target, *brid
 	return target, bridgetest.Open(t, target)
 }
 
-// send sends messages that Kafka is to take.
+// impatient is a test whose context ends early.
+type impatient struct {
+	testing.TB
+	context func() context.Context
+}
+
+func (i impatient) Context() context.Context { return i.context() }
+
+// send sends messages that Kafka is to take, in a time that lets the target replace a stalled client.
 func send(t *testing.T, target bridge.Target, messages ...*bridge.Message) {
 	t.Helper()
-	for i, err := range bridgetest.Send(t, target, messages...) {
+	ctx, cancel := context.WithTimeoutCause(t.Context(), 4*time.Minute, errors.New("messages are not done after four minutes"))
+	defer cancel()
+	for i, err := range bridgetest.Send(impatient{t, func() context.Context { return ctx }}, target, messages...) {
 		if err != nil {
 			t.Errorf("message %d: %v", i, err)
 		}
@@ -56,9 +68,9 @@ func send(t *testing.T, target bridge.Target, messages ...*bridge.Message) {
 }
 
 // read reads n records or more of a topic.
-func read(t *testing.T, c *kfake.Cluster, topic string, n int) []*kgo.Record {
+func read(t *testing.T, c *kfake.Cluster, topic string, n int, opts ...kgo.Opt) []*kgo.Record {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.ConsumeTopics(topic), kgo.MetadataMinAge(100*time.Millisecond))
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.ListenAddrs()...), kgo.ConsumeTopics(topic), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		t.Fatal(err)
 	}
