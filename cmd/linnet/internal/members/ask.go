@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -29,12 +28,8 @@ func (s *Set) AnswerBy(api *rest.Handler) {
 	}
 }
 
-const (
-	// askTimeout is how long a member may take to begin its answer. That may itself wait 3 s for a third one.
-	askTimeout = 3500 * time.Millisecond
-	// silenceLimit is how old the last report of a member without a link may be for it to be asked.
-	silenceLimit = 3 * time.Second
-)
+// askTimeout is how long a member may take to begin its answer. That may itself wait 3 s for a third one.
+const askTimeout = 3500 * time.Millisecond
 
 // ask implements rest.Options.AskMember. A long answer ends when the member falls silent.
 func (s *Set) ask(ctx context.Context, member string, q rest.MemberQuestion, w http.ResponseWriter) error {
@@ -49,18 +44,9 @@ func (s *Set) ask(ctx context.Context, member string, q rest.MemberQuestion, w h
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var guard sync.WaitGroup
-	defer guard.Wait()
-	defer cancel()
-	guard.Go(func() {
-		defer conn.Close()
-		for retry.Wait(ctx.Done(), redialPause) {
-			if o.ctx.Err() != nil || s.isSilent(o) {
-				return
-			}
-		}
-	})
+	defer conn.Close()
+	defer closeWith(ctx, conn)()
+	defer closeWith(o.untilSilent(), conn)()
 	var head answerHead
 	_ = conn.SetReadDeadline(deadline) // else the read fails
 	if err := readNote(conn, &head); err != nil || head.Status < http.StatusOK || head.Status > 599 {
@@ -73,11 +59,6 @@ func (s *Set) ask(ctx context.Context, member string, q rest.MemberQuestion, w h
 		return errSilent
 	}
 	return err
-}
-
-// isSilent reports whether nothing comes from a member: no reports, and nothing on a link.
-func (s *Set) isSilent(o *other) bool {
-	return time.Since(o.known().heard) > silenceLimit && !s.links()[o.name].Linked
 }
 
 // answer answers a question, until the member that asks hangs up or ends.

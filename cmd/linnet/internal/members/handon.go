@@ -74,7 +74,7 @@ func passengerOf(listener string, client net.Conn) *passenger {
 }
 
 // handOn implements mqtt.MembersOptions.HandOn: it copies between a client and the member that has its
-// session, until one of them ends.
+// session, until one of them ends or that member falls silent.
 func (s *Set) handOn(member string, c *mqtt.Client, read []byte) error {
 	client, o := c.Conn(), s.named(member)
 	if _, twice := client.(interface{ wasHandedOn() }); twice || o == nil {
@@ -86,7 +86,7 @@ func (s *Set) handOn(member string, c *mqtt.Client, read []byte) error {
 	}
 	conn := &carrier{dialed, s.server.Stopping()}
 	defer conn.Close()
-	defer closeWith(o.ctx, conn)()
+	defer closeWith(o.untilSilent(), conn)()
 	if _, err := conn.Write(read); err != nil {
 		return fmt.Errorf("hand it on to member %s: %w", member, err)
 	}

@@ -28,6 +28,8 @@ type other struct {
 	mu    sync.Mutex
 	first int // of addresses: the one that answered last
 	news
+	speaking context.Context // see untilSilent; nil if nobody has asked since the last silence
+	giveUp   context.CancelFunc
 }
 
 // news is what is known of another member.
@@ -77,6 +79,7 @@ func (s *Set) startLocked(o *other) {
 	o.awaited = time.Now()
 	o.mu.Unlock()
 	s.tasks.Go(func() { s.follow(o) })
+	s.tasks.Go(func() { s.mindSilence(o) })
 	if o.name < s.name {
 		s.tasks.Go(func() { s.keepLinked(o) })
 	}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -144,7 +145,7 @@ func (s *Set) Close(ctx context.Context) error {
 }
 
 // closeWith closes a connection when ctx ends, unless stop is called before.
-func closeWith(ctx context.Context, conn net.Conn) (stop func() bool) {
+func closeWith(ctx context.Context, conn io.Closer) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { _ = conn.Close() })
 }
 
