@@ -21,6 +21,7 @@ func TestMembers(t *testing.T) {
 	t.Run("slow disk", membersWithSlowDisks)
 	t.Run("two releases", membersOfTwoReleases)
 	t.Run("kafka", membersTakeOverKafka)
+	t.Run("bridge", membersTakeOverBridge)
 	t.Run("million", membersWithManyFilters)
 }
 
