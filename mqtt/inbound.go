@@ -18,6 +18,7 @@ import (
 type inbound struct {
 	router
 	client  *Client
+	link    *link  // nil for a client
 	buf     []byte // what was read and not yet handled
 	maximum int    // packet size in bytes
 	handle  func(*inbound, byte, []byte, []byte) error
@@ -240,6 +241,9 @@ func (in *inbound) batch(b []byte, silence time.Duration) (used int, err error) 
 		return len(b), nil
 	}
 	used, err = in.packets(b)
+	if in.link != nil {
+		in.link.endBatch(in)
+	}
 	in.handleSteps()
 	in.queueAnswers()
 	c.received.add(&in.traffic)

@@ -111,7 +111,7 @@ func (set *hookSet) ofLinks() *hookSet {
 func (l *link) serve(dialed bool, ours, theirs greeting) error {
 	c, s := l.client, l.members.server
 	in := s.newInbound(c)
-	in.handle, in.maximum = l.handle, maxPacketSize
+	in.link, in.handle, in.maximum = l, l.handle, maxPacketSize
 	if theirs.fresh {
 		in.endReceived()
 		l.seen.Store(0)
@@ -186,7 +186,11 @@ func (l *link) down() {
 
 // handle handles a packet. Acknowledgements take the way of any client's.
 func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
-	switch t := packets.Type(first >> 4); t {
+	t := packets.Type(first >> 4)
+	if t != packets.TypePublish {
+		l.intake.commit(in)
+	}
+	switch t {
 	case packets.TypePuback, packets.TypePubrec, packets.TypePubrel, packets.TypePubcomp:
 		return in.connected(first, body, frame)
 	case packets.TypePublish:
@@ -196,6 +200,7 @@ func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 			return err
 		}
 		if in.publish.QoS == 0 && isOwnTopic(in.publish.Topic) {
+			l.intake.commit(in)
 			return l.control(&in.publish)
 		}
 		return l.receive(in, &in.publish, frame)

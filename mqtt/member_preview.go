@@ -21,14 +21,15 @@ func (rc *receiver) needsStore() bool {
 }
 
 // ignore reports whether a message of QoS 1 or 2 is left for the next link, see intake.ignores.
-func (l *link) ignore(to *route, pk *packets.Publish) bool {
+func (l *link) ignore(rt *route, pk *packets.Publish) bool {
 	s := l.members.server
 	if l.intake.ignores.Load() {
 		return true
 	}
-	if !s.storeRefuses() {
+	if l.intake.storeTakes = l.intake.storeTakes || !s.storeRefuses(); l.intake.storeTakes {
 		return false
 	}
+	to := l.intake.receivers(rt, pk.Properties.SubscriptionIDs)
 	stores := pk.QoS == 2 || pk.Retain || s.histories.keeperOf(to.topic) != nil
 	for i := range to.receivers {
 		stores = stores || to.receivers[i].needsStore()

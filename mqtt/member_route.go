@@ -87,6 +87,12 @@ type intake struct {
 	hadFilters bool                // some are known from earlier links
 	groups     map[string]struct{} // the shared subscriptions told before the first PINGRESP
 	to         route               // used again for each message
+	storeTakes bool                // it was found to, in this batch
+	uncounted  int64               // messages that peer.received is still to count
+
+	// Messages of QoS 1 that come in a row share a transaction.
+	owed       int        // the PUBACKs that wait for the router's
+	durability Durability // the strictest of their messages
 }
 
 // receive handles a message from the member. It goes to clients alone, and nothing about it ends the link:
@@ -95,6 +101,10 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 	n := note(pk.Properties.SubscriptionIDs)
 	if !n.isValid() || pk.Topic == "" {
 		return errUnexpected("PUBLISH")
+	}
+	shares := pk.QoS == 1 && len(n) == 0 && !isOwnTopic(pk.Topic)
+	if !shares {
+		l.intake.commit(in)
 	}
 	rt := in.lookup(pk.Topic)
 	pk.Topic = rt.topic
@@ -115,7 +125,7 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 		}
 		return nil
 	}
-	if pk.QoS > 0 && l.ignore(l.intake.receivers(rt, n), pk) {
+	if pk.QoS > 0 && l.ignore(rt, pk) {
 		return nil
 	}
 	if pk.QoS == 2 {
@@ -129,9 +139,39 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 	} else {
 		l.distribute(in, &pub, rt, pk)
 	}
-	l.received.Add(1)
-	in.accept(&pub, 1)
+	l.intake.uncounted++
+	if shares && in.stores() && (l.intake.owed > 0 || pub.durability != DurabilityNone) {
+		l.intake.owe(in, &pub)
+	} else {
+		in.accept(&pub, 1)
+	}
 	return nil
+}
+
+// owe is inbound.accept for a message that leaves the router's transaction open for the next.
+func (x *intake) owe(in *inbound, pub *publication) {
+	if x.owed++; x.owed == 1 || pub.durability < x.durability {
+		x.durability = pub.durability
+	}
+	in.deferAck(pendingAck{t: packets.TypePuback, id: pub.packetID})
+	if x.owed == rideSize || len(in.storing.notes) > 0 {
+		x.commit(in)
+	}
+}
+
+// commit commits that transaction, if there is one.
+func (x *intake) commit(in *inbound) {
+	if x.owed > 0 {
+		in.commit(x.durability.level(), in.acks, x.owed)
+		x.owed = 0
+	}
+}
+
+// endBatch does what is done once for all packets that were read together.
+func (l *link) endBatch(in *inbound) {
+	l.intake.commit(in)
+	l.received.Add(l.intake.uncounted)
+	l.intake.uncounted, l.intake.storeTakes = 0, false
 }
 
 // distribute retains a message from the member if that has retained it, and sends it to its receivers.
@@ -173,6 +213,13 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 
 // receivers returns those of a route that a message with a note is for, valid until the next call.
 func (x *intake) receivers(rt *route, n note) *route {
+	if len(n) == 0 && !rt.shared && rt.collectors == nil {
+		return rt
+	}
+	return x.someReceivers(rt, n)
+}
+
+func (x *intake) someReceivers(rt *route, n note) *route {
 	all := rt.collectors == nil && !n.has(noteOnly)
 	for i := 0; all && i < len(rt.receivers); i++ {
 		all = n.isFor(&rt.receivers[i])

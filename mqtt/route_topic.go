@@ -27,6 +27,7 @@ type route struct {
 	collectors []receiver     // those of the receivers that are the program's own
 	denied     []*session     // their subscriptions match, but may not have the topic's messages
 	plan       *collectorPlan // nil until it is needed
+	shared     bool           // fill has found a shared subscription
 	watched    *watchList     // nil: it is not watched
 
 	wanted, wantedAt uint32 // the other members that want it, and as of which generation of their filters
@@ -101,6 +102,7 @@ func (rt *route) size() int {
 func (rt *route) fill(subs []*subscription, self *session) {
 	rt.receivers, rt.denied = merge(subs, self, rt.topic)
 	rt.receivers, rt.collectors = splitCollectors(rt.receivers)
+	rt.shared = slices.ContainsFunc(subs, func(sub *subscription) bool { return sub.group != nil })
 }
 
 // merge joins the matching subscriptions of each session into one receiver with
