@@ -27,6 +27,7 @@ type inbound struct {
 	publish packets.Publish // reused for every PUBLISH
 	steps   []flowStep      // acknowledgements in a row, not yet handled
 	answers []byte          // acknowledgements to the client, not yet queued
+	riding  pendingAck      // those that wait for a ride, not yet in acks; without a ride there are none
 	forward []byte          // encoded properties, reused for every PUBLISH
 	// reserved is what a large packet being handled counts against the memory budget, in bytes.
 	reserved int64
@@ -246,6 +247,7 @@ func (in *inbound) batch(b []byte, silence time.Duration) (used int, err error) 
 	}
 	in.handleSteps()
 	in.queueAnswers()
+	in.sendAllGathered()
 	c.received.add(&in.traffic)
 	return used, err
 }

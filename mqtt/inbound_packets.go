@@ -17,6 +17,12 @@ func (in *inbound) packets(b []byte) (used int, err error) {
 		}
 	}
 	for used < len(b) {
+		if in.link != nil && packets.Type(b[used]>>4) == packets.TypePuback && len(in.steps) == 0 {
+			if n := in.link.takePubacks(in, b[used:]); n > 0 {
+				used += n
+				continue
+			}
+		}
 		first, n, size, err := packets.ScanHeader(b[used:])
 		if err != nil {
 			return used, err

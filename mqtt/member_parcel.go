@@ -61,7 +61,7 @@ func (p *peer) post(parcels ...*parcel) error {
 			router: &r, topic: topicParcel, payload: append(append(asJSON(x), '\n'), x.payload...), expires: x.expires,
 			qos: 2, durability: DurabilityFsync, admitted: true,
 		}
-		p.countSent()
+		r.turnTo(p)
 		pub.route(&route{topic: topicParcel, receivers: []receiver{{session: p.session, qos: 2}}})
 	}
 	if !r.stores() {
@@ -87,7 +87,7 @@ func (l *link) unpack(in *inbound, pub *publication) {
 	switch {
 	case x.Echo != 0:
 		m.server.spawn(func() {
-			if m.awaitTold(nil) {
+			if m.awaitTold(nil) && l.awaitGathered() {
 				_ = l.post(&parcel{Echoed: x.Echo}) // it is asked for again
 			}
 		})

@@ -1,7 +1,8 @@
 package mqtt
 
 import (
-	"math"
+	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -19,7 +20,7 @@ const rideSize = 64
 
 // ride is what the acknowledgements of PUBLISHes wait for that were read together.
 type ride struct {
-	waits   atomic.Int32 // one for each rider, and one until its router is done with it
+	waits   atomic.Int32 // one for each convoy and single rider, and one until its router is done with it
 	seats   uint8        // that are taken; of the router
 	failure atomic.Pointer[error]
 	refused atomic.Uint64            // a bit for each seat that the failure concerns
@@ -32,10 +33,9 @@ type seat struct {
 	number uint8
 }
 
-// board returns the seat for one more rider of a publication.
-func (pub *publication) board() seat {
-	r := pub.router
-	if pub.seat.ride == nil {
+// takeSeat returns the seat of a publication, which all its riders share.
+func (pub *publication) takeSeat() seat {
+	if r := pub.router; pub.seat.ride == nil {
 		if r.ride == nil || r.ride.seats == rideSize {
 			r.endBoarding()
 			r.ride = new(ride)
@@ -44,7 +44,6 @@ func (pub *publication) board() seat {
 		pub.seat = seat{r.ride, r.ride.seats}
 		r.ride.seats++
 	}
-	pub.seat.ride.waits.Add(1)
 	return pub.seat
 }
 
@@ -74,6 +73,35 @@ func (s seat) stored(err error) {
 	s.ride.arrive()
 }
 
+// acknowledgeAfterRide has an acknowledgement wait for its ride alone. Those behind the first of a ride are
+// gathered, and wait as one.
+func (in *inbound) acknowledgeAfterRide(a pendingAck) {
+	a.ready = true
+	switch x, next := &in.riding, in.riding.more+1; {
+	case x.ride == a.ride && x.seat+next == a.seat && x.id+uint16(next) == a.id && x.code == a.code:
+		x.more++
+	case a.ride.acks.Load() != nil:
+		in.queueAnswers()
+		*x = a
+	case in.confirmOrStop():
+		in.deferAck(a)
+		in.awaitRide(a.ride)
+		in.awaitRoom()
+	}
+	if a.seat == rideSize-1 {
+		in.queueAnswers() // before the ride is over
+	}
+}
+
+// queueRiding puts those that were gathered behind the acknowledgements that wait.
+func (in *inbound) queueRiding() {
+	if in.confirmOrStop() {
+		in.acks.push(in.riding)
+		in.awaitRide(in.riding.ride)
+	}
+	in.riding = pendingAck{}
+}
+
 // awaitRide says that the acknowledgement which was deferred last waits for a ride; x may be nil.
 func (in *inbound) awaitRide(x *ride) {
 	if x == nil {
@@ -87,18 +115,22 @@ func (in *inbound) awaitRide(x *ride) {
 	}
 }
 
-// isOver reports whether the acknowledgement may go, and gives it the failure of its seat; x may be nil.
-func (x *ride) isOver(a *pendingAck) bool {
-	if x == nil {
-		return true
+// isOver reports whether acknowledgements may go; x may be nil.
+func (x *ride) isOver() bool { return x == nil || x.waits.Load() == 0 }
+
+// appendOutcome appends a to acks: one by one, with the failures of their seats, if there are any. x is over, or nil.
+func (x *ride) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
+	if a.ride = nil; x == nil || x.refused.Load() == 0 {
+		return append(acks, a)
 	}
-	if x.waits.Load() > 0 {
-		return false
+	for i := range a.more + 1 {
+		one := a
+		if one.id, one.more = a.id+uint16(i), 0; x.refused.Load()>>(a.seat+i)&1 != 0 {
+			one.failure = worse(a.failure, *x.failure.Load())
+		}
+		acks = append(acks, one)
 	}
-	if x.refused.Load()>>a.seat&1 != 0 {
-		a.failure = worse(a.failure, *x.failure.Load())
-	}
-	return true
+	return acks
 }
 
 // poke has the completer send the acknowledgements whose rides are over.
@@ -108,58 +140,71 @@ func (q *ackQueue) poke() {
 	}
 }
 
-// riders are the deliveries that ride to one member. Their places are consecutive.
+// riders are the deliveries that ride to one member.
 type riders struct {
-	list    []rider // from head on
-	head    int
-	first   uint64 // the place of the one at head
-	copies  riderCopies
-	slow    bool // the member has not answered since some were stored: none rides
-	ignored bool // it has said that it answers none on this link: none rides
+	singles   line[rider]  // by their places; the first one is not answered
+	convoys   line[convoy] // by their places
+	inConvoys int          // messages that are not answered
+	gathered  []uint64     // the numbers of the convoys that are still to depart, in order
+	begun     uint64       // the highest such number so far
+	slow      bool         // the member has not answered since some were stored: none rides
+	ignored   bool         // it has said that it answers none on this link: none rides
 
 	answered  bool    // something was, since watchAnswers looked
 	keptUpAt  instant // when it last found an answer, or that none was due
 	lostSoFar int64   // the session's losses at that time
 }
 
+// rider is a delivery in the window that rides by itself.
 type rider struct {
+	place    uint64
 	seat     seat
 	total    uint64 // see StoredReference
 	came     instant
-	copied   bool // its message is in riders.copies
 	answered bool
 }
 
-// sendCopied lets a publication ride that nobody else needs as a Message, and reports whether it does.
-func (p *peer) sendCopied(pub *publication, rc *receiver) bool {
-	s, x := p.session, &p.riders
-	if pub.qos != 1 || !pub.mayRide || pub.message != nil || len(pub.payload)+len(pub.properties) > maximumRiderCopy || s.backlog == nil {
-		return false
-	}
-	s.mu.Lock()
-	c := s.linkToRide()
-	if c != nil {
-		msg := x.copies.add(pub, s.backlog.next, x.oldest())
-		s.ride(c, pub, &delivery{msg: msg, subscriptionIDs: rc.subscriptionIDs, qos: 1, retain: pub.retain, came: pub.router.now}, true)
-	}
-	s.unlockFor(pub.router)
-	return c != nil
+// line is values of which the first one leaves first. It uses its memory again.
+type line[T any] struct {
+	list []T
+	head int
 }
 
-// oldest returns the place of the oldest rider, the highest one if none rides.
-func (x *riders) oldest() uint64 {
-	if len(x.list) == 0 {
-		return math.MaxUint64
+func (l *line[T]) all() []T { return l.list[l.head:] }
+
+func (l *line[T]) push(v T) { l.list = append(l.list, v) }
+
+// first returns nil if there is none.
+func (l *line[T]) first() *T {
+	if l.head == len(l.list) {
+		return nil
 	}
-	return x.first
+	return &l.list[l.head]
 }
 
-// at returns the rider at a place, nil if there is none.
-func (x *riders) at(place uint64) *rider {
-	if i := place - x.first; i < uint64(len(x.list)-x.head) {
-		return &x.list[x.head+int(i)]
+func (l *line[T]) pop() {
+	clear(l.list[l.head : l.head+1])
+	if l.head++; l.head > len(l.list)/2 {
+		l.list, l.head = slices.Delete(l.list, 0, l.head), 0
+	}
+}
+
+// single returns the rider at a place, nil if there is none.
+func (x *riders) single(place uint64) *rider {
+	if r := x.singles.first(); r == nil || r.place == place {
+		return r
+	}
+	all := x.singles.all()
+	if i, found := slices.BinarySearchFunc(all, place, func(r rider, place uint64) int { return cmp.Compare(r.place, place) }); found {
+		return &all[i]
 	}
 	return nil
+}
+
+// cameBy reports whether something rides that came at an instant, or earlier.
+func (x *riders) cameBy(at instant) bool {
+	r, v := x.singles.first(), x.convoys.first()
+	return r != nil && r.came <= at || v != nil && v.came <= at
 }
 
 // sendRider sends a delivery without storing it, if it may ride. s.mu is held.
@@ -167,11 +212,20 @@ func (s *session) sendRider(pub *publication, d *delivery) bool {
 	if !pub.mayRide || d.qos != 1 {
 		return false
 	}
-	c := s.linkToRide()
-	if c != nil {
-		s.ride(c, pub, d, false)
+	c, b := s.linkToRide(), s.backlog
+	if c == nil {
+		return false
 	}
-	return c != nil
+	var awaited seat
+	if pub.durability != DurabilityNone {
+		awaited = pub.takeSeat()
+		awaited.ride.waits.Add(1)
+	}
+	b.place(d)
+	b.advanceFrom()
+	s.peer.riders.singles.push(rider{place: d.place, seat: awaited, total: b.total, came: pub.router.now})
+	s.sendLocked(c, *d, pub)
+	return true
 }
 
 // linkToRide returns the member's connection if the next delivery may ride, else nil. s.mu is held.
@@ -181,51 +235,24 @@ func (s *session) linkToRide() *Client {
 		!s.hasRoom(c) || !s.window.hasFree(identifier(b.next)) {
 		return nil
 	}
+	if v := x.convoys.first(); v != nil && b.next-v.place >= linkWindow { // the window does not know its identifiers
+		return nil
+	}
 	return c
-}
-
-// ride sends a delivery on the connection that linkToRide has returned. s.mu is held.
-func (s *session) ride(c *Client, pub *publication, d *delivery, copied bool) {
-	b, x := s.backlog, &s.peer.riders
-	var awaited seat
-	if pub.durability != DurabilityNone {
-		awaited = pub.board()
-	}
-	if len(x.list) == 0 {
-		x.first = b.next
-	}
-	b.place(d)
-	b.advanceFrom()
-	x.list = append(x.list, rider{seat: awaited, total: b.total, came: pub.router.now, copied: copied})
-	if !copied || !pub.isPlainFor(c, s.peer.noteFor(d)) {
-		s.sendLocked(c, *d, pub)
-		return
-	}
-	d.state = awaitAck
-	slot, _ := s.enterWindow(*d) // it is new
-	s.countInflight(1, *slot)
-	s.outstanding++
-	pub.sendPlain(c, slot)
 }
 
 // answerRider notes that the delivery at a place is over, and reports whether it rode. s.mu is held.
 func (s *session) answerRider(place uint64) bool {
 	x := &s.peer.riders
-	r := x.at(place)
+	r := x.single(place)
 	if x.slow, x.answered = false, true; r == nil {
 		return false
 	}
 	s.backlog.settle(place)
 	r.seat.ride.arrive()
 	r.seat, r.answered = seat{}, true
-	for x.head < len(x.list) && x.list[x.head].answered {
-		x.head++
-		x.first++
-	}
-	if x.head > len(x.list)/2 {
-		n := copy(x.list, x.list[x.head:])
-		clear(x.list[n:])
-		x.list, x.head = x.list[:n], 0
+	for r = x.singles.first(); r != nil && r.answered; r = x.singles.first() {
+		x.singles.pop()
 	}
 	return true
 }
@@ -233,29 +260,24 @@ func (s *session) answerRider(place uint64) bool {
 // storeRiders stores what rides, in one transaction, for which the publishers wait instead. s.mu is held.
 func (s *session) storeRiders() {
 	x := &s.peer.riders
-	if len(x.list) == 0 {
+	if s.dissolveConvoys(); x.singles.first() == nil {
 		return
 	}
 	tx, c := s.server.options.Store.Begin(), &commit{server: s.server}
-	for i, r := range x.list[x.head:] {
+	for _, r := range x.singles.all() {
 		if r.answered {
 			continue
 		}
-		d := s.window.find(identifier(x.first + uint64(i)))
+		d := s.window.find(identifier(r.place))
 		if d == nil { // the member was removed
 			r.seat.ride.arrive()
 			continue
-		}
-		if r.copied {
-			d.msg = ownCopy(d.msg)
 		}
 		body, ref := s.server.storedBody(d.msg), s.backlog.reference(d, r.total)
 		tx.Enqueue(&body, []StoredReference{ref})
 		c.deliveries, c.seats = append(c.deliveries, durableDelivery{s, d.place}), append(c.seats, r.seat)
 	}
-	clear(x.list)
-	x.list, x.head = x.list[:0], 0
-	x.copies = riderCopies{} // not used again: a payload that is not written yet may be lent to the link
+	x.singles = line[rider]{}
 	tx.Commit(StoreSynced, c.done)
 }
 
@@ -264,11 +286,10 @@ func (l *link) watchAnswers(now instant) {
 	s, x := l.session, &l.riders
 	s.mu.Lock()
 	defer s.unlock()
-	if len(x.list) > 0 && now-x.list[x.head].came >= instant(rideTime) {
+	if x.cameBy(now - instant(rideTime)) {
 		s.storeRiders()
 		x.slow = true
 	}
-	x.copies.trim(x.oldest())
 	if x.answered || s.window.used == 0 {
 		x.answered, x.keptUpAt = false, now
 	}

@@ -38,22 +38,17 @@ func (pub *publication) forward(local *route) (receivers int) {
 		case !plain.has(noteRetain):
 			continue
 		}
-		if !pub.hadEarlierCopy(&rc) {
-			r.traffic.matched++
-			p.countSent()
-			if pub.qos == 0 || !p.sendCopied(pub, &rc) && (p.mayWant(wanted) || !p.sheds(pub)) {
-				pub.deliver(&rc)
-			}
+		if pub.hadEarlierCopy(&rc) {
+			continue
+		}
+		if r.traffic.matched++; len(rc.subscriptionIDs) == 0 && !pub.retain && pub.gather(p) {
+			continue
+		}
+		if r.turnTo(p); pub.qos == 0 || p.mayWant(wanted) || !p.sheds(pub) {
+			pub.deliver(&rc)
 		}
 	}
 	return receivers
-}
-
-// countSent counts a message for a member; p may be nil.
-func (p *peer) countSent() {
-	if p != nil {
-		p.sent.Add(1)
-	}
 }
 
 // countOut counts a PUBLISH that is queued for a connection. One for a member counts as sent where it

@@ -83,7 +83,7 @@ func TestLinkOverSockets(t *testing.T) {
 }
 
 // A payload with many receivers is not copied for a socket, but written from where it is at the end of the
-// batch. A rider that is stored before that must not leave its memory to the next one.
+// batch. A convoy that is stored before that leaves its memory to the next one.
 func TestStoredRidersReachTheMemberUnchanged(t *testing.T) {
 	t.Parallel()
 	a, b := linkOverSockets(t, &mqtt.Options{Store: newDisk().store(t), Durability: mqtt.DurabilityNone}, noLayers)

@@ -41,10 +41,8 @@ func (in *inbound) accept(pub *publication, receivers int) {
 	}
 	if a.ride == nil {
 		in.acknowledge(a)
-	} else if a.ready = true; in.confirmOrStop() {
-		in.deferAck(a)
-		in.awaitRide(a.ride)
-		in.awaitRoom()
+	} else {
+		in.acknowledgeAfterRide(a)
 	}
 }
 
@@ -112,6 +110,9 @@ func refusalReason(err error) DropReason {
 // [MQTT-4.6.0-3]. The answers to one batch are queued in one piece.
 func (in *inbound) acknowledge(a pendingAck) {
 	c := in.client
+	if in.riding.ride != nil {
+		in.queueRiding()
+	}
 	if in.queueBehind(a) {
 		return
 	}
@@ -132,6 +133,9 @@ func (in *inbound) acknowledge(a pendingAck) {
 
 // queueAnswers queues the acknowledgements gathered.
 func (in *inbound) queueAnswers() {
+	if in.riding.ride != nil {
+		in.queueRiding()
+	}
 	if len(in.answers) == 0 {
 		return
 	}
@@ -207,6 +211,7 @@ type ackQueue struct {
 	mu      sync.Mutex
 	list    []pendingAck
 	head    int
+	more    int  // the sum of pendingAck.more
 	marked  int  // those before it are ready
 	leaving bool // resolve sends some at this moment
 	over    bool // a refusal ends the connection: nothing more is acknowledged on it
@@ -222,6 +227,7 @@ type pendingAck struct {
 	code    packets.Code
 	id      uint16
 	seat    uint8  // in its ride
+	more    uint8  // so many PUBACKs like it follow, each with the next identifier and seat
 	reason  string // the Reason String of a refused PUBLISH, or empty
 	failure error  // why it could not be stored, nil if it was
 	ride    *ride  // nil if it waits for no member
@@ -242,14 +248,14 @@ func (q *ackQueue) push(a pendingAck) (ok bool) {
 	if a.ready && a.ride == nil && q.head == len(q.list) && !q.leaving {
 		return false
 	}
-	q.list = append(q.list, a)
+	q.list, q.more = append(q.list, a), q.more+int(a.more)
 	return true
 }
 
 func (q *ackQueue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.list) - q.head
+	return len(q.list) - q.head + q.more
 }
 
 // isDone reports whether the queue can be ignored: nothing waits in it, nothing is
@@ -294,11 +300,11 @@ func (q *ackQueue) take(n int, err error) (over bool) {
 	}
 	for ; q.head < len(q.list); q.head++ {
 		a := &q.list[q.head]
-		if !a.ready || !a.ride.isOver(a) {
+		if !a.ready || !a.ride.isOver() {
 			break
 		}
+		q.taken, q.more = a.ride.appendOutcome(q.taken, *a), q.more-int(a.more)
 		a.ride = nil
-		q.taken = append(q.taken, *a)
 	}
 	q.leaving = len(q.taken) > 0
 	if q.head == len(q.list) {
@@ -331,7 +337,7 @@ func (c *Client) settleAck(a *pendingAck, over bool) (ends bool) {
 		return false
 	}
 	if reason == nil {
-		c.appendAck(a.t, a.id, a.code, a.reason)
+		c.appendAcks(a.t, a.id, 1+int(a.more), a.code, a.reason)
 		return false
 	}
 	if c.server.storeLost() != nil { // the server that goes on with the store gets the packet again
@@ -354,15 +360,25 @@ func (c *Client) settleAck(a *pendingAck, over bool) (ends bool) {
 // appendAck queues a PUBACK, PUBREC, PUBREL or PUBCOMP, which the next flush sends. The
 // reason is a Reason String, or empty.
 func (c *Client) appendAck(t packets.Type, id uint16, code packets.Code, reason string) {
+	c.appendAcks(t, id, 1, code, reason)
+}
+
+// appendAcks is appendAck for n packet identifiers in a row.
+func (c *Client) appendAcks(t packets.Type, id uint16, n int, code packets.Code, reason string) {
 	if reason != "" || c.hooks().wantsSent() {
-		c.explainAck(t, id, code, reason)
+		for i := range uint16(n) {
+			c.explainAck(t, id+i, code, reason)
+		}
 		return
 	}
 	o := &c.out
 	o.mu.Lock()
 	if !o.closed {
-		buf := packets.AppendAck(o.roomLocked(8), t, c.version, id, code)
-		c.server.stats.sent(c.shard, t, len(buf)-len(o.buf))
+		buf := o.roomLocked(8 * n)
+		for i := range uint16(n) {
+			buf = packets.AppendAck(buf, t, c.version, id+i, code)
+		}
+		c.server.stats.sent(c.shard, t, n, len(buf)-len(o.buf))
 		o.setBufferLocked(buf)
 	}
 	o.mu.Unlock()

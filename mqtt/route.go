@@ -32,9 +32,10 @@ type router struct {
 	lent    bool             // the queues of receivers refer to what was read: flush before it changes
 	copies  map[*byte][]byte // of large payloads that were lent, by their first byte
 
-	ride   *ride   // that still takes riders, nil if none does
-	wall   int64   // wallNow, for leases
-	wallAt instant // the value of now for which that was read
+	gathering *gathering // the first of its convoys, nil if it has none
+	ride      *ride      // that still takes riders, nil if none does
+	wall      int64      // wallNow, for leases
+	wallAt    instant    // the value of now for which that was read
 
 	// Until the next commit.
 	storing *storing
@@ -155,7 +156,7 @@ func (pub *publication) deliver(rc *receiver) {
 	}
 	if rc.group != nil {
 		pub.noteMember(rc.group, rc.session, qos)
-		rc.session.peer.countSent()
+		r.turnTo(rc.session.peer)
 	}
 	if qos > 0 {
 		if rc.group == nil && rc.session.sendUncopied(pub, rc, qos, retain) {
@@ -184,17 +185,13 @@ func (pub *publication) asMessage() *Message {
 	if pub.message != nil {
 		return pub.message
 	}
-	m, b := newMessage(len(pub.payload) + len(pub.properties))
-	pub.fill(m, append(append(b, pub.payload...), pub.properties...))
-	pub.message = m
-	return m
-}
-
-// fill makes m the publication, given a copy of its payload and its properties in one piece. m has no stamp.
-func (pub *publication) fill(m *Message, b []byte) {
 	n := len(pub.payload)
+	m, b := newMessage(n + len(pub.properties))
+	b = append(append(b, pub.payload...), pub.properties...)
 	m.Topic, m.Payload, m.QoS, m.Retain, m.Origin = pub.topic, b[:n:n], pub.qos, pub.retain, pub.originID
 	m.properties, m.expires = b[n:], pub.expires
+	pub.message = m
+	return m
 }
 
 // asMessageFor returns the publication as a Message for s. In the durable session of a client it
@@ -354,7 +351,7 @@ func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) 
 	}
 	qos := min(d.msg.QoS, m.qos)
 	pub.noteMember(g, m.session, qos)
-	m.session.peer.countSent()
+	r.turnTo(m.session.peer)
 	waits := (qos == 2 || d.storeFirst) && s.options.Durability != DurabilityNone
 	m.session.deliver(pub, delivery{msg: d.msg, subscriptionIDs: m.idsFor(d.msg.Origin), qos: qos, retain: d.msg.Retain && m.retainAsPublished, group: g, storeFirst: waits, came: d.arrived()})
 	m.noteOverflow(qos, d.msg.Topic)

@@ -43,6 +43,9 @@ func (s *session) acknowledged(c *Client, r *router, t packets.Type, id uint16, 
 // advanceLocked advances the delivery with a packet identifier according to the
 // client's packet, and reports whether that packet was expected.
 func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packets.Code) (known bool) {
+	if s.peer != nil && s.answerConvoy(t, id, code) {
+		return true
+	}
 	d := s.window.find(id)
 	if d == nil {
 		return false
@@ -85,7 +88,7 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 		return
 	}
 	s.tally.completed++
-	s.noteAcknowledged(&gone)
+	s.noteAcknowledged(gone.came, gone.packetID)
 	s.notify(gone, s.hooks().onQosComplete)
 }
 

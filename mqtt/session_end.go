@@ -145,6 +145,9 @@ func (s *session) dropSome() (more bool) {
 	if s.queue.len > 0 || s.backlog != nil && s.backlog.loaded.len > 0 {
 		return true
 	}
+	if s.peer != nil {
+		s.dissolveConvoys()
+	}
 	for _, d := range s.window.ordered() {
 		if d.qos == 2 {
 			d.group = nil // sent to this member, so to nobody else [MQTT-4.8.2-5]

@@ -21,8 +21,8 @@ const (
 // identifier. The client's own packet identifiers are a separate namespace
 // [MQTT-2.2.1-5] and are not here.
 type window struct {
-	slots  []delivery // by packetID modulo their number, a power of two
-	used   int32
+	slots  []delivery           // by packetID modulo their number, a power of two
+	used   int32                // with those in convoys, which have no slots
 	aside  map[uint16]*delivery // a few that are in flight for long, out of the way of others
 	nextID uint16
 	seq    uint64

@@ -222,10 +222,10 @@ func (c *counters) fillDecisions(st *Stats) {
 	}
 }
 
-// sent counts one packet outside a batch, other than PUBLISH.
-func (c *counters) sent(shard uint32, t packets.Type, bytes int) {
+// sent counts n packets outside a batch, other than PUBLISH.
+func (c *counters) sent(shard uint32, t packets.Type, n, bytes int) {
 	s := &c.shards[shard%counterShards]
-	s.sent[t&15].Add(1)
+	s.sent[t&15].Add(int64(n))
 	s.sentBytes[t&15].Add(int64(bytes))
 }
 

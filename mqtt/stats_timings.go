@@ -163,11 +163,13 @@ func (s *Server) tookHooks(call hookCall, since instant) {
 
 // sample is when a delivery came, if it is one to measure.
 func (d *delivery) sample() instant {
-	if d.packetID%sampledOf == 1 {
+	if isSampled(d.packetID) {
 		return d.came
 	}
 	return 0
 }
+
+func isSampled(packetID uint16) bool { return packetID%sampledOf == 1 }
 
 // noteSampleLocked notes that bytes to measure are in the buffer. o.mu is held.
 func (o *outbound) noteSampleLocked(since instant) {
@@ -187,20 +189,20 @@ func (c *Client) wroteLocked() {
 
 // noteAcknowledged adds a delivery's duration to the session's moving average.
 // s.mu is held.
-func (s *session) noteAcknowledged(d *delivery) {
+func (s *session) noteAcknowledged(came instant, id uint16) {
 	if s.client == nil {
 		return
 	}
 	s.ackedAt = instant(s.client.lastReceived.Load())
-	if d.came == 0 {
+	if came == 0 {
 		return
 	}
-	took := max(0, s.ackedAt-d.came)
+	took := max(0, s.ackedAt-came)
 	if s.deliveryTime == 0 {
 		s.deliveryTime = took
 	}
 	s.deliveryTime += (took - s.deliveryTime) / 8
-	if d.sample() != 0 {
+	if isSampled(id) {
 		s.server.timings.acknowledgement.observe(took)
 	}
 }

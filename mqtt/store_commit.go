@@ -41,6 +41,7 @@ type followUp struct {
 	move       *move             // the message leaves one session for another with it
 	notes      ownNotes          // of histories and delayed messages
 	noted      *noted            // it is that of a Batch
+	seats      []seat            // of the riders that it stores
 
 	publisher *session // whose packet identifier of a QoS 2 PUBLISH it notes, nil if none
 	id        uint16
@@ -152,9 +153,8 @@ type commit struct {
 	server *Server
 	followUp
 	acks    *ackQueue
-	answers int    // how many in acks wait for it
-	pokes   bool   // it is no commit: rides that acks waits for are over
-	seats   []seat // of the riders that it stores
+	answers int  // how many in acks wait for it
+	pokes   bool // it is no commit: rides that acks waits for are over
 
 	session *session // whose PUBRELs follow on client, nil if none
 	client  *Client

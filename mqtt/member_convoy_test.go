@@ -1,0 +1,252 @@
+package mqtt_test
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// holdingHook holds up the reader of a message to "hold" until it is closed.
+type holdingHook chan struct{}
+
+func (h holdingHook) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+	if pk.Topic == "hold" {
+		<-h
+	}
+	return pk, nil
+}
+
+// sendAndHold publishes at a member what its reader gathers, and does not let go of before release.
+func (m *mesh) sendAndHold(member string, batch ...packets.Packet) (pub *mqtttest.Client, release func()) {
+	m.t.Helper()
+	hook := make(holdingHook)
+	if err := m.at(member).AddHook(hook, nil); err != nil {
+		m.t.Fatal(err)
+	}
+	release = sync.OnceFunc(func() { close(hook) })
+	m.t.Cleanup(release)
+	pub = m.clean(member, "pub")
+	pub.Send(append(batch, &packets.Publish{Topic: "hold"})...)
+	synctest.Wait()
+	return pub, release
+}
+
+func expectPubacks(t *testing.T, pub *mqtttest.Client, codes ...packets.Code) {
+	t.Helper()
+	for i, code := range codes {
+		if ack := mqtttest.Expect[*packets.Puback](pub); int(ack.PacketID) != i+1 || ack.Code != code {
+			t.Fatalf("PUBACK %d says %v, want %d to say %v", ack.PacketID, ack.Code, i+1, code)
+		}
+	}
+}
+
+func TestConvoysKeepTheOrderOfAllThatIsReadTogether(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		sub, pub := m.durable("b", "sub"), m.clean("a", "pub")
+		sub.Subscribe("t", 1)
+		sub.Subscribe("$share/g/shared", 1)
+		advance(time.Second)
+		var batch []packets.Packet
+		var want []string
+		add := func(pk *packets.Publish) {
+			if pk.Payload = fmt.Appendf(pk.Payload, "%d", len(batch)); pk.QoS > 0 {
+				pk.PacketID = uint16(len(batch) + 1)
+			}
+			batch, want = append(batch, pk), append(want, string(pk.Payload))
+		}
+		for _, pk := range []*packets.Publish{
+			{Topic: "t"},
+			{Topic: "t", QoS: 1, Retain: true},
+			{Topic: "shared", QoS: 1},
+			{Topic: "t", QoS: 1, Payload: make([]byte, 9000)},
+			{Topic: "t", QoS: 2},
+		} {
+			add(qos1(0, "t", ""))
+			add(qos1(0, "t", ""))
+			add(pk)
+		}
+		pub.Send(batch...)
+		expectAcross(t, sub, want...)
+		m.expectAccounted()
+		if sent, received := m.status("a", "b").Sent, m.status("b", "a").Received; sent != int64(len(want)) || received != sent {
+			t.Errorf("%d sent and %d received, want %d", sent, received, len(want))
+		}
+	})
+}
+
+func TestStoredConvoyKeepsProperties(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		sub, pub := m.durable("b", "sub"), m.clean("a", "pub")
+		sub.Subscribe("t", 1)
+		user := []packets.UserProperty{{Key: "k", Value: strings.Repeat("v", 200)}}
+		long, short, lasting := qos1(1, "t", "long"), qos1(2, "t", "short"), qos1(3, "t", "")
+		long.Properties = packets.Properties{MessageExpiryInterval: 100, User: user}
+		short.Properties.MessageExpiryInterval = 5
+		lasting.Properties.ContentType = "text"
+		m.wire("a", "b").silence()
+		pub.Send(long, short, lasting)
+		expectPubacks(t, pub, 0, 0, 0)
+		m.crash("a")
+		advance(10 * time.Second)
+		m.wire("a", "b").mend()
+		advance(4 * time.Second)
+		pk := sub.Message()
+		if left := pk.Properties.MessageExpiryInterval; string(pk.Payload) != "long" || !reflect.DeepEqual(pk.Properties.User, user) || left < 84 || left > 90 {
+			t.Errorf("%+v", pk)
+		}
+		if pk = sub.Message(); len(pk.Payload) > 0 || pk.Properties.ContentType != "text" || pk.Properties.Has(packets.PropMessageExpiryInterval) {
+			t.Errorf("%+v", pk)
+		}
+	})
+}
+
+func TestConvoyIsStoredIfItsLinkEndsBeforeItDeparts(t *testing.T) {
+	begin := func(t *testing.T) (m *mesh, pub *mqtttest.Client, release func()) {
+		m = newMesh(t, "a", "b")
+		offline(t, m.at("b"), durable("sub"), "t", 1)
+		pub, release = m.sendAndHold("a", qos1(1, "t", "1"), qos1(2, "t", "2"))
+		m.wire("a", "b").cut()
+		synctest.Wait()
+		return m, pub, release
+	}
+	t.Run("stored", func(t *testing.T) {
+		inMesh(t, func(t *testing.T) {
+			m, pub, release := begin(t)
+			resume := sync.OnceFunc(m.disks["a"].stop())
+			defer resume()
+			release()
+			synctest.Wait()
+			pub.Ping() // no PUBACK is before it
+			resume()
+			expectPubacks(t, pub, 0, 0)
+			m.crash("a")
+			m.wire("a", "b").mend()
+			expectAcross(t, m.durable("b", "sub"), "1", "2")
+			m.expectAccounted()
+		})
+	})
+	t.Run("refused", func(t *testing.T) {
+		inMesh(t, func(t *testing.T) {
+			m, pub, release := begin(t)
+			m.disks["a"].fillUp()
+			release()
+			expectPubacks(t, pub, packets.ErrQuotaExceeded, packets.ErrQuotaExceeded)
+		})
+	})
+}
+
+// playMember links to a as its member b, which answers only what the test tells it to.
+func playMember(t *testing.T) (*mesh, *mqtttest.Client) {
+	m := planMesh(t, func(_ string, o *mqtt.Options) { o.Members.HandOn = nil }, "a", "b")
+	m.start("a")
+	outer, inner, s := m.pipe("a")
+	m.running.Go(func() { s.Members().ServeAccepted(inner, nil) })
+	greeting := mqtttest.Connect(mqtt.MemberPrefix + "b")
+	greeting.Properties.User = []packets.UserProperty{{Key: "linnet-members", Value: "1"}, {Key: "linnet-to", Value: "a"}}
+	b := mqtttest.NewClient(t, outer, packets.V5)
+	b.Send(greeting)
+	mqtttest.Expect[*packets.Connack](b)
+	mqtttest.Expect[*packets.Pingreq](b)
+	b.Send(&packets.Publish{Topic: "$SYS/member/copied", Payload: []byte{1}},
+		&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t"}}, Properties: packets.Properties{SubscriptionIDs: []uint32{1}}},
+		new(packets.Pingresp))
+	advance(time.Millisecond)
+	return m, b
+}
+
+// With a full disk, the publisher's answers show which messages counted as answered by the member.
+func TestConvoyIsAnsweredInAnyOrder(t *testing.T) {
+	for name, answered := range map[string][]int{
+		"the first ones": {0, 1}, "the last one": {3}, "in order, then not": {0, 2}, "one twice": {0, 0}, "all backwards": {3, 2, 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m, b := playMember(t)
+				pub := m.clean("a", "pub")
+				m.disks["a"].fillUp()
+				pub.Send(qos1(1, "t", "1"), qos1(2, "t", "2"), qos1(3, "t", "3"), qos1(4, "t", "4"))
+				var ids []uint16
+				var want []packets.Code
+				for len(ids) < 4 {
+					if pk, ok := b.Receive().(*packets.Publish); ok && pk.QoS == 1 {
+						ids, want = append(ids, pk.PacketID), append(want, packets.ErrQuotaExceeded)
+					}
+				}
+				left := len(ids)
+				for _, i := range answered {
+					if b.Send(&packets.Puback{PacketID: ids[i]}); want[i].Failed() {
+						want[i] = packets.CodeSuccess
+						left--
+					}
+				}
+				if st := m.status("a", "b"); st.Unanswered != left || m.at("a").Stats().Deliveries.Unaccounted() != 0 {
+					t.Errorf("%+v, %+v; want %d unanswered", st, m.at("a").Stats().Deliveries, left)
+				}
+				expectPubacks(t, pub, want...)
+			})
+		})
+	}
+}
+
+func TestConvoysOfQoS0AreDroppedForAMemberThatDoesNotRead(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, _ := playMember(t)
+		pub, pk := m.clean("a", "pub"), &packets.Publish{Topic: "t", Payload: make([]byte, 4000)}
+		for range 1000 {
+			pub.Send(pk, pk, pk)
+		}
+		if st := m.status("a", "b"); st.Sent != 3000 || st.Dropped == 0 || m.at("a").Stats().Deliveries.Unaccounted() != 0 {
+			t.Errorf("%+v, %+v", st, m.at("a").Stats().Deliveries)
+		}
+	})
+}
+
+// The message was routed to the stand-in alone, which must not end before it has come.
+func TestMergeWaitsForAConvoyThatHasNotDeparted(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b", "c")
+		m.standIn().Close()
+		_, release := m.sendAndHold("c", qos1(1, "new", "gathered"))
+		m.wire("a", "b").mend()
+		advance(8 * time.Second)
+		release()
+		advance(8 * time.Second)
+		m.expectSessionAt("x", "b")
+		expectByTopic(t, m.durable("b", "x"), map[string][]string{"new": {"gathered"}})
+	})
+}
+
+// Messages from a member share a transaction, which has the durability of the strictest.
+func TestPubacksOfAConvoyWaitForTheMembersDisk(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMeshWith(t, func(name string, o *mqtt.Options) {
+			if name == "b" {
+				o.TopicDurability = []mqtt.TopicDurability{{Filter: "t/os", Durability: mqtt.DurabilityOS}, {Filter: "t/none", Durability: mqtt.DurabilityNone}}
+			}
+		}, "a", "b")
+		offline(t, m.at("b"), durable("sub"), "t/+", 1)
+		pub := m.clean("a", "pub")
+		advance(time.Second)
+		syncs, resume := m.disks["b"].syncs.Load(), sync.OnceFunc(m.disks["b"].stop())
+		defer resume()
+		pub.Send(qos1(1, "t/os", "1"), qos1(2, "t/fsync", "2"), qos1(3, "t/none", "3"), &packets.Publish{Topic: "t/0"}, qos1(4, "t/os", "4"))
+		advance(500 * time.Millisecond)
+		pub.Ping() // no PUBACK is before it
+		resume()
+		if d := took(func() { expectPubacks(t, pub, 0, 0, 0, 0) }); d > 100*time.Millisecond || m.disks["b"].syncs.Load() == syncs {
+			t.Errorf("the PUBACKs took %s, and %d syncs", d, m.disks["b"].syncs.Load()-syncs)
+		}
+		m.crash("b")
+		expectAcross(t, m.durable("b", "sub"), "1", "2", "3", "4")
+	})
+}
