@@ -11,7 +11,7 @@ CGO      := $(shell $(GO) env CGO_ENABLED)
 
 .DEFAULT_GOAL := test
 
-.PHONY: test test-raced test-programs test-browser test-stored test-unraced test-examples test-clients test-deploy check lint fuzz cover crash upgrade restart failover acceptance paho sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
+.PHONY: test test-raced test-programs test-browser test-stored test-unraced test-examples test-clients test-deploy check lint fuzz cover crash upgrade restart failover acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
 
 test: ## install what the tests need, then run them all
 	scripts/install-test-needs.sh
@@ -91,10 +91,15 @@ acceptance: ## bridge to Mosquitto and to Apache's own Kafka and RocketMQ, which
 	GO=$(GO) scripts/acceptance-rocketmq.sh $(GOTESTFLAGS)
 	GO=$(GO) scripts/acceptance-http.sh $(GOTESTFLAGS)
 	GO=$(GO) scripts/acceptance-doors.sh
+	$(if $(PAHO),$(MAKE) paho-members DIR="$(PAHO)",@echo "acceptance: Paho's suite is LEFT OUT: set PAHO to a checkout of paho.mqtt.testing" >&2)
 	scripts/acceptance-install.sh $(GOTESTFLAGS)
 
 paho: ## run the Eclipse Paho interoperability suite: make paho DIR=checkout
 	scripts/paho.sh "$(DIR)" $(PAHOPORT)
+
+paho-members: ## run it against three members behind HAProxy: make paho-members DIR=checkout
+	$(GO) build -o bin/linnet ./cmd/linnet
+	AWAIT_ACKS=1 BROKER='scripts/paho-members.sh {PORT} {WORK}/data' scripts/paho.sh "$(DIR)" $(PAHOPORT)
 
 sparkplug: ## run the tester of the Eclipse Sparkplug TCK: make sparkplug DIR=checkout
 	GO=$(GO) scripts/sparkplug.sh "$(DIR)"

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # A broker for paho.sh: three members behind HAProxy with the file of docs/members.md, without TLS.
-#   go build -o bin/linnet ./cmd/linnet
-#   BROKER='scripts/paho-members.sh {PORT} {WORK}/data' scripts/paho.sh DIR PORT
+#   scripts/paho-members.sh PORT DATA    (see paho-members in the Makefile)
 # It also takes the six ports after PORT. LINNET names another program.
 set -euo pipefail
 port=$1 data=$2 linnet=${LINNET:-bin/linnet}

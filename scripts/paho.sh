@@ -5,6 +5,10 @@
 # command that starts the broker on PORT ({PORT} is replaced, and {WORK} by a
 # directory that goes at the end); linnet with scripts/paho.yaml by default,
 # which refuses a filter and shortens the Keep Alive as the suite expects it.
+#
+# The suite publishes without waiting for another client's SUBACK or UNSUBACK.
+# One broker keeps that order; a proxy and several members cannot. With
+# AWAIT_ACKS=1 its clients wait for these, 5 s at most.
 set -euo pipefail
 commit=9d7bb80bb8b9d9cfc0b52f8cb4c1916401281103
 dir=${1:?usage: paho.sh DIR [PORT]}
@@ -48,9 +52,9 @@ suite() {
 	# exec, so that the process id is the broker's own.
 	bash -c "exec ${command//\{WORK\}/$work}" >"$work/broker.log" 2>&1 &
 	pid=$!
-	for i in $(seq 100); do
+	for i in $(seq 600); do
 		if (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then break; fi
-		if ! kill -0 "$pid" 2>/dev/null || [ "$i" = 100 ]; then
+		if ! kill -0 "$pid" 2>/dev/null || [ "$i" = 600 ]; then
 			echo "paho: the broker did not start:" >&2
 			tail -20 "$work/broker.log" >&2
 			return 1
@@ -59,7 +63,27 @@ suite() {
 	done
 	local failed=0
 	(cd "$dir/interoperability" && timeout 600 python3 -B -c '
-import runpy, sys, unittest
+import os, runpy, sys, threading, unittest
+import mqtt.clients.V311, mqtt.clients.V5, mqtt.formats.MQTTV311, mqtt.formats.MQTTV5
+acked = threading.Event()
+def noting(unpack):
+    def call(*args, **options):
+        packet = unpack(*args, **options)
+        if type(packet).__name__ in ("Subacks", "Unsubacks"): acked.set()
+        return packet
+    return call
+def awaiting(send):
+    def call(*args, **options):
+        acked.clear()
+        identifier = send(*args, **options)
+        acked.wait(5)
+        return identifier
+    return call
+if os.environ.get("AWAIT_ACKS") == "1":
+    for format in mqtt.formats.MQTTV311, mqtt.formats.MQTTV5:
+        format.unpackPacket = noting(format.unpackPacket)
+    for client in mqtt.clients.V311.Client, mqtt.clients.V5.Client:
+        client.subscribe, client.unsubscribe = awaiting(client.subscribe), awaiting(client.unsubscribe)
 sys.argv = sys.argv[1:]
 main = unittest.main
 unittest.main = lambda: main(argv=sys.argv[:1], verbosity=2)
