@@ -250,3 +250,26 @@ func TestPubacksOfAConvoyWaitForTheMembersDisk(t *testing.T) {
 		expectAcross(t, m.durable("b", "sub"), "1", "2", "3", "4")
 	})
 }
+
+// The first message that the member leaves unanswered has no slot in the window.
+func TestPreviewsBeginInAConvoy(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		offline(t, m.at("b"), durable("sub"), "t", 1)
+		live, pub := m.clean("b", "live"), m.clean("a", "pub")
+		live.Subscribe("+", 1)
+		advance(time.Second)
+		m.disks["b"].fillUp()
+		if m.at("b").Publish("shows/it", []byte("x"), true, 1) == nil {
+			t.Fatal("a full disk took a retained message")
+		}
+		pub.Send(qos1(1, "u", "1"), qos1(2, "t", "2"), qos1(3, "u", "3"))
+		expectPubacks(t, pub, 0, 0, 0)
+		expectAcross(t, live, "1", "2", "3")
+		m.disks["b"].fail(nil)
+		advance(5 * time.Second)
+		expectAcross(t, m.durable("b", "sub"), "2")
+		expectAcross(t, live)
+		m.expectAccounted()
+	})
+}

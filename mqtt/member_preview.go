@@ -56,6 +56,7 @@ func (l *link) ignoresCame(id []byte) error {
 	s := l.session
 	s.mu.Lock()
 	defer s.unlock()
+	s.dissolveConvoys() // it may be in one
 	d := s.window.find(binary.BigEndian.Uint16(id))
 	if d == nil || s.backlog == nil || l.riders.ignored {
 		return nil
