@@ -91,17 +91,20 @@ func (x *gathering) add(pub *publication) {
 	if pub.sampled {
 		x.sample = pub.sample()
 	}
-	rest := len(pub.payload) + 1 // of the packet, behind the identifier
 	if len(pub.properties) == 0 && pub.expires == 0 {
-		x.frames = append(pub.appendPlainHead(x.frames, packets.V5, x.qos, false, 0), pub.payload...)
+		b := packets.AppendHeader(x.frames, byte(packets.TypePublish)<<4|x.qos<<1, 2+len(pub.topic)+2*int(x.qos)+1+len(pub.payload))
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(pub.topic))), pub.topic...)
+		if x.ids[x.n] = uint16(len(b)); x.qos > 0 {
+			b = append(b, 0, 0)
+		}
+		x.frames = append(append(b, 0), pub.payload...)
 	} else {
 		out := pub.outgoing(nil, false, pub.router.server.clock)
 		out.qos = x.qos
 		x.frames = out.append(x.frames, packets.V5)
 		n := out.propertiesSize()
-		rest = len(pub.payload) + varintSize(uint32(n)) + n
+		x.ids[x.n] = uint16(len(x.frames) - len(pub.payload) - n - varintSize(uint32(n)) - 2)
 	}
-	x.ids[x.n] = uint16(len(x.frames) - rest - 2)
 	x.n++
 }
 

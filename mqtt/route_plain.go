@@ -17,35 +17,28 @@ func (pub *publication) isPlainFor(c *Client, subscriptionIDs []uint32) bool {
 
 // appendPlainLocked queues such a publication in an open queue. c.out.mu is held.
 func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, packetID uint16) {
-	o := &c.out
-	b := pub.appendPlainHead(o.roomLocked(len(pub.topic)+len(pub.payload)+plainOverhead), c.version, qos, retain, packetID)
-	b = append(b, pub.payload...)
-	pub.router.traffic.countOut(c, qos, len(b)-len(o.buf))
-	o.setBufferLocked(b)
-	o.messages++
-}
-
-// appendPlainHead appends all of a plain PUBLISH but its payload.
-func (pub *publication) appendPlainHead(b []byte, v packets.Version, qos byte, retain bool, packetID uint16) []byte {
-	first, size := byte(packets.TypePublish)<<4|qos<<1, 2+len(pub.topic)+len(pub.payload)
+	o, first, size := &c.out, byte(packets.TypePublish)<<4|qos<<1, 2+len(pub.topic)+len(pub.payload)
 	if retain {
 		first |= 1
 	}
 	if qos > 0 {
 		size += 2
 	}
-	if v == packets.V5 {
+	if c.version == packets.V5 {
 		size++
 	}
-	b = packets.AppendHeader(b, first, size)
+	whole := 1 + varintSize(uint32(size)) + size
+	b := packets.AppendHeader(o.roomLocked(whole), first, size)
 	b = append(append(b, byte(len(pub.topic)>>8), byte(len(pub.topic))), pub.topic...)
 	if qos > 0 {
 		b = append(b, byte(packetID>>8), byte(packetID))
 	}
-	if v == packets.V5 {
+	if c.version == packets.V5 {
 		b = append(b, 0)
 	}
-	return b
+	o.setBufferLocked(append(b, pub.payload...))
+	o.messages++
+	pub.router.traffic.countOut(c, qos, whole)
 }
 
 // sendPlain queues such a publication as a delivery that is in the window.
