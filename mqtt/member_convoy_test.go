@@ -273,3 +273,32 @@ func TestPreviewsBeginInAConvoy(t *testing.T) {
 		m.expectAccounted()
 	})
 }
+
+// followingHook publishes a message behind each one that a client has published.
+type followingHook struct{ server *mqtttest.Server }
+
+func (h followingHook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
+	if pk.Topic == "t" {
+		h.server.InjectPacket(c, &packets.Publish{Topic: "follows", Payload: fmt.Appendf(nil, "after %s", pk.Payload), QoS: pk.QoS})
+	}
+}
+
+func TestWhatOnPublishedPublishesDoesNotOvertakeAConvoy(t *testing.T) {
+	for qos := range byte(2) {
+		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMesh(t, "a", "b")
+				if err := m.at("a").AddHook(followingHook{m.at("a")}, nil); err != nil {
+					t.Fatal(err)
+				}
+				sub, pub := m.clean("b", "sub"), m.clean("a", "pub")
+				sub.Subscribe("+", 1)
+				advance(time.Second)
+				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("1"), QoS: qos, PacketID: uint16(qos)},
+					&packets.Publish{Topic: "t", Payload: []byte("2"), QoS: qos, PacketID: uint16(2 * qos)})
+				expectAcross(t, sub, "1", "after 1", "2", "after 2")
+				m.expectAccounted()
+			})
+		})
+	}
+}

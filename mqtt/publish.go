@@ -292,6 +292,7 @@ func (rt *route) anyFull(size int64) bool {
 // tellPublished calls the hooks that watch what was published.
 func (in *inbound) tellPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
 	if set.onPublished != nil {
+		in.sendAllGathered() // what the hooks publish must not overtake it on the way to a member
 		began := in.beginHooks(sampled)
 		for _, tell := range set.onPublished {
 			tell(in.client, pk)
