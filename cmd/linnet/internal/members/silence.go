@@ -25,17 +25,17 @@ func (o *other) untilSilent() context.Context {
 	return o.speaking
 }
 
-// mindSilence ends those contexts, until the member ends.
+// mindSilence ends those contexts, until the member ends. It leaves the links alone while there is none.
 func (s *Set) mindSilence(o *other) {
 	for retry.Wait(o.ctx.Done(), redialPause) {
-		if !s.isSilent(o) {
-			continue
-		}
 		o.mu.Lock()
-		if o.speaking != nil {
+		awaited := o.speaking != nil
+		o.mu.Unlock()
+		if awaited && s.isSilent(o) {
+			o.mu.Lock()
 			o.giveUp()
 			o.speaking = nil
+			o.mu.Unlock()
 		}
-		o.mu.Unlock()
 	}
 }
