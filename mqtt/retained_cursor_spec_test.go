@@ -157,7 +157,10 @@ func TestRetainedStoredWhileSubscribing(t *testing.T) {
 					<-goOn
 				}))
 				before := mqtttest.Dial(t, s, cleanConnect(packets.V5, "before"))
-				before.Subscribe("a/b", 2) // so another member knows the filter, and no SUBACK waits for the link that the hook holds up
+				before.Subscribe("a/+", 2)
+				if ofPublishers(t, s) != s { // that member must know the filter: no SUBACK may wait for the link that the hook holds up
+					mqtttest.Dial(t, s, cleanConnect(packets.V5, "earlier")).Subscribe("a/b", 0)
+				}
 				both := mqtttest.Dial(t, s, cleanConnect(packets.V5, "both"))
 				both.SubscribeWith(packets.Properties{SubscriptionIDs: []uint32{1}}, packets.Subscription{Filter: "a/#", QoS: 2})
 				during := mqtttest.Dial(t, s, cleanConnect(packets.V5, "during"))
