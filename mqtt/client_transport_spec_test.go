@@ -17,38 +17,50 @@ import (
 // are much larger than a read.
 func TestByteStreams(t *testing.T) {
 	t.Parallel()
-	tests := []struct {
-		network  string
-		listener mqtt.Listener
-	}{
-		{"tcp", listeners.NewTCP("tcp", "127.0.0.1:0", nil)},
-		{"unix", listeners.NewUnixSock("unix", filepath.Join(t.TempDir(), "s"))},
-	}
-	for _, tt := range tests {
-		t.Run(tt.network, func(t *testing.T) {
+	for _, network := range []string{"tcp", "unix"} {
+		t.Run(network, func(t *testing.T) {
 			s := mqtttest.NewServer(t)
-			if err := s.AddListener(tt.listener); err != nil {
-				t.Fatal(err)
-			}
+			here, there := listenOn(t, s, network, "here"), listenOn(t, ofPublishers(t, s), network, "there")
 			for _, v := range []packets.Version{packets.V311, packets.V5} {
-				conn, err := net.Dial(tt.network, tt.listener.Address())
-				if err != nil {
-					t.Fatal(err)
-				}
-				c := mqtttest.NewClient(t, conn, v)
-				c.Send(cleanConnect(v, "c"))
-				mqtttest.Expect[*packets.Connack](c)
+				c, pub := dialStream(t, network, here, cleanConnect(v, "c")), dialStream(t, network, there, cleanConnect(v, "pub"))
 				c.Subscribe("t", 0)
 				for i := range 200 {
 					payload := string(rune('a'+i%26)) + strings.Repeat("x", i*i)
-					c.Publish("t", payload, 0, false)
-					expectPublish(t, c, payload)
+					for _, from := range []*mqtttest.Client{c, pub} {
+						from.Publish("t", payload, 0, false)
+						expectPublish(t, c, payload)
+					}
 				}
 				c.Disconnect(packets.CodeSuccess)
-				if err := conn.Close(); err != nil {
-					t.Error(err)
-				}
+				pub.Disconnect(packets.CodeSuccess)
 			}
 		})
 	}
+}
+
+// listenOn adds a listener for "tcp" or "unix", and returns its address.
+func listenOn(t *testing.T, s *mqtttest.Server, network, id string) string {
+	t.Helper()
+	var l mqtt.Listener = listeners.NewTCP(id, "127.0.0.1:0", nil)
+	if network == "unix" {
+		l = listeners.NewUnixSock(id, filepath.Join(t.TempDir(), "s"))
+	}
+	if err := s.AddListener(l); err != nil {
+		t.Fatal(err)
+	}
+	return l.Address()
+}
+
+// dialStream is mqtttest.Dial for such an address.
+func dialStream(t *testing.T, network, address string, connect *packets.Connect) *mqtttest.Client {
+	t.Helper()
+	conn, err := net.Dial(network, address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	c := mqtttest.NewClient(t, conn, connect.Version)
+	c.Send(connect)
+	mqtttest.Expect[*packets.Connack](c)
+	return c
 }

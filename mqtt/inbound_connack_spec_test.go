@@ -307,6 +307,7 @@ func TestProblemInformation(t *testing.T) {
 			return packets.CodeGrantedQoS2
 		}}
 		s := mqtttest.NewServer(t, hook)
+		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 		user := []packets.UserProperty{{Key: "k", Value: "v"}}
 		for _, wanted := range []bool{true, false} {
 			connect := cleanConnect(v, "c")
@@ -338,9 +339,11 @@ func TestProblemInformation(t *testing.T) {
 			c.Send(&packets.Unsubscribe{PacketID: 6, Filters: []string{"yes"}, Properties: with})
 			check("UNSUBACK", mqtttest.Expect[*packets.Unsuback](c).Properties, false)
 			c.Subscribe("t", 0)
-			c.Send(&packets.Publish{Topic: "t", Properties: with})
-			if got := c.Message(); !slices.Equal(got.Properties.User, user) {
-				t.Errorf("a PUBLISH lost its user properties: %v", got.Properties.User)
+			for _, from := range []*mqtttest.Client{c, pub} {
+				from.Send(&packets.Publish{Topic: "t", Properties: with})
+				if got := c.Message(); !slices.Equal(got.Properties.User, user) {
+					t.Errorf("a PUBLISH lost its user properties: %v", got.Properties.User)
+				}
 			}
 			c.Disconnect(packets.CodeSuccess)
 		}

@@ -88,8 +88,10 @@ func TestSuback(t *testing.T) {
 			}
 		}
 		c.Ping()
+		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 		for topic, receives := range map[string]bool{"a": true, "forbidden": false, "limited": true, "b": true} {
-			c.Send(&packets.Publish{Topic: topic, Payload: []byte(topic)})
+			pub.Publish(topic, topic, 0, false)
+			pub.Ping()
 			if receives {
 				expectPublish(t, c, topic)
 			}

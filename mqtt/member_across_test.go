@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,7 +18,7 @@ import (
 )
 
 // acrossMembers, if it is set in the environment, has every server be a member, and the clients of
-// atOtherMember connect to a second one.
+// atOtherMember connect to a second one. With the value strict, every server also gets mustCross.
 const acrossMembers = "LINNET_TEST_MEMBERS"
 
 var atOtherMember = regexp.MustCompile(`^(pub|watcher)`)
@@ -43,6 +44,9 @@ func placeAcrossMembers() {
 		if o.Members == nil {
 			o.Members = &mqtt.MembersOptions{Name: "a"}
 		}
+		if os.Getenv(acrossMembers) == "strict" && t.Name() != crossedEarlier {
+			o.Hooks = append(slices.Clip(o.Hooks), &mustCross{t: t})
+		}
 	}
 	mqtttest.Open = func(t testing.TB, s *mqtttest.Server, clientID string) net.Conn {
 		if !atOtherMember.MatchString(clientID) {
@@ -50,6 +54,25 @@ func placeAcrossMembers() {
 		}
 		b := ofPublishers(t, s)
 		return settledConn{b.Conn(t), s.Members(), b.Members()}
+	}
+}
+
+// crossedEarlier is the test whose message has crossed before the restart of the server that sends it.
+const crossedEarlier = "TestRetainedMessageOf31OutlivesTheServer"
+
+// mustCross fails a test in which a member has sent messages to clients, and got none by its link.
+type mustCross struct {
+	t      testing.TB
+	server *mqtt.Server
+}
+
+func (h *mustCross) Attach(s *mqtt.Server) { h.server = s }
+
+func (h *mustCross) OnStopped() {
+	m := h.server.Members()
+	crossed := slices.ContainsFunc(m.Status(), func(st mqtt.MemberStatus) bool { return st.Received > 0 })
+	if sent := h.server.Stats().MessagesSent; sent > 0 && !crossed {
+		h.t.Errorf("member %s has sent %d messages, and none came from another member: see atOtherMember and ofPublishers", m.Name(), sent)
 	}
 }
 
@@ -103,6 +126,15 @@ func awaitArrival(t *testing.T, s *mqtttest.Server) {
 	}
 }
 
+// publishAcross has the program publish at ofPublishers with QoS 1, and returns when s has the message. A hook may call it.
+func publishAcross(t *testing.T, s *mqtttest.Server, topic, payload string) {
+	t.Helper()
+	if err := ofPublishers(t, s).Publish(topic, []byte(payload), false, 1); err != nil {
+		t.Error(err)
+	}
+	awaitArrival(t, s)
+}
+
 // letMembersTell passes the fake time in which a member learns that a queue at another is full or has room,
 // or that a shared subscription has ended there. One broker gets no such time.
 func letMembersTell() {
@@ -132,8 +164,7 @@ func addMember(t testing.TB, a *mqtttest.Server) *mqtttest.Server {
 }
 
 // The tests of the specification run once more, in a process of their own: those of PUBLISH, and with
-// LINNET_LONG=1 all. A publisher stays at its subscriber's member only where that is the subject: it is the same
-// connection, or the message must come at one moment inside that server, such as during a hook or a lack of memory.
+// LINNET_LONG=1 all. A message stays at its publisher's member only where a client is to get its own.
 func TestSpecificationAcrossMembers(t *testing.T) {
 	t.Parallel()
 	files, least := []string{"publish_spec_test.go"}, 5
@@ -159,7 +190,7 @@ func TestSpecificationAcrossMembers(t *testing.T) {
 	}
 	t.Log(len(names), "tests")
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=10m", "-test.run=^("+strings.Join(names, "|")+")$")
-	cmd.Env = append(os.Environ(), acrossMembers+"=1")
+	cmd.Env = append(os.Environ(), acrossMembers+"=strict")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

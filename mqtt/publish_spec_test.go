@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
@@ -88,11 +89,15 @@ func TestQoS0IsBareOnTheWire(t *testing.T) {
 	// [MQTT-2.2.1-2] [MQTT-2.2.2-1] [MQTT-3.3.1-2] [MQTT-3.3.2-1]
 	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		// one goes on as it came, the other is lowered to the QoS granted
-		sent := encode(t, v, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t"}}},
-			&packets.Publish{Topic: "t", Payload: []byte("xyz")},
-			&packets.Publish{Topic: "t", Payload: []byte("xyz"), QoS: 1, PacketID: 9}, &packets.Disconnect{})
-		got := exchange(t, s, encode(t, v, cleanConnect(v, "c")), sent)
+		pub, conn := mqtttest.Dial(t, s, cleanConnect(v, "pub")), s.Conn(t)
+		c := mqtttest.NewClient(t, conn, v)
+		c.Send(cleanConnect(v, "c"))
+		mqtttest.Expect[*packets.Connack](c)
+		c.Subscribe("t", 0)
+		pub.Publish("t", "xyz", 0, false) // it goes on as it came
+		pub.Publish("t", "xyz", 1, false) // it is lowered to the QoS granted
+		synctest.Wait()
+		got := finishExchange(t, conn, encode(t, v, &packets.Disconnect{}))
 		want := pk(0x30, text("t"), []byte("xyz"))
 		if v == packets.V5 {
 			want = pk(0x30, text("t"), raw(0), []byte("xyz"))
@@ -196,7 +201,7 @@ func TestPropertiesAreForwarded(t *testing.T) {
 	// [MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-18] [MQTT-3.3.2-20]
 	inVersions(t, versions5, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		w := watcher(t, s, "t")
+		w := watcherAs(t, s, "w", "t")
 		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 		user := []packets.UserProperty{{Key: "z", Value: ""}, {Key: "", Value: "a"}, {Key: "a", Value: "\ufeff1"}, {Key: "z", Value: "0"}, {Key: "z", Value: "0"}}
 		zero := packets.Properties{}

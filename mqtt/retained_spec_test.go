@@ -41,7 +41,7 @@ func TestRetainedMessageIsErased(t *testing.T) {
 		for qos := range byte(3) {
 			s := quietServer(t)
 			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-			w := watcher(t, s, "#")
+			w := watcherAs(t, s, "w", "#")
 			pub.Publish("t", "kept", 1, true)
 			wantMessage(t, w, "t", "kept")
 			for range 2 { // the second erases nothing and is stored no more
@@ -87,7 +87,7 @@ func TestRetainFlagOfEstablishedSubscriptions(t *testing.T) {
 		s := mqtttest.NewServer(t)
 		plain := mqtttest.Dial(t, s, cleanConnect(v, "plain"))
 		plain.Subscribe("t", 2)
-		asPublished := watcher(t, s, "t")
+		asPublished := watcherAs(t, s, "w", "t")
 		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 		for qos := range byte(3) {
 			for _, retain := range []bool{true, false} {

@@ -207,19 +207,13 @@ func TestNewMessageStaysBehindTheQueue(t *testing.T) {
 		var s *mqtttest.Server
 		var once sync.Once
 		s = mqtttest.NewServer(t, fnQosPublish(func(*mqtt.Client, *packets.Publish, time.Time, int) {
-			once.Do(func() {
-				if err := s.Publish("t", []byte("late"), false, 1); err != nil {
-					t.Error(err)
-				}
-			})
+			once.Do(func() { publishAcross(t, s, "t", "late") })
 		}))
 		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
 		c.Subscribe("t", 1)
 		c.Disconnect(packets.CodeSuccess)
 		for i := range queued {
-			if err := s.Publish("t", []byte(strconv.Itoa(i)), false, 1); err != nil {
-				t.Fatal(err)
-			}
+			publishAcross(t, s, "t", strconv.Itoa(i))
 		}
 		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
 		for i := range queued {
@@ -245,18 +239,18 @@ func TestNewMessageStaysBehindOneThatMemoryHeldUp(t *testing.T) {
 		c.Subscribe("t", 1)
 		hog.Subscribe("hog", 1)
 		for _, payload := range []string{"first", "second", "third"} {
-			publish(t, s, "t", payload, 1, false)
+			publishAcross(t, s, "t", payload)
 		}
 		first, second := expectPublish(t, c, "first"), expectPublish(t, c, "second")
 		for range 3 { // two are in flight, one waits
-			publish(t, s, "hog", string(make([]byte, 1<<20)), 1, false)
+			publishAcross(t, s, "hog", string(make([]byte, 1<<20)))
 		}
 		advance(time.Second)
 		c.Send(&packets.Puback{PacketID: first.PacketID})
 		nothing(t, c)
 		hog.Close()
 		advance(time.Second)
-		publish(t, s, "t", "fourth", 1, false)
+		publishAcross(t, s, "t", "fourth")
 		nothing(t, c)
 		c.Send(&packets.Puback{PacketID: second.PacketID})
 		expectMessages(t, c, "third", "fourth")

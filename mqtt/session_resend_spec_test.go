@@ -137,17 +137,13 @@ func TestRefusedMessagesAreNotResent(t *testing.T) {
 // inTheGap publishes while a second CONNACK is on its way: the new connection
 // has the session already, and nothing flows to it yet.
 type inTheGap struct {
-	server   atomic.Pointer[mqtt.Server]
+	publish  func()
 	connacks atomic.Int32
 }
 
-func (h *inTheGap) Attach(s *mqtt.Server) { h.server.Store(s) }
-
 func (h *inTheGap) OnPacketEncode(cl *mqtt.Client, pk packets.Packet) packets.Packet {
 	if pk.Type() == packets.TypeConnack && h.connacks.Add(1) > 1 {
-		if err := h.server.Load().Publish("t", []byte("in the gap"), false, 1); err != nil {
-			panic(err)
-		}
+		h.publish()
 	}
 	return pk
 }
@@ -157,7 +153,9 @@ func (h *inTheGap) OnPacketEncode(cl *mqtt.Client, pk packets.Packet) packets.Pa
 func TestNothingIsLostAtATakeOver(t *testing.T) {
 	t.Parallel()
 	overVersions(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServer(t, new(inTheGap))
+		var s *mqtttest.Server
+		s = mqtttest.NewServer(t, &inTheGap{publish: func() { publishAcross(t, s, "t", "in the gap") }})
+		ofPublishers(t, s) // so that the hook need not start it
 		old := mqtttest.Dial(t, s, durableConnect(v, "c"))
 		old.Subscribe("t", 1)
 		c := mqtttest.Dial(t, s, durableConnect(v, "c"))

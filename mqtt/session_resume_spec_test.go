@@ -200,13 +200,12 @@ func TestTakeoverLosesNothing(t *testing.T) {
 	inVersions(t, versions4, func(t *testing.T, v packets.Version) {
 		hook := new(sentHook)
 		s := mqtttest.NewServer(t, hook)
+		ofPublishers(t, s) // so that the hook need not start it
 		published := 0
 		hook.f = func(cl *mqtt.Client, pk packets.Packet) {
 			if pk.Type() == packets.TypeDisconnect {
 				published++
-				if err := s.Publish("t", []byte("between"), false, 1); err != nil {
-					t.Error(err)
-				}
+				publishAcross(t, s, "t", "between")
 			}
 		}
 		old := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))

@@ -64,7 +64,13 @@ func withWill(pk *packets.Connect, payload string) *packets.Connect {
 // Published, so that it sees what the server has done to a message.
 func watcher(t *testing.T, s *mqtttest.Server, filter string) *mqtttest.Client {
 	t.Helper()
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "watcher"))
+	return watcherAs(t, s, "watcher", filter)
+}
+
+// watcherAs is watcher with another ClientID, by which it may be at another member.
+func watcherAs(t *testing.T, s *mqtttest.Server, clientID, filter string) *mqtttest.Client {
+	t.Helper()
+	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, clientID))
 	c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: filter, QoS: 2, RetainAsPublished: true})
 	return c
 }

@@ -27,7 +27,7 @@ func TestWillIsPublished(t *testing.T) {
 				if got.QoS != qos || got.Retain != retain {
 					t.Errorf("a will of QoS %d, retain %v came as QoS %d, retain %v", qos, retain, got.QoS, got.Retain)
 				}
-				late := mqtttest.Dial(t, s, cleanConnect(v, "late"))
+				late := mqtttest.Dial(t, s, cleanConnect(v, "watcher-late"))
 				late.Subscribe("#", 2)
 				if retain {
 					wantMessage(t, late, "will", "gone")
