@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"net/http"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -65,9 +67,21 @@ func webhookOptions(cfg *config.Config, log *slog.Logger) ([]webhook.Options, er
 		if o.Header, err = config.HeaderOf(w.Header); err != nil {
 			mistakes = append(mistakes, cfg.Blame(config.Element("webhooks", i)+".header", err))
 		}
+		o.Header = withMember(o.Header, cfg.Members.Name)
 		all = append(all, o)
 	}
 	return all, errors.Join(mistakes...)
+}
+
+// withMember adds the name of this member, if it is one, to a header that may be nil. All members post to the
+// same address, and "started" is about the clients of one.
+func withMember(h http.Header, member string) http.Header {
+	if member == "" {
+		return h
+	}
+	all := http.Header{"X-Linnet-Member": {member}}
+	maps.Copy(all, h)
+	return all
 }
 
 var (

@@ -25,6 +25,8 @@ type BridgeHTTP struct {
 	BatchDelay time.Duration
 	Timeout    time.Duration
 	Attempts   int // 0: the bridge decides
+
+	Member string // that sends the requests, if this broker is one
 }
 
 // BridgeAnswer holds paths into the responses of an HTTP address.

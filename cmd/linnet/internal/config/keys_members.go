@@ -204,6 +204,9 @@ func (c *Config) AtMember(intake bool) *Config {
 		if len(b.MQTT.Topics) > 0 {
 			out.MQTT.Topics, out.MQTT.Member = b.MQTT.directed("out"), c.Members.Name
 		}
+		if b.Target() == "http" {
+			out.HTTP.Member = c.Members.Name
+		}
 		if len(in.MQTT.Topics) == 0 || len(out.MQTT.Topics) > 0 {
 			own.Bridges = append(own.Bridges, out)
 			in.Name, in.MQTT.State, in.MQTT.StateTopic = b.Name+".in", "off", ""

@@ -40,7 +40,7 @@ func startCollector(ts *testscript.TestScript, neg bool, args []string) {
 				writeSpans(got, r.Header.Get("Authorization"), data)
 			}
 		default:
-			_, err = fmt.Fprintf(got, "webhook %s %s\n", r.Header.Get("X-Linnet-Signature"), body)
+			_, err = fmt.Fprintf(got, "webhook %s %s %s\n", r.Header.Get("X-Linnet-Member"), r.Header.Get("X-Linnet-Signature"), body)
 		}
 		if err != nil {
 			_, _ = fmt.Fprintf(got, "error %v\n", err) // a buffer takes everything
@@ -74,13 +74,16 @@ func writeSpans(w io.Writer, authorization string, data *tracepb.TracesData) {
 }
 
 func collected(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 {
-		ts.Fatalf("usage: collected regexp")
+	if len(args) != 1 {
+		ts.Fatalf("usage: [!] collected regexp")
 	}
 	collectorsMu.Lock()
 	got := collectors[ts]
 	collectorsMu.Unlock()
-	if !got.has(regexp.MustCompile("(?m)" + args[0])) {
+	switch want := regexp.MustCompile("(?m)" + args[0]); {
+	case neg && want.MatchString(got.String()):
+		ts.Fatalf("the collector got %q: %s", args[0], got)
+	case !neg && !got.has(want):
 		ts.Fatalf("the collector never got %q: %s", args[0], got)
 	}
 }

@@ -43,7 +43,7 @@ import (
 //	storeversion dir version            mark a store as one of another format
 //	damage glob offset                  flip a bit of the files that match
 //	collector VAR                       serve HTTP, and set a variable to its port
-//	collected regexp                    wait for a line about what the collector got
+//	collected regexp                    wait for a line about what the collector got; with !, there is none so far
 //	certificates                        write ca.pem, cert.pem, key.pem, client.pem, client.key, expired.pem, expired.key
 //
 // and $name_PID for what was started.
