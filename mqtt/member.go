@@ -40,6 +40,9 @@ type MembersOptions struct {
 	//
 	// Without HandOn no member is asked for sessions, and a ClientID must always reach the same member.
 	HandOn func(member string, c *Client, read []byte) error `json:"-"`
+	// RefuseWhileAway refuses a client that asks for a durable session and has none here, while a member that may
+	// have it does not answer. By default it gets a new session, which is merged into the old one later.
+	RefuseWhileAway bool
 }
 
 // ValidMemberName returns an error unless name has 1 to 63 letters, digits and hyphens.
@@ -66,6 +69,9 @@ type Members struct {
 	ready  chan struct{}
 	wake   chan struct{} // holds one: the server may be ready
 
+	refuses   atomic.Bool  // see MembersOptions.RefuseWhileAway
+	inLedgers atomic.Int64 // see maximumInLedgers
+
 	durability Durability // of links, which carry the messages of all listeners
 
 	theirs peerFilters
@@ -78,10 +84,11 @@ type Members struct {
 	byName   map[string]*peer
 	links    uint32 // how many there have been
 	own      ownFilters
-	claims   map[string]*claim // by ClientID
-	merging  map[string]*doubt // by ClientID, the sessions that are being merged into another member's
-	echoes   uint64            // the number of the last echo that was asked for
-	progress chan struct{}     // closed and replaced when a member has confirmed filters
+	claims   map[string]*claim     // by ClientID
+	merging  map[string]*doubt     // by ClientID, the sessions that are being merged into another member's
+	ledgers  map[*session]struct{} // the sessions that keep one
+	echoes   uint64                // the number of the last echo that was asked for
+	progress chan struct{}         // closed and replaced when a member has confirmed filters
 }
 
 // peer is another member as this one knows it, whether or not there is a link.
@@ -111,16 +118,17 @@ type peer struct {
 	previewed uint64 // it has seen the previews up to this place
 
 	// Guarded by Members.mu.
-	wanted    bool // it is among the members, and not just a session in the store
-	link      *link
-	since     instant
-	err       error
-	copied    bool    // its retained messages have come
-	confirmed uint64  // it knows the changes of own filters up to this number
-	pinged    instant // when its last PINGREQ came; before the first, when it was added
-	doubts    doubts
-	heirs     heirs
-	echoed    uint64 // the highest number that it has echoed
+	wanted      bool // it is among the members, and not just a session in the store
+	link        *link
+	since       instant
+	err         error
+	copied      bool    // its retained messages have come
+	confirmed   uint64  // it knows the changes of own filters up to this number
+	pinged      instant // when its last PINGREQ came; before the first, when it was added
+	doubts      doubts
+	heirs       heirs
+	echoed      uint64 // the highest number that it has echoed
+	hadStandIns bool   // at its last echo
 }
 
 // cacheLine keeps apart what different cores write.
@@ -135,10 +143,12 @@ func newMembers(s *Server, o *MembersOptions) (*Members, error) {
 		server: s, name: o.Name, handOn: o.HandOn, ready: make(chan struct{}), wake: make(chan struct{}, 1),
 		byName: make(map[string]*peer), claims: make(map[string]*claim), merging: make(map[string]*doubt), progress: make(chan struct{}),
 		own: ownFilters{byName: make(map[string]ownFilter)}, stamps: stamps{cleared: make(map[string]stamp)},
+		ledgers: make(map[*session]struct{}),
 	}
 	m.durability = s.options.strictestDurability()
 	m.peers.Store(new([]*peer))
 	m.SetQueue(o.MaximumMessages, o.MaximumBytes)
+	m.SetRefuseWhileAway(o.RefuseWhileAway)
 	err := ValidMemberName(o.Name)
 	for _, name := range o.Others {
 		err = errors.Join(err, m.Add(name))
@@ -177,6 +187,9 @@ func (m *Members) SetQueue(messages int, bytes int64) {
 	}
 	m.limits.Store(&limits)
 }
+
+// SetRefuseWhileAway changes MembersOptions.RefuseWhileAway.
+func (m *Members) SetRefuseWhileAway(refuse bool) { m.refuses.Store(refuse) }
 
 // Add adds another member. Everything that is published from now on waits for it until it is linked.
 // Adding one twice is harmless.
@@ -301,6 +314,7 @@ func (m *Members) begin() {
 		return
 	}
 	m.loadCleared()
+	m.loadLedgers()
 	m.loadDoubts()
 	for _, p := range former {
 		if sess := m.server.registry.find(MemberPrefix + p.name); sess != nil {
@@ -374,6 +388,7 @@ func (m *Members) run() {
 		raiseFormat(tx)
 		s.commitLazily(tx)
 	}
+	s.spawn(m.closeLedgers)
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
 	for {

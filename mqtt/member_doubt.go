@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"maps"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/linnetmq/linnet/packets"
@@ -25,8 +26,9 @@ type doubt struct {
 	ClientID string `json:"client_id"`
 	Since    int64  `json:"since,omitempty"` // when the session was made, in microseconds since 1970; 0: unknown
 	// Heir is the member's session; nil before the ruling.
-	Heir   *sessionFacts `json:"heir,omitempty"`
-	Merges bool          `json:"merges,omitempty"` // the session is being merged into that
+	Heir    *sessionFacts `json:"heir,omitempty"`
+	Merges  bool          `json:"merges,omitempty"`  // the session is being merged into that
+	Bequest uint64        `json:"bequest,omitempty"` // its number
 	// Awaits are the third members whose messages are all that the merge still has to move.
 	Awaits []string `json:"awaits,omitempty"`
 
@@ -34,6 +36,9 @@ type doubt struct {
 
 	stored bool
 	said   bool // on this link
+
+	owedSince    instant // the bequest
+	bequeathedOn *link   // nil while it is owed
 }
 
 // sessionFacts are what one member tells another of a session.
@@ -95,7 +100,7 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 		return
 	}
 	var crowded []*peer
-	owner := a.session.owner()
+	owner, doubted := a.session.owner(), false
 	m.mu.Lock()
 	resumed := m.merging[c.clientID]
 	delete(m.merging, c.clientID)
@@ -114,7 +119,7 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 		} else if old != nil {
 			d.Since, d.deeds = old.Since, old.of(owner)
 		}
-		if !d.stored {
+		if doubted = true; !d.stored {
 			m.unstoreDoubt(old)
 		}
 		m.storeDoubt(d, changes)
@@ -123,6 +128,9 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 		}
 	}
 	m.mu.Unlock()
+	if doubted {
+		a.session.keepLedger(false)
+	}
 	for _, p := range crowded {
 		p.pruneDoubts()
 	}
@@ -183,6 +191,11 @@ func (m *Members) loadDoubts() {
 	})
 	if err != nil {
 		m.server.log.Error("cannot read which sessions were made while a member was away: two members may keep one client identifier", "err", err)
+	}
+	for _, d := range all {
+		if sess := m.server.registry.find(d.ClientID); sess != nil {
+			sess.keepLedger(false)
+		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -268,6 +281,7 @@ func (l *link) judge(theirs *sessionFacts, clean bool) {
 	}
 	switch {
 	case stays && open:
+		sess.keepLedger(true) // while it knows when the client has left
 		sess.renew(theirs)
 		l.inherit(sess, theirs)
 		ours.Filters = sess.queueingFiltersSince(m.server.clock.atMicroseconds(theirs.Since))
@@ -300,12 +314,17 @@ func (s *session) giveTo(user string) bool {
 	s.username = user
 	s.chosen.Store(nil)
 	sh.mu.Unlock()
+	s.dismiss()
+	s.save(nil)
+	return true
+}
+
+// dismiss disconnects the session's client, if it has one, as a connection at another member would have. s.mu is held.
+func (s *session) dismiss() {
 	if c := s.client; c != nil {
 		s.setOnline(nil)
 		s.later(func() { s.server.spawn(func() { c.stop(errSessionElsewhere) }) })
 	}
-	s.save(nil)
-	return true
 }
 
 // renew does to a session what the connection at another member would have done to it: it has an owner, and
@@ -344,10 +363,10 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	case d == nil || x.untold[theirs.ClientID] != nil: // the client has connected since: the next ruling counts
 		stays = false
 	case merges && m.merging[d.ClientID] == nil:
-		d.Merges, d.Heir = true, theirs
+		d.Merges, d.Heir, d.Bequest = true, theirs, rand.Uint64()|1 //nolint:gosec // no secret
 		m.merging[d.ClientID] = d
 		m.storeDoubt(d, nil)
-		signal(l.merges)
+		l.oweBequest(d)
 	default:
 		m.unstoreDoubt(d)
 	}

@@ -113,6 +113,9 @@ func (l *link) inherit(sess *session, from *sessionFacts) {
 		l.heirs.byID[sess.clientID] = nil
 	}
 	l.heirs.heardAt = s.clock.now()
+	if sess.durable() {
+		l.bequests.expect(sess.clientID)
+	}
 }
 
 // parcelCame notes that the member is still merging, and returns what the client has unsubscribed from meanwhile.
@@ -129,6 +132,7 @@ func (l *link) forgetHeirs(now instant) {
 	defer l.members.mu.Unlock()
 	if now-max(l.heirs.heardAt, l.began) >= instant(heirTime) {
 		l.heirs.byID = nil
+		l.bequests.giveUp()
 	}
 }
 

@@ -124,25 +124,35 @@ func (c meshConn) send(pk packets.Packet) {
 	c.Write(b)
 }
 
-// stayConnected has a client with a durable session served until the history is over.
+// connect returns the connection of a client with a durable session, and its CONNACK; nil if it was not accepted.
+func (h *meshHistory) connect(member, clientID string) (meshConn, *packets.Connack) {
+	conn, read := h.open(member), make(chan packets.Packet, 1<<12)
+	if conn == nil {
+		return meshConn{}, nil
+	}
+	h.clients.Go(func() {
+		defer close(read)
+		r := packets.NewReader(conn, 0)
+		r.SetVersion(packets.V5)
+		for pk, err := r.ReadPacket(); err == nil; pk, err = r.ReadPacket() {
+			read <- pk
+		}
+	})
+	c := meshConn{conn, h, read}
+	c.send(durableConnect(packets.V5, clientID))
+	if ack, ok := (<-read).(*packets.Connack); ok && !ack.Code.Failed() {
+		return c, ack
+	}
+	conn.Close()
+	return meshConn{}, nil
+}
+
+// stayConnected has such a client served until the history is over.
 func (h *meshHistory) stayConnected(member, clientID string, serve func(meshConn)) {
 	for {
-		if conn := h.open(member); conn != nil {
-			read := make(chan packets.Packet, 1<<12)
-			h.clients.Go(func() {
-				defer close(read)
-				r := packets.NewReader(conn, 0)
-				r.SetVersion(packets.V5)
-				for pk, err := r.ReadPacket(); err == nil; pk, err = r.ReadPacket() {
-					read <- pk
-				}
-			})
-			c := meshConn{conn, h, read}
-			c.send(durableConnect(packets.V5, clientID))
-			if ack, ok := (<-read).(*packets.Connack); ok && !ack.Code.Failed() {
-				serve(c)
-			}
-			conn.Close()
+		if c, ack := h.connect(member, clientID); ack != nil {
+			serve(c)
+			c.Close()
 		}
 		select {
 		case <-h.over:
@@ -161,13 +171,29 @@ type meshPublisher struct {
 	unfinished []packets.Packet // PUBLISH or PUBREL
 }
 
-func (p *meshPublisher) serve(c meshConn) {
+func (p *meshPublisher) resend(c meshConn) {
 	for _, pk := range p.unfinished {
 		if again, ok := pk.(*packets.Publish); ok {
 			again.Dup = true
 		}
 		c.send(pk)
 	}
+}
+
+func (p *meshPublisher) publish(c meshConn) {
+	if c.history.silent.Load() {
+		return
+	}
+	n := p.sent.Add(1)
+	pk := &packets.Publish{
+		Topic: fmt.Sprint("t/", n%3), Payload: fmt.Appendf(nil, "%d %d", p.number, n), QoS: p.qos, PacketID: uint16(n), Retain: n%7 == 0,
+	}
+	p.unfinished = append(p.unfinished, pk)
+	c.send(pk)
+}
+
+func (p *meshPublisher) serve(c meshConn) {
+	p.resend(c)
 	ticker := time.NewTicker(150 * time.Millisecond)
 	defer ticker.Stop()
 	for {
@@ -175,14 +201,7 @@ func (p *meshPublisher) serve(c meshConn) {
 		case <-c.history.over:
 			return
 		case <-ticker.C:
-			if !c.history.silent.Load() {
-				n := p.sent.Add(1)
-				pk := &packets.Publish{
-					Topic: fmt.Sprint("t/", n%3), Payload: fmt.Appendf(nil, "%d %d", p.number, n), QoS: p.qos, PacketID: uint16(n), Retain: n%7 == 0,
-				}
-				p.unfinished = append(p.unfinished, pk)
-				c.send(pk)
-			}
+			p.publish(c)
 		case pk := <-c.packets:
 			if !p.handle(c, pk) {
 				return

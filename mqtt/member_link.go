@@ -27,7 +27,7 @@ const (
 )
 
 // link is one connection to another member, on which each is the other's client. Its reader handles what
-// comes; more goroutines (talk, copyRetained, mergeSessions, preview) send what is not a message.
+// comes; more goroutines (talk, copyRetained, sendBequests, mergeSessions, preview) send what is not a message.
 type link struct {
 	*peer
 	client *Client
@@ -45,6 +45,7 @@ type link struct {
 
 	// Guarded by Members.mu.
 	teller
+	bequests  bequests
 	pings     []lease // what the PINGREQs without an answer will give, the oldest first
 	roundTrip time.Duration
 	asks      []*claim // without an answer, the oldest first
@@ -69,6 +70,7 @@ func (p *peer) newLink(conn net.Conn) (*link, error) {
 	return &link{
 		peer: p, client: c, began: s.clock.now(),
 		wake: make(chan struct{}, 1), over: make(chan struct{}), digests: make(chan digestRequest, 1), merges: make(chan struct{}, 1),
+		bequests: bequests{wake: make(chan struct{}, 1), known: make(chan struct{})},
 	}, nil
 }
 
@@ -125,6 +127,7 @@ func (l *link) serve(dialed bool, ours, theirs greeting) error {
 	l.up()
 	s.spawn(l.talk)
 	s.spawn(func() { l.copyRetained(dialed) })
+	s.spawn(l.sendBequests)
 	s.spawn(l.mergeSessions)
 	l.startCatchingUp()
 	l.session.startSending(c)
@@ -174,6 +177,7 @@ func (l *link) down() {
 	m.mu.Lock()
 	l.link, l.since, l.err = nil, m.server.clock.now(), reason
 	l.abandonAsks()
+	l.bequests.giveUp()
 	m.mu.Unlock()
 	m.compareWithAll(l.peer) // it may have given retained messages to some members only
 	m.changed()
@@ -265,6 +269,8 @@ func (l *link) control(pk *packets.Publish) error {
 		factsCame(rest, yes, l.judge)
 	case topicRuling:
 		factsCame(rest, yes, l.ruled)
+	case topicBequest:
+		l.bequestCame(rest, yes)
 	case topicDigest:
 		return l.digestCame(rest, yes)
 	case topicCopied:

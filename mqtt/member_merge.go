@@ -50,13 +50,14 @@ func (l *link) mergeSessions() {
 	}
 }
 
-// mergers leaves out a session into which another one is still being merged: the rest of that would be lost.
+// mergers leaves out a session whose bequest is owed, and one into which another is still being merged: the rest
+// of that would be lost.
 func (l *link) mergers() (fresh, lingering []*merger) {
 	m := l.members
 	m.mu.Lock()
 	for _, d := range m.merging {
 		switch {
-		case d.Member != l.name || m.isHeir(d.ClientID):
+		case d.bequeathedOn != l || m.isHeir(d.ClientID):
 		case len(d.Awaits) > 0:
 			lingering = append(lingering, &merger{doubt: d, awaits: d.Awaits})
 		default:
@@ -86,27 +87,25 @@ func (l *link) hasMergers() bool {
 // merge reports whether it is done. What was on its way to the sessions goes before their subscriptions, so
 // that newer messages do not overtake it.
 func (l *link) merge(all []*merger) bool {
+	echoed := func(peers ...*peer) bool {
+		_, ok := l.echo(peers)
+		return ok
+	}
+	if len(all) > 0 && !echoed(l.peer) { // then the member has stored the bequests
+		return false
+	}
 	var waiting []*merger
 	var subscriptions []*parcel
 	for _, x := range all {
-		if x.session != nil && !l.await(func() bool { return x.session.current() == nil || !l.goesOn(x) }) {
-			return false
-		}
 		if x.findAdded(); len(x.added) > 0 {
 			waiting = append(waiting, x)
-			subscriptions = append(subscriptions, &parcel{
-				ClientID: x.ClientID, Number: x.Heir.Number, Owner: x.session.owner(), Subscriptions: x.added,
-			})
+			subscriptions = append(subscriptions, &parcel{address: x.Heir.addressFor(x.session.owner()), Subscriptions: x.added})
 		} else if !l.finish(x, nil) {
 			return false
 		}
 	}
 	if len(waiting) == 0 {
 		return true
-	}
-	echoed := func(peers ...*peer) bool {
-		_, ok := l.echo(peers)
-		return ok
 	}
 	return echoed(*l.members.peers.Load()...) && every(waiting, l.moveQueue) &&
 		l.post(subscriptions...) == nil && echoed(l.peer) && l.finishAfterEcho(waiting)
@@ -340,21 +339,14 @@ func (s *session) moved(list []delivery) {
 // echo waits until members have handled what was posted to them, and all that they had queued for this one
 // by then has come. It returns the third members that it has given up on, and whether the link has lasted.
 func (l *link) echo(peers []*peer) (missing []string, ok bool) {
-	m, clock := l.members, l.members.server.clock
-	m.mu.Lock()
-	m.echoes = max(m.echoes+1, uint64(m.stampNow())) // higher than those of earlier runs
-	number := m.echoes
-	m.mu.Unlock()
+	number, clock := l.members.nextEcho(), l.members.server.clock
 	var again [MaximumMembers]instant
 	ok = l.await(func() bool {
 		done, now := true, clock.now()
 		missing = missing[:0]
 		for i, p := range peers {
-			m.mu.Lock()
-			came := p.echoed >= number
-			m.mu.Unlock()
 			switch away := p.isAway(); {
-			case came:
+			case p.hasEchoed(number):
 			case away && p != l.peer && now-l.began >= instant(mergePatience):
 				missing = append(missing, p.name)
 			case away || now < again[i]:
@@ -367,6 +359,20 @@ func (l *link) echo(peers []*peer) (missing []string, ok bool) {
 		return done
 	})
 	return missing, ok
+}
+
+// nextEcho returns a number that is higher than all before, also those of earlier runs.
+func (m *Members) nextEcho() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.echoes = max(m.echoes+1, uint64(m.stampNow()))
+	return m.echoes
+}
+
+func (p *peer) hasEchoed(number uint64) bool {
+	p.members.mu.Lock()
+	defer p.members.mu.Unlock()
+	return p.echoed >= number
 }
 
 // isAway reports whether the member cannot answer an echo.

@@ -253,7 +253,7 @@ func leave(c *mqtttest.Client, filter string) *mqtttest.Client {
 func TestMergeMovesWhatTheHeirHasSubscribedToLater(t *testing.T) {
 	for name, tc := range map[string]struct {
 		meanwhile func(*mesh)
-		copies    int // of what the older filter matches
+		copies    int // of what the older filter matches, at QoS 1
 	}{
 		"nothing happens":       {func(*mesh) {}, 1},
 		"the stand-in restarts": {func(m *mesh) { m.crash("a") }, 1},
@@ -266,7 +266,7 @@ func TestMergeMovesWhatTheHeirHasSubscribedToLater(t *testing.T) {
 				c.Subscribe("late", 2)
 				c.Close()
 				publish(t, m.at("b"), "late", "waits at b", 2, false)
-				publish(t, m.at("a"), "old", "at a", 2, false)
+				publish(t, m.at("a"), "old", "at a", 1, false)
 				advance(time.Second)
 				offline(t, m.at("b"), durable("x"), "late", 2)
 				advance(time.Second)
@@ -306,7 +306,7 @@ func TestMergeAfterTheClientHasSubscribedAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
 				m := newMesh(t, "a", "b")
-				m.standIn().Close()
+				m.standIn().Disconnect(packets.CodeSuccess)
 				publish(t, m.at("a"), "old", "once", 2, false)
 				meanwhile(m)
 				for range 2 {
@@ -352,7 +352,7 @@ func TestMergeMovesWhatTheHeirUnsubscribesFrom(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
 		c := m.standIn()
 		c.Subscribe("+", 2)
-		c.Close()
+		c.Disconnect(packets.CodeSuccess)
 		m.wire("b", "c").cut()
 		publish(t, m.at("c"), "old", "waits at c", 2, false)
 		m.wire("a", "c").slow(500 * time.Millisecond) // the merge waits for it

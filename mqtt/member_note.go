@@ -7,15 +7,15 @@ import "slices"
 //
 //	flags, a value, perhaps a time, any number of shared subscriptions
 //
-// The value and each shared subscription have 48 bits, in two identifiers. Most messages have no note,
-// and go to the subscriptions that are not shared.
+// The value and each shared subscription have 48 bits, in two identifiers. The value is the message's stamp,
+// if it has one. Most messages have no note, and go to the subscriptions that are not shared.
 type note []uint32
 
 // The flags of a note.
 const (
 	// noteBegins makes the first identifier greater than 0.
 	noteBegins = 1 << iota
-	// noteRetain: the message is to be retained, and the value is its stamp.
+	// noteRetain: the message is to be retained.
 	noteRetain
 	// noteCopy: it is to be retained and goes to nobody. Its QoS is in the flags.
 	noteCopy
@@ -72,6 +72,17 @@ func (n note) flagged(flags uint32) note {
 }
 
 func (n note) value() uint64 { return n.numberAt(1) }
+
+// queuedStamp is that of a message of QoS 2 from a member, 0 if the note has none.
+func (n note) queuedStamp(member string) stamp {
+	switch {
+	case len(n) == 0 || n.has(noteOnly):
+		return 0
+	case n.has(noteRetain):
+		return queuedStamp(member, stamp(n.value()))
+	}
+	return stamp(n.value())
+}
 
 func (n note) numberAt(i int) uint64 {
 	return uint64((n[i]-1)&halfMask)<<halfBits | uint64((n[i+1]-1)&halfMask)

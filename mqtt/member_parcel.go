@@ -14,11 +14,7 @@ const topicParcel = "$SYS/member/parcel"
 // parcel is what a merge sends. It goes through the member's queue at QoS 2, so it keeps its place among
 // the messages, and survives what they survive.
 type parcel struct {
-	// The session that gets the subscriptions or the message.
-	ClientID string `json:"client_id,omitempty"`
-	Number   uint64 `json:"number,omitempty"`
-	// Owner is the user whose they are. Number is not enough: a member without a store uses it again.
-	Owner string `json:"owner,omitempty"`
+	address // of the session that gets the subscriptions or the message
 
 	Subscriptions []addedSubscription `json:"subscriptions,omitempty"`
 
@@ -28,12 +24,35 @@ type parcel struct {
 	QoS        byte     `json:"qos,omitempty"`
 	Retain     bool     `json:"retain,omitempty"`
 	IDs        []uint32 `json:"ids,omitempty"`
+	Stamp      stamp    `json:"stamp,omitempty"`
 	payload    []byte
 	expires    instant
 
 	// Echo asks for a parcel with that number as Echoed, once all members know the filters that there are.
 	Echo   uint64 `json:"echo,omitempty"`
 	Echoed uint64 `json:"echoed,omitempty"`
+	// Census says of an Echo that no merge asks for it. StandIns comes with Echoed, see hasStandIns.
+	Census   bool `json:"census,omitempty"`
+	StandIns bool `json:"stand_ins,omitempty"`
+}
+
+// address names an heir.
+type address struct {
+	ClientID string `json:"client_id,omitempty"`
+	Number   uint64 `json:"number,omitempty"`
+	// Owner is the user of the stand-in. Number is not enough: a member without a store uses it again.
+	Owner string `json:"owner,omitempty"`
+}
+
+func (x *sessionFacts) addressFor(owner string) address { return address{x.ClientID, x.Number, owner} }
+
+// heirAt returns the session with an address, nil if there is none.
+func (m *Members) heirAt(a address) *session {
+	sess := m.server.registry.find(a.ClientID)
+	if sess == nil || sess.peer != nil || sess.collector != nil || sess.number() != a.Number || !sess.giveTo(a.Owner) {
+		return nil
+	}
+	return sess
 }
 
 type addedSubscription struct {
@@ -46,7 +65,7 @@ type addedSubscription struct {
 
 func parcelOf(to *sessionFacts, owner string, d *delivery) *parcel {
 	return &parcel{
-		ClientID: to.ClientID, Number: to.Number, Owner: owner,
+		address: to.addressFor(owner), Stamp: d.stamp(),
 		Topic: d.msg.Topic, Origin: d.msg.Origin, Properties: d.msg.properties,
 		QoS: d.qos, Retain: d.retain, IDs: d.subscriptionIDs, payload: d.msg.Payload, expires: d.msg.expires,
 	}
@@ -80,20 +99,22 @@ func (l *link) unpack(in *inbound, pub *publication) {
 	if in.noted = 0; pub.topic != topicParcel || json.Unmarshal(head, x) != nil {
 		return
 	}
-	sess, ended := m.server.registry.find(x.ClientID), l.parcelCame(x.ClientID, in.now)
-	if sess != nil && (sess.peer != nil || sess.collector != nil || sess.number() != x.Number || !sess.giveTo(x.Owner)) {
-		sess = nil
+	var ended unsubscribed
+	if x.Echoed == 0 && !x.Census {
+		ended = l.parcelCame(x.ClientID, in.now)
 	}
-	switch {
+	switch sess := m.heirAt(x.address); {
 	case x.Echo != 0:
 		m.server.spawn(func() {
 			if m.awaitTold(nil) && l.awaitGathered() {
-				_ = l.post(&parcel{Echoed: x.Echo}) // it is asked for again
+				_ = l.post(&parcel{Echoed: x.Echo, StandIns: l.hasStandIns()}) // it is asked for again
 			}
 		})
 	case x.Echoed != 0:
 		m.mu.Lock()
-		l.echoed = max(l.echoed, x.Echoed)
+		if x.Echoed > l.echoed {
+			l.echoed, l.hadStandIns = x.Echoed, x.StandIns
+		}
 		m.mu.Unlock()
 	case topics.ValidName(x.Topic) != nil:
 		if sess != nil {
@@ -107,6 +128,9 @@ func (l *link) unpack(in *inbound, pub *publication) {
 		pub.countDropped(DropNotAuthorized, sess)
 	default:
 		pub.topic, pub.originID, pub.payload, pub.properties, pub.qos, pub.retain = x.Topic, x.Origin, payload, x.Properties, min(2, x.QoS), x.Retain
+		if pub.qos == 2 {
+			pub.identify(x.Stamp)
+		}
 		pub.route(&route{topic: x.Topic, receivers: []receiver{{session: sess, qos: 2, retainAsPublished: true, subscriptionIDs: x.IDs}}})
 	}
 }

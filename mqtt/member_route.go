@@ -17,8 +17,10 @@ func (pub *publication) forward(local *route) (receivers int) {
 	}
 	wanted := m.theirs.wanting(pub.toMembers)
 	var plain, except note
-	if pub.retain && pub.message.stamp() != 0 {
-		plain = newNote(noteRetain, uint64(pub.message.stamp()))
+	if pub.retained != 0 {
+		plain = newNote(noteRetain, uint64(pub.retained))
+	} else if pub.qos == 2 {
+		plain = newNote(0, uint64(pub.message.stamp()))
 	}
 	plain = plain.timed(pub.mark)
 	rc := receiver{qos: 2, retainAsPublished: true}
@@ -49,6 +51,13 @@ func (pub *publication) forward(local *route) (receivers int) {
 		}
 	}
 	return receivers
+}
+
+// takeStamps prepares a publication of this member that may be retained, or has QoS 2, for forward.
+func (pub *publication) takeStamps() {
+	if pub.retained = pub.asMessage().stamp(); pub.qos == 2 {
+		pub.identify(queuedStamp(pub.router.server.members.name, pub.retained))
+	}
 }
 
 // countOut counts a PUBLISH that is queued for a connection. One for a member counts as sent where it
@@ -195,7 +204,9 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 	} else if in.server.histories.active != nil && !n.has(notePreview) {
 		to = in.keepInHistory(pub, found, to, l.provenanceOf(n))
 	}
-	in.noted = 0
+	if in.noted = 0; pub.qos == 2 {
+		pub.identify(n.queuedStamp(l.name))
+	}
 	if watched == nil {
 		pub.route(to)
 	} else {

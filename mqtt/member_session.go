@@ -60,8 +60,16 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 			return nil, protocolErrorf(packets.ErrServerUnavailable, "the server is still copying from other members")
 		}
 	}
-	if m.handOn == nil || pk.ClientID == "" || m.liveSession(c.clientID) != nil {
+	if m.handOn == nil || pk.ClientID == "" {
 		return nil, nil
+	}
+	if m.liveSession(c.clientID) != nil {
+		if !pk.CleanStart {
+			m.awaitBequests(c.clientID)
+		}
+		if m.liveSession(c.clientID) != nil { // else it has lost meanwhile
+			return nil, nil
+		}
 	}
 	x := m.ask(c.clientID)
 	timer := time.NewTimer(askTime)
@@ -76,6 +84,9 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	in.unasked = x.unanswered
 	if x.owner != nil {
 		return x, &elsewhere{x.owner.name, bytes.Clone(in.buf)}
+	}
+	if x.unanswered != 0 && m.refuses.Load() && (!pk.CleanStart || in.server.sessionExpiry(c, pk) > 0) {
+		return x, protocolErrorf(packets.ErrServerUnavailable, "a member that may have the session of this client identifier is away")
 	}
 	m.endLingering(x)
 	return x, nil

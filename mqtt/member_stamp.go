@@ -11,7 +11,7 @@ import (
 
 // stamp orders the retained messages of a topic among members: the highest stays. It is the time since 1970
 // in stampUnits, and higher than that of the message it replaces. It has 48 bits; 0 is a message from
-// before there were members.
+// before there were members. In queues a message of QoS 2 has one that tells it from others, see identify.
 type stamp uint64
 
 const stampUnit = 16 * time.Microsecond
@@ -199,10 +199,10 @@ func (m *Members) forgetCleared() {
 	}
 }
 
-// In the store a retained message's stamp stands before its properties, as two Subscription Identifiers:
+// In the store a message's stamp stands before its properties, as two Subscription Identifiers:
 // no message has one of its own.
 
-// stampedProperties returns what the store keeps as the properties of a retained message with a stamp.
+// stampedProperties returns what the store keeps as the properties of a message with a stamp.
 func (m *Message) stampedProperties() []byte {
 	b := make([]byte, 0, 10+len(m.properties))
 	for _, half := range note(nil).with(uint64(m.stamp())) {

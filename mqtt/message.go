@@ -18,7 +18,7 @@ type Message struct {
 	QoS byte
 	// Retain reports whether the publisher set the RETAIN flag.
 	Retain bool
-	// stamped is the stamp of a retained message among members; it takes no more than the padding.
+	// stamped is the stamp that it has among members; it takes no more than the padding.
 	stamped [6]byte
 	// Origin is the ClientID of the publisher, "inline" for the program itself.
 	Origin string

@@ -156,7 +156,9 @@ func (in *inbound) spread(set *hookSet, pub *publication, rt *route, pk *packets
 	}
 	in.noted, pub.mayShortcut = 0, pub.sentQoS < 2 && !in.client.collects
 	if in.server.members != nil && !isOwnTopic(pub.topic) {
-		pub.toMembers = rt
+		if pub.toMembers = rt; pub.retain || pub.qos == 2 {
+			pub.takeStamps()
+		}
 	}
 	if rt.watched == nil {
 		receivers = pub.route(to)

@@ -114,7 +114,6 @@ func (x *retained) load(from *StoredBody) (expired bool) {
 	})
 	entry, m := &both.entry, &both.message
 	x.server.readStored(m, from)
-	m.takeStamp()
 	entry.message, entry.server = m, x.server
 	if m.expires != 0 {
 		if m.expired(x.server.clock.now()) {

@@ -158,6 +158,7 @@ func (s *session) sendRetainedDurable(c *Client, d delivery, cur *retainedCursor
 	}
 	level := s.level()
 	ref, body := b.assign(&d), s.server.storedBody(d.msg)
+	body.Properties = d.msg.properties // without a stamp: this is no second copy of the message
 	tx := s.server.options.Store.Begin()
 	tx.Enqueue(&body, []StoredReference{ref})
 	cur.queued = d.msg.Topic

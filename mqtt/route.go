@@ -88,6 +88,7 @@ type publication struct {
 	mayRide   bool   // its acknowledgement can wait for a ride
 	seat      seat   // in that ride
 	toMembers *route // of its topic, if it is forwarded to them
+	retained  stamp  // with which it was, else 0
 }
 
 // route sends the publication to everyone who subscribes to its topic and

@@ -46,9 +46,15 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 	if s.peer != nil && s.answerConvoy(t, id, code) {
 		return true
 	}
+	if s.ledger.hasFlows() && s.advanceFlow(c, t, id, code) {
+		return true
+	}
 	d := s.window.find(id)
 	if d == nil {
 		return false
+	}
+	if s.ledger != nil && t == packets.TypePubrec {
+		s.noteHad(d.identity())
 	}
 	switch {
 	case t == packets.TypePuback && d.qos == 1:

@@ -100,7 +100,9 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	s.offlineCounted = true
 	s.server.stats.offline.Add(1)
 	now := s.server.clock.now()
-	s.leftAt = now
+	if s.leftAt = now; s.ledger != nil {
+		s.ledger.heardAt = instant(c.lastReceived.Load())
+	}
 	s.endsAt = s.expiryFrom(now)
 	s.keepWill(will)
 	s.scheduleLocked()

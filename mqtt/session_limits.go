@@ -129,6 +129,8 @@ const (
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
 	switch {
+	case s.ledger.hasFlows():
+		return false
 	case n == 0:
 		return true
 	case n >= int(c.receiveMaximum) || s.server.memorySpent.Load():

@@ -24,6 +24,10 @@ func (s *session) pump(c *Client) {
 // retained messages for new subscriptions, alternately. It returns true if its
 // budget ran out with work left.
 func (s *session) pumpLocked(c *Client) (more bool) {
+	if s.ledger.hasFlows() {
+		s.sendFlows(c)
+		return false
+	}
 	for s.resendNext(c) {
 	}
 	if len(s.resend) > 0 {
@@ -182,6 +186,9 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 		s.tooLarge(d)
 		return
 	}
+	if s.ledger != nil && s.skipsCopy(c, d) {
+		return
+	}
 	if set.onQosPublish != nil && d.qos > 0 {
 		pk, resends := out.packet().Clone(), int(d.resends)
 		s.later(func() {
@@ -237,12 +244,18 @@ func (d *delivery) packet(now instant) *packets.Publish {
 func (s *session) tooLarge(d *delivery) {
 	gone := *d
 	if d.qos > 0 {
-		s.window.remove(d)
-		s.forget(&gone)
-		s.outstanding--
-		s.countInflight(-1, gone)
+		s.withdrawUnsent(d)
 	}
 	s.discardUncounted(gone, DropTooLarge)
+}
+
+// withdrawUnsent takes a delivery out of the window that was about to be sent.
+func (s *session) withdrawUnsent(d *delivery) {
+	gone := *d
+	s.window.remove(d)
+	s.forget(&gone)
+	s.outstanding--
+	s.countInflight(-1, gone)
 }
 
 // unsendable drops a delivery that hooks made too large for the client

@@ -185,6 +185,7 @@ func (m *mesh) status(member, other string) mqtt.MemberStatus {
 func (m *mesh) expectAccounted() {
 	m.t.Helper()
 	advance(2 * time.Second)
+	synctest.Wait()
 	for _, name := range m.names {
 		if n := m.at(name).Stats().Deliveries.Unaccounted(); n != 0 {
 			m.t.Errorf("%s: %d deliveries are not accounted for", name, n)

@@ -1,0 +1,292 @@
+package mqtt
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"math/rand/v2"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// While a client may have two sessions, both may get the same message, and a merge may move one twice. So each of
+// them keeps a ledger of the messages of QoS 2 that the client has, and sends none of those again.
+
+const (
+	// maximumInLedgers bounds the identities in all ledgers of a member. One takes up to 20 bytes.
+	maximumInLedgers = 4_000_000
+	// ledgersNotebook has the ledgers of stored sessions. A key is the session's number, a kind, and what tells
+	// notes of that kind apart.
+	ledgersNotebook = "members/ledgers"
+)
+
+// The kinds of notes in a ledger.
+const (
+	headNote = iota // ledgerHead as JSON
+	hadNote         // identities; the key ends with the first
+	flowNote        // a flow as JSON; the key ends with its turn
+)
+
+// identity is the same for all copies of a message of QoS 2, at all members. It is 0 for other messages.
+type identity uint64
+
+// identify gives a message of QoS 2 its stamp for queues; a random one for 0.
+func (pub *publication) identify(st stamp) {
+	if retained := pub.asMessage(); retained.stamp() != 0 {
+		queued := *retained
+		pub.message = &queued
+	}
+	if st == 0 {
+		st = stamp(rand.Uint64N(1<<(2*halfBits)-1) + 1) //nolint:gosec // no client sees it
+	}
+	pub.message.setStamp(st)
+}
+
+// queuedStamp is that for a message which a member has retained with a stamp, or 0 without one. Another
+// member may retain another message with the same.
+func queuedStamp(member string, retained stamp) stamp {
+	if retained == 0 {
+		return 0
+	}
+	return retained ^ stamp(commonHash(member)>>16)
+}
+
+// stamp is that of the message, but for what a session rightly gets besides: by a shared subscription, and
+// as a retained message.
+func (d *delivery) stamp() stamp {
+	st := d.msg.stamp()
+	switch {
+	case d.qos < 2 || d.fromRetained || st == 0:
+		return 0
+	case d.group != nil:
+		return st ^ stamp(d.group.id)
+	}
+	return st
+}
+
+// identity takes the topic too: the retained messages of two topics may have one stamp.
+func (d *delivery) identity() identity {
+	st := d.stamp()
+	if st == 0 {
+		return 0
+	}
+	return identity(mixBits(commonHash(d.msg.Topic)+uint64(st)) | 1)
+}
+
+// ledger is guarded by session.mu.
+type ledger struct {
+	ledgerHead
+	had     map[identity]struct{} // PUBREC has come for them
+	sending map[identity]uint16   // the packet identifiers of those that wait for it
+	flows   []*flow               // that the client has not finished at the stand-in, in order
+	heardAt instant               // the client's last packet on an earlier connection
+	stored  bool                  // the head is
+
+	// Of an heir; see mayClose.
+	echoes uint64 // Members.echoes when it last heard of a stand-in
+	until  uint64 // no second copy has this place or a later one; 0: unknown
+}
+
+type ledgerHead struct {
+	ClientID string `json:"client_id"`
+	Owner    string `json:"owner,omitempty"`
+	Heir     bool   `json:"heir,omitempty"`
+	Bequest  uint64 `json:"bequest,omitempty"` // the number of the last one
+}
+
+// keepLedger has the session keep one, if it is durable.
+func (s *session) keepLedger(asHeir bool) {
+	s.mu.Lock()
+	defer s.unlock()
+	if s.durable() && !s.ended {
+		s.openLedger(asHeir)
+	}
+}
+
+// openLedger returns the session's ledger, which it makes if need be. What was received before the session had
+// an owner does not count, as with deeds. s.mu is held.
+func (s *session) openLedger(asHeir bool) *ledger {
+	m, x := s.server.members, s.ledger
+	if x == nil {
+		x = &ledger{ledgerHead: ledgerHead{ClientID: s.clientID, Owner: s.username}, heardAt: s.leftAt}
+		s.ledger = x
+		s.window.all(x.noteSending)
+	}
+	if x.Owner != s.username {
+		s.emptyLedger()
+		x.Owner = s.username
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.ledgers[s] = struct{}{}
+	if asHeir {
+		x.Heir, x.echoes, x.until = true, m.echoes, 0
+	}
+	return x
+}
+
+// emptyLedger removes what the client has, and all notes. s.mu is held.
+func (s *session) emptyLedger() {
+	x := s.ledger
+	if x.stored {
+		if tx, ok := s.changing().(NoteTx); ok {
+			deleteLedger(tx, s.backlog.number, len(x.had)+len(x.flows) > 0)
+		}
+	}
+	s.server.members.inLedgers.Add(-int64(len(x.had)))
+	x.had, x.flows, x.stored = nil, nil, false
+}
+
+// deleteLedger spares the store a range if there is only the head, as for all clients without QoS 2.
+func deleteLedger(tx NoteTx, session uint64, hasMore bool) {
+	if hasMore {
+		tx.DeleteNotes(ledgersNotebook, ledgerKey(session, headNote, 0), ledgerKey(session+1, headNote, 0))
+	} else {
+		tx.PutNote(ledgersNotebook, Note{Key: ledgerKey(session, headNote, 0)})
+	}
+}
+
+func (x *ledger) noteSending(d *delivery) {
+	if id := d.identity(); id != 0 && (d.state == awaitAck || d.state == unsent) {
+		if x.sending == nil {
+			x.sending = make(map[identity]uint16)
+		}
+		x.sending[id] = d.packetID
+	}
+}
+
+// skipsCopy ends a delivery that is about to be sent if the client has its message or is getting it, and reports
+// whether it has done so. s.mu is held.
+func (s *session) skipsCopy(c *Client, d *delivery) bool {
+	x, id := s.ledger, d.identity()
+	if id == 0 {
+		return false
+	}
+	if _, had := x.had[id]; !had {
+		if first := s.window.find(x.sending[id]); first == nil || first == d || first.identity() != id {
+			x.noteSending(d)
+			return false
+		}
+	}
+	if d.resends > 0 { // the client may hold its packet identifier, until a PUBREL comes
+		s.advanceLocked(c, packets.TypePubrec, d.packetID, packets.CodeSuccess)
+		return true
+	}
+	s.withdrawUnsent(d)
+	s.tally.completed++
+	return true
+}
+
+// noteHad notes messages that the client has, in the transaction of their PUBREC. s.mu is held.
+func (s *session) noteHad(all ...identity) {
+	var added []byte
+	for _, id := range all {
+		if delete(s.ledger.sending, id); s.enterHad(id) {
+			added = binary.BigEndian.AppendUint64(added, uint64(id))
+		}
+	}
+	if added != nil {
+		s.storeInLedger(hadNote, binary.BigEndian.Uint64(added), added)
+	}
+}
+
+// enterHad reports whether an identity is new, and there is room for it. s.mu is held.
+func (s *session) enterHad(id identity) bool {
+	x, server := s.ledger, s.server
+	if _, known := x.had[id]; known || id == 0 {
+		return false
+	}
+	if server.members.inLedgers.Load() >= maximumInLedgers || server.memoryTight.Load() {
+		if server.limited.allows() {
+			server.log.Warn("no room to note more messages of QoS 2 while a member is away: clients that it has a session for may get them twice",
+				"client_id", s.clientID, "noted", server.members.inLedgers.Load())
+		}
+		return false
+	}
+	if x.had == nil {
+		x.had = make(map[identity]struct{})
+	}
+	x.had[id] = struct{}{}
+	server.members.inLedgers.Add(1)
+	return true
+}
+
+func ledgerKey(session uint64, kind byte, number uint64) string {
+	return string(binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, session), kind), number))
+}
+
+// storeInLedger writes a note, or deletes it. A full store gets none: that would hold up the PUBREL. s.mu is held.
+func (s *session) storeInLedger(kind byte, number uint64, value []byte) {
+	if s.backlog == nil || s.ended || value != nil && s.server.storeRefuses() {
+		return
+	}
+	tx, ok := s.changing().(NoteTx)
+	if !ok {
+		return
+	}
+	if x := s.ledger; !x.stored && kind != headNote {
+		s.storeInLedger(headNote, 0, asJSON(&x.ledgerHead))
+	}
+	s.ledger.stored = true
+	tx.PutNote(ledgersNotebook, Note{Key: ledgerKey(s.backlog.number, kind, number), Value: value})
+}
+
+// identitiesIn is the inverse of what noteHad stores.
+func identitiesIn(b []byte) []identity {
+	all := make([]identity, len(b)/8)
+	for i := range all {
+		all[i] = identity(binary.BigEndian.Uint64(b[8*i:]))
+	}
+	return all
+}
+
+// loadLedgers reads those of an earlier run, and deletes those whose sessions have ended.
+func (m *Members) loadLedgers() {
+	var sess *session
+	ended := make(map[uint64]struct{})
+	err := m.server.Notebook(ledgersNotebook).Range("", "", func(key string, value []byte) bool {
+		if len(key) != len(ledgerKey(0, 0, 0)) {
+			return true
+		}
+		number, kind := binary.BigEndian.Uint64([]byte(key)), key[8]
+		if head := new(ledgerHead); kind == headNote && json.Unmarshal(value, head) == nil {
+			sess = m.server.registry.find(head.ClientID)
+		}
+		if sess != nil && sess.backlog != nil && sess.backlog.number == number {
+			sess.loadLedgerNote(kind, value)
+		} else {
+			ended[number] = struct{}{}
+		}
+		return true
+	})
+	if err != nil {
+		m.server.log.Error("cannot read which messages clients got while a member was away: they may get them twice", "err", err)
+	}
+	for number := range ended {
+		tx := m.server.options.Store.Begin()
+		if notes, ok := tx.(NoteTx); ok {
+			deleteLedger(notes, number, true)
+		}
+		m.server.commitLazily(tx)
+	}
+}
+
+func (s *session) loadLedgerNote(kind byte, value []byte) {
+	s.mu.Lock()
+	defer s.unlock()
+	x := s.ledger
+	if x == nil {
+		x = s.openLedger(false)
+	}
+	switch x.stored = true; kind {
+	case headNote:
+		_ = json.Unmarshal(value, &x.ledgerHead) // it was read once before
+	case hadNote:
+		for _, id := range identitiesIn(value) {
+			s.enterHad(id)
+		}
+	case flowNote:
+		if f := new(flow); json.Unmarshal(value, f) == nil {
+			x.flows = append(x.flows, f)
+		}
+	}
+}
