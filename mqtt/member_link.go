@@ -192,7 +192,7 @@ func (l *link) down() {
 func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 	t := packets.Type(first >> 4)
 	if t != packets.TypePublish {
-		l.intake.commit(in)
+		l.endRow(in)
 	}
 	switch t {
 	case packets.TypePuback, packets.TypePubrec, packets.TypePubrel, packets.TypePubcomp:
@@ -204,7 +204,7 @@ func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 			return err
 		}
 		if in.publish.QoS == 0 && isOwnTopic(in.publish.Topic) {
-			l.intake.commit(in)
+			l.endRow(in)
 			return l.control(&in.publish)
 		}
 		return l.receive(in, &in.publish, frame)

@@ -93,6 +93,7 @@ type intake struct {
 	to         route               // used again for each message
 	storeTakes bool                // it was found to, in this batch
 	uncounted  int64               // messages that peer.received is still to count
+	run        run
 
 	// Messages of QoS 1 that come in a row share a transaction.
 	owed       int        // the PUBACKs that wait for the router's
@@ -102,16 +103,27 @@ type intake struct {
 // receive handles a message from the member. It goes to clients alone, and nothing about it ends the link:
 // the member that has accepted it would send it again for ever.
 func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
-	n := note(pk.Properties.SubscriptionIDs)
-	if !n.isValid() || pk.Topic == "" {
+	if !note(pk.Properties.SubscriptionIDs).isValid() || pk.Topic == "" {
 		return errUnexpected("PUBLISH")
 	}
+	rt := l.intake.run.lastRoute(pk.Topic)
+	if rt == nil {
+		rt = in.lookup(pk.Topic)
+	}
+	if l.joinRun(in, rt, pk) {
+		return nil
+	}
+	return l.receiveSingle(in, rt, pk, frame)
+}
+
+// receiveSingle is receive for a message that is in no run.
+func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame []byte) error {
+	pk.Topic = rt.topic
+	n := note(pk.Properties.SubscriptionIDs)
 	shares := pk.QoS == 1 && len(n) == 0 && !isOwnTopic(pk.Topic)
 	if !shares {
 		l.intake.commit(in)
 	}
-	rt := in.lookup(pk.Topic)
-	pk.Topic = rt.topic
 	var pub publication // a literal would be built elsewhere and copied
 	pub.router, pub.from, pub.packetID, pub.sentQoS = &in.router, in.client, pk.PacketID, pk.QoS
 	pub.unaltered, pub.admitted, pub.arrived = true, true, true
@@ -171,9 +183,15 @@ func (x *intake) commit(in *inbound) {
 	}
 }
 
+// endRow finishes the messages that have come in a row, before the reader turns to something else.
+func (l *link) endRow(in *inbound) {
+	l.endRun(in)
+	l.intake.commit(in)
+}
+
 // endBatch does what is done once for all packets that were read together.
 func (l *link) endBatch(in *inbound) {
-	l.intake.commit(in)
+	l.endRow(in)
 	l.received.Add(l.intake.uncounted)
 	l.intake.uncounted, l.intake.storeTakes = 0, false
 }

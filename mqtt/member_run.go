@@ -1,0 +1,130 @@
+package mqtt
+
+import "github.com/linnetmq/linnet/packets"
+
+// run is plain messages of QoS 0 and 1 that have come in a row on a link, all for one session alone, which
+// needs no copy of them. They are sent together: all of a member's messages wait for the one reader of its
+// link, and that locks the session and its connection for a run, not for a message. See bench/members.
+//
+// A run ends before the reader handles anything else, and with its batch: the payloads are where they were read.
+type run struct {
+	list   []runner
+	single packets.Publish // used again for those that the session does not take at once
+}
+
+// runner is a message in a run.
+type runner struct {
+	route   *route
+	payload []byte
+	id      uint16
+	qos     byte
+}
+
+// runSize bounds the messages that the locks are held for.
+const runSize = 64
+
+// lastRoute returns the route of the last message if that has a topic, else nil. It is as good as a new one for
+// what was read together with that message.
+func (x *run) lastRoute(topic string) *route {
+	if n := len(x.list); n > 0 && x.list[n-1].route.topic == topic {
+		return x.list[n-1].route
+	}
+	return nil
+}
+
+// joinRun adds a message to the run, or begins another with it. If it can do neither, it ends the run.
+func (l *link) joinRun(in *inbound, rt *route, pk *packets.Publish) (joined bool) {
+	x := &l.intake.run
+	n := len(x.list)
+	known := n > 0 && x.list[n-1].route == rt
+	if !known && !l.mayRun(in, rt) || pk.QoS == 2 || pk.Retain || len(pk.Payload) >= minimumLent || !pk.Properties.Empty(packets.TypePublish) {
+		l.endRun(in)
+		return false
+	}
+	if n == runSize || n > 0 && x.list[0].route.receivers[0].session != rt.receivers[0].session {
+		l.endRun(in)
+	}
+	x.list = append(x.list, runner{})
+	m := &x.list[len(x.list)-1] // a literal would be built elsewhere and copied
+	m.route, m.payload, m.id, m.qos = rt, pk.Payload, pk.PacketID, pk.QoS
+	return true
+}
+
+// mayRun reports whether nothing is to be done with the plain messages of a route but to send them to one session.
+func (l *link) mayRun(in *inbound, rt *route) bool {
+	if len(rt.receivers) != 1 || rt.denied != nil || rt.watched != nil || l.intake.ignores.Load() {
+		return false
+	}
+	s, rc := in.server, &rt.receivers[0]
+	return rc.session != nil && !rc.session.durable() && rc.session.backlog == nil && len(rc.subscriptionIDs) == 0 &&
+		!isOwnTopic(rt.topic) && s.histories.keeperOf(rt.topic) == nil && in.client.hooks().onSelectSubscribers == nil &&
+		s.options.Capabilities.MaximumMessageExpiryInterval == 0 && s.options.RetryInterval == 0
+}
+
+// endRun sends and acknowledges the run, if there is one.
+func (l *link) endRun(in *inbound) {
+	x := &l.intake.run
+	list := x.list
+	if len(list) == 0 {
+		return
+	}
+	x.list = list[:0]
+	sent := list[0].route.receivers[0].session.sendRun(&in.router, list)
+	in.traffic.matched += int32(sent)
+	l.intake.uncounted += int64(sent)
+	for i := range list[:sent] {
+		if list[i].qos > 0 {
+			in.acknowledge(pendingAck{t: packets.TypePuback, id: list[i].id})
+		}
+	}
+	for _, m := range list[sent:] {
+		x.single = packets.Publish{Payload: m.payload, QoS: m.qos, PacketID: m.id}
+		_ = l.receiveSingle(in, m.route, &x.single, nil) // only properties can make it fail
+	}
+	x.single.Payload = nil
+	clear(list)
+}
+
+// sendRun is sendUncopied for the first messages of a run, as far as there is room. It returns their number.
+func (s *session) sendRun(r *router, list []runner) (sent int) {
+	s.mu.Lock()
+	c := s.online.Load()
+	if s.takesUncopied(c) {
+		c.out.mu.Lock()
+		sent = s.appendRunLocked(c, r, list)
+		c.out.mu.Unlock()
+	}
+	s.unlock()
+	if sent > 0 {
+		r.flushIfLarge(c)
+	}
+	return sent
+}
+
+// appendRunLocked is the part of sendRun for which s.mu and c.out.mu are held.
+func (s *session) appendRunLocked(c *Client, r *router, list []runner) (sent int) {
+	o, most := &c.out, s.server.mayPend()/2
+	var pub publication
+	pub.router = r
+	d := delivery{msg: uncopied, qos: 1, state: awaitAck, came: r.now}
+	for i := range list {
+		m := &list[i]
+		pub.topic, pub.payload = m.route.topic, m.payload
+		if o.closed || o.pending > most || !pub.isPlainFor(c, nil) || !s.windowHasRoom(c) {
+			return i
+		}
+		if m.qos == 0 || m.route.receivers[0].qos == 0 { // [MQTT-3.8.4-8]
+			pub.appendPlainLocked(c, 0, false, 0)
+			continue
+		}
+		slot := s.window.add(d)
+		if slot == nil {
+			return i
+		}
+		s.countInflight(1, d)
+		s.outstanding++
+		pub.appendPlainLocked(c, 1, false, slot.packetID)
+		o.noteSampleLocked(slot.sample())
+	}
+	return len(list)
+}
