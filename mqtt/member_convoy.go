@@ -72,27 +72,41 @@ func (s *session) countConvoyed(n int, size int64) {
 // takePubacks handles the PUBACKs at the start of b for as long as they are those that convoys expect,
 // and returns how many bytes they had.
 func (l *link) takePubacks(in *inbound, b []byte) (used int) {
-	const head, size = uint32(packets.TypePuback)<<28 | 2<<16, 4 // of a PUBACK without a Reason Code
 	l.intake.commit(in)
 	s := l.session
 	s.mu.Lock()
-	for v := l.riders.convoys.first(); v != nil; v = l.riders.convoys.first() {
+	used, rides := s.answerConvoys(b, make([]*ride, 0, jointWriteSize))
+	more := used > 0 && s.pumpLocked(l.client)
+	s.unlock()
+	arriveAll(rides)
+	if more {
+		s.pump(l.client)
+	}
+	in.traffic.in[packets.TypePuback].packets += int32(used / pubackSize)
+	in.traffic.in[packets.TypePuback].bytes += int32(used)
+	return used
+}
+
+// A PUBACK without a Reason Code, but for its packet identifier.
+const pubackHead, pubackSize = uint32(packets.TypePuback)<<28 | 2<<16, 4
+
+// answerConvoys is the part of takePubacks for which s.mu is held. It appends to rides those of long convoys,
+// at which the caller is to arrive. Many small writes are left to the completer, as in leavesWrites.
+func (s *session) answerConvoys(b []byte, rides []*ride) (used int, _ []*ride) {
+	convoys := &s.peer.riders.convoys
+	for v := convoys.first(); v != nil; v = convoys.first() {
 		n, left := 0, v.n-v.answered
-		for ; n < left && len(b)-used >= size && binary.BigEndian.Uint32(b[used:]) == head|uint32(identifier(v.expected(n))); n++ {
-			used += size
+		for ; n < left && len(b)-used >= pubackSize && binary.BigEndian.Uint32(b[used:]) == pubackHead|uint32(identifier(v.expected(n))); n++ {
+			used += pubackSize
+		}
+		if n == left && v.n > fewMessages {
+			rides, v.ride = append(rides, v.ride), nil
 		}
 		if s.advanceConvoy(v, n); n < left {
 			break
 		}
 	}
-	more := used > 0 && s.pumpLocked(l.client)
-	s.unlock()
-	if more {
-		s.pump(l.client)
-	}
-	in.traffic.in[packets.TypePuback].packets += int32(used / size)
-	in.traffic.in[packets.TypePuback].bytes += int32(used)
-	return used
+	return used, rides
 }
 
 // expected returns the place of the message that is to be answered after n more.

@@ -3,6 +3,7 @@ package mqtt_test
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -301,4 +302,56 @@ func TestWhatOnPublishedPublishesDoesNotOvertakeAConvoy(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The link's reader sends the PUBACKs of long convoys, and the completer those that have waited for the store.
+func TestPubacksOfLongConvoysKeepTheirPlaces(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		offline(t, m.at("a"), durable("here"), "stored", 1)
+		m.clean("b", "sub").Subscribe("t", 0)
+		pub := m.clean("a", "pub")
+		advance(time.Second)
+		resume := sync.OnceFunc(m.disks["a"].stop())
+		defer resume()
+		batch, _ := inTurn(128, append(slices.Repeat([]string{"t"}, 100), "stored")...)
+		pub.Send(batch...)
+		expectPubacks(t, pub, make([]packets.Code, 100)...)
+		advance(100 * time.Millisecond)
+		pub.Ping() // no PUBACK is before it
+		resume()
+		for id := 101; id <= len(batch); id++ {
+			if ack := mqtttest.Expect[*packets.Puback](pub); int(ack.PacketID) != id {
+				t.Fatalf("PUBACK %d, want %d", ack.PacketID, id)
+			}
+		}
+	})
+}
+
+// holdingPubacks holds up whoever sends a PUBACK until it is closed.
+type holdingPubacks chan struct{}
+
+func (h holdingPubacks) OnPacketSent(_ *mqtt.Client, pk packets.Packet, _ []byte) {
+	if pk.Type() == packets.TypePuback {
+		<-h
+	}
+}
+
+func TestLinkDoesNotWaitForAHookThatSeesPubacks(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, hook := newMesh(t, "a", "b"), make(holdingPubacks)
+		defer close(hook)
+		if err := m.at("a").AddHook(hook, nil); err != nil {
+			t.Fatal(err)
+		}
+		m.clean("b", "sub").Subscribe("t", 0)
+		back := m.clean("a", "back")
+		back.Subscribe("back", 0)
+		advance(time.Second)
+		batch, _ := inTurn(64, "t")
+		m.clean("a", "pub").Send(batch...)
+		synctest.Wait()
+		m.clean("b", "other").Publish("back", "1", 0, false)
+		expectAcross(t, back, "1")
+	})
 }

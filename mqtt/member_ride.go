@@ -55,12 +55,34 @@ func (r *router) endBoarding() {
 
 // arrive ends one wait; x may be nil.
 func (x *ride) arrive() {
-	if x == nil || x.waits.Add(-1) > 0 {
-		return
-	}
-	if acks := x.acks.Load(); acks != nil {
+	if acks := x.endWait(); acks != nil {
 		acks.poke()
 	}
+}
+
+// endWait is arrive for a caller that sees to the acknowledgements. It returns their queue if they may go now.
+func (x *ride) endWait() *ackQueue {
+	if x == nil || x.waits.Add(-1) > 0 {
+		return nil
+	}
+	return x.acks.Load()
+}
+
+// arriveAll is arrive for the reader of a link, which holds no lock. It saves waking the completer, and sends the
+// acknowledgements itself unless hooks see them: a link waits for no publisher's hook.
+func arriveAll(rides []*ride) {
+	clients := make([]*Client, 0, jointWriteSize)
+	for _, x := range rides {
+		switch acks := x.endWait(); {
+		case acks == nil:
+		case acks.client.server.hooks.Load().wantsSent():
+			acks.poke()
+		default:
+			acks.resolve(0, nil)
+			clients = append(clients, acks.client)
+		}
+	}
+	flushEach(clients, nil)
 }
 
 // stored ends the wait of a rider with the outcome of its commit.

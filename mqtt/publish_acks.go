@@ -216,7 +216,7 @@ type ackQueue struct {
 	leaving bool // resolve sends some at this moment
 	over    bool // a refusal ends the connection: nothing more is acknowledged on it
 
-	taken []pendingAck // of resolve
+	taken []pendingAck // of the resolve that has set leaving
 }
 
 // pendingAck is a PUBACK, PUBREC or PUBCOMP.
@@ -269,16 +269,17 @@ func (q *ackQueue) isDone() bool {
 // resolve answers the next n that are not ready, and the ready ones behind
 // them. Commits are done in the order of their acknowledgements, on one
 // goroutine. Hooks may see what is sent, so that no lock is held meanwhile.
+//
+// The reader of a link calls it too, for rides. Whoever finds another at work leaves
+// the sending to that one. Each caller flushes.
 func (q *ackQueue) resolve(n int, err error) {
-	over := q.take(n, err)
-	for len(q.taken) > 0 {
-		for i := range q.taken {
-			if q.client.settleAck(&q.taken[i], over) {
+	for taken, over := q.take(n, err); len(taken) > 0; taken, over = q.takeMore() {
+		for i := range taken {
+			if q.client.settleAck(&taken[i], over) {
 				over = true
 				q.end()
 			}
 		}
-		over = q.take(0, nil)
 	}
 	select {
 	case q.room <- struct{}{}:
@@ -286,19 +287,33 @@ func (q *ackQueue) resolve(n int, err error) {
 	}
 }
 
-// take makes the next n ready that are not, and moves those that may go to q.taken: until
-// it is called again and finds none, nothing overtakes them.
-func (q *ackQueue) take(n int, err error) (over bool) {
+// take makes the next n ready that are not, and returns those that may go, unless others are
+// leaving. Until takeMore finds none, nothing overtakes them.
+func (q *ackQueue) take(n int, err error) (taken []pendingAck, over bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.taken = q.taken[:0]
 	for q.marked = max(q.marked, q.head); n > 0 && q.marked < len(q.list); q.marked++ {
 		if a := &q.list[q.marked]; !a.ready {
 			a.ready, a.failure = true, err
 			n--
 		}
 	}
-	for ; q.head < len(q.list); q.head++ {
+	if q.leaving {
+		return nil, q.over
+	}
+	return q.takeLocked(), q.over
+}
+
+// takeMore is for the caller that has sent what it was given.
+func (q *ackQueue) takeMore() (taken []pendingAck, over bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.takeLocked(), q.over
+}
+
+// takeLocked removes those that may go. q.mu is held.
+func (q *ackQueue) takeLocked() []pendingAck {
+	for q.taken = q.taken[:0]; q.head < len(q.list); q.head++ {
 		a := &q.list[q.head]
 		if !a.ready || !a.ride.isOver() {
 			break
@@ -313,7 +328,7 @@ func (q *ackQueue) take(n int, err error) (over bool) {
 		q.list = append(q.list[:0], q.list[q.head:]...)
 		q.head, q.marked = 0, max(0, q.marked-q.head)
 	}
-	return q.over
+	return q.taken
 }
 
 func (q *ackQueue) end() {
