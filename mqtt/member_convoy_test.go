@@ -355,3 +355,34 @@ func TestLinkDoesNotWaitForAHookThatSeesPubacks(t *testing.T) {
 		expectAcross(t, back, "1")
 	})
 }
+
+// Whoever learns of a PUBACK may publish next, and must not overtake that message.
+func TestPubackThatWaitsForNoMemberFollowsItsConvoy(t *testing.T) {
+	for name, batch := range map[string][]packets.Packet{
+		"at once":                {qos1(1, "here", ""), qos1(2, "t", "1"), new(packets.Pingreq)},
+		"behind one that waited": {qos1(1, "stored", ""), qos1(2, "t", "1")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMeshWith(t, func(_ string, o *mqtt.Options) {
+					o.TopicDurability = []mqtt.TopicDurability{{Filter: "t", Durability: mqtt.DurabilityNone}}
+				}, "a", "b")
+				offline(t, m.at("a"), durable("offline"), "stored", 1)
+				m.clean("a", "here").Subscribe("here", 0)
+				sub, next := m.clean("b", "sub"), m.clean("a", "next")
+				sub.Subscribe("t", 1)
+				advance(time.Second)
+				resume := sync.OnceFunc(m.disks["a"].stop())
+				defer resume()
+				pub, _ := m.sendAndHold("a", batch...)
+				resume()
+				if c, ok := m.at("a").Client("pub"); !ok || m.at("a").InjectPacket(c, new(packets.Pingreq)) != nil { // which flushes
+					t.Fatal("the publisher is gone")
+				}
+				expectPubacks(t, pub, 0, 0)
+				next.Publish("t", "2", 1, false)
+				expectAcross(t, sub, "1", "2")
+			})
+		})
+	}
+}

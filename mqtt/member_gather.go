@@ -123,6 +123,18 @@ func (r *router) sendAllGathered() {
 	}
 }
 
+// sendUnawaited lets the convoys depart for which no acknowledgement waits, before one can leave: what is published
+// in answer to that must not overtake them.
+func (r *router) sendUnawaited() {
+	for x := r.gathering; x != nil; {
+		next := x.next
+		if x.qos > 0 && x.ride == nil {
+			r.sendGathered(x.to)
+		}
+		x = next
+	}
+}
+
 // linkWriteSize is how many bytes are written to a link without waiting for the convoys of other routers. More
 // would not save a system call below TLS, and outgrow the buffers that the processor has in its cache.
 const linkWriteSize = buffer.Large / 2

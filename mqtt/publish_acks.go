@@ -133,6 +133,9 @@ func (in *inbound) acknowledge(a pendingAck) {
 
 // queueAnswers queues the acknowledgements gathered.
 func (in *inbound) queueAnswers() {
+	if in.gathering != nil {
+		in.sendUnawaited()
+	}
 	if in.riding.ride != nil {
 		in.queueRiding()
 	}
@@ -180,6 +183,7 @@ func (in *inbound) queueBehind(a pendingAck) bool {
 	if in.acks == nil || in.acks.isDone() {
 		return false
 	}
+	in.sendUnawaited()
 	a.ready = true
 	return !in.confirmOrStop() || in.acks.push(a)
 }
