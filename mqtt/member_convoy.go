@@ -182,6 +182,8 @@ func (s *session) dissolveConvoys() {
 // their publisher waits. That may be in the middle of a publication, so it has a router of its own.
 func (v *convoy) store(s *session) {
 	r := router{server: s.server, now: v.came}
+	defer r.flush()
+	defer r.commitRest() // after a panic
 	st := r.begin()
 	for _, m := range v.messages() {
 		pub := publication{router: &r, durability: DurabilityFsync, admitted: true}
@@ -193,7 +195,6 @@ func (v *convoy) store(s *session) {
 	}
 	v.ride.arrive()
 	r.commit(StoreSynced, nil, 0)
-	r.flush()
 }
 
 // nextSeat gives the first message that is left a wait of its own.

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -382,6 +383,55 @@ func TestPubackThatWaitsForNoMemberFollowsItsConvoy(t *testing.T) {
 				expectPubacks(t, pub, 0, 0)
 				next.Publish("t", "2", 1, false)
 				expectAcross(t, sub, "1", "2")
+			})
+		})
+	}
+}
+
+// panickingStore has its next transaction made by fault, once.
+type panickingStore struct {
+	*storage.Store
+	fault chan func(mqtt.StoreTx) mqtt.StoreTx // holds one
+}
+
+func (s panickingStore) Begin() mqtt.StoreTx {
+	select {
+	case fault := <-s.fault:
+		return fault(s.Store.Begin())
+	default:
+		return s.Store.Begin()
+	}
+}
+
+type panickingTx struct{ mqtt.StoreTx }
+
+func (panickingTx) Enqueue(*mqtt.StoredBody, []mqtt.StoredReference) { panic("a store's fault") }
+
+func TestMergeDoesNotWaitForAConvoyWhoseStoreHasPanicked(t *testing.T) {
+	for name, fault := range map[string]func(mqtt.StoreTx) mqtt.StoreTx{
+		"Begin":   func(mqtt.StoreTx) mqtt.StoreTx { panic("a store's fault") },
+		"Enqueue": func(tx mqtt.StoreTx) mqtt.StoreTx { return panickingTx{tx} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				store := panickingStore{newDisk().store(t).(*storage.Store), make(chan func(mqtt.StoreTx) mqtt.StoreTx, 1)}
+				m := planMesh(t, func(_ string, o *mqtt.Options) { o.Store = store }, "a", "b", "c")
+				delete(m.disks, "c") // the others' disks replace that store
+				for _, name := range m.names {
+					m.start(name)
+				}
+				advance(time.Second)
+				m.standIn().Close()
+				pub, release := m.sendAndHold("c", qos1(1, "new", "gathered"))
+				m.wire("a", "c").cut()
+				synctest.Wait()
+				store.fault <- fault
+				release()
+				pub.ReceiveUntilClosed()
+				m.wire("a", "c").mend()
+				m.wire("a", "b").mend()
+				advance(8 * time.Second)
+				m.expectSessionAt("x", "b")
 			})
 		})
 	}

@@ -151,10 +151,7 @@ func (r *router) sendGathered(p *peer) {
 	if x.qos == 0 {
 		x.sendQoS0(r)
 	} else if !x.sendRiding(r) {
-		x.store(p.session)
-		p.session.mu.Lock()
-		p.riders.departed(x.number)
-		p.session.mu.Unlock()
+		x.sendStored()
 	}
 	buffer.GiveBack(x.frames)
 	if x.link.out.pendingHint.Load() >= linkWriteSize {
@@ -206,6 +203,17 @@ func (x *gathering) sendRiding(r *router) bool {
 	s.rideConvoy(riding)
 	x.to.riders.departed(x.number)
 	return true
+}
+
+// sendStored gives it to the member's session. It counts as departed even if the store panics: echoes wait for that.
+func (x *gathering) sendStored() {
+	s := x.to.session
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		x.to.riders.departed(x.number)
+	}()
+	x.store(s)
 }
 
 // appendLocked queues it for the link, whose outbound queue is open and locked.
