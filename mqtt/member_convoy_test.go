@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -435,4 +436,27 @@ func TestMergeDoesNotWaitForAConvoyWhoseStoreHasPanicked(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Readers of a history wait for the commit of each message that it keeps.
+func TestHandlerReadsAKeptMessageThatCameInTheSameConvoy(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMeshWith(t, func(name string, o *mqtt.Options) {
+			if name == "b" {
+				o.MessageHistories = keeping(mqtt.MessageHistory{}).MessageHistories
+			}
+		}, "a", "b")
+		m.clean("b", "sub").Subscribe("s/1", 0)
+		var kept atomic.Int32
+		if _, err := m.at("b").SubscribeFunc("read", func(*packets.Publish) {
+			m.at("b").ReadMessageHistory(t.Context(), mqtt.HistoryQuery{Filter: "s/#"}, func(*mqtt.HistoryMessage) bool { return kept.Add(1) > 0 })
+		}); err != nil {
+			t.Fatal(err)
+		}
+		advance(time.Minute)
+		m.clean("a", "pub").Send(qos1(1, "s/1", "1"), qos1(2, "read", ""))
+		if advance(time.Second); kept.Load() != 1 {
+			t.Errorf("%d messages were read", kept.Load())
+		}
+	})
 }

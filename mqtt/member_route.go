@@ -164,7 +164,8 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 	return nil
 }
 
-// owe is inbound.accept for a message that leaves the router's transaction open for the next.
+// owe is inbound.accept for a message that leaves the router's transaction open for the next. One that a history
+// keeps does not: all who read a history wait for its commit, also handlers of later messages on this goroutine.
 func (x *intake) owe(in *inbound, pub *publication) {
 	if x.owed++; x.owed == 1 || pub.durability < x.durability {
 		x.durability = pub.durability
