@@ -199,16 +199,11 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	var will *delayedWill
 	if from.Will != nil {
 		delay := s.willDelay(from.Will, false)
-		due := since + instant(delay)
-		c := sess.offlineClient()
+		will = sess.offlineWill(from.Will, from.Listener, from.Remote, since+instant(delay))
 		if interrupted || delay == 0 { // without a delay it would have been published before
-			due = max(due, s.clock.after(s.options.WillRestartDelay))
-			c.ending = ErrInterrupted // it may return, and withdraws the Will then
+			will.due = max(will.due, s.clock.after(s.options.WillRestartDelay))
+			will.client.ending = ErrInterrupted // it may return, and withdraws the Will then
 		}
-		c.listener = from.Listener
-		c.SetValue(remoteKey{}, from.Remote)
-		c.will.Store(from.Will)
-		will = &delayedWill{client: c, will: from.Will, due: max(1, due)}
 	}
 	s.stats.offline.Add(1)
 	sess.offlineCounted = true

@@ -69,7 +69,8 @@ type Members struct {
 	ready  chan struct{}
 	wake   chan struct{} // holds one: the server may be ready
 
-	refuses   atomic.Bool  // see MembersOptions.RefuseWhileAway
+	refuses   atomic.Bool // see MembersOptions.RefuseWhileAway
+	leaves    atomic.Bool
 	inLedgers atomic.Int64 // see maximumInLedgers
 
 	durability Durability // of links, which carry the messages of all listeners

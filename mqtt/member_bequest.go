@@ -25,10 +25,14 @@ type bequest struct {
 	Had []byte `json:"had,omitempty"` // identities
 
 	// Only in the last part.
-	Bequest  uint64   `json:"bequest,omitempty"`  // tells it from other bequests; a new link brings it again
-	HeardAt  int64    `json:"heard_at,omitempty"` // the client's last packet, in microseconds since 1970
-	Received []uint16 `json:"received,omitempty"` // of its PUBLISHes that wait for PUBREL
-	Flows    []*flow  `json:"flows,omitempty"`
+	Bequest  uint64          `json:"bequest,omitempty"`  // tells it from other bequests; a new link brings it again
+	HeardAt  int64           `json:"heard_at,omitempty"` // the client's last packet, in microseconds since 1970
+	Received []uint16        `json:"received,omitempty"` // of its PUBLISHes that wait for PUBREL
+	Flows    []*flow         `json:"flows,omitempty"`
+	Will     *bequeathedWill `json:"will,omitempty"`
+	// Subscribes has the CONNECT wait for the parcel with the subscriptions, too. That comes soon from a member
+	// that leaves, and behind the messages that must be first.
+	Subscribes bool `json:"subscribes,omitempty"`
 }
 
 // bequests is what a link has for them. It is guarded by Members.mu.
@@ -92,21 +96,21 @@ func (l *link) allRuled() bool {
 func (l *link) bequeath(d *doubt) bool {
 	m := l.members
 	m.mu.Lock()
-	goesOn, owedSince := m.merging[d.ClientID] == d, d.owedSince
+	goesOn, owedSince, number := m.merging[d.ClientID] == d, d.owedSince, d.Bequest
 	m.mu.Unlock()
 	if sess := m.server.registry.find(d.ClientID); sess != nil && goesOn {
 		x := sess.bequest(d, m.server.clock.now()-owedSince >= instant(bequestPatience))
 		if x == nil {
 			return false
 		}
-		for ; len(x.Had) > bequestPart; x.Had = x.Had[bequestPart:] {
+		for x.Bequest = number; len(x.Had) > bequestPart; x.Had = x.Had[bequestPart:] {
 			l.sendBequest(&bequest{address: x.address, Had: x.Had[:bequestPart]})
 		}
 		l.sendBequest(x)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if d.owedSince == owedSince {
+	if d.Bequest == number {
 		d.bequeathedOn = l
 		signal(l.merges)
 	}
@@ -125,7 +129,7 @@ func (s *session) bequest(d *doubt, late bool) *bequest {
 	if s.client != nil {
 		return nil
 	}
-	x := &bequest{Bequest: d.Bequest, Flows: s.unfinishedFlows()}
+	x := &bequest{Flows: s.unfinishedFlows()}
 	for packetID, r := range s.received {
 		switch {
 		case r.over:
@@ -135,6 +139,7 @@ func (s *session) bequest(d *doubt, late bool) *bequest {
 			return nil
 		}
 	}
+	x.Will, x.Subscribes = s.bequeathWill(d), d.Leaves && s.subscriptions.len() > 0
 	own := s.openLedger(false)
 	x.address, x.HeardAt = d.Heir.addressFor(s.username), microsecondsOf(s.server.clock.wall(own.heardAt))
 	for id := range own.had {
@@ -163,8 +168,11 @@ func (l *link) bequestCame(b []byte, isPart bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l.bequests.noteCame(x.ClientID)
+	if !x.Subscribes {
+		l.bequests.noteCame(x.ClientID)
+	}
 	if d := m.merging[x.ClientID]; d != nil { // its own heir must know, too
+		d.Bequest = x.Bequest
 		if p := m.byName[d.Member]; p != nil && p.link != nil {
 			p.link.oweBequest(d)
 		}
@@ -195,10 +203,15 @@ func (s *session) accept(x *bequest) {
 		}
 		s.replaceFlows(x.Flows)
 		s.replaceReceived(nil)
+		if s.will == nil {
+			s.takeWill(x.Will)
+		}
 	default:
+		own.heardAt = max(own.heardAt, heardAt)
 		s.dismiss()
 		s.replaceFlows(x.Flows)
 		s.replaceReceived(x.Received)
+		s.takeWill(x.Will)
 	}
 }
 

@@ -24,11 +24,13 @@ const (
 type doubt struct {
 	Member   string `json:"member"`
 	ClientID string `json:"client_id"`
-	Since    int64  `json:"since,omitempty"` // when the session was made, in microseconds since 1970; 0: unknown
+	Since    int64  `json:"since,omitempty"`  // when the session was made, in microseconds since 1970; 0: unknown
+	Leaves   bool   `json:"leaves,omitempty"` // this member does: the other is to make an heir
 	// Heir is the member's session; nil before the ruling.
-	Heir    *sessionFacts `json:"heir,omitempty"`
-	Merges  bool          `json:"merges,omitempty"`  // the session is being merged into that
-	Bequest uint64        `json:"bequest,omitempty"` // its number
+	Heir    *sessionFacts   `json:"heir,omitempty"`
+	Merges  bool            `json:"merges,omitempty"`  // the session is being merged into that
+	Bequest uint64          `json:"bequest,omitempty"` // its number
+	Will    *bequeathedWill `json:"will,omitempty"`
 	// Awaits are the third members whose messages are all that the merge still has to move.
 	Awaits []string `json:"awaits,omitempty"`
 
@@ -52,6 +54,7 @@ type sessionFacts struct {
 	// Only in a doubt.
 	Since        int64        `json:"since,omitempty"`
 	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
+	Leaves       bool         `json:"leaves,omitempty"`
 }
 
 func (s *session) facts() *sessionFacts {
@@ -254,6 +257,14 @@ func (l *link) sayDoubt(d *doubt, facts *sessionFacts) {
 func factsCame(b []byte, yes bool, handle func(*sessionFacts, bool)) {
 	if facts := new(sessionFacts); json.Unmarshal(b, facts) == nil {
 		handle(facts, yes)
+	}
+}
+
+func (l *link) doubtCame(theirs *sessionFacts, clean bool) {
+	if theirs.Leaves && theirs.Expiry > 0 {
+		l.takeOn(theirs)
+	} else {
+		l.judge(theirs, clean)
 	}
 }
 

@@ -37,6 +37,12 @@ const maximumFlowBytes = 2 * maximumInflightBytes
 
 // unfinishedFlows returns those of a session without a client. s.mu is held; it may be released for a moment.
 func (s *session) unfinishedFlows() (all []*flow) {
+	if s.ledger.hasFlows() { // as an heir: the client has none of its own
+		for _, f := range s.ledger.flows {
+			all = append(all, &flow{Turn: f.Turn, PacketID: f.PacketID, Message: f.Message})
+		}
+		return all
+	}
 	var size int64
 	add := func(d *delivery, packetID uint16, received bool) {
 		if d.qos < 2 {

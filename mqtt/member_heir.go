@@ -87,7 +87,7 @@ func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *s
 // factsFor returns what a doubt says about its session.
 func (s *session) factsFor(d *doubt) *sessionFacts {
 	facts := s.facts()
-	facts.Since, facts.Unsubscribed = d.Since, maps.Clone(d.of(facts.Owner).Unsubscribed)
+	facts.Since, facts.Leaves, facts.Unsubscribed = d.Since, d.Leaves, maps.Clone(d.of(facts.Owner).Unsubscribed)
 	maps.DeleteFunc(facts.Unsubscribed, func(filter string, _ int64) bool { return s.subscriptionTo(filter) != nil })
 	return facts
 }

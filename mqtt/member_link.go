@@ -266,7 +266,7 @@ func (l *link) control(pk *packets.Publish) error {
 	case topicAnswer:
 		return l.answered(yes)
 	case topicDoubt:
-		factsCame(rest, yes, l.judge)
+		factsCame(rest, yes, l.doubtCame)
 	case topicRuling:
 		factsCame(rest, yes, l.ruled)
 	case topicBequest:

@@ -120,6 +120,9 @@ func (l *link) unpack(in *inbound, pub *publication) {
 		if sess != nil {
 			sess.adopt(x.Subscriptions, ended, in.changes(""))
 		}
+		m.mu.Lock()
+		l.bequests.noteCame(x.ClientID)
+		m.mu.Unlock()
 	case sess == nil:
 		in.traffic.matched++
 		pub.countDropped(DropSessionEnded, nil)

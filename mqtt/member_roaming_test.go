@@ -18,16 +18,26 @@ func TestRandomHistoriesOfMembersWithRoamingClients(t *testing.T) {
 		seeds = 100
 	}
 	for seed := range seeds {
-		for name, refuses := range map[string]bool{"stand-ins": false, "refusals": true} {
+		for name, tc := range map[string]roaming{
+			"stand-ins": {trouble: (*meshHistory).loseMembers, standIns: true},
+			"refusals":  {trouble: func(h *meshHistory, rnd *rand.Rand) { h.makeTrouble(rnd, 40*time.Second) }, refuses: true},
+			"leaving":   {trouble: (*meshHistory).leaveOneByOne},
+		} {
 			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
-				inMesh(t, func(t *testing.T) { runRoamingHistory(t, rand.New(rand.NewPCG(seed, 1)), refuses) })
+				inMesh(t, func(t *testing.T) { tc.run(t, rand.New(rand.NewPCG(seed, 1))) })
 			})
 		}
 	}
 }
 
-func runRoamingHistory(t *testing.T, rnd *rand.Rand, refuses bool) {
-	options := func(_ string, o *mqtt.Options) { o.Members.RefuseWhileAway = refuses }
+type roaming struct {
+	trouble  func(*meshHistory, *rand.Rand)
+	refuses  bool
+	standIns bool // each client gets at least one; else none does
+}
+
+func (tc roaming) run(t *testing.T, rnd *rand.Rand) {
+	options := func(_ string, o *mqtt.Options) { o.Members.RefuseWhileAway = tc.refuses }
 	h := &meshHistory{mesh: newMeshWith(t, options, "a", "b", "c"), over: make(chan struct{})}
 	var roamers []*roamer
 	h.silent.Store(true)
@@ -41,11 +51,7 @@ func runRoamingHistory(t *testing.T, rnd *rand.Rand, refuses bool) {
 	}
 	advance(2 * time.Second)
 	h.silent.Store(false)
-	if refuses {
-		h.makeTrouble(rnd, 40*time.Second)
-	} else {
-		h.loseMembers(rnd)
-	}
+	tc.trouble(h, rnd)
 	h.silent.Store(true)
 	advance(20 * time.Second)
 	h.expectNoLedgers()
@@ -53,7 +59,7 @@ func runRoamingHistory(t *testing.T, rnd *rand.Rand, refuses bool) {
 	close(h.over)
 	h.clients.Wait()
 	for _, from := range roamers {
-		if len(from.pub.unfinished) > 0 || from.pub.sent.Load() < 20 || refuses != (from.sessions == 1) {
+		if len(from.pub.unfinished) > 0 || from.pub.sent.Load() < 20 || tc.standIns != (from.sessions > 1) {
 			t.Errorf("%s has sent %d, of which %d are unfinished, in %d sessions", from.pub.member, from.pub.sent.Load(), len(from.pub.unfinished), from.sessions)
 		}
 		for _, to := range roamers {
@@ -65,9 +71,7 @@ func runRoamingHistory(t *testing.T, rnd *rand.Rand, refuses bool) {
 // loseMembers kills each member once. While it is being merged with, the other two may crash.
 func (h *meshHistory) loseMembers(rnd *rand.Rand) {
 	some := func(most time.Duration) time.Duration { return time.Duration(rnd.Int64N(int64(most))) }
-	for _, pair := range [][2]string{{"a", "b"}, {"a", "c"}, {"b", "c"}} {
-		h.wire(pair[0], pair[1]).slow(some(100 * time.Millisecond))
-	}
+	h.slowWires(rnd)
 	for _, i := range rnd.Perm(3) {
 		h.kill(h.names[i])
 		advance(4*time.Second + some(4*time.Second))
@@ -76,6 +80,27 @@ func (h *meshHistory) loseMembers(rnd *rand.Rand) {
 			h.crash(h.names[(i+1+rnd.IntN(2))%3])
 		}
 		advance(20 * time.Second)
+	}
+}
+
+// leaveOneByOne ends with one member.
+func (h *meshHistory) leaveOneByOne(rnd *rand.Rand) {
+	h.slowWires(rnd)
+	for range 2 {
+		name := h.names[rnd.IntN(len(h.names))]
+		advance(time.Duration(1000+rnd.IntN(1000)) * time.Millisecond)
+		h.leave(name)
+		advance(10 * time.Second)
+		h.silent.Store(true)
+		advance(2 * time.Second)
+		h.remove(name)
+		h.silent.Store(false)
+	}
+}
+
+func (h *meshHistory) slowWires(rnd *rand.Rand) {
+	for _, w := range []*wire{h.wire("a", "b"), h.wire("a", "c"), h.wire("b", "c")} {
+		w.slow(time.Duration(rnd.IntN(100)) * time.Millisecond)
 	}
 }
 
@@ -93,7 +118,7 @@ type roamer struct {
 
 func (r *roamer) roam(h *meshHistory) {
 	for turn := 0; ; turn++ {
-		if c, ack := h.connect(h.names[(r.pub.number+turn)%3], "at "+r.pub.member); ack != nil {
+		if c, ack := h.connect([]string{"a", "b", "c"}[(r.pub.number+turn)%3], "at "+r.pub.member); ack != nil {
 			if turn = -1; !ack.SessionPresent {
 				r.forget()
 			}

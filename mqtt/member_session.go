@@ -85,11 +85,19 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	if x.owner != nil {
 		return x, &elsewhere{x.owner.name, bytes.Clone(in.buf)}
 	}
-	if x.unanswered != 0 && m.refuses.Load() && (!pk.CleanStart || in.server.sessionExpiry(c, pk) > 0) {
-		return x, protocolErrorf(packets.ErrServerUnavailable, "a member that may have the session of this client identifier is away")
-	}
 	m.endLingering(x)
-	return x, nil
+	return x, m.mayMake(x, !pk.CleanStart, in.server.sessionExpiry(c, pk) > 0)
+}
+
+// mayMake returns why a client whose claim has found no session gets none, nil if it does.
+func (m *Members) mayMake(x *claim, resumes, durable bool) error {
+	switch {
+	case durable && m.leaves.Load():
+		return protocolErrorf(packets.ErrServerUnavailable, "this member is leaving: connect to another one")
+	case (durable || resumes) && x.unanswered != 0 && m.refuses.Load():
+		return protocolErrorf(packets.ErrServerUnavailable, "a member that may have the session of this client identifier is away")
+	}
+	return nil
 }
 
 // liveSession returns the session of a ClientID, nil if there is none or it is about to end or to be merged.

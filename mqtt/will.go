@@ -20,6 +20,15 @@ type delayedWill struct {
 	due    instant
 }
 
+// offlineWill is that of a connection which this run has not had.
+func (s *session) offlineWill(will *packets.Will, listener string, remote Remote, due instant) *delayedWill {
+	c := s.offlineClient()
+	c.listener = listener
+	c.SetValue(remoteKey{}, remote)
+	c.will.Store(will)
+	return &delayedWill{client: c, will: will, due: max(1, due)}
+}
+
 // leave takes c, whose connection is over, from its session. The results are detach's.
 func (c *Client) leave(sess *session) (held, ends bool) {
 	c.handling.Lock()

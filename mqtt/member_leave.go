@@ -1,0 +1,147 @@
+package mqtt
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// A member that leaves treats each of its durable sessions as a stand-in. Its doubt asks another member to make an
+// heir, and the merge does the rest.
+
+const (
+	// leaveBatch is how many sessions move at a time. Their clients wait for that, and what is published meanwhile
+	// may come out of order.
+	leaveBatch = 256
+	// leaveRound is the pause before the sessions that are still here are offered to the next member.
+	leaveRound = time.Second
+)
+
+// Leave begins to move all durable sessions to the other members, with their subscriptions and messages. Their
+// clients are disconnected once. From now on a client that would get a new durable session here is refused. The member
+// may be stopped and removed when Leaving counts no session, and Status shows nothing waiting or unanswered.
+// A restart ends leaving; moves that have begun go on. Calling it twice is harmless.
+func (m *Members) Leave() error {
+	if len(*m.peers.Load()) == 0 {
+		return fmt.Errorf("leave: %w: there is no other one", ErrMemberAway)
+	}
+	if name := m.anyUnlinked(); name != "" && !m.leaves.Load() {
+		return fmt.Errorf("leave: %w: wait until %s is linked, or remove it", ErrMemberAway, name)
+	}
+	if !m.leaves.Swap(true) {
+		m.server.log.Info("leaving: the durable sessions move to the other members")
+		m.server.spawn(m.moveSessions)
+	}
+	return nil
+}
+
+// Leaving reports whether Leave was called, and then how many durable sessions of clients are still here. For that
+// it looks at all sessions.
+func (m *Members) Leaving() (leaving bool, sessions int) {
+	if !m.leaves.Load() {
+		return false, 0
+	}
+	return true, len(m.durableSessions())
+}
+
+func (m *Members) durableSessions() (all []*session) {
+	m.server.registry.each(func(sess *session) bool {
+		if sess.peer == nil && sess.collector == nil && sess.durable() {
+			all = append(all, sess)
+		}
+		return true
+	})
+	return all
+}
+
+// moveSessions ends with the server: a client may still make its session durable.
+func (m *Members) moveSessions() {
+	for round := uint64(0); ; round++ {
+		for batch := range slices.Chunk(m.durableSessions(), leaveBatch) {
+			offered := m.offer(batch, round)
+			for slices.ContainsFunc(offered, func(d *doubt) bool { return m.isInDoubt(d.ClientID) }) {
+				if !m.server.wait(mergePause) {
+					return
+				}
+			}
+		}
+		if !m.server.wait(leaveRound) {
+			return
+		}
+	}
+}
+
+// offer makes the doubts that begin to move sessions, unless those have one. They are stored before they are told: an
+// heir that no doubt leads to would be a second session for good.
+func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
+	peers, changes := *m.peers.Load(), new(storeChanges)
+	for _, sess := range batch {
+		if len(peers) == 0 || m.liveSession(sess.clientID) != sess || m.isInDoubt(sess.clientID) {
+			continue
+		}
+		to := peers[(commonHash(sess.clientID)+round)%uint64(len(peers))]
+		d := &doubt{Member: to.name, ClientID: sess.clientID, Leaves: true, deeds: deeds{Owner: sess.owner()}, stored: sess.backlog != nil}
+		m.mu.Lock()
+		m.storeDoubt(d, changes)
+		m.mu.Unlock()
+		offered = append(offered, d)
+	}
+	stored := m.server.options.Store == nil || m.server.await(changes, DurabilityFsync) == nil
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, d := range offered {
+		p := m.byName[d.Member]
+		if p == nil || !stored {
+			m.unstoreDoubt(d)
+		} else if p.doubts.get(d.ClientID) == nil {
+			if p.doubts.untold[d.ClientID] = d; p.link != nil {
+				signal(p.link.wake)
+			}
+		}
+	}
+	return offered
+}
+
+// takeOn judges the doubt of a member that leaves, when an heir is in the store. If none can be made, the ruling says
+// that there is no session here, and the member tries another one.
+func (l *link) takeOn(theirs *sessionFacts) {
+	m, s, changes := l.members, l.members.server, new(storeChanges)
+	sess, made := m.liveSession(theirs.ClientID), false
+	if sess == nil && !m.leaves.Load() && !s.memoryTight.Load() && (s.options.Store == nil || !s.storeRefuses()) {
+		sess, made = l.makeHeir(theirs, changes), true
+	}
+	s.spawn(func() {
+		if sess != nil && sess.backlog != nil {
+			sess.mu.Lock()
+			sess.save(changes)
+			sess.unlock()
+			if s.await(changes, DurabilityFsync) != nil && made {
+				s.deleteSession(sess, errSessionElsewhere)
+			}
+		}
+		l.judge(theirs, false)
+		l.client.flush()
+	})
+}
+
+// makeHeir returns nil if the ClientID has a session.
+func (l *link) makeHeir(theirs *sessionFacts, changes *storeChanges) *session {
+	m, s := l.members, l.members.server
+	var b *backlog
+	if s.options.Store != nil {
+		s.eraseAgain(theirs.ClientID, changes)
+		b = newBacklog(s.sessions.Add(1))
+		b.disconnectedAt = s.lastSeen()
+	}
+	m.mu.Lock()
+	l.bequests.expect(theirs.ClientID) // before a client can find it
+	m.mu.Unlock()
+	sess := s.restoreOffline(&StoredClient{ClientID: theirs.ClientID, Username: theirs.Owner, SessionExpiryInterval: theirs.Expiry}, b, false)
+	if sess != nil {
+		sess.mu.Lock()
+		sess.openLedger(true).heardAt = math.MinInt64
+		sess.unlock()
+	}
+	return sess
+}

@@ -1,0 +1,186 @@
+package mqtt_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+func (m *mesh) leave(name string) {
+	m.t.Helper()
+	if err := m.at(name).Members().Leave(); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// remove stops and removes a member that has left.
+func (m *mesh) remove(name string) {
+	m.t.Helper()
+	if leaving, sessions := m.at(name).Members().Leaving(); !leaving || sessions > 0 {
+		m.t.Fatalf("leaving: %t, with %d sessions", leaving, sessions)
+	}
+	m.kill(name)
+	m.names = slices.DeleteFunc(m.names, func(other string) bool { return other == name })
+	for _, other := range m.names {
+		if err := m.at(other).Members().Remove(name); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+}
+
+func TestMemberLeavesWithAllSessions(t *testing.T) {
+	for name, tc := range map[string]struct {
+		sessions int
+		trouble  func(*mesh)
+	}{
+		"more than a batch": {300, func(*mesh) {}},
+		"it restarts":       {10, func(m *mesh) { m.crash("c"); advance(time.Second); m.leave("c") }},
+		"another restarts":  {10, func(m *mesh) { m.crash("a") }},
+		"a link is cut":     {10, func(m *mesh) { m.wire("a", "c").cut(); advance(20 * time.Second); m.wire("a", "c").mend() }},
+	} {
+		for at := range min(8, 300/tc.sessions) {
+			t.Run(fmt.Sprint(name, at), func(t *testing.T) {
+				inMesh(t, func(t *testing.T) {
+					m := newMesh(t, "a", "b", "c")
+					connect := func(i int) *packets.Connect {
+						pk := durable(fmt.Sprint("x", i))
+						pk.Username = "owner"
+						return pk
+					}
+					for i := range tc.sessions {
+						offline(t, m.at("c"), connect(i), "t", 2)
+					}
+					publish(t, m.at("a"), "t", "queued", 2, false)
+					m.wire("a", "c").slow(50 * time.Millisecond)
+					m.leave("c")
+					advance(time.Duration(at) * 70 * time.Millisecond)
+					publish(t, m.at("b"), "t", "meanwhile", 2, false)
+					tc.trouble(m)
+					advance(10 * time.Second)
+					m.remove("c")
+					m.crash("a")
+					advance(time.Second)
+					publish(t, m.at("b"), "t", "afterwards", 2, false)
+					for i := range tc.sessions {
+						c := mqtttest.Dial(t, m.at("b"), connect(i))
+						got := make(map[string]bool)
+						for _, pk := range receive(c, 3) {
+							got[string(pk.Payload)] = true
+						}
+						if c.Close(); len(got) != 3 {
+							t.Fatalf("session %d has got %v", i, got)
+						}
+					}
+					if ack := mqtttest.DialRefused(t, m.at("a"), durable("x0")).Connack; ack.Code != packets.ErrNotAuthorized {
+						t.Errorf("without the owner's name: %+v", ack)
+					}
+				})
+			})
+		}
+	}
+}
+
+// The client comes back at once and subscribes again: what had waited still comes first.
+func TestClientOfALeavingMemberGoesOn(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		one := durable("x")
+		one.Properties.ReceiveMaximum = 1
+		c := mqtttest.Dial(t, m.at("b"), one)
+		c.Subscribe("t", 2)
+		publish(t, m.at("a"), "t", "in flight", 2, false)
+		publish(t, m.at("a"), "t", "queued", 2, false)
+		id := mqtttest.Expect[*packets.Publish](c).PacketID
+		m.wire("a", "b").slow(50 * time.Millisecond)
+		m.leave("b")
+		c.ExpectDisconnect(packets.ErrSessionTakenOver)
+		if c = m.durable("a", "x"); !c.Connack.SessionPresent {
+			t.Fatalf("%+v", c.Connack)
+		}
+		publish(t, m.at("a"), "t", "new", 2, false)
+		expectFlow(t, c, id, "in flight")
+		expectOnly(t, c, "queued", "new")
+		m.expectSessionAt("x", "a")
+	})
+}
+
+func TestLeavingMemberTakesNoDurableSession(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b", "c")
+		m.wire("a", "c").cut()
+		advance(time.Second)
+		if err := m.at("c").Members().Leave(); !errors.Is(err, mqtt.ErrMemberAway) {
+			t.Errorf("without a link: %v", err)
+		}
+		if leaving, _ := m.at("c").Members().Leaving(); leaving {
+			t.Error("it leaves all the same")
+		}
+		m.wire("a", "c").mend()
+		for i := range 6 {
+			offline(t, m.at("c"), durable(fmt.Sprint("x", i)), "t", 1)
+		}
+		clean := m.clean("c", "clean")
+		m.leave("b")
+		m.leave("c")
+		advance(5 * time.Second)
+		for i := range 6 {
+			m.expectSessionAt(fmt.Sprint("x", i), "a")
+		}
+		if ack := mqtttest.DialRefused(t, m.at("c"), durable("new")).Connack; ack.Code != packets.ErrServerUnavailable {
+			t.Errorf("%+v", ack)
+		}
+		if ack := m.durable("c", "x0").Connack; !ack.SessionPresent {
+			t.Errorf("%+v", ack)
+		}
+		clean.Ping()
+	})
+}
+
+func TestSessionStaysWhileNoMemberCanStoreIt(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		c := m.durable("b", "x")
+		c.Subscribe("t", 1)
+		resume := m.disks["a"].stop()
+		m.leave("b")
+		advance(10 * time.Second)
+		if _, sessions := m.at("b").Members().Leaving(); sessions != 1 {
+			t.Errorf("%d sessions", sessions)
+		}
+		c.Ping()
+		resume()
+		m.expectSessionAt("x", "a")
+	})
+}
+
+func TestDelayedWillMovesWithItsSession(t *testing.T) {
+	for name, returns := range map[string]bool{"the client returns": true, "it does not": false} {
+		t.Run(name, func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m := newMesh(t, "a", "b")
+				watcher, pk := m.clean("a", "watcher"), durable("x")
+				watcher.Subscribe("will", 1)
+				pk.WillFlag, pk.Will = true, packets.Will{Topic: "will", Payload: []byte("gone"), Properties: packets.Properties{WillDelayInterval: 30}}
+				mqtttest.Dial(t, m.at("b"), pk)
+				m.leave("b")
+				advance(25 * time.Second)
+				m.remove("b")
+				expectAcross(t, watcher)
+				if returns {
+					m.durable("a", "x")
+					advance(time.Minute)
+					expectAcross(t, watcher)
+				} else {
+					advance(5 * time.Second)
+					expectAcross(t, watcher, "gone")
+				}
+			})
+		})
+	}
+}
