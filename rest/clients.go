@@ -147,7 +147,7 @@ type listClientsInput struct {
 	ClientSelection
 	Sort string `query:"sort" enum:"client_id,connected_at,queued,dropped,delivery_time" doc:"Without it the order is arbitrary but stable, and pages are cheap whatever the number of sessions. Counts and times sort the largest first: delivery_time begins with the slowest subscriber."`
 
-	AllMembers bool `query:"all_members" doc:"List the clients of all members that share the load, one member after another. A sort holds within each member, and only the first page has a total."`
+	AllMembers bool `query:"all_members" doc:"List the clients of all members that share the load; without a sort, one member after another. Only the first page has a total."`
 }
 
 // orders are the values of sort.
@@ -243,7 +243,7 @@ func (h *Handler) listClients(ctx context.Context, in *listClientsInput) (*body[
 	}
 	if in.AllMembers {
 		if others := h.otherMembers(ctx); len(others) > 0 {
-			return answer(h.listClientsOfAll(ctx, in, others)), nil
+			return h.listClientsOfAll(ctx, in, others)
 		}
 	}
 	q.Order = orders[in.Sort]

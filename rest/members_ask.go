@@ -51,7 +51,7 @@ func (h *Handler) askMember(w *response, r *http.Request, who *identity) {
 	case errors.Is(err, ErrNoMember):
 		h.refuse(w, r, &refusal{http.StatusNotFound, err.Error()})
 	default:
-		h.refuse(w, r, &refusal{http.StatusBadGateway, omission{member, err.Error()}.text()})
+		h.refuse(w, r, &refusal{http.StatusBadGateway, omission{Member: member, Reason: err.Error()}.text()})
 	}
 }
 

@@ -1,12 +1,13 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net/url"
-	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -42,46 +43,36 @@ func (h *Handler) problemOfClient(ctx context.Context, clientID string, err erro
 	return huma.Error404NotFound("its session is at member " + found.Body.Member + ": make changes at that member's own management API")
 }
 
-// listClientsOfAll lists one member after another. Its cursor is the name of a member, a slash, and that
-// member's cursor.
-func (h *Handler) listClientsOfAll(ctx context.Context, in *listClientsInput, others []string) clientPage {
-	first, cursor, _ := strings.Cut(in.Cursor, "/") //arch:ok a cursor
-	asked := slices.DeleteFunc(append(others, h.ownName()), func(name string) bool { return name < first })
-	slices.Sort(asked)
-	out := clientPage{Clients: []clientView{}}
-	if cursor != "" {
-		if i := slices.IndexFunc(asked, func(name string) bool { return name > first }); i >= 0 {
-			out.Next = asked[i] + "/"
-		}
-		asked = []string{first}
-	}
-	var pages []part[clientPage]
-	pages, out.Partial = gather[clientPage](ctx, h, asked, "/clients?"+url.Values{
-		"cursor": {cursor}, "limit": {strconv.Itoa(in.Limit)}, "sort": {in.Sort}, "search": {in.Search},
-		"username": {in.Username}, "listener": {in.Listener}, "address": {in.Address}, "connected": {in.Connected},
-	}.Encode())
-	if in.Sort != "" && in.Cursor == "" {
-		out.Total = new(totalOf(pages))
-	}
-	for _, p := range pages {
-		if len(out.Clients)+len(p.body.Clients) > in.Limit {
-			out.Next = p.member + "/"
-			break
-		}
-		out.Clients = append(out.Clients, p.body.Clients...)
-		if p.body.Next != "" {
-			out.Next = p.member + "/" + p.body.Next
-			break
-		}
-	}
-	return out
+func (p clientPage) list() listPage[clientView] {
+	return listPage[clientView]{entries: p.Clients, next: p.Next, total: p.Total}
 }
 
-func totalOf(pages []part[clientPage]) (total int) {
-	for _, p := range pages {
-		if p.body.Total != nil {
-			total += *p.body.Total
+func (h *Handler) listClientsOfAll(ctx context.Context, in *listClientsInput, others []string) (*body[clientPage], error) {
+	l := listing[clientPage, clientView]{PageInput: in.PageInput, path: "/clients", query: url.Values{
+		"sort": {in.Sort}, "search": {in.Search}, "username": {in.Username}, "listener": {in.Listener}, "address": {in.Address}, "connected": {in.Connected},
+	}}
+	if in.Sort != "" {
+		l.compare = func(a, b clientView) int {
+			return cmp.Or(cmp.Compare(a.rank(orders[in.Sort]), b.rank(orders[in.Sort])), strings.Compare(a.ClientID, b.ClientID))
 		}
 	}
-	return total
+	p, err := l.ofAll(ctx, h, others)
+	return answer(clientPage{Clients: p.entries, Next: p.next, Total: p.total, Partial: p.partial}), err
+}
+
+// rank is the place of a client in an order, as its own member finds it.
+func (c *clientView) rank(order mqtt.SessionOrder) int64 {
+	switch {
+	case order == mqtt.SessionsByConnectedAt && c.ConnectedAt == nil:
+		return math.MaxInt64
+	case order == mqtt.SessionsByConnectedAt:
+		return c.ConnectedAt.UnixNano() //arch:ok it puts them in order
+	case order == mqtt.SessionsByQueued:
+		return -int64(c.Queued)
+	case order == mqtt.SessionsByDropped:
+		return -c.Dropped
+	case order == mqtt.SessionsByDeliveryTime:
+		return -int64(c.DeliverySeconds * float64(time.Second))
+	}
+	return 0
 }

@@ -20,6 +20,7 @@ var errMemberSilent = errors.New("it does not answer")
 type omission struct {
 	Member string `json:"member"`
 	Reason string `json:"reason"`
+	status int    // of its answer; 0: there is none
 }
 
 func (o omission) text() string { return "member " + o.Member + ": " + o.Reason }
@@ -72,12 +73,17 @@ type part[T any] struct {
 // gather asks members at once, and returns their answers in the same order. One that says 404 has no part,
 // and is not missing.
 func gather[T any](ctx context.Context, h *Handler, members []string, uri string) (parts []part[T], missing []omission) {
+	return gatherEach[T](ctx, h, members, func(string) string { return uri })
+}
+
+// gatherEach is gather with a question for each member.
+func gatherEach[T any](ctx context.Context, h *Handler, members []string, uriFor func(member string) string) (parts []part[T], missing []omission) {
 	ctx, cancel := context.WithTimeout(ctx, memberPatience)
 	defer cancel()
 	replies, errs := make([]memberReply, len(members)), make([]error, len(members))
 	var asking sync.WaitGroup
 	for i, member := range members {
-		asking.Go(func() { errs[i] = h.askAlone(ctx, member, uri, &replies[i]) })
+		asking.Go(func() { errs[i] = h.askAlone(ctx, member, uriFor(member), &replies[i]) })
 	}
 	asking.Wait()
 	for i, err := range errs {
@@ -88,7 +94,7 @@ func gather[T any](ctx context.Context, h *Handler, members []string, uri string
 		if err == nil {
 			parts = append(parts, p)
 		} else if replies[i].status != http.StatusNotFound {
-			missing = append(missing, omission{p.member, err.Error()})
+			missing = append(missing, omission{Member: p.member, Reason: err.Error(), status: replies[i].status})
 		}
 	}
 	return parts, missing

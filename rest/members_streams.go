@@ -80,7 +80,7 @@ func (h *Handler) streamAt(ctx context.Context, member string, r *relay, ready f
 
 // omit tells the reader what the stream lacks.
 func (f *feed) omit(member, reason string) {
-	f.offer("partial", omission{member, reason}, 128+len(reason))
+	f.offer("partial", omission{Member: member, Reason: reason}, 128+len(reason))
 }
 
 // traceOthers has the other members trace, too.

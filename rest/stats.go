@@ -54,6 +54,13 @@ type statsView struct {
 	MemoryBytes int64 `json:"memory_bytes"`
 	Goroutines  int64 `json:"goroutines"`
 	Panics      int64 `json:"panics"`
+
+	Members []string   `json:"members,omitempty" nullable:"false" doc:"With all_members: those whose figures are summed, beginning with the one that answers."`
+	Partial []omission `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+}
+
+type statsInput struct {
+	AllMembers bool `query:"all_members" doc:"Sum the figures of all members that share the load. The version, the times and the retained messages are those of the member that answers."`
 }
 
 // deliveriesView says what became of deliveries: matched + restored = completed +
@@ -110,9 +117,14 @@ type seriesInput struct {
 func (h *Handler) statsOperations(a huma.API) {
 	register(a, operation{
 		id: "getStats", method: http.MethodGet, path: "/stats", scope: ScopeInspect, tag: "stats", summary: "Get the current statistics",
-	}, func(context.Context, *struct{}) (*body[statsView], error) {
+	}, func(ctx context.Context, in *statsInput) (*body[statsView], error) {
 		v := viewStats(h.server.Stats())
 		v.BudgetBytes = h.server.Options().MemoryBudget
+		if in.AllMembers {
+			if others := h.otherMembers(ctx); len(others) > 0 {
+				h.addStatsOfOthers(ctx, &v, others)
+			}
+		}
 		return answer(v), nil
 	})
 	register(a, operation{

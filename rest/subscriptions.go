@@ -16,6 +16,7 @@ import (
 type subscriptionView struct {
 	ClientID          string    `json:"client_id" doc:"Empty for a subscription of the broker's own process."`
 	Filter            string    `json:"filter" doc:"With $share where it is shared."`
+	Member            string    `json:"member,omitzero" doc:"The member that has the session, where several share the load."`
 	QoS               byte      `json:"qos"`
 	NoLocal           bool      `json:"no_local"`
 	RetainAsPublished bool      `json:"retain_as_published"`
@@ -42,6 +43,7 @@ type subscriptionPage struct {
 	Subscriptions []subscriptionView `json:"subscriptions" nullable:"false"`
 	Next          string             `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
 	Total         *int               `json:"total,omitempty" doc:"How many there are in all, if that is known."`
+	Partial       []omission         `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
 }
 
 type listSubscriptionsInput struct {
@@ -51,6 +53,8 @@ type listSubscriptionsInput struct {
 	Topic    string `query:"topic" maxLength:"65535" doc:"Those that match this topic: all that a message on it could go to."`
 	Search   string `query:"search" maxLength:"256" doc:"Part of a filter or client identifier, in any case."`
 	Sort     string `query:"sort" enum:"at" doc:"Oldest first; scans all subscriptions for each page."`
+
+	AllMembers bool `query:"all_members" doc:"List the subscriptions at all members that share the load; without a sort, one member after another. Only the first page has a total."`
 }
 
 // wantedSubscription is one filter to subscribe to.
@@ -109,6 +113,11 @@ func (h *Handler) subscriptionOperations(a huma.API) {
 }
 
 func (h *Handler) listSubscriptions(ctx context.Context, in *listSubscriptionsInput) (*body[subscriptionPage], error) {
+	if in.AllMembers {
+		if others := h.otherMembers(ctx); len(others) > 0 {
+			return h.listSubscriptionsOfAll(ctx, in, others)
+		}
+	}
 	q := mqtt.SubscriptionQuery{After: in.Cursor, Limit: in.Limit, ClientID: in.ClientID, Filter: in.Filter, Topic: in.Topic, Search: in.Search}
 	if in.Sort == "at" {
 		q.Order = mqtt.SubscriptionsByTime
@@ -123,6 +132,7 @@ func (h *Handler) listSubscriptions(ctx context.Context, in *listSubscriptionsIn
 	}
 	for i := range page.Subscriptions {
 		out.Subscriptions[i] = viewSubscription(&page.Subscriptions[i])
+		out.Subscriptions[i].Member = h.ownName()
 	}
 	return answer(out), nil
 }

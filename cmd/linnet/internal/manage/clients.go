@@ -103,11 +103,7 @@ func (f *clientFlags) list(ctx context.Context, api *apiClient, std cli.Streams,
 		return cli.Usagef("--slow is an order of its own: leave out --sort")
 	}
 	query, columns, cells := f.query(connected), clientColumns, (*clientEntry).cells
-	switch member := api.memberName(ctx); {
-	case member == "" || api.member != "":
-	case query.Has("sort"):
-		cli.Tell(std.Err, "linnet: a sorted list has only the clients of member %s: --member names another\n", printable(member))
-	default:
+	if api.coversMembers(ctx) {
 		query.Set("all_members", "true")
 		columns = slices.Insert(slices.Clone(columns), 1, "MEMBER")
 		cells = func(c *clientEntry) []string { return slices.Insert(c.cells(), 1, c.Member) }

@@ -73,6 +73,11 @@ func (c *apiClient) memberName(ctx context.Context) string {
 	return s.Member
 }
 
+// coversMembers reports whether a list is to be of all members: the broker is one, and --member names none.
+func (c *apiClient) coversMembers(ctx context.Context) bool {
+	return c.member == "" && c.memberName(ctx) != ""
+}
+
 // omission is what an answer about all members lacks.
 type omission struct{ Member, Reason string }
 

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -70,13 +72,21 @@ func inWords(v any) string {
 }
 
 func newStats(std cli.Streams) *cobra.Command {
-	f := &apiFlags{}
-	return apiCommand("stats", "Print the figures of a running broker", "", f, 0, 0,
+	f, all := &apiFlags{}, false
+	cmd := apiCommand("stats", "Print the figures of a running broker", "", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
+			query := url.Values{}
+			if all {
+				query.Set("all_members", "true")
+			}
 			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodGet, "/stats", nil, nil, &raw); err != nil {
+			if err := api.call(ctx, http.MethodGet, "/stats", query, nil, &raw); err != nil {
 				return err
 			}
-			return showObject(std.Out, f.json, raw)
+			lacks := map[string]error{}
+			addOmissions(lacks, raw)
+			return errors.Join(showObject(std.Out, f.json, raw), errors.Join(slices.Collect(maps.Values(lacks))...))
 		})
+	cmd.Flags().BoolVar(&all, "all-members", false, "print the sums over all members that share the load")
+	return cmd
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,8 +24,13 @@ message on a topic could go to.`, f, 0, 0,
 			set(q, "client_id", client)
 			set(q, "filter", filter)
 			set(q, "topic", topic)
-			t := newTable(std.Out, f.json, "CLIENT", "FILTER", "QOS", "STATE", "SINCE")
-			return printPages(ctx, api, std, pages{"/subscriptions", "subscriptions", q, limit}, t, (*subscriptionEntry).cells)
+			columns, cells := []string{"CLIENT", "FILTER", "QOS", "STATE", "SINCE"}, (*subscriptionEntry).cells
+			if api.coversMembers(ctx) {
+				q.Set("all_members", "true")
+				columns = slices.Insert(columns, 1, "MEMBER")
+				cells = func(s *subscriptionEntry) []string { return slices.Insert(s.cells(), 1, s.Member) }
+			}
+			return printPages(ctx, api, std, pages{"/subscriptions", "subscriptions", q, limit}, newTable(std.Out, f.json, columns...), cells)
 		})
 	cmd.Flags().StringVar(&client, "client", "", "only those of this `client`")
 	cmd.Flags().StringVar(&filter, "filter", "", "only those with exactly this `filter`")
@@ -37,6 +43,7 @@ message on a topic could go to.`, f, 0, 0,
 // subscriptionEntry is a subscription as the API shows it.
 type subscriptionEntry struct {
 	ClientID  string `json:"client_id"`
+	Member    string
 	Filter    string
 	QoS       byte
 	At        *time.Time

@@ -3,7 +3,6 @@ package members
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -156,30 +155,8 @@ func TestClientsOfAllMembers(t *testing.T) {
 		}
 	}
 
-	all = slices.Insert(all, 4, "..")
-	for _, limit := range []int{1, 2, 3, 100} {
-		b.await(t, fmt.Sprint("each client once, in pages of ", limit), func() bool {
-			var got []string
-			for cursor := ""; ; {
-				var page struct {
-					Clients []struct {
-						ID string `json:"client_id"`
-					}
-					Next string
-				}
-				body := b.answers(t, fmt.Sprintf("GET /api/v1/clients?all_members=true&listener=mqtt&sort=client_id&limit=%d&cursor=%s", limit, cursor), "status 200")
-				if err := json.Unmarshal([]byte(body), &page); err != nil || len(page.Clients) > limit {
-					t.Fatalf("%v: %s", err, body)
-				}
-				for _, c := range page.Clients {
-					got = append(got, c.ID)
-				}
-				if cursor = page.Next; cursor == "" {
-					return slices.Equal(got, all)
-				}
-			}
-		})
-	}
+	b.listed(t, "/clients?listener=mqtt", true, append(all, "..")...)
+	b.listed(t, "/clients?listener=mqtt&sort=client_id", false, append([]string{".."}, all...)...)
 
 	c.server.Close()
 	a.answers(t, "GET /api/v1/clients/c1", "status 503", "member c: ")

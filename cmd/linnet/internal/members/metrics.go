@@ -32,6 +32,7 @@ func (s *Set) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCollec
 func (s *Set) Collect(to chan<- prometheus.Metric) {
 	one := map[bool]float64{true: 1}
 	to <- prometheus.MustNewConstMetric(hasIntake, prometheus.GaugeValue, one[s.HasIntake()])
+	s.collectFigures(to)
 	own, _ := s.latest()
 	links := s.links()
 	for _, o := range s.others() {
