@@ -29,6 +29,10 @@ func TestMembers(t *testing.T) {
 	}
 	p := logIn(t, a)
 	p.see("table[aria-label=Members]", "linked")
+	p.open("#/subscriptions?topic=orders")
+	p.see("table[aria-label=Subscriptions]", "at member b")
+	p.open("#/topics?topic=orders")
+	p.see("main", "at member b by orders")
 	p.click("Clients")
 	p.fill("Search clients", "pump")
 	p.see("main", "at member b")
@@ -42,6 +46,7 @@ func TestMembers(t *testing.T) {
 	p.see("main", "Not found so far")
 	p.open("#/topics?topic=orders")
 	p.see("main", "the messages of all members")
+	p.see("main", "This lacks member b")
 	p.open("#/topics?topic=$SYS/%23")
 	p.see("main", "the messages of member a")
 }

@@ -110,6 +110,14 @@ export const get = (path, query = {}, signal = undefined) => request('GET', addr
 });
 
 /**
+ * Lists subscriptions, the oldest first; where several brokers share the load, those of all. Only the first page is sure to have a total.
+ * @param {Query} query
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<{subscriptions: import('./types.js').Subscription[], next?: string, total?: number, partial?: import('./types.js').Omission[]}>}
+ */
+export const getSubscriptions = (query, signal = undefined) => get('subscriptions', { ...query, sort: 'at', all_members: true }, signal);
+
+/**
  * Changes something.
  * @param {'POST' | 'PUT' | 'PATCH' | 'DELETE'} method
  * @param {string} path below api/v1

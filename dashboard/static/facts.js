@@ -81,3 +81,9 @@ const reasons = {
  */
 export const drops = (dropped) => Object.entries(dropped).filter(([, n]) => n > 0)
   .map(([reason, n]) => ['Dropped', h('span', { class: 'bad' }, `${count(n)}: ${reasons[reason] ?? reason}`)]);
+
+/**
+ * Names the members that an answer lacks.
+ * @param {import('./types.js').Omission[]} [partial]
+ */
+export const lacking = (partial = []) => partial.map((o) => h('p', { class: 'bad' }, `This lacks member ${o.member}: ${visible(o.reason)}.`));

@@ -1,11 +1,11 @@
 // One topic, or all that a filter matches: its messages as they come, and who gets
 // them.
 
-import { every, get, listenWhileVisible, member, send } from './api.js';
+import { every, getSubscriptions, listenWhileVisible, member, send } from './api.js';
 import { Chart } from './chart.js';
 import { ask, attempt } from './dialog.js';
 import { h, put, say } from './dom.js';
-import { clientLink } from './facts.js';
+import { clientLink, lacking } from './facts.js';
 import { count, counted, now, timeOfDay, visible } from './format.js';
 import { keptOf } from './kept.js';
 import { oneLine, PayloadView, readable } from './payload.js';
@@ -24,7 +24,7 @@ const longestInURL = 8000; // what every server and proxy takes: RFC 9110, 4.1
  */
 function scopeOf(filter) {
   return /^\$SYS(\/|$)/.test(filter) ? `These are the messages of member ${member.own}: each member shows its $SYS in its own dashboard.`
-    : `These are the messages of all members. “Who listens” is about member ${member.shown} alone.`;
+    : 'These are the messages of all members.';
 }
 
 /**
@@ -92,15 +92,15 @@ export function watchTopic(filter, signal, may) {
   }, signal);
 
   every(5000, signal, async () => {
-    const found = await get('subscriptions', { [many ? 'filter' : 'topic']: filter, limit: 20 }, signal);
+    const { total = 0, ...found } = await getSubscriptions({ [many ? 'filter' : 'topic']: filter, limit: 20 }, signal);
     whose.hidden = !member.own; // it may not be known yet when the page opens
     say(whose, member.own && scopeOf(filter));
-    const others = found.subscriptions.filter((/** @type {any} */ s) => !s.inline);
+    const others = found.subscriptions.filter((s) => !s.inline);
     put(readers, others.length === 0 ? h('p', { class: 'quiet' }, many ? 'Nobody subscribes to exactly this filter.' : 'Nobody. Messages on this topic go to no client.')
-      : h('ul', { class: 'plain-list' }, others.map((/** @type {import('./types.js').Subscription} */ s) => h('li', {},
-        clientLink(s.client_id, s.connected), ' by ', h('span', { class: 'id' }, visible(s.filter)), s.denied && h('b', { class: 'bad' }, ' not allowed'),
+      : h('ul', { class: 'plain-list' }, others.map((s) => h('li', {},
+        clientLink(s.client_id, s.connected), s.member !== undefined && ` at member ${s.member}`, ' by ', h('span', { class: 'id' }, visible(s.filter)), s.denied && h('b', { class: 'bad' }, ' not allowed'),
         !many && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: filter }) }, 'Does it arrive?')]))),
-    found.total > 20 && h('p', { class: 'quiet' }, 'The first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(found.total)}`)));
+    lacking(found.partial), total > 20 && h('p', { class: 'quiet' }, 'The first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(total)}`)));
   });
 
   payload.element.hidden = true;

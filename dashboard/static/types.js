@@ -75,6 +75,7 @@
  * @typedef {object} Subscription
  * @property {string} client_id
  * @property {string} filter
+ * @property {string} [member]
  * @property {number} qos
  * @property {boolean} no_local
  * @property {boolean} retain_as_published
@@ -83,6 +84,8 @@
  * @property {boolean} [inline]
  * @property {boolean} [denied]
  */
+
+/** @typedef {{member: string, reason: string}} Omission what an answer about all members lacks */
 
 /**
  * @typedef {object} Message

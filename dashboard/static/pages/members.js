@@ -2,7 +2,7 @@
 
 import { every, get, member } from '../api.js';
 import { h, put } from '../dom.js';
-import { clientLink } from '../facts.js';
+import { clientLink, lacking } from '../facts.js';
 import { count, visible } from '../format.js';
 import { Table } from '../table.js';
 
@@ -60,7 +60,7 @@ export function clientsOfOthers(selection, signal) {
     put(element, h('h2', {}, 'At other members'),
       others.map((c) => h('p', {}, clientLink(c.client_id, c.connected), ` at member ${c.member}`)),
       found.next ? h('p', { class: 'quiet' }, `${count(found.total)} clients fit at all members together: narrow the search, or choose a member.`) : others.length === 0 && h('p', { class: 'quiet' }, 'No client fits.'),
-      (found.partial ?? []).map((/** @type {{member: string, reason: string}} */ o) => h('p', { class: 'bad' }, `This lacks member ${o.member}: ${visible(o.reason)}.`)));
+      lacking(found.partial));
     element.hidden = false;
   });
   return { element, refresh };

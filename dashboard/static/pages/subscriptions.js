@@ -1,9 +1,9 @@
 // Who subscribes to what?
 
-import { APIError, clientPath, every, get, send } from '../api.js';
+import { APIError, clientPath, every, getSubscriptions, member, send } from '../api.js';
 import { ask, attempt } from '../dialog.js';
 import { h, put, say } from '../dom.js';
-import { clientLink, isOwn } from '../facts.js';
+import { clientLink, isOwn, lacking } from '../facts.js';
 import { ago, counted, visible } from '../format.js';
 import { remember, to } from '../route.js';
 import { pager, Table } from '../table.js';
@@ -20,9 +20,10 @@ export function subscriptions({ root, query, signal, may }) {
   const search = field('search', 'Part of a filter or client');
   const topic = field('topic', 'That match this topic');
   const total = h('span', { class: 'quiet', role: 'status' });
-  const table = new Table({ label: 'Subscriptions', key: (/** @type {Subscription} */ s) => `${s.client_id}\0${s.filter}\0${s.at}`, columns: columns(may, () => refresh()) });
+  const table = new Table({ label: 'Subscriptions', key: (/** @type {Subscription} */ s) => `${s.member}\0${s.client_id}\0${s.filter}\0${s.at}`, columns: columns(may, () => refresh()) });
   const pages = pager(() => refresh());
-  put(root, h('h1', {}, 'Subscriptions'), h('div', { class: 'bar' }, search, topic, total), table.element, pages.element);
+  const missing = h('div', {});
+  put(root, h('h1', {}, 'Subscriptions'), h('div', { class: 'bar' }, search, topic, total), missing, table.element, pages.element);
 
   function changed() {
     pages.reset();
@@ -33,10 +34,11 @@ export function subscriptions({ root, query, signal, may }) {
   const refresh = every(5000, signal, async () => {
     const asked = { search: search.value, topic: topic.value };
     try {
-      const found = await get('subscriptions', { ...asked, sort: 'at', cursor: pages.cursor, limit: pageSize }, signal);
+      const found = await getSubscriptions({ ...asked, cursor: pages.cursor, limit: pageSize }, signal);
       table.update(found.subscriptions, asked.search || asked.topic ? 'No subscription fits.'
         : [h('p', {}, 'Nobody subscribes to anything. Try it in a terminal:'), h('pre', {}, "linnet sub -t 'hello/#' -v")]);
-      say(total, counted(found.total ?? 0, 'subscription'));
+      if (found.total !== undefined) say(total, counted(found.total, 'subscription'));
+      put(missing, lacking(found.partial));
       pages.update(found.next, '');
     } catch (err) {
       if (!(err instanceof APIError) || err.status !== 422) throw err;
@@ -69,13 +71,20 @@ function columns(may, changed) {
         s.denied && h('b', { class: 'bad' }, ' not allowed'),
       ],
     },
-    { title: 'Client', text: (s) => String(s.connected), draw: (s) => (s.inline ? h('span', { class: 'quiet' }, 'the broker itself') : clientLink(s.client_id, s.connected)) },
+    {
+      title: 'Client', text: (s) => String(s.connected),
+      draw: (s) => [
+        s.inline ? h('span', { class: 'quiet' }, 'the broker itself') : clientLink(s.client_id, s.connected),
+        s.member !== undefined && h('span', { class: 'quiet' }, ` at member ${s.member}`),
+      ],
+    },
     { title: 'QoS', kind: 'number wide', text: (s) => String(s.qos) },
     { title: 'Options', kind: 'wide', text: options },
     { title: 'Since', kind: 'number wide', text: (s) => ago(s.at) },
   ];
+  const mayEnd = (/** @type {Subscription} */ s) => !s.inline && !isOwn(s.client_id) && (s.member ?? '') === member.own;
   if (may('admin')) {
-    list.push({ title: '', kind: 'number', text: () => 'x', draw: (s) => !s.inline && !isOwn(s.client_id) && h('button', { type: 'button', class: 'plain', 'aria-label': `End ${visible(s.filter)} of ${visible(s.client_id)}`, onclick: () => end(s) }, 'End') });
+    list.push({ title: '', kind: 'number', text: (s) => String(mayEnd(s)), draw: (s) => mayEnd(s) && h('button', { type: 'button', class: 'plain', 'aria-label': `End ${visible(s.filter)} of ${visible(s.client_id)}`, onclick: () => end(s) }, 'End') });
   }
   return list;
 }

@@ -1,8 +1,9 @@
 // Publish a message, see what comes, and who got it.
 
-import { get } from '../api.js';
+import { getSubscriptions } from '../api.js';
 import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
+import { lacking } from '../facts.js';
 import { count, counted, now, timeOfDay, visible } from '../format.js';
 import { oneLine, PayloadView } from '../payload.js';
 import { to, toClient } from '../route.js';
@@ -182,12 +183,12 @@ function publisher(first, trial, looks) {
     const published = `Published at ${timeOfDay(now())}.`;
     put(outcome, h('p', {}, published));
     if (!looks) return;
-    const found = await get('subscriptions', { topic: m.topic, limit: 10 });
-    put(outcome, h('p', {}, `${published} `, found.total ? `${counted(found.total, 'subscription')} matched.` : 'Nobody subscribes to this topic.'),
-      h('ul', { class: 'plain-list' }, found.subscriptions.filter((/** @type {any} */ s) => !s.inline).map((/** @type {import('../types.js').Subscription} */ s) => h('li', {},
+    const { total = 0, ...found } = await getSubscriptions({ topic: m.topic, limit: 10 });
+    put(outcome, h('p', {}, `${published} `, total ? `${counted(total, 'subscription')} matched.` : 'Nobody subscribes to this topic.'),
+      h('ul', { class: 'plain-list' }, found.subscriptions.filter((s) => !s.inline).map((s) => h('li', {},
         h('a', { class: 'id', href: toClient(s.client_id) }, visible(s.client_id)), ' · ',
         h('a', { href: to(['why'], { client: s.client_id, topic: m.topic, qos: m.qos }) }, 'Does it arrive?')))),
-      found.total > 10 && h('p', { class: 'quiet' }, `The first 10 of ${count(found.total)}.`));
+      lacking(found.partial), total > 10 && h('p', { class: 'quiet' }, `The first 10 of ${count(total)}.`));
   }
 
   function showEarlier() {
