@@ -59,6 +59,8 @@ type Details struct {
 	CleanStart bool
 	Reason     string   // why the connection ended, "" after a DISCONNECT
 	Filters    []string // those subscribed to or unsubscribed from
+	// Member is the name of the broker, if it is one of several members. Started is about its clients alone.
+	Member string `json:",omitempty"`
 }
 
 // Target is a system that a bridge forwards to. Deliver is the easiest way to make one.

@@ -88,6 +88,7 @@ func (o *Options) withDefaults() (Options, error) {
 type Bridge struct {
 	log       *slog.Logger
 	collector *mqtt.Collector
+	member    string // the server's name among members; "": it is none
 	figures   figures
 	circle    circle
 	shelf     shelf
@@ -138,6 +139,9 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 		b.log.Warn("the refused messages of a bridge cannot be counted", "err", err)
 	}
 	b.collector = c
+	if m := s.Members(); m != nil {
+		b.member = m.Name()
+	}
 	return b.begin(&o)
 }
 

@@ -24,6 +24,8 @@ type Notice struct {
 	Username string    `json:"username,omitempty"`
 	Remote   string    `json:"remote,omitempty"`
 	Listener string    `json:"listener,omitempty"`
+	// Member names the broker, if it is one of several members, in a bridge's events other than Published.
+	Member string `json:"member,omitempty"`
 	// Reason is why a connection ended, missing after a DISCONNECT.
 	Reason string `json:"reason,omitempty"`
 	// Filters are those subscribed to or unsubscribed from.

@@ -74,7 +74,7 @@ func (t *withAddresses) Send(m *bridge.Message, done func(error)) {
 			about := *m
 			about.Details = &bridge.Details{Remote: cl.RemoteAddr(), Listener: cl.Listener()}
 			if m.Details != nil {
-				about.Details.Filters = m.Details.Filters
+				about.Details.Filters, about.Details.Member = m.Details.Filters, m.Details.Member
 			}
 			m = &about
 		}
