@@ -62,7 +62,7 @@ func (m *Members) keys() Keys {
 		{"queue", restart, Group(Keys{
 			{"maximum_messages", restart, Number(&m.MaximumMessages, 10_000_000, 1, math.MaxInt32), "Messages that may wait."},
 			{"maximum_bytes", restart, Size(&m.MaximumBytes, 10<<30, 1<<10, math.MaxInt64), "Their size."},
-		}), "Bounds of what waits for each member that is away or slow. Together they also get at most half of the free disk. Then messages are dropped and counted, first those that the member had no subscriber for."},
+		}), "Bounds of what waits for each member that is away or slow. Together they also get at most half of the free disk, but each at least 16 MiB of it. Then messages are dropped and counted, first those that the member had no subscriber for."},
 	}
 }
 

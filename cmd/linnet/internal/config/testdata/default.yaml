@@ -765,7 +765,8 @@ members:
   # File with the authority that has signed the certificates of all members.
   #ca_file: ""
   # Bounds of what waits for each member that is away or slow. Together they also get at most half of the free
-  # disk. Then messages are dropped and counted, first those that the member had no subscriber for.
+  # disk, but each at least 16 MiB of it. Then messages are dropped and counted, first those that the member
+  # had no subscriber for.
   queue:
     # Messages that may wait. Use a whole number from 1 to 2147483647.
     maximum_messages: 10000000
