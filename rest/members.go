@@ -36,6 +36,9 @@ type Member struct {
 	Unlinked  []string       `json:"unlinked,omitempty" doc:"The members with which it has no link, by its last report."`
 	Differs   []string       `json:"differs" nullable:"false" doc:"Sections of the configuration in which it differs from the member that answers, and bans or keys if those do."`
 	Problems  []string       `json:"problems" nullable:"false" doc:"What is wrong with it, and how to fix it."`
+
+	Leaving      bool `json:"leaving" doc:"Whether it moves its durable sessions to the others. About a second old."`
+	SessionsLeft int  `json:"sessions_left" doc:"While it is leaving: the durable sessions that it still has."`
 }
 
 // MemberFigures are the main statistics of a member, or their sums.
@@ -84,5 +87,17 @@ func (h *Handler) memberOperations(a huma.API) {
 			return answer(MembersState{Members: []Member{}}), nil
 		}
 		return answer(h.options.Members()), nil
+	})
+	register(a, operation{
+		id: "leaveMembers", method: http.MethodPost, path: "/members/leave", scope: ScopeAdmin, tag: "cluster",
+		summary: "Begin to move this member's durable sessions to the other members",
+		about: "Their clients are disconnected once. Until it restarts, the member makes no new durable session. It may be removed when /members " +
+			"shows it as leaving, with no sessions left, and no link has waiting or unanswered messages. All members must be linked.",
+		status: http.StatusAccepted, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
+	}, func(context.Context, *struct{}) (*struct{}, error) {
+		if h.options.Leave == nil {
+			return nil, huma.Error409Conflict("this broker is no member")
+		}
+		return nil, problemOf(h.options.Leave())
 	})
 }

@@ -38,6 +38,8 @@ func TestQuestionsForAnotherMember(t *testing.T) {
 		{"b", "GET", "/config", ScopeAdmin, 403},
 		{"a", "GET", "/config", ScopeAdmin, 200},
 		{"b", "DELETE", "/clients/pump", ScopeAdmin, 403},
+		{"b", "POST", "/members/leave", ScopeAdmin, 403},
+		{"a", "POST", "/members/leave", ScopeAdmin, 409},
 		{"c", "GET", "/stats", ScopeAdmin, 502},
 		{"d", "GET", "/stats", ScopeAdmin, 404},
 	} {

@@ -62,6 +62,8 @@ type Options struct {
 	// AskMember has another member answer a question with Handler.AnswerMember, and writes the answer to w. It
 	// returns ErrNoMember for an unknown name. nil: requests for other members are refused.
 	AskMember func(ctx context.Context, member string, q MemberQuestion, w http.ResponseWriter) error
+	// Leave begins to move this member's sessions to the others, as mqtt.Members.Leave does; nil: that is not possible.
+	Leave func() error
 
 	// Away says why the broker is not here, though this API is; "": it is here. While it
 	// is away, only requests about health and the cluster are answered.

@@ -3,11 +3,11 @@
 import { every, get, member } from '../api.js';
 import { h, put } from '../dom.js';
 import { clientLink, lacking } from '../facts.js';
-import { count, visible } from '../format.js';
+import { count, counted, visible } from '../format.js';
 import { Table } from '../table.js';
 
 /** @typedef {{clients_connected: number, subscriptions: number, messages_received: number, messages_sent: number}} Figures */
-/** @typedef {{name: string, state: string, intake?: boolean, figures?: Figures, link?: {waiting_messages: number}, problems: string[]}} Member */
+/** @typedef {{name: string, state: string, intake?: boolean, leaving?: boolean, sessions_left?: number, figures?: Figures, link?: {waiting_messages: number}, problems: string[]}} Member */
 
 /**
  * The card of the members, and their sums; nothing where the broker is no member.
@@ -15,7 +15,7 @@ import { Table } from '../table.js';
  */
 export function members({ signal }) {
   const figure = (/** @type {keyof Figures} */ name) => (/** @type {Member} */ m) => (m.figures ? count(m.figures[name]) : '');
-  const state = (/** @type {Member} */ m) => m.state + (m.intake ? ', has the intake' : '');
+  const state = (/** @type {Member} */ m) => m.state + (m.intake ? ', has the intake' : '') + (m.leaving ? `, leaving: ${counted(m.sessions_left ?? 0, 'session')} left` : '');
   const table = new Table(/** @type {import('../table.js').Options<Member>} */ ({
     label: 'Members', key: (m) => m.name,
     columns: [

@@ -20,6 +20,8 @@ type Members struct {
 
 	CertFile, KeyFile, CAFile string
 
+	RefuseWhileAway bool
+
 	MaximumMessages int // that wait for each other member
 	MaximumBytes    int64
 }
@@ -59,6 +61,10 @@ func (m *Members) keys() Keys {
 		},
 		{"key_file", restart, File(&m.KeyFile, ""), "File with the certificate's private key."},
 		{"ca_file", restart, File(&m.CAFile, ""), "File with the authority that has signed the certificates of all members."},
+		{
+			"refuse_while_away", reload, Boolean(&m.RefuseWhileAway, false),
+			"Whether a client is refused that asks for a durable session which a member that is away may have. Else it gets a new one, which is merged later, and a QoS 2 message may then come twice.",
+		},
 		{"queue", restart, Group(Keys{
 			{"maximum_messages", restart, Number(&m.MaximumMessages, 10_000_000, 1, math.MaxInt32), "Messages that may wait."},
 			{"maximum_bytes", restart, Size(&m.MaximumBytes, 10<<30, 1<<10, math.MaxInt64), "Their size."},

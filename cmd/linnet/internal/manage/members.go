@@ -16,8 +16,8 @@ import (
 
 // NewMembers returns the command "linnet members".
 func NewMembers(std cli.Streams) *cobra.Command {
-	cmd := &cobra.Command{Use: "members", Short: "See the brokers that share the load", Args: cli.NoCommand, RunE: cli.NameCommand}
-	cmd.AddCommand(newMembersStatus(std))
+	cmd := &cobra.Command{Use: "members", Short: "See the brokers that share the load, have one leave", Args: cli.NoCommand, RunE: cli.NameCommand}
+	cmd.AddCommand(newMembersStatus(std), newMembersLeave(std))
 	return cmd
 }
 
@@ -31,7 +31,7 @@ each, and what is wrong and helps. Any member may be asked.
 The exit code is 1 if something is wrong. With --wait it is 0 as soon as all members are
 linked, so that the next one may be restarted: releases and settings may differ then.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			raw, s, err := awaitMembers(ctx, f, api, wait)
+			raw, s, err := awaitMembers(ctx, f, api, wait, areLinked)
 			if err == nil && f.json {
 				err = printJSON(std.Out, raw)
 			} else if err == nil {
@@ -47,15 +47,15 @@ linked, so that the next one may be restarted: releases and settings may differ 
 	return cmd
 }
 
-// awaitMembers polls until all members are linked or time runs out. A broker that is being restarted may not
+// awaitMembers polls until the state is as wanted or time runs out. A broker that is being restarted may not
 // answer meanwhile.
-func awaitMembers(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration) (raw json.RawMessage, s rest.MembersState, err error) {
+func awaitMembers(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration, wanted func(*rest.MembersState) bool) (raw json.RawMessage, s rest.MembersState, err error) {
 	for end := time.Now().Add(wait); ; {
 		raw, s = nil, rest.MembersState{}
 		if err = f.again(api).call(ctx, http.MethodGet, "/members", nil, nil, &raw); err == nil {
 			err = json.Unmarshal(raw, &s)
 		}
-		if err == nil && areLinked(&s) || !time.Now().Before(end) {
+		if err == nil && wanted(&s) || !time.Now().Before(end) {
 			return raw, s, err
 		}
 		select {
@@ -120,6 +120,9 @@ func showMembers(std cli.Streams, s *rest.MembersState) error {
 		}
 		if err := t.row(nil, slices.Concat([]string{m.Name, m.State, m.Release}, figureCells(m.Figures), []string{waiting, intake})...); err != nil {
 			return err
+		}
+		if m.Leaving {
+			problems.WriteString(m.Name + ": it is leaving, and has " + counted(m.SessionsLeft, "durable session") + " left\n")
 		}
 		for _, p := range m.Problems {
 			problems.WriteString(m.Name + ": " + printable(p) + "\n")

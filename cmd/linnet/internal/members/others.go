@@ -104,6 +104,7 @@ func (s *Set) Prepare(next *config.Config) (apply func() error, err error) {
 func (s *Set) change(m *config.Members) (err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
+	s.server.Members().SetRefuseWhileAway(m.RefuseWhileAway)
 	before := s.others()
 	s.list.Store(s.listOf(m))
 	for _, o := range before {

@@ -3,10 +3,10 @@ package members
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
@@ -23,6 +23,9 @@ type report struct {
 	Joining  bool               `json:"joining,omitempty"`  // it lacks the retained messages
 	Expires  time.Time          `json:"expires,omitzero"`   // its certificate
 	Digests  map[string]string  `json:"digests"`            // of what must be the same everywhere, by name
+
+	Leaving      bool `json:"leaving,omitempty"`
+	SessionsLeft int  `json:"sessions_left,omitempty"` // counted once for each report: that looks at all sessions
 
 	Intake    bool                `json:"intake,omitempty"`
 	Turn      uint64              `json:"turn,omitempty"`
@@ -42,6 +45,7 @@ func (s *Set) watch() {
 			s.boundQueues()
 		}
 		r := report{Release: cli.Release(), Figures: s.figures(), Joining: s.isJoining(), Expires: s.expires(), Digests: digests}
+		r.Leaving, r.SessionsLeft = s.server.Members().Leaving()
 		for name, l := range s.links() {
 			if !l.Linked {
 				r.Unlinked = append(r.Unlinked, name)
@@ -107,8 +111,9 @@ func (s *Set) expires() (end time.Time) {
 var ownSections = []string{"store", "admin", "alarms", "tracing", "metrics", "shutdown_timeout", "restart_spread"}
 
 func (s *Set) digests() map[string]string {
-	all := s.program.Config().Agreed()
-	all["members"] = strings.Join(s.names(), " ")
+	cfg := s.program.Config()
+	all := cfg.Agreed()
+	all["members"] = fmt.Sprint(s.names(), cfg.Members.RefuseWhileAway)
 	if s.lists != nil {
 		maps.Copy(all, s.lists())
 	}

@@ -87,7 +87,8 @@ func (s *Set) Options(cfg *config.Config) *mqtt.MembersOptions {
 	if s == nil {
 		return nil
 	}
-	o := &mqtt.MembersOptions{Name: s.name, MaximumMessages: cfg.Members.MaximumMessages, MaximumBytes: cfg.Members.MaximumBytes, HandOn: s.handOn}
+	m := &cfg.Members
+	o := &mqtt.MembersOptions{Name: s.name, MaximumMessages: m.MaximumMessages, MaximumBytes: m.MaximumBytes, HandOn: s.handOn, RefuseWhileAway: m.RefuseWhileAway}
 	for _, other := range s.others() {
 		o.Others = append(o.Others, other.name)
 	}

@@ -65,6 +65,7 @@ func (s *Set) Manage(o *rest.Options) {
 		return
 	}
 	o.Members, o.AskMember = s.State, s.ask
+	o.Leave = func() error { return s.server.Members().Leave() }
 	bans, keys, notReady := o.Bans, o.Keys, o.NotReady
 	s.lists = func() map[string]string { return listsOf(bans, keys) }
 	o.NotReady = func() (reasons []string) {
@@ -135,6 +136,7 @@ func (s *Set) Alarms() (all []rest.Alarm) {
 func (s *Set) each(f func(*rest.Member, []problem)) {
 	own, _ := s.latest()
 	self := rest.Member{Name: s.name, State: rest.MemberHere, Addresses: []string{s.address}, Release: own.Release, Intake: own.Intake, Figures: new(s.figures()), Differs: []string{}}
+	self.Leaving, self.SessionsLeft = own.Leaving, own.SessionsLeft
 	if s.isJoining() {
 		self.State = rest.MemberJoining
 	}
@@ -158,7 +160,7 @@ func (s *Set) each(f func(*rest.Member, []problem)) {
 		problems := s.linkProblems(&n, &l)
 		if n.silence == nil && !n.heard.IsZero() {
 			m.Figures, m.Intake, m.Differs = &n.report.Figures, n.report.Intake, append(m.Differs, differing(&own, &n.report)...)
-			m.Unlinked = n.report.Unlinked
+			m.Unlinked, m.Leaving, m.SessionsLeft = n.report.Unlinked, n.report.Leaving, n.report.SessionsLeft
 			problems = append(problems, s.reportProblems(&own, &n)...)
 		}
 		f(&m, problems)

@@ -764,6 +764,9 @@ members:
   #key_file: ""
   # File with the authority that has signed the certificates of all members.
   #ca_file: ""
+  # Whether a client is refused that asks for a durable session which a member that is away may have. Else it
+  # gets a new one, which is merged later, and a QoS 2 message may then come twice.
+  refuse_while_away: false
   # Bounds of what waits for each member that is away or slow. Together they also get at most half of the free
   # disk, but each at least 16 MiB of it. Then messages are dropped and counted, first those that the member
   # had no subscriber for.

@@ -1,0 +1,160 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/rest"
+)
+
+func newMembersLeave(std cli.Streams) *cobra.Command {
+	f := &apiFlags{}
+	var wait time.Duration
+	cmd := apiCommand("leave", "Move this member's durable sessions to the others, so that it can be removed",
+		`Move all durable sessions of this member to the others, with their subscriptions and
+queued messages. Their clients are disconnected once. Until it restarts, the member
+refuses clients that would get a new durable session: take it out of the load balancer
+first. All members must be linked.
+
+The exit code is 0 when no durable session is left, and the others have all messages
+for them. Leaving goes on if this command ends earlier: run it again to see how far it is.`, f, 0, 0,
+		func(ctx context.Context, api *apiClient, _ []string) error {
+			if err := api.call(ctx, http.MethodPost, "/members/leave", nil, nil, nil); err != nil {
+				return err
+			}
+			d := departure{std: std}
+			raw, s, err := awaitMembers(ctx, f, api, wait, d.isOver)
+			if err == nil {
+				err = d.outcome(&s, wait)
+			}
+			if err != nil {
+				return err
+			}
+			warnOfWhatStays(ctx, std, f.again(api))
+			if f.json {
+				return printJSON(std.Out, raw)
+			}
+			return std.Print(fmt.Sprintf("member %[1]s has no durable sessions left, and the others have all its messages for them\n"+
+				"next: stop it, take %[1]s out of members.others at all other members, and run \"linnet reload\" there\n", printable(s.Member)))
+		})
+	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "wait at most so long until everything has moved")
+	return cmd
+}
+
+// departure follows a member that leaves.
+type departure struct {
+	std    cli.Streams
+	begun  bool // the status has said that it leaves
+	told   string
+	toldAt time.Time
+}
+
+// isOver reports whether there is nothing more to wait for, and else shows the progress.
+func (d *departure) isOver(s *rest.MembersState) bool {
+	if !own(s).Leaving {
+		return d.begun
+	}
+	d.begun = true
+	left := strings.Join(whatIsLeft(s), ", ")
+	if left != "" && left != d.told && time.Since(d.toldAt) >= time.Second {
+		d.told, d.toldAt = left, time.Now()
+		cli.Tell(d.std.Err, "still here: %s\n", left)
+	}
+	return left == ""
+}
+
+// outcome returns an error unless the member may be stopped.
+func (d *departure) outcome(s *rest.MembersState, wait time.Duration) error {
+	switch left := whatIsLeft(s); {
+	case !own(s).Leaving && d.begun:
+		return errors.New("the member has restarted, and no longer leaves: run this command again")
+	case !own(s).Leaving:
+		return errors.New("leaving has begun: run this command again to see how far it is")
+	case len(left) > 0:
+		return fmt.Errorf("still here after %v: %s; %s. Leaving goes on: do not stop the member, and run this command again",
+			wait, strings.Join(left, ", "), strings.Join(obstacles(s), "; "))
+	}
+	return nil
+}
+
+// own returns the member that answers.
+func own(s *rest.MembersState) *rest.Member {
+	if i := slices.IndexFunc(s.Members, func(m rest.Member) bool { return m.Name == s.Member }); i >= 0 {
+		return &s.Members[i]
+	}
+	return &rest.Member{}
+}
+
+// whatIsLeft lists what would be lost with the member that answers.
+func whatIsLeft(s *rest.MembersState) (all []string) {
+	if n := own(s).SessionsLeft; n > 0 {
+		all = append(all, counted(n, "durable session"))
+	}
+	for i := range s.Members {
+		if l := s.Members[i].Link; l != nil && l.Waiting+l.Unanswered > 0 {
+			all = append(all, counted(l.Waiting+l.Unanswered, "message")+" for member "+printable(s.Members[i].Name))
+		}
+	}
+	return all
+}
+
+// obstacles lists what may keep the others from taking sessions and messages.
+func obstacles(s *rest.MembersState) (all []string) {
+	for i := range s.Members {
+		m := &s.Members[i]
+		if m.Leaving && m.Name != s.Member {
+			all = append(all, "member "+printable(m.Name)+" is leaving, too")
+		}
+		for _, p := range m.Problems {
+			all = append(all, "member "+printable(m.Name)+": "+printable(p))
+		}
+	}
+	if len(all) == 0 {
+		return []string{"no link has a problem, but a member that is short of memory or disk takes no sessions, and clients that still publish here add messages"}
+	}
+	return all
+}
+
+// warnOfWhatStays names what does not move to other members.
+func warnOfWhatStays(ctx context.Context, std cli.Streams, api *apiClient) {
+	var found struct {
+		Total   int // of delayed messages
+		Bridges []rest.Bridge
+		Rules   []rest.Rule
+	}
+	for _, path := range []string{"/delayed", "/bridges", "/rules"} {
+		if err := api.call(ctx, http.MethodGet, path, nil, nil, &found); err != nil {
+			cli.Tell(std.Err, "linnet: messages may still wait in %s: %v\n", path, err)
+		}
+	}
+	warn := func(n int, noun, which string) {
+		if n > 0 {
+			cli.Tell(std.Err, "linnet: this does not move, and is lost if the member is removed now: %s %s\n", counted(n, noun), which)
+		}
+	}
+	warn(found.Total, "delayed message", "not yet due")
+	for i := range found.Bridges {
+		b := &found.Bridges[i]
+		warn(b.Waiting, "message", "queued for bridge "+printable(b.Name))
+		warn(b.Refused, "message", "put aside by bridge "+printable(b.Name))
+	}
+	for i := range found.Rules {
+		warn(found.Rules[i].Waiting, "message", "queued for rule "+printable(found.Rules[i].Name))
+	}
+}
+
+// counted is a number with a noun.
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return digits(n) + " " + noun
+}
