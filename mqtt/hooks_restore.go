@@ -188,6 +188,8 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	for _, id := range from.Received {
 		sess.noteReceived(id, receipt{stored: true})
 	}
+	sess.mu.Lock() // the server may serve, and a client find it
+	defer sess.mu.Unlock()
 	if !s.registry.add(sess) {
 		return nil
 	}
@@ -211,7 +213,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	sess.over = sess.endsAt != 0 && sess.endsAt <= s.clock.now()
 	sess.keepWill(will)
 	if !sess.over {
-		sess.scheduleLocked() // nobody else knows the session yet
+		sess.scheduleLocked()
 	}
 	return sess
 }

@@ -124,12 +124,12 @@ func (l *link) sendBequest(x *bequest) {
 // bequest returns nil while the session has a client, or it is open whether a message of that will be stored. Once it
 // is late, such a message is left out: the heir must not take it for known.
 func (s *session) bequest(d *doubt, late bool) *bequest {
-	s.mu.Lock()
-	defer s.unlock()
-	if s.client != nil {
+	if s.current() != nil {
 		return nil
 	}
 	x := &bequest{Flows: s.unfinishedFlows()}
+	s.mu.Lock()
+	defer s.unlock()
 	for packetID, r := range s.received {
 		switch {
 		case r.over:
@@ -179,7 +179,8 @@ func (l *link) bequestCame(b []byte, isPart bool) {
 	}
 }
 
-// accept takes a part of a bequest. The flows that count are those of the session which the client has used last.
+// accept takes a part of a bequest. The flows that go on are those of the session which the client has used last. It may
+// still hold the packet identifiers of the others.
 func (s *session) accept(x *bequest) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -194,14 +195,14 @@ func (s *session) accept(x *bequest) {
 	s.storeInLedger(headNote, 0, asJSON(&own.ledgerHead))
 	s.noteHad(identitiesIn(x.Had)...)
 	switch c, heardAt := s.client, clock.atMicroseconds(x.HeardAt); {
-	case !isNew || c != nil && clock.at(c.connectedAt) >= heardAt:
+	case !isNew:
+	case c != nil && clock.at(c.connectedAt) >= heardAt:
+		s.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *flow) bool { return s.window.find(f.PacketID) != nil })))
+		s.later(s.sendWaiting)
 	case c == nil && own.heardAt > heardAt:
 		// That may have been the end of a connection which the client had left long before. So all packet identifiers
 		// are freed: one that only one side holds would swallow a message.
-		for _, f := range x.Flows {
-			f.Message = nil
-		}
-		s.replaceFlows(x.Flows)
+		s.replaceFlows(releasesOf(x.Flows))
 		s.replaceReceived(nil)
 		if s.will == nil {
 			s.takeWill(x.Will)

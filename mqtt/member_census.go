@@ -77,12 +77,12 @@ func (s *session) tendLedger(calm uint64) (needsCensus bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	m, x := s.server.members, s.ledger
-	switch {
+	switch x.calm = x.echoes < calm; {
 	case s.ended:
 	case m.isInDoubt(s.clientID):
 		return false
 	case !x.Heir:
-	case x.echoes >= calm:
+	case !x.calm:
 		return true
 	case !s.hasSentCopies():
 		return false
@@ -93,6 +93,13 @@ func (s *session) tendLedger(calm uint64) (needsCensus bool) {
 	defer m.mu.Unlock()
 	delete(m.ledgers, s)
 	return false
+}
+
+// mayInherit reports whether something of a stand-in may still come for the session.
+func (s *session) mayInherit() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ledger != nil && s.ledger.Heir && !s.ledger.calm
 }
 
 // isInDoubt reports whether the session with a ClientID may still be merged into another.

@@ -52,9 +52,10 @@ type sessionFacts struct {
 	Filters  []string `json:"filters,omitempty"` // only in a ruling: the queueingFilters that are older than the other session
 
 	// Only in a doubt.
-	Since        int64        `json:"since,omitempty"`
-	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
-	Leaves       bool         `json:"leaves,omitempty"`
+	Since        int64           `json:"since,omitempty"`
+	Unsubscribed unsubscribed    `json:"unsubscribed,omitempty"`
+	Leaves       bool            `json:"leaves,omitempty"`
+	Version      packets.Version `json:"version,omitempty"`
 }
 
 func (s *session) facts() *sessionFacts {
@@ -133,6 +134,9 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 	m.mu.Unlock()
 	if doubted {
 		a.session.keepLedger(false)
+		if !a.present {
+			a.session.beginAsStandIn()
+		}
 	}
 	for _, p := range crowded {
 		p.pruneDoubts()

@@ -35,38 +35,80 @@ type flowMessage struct {
 // get the message twice.
 const maximumFlowBytes = 2 * maximumInflightBytes
 
-// unfinishedFlows returns those of a session without a client. s.mu is held; it may be released for a moment.
-func (s *session) unfinishedFlows() (all []*flow) {
+// standInsSkip is how many packet identifiers a stand-in begins after. Paho's Python client, for one, keeps a message
+// that waits for PUBREL although it gets a new session, and loses it to another with its identifier. Those of the
+// heir are mostly low, since they begin anew at a restart.
+const standInsSkip = identifiers / 2
+
+// beginAsStandIn is for a new session.
+func (s *session) beginAsStandIn() {
+	s.mu.Lock()
+	defer s.unlock()
+	if s.window.nextID = standInsSkip; s.backlog != nil && s.backlog.next == 1 {
+		b, first := s.backlog, uint64(standInsSkip+1)
+		b.next, b.sent, b.stable, b.from = first, first, first, first
+	}
+}
+
+// flowList gathers the flows of a session, in order.
+type flowList struct {
+	server *Server
+	all    []*flow
+	bytes  int64
+}
+
+func (x *flowList) add(d *delivery, packetID uint16, received bool) {
+	if x.bytes += d.msg.size(); d.qos < 2 {
+		return
+	}
+	f := &flow{Turn: uint64(len(x.all)), PacketID: packetID}
+	if !received && x.bytes <= maximumFlowBytes {
+		f.Message = x.server.flowMessageOf(d)
+	}
+	x.all = append(x.all, f)
+}
+
+// unfinishedFlows returns those of a session without a client. What an earlier run may have sent counts, as far as
+// that can have been in flight.
+func (s *session) unfinishedFlows() []*flow {
+	x := flowList{server: s.server}
+	from, to := s.listFlows(&x)
+	if from < to {
+		_ = s.server.options.Store.Queue(s.backlog.number, from, to, func(sd *StoredDelivery) bool { // the merge says what is wrong
+			d := delivery{msg: new(Message), qos: 2}
+			if !sd.Released {
+				d = s.restored(sd)
+			}
+			x.add(&d, identifier(sd.Reference.Place), sd.Released)
+			return x.bytes < maximumFlowBytes && len(x.all) < identifiers
+		})
+	}
+	return x.all
+}
+
+// listFlows adds those that memory has, and returns the places of the rest.
+func (s *session) listFlows(x *flowList) (from, to uint64) {
+	s.mu.Lock()
+	defer s.unlock()
 	if s.ledger.hasFlows() { // as an heir: the client has none of its own
 		for _, f := range s.ledger.flows {
-			all = append(all, &flow{Turn: f.Turn, PacketID: f.PacketID, Message: f.Message})
+			x.all = append(x.all, &flow{Turn: f.Turn, PacketID: f.PacketID, Message: f.Message})
 		}
-		return all
+		return 0, 0
 	}
-	var size int64
-	add := func(d *delivery, packetID uint16, received bool) {
-		if d.qos < 2 {
-			return
-		}
-		f := &flow{Turn: uint64(len(all)), PacketID: packetID}
-		if size += d.msg.size(); !received && size <= maximumFlowBytes {
-			f.Message = s.server.flowMessageOf(d)
-		}
-		all = append(all, f)
+	for _, d := range s.window.ordered() {
+		x.add(d, d.packetID, d.state != awaitAck && d.state != unsent)
 	}
 	b := s.backlog
-	restored := b != nil && s.openQueueLocked() == nil && b.from < b.sentBefore && s.oldestLoaded()
-	for _, d := range s.window.ordered() {
-		add(d, d.packetID, d.state != awaitAck && d.state != unsent)
+	if b == nil || s.openQueueLocked() != nil {
+		return 0, 0
 	}
-	if restored { // an earlier run may have sent them
-		for p := b.loaded.first; p < b.loaded.next; p++ {
-			if d := b.loaded.at(p); d.msg != nil && d.place < b.sentBefore {
-				add(d, identifier(d.place), false)
-			}
+	for p := b.loaded.first; p < b.loaded.next; p++ {
+		if d := b.loaded.at(p); d.msg != nil && d.place < b.sentBefore {
+			x.add(d, identifier(d.place), false)
 		}
 	}
-	return all
+	return b.from, b.sentBefore
 }
 
 // flowMessageOf returns nil for a message without an identity.
@@ -110,6 +152,14 @@ func (s *session) replaceFlows(all []*flow) {
 	}
 }
 
+// releasesOf turns flows into their PUBRELs.
+func releasesOf(all []*flow) []*flow {
+	for _, f := range all {
+		f.Message = nil
+	}
+	return all
+}
+
 // sendFlows sends what is due, as far as the client's Receive Maximum allows. s.mu is held.
 func (s *session) sendFlows(c *Client) {
 	flows := s.ledger.flows
@@ -145,7 +195,8 @@ func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code p
 		s.releaseFlow(f)
 		return true
 	}
-	x.flows = slices.Delete(x.flows, i, i+1)
+	copy(x.flows[1:], x.flows[:i]) // it is among the first of perhaps many
+	shift(&x.flows)
 	s.storeInLedger(flowNote, f.Turn, nil)
 	return true
 }

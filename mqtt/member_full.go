@@ -171,12 +171,18 @@ func (p *peer) sheds(pub *publication) bool {
 	if p.waiting.Load() == 0 {
 		return false
 	}
-	s, limits := p.session, p.members.limits.Load()
+	s := p.session
 	s.mu.Lock()
 	defer s.unlockFor(pub.router)
-	if 2*s.queued() < limits.messages && 2*s.queuedBytes() < limits.bytes {
+	if p.fillsLess(2) {
 		return false
 	}
 	s.discardUncounted(delivery{msg: pub.asMessage(), qos: pub.qos}, DropQueueFull)
 	return true
+}
+
+// fillsLess reports whether the member's queue has less than an nth of what it may. session.mu is held.
+func (p *peer) fillsLess(nth int) bool {
+	s, limits := p.session, p.members.limits.Load()
+	return nth*s.queued() < limits.messages && int64(nth)*s.queuedBytes() < limits.bytes
 }

@@ -88,6 +88,9 @@ func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *s
 func (s *session) factsFor(d *doubt) *sessionFacts {
 	facts := s.facts()
 	facts.Since, facts.Leaves, facts.Unsubscribed = d.Since, d.Leaves, maps.Clone(d.of(facts.Owner).Unsubscribed)
+	s.mu.Lock()
+	facts.Version = s.version
+	s.mu.Unlock()
 	maps.DeleteFunc(facts.Unsubscribed, func(filter string, _ int64) bool { return s.subscriptionTo(filter) != nil })
 	return facts
 }

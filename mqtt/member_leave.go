@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -18,11 +19,14 @@ const (
 	leaveRound = time.Second
 )
 
-// Leave begins to move all durable sessions to the other members, with their subscriptions and messages. Their
-// clients are disconnected once. From now on a client that would get a new durable session here is refused. The member
+// Leave begins to move all durable sessions to the other members, with their subscriptions and their messages of
+// QoS 1 and 2. Delayed messages and the queues of collectors stay. The sessions' clients are disconnected once. From now on a client that would get a new durable session here is refused. The member
 // may be stopped and removed when Leaving counts no session, and Status shows nothing waiting or unanswered.
 // A restart ends leaving; moves that have begun go on. Calling it twice is harmless.
 func (m *Members) Leave() error {
+	if m.handOn == nil {
+		return errors.New("leave: without MembersOptions.HandOn no client would find its session")
+	}
 	if len(*m.peers.Load()) == 0 {
 		return fmt.Errorf("leave: %w: there is no other one", ErrMemberAway)
 	}
@@ -72,12 +76,12 @@ func (m *Members) moveSessions() {
 	}
 }
 
-// offer makes the doubts that begin to move sessions, unless those have one. They are stored before they are told: an
+// offer makes the doubts that begin to move sessions, unless those are part of a merge. They are stored before they are told: an
 // heir that no doubt leads to would be a second session for good.
 func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
 	peers, changes := *m.peers.Load(), new(storeChanges)
 	for _, sess := range batch {
-		if len(peers) == 0 || m.liveSession(sess.clientID) != sess || m.isInDoubt(sess.clientID) {
+		if len(peers) == 0 || m.liveSession(sess.clientID) != sess || m.isInDoubt(sess.clientID) || sess.mayInherit() {
 			continue
 		}
 		to := peers[(commonHash(sess.clientID)+round)%uint64(len(peers))]
@@ -137,10 +141,12 @@ func (l *link) makeHeir(theirs *sessionFacts, changes *storeChanges) *session {
 	m.mu.Lock()
 	l.bequests.expect(theirs.ClientID) // before a client can find it
 	m.mu.Unlock()
-	sess := s.restoreOffline(&StoredClient{ClientID: theirs.ClientID, Username: theirs.Owner, SessionExpiryInterval: theirs.Expiry}, b, false)
+	from := &StoredClient{ClientID: theirs.ClientID, Username: theirs.Owner, Version: theirs.Version, SessionExpiryInterval: theirs.Expiry}
+	sess := s.restoreOffline(from, b, false)
 	if sess != nil {
 		sess.mu.Lock()
 		sess.openLedger(true).heardAt = math.MinInt64
+		sess.storeInLedger(headNote, 0, asJSON(&sess.ledger.ledgerHead))
 		sess.unlock()
 	}
 	return sess

@@ -184,3 +184,134 @@ func TestDelayedWillMovesWithItsSession(t *testing.T) {
 		})
 	}
 }
+
+// b's question reaches a before the heir is made, and c after the ruling.
+func TestClientFindsASessionThatIsMoving(t *testing.T) {
+	for i := range 4 {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m, id := newMesh(t, "a", "b", "c"), fmt.Sprint("x", i)
+				offline(t, m.at("c"), durable(id), "t", 1)
+				publish(t, m.at("a"), "t", "queued", 1, false)
+				m.wire("b", "c").slow(20 * time.Millisecond)
+				time.AfterFunc(time.Millisecond, func() { m.leave("c") })
+				c := m.durable("b", id)
+				advance(time.Minute)
+				var at []string
+				for _, name := range m.names {
+					if _, ok := m.at(name).Session(id); ok {
+						at = append(at, name)
+					}
+				}
+				if !c.Connack.SessionPresent || len(at) != 1 {
+					t.Errorf("Session Present %t, sessions at %v", c.Connack.SessionPresent, at)
+				}
+			})
+		})
+	}
+}
+
+// Each session's queue is far below members.queue, all together are above.
+func TestLeavingWaitsForRoomInTheQueue(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.MaximumBytes = 8 << 20 }, "a", "b")
+		for i := range 20 {
+			offline(t, m.at("b"), durable(fmt.Sprint("x", i)), "t", 1)
+		}
+		for i := range 200 {
+			publish(t, m.at("b"), "t", fmt.Sprintf("%8000d", i), 1, false)
+		}
+		m.wire("a", "b").slow(5 * time.Millisecond)
+		m.leave("b")
+		advance(30 * time.Second)
+		dropped := m.status("b", "a").Dropped
+		m.remove("b")
+		got := 0
+		for i := range 20 {
+			got += len(drain(m.durable("a", fmt.Sprint("x", i)), nil))
+		}
+		if got != 4000 {
+			t.Errorf("got %d of 4000, %d dropped", got, dropped)
+		}
+	})
+}
+
+// c leaves, then a too, and their link is away for a moment.
+func TestEmptyHeirDoesNotLeave(t *testing.T) {
+	for i := range 4 {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			inMesh(t, func(t *testing.T) {
+				m, id := newMesh(t, "a", "b", "c"), fmt.Sprint("x", i)
+				offline(t, m.at("c"), durable(id), "t", 1)
+				publish(t, m.at("c"), "t", "queued", 1, false)
+				m.wire("a", "c").slow(50 * time.Millisecond)
+				m.leave("c")
+				advance(120 * time.Millisecond)
+				m.leave("a")
+				advance(10 * time.Millisecond)
+				m.wire("a", "c").cut()
+				advance(2500 * time.Millisecond)
+				m.wire("a", "c").mend()
+				advance(time.Minute)
+				m.remove("c")
+				m.remove("a")
+				publish(t, m.at("b"), "t", "afterwards", 1, false)
+				c := m.durable("b", id)
+				if got := drain(c, nil); len(got) != 2 {
+					t.Errorf("Session Present %t, got %q", c.Connack.SessionPresent, got)
+				}
+			})
+		})
+	}
+}
+
+// More were in flight before a restart than are read at once.
+func TestLeavingMovesAllFlowsOfAnEarlierRun(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, held := newMesh(t, "a", "b"), map[uint16]bool{}
+		c := m.durable("b", "x")
+		c.Subscribe("t", 2)
+		for range 50 {
+			publish(t, m.at("b"), "t", "earlier", 2, false)
+		}
+		drain(c, held)
+		for i := range 600 {
+			publish(t, m.at("b"), "t", fmt.Sprint(i), 2, false)
+			held[mqtttest.Expect[*packets.Publish](c).PacketID] = true
+		}
+		advance(10 * time.Second)
+		m.crash("b")
+		advance(5 * time.Second)
+		m.leave("b")
+		advance(10 * time.Second)
+		for i := range 100 {
+			publish(t, m.at("a"), "t", fmt.Sprint("new", i), 2, false)
+		}
+		c = m.durable("a", "x")
+		if got := drain(c, held); len(got) != 100 || got[0] != "new0" {
+			t.Errorf("want new0 to new99, got %d: %v", len(got), got)
+		}
+	})
+}
+
+func TestMovedSessionKeepsItsVersion(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		offline(t, m.at("b"), durable("x"), "t", 1)
+		before, _ := m.at("b").Session("x")
+		m.leave("b")
+		advance(5 * time.Second)
+		if after, _ := m.at("a").Session("x"); after.Version != before.Version {
+			t.Errorf("version %v, was %v", after.Version, before.Version)
+		}
+	})
+}
+
+func TestLeaveNeedsHandOn(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.HandOn = nil }, "a", "b")
+		if m.at("b").Members().Leave() == nil {
+			t.Error("it leaves")
+		}
+	})
+}

@@ -81,8 +81,9 @@ type ledger struct {
 	heardAt instant               // the client's last packet on an earlier connection
 	stored  bool                  // the head is
 
-	// Of an heir; see mayClose.
+	// Of an heir; see tendLedger.
 	echoes uint64 // Members.echoes when it last heard of a stand-in
+	calm   bool   // all that its stand-ins had is here
 	until  uint64 // no second copy has this place or a later one; 0: unknown
 }
 
@@ -119,7 +120,7 @@ func (s *session) openLedger(asHeir bool) *ledger {
 	defer m.mu.Unlock()
 	m.ledgers[s] = struct{}{}
 	if asHeir {
-		x.Heir, x.echoes, x.until = true, m.echoes, 0
+		x.Heir, x.echoes, x.calm, x.until = true, m.echoes, false, 0
 	}
 	return x
 }
@@ -156,7 +157,7 @@ func (x *ledger) noteSending(d *delivery) {
 
 // skipsCopy ends a delivery that is about to be sent if the client has its message or is getting it, and reports
 // whether it has done so. s.mu is held.
-func (s *session) skipsCopy(c *Client, d *delivery) bool {
+func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
 	x, id := s.ledger, d.identity()
 	if id == 0 {
 		return false
@@ -167,7 +168,7 @@ func (s *session) skipsCopy(c *Client, d *delivery) bool {
 			return false
 		}
 	}
-	if d.resends > 0 { // the client may hold its packet identifier, until a PUBREL comes
+	if dup { // the client may hold its packet identifier, until a PUBREL comes
 		s.advanceLocked(c, packets.TypePubrec, d.packetID, packets.CodeSuccess)
 		return true
 	}

@@ -160,7 +160,7 @@ func expectRelease(t *testing.T, c *mqtttest.Client, id uint16) {
 	c.Send(&packets.Pubcomp{PacketID: id})
 }
 
-// The heir's first message has the packet identifier of the first flow: sent before that, the client would swallow it.
+// They go first: the client would swallow a message of the heir that has the packet identifier of one.
 func TestHeirFinishesTheFlowsOfAStandIn(t *testing.T) {
 	for name, tc := range map[string]struct{ before, after func(*mesh) }{
 		"nothing happens":       {},
@@ -174,7 +174,10 @@ func TestHeirFinishesTheFlowsOfAStandIn(t *testing.T) {
 				c := m.failOver()
 				publish(t, m.at("a"), "old", "received", 2, false)
 				c.Send(&packets.Pubrec{PacketID: mqtttest.Expect[*packets.Publish](c).PacketID})
-				mqtttest.Expect[*packets.Pubrel](c)
+				first := mqtttest.Expect[*packets.Pubrel](c).PacketID
+				if first < 1000 {
+					t.Errorf("the stand-in begins with %d, like the heir", first)
+				}
 				publish(t, m.at("a"), "old", "sent", 2, false)
 				mqtttest.Expect[*packets.Publish](c)
 				if advance(10 * time.Second); tc.before != nil {
@@ -187,8 +190,8 @@ func TestHeirFinishesTheFlowsOfAStandIn(t *testing.T) {
 				one := durable("x")
 				one.Properties.ReceiveMaximum = 1
 				c = mqtttest.Dial(t, m.at("b"), one)
-				expectRelease(t, c, 1)
-				expectFlow(t, c, 2, "sent")
+				expectRelease(t, c, first)
+				expectFlow(t, c, first+1, "sent")
 				expectOnly(t, c, "gap")
 				m.expectNoLedgers()
 				m.expectAccounted()
@@ -395,5 +398,80 @@ func TestRefuseWhileAway(t *testing.T) {
 		m.durable("a", "here")
 		m.at("a").Members().SetRefuseWhileAway(false)
 		m.durable("a", "x")
+	})
+}
+
+// drain is a client by [MQTT-4.3.3-10]: held are the packet identifiers that wait for PUBREL. It returns what
+// its application gets.
+func drain(c *mqtttest.Client, held map[uint16]bool) (got []string) {
+	for busy := true; busy; {
+		advance(50 * time.Millisecond)
+		c.Send(&packets.Pingreq{})
+		busy = false
+		for more := true; more; {
+			switch pk := c.Receive().(type) {
+			case *packets.Pingresp:
+				more = false
+			case *packets.Publish:
+				if busy = true; pk.QoS == 1 {
+					got = append(got, string(pk.Payload))
+					c.Send(&packets.Puback{PacketID: pk.PacketID})
+					continue
+				}
+				if !held[pk.PacketID] {
+					got = append(got, string(pk.Payload))
+				}
+				held[pk.PacketID] = true
+				c.Send(&packets.Pubrec{PacketID: pk.PacketID})
+			case *packets.Pubrel:
+				busy = true
+				delete(held, pk.PacketID)
+				c.Send(&packets.Pubcomp{PacketID: pk.PacketID})
+			}
+		}
+	}
+	return got
+}
+
+// The stand-in has restarted, and its first bequest is lost with the link.
+func TestSecondBequestHasTheFlowsOfAnEarlierRun(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, held := newMesh(t, "a", "b"), map[uint16]bool{}
+		c := m.failOver()
+		publish(t, m.at("a"), "old", "sent", 2, false)
+		held[mqtttest.Expect[*packets.Publish](c).PacketID] = true
+		advance(10 * time.Second)
+		m.crash("a")
+		m.wire("a", "b").slow(100 * time.Millisecond)
+		m.start("b")
+		for !m.status("a", "b").Linked {
+			advance(10 * time.Millisecond)
+		}
+		advance(250 * time.Millisecond)
+		m.wire("a", "b").cut()
+		advance(time.Second)
+		m.wire("a", "b").mend()
+		advance(10 * time.Second)
+		m.expectSessionAt("x", "b")
+		if got := drain(m.durable("b", "x"), held); !slices.Equal(got, []string{"gap"}) {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+// The client is back at the heir before the bequest. The identifier would swallow a message some day.
+func TestBequestFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		c := m.standIn()
+		publish(t, m.at("a"), "new", "received", 2, false)
+		c.Send(&packets.Pubrec{PacketID: mqtttest.Expect[*packets.Publish](c).PacketID})
+		id := mqtttest.Expect[*packets.Pubrel](c).PacketID
+		c.Close()
+		advance(time.Second)
+		c = m.durable("b", "x")
+		m.wire("a", "b").mend()
+		expectRelease(t, c, id)
+		expectOnly(t, c)
 	})
 }

@@ -260,7 +260,7 @@ func (l *link) moveQueue(x *merger) bool {
 				parcels = append(parcels, parcelOf(x.Heir, owner, &d))
 			}
 		}
-		if l.post(parcels...) != nil {
+		if !l.postWithRoom(parcels) {
 			return false
 		}
 		if x.session.moved(list); !more {
@@ -269,6 +269,29 @@ func (l *link) moveQueue(x *merger) bool {
 		if len(list) == 0 && !l.pause(mergePause) {
 			return false
 		}
+	}
+	return true
+}
+
+// postWithRoom posts parcels as the member's queue has room, well below where it sheds or drops. It reports whether
+// all are stored.
+func (l *link) postWithRoom(parcels []*parcel) bool {
+	hasRoom := func() bool {
+		l.session.mu.Lock()
+		defer l.session.mu.Unlock()
+		return l.fillsLess(4)
+	}
+	for len(parcels) > 0 {
+		limits, n := l.members.limits.Load(), 1
+		for bytes := parcels[0].size(); n < min(len(parcels), limits.messages/4); n++ {
+			if bytes += parcels[n].size(); bytes > limits.bytes/4 {
+				break
+			}
+		}
+		if !l.await(hasRoom) || l.post(parcels[:n]...) != nil {
+			return false
+		}
+		parcels = parcels[n:]
 	}
 	return true
 }

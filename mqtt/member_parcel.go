@@ -71,6 +71,9 @@ func parcelOf(to *sessionFacts, owner string, d *delivery) *parcel {
 	}
 }
 
+// size is about what it counts as in the member's queue.
+func (x *parcel) size() int64 { return messageSize(x.Topic, x.payload, x.Properties) + messageOverhead }
+
 // post queues parcels for the member, and waits until they are stored.
 func (p *peer) post(parcels ...*parcel) error {
 	s := p.members.server

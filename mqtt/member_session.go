@@ -165,9 +165,10 @@ func (l *link) hasSession(clientID string) bool {
 	if x != nil && l.name < m.name {
 		x.decide(l.peer)
 	}
-	claimed := x != nil && x.owner == nil
+	claimed, d := x != nil && x.owner == nil, m.merging[clientID]
+	moves := d != nil && d.Leaves && d.Member != l.name // the heir may be younger than the answer of its member
 	m.mu.Unlock()
-	return claimed || m.liveSession(clientID) != nil
+	return claimed || moves || m.liveSession(clientID) != nil
 }
 
 // answered handles the answer to the oldest question.

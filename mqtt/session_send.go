@@ -186,7 +186,7 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 		s.tooLarge(d)
 		return
 	}
-	if s.ledger != nil && s.skipsCopy(c, d) {
+	if s.ledger != nil && s.skipsCopy(c, d, dup) {
 		return
 	}
 	if set.onQosPublish != nil && d.qos > 0 {
