@@ -378,7 +378,7 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	case d == nil || x.untold[theirs.ClientID] != nil: // the client has connected since: the next ruling counts
 		stays = false
 	case merges && m.merging[d.ClientID] == nil:
-		d.Merges, d.Heir, d.Bequest = true, theirs, rand.Uint64()|1 //nolint:gosec // no secret
+		d.Merges, d.Heir, d.Bequest = true, theirs, rand.Uint64()|1
 		m.merging[d.ClientID] = d
 		m.storeDoubt(d, nil)
 		l.oweBequest(d)

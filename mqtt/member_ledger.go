@@ -36,7 +36,7 @@ func (pub *publication) identify(st stamp) {
 		pub.message = &queued
 	}
 	if st == 0 {
-		st = stamp(rand.Uint64N(1<<(2*halfBits)-1) + 1) //nolint:gosec // no client sees it
+		st = stamp(rand.Uint64N(1<<(2*halfBits)-1) + 1)
 	}
 	pub.message.setStamp(st)
 }
