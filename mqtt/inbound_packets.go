@@ -17,8 +17,8 @@ func (in *inbound) packets(b []byte) (used int, err error) {
 		}
 	}
 	for used < len(b) {
-		if in.link != nil && packets.Type(b[used]>>4) == packets.TypePuback && len(in.steps) == 0 {
-			if n := in.link.takePubacks(in, b[used:]); n > 0 {
+		if in.link != nil {
+			if n := in.link.takeRow(in, b[used:]); n > 0 {
 				used += n
 				continue
 			}

@@ -148,10 +148,14 @@ func TestConvoyIsStoredIfItsLinkEndsBeforeItDeparts(t *testing.T) {
 	})
 }
 
-// playMember links to a as its member b, which answers only what the test tells it to.
-func playMember(t *testing.T) (*mesh, *mqtttest.Client) {
+// playMember links to a as its member b, which answers only what the test tells it to. So a SUBACK
+// at a would take as long as the link lasts: subscribe before.
+func playMember(t *testing.T, before ...func(*mesh)) (*mesh, *mqtttest.Client) {
 	m := planMesh(t, func(_ string, o *mqtt.Options) { o.Members.HandOn = nil }, "a", "b")
 	m.start("a")
+	for _, f := range before {
+		f(m)
+	}
 	outer, inner, s := m.pipe("a")
 	m.running.Go(func() { s.Members().ServeAccepted(inner, nil) })
 	greeting := mqtttest.Connect(mqtt.MemberPrefix + "b")

@@ -188,6 +188,18 @@ func (l *link) down() {
 	}
 }
 
+// takeRow handles the packets at the start of b that need not be decoded one by one, and returns how many bytes they had.
+func (l *link) takeRow(in *inbound, b []byte) (used int) {
+	switch t := packets.Type(b[0] >> 4); {
+	case t == packets.TypePuback && len(in.steps) == 0:
+		return l.takePubacks(in, b)
+	case t == packets.TypePublish && len(l.intake.run.list) > 0:
+		used = l.intake.run.extend(b)
+		in.traffic.in[t].bytes += int32(used)
+	}
+	return used
+}
+
 // handle handles a packet. Acknowledgements take the way of any client's.
 func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 	t := packets.Type(first >> 4)

@@ -1,6 +1,10 @@
 package mqtt
 
-import "github.com/linnetmq/linnet/packets"
+import (
+	"encoding/binary"
+
+	"github.com/linnetmq/linnet/packets"
+)
 
 // run is plain messages of QoS 0 and 1 that have come in a row on a link, all for one session alone, which
 // needs no copy of them. They are sent together: all of a member's messages wait for the one reader of its
@@ -44,10 +48,38 @@ func (l *link) joinRun(in *inbound, rt *route, pk *packets.Publish) (joined bool
 	if n == runSize || n > 0 && x.list[0].route.receivers[0].session != rt.receivers[0].session {
 		l.endRun(in)
 	}
+	x.add(rt, pk.Payload, pk.PacketID, pk.QoS)
+	return true
+}
+
+func (x *run) add(rt *route, payload []byte, id uint16, qos byte) {
 	x.list = append(x.list, runner{})
 	m := &x.list[len(x.list)-1] // a literal would be built elsewhere and copied
-	m.route, m.payload, m.id, m.qos = rt, pk.Payload, pk.PacketID, pk.QoS
-	return true
+	m.route, m.payload, m.id, m.qos = rt, payload, id, qos
+}
+
+// extend adds the PUBLISHes at the start of b for as long as they differ from the last one in packet identifier and
+// payload alone, and returns how many bytes they had. Such are most in a convoy, and they need no second check.
+func (x *run) extend(b []byte) (used int) {
+	rt, qos := x.list[len(x.list)-1].route, x.list[len(x.list)-1].qos
+	topicEnd := 2 + len(rt.topic)
+	head := topicEnd + 2*int(qos) + 1
+	for len(x.list) < runSize {
+		first, n, size, _ := packets.ScanHeader(b[used:]) // with an error n is 0
+		if n == 0 || first != byte(packets.TypePublish)<<4|qos<<1 || size < head || size-head >= minimumLent || used+n+size > len(b) {
+			break
+		}
+		body, id := b[used+n:used+n+size], uint16(0)
+		if qos > 0 {
+			id = binary.BigEndian.Uint16(body[topicEnd:])
+		}
+		if int(binary.BigEndian.Uint16(body)) != len(rt.topic) || string(body[2:topicEnd]) != rt.topic || qos > 0 && id == 0 || body[head-1] != 0 {
+			break
+		}
+		x.add(rt, body[head:], id, qos)
+		used += n + size
+	}
+	return used
 }
 
 // mayRun reports whether nothing is to be done with the plain messages of a route but to send them to one session.
@@ -72,17 +104,27 @@ func (l *link) endRun(in *inbound) {
 	sent := list[0].route.receivers[0].session.sendRun(&in.router, list)
 	in.traffic.matched += int32(sent)
 	l.intake.uncounted += int64(sent)
-	for i := range list[:sent] {
-		if list[i].qos > 0 {
-			in.acknowledge(pendingAck{t: packets.TypePuback, id: list[i].id})
-		}
-	}
+	in.acknowledgeRun(list[:sent])
 	for _, m := range list[sent:] {
 		x.single = packets.Publish{Payload: m.payload, QoS: m.qos, PacketID: m.id}
 		_ = l.receiveSingle(in, m.route, &x.single, nil) // only properties can make it fail
 	}
 	x.single.Payload = nil
 	clear(list)
+}
+
+// acknowledgeRun is acknowledge for all of a run. No hook sees the packets of a link.
+func (in *inbound) acknowledgeRun(list []runner) {
+	othersWait := in.acks != nil && !in.acks.isDone()
+	for i := range list {
+		switch m := &list[i]; {
+		case m.qos == 0:
+		case othersWait:
+			in.acknowledge(pendingAck{t: packets.TypePuback, id: m.id})
+		default:
+			in.gatherAnswer(packets.TypePuback, m.id, packets.CodeSuccess)
+		}
+	}
 }
 
 // sendRun is sendUncopied for the first messages of a run, as far as there is room. It returns their number.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -224,5 +225,27 @@ func TestNoRunTakesAMembersOwnTopics(t *testing.T) {
 		sub.Subscribe("$SYS/member/#", 1)
 		b.Send(qos1(1, "$SYS/member/unknown", "x"))
 		expectAcross(t, sub)
+	})
+}
+
+func TestPubacksOfARunFollowThoseThatWaitForTheStore(t *testing.T) { // [MQTT-4.6.0-2]
+	inMesh(t, func(t *testing.T) {
+		m, b := playMember(t, func(m *mesh) {
+			offline(t, m.at("a"), durable("offline"), "stored", 1)
+			m.clean("a", "live").Subscribe("live", 1)
+		})
+		resume := sync.OnceFunc(m.disks["a"].stop())
+		defer resume()
+		b.Send(qos1(1, "stored", ""), qos1(2, "live", ""), qos1(3, "live", ""))
+		synctest.Wait()
+		resume()
+		for want := uint16(1); want <= 3; {
+			if ack, ok := b.Receive().(*packets.Puback); ok {
+				if ack.PacketID != want {
+					t.Fatalf("PUBACK %d, want %d", ack.PacketID, want)
+				}
+				want++
+			}
+		}
 	})
 }
