@@ -163,7 +163,9 @@ func playMember(t *testing.T, before ...func(*mesh)) (*mesh, *mqtttest.Client) {
 	b := mqtttest.NewClient(t, outer, packets.V5)
 	b.Send(greeting)
 	mqtttest.Expect[*packets.Connack](b)
-	mqtttest.Expect[*packets.Pingreq](b)
+	for b.Receive().Type() != packets.TypePingreq { // what other goroutines of the link say may come first
+		continue
+	}
 	b.Send(&packets.Publish{Topic: "$SYS/member/copied", Payload: []byte{1}},
 		&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t"}}, Properties: packets.Properties{SubscriptionIDs: []uint32{1}}},
 		new(packets.Pingresp))
