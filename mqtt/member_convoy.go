@@ -90,8 +90,8 @@ func (l *link) takePubacks(in *inbound, b []byte) (used int) {
 // A PUBACK without a Reason Code, but for its packet identifier.
 const pubackHead, pubackSize = uint32(packets.TypePuback)<<28 | 2<<16, 4
 
-// answerConvoys is the part of takePubacks for which s.mu is held. It appends to rides those of long convoys,
-// at which the caller is to arrive. Many small writes are left to the completer, as in leavesWrites.
+// answerConvoys is the part of takePubacks for which s.mu is held. It appends to rides those of the convoys that
+// are over: to arrive there may take a system call, so the caller does that without the lock.
 func (s *session) answerConvoys(b []byte, rides []*ride) (used int, _ []*ride) {
 	convoys := &s.peer.riders.convoys
 	for v := convoys.first(); v != nil; v = convoys.first() {
@@ -99,7 +99,7 @@ func (s *session) answerConvoys(b []byte, rides []*ride) (used int, _ []*ride) {
 		for ; n < left && len(b)-used >= pubackSize && binary.BigEndian.Uint32(b[used:]) == pubackHead|uint32(identifier(v.expected(n))); n++ {
 			used += pubackSize
 		}
-		if n == left && v.n > fewMessages {
+		if n == left {
 			rides, v.ride = append(rides, v.ride), nil
 		}
 		if s.advanceConvoy(v, n); n < left {

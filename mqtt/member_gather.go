@@ -180,7 +180,11 @@ func (x *gathering) sendQoS0(r *router) {
 
 // sendRiding sends it if it may still ride, and reports whether it may.
 func (x *gathering) sendRiding(r *router) bool {
-	s, c := x.to.session, x.link
+	s, c, riding := x.to.session, x.link, x.convoy
+	small := len(x.frames) < cap(x.frames)/8
+	if small { // all publishers wait for the lock, and nobody reads the packet identifiers of this copy
+		riding.frames = bytes.Clone(x.frames)
+	}
 	s.mu.Lock()
 	defer s.unlockFor(r)
 	if s.linkToRide() != c || !s.takesConvoy(x.n) {
@@ -194,10 +198,7 @@ func (x *gathering) sendRiding(r *router) bool {
 		x.appendLocked(r)
 	}
 	c.out.mu.Unlock()
-	riding := x.convoy
-	if len(x.frames) < cap(x.frames)/8 {
-		riding.frames = bytes.Clone(x.frames)
-	} else {
+	if !small {
 		x.frames = nil
 	}
 	s.rideConvoy(riding)

@@ -23,7 +23,7 @@ const rideSize = 64
 // ride is what the acknowledgements of PUBLISHes wait for that were read together.
 type ride struct {
 	waits   atomic.Int32 // one for each convoy and single rider, and one until its router is done with it
-	seats   uint8        // that are taken; of the router
+	seats   uint8        // that are taken; of the router until it is done
 	failure atomic.Pointer[error]
 	refused atomic.Uint64            // a bit for each seat that the failure concerns
 	acks    atomic.Pointer[ackQueue] // nil while no acknowledgement waits for it
@@ -71,13 +71,13 @@ func (x *ride) endWait() *ackQueue {
 }
 
 // arriveAll is arrive for the reader of a link, which holds no lock. It saves waking the completer, and sends the
-// acknowledgements itself unless hooks see them: a link waits for no publisher's hook.
+// acknowledgements itself. But a link waits neither for many small writes nor for a publisher's hook.
 func arriveAll(rides []*ride) {
 	clients := make([]*Client, 0, jointWriteSize)
 	for _, x := range rides {
 		switch acks := x.endWait(); {
 		case acks == nil:
-		case acks.client.server.hooks.Load().wantsSent():
+		case x.seats <= fewMessages || acks.client.server.hooks.Load().wantsSent():
 			acks.poke()
 		default:
 			acks.resolve(0, nil)
