@@ -45,7 +45,8 @@ func main() {
 	}
 }
 
-// cost is processor time for a message in microseconds. reader is the part of to that the link's reader takes.
+// cost is processor time for a message in microseconds. reader is the part of from and to that the link's readers
+// take: with messages both ways, one goroutine does both.
 type cost struct{ alone, from, to, reader float64 }
 
 // growth is how many times the load of one broker n members carry, if publishers and subscribers are spread
@@ -107,8 +108,8 @@ func measure(l load) (cost, error) {
 		}
 		alone, from, to = append(alone, one[0]), append(from, two[0]), append(to, two[1])
 	}
-	share, err := readerShare(l, brokers[1], brokers[2])
-	return cost{median(alone), median(from), median(to), share * median(to)}, err
+	shares, err := readerShares(l, brokers[1], brokers[2])
+	return cost{median(alone), median(from), median(to), shares[0]*median(from) + shares[1]*median(to)}, err
 }
 
 func median(values []float64) float64 {

@@ -21,12 +21,12 @@ import (
 // readerRow finds the share of a link's reader, with all that it calls, in the output of pprof -top.
 var readerRow = regexp.MustCompile(`([\d.]+)%\s+\S+/mqtt\.\(\*link\)\.serve\n`)
 
-// readerShare runs a load twice more with profiles, and returns which part of the time of the subscriber's
-// member the link's reader has taken.
-func readerShare(l load, from, to *broker) (float64, error) {
+// readerShares runs a load twice more with profiles, and returns which part of each member's time the link's
+// reader has taken.
+func readerShares(l load, from, to *broker) (shares [2]float64, err error) {
 	scratch, err := os.MkdirTemp("", "linnet-members")
 	if err != nil {
-		return 0, err
+		return shares, err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }() // it is temporary
 	a, b := filepath.Join(cmp.Or(*profile, scratch), "a"), filepath.Join(cmp.Or(*profile, scratch), "b")
@@ -40,12 +40,26 @@ func readerShare(l load, from, to *broker) (float64, error) {
 		_, err = l.run(from, to)
 	}
 	if err := errors.Join(err, tell("end")); err != nil {
-		return 0, err
+		return shares, err
 	}
-	top, err := exec.CommandContext(context.Background(), "go", "tool", "pprof", "-top", "-cum", b+".cpu").CombinedOutput() //nolint:gosec // our own file
+	if shares[0], err = readerShare(a + ".cpu"); err != nil {
+		return shares, err
+	}
+	if shares[1], err = readerShare(b + ".cpu"); err == nil && shares[1] == 0 {
+		err = errors.New("go tool pprof does not show the link's reader")
+	}
+	return shares, err
+}
+
+// readerShare returns 0 for a profile without the reader: at QoS 0 that of the publisher's member has next to nothing to do.
+func readerShare(path string) (float64, error) {
+	top, err := exec.CommandContext(context.Background(), "go", "tool", "pprof", "-top", "-cum", path).CombinedOutput() //nolint:gosec // our own file
+	if err != nil {
+		return 0, fmt.Errorf("go tool pprof: %w: %.500s", err, top)
+	}
 	row := readerRow.FindSubmatch(top)
 	if row == nil {
-		return 0, errors.Join(fmt.Errorf("go tool pprof does not show the link's reader: %.500s", top), err)
+		return 0, nil
 	}
 	percent, err := strconv.ParseFloat(string(row[1]), 64)
 	return percent / 100, err
@@ -53,7 +67,7 @@ func readerShare(l load, from, to *broker) (float64, error) {
 
 var cpuProfile bytes.Buffer
 
-// followProfile does in a broker what readerShare tells it.
+// followProfile does in a broker what readerShares tells it.
 func followProfile(line string) error {
 	switch verb, path, _ := strings.Cut(line, " "); verb {
 	case "begin":
