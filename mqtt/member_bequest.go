@@ -15,7 +15,7 @@ const (
 	// stand-ins that there were know of them.
 	topicBequest = "$SYS/member/bequest"
 	// bequestPart is how many bytes of identities one part has.
-	bequestPart = 64 << 10
+	bequestPart = 8 << 10
 	// bequestPatience is how long a bequest waits for the store to take what the client has published.
 	bequestPatience = time.Second
 )

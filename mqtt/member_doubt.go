@@ -360,6 +360,7 @@ func (s *session) renew(by *sessionFacts) {
 		s.scheduleLocked()
 		if s.backlog != nil {
 			s.backlog.disconnectedAt = s.server.lastSeen()
+			_ = s.openQueueLocked() // else the record says that all it will ever get may have been sent
 		}
 	}
 	s.save(nil)

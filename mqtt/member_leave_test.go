@@ -103,6 +103,9 @@ func TestClientOfALeavingMemberGoesOn(t *testing.T) {
 		if c = m.durable("a", "x"); !c.Connack.SessionPresent {
 			t.Fatalf("%+v", c.Connack)
 		}
+		if _, err := m.at("a").SubscribeClient("x", []packets.Subscription{{Filter: "t", QoS: 2}}, 0); err != nil {
+			t.Fatal(err)
+		}
 		publish(t, m.at("a"), "t", "new", 2, false)
 		expectFlow(t, c, id, "in flight")
 		expectOnly(t, c, "queued", "new")
@@ -214,12 +217,12 @@ func TestClientFindsASessionThatIsMoving(t *testing.T) {
 // Each session's queue is far below members.queue, all together are above.
 func TestLeavingWaitsForRoomInTheQueue(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.MaximumBytes = 8 << 20 }, "a", "b")
+		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.MaximumBytes = 1 << 20 }, "a", "b")
 		for i := range 20 {
 			offline(t, m.at("b"), durable(fmt.Sprint("x", i)), "t", 1)
 		}
-		for i := range 200 {
-			publish(t, m.at("b"), "t", fmt.Sprintf("%8000d", i), 1, false)
+		for i := range 10 {
+			publish(t, m.at("b"), "t", fmt.Sprintf("%50000d", i), 1, false)
 		}
 		m.wire("a", "b").slow(5 * time.Millisecond)
 		m.leave("b")
@@ -230,8 +233,8 @@ func TestLeavingWaitsForRoomInTheQueue(t *testing.T) {
 		for i := range 20 {
 			got += len(drain(m.durable("a", fmt.Sprint("x", i)), nil))
 		}
-		if got != 4000 {
-			t.Errorf("got %d of 4000, %d dropped", got, dropped)
+		if got != 200 {
+			t.Errorf("got %d of 200, %d dropped", got, dropped)
 		}
 	})
 }

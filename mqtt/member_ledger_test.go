@@ -54,7 +54,7 @@ func TestQoS2AtAStandInDoesNotComeAgain(t *testing.T) {
 		before, after func(*mesh)
 	}{
 		"nothing happens":        {messages: 3},
-		"more than one part":     {messages: 8200},
+		"more than one part":     {messages: 1100},
 		"retained":               {messages: 3, retain: true},
 		"the stand-in restarts":  {messages: 3, before: func(m *mesh) { m.crash("a") }},
 		"the third restarts":     {messages: 3, before: func(m *mesh) { m.crash("c") }},
@@ -473,5 +473,31 @@ func TestBequestFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
 		m.wire("a", "b").mend()
 		expectRelease(t, c, id)
 		expectOnly(t, c)
+	})
+}
+
+// The heir notices late that its client has left, so it cannot tell where that was last.
+func TestIdentifiersOfBothSessionsAreFreedInDoubt(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		offline(t, m.at("b"), durable("sub"), "out", 2)
+		left := m.durable("b", "x")
+		left.Send(qos2(1, "at the heir", false))
+		mqtttest.Expect[*packets.Pubrec](left)
+		m.wire("a", "b").cut()
+		advance(time.Second)
+		c := m.durable("a", "x")
+		c.Subscribe("t", 2)
+		publish(t, m.at("a"), "t", "in flight", 2, false)
+		id := mqtttest.Expect[*packets.Publish](c).PacketID
+		advance(time.Second)
+		left.Close()
+		m.wire("a", "b").mend()
+		m.expectSessionAt("x", "b")
+		c = m.durable("b", "x")
+		expectRelease(t, c, id)
+		expectOnly(t, c, "in flight")
+		c.Send(qos2(1, "with that identifier again", false))
+		expectOnly(t, m.durable("b", "sub"), "at the heir", "with that identifier again")
 	})
 }

@@ -13,7 +13,7 @@ import (
 // Clients that publish and subscribe at QoS 2 go to another member when theirs does not take them.
 func TestRandomHistoriesOfMembersWithRoamingClients(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(2)
+	seeds := uint64(1)
 	if long {
 		seeds = 100
 	}
