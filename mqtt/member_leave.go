@@ -49,6 +49,15 @@ func (m *Members) Leaving() (leaving bool, sessions int) {
 	return true, len(m.durableSessions())
 }
 
+// Copying reports whether the server is getting the retained messages or the histories of a member that has
+// just been linked. A member that leaves must not be stopped while another one is.
+func (m *Members) Copying() bool {
+	behind := m.server.histories.links.isBehind()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return behind || slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.link != nil && !p.copied })
+}
+
 func (m *Members) durableSessions() (all []*session) {
 	m.server.registry.each(func(sess *session) bool {
 		if sess.peer == nil && sess.collector == nil && sess.durable() {

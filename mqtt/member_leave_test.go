@@ -318,3 +318,22 @@ func TestLeaveNeedsHandOn(t *testing.T) {
 		}
 	})
 }
+
+func TestMemberIsCopyingUntilItHasTheHistory(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b")
+		for i := range 30 { // they take several round trips
+			m.say("a", "s/1", fmt.Sprintf("%150000d", i), 1)
+		}
+		m.kill("b")
+		m.disks["b"] = newDisk()
+		m.wire("a", "b").slow(100 * time.Millisecond)
+		for <-m.start("b").Members().Ready(); m.at("b").Members().Copying(); {
+			advance(10 * time.Millisecond)
+		}
+		m.kill("a")
+		if got, _ := m.kept("b", mqtt.HistoryQuery{Filter: "s/1"}); len(got) != 30 {
+			t.Errorf("b has %d of 30 kept messages", len(got))
+		}
+	})
+}

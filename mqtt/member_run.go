@@ -88,7 +88,7 @@ func (l *link) mayRun(in *inbound, rt *route) bool {
 		return false
 	}
 	s, rc := in.server, &rt.receivers[0]
-	return rc.session != nil && !rc.session.durable() && rc.session.backlog == nil && len(rc.subscriptionIDs) == 0 &&
+	return rc.session != nil && !rc.session.durable() && rc.session.backlog == nil && rc.replay == nil && len(rc.subscriptionIDs) == 0 &&
 		!isOwnTopic(rt.topic) && s.histories.keeperOf(rt.topic) == nil && in.client.hooks().onSelectSubscribers == nil &&
 		s.options.Capabilities.MaximumMessageExpiryInterval == 0 && s.options.RetryInterval == 0
 }

@@ -26,7 +26,7 @@ const (
 // Member is one of the brokers that share the load.
 type Member struct {
 	Name      string         `json:"name"`
-	State     string         `json:"state" enum:"here,linked,joining,away" doc:"here: it is the one that answers. joining: its filters or retained messages are being exchanged."`
+	State     string         `json:"state" enum:"here,linked,joining,away" doc:"here: it is the one that answers. joining: its filters, retained messages or histories are being exchanged."`
 	Addresses []string       `json:"addresses" nullable:"false"`
 	Release   string         `json:"release,omitzero"`
 	Heard     time.Time      `json:"heard,omitzero" doc:"When its last report came; missing: never, or it is the one that answers."`

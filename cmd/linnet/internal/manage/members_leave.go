@@ -20,9 +20,9 @@ func newMembersLeave(std cli.Streams) *cobra.Command {
 	var wait time.Duration
 	cmd := apiCommand("leave", "Move this member's durable sessions to the others, so that it can be removed",
 		`Move all durable sessions of this member to the others, with their subscriptions and
-queued messages. Their clients are disconnected once. Until it restarts, the member
-refuses clients that would get a new durable session: take it out of the load balancer
-first. All members must be linked.
+queued messages of QoS 1 and 2. Their clients are disconnected once. Until it restarts,
+the member refuses clients that would get a new durable session: take it out of the load
+balancer first. All members must be linked, and have room for these messages.
 
 The exit code is 0 when no durable session is left, and the others have all messages
 for them. Leaving goes on if this command ends earlier: run it again to see how far it is.`, f, 0, 0,
@@ -77,7 +77,7 @@ func (d *departure) outcome(s *rest.MembersState, wait time.Duration) error {
 	case !own(s).Leaving && d.begun:
 		return errors.New("the member has restarted, and no longer leaves: run this command again")
 	case !own(s).Leaving:
-		return errors.New("leaving has begun: run this command again to see how far it is")
+		return errors.New("the member has not said yet that it leaves: run this command again")
 	case len(left) > 0:
 		return fmt.Errorf("still here after %v: %s; %s. Leaving goes on: do not stop the member, and run this command again",
 			wait, strings.Join(left, ", "), strings.Join(obstacles(s), "; "))
@@ -101,6 +101,9 @@ func whatIsLeft(s *rest.MembersState) (all []string) {
 	for i := range s.Members {
 		if l := s.Members[i].Link; l != nil && l.Waiting+l.Unanswered > 0 {
 			all = append(all, counted(l.Waiting+l.Unanswered, "message")+" for member "+printable(s.Members[i].Name))
+		}
+		if m := &s.Members[i]; m.State == rest.MemberJoining && m.Name != s.Member {
+			all = append(all, "what member "+printable(m.Name)+" is copying")
 		}
 	}
 	return all

@@ -20,7 +20,7 @@ type report struct {
 	Release  string             `json:"release"`
 	Figures  rest.MemberFigures `json:"figures"`
 	Unlinked []string           `json:"unlinked,omitempty"` // those with which it has no working link
-	Joining  bool               `json:"joining,omitempty"`  // it lacks the retained messages
+	Joining  bool               `json:"joining,omitempty"`  // it lacks retained messages or history
 	Expires  time.Time          `json:"expires,omitzero"`   // its certificate
 	Digests  map[string]string  `json:"digests"`            // of what must be the same everywhere, by name
 
@@ -44,7 +44,7 @@ func (s *Set) watch() {
 			digested, digests = cfg, s.digests()
 			s.boundQueues()
 		}
-		r := report{Release: cli.Release(), Figures: s.figures(), Joining: s.isJoining(), Expires: s.expires(), Digests: digests}
+		r := report{Release: cli.Release(), Figures: s.figures(), Joining: s.isCopying(), Expires: s.expires(), Digests: digests}
 		r.Leaving, r.SessionsLeft = s.server.Members().Leaving()
 		for name, l := range s.links() {
 			if !l.Linked {

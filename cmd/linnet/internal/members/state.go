@@ -59,6 +59,9 @@ func (s *Set) isJoining() bool {
 	}
 }
 
+// isCopying is isJoining, and also covers what is copied while clients are served.
+func (s *Set) isCopying() bool { return s.isJoining() || s.server.Members().Copying() }
+
 // Manage gives the management API the members.
 func (s *Set) Manage(o *rest.Options) {
 	if s == nil {
@@ -137,7 +140,7 @@ func (s *Set) each(f func(*rest.Member, []problem)) {
 	own, _ := s.latest()
 	self := rest.Member{Name: s.name, State: rest.MemberHere, Addresses: []string{s.address}, Release: own.Release, Intake: own.Intake, Figures: new(s.figures()), Differs: []string{}}
 	self.Leaving, self.SessionsLeft = own.Leaving, own.SessionsLeft
-	if s.isJoining() {
+	if s.isCopying() {
 		self.State = rest.MemberJoining
 	}
 	f(&self, expiring(own.Expires))
