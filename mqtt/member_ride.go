@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/linnetmq/linnet/packets"
 )
 
 // A message of QoS 1 for a member that is linked, and for which nothing waits, is not stored: it rides,
@@ -97,29 +95,23 @@ func (s seat) stored(err error) {
 	s.ride.arrive()
 }
 
-// acknowledgeAfterRide has a PUBACK wait for its ride alone. Those behind the first of a ride are
+// acknowledgeAfterRide has an acknowledgement wait for its ride alone. Those behind the first of a ride are
 // gathered, and wait as one.
-func (in *inbound) acknowledgeAfterRide(s seat, id uint16, code packets.Code) {
-	if x, next := &in.riding, in.riding.more+1; x.ride == s.ride && x.seat+next == s.number && x.id+uint16(next) == id && x.code == code {
+func (in *inbound) acknowledgeAfterRide(a pendingAck) {
+	a.ready = true
+	switch x, next := &in.riding, in.riding.more+1; {
+	case x.ride == a.ride && x.seat+next == a.seat && x.id+uint16(next) == a.id && x.code == a.code:
 		x.more++
-	} else {
-		in.beginRiding(pendingAck{t: packets.TypePuback, ready: true, id: id, code: code, ride: s.ride, seat: s.number})
-	}
-	if s.number == rideSize-1 {
-		in.queueAnswers() // before the ride is over
-	}
-}
-
-// beginRiding is for a PUBACK that does not follow those that are gathered.
-func (in *inbound) beginRiding(a pendingAck) {
-	switch {
 	case a.ride.acks.Load() != nil:
 		in.queueAnswers()
-		in.riding = a
+		*x = a
 	case in.confirmOrStop():
 		in.deferAck(a)
 		in.awaitRide(a.ride)
 		in.awaitRoom()
+	}
+	if a.seat == rideSize-1 {
+		in.queueAnswers() // before the ride is over
 	}
 }
 

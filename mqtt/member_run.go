@@ -104,7 +104,11 @@ func (l *link) endRun(in *inbound) {
 	sent := list[0].route.receivers[0].session.sendRun(&in.router, list)
 	in.traffic.matched += int32(sent)
 	l.intake.uncounted += int64(sent)
-	in.acknowledgeRun(list[:sent])
+	for i := range list[:sent] {
+		if list[i].qos > 0 {
+			in.acknowledge(pendingAck{t: packets.TypePuback, id: list[i].id})
+		}
+	}
 	for _, m := range list[sent:] {
 		x.single = packets.Publish{Payload: m.payload, QoS: m.qos, PacketID: m.id}
 		_ = l.receiveSingle(in, m.route, &x.single, nil) // only properties can make it fail
@@ -113,25 +117,12 @@ func (l *link) endRun(in *inbound) {
 	clear(list)
 }
 
-// acknowledgeRun is acknowledge for all of a run. No hook sees the packets of a link.
-func (in *inbound) acknowledgeRun(list []runner) {
-	othersWait := in.acks != nil && !in.acks.isDone()
-	for i := range list {
-		switch m := &list[i]; {
-		case m.qos == 0:
-		case othersWait:
-			in.acknowledge(pendingAck{t: packets.TypePuback, id: m.id})
-		default:
-			in.gatherAnswer(packets.TypePuback, m.id, packets.CodeSuccess)
-		}
-	}
-}
-
 // sendRun is sendUncopied for the first messages of a run, as far as there is room. It returns their number.
 func (s *session) sendRun(r *router, list []runner) (sent int) {
 	s.mu.Lock()
 	c := s.online.Load()
-	if s.takesUncopied(c) {
+	if c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
+		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) {
 		c.out.mu.Lock()
 		sent = s.appendRunLocked(c, r, list)
 		c.out.mu.Unlock()

@@ -18,15 +18,10 @@ func (in *inbound) accept(pub *publication, receivers int) {
 		in.commitRest()
 		return
 	}
-	code := packets.CodeSuccess
+	a := pendingAck{t: pub.answerType(), id: pub.packetID, ride: pub.seat.ride, seat: pub.seat.number}
 	if receivers == 0 {
-		code = packets.CodeNoMatchingSubscribers
+		a.code = packets.CodeNoMatchingSubscribers
 	}
-	if pub.seat.ride != nil && !in.stores() {
-		in.acknowledgeAfterRide(pub.seat, pub.packetID, code)
-		return
-	}
-	a := pendingAck{t: pub.answerType(), id: pub.packetID, code: code, ride: pub.seat.ride, seat: pub.seat.number}
 	sess := in.session()
 	if pub.sentQoS == 2 && sess != nil && sess.backlog != nil {
 		in.storeReceived(sess, pub)
@@ -44,7 +39,11 @@ func (in *inbound) accept(pub *publication, receivers int) {
 			sess.storedReceived(pub.packetID)
 		}
 	}
-	in.acknowledge(a)
+	if a.ride == nil {
+		in.acknowledge(a)
+	} else {
+		in.acknowledgeAfterRide(a)
+	}
 }
 
 // answerType is the type of the packet that answers a PUBLISH of QoS 1 or 2.
@@ -124,14 +123,9 @@ func (in *inbound) acknowledge(a pendingAck) {
 		}
 		return
 	}
-	in.gatherAnswer(a.t, a.id, a.code)
-}
-
-// gatherAnswer is acknowledge where no other acknowledgement waits and no hook sees this one.
-func (in *inbound) gatherAnswer(t packets.Type, id uint16, code packets.Code) {
 	before := len(in.answers)
-	in.answers = packets.AppendAck(in.answers, t, in.client.version, id, code)
-	in.traffic.out[t].add(len(in.answers) - before)
+	in.answers = packets.AppendAck(in.answers, a.t, c.version, a.id, a.code)
+	in.traffic.out[a.t].add(len(in.answers) - before)
 	if len(in.answers) >= buffer.Small {
 		in.queueAnswers()
 	}

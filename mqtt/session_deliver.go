@@ -73,16 +73,11 @@ func (s *session) sendUncopied(pub *publication, rc *receiver, qos byte, retain 
 		return false
 	}
 	s.mu.Lock()
-	c := s.online.Load()
-	ok = s.takesUncopied(c) && s.transmitUncopied(c, pub, rc, qos, retain)
+	c := s.online.Load() // sendRun asks the same: a function for both slows one broker
+	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
+		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) && s.transmitUncopied(c, pub, rc, qos, retain)
 	s.unlock()
 	return ok
-}
-
-// takesUncopied reports whether the next message may be sent at once on c, which may be nil, and needs no copy. s.mu is held.
-func (s *session) takesUncopied(c *Client) bool {
-	return c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
-		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c)
 }
 
 // transmitUncopied is the part of sendUncopied for a connection that has room. s.mu is held.
