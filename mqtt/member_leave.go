@@ -20,9 +20,11 @@ const (
 )
 
 // Leave begins to move all durable sessions to the other members, with their subscriptions and their messages of
-// QoS 1 and 2. Delayed messages and the queues of collectors stay. The sessions' clients are disconnected once. From now on a client that would get a new durable session here is refused. The member
-// may be stopped and removed when Leaving counts no session, and Status shows nothing waiting or unanswered.
-// A restart ends leaving; moves that have begun go on. Calling it twice is harmless.
+// QoS 1 and 2. Delayed messages and the queues of collectors stay. The sessions' clients are disconnected once. From
+// now on a client that would get a new durable session here is refused.
+//
+// The member may be stopped and removed when Leaving counts no session, Status shows nothing waiting or unanswered,
+// and no other member is Copying. A restart ends leaving; moves that have begun go on. Calling it twice is harmless.
 func (m *Members) Leave() error {
 	if m.handOn == nil {
 		return errors.New("leave: without MembersOptions.HandOn no client would find its session")
