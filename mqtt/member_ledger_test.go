@@ -401,7 +401,7 @@ func TestRefuseWhileAway(t *testing.T) {
 	})
 }
 
-// drain is a client by [MQTT-4.3.3-10]: held are the packet identifiers that wait for PUBREL. It returns what
+// drain is a client that takes no message twice: held are the packet identifiers that wait for PUBREL. It returns what
 // its application gets.
 func drain(c *mqtttest.Client, held map[uint16]bool) (got []string) {
 	for busy := true; busy; {

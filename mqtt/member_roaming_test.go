@@ -104,7 +104,7 @@ func (h *meshHistory) slowWires(rnd *rand.Rand) {
 	}
 }
 
-// roamer keeps to the specification: without a session at the server, it forgets its own [MQTT-3.2.2-5].
+// roamer keeps to the specification: without a session at the server, it forgets its own.
 type roamer struct {
 	pub      meshPublisher
 	delay    time.Duration // of its PUBRECs and PUBCOMPs, so that flows are open whenever something happens
