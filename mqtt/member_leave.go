@@ -123,7 +123,7 @@ func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
 func (l *link) takeOn(theirs *sessionFacts) {
 	m, s, changes := l.members, l.members.server, new(storeChanges)
 	sess, made := m.liveSession(theirs.ClientID), false
-	if sess == nil && !m.leaves.Load() && !s.memoryTight.Load() && (s.options.Store == nil || !s.storeRefuses()) {
+	if sess == nil && !m.leaves.Load() && !s.memoryTight.Load() && !s.storeRefuses() {
 		sess, made = l.makeHeir(theirs, changes), true
 	}
 	s.spawn(func() {

@@ -12,7 +12,7 @@ import (
 // them keeps a ledger of the messages of QoS 2 that the client has, and sends none of those again.
 
 const (
-	// maximumInLedgers bounds the identities in all ledgers of a member. One takes up to 20 bytes.
+	// maximumInLedgers bounds the identities in all ledgers of a member.
 	maximumInLedgers = 4_000_000
 	// ledgersNotebook has the ledgers of stored sessions. A key is the session's number, a kind, and what tells
 	// notes of that kind apart.

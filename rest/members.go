@@ -92,7 +92,7 @@ func (h *Handler) memberOperations(a huma.API) {
 		id: "leaveMembers", method: http.MethodPost, path: "/members/leave", scope: ScopeAdmin, tag: "cluster",
 		summary: "Begin to move this member's durable sessions to the other members",
 		about: "Their clients are disconnected once. Until it restarts, the member makes no new durable session. It may be removed when /members " +
-			"shows it as leaving, with no sessions left, and no link has waiting or unanswered messages. All members must be linked.",
+			"shows it as leaving, with no sessions left, no link has waiting or unanswered messages, and no other member is joining. All members must be linked.",
 		status: http.StatusAccepted, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(context.Context, *struct{}) (*struct{}, error) {
 		if h.options.Leave == nil {
