@@ -2,7 +2,7 @@
 # Records what a release promises in test/released/testdata, from its own source
 # code and by its own program:
 #   scripts/released.sh VERSION COMMIT
-# The tests can read its stores a minute later, when a Will in them is due.
+# The tests can read its stores a minute later, when a Will and the delayed messages in them are due.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ $# = 2 ] || { echo "usage: $0 VERSION COMMIT" >&2; exit 2; }

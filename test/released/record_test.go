@@ -40,4 +40,6 @@ func recordRelease(t *testing.T, lists map[string][]string) {
 	for _, engine := range engines {
 		writeStore(t, engine, program.Linnet(t), filepath.Join(dir, engine+".tar.gz"))
 	}
+	writeFormat2(t, program.Linnet(t), dir)
+	writeOpenAPI(t, dir)
 }

@@ -37,6 +37,15 @@ type media struct{ Schema *schema }
 
 // REST describes the management API as its own OpenAPI document does.
 func REST() ([]string, error) {
+	text, err := openAPI()
+	if err != nil {
+		return nil, err
+	}
+	return describeREST(text)
+}
+
+// openAPI returns the OpenAPI document of the management API.
+func openAPI() ([]byte, error) {
 	secret := rand.Text()
 	h, err := rest.New(rest.Options{Server: mqtt.New(nil), Logger: slog.New(slog.DiscardHandler), Secret: secret})
 	if err != nil {
@@ -50,7 +59,7 @@ func REST() ([]string, error) {
 	if answer.Code != http.StatusOK {
 		return nil, fmt.Errorf("the OpenAPI document: status %d: %s", answer.Code, answer.Body)
 	}
-	return describeREST(answer.Body.Bytes())
+	return answer.Body.Bytes(), nil
 }
 
 // describeREST describes the operations of an OpenAPI document.

@@ -75,11 +75,13 @@ func mustBeSound(t *testing.T, program, dir string) {
 	}
 }
 
+type dialer func(context.Context) (net.Conn, error)
+
 // server is a linnet with a store.
 type server struct {
 	t       *testing.T
 	process *crash.Process
-	dial    func(context.Context) (net.Conn, error)
+	dial    dialer
 	stop    []func()
 }
 

@@ -1,0 +1,110 @@
+package released
+
+import (
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// TestRoutes checks the released routes that the OpenAPI document does not describe, such as
+// those of gmqtt and comqtt. A release that adds one lists it in its routes.txt.
+func TestRoutes(t *testing.T) {
+	t.Parallel()
+	const secret = "a secret for this test"
+	h, err := rest.New(rest.Options{
+		Server: mqtt.New(nil), Logger: slog.New(slog.DiscardHandler), Secret: secret,
+		Metrics: http.NotFoundHandler(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	wildcard := regexp.MustCompile(`\{.*?\}`)
+	for _, text := range recorded(t, "routes.txt") {
+		for route := range strings.Lines(string(text)) {
+			method, path, _ := strings.Cut(strings.TrimSpace(route), " ")
+			// No route has this method, so the answer lists the methods of the path and changes nothing.
+			request := httptest.NewRequestWithContext(t.Context(), http.MethodTrace, wildcard.ReplaceAllString(path, "x"), http.NoBody)
+			request.SetBasicAuth(rest.AdminUser, secret)
+			answer := httptest.NewRecorder()
+			if h.ServeHTTP(answer, request); !strings.Contains(answer.Header().Get("Allow"), method) {
+				t.Errorf("%s %s is gone: status %d, Allow: %s", method, path, answer.Code, answer.Header().Get("Allow"))
+			}
+		}
+	}
+}
+
+// TestOpenAPINames checks the names that generated clients get from the OpenAPI document.
+func TestOpenAPINames(t *testing.T) {
+	t.Parallel()
+	text, err := openAPI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := openAPINames(t, text)
+	for _, text := range recorded(t, "openapi.json") {
+		for _, gone := range Compare(openAPINames(t, text), now) {
+			t.Error(gone)
+		}
+	}
+}
+
+func openAPINames(t *testing.T, text []byte) []string {
+	t.Helper()
+	var doc struct {
+		Paths map[string]map[string]struct {
+			ID string `json:"operationId"`
+		}
+		Components struct{ Schemas map[string]any }
+	}
+	if err := json.Unmarshal(text, &doc); err != nil {
+		t.Fatal(err)
+	}
+	names := facts{}
+	for path, methods := range doc.Paths {
+		for method, op := range methods {
+			names.add(method + " " + path + " is " + op.ID)
+		}
+	}
+	for name := range doc.Components.Schemas {
+		names.add("schema " + name)
+	}
+	return names.sorted()
+}
+
+func writeOpenAPI(t *testing.T, release string) {
+	t.Helper()
+	text, err := openAPI()
+	if err == nil {
+		err = os.WriteFile(filepath.Join(release, "openapi.json"), text, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// recorded returns the contents of a file from every release that has it.
+func recorded(t *testing.T, name string) (all [][]byte) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join("testdata", "*", name))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no release has %s: %v", name, err)
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, text)
+	}
+	return all
+}
