@@ -46,7 +46,8 @@ type Message struct {
 	// Details describes an event other than Published; otherwise it is nil.
 	Details *Details
 
-	decoded *decoded // nil unless templates read the payload in another format, see Decoding
+	decoded  *decoded // nil unless templates read the payload in another format, see Decoding
+	original []byte   // the payload as it was published, if Payload is its decoded form; see WithDecodedPayload
 
 	way *underway // nil unless a bridge has given it to its target
 }

@@ -1,11 +1,9 @@
 package bridge
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,6 +31,12 @@ import (
 //	${at.s}             that time in seconds since 1970; also ms, us and ns
 //	${event}            published, connected, disconnected, subscribed or unsubscribed
 //
+// A function may be applied to any of them:
+//
+//	${base64(payload)}         its bytes in Base64, with padding
+//	${hex(payload)}            its bytes as lowercase hexadecimal digits
+//	${truncate(payload, 100)}  at most 100 characters; if it is cut, the last is an ellipsis
+//
 // Values that a message lacks are empty. "$${" stands for "${". CheckPayload finds the messages
 // that a template must not be used for.
 type Template struct {
@@ -48,6 +52,9 @@ type part struct {
 	name  string        // of the User Property
 	unit  time.Duration // of the time since 1970
 	in    place         // where the value goes
+
+	function transform
+	length   int // for truncate, in characters
 }
 
 // Syntax says what a template produces, so that no value can break out of its place.
@@ -112,11 +119,11 @@ func (all Places) Parse(text string, syntax Syntax) (*Template, error) {
 			if length == 0 {
 				return nil, fmt.Errorf("column %d: this ${ has no } after it; write $${ where ${ is meant as text", column(text, i))
 			}
-			p, err := all.parse(text[i+2 : i+length-1])
+			p, err := all.parseCall(text[i+2 : i+length-1])
 			if err != nil {
 				return nil, fmt.Errorf("column %d: %w", column(text, i), err)
 			}
-			p.text, p.in = literal.String(), placeIn(syntax, p.field, quoted)
+			p.text, p.in = literal.String(), placeIn(syntax, p.field == topicField && !p.encodes(), quoted)
 			t.parts = append(t.parts, p)
 			literal.Reset()
 			copy(sample[i:], sampleValue(length, quoted))
@@ -165,22 +172,6 @@ func checkJSON(text string, sample []byte) error {
 	return nil
 }
 
-// CheckPayload returns an error if one of the templates takes values from a payload that is not JSON
-// (ErrNoJSON), or cannot be decoded. Such a message should be refused, since the templates' output
-// would have gaps. An empty payload has no values and passes. Templates may be nil.
-func CheckPayload(m *Message, templates ...*Template) error {
-	for _, t := range templates {
-		if t != nil && len(m.Payload) > 0 && slices.ContainsFunc(t.parts, func(p part) bool { return p.field == valueField }) {
-			text, err := m.readable()
-			if err != nil {
-				return err
-			}
-			return CheckJSON(bytes.TrimRight(text, "\x00")) // firmware in C may send the end of its string
-		}
-	}
-	return nil
-}
-
 // Constant returns the text of a template without places.
 func (t *Template) Constant() (string, bool) {
 	return t.parts[0].text, len(t.parts) == 1 && t.parts[0].field == noField
@@ -209,8 +200,8 @@ func (t *Template) Append(dst []byte, m *Message) []byte {
 	return dst
 }
 
-// appendText appends a value as it is.
-func (p *part) appendText(dst []byte, m *Message) []byte {
+// appendArgument appends a value as it is, before any function is applied.
+func (p *part) appendArgument(dst []byte, m *Message) []byte {
 	switch p.field {
 	case noField:
 	case topicField:
@@ -223,7 +214,7 @@ func (p *part) appendText(dst []byte, m *Message) []byte {
 	case usernameField:
 		return append(dst, m.Username...)
 	case payloadField:
-		if p.in == jsonString {
+		if p.in == jsonString || p.in == jsonValue {
 			return append(dst, m.text()...)
 		}
 		return append(dst, m.Payload...)
@@ -259,6 +250,12 @@ func (p *part) appendText(dst []byte, m *Message) []byte {
 
 // appendJSON appends a value as JSON.
 func (p *part) appendJSON(dst []byte, m *Message) []byte {
+	if p.function != noFunction {
+		if !p.exists(m) {
+			return append(dst, "null"...)
+		}
+		return p.appendString(dst, m)
+	}
 	switch p.field {
 	case qosField, retainField:
 		return p.appendText(dst, m)
@@ -278,10 +275,23 @@ func (p *part) appendJSON(dst []byte, m *Message) []byte {
 	default:
 	}
 	start := len(dst)
-	dst = append(dst, '"')
-	dst = p.appendText(dst, m)
-	if len(dst) == start+1 && p.field != payloadField {
+	if dst = p.appendString(dst, m); len(dst) == start+len(`""`) && p.field != payloadField {
 		return append(dst[:start], "null"...)
 	}
-	return append(escape(dst, start+1, jsonString), '"')
+	return dst
+}
+
+// appendString appends a value as a JSON string.
+func (p *part) appendString(dst []byte, m *Message) []byte {
+	start := len(dst) + 1
+	return append(escape(p.appendText(append(dst, '"'), m), start, jsonString), '"')
+}
+
+// exists reports whether the message has the value.
+func (p *part) exists(m *Message) bool {
+	if p.field == valueField {
+		value := find(m.text(), p.path)
+		return len(value) > 0 && string(value) != "null"
+	}
+	return p.field == payloadField || len(p.appendArgument(nil, m)) > 0
 }

@@ -60,3 +60,20 @@ func (m *Message) text() []byte {
 	text, _ := m.readable()
 	return text
 }
+
+// WithDecodedPayload returns a copy of the message whose Payload is the JSON form of a payload in a
+// binary format. Templates read that JSON everywhere, except that ${base64(payload)} and
+// ${hex(payload)} still encode the bytes that were published.
+func (m *Message) WithDecodedPayload(json []byte) *Message {
+	with := *m
+	with.Payload, with.original = json, m.undecoded()
+	return &with
+}
+
+// undecoded returns the payload as it was published.
+func (m *Message) undecoded() []byte {
+	if m.original != nil {
+		return m.original
+	}
+	return m.Payload
+}

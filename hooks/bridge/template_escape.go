@@ -18,7 +18,7 @@ const (
 	headerValue
 )
 
-func placeIn(syntax Syntax, f field, quoted bool) place {
+func placeIn(syntax Syntax, isTopic, quoted bool) place {
 	switch syntax {
 	case Text:
 	case JSON:
@@ -27,13 +27,13 @@ func placeIn(syntax Syntax, f field, quoted bool) place {
 		}
 		return jsonValue
 	case Topic:
-		if f != topicField { // its levels must remain levels
+		if !isTopic { // its levels must remain levels
 			return topicLevel
 		}
 	case URL:
 		return urlPart
 	case RoutingKey:
-		if f == topicField {
+		if isTopic {
 			return routingTopic
 		}
 		return routingWord
@@ -61,7 +61,7 @@ func escape(text []byte, start int, in place) []byte {
 	for i := 0; i < len(rest); {
 		r, size := utf8.DecodeRuneInString(rest[i:])
 		switch {
-		case r == utf8.RuneError && size == 1 && in == jsonString:
+		case r == utf8.RuneError && size == 1 && in == jsonString: // CheckPayload refuses such a message
 			text = append(text, `\ufffd`...)
 		case size > 1 && in != urlPart && in != headerValue, size == 1 && r != utf8.RuneError && !special(rest[i], in):
 			text = append(text, rest[i:i+size]...)

@@ -78,7 +78,13 @@ func TestPayloadTemplate(t *testing.T) {
 		{`{"p":${payload}}`, `on`, `{"p":"on"}`},
 		{`{"p":${payload}}`, ``, `{"p":""}`},
 		{`{"p":"${payload}"}`, `{"a":"\n"}`, `{"p":"{\"a\":\"\\n\"}"}`},
-		{`{"p":"${payload}"}`, "a\nb\x01\xff", `{"p":"a\nb\u0001\ufffd"}`},
+		{`{"p":"${payload}"}`, "a\nb\x01", `{"p":"a\nb\u0001"}`},
+		{`[${base64(payload)},"x${hex(payload)}"]`, "S\x80S", `["U4BT","x538053"]`},
+		{`[${base64(payload)},${hex(payload.a)}]`, ``, `["",null]`},
+		{`[${hex(payload.a)},${hex(payload["b)"])},${base64(payload.c)}]`, "{\"a\":\"\xb0\\n\",\"b)\":12,\"c\":\"\"}", `["b00a","3132",""]`},
+		{`[${truncate(payload.a, 3)},${truncate(payload.b,3)},${truncate(payload.c, 1)}]`, `{"a":"é\"ü","b":"é\"üx","c":12}`, `["é\"ü","é\"…","…"]`},
+		{`t=${payload.f(x)}`, `{"f(x)":1}`, `t=1`},
+		{`t=${payload.a}`, "{\"a\":\"\xb0\\n\"}", "t=\xb0\n"},
 		{`{"p":${payload.a}}`, `{"a":1x}`, `{"p":null}`},
 		{`{"p":${payload.a}}`, `{"a":1`, `{"p":null}`},
 		{`${payload["PM2.5"]} ${payload['PM2.5']} ${payload.PM2.5}`, `{"PM2.5":7}`, `7 7 7`},
@@ -122,6 +128,42 @@ func TestCheckPayload(t *testing.T) {
 		if want == "" && err != nil || want != "" && (!errors.Is(err, bridge.ErrNoJSON) || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: have %v, want %q", payload, err, want)
 		}
+	}
+}
+
+func TestCheckPayloadRefusesBytesInJSON(t *testing.T) {
+	t.Parallel()
+	const latin1 = "{\"unit\":\"\xb0C\",\"temp\":7}"
+	for _, tt := range []struct {
+		text, payload string
+		refused       bool
+	}{
+		{`[${payload}]`, "S\x80S", true},
+		{`["${payload}"]`, "S\x80S", true},
+		{`[${truncate(payload, 5)}]`, "S\x80S", true},
+		{`[${base64(payload)},"${hex(payload)}"]`, "S\x80S", false},
+		{`t=${payload}`, "S\x80S", false},
+		{`[${payload}]`, latin1, true},
+		{`[${payload.unit}]`, latin1, true},
+		{`[${payload.temp},${hex(payload.unit)}]`, latin1, false},
+		{`["${payload.a}"]`, `{"a":"\ud800"}`, true},
+		{`["${payload.a}"]`, `{"a":"\ud83d\ude00 \ufffd"}`, false},
+	} {
+		template, err := bridge.ParsePayload(tt.text)
+		if err != nil {
+			t.Fatalf("%s: %v", tt.text, err)
+		}
+		if err := bridge.CheckPayload(message(tt.payload), template); (err != nil) != tt.refused || err != nil && !strings.Contains(err.Error(), "base64(") {
+			t.Errorf("%s of %q: %v", tt.text, tt.payload, err)
+		}
+	}
+}
+
+func TestEncodingIgnoresDecodedPayload(t *testing.T) {
+	t.Parallel()
+	template, _ := bridge.ParsePayload(`[${payload.a},${hex(payload)}]`)
+	if got := template.Text(message("\xa1\x61a\x01").WithDecodedPayload([]byte(`{"a":1}`))); got != `[1,"a1616101"]` {
+		t.Errorf("have %s", got)
 	}
 }
 
@@ -208,6 +250,10 @@ func TestTemplateMistakes(t *testing.T) {
 		"${topic[x]}":              "column 1: ${topic[x]}: write a number between [ and ]",
 		`${payload["a]}`:           `or a name in quotes, like ["PM2.5"]`,
 		`${payload[""]}`:           "or a name in quotes",
+		"${base32(payload)}":       "there is no function base32",
+		"${truncate(payload)}":     "maximum number of characters",
+		"${truncate(payload, 0)}":  "maximum number of characters",
+		"${hex(paylod)}":           "there is no ${paylod}",
 		"${at.hour}":               "there is no ${at.hour}",
 		"${properties}":            "there is no ${properties}",
 		"${properties[0]}":         "there is no ${properties[0]}",

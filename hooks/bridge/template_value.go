@@ -6,6 +6,8 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+
+	"github.com/linnetmq/linnet/internal/jsonstring"
 )
 
 // step is one step into a JSON value: a member's name, or "" and the place in an array.
@@ -107,14 +109,7 @@ func appendUnquoted(dst, value []byte) []byte {
 	if value[0] != '"' {
 		return append(dst, value...)
 	}
-	if bytes.IndexByte(value, '\\') < 0 {
-		return append(dst, value[1:len(value)-1]...)
-	}
-	var text string
-	if json.Unmarshal(value, &text) != nil {
-		return dst
-	}
-	return append(dst, text...)
+	return jsonstring.AppendUnquoted(dst, value)
 }
 
 // scanner walks through a JSON text.

@@ -27,6 +27,12 @@ func (t *Template) Values() (texts []string, values []Value) {
 // which may be the message's own. It returns nil if the message lacks the value.
 func (v *Value) Of(m *Message) any {
 	p := &v.part
+	if p.function != noFunction {
+		if !p.exists(m) {
+			return nil
+		}
+		return p.appendText([]byte{}, m)
+	}
 	switch p.field {
 	case noField:
 		return nil

@@ -3,7 +3,9 @@ package rules
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/expr-lang/expr/ast"
 
@@ -110,7 +112,10 @@ func ShowValue(v any) string {
 	case []byte:
 		return shortened(fmt.Sprintf("0x%x", x[:min(len(x), longestWritten)]))
 	case string:
-		v = x[:min(len(x), longestWritten)]
+		if !utf8.ValidString(x) {
+			return ShowValue([]byte(x[:min(len(x), longestWritten)]))
+		}
+		v = strings.ToValidUTF8(x[:min(len(x), longestWritten)], "") // the cut may split a character
 	case time.Duration:
 		v = x.String()
 	}

@@ -157,6 +157,11 @@ func builtinNamed(name string) function {
 		if err := r.spend(builtinSteps(name, values, r.left)); err != nil {
 			return nil, err
 		}
+		if name == "toJSON" || name == "upper" || name == "lower" { // they would replace bytes with U+FFFD
+			if _, err := value.AppendJSON(nil, values[0]); errors.Is(err, value.ErrNotUTF8) {
+				return nil, err
+			}
+		}
 		var made uint // bytes or elements
 		var failure error
 		v, err := guarded(func() (v any) {

@@ -50,6 +50,9 @@ func digest(v any) (value.Small, error) {
 		return small, nil
 	}
 	text, err := value.AppendJSON(nil, v)
+	if errors.Is(err, value.ErrNotUTF8) {
+		text, err = fmt.Appendf(nil, "%#v", v), nil
+	}
 	sum := sha256.Sum256(text)
 	return value.Small{V: string(sum[:])}, err
 }

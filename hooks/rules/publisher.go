@@ -37,7 +37,6 @@ type Publisher struct {
 	options        PublisherOptions
 	topic, payload *bridge.Template
 	mark           string
-	readsPayload   bool
 	link           bridge.Link
 
 	mu      sync.Mutex
@@ -50,7 +49,7 @@ type Publisher struct {
 
 // NewPublisher makes a Publisher. An error is a *Mistake.
 func NewPublisher(o PublisherOptions) (*Publisher, error) {
-	p := &Publisher{options: o, mark: markOf(o.Rule), readsPayload: namesPayload(o.Topic, o.Payload)}
+	p := &Publisher{options: o, mark: markOf(o.Rule)}
 	p.changed.L = &p.mu
 	var err error
 	if p.topic, err = bridge.ParseTemplate(o.Topic, bridge.Topic); err != nil {
@@ -97,18 +96,16 @@ func (p *Publisher) Packet(m *bridge.Message) (*packets.Publish, error) {
 }
 
 // fill makes pk that packet. It may use the memory of scratch.
-func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte) (err error) {
-	read := m
-	if p.readsPayload {
-		if read, err = p.options.Origin.forTemplates(m, p.topic, p.payload); err != nil {
-			return err
-		}
+func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte) error {
+	read, err := p.options.Origin.forTemplates(m, p.topic, p.payload)
+	if err != nil {
+		return err
 	}
 	*pk = packets.Publish{Topic: string(p.topic.Append(scratch, read)), Payload: m.Payload, QoS: p.options.QoS, Retain: p.options.Retain, Properties: m.Properties}
 	if p.payload != nil {
 		pk.Payload = p.payload.Append(nil, read)
 	}
-	p.options.Origin.relabel(&pk.Properties, p.payload != nil)
+	p.options.Origin.relabel(&pk.Properties, pk.Payload, p.payload != nil)
 	pk.Properties.User = bridge.Marked(m.Properties.User, p.mark)
 	return p.allows(pk.Topic)
 }

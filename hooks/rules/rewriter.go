@@ -12,13 +12,12 @@ type Rewriter struct {
 	Origin Origin
 
 	topic, payload *bridge.Template // nil: as it is
-	readsPayload   bool
 }
 
 // NewRewriter reads the templates of a topic and a payload; an empty one changes nothing.
 // An error is a *Mistake.
 func NewRewriter(to bridge.Target, topic, payload string) (*Rewriter, error) {
-	w := &Rewriter{Target: to, readsPayload: namesPayload(topic, payload)}
+	w := &Rewriter{Target: to}
 	var err error
 	if topic != "" {
 		if w.topic, err = bridge.ParseTemplate(topic, bridge.Topic); err != nil {
@@ -34,12 +33,10 @@ func NewRewriter(to bridge.Target, topic, payload string) (*Rewriter, error) {
 }
 
 // Rewrite returns the message as the target gets it.
-func (w *Rewriter) Rewrite(m *bridge.Message) (_ *bridge.Message, err error) {
-	read := m
-	if w.readsPayload {
-		if read, err = w.Origin.forTemplates(m, w.topic, w.payload); err != nil {
-			return nil, err
-		}
+func (w *Rewriter) Rewrite(m *bridge.Message) (*bridge.Message, error) {
+	read, err := w.Origin.forTemplates(m, w.topic, w.payload)
+	if err != nil {
+		return nil, err
 	}
 	changed := *m
 	if w.topic != nil {
@@ -51,7 +48,7 @@ func (w *Rewriter) Rewrite(m *bridge.Message) (_ *bridge.Message, err error) {
 	if w.payload != nil {
 		changed.Payload = w.payload.Append(nil, read)
 	}
-	w.Origin.relabel(&changed.Properties, w.payload != nil)
+	w.Origin.relabel(&changed.Properties, changed.Payload, w.payload != nil)
 	return &changed, nil
 }
 

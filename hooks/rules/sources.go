@@ -3,7 +3,8 @@ package rules
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
+	"unicode/utf8"
 
 	"github.com/expr-lang/expr/ast"
 
@@ -30,25 +31,28 @@ type Origin struct {
 }
 
 // forTemplates returns a message as templates read it.
-func (o Origin) forTemplates(m *bridge.Message, templates ...*bridge.Template) (_ *bridge.Message, err error) {
-	if !o.Made && o.Sources != nil && o.Sources.Decode != nil {
-		m = new(*m)
-		if m.Payload, err = o.Sources.Decode(m.Topic, m.Properties.ContentType, m.Payload); err != nil {
+func (o Origin) forTemplates(m *bridge.Message, templates ...*bridge.Template) (*bridge.Message, error) {
+	if !o.Made && slices.ContainsFunc(templates, (*bridge.Template).ReadsPayload) && o.Sources != nil && o.Sources.Decode != nil {
+		decoded, err := o.Sources.Decode(m.Topic, m.Properties.ContentType, m.Payload)
+		if err != nil {
 			return nil, err
 		}
+		m = m.WithDecodedPayload(decoded)
 	}
 	return m, bridge.CheckPayload(m, templates...)
 }
 
-// relabel removes a Content Type that would make others try to decode a new payload.
-func (o Origin) relabel(p *packets.Properties, rewritten bool) {
+// relabel removes properties that are wrong for a new payload: a Content Type that would make others
+// try to decode it, and a Payload Format Indicator that promises UTF-8 (MQTT 5.0, section 3.3.2.3.2).
+func (o Origin) relabel(p *packets.Properties, payload []byte, rewritten bool) {
+	if p.PayloadFormatIndicator == 1 && !utf8.Valid(payload) {
+		p.Unset(packets.PropPayloadFormatIndicator)
+	}
 	if (o.Made || rewritten) && p.ContentType != "" && o.Sources != nil && o.Sources.IsBinary != nil && o.Sources.IsBinary(p.ContentType) {
 		p.ContentType = ""
 		p.Unset(packets.PropContentType)
 	}
 }
-
-func namesPayload(topic, payload string) bool { return strings.Contains(topic+payload, "${payload") }
 
 // lookup makes the function for lookup("devices", client_id).
 func (c *compiler) lookup(arguments []ast.Node) (function, error) {

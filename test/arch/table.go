@@ -52,7 +52,7 @@ var doors = []door{
 	{packages: "hooks/otel", may: core, modules: []string{"go.opentelemetry.io/otel"}},
 	{packages: "hooks/otel/otlphttp", may: []string{"internal/hosts", "internal/retry"}, modules: []string{"go.opentelemetry.io/otel", "go.opentelemetry.io/proto/otlp", "google.golang.org/protobuf"}},
 	{packages: "hooks/webhook", may: append([]string{"internal/eventpost", "internal/retry"}, core...)},
-	{packages: "hooks/bridge", may: append([]string{"hooks/webhook", "internal/client", "internal/retry", "listeners"}, core...)}, // events are the JSON of webhooks
+	{packages: "hooks/bridge", may: append([]string{"hooks/webhook", "internal/client", "internal/jsonstring", "internal/retry", "listeners"}, core...)}, // events are the JSON of webhooks
 	{packages: "hooks/bridge/internal/*", may: []string{"hooks/bridge"}},
 	{packages: "hooks/bridge/webhook", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/webhook", "internal/eventpost", "internal/hosts"}, modules: []string{"golang.org/x/oauth2"}},
 	{packages: "hooks/bridge/bridgetest", may: []string{"hooks/bridge", "hooks/storage", "hooks/storage/*", "internal/client", "mqtt", "mqtttest", "packets", "test/testport"}},
@@ -60,7 +60,7 @@ var doors = []door{
 	{packages: "hooks/bridge/*", may: append([]string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/source", "internal/client", "internal/retry"}, core...), modules: []string{"**"}},
 	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/ratelimit", "internal/retry"}, core...)},                                                          // for its templates
 	{packages: "hooks/rules", may: append([]string{"hooks/bridge", "hooks/rules/internal/value", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it decides about a bridge's messages
-	{packages: "hooks/rules/internal/value", modules: []string{"github.com/expr-lang/expr"}},
+	{packages: "hooks/rules/internal/value", may: []string{"internal/jsonstring"}, modules: []string{"github.com/expr-lang/expr"}},
 	{packages: "hooks/limits", may: append([]string{"internal/ratelimit", "internal/wholefile"}, core...)},
 	{packages: "hooks/auth/guard", may: append([]string{"hooks/auth/internal/glance", "hooks/auth/verified", "internal/boundedmap", "internal/ratelimit"}, core...)},
 	{packages: "hooks/*", may: core, modules: []string{"**"}},
@@ -129,6 +129,7 @@ var doors = []door{
 	{packages: "internal/ratelimit", may: []string{"internal/boundedmap"}},
 	{packages: "internal/redisurl", may: []string{"internal/hosts"}, modules: []string{"github.com/redis/go-redis/v9"}},
 	{packages: "internal/quote"},
+	{packages: "internal/jsonstring"},
 	{packages: "internal/retry"},
 	{packages: "internal/ruleview", may: []string{"hooks/bridge", "hooks/rules", "packets", "rest", "topics"}},
 	{packages: "internal/socket", may: []string{"internal/bare", "internal/buffer"}},

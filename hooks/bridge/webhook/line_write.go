@@ -85,7 +85,10 @@ func (w *lineWriter) field(key, value string) {
 }
 
 func (w *lineWriter) textField(key, text string) {
-	w.field(key, `"`+escapeText.Replace(strings.ToValidUTF8(text, "\ufffd"))+`"`)
+	if !utf8.ValidString(text) {
+		w.fail("field %.40q is not valid UTF-8: encode it in the template, like \"${base64(payload)}\"", key)
+	}
+	w.field(key, `"`+escapeText.Replace(text)+`"`)
 }
 
 func (w *lineWriter) wholeField(key string, value []byte) {

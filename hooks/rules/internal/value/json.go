@@ -2,10 +2,10 @@ package value
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"strconv"
-	"unicode/utf8"
+
+	"github.com/linnetmq/linnet/internal/jsonstring"
 )
 
 // Why a text is not valid JSON (RFC 8259).
@@ -312,14 +312,10 @@ func (s *scanner) object() (any, error) {
 }
 
 func unquote(quoted []byte) string {
-	if bytes.IndexByte(quoted, '\\') < 0 && utf8.Valid(quoted) {
+	if bytes.IndexByte(quoted, '\\') < 0 {
 		return string(quoted[1 : len(quoted)-1])
 	}
-	var text string
-	if json.Unmarshal(quoted, &text) != nil {
-		return "" // it was checked
-	}
-	return text
+	return string(jsonstring.AppendUnquoted(nil, quoted))
 }
 
 // shortNumber parses a number of up to 15 digits without an exponent. Both the digits and a power

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"testing"
 	"time"
+	"unicode/utf8"
 )
 
 // FuzzJSON compares what is read and written with what encoding/json makes of it.
@@ -32,6 +33,9 @@ func FuzzJSON(f *testing.F) {
 			return
 		}
 		written, err := AppendJSON(nil, v)
+		if errors.Is(err, ErrNotUTF8) && (!utf8.Valid(text) || bytes.Contains(bytes.ToLower(text), []byte(`\ud`))) {
+			return
+		}
 		if err != nil || json.Unmarshal(written, &again) != nil || !reflect.DeepEqual(again, want) {
 			t.Fatalf("%q became %q, %v", text, written, err)
 		}

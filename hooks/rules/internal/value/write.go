@@ -9,12 +9,16 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"unicode/utf8"
 )
 
 var (
 	errNoNumber = errors.New("it gives NaN or infinity, which is no number: was something divided by 0?")
 	errNoJSON   = errors.New("what it gives cannot be written as JSON")
 )
+
+// ErrNotUTF8 reports a string that cannot be written as JSON, or treated as characters, without changing its bytes.
+var ErrNotUTF8 = errors.New("a string is not valid UTF-8: encode it with toBase64() or toHex()")
 
 // Payload returns a value as the payload of a message: a text, a time and bytes as they are, all
 // else as JSON.
@@ -49,6 +53,9 @@ func AppendJSON(dst []byte, v any) (_ []byte, err error) {
 	case string:
 		if needsNoEscape(v) {
 			return append(append(append(dst, '"'), v...), '"'), nil
+		}
+		if !utf8.ValidString(v) {
+			return nil, ErrNotUTF8
 		}
 	case []any:
 		if v == nil {

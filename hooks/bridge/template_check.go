@@ -1,0 +1,67 @@
+package bridge
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"unicode/utf8"
+)
+
+var errNotUTF8 = errors.New("a value is not valid UTF-8, so JSON cannot hold it: encode it in the template, like ${base64(payload)} or ${hex(payload)}")
+
+// CheckPayload returns an error if one of the templates takes values from a payload that is not JSON
+// (ErrNoJSON) or cannot be decoded, or would put bytes that are not UTF-8 into JSON. Such a message
+// should be refused, since the templates' output would have gaps or U+FFFD in place of its data. An
+// empty payload has no values and passes. Templates may be nil.
+func CheckPayload(m *Message, templates ...*Template) error {
+	if len(m.Payload) > 0 && slices.ContainsFunc(templates, (*Template).readsValues) {
+		text, err := m.readable()
+		if err != nil {
+			return err
+		}
+		if err := CheckJSON(bytes.TrimRight(text, "\x00")); err != nil { // firmware in C may send the end of its string
+			return err
+		}
+	}
+	for _, t := range templates {
+		for i := 0; t != nil && i < len(t.parts); i++ {
+			if err := t.parts[i].checkUTF8(m); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *Template) readsValues() bool {
+	return t != nil && slices.ContainsFunc(t.parts, func(p part) bool { return p.field == valueField })
+}
+
+// ReadsPayload reports whether the template inserts the payload or a value from it, other than by
+// encoding the whole of it, as ${base64(payload)} does.
+func (t *Template) ReadsPayload() bool {
+	return t != nil && slices.ContainsFunc(t.parts, func(p part) bool {
+		return p.field == valueField || p.field == payloadField && !p.encodes()
+	})
+}
+
+// checkUTF8 returns an error if the value goes into JSON, which must be UTF-8 (RFC 8259, section 8.1), and is not.
+func (p *part) checkUTF8(m *Message) error {
+	if p.in != jsonString && p.in != jsonValue || p.encodes() {
+		return nil
+	}
+	if p.field == payloadField || p.field == valueField {
+		text, err := m.readable()
+		if utf8.Valid(text) && (p.field == payloadField || !bytes.Contains(text, []byte(`\u`))) {
+			return nil // the usual case, without looking for the value
+		}
+		if err != nil {
+			return err
+		}
+	}
+	var scratch [128]byte
+	if !utf8.Valid(p.appendText(scratch[:0], m)) {
+		return errNotUTF8
+	}
+	return nil
+}
