@@ -297,6 +297,8 @@ func (x *collecting) begin(pub *publication) *Collected {
 func (x *collecting) date(pub *publication) time.Time {
 	r := pub.router
 	switch sess := pub.from.session.Load(); {
+	case pub.isSparkplug():
+		return pub.recordCollected()
 	case sess != nil && sess.collector != nil:
 		return sess.collector.date()
 	case r.now != 0 && r.now == x.came: // it was read with the previous one, so no need to read the clock

@@ -56,6 +56,7 @@ func (s *Server) AddHook(hook, config any) error {
 
 // attachTo tells a hook its server, if it wants to know.
 func (s *Server) attachTo(hook any) error {
+	s.attachBirthRecorder(hook)
 	switch h := hook.(type) {
 	case interface{ Attach(s *Server) }:
 		h.Attach(s)

@@ -211,6 +211,9 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 		_, seq := l.retain(pub, pk, stamp(n.value()), changes)
 		rt = in.lookupBefore(rt.topic, seq)
 	}
+	if pub.isSparkplug() && !n.has(noteOnly) && !n.has(notePreview) {
+		pub.recordBirth(l.provenanceOf(n))
+	}
 	to := in.selected(set, l.intake.receivers(rt, n), pk)
 	if n.has(noteOnly) {
 		if n.value() != 0 {

@@ -191,6 +191,9 @@ func (in *inbound) keep(pub *publication, from provenance) bool {
 	note.key = h.messageKey(seg, pub.topic, pub.mark)
 	in.putOwnNote(note, value)
 	buffer.GiveBack(value)
+	if pub.isSparkplug() {
+		pub.recordKept(from)
+	}
 	return true
 }
 

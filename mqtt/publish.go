@@ -151,6 +151,9 @@ func (in *inbound) spread(set *hookSet, pub *publication, rt *route, pk *packets
 			return 0, err
 		}
 	}
+	if pub.isSparkplug() {
+		pub.recordBirth(provenance{})
+	}
 	if in.server.histories.active != nil {
 		to = in.keepInHistory(pub, rt, to, provenance{})
 	}

@@ -40,6 +40,7 @@ type Server struct {
 	retained      retained
 	notebooks     memoryNotebooks
 	histories     messageHistories
+	births        atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
 	delayed       delayedMessages
 	exclusives    exclusives
 	deadlines     *deadlines

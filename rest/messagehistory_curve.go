@@ -70,7 +70,8 @@ func (h *Handler) valueOf(m *mqtt.HistoryMessage) (value any) {
 	}
 	if h.options.Payloads != nil {
 		properties, _ := m.Properties()
-		if format, decoded, err := h.options.Payloads.Preview("", m.Topic, properties.ContentType, text); format != "" && err == nil {
+		p := encodedPayload{Topic: m.Topic, ContentType: properties.ContentType, PayloadBase64: text, At: m.At, FromHistory: true}
+		if format, decoded, err := preview(h.options.Payloads, &p); format != "" && err == nil {
 			text = decoded
 		}
 	}

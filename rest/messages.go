@@ -38,6 +38,7 @@ type receivedView struct {
 	Publisher string     `json:"publisher,omitempty" doc:"Client identifier of the publisher."`
 	ExpiresAt *time.Time `json:"expires_at,omitempty"`
 	Skipped   int        `json:"skipped,omitzero" doc:"In a rate-limited stream: how many messages were skipped before this one."`
+	DecodeAt  time.Time  `json:"decode_at,omitzero" doc:"In a stream, for Sparkplug: pass it as at to /payloads/decode, which then uses the birth certificate that preceded the message."`
 }
 
 // packet makes the PUBLISH of a message.

@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 )
@@ -17,12 +18,39 @@ type Payloads interface {
 	Witness(topic string, payload []byte)
 }
 
+// timedPayloads are Payloads that know which Sparkplug birth certificate preceded a message.
+type timedPayloads interface {
+	// PreviewAt is Preview for a message that the broker received at a time, or that has this time in a history.
+	PreviewAt(at time.Time, inHistory bool, format, topic, contentType string, payload []byte) (used string, json []byte, err error)
+	// DecodeTime returns the time to give to PreviewAt for a message that is published now, zero if it makes no difference.
+	DecodeTime(topic string) time.Time
+}
+
+// preview decodes a payload as of its time, if that is known.
+func preview(by Payloads, p *encodedPayload) (format string, json []byte, err error) {
+	if timed, ok := by.(timedPayloads); ok && !p.At.IsZero() {
+		return timed.PreviewAt(p.At, p.FromHistory, p.Format, p.Topic, p.ContentType, p.PayloadBase64)
+	}
+	return by.Preview(p.Format, p.Topic, p.ContentType, p.PayloadBase64)
+}
+
+// decodeTime returns receivedView.DecodeAt for a message that is published now.
+func (h *Handler) decodeTime(topic string) time.Time {
+	if timed, ok := h.options.Payloads.(timedPayloads); ok {
+		return timed.DecodeTime(topic)
+	}
+	return time.Time{}
+}
+
 // encodedPayload is one that somebody wants to read.
 type encodedPayload struct {
 	Topic         string `json:"topic,omitempty" maxLength:"65535"`
 	ContentType   string `json:"content_type,omitempty" maxLength:"65535"`
 	PayloadBase64 []byte `json:"payload_base64" nullable:"false"`
 	Format        string `json:"format,omitempty" enum:"cbor,msgpack,protobuf,sparkplug" doc:"Missing: determined by payloads in the configuration, the topic or the Content Type."`
+
+	At          time.Time `json:"at,omitzero" doc:"Selects the Sparkplug birth certificate: at of a refused message or of one from a history, or decode_at of a stream. Default: the latest birth."`
+	FromHistory bool      `json:"from_history,omitempty" doc:"Whether at is the time of a message in a history."`
 }
 
 // decodedPayload is what it says.
@@ -67,7 +95,7 @@ func (h *Handler) payloadOperations(a huma.API) {
 func decode(by Payloads, list []encodedPayload) []decodedPayload {
 	all, size := make([]decodedPayload, len(list)), 0
 	for i, p := range list {
-		format, json, err := by.Preview(p.Format, p.Topic, p.ContentType, p.PayloadBase64)
+		format, json, err := preview(by, &p)
 		all[i].Format = format
 		switch {
 		case err != nil:

@@ -149,7 +149,7 @@ func (h *Handler) streamMessages(_ context.Context, in *messagesInput) (*huma.St
 				h.options.Payloads.Witness(pk.Topic, pk.Payload)
 			}
 			if skipped, wanted := limit.take(time.Now()); wanted {
-				f.offer("message", receivedView{MessageView: viewMessage(pk.Clone()), Skipped: skipped}, 256+len(pk.Topic)+2*len(pk.Payload))
+				f.offer("message", receivedView{MessageView: viewMessage(pk.Clone()), Skipped: skipped, DecodeAt: h.decodeTime(pk.Topic)}, 256+len(pk.Topic)+2*len(pk.Payload))
 			}
 		})
 		return func() { _ = h.server.Unsubscribe(in.Filter, id) }, err // it never fails

@@ -2,7 +2,7 @@
 
 import { send } from './api.js';
 
-/** @typedef {{topic?: string, content_type?: string, payload?: string, payload_base64?: string}} Payload */
+/** @typedef {{topic?: string, content_type?: string, payload?: string, payload_base64?: string, retain?: boolean, decode_at?: string}} Payload */
 /** @typedef {{format?: string, json?: string, error?: string}} Decoded */
 
 /** @type {Record<string, string>} */
@@ -11,6 +11,7 @@ export const formats = { cbor: 'CBOR', msgpack: 'MessagePack', protobuf: 'Protob
 const mostWaiting = 100; // as many as the API takes at once
 const longest = 1_500_000; // characters of one request: enough for the 1 MiB that the broker decodes
 const pause = 100; // between requests, in milliseconds
+const beforeAllBirths = '1970-01-01T00:00:00Z'; // nobody knows which Sparkplug birth preceded a retained message
 
 /** @type {{asked: {payload_base64: string}, answer: (d: Decoded) => void}[]} */
 const waiting = [];
@@ -34,7 +35,8 @@ export function decode(m, format) {
   if (base64.length > longest) return Promise.resolve(format ? { format, error: 'it is longer than 1 MiB' } : {});
   return new Promise((answer) => {
     if (waiting.length === mostWaiting) waiting.shift()?.answer({});
-    const asked = { topic: m.topic, content_type: m.content_type, format, payload_base64: base64 };
+    const at = m.decode_at ?? (m.retain ? beforeAllBirths : undefined);
+    const asked = { topic: m.topic, content_type: m.content_type, format, at, payload_base64: base64 };
     waiting.push({ asked, answer });
     if (!working) work();
   });

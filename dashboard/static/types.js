@@ -102,6 +102,7 @@
  * @property {{key: string, value: string}[]} [user_properties]
  * @property {string} [publisher]
  * @property {string} [expires_at]
+ * @property {string} [decode_at]
  */
 
 /**

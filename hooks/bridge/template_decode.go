@@ -3,6 +3,7 @@ package bridge
 import (
 	"fmt"
 	"sync"
+	"time"
 )
 
 // Formats handles payloads that are not JSON, but can be read as if they were.
@@ -16,7 +17,17 @@ type Formats interface {
 // Decoding returns a target whose templates read payloads in other formats as JSON: in places like
 // ${payload.temp}, and in a ${payload} inside JSON. Everywhere else t gets the bytes that were
 // published. A payload is decoded only when a template needs it.
+//
+// If formats also has the following method, it is called instead of AsJSON, with Message.At. It is for
+// formats such as Sparkplug, where the meaning of a payload depends on earlier messages.
+//
+//	AsJSONAt(at time.Time, topic, contentType string, payload []byte) ([]byte, error)
 func Decoding(t Target, formats Formats) Target { return &decoding{t, formats} }
+
+// timedFormats is the optional method of Formats, see Decoding.
+type timedFormats interface {
+	AsJSONAt(at time.Time, topic, contentType string, payload []byte) ([]byte, error)
+}
 
 type decoding struct {
 	Target
@@ -31,6 +42,9 @@ func (d *decoding) Send(m *Message, done func(error)) {
 	}
 	with := *m
 	with.decoded = &decoded{m.Payload, sync.OnceValues(func() ([]byte, error) {
+		if timed, ok := d.formats.(timedFormats); ok {
+			return timed.AsJSONAt(m.At, m.Topic, m.Properties.ContentType, m.Payload)
+		}
 		return d.formats.AsJSON(m.Topic, m.Properties.ContentType, m.Payload)
 	})}
 	d.Target.Send(&with, done)

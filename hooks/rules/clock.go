@@ -95,8 +95,8 @@ func (r *Rule) wake(k *known, now time.Time, shown bool) (e Example, ok bool) {
 	}
 	in := k.Last.read(r.sources)
 	defer in.Release()
-	in.message.At, in.answers, k.changed = at, slices.Grow(in.answers[:0], r.slots)[:r.slots], true
-	e.Message, e.Later = in.message, true
+	in.answers, k.changed = slices.Grow(in.answers[:0], r.slots)[:r.slots], true
+	e.Message, e.Later = r.redate(in, at), true
 	e.Explanation = explain(in, shown, func() ([][]byte, error) {
 		if w != nil {
 			return r.endWindow(in, k, pane)

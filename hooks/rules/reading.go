@@ -129,8 +129,8 @@ func (r *reading) decode() {
 	}
 	r.decoded = true
 	r.content, r.undecodable = r.payload()
-	if s := r.sources; s != nil && s.Decode != nil && !r.cutOff {
-		r.content, r.undecodable = s.Decode(r.message.Topic, r.message.Properties.ContentType, r.content)
+	if s := r.sources; s.decodes() && !r.cutOff {
+		r.content, r.undecodable = s.decode(&r.message)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"github.com/expr-lang/expr/ast"
@@ -20,6 +21,9 @@ type Sources struct {
 	Lookup func(table, key string) ([]byte, error)
 	// Decode returns a payload in a binary format as JSON, and any other as it is.
 	Decode func(topic, contentType string, payload []byte) ([]byte, error)
+	// DecodeAt, if it is not nil, is called instead of Decode, with the time at which the broker received the
+	// message. It is for formats such as Sparkplug, where the meaning of a payload depends on earlier messages.
+	DecodeAt func(at time.Time, topic, contentType string, payload []byte) ([]byte, error)
 	// IsBinary reports whether a Content Type is that of such a format.
 	IsBinary func(contentType string) bool
 }
@@ -32,8 +36,8 @@ type Origin struct {
 
 // forTemplates returns a message as templates read it.
 func (o Origin) forTemplates(m *bridge.Message, templates ...*bridge.Template) (*bridge.Message, error) {
-	if !o.Made && slices.ContainsFunc(templates, (*bridge.Template).ReadsPayload) && o.Sources != nil && o.Sources.Decode != nil {
-		decoded, err := o.Sources.Decode(m.Topic, m.Properties.ContentType, m.Payload)
+	if !o.Made && slices.ContainsFunc(templates, (*bridge.Template).ReadsPayload) && o.Sources.decodes() {
+		decoded, err := o.Sources.decode(m)
 		if err != nil {
 			return nil, err
 		}

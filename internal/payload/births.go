@@ -2,104 +2,337 @@ package payload
 
 import (
 	"cmp"
+	"container/list"
 	"fmt"
-	"strings"
+	"log/slog"
+	"slices"
 	"sync"
-
-	"github.com/linnetmq/linnet/internal/boundedmap"
-	"github.com/linnetmq/linnet/topics"
+	"sync/atomic"
+	"time"
 )
 
-// births remembers the names and types of metrics from Sparkplug birth certificates: later
-// messages may have only an alias (section 6.4.6).
-type births struct {
-	mu      sync.Mutex
-	metrics *boundedmap.Map[metricKey, metric] // nil until the first one
+// Births records which Sparkplug birth certificate applied to each edge node and device at which
+// time, so that a message is decoded with the birth that preceded it, however late it is read. A
+// rebirth that defines the same metrics adds nothing. The zero value works, in memory. It is safe for
+// concurrent use.
+//
+// Queues and message histories date their messages by different clocks, so each device has one
+// timeline for each of the two. All times are microseconds since 1970.
+type Births struct {
+	opened  atomic.Bool
+	unknown atomic.Int64 // see BirthStats
+	log     *slog.Logger // nil until Open
+
+	mu        sync.Mutex
+	timelines map[timelineKey]*timeline
+	used      list.List // of *timeline, the least recently used first
+	replaced  list.List // of *timeline, once for each birth but its latest, the oldest first
+	size      int       // estimated bytes of memory
+	evicted   int64
+	limit     int // of size; 0 means birthsSize
+	warned    map[string]time.Time
+	journal   journal
 }
 
-// At most this many metrics are remembered, unless their names and those of their device are
-// too long.
 const (
-	rememberedMetrics = 200_000
-	longestNames      = 512
+	// birthsSize bounds the memory of all births, and with it their records in the store.
+	birthsSize = 128 << 20
+	// birthsOfDevice is how many different births of one device are kept, so that a device that
+	// changes its metrics all the time does not evict the births of others.
+	birthsOfDevice = 1000
+	// longestDevice, in bytes, bounds group, node and device together, which are part of a record's key.
+	longestDevice = 1024
+	// birthOverhead is the approximate memory of a birth and its timeline, without the layout and the name.
+	birthOverhead = 600
+	// longestStep is the largest backward step of the clock after which overlapping times are treated as
+	// ambiguous. After a larger one, the earlier times are considered wrong.
+	longestStep = int64(24 * time.Hour / time.Microsecond)
 )
 
-// maximumNames, in bytes, bounds the JSON of a message where its size does not: an alias of four
-// bytes stands for a name of hundreds.
-const maximumNames = 8 * MaximumSize
-
-// metricKey is a metric of a device, by its alias or else by its name.
-type metricKey struct {
-	device string
-	alias  uint64
-	name   string
+type timelineKey struct {
+	device    string
+	inHistory bool
 }
 
-// sparkplugFilter matches spBv1.0/group/type/node with or without a device, but not the shorter
-// topics of STATE, which have JSON.
-const sparkplugFilter = "spBv1.0/+/+/+/#"
+// timeline has the births of one device.
+type timeline struct {
+	timelineKey
+	births  []birth // ordered by from, never empty
+	latest  int64   // the highest time of a data message
+	last    int64   // the time of the last data message of the latest birth
+	renewed int64   // the time of the last birth, even if it changed nothing
 
-// sparkplugCertificates begins the topics at which a broker that is aware of Sparkplug retains births.
-const sparkplugCertificates = "$sparkplug/certificates/"
+	used     *list.Element   // in Births.used
+	replaced []*list.Element // in Births.replaced
+}
 
-// sparkplugTopic returns group, node and device of a topic as one string, and whether its
-// message is a birth certificate. ok is false for other topics.
-func sparkplugTopic(topic string) (device string, birth, ok bool) {
-	topic = strings.TrimPrefix(topic, sparkplugCertificates)
-	if !topics.Match(sparkplugFilter, topic) {
-		return "", false, false
+// birth is a layout, and the time from which it applies.
+type birth struct {
+	from int64
+	// ambiguous is 0 unless the clock was set back. Up to this time, a message may also belong to an earlier birth.
+	ambiguous int64
+	layout    *layout // nil if the birth could not be read
+}
+
+// moment selects a birth.
+type moment struct {
+	at        time.Time
+	inHistory bool
+	latest    bool // at is ignored
+}
+
+// Arrival is a Sparkplug message that the broker has accepted.
+type Arrival struct {
+	Topic   string
+	Payload []byte // not kept
+	At      time.Time
+	// InHistory says that At is by the clock of the message histories.
+	InHistory bool
+	// Late says that newer messages may have been recorded already.
+	Late bool
+}
+
+// BirthStats describes Births at one moment.
+type BirthStats struct {
+	Bytes   int   // estimated memory
+	Evicted int64 // births that were deleted to stay within the limits
+	Unknown int64 // times that a rule or bridge decoded a message that lacked its birth
+}
+
+// Stats returns the current statistics.
+func (s *Births) Stats() BirthStats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return BirthStats{Bytes: s.size, Evicted: s.evicted, Unknown: s.unknown.Load()}
+}
+
+// Record learns a birth. It must also be called for data messages that are stored with their time,
+// which reveal that the clock was set back. It does not block.
+func (s *Births) Record(a Arrival) {
+	device, kind := sparkplugTopic(a.Topic)
+	key, at := timelineKey{device, a.InHistory}, a.At.UnixMicro()
+	if len(device) > longestDevice || len(a.Payload) == 0 || kind != birthMessage && (kind != dataMessage || a.Late) {
+		return
 	}
-	group, _ := topics.Level(topic, 1)
-	kind, _ := topics.Level(topic, 2)
-	return group + topic[len("spBv1.0//")+len(group)+len(kind):], kind == "NBIRTH" || kind == "DBIRTH", true
-}
-
-// decode decodes a message on a topic.
-func (s *births) decode(topic string, b []byte) (any, error) {
-	device, birth, ok := sparkplugTopic(topic)
+	var l *layout
+	var err error
+	if kind == birthMessage {
+		l, err = s.readBirth(a.Payload)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	switch {
-	case !ok:
-		return Sparkplug(b)
-	case birth:
-		return sparkplug(b, func(m *metric) { s.remember(device, m) })
+	case kind == dataMessage:
+		s.recordData(key, at)
+	case a.Late:
+		s.recordLateBirth(key, at, l)
+	default:
+		s.recordBirth(key, at, l)
 	}
-	names := 0
-	value, err := sparkplug(b, func(m *metric) {
-		s.complete(device, m)
-		names += len(m.name)
-	})
-	if names > maximumNames {
-		return nil, fmt.Errorf("the names of the payload's metrics have %d bytes, and at most %d are read", names, maximumNames)
+	if err != nil {
+		s.warn("cannot read a Sparkplug birth certificate, so the metrics of its device are unknown", "topic", a.Topic, "err", err)
 	}
-	return value, err
+	s.evict()
+	s.flush(false)
 }
 
-func (s *births) remember(device string, m *metric) {
-	if len(device)+len(m.name) > longestNames {
-		return
-	}
+// Knows reports whether any birth has been recorded for the device of a topic.
+func (s *Births) Knows(topic string) bool {
+	device, _ := sparkplugTopic(topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.metrics == nil {
-		s.metrics = new(boundedmap.New[metricKey, metric](rememberedMetrics))
-	}
-	*s.metrics.Get(keyOf(device, m)) = *m
+	return s.timelines[timelineKey{device: device}] != nil
 }
 
-func (s *births) complete(device string, m *metric) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.metrics == nil {
+func (s *Births) readBirth(b []byte) (*layout, error) {
+	most := cmp.Or(s.limit, birthsSize) / 4
+	if len(b) > most/2 {
+		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(b), most/2)
+	}
+	l, err := layoutOfBirth(b)
+	if err == nil && l.size > most {
+		return nil, fmt.Errorf("its metrics need %d bytes of memory, and the limit is %d", l.size, most)
+	}
+	return l, err
+}
+
+func (s *Births) recordData(key timelineKey, at int64) {
+	if !key.inHistory {
+		s.journal.noteTime(at)
+	}
+	t := s.timelines[key]
+	if t == nil {
 		return
 	}
-	if born := s.metrics.Find(keyOf(device, m)); born != nil {
-		m.name, m.datatype = cmp.Or(m.name, born.name), cmp.Or(m.datatype, born.datatype)
+	if current := t.current(); at < current.from {
+		s.recordBirth(key, at, current.layout)
+	}
+	if t.last = at; at > t.latest || t.latest-at > longestStep {
+		t.latest = at
+	}
+	s.used.MoveToBack(t.used)
+}
+
+// recordBirth makes a layout apply from a time on. Births with a later time were recorded before the
+// clock was set back, and are replaced.
+func (s *Births) recordBirth(key timelineKey, at int64, l *layout) {
+	t := s.timeline(key)
+	t.renewed = at
+	next := birth{from: at, layout: l}
+	if n := len(t.births); n > 0 && t.births[n-1].from <= at && t.births[n-1].layout.equal(l) {
+		return
+	}
+	end := t.latest // the highest time that a message of births[i] may have
+	for i := len(t.births) - 1; i >= 0; i-- {
+		old := &t.births[i]
+		if next.ambiguous = max(next.ambiguous, old.ambiguous); !old.layout.equal(l) {
+			next.ambiguous = max(next.ambiguous, end)
+		}
+		if end = min(end, old.from-1); old.from <= at {
+			break
+		}
+	}
+	if next.ambiguous < at || next.ambiguous-at > longestStep {
+		next.ambiguous = 0
+	}
+	if len(t.births) > 0 && !t.current().layout.equal(l) {
+		t.last = 0
+	}
+	for len(t.births) > 0 && t.current().from >= at {
+		s.remove(t, len(t.births)-1)
+	}
+	s.insert(t, next)
+}
+
+// recordLateBirth inserts a birth among the others.
+func (s *Births) recordLateBirth(key timelineKey, at int64, l *layout) {
+	t := s.timeline(key)
+	i := t.index(at)
+	if i >= 0 && (t.births[i].from == at || t.births[i].layout.equal(l)) {
+		t.renewed = max(t.renewed, at)
+		return
+	}
+	if i >= 0 && i == len(t.births)-1 && t.renewed > at { // the birth before it was repeated after it
+		s.insert(t, birth{from: t.renewed, layout: t.current().layout})
+	}
+	s.insert(t, birth{from: at, layout: l})
+}
+
+// timeline returns the timeline with a key, and creates it if needed. The caller adds a birth to a new one.
+func (s *Births) timeline(key timelineKey) *timeline {
+	t := s.timelines[key]
+	if t != nil {
+		s.used.MoveToBack(t.used)
+		return t
+	}
+	if s.timelines == nil {
+		s.timelines = map[timelineKey]*timeline{}
+	}
+	t = &timeline{timelineKey: key}
+	t.used, s.timelines[key] = s.used.PushBack(t), t
+	return t
+}
+
+func (t *timeline) current() *birth { return &t.births[len(t.births)-1] }
+
+// index returns the position of the last birth that is not after a time, -1 if there is none.
+func (t *timeline) index(at int64) int {
+	i, found := slices.BinarySearchFunc(t.births, at, func(b birth, at int64) int { return cmp.Compare(b.from, at) })
+	if found {
+		return i
+	}
+	return i - 1
+}
+
+func (t *timeline) sizeOf(b *birth) int {
+	if b.layout == nil {
+		return birthOverhead + len(t.device)
+	}
+	return birthOverhead + len(t.device) + b.layout.size
+}
+
+func (s *Births) insert(t *timeline, b birth) {
+	if len(t.births) > 0 {
+		t.replaced = append(t.replaced, s.replaced.PushBack(t))
+	}
+	t.births = slices.Insert(t.births, t.index(b.from)+1, b)
+	s.size += t.sizeOf(&b)
+	s.journal.noteChange(t, b.from)
+	if len(t.births) > birthsOfDevice {
+		s.evictOldest(t)
 	}
 }
 
-func keyOf(device string, m *metric) metricKey {
-	if m.aliased {
-		return metricKey{device: device, alias: m.alias}
+func (s *Births) remove(t *timeline, i int) {
+	if len(t.replaced) > 0 {
+		s.replaced.Remove(t.replaced[0])
+		t.replaced = t.replaced[1:]
 	}
-	return metricKey{device: device, name: m.name}
+	s.size -= t.sizeOf(&t.births[i])
+	s.journal.noteChange(t, t.births[i].from)
+	t.births = slices.Delete(t.births, i, i+1)
+}
+
+// evict enforces the memory limit: replaced births go first, then the devices that have been silent longest.
+func (s *Births) evict() {
+	for s.size > cmp.Or(s.limit, birthsSize) {
+		t, _ := cmp.Or(s.replaced.Front(), s.used.Front()).Value.(*timeline) // the lists hold no other type
+		s.evictOldest(t)
+	}
+}
+
+// evictOldest removes a device's first birth. Its messages then precede all that are known, so that no other is used for them.
+func (s *Births) evictOldest(t *timeline) {
+	if s.remove(t, 0); len(t.births) == 0 {
+		s.used.Remove(t.used)
+		delete(s.timelines, t.timelineKey)
+	}
+	s.evicted++
+	s.warn("too many different Sparkplug birth certificates: deleting the oldest, whose messages can no longer be fully decoded", "device", t.device)
+}
+
+// find returns the layout for a message of a device, nil if it is unknown.
+func (s *Births) find(device string, when moment) *layout {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.timelines[timelineKey{device, when.inHistory}]
+	if t == nil {
+		return nil
+	}
+	at := when.at.UnixMicro()
+	if when.latest || at == t.last && at >= t.current().from {
+		return t.current().layout
+	}
+	i := t.index(at)
+	if i < 0 || at <= t.births[i].ambiguous || !when.inHistory && at-time.Now().UnixMicro() > longestStep {
+		return nil
+	}
+	return t.births[i].layout
+}
+
+// latestSince returns a time for which find returns the latest birth of a device, 0 if there is none.
+func (s *Births) latestSince(device string) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.timelines[timelineKey{device: device}]
+	if t == nil {
+		return 0
+	}
+	return max(t.current().from, t.current().ambiguous+1)
+}
+
+func (s *Births) countUnknown(topic string) {
+	s.unknown.Add(1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.warn("a Sparkplug message has metrics that no known birth certificate defines: request a rebirth from the edge node", "topic", topic)
+}
+
+// warn logs each message at most once a minute. s.mu is held.
+func (s *Births) warn(message string, attributes ...any) {
+	if last, ok := s.warned[message]; s.log == nil || ok && time.Since(last) < time.Minute {
+		return
+	}
+	s.warned[message] = time.Now()
+	s.log.Warn(message, attributes...) //nolint:sloglint // the callers pass constants
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/topics"
 )
@@ -32,7 +33,7 @@ type Choice struct {
 // goroutine.
 type Decoder struct {
 	choices atomic.Pointer[[]Choice]
-	births  births
+	births  Births
 }
 
 // Choose replaces the choices. The first matching choice wins, and overrides what a message
@@ -50,20 +51,24 @@ func (d *Decoder) FormatOf(topic, contentType string) Format {
 	return formatOfType(contentType)
 }
 
+// Births returns the Sparkplug birth certificates that the decoder uses.
+func (d *Decoder) Births() *Births { return &d.births }
+
 // Decode reads the payload of a message on a topic in a format. Protobuf needs a choice with a
-// schema for the topic. For Sparkplug it remembers birth certificates, and gives later metrics
-// their names and types.
+// schema for the topic. Sparkplug metrics get their names and types from the device's latest birth;
+// see [Sparkplug] for the result if that is unknown.
 func (d *Decoder) Decode(format Format, topic string, b []byte) (any, error) {
+	return d.decode(format, topic, b, moment{latest: true})
+}
+
+func (d *Decoder) decode(format Format, topic string, b []byte, when moment) (any, error) {
 	switch format {
 	case FormatCBOR:
 		return CBOR(b)
 	case FormatMessagePack:
 		return MessagePack(b)
 	case FormatSparkplug:
-		if d == nil {
-			return Sparkplug(b)
-		}
-		return d.births.decode(topic, b)
+		return new(sparkplugReader).read(b, d.birthOf(topic, when))
 	case FormatProtobuf:
 		if c := d.choice(topic, FormatProtobuf); c != nil {
 			return c.Schema.Decode(b)
@@ -73,18 +78,55 @@ func (d *Decoder) Decode(format Format, topic string, b []byte) (any, error) {
 	return nil, fmt.Errorf("there is no format %q", format)
 }
 
-// AsJSON returns the payload of a message as JSON if it has one of the formats, else b itself.
-// An empty payload, which removes a retained message, has none.
+// AsJSONAt returns the payload of a message as JSON if it has one of the formats, else b itself.
+// An empty payload, which removes a retained message, has none. received is when the broker
+// received the message, zero if that is unknown, and selects the Sparkplug birth. The result is
+// meant to be forwarded, so a Sparkplug integer whose sign is unknown is an error.
+func (d *Decoder) AsJSONAt(received time.Time, topic, contentType string, b []byte) ([]byte, error) {
+	return d.asJSON(topic, contentType, b, moment{at: received})
+}
+
+// AsJSON is AsJSONAt with the latest Sparkplug birth.
 func (d *Decoder) AsJSON(topic, contentType string, b []byte) ([]byte, error) {
-	format := d.FormatOf(topic, contentType)
-	if format == "" || len(b) == 0 {
+	return d.asJSON(topic, contentType, b, moment{latest: true})
+}
+
+func (d *Decoder) asJSON(topic, contentType string, b []byte, when moment) ([]byte, error) {
+	var value any
+	var err error
+	switch format := d.FormatOf(topic, contentType); {
+	case format == "" || len(b) == 0:
 		return b, nil
+	case format == FormatSparkplug:
+		value, err = d.exactSparkplug(topic, b, when)
+	default:
+		value, err = d.decode(format, topic, b, when)
 	}
-	value, err := d.Decode(format, topic, b)
 	if err != nil {
 		return nil, err
 	}
 	return JSON(value)
+}
+
+func (d *Decoder) exactSparkplug(topic string, b []byte, when moment) (any, error) {
+	var r sparkplugReader
+	value, err := r.read(b, d.birthOf(topic, when))
+	if err == nil && r.incomplete && d != nil {
+		d.births.countUnknown(topic)
+	}
+	if err == nil && r.untyped != "" {
+		return nil, fmt.Errorf("the sign of Sparkplug metric %.100q is unknown, because no known birth certificate defines its data type: request a rebirth from the edge node", r.untyped)
+	}
+	return value, err
+}
+
+// birthOf returns the definitions that apply to a message, nil if there are none. d may be nil.
+func (d *Decoder) birthOf(topic string, when moment) *scope {
+	device, kind := sparkplugTopic(topic)
+	if d == nil || kind == notSparkplug || kind == birthMessage {
+		return nil
+	}
+	return d.births.find(device, when).scope()
 }
 
 // choice returns the first choice for a topic with the given format, or with

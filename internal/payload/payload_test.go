@@ -157,16 +157,20 @@ func TestBirthsGiveNamesAndTypes(t *testing.T) {
 		payload []byte
 		want    string
 	}{
-		{"spBv1.0/plant/DDATA/edge/oven", data, `"metrics":{"7":4294967292}`},
+		{"spBv1.0/plant/DDATA/edge/oven", data, "error: request a rebirth"},
 		{
 			"spBv1.0/plant/DBIRTH/edge/oven", message(2, message(1, "temp", 2, 7, 4, 3, 9, message(1, "engUnit", 2, message(1, 12, 8, "C")), 10, 1)),
 			`"properties":{"engUnit":"C"}`,
 		},
 		{"spBv1.0/plant/DDATA/edge/oven", data, `"metrics":{"temp":-4}`},
-		{"spBv1.0/plant/DDATA/other/oven", data, `"metrics":{"7":4294967292}`},
+		{"spBv1.0/plant/DDATA/other/oven", data, "error: request a rebirth"},
 		{"spBv1.0/STATE/host", []byte(`{"online":true}`), `{"online":true}`},
 	} {
-		if got, err := d.AsJSON(step.topic, "", step.payload); err != nil || !strings.Contains(string(got), step.want) {
+		d.Witness(step.topic, step.payload)
+		got, err := d.AsJSON(step.topic, "", step.payload)
+		if strings.HasPrefix(step.want, "error: ") {
+			expect(t, got, err, step.want)
+		} else if err != nil || !strings.Contains(string(got), step.want) {
 			t.Errorf("%s: %s, %v; want %s in it", step.topic, got, err, step.want)
 		}
 	}

@@ -1,29 +1,48 @@
 package payload
 
+import "time"
+
 // Preview returns a payload as JSON for inspection, with the name of its format: the one
-// given, or else that of FormatOf. Without a format there is no JSON. It remembers
-// nothing, so that a made-up birth certificate does not change what rules read.
+// given, or else that of FormatOf. Without a format there is no JSON. Sparkplug is decoded
+// with the device's latest birth.
 func (d *Decoder) Preview(format, topic, contentType string, b []byte) (used string, json []byte, err error) {
+	return d.preview(format, topic, contentType, b, moment{latest: true})
+}
+
+// PreviewAt is Preview with the Sparkplug birth that preceded a message. at is when the broker
+// received the message or, with inHistory, its time in a message history.
+func (d *Decoder) PreviewAt(at time.Time, inHistory bool, format, topic, contentType string, b []byte) (used string, json []byte, err error) {
+	return d.preview(format, topic, contentType, b, moment{at: at, inHistory: inHistory})
+}
+
+func (d *Decoder) preview(format, topic, contentType string, b []byte, when moment) (used string, json []byte, err error) {
 	if format == "" {
 		format = string(d.FormatOf(topic, contentType))
 	}
 	if format == "" || len(b) == 0 {
 		return "", nil, nil
 	}
-	if _, birth, _ := sparkplugTopic(topic); birth && Format(format) == FormatSparkplug {
-		d = nil
-	}
-	value, err := d.Decode(Format(format), topic, b)
+	value, err := d.decode(Format(format), topic, b, when)
 	if err == nil {
 		json, err = JSON(value)
 	}
 	return format, json, err
 }
 
-// Witness remembers a message that was really published, if it is a Sparkplug birth
-// certificate.
+// DecodeTime returns a time with which PreviewAt selects the birth that applies to a topic now, even
+// after a rebirth. It is zero unless the topic is that of a Sparkplug message that needs a birth.
+func (d *Decoder) DecodeTime(topic string) time.Time {
+	device, kind := sparkplugTopic(topic)
+	if kind == notSparkplug || kind == birthMessage {
+		return time.Time{}
+	}
+	return time.UnixMicro(d.births.latestSince(device)).UTC()
+}
+
+// Witness makes a message the latest birth of its device, if it is a Sparkplug birth certificate. It is for
+// programs that read messages in order, such as "linnet sub", and does nothing after Births.Open.
 func (d *Decoder) Witness(topic string, b []byte) {
-	if _, birth, _ := sparkplugTopic(topic); birth && d.FormatOf(topic, "") == FormatSparkplug {
-		_, _ = d.Decode(FormatSparkplug, topic, b) // one that cannot be read names nothing
+	if _, kind := sparkplugTopic(topic); kind == birthMessage && !d.births.opened.Load() {
+		d.births.Record(Arrival{Topic: topic, Payload: b, At: time.UnixMicro(1)})
 	}
 }

@@ -2,32 +2,45 @@ package payload
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"strconv"
 )
 
-// The numbers of fields and types in this file and in sparkplug_types.go are those of
-// Sparkplug 3.0, section 6.4.1, "Google Protocol Buffer Schema", and 6.4.16, "Data Types".
+// The numbers of fields and types in the sparkplug files are those of Sparkplug 3.0,
+// section 6.4.1, "Google Protocol Buffer Schema", and 6.4.16, "Data Types".
 
-// Sparkplug decodes a Sparkplug B payload. The result is a map of timestamp, seq, uuid and
-// body, where present, plus two forms of its metrics:
+// maximumNames, in bytes, bounds the JSON of a message where its size does not: an alias of four
+// bytes stands for a name of hundreds.
+const maximumNames = 8 * MaximumSize
+
+// Sparkplug decodes a Sparkplug B payload without a birth certificate. The result is a map of
+// timestamp, seq, uuid and body, where present, plus two forms of its metrics:
 //
-//	metrics  a map from the name of each to its last value
+//	metrics  a map from the name of each to its last value; a current one wins over a historical one
 //	list     all in their order, each a map of name, alias, timestamp, datatype, value and the rest
 //
-// A metric without a name is known by its alias. Use a Decoder to get names and types from
-// the birth certificates.
-func Sparkplug(b []byte) (any, error) { return sparkplug(b, nil) }
+// A metric without a name is listed under its alias, and an integer whose sign depends on a missing
+// data type is nil. In both cases the result has birth_unknown. Use a Decoder to get names and
+// types from the birth certificates.
+func Sparkplug(b []byte) (any, error) { return new(sparkplugReader).read(b, nil) }
 
-// sparkplug calls complete, which may be nil, with each metric before its value is read.
-func sparkplug(b []byte, complete func(*metric)) (any, error) {
-	return decode("Sparkplug B", b, func() (any, error) {
+// sparkplugReader decodes one payload.
+type sparkplugReader struct {
+	names      int    // total length of the metrics' names
+	incomplete bool   // a name or a type that matters is unknown
+	untyped    string // the first item whose number cannot be determined, "" if there is none
+}
+
+func (r *sparkplugReader) read(b []byte, born *scope) (any, error) {
+	value, err := decode("Sparkplug B", b, func() (any, error) {
 		out, metrics := map[string]any{}, newMetrics()
 		err := eachField(b, func(f field) error {
 			switch f.id {
 			case 1:
 				out["timestamp"] = unsigned(f.number)
 			case 2:
-				return metrics.add(f.bytes, complete, 0)
+				return r.metric(metrics, f.bytes, born, 0)
 			case 3:
 				out["seq"] = unsigned(f.number)
 			case 4:
@@ -37,93 +50,127 @@ func sparkplug(b []byte, complete func(*metric)) (any, error) {
 			}
 			return nil
 		})
-		out["metrics"], out["list"] = metrics.values, metrics.list
+		if out["metrics"], out["list"] = metrics.values, metrics.list; r.incomplete {
+			out["birth_unknown"] = true
+		}
 		return out, err
 	})
+	if r.names > maximumNames {
+		return nil, fmt.Errorf("the names of the payload's metrics have %d bytes, and at most %d are read", r.names, maximumNames)
+	}
+	return value, err
 }
 
 // metrics are those of a payload or a template.
 type metrics struct {
-	values map[string]any
-	list   []any
+	values  map[string]any
+	list    []any
+	current map[string]bool // the keys with a value that is not historical; nil until the first historical one
 }
 
 func newMetrics() *metrics { return &metrics{values: map[string]any{}, list: []any{}} }
 
-// metric is what a birth certificate says about a metric, which later messages may leave out.
-type metric struct {
-	name     string
-	alias    uint64
-	aliased  bool
-	datatype datatype
-}
-
-func (all *metrics) add(b []byte, complete func(*metric), depth int) error {
-	var m metric
-	var value field
+func (r *sparkplugReader) metric(to *metrics, b []byte, born *scope, depth int) error {
+	var m definition
+	var value, properties field
 	entry := map[string]any{}
 	err := eachField(b, func(f field) (err error) {
 		switch f.id {
-		case 1:
-			m.name = string(f.bytes)
-		case 2:
-			m.alias, m.aliased, entry["alias"] = f.number, true, unsigned(f.number)
 		case 3:
 			entry["timestamp"] = unsigned(f.number)
-		case 4:
-			m.datatype = datatype(f.number)
 		case 5, 6, 7:
 			entry[[]string{"is_historical", "is_transient", "is_null"}[f.id-5]] = f.number != 0
 		case 8:
 			entry["metadata"], err = metadata(f.bytes)
 		case 9:
-			entry["properties"], err = properties(f.bytes, depth+1)
+			properties = f
 		case 10, 11, 12, 13, 14, 15, 16, 17, 18:
 			value = f
+		default:
+			m.set(f)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if complete != nil {
-		complete(&m)
+	born.complete(&m)
+	key := r.describe(&m, entry)
+	if properties.id != 0 {
+		if entry["properties"], err = r.properties(properties.bytes, m.nested, depth+1); err != nil {
+			return err
+		}
 	}
 	if null, _ := entry["is_null"].(bool); null {
 		value = field{}
 	}
-	if entry["value"], err = metricValue(value, m.datatype, depth); err != nil {
+	if entry["value"], err = r.metricValue(key, value, &m, depth); err != nil {
 		return err
 	}
-	all.enter(&m, entry)
+	if m.datatype.leavesSignOpen(value, 10) {
+		entry["raw_value"] = unsigned(value.number)
+	}
+	to.enter(key, entry)
 	return nil
 }
 
-func (all *metrics) enter(m *metric, entry map[string]any) {
+// describe adds a metric's name, alias and type to its entry, and returns its key.
+func (r *sparkplugReader) describe(m *definition, entry map[string]any) (key string) {
 	if m.datatype != 0 {
 		entry["datatype"] = m.datatype.String()
 	}
-	key := m.name
-	if key != "" {
-		entry["name"] = key
-	} else if m.aliased {
-		key = strconv.FormatUint(m.alias, 10)
+	if m.aliased {
+		entry["alias"] = unsigned(m.alias)
 	}
-	all.values[key] = entry["value"]
-	all.list = append(all.list, entry)
+	switch r.names += len(m.name); {
+	case m.name != "":
+		entry["name"] = m.name
+	case m.aliased:
+		r.incomplete = true
+		return strconv.FormatUint(m.alias, 10)
+	}
+	return m.name
 }
 
-func metricValue(f field, t datatype, depth int) (any, error) {
+// enter adds a metric. The schema says of is_historical that such a value "should not update real time tag".
+func (all *metrics) enter(key string, entry map[string]any) {
+	all.list = append(all.list, entry)
+	historical, _ := entry["is_historical"].(bool)
+	if historical && all.current == nil {
+		all.current = make(map[string]bool, len(all.values))
+		for earlier := range all.values {
+			all.current[earlier] = true
+		}
+	}
+	if historical && all.current[key] {
+		return
+	}
+	if all.values[key] = entry["value"]; !historical && all.current != nil {
+		all.current[key] = true
+	}
+}
+
+func (r *sparkplugReader) metricValue(key string, f field, m *definition, depth int) (any, error) {
 	switch f.id {
 	case 16:
-		return t.array(f.bytes)
+		r.incomplete = r.incomplete || m.datatype == 0 // the bytes may be an array
+		return m.datatype.array(f.bytes)
 	case 17:
-		return dataSet(f.bytes)
+		return r.dataSet(key, f.bytes, m.nested)
 	case 18:
-		return template(f.bytes, depth+1)
+		return r.template(f.bytes, m.nested, depth+1)
 	default:
-		return t.scalar(f, 10), nil
+		return r.scalar(key, m.datatype, f, 10), nil
 	}
+}
+
+// scalar is datatype.scalar, except that it returns nil for an integer of unknown sign.
+func (r *sparkplugReader) scalar(name string, t datatype, f field, first int) any {
+	if t.leavesSignOpen(f, first) {
+		r.incomplete, r.untyped = true, cmp.Or(r.untyped, name, "?")
+		return nil
+	}
+	return t.scalar(f, first)
 }
 
 var metadataNames = []string{1: "is_multi_part", "content_type", "size", "seq", "file_name", "file_type", "md5", "description"}
@@ -143,67 +190,68 @@ func metadata(b []byte) (any, error) {
 	})
 }
 
-// properties returns a PropertySet as a map.
-func properties(b []byte, depth int) (any, error) {
-	if depth >= maximumDepth {
-		return nil, errDepth
-	}
-	var keys []string
-	var values []any
+// eachProperty calls f for the properties of a PropertySet. It skips keys without a value, and
+// values without a key.
+func eachProperty(b []byte, f func(name string, t datatype, value field) error) error {
+	var keys, values [][]byte
 	err := eachField(b, func(f field) error {
 		switch f.id {
 		case 1:
-			keys = append(keys, string(f.bytes))
+			keys = append(keys, f.bytes)
 		case 2:
-			value, err := propertyValue(f.bytes, depth)
-			values = append(values, value)
-			return err
+			values = append(values, f.bytes)
 		}
 		return nil
 	})
-	return paired(keys, values), err
-}
-
-// paired leaves out keys without a value, and values without a key.
-func paired(keys []string, values []any) map[string]any {
-	out := map[string]any{}
-	for i := range min(len(keys), len(values)) {
-		out[keys[i]] = values[i]
-	}
-	return out
-}
-
-func propertyValue(b []byte, depth int) (any, error) {
-	var t datatype
-	var value field
-	err := eachField(b, func(f field) error {
-		if f.id == 1 {
-			t = datatype(f.number)
-		} else if f.id >= 3 && f.id <= 10 {
-			value = f
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		return nil, err
-	case value.id == 9:
-		return properties(value.bytes, depth+1)
-	case value.id == 10:
-		sets := []any{}
-		err := eachField(value.bytes, func(f field) error {
-			set, err := properties(f.bytes, depth+1)
-			sets = append(sets, set)
-			return err
+	for i := 0; i < min(len(keys), len(values)) && err == nil; i++ {
+		var t datatype
+		var value field
+		err = eachField(values[i], func(f field) error {
+			if f.id == 1 {
+				t = datatype(f.number)
+			} else if f.id >= 3 && f.id <= 10 {
+				value = f
+			}
+			return nil
 		})
-		return sets, err
+		if err == nil {
+			err = f(string(keys[i]), t, value)
+		}
 	}
-	return t.scalar(value, 3), nil
+	return err
+}
+
+// properties returns a PropertySet as a map.
+func (r *sparkplugReader) properties(b []byte, born *scope, depth int) (any, error) {
+	if depth >= maximumDepth {
+		return nil, errDepth
+	}
+	out := map[string]any{}
+	return out, eachProperty(b, func(name string, t datatype, value field) (err error) {
+		switch value.id {
+		case 9:
+			out[name], err = r.properties(value.bytes, nil, depth+1)
+		case 10:
+			sets := []any{}
+			err = eachField(value.bytes, func(f field) error {
+				set, err := r.properties(f.bytes, nil, depth+1)
+				sets = append(sets, set)
+				return err
+			})
+			out[name] = sets
+		default:
+			if t = born.typeOf(kindProperty, name, t); t == 0 && name == "Quality" { // the specification fixes its type
+				t = typeInt32
+			}
+			out[name] = r.scalar(name, t, value, 3)
+		}
+		return err
+	})
 }
 
 // template returns a map of version, template_ref, is_definition, parameters and metrics, the
 // last two as maps from names to values.
-func template(b []byte, depth int) (any, error) {
+func (r *sparkplugReader) template(b []byte, born *scope, depth int) (any, error) {
 	if depth >= maximumDepth {
 		return nil, errDepth
 	}
@@ -214,9 +262,11 @@ func template(b []byte, depth int) (any, error) {
 		case 1:
 			out["version"] = string(f.bytes)
 		case 2:
-			return members.add(f.bytes, nil, depth)
+			return r.metric(members, f.bytes, born, depth)
 		case 3:
-			return addParameter(parameters, f.bytes)
+			name, t, value, err := readParameter(f.bytes)
+			parameters[name] = r.scalar(name, born.typeOf(kindParameter, name, t), value, 3)
+			return err
 		case 4:
 			out["template_ref"] = string(f.bytes)
 		case 5:
@@ -226,11 +276,8 @@ func template(b []byte, depth int) (any, error) {
 	})
 }
 
-func addParameter(to map[string]any, b []byte) error {
-	var name string
-	var t datatype
-	var value field
-	err := eachField(b, func(f field) error {
+func readParameter(b []byte) (name string, t datatype, value field, err error) {
+	err = eachField(b, func(f field) error {
 		switch f.id {
 		case 1:
 			name = string(f.bytes)
@@ -241,6 +288,5 @@ func addParameter(to map[string]any, b []byte) error {
 		}
 		return nil
 	})
-	to[name] = t.scalar(value, 3)
-	return err
+	return name, t, value, err
 }

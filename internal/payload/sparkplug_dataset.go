@@ -1,28 +1,41 @@
 package payload
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"strconv"
 
-// dataSet returns a table as a map of its columns, a list of names, and its rows, lists of values.
-func dataSet(b []byte) (any, error) {
-	columns := []any{}
-	var types []datatype
-	var encoded [][]byte
-	err := eachField(b, func(f field) (err error) {
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// dataSet is a DataSet whose rows are still encoded.
+type dataSet struct {
+	columns []any
+	types   []datatype
+	rows    [][]byte
+}
+
+func (s *dataSet) read(b []byte) error {
+	return eachField(b, func(f field) (err error) {
 		switch f.id {
 		case 2:
-			columns = append(columns, string(f.bytes))
+			s.columns = append(s.columns, string(f.bytes))
 		case 3:
-			types, err = appendTypes(types, f)
+			s.types, err = appendTypes(s.types, f)
 		case 4:
-			encoded = append(encoded, f.bytes)
+			s.rows = append(s.rows, f.bytes)
 		}
 		return err
 	})
-	rows := make([]any, len(encoded))
+}
+
+// dataSet returns a table as a map of its columns, a list of names, and its rows, lists of values.
+func (r *sparkplugReader) dataSet(name string, b []byte, born *scope) (any, error) {
+	set := dataSet{columns: []any{}}
+	err := set.read(b)
+	rows := make([]any, len(set.rows))
 	for i := 0; i < len(rows) && err == nil; i++ {
-		rows[i], err = row(encoded[i], types)
+		rows[i], err = r.row(name, set.rows[i], set.types, born)
 	}
-	return map[string]any{"columns": columns, "rows": rows}, err
+	return map[string]any{"columns": set.columns, "rows": rows}, err
 }
 
 // appendTypes takes one type, or several that are packed, as encoders for proto3 write them.
@@ -40,7 +53,7 @@ func appendTypes(types []datatype, f field) ([]datatype, error) {
 	return types, nil
 }
 
-func row(b []byte, types []datatype) (any, error) {
+func (r *sparkplugReader) row(name string, b []byte, types []datatype, born *scope) (any, error) {
 	cells := []any{}
 	err := eachField(b, func(cell field) error {
 		if cell.id != 1 {
@@ -49,10 +62,12 @@ func row(b []byte, types []datatype) (any, error) {
 		var t datatype
 		if len(cells) < len(types) {
 			t = types[len(cells)]
+		} else {
+			t = born.typeOf(kindColumn, strconv.Itoa(len(cells)), 0)
 		}
 		cells = append(cells, nil)
 		return eachField(cell.bytes, func(f field) error {
-			cells[len(cells)-1] = t.scalar(f, 1)
+			cells[len(cells)-1] = r.scalar(name, t, f, 1)
 			return nil
 		})
 	})

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/bits"
 	"strconv"
 )
 
@@ -64,30 +65,41 @@ func (t datatype) scalar(f field, first int) any {
 	return nil
 }
 
+// leavesSignOpen reports whether the type is unknown and the field, numbered as for scalar, has an
+// integer that is negative in one of the signed types. Encoders differ in whether they extend the
+// sign of an Int8 or Int16 to 32 bits, so 233 may mean -23.
+func (t datatype) leavesSignOpen(f field, first int) bool {
+	if t != 0 || f.id != first && f.id != first+1 {
+		return false
+	}
+	length := bits.Len64(f.number)
+	return length == 64 || f.id == first && (length == 8 || length == 16 || length >= 32)
+}
+
 // integer restores the sign: all integers are sent as unsigned ones.
-func (t datatype) integer(bits uint64) any {
+func (t datatype) integer(raw uint64) any {
 	switch t {
 	case typeInt8:
-		return int64(int8(bits))
+		return int64(int8(raw))
 	case typeInt16:
-		return int64(int16(bits))
+		return int64(int16(raw))
 	case typeInt32:
-		return int64(int32(bits))
+		return int64(int32(raw))
 	case typeInt64:
-		return int64(bits)
+		return int64(raw)
 	default:
-		return unsigned(bits)
+		return unsigned(raw)
 	}
 }
 
-func (t datatype) number(bits uint64) any {
+func (t datatype) number(raw uint64) any {
 	switch t {
 	case typeFloat:
-		return single(math.Float32frombits(uint32(bits)))
+		return single(math.Float32frombits(uint32(raw)))
 	case typeDouble:
-		return double(math.Float64frombits(bits))
+		return double(math.Float64frombits(raw))
 	default:
-		return t.integer(bits)
+		return t.integer(raw)
 	}
 }
 
@@ -122,9 +134,9 @@ func (t datatype) numbers(b []byte) (any, error) {
 	}
 	list := make([]any, len(b)/size)
 	for i := range list {
-		var bits [8]byte
-		copy(bits[:size], b[i*size:])
-		list[i] = t.number(binary.LittleEndian.Uint64(bits[:]))
+		var raw [8]byte
+		copy(raw[:size], b[i*size:])
+		list[i] = t.number(binary.LittleEndian.Uint64(raw[:]))
 	}
 	return list, nil
 }

@@ -16,6 +16,7 @@ import { pager, Table } from '../table.js';
  * @property {string} refused_at
  * @property {string} reason
  * @property {string} event
+ * @property {string} [at]
  * @property {string} [client_id]
  * @property {{topic: string, payload?: string, payload_base64?: string}} [message]
  * @property {number} size
@@ -57,7 +58,7 @@ export function refusedCard({ may, signal }, name, refresh) {
     /** @type {Refused} */
     const whole = await get(`${path}/${r.id}`, {}, signal);
     const payload = new PayloadView();
-    if (whole.message) payload.update(whole.message);
+    if (whole.message) payload.update({ ...whole.message, decode_at: whole.at });
     /** @param {() => unknown} f */
     const closing = (f) => () => {
       put(detail);

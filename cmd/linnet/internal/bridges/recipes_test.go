@@ -60,6 +60,9 @@ func ruling(t *testing.T, cfg *config.Config) (*mqtttest.Server, *Rules) {
 	}
 	s, decoder := mqtttest.NewServer(t), new(payload.Decoder)
 	decoder.Choose(choices)
+	if _, err := AddBirths(s.Server, decoder, false, slog.New(slog.DiscardHandler)); err != nil {
+		t.Fatal(err)
+	}
 	x, err := AddRules(s.Server, cfg, decoder, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

@@ -39,9 +39,9 @@ type ruleBasis struct {
 // newRules returns Rules that have no server.
 func newRules(decoder *payload.Decoder, log *slog.Logger) *Rules {
 	x := &Rules{log: log, tables: tables.New(log), decoder: decoder}
-	x.sources = &rules.Sources{Lookup: x.tables.Lookup, Decode: decoder.AsJSON}
+	x.sources = &rules.Sources{Lookup: x.tables.Lookup, DecodeAt: decoder.AsJSONAt}
 	x.sources.IsBinary = func(contentType string) bool { return decoder.FormatOf("", contentType) != "" }
-	x.trying = &rules.Sources{Lookup: x.tables.Lookup, Decode: x.decodeForTrial}
+	x.trying = &rules.Sources{Lookup: x.tables.Lookup, DecodeAt: decoder.AsJSONAt}
 	return x
 }
 

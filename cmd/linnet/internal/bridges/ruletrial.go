@@ -60,17 +60,19 @@ func (x *Rules) newTrials(cfg *config.Config, chosen func(*config.Rule) bool) (a
 	return all, mistakes
 }
 
-// decodeForTrial keeps a Sparkplug birth certificate from replacing the one that a running broker
-// uses to decode incoming messages.
-func (x *Rules) decodeForTrial(topic, contentType string, b []byte) ([]byte, error) {
-	if kind, _ := topics.Level(topic, 2); x.server != nil && strings.HasSuffix(kind, "BIRTH") && x.decoder.FormatOf(topic, contentType) == payload.FormatSparkplug {
-		v, err := payload.Sparkplug(b)
-		if err != nil {
-			return nil, err
+// recordBirths does for a trial without a broker what the broker does for Sparkplug messages: it gives
+// them distinct times, and records the births.
+func recordBirths(d *payload.Decoder, messages []*bridge.Message) {
+	var last time.Time
+	for _, m := range messages {
+		if d.FormatOf(m.Topic, "") == payload.FormatSparkplug {
+			if next := last.Add(time.Microsecond); m.At.Before(next) {
+				m.At = next
+			}
+			last = m.At
+			d.Births().Record(payload.Arrival{Topic: m.Topic, Payload: m.Payload, At: m.At})
 		}
-		return payload.JSON(v)
 	}
-	return x.decoder.AsJSON(topic, contentType, b)
 }
 
 func matchesAny(filters []string, topic string) bool {
@@ -297,6 +299,7 @@ func TryRules(cfg *config.Config, name string, messages func(filters []string) (
 		return nil, err
 	}
 	given, err := messagesOf(written)
+	recordBirths(x.decoder, given)
 	for _, t := range all {
 		for _, m := range given {
 			t.Know(m)

@@ -3,11 +3,13 @@ package pubsub
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/internal/payload"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -32,10 +34,20 @@ func (f *decodeFlags) decoder(filters []string, errOut io.Writer) (func(*packets
 	if err != nil {
 		return nil, err
 	}
-	var d payload.Decoder
-	d.Choose(choices)
+	var live, replayed payload.Decoder // a retained Sparkplug certificate does not apply to the history before it
+	live.Choose(choices)
+	replayed.Choose(choices)
 	return func(pk *packets.Publish) *packets.Publish {
-		decoded, err := d.AsJSON(pk.Topic, pk.Properties.ContentType, pk.Payload)
+		d := &live
+		if isReplayed(pk) {
+			d = &replayed
+			d.Witness(pk.Topic, pk.Payload)
+		}
+		live.Witness(pk.Topic, pk.Payload)
+		format, decoded, err := d.Preview("", pk.Topic, pk.Properties.ContentType, pk.Payload)
+		if format == "" {
+			return pk
+		}
 		if err != nil {
 			_, _ = fmt.Fprintln(errOut, cli.Plain(fmt.Sprintf("%s: %v", pk.Topic, err))) // there is nobody else to tell
 			return pk
@@ -44,6 +56,16 @@ func (f *decodeFlags) decoder(filters []string, errOut io.Writer) (func(*packets
 		shown.Payload = decoded
 		return &shown
 	}, nil
+}
+
+// isReplayed reports whether a message comes from a history.
+func isReplayed(pk *packets.Publish) bool {
+	user := pk.Properties.User
+	if len(user) == 0 || user[0].Key != mqtt.HistoryTimeProperty {
+		return false
+	}
+	_, err := time.Parse(mqtt.HistoryTimeLayout, user[0].Value)
+	return err == nil
 }
 
 func (f *decodeFlags) choices(filters []string) ([]payload.Choice, error) {

@@ -65,7 +65,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 		return nil, datadir.Forget(cfg.DataDir)
 	}
 	refused := bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}
-	figures := append(stores.Collectors(srv.Options().Store), r.metrics.total, r.metrics.last, b.webhooks, b.bridges, b.rules, b.sources, refused, b.certs, alarms)
+	figures := append(stores.Collectors(srv.Options().Store), r.metrics.total, r.metrics.last, b.webhooks, b.bridges, b.rules, b.sources, b.births, refused, b.certs, alarms)
 	figures = append(figures, b.access.Collectors()...)
 	if b.members != nil {
 		figures = append(figures, b.members)

@@ -34,6 +34,7 @@ type broker struct {
 	handshakes handshakes
 
 	payloads payload.Decoder // of rules, bridges and the management API
+	births   *bridges.Births
 	webhooks bridges.Webhooks
 	bridges  *bridges.Set
 	rules    *bridges.Rules
@@ -95,6 +96,9 @@ func (b *broker) build() error {
 		if err := b.AddHook(new(sparkplug.Hook), nil); err != nil {
 			return err
 		}
+	}
+	if b.births, err = bridges.AddBirths(b.Server, &b.payloads, b.config.Sparkplug, b.log); err != nil {
+		return err
 	}
 	if b.webhooks, err = bridges.AddWebhooks(b.Server, b.config, b.log); err != nil {
 		return err

@@ -1,0 +1,108 @@
+package bridges
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/linnetmq/linnet/internal/payload"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// birthsNotebook has the records of payload.Births.
+const birthsNotebook = "sparkplug"
+
+// Births is the hook that records Sparkplug birth certificates as they are published, for everything
+// that decodes payloads. It is also the prometheus.Collector of their metrics.
+type Births struct {
+	births       *payload.Births
+	server       *mqtt.Server
+	certificates bool
+}
+
+// AddBirths makes a decoder learn the births that are published on a server, and stores them in the
+// server's store. certificates says whether the retained messages under $sparkplug/certificates/ are up to date.
+func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slog.Logger) (*Births, error) {
+	x := &Births{births: d.Births(), server: srv, certificates: certificates}
+	var store payload.BirthStore
+	if notes, ok := srv.Options().Store.(mqtt.NoteStore); ok {
+		store = birthStore{notes}
+	}
+	if err := x.births.Open(store, log); err != nil {
+		log.Warn("the metrics of Sparkplug devices are unknown until their next birth", "err", err)
+	}
+	return x, srv.AddHook(x, nil)
+}
+
+// ID names the hook.
+func (*Births) ID() string { return "sparkplug-births" }
+
+// RecordSparkplug is called by the server, see mqtt/sparkplug.go.
+func (x *Births) RecordSparkplug(topic string, b []byte, at time.Time, inHistory, late bool) {
+	x.births.Record(payload.Arrival{Topic: topic, Payload: b, At: at, InHistory: inHistory, Late: late})
+}
+
+// OnStarting learns from certificates the births that a release without this hook has received.
+func (x *Births) OnStarting() {
+	if !x.certificates {
+		return
+	}
+	now := time.Now()
+	_ = x.server.EachRetained("$sparkplug/certificates/#", func(m mqtt.RetainedMessage) bool { // the filter is valid
+		if pk := m.Packet(); !x.births.Knows(pk.Topic) {
+			x.RecordSparkplug(pk.Topic, pk.Payload, now, false, false)
+			if len(x.server.Options().MessageHistories) > 0 {
+				x.RecordSparkplug(pk.Topic, pk.Payload, now, true, false)
+			}
+		}
+		return true
+	})
+}
+
+// Stop is called before the store is closed.
+func (x *Births) Stop() error {
+	x.births.Flush()
+	return nil
+}
+
+// birthStore keeps births in a notebook. Unlike mqtt.Notebook, it does not wait for the disk: commits
+// are ordered, so a birth is stored no later than the messages that follow it.
+type birthStore struct{ store mqtt.NoteStore }
+
+func (s birthStore) Load(f func(key string, value []byte)) error {
+	return s.store.Notes(birthsNotebook, "", "", func(key string, value []byte) bool {
+		f(key, value)
+		return true
+	})
+}
+
+func (s birthStore) Save(records map[string][]byte, done func(error)) {
+	tx := s.store.Begin()
+	for key, value := range records {
+		tx.(mqtt.NoteTx).PutNote(birthsNotebook, mqtt.Note{Key: key, Value: value}) //nolint:errcheck // as NoteStore promises
+	}
+	tx.Commit(mqtt.StoreWritten, done)
+}
+
+var (
+	birthsBytes   = prometheus.NewDesc("linnet_sparkplug_births_bytes", "Estimated memory of the recorded Sparkplug birth certificates.", nil, nil)
+	birthsEvicted = prometheus.NewDesc("linnet_sparkplug_births_evicted_total", "Sparkplug birth certificates that were deleted to stay within the limits.", nil, nil)
+	birthsUnknown = prometheus.NewDesc("linnet_sparkplug_birth_unknown_total", "Times that a rule or bridge decoded Sparkplug metrics that no known birth certificate defines.", nil, nil)
+)
+
+// Describe sends the descriptions of the metrics.
+func (x *Births) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(x, c) }
+
+// Collect sends the current metrics.
+func (x *Births) Collect(c chan<- prometheus.Metric) {
+	stats := x.births.Stats()
+	c <- prometheus.MustNewConstMetric(birthsBytes, prometheus.GaugeValue, float64(stats.Bytes))
+	c <- prometheus.MustNewConstMetric(birthsEvicted, prometheus.CounterValue, float64(stats.Evicted))
+	c <- prometheus.MustNewConstMetric(birthsUnknown, prometheus.CounterValue, float64(stats.Unknown))
+}
+
+var (
+	_ mqtt.OnStarting      = (*Births)(nil)
+	_ prometheus.Collector = (*Births)(nil)
+)
