@@ -24,6 +24,10 @@ func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) er
 		in.traffic.denied++
 		return errOwnTopic(topic)
 	}
+	if err := in.server.refuseReserved(topic); err != nil {
+		in.traffic.denied++
+		return err
+	}
 	if sampled || set.onAccessDecided != nil {
 		return in.authorizeObserved(set, topic, sampled)
 	}

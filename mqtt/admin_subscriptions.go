@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -100,7 +101,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 			list.session(sess, 0, q.Topic)
 		}
 	case q.Filter != "":
-		_, filter, _ := topics.SplitShare(q.Filter[s.prefixOf(q.Filter):])
+		filter := cmp.Or(s.Prefixes().ParseFilter(q.Filter).Topic, q.Filter)
 		s.index.Values(filter, func(_ uint64, sub *subscription) bool {
 			if sub.filter == q.Filter {
 				list.entry(sub)

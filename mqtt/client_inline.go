@@ -88,12 +88,12 @@ func (s *Server) PublishExternal(pk *packets.Publish) error {
 
 // refuseExternal returns an error for a message that no client may send.
 func (s *Server) refuseExternal(pk *packets.Publish) error {
-	topic := pk.Topic
-	if s.isDelayed(topic) {
-		_, topic, _ = topics.SplitDelayed(topic)
-	}
+	topic := s.Prefixes().ParseName(pk.Topic).Topic
 	if isOwnTopic(topic) {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, errOwnTopic(topic))
+	}
+	if err := s.refuseReserved(topic); err != nil {
+		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	sent := *pk
 	if sent.QoS > 0 && sent.PacketID == 0 {

@@ -63,8 +63,7 @@ func (x *delayedMessages) init(s *Server) {
 }
 
 func (s *Server) isDelayed(topic string) bool {
-	_, _, is := topics.SplitDelayed(topic)
-	return is && s.options.Capabilities.DelayedAvailable != Unavailable
+	return topic != "" && topic[0] == '$' && s.Prefixes().ParseName(topic).Kind != 0
 }
 
 // delay takes the place of distribute for a message to $delayed/. Access rules are asked about the topic that it
@@ -72,7 +71,8 @@ func (s *Server) isDelayed(topic string) bool {
 func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, sentTo string) error {
 	s, c := in.server, in.client
 	later := *pk
-	when, topic, _ := topics.SplitDelayed(pk.Topic)
+	parsed := topics.DelayedPrefix.ParseName(pk.Topic)
+	when, topic := parsed.Argument, parsed.Topic
 	later.Topic = topic
 	due, date, err := s.dueAt(when)
 	if err == nil && (topic == "" || s.isDelayed(topic)) {

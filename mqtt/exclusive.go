@@ -16,8 +16,7 @@ type exclusives struct {
 }
 
 func (s *Server) isExclusive(filter string) bool {
-	_, is := topics.SplitExclusive(filter)
-	return is && s.options.Capabilities.ExclusiveSubAvailable != Unavailable
+	return s.Prefixes().ParseFilter(filter).Kind == topics.ExclusivePrefix
 }
 
 // errExclusiveTaken has the code that EMQX gives. It does not name the holder: see Server.ExclusiveHolder.

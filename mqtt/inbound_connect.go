@@ -211,7 +211,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		c.will.Store(&own)
 	}
 	if will := c.will.Load(); will != nil && s.options.Store != nil {
-		c.willDenied = set.askACL(c, will.Topic, true) != nil
+		c.willDenied = set.askACL(c, s.Prefixes().ParseName(will.Topic).Topic, true) != nil
 	}
 	var changes storeChanges
 	until := time.Now().Add(inputWaitTime)

@@ -22,26 +22,21 @@ func (sub *subscription) indexKey() uint64 {
 	return maphash.Comparable(contentSeed, identity{sub.session.key, sub.filter[:sub.prefix]}) | 1<<63 // which no session's key has
 }
 
-// prefixOf returns the length of what a filter has before its plain one. On a server without histories
-// $history is an ordinary level.
+// prefixOf returns the length of what a filter has before its plain one.
 func (s *Server) prefixOf(filter string) uint16 {
-	rest := filter
-	if _, after, ok := topics.SplitHistory(filter); ok && s.histories.active != nil {
-		rest = after
-	} else if s.options.Capabilities.ExclusiveSubAvailable != Unavailable {
-		rest, _ = topics.SplitExclusive(filter)
-	}
-	if rest == "" {
+	p := s.Prefixes().ParseFilter(filter)
+	if p.Shared() || p.Topic == "" {
 		return 0
 	}
-	return uint16(len(filter) - len(rest))
+	return uint16(len(p.Prefix))
 }
 
 // wish is what a client asks of one filter beyond the specification.
 type wish struct {
-	plain  packets.Subscription
-	prefix uint16
-	replay *replay // nil: no history
+	plain     packets.Subscription
+	prefix    uint16
+	exclusive bool
+	replay    *replay // nil: no history
 }
 
 // readWish reads the prefix of a filter, and the User Property that asks for history.
@@ -50,18 +45,18 @@ func (c *Client) readWish(wanted packets.Subscription, properties *packets.Prope
 	if w.plain = wanted; c.collects || topics.ValidFilter(wanted.Filter) != nil { // grant refuses it
 		return w, nil
 	}
-	keeps := len(s.histories.active) > 0
+	prefixes := s.Prefixes()
+	parsed := prefixes.ParseFilter(wanted.Filter)
 	w.prefix = s.prefixOf(wanted.Filter)
-	w.plain.Filter = wanted.Filter[w.prefix:]
-	since, asked := historyAskedFor(wanted.Filter, properties)
-	asked = asked && keeps
-	if _, _, shared := topics.SplitShare(w.plain.Filter); shared && (asked || w.prefix > 0) {
+	w.plain.Filter, w.exclusive = wanted.Filter[w.prefix:], w.prefix > 0 && parsed.Kind == topics.ExclusivePrefix
+	since, asked := historyAskedFor(parsed, properties)
+	asked = asked && prefixes&topics.HistoryPrefix != 0
+	switch rest := prefixes.ParseFilter(w.plain.Filter); {
+	case rest.Shared() && (asked || w.prefix > 0):
 		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "a shared subscription can neither be exclusive nor have history")
-	}
-	if _, rest, is := topics.SplitHistory(w.plain.Filter); is && keeps && rest == "" {
+	case rest.Kind == topics.HistoryPrefix && rest.Topic == "":
 		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "no filter follows: write one like $history/1h/sensors/#")
-	}
-	if s.prefixOf(w.plain.Filter) > 0 {
+	case s.prefixOf(w.plain.Filter) > 0:
 		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "$exclusive/ and $history/ cannot be combined: ask for history with the User Property")
 	}
 	if asked {
@@ -72,9 +67,9 @@ func (c *Client) readWish(wanted packets.Subscription, properties *packets.Prope
 	return w, nil
 }
 
-func historyAskedFor(filter string, properties *packets.Properties) (since string, asked bool) {
-	if since, _, ok := topics.SplitHistory(filter); ok {
-		return since, true
+func historyAskedFor(filter topics.Parsed, properties *packets.Properties) (since string, asked bool) {
+	if filter.Kind == topics.HistoryPrefix {
+		return filter.Argument, true
 	}
 	for _, p := range properties.User {
 		if p.Key == HistoryProperty {

@@ -193,6 +193,9 @@ func (in *inbound) change(set *hookSet, rt *route, pk *packets.Publish, sampled 
 		if err := topics.ValidName(pk.Topic); err != nil {
 			return nil, nil, fmt.Errorf("a hook changed the topic: %w", err)
 		}
+		if err := in.server.refuseReserved(in.server.Prefixes().ParseName(pk.Topic).Topic); err != nil && !in.client.inline {
+			return nil, nil, err
+		}
 		rt = in.lookup(pk.Topic)
 		pk.Topic = rt.topic
 	}

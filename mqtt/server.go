@@ -25,8 +25,10 @@ type Server struct {
 	limited       *limitedLog
 	connectionLog *limitedLog // of clients that connect and disconnect
 	strangerLog   *limitedLog // of connections that end without a session
-	clock         clock
-	started       time.Time
+
+	reserved atomic.Pointer[map[string]error] // by first level, see ReserveTopics
+	clock    clock
+	started  time.Time
 
 	hooks         atomic.Pointer[hookSet]
 	registry      *registry

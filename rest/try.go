@@ -20,7 +20,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/topics"
 )
 
 // TryPrefix is the prefix of the client identifiers of /api/v1/try.
@@ -62,6 +61,7 @@ type trial struct {
 	who     *identity
 	conn    net.Conn
 	client  *client.Client
+	guard   tryGuard // not added for an administrator
 	limit   sampler
 
 	mu sync.Mutex // one frame at a time is written
@@ -114,11 +114,19 @@ func fromOwnPage(r *http.Request) bool {
 
 // run answers requests until the browser, the broker or ctx ends it.
 func (t *trial) run(ctx context.Context) error {
+	server := t.handler.server
+	t.guard.clientID, t.guard.prefixes = TryPrefix+rand.Text()[:12], server.Prefixes()
+	if !t.who.may(ScopeAdmin) {
+		if err := server.AddHook(&t.guard, nil); err != nil {
+			return err
+		}
+		defer func() { _ = server.RemoveHook(&t.guard) }() // a closed server has already removed it
+	}
 	conn, err := t.handler.options.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	t.client, err = client.Connect(ctx, conn, client.Options{ClientID: TryPrefix + rand.Text()[:12], OnMessage: t.show})
+	t.client, err = client.Connect(ctx, conn, client.Options{ClientID: t.guard.clientID, OnMessage: t.show})
 	if err != nil {
 		return err
 	}
@@ -250,12 +258,13 @@ func first(codes []packets.Code, err error) (packets.Code, error) {
 }
 
 func (t *trial) subscribe(ctx context.Context, w *wantedSubscription) (packets.Code, error) {
-	if _, _, shared := topics.SplitShare(w.Filter); shared && !t.who.may(ScopeAdmin) {
-		return 0, errors.New("a shared subscription takes messages away from its other members: " + needsScope(ScopeAdmin))
-	}
-	return first(t.client.Subscribe(ctx, packets.Properties{}, packets.Subscription{
+	code, err := first(t.client.Subscribe(ctx, packets.Properties{}, packets.Subscription{
 		Filter: w.Filter, QoS: w.QoS, NoLocal: w.NoLocal, RetainAsPublished: w.RetainAsPublished, RetainHandling: w.RetainHandling,
 	}))
+	if t.guard.refused.Swap(false) {
+		return 0, errTakesMessages
+	}
+	return code, err
 }
 
 // publish publishes as a client does, and writes a line to the audit log.

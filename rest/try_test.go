@@ -97,9 +97,11 @@ func TestTryShared(t *testing.T) {
 	a := newTestAPI(t, withClients(t))
 	for scope, want := range map[Scope]string{ScopeRead: "needs the scope admin", ScopeAdmin: `"ok":true`} {
 		conn := a.try(t, a.token(scope))
-		conn.say(`{"id":1,"subscribe":{"filter":"$share/workers/jobs/#"}}`)
-		if text, err := wsutil.ReadServerText(conn); err != nil || !strings.Contains(string(text), want) {
-			t.Errorf("a shared subscription with the scope %s: %s %v, want %s", scope, text, err, want)
+		for _, filter := range []string{"$share/workers/jobs/#", "$exclusive/jobs"} {
+			conn.say(`{"id":1,"subscribe":{"filter":"` + filter + `"}}`)
+			if text, err := wsutil.ReadServerText(conn); err != nil || !strings.Contains(string(text), want) {
+				t.Errorf("%s with the scope %s: %s %v, want %s", filter, scope, text, err, want)
+			}
 		}
 	}
 }

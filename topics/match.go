@@ -69,22 +69,6 @@ func Level(topic string, n int) (level string, ok bool) {
 	return firstLevel(topic), true
 }
 
-// SplitShare splits the filter of a Shared Subscription into its share name
-// and the filter to match with: "$share/g/a/b" gives "g", "a/b", true. For a
-// plain filter, and for a broken $share prefix that ValidFilter refuses, ok is
-// false and rest is filter unchanged. The results share filter's memory.
-func SplitShare(filter string) (share, rest string, ok bool) {
-	after, found := strings.CutPrefix(filter, sharePrefix)
-	if !found {
-		return "", filter, false
-	}
-	share, rest, _ = strings.Cut(after, "/")
-	if share == "" || rest == "" {
-		return "", filter, false
-	}
-	return share, rest, true
-}
-
 // startsWild reports whether a filter begins with a wildcard level.
 func startsWild(filter string) bool {
 	return filter != "" && (filter[0] == '+' || filter[0] == '#')

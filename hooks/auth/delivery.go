@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/topics"
 )
 
 // A message that a client may not receive is removed from its queue. So a source that
@@ -47,12 +47,13 @@ func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 		return nil
 	}
 	if pk.WillFlag {
-		v, err := h.decide(id, question{pk.Will.Topic, Publish})
+		topic := server.Prefixes().ParseName(pk.Will.Topic).Topic
+		v, err := h.decide(id, question{topic, Publish})
 		if cannotTell(err) {
 			return notKnown(err)
 		}
 		if err == nil && v.Decision == mqtt.Allow {
-			id.request.will = pk.Will.Topic
+			id.request.will = topic
 		}
 	}
 	if pk.CleanStart {
@@ -117,7 +118,7 @@ func (c *chain) prepare(ctx context.Context, r *Request) error {
 }
 
 // FiltersOf returns the filters of a client's subscriptions, connected or not, without
-// $share prefixes.
+// prefixes such as $share.
 func FiltersOf(server *mqtt.Server, clientID string) iter.Seq[string] {
 	return func(yield func(filter string) bool) {
 		for q := (mqtt.SubscriptionQuery{ClientID: clientID, Limit: 10_000}); clientID != ""; {
@@ -126,7 +127,7 @@ func FiltersOf(server *mqtt.Server, clientID string) iter.Seq[string] {
 				return
 			}
 			for _, sub := range page.Subscriptions {
-				if _, filter, _ := topics.SplitShare(sub.Filter[len(sub.Prefix):]); !yield(filter) {
+				if !yield(cmp.Or(server.Prefixes().ParseFilter(sub.Filter).Topic, sub.Filter)) {
 					return
 				}
 			}

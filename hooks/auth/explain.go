@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,20 +23,26 @@ type Explanation struct {
 	Steps []Step
 }
 
-// Explain decides as the hook would and says why. A Subscribe may have a
-// $share prefix. Sources that cannot explain themselves are asked, and shown
+// Explain decides as the hook would and says why. The topic may have a
+// prefix such as $share or $delayed. Sources that cannot explain themselves are asked, and shown
 // with their answer.
 func (h *Hook) Explain(r *Request) (Explanation, error) {
-	q := *r
+	q, prefixes := *r, topics.AllPrefixes&^topics.QueuePrefix
+	if server := h.server.Load(); server != nil {
+		prefixes = server.Prefixes()
+	}
 	if q.Action == Subscribe {
 		if err := topics.ValidFilter(q.Topic); err != nil {
 			return Explanation{}, fmt.Errorf("explain: filter %q: %w", q.Topic, err)
 		}
-		_, q.Topic, _ = topics.SplitShare(q.Topic)
+		q.Topic = cmp.Or(prefixes.ParseFilter(q.Topic).Topic, q.Topic)
 	} else if q.Action != Connect {
 		if err := topics.ValidName(q.Topic); err != nil {
 			return Explanation{}, fmt.Errorf("explain: topic %q: %w", q.Topic, err)
 		}
+	}
+	if q.Action == Publish {
+		q.Topic = cmp.Or(prefixes.ParseName(q.Topic).Topic, q.Topic)
 	}
 	if q.Action == Publish && serversOwn(q.Topic) {
 		return Explanation{Decision: mqtt.Deny, Rule: "no client may publish topics of the server, whatever the rules say"}, nil

@@ -84,7 +84,7 @@ func (h *Hook) Attach(s *mqtt.Server) {
 
 // shared turns $queue/FILTER into the shared subscription that it is in EMQX 5.
 func shared(filter string) string {
-	if strings.HasPrefix(filter, "$queue/") {
+	if topics.QueuePrefix.ParseFilter(filter).Kind != 0 {
 		return "$share/" + filter
 	}
 	return filter

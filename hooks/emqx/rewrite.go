@@ -3,6 +3,7 @@ package emqx
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -27,7 +28,10 @@ type Rewrite struct {
 
 // Rewriter rewrites the topics and filters of clients. Access rules see a topic that is
 // published before it is rewritten, and a filter afterwards. Add it after a Hook.
-type Rewriter struct{ publish, subscribe []rewrite }
+type Rewriter struct {
+	publish, subscribe []rewrite
+	prefixes           topics.Prefixes
+}
 
 type rewrite struct {
 	Rewrite
@@ -36,7 +40,7 @@ type rewrite struct {
 
 // NewRewriter makes a hook for mqtt.Options.Hooks or AddHook. An error names the rule that is wrong.
 func NewRewriter(rules []Rewrite) (*Rewriter, error) {
-	w := new(Rewriter)
+	w := &Rewriter{prefixes: topics.AllPrefixes &^ topics.QueuePrefix}
 	for _, rule := range rules {
 		match, err := regexp.Compile(rule.Match)
 		if err == nil {
@@ -58,6 +62,11 @@ func NewRewriter(rules []Rewrite) (*Rewriter, error) {
 // ID names the hook.
 func (*Rewriter) ID() string { return "emqx-rewrite" }
 
+// Attach receives the server, which knows the topic prefixes that are enabled.
+func (w *Rewriter) Attach(s *mqtt.Server) { w.prefixes = s.Prefixes() }
+
+// apply returns the new topic. It returns "", which is neither a valid topic nor a valid filter, if the
+// client identifier or user name would put a wildcard into it.
 func apply(rules []rewrite, c *mqtt.Client, topic string) string {
 	if c.Inline() {
 		return topic
@@ -73,6 +82,11 @@ func apply(rules []rewrite, c *mqtt.Client, topic string) string {
 		values := []string{"${clientid}", c.ID()}
 		if c.Username() != "" { // else EMQX leaves the placeholder
 			values = append(values, "${username}", c.Username())
+		}
+		for pair := range slices.Chunk(values, 2) {
+			if strings.Contains(rules[i].To, pair[0]) && strings.ContainsAny(pair[1], "+#") {
+				return ""
+			}
 		}
 		for n, group := range groups[1:] {
 			values = append(values, "$"+strconv.Itoa(n+1), group)
@@ -95,13 +109,17 @@ func (w *Rewriter) OnPublish(c *mqtt.Client, pk *packets.Publish) (*packets.Publ
 	return pk, nil
 }
 
-// filter rewrites a filter, and leaves the subscription shared or exclusive.
+// filter rewrites the real filter and keeps its prefix.
 func (w *Rewriter) filter(c *mqtt.Client, filter string) string {
-	_, rest, _ := topics.SplitShare(filter)
-	if inner, exclusive := topics.SplitExclusive(filter); exclusive {
-		rest = inner
+	parsed := w.prefixes.ParseFilter(filter)
+	if parsed.Topic == "" {
+		return filter
 	}
-	return strings.TrimSuffix(filter, rest) + apply(w.subscribe, c, rest)
+	rewritten := apply(w.subscribe, c, parsed.Topic)
+	if rewritten == "" {
+		return ""
+	}
+	return parsed.Prefix + rewritten
 }
 
 // OnSubscribe rewrites the filters.

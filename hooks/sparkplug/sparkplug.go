@@ -25,8 +25,6 @@ const (
 	certificates = own + "/certificates/"
 )
 
-var errOwnTopic = &packets.Error{Code: packets.ErrNotAuthorized, Detail: "topics under " + own + " are the server's own"}
-
 // Options configure a Hook. There are none yet.
 type Options struct{}
 
@@ -40,16 +38,15 @@ func New(Options) (*Hook, error) { return new(Hook), nil }
 // ID names the hook.
 func (*Hook) ID() string { return "sparkplug" }
 
-// Attach receives the server, which publishes the certificates.
-func (h *Hook) Attach(s *mqtt.Server) { h.server = s }
+// Attach receives the server, which publishes the certificates and keeps others from forging them.
+func (h *Hook) Attach(s *mqtt.Server) {
+	h.server = s
+	s.ReserveTopics(own, "topics under "+own+" are the server's own")
+}
 
-// OnPublish keeps clients from forging certificates, and sets the timestamp of an NDEATH. That is
-// usually a Will Message, written when its node connected.
-func (*Hook) OnPublish(c *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
-	switch {
-	case strings.HasPrefix(pk.Topic, own) && topics.FirstLevel(pk.Topic) == own && !c.Inline():
-		return nil, errOwnTopic
-	case is(pk.Topic, namespace+"/+/NDEATH/+"):
+// OnPublish sets the timestamp of an NDEATH. That is usually a Will Message, written when its node connected.
+func (*Hook) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+	if is(pk.Topic, namespace+"/+/NDEATH/+") {
 		stamped := *pk
 		stamped.Payload = withTimestamp(pk.Payload, time.Now())
 		return &stamped, nil

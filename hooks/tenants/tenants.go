@@ -1,7 +1,8 @@
 // Package tenants has a hook that keeps the topics of tenants apart. What a client of the
 // tenant "acme" calls sensors/1 is acme/sensors/1 in the broker, and it can name nothing
 // outside of acme/. That holds for messages, Will Messages, retained messages, subscriptions,
-// including shared ones, and Response Topics.
+// and Response Topics. Prefixes stay in front: $share/g/sensors/1 is $share/g/acme/sensors/1, and
+// likewise for $queue, $exclusive, $history and $delayed.
 //
 // Everything but the client sees the long names: access rules, hooks, the management API,
 // bridges, and the program's own Publish and SubscribeFunc. So the program receives from all
@@ -12,7 +13,7 @@
 // tenants different user names. Otherwise a client is refused while another tenant's client is
 // connected with its identifier, and deletes the session that such a client has left behind.
 //
-// Tenants cannot read $SYS, nor publish to topics that begin with $.
+// Tenants cannot read $SYS, nor publish to other topics that begin with $.
 package tenants
 
 import (
@@ -58,6 +59,15 @@ func (h *Hook) Attach(s *mqtt.Server) { h.server.Store(s) }
 // Tenant returns the tenant of a connected client, "" if it has none.
 func (h *Hook) Tenant(c *mqtt.Client) string { return topics.FirstLevel(string(h.prefix(c))) }
 
+// prefixes are the topic prefixes that stay in front of the tenant's name. Where no hook interprets
+// $queue/, such a filter matches nothing that OnDeliveryCheck lets through.
+func (h *Hook) prefixes() topics.Prefixes {
+	if s := h.server.Load(); s != nil {
+		return s.Prefixes() | topics.QueuePrefix
+	}
+	return topics.SharePrefix
+}
+
 // prefix is the name of a tenant and a slash.
 type prefix string
 
@@ -83,7 +93,7 @@ func (h *Hook) OnSessionEstablish(c *mqtt.Client, pk *packets.Connect) {
 	}
 	p := prefix(name + "/")
 	c.SetValue(h, p)
-	err := p.addToMessage(&pk.Will.Topic, &pk.Will.Properties) // the server keeps it even if a hook has cleared WillFlag
+	err := p.addToMessage(h.prefixes(), &pk.Will.Topic, &pk.Will.Properties) // the server keeps it even if a hook has cleared WillFlag
 	if err == nil {
 		err = h.claimSession(c, p)
 	}
@@ -119,8 +129,7 @@ func (h *Hook) claimSession(c *mqtt.Client, p prefix) error {
 
 // isReachedBy reports whether a subscription can match topics of the tenant.
 func (p prefix) isReachedBy(sub mqtt.SubscriptionInfo) bool {
-	_, filter, _ := topics.SplitShare(sub.Filter)
-	first := topics.FirstLevel(filter)
+	first := topics.FirstLevel(topics.AllPrefixes.ParseFilter(sub.Filter).Topic)
 	return first == "+" || first == "#" || first+"/" == string(p)
 }
 
@@ -132,26 +141,30 @@ func (h *Hook) OnPacketRead(c *mqtt.Client, pk packets.Packet) (packets.Packet, 
 	}
 	switch pk := pk.(type) {
 	case *packets.Publish:
-		return pk, p.addToMessage(&pk.Topic, &pk.Properties)
+		return pk, p.addToMessage(h.prefixes(), &pk.Topic, &pk.Properties)
 	case *packets.Subscribe:
 		for i := range pk.Subscriptions {
-			p.addToFilter(&pk.Subscriptions[i].Filter)
+			p.addToFilter(h.prefixes(), &pk.Subscriptions[i].Filter)
 		}
 	case *packets.Unsubscribe:
 		for i := range pk.Filters {
-			p.addToFilter(&pk.Filters[i])
+			p.addToFilter(h.prefixes(), &pk.Filters[i])
 		}
 	}
 	return pk, nil
 }
 
 // addToMessage changes the topics of a message that has them: with a Topic Alias it may have none.
-func (p prefix) addToMessage(topic *string, properties *packets.Properties) error {
+func (p prefix) addToMessage(prefixes topics.Prefixes, topic *string, properties *packets.Properties) error {
 	for _, name := range []*string{topic, &properties.ResponseTopic} {
 		if *name == "" {
 			continue
 		}
-		*name = string(p) + *name
+		parsed := prefixes.ParseName(*name)
+		if name != topic || parsed.Topic == "" || parsed.Topic[0] == '$' { // OnPublish refuses these at once
+			parsed = topics.Parsed{Topic: *name}
+		}
+		*name = parsed.Prefix + string(p) + parsed.Topic
 		if err := topics.ValidName(*name); err != nil { // it may be too long now
 			return &packets.Error{Code: packets.ErrTopicNameInvalid, Detail: "with the tenant's name before it: " + err.Error()}
 		}
@@ -160,12 +173,15 @@ func (p prefix) addToMessage(topic *string, properties *packets.Properties) erro
 }
 
 // addToFilter leaves an invalid filter to the server to refuse: a prefix might make it valid.
-func (p prefix) addToFilter(filter *string) {
+func (p prefix) addToFilter(prefixes topics.Prefixes, filter *string) {
 	if topics.ValidFilter(*filter) != nil {
 		return
 	}
-	_, rest, _ := topics.SplitShare(*filter)
-	*filter = strings.TrimSuffix(*filter, rest) + string(p) + rest
+	parsed := prefixes.ParseFilter(*filter)
+	if parsed.Topic == "" {
+		parsed = topics.Parsed{Topic: *filter}
+	}
+	*filter = parsed.Prefix + string(p) + parsed.Topic
 }
 
 // OnPublish refuses topics that begin with $. Behind a prefix they would match filters that begin

@@ -291,3 +291,27 @@ func TestRefusals(t *testing.T) {
 	ann.Send(&packets.Publish{Topic: longest})
 	ann.ExpectDisconnect(packets.ErrTopicNameInvalid)
 }
+
+func TestPrefixesStayInFront(t *testing.T) {
+	t.Parallel()
+	store, err := memory.NewStore(storage.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := mqtttest.NewServerWith(t, &mqtt.Options{
+		Store: store, MessageHistories: []mqtt.MessageHistory{{Name: "all", Filters: []string{"+/past"}}},
+	}, new(tenants.Hook))
+	ann, bob := login(t, s, "a", "ann", "$exclusive/jobs"), login(t, s, "b", "bob", "$exclusive/jobs")
+	ann.Publish("$delayed/0/jobs", "", 1, false)
+	expect(t, ann, "jobs")
+	ann.Publish("past", "", 1, false)
+	for _, c := range []*mqtttest.Client{bob, ann} {
+		c.Subscribe("$history/1h/#", 0)
+	}
+	expect(t, ann, "past")
+	expect(t, bob)
+	ann.Send(&packets.Publish{Topic: "$delayed/0/$SYS/x", QoS: 1, PacketID: 1})
+	if code := mqtttest.Expect[*packets.Puback](ann).Code; code != packets.ErrNotAuthorized {
+		t.Errorf("a delayed message to $SYS: %v", code)
+	}
+}

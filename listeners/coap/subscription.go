@@ -3,7 +3,6 @@ package coap
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -35,15 +34,11 @@ func (sub subscription) brings(pk *packets.Publish) bool {
 	if sub.id != 0 {
 		return slices.Contains(pk.Properties.SubscriptionIDs, sub.id)
 	}
-	_, filter, _ := topics.SplitShare(sub.filter)
-	return topics.Match(filter, pk.Topic)
+	return topics.Match(topics.AllPrefixes.ParseFilter(sub.filter).Topic, pk.Topic) || topics.Match(sub.filter, pk.Topic) // the prefix may be disabled
 }
 
 // isShared reports whether a filter joins a group. $queue/ does with package hooks/emqx.
-func isShared(filter string) bool {
-	_, _, shared := topics.SplitShare(filter)
-	return shared || strings.HasPrefix(filter, "$queue/")
-}
+func isShared(filter string) bool { return topics.AllPrefixes.ParseFilter(filter).Shared() }
 
 // The values of Retain Handling that are used here.
 const (

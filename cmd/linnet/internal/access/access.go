@@ -40,6 +40,12 @@ type Access struct {
 	rechecks sync.WaitGroup // those of RecheckSoon
 }
 
+// Mosquitto never delivers messages to these topics, which carry commands for its plugins.
+const (
+	controlTopics  = "$CONTROL"
+	controlRefusal = "Linnet has no $CONTROL API: use its management API, or set capabilities.control_topics_reserved to false to allow these topics"
+)
+
 // lookAgain is how often files are checked for changes.
 const lookAgain = time.Second
 
@@ -51,6 +57,9 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 	var err error
 	if a.bans, err = limits.OpenBans(filepath.Join(cfg.DataDir, datadir.BansFile)); err != nil {
 		return nil, err
+	}
+	if cfg.Capabilities.ControlTopicsReserved {
+		srv.ReserveTopics(controlTopics, controlRefusal)
 	}
 	sources, err := a.chain(cfg, log)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // Manage gives the management API explanations, bans and users.
@@ -55,6 +56,10 @@ func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
 		if why := clientIDsOf(a.config).objection(r.ClientID, r.Username, r.Listener); why != "" {
 			return auth.Explanation{Decision: mqtt.Deny, Rule: "the client identifier is not the client's: " + why}, nil
 		}
+	}
+	if r.Action == auth.Publish && a.config.Capabilities.ControlTopicsReserved &&
+		topics.FirstLevel(topics.DelayedPrefix.ParseName(r.Topic).Topic) == controlTopics {
+		return auth.Explanation{Decision: mqtt.Deny, Rule: controlRefusal}, nil
 	}
 	return a.explains.Explain(r)
 }

@@ -148,6 +148,7 @@ type Capabilities struct {
 	SubscriptionIdentifierAvailable bool
 	SharedSubscriptionAvailable     bool
 	ExclusiveSubscriptionAvailable  bool
+	ControlTopicsReserved           bool
 	MinimumProtocolVersion          string        // "3.1", "3.1.1", "5.0"
 	ServerKeepAlive                 time.Duration // 0: what clients ask for
 	AssignedClientIDPrefix          string

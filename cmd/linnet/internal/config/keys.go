@@ -225,6 +225,10 @@ func (c *Capabilities) keys() Keys {
 			"Whether $exclusive/a/b subscribes to a/b, for one session at a time; else that is an ordinary topic.",
 		},
 		{
+			"control_topics_reserved", restart, Boolean(&c.ControlTopicsReserved, true),
+			"Whether messages to $CONTROL/... are refused. Mosquitto's management commands use these topics and contain passwords. If false, they are ordinary topics.",
+		},
+		{
 			"minimum_protocol_version", restart, Choice(&c.MinimumProtocolVersion, "3.1", "3.1", "3.1.1", "5.0"),
 			"The oldest version of MQTT that is accepted.",
 		},

@@ -500,6 +500,9 @@ capabilities:
   shared_subscription_available: true
   # Whether $exclusive/a/b subscribes to a/b, for one session at a time; else that is an ordinary topic.
   exclusive_subscription_available: true
+  # Whether messages to $CONTROL/... are refused. Mosquitto's management commands use these topics and contain
+  # passwords. If false, they are ordinary topics.
+  control_topics_reserved: true
   # The oldest version of MQTT that is accepted. Use 3.1, 3.1.1 or 5.0.
   minimum_protocol_version: "3.1"
   # The longest Keep Alive of MQTT 5.0 clients. Longer or absent ones are replaced, and the client is told;
