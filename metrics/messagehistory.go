@@ -8,16 +8,18 @@ import (
 
 // Metrics of the messages that are kept for later: in histories, and delayed ones.
 var (
-	historyMessages = describe("history_messages", "Messages that a history holds.", "history")
-	historyBytes    = describe("history_bytes", "What they take before the store compresses them.", "history")
-	historyKept     = describe("history_messages_kept_total", "Messages that a history has taken.", "history")
-	delayedMessages = describe("delayed_messages", "Delayed messages that wait.")
-	delayedBytes    = describe("delayed_bytes", "What they take.")
-	delayedOutcomes = describe("delayed_outcomes_total", "Delayed messages that were published, dropped when they were due, or refused for lack of room.", "outcome")
+	historyMessages  = describe("history_messages", "Messages that a history holds.", "history")
+	historyBytes     = describe("history_bytes", "What they take before the store compresses them.", "history")
+	historyKept      = describe("history_messages_kept_total", "Messages that a history has taken.", "history")
+	historyRefused   = describe("history_requests_refused_total", "Requests for the last messages of each topic that were refused for too many topics.")
+	delayedPostponed = describe("delayed_postponed_messages", "Delayed messages that are due but cannot be published yet.")
+	delayedMessages  = describe("delayed_messages", "Delayed messages that wait.")
+	delayedBytes     = describe("delayed_bytes", "What they take.")
+	delayedOutcomes  = describe("delayed_outcomes_total", "Delayed messages that were published, dropped when they were due, or refused for lack of room.", "outcome")
 )
 
 func describeKept(ch chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{historyMessages, historyBytes, historyKept, delayedMessages, delayedBytes, delayedOutcomes} {
+	for _, desc := range []*prometheus.Desc{historyMessages, historyBytes, historyKept, historyRefused, delayedPostponed, delayedMessages, delayedBytes, delayedOutcomes} {
 		ch <- desc
 	}
 }
@@ -31,7 +33,9 @@ func collectKept(ch chan<- prometheus.Metric, s *mqtt.Server) {
 		send(historyBytes, prometheus.GaugeValue, h.Bytes, h.Name)
 		send(historyKept, prometheus.CounterValue, h.Kept, h.Name)
 	}
+	send(historyRefused, prometheus.CounterValue, s.MessageHistoryStats().Refused)
 	delayed := s.DelayedStats()
+	send(delayedPostponed, prometheus.GaugeValue, delayed.Postponed)
 	send(delayedMessages, prometheus.GaugeValue, delayed.Messages)
 	send(delayedBytes, prometheus.GaugeValue, delayed.Bytes)
 	send(delayedOutcomes, prometheus.CounterValue, delayed.Published, "published")

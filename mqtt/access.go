@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/linnetmq/linnet/packets"
@@ -169,22 +170,57 @@ func (s *Server) recheckDeliveries(set *hookSet, c *Client) {
 	sess.mu.Lock()
 	sess.subscriptions.all(func(sub *subscription) { subs = append(subs, sub) })
 	sess.unlock()
-	var any *deliveryCheck
 	for _, sub := range subs {
 		_, filter, shared := topics.SplitShare(sub.plain())
 		check := set.deliveryCheck(c, filter)
-		if check != nil {
-			any = check
-		}
 		if old := sub.check.Swap(check); !shared && (old != nil || check != nil) {
 			sess.outdate(sub)
 		}
+		c.renewExclusive(sess, sub.filter)
 	}
-	sess.checkStored(any)
-	if any != nil {
-		sess.dropDenied(*any)
+	queued := queueCheck(subs)
+	sess.checkStored(queued)
+	if queued != nil {
+		sess.dropDenied(*queued)
 	}
 	sess.requestShared() // it may be allowed more now
+}
+
+// queueCheck combines the checks of a session's subscriptions into one for its queue; nil if there are none. A check
+// speaks only for the topics that its filter matches, and a message may stay if one of the subscriptions that
+// match it would get it. A message that none matches, such as one that was queued before an UNSUBSCRIBE,
+// has to pass them all.
+func queueCheck(subs []*subscription) *deliveryCheck {
+	var checks []deliveryCheck
+	for _, sub := range subs {
+		if check := sub.check.Load(); check != nil {
+			checks = append(checks, *check)
+		}
+	}
+	if checks == nil {
+		return nil
+	}
+	matching := func(topic string) []*subscription {
+		return slices.DeleteFunc(slices.Clone(subs), func(sub *subscription) bool {
+			_, filter, _ := topics.SplitShare(sub.plain())
+			return !topics.Match(filter, topic)
+		})
+	}
+	if len(subs) > listMaximum {
+		index := new(topics.Index[int, *subscription])
+		for i, sub := range subs {
+			_, filter, _ := topics.SplitShare(sub.plain())
+			index.Put(filter, i, sub)
+		}
+		matching = func(topic string) []*subscription { return index.Match(topic, nil) }
+	}
+	combined := deliveryCheck(func(topic string) bool {
+		if found := matching(topic); len(found) > 0 {
+			return slices.ContainsFunc(found, func(sub *subscription) bool { return sub.delivers(topic) })
+		}
+		return !slices.ContainsFunc(checks, func(check deliveryCheck) bool { return !check(topic) })
+	})
+	return &combined
 }
 
 // outdate makes publishers look up their routes again, which cache the result

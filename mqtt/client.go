@@ -173,7 +173,7 @@ func (c *Client) Value(key any) any {
 
 // SetValue stores a value that lives as long as the client. The key is the
 // hook's own: a pointer to it, or a value of an unexported type. It is for a
-// few values per client; the embedding program has SetUserData.
+// few values per client; the embedding program has SetUserData. See also [Detacher].
 func (c *Client) SetValue(key, value any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -202,7 +202,7 @@ func (c *Client) noteTakeover(old *Client) {
 	now := c.server.clock.now()
 	c.SetValue(tookOverKey{}, now)
 	before, ok := old.Value(tookOverKey{}).(instant)
-	if ok && now-before < instant(takeoverLoopTime) && c.server.limited.allows() {
+	if ok && now-before < instant(takeoverLoopTime) && c.server.limitedWarnings.allows() {
 		c.server.log.Warn("clients with the same client identifier keep disconnecting each other: give each client its own",
 			"client_id", c.clientID, "remote", c.RemoteAddr(), "other", old.RemoteAddr())
 	}

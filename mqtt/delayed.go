@@ -24,10 +24,11 @@ type delayedMessages struct {
 	book   *Notebook
 	wake   chan struct{} // holds one: the earliest has changed
 
-	postponed map[string]instant // by ClientID: when its messages are tried again. Only run uses it.
+	postponed map[delayedStream]instant // when its messages are tried again. Only run uses it.
 
 	mu       sync.Mutex
 	byID     map[int64]*delayedEntry // also those that are on their way into the notebook or out of it
+	byOwner  map[delayedOwner]delayedUsage
 	schedule delayedSchedule
 	lastID   int64
 	stats    DelayedStats
@@ -38,18 +39,24 @@ type DelayedStats struct {
 	// Messages and Bytes are what waits.
 	Messages, Bytes int64
 	// Published counts those that were published when they were due, since the server started, and Dropped those
-	// that access rules or hooks refused then. Refused counts those for which there was no room.
+	// that access rules, bans or hooks refused then. Refused counts those for which there was no room.
 	Published, Dropped, Refused int64
+	// Postponed is how many are due but wait, such as for room in a queue or in the store.
+	Postponed int64
 }
 
 type delayedEntry struct {
-	id    int64
-	key   string // the date on which it is due, and id
-	size  int64
-	due   instant
-	index int // in the schedule, -1 if it is not there
-	// values are those of the publisher's connection, with the rights that its login gave it. nil after a restart.
+	id     int64
+	key    string // the date on which it is due, and id
+	size   int64
+	due    instant
+	index  int // in the schedule, -1 if it is not there
+	owner  delayedOwner
+	stream delayedStream
+	// values are the detached ones of the publisher's connection, with the permissions from its login. nil after a restart.
 	values *[]clientValue
+	// postponements counts how often it was due and could not be published, up to the limit of its type.
+	postponements uint8
 	// published is set when only its records are left to be removed.
 	published bool
 }
@@ -59,7 +66,7 @@ func (e *delayedEntry) removal() []Note { return []Note{{Key: e.key}, {Key: e.ke
 
 func (x *delayedMessages) init(s *Server) {
 	x.server, x.book, x.wake = s, s.Notebook(delayedNotebook), make(chan struct{}, 1)
-	x.byID, x.postponed = make(map[int64]*delayedEntry), make(map[string]instant)
+	x.byID, x.byOwner, x.postponed = make(map[int64]*delayedEntry), make(map[delayedOwner]delayedUsage), make(map[delayedStream]instant)
 }
 
 func (s *Server) isDelayed(topic string) bool {
@@ -88,15 +95,27 @@ func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, se
 		if err := in.authorize(set, &later, pub.sampled); err != nil {
 			return err
 		}
+		for _, ask := range set.onDelay {
+			if err := ask(c, &later); err != nil {
+				return err
+			}
+		}
 	case isOwnTopic(topic):
 		return errOwnTopic(topic)
+	}
+	if pub.storeFull {
+		return errDueNeedsStore
 	}
 	value, err := appendDelayed(nil, c, &later, sentTo)
 	if err != nil {
 		return err
 	}
-	entry := &delayedEntry{size: int64(delayedKeySize + len(value)), due: due, index: -1, values: c.values.Load()}
+	entry := &delayedEntry{size: int64(delayedKeySize + len(value)), due: due, index: -1, values: c.detachedValues()}
+	entry.owner, entry.stream = delayedOwnerOf(c.clientID, c.username, c.inline), streamOf(c.clientID, topic)
 	if err := s.delayed.admit(entry, date); err != nil {
+		if s.limitedWarnings.allows() {
+			s.log.Warn("delayed message refused", "client_id", c.clientID, "username", c.username, "topic", topic, "err", err)
+		}
 		return err
 	}
 	note := ownNote{notebook: delayedNotebook, key: entry.key, owner: &s.delayed}
@@ -127,35 +146,6 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 		return s.clock.after(max(0, date.Sub(now))), date, nil
 	}
 	return s.clock.restored(nanosecondsOf(date)), date, nil // the same for all messages of that date, which keeps their order
-}
-
-// admit gives an entry its ID and its key, or refuses it.
-func (x *delayedMessages) admit(entry *delayedEntry, date time.Time) error {
-	limits := &x.server.options.Capabilities
-	now := x.server.clock.lasting()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.stats.Messages >= int64(limits.MaximumDelayedMessages) || x.stats.Bytes+entry.size > limits.MaximumDelayedBytes {
-		x.stats.Refused++
-		return protocolErrorf(packets.ErrQuotaExceeded, "no room for another delayed message: the limits are %d messages and %d bytes",
-			limits.MaximumDelayedMessages, limits.MaximumDelayedBytes)
-	}
-	entry.id = max(x.lastID+1, microsecondsOf(now)) // so that no ID of an earlier run comes again
-	entry.key = string(appendOrdered(appendOrdered(nil, nanosecondsOf(date)), entry.id))
-	x.addLocked(entry)
-	return nil
-}
-
-func (x *delayedMessages) addLocked(entry *delayedEntry) {
-	x.byID[entry.id], x.lastID = entry, max(x.lastID, entry.id)
-	x.stats.Messages++
-	x.stats.Bytes += entry.size
-}
-
-func (x *delayedMessages) forgetLocked(entry *delayedEntry) {
-	delete(x.byID, entry.id)
-	x.stats.Messages--
-	x.stats.Bytes -= entry.size
 }
 
 // settle schedules a message whose commit is over, or gives its room back.
@@ -190,6 +180,9 @@ func (x *delayedMessages) load() error {
 		switch id := orderedIn(key[orderedSize:]); {
 		case len(key) == delayedKeySize && x.byID[id] == nil: // Serve may be tried again
 			entry := &delayedEntry{id: id, key: key, size: int64(len(key) + len(value)), due: x.server.clock.restored(orderedIn(key))}
+			if m, ok := parseDelayed(key, value); ok {
+				entry.owner, entry.stream = delayedOwnerOf(m.ClientID, m.Username, m.inline), streamOf(m.ClientID, m.Publish.Topic)
+			}
 			x.addLocked(entry)
 			x.scheduleLocked(entry)
 		case len(key) > delayedKeySize && x.byID[id] != nil:

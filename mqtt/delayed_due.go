@@ -4,7 +4,10 @@ import (
 	"container/heap"
 	"context"
 	"errors"
+	"hash/maphash"
 	"maps"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
@@ -16,8 +19,22 @@ const (
 	dueBytes    = 1 << 20
 )
 
-// dueRetry is how long a client's messages are postponed when one cannot be published now.
+// dueRetry is the longest pause before a message that could not be published is tried again.
 const dueRetry = 10 * time.Second
+
+// delayedStream identifies messages that must stay in order: those of one client to one topic or, with
+// topic 0, all of that client's. Both are hashes; a collision only makes a message wait with others.
+type delayedStream struct{ client, topic uint64 }
+
+func streamOf(clientID, topic string) delayedStream {
+	return delayedStream{maphash.String(contentSeed, clientID), maphash.String(contentSeed, topic) | 1}
+}
+
+// Why a message that is due waits, and later ones to its topic with it. A client would be refused and try again.
+var (
+	errDueNeedsRoom  = errors.New("the queue of a receiver is full, and its policy is reject_publish")
+	errDueNeedsStore = errors.New("the message has to be stored, and the store is full")
+)
 
 // run is started by Serve and ends when the server begins to stop. It publishes what is due.
 func (x *delayedMessages) run() {
@@ -84,42 +101,60 @@ func (x *delayedMessages) persist(messages int, step func() error) bool {
 	}
 }
 
-// read returns the messages of entries; nil for one that is published, or was deleted.
+// read returns the messages of entries; nil for one that is published, was deleted, or has to wait.
 func (x *delayedMessages) read(due []*delayedEntry) ([]*DelayedMessage, error) {
-	if err := errors.Join(x.server.Ready(context.Background()), x.server.options.confirmed()); err != nil {
-		return nil, err
-	}
 	messages := make([]*DelayedMessage, len(due))
 	for i, entry := range due {
+		if entry.published || x.waitsUntil(entry) != 0 {
+			continue
+		}
 		value, err := x.book.Get(entry.key)
 		if err != nil {
 			return nil, err
 		}
-		if m, found := parseDelayed(entry.key, value); found && !entry.published {
+		if m, found := parseDelayed(entry.key, value); found {
 			messages[i] = m
 		}
 	}
 	return messages, nil
 }
 
+// waitsUntil returns when the earlier messages that an entry must not overtake are tried again, 0 if there are none.
+func (x *delayedMessages) waitsUntil(entry *delayedEntry) instant {
+	if until := max(x.postponed[entry.stream], x.postponed[delayedStream{client: entry.stream.client}]); entry.due < until {
+		return until
+	}
+	return 0
+}
+
 // publish publishes messages and notes that, in one commit. Those that are postponed go back into the schedule,
-// and it returns the others.
+// and it returns the others. A full store takes no such notes, so only messages that need no store are
+// published then.
 func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, err error) {
+	s := x.server
+	err = s.Ready(context.Background())
+	storeFull := errors.Is(err, ErrStoreFull) && !s.repair.undoing.Load()
+	if storeFull {
+		err = nil
+	}
+	if err := errors.Join(err, s.options.confirmed()); err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(x.postponed, func(_ delayedStream, until instant) bool { return until <= due[0].due })
 	messages, err := x.read(due)
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(x.postponed, func(_ string, until instant) bool { return until <= due[0].due })
 	var published, dropped int64
 	again := make([]instant, len(due)) // 0: it is done with
-	err = x.book.Publish(x.server.inline, func(b *Batch) (notes []Note) {
+	fill := func(b *Batch) (notes []Note) {
 		for i, m := range messages {
-			if m == nil {
+			if again[i] = x.waitsUntil(due[i]); again[i] != 0 || m == nil {
 				continue
 			}
-			switch err := x.try(b, due[i], m); {
-			case mayPassLater(err):
-				again[i] = x.postponed[m.ClientID]
+			err := x.try(b, due[i], m, storeFull)
+			switch again[i] = x.waitsUntil(due[i]); {
+			case again[i] != 0:
 				continue
 			case err != nil:
 				dropped++
@@ -131,8 +166,13 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 			}
 		}
 		return notes
-	})
-	if err != nil {
+	}
+	if storeFull || !slices.ContainsFunc(messages, func(m *DelayedMessage) bool { return m != nil }) {
+		in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
+		fill(&Batch{in})
+		in.commitRest()
+		in.flush()
+	} else if err := x.book.Publish(s.inline, fill); err != nil {
 		return nil, err
 	}
 	x.mu.Lock()
@@ -142,7 +182,10 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 			done = append(done, entry)
 			continue
 		}
-		entry.due = again[i]
+		if entry.postponements == 0 {
+			x.stats.Postponed++
+		}
+		entry.due, entry.postponements = again[i], min(entry.postponements, math.MaxUint8-1)+1
 		x.scheduleLocked(entry)
 	}
 	x.stats.Published += published
@@ -152,6 +195,9 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 
 // remove removes messages that are done with.
 func (x *delayedMessages) remove(done []*delayedEntry) error {
+	if len(done) == 0 {
+		return nil
+	}
 	var notes []Note
 	for _, entry := range done {
 		notes = append(notes, entry.removal()...)
@@ -167,56 +213,89 @@ func (x *delayedMessages) remove(done []*delayedEntry) error {
 	return nil
 }
 
-// mayPassLater reports whether a message was refused because a hook, such as an access source, is down, or
-// the queue of a receiver cannot be opened.
-func mayPassLater(err error) bool {
-	return errors.Is(err, packets.ErrServerUnavailable) || errors.Is(err, errQueueClosed)
-}
-
-// try publishes a message that is due. One that may pass later is postponed, and so are the later ones
-// of its client, which must not overtake it.
-func (x *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage) error {
-	if until, found := x.postponed[m.ClientID]; found && entry.due < until {
-		return packets.ErrServerUnavailable
-	}
+// try publishes a message that is due. One that may pass later is postponed, and so are those that must not overtake it.
+func (x *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage, storeFull bool) error {
 	s, topic := x.server, m.Publish.Topic
-	err := b.publishDelayed(m, entry.values)
+	err := b.publishDelayed(m, entry.values, storeFull)
 	switch {
-	case mayPassLater(err):
-		x.postponed[m.ClientID] = s.clock.after(dueRetry)
-		if s.limited.allows() {
-			s.log.Warn("delayed message postponed", "client_id", m.ClientID, "topic", topic, "err", err)
-		}
-	case err != nil:
+	case err == nil:
+		return nil
+	case errors.Is(err, errDueNeedsRoom), errors.Is(err, errDueNeedsStore):
+		x.postponed[entry.stream] = s.clock.after(min(time.Second*time.Duration(1+int(entry.postponements)/4), dueRetry))
+	case errors.Is(err, packets.ErrServerUnavailable), errors.Is(err, errQueueClosed): // such as an access source that is down
+		x.postponed[delayedStream{client: entry.stream.client}] = s.clock.after(dueRetry)
+	default:
 		b.in.refuseWatched(b.in.lookup(topic).watched)
 		s.stats.drop(refusalReason(err), nil)
 		if s.limited.allows() {
-			s.log.Info("delayed message refused when it was due", "client_id", m.ClientID, "topic", topic, "err", err)
+			s.log.Info("delayed message refused when it was due", "client_id", m.ClientID, "username", m.Username, "topic", topic, "err", err)
 		}
+		return err
+	}
+	if entry.postponements == 0 && s.limitedWarnings.allows() {
+		s.log.Warn("delayed message postponed", "client_id", m.ClientID, "topic", topic, "err", err)
 	}
 	return err
 }
 
-// publishDelayed publishes a message as if its client sent it now: access rules apply, and OnPublish hooks unless
-// they have delayed it. Nobody would learn of a refusal, so a receiver whose queue is full does not keep it from the others.
-func (b *Batch) publishDelayed(m *DelayedMessage, values *[]clientValue) error {
+// publishDelayed publishes a message as if its client sent it now. This is the one check of a message that is due:
+// its publisher must not be banned or deleted, access rules apply, and so do OnPublish hooks unless they have delayed it.
+func (b *Batch) publishDelayed(m *DelayedMessage, values *[]clientValue, storeFull bool) error {
 	in, s := b.in, b.in.server
 	in.client = m.publisher(s, values)
+	if self := s.registry.find(m.ClientID); self != in.self { // No Local goes by the ClientID [MQTT-3.8.3-3]
+		in.self, in.routes, in.last = self, nil, nil
+	}
 	set, rt := in.client.hooks(), in.lookup(m.Publish.Topic)
-	pub := publication{router: &in.router, from: in.client, due: true}
+	pub := publication{router: &in.router, from: in.client, due: true, storeFull: storeFull}
 	err := errHookPanic
 	s.guard(func() {
+		if revoked := set.checkRevocation(in.client); revoked != nil {
+			err = revoked
+			return
+		}
 		if m.sentTo == "" {
 			_, err = in.distribute(set, &pub, rt, &m.Publish, nil)
 			return
 		}
 		sent := m.Publish
 		sent.Topic = m.sentTo
-		if err = in.authorize(set, &sent, false); err == nil {
-			_, err = in.spread(set, &pub, rt, &m.Publish, nil)
+		if denied := in.authorize(set, &sent, false); denied != nil {
+			err = denied
+			return
 		}
+		_, err = in.spread(set, &pub, rt, &m.Publish, nil)
 	})
 	return err
+}
+
+// admitDue is admit for a delayed message. What would refuse a client's message makes this one wait.
+func (in *inbound) admitDue(to *route, pub *publication) error {
+	s := in.server
+	if pub.storeFull && s.needsStore(to, pub) {
+		return errDueNeedsStore
+	}
+	if pub.qos == 0 {
+		return nil
+	}
+	if err := s.openQueuesForDue(to); err != nil {
+		return err
+	}
+	err := in.admitByPolicy(to, pub)
+	if errors.Is(err, packets.ErrQuotaExceeded) {
+		return errDueNeedsRoom
+	}
+	return err
+}
+
+// needsStore reports whether publishing a message may write to the store.
+func (s *Server) needsStore(to *route, pub *publication) bool {
+	if pub.retain || to.collectors != nil || s.histories.keeperOf(pub.topic) != nil {
+		return true
+	}
+	return pub.qos > 0 && (s.members != nil || slices.ContainsFunc(to.receivers, func(rc receiver) bool {
+		return rc.group != nil || rc.session != nil && rc.qos > 0 && rc.session.backlog != nil
+	}))
 }
 
 // openQueuesForDue is route.openQueues with the queues for members: a commit that misses one of them is repeated.

@@ -71,7 +71,5 @@ func parseDelayed(key string, value []byte) (m *DelayedMessage, ok bool) {
 func (m *DelayedMessage) publisher(s *Server, values *[]clientValue) *Client {
 	c := s.NewClient(nil, m.Listener, m.ClientID, m.inline)
 	c.username, c.version = m.Username, m.version
-	c.values.Store(values)
-	c.SetValue(remoteKey{}, m.Remote)
-	return c
+	return c.impersonate(m.Listener, m.Remote, values)
 }

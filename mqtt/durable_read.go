@@ -69,7 +69,7 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 		return true
 	}
 	if err != nil {
-		if s.server.limited.allows() {
+		if s.server.limitedErrors.allows() {
 			s.server.log.Error("cannot read queued messages", "client_id", s.clientID, "err", err)
 		}
 		return false
@@ -213,7 +213,7 @@ func (s *session) openQueue() error {
 	s.mu.Lock()
 	defer s.unlock()
 	err := s.openQueueLocked()
-	if err != nil && s.server.limited.allows() {
+	if err != nil && s.server.limitedErrors.allows() {
 		s.server.log.Error("cannot open a queue: messages for it are refused until it can be read or its session is deleted",
 			"client_id", s.clientID, "err", err)
 	}
@@ -240,7 +240,7 @@ func (s *session) eachSpilled(from, to uint64, f func(delivery) bool) (complete 
 			return !waits || f(s.restored(d))
 		})
 	}
-	if err != nil && s.server.limited.allows() {
+	if err != nil && s.server.limitedErrors.allows() {
 		s.server.log.Error("cannot read queued messages", "client_id", s.clientID, "err", err)
 	}
 	return err == nil

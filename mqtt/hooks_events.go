@@ -83,6 +83,27 @@ type OnAccessDecided interface {
 // error disconnects it with its packets.Code.
 type OnReadmit interface{ OnReadmit(c *Client) error }
 
+// RevocationChecker is asked before the server acts for a client that may have disconnected long ago: when
+// its delayed message is due, and when another client wants its exclusive subscription. An error
+// means that the client is banned or its user is deleted; one that matches packets.ErrServerUnavailable
+// means that this cannot be decided now. The client has no connection. It has the values of its
+// last one (see [Detacher]), unless the server has restarted since.
+type RevocationChecker interface{ OnRevocationCheck(c *Client) error }
+
+// ExclusiveChecker is asked whether a client may hold the exclusive subscription to a filter, which comes
+// without its prefix. It is asked after the ACL checkers, and again when another client wants the filter: the
+// holder may then be offline, as for a RevocationChecker. An error refuses, or unsubscribes the holder
+// unless it matches packets.ErrServerUnavailable.
+type ExclusiveChecker interface {
+	OnExclusiveCheck(c *Client, filter string) error
+}
+
+// OnDelay is asked before an authorized message to $delayed/ is accepted, since OnPublish hooks see it only
+// when it is due. pk has the real topic and must not be changed or kept. An error refuses it as one from OnPublish does.
+type OnDelay interface {
+	OnDelay(c *Client, pk *packets.Publish) error
+}
+
 // EnhancedAuthenticator carries out the exchange of MQTT 5.0 enhanced
 // authentication (section 4.12) for the methods it knows, and Passes for
 // others. It gets the Authentication Data of CONNECT and of every AUTH packet.

@@ -31,6 +31,9 @@ type hookSet struct {
 	deliveryCheckers     []func(*Client, string) func(string) bool
 	onAccessDecided      []func(*Client, string, bool, error)
 	onReadmit            []func(*Client) error
+	revocationCheckers   []func(*Client) error
+	exclusiveCheckers    []func(*Client, string) error
+	onDelay              []func(*Client, *packets.Publish) error
 	enhanced             []func(*Client, string, []byte) ([]byte, AuthDecision, error)
 	onConnect            []func(*Client, *packets.Connect) error
 	onConnectRefused     []func(*Client, error)
@@ -121,6 +124,9 @@ var events = []event{
 		func(h DeliveryChecker) func(*Client, string) func(string) bool { return h.OnDeliveryCheck }),
 	on("OnAccessDecided", func(s *hookSet) *[]func(*Client, string, bool, error) { return &s.onAccessDecided }, func(h OnAccessDecided) func(*Client, string, bool, error) { return h.OnAccessDecided }),
 	on("OnReadmit", func(s *hookSet) *[]func(*Client) error { return &s.onReadmit }, func(h OnReadmit) func(*Client) error { return h.OnReadmit }),
+	on("OnRevocationCheck", func(s *hookSet) *[]func(*Client) error { return &s.revocationCheckers }, func(h RevocationChecker) func(*Client) error { return h.OnRevocationCheck }),
+	on("OnExclusiveCheck", func(s *hookSet) *[]func(*Client, string) error { return &s.exclusiveCheckers }, func(h ExclusiveChecker) func(*Client, string) error { return h.OnExclusiveCheck }),
+	on("OnDelay", func(s *hookSet) *[]func(*Client, *packets.Publish) error { return &s.onDelay }, func(h OnDelay) func(*Client, *packets.Publish) error { return h.OnDelay }),
 	on("OnEnhancedAuth", func(s *hookSet) *[]func(*Client, string, []byte) ([]byte, AuthDecision, error) { return &s.enhanced },
 		func(h EnhancedAuthenticator) func(*Client, string, []byte) ([]byte, AuthDecision, error) {
 			return h.OnEnhancedAuth

@@ -82,8 +82,8 @@ func (in *inbound) carryOutSubscribe(pk *packets.Subscribe) (*packets.Suback, er
 		if err == nil {
 			err = quota.take(wanted.Filter)
 		}
-		if err == nil && wish.prefix > 0 {
-			err = in.session().claimExclusive(wanted.Filter)
+		if err == nil && wish.exclusive {
+			err = c.subscribeExclusive(set, in.session(), wanted.Filter)
 		}
 		if err != nil {
 			answer.Codes[i] = c.subackCode(err)

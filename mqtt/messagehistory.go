@@ -26,6 +26,7 @@ import (
 //	messagehistory_sweep.go    reading in the order of time
 //	messagehistory_replay.go   a subscription that gets old messages, then live ones
 //	messagehistory_trim.go     bounds, and deleting
+//	messagehistory_limits.go   the memory of readers, and a clock that was ahead
 //	messagehistory_members.go  what members ask each other
 //	messagehistory_catchup.go  fetching from a member what its link has not brought
 
@@ -108,16 +109,19 @@ type messageHistories struct {
 	active []*messageHistory // those of the options
 	links  historyLinks
 
-	reading  chan struct{} // has one for each scan under way, so that half of the processors are left to others
-	changing chan struct{} // has one while segments are summed up, trimmed or deleted
-	wake     chan struct{} // holds one: a segment was closed
-	erasures atomic.Int64  // counts deletions: what was read before one is read again
-	unstored atomic.Int64  // counts the messages whose commit has failed
+	reading   chan struct{} // has one for each scan under way, so that half of the processors are left to others
+	changing  chan struct{} // has one while segments are summed up, trimmed or deleted
+	wake      chan struct{} // holds one: a segment was closed
+	erasures  atomic.Int64  // counts deletions: what was read before one is read again
+	unstored  atomic.Int64  // counts the messages whose commit has failed
+	refused   atomic.Int64  // see MessageHistoryStats
+	tailBytes atomic.Int64  // of all tailMemory
 
-	mu      sync.Mutex
-	all     []*messageHistory // the active ones, and those that only the store knows
-	last    mark              // the latest that was given
-	pending []pendingMark     // in order; the first one's commit is not over
+	mu        sync.Mutex
+	all       []*messageHistory // the active ones, and those that only the store knows
+	last      mark              // the latest that was given
+	corrected mark              // the latest time that correctTime gave; 0 while marks are the time
+	pending   []pendingMark     // in order; the first one's commit is not over
 }
 
 type pendingMark struct {
@@ -137,6 +141,7 @@ type messageHistory struct {
 	// Of the goroutine that trims.
 	thinnedAt int64   // kept, when topics were last cut to MaximumMessages; -1 before
 	thinAfter instant // not again before
+	thinParts uint64  // how many passes it takes to stay within MaximumHistoryTopics
 }
 
 func (x *messageHistories) init(s *Server) {
@@ -153,7 +158,7 @@ func (x *messageHistories) init(s *Server) {
 }
 
 func (x *messageHistories) newHistory(options MessageHistory) *messageHistory {
-	return &messageHistory{MessageHistory: options, owner: x, prefix: options.Name + "\x00", thinnedAt: -1}
+	return &messageHistory{MessageHistory: options, owner: x, prefix: options.Name + "\x00", thinnedAt: -1, thinParts: 1}
 }
 
 // keeperOf returns the history that keeps a topic, nil if none does.
@@ -172,17 +177,19 @@ func (x *messageHistories) keeperOf(topic string) *messageHistory {
 // Nothing refuses it after this. A subscription that was made before the mark expects the message from its
 // publisher, so to may lack some.
 func (in *inbound) keepInHistory(pub *publication, rt, to *route, from provenance) *route {
-	if !in.keep(pub, from) || rt.generation == in.server.index.Generation(rt.topic) {
+	if !in.keep(rt.history, pub, from) || rt.generation == in.server.index.Generation(rt.topic) {
 		return to
 	}
 	return to.withReplays(in.lookup(rt.topic))
 }
 
-// keep is keepInHistory without receivers. It reports whether a history keeps the topic.
-func (in *inbound) keep(pub *publication, from provenance) bool {
-	h := in.server.histories.keeperOf(pub.topic)
+// keep is keepInHistory without receivers. h is the history of the topic, and it reports whether there is one.
+func (in *inbound) keep(h *messageHistory, pub *publication, from provenance) bool {
 	if h == nil {
 		return false
+	}
+	if from.member == "" {
+		from = h.owner.correctTime()
 	}
 	value := in.server.appendKept(buffer.Borrow(len(pub.payload)+len(pub.properties)+keptHead), pub, from)
 	note := ownNote{notebook: messagesNotebook, owner: h, size: int64(h.keySize(pub.topic) + len(value))}

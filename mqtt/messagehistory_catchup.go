@@ -79,7 +79,7 @@ func (l *link) startCatchingUp() {
 	s.spawn(func() {
 		defer caughtUp()
 		for ctx := l.client.Context(); ; {
-			if err := c.round(ctx); err != nil && !l.client.Ending() && s.limited.allows() {
+			if err := c.round(ctx); err != nil && !l.client.Ending() && s.limitedWarnings.allows() {
 				s.log.Warn("the history may lack messages of a member: it is asked again soon", "member", l.name, "err", err)
 			}
 			caughtUp()
@@ -306,7 +306,7 @@ func (c *catchUp) keepCopies(ctx context.Context, page *fieldReader, known *know
 		}
 	}
 	for i := range pubs {
-		if in.keep(&pubs[i], from[i]) {
+		if in.keep(in.server.histories.keeperOf(pubs[i].topic), &pubs[i], from[i]) {
 			kept++
 		}
 	}

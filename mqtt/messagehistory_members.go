@@ -19,16 +19,20 @@ var ErrMemberAway = errors.New("a member is away")
 
 // provenance is where and when a message was published. It is zero for one of this member.
 type provenance struct {
-	member string
-	time   mark // lastMark if that member has no history for it
-	copied bool // it was fetched, and goes to no subscriber
+	member    string
+	time      mark // lastMark if that member has no history for it
+	copied    bool // it was fetched, and goes to no subscriber
+	corrected bool // it is of this server, with a time before its mark: see correctTime
 }
+
+// hasTime reports whether the message's time is not its mark.
+func (p provenance) hasTime() bool { return p.member != "" || p.corrected }
 
 func (p provenance) flags() byte {
 	switch {
 	case p.copied:
 		return keptForeign | keptCopied
-	case p.member != "":
+	case p.hasTime():
 		return keptForeign
 	}
 	return 0
@@ -36,7 +40,7 @@ func (p provenance) flags() byte {
 
 // timeOf returns the time of a message that has got a mark here.
 func (p provenance) timeOf(at mark) mark {
-	if p.member == "" {
+	if !p.hasTime() {
 		return at
 	}
 	return min(at, p.time)

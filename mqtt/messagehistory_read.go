@@ -1,11 +1,15 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/topics"
@@ -17,19 +21,19 @@ type HistoryQuery struct {
 	Filter string
 	// From and To choose those with From <= At < To. Zero means no bound.
 	From, To time.Time
-	// Last, if not 0, chooses the latest so many of each topic among those. Of more than MaximumHistoryTopics
-	// topics, those that have been silent for longest are left out.
+	// Last, if not 0, chooses the latest so many of each topic among those. If that covers too many
+	// topics, the query fails with ErrHistoryTopics before it returns any message.
 	Last int
 }
 
-// MaximumHistoryTopics bounds the topics of a HistoryQuery with Last, and so its memory.
+// MaximumHistoryTopics is the default of Capabilities.MaximumHistoryTopics.
 const MaximumHistoryTopics = 250_000
 
 // HistoryMessage is a message that was kept.
 type HistoryMessage struct {
 	Message
 	// At is when it was published, to the microsecond. No two messages that were published at one
-	// server have the same, and a later one never has an earlier time.
+	// server have the same, and a later one has an earlier time only if the clock was set back by more than a day.
 	At time.Time
 }
 
@@ -85,8 +89,12 @@ func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(
 	}
 	reader := s.histories.reader(q.Filter, began)
 	reader.last, reader.lastUntil = q.Last, until
+	defer reader.release()
 	for after < until {
 		page, reached, err := reader.page(ctx, after, until)
+		if errors.Is(err, ErrHistoryTopics) {
+			s.histories.refused.Add(1)
+		}
 		if err != nil {
 			return fmt.Errorf("read the history of %q: %w", q.Filter, err)
 		}
@@ -115,9 +123,24 @@ type historyReader struct {
 	// Of the messages up to lastUntil only the last so many of each topic are wanted, if last is not 0.
 	last      int
 	lastUntil mark
-	tails     map[string]topicTail // nil until they are found
-	earliest  mark                 // of the tails
-	surplus   bool                 // there are messages before the tails
+	tails     map[string]topicTail       // nil until they are found
+	earliest  mark                       // of the tails
+	surplus   bool                       // there are messages before the tails
+	memory    atomic.Pointer[tailMemory] // of the tails
+
+	// If parts is not 0, the reader is only for the topics whose hash leaves the remainder part.
+	part, parts uint64
+}
+
+// release gives back the reader's share of the memory budget; r may be nil. Any goroutine may call it.
+func (r *historyReader) release() {
+	if r != nil {
+		r.memory.Swap(nil).release()
+	}
+}
+
+func (r *historyReader) isInPart(topic string) bool {
+	return r.parts == 0 || maphash.String(contentSeed, topic)%r.parts == r.part
 }
 
 // topicTail are the last messages of a topic.
@@ -159,7 +182,7 @@ func (r *historyReader) page(ctx context.Context, after, until mark) (messages [
 		until = min(until, r.began) // which does not change, so the sweep goes on
 	}
 	if r.last > 0 && after < r.lastUntil {
-		if err := r.findTails(ctx, after, MaximumHistoryTopics); err != nil {
+		if err := r.findTails(ctx, after); err != nil {
 			return nil, after, err
 		}
 		after = max(after, r.earliest-1)
@@ -202,7 +225,7 @@ func (r *historyReader) scan(ctx context.Context, h *messageHistory, seg, after 
 // matches reports whether a message is for the reader. A copy is no live message.
 func (r *historyReader) matches(record *keptRecord) bool {
 	return (record.at <= r.began || record.flags&keptCopied == 0) && (r.member == "" || r.member == record.member) &&
-		(r.filter == "" || topics.Match(r.filter, record.topic)) && r.isInTail(record)
+		(r.filter == "" || topics.Match(r.filter, record.topic)) && r.isInPart(record.topic) && r.isInTail(record)
 }
 
 // isInTail reports whether a message is among the last of its topic, if these have been found.
@@ -215,12 +238,19 @@ func (r *historyReader) isInTail(record *keptRecord) bool {
 	return found && place >= tail.from
 }
 
-// findTails finds, once, where the last messages after a place begin for at most so many topics. It goes back through
-// all segments, unless the filter has no wildcard.
-func (r *historyReader) findTails(ctx context.Context, after mark, mostTopics int) error {
+// findTails finds, once, where the last messages after a place begin. It goes back through all
+// segments, unless the filter has no wildcard.
+func (r *historyReader) findTails(ctx context.Context, after mark) (err error) {
 	if r.tails != nil {
 		return nil
 	}
+	memory, most := r.owner.newTailMemory(ctx), r.owner.server.options.Capabilities.MaximumHistoryTopics
+	defer func() {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			r.tails = nil
+			memory.release()
+		}
+	}()
 	tails, earliest := make(map[string]topicTail), r.lastUntil+1
 	for w := r.newSweep(after, r.lastUntil, bareBackward); !w.isOver() && tails[r.filter].messages < r.last; {
 		page, err := w.page(ctx)
@@ -228,13 +258,23 @@ func (r *historyReader) findTails(ctx context.Context, after mark, mostTopics in
 			return err
 		}
 		for _, m := range page {
-			if tail, known := tails[m.topic]; tail.messages < r.last && (known || len(tails) < mostTopics) {
-				tails[m.topic], earliest = topicTail{m.time, tail.messages + 1}, m.time
-			} else {
+			tail, known := tails[m.topic]
+			switch {
+			case tail.messages == r.last:
 				r.surplus = true
+				continue
+			case known:
+			case len(tails) == most:
+				return fmt.Errorf("%w: more than %d match; use a narrower filter, or raise the limit on history topics", ErrHistoryTopics, most)
+			default:
+				if err := memory.grow(m.topic); err != nil {
+					return err
+				}
 			}
+			tails[m.topic], earliest = topicTail{m.time, tail.messages + 1}, m.time
 		}
 	}
 	r.tails, r.earliest = tails, earliest
+	r.memory.Store(memory)
 	return nil
 }

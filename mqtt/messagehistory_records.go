@@ -148,7 +148,7 @@ func (s *Server) appendKept(dst []byte, pub *publication, from provenance) []byt
 	}
 	dst = appendField(append(dst, flagsOf(pub.qos, pub.retain)|from.flags()), pub.topic[len(keyPart(pub.topic)):])
 	dst = appendField(appendField(binary.AppendUvarint(dst, uint64(expires)), pub.originID), pub.properties)
-	if from.member != "" {
+	if from.hasTime() {
 		dst = appendField(binary.AppendUvarint(dst, uint64(from.time)), from.member)
 	}
 	return append(dst, pub.payload...)

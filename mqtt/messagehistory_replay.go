@@ -134,6 +134,9 @@ func (s *session) listReplay(r *replay) {
 	}
 	q := s.replays
 	if q.list = append(q.list, r); len(q.list) > 2*s.subscriptions.len() {
+		if first := q.first(); !s.hasReplay(first) { // only the first has a reader
+			first.reader.release()
+		}
 		q.list = slices.DeleteFunc(q.list, func(r *replay) bool { return !s.hasReplay(r) })
 	}
 }
@@ -178,6 +181,7 @@ func (r *replay) letGo() {
 func (s *session) shelveReplay() {
 	if r := s.replays.first(); r != nil {
 		r.letGo()
+		r.reader.release()
 		r.reader, r.page, r.reached = nil, nil, 0
 	}
 }
@@ -198,6 +202,7 @@ func (s *session) advanceReplay(c *Client) bool {
 	after := mark(r.after.Load())
 	switch {
 	case !r.running.Load() || !s.hasReplay(r):
+		r.reader.release()
 		s.replays.list[0], s.replays.list = nil, s.replays.list[1:]
 	case r.began.Load() == notBegun:
 		s.beginReplay(c, r)
@@ -212,6 +217,7 @@ func (s *session) advanceReplay(c *Client) bool {
 		s.readReplay(c, r, after)
 	default:
 		held := slices.DeleteFunc(r.held, func(m keptMessage) bool { return m.at <= after })
+		r.reader.release()
 		r.held, r.reader = nil, nil
 		s.qos0Waits.Store(true) // until all that is queued has left
 		r.running.Store(false)
@@ -235,7 +241,7 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 	s.server.spawn(func() {
 		finish, err := work()
 		if err != nil && !errors.Is(err, ErrServerClosed) && s.online.Load() != nil {
-			if s.server.limited.allows() {
+			if s.server.limitedWarnings.allows() {
 				s.server.log.Warn("a subscriber waits for its history", "client_id", s.clientID, "err", err)
 			}
 			s.server.wait(time.Second)
@@ -274,13 +280,16 @@ func (s *session) readReplay(c *Client, r *replay, after mark) {
 		r.reader = x.reader(r.sub.plain(), mark(r.began.Load()))
 		r.reader.last, r.reader.lastUntil = r.last, r.reader.began
 	}
-	reader, until := r.reader, r.until
+	reader, until, filter := r.reader, r.until, r.sub.filter
 	r.erasures = x.erasures.Load()
 	s.inBackground(r, func() (func(), error) {
 		var found []foundMessage
 		var err error
 		for ctx := c.Context(); err == nil && len(found) == 0 && after < until; {
 			found, after, err = reader.page(ctx, after, until)
+		}
+		if errors.Is(err, ErrHistoryTopics) {
+			s.refuseReplay(c, filter, err)
 		}
 		page := make([]keptMessage, len(found))
 		for i, m := range found {

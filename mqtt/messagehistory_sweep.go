@@ -233,7 +233,7 @@ func (p *historyPage) add(m foundMessage) {
 // once. Those with the same step stay together.
 func (p *historyPage) cut() {
 	slices.SortFunc(p.messages, func(a, b foundMessage) int { return a.compare(&b) })
-	p.messages = slices.CompactFunc(p.messages, func(a, b foundMessage) bool { return a.compare(&b) == 0 })
+	p.messages = slices.CompactFunc(p.messages, func(a, b foundMessage) bool { return a.member != "" && a.compare(&b) == 0 })
 	p.bytes = 0
 	for i, m := range p.messages {
 		if p.bytes >= pageBytes && m.at != p.messages[i-1].at {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -25,7 +24,7 @@ func (x *messageHistories) maintain() {
 	defer ticker.Stop()
 	for s := x.server; ; {
 		for _, h := range x.active {
-			if err := h.maintain(context.Background()); err != nil && !errors.Is(err, ErrServerClosed) && s.limited.allows() {
+			if err := h.maintain(context.Background()); err != nil && !errors.Is(err, ErrServerClosed) && s.limitedWarnings.allows() {
 				s.log.Warn("a message history could not be kept within its bounds", "name", h.Name, "err", err)
 			}
 		}
@@ -158,20 +157,37 @@ func (h *messageHistory) thin(ctx context.Context) error {
 	defer func() {
 		h.thinAfter = x.server.clock.after(max(trimInterval/2, thinRest*time.Duration(x.server.clock.now()-began)))
 	}()
-	reader := &historyReader{owner: x, sources: []*messageHistory{h}, began: until, last: h.MaximumMessages, lastUntil: until}
 	if err := x.awaitSettled(ctx, until); err != nil {
 		return err
 	}
-	if err := reader.findTails(ctx, 0, math.MaxInt); err != nil {
-		return err
-	}
-	if reader.surplus {
-		if _, err := h.remove(ctx, "", func(r *keptRecord) bool { return !reader.isInTail(r) }); err != nil {
+	for part := uint64(0); part < h.thinParts; {
+		switch err := h.thinPart(ctx, until, part); {
+		case errors.Is(err, ErrHistoryTopics) && h.thinParts < maximumThinParts:
+			h.thinParts *= 2 // this part is now the first of two
+		case err != nil:
 			return err
+		default:
+			part++
 		}
 	}
 	h.thinnedAt = kept
 	return nil
+}
+
+// maximumThinParts bounds the passes over a history with very many topics.
+const maximumThinParts = 1 << 10
+
+// thinPart is thin for as many topics as a reader may hold in memory.
+func (h *messageHistory) thinPart(ctx context.Context, until mark, part uint64) error {
+	reader := &historyReader{
+		owner: h.owner, sources: []*messageHistory{h}, began: until, last: h.MaximumMessages, lastUntil: until, part: part, parts: h.thinParts,
+	}
+	defer reader.release()
+	if err := reader.findTails(ctx, 0); err != nil || !reader.surplus {
+		return err
+	}
+	_, err := h.remove(ctx, "", func(r *keptRecord) bool { return reader.isInPart(r.topic) && !reader.isInTail(r) })
+	return err
 }
 
 // remove deletes the chosen messages among those that may match a filter, and counts them.

@@ -25,33 +25,69 @@ func (b *memoryNotebooks) open(name string) *memoryNotes {
 	return b.byName[name]
 }
 
-// memoryNotes are the records of one of them.
+// memoryNotes are the records of one of them. They are sorted and split into pages, so that
+// a change moves only the records of one page.
 type memoryNotes struct {
-	mu     sync.Mutex
-	sorted []Note // a Value is replaced, never changed
+	mu    sync.Mutex
+	pages [][]Note // none is empty; a Value is replaced, never changed
 }
+
+const notesPerPage = 256
 
 func (m *memoryNotes) write(notes []Note) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, note := range notes {
 		note.Value = bytes.Clone(note.Value)
-		switch i, found := m.findLocked(note.Key); {
+		switch page, i, found := m.findLocked(note.Key); {
 		case note.Value != nil && found:
-			m.sorted[i] = note
+			m.pages[page][i] = note
 		case note.Value != nil:
-			m.sorted = slices.Insert(m.sorted, i, note)
+			m.insertLocked(page, i, note)
 		case found:
-			m.sorted = slices.Delete(m.sorted, i, i+1)
+			m.removeLocked(page, i, i+1)
 		}
+	}
+}
+
+func (m *memoryNotes) insertLocked(page, i int, note Note) {
+	switch {
+	case len(m.pages) == 0:
+		m.pages = append(m.pages, nil)
+	case page == len(m.pages):
+		page, i = page-1, len(m.pages[page-1])
+	}
+	notes := slices.Insert(m.pages[page], i, note)
+	if m.pages[page] = notes; len(notes) > notesPerPage {
+		half := len(notes) / 2
+		m.pages[page] = slices.Clone(notes[:half])
+		m.pages = slices.Insert(m.pages, page+1, slices.Clone(notes[half:]))
+	}
+}
+
+func (m *memoryNotes) removeLocked(page, from, to int) {
+	if m.pages[page] = slices.Delete(m.pages[page], from, to); len(m.pages[page]) == 0 {
+		m.pages = slices.Delete(m.pages, page, page+1)
 	}
 }
 
 func (m *memoryNotes) deleteRange(from, to string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	first, end := m.boundsLocked(from, to)
-	m.sorted = slices.Delete(m.sorted, first, end)
+	for {
+		page, first, _ := m.findLocked(from)
+		if page == len(m.pages) {
+			return
+		}
+		end := len(m.pages[page])
+		if to != "" {
+			end, _ = slices.BinarySearchFunc(m.pages[page], to, compareNoteKey)
+		}
+		if end <= first {
+			return
+		}
+		m.removeLocked(page, first, end)
+	}
 }
 
 // each calls f without the lock.
@@ -68,22 +104,19 @@ func (m *memoryNotes) each(from, to string, f func(key string, value []byte) boo
 func (m *memoryNotes) first(from, to string) (Note, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if first, end := m.boundsLocked(from, to); first < end {
-		return m.sorted[first], true
+	if page, i, _ := m.findLocked(from); page < len(m.pages) && (to == "" || m.pages[page][i].Key < to) {
+		return m.pages[page][i], true
 	}
 	return Note{}, false
 }
 
-// boundsLocked returns where the records with from <= key < to are. m.mu is held.
-func (m *memoryNotes) boundsLocked(from, to string) (first, end int) {
-	first, _ = m.findLocked(from)
-	if to == "" {
-		return first, len(m.sorted)
+// findLocked returns where the first record with at least that key is; page is len(m.pages) if there is none.
+func (m *memoryNotes) findLocked(key string) (page, i int, found bool) {
+	page, _ = slices.BinarySearchFunc(m.pages, key, func(notes []Note, key string) int { return compareNoteKey(notes[len(notes)-1], key) })
+	if page < len(m.pages) {
+		i, found = slices.BinarySearchFunc(m.pages[page], key, compareNoteKey)
 	}
-	end, _ = m.findLocked(to)
-	return first, max(first, end)
+	return page, i, found
 }
 
-func (m *memoryNotes) findLocked(key string) (int, bool) {
-	return slices.BinarySearchFunc(m.sorted, key, func(n Note, key string) int { return strings.Compare(n.Key, key) })
-}
+func compareNoteKey(n Note, key string) int { return strings.Compare(n.Key, key) }

@@ -236,8 +236,8 @@ func (in *inbound) describe(pub *publication, pk *packets.Publish, frame []byte)
 // where the policy says so, are full. One that was sent at QoS 0 goes to the others: its
 // publisher would not learn of a refusal.
 func (in *inbound) admit(to *route, pub *publication) error {
-	if pub.qos > 0 && pub.due {
-		return in.server.openQueuesForDue(to)
+	if pub.due {
+		return in.admitDue(to, pub)
 	}
 	if pub.qos == 0 || pub.sentQoS == 0 {
 		return nil
@@ -247,6 +247,11 @@ func (in *inbound) admit(to *route, pub *publication) error {
 			return err
 		}
 	}
+	return in.admitByPolicy(to, pub)
+}
+
+// admitByPolicy refuses a message for a full queue whose policy is RejectPublish.
+func (in *inbound) admitByPolicy(to *route, pub *publication) error {
 	if in.server.options.Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size()) || in.server.members.anyFull(to, pub.size())) {
 		return errReceiverFull()
 	}

@@ -364,7 +364,7 @@ func (c *Client) settleAck(a *pendingAck, over bool) (ends bool) {
 		return true
 	}
 	c.server.stats.refuse(codeFor(reason))
-	if c.server.limited.allows() {
+	if c.server.limitedWarnings.allows() {
 		c.server.log.Warn("not acknowledged, because it could not be stored",
 			"client_id", c.clientID, "packet", a.t, "err", cmp.Or(a.failure, reason))
 	}

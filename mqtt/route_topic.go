@@ -24,11 +24,12 @@ type route struct {
 	topic      string
 	generation uint64
 	receivers  []receiver
-	collectors []receiver     // those of the receivers that are the program's own
-	denied     []*session     // their subscriptions match, but may not have the topic's messages
-	plan       *collectorPlan // nil until it is needed
-	shared     bool           // fill has found a shared subscription
-	watched    *watchList     // nil: it is not watched
+	collectors []receiver      // those of the receivers that are the program's own
+	denied     []*session      // their subscriptions match, but may not have the topic's messages
+	plan       *collectorPlan  // nil until it is needed
+	shared     bool            // fill has found a shared subscription
+	watched    *watchList      // nil: it is not watched
+	history    *messageHistory // nil: none keeps the topic
 
 	wanted, wantedAt uint32 // the other members that want it, and as of which generation of their filters
 	wantedSince      uint64 // see peerFilters.changes
@@ -67,7 +68,7 @@ func (r *router) find(topic string) *route {
 	}
 	rt.fill(r.matched, r.self)
 	clear(r.matched)
-	rt.watched = r.server.watches.matching(topic)
+	rt.watched, rt.history = r.server.watches.matching(topic), r.server.histories.keeperOf(topic)
 	r.remember(rt)
 	return rt
 }

@@ -18,13 +18,15 @@ import (
 
 // Server is an MQTT broker. Make one with New.
 type Server struct {
-	options       Options
-	invalid       error // what New found wrong; Serve returns it
-	log           *slog.Logger
-	adviceLog     *slog.Logger // log, or standard error if log is the discarding default
-	limited       *limitedLog
-	connectionLog *limitedLog // of clients that connect and disconnect
-	strangerLog   *limitedLog // of connections that end without a session
+	options         Options
+	invalid         error // what New found wrong; Serve returns it
+	log             *slog.Logger
+	adviceLog       *slog.Logger // log, or standard error if log is the discarding default
+	limited         *limitedLog
+	limitedWarnings *limitedLog
+	limitedErrors   *limitedLog
+	connectionLog   *limitedLog // of clients that connect and disconnect
+	strangerLog     *limitedLog // of connections that end without a session
 
 	reserved atomic.Pointer[map[string]error] // by first level, see ReserveTopics
 	clock    clock
@@ -137,6 +139,8 @@ func New(opts *Options) *Server {
 	s.log = s.options.Logger
 	s.strangerLog = &limitedLog{log: s.log, clock: s.clock, period: time.Minute, rest: "more connections ended without being admitted"}
 	s.limited = &limitedLog{log: s.log, clock: s.clock, period: time.Second, rest: "more lines of this kind were left out"}
+	s.limitedWarnings = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelWarn, period: time.Second, rest: "more warnings were left out"}
+	s.limitedErrors = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelError, period: time.Second, rest: "more errors were left out"}
 	s.connectionLog = &limitedLog{log: s.log, clock: s.clock, period: time.Second, rest: "more clients connected or disconnected"}
 	s.shares = shares{seed: s.registry.seed, groups: make(map[string]*shareGroup)}
 	s.redistributor = redistributor{server: s, wake: make(chan struct{}, 1)}

@@ -14,10 +14,12 @@ import (
 )
 
 // limitedLog bounds the log of events that clients can cause at any rate: a fixed number of
-// lines per period; the rest are counted and reported later.
+// lines per period; the rest are counted and reported later. Each level has its own, so that
+// less important lines cannot use up the budget of warnings.
 type limitedLog struct {
 	log    *slog.Logger
 	clock  clock
+	level  slog.Level
 	period time.Duration
 	rest   string // the message that reports suppressed lines
 
@@ -46,7 +48,7 @@ func (l *limitedLog) allows() bool {
 	}
 	l.mu.Unlock()
 	if silent > 0 {
-		l.log.Info(l.rest, "lines", silent) //nolint:sloglint // one of three constants
+		l.log.Log(context.Background(), l.level, l.rest, "lines", silent) //nolint:sloglint // one of a few constants
 	}
 	return !tooMany
 }

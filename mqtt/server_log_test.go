@@ -184,3 +184,27 @@ func TestClientsWithTheSameIdentifierAreLogged(t *testing.T) {
 		})
 	}
 }
+
+func TestInfoLinesDoNotHideWarnings(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		s := mqtttest.NewServerWith(t, &mqtt.Options{
+			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})), SysTopicResendInterval: -1,
+			Capabilities: mqtt.Capabilities{MaximumQueueMessages: 1, MaximumDurableQueueMessages: 1},
+		})
+		sub, pub := dial(t, s, packets.V5, "sub"), mqtttest.Dial(t, s, mqtttest.Connect("pub"))
+		sub.Subscribe("a", 1)
+		sub.Disconnect(packets.CodeSuccess)
+		for range 50 {
+			pub.Publish("$SYS/refused", "", 0, false)
+		}
+		for range 3 {
+			pub.Publish("a", "", 1, false)
+		}
+		synctest.Wait()
+		if !strings.Contains(log.String(), "the queue of a session is full") {
+			t.Errorf("the log: %s", &log)
+		}
+	})
+}

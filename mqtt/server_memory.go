@@ -38,7 +38,7 @@ const (
 // that wait for each connection, retained messages, and large packets being
 // handled.
 func (s *Server) checkMemory() {
-	held := s.queueMemory() + s.retained.bytes.Load()
+	held := s.queueMemory() + s.retained.bytes.Load() + s.delayed.heldMemory() + s.histories.tailBytes.Load()
 	for _, c := range s.connections() {
 		held += c.out.pendingHint.Load()
 	}

@@ -214,6 +214,13 @@ type Capabilities struct {
 	// 100,000 and 64 MiB. Publishers of more are refused with 0x97.
 	MaximumDelayedMessages int
 	MaximumDelayedBytes    int64
+	// MaximumDelayedMessagesPerPublisher and MaximumDelayedBytesPerPublisher bound those of one user name or,
+	// for clients without one, of one ClientID; 0 means no limit.
+	MaximumDelayedMessagesPerPublisher int
+	MaximumDelayedBytesPerPublisher    int64
+	// MaximumHistoryTopics bounds the topics of one request for the last messages of each, and so its
+	// memory, about 200 bytes for each topic; default 250,000.
+	MaximumHistoryTopics int
 	// AssignedClientIDPrefix is the prefix of the identifiers assigned to clients that have none.
 	AssignedClientIDPrefix string
 	// MinimumProtocolVersion is 3 (MQTT 3.1, default), 4 (3.1.1) or 5 (5.0).
@@ -326,6 +333,7 @@ func (c *Capabilities) setDefaults() {
 	setDefault(&c.DelayedAvailable, Available)
 	setDefault(&c.MaximumDelayedMessages, 100_000)
 	setDefault(&c.MaximumDelayedBytes, 64<<20)
+	setDefault(&c.MaximumHistoryTopics, MaximumHistoryTopics)
 	setDefault(&c.TopicAliasMaximum, 32)
 	if c.NoTopicAliases {
 		c.TopicAliasMaximum = 0
@@ -376,7 +384,8 @@ func (o *Options) validate() error {
 	case c.MaximumMessageExpiryInterval < 0 || c.MaximumMessageExpiryInterval > math.MaxUint32:
 		return fmt.Errorf("capabilities: MaximumMessageExpiryInterval is %d, want 0 to %d seconds", c.MaximumMessageExpiryInterval, uint32(math.MaxUint32))
 	case c.MaximumDurableQueueAge < 0 || c.MaximumQueuedMessages < 0 || c.MaximumSubscriptionsPerClient < 0 || c.MaximumClientWritesPending < 0 || c.MaximumQueueMessages < 0 || c.MaximumQueueBytes < 0 ||
-		c.MaximumDurableQueueMessages < 0 || c.MaximumDurableQueueBytes < 0 || o.MemoryBudget < 0 || c.MaximumDelayedMessages < 0 || c.MaximumDelayedBytes < 0:
+		c.MaximumDurableQueueMessages < 0 || c.MaximumDurableQueueBytes < 0 || o.MemoryBudget < 0 || c.MaximumDelayedMessages < 0 || c.MaximumDelayedBytes < 0 ||
+		c.MaximumDelayedMessagesPerPublisher < 0 || c.MaximumDelayedBytesPerPublisher < 0 || c.MaximumHistoryTopics < 0:
 		return fmt.Errorf("options: limits must not be negative")
 	}
 	for listener, size := range o.ListenerPacketSize {

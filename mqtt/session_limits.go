@@ -181,13 +181,10 @@ func (c *Client) overflowed() {
 
 // warnFull logs that the queue is full, once until it has drained to half. s.mu is held.
 func (s *session) warnFull() {
-	if s.warnedFull {
+	if s.warnedFull || !s.server.limitedWarnings.allows() {
 		return
 	}
 	s.warnedFull = true
-	if !s.server.limited.allows() {
-		return
-	}
 	if s.peer != nil {
 		s.server.log.Warn("the queue for a member is filling up: messages for it are dropped or refused, first those that it had no filter for",
 			"key", "members.queue", "member", s.peer.name, "messages", s.queued(), "bytes", s.queuedBytes())

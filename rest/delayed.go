@@ -32,6 +32,17 @@ type delayedPage struct {
 type listDelayedInput struct {
 	PageInput
 	Filter string `query:"filter" maxLength:"65535" doc:"Only messages for the topics that it matches."`
+	DelayedPublisherInput
+}
+
+// DelayedPublisherInput selects delayed messages by their publisher. It is exported for the same reason as PageInput.
+type DelayedPublisherInput struct {
+	Publisher string `query:"publisher" maxLength:"65535" doc:"Only messages from this client identifier."`
+	Username  string `query:"username" maxLength:"65535" doc:"Only messages from this user."`
+}
+
+func (in *DelayedPublisherInput) selects(m *mqtt.DelayedMessage) bool {
+	return (in.Publisher == "" || in.Publisher == m.ClientID) && (in.Username == "" || in.Username == m.Username)
 }
 
 type delayedInput struct {
@@ -46,7 +57,7 @@ func (h *Handler) delayedOperations(a huma.API) {
 		id: "listDelayed", method: http.MethodGet, path: "/delayed", scope: ScopeRead, tag: "delayed",
 		summary: "List delayed messages that wait",
 	}, func(_ context.Context, in *listDelayedInput) (*body[delayedPage], error) {
-		page, err := h.delayedPage(in.Filter, in.PageInput)
+		page, err := h.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
 		return answer(page), problemOf(err)
 	})
 	register(a, operation{
@@ -62,12 +73,12 @@ func (h *Handler) delayedOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: ScopeAdmin, tag: "delayed",
-		summary: "Delete the delayed messages for the topics that a filter matches",
-		about:   "Page by page: repeat the request with the cursor until there is none.", errors: []int{http.StatusServiceUnavailable},
+		summary: "Delete delayed messages by topic or publisher",
+		about:   "At least one of filter, publisher and username is required. Page by page: repeat the request with the cursor until there is none.", errors: []int{http.StatusServiceUnavailable},
 	}, h.clearDelayed)
 }
 
-func (h *Handler) delayedPage(filter string, in PageInput) (page delayedPage, err error) {
+func (h *Handler) delayedPage(filter string, from *DelayedPublisherInput, in PageInput) (page delayedPage, err error) {
 	if err := plainFilter(filter); filter != "" && err != nil {
 		return page, err
 	}
@@ -82,7 +93,7 @@ func (h *Handler) delayedPage(filter string, in PageInput) (page delayedPage, er
 	page = delayedPage{Messages: []delayedView{}, Total: h.server.DelayedStats().Messages}
 	bytes := 0
 	err = h.server.DelayedMessages(due, id, func(m *mqtt.DelayedMessage) bool {
-		if filter != "" && !topics.Match(filter, m.Publish.Topic) {
+		if filter != "" && !topics.Match(filter, m.Publish.Topic) || !from.selects(m) {
 			return true
 		}
 		if n := len(page.Messages); n == in.Limit || bytes >= delayedPageBytes {
@@ -96,8 +107,11 @@ func (h *Handler) delayedPage(filter string, in PageInput) (page delayedPage, er
 	return page, err
 }
 
-func (h *Handler) clearDelayed(ctx context.Context, in *deleteRetainedInput) (*body[deletedPage], error) {
-	page, err := h.delayedPage(in.Filter, in.PageInput)
+func (h *Handler) clearDelayed(ctx context.Context, in *listDelayedInput) (*body[deletedPage], error) {
+	if in.Filter == "" && in.DelayedPublisherInput == (DelayedPublisherInput{}) {
+		return nil, huma.Error422UnprocessableEntity("give a filter, a publisher or a username")
+	}
+	page, err := h.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -106,6 +120,6 @@ func (h *Handler) clearDelayed(ctx context.Context, in *deleteRetainedInput) (*b
 		ids[i] = page.Messages[i].ID
 	}
 	deleted, err := h.server.DeleteDelayed(ctx, ids...)
-	audited(ctx, slog.String("filter", in.Filter), slog.Int("deleted", deleted))
+	audited(ctx, slog.String("filter", in.Filter), slog.String("publisher", in.Publisher), slog.String("username", in.Username), slog.Int("deleted", deleted))
 	return answer(deletedPage{Deleted: deleted, Next: page.Next}), problemOf(err)
 }

@@ -54,7 +54,7 @@ type PeriodInput struct {
 type readHistoryInput struct {
 	PeriodInput
 	Filter string `query:"filter" maxLength:"65535" default:"#"`
-	Last   int    `query:"last" minimum:"0" doc:"Only the last so many of each topic."`
+	Last   int    `query:"last" minimum:"0" doc:"Only the last so many of each topic. With more topics than limits.maximum_history_topics the answer is 422."`
 	Limit  int    `query:"limit" minimum:"0" doc:"How many to return at most, the oldest; 0 for all. To go on, add a microsecond to the last time and give that as from."`
 	Format string `query:"format" enum:"jsonl,csv" default:"jsonl"`
 }
@@ -143,7 +143,7 @@ func (h *Handler) readHistory(_ context.Context, in *readHistoryInput) (*huma.St
 		return nil, err
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
-		_, w := humago.Unwrap(ctx)
+		r, w := humago.Unwrap(ctx)
 		out := &patientWriter{w: w, control: http.NewResponseController(w), patience: answerPatience}
 		b := bufio.NewWriterSize(out, 64<<10)
 		kind, write := keptWriter(in.Format, b)
@@ -153,6 +153,14 @@ func (h *Handler) readHistory(_ context.Context, in *readHistoryInput) (*huma.St
 			written++
 			return write(viewKept(m)) == nil && written != in.Limit
 		})
+		if err != nil && written == 0 { // nothing has been sent, so the status can still say why
+			refused := &refusal{http.StatusServiceUnavailable, err.Error()}
+			if errors.Is(err, mqtt.ErrHistoryTopics) {
+				refused.status = http.StatusUnprocessableEntity
+			}
+			h.refuse(w, r, refused)
+			return
+		}
 		if err = errors.Join(err, b.Flush(), out.err); err != nil {
 			panic(http.ErrAbortHandler) // the reader must not mistake it for a complete response
 		}

@@ -98,7 +98,7 @@ func TestTryShared(t *testing.T) {
 	for scope, want := range map[Scope]string{ScopeRead: "needs the scope admin", ScopeAdmin: `"ok":true`} {
 		conn := a.try(t, a.token(scope))
 		for _, filter := range []string{"$share/workers/jobs/#", "$exclusive/jobs"} {
-			conn.say(`{"id":1,"subscribe":{"filter":"` + filter + `"}}`)
+			conn.say(`{"id":1,"subscribe":{"filter":%q}}`, filter)
 			if text, err := wsutil.ReadServerText(conn); err != nil || !strings.Contains(string(text), want) {
 				t.Errorf("%s with the scope %s: %s %v, want %s", filter, scope, text, err, want)
 			}

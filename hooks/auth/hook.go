@@ -33,6 +33,11 @@ type Options struct {
 	// default is the guard from FromPasswords, if there is one.
 	Guard LoginGuard
 
+	// SoleAuthenticator reports whether no other hook admits clients at a listener. After a restart, the
+	// hook no longer knows who admitted the publisher of a delayed message. It then treats a user whom no source
+	// knows as deleted only if this returns true. nil means false.
+	SoleAuthenticator func(listener string) bool
+
 	// PassUndecided leaves clients and requests that no source decides about
 	// to the hooks added later; by default they are refused.
 	PassUndecided bool
@@ -308,10 +313,16 @@ func (h *Hook) check(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, 
 // identity returns the hook's state for the client, creating it if another
 // hook admitted the client.
 func (h *Hook) identity(cl *mqtt.Client) *identity {
-	if id, ok := cl.Value(h).(*identity); ok {
+	id, ok := cl.Value(h).(*identity)
+	switch {
+	case !ok:
+		id = &identity{request: RequestOf(cl)}
+	case id.request.Client == nil: // see Detach
+		id = &identity{request: id.request, by: id.by}
+		id.request.Client = cl
+	default:
 		return id
 	}
-	id := &identity{request: RequestOf(cl)}
 	cl.SetValue(h, id)
 	return id
 }

@@ -110,6 +110,16 @@ func (s *LedgerSource) Recheck(r *Request) (mqtt.Decision, string, error) {
 	return v.Decision, v.Rule, nil
 }
 
+// CheckUser reports whether some password would admit the client.
+func (s *LedgerSource) CheckUser(_ context.Context, r *Request) (bool, error) {
+	for rule := range s.rules.Load().auth.of(r) {
+		if rule.objection(r) == "" && (rule.decision == mqtt.Allow || !rule.password || rule.only) {
+			return rule.decision == mqtt.Allow, nil
+		}
+	}
+	return false, nil
+}
+
 // Proves reports whether the rule that admits a client asks for its password.
 func (s *LedgerSource) Proves(r *Request) bool {
 	for rule := range s.rules.Load().auth.of(r) {

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -47,6 +48,14 @@ func (p *passwords) Recheck(r *Request) (mqtt.Decision, string, error) {
 		return mqtt.Allow, p.Name(), nil
 	}
 	return mqtt.Pass, "", nil
+}
+
+// CheckUser reports whether the user is in the list. The hook alone knows about clients without a user name.
+func (p *passwords) CheckUser(_ context.Context, r *Request) (bool, error) {
+	if r.Username == "" {
+		return false, errors.ErrUnsupported
+	}
+	return p.users.Knows(r.Username), nil
 }
 
 // Authorize refuses publishing by read-only users.

@@ -86,8 +86,9 @@ type Request struct {
 	Client *mqtt.Client
 	Packet *packets.Connect
 
-	will string        // the topic of the client's Will, if that was allowed at the login
-	by   Authenticator // admitted the client; nil if another hook did
+	will     string        // the topic of the client's Will, if that was allowed at the login
+	by       Authenticator // admitted the client; nil if another hook did
+	detached bool          // the login was in this run, but Client is one without a connection
 }
 
 // RequestOf describes a client, without its password.
@@ -115,7 +116,12 @@ func (r *Request) in(network netip.Prefix) bool {
 // isOldWill reports whether the request is about the Will of a client that was connected
 // before a restart of the server: it has a listener or an address, and no connection.
 func (r *Request) isOldWill() bool {
-	return r.Action == Publish && r.Client != nil && r.Client.Conn() == nil && (r.Listener != "" || r.Remote != mqtt.Remote{})
+	return r.Action == Publish && r.isRestored()
+}
+
+// isRestored reports whether the client logged in before a restart of the server.
+func (r *Request) isRestored() bool {
+	return !r.detached && r.Client != nil && r.Client.Conn() == nil && (r.Listener != "" || r.Remote != mqtt.Remote{})
 }
 
 // isLastWill reports whether the request is about the Will of a client whose connection has

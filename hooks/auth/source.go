@@ -9,7 +9,7 @@ import (
 )
 
 // Source makes access decisions. It implements Authenticator, Authorizer or both, and Reloader,
-// Notifier, Rechecker, Prover, Expirer, Explainer and Foreteller where it can. Name is for the
+// Notifier, Rechecker, UserChecker, Prover, Expirer, Explainer and Foreteller where it can. Name is for the
 // operator: a file, a URL, a kind of database. Sources are called from many goroutines at once.
 type Source interface{ Name() string }
 
@@ -37,6 +37,15 @@ type Identifier interface {
 // connected.
 type Rechecker interface {
 	Recheck(r *Request) (d mqtt.Decision, rule string, err error)
+}
+
+// UserChecker is an Authenticator that can tell without credentials whether it would admit a client. It
+// is asked about the publishers of delayed messages and the offline holders of exclusive subscriptions.
+// Users of an Authenticator that is not a UserChecker never count as deleted.
+type UserChecker interface {
+	// CheckUser reports whether the client would be admitted with the right password. The error
+	// errors.ErrUnsupported means that the source cannot know; any other, that it cannot answer now.
+	CheckUser(ctx context.Context, r *Request) (admitted bool, err error)
 }
 
 // Prover is an Authenticator that admits some clients regardless of their

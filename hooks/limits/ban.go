@@ -172,6 +172,11 @@ func (b *Bans) List() []Ban {
 
 // Find returns a ban that keeps the client out. addr need not be valid.
 func (b *Bans) Find(clientID, username string, addr netip.Addr) (ban Ban, banned bool) {
+	return b.find(clientID, username, addr, true)
+}
+
+// find is Find, with or without the automatic bans.
+func (b *Bans) find(clientID, username string, addr netip.Addr, automatic bool) (ban Ban, banned bool) {
 	now := time.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -190,7 +195,7 @@ func (b *Bans) Find(clientID, username string, addr netip.Addr) (ban Ban, banned
 	for _, id := range [...]string{clientID, ""} {
 		for _, user := range [...]string{username, ""} {
 			for _, network := range networks {
-				if found := b.bans[banKey{id, user, network}]; found != nil && found.holds(now) {
+				if found := b.bans[banKey{id, user, network}]; found != nil && found.holds(now) && (automatic || !found.Automatic) {
 					return *found, true
 				}
 			}

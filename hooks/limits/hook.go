@@ -50,6 +50,9 @@ type connection struct {
 	paid     *account // nil without rate limits
 }
 
+// Detach keeps nothing. A delayed message was charged when it was accepted, so it gets a new account when it is due.
+func (*connection) Detach() any { return nil }
+
 // places returns the places that cl's connection counts against.
 func (c *connection) places(cl *mqtt.Client) [3]place {
 	return [3]place{{user: c.user}, {listener: cl.Listener()}, {address: ratelimit.Visitor(c.addr)}}
@@ -289,7 +292,17 @@ func (h *Hook) OnReadmit(cl *mqtt.Client) error {
 	return h.follow(cl)
 }
 
+// OnRevocationCheck refuses what a banned client has left behind. An automatic ban only slows down its reconnects.
+func (h *Hook) OnRevocationCheck(cl *mqtt.Client) error {
+	if ban, banned := h.options.Bans.find(cl.ID(), cl.Username(), cl.Remote().Addr(), false); banned {
+		return &packets.Error{Code: packets.ErrNotAuthorized, Detail: ban.words()}
+	}
+	return nil
+}
+
 var (
+	_ mqtt.RevocationChecker    = (*Hook)(nil)
+	_ mqtt.Detacher             = (*connection)(nil)
 	_ mqtt.OnConnect            = (*Hook)(nil)
 	_ mqtt.OnSessionEstablish   = (*Hook)(nil)
 	_ mqtt.OnSessionEstablished = (*Hook)(nil)

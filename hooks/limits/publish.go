@@ -48,6 +48,12 @@ func (l *rateLimit) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Pu
 	return pk, &packets.Error{Code: packets.ErrQuotaExceeded, Detail: "more messages than the rate allowed here"}
 }
 
+// OnDelay charges a delayed message when it is sent.
+func (l *rateLimit) OnDelay(cl *mqtt.Client, pk *packets.Publish) error {
+	_, err := l.OnPublish(cl, pk)
+	return err
+}
+
 // admits takes from both rates, or from none.
 func (l *rateLimit) admits(cl *mqtt.Client, pk *packets.Publish) bool {
 	c := l.h.connection(cl).paid
@@ -99,5 +105,6 @@ func (l *topicLimit) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.
 var (
 	_ mqtt.OnRead     = (*throttle)(nil)
 	_ mqtt.OnPublish  = (*rateLimit)(nil)
+	_ mqtt.OnDelay    = (*rateLimit)(nil)
 	_ mqtt.ACLChecker = (*topicLimit)(nil)
 )

@@ -13,6 +13,9 @@ import { pager, Table } from '../table.js';
 /** @param {import('../main.js').View} view */
 export function delayed({ root, query, signal, may }) {
   const filter = h('input', { type: 'search', 'aria-label': 'Topic filter', placeholder: 'Topic filter, such as home/+/light', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
+  const username = h('input', { type: 'search', 'aria-label': 'User name', placeholder: 'User name', value: query.get('username') ?? '', autocapitalize: 'none', spellcheck: 'false' });
+  const publisher = h('input', { type: 'search', 'aria-label': 'Client ID', placeholder: 'Client ID', value: query.get('publisher') ?? '', autocapitalize: 'none', spellcheck: 'false' });
+  const selection = () => ({ filter: filter.value, username: username.value, publisher: publisher.value });
   const wrong = h('p', { class: 'bad', role: 'alert' });
   const table = new Table({ label: 'Delayed messages', key: (/** @type {Delayed} */ m) => String(m.id), columns: columns(may('admin'), () => refresh()) });
   const pages = pager(() => refresh());
@@ -21,18 +24,18 @@ export function delayed({ root, query, signal, may }) {
       class: 'bar', onsubmit: (/** @type {Event} */ event) => {
         event.preventDefault();
         pages.reset();
-        remember({ filter: filter.value });
+        remember(selection());
         refresh();
       },
-    }, filter, h('button', {}, 'Find')),
+    }, filter, username, publisher, h('button', {}, 'Find')),
     wrong, table.element, pages.element);
 
   const refresh = every(2000, signal, async () => {
-    const wanted = filter.value;
+    const wanted = selection();
     try {
-      const found = await get('delayed', { filter: wanted, cursor: pages.cursor, limit: 50 }, signal);
-      if (wanted !== filter.value) return;
-      table.update(found.messages, wanted ? 'No delayed message is for a topic that this filter matches.'
+      const found = await get('delayed', { ...wanted, cursor: pages.cursor, limit: 50 }, signal);
+      if (JSON.stringify(wanted) !== JSON.stringify(selection())) return;
+      table.update(found.messages, Object.values(wanted).some(Boolean) ? 'No delayed message matches.'
         : [h('p', {}, 'No message waits. This one is published to hello/world after a minute:'), h('pre', {}, "linnet pub -t '$delayed/60/hello/world' -m hi")]);
       pages.update(found.next, found.total > 0 ? `${counted(found.total, 'message')} in all` : '');
       wrong.textContent = '';

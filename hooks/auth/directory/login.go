@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"time"
@@ -239,6 +240,19 @@ func (s *Source) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 	return mqtt.Allow, e.where, nil
 }
 
+// CheckUser reports whether the user exists and is allowed. A Judge cannot be asked without a password.
+func (s *Source) CheckUser(ctx context.Context, r *auth.Request) (bool, error) {
+	key := s.backend.Key(r)
+	switch {
+	case key == "":
+		return false, nil
+	case s.judges():
+		return false, errors.ErrUnsupported
+	}
+	e, err := s.find(ctx, key, r)
+	return err == nil && e.user != nil && !e.user.Refused, err
+}
+
 // Foretell predicts the outcome for a user, leaving the password aside.
 func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	step.Rule = s.o.Name
@@ -269,6 +283,7 @@ func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 var (
 	_ auth.Authenticator = (*Source)(nil)
 	_ auth.Rechecker     = (*Source)(nil)
+	_ auth.UserChecker   = (*Source)(nil)
 	_ auth.Expirer       = (*Source)(nil)
 	_ auth.Foreteller    = (*Source)(nil)
 )

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -86,6 +87,9 @@ func (a *Access) addRules(sources []auth.Source) error {
 	}
 	a.rules = a.explains
 	o := &auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private, ReloadInterval: lookAgain, Logger: a.log, PartialSubscriptions: a.config.Access.PartialSubscriptions}
+	o.SoleAuthenticator = func(listener string) bool { // certificates admit clients by a hook of their own
+		return slices.ContainsFunc(a.config.Listeners, func(l config.Listener) bool { return l.ID == listener && l.TLS.Identity == "" })
+	}
 	if a.guard != nil {
 		o.Guard = a.guard
 	}

@@ -144,6 +144,12 @@ func (s *anonymousSource) Recheck(r *auth.Request) (mqtt.Decision, string, error
 	return mqtt.Allow, "access.anonymous", nil
 }
 
+// CheckUser reports whether the listener's rule admits the client.
+func (s *anonymousSource) CheckUser(_ context.Context, r *auth.Request) (bool, error) {
+	step, _ := s.Foretell(r)
+	return step.Decision == mqtt.Allow, nil
+}
+
 // Proves is false: it looks at no password.
 func (*anonymousSource) Proves(*auth.Request) bool { return false }
 

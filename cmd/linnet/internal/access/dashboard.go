@@ -37,3 +37,11 @@ func (r accessRules) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic 
 	}
 	return r.Hook.OnDeliveryCheck(cl, filter)
 }
+
+// OnExclusiveCheck asks the sources.
+func (r accessRules) OnExclusiveCheck(cl *mqtt.Client, filter string) error {
+	if ofDashboard(cl) {
+		return nil
+	}
+	return r.Hook.OnExclusiveCheck(cl, filter)
+}

@@ -68,6 +68,12 @@ func (s *namelessSource) Recheck(r *auth.Request) (mqtt.Decision, string, error)
 	return s.anonymousSource.Recheck(r)
 }
 
+// CheckUser reports whether the client is one of those listeners' and admitted by its rule.
+func (s *namelessSource) CheckUser(_ context.Context, r *auth.Request) (bool, error) {
+	step, _ := s.Foretell(r)
+	return step.Decision == mqtt.Allow, nil
+}
+
 // Foretell is Authenticate for a hypothetical client.
 func (s *namelessSource) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	if !s.at[r.Listener] {

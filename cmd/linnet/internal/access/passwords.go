@@ -181,6 +181,12 @@ func (p *passwords) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 	return mqtt.Deny, fmt.Sprintf("%s: the password has changed", u.path), nil
 }
 
+// CheckUser reports whether the listener's file has the user.
+func (p *passwords) CheckUser(_ context.Context, r *auth.Request) (bool, error) {
+	u := p.of(r.Listener)
+	return u != nil && r.Username != "" && u.file.Knows(r.Username), nil
+}
+
 // Authorize refuses publishes by read-only users.
 func (p *passwords) Authorize(_ context.Context, r *auth.Request) (auth.Verdict, error) {
 	u := p.of(r.Listener)

@@ -185,6 +185,7 @@ type Limits struct {
 
 	MaximumClients             int64 // 0: none
 	MaximumSubscriptions       int   // per client
+	MaximumHistoryTopics       int
 	MemoryBudget               int64 // bytes, 0: none
 	ConnectTimeout             time.Duration
 	MaximumConnectPacketSize   uint32

@@ -273,6 +273,10 @@ func (l *Limits) keys() Keys {
 		{"maximum_clients", reload, or(Number(&l.MaximumClients, 0, 1, math.MaxInt64), &l.MaximumClients, "none").defaulting("none"), "Clients that may be connected at a time. A lower limit disconnects nobody."},
 		{"maximum_subscriptions_per_client", restart, Number(&l.MaximumSubscriptions, 1_000_000, 1, math.MaxInt32), "Subscriptions a client may have."},
 		{
+			"maximum_history_topics", restart, Number(&l.MaximumHistoryTopics, 250_000, 1, math.MaxInt32),
+			"How many topics a request for the last messages of each topic may cover. Each takes about 200 bytes of memory while the request runs. A larger request is refused.",
+		},
+		{
 			"memory_budget", restart, or(Size(&l.MemoryBudget, 0, 1<<20, math.MaxInt64), &l.MemoryBudget, "none").defaulting("none"),
 			"What queues and buffers of all clients may hold together. Near it new connections are refused and publishers slowed down, at it queues no longer grow.",
 		},

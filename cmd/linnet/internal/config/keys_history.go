@@ -39,6 +39,9 @@ type Delayed struct {
 	Enabled         bool
 	MaximumMessages int
 	MaximumBytes    int64
+
+	MaximumMessagesPerPublisher int   // 0: no limit
+	MaximumBytesPerPublisher    int64 // 0: no limit
 }
 
 func (d *Delayed) keys() Keys {
@@ -46,6 +49,16 @@ func (d *Delayed) keys() Keys {
 		{"enabled", restart, Boolean(&d.Enabled, true), "Whether a message to $delayed/60/a/b is published to a/b after 60 seconds; else that is an ordinary topic."},
 		{"maximum_messages", restart, Number(&d.MaximumMessages, 100_000, 1, 100_000_000), "How many may wait. Publishers of more are refused."},
 		{"maximum_bytes", restart, Size(&d.MaximumBytes, 64<<20, 1<<10, 1<<50), "How much may wait. Publishers of more are refused."},
+		{
+			"maximum_messages_per_publisher", restart,
+			or(Number(&d.MaximumMessagesPerPublisher, 0, 1, 100_000_000), &d.MaximumMessagesPerPublisher, "none").defaulting("none"),
+			"How many delayed messages one user may have pending. Clients without a user name are counted by client identifier.",
+		},
+		{
+			"maximum_bytes_per_publisher", restart,
+			or(Size(&d.MaximumBytesPerPublisher, 0, 1<<10, 1<<50), &d.MaximumBytesPerPublisher, "none").defaulting("none"),
+			"The total size of the delayed messages that one user may have pending.",
+		},
 	}
 }
 

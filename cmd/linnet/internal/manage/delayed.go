@@ -22,44 +22,71 @@ type delayedEntry struct {
 	Publisher string
 }
 
+// publisherFlags select delayed messages by their publisher.
+type publisherFlags struct{ client, username string }
+
+func (f *publisherFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.client, "client", "", "only messages from this `client`")
+	cmd.Flags().StringVarP(&f.username, "username", "u", "", "only messages from this `user`")
+}
+
+func (f *publisherFlags) query(q url.Values) url.Values {
+	set(q, "publisher", f.client)
+	set(q, "username", f.username)
+	return q
+}
+
 func newDelayed(std cli.Streams) *cobra.Command {
-	f, limit := &apiFlags{}, 0
+	f, from, limit := &apiFlags{}, &publisherFlags{}, 0
 	cmd := apiCommand("delayed [FILTER]", "List and delete the delayed messages that wait in a running broker",
 		"List messages to $delayed/ that wait, those that are due first. A filter chooses them by the topic that they are for.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			t := newTable(std.Out, f.json, "ID", "DUE", "TOPIC", "PUBLISHER", "PAYLOAD")
-			return printPages(ctx, api, std, pages{"/delayed", "messages", filterQuery(args), limit}, t, func(m *delayedEntry) []string {
+			return printPages(ctx, api, std, pages{"/delayed", "messages", from.query(filterQuery(args)), limit}, t, func(m *delayedEntry) []string {
 				return []string{digits(m.ID), m.Due.Local().Format(time.DateTime), m.Topic, m.Publisher, m.preview()}
 			})
 		})
 	limitFlag(cmd, &limit)
+	from.add(cmd)
 	cmd.AddCommand(newDeleteDelayed(std))
 	return cmd
 }
 
 func newDeleteDelayed(std cli.Streams) *cobra.Command {
-	filter, yes := "", false
-	cmd := apiCommand("delete ID | --filter FILTER", "Delete a delayed message, or all for the topics that a filter matches",
-		"Delete a delayed message by its ID. With --filter it asks first.", &apiFlags{}, 0, 1,
+	filter, from, yes := "", &publisherFlags{}, false
+	cmd := apiCommand("delete ID | [--filter FILTER] [--client ID] [--username NAME]", "Delete delayed messages by ID, topic or publisher",
+		"Delete a delayed message by its ID, or all that match every given flag. With flags it asks for confirmation.", &apiFlags{}, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			if (len(args) == 1) == (filter != "") {
-				return cli.Usagef("give either the ID of a message, which \"linnet delayed\" lists, or --filter")
+			if (len(args) == 1) == (filter != "" || *from != publisherFlags{}) {
+				return cli.Usagef("give either the ID of a message, which \"linnet delayed\" lists, or --filter, --client or --username")
 			}
-			if filter == "" {
+			if len(args) == 1 {
 				if _, err := strconv.ParseInt(args[0], 10, 64); err != nil {
 					return cli.Usagef("%q is no ID: write --filter before a topic", args[0])
 				}
 				return api.call(ctx, http.MethodDelete, "/delayed/"+args[0], nil, nil, nil)
 			}
 			if !yes {
-				if err := confirm(std, fmt.Sprintf("Delete all delayed messages that %q matches?", filter)); err != nil {
+				if err := confirm(std, "Delete all delayed messages"+from.describe(filter)+"?"); err != nil {
 					return err
 				}
 			}
-			deleted, err := api.deleteAll(ctx, "/delayed", url.Values{"filter": {filter}})
+			q := from.query(url.Values{})
+			set(q, "filter", filter)
+			deleted, err := api.deleteAll(ctx, "/delayed", q)
 			return errors.Join(err, std.Print(fmt.Sprintf("%d delayed messages deleted\n", deleted)))
 		})
 	cmd.Flags().StringVar(&filter, "filter", "", "delete all for the topics that this `filter` matches")
+	from.add(cmd)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	return cmd
+}
+
+func (f *publisherFlags) describe(filter string) (text string) {
+	for _, part := range [][2]string{{" from client %q", f.client}, {" of user %q", f.username}, {" that %q matches", filter}} {
+		if part[1] != "" {
+			text += fmt.Sprintf(part[0], part[1])
+		}
+	}
+	return text
 }

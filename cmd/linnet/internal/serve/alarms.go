@@ -23,6 +23,7 @@ func (t *term) openAlarms() error {
 	t.alarms = alarms.New(alarms.Options{Log: b.log, Notebook: b.Notebook("alarms"), Before: t.alarms, Channels: channels},
 		stores.Alarms(&t.config.Store, b.Options().Store), alarms.Disk(t.config.DataDir),
 		alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server),
+		alarms.Delayed(b.DelayedStats), alarms.History(b.MessageHistoryStats),
 		b.access.Alarms, b.bridges.Alarms, alarms.Standing(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.member().Alarms, b.members.Alarms)
 	t.alarms.Adopt(t.following)
 	t.following = nil

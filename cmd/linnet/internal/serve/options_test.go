@@ -36,6 +36,7 @@ capabilities:
 limits:
   maximum_clients: 7
   maximum_subscriptions_per_client: 19
+  maximum_history_topics: 28
   memory_budget: 8MiB
   connect_timeout: 9s
   connections_per_address: 100
@@ -53,7 +54,7 @@ queues:
   total_maximum_messages: 21
   policy: reject_publish
   qos0_messages: true
-delayed: {enabled: false, maximum_messages: 23, maximum_bytes: 24KiB}
+delayed: {enabled: false, maximum_messages: 23, maximum_bytes: 24KiB, maximum_messages_per_publisher: 2, maximum_bytes_per_publisher: 3KiB}
 history: [{name: h, filters: [a/#], keep: {age: 25s, bytes: 26MiB, messages: 27}}]
 sys: {interval: off}
 store:
@@ -82,6 +83,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 			MaximumClientWritesPending: 11 << 10, MaximumQueueMessages: 15, MaximumQueueBytes: 16 << 10, MaximumDurableQueueMessages: 17,
 			MaximumDurableQueueBytes: 18 << 10, MaximumDurableQueueAge: 20 * time.Minute, MaximumQueuedMessages: 21, QueuePolicy: mqtt.RejectPublish, QueueQoS0Messages: true,
 			ExclusiveSubAvailable: mqtt.Unavailable, DelayedAvailable: mqtt.Unavailable, MaximumDelayedMessages: 23, MaximumDelayedBytes: 24 << 10,
+			MaximumDelayedMessagesPerPublisher: 2, MaximumDelayedBytesPerPublisher: 3 << 10, MaximumHistoryTopics: 28,
 			AssignedClientIDPrefix: "auto-",
 			Compatibilities: mqtt.Compatibilities{
 				ObscureNotAuthorized: true, PassiveClientDisconnect: true, AlwaysReturnResponseInfo: true, RestoreSysInfoOnRestart: true, MosquittoSys: true,

@@ -543,6 +543,9 @@ limits:
   maximum_clients: none
   # Subscriptions a client may have. Use a whole number from 1 to 2147483647.
   maximum_subscriptions_per_client: 1000000
+  # How many topics a request for the last messages of each topic may cover. Each takes about 200 bytes of
+  # memory while the request runs. A larger request is refused. Use a whole number from 1 to 2147483647.
+  maximum_history_topics: 250000
   # What queues and buffers of all clients may hold together. Near it new connections are refused and
   # publishers slowed down, at it queues no longer grow. Use a size from 1MiB to 9223372036854775807B, like
   # 64KiB or 1MiB, or none.
@@ -722,6 +725,12 @@ delayed:
   maximum_messages: 100000
   # How much may wait. Publishers of more are refused. Use a size from 1KiB to 1048576GiB, like 64KiB or 1MiB.
   maximum_bytes: 64MiB
+  # How many delayed messages one user may have pending. Clients without a user name are counted by client
+  # identifier. Use a whole number from 1 to 100000000, or none.
+  maximum_messages_per_publisher: none
+  # The total size of the delayed messages that one user may have pending. Use a size from 1KiB to 1048576GiB,
+  # like 64KiB or 1MiB, or none.
+  maximum_bytes_per_publisher: none
 
 # Machines that keep one store together, so that any of them may be lost. See docs/cluster.md.
 cluster:

@@ -1,0 +1,74 @@
+package alarms
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// recentCounter tracks a counter of events that raise an alarm for a while after the last one.
+type recentCounter struct {
+	before, last int64
+	changed      time.Time
+}
+
+const recentPeriod = 5 * time.Minute
+
+// update returns by how much the counter has risen since it was last unchanged for recentPeriod.
+func (r *recentCounter) update(value int64) int64 {
+	if value != r.last {
+		r.last, r.changed = value, time.Now()
+	}
+	if time.Since(r.changed) >= recentPeriod {
+		r.before = value
+	}
+	return value - r.before
+}
+
+// Delayed reports delayed messages that were refused at a limit, or have been overdue for a minute.
+func Delayed(stats func() mqtt.DelayedStats) Source {
+	var refused recentCounter
+	onTime := time.Now()
+	return func() (all []rest.Alarm) {
+		now := stats()
+		if n := refused.update(now.Refused); n > 0 {
+			all = append(all, rest.Alarm{
+				Name: "delayed_limit", Text: fmt.Sprintf("%d delayed messages were refused at a limit; %d are pending", n, now.Messages),
+				Help: "the log names the publisher and the limit; delete messages with linnet delayed delete, or raise the limit under delayed",
+			})
+		}
+		if now.Postponed == 0 {
+			onTime = time.Now()
+		}
+		if time.Since(onTime) >= time.Minute {
+			all = append(all, rest.Alarm{
+				Name: "delayed_overdue", Text: fmt.Sprintf("%d delayed messages are due but cannot be published yet", now.Postponed),
+				Help: "the log line \"delayed message postponed\" has the reason, such as a full queue, a full store or an unreachable database",
+			})
+		}
+		return all
+	}
+}
+
+// History reports requests that were refused for too many topics, and timestamps that are ahead of the clock.
+func History(stats func() mqtt.MessageHistoryStats) Source {
+	var refused recentCounter
+	return func() (all []rest.Alarm) {
+		now := stats()
+		if n := refused.update(now.Refused); n > 0 {
+			all = append(all, rest.Alarm{
+				Name: "history_limit", Text: fmt.Sprintf("%d requests for the last messages of each topic were refused: they covered too many topics", n),
+				Help: "use narrower filters, or raise limits.maximum_history_topics and limits.memory_budget",
+			})
+		}
+		if now.ClockLead > 2*time.Minute { // members follow each other's clocks for up to a minute
+			all = append(all, rest.Alarm{
+				Name: "history_clock", Text: fmt.Sprintf("new messages in the history get timestamps that are %v ahead of the clock", now.ClockLead.Round(time.Minute)),
+				Help: "check the system time; if it is right, the alarm ends when the clock has caught up",
+			})
+		}
+		return all
+	}
+}

@@ -1,0 +1,53 @@
+package mqtt
+
+// Detacher is implemented by a value of [Client.SetValue] that should not stay in memory as it is after
+// its connection has ended. The server keeps a client's values for its delayed messages and exclusive
+// subscriptions, and later gives them to hooks on a client without a connection.
+type Detacher interface {
+	// Detach returns what to keep in place of the value, or nil for nothing. The result must
+	// not refer to the Client.
+	Detach() any
+}
+
+// detachedValues returns the values that hooks need to recognize the client later, nil if there are none.
+func (c *Client) detachedValues() *[]clientValue {
+	list := c.values.Load()
+	if list == nil {
+		return nil
+	}
+	var kept []clientValue
+	for _, v := range *list {
+		switch v.key.(type) {
+		case contextKey, remoteKey, tookOverKey, willRecordKey:
+			continue
+		}
+		if d, ok := v.value.(Detacher); ok {
+			v.value = d.Detach()
+		}
+		if v.value != nil {
+			kept = append(kept, v)
+		}
+	}
+	if kept == nil {
+		return nil
+	}
+	return &kept
+}
+
+// impersonate gives a client without a connection the origin and the detached values of an earlier one.
+func (c *Client) impersonate(listener string, remote Remote, values *[]clientValue) *Client {
+	c.listener = listener
+	c.values.Store(values)
+	c.SetValue(remoteKey{}, remote)
+	return c
+}
+
+// checkRevocation returns an error if a client without a connection is banned or its user is deleted.
+func (set *hookSet) checkRevocation(c *Client) error {
+	for _, ask := range set.revocationCheckers {
+		if err := ask(c); err != nil && !c.inline {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// ErrHistoryTopics is matched by the error for a HistoryQuery whose Last covers more topics than
+// Capabilities.MaximumHistoryTopics or the memory budget allow.
+var ErrHistoryTopics = errors.New("too many topics for a request for the last messages of each")
+
+// errHistoryBusy makes a subscriber wait until other readers have finished.
+var errHistoryBusy = fmt.Errorf("%w: other readers of the history use their share of the memory budget", packets.ErrServerBusy)
+
+// MessageHistoryStats are the counters that all histories share.
+type MessageHistoryStats struct {
+	// Refused counts the requests and subscriptions that ended with ErrHistoryTopics.
+	Refused int64
+	// ClockLead is how far the timestamps that messages get now are ahead of the wall clock, after that was set back.
+	ClockLead time.Duration
+}
+
+// MessageHistoryStats returns the current counters.
+func (s *Server) MessageHistoryStats() MessageHistoryStats {
+	x, now := &s.histories, markOf(s.clock.lasting())
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	stats := MessageHistoryStats{Refused: x.refused.Load()}
+	if x.last > now && !x.wasFarAheadLocked(now) {
+		stats.ClockLead = time.Duration(x.last-now) * time.Microsecond
+	}
+	return stats
+}
+
+// tailOverhead estimates the memory of one topic in a reader's tails, apart from its name.
+const tailOverhead = 160
+
+// tailMemory is what one reader's tails count against the memory budget.
+type tailMemory struct {
+	owner *messageHistories
+	bytes atomic.Int64
+	stop  func() bool
+}
+
+// newTailMemory returns an empty reservation that ends with ctx at the latest.
+func (x *messageHistories) newTailMemory(ctx context.Context) *tailMemory {
+	m := &tailMemory{owner: x}
+	m.stop = context.AfterFunc(ctx, m.reset)
+	return m
+}
+
+// grow reserves memory for one more topic. All readers together may use half of the budget.
+func (m *tailMemory) grow(topic string) error {
+	size, budget := int64(len(topic)+tailOverhead), m.owner.server.options.MemoryBudget
+	own, all := m.bytes.Add(size), m.owner.tailBytes.Add(size)
+	switch {
+	case budget == 0 || all <= budget/2:
+		return nil
+	case own > budget/2:
+		return fmt.Errorf("%w: they need more than half of the memory budget; use a narrower filter", ErrHistoryTopics)
+	}
+	return errHistoryBusy
+}
+
+func (m *tailMemory) reset() { m.owner.tailBytes.Add(-m.bytes.Swap(0)) }
+
+// release ends the reservation; m may be nil.
+func (m *tailMemory) release() {
+	if m != nil {
+		m.stop()
+		m.reset()
+	}
+}
+
+// refuseReplay ends a subscription whose history cannot be read completely. Its SUBACK has been sent, so
+// the only way to tell the client is to disconnect it.
+func (s *session) refuseReplay(c *Client, filter string, err error) {
+	server := s.server
+	server.histories.refused.Add(1)
+	if server.limitedWarnings.allows() {
+		server.log.Warn("history subscription ended", "client_id", s.clientID, "filter", filter, "err", err)
+	}
+	server.unsubscribe(s, filter, nil)
+	c.stop(protocolErrorf(packets.ErrQuotaExceeded, "history: %v", err))
+}
+
+// Marks never decrease, so after the wall clock is set back they are ahead of it until it catches up. Beyond
+// maximumClockLead that would take too long: messages then get a time of their own, as those of other members
+// do. A clock before earliestDate is itself wrong, as on a device that starts in 1970.
+const (
+	maximumClockLead = mark(24 * time.Hour / time.Microsecond)
+	earliestDate     = mark(1_767_225_600 * 1e6) // 2026-01-01
+)
+
+// wasFarAheadLocked reports whether messages get a time apart from their marks. Members cannot do that: they fetch
+// from each other by time. x.mu is held.
+func (x *messageHistories) wasFarAheadLocked(now mark) bool {
+	return x.server.members == nil && now >= earliestDate && (x.last-now > maximumClockLead || x.corrected > 0 && x.last > now)
+}
+
+// correctTime returns the provenance of a message that is published here.
+func (x *messageHistories) correctTime() provenance {
+	now := markOf(x.server.clock.lasting())
+	x.mu.Lock()
+	if !x.wasFarAheadLocked(now) {
+		x.corrected = 0
+		x.mu.Unlock()
+		return provenance{}
+	}
+	first := x.corrected == 0 || x.corrected-now > maximumClockLead
+	if first {
+		x.corrected = 0
+	}
+	x.corrected = max(x.corrected+1, now)
+	from, last := provenance{time: x.corrected, corrected: true}, x.last
+	x.mu.Unlock()
+	if first {
+		x.server.log.Warn("the history has messages with a future date: the clock was ahead when they were published", "latest", last.time())
+	}
+	return from
+}

@@ -1,0 +1,127 @@
+package mqtt_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+)
+
+func TestHistoryRefusesTooManyTopics(t *testing.T) {
+	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+		options := keeping(mqtt.MessageHistory{})
+		options.Capabilities.MaximumHistoryTopics = 2
+		sc := newScenarioWith(t, v, options)
+		for _, topic := range []string{"s/a/1", "s/a/2", "s/b"} {
+			sc.keep(topic, "old", topic)
+		}
+		if got := sc.kept(mqtt.HistoryQuery{Filter: "s/a/+", Last: 1}); !slices.Equal(got, []string{"s/a/1", "s/a/2"}) {
+			t.Errorf("at the limit: %q", got)
+		}
+		err := sc.ReadMessageHistory(t.Context(), mqtt.HistoryQuery{Filter: "s/#", Last: 1}, func(m *mqtt.HistoryMessage) bool {
+			t.Errorf("a part of the answer: %s", m.Topic)
+			return true
+		})
+		if !errors.Is(err, mqtt.ErrHistoryTopics) {
+			t.Errorf("beyond the limit: %v", err)
+		}
+		sub := sc.connect("sub")
+		subscribeSince(sub, v, "s/#", "1", 1)
+		sub.ExpectDisconnect(packets.ErrQuotaExceeded)
+		advance(time.Minute)
+		sc.expect("sub")
+		if got := sc.MessageHistoryStats().Refused; got != 2 {
+			t.Errorf("%d requests count as refused", got)
+		}
+	})
+}
+
+func TestHistoryCutsMoreTopicsThanAReaderMayHold(t *testing.T) {
+	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+		options := keeping(mqtt.MessageHistory{MaximumMessages: 1})
+		options.Capabilities.MaximumHistoryTopics = 8
+		sc := newScenarioWith(t, v, options)
+		var want []string
+		for i := range 50 {
+			want = append(want, fmt.Sprint("s/", i))
+			sc.keep(want[i], "old", want[i])
+		}
+		advance(time.Minute)
+		sc.wantKept("s/#", want...)
+	})
+}
+
+func TestHistoryReadersShareTheMemoryBudget(t *testing.T) {
+	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+		const topics = 2000 // a third of the budget
+		options := keeping(mqtt.MessageHistory{})
+		options.MemoryBudget = 1 << 20
+		sc := newScenarioWith(t, v, options)
+		for i := range topics {
+			if err := sc.Publish(fmt.Sprint("s/", i), nil, false, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		first, second := sc.connectLimited("first", 1), sc.connectClean("second")
+		subscribeSince(first, v, "s/#", "1", 1)
+		advance(time.Second)
+		subscribeSince(second, v, "s/#", "1", 0)
+		advance(5 * time.Second)
+		nothing(t, second)
+		if held := sc.Stats().HeldBytes; held < topics*160 {
+			t.Errorf("%d bytes are held", held)
+		}
+		first.Close()
+		for range topics {
+			second.Message()
+		}
+		advance(time.Second)
+		if held := sc.Stats().HeldBytes; held >= topics*160 {
+			t.Errorf("%d bytes are held after both are done", held)
+		}
+	})
+}
+
+func TestHistoryAfterTheClockWasAhead(t *testing.T) {
+	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+		const year = 365 * 24 * time.Hour
+		var offset atomic.Int64
+		options := keeping(mqtt.MessageHistory{MaximumAge: time.Hour})
+		options.WallClock = func() time.Time { return time.Now().Add(30*year + time.Duration(offset.Load())) }
+		sc := newScenarioWith(t, v, options)
+		offset.Store(int64(year))
+		sc.keep("s/a", "ahead")
+		offset.Store(0)
+		sc.keep("s/b", "1", "2")
+		sc.crash()
+		advance(40 * time.Minute)
+		sub := sc.connectClean("sub")
+		subscribeSince(sub, v, "s/b", "1h", 1)
+		sc.keep("s/b", "3")
+		expectMessages(t, sub, "1", "2", "3")
+		nothing(t, sub)
+		advance(time.Second)
+		now := options.WallClock()
+		if got := sc.kept(mqtt.HistoryQuery{Filter: "s/#", From: now.Add(-time.Minute), To: now}); !slices.Equal(got, []string{"3"}) {
+			t.Errorf("the last minute: %q", got)
+		}
+		advance(30 * time.Minute)
+		sc.wantKept("s/#", "3", "ahead")
+		if lead := sc.MessageHistoryStats().ClockLead; lead != 0 {
+			t.Errorf("timestamps are %v ahead", lead)
+		}
+
+		offset.Store(int64(-30 * year)) // a clock that is wrong now
+		sc.keep("s/c", "behind")
+		if lead := sc.MessageHistoryStats().ClockLead; lead < year {
+			t.Errorf("timestamps are %v ahead", lead)
+		}
+		offset.Store(0)
+		sc.wantKept("s/c", "behind")
+	})
+}
