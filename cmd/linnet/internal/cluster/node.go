@@ -32,6 +32,8 @@ type Node struct {
 	trans   *transport
 	promise promise
 
+	reconfiguring sync.Mutex // see reconfigure
+
 	leads    chan bool  // from Raft: this machine begins or ceases to lead
 	failures chan error // holds the first
 	stop     chan struct{}

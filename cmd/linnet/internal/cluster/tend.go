@@ -104,14 +104,23 @@ func (n *Node) hasten() (soon bool) {
 	if silence < n.opts.Timeout+place*n.opts.Timeout/8 {
 		return true
 	}
-	conf := n.raft.ReloadableConfig()
-	conf.HeartbeatTimeout-- // shortening it triggers a check
-	err := n.raft.ReloadConfig(conf)
-	conf.HeartbeatTimeout++
-	if err = errors.Join(err, n.raft.ReloadConfig(conf)); err != nil {
+	err := n.reconfigure(func(conf *raft.ReloadableConfig) { conf.HeartbeatTimeout-- }) // shortening it triggers a check
+	if err == nil {
+		err = n.reconfigure(func(conf *raft.ReloadableConfig) { conf.HeartbeatTimeout++ })
+	}
+	if err != nil {
 		n.opts.Logger.Debug("the election waits for its own time", "err", err)
 	}
 	return true
+}
+
+// reconfigure changes Raft's configuration. Raft only replaces it as a whole, so concurrent changes would undo each other.
+func (n *Node) reconfigure(change func(*raft.ReloadableConfig)) error {
+	n.reconfiguring.Lock()
+	defer n.reconfiguring.Unlock()
+	conf := n.raft.ReloadableConfig()
+	change(&conf)
+	return n.raft.ReloadConfig(conf)
 }
 
 // unleasedAfter is how long, in multiples of Options.Timeout, a leader continues without a lease.
@@ -409,9 +418,7 @@ func (n *Node) patience() uint64 {
 
 // snapshot makes the log unnecessary except for the given number of entries.
 func (n *Node) snapshot(keep uint64) error {
-	conf := n.raft.ReloadableConfig()
-	conf.TrailingLogs = keep
-	if err := n.raft.ReloadConfig(conf); err != nil {
+	if err := n.reconfigure(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = keep }); err != nil {
 		return err
 	}
 	return n.raft.Snapshot().Error()
