@@ -26,7 +26,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		s.unlockFor(r)
 		return
 	}
-	if s.peer != nil && s.sendRider(pub, &d) {
+	if s.peer != nil && s.sendRider(pub, &d) || s.ledger != nil && s.skipsAcked(&d) {
 		s.unlockFor(r)
 		return
 	}

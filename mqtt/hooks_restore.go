@@ -197,7 +197,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	if !from.DisconnectedAt.IsZero() {
 		since = min(since, s.clock.at(from.DisconnectedAt))
 	}
-	sess.leftAt = since
+	sess.leftAt, sess.connectedAt = since, microsecondsOf(s.clock.wall(since))
 	var will *delayedWill
 	if from.Will != nil {
 		delay := s.willDelay(from.Will, false)

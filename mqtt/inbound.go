@@ -38,8 +38,8 @@ type inbound struct {
 	changing bool
 	// joins reports whether the current SUBSCRIBE made a shared subscription.
 	joins   bool
-	unasked uint32    // the members that have not answered the claim of the CONNECT
-	acks    *ackQueue // acknowledgements that wait for the store, nil if there never were any
+	claimed claimAnswers // what the other members know about the ClientID of the CONNECT
+	acks    *ackQueue    // acknowledgements that wait for the store, nil if there never were any
 	auth    *authExchange
 	turn    *wakeTurn // among those that the parker woke, nil if it did not
 	epoch   uint64    // of access when the CONNECT came

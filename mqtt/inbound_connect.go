@@ -220,7 +220,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		return err
 	}
 	s.takeOver(c, &a, until, &changes)
-	s.members.noteDoubts(c, &a, in.unasked, &changes)
+	s.members.noteDoubts(c, &a, in.claimed, &changes)
 	if err := s.storeSession(c, &a, &changes); err != nil {
 		return err
 	}

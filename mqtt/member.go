@@ -3,7 +3,6 @@ package mqtt
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math/bits"
 	"slices"
 	"strings"
@@ -73,6 +72,8 @@ type Members struct {
 	leaves    atomic.Bool
 	inLedgers atomic.Int64 // see maximumInLedgers
 
+	identifying atomic.Bool // QoS 1 messages get IDs, see updateIdentifyingLocked
+
 	durability Durability // of links, which carry the messages of all listeners
 
 	theirs peerFilters
@@ -90,6 +91,10 @@ type Members struct {
 	ledgers  map[*session]struct{} // the sessions that keep one
 	echoes   uint64                // the number of the last echo that was asked for
 	progress chan struct{}         // closed and replaced when a member has confirmed filters
+
+	hasConflicts bool    // a session here may still be merged into another member's
+	rejoinedAt   instant // when a link last came up while there was no other
+	awake        wakefulness
 }
 
 // peer is another member as this one knows it, whether or not there is a link.
@@ -117,6 +122,7 @@ type peer struct {
 	// Guarded by session.mu.
 	riders    riders
 	previewed uint64 // it has seen the previews up to this place
+	paused    bool   // its backlog waits for flagResume
 
 	// Guarded by Members.mu.
 	wanted      bool // it is among the members, and not just a session in the store
@@ -130,6 +136,8 @@ type peer struct {
 	heirs       heirs
 	echoed      uint64 // the highest number that it has echoed
 	hadStandIns bool   // at its last echo
+
+	reportedUntil instant // it has reported all clients that connected to it before this time
 }
 
 // cacheLine keeps apart what different cores write.
@@ -232,7 +240,6 @@ func (m *Members) Remove(name string) error {
 	m.mu.Lock()
 	p.wanted = false
 	delete(m.byName, name)
-	maps.DeleteFunc(m.merging, func(_ string, d *doubt) bool { return d.Member == name }) // they stay here
 	links := m.links
 	m.mu.Unlock()
 	if !m.begun {
@@ -241,6 +248,7 @@ func (m *Members) Remove(name string) error {
 	if p.takeTurn(errMemberRemoved) == nil {
 		<-p.turn
 	}
+	p.forgetDoubts()
 	m.server.log.Info("member removed", "member", name, "dropped_messages", p.session.undelivered())
 	m.theirs.forget(p.bit, links+1)
 	m.changed()
@@ -341,6 +349,7 @@ func (p *peer) begin() {
 	m.mu.Unlock()
 	slices.SortFunc(all, func(a, b *peer) int { return strings.Compare(a.name, b.name) })
 	m.peers.Store(&all)
+	m.identifying.Store(true) // it has no link yet
 }
 
 // retireMember ends the subscriptions of a former member, and its session if nothing waits for it.
@@ -383,6 +392,7 @@ func (m *Members) run() {
 		p.pinged = began // an earlier run may have answered one just now
 	}
 	m.mu.Unlock()
+	m.checkAwake()
 	m.serves.Store(true)
 	if s.options.Store != nil {
 		tx := s.options.Store.Begin()
@@ -402,6 +412,7 @@ func (m *Members) run() {
 			return
 		case <-m.wake:
 		case <-ticker.C:
+			m.checkAwake()
 			m.forgetIdle()
 			m.forgetCleared()
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Before a stand-in is merged it tells its heir, in a bequest, where its client stands with QoS 2. That must be
+// Before a stand-in is merged it tells its heir, in a bequest, where its client stands with QoS 1 and 2. That must be
 // there before the client is, so it does not wait in the member's queue, and the client's CONNECT waits for it.
 
 const (
@@ -30,6 +30,7 @@ type bequest struct {
 	Received []uint16        `json:"received,omitempty"` // of its PUBLISHes that wait for PUBREL
 	Flows    []*flow         `json:"flows,omitempty"`
 	Will     *bequeathedWill `json:"will,omitempty"`
+	Extra    extraRoom       `json:"extra,omitzero"` // what the merge may add to the target session's queue
 	// Subscribes has the CONNECT wait for the parcel with the subscriptions, too. That comes soon from a member
 	// that leaves, and behind the messages that must be first.
 	Subscribes bool `json:"subscribes,omitempty"`
@@ -39,6 +40,7 @@ type bequest struct {
 type bequests struct {
 	due  []*doubt      // the merges whose heirs are still to be told on this link
 	wake chan struct{} // holds one
+	idle bool          // sendBequests has sent all that it has taken from due
 
 	awaited map[string]chan struct{} // by ClientID; closed when the member's bequest has come
 	known   chan struct{}            // closed when all its stand-ins are known here; then nil
@@ -64,9 +66,13 @@ func (l *link) sendBequests() {
 	var due []*doubt
 	for known := false; ; {
 		m.mu.Lock()
-		due, l.bequests.due = append(due, l.bequests.due...), nil
+		due, l.bequests.due, l.bequests.idle = append(due, l.bequests.due...), nil, false
 		m.mu.Unlock()
 		due = slices.DeleteFunc(due, l.bequeath)
+		m.mu.Lock()
+		l.bequests.idle = len(due) == 0
+		m.mu.Unlock()
+		signal(l.wake) // for flagSettled
 		if !known && l.allRuled() {
 			known = true
 			l.say(topicBequest, false, nil)
@@ -89,7 +95,7 @@ func (l *link) sendBequests() {
 func (l *link) allRuled() bool {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	return len(l.doubts.untold)+len(l.doubts.told) == 0
+	return l.doubts.len() == 0
 }
 
 // bequeath reports false if it must be called again.
@@ -142,6 +148,11 @@ func (s *session) bequest(d *doubt, late bool) *bequest {
 	x.Will, x.Subscribes = s.bequeathWill(d), d.Leaves && s.subscriptions.len() > 0
 	own := s.openLedger(false)
 	x.address, x.HeardAt = d.Heir.addressFor(s.username), microsecondsOf(s.server.clock.wall(own.heardAt))
+	x.Extra = own.unnoted
+	x.Extra.add(int(s.window.used), s.inflightBytes)
+	if !d.Leaves { // else the target session is new, and has as much room as this one
+		x.Extra.add(s.queued(), s.queuedBytes())
+	}
 	for id := range own.had {
 		x.Had = binary.BigEndian.AppendUint64(x.Had, uint64(id))
 	}
@@ -155,6 +166,7 @@ func (l *link) bequestCame(b []byte, isPart bool) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		l.bequests.noteKnown()
+		m.wakeLinksLocked()
 		return
 	}
 	if json.Unmarshal(b, x) != nil || slices.Contains(x.Flows, nil) {
@@ -191,6 +203,10 @@ func (s *session) accept(x *bequest) {
 	isNew := x.Bequest != 0 && x.Bequest != own.Bequest
 	if isNew {
 		own.Bequest = x.Bequest
+		own.Extra.add(x.Extra.Messages, x.Extra.Bytes)
+		if had := len(own.had) + len(x.Had)/8; had > 0 && s.openQueueLocked() == nil { // some may be queued here already
+			own.Extra.add(min(had, s.queued()), s.queuedBytes())
+		}
 	}
 	s.storeInLedger(headNote, 0, asJSON(&own.ledgerHead))
 	s.noteHad(identitiesIn(x.Had)...)
@@ -209,7 +225,7 @@ func (s *session) accept(x *bequest) {
 		}
 	default:
 		own.heardAt = max(own.heardAt, heardAt)
-		s.dismiss()
+		s.supersede()
 		s.replaceFlows(x.Flows)
 		s.replaceReceived(x.Received)
 		s.takeWill(x.Will)

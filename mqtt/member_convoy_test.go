@@ -220,12 +220,21 @@ func TestConvoysOfQoS0AreDroppedForAMemberThatDoesNotRead(t *testing.T) {
 	})
 }
 
+// holdConvoyForStandIn holds a convoy from c to a, and then creates a provisional session there. In the other order the
+// message would have an ID, and be in no convoy.
+func (m *mesh) holdConvoyForStandIn() (pub *mqtttest.Client, release func()) {
+	m.t.Helper()
+	m.clean("a", "other").Subscribe("new", 0)
+	pub, release = m.sendAndHold("c", qos1(1, "new", "gathered"))
+	m.standIn().Close()
+	return pub, release
+}
+
 // The message was routed to the stand-in alone, which must not end before it has come.
 func TestMergeWaitsForAConvoyThatHasNotDeparted(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
-		m.standIn().Close()
-		_, release := m.sendAndHold("c", qos1(1, "new", "gathered"))
+		_, release := m.holdConvoyForStandIn()
 		m.wire("a", "b").mend()
 		advance(8 * time.Second)
 		release()
@@ -428,8 +437,7 @@ func TestMergeDoesNotWaitForAConvoyWhoseStoreHasPanicked(t *testing.T) {
 					m.start(name)
 				}
 				advance(time.Second)
-				m.standIn().Close()
-				pub, release := m.sendAndHold("c", qos1(1, "new", "gathered"))
+				pub, release := m.holdConvoyForStandIn()
 				m.wire("a", "c").cut()
 				synctest.Wait()
 				store.fault <- fault

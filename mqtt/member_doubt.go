@@ -3,7 +3,6 @@ package mqtt
 import (
 	"crypto/sha256"
 	"encoding/json"
-	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -16,7 +15,7 @@ import (
 const (
 	// doubtWindow is how many doubts may be without a ruling.
 	doubtWindow = 1024
-	// doubtsNotebook has the doubts about durable sessions, as JSON.
+	// doubtsNotebook has the doubts, as JSON.
 	doubtsNotebook = "members/doubts"
 )
 
@@ -56,6 +55,9 @@ type sessionFacts struct {
 	Unsubscribed unsubscribed    `json:"unsubscribed,omitempty"`
 	Leaves       bool            `json:"leaves,omitempty"`
 	Version      packets.Version `json:"version,omitempty"`
+	ConnectedAt  int64           `json:"connected_at,omitempty"` // the client's last CONNECT, in microseconds since 1970
+	DiscardedAt  int64           `json:"discarded_at,omitempty"` // see deeds
+	Ended        bool            `json:"ended,omitempty"`        // the session no longer exists
 }
 
 func (s *session) facts() *sessionFacts {
@@ -89,6 +91,8 @@ func (x *doubts) get(clientID string) *doubt {
 	return x.told[clientID]
 }
 
+func (x *doubts) len() int { return len(x.untold) + len(x.told) }
+
 func (x *doubts) tellAgain() {
 	for clientID := range x.told {
 		x.untold[clientID] = x.get(clientID)
@@ -97,12 +101,12 @@ func (x *doubts) tellAgain() {
 	clear(x.told)
 }
 
-// noteDoubts notes the doubts about the session that a client has just got, before that is stored. unasked
-// are the members that have not answered its claim. m may be nil.
-func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *storeChanges) {
+// noteDoubts notes the doubts about the session that a client has just got, before that is stored. m may be nil.
+func (m *Members) noteDoubts(c *Client, a *attachment, answers claimAnswers, changes *storeChanges) {
 	if m == nil {
 		return
 	}
+	unasked := answers.unanswered | answers.haveWills
 	var crowded []*peer
 	owner, doubted := a.session.owner(), false
 	m.mu.Lock()
@@ -117,19 +121,27 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 		case unasked&p.bit == 0 && (old == nil || a.present && old.Owner == owner):
 			continue
 		}
-		d := &doubt{Member: p.name, ClientID: c.clientID, deeds: deeds{Owner: owner, Clean: c.cleanStart}, stored: a.session.backlog != nil}
-		if !a.present {
-			d.Since = microsecondsOf(m.server.clock.lasting())
-		} else if old != nil {
+		d := &doubt{Member: p.name, ClientID: c.clientID, deeds: deeds{Owner: owner, Clean: c.cleanStart}, stored: m.server.options.Store != nil}
+		switch {
+		case !a.present:
+			d.Since, d.DiscardedAt = microsecondsOf(m.server.clock.lasting()), answers.discard.of(owner).DiscardedAt
+			if c.cleanStart {
+				d.DiscardedAt = microsecondsOf(c.connectedAt)
+			} else if old != nil {
+				d.DiscardedAt = max(d.DiscardedAt, old.of(owner).DiscardedAt)
+			}
+		case old != nil:
 			d.Since, d.deeds = old.Since, old.of(owner)
 		}
-		if doubted = true; !d.stored {
-			m.unstoreDoubt(old)
-		}
+		doubted = true
 		m.storeDoubt(d, changes)
 		if x.untold[c.clientID] = d; len(x.untold) > 2*x.pruned+doubtWindow {
 			x.pruned, crowded = len(x.untold), append(crowded, p)
 		}
+	}
+	if doubted {
+		m.updateIdentifyingLocked()
+		m.wakeLinksLocked()
 	}
 	m.mu.Unlock()
 	if doubted {
@@ -143,27 +155,23 @@ func (m *Members) noteDoubts(c *Client, a *attachment, unasked uint32, changes *
 	}
 }
 
-// pruneDoubts forgets those whose sessions have ended.
-func (p *peer) pruneDoubts() {
-	m, x := p.members, &p.doubts
+// forgetDoubts drops the conflict records and unfinished merges of a member that was removed. Their sessions stay here.
+func (p *peer) forgetDoubts() {
+	m := p.members
 	m.mu.Lock()
-	all := slices.Collect(maps.Values(x.untold))
-	m.mu.Unlock()
-	for _, d := range all {
-		if m.liveSession(d.ClientID) != nil {
-			continue
+	defer m.mu.Unlock()
+	for _, all := range []map[string]*doubt{m.merging, p.doubts.untold, p.doubts.told} {
+		for clientID, d := range all {
+			if d.Member == p.name {
+				delete(all, clientID)
+				m.unstoreDoubt(d)
+			}
 		}
-		m.mu.Lock()
-		if x.untold[d.ClientID] == d {
-			delete(x.untold, d.ClientID)
-			m.unstoreDoubt(d)
-			x.pruned--
-		}
-		m.mu.Unlock()
 	}
+	m.updateIdentifyingLocked()
 }
 
-// storeDoubt writes a doubt if it is about a stored session. Members.mu is held.
+// storeDoubt writes a doubt if there is a store. Members.mu is held.
 func (m *Members) storeDoubt(d *doubt, changes *storeChanges) {
 	if d.stored {
 		m.putNote(doubtsNotebook, d.Member+"/"+d.ClientID, asJSON(d), changes)
@@ -236,6 +244,8 @@ func (l *link) tellDoubts() {
 	for _, d := range next {
 		if sess := m.liveSession(d.ClientID); sess != nil {
 			l.sayDoubt(d, sess.factsFor(d))
+		} else if l.hasFlags && !d.Leaves { // an older release would take it for a session that exists
+			l.sayDoubt(d, &sessionFacts{ClientID: d.ClientID, Owner: d.Owner, Since: d.Since, DiscardedAt: d.DiscardedAt, Ended: true})
 		} else {
 			l.ruled(&sessionFacts{ClientID: d.ClientID}, false)
 		}
@@ -272,24 +282,36 @@ func (l *link) doubtCame(theirs *sessionFacts, clean bool) {
 	}
 }
 
-// judge decides between a session that the member has made and one here. That here is the older one and
-// stays if its client can resume it. If both were made in doubt, a durable one wins, or else the first name
-// in the alphabet.
+// judge applies a client's connection at the peer to its Will and its session here, and answers with a ruling.
 func (l *link) judge(theirs *sessionFacts, clean bool) {
 	m := l.members
 	sess := m.liveSession(theirs.ClientID)
-	if sess == nil {
-		l.say(topicRuling, false, asJSON(&sessionFacts{ClientID: theirs.ClientID}))
-		return
-	}
 	m.mu.Lock()
-	own := l.doubts.get(sess.clientID)
+	own := l.doubts.get(theirs.ClientID)
 	m.mu.Unlock()
-	ours := sess.facts()
-	open := m.isOpenTo(ours, theirs.Owner)
+	if own != nil && sess != nil {
+		l.sayDoubt(own, sess.factsFor(own)) // before the ruling ends the member's doubt, so that it judges by the same rule
+	}
+	switch canceled := l.cancelWills(theirs); {
+	case sess != nil && sess.isDiscardedBy(theirs, own != nil):
+		l.ruleWhenStored(theirs.ClientID, l.evict(sess))
+	case sess != nil && !theirs.Ended:
+		l.resolve(sess, own, theirs, clean)
+	case canceled:
+		l.ruleWhenStored(theirs.ClientID, func() {})
+	default:
+		l.say(topicRuling, false, asJSON(&sessionFacts{ClientID: theirs.ClientID}))
+	}
+}
+
+// resolve decides between a session that the member has made and one here. That here is the older one and
+// stays if its client can resume it. If both were made in doubt, a durable one wins, or else the first name
+// in the alphabet.
+func (l *link) resolve(sess *session, own *doubt, theirs *sessionFacts, clean bool) {
+	m, ours := l.members, sess.facts()
+	open := m.isOpenTo(ours.Owner, theirs.Owner)
 	stays := !clean && ours.Expiry > 0 || !open
 	if own != nil {
-		l.sayDoubt(own, sess.factsFor(own)) // before the ruling ends the member's doubt, so that it judges by the same rule
 		if stays = m.name < l.name; (ours.Expiry > 0) != (theirs.Expiry > 0) {
 			stays = ours.Expiry > 0
 		}
@@ -299,16 +321,32 @@ func (l *link) judge(theirs *sessionFacts, clean bool) {
 		sess.keepLedger(true) // while it knows when the client has left
 		sess.renew(theirs)
 		l.inherit(sess, theirs)
-		ours.Filters = sess.queueingFiltersSince(m.server.clock.atMicroseconds(theirs.Since))
+		if !sess.hasOverflowed() { // else it has not got all that its filters match, so the merge moves everything
+			ours.Filters = sess.queueingFiltersSince(m.server.clock.atMicroseconds(theirs.Since))
+		}
 	case !stays && own == nil: // else the ruling on the doubt here follows
 		l.yield(sess)
 	}
 	l.say(topicRuling, stays, asJSON(ours))
 }
 
-// isOpenTo reports whether a user may have a session.
-func (m *Members) isOpenTo(sess *sessionFacts, user string) bool {
-	return sess.Owner == "" || sess.Owner == user || m.server.options.SessionsOpenToAnyUser
+// ruleWhenStored makes a change, and rules that there is no conflicting session once the store has it. The peer drops its
+// record then, so a crash must not bring back a discarded session or a canceled Will.
+func (l *link) ruleWhenStored(clientID string, change func()) {
+	s := l.members.server
+	s.spawn(func() {
+		s.guard(change)
+		if s.options.Store != nil {
+			_ = s.await(new(storeChanges), DurabilityFsync) // the store's repair repeats removals that have failed
+		}
+		l.say(topicRuling, false, asJSON(&sessionFacts{ClientID: clientID}))
+		l.client.flush()
+	})
+}
+
+// isOpenTo reports whether a user may have a session that has the given owner.
+func (m *Members) isOpenTo(owner, user string) bool {
+	return owner == "" || owner == user || m.server.options.SessionsOpenToAnyUser
 }
 
 // giveTo makes a user the owner of a session that has none, as the user's CONNECT would: a client that is
@@ -350,6 +388,7 @@ func (s *session) renew(by *sessionFacts) {
 	}
 	s.mu.Lock()
 	defer s.unlock()
+	s.connectedAt = max(s.connectedAt, by.ConnectedAt)
 	if c := s.client; c != nil && c.username == "" && by.Owner != "" { // it is being disconnected
 		s.expiry.Store(max(s.expiry.Load(), by.Expiry))
 	}
@@ -371,7 +410,8 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	m, x := l.members, &l.doubts
 	sess := m.liveSession(theirs.ClientID)
 	stays = stays && sess != nil
-	merges := stays && sess.durable() && theirs.Expiry > 0 && m.isOpenTo(theirs, sess.owner())
+	resumable := stays && theirs.Expiry > 0 && m.isOpenTo(theirs.Owner, sess.owner())
+	merges := resumable && sess.durable()
 	m.mu.Lock()
 	d := x.told[theirs.ClientID]
 	delete(x.told, theirs.ClientID)
@@ -391,10 +431,13 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	switch {
 	case !stays:
 	case !merges:
+		if resumable {
+			l.forwardWill(sess, theirs)
+		}
 		l.yield(sess)
 	default:
 		if c := sess.current(); c != nil {
-			m.server.spawn(func() { c.stop(errSessionElsewhere) })
+			m.server.spawn(func() { c.stop(errMerging) })
 		}
 	}
 }
@@ -407,12 +450,18 @@ func (x *sessionFacts) has(filter string) bool {
 // errSessionElsewhere ends a connection, whose client connects again and is handed on.
 var errSessionElsewhere = protocolErrorf(packets.ErrSessionTakenOver, "another member has a session with this client identifier")
 
+// errMerging ends a connection whose session is merged into another member's. Its Will Message waits for the client's return.
+var errMerging = protocolErrorf(packets.ErrSessionTakenOver, "the session moves to another member: connect again")
+
 // yield ends a session in favor of the member's.
-func (l *link) yield(sess *session) {
+func (l *link) yield(sess *session) { l.members.server.spawn(l.evict(sess)) }
+
+// evict makes a session unavailable to clients, and returns the function that ends it. That runs hooks, which may block.
+func (l *link) evict(sess *session) (end func()) {
 	s := l.members.server
 	if s.limited.allows() {
 		s.log.Info("session ended: another member has one with this client identifier", "client_id", sess.clientID, "member", l.name)
 	}
 	s.registry.remove(sess)
-	s.spawn(func() { s.deleteSession(sess, errSessionElsewhere) }) // hooks may block
+	return func() { s.deleteSession(sess, errSessionElsewhere) }
 }

@@ -142,6 +142,9 @@ func (l *link) renewLease() error {
 	}
 	next := shift(&l.pings)
 	l.roundTrip = time.Duration(now - next.from)
+	if l.isSettledLocked() {
+		l.reportedUntil = next.from + 1
+	}
 	m.mu.Unlock()
 	old := l.lease.Load()
 	if next.from = now; old.holds(now, wallNow()) {

@@ -17,27 +17,33 @@ import (
 const (
 	linkVersionKey = "linnet-members"
 	linkVersion    = "1"
-	linkToKey      = "linnet-to"   // the name of the member that was dialed
-	linkSeenKey    = "linnet-seen" // in the CONNACK too, see greeting
+	linkToKey      = "linnet-to"    // the name of the member that was dialed
+	linkSeenKey    = "linnet-seen"  // in the CONNACK too, see greeting
+	linkFlagsKey   = "linnet-flags" // likewise
 )
 
 // greeting is what each side says in its CONNECT or CONNACK.
 type greeting struct {
 	fresh bool   // see session.isFresh
 	seen  uint64 // the place of the last preview that it has got
+	flags bool   // it sends and understands linkFlags; release 0.3.0 does not
 }
 
 func (g greeting) properties() []packets.UserProperty {
-	if g.seen == 0 {
-		return nil
+	all := []packets.UserProperty{{Key: linkFlagsKey, Value: "1"}}
+	if g.seen != 0 {
+		all = append(all, packets.UserProperty{Key: linkSeenKey, Value: strconv.FormatUint(g.seen, 10)})
 	}
-	return []packets.UserProperty{{Key: linkSeenKey, Value: strconv.FormatUint(g.seen, 10)}}
+	return all
 }
 
 func greetingOf(fresh bool, properties []packets.UserProperty) greeting {
 	g := greeting{fresh: fresh}
 	for _, p := range properties {
-		if p.Key == linkSeenKey {
+		switch p.Key {
+		case linkFlagsKey:
+			g.flags = true
+		case linkSeenKey:
 			g.seen, _ = strconv.ParseUint(p.Value, 10, 48) // without it some messages come twice
 		}
 	}
@@ -177,7 +183,7 @@ func (p *peer) serve(conn net.Conn, dialed bool, greet func(greeting) (greeting,
 	if err := p.takeTurn(errors.New("a new link replaces it")); err != nil {
 		return err
 	}
-	ours := greeting{p.session.isFresh(), p.seen.Load()}
+	ours := greeting{fresh: p.session.isFresh(), seen: p.seen.Load()}
 	theirs, err := greet(ours)
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
@@ -193,13 +199,17 @@ func (p *peer) serve(conn net.Conn, dialed bool, greet func(greeting) (greeting,
 		<-p.turn
 		return err
 	}
-	ended := make(chan error, 1)
-	if !s.spawn(func() { ended <- l.serve(dialed, ours, theirs) }) {
+	ended := make(chan struct{})
+	if !s.spawn(func() {
+		defer close(ended)
+		l.serve(dialed, ours, theirs)
+	}) {
 		s.untrack(l.client)
 		<-p.turn
 		return ErrServerClosed
 	}
-	return <-ended
+	<-ended
+	return l.client.endingReason()
 }
 
 // takeTurn ends the link that there is, and waits until it is over.

@@ -23,6 +23,9 @@ type deeds struct {
 	Owner        string       `json:"owner,omitempty"` // of the stand-in at that time
 	Clean        bool         `json:"clean,omitempty"` // Clean Start
 	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
+	// DiscardedAt is when the client last discarded a session, in microseconds since 1970. Unlike Clean, it also
+	// applies after the provisional session has ended or been replaced.
+	DiscardedAt int64 `json:"discarded_at,omitempty"`
 }
 
 // of returns the deeds that count while a user owns the stand-in. Those from before it had an owner do not:
@@ -88,8 +91,9 @@ func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *s
 func (s *session) factsFor(d *doubt) *sessionFacts {
 	facts := s.facts()
 	facts.Since, facts.Leaves, facts.Unsubscribed = d.Since, d.Leaves, maps.Clone(d.of(facts.Owner).Unsubscribed)
+	facts.DiscardedAt = d.of(facts.Owner).DiscardedAt
 	s.mu.Lock()
-	facts.Version = s.version
+	facts.Version, facts.ConnectedAt = s.version, s.connectedAt
 	s.mu.Unlock()
 	maps.DeleteFunc(facts.Unsubscribed, func(filter string, _ int64) bool { return s.subscriptionTo(filter) != nil })
 	return facts
@@ -119,6 +123,14 @@ func (l *link) inherit(sess *session, from *sessionFacts) {
 	if sess.durable() {
 		l.bequests.expect(sess.clientID)
 	}
+}
+
+// hasOverflowed reports whether the session's queue is full, or was and has not drained since.
+func (s *session) hasOverflowed() bool {
+	full := s.full(1, false)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return full || s.warnedFull
 }
 
 // parcelCame notes that the member is still merging, and returns what the client has unsubscribed from meanwhile.

@@ -169,10 +169,10 @@ func TestDelayedWillMovesWithItsSession(t *testing.T) {
 				m := newMesh(t, "a", "b")
 				watcher, pk := m.clean("a", "watcher"), durable("x")
 				watcher.Subscribe("will", 1)
-				pk.WillFlag, pk.Will = true, packets.Will{Topic: "will", Payload: []byte("gone"), Properties: packets.Properties{WillDelayInterval: 30}}
+				pk.WillFlag, pk.Will = true, packets.Will{Topic: "will", Payload: []byte("gone"), Properties: packets.Properties{WillDelayInterval: 90}}
 				mqtttest.Dial(t, m.at("b"), pk)
 				m.leave("b")
-				advance(25 * time.Second)
+				advance(85 * time.Second)
 				m.remove("b")
 				expectAcross(t, watcher)
 				if returns {

@@ -3,17 +3,19 @@ package mqtt
 import (
 	"encoding/binary"
 	"encoding/json"
+	"math"
 	"math/rand/v2"
 
 	"github.com/linnetmq/linnet/packets"
 )
 
 // While a client may have two sessions, both may get the same message, and a merge may move one twice. So each of
-// them keeps a ledger of the messages of QoS 2 that the client has, and sends none of those again.
+// them keeps a ledger of the messages of QoS 1 and 2 that the client has acknowledged, and neither queues nor sends those again.
 
 const (
-	// maximumInLedgers bounds the identities in all ledgers of a member.
-	maximumInLedgers = 4_000_000
+	// maximumInLedgers bounds the identities in all ledgers of a member. QoS 1 messages are added only up to half of
+	// it, so that they leave room for QoS 2.
+	maximumInLedgers = 8_000_000
 	// ledgersNotebook has the ledgers of stored sessions. A key is the session's number, a kind, and what tells
 	// notes of that kind apart.
 	ledgersNotebook = "members/ledgers"
@@ -26,10 +28,11 @@ const (
 	flowNote        // a flow as JSON; the key ends with its turn
 )
 
-// identity is the same for all copies of a message of QoS 2, at all members. It is 0 for other messages.
+// identity is the same for all copies of a message, at all members. It is 0 for a message without an ID: those of
+// QoS 0, and those of QoS 1 that were published while there was no session conflict.
 type identity uint64
 
-// identify gives a message of QoS 2 its stamp for queues; a random one for 0.
+// identify gives a message its stamp for queues; a random one for 0.
 func (pub *publication) identify(st stamp) {
 	if retained := pub.asMessage(); retained.stamp() != 0 {
 		queued := *retained
@@ -55,7 +58,7 @@ func queuedStamp(member string, retained stamp) stamp {
 func (d *delivery) stamp() stamp {
 	st := d.msg.stamp()
 	switch {
-	case d.qos < 2 || d.fromRetained || st == 0:
+	case d.qos == 0 || d.fromRetained || st == 0:
 		return 0
 	case d.group != nil:
 		return st ^ stamp(d.group.id)
@@ -75,11 +78,12 @@ func (d *delivery) identity() identity {
 // ledger is guarded by session.mu.
 type ledger struct {
 	ledgerHead
-	had     map[identity]struct{} // PUBREC has come for them
+	had     map[identity]struct{} // PUBACK or PUBREC has come for them
 	sending map[identity]uint16   // the packet identifiers of those that wait for it
 	flows   []*flow               // that the client has not finished at the stand-in, in order
 	heardAt instant               // the client's last packet on an earlier connection
 	stored  bool                  // the head is
+	unnoted extraRoom             // acknowledged messages that are not in had, and may come again
 
 	// Of an heir; see tendLedger.
 	echoes uint64 // Members.echoes when it last heard of a stand-in
@@ -92,6 +96,27 @@ type ledgerHead struct {
 	Owner    string `json:"owner,omitempty"`
 	Heir     bool   `json:"heir,omitempty"`
 	Bequest  uint64 `json:"bequest,omitempty"` // the number of the last one
+
+	Extra extraRoom `json:"extra,omitzero"`
+}
+
+// extraRoom is how far the queue of a merge's target may exceed its limits while it has a ledger: by what the provisional
+// session held, and by the duplicates that it may have queued. So neither displaces a message that the client has not had.
+type extraRoom struct {
+	Messages int   `json:"messages,omitempty"`
+	Bytes    int64 `json:"bytes,omitempty"`
+}
+
+func (x *extraRoom) add(messages int, bytes int64) {
+	x.Messages += min(max(0, messages), math.MaxInt-x.Messages)
+	x.Bytes += min(max(0, bytes), math.MaxInt64-x.Bytes)
+}
+
+func (x *extraRoom) raise(limits queueLimits) queueLimits {
+	sum := *x
+	sum.add(limits.messages, limits.bytes)
+	limits.messages, limits.bytes = sum.Messages, sum.Bytes
+	return limits
 }
 
 // keepLedger has the session keep one, if it is durable.
@@ -137,7 +162,7 @@ func (s *session) emptyLedger() {
 	x.had, x.flows, x.stored = nil, nil, false
 }
 
-// deleteLedger spares the store a range if there is only the head, as for all clients without QoS 2.
+// deleteLedger spares the store a range if there is only the head, as for all clients that acknowledged nothing.
 func deleteLedger(tx NoteTx, session uint64, hasMore bool) {
 	if hasMore {
 		tx.DeleteNotes(ledgersNotebook, ledgerKey(session, headNote, 0), ledgerKey(session+1, headNote, 0))
@@ -168,7 +193,7 @@ func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
 			return false
 		}
 	}
-	if dup { // the client may hold its packet identifier, until a PUBREL comes
+	if dup && d.qos == 2 { // the client may hold its packet identifier, until a PUBREL comes
 		s.advanceLocked(c, packets.TypePubrec, d.packetID, packets.CodeSuccess)
 		return true
 	}
@@ -177,7 +202,28 @@ func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
 	return true
 }
 
-// noteHad notes messages that the client has, in the transaction of their PUBREC. s.mu is held.
+// skipsAcked completes a new delivery without queuing it if the client has acknowledged its message, and reports whether
+// it did. s.mu is held.
+func (s *session) skipsAcked(d *delivery) bool {
+	if _, had := s.ledger.had[d.identity()]; !had || d.group != nil { // a shared subscription's may be moving between queues
+		return false
+	}
+	s.tally.completed++
+	return true
+}
+
+// noteAcked notes the PUBACK or PUBREC for a delivery. s.mu is held.
+func (s *session) noteAcked(d *delivery) {
+	x, id := s.ledger, d.identity()
+	if delete(x.sending, id); id != 0 && (d.qos == 2 || s.ledgerHasRoom(maximumInLedgers/2)) {
+		s.noteHad(id)
+	}
+	if _, had := x.had[id]; !had && !d.fromRetained {
+		x.unnoted.add(1, d.msg.size())
+	}
+}
+
+// noteHad notes messages that the client has, in the transaction of their acknowledgement. s.mu is held.
 func (s *session) noteHad(all ...identity) {
 	var added []byte
 	for _, id := range all {
@@ -193,14 +239,7 @@ func (s *session) noteHad(all ...identity) {
 // enterHad reports whether an identity is new, and there is room for it. s.mu is held.
 func (s *session) enterHad(id identity) bool {
 	x, server := s.ledger, s.server
-	if _, known := x.had[id]; known || id == 0 {
-		return false
-	}
-	if server.members.inLedgers.Load() >= maximumInLedgers || server.memoryTight.Load() {
-		if server.limited.allows() {
-			server.log.Warn("no room to note more messages of QoS 2 while a member is away: clients that it has a session for may get them twice",
-				"client_id", s.clientID, "noted", server.members.inLedgers.Load())
-		}
+	if _, known := x.had[id]; known || id == 0 || !s.ledgerHasRoom(maximumInLedgers) {
 		return false
 	}
 	if x.had == nil {
@@ -209,6 +248,20 @@ func (s *session) enterHad(id identity) bool {
 	x.had[id] = struct{}{}
 	server.members.inLedgers.Add(1)
 	return true
+}
+
+// ledgerHasRoom reports whether all ledgers together are below a limit, and logs it if they are not.
+func (s *session) ledgerHasRoom(limit int64) bool {
+	server := s.server
+	noted := server.members.inLedgers.Load()
+	if noted < limit && !server.memoryTight.Load() {
+		return true
+	}
+	if server.limited.allows() {
+		server.log.Warn("no room to record more acknowledged messages while a member is unreachable: clients with a session there may get them twice",
+			"client_id", s.clientID, "noted", noted)
+	}
+	return false
 }
 
 func ledgerKey(session uint64, kind byte, number uint64) string {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,8 @@ type link struct {
 	wake   chan struct{} // holds one: there may be something to tell
 	over   chan struct{} // closed when the reader has ended
 
+	hasFlags bool // see greeting.flags; set before the link is up
+
 	stalled  atomic.Bool
 	digests  chan digestRequest // holds one
 	merges   chan struct{}      // holds one: there may be sessions to merge
@@ -49,6 +52,8 @@ type link struct {
 	pings     []lease // what the PINGREQs without an answer will give, the oldest first
 	roundTrip time.Duration
 	asks      []*claim // without an answer, the oldest first
+	sentFlags linkFlags
+	peerFlags linkFlags
 }
 
 func (p *peer) newLink(conn net.Conn) (*link, error) {
@@ -109,9 +114,20 @@ func (set *hookSet) ofLinks() *hookSet {
 	return &hookSet{generation: set.generation, onSelectSubscribers: set.onSelectSubscribers, onRetainMessage: set.onRetainMessage}
 }
 
-// serve reads the link until it ends, and returns why. It gives up the member's turn.
-func (l *link) serve(dialed bool, ours, theirs greeting) error {
+var errLinkPanic = errors.New("a hook, the logger or the store panicked")
+
+// serve reads the link until it ends. It gives up the member's turn, even after a panic.
+func (l *link) serve(dialed bool, ours, theirs greeting) {
 	c, s := l.client, l.members.server
+	defer func() {
+		<-l.turn
+		c.closeAndDrain(lingerTime)
+		_ = c.conn.Close() // whatever was to be said has been said
+		s.untrack(c)
+	}()
+	defer l.down()
+	defer c.setEnding(errLinkPanic) // only the first reason counts
+	l.hasFlags = theirs.flags
 	in := s.newInbound(c)
 	in.link, in.handle, in.maximum = l, l.handle, maxPacketSize
 	if theirs.fresh {
@@ -122,6 +138,7 @@ func (l *link) serve(dialed bool, ours, theirs greeting) error {
 	if l.previewed = 0; !ours.fresh && l.session.backlog != nil {
 		l.previewed = theirs.seen
 	}
+	l.paused = l.hasFlags && (l.session.hasQueued() || l.session.window.used > 0)
 	l.session.mu.Unlock()
 	l.session.attach(c, expiryNever)
 	l.up()
@@ -137,12 +154,6 @@ func (l *link) serve(dialed bool, ours, theirs greeting) error {
 	in.flush()
 	buffer.GiveBack(in.buf)
 	in.done()
-	l.down()
-	<-l.turn
-	c.closeAndDrain(lingerTime)
-	_ = c.conn.Close() // whatever was to be said has been said
-	s.untrack(c)
-	return c.endingReason()
 }
 
 func (l *link) up() {
@@ -150,6 +161,9 @@ func (l *link) up() {
 	m.mu.Lock()
 	m.links++
 	l.number = m.links
+	if !slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.link != nil }) {
+		m.rejoinedAt = m.server.clock.now()
+	}
 	l.link, l.since, l.err = l, m.server.clock.now(), nil
 	l.tellAll()
 	wanted := l.wanted
@@ -178,6 +192,7 @@ func (l *link) down() {
 	l.link, l.since, l.err = nil, m.server.clock.now(), reason
 	l.abandonAsks()
 	l.bequests.giveUp()
+	m.updateIdentifyingLocked()
 	m.mu.Unlock()
 	m.compareWithAll(l.peer) // it may have given retained messages to some members only
 	m.changed()
@@ -274,9 +289,11 @@ func (l *link) control(pk *packets.Publish) error {
 	yes, rest := pk.Payload[0] == 1, pk.Payload[1:]
 	switch pk.Topic {
 	case topicAsk:
-		l.say(topicAnswer, l.hasSession(string(rest)), nil)
+		l.answer(string(rest))
 	case topicAnswer:
-		return l.answered(yes)
+		return l.answered(yes, rest)
+	case topicFlags:
+		l.handleFlags(rest)
 	case topicDoubt:
 		factsCame(rest, yes, l.doubtCame)
 	case topicRuling:
@@ -317,8 +334,9 @@ func (l *link) talk() {
 	defer stop()
 	l.ping()
 	for {
-		l.tell(all)
 		l.tellDoubts()
+		l.sendFlags()
+		l.tell(all) // last, so that a PINGRESP follows all that was known when its PINGREQ came
 		l.client.flush()
 		select {
 		case <-l.over:
@@ -344,6 +362,9 @@ func (l *link) watch() {
 		s.storeTotals() // only a write shows that there is space again
 	default:
 		c.kill(errors.New("the store works again: a new link brings what could not be stored"))
+	}
+	if now-l.began >= instant(mergePatience) {
+		l.resumeBacklog()
 	}
 	l.watchAnswers(now)
 	l.forgetHeirs(now)

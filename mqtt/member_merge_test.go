@@ -251,13 +251,10 @@ func leave(c *mqtttest.Client, filter string) *mqtttest.Client {
 }
 
 func TestMergeMovesWhatTheHeirHasSubscribedToLater(t *testing.T) {
-	for name, tc := range map[string]struct {
-		meanwhile func(*mesh)
-		copies    int // of what the older filter matches, at QoS 1
-	}{
-		"nothing happens":       {func(*mesh) {}, 1},
-		"the stand-in restarts": {func(m *mesh) { m.crash("a") }, 1},
-		"the member restarts":   {func(m *mesh) { m.crash("b") }, 2}, // and cannot tell which filter is the older one
+	for name, meanwhile := range map[string]func(*mesh){
+		"nothing happens":       func(*mesh) {},
+		"the stand-in restarts": func(m *mesh) { m.crash("a") },
+		"the member restarts":   func(m *mesh) { m.crash("b") }, // and cannot tell which filter is the older one
 	} {
 		t.Run(name, func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
@@ -270,11 +267,11 @@ func TestMergeMovesWhatTheHeirHasSubscribedToLater(t *testing.T) {
 				advance(time.Second)
 				offline(t, m.at("b"), durable("x"), "late", 2)
 				advance(time.Second)
-				tc.meanwhile(m)
+				meanwhile(m)
 				m.wire("a", "b").mend()
 				advance(3 * time.Second)
 				m.expectSessionAt("x", "b")
-				expectByTopic(t, m.durable("b", "x"), map[string][]string{"late": {"waits at b"}, "old": slices.Repeat([]string{"at a"}, tc.copies)})
+				expectByTopic(t, m.durable("b", "x"), map[string][]string{"late": {"waits at b"}, "old": {"at a"}})
 			})
 		})
 	}

@@ -56,6 +56,9 @@ func (n note) isValid() bool {
 	return len(n) == 0 || len(n)%2 == 1 && (len(n) >= 5 || len(n) == 3 && !n.has(notePreview))
 }
 
+// isPlain reports whether the note is empty or has only the message's ID.
+func (n note) isPlain() bool { return len(n) == 0 || n[0] == noteBegins }
+
 // qos is that of a copy or a preview.
 func (n note) qos() byte { return min(2, byte(n[0]>>noteQoSShift&3)) }
 
@@ -73,7 +76,7 @@ func (n note) flagged(flags uint32) note {
 
 func (n note) value() uint64 { return n.numberAt(1) }
 
-// queuedStamp is that of a message of QoS 2 from a member, 0 if the note has none.
+// queuedStamp is that of a message of QoS 1 or 2 from a member, 0 if the note has none.
 func (n note) queuedStamp(member string) stamp {
 	switch {
 	case len(n) == 0 || n.has(noteOnly):

@@ -134,7 +134,7 @@ func (l *link) unpack(in *inbound, pub *publication) {
 		pub.countDropped(DropNotAuthorized, sess)
 	default:
 		pub.topic, pub.originID, pub.payload, pub.properties, pub.qos, pub.retain = x.Topic, x.Origin, payload, x.Properties, min(2, x.QoS), x.Retain
-		if pub.qos == 2 {
+		if pub.qos == 2 || pub.qos == 1 && x.Stamp != 0 {
 			pub.identify(x.Stamp)
 		}
 		pub.route(&route{topic: x.Topic, receivers: []receiver{{session: sess, qos: 2, retainAsPublished: true, subscriptionIDs: x.IDs}}})

@@ -312,7 +312,7 @@ func (l *link) watchAnswers(now instant) {
 		s.storeRiders()
 		x.slow = true
 	}
-	if x.answered || s.window.used == 0 {
+	if x.answered || s.window.used == 0 || l.paused {
 		x.answered, x.keptUpAt = false, now
 	}
 	l.endPreviews()

@@ -19,7 +19,7 @@ func (pub *publication) forward(local *route) (receivers int) {
 	var plain, except note
 	if pub.retained != 0 {
 		plain = newNote(noteRetain, uint64(pub.retained))
-	} else if pub.qos == 2 {
+	} else if pub.message != nil && pub.message.stamp() != 0 {
 		plain = newNote(0, uint64(pub.message.stamp()))
 	}
 	plain = plain.timed(pub.mark)
@@ -53,9 +53,9 @@ func (pub *publication) forward(local *route) (receivers int) {
 	return receivers
 }
 
-// takeStamps prepares a publication of this member that may be retained, or has QoS 2, for forward.
+// takeStamps prepares a publication of this member that may be retained, or needs an ID, for forward.
 func (pub *publication) takeStamps() {
-	if pub.retained = pub.asMessage().stamp(); pub.qos == 2 {
+	if pub.retained = pub.asMessage().stamp(); pub.qos > 0 {
 		pub.identify(queuedStamp(pub.router.server.members.name, pub.retained))
 	}
 }
@@ -120,7 +120,7 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame []byte) error {
 	pk.Topic = rt.topic
 	n := note(pk.Properties.SubscriptionIDs)
-	shares := pk.QoS == 1 && len(n) == 0 && !isOwnTopic(pk.Topic)
+	shares := pk.QoS == 1 && n.isPlain() && !isOwnTopic(pk.Topic)
 	if !shares {
 		l.intake.commit(in)
 	}
@@ -226,8 +226,9 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 	} else if in.server.histories.active != nil && !n.has(notePreview) {
 		to = in.keepInHistory(pub, found, to, l.provenanceOf(n))
 	}
-	if in.noted = 0; pub.qos == 2 {
-		pub.identify(n.queuedStamp(l.name))
+	in.noted = 0
+	if st := n.queuedStamp(l.name); pub.qos == 2 || pub.qos == 1 && st != 0 {
+		pub.identify(st)
 	}
 	if watched == nil {
 		pub.route(to)

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"bytes"
+	"encoding/json"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
@@ -17,13 +18,26 @@ const askTime = 2 * time.Second
 
 // claim is the question of the CONNECTs with one ClientID. It is guarded by Members.mu until it is decided.
 type claim struct {
-	clientID   string
-	users      int
-	done       chan struct{} // closed when it is decided
-	decided    bool
-	waiting    uint32 // the members that are to answer
-	unanswered uint32 // those that have not
-	owner      *peer  // the member that has the session, nil if none does
+	clientID string
+	users    int
+	done     chan struct{} // closed when it is decided
+	decided  bool
+	waiting  uint32 // the members that are to answer
+	owner    *peer  // the member that has the session, nil if none does
+	claimAnswers
+}
+
+// claimAnswers is what the other members have answered about a ClientID for which they have no session.
+type claimAnswers struct {
+	unanswered uint32 // the members that have not answered
+	haveWills  uint32 // those with a pending Will, which must be told if the client is accepted
+	discard    deeds  // the latest discard that one of them knows of
+}
+
+// answerDetails follows a negative answer as JSON, unless it is empty.
+type answerDetails struct {
+	HasWill bool `json:"has_will,omitempty"`
+	deeds
 }
 
 // decide ends the wait. Members.mu is held.
@@ -50,7 +64,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	if m == nil {
 		return nil, nil
 	}
-	in.unasked = 0
+	in.claimed = claimAnswers{}
 	select {
 	case <-m.ready:
 	default:
@@ -81,7 +95,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 		x.decide(nil)
 		m.mu.Unlock()
 	}
-	in.unasked = x.unanswered
+	in.claimed = x.claimAnswers
 	if x.owner != nil {
 		return x, &elsewhere{x.owner.name, bytes.Clone(in.buf)}
 	}
@@ -156,7 +170,25 @@ func (in *inbound) releaseClaim(x *claim) {
 	}
 }
 
-// hasSession answers the member's question. Claims are looked at first: they outlast the making of
+// answer answers the member's question.
+func (l *link) answer(clientID string) {
+	if l.hasSession(clientID) {
+		l.say(topicAnswer, true, nil)
+		return
+	}
+	m := l.members
+	x := answerDetails{HasWill: m.server.expectReturn(clientID)}
+	m.mu.Lock()
+	x.deeds = m.lastDiscardLocked(clientID)
+	m.mu.Unlock()
+	var details []byte
+	if x.HasWill || x.DiscardedAt != 0 {
+		details = asJSON(x)
+	}
+	l.say(topicAnswer, false, details)
+}
+
+// hasSession reports whether this member has or is creating the session of a ClientID. Claims are looked at first: they outlast the making of
 // their session.
 func (l *link) hasSession(clientID string) bool {
 	m := l.members
@@ -172,7 +204,11 @@ func (l *link) hasSession(clientID string) bool {
 }
 
 // answered handles the answer to the oldest question.
-func (l *link) answered(has bool) error {
+func (l *link) answered(has bool, b []byte) error {
+	var details answerDetails
+	if len(b) > 0 && json.Unmarshal(b, &details) != nil {
+		return errUnexpected("answer")
+	}
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
 	if len(l.asks) == 0 {
@@ -184,6 +220,12 @@ func (l *link) answered(has bool) error {
 		return nil
 	}
 	x.unanswered &^= l.bit
+	if details.HasWill {
+		x.haveWills |= l.bit
+	}
+	if details.DiscardedAt > x.discard.DiscardedAt {
+		x.discard = details.deeds
+	}
 	if x.waiting &^= l.bit; x.waiting == 0 {
 		x.decide(nil)
 	}

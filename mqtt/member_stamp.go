@@ -11,7 +11,7 @@ import (
 
 // stamp orders the retained messages of a topic among members: the highest stays. It is the time since 1970
 // in stampUnits, and higher than that of the message it replaces. It has 48 bits; 0 is a message from
-// before there were members. In queues a message of QoS 2 has one that tells it from others, see identify.
+// before there were members. In queues it is the ID that tells a message from others, see identify.
 type stamp uint64
 
 const stampUnit = 16 * time.Microsecond

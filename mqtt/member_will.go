@@ -1,6 +1,10 @@
 package mqtt
 
-import "github.com/linnetmq/linnet/packets"
+import (
+	"math/rand/v2"
+
+	"github.com/linnetmq/linnet/packets"
+)
 
 // bequeathedWill is the delayed Will Message of a stand-in. The heir has it from then on, since the client's return
 // there cancels it.
@@ -9,6 +13,8 @@ type bequeathedWill struct {
 	Listener string `json:"listener,omitempty"`
 	Remote   string `json:"remote,omitempty"`
 	Due      int64  `json:"due"` // in microseconds since 1970
+	// Interrupted means that the server ended the connection, so a Clean Start cancels the Will too.
+	Interrupted bool `json:"interrupted,omitempty"`
 }
 
 // bequeathWill moves it from the session to its doubt, which keeps it for the next link; nil if there is none. s.mu is held.
@@ -26,31 +32,66 @@ func (s *session) bequeathWill(d *doubt) *bequeathedWill {
 
 // giveUpWill takes it from the session; nil if that has none to give. s.mu is held.
 func (s *session) giveUpWill() *bequeathedWill {
-	w := s.will
-	if w == nil || w.client.storableWill(w.will) == nil {
+	if s.will == nil {
+		return nil
+	}
+	x := s.will.giveUp()
+	if x != nil {
+		s.will = nil
+		s.scheduleLocked()
+	}
+	return x
+}
+
+// giveUp takes the Will Message from its client; nil if it may not or cannot be published any more.
+func (w *delayedWill) giveUp() *bequeathedWill {
+	c := w.client
+	if c.storableWill(w.will) == nil {
 		return nil
 	}
 	b, err := (&packets.Connect{Version: packets.V5, WillFlag: true, Will: *w.will}).Append(nil, packets.V5)
-	if err != nil || !w.client.will.CompareAndSwap(w.will, nil) {
+	if err != nil || !c.will.CompareAndSwap(w.will, nil) {
 		return nil
 	}
-	s.will = nil
-	s.scheduleLocked()
 	_, head, _, _ := packets.ScanHeader(b) // it was encoded here
-	return &bequeathedWill{b[head:], w.client.listener, w.client.Remote().String(), microsecondsOf(s.server.clock.wall(w.due))}
+	return &bequeathedWill{b[head:], c.listener, c.Remote().String(), microsecondsOf(c.server.clock.wall(w.due)), c.mayReturn()}
 }
 
-// takeWill gives one to a session without a client, in place of its own; x may be nil. s.mu is held.
+// forwardWill gives the Will Message of a connected client to the durable session that it will resume at the peer. It is for
+// a provisional session that is not durable, and therefore not merged.
+func (l *link) forwardWill(sess *session, to *sessionFacts) {
+	s, c := l.members.server, sess.current()
+	if c == nil {
+		return
+	}
+	will := c.will.Load()
+	if will == nil {
+		return
+	}
+	x := (&delayedWill{client: c, will: will, due: s.clock.after(s.willDelay(will, true))}).giveUp()
+	if x == nil {
+		return
+	}
+	x.Interrupted = true
+	heardAt := microsecondsOf(s.clock.wall(instant(c.lastReceived.Load())))
+	l.say(topicBequest, true, asJSON(&bequest{address: to.addressFor(c.username), Bequest: rand.Uint64() | 1, HeardAt: heardAt, Will: x}))
+}
+
+// takeWill gives one to a session whose client is gone or being disconnected, in place of its own; x may be nil. s.mu is held.
 func (s *session) takeWill(x *bequeathedWill) {
 	pk := new(packets.Connect)
-	if x == nil || s.client != nil || pk.Decode(0, x.Connect, 0) != nil || !pk.WillFlag {
+	if x == nil || pk.Decode(0, x.Connect, 0) != nil || !pk.WillFlag {
 		return
 	}
 	if s.will != nil {
 		s.will.client.will.Store(nil)
 	}
 	remote, _ := ParseRemote(x.Remote) // an unknown one matches no rule about addresses
-	s.keepWill(s.offlineWill(&pk.Will, x.Listener, remote, s.server.clock.atMicroseconds(x.Due)))
+	will := s.offlineWill(&pk.Will, x.Listener, remote, s.server.clock.atMicroseconds(x.Due))
+	if x.Interrupted {
+		will.client.ending = ErrInterrupted
+	}
+	s.keepWill(will)
 	s.scheduleLocked()
 	s.save(nil)
 }

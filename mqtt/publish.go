@@ -159,7 +159,7 @@ func (in *inbound) spread(set *hookSet, pub *publication, rt *route, pk *packets
 	}
 	in.noted, pub.mayShortcut = 0, pub.sentQoS < 2 && !in.client.collects
 	if in.server.members != nil && !isOwnTopic(pub.topic) {
-		if pub.toMembers = rt; pub.retain || pub.qos == 2 {
+		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && in.server.members.identifying.Load() {
 			pub.takeStamps()
 		}
 	}

@@ -53,8 +53,8 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 	if d == nil {
 		return false
 	}
-	if s.ledger != nil && t == packets.TypePubrec {
-		s.noteHad(d.identity())
+	if s.ledger != nil && (t == packets.TypePuback && d.qos == 1 || t == packets.TypePubrec && d.qos == 2) {
+		s.noteAcked(d)
 	}
 	switch {
 	case t == packets.TypePuback && d.qos == 1:
@@ -72,7 +72,9 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 		d.state = awaitCmp
 		s.appendPubrel(c, id, packets.CodeSuccess)
 	case t == packets.TypePubcomp && d.qos == 2 && (d.state == awaitCmp || d.state == awaitRel):
-		s.completeLocked(d, code)
+		// The client took the message with its PUBREC. That it no longer knows the packet identifier is not an error
+		// during recovery (MQTT 5.0, 3.7.2.1).
+		s.completeLocked(d, packets.CodeSuccess)
 	default:
 		return false
 	}

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"time"
 )
 
@@ -14,7 +15,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 		s.server.stats.offline.Add(-1)
 	}
 	s.offlineCounted = false
-	s.client = c
+	s.client, s.connectedAt = c, microsecondsOf(c.connectedAt)
 	if s.username == "" {
 		s.username = c.username
 		s.chosen.Store(nil) // hooks may select by it
@@ -104,7 +105,7 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 		s.ledger.heardAt = instant(c.lastReceived.Load())
 	}
 	s.endsAt = s.expiryFrom(now)
-	s.keepWill(will)
+	s.keepWill(cmp.Or(will, s.will)) // a merge may have brought one meanwhile
 	s.scheduleLocked()
 	if _, more := s.redistributeLoaded(make(readinessCache)); more {
 		s.server.redistributor.add(s, true)
@@ -185,6 +186,9 @@ func (s *session) expire(now instant) {
 // publishDelayed publishes a Will Message whose time has come. The session has it until
 // then: a client that returns meanwhile waits for it, and a crash does not lose it.
 func (s *session) publishDelayed(will *delayedWill) {
+	if s.holdWill() {
+		return
+	}
 	will.client.awaitHandled(true)
 	s.mu.Lock()
 	defer s.unlock()

@@ -44,6 +44,10 @@ func (s *session) deliver(pub *publication, d delivery) {
 		s.unlockFor(pub.router)
 		return
 	}
+	if s.ledger != nil && s.skipsAcked(&d) {
+		s.unlockFor(pub.router)
+		return
+	}
 	c := s.online.Load()
 	if c != nil && s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) {
 		s.sendLocked(c, d, pub)

@@ -13,6 +13,9 @@ func (s *Server) disconnected(c *Client, reason error) {
 	s.stats.connected.Add(-1) // before it leaves: a client that comes back finds its old connection, or room
 	sess := c.session.Load()
 	held, ends := c.leave(sess)
+	if held && ends {
+		s.members.noteEnded(c)
+	}
 	if ends {
 		s.registry.remove(sess)
 		s.endSession(sess, nil)
@@ -59,6 +62,7 @@ func (s *Server) sessionExpired(sess *session) {
 	if !s.registry.removeOffline(sess) {
 		return
 	}
+	sess.holdWill()
 	s.endSession(sess, nil)
 	s.stats.expired.Add(1)
 	sess.tellExpired()

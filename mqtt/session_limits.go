@@ -8,6 +8,9 @@ import (
 // another session's queue, so the total does not grow.
 func (s *session) limits(moves bool) queueLimits {
 	limits := s.ownLimits()
+	if s.ledger != nil {
+		limits = s.ledger.Extra.raise(limits)
+	}
 	if moves || s.peer != nil && s.backlog != nil {
 		return limits
 	}
@@ -129,7 +132,7 @@ const (
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
 	switch {
-	case s.ledger.hasFlows():
+	case s.ledger.hasFlows() || s.peer != nil && s.peer.paused:
 		return false
 	case n == 0:
 		return true

@@ -84,7 +84,7 @@ func (s *Server) storedBody(m *Message) StoredBody {
 	if m.expires != 0 {
 		body.ExpiresAt = s.clock.stored(m.expires)
 	}
-	if m.QoS == 2 && m.stamp() != 0 {
+	if m.QoS > 0 && m.stamp() != 0 {
 		body.Properties = m.stampedProperties()
 	}
 	return body

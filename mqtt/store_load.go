@@ -172,6 +172,7 @@ func (s *Server) loadStore() error {
 
 // settleLeftover does what loadStore left to Serve.
 func (s *Server) settleLeftover() {
+	s.startRestartDelay()
 	left := s.leftover
 	s.leftover = leftover{}
 	for _, sess := range left.expired {
@@ -180,9 +181,6 @@ func (s *Server) settleLeftover() {
 	for _, sess := range left.ended {
 		s.spawn(func() { sess.end(nil) }) // it may have much to leave
 	}
-	s.pendingWills.mu.Lock()
-	defer s.pendingWills.mu.Unlock()
-	s.watchPendingWillsLocked()
 }
 
 // loadParts provides the behavior of StorePartsLoader for any store.

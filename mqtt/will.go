@@ -33,6 +33,7 @@ func (s *session) offlineWill(will *packets.Will, listener string, remote Remote
 func (c *Client) leave(sess *session) (held, ends bool) {
 	c.handling.Lock()
 	defer c.handling.Unlock()
+	c.noteSuspended()
 	ends = sess.leaving(c)
 	if ends && c.mayReturn() {
 		c.server.awaitReturn(c)
@@ -81,7 +82,7 @@ var ErrInterrupted = errors.New("the relay to the client was interrupted")
 // is about to connect again. A server without a store cannot wait for that when it stops.
 func (c *Client) mayReturn() bool {
 	reason := c.endingReason()
-	return errors.Is(reason, ErrInterrupted) ||
+	return errors.Is(reason, ErrInterrupted) || errors.Is(reason, errMerging) || c.Value(suspendedKey{}) != nil ||
 		c.server.options.Store != nil && (errors.Is(reason, packets.ErrServerShuttingDown) || errors.Is(reason, ErrServerClosed))
 }
 

@@ -30,6 +30,10 @@ func (s *Server) storeWill(c *Client) {
 	if s.options.Store == nil || c.sessionExpiry > 0 || c.storableWill(c.will.Load()) == nil {
 		return
 	}
+	s.addWillRecord(c)
+}
+
+func (s *Server) addWillRecord(c *Client) {
 	c.SetValue(willRecordKey{}, &willRecord{number: s.sessions.Add(1)})
 	s.writeWill(c)
 }
@@ -92,18 +96,21 @@ type pendingWills struct {
 	byID map[string]pendingWill // by ClientID
 	// watched reports whether publishPendingWills runs, or is about to.
 	watched bool
+	wake    chan struct{} // capacity 1; makes publishPendingWills check again
+	next    instant       // when it will check otherwise
 }
 
 type pendingWill struct {
-	client *Client
-	due    instant // 0: when the first wait of publishPendingWills is over
+	client    *Client
+	due       instant // 0 for one from the store, until the server serves
+	postponed bool    // see expectReturn
 }
 
 func (a *pendingWills) add(c *Client, due instant) {
 	if a.byID == nil {
 		a.byID = make(map[string]pendingWill)
 	}
-	a.byID[c.clientID] = pendingWill{c, due}
+	a.byID[c.clientID] = pendingWill{client: c, due: due}
 	a.some.Store(true)
 }
 
@@ -123,13 +130,32 @@ func (s *Server) addPendingWill(from *StoredSession) {
 
 // awaitReturn notes a client whose session ends with its connection.
 func (s *Server) awaitReturn(c *Client) {
-	will := c.will.Load()
-	if will == nil {
-		return
+	if c.will.Load() != nil {
+		s.publishWillAt(c, s.clock.after(s.options.WillRestartDelay))
 	}
-	s.pendingWills.mu.Lock()
-	defer s.pendingWills.mu.Unlock()
-	s.pendingWills.add(c, s.clock.after(s.options.WillRestartDelay))
+}
+
+// publishWillAt publishes a client's Will Message at the given time, unless the client returns before.
+func (s *Server) publishWillAt(c *Client, due instant) {
+	a := &s.pendingWills
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.add(c, max(1, due))
+	if s.watchPendingWillsLocked(); due < a.next {
+		signal(a.wake)
+	}
+}
+
+// startRestartDelay starts the time that the clients of an earlier run have to return.
+func (s *Server) startRestartDelay() {
+	a, due := &s.pendingWills, s.clock.after(s.options.WillRestartDelay)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, p := range a.byID {
+		if p.due == 0 {
+			a.add(p.client, due)
+		}
+	}
 	s.watchPendingWillsLocked()
 }
 
@@ -137,6 +163,7 @@ func (s *Server) awaitReturn(c *Client) {
 // s.pendingWills.mu is held.
 func (s *Server) watchPendingWillsLocked() {
 	if a := &s.pendingWills; len(a.byID) > 0 && !a.watched {
+		a.wake = make(chan struct{}, 1)
 		a.watched = s.spawn(s.publishPendingWills)
 	}
 }
@@ -148,11 +175,7 @@ func (s *Server) settlePendingWill(c *Client) {
 	if !s.pendingWills.some.Load() {
 		return
 	}
-	a := &s.pendingWills
-	a.mu.Lock()
-	earlier := a.byID[c.clientID].client
-	delete(a.byID, c.clientID)
-	a.mu.Unlock()
+	earlier := s.pendingWills.take(c.clientID, func(*Client) bool { return true })
 	switch {
 	case earlier == nil:
 		return
@@ -167,12 +190,18 @@ func (s *Server) settlePendingWill(c *Client) {
 // publishPendingWills publishes the Will Messages of clients that do not return in time.
 // Those that are left when the server stops wait for its next start.
 func (s *Server) publishPendingWills() {
-	for next := s.options.WillRestartDelay; next > 0 && s.wait(next); next = s.nextPendingWill() {
+	for s.awaitPendingWill() {
+		if s.members.awaitsReports() {
+			if !s.wait(reportPoll) {
+				return
+			}
+			continue
+		}
 		clients := s.pendingWills.overdue(s.clock.now())
 		for _, c := range clients {
 			c.publishLastWill()
 			s.unstoreWill(c)
-			s.pendingWills.remove(c)
+			s.pendingWills.take(c.clientID, func(other *Client) bool { return other == c })
 		}
 		if len(clients) > 0 {
 			s.log.Info("published the wills of clients that have not returned", "clients", len(clients), "after", s.options.WillRestartDelay)
@@ -192,29 +221,42 @@ func (a *pendingWills) overdue(now instant) (clients []*Client) {
 	return clients
 }
 
-func (a *pendingWills) remove(c *Client) {
+// take removes and returns the client with a ClientID if it matches, else nil.
+func (a *pendingWills) take(clientID string, matches func(*Client) bool) *Client {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.byID[c.clientID].client == c {
-		delete(a.byID, c.clientID)
+	c := a.byID[clientID].client
+	if c == nil || !matches(c) {
+		return nil
 	}
+	delete(a.byID, clientID)
+	return c
 }
 
-// nextPendingWill returns how long it is until the next one is due, 0 if there is none.
-func (s *Server) nextPendingWill() time.Duration {
+// awaitPendingWill waits until a Will Message may be due. It returns false if there is none, or the server has stopped.
+func (s *Server) awaitPendingWill() bool {
 	a := &s.pendingWills
 	a.mu.Lock()
-	defer a.mu.Unlock()
 	if len(a.byID) == 0 {
 		a.watched = false
 		a.some.Store(false)
-		return 0
+		a.mu.Unlock()
+		return false
 	}
-	first := instant(forever)
+	a.next = instant(forever)
 	for _, p := range a.byID {
-		first = min(first, p.due)
+		a.next = min(a.next, p.due)
 	}
-	return max(time.Duration(first-s.clock.now()), 1)
+	timer, wake := time.NewTimer(time.Duration(a.next-s.clock.now())), a.wake
+	a.mu.Unlock()
+	defer timer.Stop()
+	select {
+	case <-s.done:
+		return false
+	case <-wake:
+	case <-timer.C:
+	}
+	return true
 }
 
 func (c *Client) withdrawWill() {

@@ -1,0 +1,78 @@
+package mqtt
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+)
+
+// A client can discard its session while the member that has it is unreachable. The conflict record therefore outlives
+// the provisional session, and carries the time of the discard. It ends only a session that has not been used since.
+
+// maximumEndedDoubts bounds the conflict records for one member whose provisional sessions have ended.
+const maximumEndedDoubts = 100_000
+
+// noteEnded records that a session has ended with its connection, as its client asked. That also discards the older
+// session which the client meant to resume [MQTT-3.1.2-23]. m may be nil.
+func (m *Members) noteEnded(c *Client) {
+	if m == nil || c.cleanStart || c.mayReturn() || errors.Is(c.endingReason(), errSessionElsewhere) {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range *m.peers.Load() {
+		if old := p.doubts.get(c.clientID); old != nil {
+			d := *old // a ruling on the old record no longer applies
+			d.DiscardedAt, d.said = microsecondsOf(c.connectedAt), false
+			p.doubts.untold[c.clientID] = &d
+			m.storeDoubt(&d, nil)
+		}
+	}
+}
+
+// lastDiscardLocked returns the latest discard of a ClientID that an unreachable member has yet to learn of. m.mu is held.
+func (m *Members) lastDiscardLocked(clientID string) (last deeds) {
+	for _, p := range *m.peers.Load() {
+		if d := p.doubts.get(clientID); d != nil && d.DiscardedAt > last.DiscardedAt {
+			last = deeds{Owner: d.Owner, DiscardedAt: d.DiscardedAt}
+		}
+	}
+	return last
+}
+
+// isDiscardedBy reports whether the session's client has discarded it at another member. If both sessions were created
+// during a partition, a tie discards neither.
+func (s *session) isDiscardedBy(theirs *sessionFacts, provisional bool) bool {
+	if theirs.DiscardedAt == 0 || !s.server.members.isOpenTo(s.owner(), theirs.Owner) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.connectedAt < theirs.DiscardedAt || s.connectedAt == theirs.DiscardedAt && !provisional
+}
+
+// pruneDoubts drops the oldest records of ended sessions that exceed the limit.
+func (p *peer) pruneDoubts() {
+	m, x := p.members, &p.doubts
+	m.mu.Lock()
+	all := slices.Collect(maps.Values(x.untold))
+	m.mu.Unlock()
+	ended := slices.DeleteFunc(all, func(d *doubt) bool { return m.liveSession(d.ClientID) != nil })
+	if len(ended) <= maximumEndedDoubts {
+		return
+	}
+	slices.SortFunc(ended, func(a, b *doubt) int { return cmp.Compare(a.Since, b.Since) })
+	excess := ended[:len(ended)-maximumEndedDoubts]
+	for _, d := range excess {
+		m.mu.Lock()
+		if x.untold[d.ClientID] == d {
+			delete(x.untold, d.ClientID)
+			m.unstoreDoubt(d)
+			x.pruned--
+		}
+		m.mu.Unlock()
+	}
+	m.server.log.Warn("too many clients have come and gone while a member is unreachable: it may keep sessions that the earliest of them discarded, "+
+		"and publish their wills; restart or remove the member", "member", p.name, "clients", len(excess), "limit", maximumEndedDoubts)
+}

@@ -1,0 +1,168 @@
+package mqtt
+
+import (
+	"errors"
+	"time"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// A client that returns at another member cancels the Will Message of its earlier connection. That member reports the
+// return with a conflict record, which it creates if this member was unreachable or answered that it has a pending Will.
+// A member that starts, or wakes from a suspension, publishes no Will of an earlier connection before it has those reports.
+
+const (
+	// returnGrace is how long a pending Will waits at least for a CONNECT that another member is still authenticating.
+	returnGrace = 5 * time.Second
+	// reportPoll is how often overdue Wills check whether the other members have reported.
+	reportPoll = 100 * time.Millisecond
+)
+
+// wakefulness detects that the process was suspended. It is guarded by Members.mu.
+type wakefulness struct {
+	checkedAt   instant
+	checkedWall int64   // the monotonic clock stands still while a machine sleeps
+	wokeAt      instant // the start, or the end of the last suspension
+	// staleUntil is the time before which a connection may be one that its client has left for another member. That includes
+	// those which the kernel accepted during a suspension, and whose CONNECTs are read afterwards.
+	staleUntil instant
+}
+
+// checkAwake is called twice a second, and returns the current state. A gap of askTime is long enough
+// for another member to accept a client without this one's answer.
+func (m *Members) checkAwake() wakefulness {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	x, now, wall := &m.awake, m.server.clock.now(), wallNow()
+	switch {
+	case x.checkedWall == 0:
+		x.wokeAt, x.staleUntil = now, now
+	case now-x.checkedAt >= instant(askTime) || wall-x.checkedWall >= int64(askTime):
+		x.wokeAt, x.staleUntil = now, now+instant(askTime)
+	}
+	x.checkedAt, x.checkedWall = now, wall
+	return *x
+}
+
+// awaitsReports reports whether a member has yet to report the clients that returned while this one was down or suspended.
+// It is false from WillRestartDelay after that. m may be nil.
+func (m *Members) awaitsReports() bool {
+	if m == nil || m.handOn == nil {
+		return false
+	}
+	wokeAt := m.checkAwake().wokeAt
+	if m.server.clock.now()-wokeAt >= instant(m.server.options.WillRestartDelay) {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.byName {
+		if p.wanted && p.reportedUntil <= wokeAt {
+			return true
+		}
+	}
+	return false
+}
+
+// mayHaveMissedReturn reports whether the client of a connection may have returned at another member unnoticed. m may be nil.
+func (m *Members) mayHaveMissedReturn(c *Client) bool {
+	return m.awaitsReports() && m.server.clock.at(c.connectedAt) < m.checkAwake().staleUntil
+}
+
+type suspendedKey struct{}
+
+// noteSuspended treats a connection that was lost during a suspension like one that a restart has interrupted.
+func (c *Client) noteSuspended() {
+	if c.server.members == nil || c.will.Load() == nil {
+		return
+	}
+	reason := c.endingReason()
+	code, deliberate := errors.AsType[packets.Code](reason)
+	lost := !errors.Is(reason, errDisconnected) && (!deliberate || code == packets.ErrKeepAliveTimeout)
+	if lost && c.server.members.mayHaveMissedReturn(c) {
+		c.SetValue(suspendedKey{}, true)
+	}
+}
+
+// holdWill moves a Will Message that is due to the pending ones if its client may have returned at another member, and
+// reports whether it did. The session is then free to expire.
+func (s *session) holdWill() bool {
+	s.mu.Lock()
+	defer s.unlock()
+	will, server := s.will, s.server
+	if will == nil || will.client.will.Load() == nil || !server.members.mayHaveMissedReturn(will.client) {
+		return false
+	}
+	if server.options.Store != nil && !will.client.willDenied {
+		server.addWillRecord(will.client)
+	}
+	server.publishWillAt(will.client, server.clock.now())
+	s.will = nil
+	s.save(nil)
+	s.scheduleLocked()
+	return true
+}
+
+// expectReturn reports whether a ClientID has a pending Will Message, and postpones it if it is about to be published.
+// That happens only once, because the CONNECT that asks is not authenticated yet.
+func (s *Server) expectReturn(clientID string) bool {
+	a := &s.pendingWills
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	p, pending := a.byID[clientID]
+	if until := s.clock.after(returnGrace); pending && !p.postponed && p.due < until {
+		a.byID[clientID] = pendingWill{client: p.client, due: until, postponed: true}
+	}
+	return pending
+}
+
+// cancelWills cancels the Will Messages of the connections that a client had here before it connected to the peer. It reports
+// whether it removed a pending one from the store. It waits for no hook.
+func (l *link) cancelWills(theirs *sessionFacts) (removed bool) {
+	m, s := l.members, l.members.server
+	returnedAt := max(theirs.ConnectedAt, theirs.Since)
+	if theirs.Leaves || returnedAt == 0 {
+		return false
+	}
+	m.mu.Lock()
+	own := l.doubts.get(theirs.ClientID)
+	m.mu.Unlock()
+	if own != nil && own.Since > returnedAt { // a restored Will does not know when its connection began
+		return false
+	}
+	isEarlier := func(c *Client) bool {
+		return m.isOpenTo(c.username, theirs.Owner) && microsecondsOf(c.connectedAt) <= returnedAt
+	}
+	if sess := s.registry.find(theirs.ClientID); sess != nil && sess.peer == nil && sess.collector == nil {
+		sess.cancelWill(isEarlier, returnedAt)
+	}
+	c := s.pendingWills.take(theirs.ClientID, isEarlier) // second, because a connection that ends moves its Will there
+	if c != nil {
+		c.will.Store(nil)
+		s.unstoreWill(c)
+	}
+	return c != nil
+}
+
+// cancelWill cancels the session's delayed Will Message, or closes its connection, if that is from before the client's return.
+func (s *session) cancelWill(isEarlier func(*Client) bool, returnedAt int64) {
+	s.mu.Lock()
+	defer s.unlock()
+	if c := s.client; c != nil && isEarlier(c) && microsecondsOf(c.connectedAt) != returnedAt {
+		s.supersede()
+	}
+	if s.will != nil && isEarlier(s.will.client) {
+		s.will.client.will.Store(nil)
+		s.will = nil
+		s.save(nil)
+	}
+}
+
+// supersede closes the session's connection, if it has one, because its client has since connected to another member.
+// The Will Message is dropped: it would overwrite what the client has published there. s.mu is held.
+func (s *session) supersede() {
+	if s.client != nil {
+		s.client.will.Store(nil)
+		s.dismiss()
+	}
+}
