@@ -161,6 +161,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.askMember(out, r, who)
 		return
 	}
+	h.markLocalChange(header, r)
 	h.routed.ServeHTTP(out, r)
 }
 

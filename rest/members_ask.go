@@ -5,11 +5,34 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 )
 
 // MemberHeader names, in a request, the member that is to answer it.
 const MemberHeader = "Linnet-Member"
+
+// MemberOnlyHeader names, in the response to a change, the member that it applies to. Members do not share users, bans,
+// API keys and other settings, and each acts only on its own sessions.
+const MemberOnlyHeader = "Linnet-Member-Only"
+
+// memberOnlyPaths are the paths under which a change applies to one member only. Calls that obviously address one process,
+// such as a restart or a backup, are not among them.
+var memberOnlyPaths = []string{
+	"/api/v1/users", "/api/v1/bans", "/api/v1/keys", "/api/v1/clients", "/api/v1/delayed", "/api/v1/config", "/api/v1/bridges",
+	"/api/v1/topics/watched", "/api/v1/log-level",
+	"/api/v1/mqtt/blacklist", "/api/v1/mqtt/clients", // comqtt's routes
+	"/subscribe", "/unsubscribe", // gmqtt's routes
+}
+
+// markLocalChange sets MemberOnlyHeader if this broker is a member and the request changes nothing at the others.
+func (h *Handler) markLocalChange(header http.Header, r *http.Request) {
+	under := func(path string) bool { return r.URL.Path == path || strings.HasPrefix(r.URL.Path, path+"/") }
+	if name := h.ownName(); name != "" && changes(r) && slices.ContainsFunc(memberOnlyPaths, under) {
+		header.Set(MemberOnlyHeader, name)
+	}
+}
 
 // MemberQuestion is a GET request that one member passes on to another.
 type MemberQuestion struct {

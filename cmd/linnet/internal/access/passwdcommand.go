@@ -30,7 +30,7 @@ func NewPasswdCommand(std cli.Streams) *cobra.Command {
 		Long: `Change a password file: a user name and the hash of a password on each line.
 It may be one that mosquitto_passwd made. A broker that uses the file follows
 the change within two seconds, and disconnects clients whose user is gone or has
-another password.
+another password. Members do not share users: make the change in the file of each.
 
 A password is asked for on a terminal, without showing it. Scripts give it on
 standard input or with --password-file; its first line counts.`,

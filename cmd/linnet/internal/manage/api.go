@@ -124,6 +124,9 @@ type apiClient struct {
 	base, key, secret string
 	member            string // "": the one at base
 	http              *http.Client
+
+	changedMember string // the only member that a change has applied to; "": there was no such change
+	memberNotice  string // replaces the default notice about that; %s is the member
 }
 
 // apiError is a refusal by the API.
@@ -191,6 +194,9 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return nil, fmt.Errorf("%w; is the broker running, and this its management API?", err)
+	}
+	if member := resp.Header.Get(rest.MemberOnlyHeader); member != "" {
+		c.changedMember = member
 	}
 	if resp.StatusCode < http.StatusMultipleChoices {
 		return resp.Body, nil

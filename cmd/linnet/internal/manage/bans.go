@@ -14,7 +14,7 @@ import (
 
 func newBans(std cli.Streams) *cobra.Command {
 	cmd := newListBans(std, "bans", "List bans of a running broker, add or remove one")
-	cmd.AddCommand(newListBans(std, "list", "List the bans in force"), newAddBan(std), newRemoveBan())
+	cmd.AddCommand(newListBans(std, "list", "List the bans in force"), newAddBan(), newRemoveBan())
 	return cmd
 }
 
@@ -57,7 +57,7 @@ func (f *banFlags) check(command string) error {
 	return nil
 }
 
-func newAddBan(std cli.Streams) *cobra.Command {
+func newAddBan() *cobra.Command {
 	f, reason, lasts := &banFlags{}, "", time.Duration(0)
 	cmd := apiCommand("add", "Keep clients out, and disconnect those there are",
 		`Keep out the clients that fit everything given, and disconnect those there are. A
@@ -76,9 +76,7 @@ ban outlives the broker; one with the same criteria is replaced.`, &f.apiFlags, 
 			if err := api.call(ctx, http.MethodPost, "/bans", nil, in, nil); err != nil {
 				return err
 			}
-			if member := api.memberName(ctx); member != "" {
-				cli.Tell(std.Err, "linnet: this ban holds at member %s only: add it at the other members, too\n", printable(member))
-			}
+			api.memberNotice = "this ban holds at member %s only: add it at the other members, too"
 			return nil
 		})
 	f.criteria(cmd)

@@ -194,9 +194,7 @@ messages, or all that the flags select. For a selection it asks first.`, &f.apiF
 					return err
 				}
 			}
-			if member := api.memberName(ctx); member != "" { // "linnet sessions" lists those of all
-				cli.Tell(std.Err, "linnet: this deletes sessions at member %s only: run it at the other members, too\n", printable(member))
-			}
+			api.memberNotice = "this deletes sessions at member %s only: run it at the other members, too" // "linnet sessions" lists those of all
 			deleted, err := api.deleteAll(ctx, "/clients", query)
 			return errors.Join(err, std.Print(fmt.Sprintf("%d sessions deleted\n", deleted)))
 		})

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,7 +50,12 @@ func apiCommand(use, short, long string, f *apiFlags, least, most int, run apiRu
 			if err != nil {
 				return err
 			}
-			return run(cmd.Context(), api, args)
+			err = run(cmd.Context(), api, args)
+			if api.changedMember != "" {
+				notice := cmp.Or(api.memberNotice, "this command acts on member %s only: to act on another member, run it there")
+				cli.Tell(cmd.ErrOrStderr(), "linnet: "+notice+"\n", printable(api.changedMember))
+			}
+			return err
 		},
 	}
 	f.register(cmd.Flags())

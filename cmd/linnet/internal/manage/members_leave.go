@@ -21,8 +21,9 @@ func newMembersLeave(std cli.Streams) *cobra.Command {
 	cmd := apiCommand("leave", "Move this member's durable sessions to the others, so that it can be removed",
 		`Move all durable sessions of this member to the others, with their subscriptions and
 queued messages of QoS 1 and 2. Their clients are disconnected once. Until it restarts,
-the member refuses clients that would get a new durable session: take it out of the load
-balancer first. All members must be linked, and have room for these messages.
+the member refuses clients that would get a new durable session: first have the load
+balancer send it no new connections. Do not have it close the existing ones, which would
+publish their Wills. All members must be linked, and have room for these messages.
 
 The exit code is 0 when no durable session is left, and the others have all messages
 for them. Leaving goes on if this command ends earlier: run it again to see how far it is.`, f, 0, 0,
@@ -66,7 +67,7 @@ func (d *departure) isOver(s *rest.MembersState) bool {
 	left := strings.Join(whatIsLeft(s), ", ")
 	if left != "" && left != d.told && time.Since(d.toldAt) >= time.Second {
 		d.told, d.toldAt = left, time.Now()
-		cli.Tell(d.std.Err, "still here: %s\n", left)
+		cli.Tell(d.std.Err, "moving to the other members: %s\n", left)
 	}
 	return left == ""
 }
