@@ -82,7 +82,7 @@ failover: ## how long clients wait when the leader of a cluster is killed, with 
 acceptance: ## bridge to Mosquitto and to Apache's own Kafka and RocketMQ, which Maven downloads, and kill them under load, alone and with the broker; install Linnet in each way
 	LINNET_LONG=1 $(GO) test -count 1 -v $(GOTESTFLAGS) ./test/crash/refusing
 	LINNET_LONG=1 $(GO) test -count 1 -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember' -v $(GOTESTFLAGS) ./mqtt
-	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run TestMembers -v $(GOTESTFLAGS) ./test/crash
+	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash
 	LINNET_LONG=1 $(GO) test -count 1 -run 'TestFailoverWithHistory|TestFormatRises' -v $(GOTESTFLAGS) ./test/crash ./test/released
 	LINNET_LONG=1 $(GO) test -count 1 -run TestRefusedOverKills -v $(GOTESTFLAGS) ./hooks/bridge/rabbitmq
 	GO=$(GO) scripts/acceptance-openapi.sh
