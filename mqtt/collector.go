@@ -42,7 +42,8 @@ type CollectorOptions struct {
 	// Choose, if it is not nil, is asked about each message that Filters match, before it is
 	// stored. It returns the payloads with which the collector gets the message: none, its own,
 	// or others, for each of which it gets a message. Publishers wait for it, several at a
-	// time. The packet must not be kept or changed. With Choose, retained messages are not
+	// time. The packet must not be kept or changed; it has a Message Expiry Interval only if it is
+	// retained. With Choose, retained messages are not
 	// delivered.
 	Choose func(pk *packets.Publish, about *Collected) [][]byte
 	// Shortcut, if it is not nil, lets a program that publishes one message for each it gets bypass
@@ -90,10 +91,15 @@ func (o CollectorOptions) withDefaults() (CollectorOptions, error) {
 //
 // No access rule applies to it, and hooks see nothing of it but what it publishes. Each
 // PUBLISH that it gets begins with a User Property that TakeCollected reads.
-type Collector struct {
+type Collector struct{ *collectorState }
+
+// collectorState is what belongs to a collector's ClientID. It may outlive the Collector that
+// AddCollector has returned, as the session does, and is then shared with the next one.
+type collectorState struct {
 	server   *Server
 	clientID string
-	options  atomic.Pointer[CollectorOptions] // nil: the program does not want it, or not any more
+	owner    atomic.Pointer[Collector]        // from the last AddCollector; written under collectors.mu
+	options  atomic.Pointer[CollectorOptions] // nil: the program does not want it, or not any more; written likewise
 	dropped  losses
 	latest   atomic.Pointer[Client] // the connection that was asked for last
 
@@ -108,7 +114,8 @@ type collectors struct {
 	mu   sync.Mutex // a leaf
 	byID map[string]*Collector
 
-	epoch atomic.Uint64 // grows after the options of one have changed
+	epoch  atomic.Uint64 // grows after the options of one have changed
+	memory atomic.Int64  // see Server.CountMemory
 }
 
 // collectorOf returns the collector that a session with this ClientID belongs to, nil
@@ -117,18 +124,51 @@ func (s *Server) collectorOf(clientID string) *Collector {
 	if !strings.HasPrefix(clientID, CollectorPrefix) {
 		return nil
 	}
+	s.collectors.mu.Lock()
+	defer s.collectors.mu.Unlock()
+	return s.collectorOfLocked(clientID)
+}
+
+// collectorOfLocked needs collectors.mu.
+func (s *Server) collectorOfLocked(clientID string) *Collector {
 	x := &s.collectors
-	x.mu.Lock()
-	defer x.mu.Unlock()
 	c := x.byID[clientID]
 	if c == nil {
-		c = &Collector{server: s, clientID: clientID}
+		c = &Collector{&collectorState{server: s, clientID: clientID}}
 		if x.byID == nil {
 			x.byID = make(map[string]*Collector)
 		}
 		x.byID[clientID] = c
 	}
 	return c
+}
+
+// claimCollector returns a new handle for a ClientID, or nil if another one has it.
+func (s *Server) claimCollector(clientID string, o *CollectorOptions) *Collector {
+	s.collectors.mu.Lock()
+	defer s.collectors.mu.Unlock()
+	c := &Collector{s.collectorOfLocked(clientID).collectorState}
+	if !c.options.CompareAndSwap(nil, o) {
+		return nil
+	}
+	c.owner.Store(c)
+	return c
+}
+
+// isRemoved reports whether Remove was called on this handle, even if its ClientID is in use again.
+func (c *Collector) isRemoved() bool { return c.owner.Load() != c || c.options.Load() == nil }
+
+// replaceOptions installs options, or none, unless the handle was removed.
+func (c *Collector) replaceOptions(o *CollectorOptions) bool {
+	x := &c.server.collectors
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if c.isRemoved() {
+		return false
+	}
+	c.options.Store(o)
+	x.epoch.Add(1)
+	return true
 }
 
 // AddCollector adds a session of the program's own. Its ClientID begins with
@@ -146,8 +186,8 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 	if strings.HasPrefix(clientID, MemberPrefix) {
 		return nil, fmt.Errorf("collector %q: ClientIDs that begin with %s are for members", clientID, MemberPrefix)
 	}
-	c := s.collectorOf(clientID)
-	if !c.options.CompareAndSwap(nil, &o) {
+	c := s.claimCollector(clientID, &o)
+	if c == nil {
 		return nil, fmt.Errorf("collector %q: %w", clientID, ErrCollectorExists)
 	}
 	s.collectors.epoch.Add(1)
@@ -235,23 +275,33 @@ func (c *Collector) SetOptions(o CollectorOptions) error {
 	if err != nil {
 		return fmt.Errorf("collector %q: %w", c.clientID, err)
 	}
-	if c.options.Swap(&o) == nil {
-		c.options.Store(nil)
-		c.server.collectors.epoch.Add(1)
+	if !c.replaceOptions(&o) {
 		return fmt.Errorf("collector %q: it was removed", c.clientID)
 	}
-	c.server.collectors.epoch.Add(1)
 	if sess := c.server.registry.find(c.clientID); sess != nil {
 		c.subscribe(sess)
 	}
 	return nil
 }
 
-// any reports whether there is one.
+// any reports whether there is one, or has been.
 func (x *collectors) any() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return len(x.byID) > 0
+	return x.byID != nil
+}
+
+// find is like Server.collectorOf, but creates nothing.
+func (x *collectors) find(clientID string) *Collector {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.byID[clientID]
+}
+
+// isWanted reports whether the program has a collector with a ClientID.
+func (x *collectors) isWanted(clientID string) bool {
+	c := x.find(clientID)
+	return c != nil && c.options.Load() != nil
 }
 
 func (x *collectors) all() []*Collector {
@@ -298,7 +348,7 @@ func (c *Collector) Connect(ctx context.Context) (net.Conn, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	if c.options.Load() == nil {
+	if c.isRemoved() {
 		return nil, fmt.Errorf("connect collector %q: it was removed", c.clientID)
 	}
 	ours, theirs := net.Pipe()
@@ -322,7 +372,7 @@ func (in *inbound) connectCollector(pk *packets.Connect) error {
 	if pk.Version != packets.V5 || pk.WillFlag {
 		return protocolErrorf(packets.ErrProtocolError, "a collector speaks MQTT 5.0 and has no Will")
 	}
-	if in.server.collectorOf(c.clientID).latest.Load() != c { // its CONNECT is late
+	if x := in.server.collectors.find(c.clientID); x != nil && x.latest.Load() != c { // its CONNECT is late
 		return protocolErrorf(packets.ErrSessionTakenOver, "a later connection of the collector has taken its place")
 	}
 	fresh := pk.CleanStart
@@ -360,12 +410,20 @@ func (c *Collector) Stopping() <-chan struct{} { return c.server.stopping }
 
 // Remove ends the collector: it gets no more messages. Queued ones stay in its session
 // until AddCollector resumes it or DeleteSession ends it; a session with an empty
-// queue ends now.
+// queue ends now. From then on c has no effect, even on a later collector with its ClientID.
 func (c *Collector) Remove() {
-	if c.options.Swap(nil) != nil {
-		c.server.collectors.epoch.Add(1)
-		c.retire()
-		c.latest.Store(nil) // a name that is not used any more costs next to nothing
+	if !c.replaceOptions(nil) {
+		return
+	}
+	c.retire()
+	hasSession := c.server.registry.find(c.clientID) != nil
+	x := &c.server.collectors
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if c.owner.Load() == c { // otherwise its ClientID is in use again
+		if c.latest.Store(nil); !hasSession {
+			delete(x.byID, c.clientID)
+		}
 	}
 }
 

@@ -225,7 +225,7 @@ func (c *Collector) tellRetained(d *delivery) {
 func (c *Collector) Add(pk *packets.Publish, about Collected) error {
 	s := c.server
 	sess := s.registry.find(c.clientID)
-	if sess == nil || c.options.Load() == nil {
+	if sess == nil || c.isRemoved() {
 		return ErrNoSession
 	}
 	in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
@@ -322,6 +322,10 @@ func (x *collecting) show(pub *publication) *packets.Publish {
 	x.packet = packets.Publish{Topic: pub.topic, Payload: pub.payload, QoS: pub.qos, Retain: pub.retain}
 	if len(pub.properties) > 0 {
 		x.packet.Properties = decodeForwarded(pub.properties)
+	}
+	if pub.retain && pub.expires != 0 { // for those that mirror retained messages
+		left := time.Duration(pub.expires - pub.router.server.clock.now())
+		x.packet.Properties.MessageExpiryInterval = uint32(min(max(1, (left+time.Second-1)/time.Second), 1<<32-1))
 	}
 	return &x.packet
 }

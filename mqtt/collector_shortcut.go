@@ -49,7 +49,7 @@ func (in *inbound) takeShortcuts(pub *publication, sent *packets.Publish) {
 	for _, s := range x.all {
 		if x.client = s.to.session.idleCollector(); x.client != nil {
 			x.packet = *in.collecting.show(pub)
-			x.packet.Payload = s.payload
+			x.packet.Payload, x.packet.Properties.MessageExpiryInterval = s.payload, 0
 			if sent.Properties.Has(packets.PropMessageExpiryInterval) {
 				x.packet.Properties.MessageExpiryInterval = sent.Properties.MessageExpiryInterval
 				x.packet.Properties.Set(packets.PropMessageExpiryInterval)

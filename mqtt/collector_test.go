@@ -173,6 +173,42 @@ func TestRemovedCollectorLeavesNoSession(t *testing.T) {
 	})
 }
 
+// A handle that was removed has no effect on a later collector with its ClientID, and does not block it.
+func TestRemovedCollectorControlsNothing(t *testing.T) {
+	t.Parallel()
+	for _, keepsSession := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			const id = mqtt.CollectorPrefix + "again"
+			s, o := mqtttest.NewServer(t), mqtt.CollectorOptions{Filters: []string{"a"}}
+			old, err := s.AddCollector(id, o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := 1
+			if keepsSession {
+				publish(t, s, "a", "x", 1, false)
+				want++
+			}
+			old.Remove()
+			refused := make(chan error, 1) // the result of one call
+			go func() { refused <- old.SetOptions(o) }()
+			next, err := s.AddCollector(id, o)
+			if err != nil || <-refused == nil {
+				t.Fatalf("the second collector: %v", err)
+			}
+			old.Remove()
+			_, err = old.Connect(t.Context())
+			if err == nil || old.SetOptions(mqtt.CollectorOptions{}) == nil || old.Add(&packets.Publish{Topic: "a"}, mqtt.Collected{}) == nil {
+				t.Error("the removed handle still works")
+			}
+			publish(t, s, "a", "x", 1, false)
+			if info, _ := next.Session(); info.Queued != want {
+				t.Errorf("%d messages are queued, want %d", info.Queued, want)
+			}
+		})
+	}
+}
+
 // A retained message names its publisher as it did when it was new.
 func TestCollectedRetainedNamesItsPublisher(t *testing.T) {
 	t.Parallel()

@@ -35,10 +35,10 @@ const (
 )
 
 // checkMemory counts what is held: a message once for each receiver, the bytes
-// that wait for each connection, retained messages, and large packets being
-// handled.
+// that wait for each connection, retained messages, what hooks have counted,
+// and large packets being handled.
 func (s *Server) checkMemory() {
-	held := s.queueMemory() + s.retained.bytes.Load() + s.delayed.heldMemory() + s.histories.tailBytes.Load()
+	held := s.queueMemory() + s.lastingMemory() + s.delayed.heldMemory() + s.histories.tailBytes.Load()
 	for _, c := range s.connections() {
 		held += c.out.pendingHint.Load()
 	}
@@ -109,7 +109,7 @@ func (s *Server) mayRetain(m *Message) bool {
 		return true
 	}
 	growth := m.size() - s.retained.sizeOf(m.Topic)
-	return growth <= 0 || !s.memoryTight.Load() && s.retained.bytes.Load()+growth <= s.options.MemoryBudget/4*3
+	return growth <= 0 || !s.memoryTight.Load() && s.lastingMemory()+growth <= s.options.MemoryBudget/4*3
 }
 
 // mayPend is how many bytes may wait for a connection before QoS 0 messages to

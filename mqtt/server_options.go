@@ -91,7 +91,8 @@ type Options struct {
 	// new connections and large packets are refused and readers are slowed. At the
 	// budget, no queue grows (its policy decides what happens), each session has
 	// one message in flight at a time, and QoS 0 messages are dropped for
-	// connections with 64 KiB pending. 0 means no budget.
+	// connections with 64 KiB pending. Hooks add their own memory with
+	// Server.CountMemory. 0 means no budget.
 	MemoryBudget int64
 
 	// ResponseInformation is given to v5 clients that ask for it, as the basis

@@ -78,7 +78,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTurn
 	if leaving := sh.leaving[c.clientID]; leaving != nil && !at.isTimedOut() || at == nil && sh.turns[c.clientID] != nil {
 		return attachment{holder: leaving}, nil
 	}
-	if c.collects && s.collectorOf(c.clientID).options.Load() == nil { // Remove looks for its session after that
+	if c.collects && !s.collectors.isWanted(c.clientID) { // Remove looks for its session after that
 		return a, protocolErrorf(packets.ErrClientIdentifierNotValid, "the collector was removed")
 	}
 	if existing != nil {
