@@ -93,10 +93,18 @@ func TestBridgesQuoteToReadersOnly(t *testing.T) {
 	const said = "the answer is 500: «cannot read «21.5» there»: check url"
 	a := newTestAPI(t, func(o *Options) {
 		o.Bridges = &memoryBridges{list: []Bridge{{Name: "factory", Target: "http", Dropped: map[string]int64{}, LastError: said}}}
+		o.Sources = sourcesOf{{Name: "posts", Kind: "http", LastError: said}}
 	})
 	for scope, text := range map[Scope]string{ScopeInspect: "the answer is 500: «...»: check url", ScopeRead: said} {
 		if got := want[bridgeList](a, 200, "GET", "/api/v1/bridges", "", as(a.token(scope))).Bridges[0].LastError; got != text {
 			t.Errorf("with the scope %s: %q", scope, got)
 		}
+		if got := want[sourceList](a, 200, "GET", "/api/v1/sources", "", as(a.token(scope))).Sources[0].LastError; got != text {
+			t.Errorf("a source, with the scope %s: %q", scope, got)
+		}
 	}
 }
+
+type sourcesOf []Source
+
+func (s sourcesOf) List() []Source { return s }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/internal/quote"
 )
 
 // Source is the status of a source, which turns data from another system into messages. Counters
@@ -40,10 +42,15 @@ type sourceList struct {
 func (h *Handler) sourceOperations(a huma.API) {
 	register(a, operation{
 		id: "listSources", method: http.MethodGet, path: "/sources", scope: ScopeInspect, tag: "bridges", summary: "List sources, which take messages from other systems",
-	}, func(context.Context, *struct{}) (*body[sourceList], error) {
+	}, func(ctx context.Context, _ *struct{}) (*body[sourceList], error) {
 		list := sourceList{Sources: []Source{}}
 		if h.options.Sources != nil {
 			list.Sources = append(list.Sources, h.options.Sources.List()...)
+		}
+		if !identityOf(ctx).may(ScopeRead) {
+			for i := range list.Sources {
+				list.Sources[i].LastError = quote.Omit(list.Sources[i].LastError)
+			}
 		}
 		return answer(list), nil
 	})

@@ -34,7 +34,7 @@ type ReceiverOptions struct {
 	// MaximumIDs is how many identifiers are stored per day; 0 means a million. Further posts on that day
 	// are published each time.
 	MaximumIDs int
-	// MaximumSize limits the body, in bytes; 0 means 1 MiB.
+	// MaximumSize limits the body in bytes, before and after gzip is decompressed; 0 means 1 MiB.
 	MaximumSize int64
 }
 
@@ -138,6 +138,16 @@ func (x *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := x.login.attempt(from, func() error { return x.login.checkSignature(r.Header, record) }); err != nil {
 		x.deny(w, r, err)
 		return
+	}
+	if r.Header.Get("Content-Encoding") != "" { // the signature is that of the bytes as they were sent
+		plain, status, err := x.decompress(r.Header, body)
+		if err != nil {
+			x.in.refused(err)
+			w.Header().Set("Accept-Encoding", "gzip") // RFC 9110, section 12.5.3
+			http.Error(w, err.Error(), status)
+			return
+		}
+		record = recordOf(r, plain)
 	}
 	x.answer(w, r, record)
 }

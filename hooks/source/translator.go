@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -94,31 +96,37 @@ func (t *translator) parseTopic() (err error) {
 	}
 	texts, _ := t.topic.Values()
 	if len(t.topic.values) == 0 {
-		return t.allows(texts[0])
+		return t.allows(texts[0], strconv.Quote)
 	}
 	if _, fixed := topics.Level(texts[0], 1); !fixed && len(t.options.Within) == 0 {
 		return errors.New("its first level comes from the records: list the allowed topics under within, like [devices/#]")
 	}
-	return validTopic(strings.Join(texts, "x"))
+	return validTopic(strings.Join(texts, "x"), strconv.Quote)
 }
 
-func validTopic(topic string) error {
+// quoted marks a topic in an error as data from a record, which not every API key may see.
+func quoted(topic string) string {
+	text := fmt.Sprintf("%.200q", topic)
+	return quote.Mark(text[1 : len(text)-1])
+}
+
+func validTopic(topic string, show func(string) string) error {
 	if err := topics.ValidName(topic); err != nil {
-		return fmt.Errorf("%.200q: %w", topic, err)
+		return fmt.Errorf("%s: %w", show(topic), err)
 	}
 	if strings.HasPrefix(topic, "$") {
-		return fmt.Errorf("%.200q: topics that begin with $ are the broker's own", topic)
+		return fmt.Errorf("%s: topics that begin with $ are the broker's own", show(topic))
 	}
 	return nil
 }
 
-// allows returns why publishing to a topic is not allowed, or nil if it is.
-func (t *translator) allows(topic string) error {
-	if err := validTopic(topic); err != nil {
+// allows returns why publishing to a topic is not allowed, or nil if it is. show formats the topic for the error.
+func (t *translator) allows(topic string, show func(string) string) error {
+	if err := validTopic(topic, show); err != nil {
 		return err
 	}
 	if within := t.options.Within; len(within) > 0 && !slices.ContainsFunc(within, func(filter string) bool { return topics.Match(filter, topic) }) {
-		return fmt.Errorf("%.200q is not within %s", topic, strings.Join(within, ", "))
+		return fmt.Errorf("%s is not within %s", show(topic), strings.Join(within, ", "))
 	}
 	return nil
 }
@@ -137,5 +145,5 @@ func (t *translator) packet(r *Record) (*packets.Publish, error) {
 	if t.payload != nil && r.Payload != nil {
 		pk.Payload, pk.Properties.ContentType = t.payload.Append(nil, m), ""
 	}
-	return pk, t.allows(topic)
+	return pk, t.allows(topic, quoted)
 }

@@ -58,7 +58,7 @@ var doors = []door{
 	{packages: "hooks/bridge/bridgetest", may: []string{"hooks/bridge", "hooks/storage", "hooks/storage/*", "internal/client", "mqtt", "mqtttest", "packets", "test/testport"}},
 	{packages: "hooks/bridge/sql", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "internal/mysqlurl", "internal/pgurl", "internal/retry"}, modules: []string{"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/pgconn"}},
 	{packages: "hooks/bridge/*", may: append([]string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/source", "internal/client", "internal/retry"}, core...), modules: []string{"**"}},
-	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/ratelimit", "internal/retry"}, core...)},                                                          // for its templates
+	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/quote", "internal/ratelimit", "internal/retry"}, core...)},                                        // for its templates
 	{packages: "hooks/rules", may: append([]string{"hooks/bridge", "hooks/rules/internal/value", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it decides about a bridge's messages
 	{packages: "hooks/rules/internal/value", may: []string{"internal/jsonstring"}, modules: []string{"github.com/expr-lang/expr"}},
 	{packages: "hooks/limits", may: append([]string{"internal/ratelimit", "internal/wholefile"}, core...)},

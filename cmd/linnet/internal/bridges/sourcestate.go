@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -29,7 +30,7 @@ func (x *Sources) Alarms() (all []rest.Alarm) {
 	for _, s := range x.List() {
 		if !s.Connected && s.LastError != "" {
 			all = append(all, rest.Alarm{
-				Name: "source", Subject: s.Name, Text: fmt.Sprintf("source %s takes no records: %s", s.Name, s.LastError),
+				Name: "source", Subject: s.Name, Text: fmt.Sprintf("source %s takes no records: %s", s.Name, quote.Omit(s.LastError)),
 				Help: "it goes on by itself when that is mended; linnet sources shows how far it is behind",
 			})
 		}

@@ -1,0 +1,38 @@
+package source
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+var (
+	errEncoding = errors.New("the Content-Encoding is not supported: send the body uncompressed, or with gzip")
+	errGzip     = errors.New("the body is not valid gzip, although Content-Encoding says so")
+)
+
+// decompress undoes the Content-Encoding of a body (RFC 9110, section 8.4). An error comes with the
+// status for the response.
+func (x *Receiver) decompress(header http.Header, body []byte) (_ []byte, status int, err error) {
+	switch strings.ToLower(strings.Join(header.Values("Content-Encoding"), ",")) {
+	case "", "identity", "utf-8": // some senders put the character set here
+		return body, 0, nil
+	case "gzip", "x-gzip":
+	default:
+		return nil, http.StatusUnsupportedMediaType, errEncoding
+	}
+	r, err := gzip.NewReader(bytes.NewReader(body))
+	if err == nil {
+		body, err = io.ReadAll(http.MaxBytesReader(nil, r, x.maximum))
+	}
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, http.StatusRequestEntityTooLarge, fmt.Errorf("the decompressed body has more than %d bytes, which is maximum_size", x.maximum)
+	} else if err != nil {
+		return nil, http.StatusBadRequest, errGzip
+	}
+	return body, 0, nil
+}
