@@ -149,8 +149,9 @@ func (c *carrier) announce(ctx context.Context, all []aside) bool {
 		return true
 	}
 	left := slices.DeleteFunc(slices.Clone(all), func(a aside) bool { return Passed(a.Message.Properties.User, refusedMark) })
-	for pauses := (retry.Pauses{First: firstPause, Longest: longestPause}); ; {
-		answers := c.publishRefused(left)
+	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
+	for isRetry := false; ; isRetry = true {
+		answers := c.publishRefused(left, isRetry)
 		var again []aside
 		for i := range left {
 			select {
@@ -172,12 +173,16 @@ func (c *carrier) announce(ctx context.Context, all []aside) bool {
 }
 
 // publishRefused publishes messages once. The broker's answers come in their order.
-func (c *carrier) publishRefused(all []aside) <-chan error {
+func (c *carrier) publishRefused(all []aside, isRetry bool) <-chan error {
 	answers := make(chan error, len(all)) // room for all
 	for i := range all {
 		pk := &packets.Publish{Topic: c.refused.Topic, QoS: 1, Payload: announcement(c.bridge.Name(), &all[i].Refused)}
 		pk.Properties.ContentType, pk.Properties.User = "application/json", Marked(nil, refusedMark)
-		c.brought.publish(&message{topic: pk.Topic, own: true, done: func(err error) { answers <- err }}, pk)
+		m := &message{topic: pk.Topic, own: true, done: func(err error) { answers <- err }}
+		if isRetry {
+			m.err = c.checkStore()
+		}
+		c.brought.publish(m, pk)
 	}
 	return answers
 }

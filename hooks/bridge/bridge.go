@@ -106,6 +106,8 @@ type Link interface {
 	// is stored, or with the reason why it was refused. Publish may block while many
 	// messages are not yet stored; when the bridge ends it returns, and done may never be
 	// called. Retained messages "1" and "0" on $SYS/broker/connection/NAME/state, the topic
-	// that other brokers also use, say whether the bridge is connected.
+	// that other brokers also use, say whether the bridge is connected. Set Dup when retrying a
+	// message after an error for which IsPassing holds: while the store accepts nothing, it
+	// is then refused before connected subscribers get it once more.
 	Publish(pk *packets.Publish, done func(error))
 }

@@ -1,10 +1,12 @@
 package bridge
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -51,8 +53,21 @@ func (c *carrier) Publish(pk *packets.Publish, done func(error)) {
 	m := &message{topic: pk.Topic, done: done}
 	if c.hops > 0 && hops(pk.Properties.User, &mqtt.Collected{}) > c.hops {
 		m.err = ErrNoNews
+	} else if pk.Dup {
+		m.err = c.checkStore()
 	}
 	c.brought.publish(m, pk)
+}
+
+// checkStore returns a temporary error while the store accepts nothing. The broker delivers a message to
+// connected subscribers before the store refuses it, so they would get it again with each retry.
+func (c *carrier) checkStore() error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if err := c.bridge.server.Ready(ctx); err != nil {
+		return fmt.Errorf("%w: %w", packets.ErrQuotaExceeded, err)
+	}
+	return nil
 }
 
 // publish waits for room, and sends a message unless it has an error already.

@@ -261,7 +261,7 @@ func (u *underway) done(err error) {
 		return
 	}
 	c := u.carrier
-	switch {
+	switch err = c.followStreak(u, err); {
 	case c.lone.Load() == u:
 		u.err = err
 	case comesAgain(err), err == nil && u.message.Retain && c.recalled.Load():

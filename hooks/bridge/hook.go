@@ -87,11 +87,13 @@ func (o *Options) withDefaults() (Options, error) {
 // finds messages in it.
 type Bridge struct {
 	log       *slog.Logger
+	server    *mqtt.Server
 	collector *mqtt.Collector
 	member    string // the server's name among members; "": it is none
 	figures   figures
 	circle    circle
 	shelf     shelf
+	streak    streak
 
 	changing sync.Mutex // held while a carrier is replaced
 
@@ -138,7 +140,10 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if err := b.shelf.open(s, o.Name); err != nil {
 		b.log.Warn("the refused messages of a bridge cannot be counted", "err", err)
 	}
-	b.collector = c
+	b.server, b.collector = s, c
+	if t := b.shelf.last.Load(); t != nil {
+		b.streak.resume(t.amount)
+	}
 	if m := s.Members(); m != nil {
 		b.member = m.Name()
 	}

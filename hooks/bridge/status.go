@@ -33,6 +33,10 @@ type Status struct {
 	// RefusedBytes their size. Discarded are those for which there was no more room.
 	Refused                 int
 	RefusedBytes, Discarded int64
+	// RefusedInRow counts the messages that the target has refused since it last accepted one, or since all
+	// refused messages were deleted or resent. RefusingSince is when it refused the first of them.
+	RefusedInRow  int64
+	RefusingSince time.Time
 
 	// Waiting are the messages that the target has not finished yet, UnderWay those of
 	// them that it was given. Oldest is when the first of them came; zero if none
@@ -66,6 +70,7 @@ func (b *Bridge) Status() Status {
 	if b.collector == nil {
 		return st
 	}
+	st.RefusedInRow, st.RefusingSince = b.streak.status()
 	st.Discarded = b.shelf.discarded.Load()
 	if t := b.shelf.last.Load(); t != nil {
 		st.Refused, st.RefusedBytes = t.messages, t.bytes

@@ -10,9 +10,9 @@ import (
 var errNotUTF8 = errors.New("a value is not valid UTF-8, so JSON cannot hold it: encode it in the template, like ${base64(payload)} or ${hex(payload)}")
 
 // CheckPayload returns an error if one of the templates takes values from a payload that is not JSON
-// (ErrNoJSON) or cannot be decoded, or would put bytes that are not UTF-8 into JSON. Such a message
-// should be refused, since the templates' output would have gaps or U+FFFD in place of its data. An
-// empty payload has no values and passes. Templates may be nil.
+// (ErrNoJSON) or cannot be decoded, would put bytes that are not UTF-8 into JSON, or inserts a part that
+// was omitted (ErrOmitted). Such a message should be refused, since the templates' output would have
+// gaps or U+FFFD in place of its data. An empty payload has no values and passes. Templates may be nil.
 func CheckPayload(m *Message, templates ...*Template) error {
 	if len(m.Payload) > 0 && slices.ContainsFunc(templates, (*Template).readsValues) {
 		text, err := m.readable()
@@ -25,6 +25,9 @@ func CheckPayload(m *Message, templates ...*Template) error {
 	}
 	for _, t := range templates {
 		for i := 0; t != nil && i < len(t.parts); i++ {
+			if t.parts[i].isOmitted(m) {
+				return ErrOmitted
+			}
 			if err := t.parts[i].checkUTF8(m); err != nil {
 				return err
 			}

@@ -2,11 +2,13 @@ package bridge
 
 import (
 	"errors"
+	"slices"
 	"sync"
 )
 
 // Refuse marks the error of a message that the target will never take: it is too large,
-// malformed or not allowed. The bridge puts it aside at once, see Bridge.Refused.
+// malformed or not allowed. The bridge puts it aside at once, see Bridge.Refused, unless the
+// target refuses every message and there is no room for more, see RefusedOptions.
 func Refuse(err error) error {
 	if err == nil {
 		return nil
@@ -115,6 +117,13 @@ func (x *partOutcomes) add(o partOutcome) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.all = append(x.all, o)
+}
+
+// forgetRefusals makes the parts that have refused the message get it again.
+func (x *partOutcomes) forgetRefusals() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.all = slices.DeleteFunc(x.all, func(o partOutcome) bool { return o.err != nil })
 }
 
 func (x *partOutcomes) find(p *partTarget) (partOutcome, bool) {

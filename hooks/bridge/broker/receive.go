@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -18,6 +19,8 @@ type arrival struct {
 	came   time.Time
 	on     *conn // where it came last
 	stored bool  // of QoS 2: must not be taken twice [MQTT-4.3.3-10]
+
+	retried atomic.Bool // the broker has refused it temporarily
 }
 
 // receive gives an incoming message to the bridge, and acknowledges it when it is stored.
@@ -89,6 +92,7 @@ func (a *arrival) is(given *packets.Publish) bool {
 // [MQTT-3.3.2-6].
 func (t *Target) publish(a *arrival) {
 	pk := *a.packet
+	pk.Dup = a.retried.Load()
 	if expiry := &pk.Properties.MessageExpiryInterval; *expiry > 0 {
 		waited := time.Since(a.came) / time.Second
 		if waited >= time.Duration(*expiry) {
@@ -107,6 +111,7 @@ func (t *Target) stored(a *arrival, err error) {
 		t.changed.Broadcast()
 	}
 	if bridge.IsPassing(err) {
+		a.retried.Store(true)
 		t.hold(a)
 		t.mu.Unlock()
 		t.link.Down(fmt.Errorf("a message from the remote broker cannot be stored right now: %w", err))

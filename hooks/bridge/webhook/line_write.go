@@ -27,6 +27,8 @@ type lineWriter struct {
 const (
 	mostFields  = 1000
 	longestName = 1000
+	// mostDecoded bounds the memory for decoding a value: it counts commas and braces, even in strings.
+	mostDecoded = 100_000
 )
 
 // The protocol has no way to write a line break, so it is written as InfluxData's clients do.
@@ -75,6 +77,9 @@ func (w *lineWriter) tag(key, value string) {
 
 // field writes a field whose value is written already.
 func (w *lineWriter) field(key, value string) {
+	if key == "time" { // InfluxDB 1 would drop it without an error
+		key = "time_"
+	}
 	if w.fields++; w.fields == 1 {
 		w.text = append(w.text, ' ')
 	} else {
@@ -117,6 +122,10 @@ func (w *lineWriter) object(value []byte) {
 }
 
 func (w *lineWriter) decode(text []byte) (value any) {
+	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("{")) > mostDecoded {
+		w.fail("the message has more than %d fields", mostFields)
+		return nil
+	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	w.err = cmp.Or(w.err, d.Decode(&value))

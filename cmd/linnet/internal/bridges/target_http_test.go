@@ -71,6 +71,12 @@ func forward(t *testing.T, text string, messages ...string) bridge.Status {
 	for began := time.Now(); ; <-time.After(10 * time.Millisecond) {
 		s := set.running()[0].hook.Status()
 		if s.Waiting == 0 && s.Forwarded+s.Dropped["refused"] == int64(len(messages)) {
+			if err := set.running()[0].hook.Refused(0, func(r *bridge.Refused) bool {
+				s.LastError = r.Reason // a rate limit may have been reported since
+				return true
+			}); err != nil {
+				t.Fatal(err)
+			}
 			return s
 		}
 		if time.Since(began) > 2*time.Minute {
@@ -254,7 +260,8 @@ var readings = []string{
 // TestHTTPPage runs the configurations of docs/bridge-http.md, each with a message that is refused.
 func TestHTTPPage(t *testing.T) {
 	t.Parallel()
-	alarms := []string{`alarms/a|<!channel> "hot"`, "alarms/b|" + strings.Repeat("x", 5000), "alarms/c|cold"}
+	alarms := []string{`alarms/a|<!channel> "hot"`, "alarms/b|" + strings.Repeat("x", 5000), "alarms/binary|\xff", "alarms/c|cold"}
+	cut := func(n int) string { return "alarms/b: " + strings.Repeat("x", n-1) + "…" }
 	recipes := []struct {
 		name     string
 		serve    func(*standIn, http.ResponseWriter, *http.Request, string)
@@ -271,8 +278,10 @@ func TestHTTPPage(t *testing.T) {
 		{"elasticsearch", (*standIn).elasticsearch, readings, []string{
 			"{sensors/a b,c=d/climate {7}}", "{sensors/cellar/climate {9}}", "{sensors/hall/climate {21.5}}",
 		}, "failed to parse field"},
-		{"telegram", (*standIn).telegram, alarms, []string{`alarms/a: <!channel> "hot"`, "alarms/c: cold"}, "message is too long"},
-		{"slack", (*standIn).slack, alarms, []string{`{Alarm [{{plain_text alarms/a: <!channel> "hot"}}]}`, "{Alarm [{{plain_text alarms/c: cold}}]}"}, "invalid_blocks"},
+		{"telegram", (*standIn).telegram, alarms, []string{`alarms/a: <!channel> "hot"`, cut(3800), "alarms/c: cold"}, "not valid UTF-8"},
+		{"slack", (*standIn).slack, alarms, []string{
+			`{Alarm [{{plain_text alarms/a: <!channel> "hot"}}]}`, "{Alarm [{{plain_text " + cut(2700) + "}}]}", "{Alarm [{{plain_text alarms/c: cold}}]}",
+		}, "not valid UTF-8"},
 		{"inventory", (*standIn).inventory, []string{`devices/a?b/state|{"on":true}`, "devices/c/state|cbor:\xa1\x62on\xf4", "devices/d/state|cbor:\xa1"}, []string{
 			`PUT /devices/a%3Fb/state {"on": true}`, `PUT /devices/c/state {"on": false}`,
 		}, "decode the payload"},
@@ -305,7 +314,7 @@ func TestHTTPPage(t *testing.T) {
 			if !slices.Equal(s.got, tt.want) || s.early > 0 {
 				t.Errorf("%d requests came too early\nhave %q\nwant %q", s.early, s.got, tt.want)
 			}
-			if status.Dropped["refused"] != 1 || !strings.Contains(status.LastError, tt.refusal) && tt.name != "elasticsearch" { // there the wait is told last
+			if status.Dropped["refused"] != 1 || !strings.Contains(status.LastError, tt.refusal) {
 				t.Errorf("%+v", status)
 			}
 		})

@@ -1,0 +1,100 @@
+package bridge
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// streak counts the messages that a target has refused since it last accepted one. A target that refuses
+// everything is more likely broken or misconfigured than all messages are wrong. So once a streak alone
+// fills the dead-letter queue, further refusals count as suspects: they stay queued until the target
+// accepts a message, or the dead-letter queue is emptied.
+type streak struct {
+	active atomic.Bool // saves the lock while the target accepts messages
+
+	mu      sync.Mutex // a leaf
+	stored  amount     // its part of the dead-letter queue
+	refused int64      // in this process
+	since   time.Time  // of the first of those
+}
+
+// shortestStreak is how many messages must have been refused in a row before the target is blamed.
+const shortestStreak = 10
+
+// recordSlack covers the timestamp of a record, whose length varies.
+const recordSlack = 16
+
+// resume begins with the dead letters of an earlier run, which may be those of a streak that continues.
+func (s *streak) resume(stored amount) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stored = stored
+	s.active.Store(true)
+}
+
+// end records that the target has accepted a message.
+func (s *streak) end() {
+	if s.active.Load() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.stored, s.refused, s.since = amount{}, 0, time.Time{}
+		s.active.Store(false)
+	}
+}
+
+// extend counts a refused message, unless it has to wait. suspects are the dead letters that are never evicted.
+func (s *streak) extend(record, suspects amount, o *RefusedOptions) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if o.MaximumMessages > 0 && s.stored.messages >= shortestStreak && !s.stored.plus(record).plus(suspects).fits(o) {
+		return false
+	}
+	if s.stored, s.refused = s.stored.plus(record), s.refused+1; s.since.IsZero() {
+		s.since = time.Now()
+	}
+	s.active.Store(true)
+	return true
+}
+
+// shrink records that dead letters were deleted or resent, and how many are left.
+func (s *streak) shrink(left amount) {
+	if left.messages == 0 {
+		s.end()
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stored = amount{min(s.stored.messages, left.messages), min(s.stored.bytes, left.bytes+recordSlack*int64(left.messages))}
+}
+
+func (s *streak) status() (refused int64, since time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.refused, s.since
+}
+
+var errRefusesAll = errors.New("the target refuses every message and the dead-letter queue is full, so messages stay queued: " +
+	"fix the cause, then resend the refused messages (linnet bridges refused)")
+
+// followStreak returns a target's result for a message, as a Suspect if it is a refusal that has to wait.
+func (c *carrier) followStreak(u *underway, err error) error {
+	if err == nil {
+		c.bridge.streak.end()
+	}
+	if err == nil || comesAgain(err) || errors.Is(err, ErrExpired) || errors.Is(err, ErrNoNews) {
+		return err
+	}
+	record, _ := encodeRefused(&newAside(u, err, err).Refused, false) // store reports any error
+	var suspects amount
+	if t := c.bridge.shelf.last.Load(); t != nil {
+		suspects = t.suspects
+	}
+	if c.bridge.streak.extend(amount{1, int64(len(record)) + recordSlack}, suspects, &c.refused) {
+		return err
+	}
+	u.parts.forgetRefusals()
+	return Suspect(fmt.Errorf("%w; the last error: %w", errRefusesAll, err))
+}

@@ -1,0 +1,88 @@
+package bridge_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+func (x *target) accept() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.refuse = nil
+}
+
+// A target that refuses everything loses nothing: once the dead-letter queue is full, messages stay
+// queued, also across a restart, and flow again by themselves when the target recovers.
+func TestTargetRefusesEverything(t *testing.T) {
+	t.Parallel()
+	for name, limits := range map[string]bridge.RefusedOptions{"messages": {MaximumMessages: 12}, "bytes": {MaximumBytes: 4000}} {
+		for _, asPart := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", part ", asPart), func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) {
+					const sent = 40
+					d, to := bridgetest.NewDisk(), refusing()
+					o := bridge.Options{Filters: []string{"#"}, Target: to, Refused: limits}
+					if asPart {
+						o.Target = bridge.Part(to)
+					}
+					b := newBridge(t, o)
+					s := mqtttest.NewServerWith(t, d.Options(t), b)
+					c := dial(t, s, "device")
+					for i := range sent {
+						c.Publish("t", fmt.Sprint(i), 1, false)
+					}
+					expectWaiting := func() {
+						t.Helper()
+						pass(time.Minute)
+						if st := b.Status(); st.Discarded != 0 || st.Refused < 10 || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
+							st.Connected || !strings.Contains(st.LastError, "refuses every message") || !strings.Contains(st.LastError, "too hot") {
+							t.Fatalf("%+v", st)
+						}
+					}
+					expectWaiting()
+					if st := b.Status(); st.RefusedInRow != int64(st.Refused) || time.Since(st.RefusingSince) < time.Minute {
+						t.Errorf("%+v", st)
+					}
+					if err := s.Shutdown(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+					b = newBridge(t, o)
+					mqtttest.NewServerWith(t, d.Options(t), b)
+					expectWaiting()
+					to.accept()
+					pass(time.Minute)
+					if st := b.Status(); st.Discarded != 0 || st.Waiting != 0 || int(st.Forwarded)+st.Refused != sent || !st.Connected || st.RefusedInRow != 0 {
+						t.Errorf("after the target has recovered: %+v", st)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestDeletingDeadLettersEndsTheWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusing(), Refused: bridge.RefusedOptions{MaximumMessages: 10}})
+		c := dial(t, mqtttest.NewServerWith(t, nil, b), "device")
+		for i := range 13 {
+			c.Publish("t", fmt.Sprint(i), 1, false)
+		}
+		pass(time.Minute)
+		if n, err := b.DeleteRefused(t.Context()); n != 10 || err != nil {
+			t.Fatalf("deleted %d: %v", n, err)
+		}
+		pass(time.Minute)
+		if st := b.Status(); st.Refused != 3 || st.Waiting != 0 || st.Discarded != 0 || !st.Connected {
+			t.Errorf("%+v", st)
+		}
+	})
+}
