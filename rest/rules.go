@@ -25,6 +25,8 @@ type Rule struct {
 	Matched        int64            `json:"matched" doc:"Messages that it has evaluated since it was created or changed."`
 	Passed         int64            `json:"passed" doc:"Evaluated messages that passed."`
 	Failed         int64            `json:"failed" doc:"Evaluated messages on which its expressions failed."`
+	Limited        int64            `json:"limited,omitempty" doc:"Messages that reached one of its limits."`
+	Keys           int64            `json:"keys,omitempty" doc:"Topics, or values of per, that it has state for."`
 	Forwarded      int64            `json:"forwarded" doc:"Messages delivered to its targets."`
 	Waiting        int              `json:"waiting" doc:"Messages not yet delivered to its targets."`
 	WaitingMaximum int              `json:"waiting_maximum"`

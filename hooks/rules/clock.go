@@ -59,7 +59,7 @@ func (r *Rule) dueAt(now time.Time) []*known {
 		return nil
 	}
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	if w := r.window; w != nil {
 		if w.paneAt(now) == w.open {
 			return nil
@@ -77,7 +77,7 @@ func (r *Rule) dueAt(now time.Time) []*known {
 func (r *Rule) wake(k *known, now time.Time, shown bool) (e Example, ok bool) {
 	m, w := r.memories, r.window
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	pane, at := int64(0), now
 	if w != nil {
 		k.follow(w.open)
@@ -172,7 +172,7 @@ func (r *Rule) next() (first time.Time) {
 		return first
 	}
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	for k := range m.groups.all() {
 		if pane, ok := k.nextEnd(); ok {
 			first = earlier(first, r.window.startOf(pane+1))

@@ -182,6 +182,9 @@ func (b *builder) object(n *ast.MapNode) code {
 		}
 	}
 	return b.apply(n, func(r *reading, values []any) (any, error) {
+		if err := r.spend(emptyObjectSteps); err != nil {
+			return nil, err
+		}
 		object := make(map[string]any, len(values)/2)
 		for i := len(values) - 2; i >= 0; i -= 2 { // if two have the same name, the first wins
 			name, ok := values[i].(string)
@@ -199,6 +202,9 @@ func (b *builder) object(n *ast.MapNode) code {
 
 // objectSteps is what a field of a new object costs: a map takes more memory than a list.
 const objectSteps = 4
+
+// emptyObjectSteps is what a new object costs besides its fields: a map has room for eight from the start.
+const emptyObjectSteps = 6
 
 // member returns a field of an object, or an element of a list; nil if there is none.
 func member(r *reading, values []any) (any, error) {

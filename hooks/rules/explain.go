@@ -151,7 +151,7 @@ func (t *Trial) Watches() []string {
 // already has one for that topic.
 func (t *Trial) Know(m *bridge.Message) {
 	if known := t.rule.memories; known != nil && matchesAny(known.watched, m.Topic) {
-		known.learn(m)
+		t.rule.learn(m)
 	}
 }
 

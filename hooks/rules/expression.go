@@ -168,6 +168,13 @@ func (c *compiler) replace(node *ast.Node) {
 			named, err = true, c.aggregate(n, name)
 		} else if callee, ok := n.Callee.(*ast.IdentifierNode); ok && remembering[callee.Value] != nil {
 			named, err = true, c.call(n, callee.Value)
+			c.countUse(n.String(), false)
+		}
+	case *ast.BinaryNode:
+		for _, operand := range []ast.Node{n.Left, n.Right} {
+			if name, ok := operand.(*ast.IdentifierNode); ok && slices.Contains(numericOperators, n.Operator) {
+				c.countUse(name.Value, true)
+			}
 		}
 	}
 	if err != nil {

@@ -30,10 +30,17 @@ type failures struct {
 	count int64
 	first *Failure
 	kinds []Failure // the latest of each, give or take a second
+
+	limited int64 // messages that reached a limit, whether or not they failed
+	limit   error
+	limitAt time.Time
 }
 
 // note counts a failure, and keeps its message now and then.
 func (f *failures) note(m *bridge.Message, err error) {
+	if limit := limitIn(err); limit != nil {
+		f.noteLimit(limit)
+	}
 	text := err.Error()
 	f.mu.Lock()
 	f.count++
@@ -62,10 +69,20 @@ func (f *failures) note(m *bridge.Message, err error) {
 	}
 }
 
+// noteLimit counts a message that has reached a limit.
+func (f *failures) noteLimit(limit error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.limited, f.limit, f.limitAt = f.limited+1, limit, time.Now()
+}
+
 func failureOf(m *bridge.Message, err error, count int64) Failure {
 	head := *m
 	head.Payload = m.Payload[:min(len(m.Payload), largestRecent)]
 	head.Properties.User = m.Properties.User[:min(len(m.Properties.User), mostKinds)]
+	if propertiesSize(&head) > largestRecent {
+		head.OmitProperties()
+	}
 	head = cloned(&head)
 	return Failure{At: m.At, Topic: head.Topic, Err: err, Message: &head, Count: count}
 }
@@ -82,8 +99,8 @@ func (f *failures) list() []Failure {
 	return slices.Clone(f.kinds)
 }
 
-func (f *failures) all() (int64, *Failure) {
+func (f *failures) stats() Stats {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.count, f.first
+	return Stats{Failed: f.count, Failure: f.first, Limited: f.limited, LastLimit: f.limit, LastLimitAt: f.limitAt}
 }

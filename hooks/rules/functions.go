@@ -53,6 +53,8 @@ type sight struct {
 	values [3]any // nil for what the message does not have
 	at     time.Time
 	again  bool // it has seen the message before, and time has passed
+	// numeric reports that the call's result is only used where a string could not stand beside a number.
+	numeric bool
 }
 
 // call is a call to a function that remembers, like average(payload.temp, 10).
@@ -64,6 +66,22 @@ type call struct {
 	waits bool          // it is a call to held
 	fresh func() memory
 	site  *site
+
+	uses, numericUses int // in the rule's expressions; the latter as an operand of numericOperators
+}
+
+// numericOperators fail for a number and a string.
+var numericOperators = []string{"<", "<=", ">", ">=", "-", "*", "/", "%", "**", "^"}
+
+// countUse records a use of the call with a name, if there is one.
+func (c *compiler) countUse(name string, numeric bool) {
+	for _, made := range c.calls {
+		if made.name == name && numeric {
+			made.numericUses++
+		} else if made.name == name {
+			made.uses++
+		}
+	}
 }
 
 // call reads a call and names it.
@@ -104,7 +122,7 @@ func (c *compiler) call(n *ast.CallNode, function string) (err error) {
 
 // answer is what the call gives for a message.
 func (c *call) answer(m memory, in *reading, again bool) (any, error) {
-	s := sight{at: in.message.At, again: again}
+	s := sight{at: in.message.At, again: again, numeric: c.numericUses >= c.uses}
 	for i, x := range c.looks {
 		v, err := x.value(in)
 		switch {

@@ -115,19 +115,13 @@ func (h *Hook) prepare(o *HookOptions) (*work, error) {
 	rule.failures.tell = func(f Failure) {
 		h.log.Warn("a rule cannot work with a message, which does not pass", "topic", f.Topic, "err", f.Err)
 	}
-	full := func() {
-		h.log.Warn("a rule has too many topics, and forgets those that were silent for longest", "limit", MaximumTopics)
-	}
-	if rule.memories != nil {
-		rule.memories.full = full
-	}
 	w := &work{
 		sources: o.Sources, readsPayload: rule.readsPayload, sieve: rule.sieve,
 		mark: markOf(h.name), asked: *o, rule: rule, stop: make(chan struct{}),
 	}
 	w.asked.Target, w.asked.Queue = nil, mqtt.CollectorOptions{}
 	if o.Silence > 0 {
-		w.silent = newSilence(o.Silence, o.Filters, full)
+		w.silent = newSilence(o.Silence, o.Filters, &rule.quota)
 	}
 	return w, nil
 }
@@ -150,19 +144,25 @@ func (w *work) isAsked(o *HookOptions) bool {
 
 // Change applies new options, except Name and Logger. No queued message is lost. What the
 // rule remembers about topics is discarded if its filters, expressions or times differ;
-// with the same filters it still notices when they fall silent.
+// with the same filters it still notices when they fall silent. New limits discard nothing.
 func (h *Hook) Change(o HookOptions) error {
 	next, err := h.prepare(&o)
 	if err != nil {
 		return err
 	}
 	if now := h.now.Load(); now.isAsked(&o) || h.server == nil { // the bridge refuses the latter
-		return h.Bridge.Change(h.bridge(&o, now))
+		if err := h.Bridge.Change(h.bridge(&o, now)); err != nil {
+			return err
+		}
+		now.rule.quota.options.Store(next.rule.quota.limits())
+		return nil
 	}
+	next.rule.quota.moveTo(h.server)
 	next.rule.learnRetained(h.server)
 	before := h.now.Swap(next) // first: the new target may ask for Stats when it opens
 	if err := h.Bridge.Change(h.bridge(&o, next)); err != nil {
 		h.now.Store(before)
+		next.rule.quota.moveTo(nil)
 		return err
 	}
 	before.end()
@@ -227,7 +227,8 @@ func (w *work) choose(pk *packets.Publish, about *mqtt.Collected) (payloads [][]
 		in = share(pk, about, w.sources)
 	}
 	switch last := w.sampled.Load(); {
-	case time.Duration(in.nanos-last).Abs() >= pause && !isLarge(pk.Payload) && w.sampled.CompareAndSwap(last, in.nanos):
+	case time.Duration(in.nanos-last).Abs() >= pause && !isLarge(pk.Payload) &&
+		propertiesSize(&in.message) <= largestRecent && w.sampled.CompareAndSwap(last, in.nanos):
 		payloads = w.recent.ask(w.rule, &in.message)
 	case (in.decoded || !w.readsPayload) && w.sieve.drops(in):
 		w.sieved.Add(1)
@@ -238,7 +239,9 @@ func (w *work) choose(pk *packets.Publish, about *mqtt.Collected) (payloads [][]
 	if w.silent == nil || len(payloads) == 0 {
 		return payloads
 	}
-	w.silent.heard(&in.message, payloads[0])
+	if err := w.silent.heard(&in.message, payloads[0]); err != nil {
+		w.rule.failures.note(&in.message, err)
+	}
 	return nil
 }
 
@@ -285,10 +288,12 @@ func (h *Hook) Attach(s *mqtt.Server) error {
 	w := h.now.Load()
 	h.server = s
 	w.notes = h.newNotes(w)
+	w.rule.quota.moveTo(s)
 	w.notes.restore()
 	w.rule.learnRetained(s)
 	if err := h.Bridge.Attach(s); err != nil {
 		w.notes = nil // they may be those of a rule of this name that runs
+		w.rule.quota.moveTo(nil)
 		return err
 	}
 	w.begin(h)
@@ -321,7 +326,12 @@ func (w *work) begin(h *Hook) {
 		w.ticking.Go(func() { w.tick(h) })
 	}
 	if w.silent != nil {
-		w.silent.begin(h.add)
+		w.silent.begin(func(last *lastMessage) {
+			if last.incomplete { // a target that does not need what is missing still gets the alarm
+				w.rule.failures.note(&last.Message, errLongSilent)
+			}
+			h.add(&last.Message)
+		})
 	}
 }
 
@@ -339,5 +349,6 @@ func (w *work) end() {
 		if w.silent != nil {
 			w.silent.end()
 		}
+		w.rule.quota.moveTo(nil)
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -318,44 +317,6 @@ func TestSilenceAfterChange(t *testing.T) {
 			if got := to.payloads(); got != "1 3" {
 				t.Errorf("%q: have %s, want 1 3", filters, got)
 			}
-		})
-	}
-}
-
-// The log tells once that a rule has to forget topics, and again when it had room in between.
-func TestForgottenTopicsAreLogged(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		name    string
-		when    string
-		silence time.Duration
-		want    int
-	}{{"function", "changed(payload)", 0, 1}, {"silence", "", time.Minute, 2}} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				var log bytes.Buffer
-				h := mustHook(t, rules.HookOptions{
-					Name: "many", Filters: []string{"#"}, Options: rules.Options{When: tt.when}, Silence: tt.silence,
-					Target: &taking{}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-				})
-				s := mqtttest.NewServerWith(t, nil, h)
-				for round := range 2 {
-					for i := range rules.MaximumTopics + 2 {
-						if synctest.Wait(); round == 0 && i == rules.MaximumTopics && strings.Contains(log.String(), "forgets") {
-							t.Error("logged while there was room")
-						}
-						if err := s.Publish(fmt.Sprint("t", i), []byte("1"), false, 0); err != nil {
-							t.Fatal(err)
-						}
-					}
-					<-time.After(2 * time.Minute)
-					synctest.Wait()
-				}
-				if got := log.String(); strings.Count(got, "forgets") != tt.want || !strings.Contains(got, "rule=many") || !strings.Contains(got, "limit=10000") {
-					t.Errorf("want %d warnings, have %.2000s", tt.want, got)
-				}
-			})
 		})
 	}
 }

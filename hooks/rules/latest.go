@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/expr-lang/expr/ast"
 
@@ -53,10 +54,14 @@ func (c *compiler) latestOf(arguments []ast.Node) (function, error) {
 		switch {
 		case k == nil && !matchesAny(m.watched, topic):
 			return nil, errUnwatched
+		case k == nil && m.latest.lost.has(topic):
+			return nil, errLostTopic
 		case k == nil || len(k.Last.Payload) == 0 && !k.Last.CutOff || oldest > 0 && r.message.At.Sub(k.Last.At) > oldest:
 			return nil, nil
+		case k.Last.hasExpired(r.message.At):
+			return nil, nil
 		}
-		if err := r.spend(libraryStep + len(k.Last.Payload)); err != nil {
+		if err := r.spend(libraryStep + parsingSteps(k.Last.Payload)); err != nil {
 			return nil, err
 		}
 		other := k.Last.read(r.sources)
@@ -81,7 +86,7 @@ func (m *memories) watch(o *HookOptions, use *latestUse) error {
 	case use.computes: // a Rule by itself
 		m.watched = []string{"#"}
 	}
-	m.watched = append(m.watched, use.named...)
+	m.watched, m.named = append(m.watched, use.named...), use.named
 	slices.Sort(m.watched)
 	if m.watched = slices.Compact(m.watched); len(o.Watch)+len(use.named) > 0 {
 		m.own = o.Filters
@@ -97,16 +102,20 @@ func (r *Rule) filters(own []string) []string {
 	return slices.Concat(own, r.memories.watched)
 }
 
-// note remembers a message for latest if its topic is watched, and reports whether the rule is to
+// noteLatest remembers a message for latest if its topic is watched, and reports whether the rule is to
 // be asked about it.
-func (m *memories) note(in *reading) bool {
-	topic := in.message.Topic
-	if len(topic) <= longestTopic && matchesAny(m.watched, topic) {
+func (r *Rule) noteLatest(in *reading) bool {
+	m, topic := r.memories, in.message.Topic
+	if matchesAny(m.watched, topic) {
 		m.mu.Lock()
-		k := m.of(&m.latest, topic)
-		k.keep(&in.message)
-		k.heard = true
-		m.unlock()
+		k, err := m.keepLatest(&in.message)
+		if err == nil {
+			k.heard = true
+		}
+		m.mu.Unlock()
+		if err != nil {
+			r.failures.noteLimit(err)
+		}
 	}
 	if m.own == nil || matchesAny(m.own, topic) {
 		return true
@@ -123,21 +132,40 @@ func (r *Rule) learnRetained(s *mqtt.Server) {
 		return
 	}
 	for _, filter := range m.watched {
-		room := MaximumTopics
 		_ = s.EachRetained(filter, func(retained mqtt.RetainedMessage) bool { // the bridge refuses a filter that is none
 			pk := retained.Packet()
-			m.learn(&bridge.Message{Topic: pk.Topic, Payload: pk.Payload, QoS: pk.QoS, Retain: true, Properties: pk.Properties})
-			room--
-			return room > 0
+			r.learn(&bridge.Message{ClientID: retained.Origin, Topic: pk.Topic, Payload: pk.Payload, QoS: pk.QoS, Retain: true, Properties: pk.Properties})
+			return true
 		})
 	}
 }
 
-func (m *memories) learn(retained *bridge.Message) {
+func (r *Rule) learn(retained *bridge.Message) {
+	m := r.memories
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	k := m.latest.find(retained.Topic)
-	if k == nil && len(retained.Topic) <= longestTopic || k != nil && !k.heard && k.Last.Retain && !bytes.Equal(k.Last.Payload, retained.Payload) {
-		m.of(&m.latest, retained.Topic).keep(retained)
+	if k == nil || !k.heard && k.Last.Retain && (!bytes.Equal(k.Last.Payload, retained.Payload) || k.Last.hasExpired(time.Now())) {
+		if _, err := m.keepLatest(retained); err != nil {
+			r.failures.noteLimit(err)
+		}
 	}
+}
+
+// keepLatest makes a message the last one of its topic, if there is room. m.mu is held.
+func (m *memories) keepLatest(message *bridge.Message) (*known, error) {
+	if slices.Contains(m.named, message.Topic) && m.latest.find(message.Topic) == nil {
+		m.latest.add(message.Topic, "")
+	}
+	k, err := m.latest.of(message.Topic, message.ClientID)
+	if err == nil {
+		k.pinned = slices.Contains(m.named, k.key)
+		m.latest.keep(k, message)
+	}
+	return k, err
+}
+
+// hasExpired reports whether the message was retained, and its Message Expiry Interval has passed.
+func (k *keptMessage) hasExpired(now time.Time) bool {
+	return !k.Expires.IsZero() && now.After(k.Expires)
 }

@@ -128,6 +128,14 @@ func builtinSteps(name string, values []any, most int) int {
 		n *= int64(bits.Len64(uint64(n)))
 	case name == "uniq" && int64(len(list))+2 < n: // lists and objects are compared with each other
 		n += n * int64(len(list)) / 16
+	case (name == "split" || name == "splitAfter") && len(values) > 1: // it builds all parts before it counts them
+		text, _ := values[0].(string)
+		separator, _ := values[1].(string)
+		parts := strings.Count(text, separator)
+		if limit, ok := value.Int(values[len(values)-1]); ok && limit >= 0 {
+			parts = min(parts, limit)
+		}
+		n += 2 * int64(parts)
 	case name == "trim" && len(values) == 2:
 		n *= int64(value.Size(values[1], most))
 	}
@@ -206,7 +214,7 @@ func without(r *reading, values []any) (any, error) {
 
 func parseJSON(r *reading, values []any) (any, error) {
 	return ofBytes(func(text []byte, _ []any) (any, error) {
-		if err := r.spend(len(text)); err != nil {
+		if err := r.spend(parsingSteps(text)); err != nil {
 			return nil, err
 		}
 		return fromJSON(text)

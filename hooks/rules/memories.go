@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"container/list"
-	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -12,40 +10,30 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// MaximumTopics is how many topics a rule remembers values for. Beyond that it forgets
-// the least recently seen.
-const MaximumTopics = 10_000
-
-// longestTopic is how long a topic may be, in bytes, for something to be remembered of it.
-const longestTopic = 1024
-
 // memories are what a rule remembers.
 type memories struct {
 	watched []string // the filters of the topics in latest
+	named   []string // those of them that latest names in quotes, for which there is always room
 	own     []string // the rule's filters if it also gets other messages; otherwise nil
 
 	mu     sync.Mutex // held while a message is asked about
 	groups shelf      // for calls and windows, by topic or by what Per gives
 	latest shelf      // by topic
 	due    time.Time  // no call to held becomes true on its own before this; zero: never
-	full   func()     // to be called when a topic is forgotten; nil after the first
-	tell   func()     // is called by unlock
-}
-
-// shelf has what is known of at most MaximumTopics keys.
-type shelf struct {
-	byKey map[string]*list.Element
-	order list.List // of *known, most recently used first
-	gone  []string  // keys that were forgotten, and are still stored
 }
 
 // known is what is remembered for a key. Its exported fields are stored, as JSON.
 type known struct {
-	key     string
-	calls   []memory
-	changed bool // since it was stored
-	stored  bool
-	heard   bool // Last arrived during this run
+	key          string
+	creator      *creator
+	used         time.Time // by the monotonic clock
+	messageBytes int       // of Last or silent, as counted against the memory budget
+	calls        []memory
+	silent       *lastMessage // only for a rule's silence
+	changed      bool         // since it was stored
+	stored       bool
+	heard        bool // Last arrived during this run
+	pinned       bool // it never expires
 
 	Last     *keptMessage `json:",omitzero"`
 	Panes    []pane       `json:",omitzero"` // of windows that have not ended, the oldest first
@@ -55,31 +43,72 @@ type known struct {
 // keptMessage is what is remembered of a message.
 type keptMessage struct {
 	At                                     time.Time
+	Expires                                time.Time `json:",omitzero"` // of a retained message
 	Topic, ClientID, Username, ContentType string
 	Payload                                []byte
 	User                                   []packets.UserProperty `json:",omitzero"`
 	QoS                                    byte
-	Retain, CutOff                         bool
+	Retain                                 bool
+	CutOff                                 bool // the payload is missing
+	NoProperties                           bool `json:",omitzero"` // the properties are missing
 }
 
-// keep makes a message the last one. If it is larger than largestRecent bytes, only the head is kept.
-func (k *known) keep(m *bridge.Message) {
+// messageBytes is the estimated memory of a stored message without its strings and its payload.
+const messageBytes = 300
+
+// fit decides which parts of a message an entry stores, and accounts for them: at most
+// largestRecent bytes, and no more than the memory budget allows.
+func (s *shelf) fit(k *known, m *bridge.Message) (payload, properties bool) {
+	size := propertiesSize(m)
+	if properties = size <= largestRecent; !properties {
+		size = 0
+	}
+	if payload = size+len(m.Payload) <= largestRecent; payload {
+		size += len(m.Payload)
+	}
+	names := messageBytes + len(m.Topic) + len(head(m.ClientID)) + len(head(m.Username))
+	if growth := names + size - k.messageBytes; size > alwaysStored && growth > 0 && !s.quota.allows(growth) {
+		payload, properties, size = len(m.Payload) == 0, propertiesSize(m) == 0, 0
+	}
+	s.setSize(k, names+size)
+	return payload, properties
+}
+
+// alwaysStored is the size of a message that an existing key stores even if the memory budget has no room.
+const alwaysStored = 256
+
+// head returns as much of a name as is stored.
+func head(name string) string { return name[:min(len(name), longestTopic)] }
+
+// keep makes a message the last one of a key. What does not fit is marked as missing, so that reading it fails.
+func (s *shelf) keep(k *known, m *bridge.Message) {
 	if k.Last == nil {
 		k.Last = new(keptMessage)
 	}
-	last, size := k.Last, len(m.Payload)+len(m.Properties.ContentType)
-	for _, p := range m.Properties.User {
-		size += 32 + len(p.Key) + len(p.Value)
+	last := k.Last
+	payload, properties := s.fit(k, m)
+	last.At, last.QoS, last.Retain, last.Expires = m.At, m.QoS, m.Retain, time.Time{}
+	last.CutOff, last.NoProperties = !payload, !properties
+	if seconds := m.Properties.MessageExpiryInterval; seconds > 0 && m.Retain {
+		from := m.At
+		if from.IsZero() { // a retained message, with what is left of its interval
+			from = time.Now()
+		}
+		last.Expires = from.Add(time.Duration(seconds) * time.Second)
 	}
-	last.At, last.QoS, last.Retain, last.CutOff = m.At, m.QoS, m.Retain, size > largestRecent
 	copyText(&last.Topic, m.Topic)
-	copyText(&last.ClientID, m.ClientID[:min(len(m.ClientID), longestTopic)])
-	copyText(&last.Username, m.Username[:min(len(m.Username), longestTopic)])
-	if last.Payload, last.User = last.Payload[:0], nil; last.CutOff {
+	copyText(&last.ClientID, head(m.ClientID))
+	copyText(&last.Username, head(m.Username))
+	if !payload || cap(last.Payload) > 2*len(m.Payload)+64 {
+		last.Payload = nil
+	}
+	if payload {
+		last.Payload = append(last.Payload[:0], m.Payload...)
+	}
+	copyText(&last.ContentType, head(m.Properties.ContentType)) // the payload may need it to be decoded
+	if last.User = nil; !properties {
 		return
 	}
-	copyText(&last.ContentType, m.Properties.ContentType)
-	last.Payload = append(last.Payload, m.Payload...)
 	for _, p := range m.Properties.User {
 		last.User = append(last.User, packets.UserProperty{Key: strings.Clone(p.Key), Value: strings.Clone(p.Value)})
 	}
@@ -91,6 +120,12 @@ func copyText(to *string, text string) {
 	}
 }
 
+// size is what fit has counted for the message.
+func (k *keptMessage) size() int {
+	m := bridge.Message{Properties: packets.Properties{ContentType: k.ContentType, User: k.User}}
+	return messageBytes + len(k.Topic) + len(k.ClientID) + len(k.Username) + len(k.Payload) + propertiesSize(&m)
+}
+
 // read begins a reading of a copy of the message.
 func (k *keptMessage) read(s *Sources) *reading {
 	m := bridge.Message{
@@ -98,73 +133,10 @@ func (k *keptMessage) read(s *Sources) *reading {
 		Topic: k.Topic, Payload: slices.Clone(k.Payload), QoS: k.QoS, Retain: k.Retain,
 	}
 	m.Properties.ContentType, m.Properties.User = k.ContentType, k.User
+	if k.NoProperties {
+		m.OmitProperties()
+	}
 	in := read(&m, s)
-	in.cutOff, in.left = k.CutOff, MaximumSteps+len(k.Payload)
+	in.cutOff, in.noProperties, in.left = k.CutOff, k.NoProperties, MaximumSteps+len(k.Payload)
 	return in
-}
-
-// find returns nil if nothing is known of a key.
-func (s *shelf) find(key string) *known {
-	e := s.byKey[key]
-	if e == nil {
-		return nil
-	}
-	s.order.MoveToFront(e)
-	return knownIn(e)
-}
-
-func (s *shelf) all() iter.Seq[*known] {
-	return func(yield func(*known) bool) {
-		for e := s.order.Back(); e != nil && yield(knownIn(e)); e = e.Prev() {
-		}
-	}
-}
-
-func (s *shelf) has(k *known) bool {
-	e := s.byKey[k.key]
-	return e != nil && knownIn(e) == k
-}
-
-func (s *shelf) forget(k *known) {
-	if !s.has(k) {
-		return
-	}
-	s.order.Remove(s.byKey[k.key])
-	delete(s.byKey, k.key)
-	if k.stored {
-		s.gone = append(s.gone, k.key)
-	}
-}
-
-func knownIn(e *list.Element) *known {
-	k, _ := e.Value.(*known) // it holds no other type
-	return k
-}
-
-// of returns a key's entry on one of the shelves, for modification. m.mu is held.
-func (m *memories) of(s *shelf, key string) *known {
-	k := s.find(key)
-	if k == nil {
-		if s.order.Len() >= MaximumTopics {
-			s.forget(knownIn(s.order.Back()))
-			m.tell, m.full = m.full, nil
-		}
-		if s.byKey == nil {
-			s.byKey = make(map[string]*list.Element)
-		}
-		k = &known{key: strings.Clone(key)}
-		s.byKey[k.key] = s.order.PushFront(k)
-	}
-	k.changed = true
-	return k
-}
-
-// unlock releases m.mu, and notifies if a topic was forgotten for the first time.
-func (m *memories) unlock() {
-	tell := m.tell
-	m.tell = nil
-	m.mu.Unlock()
-	if tell != nil {
-		tell()
-	}
 }

@@ -14,6 +14,8 @@ import (
 type previous struct {
 	first        any // nil: there is none
 	Before, Last value.Small
+	// NumberBefore and LastNumber skip values that are not numbers, such as "unavailable".
+	NumberBefore, LastNumber value.Small `json:",omitzero"`
 }
 
 func newPrevious(constants []any) (func() memory, error) {
@@ -29,13 +31,20 @@ func (p *previous) see(s sight) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.Before = p.Last; now.V != nil {
+		if isNumber(p.Last.V) {
+			p.LastNumber = p.Last
+		}
+		if p.Before, p.NumberBefore = p.Last, p.LastNumber; now.V != nil && !isNaN(now.V) {
 			p.Last = now
 		}
 	}
+	before := p.Before.V
+	if s.numeric && isNumber(s.values[0]) {
+		before = p.NumberBefore.V
+	}
 	switch {
-	case p.Before.V != nil:
-		return p.Before.V, nil
+	case before != nil:
+		return before, nil
 	case p.first != nil:
 		return p.first, nil
 	}
@@ -44,8 +53,21 @@ func (p *previous) see(s sight) (any, error) {
 
 func (p *previous) passed() {}
 
+func isNumber(v any) bool {
+	_, ok := value.Float(v)
+	return ok && !isNaN(v)
+}
+
+func isNaN(v any) bool {
+	f, ok := v.(float64)
+	return ok && math.IsNaN(f)
+}
+
 // digest is the value if it is small, or else a hash, which shows whether two are the same.
 func digest(v any) (value.Small, error) {
+	if f, ok := v.(float64); ok && (math.IsNaN(f) || math.IsInf(f, 0)) { // no distance can be measured from it
+		v = fmt.Sprint(f)
+	}
 	if small, err := value.Keep(v); err == nil {
 		return small, nil
 	}
@@ -83,7 +105,7 @@ func (c *changed) see(s sight) (_ any, err error) {
 		return false, err
 	}
 	distance, err := difference(c.now.V, c.Told.V)
-	if err != nil { // they are not two numbers
+	if err != nil || isNaN(distance) { // they are not two numbers
 		return c.Told != c.now, nil
 	}
 	if order, _ := value.Compare(distance, 0); order == value.Same {
@@ -91,8 +113,18 @@ func (c *changed) see(s sight) (_ any, err error) {
 	} else if order == value.Less {
 		distance, err = negate(distance)
 	}
+	if f, ok := distance.(float64); ok {
+		distance = f + roundingError(c.now.V) + roundingError(c.Told.V) + roundingError(f)
+	}
 	order, _ := value.Compare(distance, c.by)
 	return order&(value.Same|value.More) != 0, err
+}
+
+// roundingError bounds how far a float64 is from the decimal number that it was read from. Without
+// this allowance, the step from 20.1 to 20.2 would be less than 0.1.
+func roundingError(v any) float64 {
+	f, _ := v.(float64)
+	return math.Abs(f) * 0x1p-52
 }
 
 // difference is a - b, of times in seconds.

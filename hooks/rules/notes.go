@@ -73,17 +73,19 @@ func (n *notes) restore() {
 	m, prefix := n.rule.memories, n.name+"/"
 	shelves := m.shelves()
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	var unread error
 	err := n.book.Range(prefix, n.name+"0", func(key string, value []byte) bool {
 		if key = strings.TrimPrefix(key, prefix); key == "" {
 			n.begun = string(value) == n.fingerprint
 		} else if s := shelves[key[:1]]; n.begun && s != nil {
-			k := m.of(s, key[1:])
-			k.stored, k.changed = true, false
+			k := s.add(key[1:], "") // even beyond the limits, which may have been higher
+			k.stored, k.pinned = true, s == &m.latest && slices.Contains(m.named, k.key)
 			if err := n.decode(k, value, s == &m.groups); err != nil {
 				unread = err
 				s.forget(k)
+			} else if k.Last != nil {
+				s.setSize(k, k.Last.size())
 			}
 		}
 		return n.begun
@@ -148,7 +150,7 @@ func (n *notes) saveShelf(prefix string, s *shelf) error {
 	m.mu.Lock()
 	gone, changed := s.gone, slices.DeleteFunc(slices.Collect(s.all()), func(k *known) bool { return !k.changed })
 	s.gone = nil
-	m.unlock()
+	m.mu.Unlock()
 	deletions := make([]mqtt.Note, len(gone))
 	for i, key := range gone {
 		deletions[i].Key = prefix + key
@@ -156,7 +158,7 @@ func (n *notes) saveShelf(prefix string, s *shelf) error {
 	if err := n.write(deletions); err != nil {
 		m.mu.Lock()
 		s.gone = append(s.gone, gone...)
-		m.unlock()
+		m.mu.Unlock()
 		return err
 	}
 	for some := range slices.Chunk(changed, notesAtOnce) {
@@ -165,7 +167,7 @@ func (n *notes) saveShelf(prefix string, s *shelf) error {
 			for _, k := range some {
 				k.changed = true
 			}
-			m.unlock()
+			m.mu.Unlock()
 			return err
 		}
 	}
@@ -175,7 +177,7 @@ func (n *notes) saveShelf(prefix string, s *shelf) error {
 func (n *notes) encode(prefix string, s *shelf, some []*known) []mqtt.Note {
 	m := n.rule.memories
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	var all []mqtt.Note
 	for _, k := range some {
 		if s.has(k) {

@@ -7,7 +7,6 @@ import (
 	"github.com/expr-lang/expr/types"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -51,6 +50,9 @@ func levelPlace(name string, level int) *place {
 
 // userProperties returns the User Properties; if a name repeats, the first wins.
 func userProperties(r *reading) (any, error) {
+	if r.noProperties {
+		return nil, errLongMessage
+	}
 	user := r.message.Properties.User
 	all := make(map[string]string, len(user))
 	for _, p := range user {
@@ -69,7 +71,7 @@ func wholePayload(r *reading) (any, error) {
 	case r.noJSON != nil:
 		return string(r.content), nil
 	}
-	return value.Parse(r.document.Text)
+	return r.parse(r.document.Text)
 }
 
 // part is the path to a part of a payload.
@@ -107,5 +109,5 @@ func (p *part) read(r *reading) (any, error) {
 	if len(text) == 0 {
 		return nil, nil
 	}
-	return value.Parse(text)
+	return r.parse(text)
 }

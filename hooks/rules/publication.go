@@ -77,6 +77,7 @@ func (p *Publisher) again() {
 	p.mu.Lock()
 	x := p.refused[0]
 	p.mu.Unlock()
+	x.packet.Dup = true
 	p.publish(x)
 }
 

@@ -4,12 +4,15 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/rules"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -147,4 +150,48 @@ func TestCloseWaitsForAnswers(t *testing.T) {
 			t.Error("not closed when the time was over")
 		}
 	})
+}
+
+// fullStore is a store that can report being full.
+type fullStore struct {
+	mqtt.Store
+	full atomic.Bool
+}
+
+func (s *fullStore) Full() bool { return s.full.Load() }
+
+// A result that the broker has refused is not published again while the store is full: connected
+// subscribers would get it with each attempt.
+func TestNoRetryWhileTheStoreIsFull(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		options := bridgetest.NewDisk().Options(t)
+		store := &fullStore{Store: options.Store}
+		options.Store = store
+		refuser := &refusingOnce{}
+		h := mustHook(t, publishing(t, "r", "door", "alarm", rules.Options{When: `held(payload == "open", "5s")`}))
+		s := mqtttest.NewServerWith(t, options, h, refuser)
+		l := listen(t, s, "alarm")
+		mqtttest.Dial(t, s, mqtttest.Connect("c")).Publish("door", "open", 1, false)
+		store.full.Store(true)
+		<-time.After(time.Minute)
+		if n, st := refuser.attempts.Load(), h.Status(); n != 1 || st.Waiting != 1 || st.Connected {
+			t.Errorf("%d attempts: %+v", n, st)
+		}
+		store.full.Store(false)
+		<-time.After(time.Minute)
+		if got, st := l.arrived(), h.Status(); got != "alarm open" || st.Waiting != 0 {
+			t.Errorf("have %q: %+v", got, st)
+		}
+	})
+}
+
+// refusingOnce refuses the first alarm as a full store does.
+type refusingOnce struct{ attempts atomic.Int64 }
+
+func (r *refusingOnce) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+	if pk.Topic == "alarm" && r.attempts.Add(1) == 1 {
+		return nil, packets.ErrQuotaExceeded
+	}
+	return pk, nil
 }

@@ -101,6 +101,9 @@ func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte)
 	if err != nil {
 		return err
 	}
+	if p.payload == nil && m.PayloadOmitted() {
+		return bridge.ErrOmitted
+	}
 	*pk = packets.Publish{Topic: string(p.topic.Append(scratch, read)), Payload: m.Payload, QoS: p.options.QoS, Retain: p.options.Retain, Properties: m.Properties}
 	if p.payload != nil {
 		pk.Payload = p.payload.Append(nil, read)

@@ -1,7 +1,7 @@
 package rules
 
 import (
-	"errors"
+	"math"
 	"sync"
 	"unique"
 
@@ -16,6 +16,9 @@ type reading struct {
 	sources *Sources
 	nanos   int64 // its time since 1970, if it is shared
 	cutOff  bool  // it was remembered without its payload
+
+	noProperties bool // it was remembered without its properties
+	parsed       int  // estimated memory of the large values in known and more
 
 	decoded     bool
 	content     []byte // the payload, as JSON if it has a binary format
@@ -76,6 +79,7 @@ func (r *reading) Release() {
 	r.message.Payload, r.message.Properties.User, r.message.Properties.CorrelationData = nil, nil, nil
 	r.known, r.more, r.content, r.document.Text = r.known[:0], nil, nil, nil
 	r.cutOff, r.decoded, r.checked, r.pattern = false, false, false, nil
+	r.noProperties, r.parsed = false, 0
 	readings.Put(r)
 }
 
@@ -112,12 +116,10 @@ func (r *reading) at(p *place) (any, error) {
 	return k.value, k.err
 }
 
-var errLongPayload = errors.New("the message has more than 16 KiB, which is too much to remember: have another rule take what is needed out of it")
-
 // payload returns the bytes of the message.
 func (r *reading) payload() ([]byte, error) {
 	if r.cutOff {
-		return nil, errLongPayload
+		return nil, errLongMessage
 	}
 	return r.message.Payload, nil
 }
@@ -143,11 +145,31 @@ func (r *reading) check() error {
 }
 
 // MaximumSteps is how many steps the expressions of a rule may take for a message, plus one for
-// each byte of its payload. A step is one operation, one element of a list that is created or
-// visited, or 16 bytes of a text, so it bounds both time and memory.
+// each byte of its payload, up to three million. A step is one operation, one element of a list
+// that is created or visited, or 16 bytes of a text, so it bounds both time and memory.
 const MaximumSteps = 1_000_000
 
-var errSteps = errors.New("it takes more than 1,000,000 steps: go through shorter lists, and not through one for each element of another")
+const maximumExtraSteps = 3_000_000
+
+// maximumParsed bounds the memory of the values that all rules together read from one payload.
+const maximumParsed = 64 << 20
+
+// parse returns the value of a part of the payload. It refuses a large one before building it.
+func (r *reading) parse(text []byte) (any, error) {
+	if isLarge(text) {
+		size := value.ParsedSize(text)
+		if size > int64(maximumParsed-r.parsed) {
+			return nil, errLargeValues
+		}
+		r.parsed += int(size)
+	}
+	return value.Parse(text)
+}
+
+// parsingSteps is what it costs to parse JSON during an evaluation, which may do so many times.
+func parsingSteps(text []byte) int {
+	return int(min(max(int64(len(text)), value.ParsedSize(text)/value.BytesInStep), math.MaxInt32))
+}
 
 // spend deducts steps from the remaining budget.
 func (r *reading) spend(steps int) error {

@@ -2,11 +2,11 @@ package rules
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
@@ -27,6 +27,8 @@ type Options struct {
 	// Sources are what the expressions can query besides the message. Rules with the same
 	// Sources share one reading of a message.
 	Sources *Sources
+	// State limits what windows and functions like changed(payload) remember.
+	State StateOptions
 }
 
 // MaximumElements is how many messages one message may be split into.
@@ -46,6 +48,7 @@ type Rule struct {
 	slots                   int     // for answers
 	tables                  map[string]string
 	failures                failures
+	quota                   quota
 }
 
 // Stats are a Rule's counters since it was created.
@@ -55,6 +58,15 @@ type Stats struct {
 	Failed  int64 // those that an expression could not work with
 	// Failure is an example, the first one of its kind; nil if there is none.
 	Failure *Failure
+
+	// Limited counts the messages that reached one of the rule's limits. LastLimit says which limit
+	// the last of them reached, without quoting the message, and LastLimitAt when.
+	Limited     int64
+	LastLimit   error
+	LastLimitAt time.Time
+	// Keys is how many keys the rule has state for now, and StateBytes their estimated memory.
+	// ExpiredKeys counts the idle keys that were deleted to make room for new ones.
+	Keys, StateBytes, ExpiredKeys int64
 }
 
 // Mistake is an error in one of the options, like when or publish.
@@ -80,7 +92,12 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 	if r.window, err = newWindow(o); err != nil {
 		return nil, err
 	}
-	m := &memories{}
+	limits, err := o.State.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	r.quota.options.Store(&limits)
+	m := &memories{groups: shelf{quota: &r.quota}, latest: shelf{quota: &r.quota, tracks: true}}
 	c := newCompiler(o, m)
 	for _, x := range []struct {
 		name, text string
@@ -106,6 +123,7 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 	if r.window != nil {
 		r.window.aggregates = c.aggregates
 	}
+	m.groups.keyBytes = r.groupBytes()
 	if r.hasGroups() || c.latest.isUsed() {
 		r.memories = m
 	} else if r.when != nil {
@@ -133,6 +151,21 @@ func (r *Rule) check(o *HookOptions) error {
 // hasGroups reports whether it remembers something for each topic, or each value of Per.
 func (r *Rule) hasGroups() bool { return len(r.calls) > 0 || r.window != nil }
 
+// groupBytes estimates the memory of one key's calls and panes.
+func (r *Rule) groupBytes() (size int) {
+	const callBytes, cellBytes = 64, 48 // including the values that they refer to
+	for _, m := range r.freshCalls() {
+		size += callBytes + int(reflect.TypeOf(m).Elem().Size())
+		if a, ok := m.(*averageOfLast); ok {
+			size += 8 * a.most
+		}
+	}
+	if w := r.window; w != nil {
+		size += int(w.panes) * (1 + len(w.aggregates)) * cellBytes
+	}
+	return size
+}
+
 // Tables returns the names of the tables that the rule looks up, each with an option that uses it.
 func (r *Rule) Tables() map[string]string { return maps.Clone(r.tables) }
 
@@ -149,11 +182,11 @@ func (r *Rule) ask(in *reading) (payloads [][]byte, err error) {
 	if r.readsPayload {
 		in.decode() // whatever the expressions need: one message of Sparkplug tells how to read the next
 	}
-	in.left = MaximumSteps + len(in.message.Payload)
+	in.left = MaximumSteps + min(len(in.message.Payload), maximumExtraSteps)
 	switch {
 	case r.memories == nil:
 		payloads, err = r.decide(in, r.when)
-	case r.memories.note(in):
+	case r.noteLatest(in):
 		payloads, err = r.remember(in)
 	default:
 		return nil, nil
@@ -176,7 +209,7 @@ func (r *Rule) count(in *reading, payloads [][]byte, err error) {
 // remember lets the calls and the window see a message, and decides unless the window does.
 func (r *Rule) remember(in *reading) ([][]byte, error) {
 	r.memories.mu.Lock()
-	defer r.memories.unlock()
+	defer r.memories.mu.Unlock()
 	if !r.hasGroups() {
 		return r.decide(in, r.when)
 	}
@@ -192,7 +225,7 @@ func (r *Rule) remember(in *reading) ([][]byte, error) {
 		return nil, r.countInWindow(in, k)
 	}
 	if r.waits() {
-		k.keep(&in.message)
+		r.memories.groups.keep(k, &in.message)
 		r.memories.expect(k)
 	}
 	payloads, err := r.decide(in, r.when)
@@ -201,8 +234,6 @@ func (r *Rule) remember(in *reading) ([][]byte, error) {
 	}
 	return payloads, err
 }
-
-var errLongKey = errors.New("the topic, or what per gives, has more than 1,024 bytes: that is too long to remember anything for it")
 
 // groupOf returns the state of the group that a message belongs to. r.memories.mu is held.
 func (r *Rule) groupOf(in *reading) (*known, error) {
@@ -217,10 +248,10 @@ func (r *Rule) groupOf(in *reading) (*known, error) {
 			return nil, r.per.site.fail(value.ErrKinds, v)
 		}
 	}
-	if len(key) > longestTopic {
-		return nil, errLongKey
+	k, err := r.memories.groups.of(key, in.message.ClientID)
+	if err != nil {
+		return nil, err
 	}
-	k := r.memories.of(&r.memories.groups, key)
 	if k.calls == nil {
 		k.calls = r.freshCalls()
 	}
@@ -228,10 +259,9 @@ func (r *Rule) groupOf(in *reading) (*known, error) {
 }
 
 var (
-	errNoBool       = errors.New("it is neither true nor false: compare it, like payload.temp > 30")
-	errNothing      = errors.New("it gives nil: the message lacks what it names")
-	errNoList       = errors.New("what it gives is no list")
-	errManyElements = fmt.Errorf("the list has more than %d elements", MaximumElements)
+	errNoBool  = errors.New("it is neither true nor false: compare it, like payload.temp > 30")
+	errNothing = errors.New("it gives nil: the message lacks what it names")
+	errNoList  = errors.New("what it gives is no list")
 )
 
 // passes evaluates an expression like When, which may be nil.
@@ -300,11 +330,16 @@ func encode(in *reading, answer any, splits bool) (_ [][]byte, err error) {
 			return nil, err
 		}
 	}
+	if err := checkSplit(&in.message, payloads); err != nil {
+		return nil, err
+	}
 	return payloads, nil
 }
 
 // Stats returns the counters.
 func (r *Rule) Stats() Stats {
-	failed, example := r.failures.all()
-	return Stats{Matched: r.matched.Load(), Passed: r.passed.Load(), Failed: failed, Failure: example}
+	stats := r.failures.stats()
+	stats.Matched, stats.Passed = r.matched.Load(), r.passed.Load()
+	stats.Keys, stats.StateBytes, stats.ExpiredKeys = r.quota.keys.Load(), r.quota.size(), r.quota.expired.Load()
+	return stats
 }

@@ -285,26 +285,17 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// What is remembered is bounded: the topic goes that has been silent for longest.
+// What is remembered is bounded by default.
 func TestMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	r := mustRule(t, rules.Options{When: "changed(payload)"})
-	passes := func(topic string) bool {
-		got, err := r.Apply(message(topic, "1"))
-		return err == nil && len(got) == 1
-	}
-	passes("first")
-	passes("second")
-	for i := range rules.MaximumTopics - 1 {
-		if passes("first"); !passes(fmt.Sprint("t", i)) {
-			t.Fatal("a new topic has changed nothing")
-		}
-	}
-	if passes("first") || !passes("second") {
-		t.Error("the wrong topic was forgotten")
-	}
 	if _, err := r.Apply(message(strings.Repeat("x", 2000), "1")); err == nil {
 		t.Error("a long topic is remembered")
+	}
+	for i := range rules.MaximumTopics + 1 {
+		if _, err := r.Apply(message(fmt.Sprint("t", i), "1")); (err != nil) != (i == rules.MaximumTopics) {
+			t.Fatalf("topic %d: %v", i, err)
+		}
 	}
 }
 

@@ -12,8 +12,11 @@ import (
 func TestSilenceWhenTheClockIsSet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newSilence(time.Minute, nil, nil)
-		s.heard(&bridge.Message{Topic: "t", At: time.Now().AddDate(-1, 0, 0)}, nil)
+		r, _ := New(Options{})
+		s := newSilence(time.Minute, nil, &r.quota)
+		if err := s.heard(&bridge.Message{Topic: "t", At: time.Now().AddDate(-1, 0, 0)}, nil); err != nil {
+			t.Fatal(err)
+		}
 		if silent, next := s.over(); len(silent) != 0 || next != time.Minute {
 			t.Errorf("%d topics are silent, the next after %s", len(silent), next)
 		}

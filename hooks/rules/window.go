@@ -215,7 +215,7 @@ func (r *Rule) countInWindow(in *reading, k *known) error {
 	} else {
 		copy(k.Panes[last].Cells, cells)
 	}
-	k.keep(&in.message)
+	r.memories.groups.keep(k, &in.message)
 	r.tellPassed(k, false)
 	in.trace.note("it counts for the window")
 	return nil

@@ -38,7 +38,7 @@ func (r *Rule) State(h *rules.Hook) rest.Rule {
 		Name: r.Name, Filters: slices.Concat([]string{}, r.Filters), When: o.When, Value: o.Value, Split: o.Split,
 		Silence: int64(r.Silence.Seconds()), To: []rest.RuleTarget{},
 		Window: int64(o.Window.Seconds()), Every: int64(o.Every.Seconds()), Per: o.Per, Watch: o.Watch,
-		Matched: decided.Matched, Passed: decided.Passed, Failed: decided.Failed,
+		Matched: decided.Matched, Passed: decided.Passed, Failed: decided.Failed, Limited: decided.Limited, Keys: decided.Keys,
 		Forwarded: sent.Forwarded, Waiting: sent.Waiting, WaitingMaximum: o.Queue.MaximumMessages, Oldest: sent.Oldest, Dropped: sent.Dropped,
 		Connected: sent.Connected, LastError: sent.LastError, LastErrorAt: sent.LastErrorAt, Recent: []rest.RuleOutcome{},
 	}

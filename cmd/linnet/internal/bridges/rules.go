@@ -121,6 +121,7 @@ func (x *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sou
 		Options: rules.Options{When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources},
 		Queue:   queueOf(&r.Queue), Refused: refusedOf(&r.Refused),
 	}
+	o.State = rules.StateOptions{MaximumKeys: r.State.MaximumKeys, IdleTimeout: r.State.IdleTimeout}
 	rule, err := o.Rule()
 	if err != nil {
 		return o, err

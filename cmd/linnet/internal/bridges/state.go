@@ -2,12 +2,10 @@ package bridges
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
 )
@@ -97,19 +95,6 @@ func (x *Set) reconnect(name string) error {
 		return err
 	}
 	return b.hook.Change(options)
-}
-
-// Alarms reports targets that do not answer.
-func (x *Set) Alarms() (all []rest.Alarm) {
-	for _, b := range x.running() {
-		if s := b.hook.Status(); !s.Connected && s.LastError != "" {
-			all = append(all, rest.Alarm{
-				Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s does not answer: %s", s.Name, quote.Omit(s.LastError)),
-				Help: "messages for it wait; linnet bridges try " + s.Name + " connects at once and says what is wrong",
-			})
-		}
-	}
-	return all
 }
 
 var _ rest.Bridges = (*Set)(nil)

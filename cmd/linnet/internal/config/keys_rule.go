@@ -19,9 +19,29 @@ type Rule struct {
 	Window  time.Duration
 	Every   time.Duration // 0: Window
 	Silence time.Duration // 0: the rule forwards messages, rather than reporting their absence
+	State   RuleState
 	To      []RuleTarget
 	Queue   BridgeQueue
 	Refused BridgeRefused
+}
+
+// RuleState limits what a rule remembers.
+type RuleState struct {
+	MaximumKeys int
+	IdleTimeout time.Duration
+}
+
+func (s *RuleState) keys() Keys {
+	return Keys{
+		{
+			"maximum_keys", reload, Number(&s.MaximumKeys, 10_000, 1, 100_000_000),
+			"How many topics, or values of per, the rule has state for. At the limit, messages with a new key fail and an alarm is raised.",
+		},
+		{
+			"idle_timeout", reload, Duration(&s.IdleTimeout, time.Hour, time.Second, 366*day, time.Second),
+			"How long a key must have been unused before a new one may replace it. Keys expire only when there is no room.",
+		},
+	}
 }
 
 // RuleTarget is where messages are forwarded: a topic of this broker, or a bridge.
@@ -85,6 +105,7 @@ func (r *Rule) keys() Keys {
 			"silence", reload, or(Duration(&r.Silence, 0, time.Second, 31*day, time.Second), &r.Silence, "off").defaulting("off"),
 			"Turns the rule around: the last message of a topic goes on when no further one has come for so long.",
 		},
+		{"state", reload, Group(r.State.keys()), "Limits on the state of windows, silence, and functions like changed() and latest()."},
 		{
 			"to", reload, ListOf("target", &r.To, (*RuleTarget).keys, func() []RuleTarget { return nil }),
 			"Where they go, all of them to each. The rule takes the next when all targets have the one before.",

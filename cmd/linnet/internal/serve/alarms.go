@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/alarms"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/stores"
@@ -24,7 +25,8 @@ func (t *term) openAlarms() error {
 		stores.Alarms(&t.config.Store, b.Options().Store), alarms.Disk(t.config.DataDir),
 		alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server),
 		alarms.Delayed(b.DelayedStats), alarms.History(b.MessageHistoryStats),
-		b.access.Alarms, b.bridges.Alarms, alarms.Standing(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.member().Alarms, b.members.Alarms)
+		b.access.Alarms, b.bridges.Alarms, alarms.Standing(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.member().Alarms, b.members.Alarms,
+		b.rules.Alarms, bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}.Alarms)
 	t.alarms.Adopt(t.following)
 	t.following = nil
 	return nil

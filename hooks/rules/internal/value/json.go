@@ -24,6 +24,7 @@ var (
 type Document struct {
 	Text    []byte // without the white space around it
 	members []member
+	more    bool // the outermost object has more than indexedMembers
 }
 
 // member is a member of the outermost object, as offsets into the text.
@@ -35,13 +36,16 @@ type member struct {
 // mostMembers is how many members' worth of memory a Document keeps from one text to the next.
 const mostMembers = 256
 
+// indexedMembers is how many members a Document notes. Member searches the text for later ones.
+const indexedMembers = 10_000
+
 // Read checks a text in one pass, and notes where the members of its outermost object are. The error
 // says why it is not JSON. Zero bytes may follow an object or a list, as firmware in C sends them.
 func (d *Document) Read(text []byte) error {
 	if d.members = d.members[:0]; cap(d.members) > mostMembers {
 		d.members = nil
 	}
-	d.Text = bytes.TrimSpace(text)
+	d.Text, d.more = bytes.TrimSpace(text), false
 	s := scanner{text: d.Text, notes: d}
 	if err := s.value(0); err != nil || s.at == len(s.text) {
 		return s.blame(err)
@@ -56,12 +60,31 @@ func (d *Document) Read(text []byte) error {
 // Member returns the first member with a name as it is written, nil if there is none.
 func (d *Document) Member(name string) []byte {
 	for i := range d.members {
-		m := &d.members[i]
-		if m.escaped && unquote(d.Text[m.name:m.nameEnd]) == name || !m.escaped && string(d.Text[m.name+1:m.nameEnd-1]) == name {
+		if m := &d.members[i]; m.isNamed(d.Text, name) {
 			return d.Text[m.value:m.end]
 		}
 	}
+	if !d.more {
+		return nil
+	}
+	s := scanner{text: d.Text, at: d.members[indexedMembers-1].end}
+	for s.next() == ',' {
+		var m member
+		if s.at++; s.name(&m) != nil || s.value(1) != nil { // it was checked
+			break
+		}
+		if m.isNamed(d.Text, name) {
+			return d.Text[m.value:s.at]
+		}
+	}
 	return nil
+}
+
+func (m *member) isNamed(text []byte, name string) bool {
+	if m.escaped {
+		return unquote(text[m.name:m.nameEnd]) == name
+	}
+	return string(text[m.name+1:m.nameEnd-1]) == name
 }
 
 // scanner goes through a JSON text.
@@ -152,7 +175,9 @@ func (s *scanner) nested(closing byte, depth int) error {
 			return err
 		}
 		if m.end = s.at; depth == 0 && closing == '}' {
-			s.notes.members = append(s.notes.members, m)
+			if s.notes.more = len(s.notes.members) == indexedMembers; !s.notes.more {
+				s.notes.members = append(s.notes.members, m)
+			}
 		}
 		s.next()
 	}
@@ -245,6 +270,31 @@ func (s *scanner) digits() bool {
 	}
 	s.at = i
 	return i > from
+}
+
+// ParsedSize estimates the memory in bytes that Parse takes for a text, without building anything.
+func ParsedSize(text []byte) int64 {
+	const objectBytes, listBytes, memberBytes, elementBytes = 340, 40, 32, 32
+	size, s := int64(len(text)), scanner{text: text}
+	for s.at < len(text) {
+		switch text[s.at] {
+		case '"':
+			if s.quoted() != nil {
+				return size
+			}
+			continue
+		case '{':
+			size += objectBytes
+		case '[':
+			size += listBytes + elementBytes
+		case ':':
+			size += memberBytes
+		case ',':
+			size += elementBytes
+		}
+		s.at++
+	}
+	return size
 }
 
 // Parse returns the value of a JSON text that was checked, or of a part of one. A number is an

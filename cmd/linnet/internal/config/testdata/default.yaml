@@ -930,8 +930,8 @@ sparkplug: false
   #     # How often a message is sent that fails for no known reason. It is put aside then only if the target
   #     # takes another one meanwhile. Use a whole number from 2 to 100.
   #     tries: 10
-  #     # Refused messages that are kept. Beyond that the oldest are discarded, except suspects: for those the
-  #     # bridge waits. Use a whole number from 0 to 1000000.
+  #     # Refused messages that are kept. Beyond that the oldest are discarded, except suspects, and unless
+  #     # the target refuses every message: then the bridge waits. Use a whole number from 0 to 1000000.
   #     maximum_messages: 10000
   #     # Their size. Use a size from 1KiB to 9223372036854775807B, like 64KiB or 1MiB.
   #     maximum_bytes: 64MiB
@@ -1332,6 +1332,14 @@ sparkplug: false
   #   # Turns the rule around: the last message of a topic goes on when no further one has come for so long.
   #   # Use a duration from 1s to 31d, like 10s, 5m or 1h30m, in whole seconds, or off.
   #   silence: "off"
+  #   # Limits on the state of windows, silence, and functions like changed() and latest().
+  #   state:
+  #     # How many topics, or values of per, the rule has state for. At the limit, messages with a new key
+  #     # fail and an alarm is raised. Use a whole number from 1 to 100000000.
+  #     maximum_keys: 10000
+  #     # How long a key must have been unused before a new one may replace it. Keys expire only when there is
+  #     # no room. Use a duration from 1s to 366d, like 10s, 5m or 1h30m, in whole seconds.
+  #     idle_timeout: 1h
   #   # Where they go, all of them to each. The rule takes the next when all targets have the one before.
   #   to: []
   #   # Bounds of what waits for a target that is slow or away.
@@ -1351,8 +1359,8 @@ sparkplug: false
   #     # How often a message is sent that fails for no known reason. It is put aside then only if the target
   #     # takes another one meanwhile. Use a whole number from 2 to 100.
   #     tries: 10
-  #     # Refused messages that are kept. Beyond that the oldest are discarded, except suspects: for those the
-  #     # bridge waits. Use a whole number from 0 to 1000000.
+  #     # Refused messages that are kept. Beyond that the oldest are discarded, except suspects, and unless
+  #     # the target refuses every message: then the bridge waits. Use a whole number from 0 to 1000000.
   #     maximum_messages: 10000
   #     # Their size. Use a size from 1KiB to 9223372036854775807B, like 64KiB or 1MiB.
   #     maximum_bytes: 64MiB

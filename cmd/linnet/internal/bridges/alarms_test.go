@@ -1,0 +1,56 @@
+package bridges
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+func TestAlarmsOfRules(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServer(t)
+		x, err := AddRules(s.Server, configOf(t, `
+rules:
+  - {name: few, filters: [in/+], when: changed(payload), state: {maximum_keys: 2}, to: [{publish: a}]}
+  - {name: wrong, filters: [in/+], refused: {maximum_messages: 10}, to: [{publish: "b/${payload.id}"}]}
+`), nil, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, step := range []struct {
+			messages int
+			payload  string
+			wait     time.Duration
+			want     string
+		}{
+			{2, "secret", 2 * time.Minute, ""},
+			{3, "secret", time.Second, "rule_limit few, bridge_refusing rule:wrong"},
+			{9, "secret", 11 * time.Minute, "rule_target wrong, bridge_refusing rule:wrong"},
+			{1, `{"id":1}`, time.Minute, ""},
+		} {
+			for i := range step.messages {
+				if err := s.Publish(fmt.Sprint("in/", i), []byte(step.payload), false, 1); err != nil {
+					t.Fatal(err)
+				}
+			}
+			<-time.After(step.wait)
+			synctest.Wait()
+			var got []string
+			for _, a := range slices.Concat(x.Alarms(), Refused{Bridges: new(Set), Rules: x}.Alarms()) {
+				if got = append(got, a.Name+" "+a.Subject); strings.Contains(a.Text+a.Help, "secret") {
+					t.Errorf("an alarm quotes a message: %+v", a)
+				}
+			}
+			if strings.Join(got, ", ") != step.want {
+				t.Errorf("%+v: have %q", step, got)
+			}
+		}
+	})
+}

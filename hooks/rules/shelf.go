@@ -1,0 +1,200 @@
+package rules
+
+import (
+	"container/list"
+	"hash/maphash"
+	"iter"
+	"strings"
+	"time"
+)
+
+// shelf is the state of a rule by key. When it is full it refuses new keys, so that the results
+// for the others stay right. Its owner's mutex guards it.
+type shelf struct {
+	quota    *quota
+	keyBytes int // estimated memory of an entry, without its key and its message
+
+	byKey   map[string]*list.Element
+	order   list.List // of *known, most recently used first
+	gone    []string  // keys that were deleted, and are still stored
+	clients map[string]*creator
+	largest *creator // the last client that had more than half of the limit; may be nil
+	lost    keySet   // keys that were refused or have expired
+	tracks  bool     // whether lost is maintained
+}
+
+// creator counts the keys that one client's messages have created.
+type creator struct {
+	clientID string
+	keys     int
+}
+
+// entryBytes is the estimated memory of a known, with its places in a shelf's maps and list.
+const entryBytes = 400
+
+// find returns the entry of a key and counts it as used. It returns nil if there is none.
+func (s *shelf) find(key string) *known {
+	e := s.byKey[key]
+	if e == nil {
+		return nil
+	}
+	s.order.MoveToFront(e)
+	k := knownIn(e)
+	k.used = time.Now()
+	return k
+}
+
+// of returns a key's entry for modification, and creates it if there is room. The error is a limitError.
+func (s *shelf) of(key, clientID string) (*known, error) {
+	k := s.find(key)
+	if k == nil {
+		if err := s.makeRoom(key, clientID); err != nil {
+			s.noteLost(key)
+			return nil, err
+		}
+		k = s.add(key, clientID)
+	}
+	k.changed = true
+	return k, nil
+}
+
+// add creates an entry regardless of the limits.
+func (s *shelf) add(key, clientID string) *known {
+	if s.byKey == nil {
+		s.byKey, s.clients = make(map[string]*list.Element), make(map[string]*creator)
+	}
+	clientID = clientID[:min(len(clientID), longestTopic)]
+	c := s.clients[clientID]
+	if c == nil {
+		c = &creator{clientID: strings.Clone(clientID)}
+		s.clients[c.clientID] = c
+	}
+	if c.keys++; c.keys > s.quota.limits().MaximumKeys/2 {
+		s.largest = c
+	}
+	k := &known{key: strings.Clone(key), creator: c, used: time.Now()}
+	s.byKey[k.key] = s.order.PushFront(k)
+	s.quota.keys.Add(1)
+	s.quota.count(s.sizeOf(key, clientID))
+	return k
+}
+
+func (s *shelf) sizeOf(key, clientID string) int {
+	return entryBytes + s.keyBytes + len(key) + min(len(clientID), longestTopic)
+}
+
+// expiryAttempts is how many of the least recently used keys are examined for each new one.
+const expiryAttempts = 8
+
+// makeRoom expires idle keys until a new one fits, or returns why it does not.
+func (s *shelf) makeRoom(key, clientID string) error {
+	if len(key) > longestTopic {
+		return errLongKey
+	}
+	err := s.admits(key, clientID)
+	for i := 0; err != nil && i < expiryAttempts && s.order.Len() > 0; i++ {
+		oldest := knownIn(s.order.Back())
+		switch {
+		case oldest.silent != nil, time.Since(oldest.used) < s.quota.limits().IdleTimeout:
+			return err
+		case oldest.pinned, len(oldest.Panes) > 0, !oldest.due().IsZero(): // a window or held() has yet to publish
+			s.find(oldest.key)
+		default:
+			s.forget(oldest)
+			s.noteLost(oldest.key)
+			s.quota.expired.Add(1)
+			err = s.admits(key, clientID)
+		}
+	}
+	return err
+}
+
+// admits returns nil if there is room for a new key. One client may create all keys, as a gateway
+// does, but that does not lock out the others: together they can always have half of the limit.
+func (s *shelf) admits(key, clientID string) error {
+	most, have := s.quota.limits().MaximumKeys, s.order.Len()
+	if have >= most && (s.largest == nil || s.largest.clientID == clientID || have-s.largest.keys >= most/2) {
+		return errManyKeys
+	}
+	if !s.quota.allows(s.sizeOf(key, clientID)) {
+		return errNoMemory
+	}
+	return nil
+}
+
+// setSize accounts for the message that an entry stores.
+func (s *shelf) setSize(k *known, bytes int) {
+	s.quota.count(bytes - k.messageBytes)
+	k.messageBytes = bytes
+}
+
+// all returns the entries, the least recently used first.
+func (s *shelf) all() iter.Seq[*known] {
+	return func(yield func(*known) bool) {
+		for e := s.order.Back(); e != nil && yield(knownIn(e)); e = e.Prev() {
+		}
+	}
+}
+
+func (s *shelf) has(k *known) bool {
+	e := s.byKey[k.key]
+	return e != nil && knownIn(e) == k
+}
+
+func (s *shelf) forget(k *known) {
+	if !s.has(k) {
+		return
+	}
+	s.order.Remove(s.byKey[k.key])
+	delete(s.byKey, k.key)
+	if k.creator.keys--; k.creator.keys == 0 {
+		delete(s.clients, k.creator.clientID)
+	}
+	s.quota.keys.Add(-1)
+	s.quota.count(-s.sizeOf(k.key, k.creator.clientID) - k.messageBytes)
+	if k.stored {
+		s.gone = append(s.gone, k.key)
+	}
+}
+
+func (s *shelf) noteLost(key string) {
+	if s.tracks {
+		s.lost.add(key)
+	}
+}
+
+func knownIn(e *list.Element) *known {
+	k, _ := e.Value.(*known) // it holds no other type
+	return k
+}
+
+// keySet is a Bloom filter of 128 KiB. It never misses a key that was added. With 10,000 keys it
+// wrongly reports one in 2,800 others.
+type keySet struct {
+	bits *[keySetBits / 8]byte // nil while it is empty
+	seed maphash.Seed
+}
+
+const keySetBits = 1 << 20
+
+func (s *keySet) add(key string) {
+	if s.bits == nil {
+		s.bits, s.seed = new([keySetBits / 8]byte), maphash.MakeSeed()
+	}
+	for _, bit := range s.positions(key) {
+		s.bits[bit/8] |= 1 << (bit % 8)
+	}
+}
+
+func (s *keySet) has(key string) bool {
+	if s.bits == nil {
+		return false
+	}
+	at := s.positions(key)
+	return s.bits[at[0]/8]>>(at[0]%8)&1 != 0 && s.bits[at[1]/8]>>(at[1]%8)&1 != 0
+}
+
+func (s *keySet) positions(key string) [2]uint64 {
+	sum := maphash.String(s.seed, key)
+	return [2]uint64{sum % keySetBits, sum >> 32 % keySetBits}
+}
