@@ -94,6 +94,26 @@ func TestPublishAgain(t *testing.T) {
 	})
 }
 
+// A rule's delayed message arrives once, even if it matches the rule's own filter.
+func TestPublishDelayed(t *testing.T) {
+	for _, qos := range []byte{0, 1, 2} { // QoS 2 goes through the rule's queue
+		bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
+			h := mustHook(t, publishing(t, "off", "lights/+", "$delayed/60/lights/${topic[1]}", rules.Options{Value: `"off"`}))
+			s := mqtttest.NewServerWith(t, options, h)
+			l := listen(t, s, "lights/#")
+			mqtttest.Dial(t, s, mqtttest.Connect("switch")).Publish("lights/hall", "on", qos, false)
+			<-time.After(59 * time.Second)
+			if got := l.arrived(); got != "lights/hall on" {
+				t.Errorf("QoS %d, before the delay: %s", qos, got)
+			}
+			<-time.After(time.Hour)
+			if got := l.arrived(); got != "lights/hall on, lights/hall off" {
+				t.Errorf("QoS %d: %s; %+v", qos, got, h.Status())
+			}
+		})
+	}
+}
+
 // A rule can change, and is not asked about messages that were retained before.
 func TestChange(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {

@@ -18,10 +18,10 @@ import (
 type PublisherOptions struct {
 	// Rule is the name of the rule. A rule does not take messages it has published itself; see Passed.
 	Rule string
-	// Topic is the bridge.Template of the topic. Topics that begin with $ are never
-	// published to.
+	// Topic is the bridge.Template of the topic. It may begin with $delayed/SECONDS/.
+	// Apart from that, topics that begin with $ are never published to.
 	Topic string
-	// Within lists filters, one of which must match the topic. They may be left out if
+	// Within lists filters, one of which must match the topic, without $delayed/SECONDS/. They may be left out if
 	// the first level of Topic is the same for all messages.
 	Within []string
 	// Payload is the bridge.Template of the payload; "" is that of the message.
@@ -37,6 +37,7 @@ type Publisher struct {
 	options        PublisherOptions
 	topic, payload *bridge.Template
 	mark           string
+	prefixes       topics.Prefixes // DelayedPrefix if the template begins with it: a message cannot add a prefix
 	link           bridge.Link
 
 	mu      sync.Mutex
@@ -60,28 +61,51 @@ func NewPublisher(o PublisherOptions) (*Publisher, error) {
 			return nil, &Mistake{"payload", err}
 		}
 	}
-	if text, constant := p.topic.Constant(); constant {
-		if err := p.allows(text); err != nil {
-			return nil, &Mistake{"publish", err}
-		}
-	}
-	first, _ := topics.Level(o.Topic, 0)
-	if strings.Contains(first, "${") && len(o.Within) == 0 {
-		return nil, &Mistake{"publish", fmt.Errorf("its first level, %s, comes from the messages: list the allowed topics under within, like [alarms/#]", first)}
+	if err := p.parseTopic(); err != nil {
+		return nil, &Mistake{"publish", err}
 	}
 	return p, nil
 }
+
+// parseTopic reads the prefix of the topic's template, and checks all that does not depend on a message.
+func (p *Publisher) parseTopic() error {
+	parsed := topics.DelayedPrefix.ParseName(p.options.Topic)
+	p.prefixes = parsed.Kind
+	if text, constant := p.topic.Constant(); constant {
+		return p.allows(text)
+	}
+	switch first, _ := topics.Level(parsed.Topic, 0); {
+	case parsed.Kind != 0 && (parsed.Topic == "" || !strings.Contains(parsed.Argument, "${") && !isSeconds(parsed.Argument)):
+		return fmt.Errorf("%s: %w", p.options.Topic, errDelay)
+	case strings.HasPrefix(first, "$") && !strings.HasPrefix(first, "${"):
+		return fmt.Errorf("%s: %w", p.options.Topic, errOwnTopic)
+	case strings.Contains(first, "${") && len(p.options.Within) == 0:
+		return fmt.Errorf("its first level, %s, comes from the messages: list the allowed topics under within, like [alarms/#]", first)
+	}
+	return nil
+}
+
+var (
+	errOwnTopic = errors.New("topics that begin with $ are the broker's own")
+	errDelay    = errors.New("write a whole number of seconds and a topic, like $delayed/60/lights/off")
+)
+
+// isSeconds reports whether a text has the form of a delay. The broker checks its range.
+func isSeconds(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
 
 // allows returns why publishing to a topic is not allowed, or nil if it is.
 func (p *Publisher) allows(topic string) error {
 	if err := topics.ValidName(topic); err != nil {
 		return err
 	}
+	parsed := p.prefixes.ParseName(topic)
 	switch {
-	case strings.HasPrefix(topic, "$"):
-		return fmt.Errorf("%s: topics that begin with $ are the broker's own", topic)
-	case len(p.options.Within) > 0 && !slices.ContainsFunc(p.options.Within, func(filter string) bool { return topics.Match(filter, topic) }):
-		return fmt.Errorf("%s is not within %s", topic, strings.Join(p.options.Within, ", "))
+	case parsed.Kind != 0 && (parsed.Topic == "" || !isSeconds(parsed.Argument)):
+		return fmt.Errorf("%s: %w", topic, errDelay)
+	case strings.HasPrefix(parsed.Topic, "$"):
+		return fmt.Errorf("%s: %w", topic, errOwnTopic)
+	case len(p.options.Within) > 0 && !slices.ContainsFunc(p.options.Within, func(filter string) bool { return topics.Match(filter, parsed.Topic) }):
+		return fmt.Errorf("%s is not within %s", parsed.Topic, strings.Join(p.options.Within, ", "))
 	}
 	return nil
 }

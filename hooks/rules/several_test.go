@@ -37,6 +37,16 @@ func TestPublisher(t *testing.T) {
 		{rules.PublisherOptions{Topic: "${properties}", Within: []string{"#"}}, "", "", "publish: column 1: there is no ${properties}"},
 		{rules.PublisherOptions{Topic: "${topic[0]}/x"}, "", "", "publish: its first level, ${topic[0]}, comes from the messages"},
 		{rules.PublisherOptions{Topic: "$SYS/x"}, "", "", "publish: $SYS/x: topics that begin with $ are the broker's own"},
+		{rules.PublisherOptions{Topic: "$SYS/${topic}"}, "", "", "publish: $SYS/${topic}: topics that begin with $"},
+		{rules.PublisherOptions{Topic: "$delayed/60/a"}, "$delayed/60/a", "21", ""},
+		{rules.PublisherOptions{Topic: "$delayed/${payload}/${topic}", Within: []string{"home/#"}}, "$delayed/21/home/kitchen", "21", ""},
+		{rules.PublisherOptions{Topic: "$delayed/1/${topic}", Within: []string{"a/#", "$delayed/#"}}, "", "", "home/kitchen is not within"},
+		{rules.PublisherOptions{Topic: "$delayed/1/${topic}"}, "", "", "publish: its first level, ${topic}, comes"},
+		{rules.PublisherOptions{Topic: "$delayed/1/$SYS/a"}, "", "", "publish: $delayed/1/$SYS/a: topics that begin with $"},
+		{rules.PublisherOptions{Topic: "$delayed/1/$delayed/1/${qos}"}, "", "", "topics that begin with $"},
+		{rules.PublisherOptions{Topic: "$delayed/1m/a/${qos}"}, "", "", "publish: $delayed/1m/a/${qos}: write a whole number of seconds"},
+		{rules.PublisherOptions{Topic: "$delayed/${topic[0]}/a"}, "", "", "write a whole number of seconds"},
+		{rules.PublisherOptions{Topic: "$delayed/1"}, "", "", "write a whole number of seconds"},
 		{rules.PublisherOptions{Topic: "a/+"}, "", "", "publish:"},
 		{rules.PublisherOptions{Topic: "a", Payload: "${x}"}, "", "", "payload: column 1: there is no ${x}"},
 	} {
@@ -61,9 +71,11 @@ func TestPublisher(t *testing.T) {
 // A client cannot have a rule publish below $SYS.
 func TestPublisherKeepsOffSys(t *testing.T) {
 	t.Parallel()
-	p := mustPublisher(t, rules.PublisherOptions{Topic: "${payload}/x", Within: []string{"#", "$SYS/#"}})
-	if pk, err := p.Packet(message("a", "$SYS")); err == nil {
-		t.Errorf("published to %s", pk.Topic)
+	for topic, payload := range map[string]string{"${payload}/x": "$SYS", "$delayed/1/${payload}/x": "$SYS", "${payload}/1/x": "$delayed"} {
+		p := mustPublisher(t, rules.PublisherOptions{Topic: topic, Within: []string{"#", "$SYS/#", "$delayed/#"}})
+		if pk, err := p.Packet(message("a", payload)); err == nil {
+			t.Errorf("published to %s", pk.Topic)
+		}
 	}
 }
 
