@@ -1,6 +1,7 @@
 package payload
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -27,6 +28,8 @@ type packReader struct{ rest []byte }
 
 func (r *packReader) value(depth int) (any, error) {
 	switch kind := msgp.NextType(r.rest); {
+	case len(r.rest) > 0 && extensionSizes[r.rest[0]] != 0:
+		return r.extension()
 	case kind != msgp.ArrayType && kind != msgp.MapType:
 		return r.scalar()
 	case depth == maximumDepth:
@@ -82,11 +85,50 @@ func (r *packReader) scalar() (value any, err error) {
 		return single(v), nil
 	case float64:
 		return double(v), nil
-	case time.Time:
-		return v.UTC().Format(time.RFC3339Nano), nil
-	case *msgp.RawExtension:
-		return map[string]any{"type": int64(v.Type), "data": v.Data}, nil
 	default:
-		return nil, errors.New("it has an extension that cannot be read")
+		return nil, fmt.Errorf("it has a value of the kind %T", v)
 	}
+}
+
+// extensionSizes has, by the first byte of an extension, the size of its data or, negated, of its length field.
+var extensionSizes = [256]int8{0xc7: -1, -2, -4, 0xd4: 1, 2, 4, 8, 16}
+
+// timestampExtension is the only type that the MessagePack specification defines.
+const timestampExtension = -1
+
+// extension reads an extension. The library would give the application's types 3 to 5 meanings of its own.
+func (r *packReader) extension() (any, error) {
+	size, b := int64(extensionSizes[r.rest[0]]), r.rest[1:]
+	if width := -size; width > 0 && width < int64(len(b)) {
+		size, b = int64(bigEndian(b[:width])), b[width:]
+	}
+	if size < 0 || size >= int64(len(b)) {
+		return nil, msgp.ErrShortBytes
+	}
+	kind, data := int8(b[0]), b[1:1+size]
+	if r.rest = b[1+size:]; kind != timestampExtension {
+		return map[string]any{"type": int64(kind), "data": bytes.Clone(data)}, nil
+	}
+	var seconds, nanoseconds uint64
+	switch size {
+	case 4:
+		seconds = bigEndian(data)
+	case 8:
+		seconds, nanoseconds = bigEndian(data)&(1<<34-1), bigEndian(data)>>34
+	case 12:
+		seconds, nanoseconds = bigEndian(data[4:]), bigEndian(data[:4])
+	default:
+		return nil, fmt.Errorf("a timestamp has %d bytes, not 4, 8 or 12", size)
+	}
+	if nanoseconds >= 1e9 {
+		return nil, errors.New("a timestamp has more than 999,999,999 nanoseconds")
+	}
+	return time.Unix(int64(seconds), int64(nanoseconds)).UTC().Format(time.RFC3339Nano), nil
+}
+
+func bigEndian(b []byte) (n uint64) {
+	for _, next := range b {
+		n = n<<8 | uint64(next)
+	}
+	return n
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -52,6 +53,14 @@ var samples = []struct {
 	{"cbor large numbers", "cbor", unhex("83 1bffffffffffffffff 3bffffffffffffffff fa4f800000"), `[18446744073709551615,"-18446744073709551616",4294967296]`},
 	{"cbor double", "cbor", unhex("fb3fb999999999999a"), `0.1`},
 	{"cbor double that fits a single", "cbor", unhex("fb4132d68740000000"), `1234567.25`},
+	{"cbor double with the bits of a single", "cbor", unhex("fb4035104000000000"), `21.0634765625`},
+	{"cbor single with few digits", "cbor", unhex("fa4996b43a"), `1234567.25`},
+	{"cbor decimal fractions", "cbor", unhex("84 c48221196ab3 c4820224 c4822100 c482001bffffffffffffffff"), `[273.15,-500,0,18446744073709551615]`},
+	{"cbor decimal fractions beyond a double", "cbor", unhex("82 c48221c249010000000000000001 c48219040001"), `["18446744073709551617e-2","1e1024"]`},
+	{"cbor bigfloat", "cbor", unhex("c5822003"), `1.5`},
+	{"cbor broken fraction", "cbor", unhex("c48221f93e00"), "error: not a pair of integers"},
+	{"cbor of indefinite length", "cbor", unhex("d9d9f7 bf 6161 9f 01 80 ff 4101 7f61786179ff ff"), `{"AQ==":"xy","a":[1,[]]}`},
+	{"cbor with more after it", "cbor", unhex("01 01"), "error: the payload is not CBOR"},
 	{"cbor time, tag, bytes, no number", "cbor", unhex("84 c11a65000000 d82a01 420102 f97e00"), `["2023-09-12T06:06:56Z",1,"AQI=","NaN"]`},
 	{"cbor cut off", "cbor", unhex("a2 6174 01"), "error: the payload is not CBOR"},
 	{"cbor that announces much", "cbor", unhex("9a003fffff 01"), "error: the payload is not CBOR"},
@@ -59,6 +68,12 @@ var samples = []struct {
 	{"json for cbor", "cbor", []byte(`{"t":21.7}`), "error: the payload is not CBOR"},
 	{"msgpack map", "msgpack", unhex("83 a174 ca41ad999a 07 d0fb a16c 92 c0 c4020102"), `{"7":-5,"l":[null,"AQI="],"t":21.7}`},
 	{"msgpack large number, time, extension", "msgpack", unhex("93 cfffffffffffffffff d6ff65000000 d42a07"), `[18446744073709551615,"2023-09-12T06:06:56Z",{"data":"Bw==","type":42}]`},
+	{"msgpack that ends with a time", "msgpack", unhex("81 a174 d6ff65000000"), `{"t":"2023-09-12T06:06:56Z"}`},
+	{"msgpack times of 96 and 64 bits", "msgpack", unhex("92 c70cff00000001ffffffffffffffff d7ff7735940065000000"), `["1969-12-31T23:59:59.000000001Z","2023-09-12T06:06:56.5Z"]`},
+	{"msgpack extensions of the application", "msgpack", unhex("93 c70c05000000000000000000000000 c70004 01"), `[{"data":"AAAAAAAAAAAAAAAA","type":5},{"data":"","type":4},1]`},
+	{"msgpack extension cut off", "msgpack", unhex("c9ffffffff 01 02"), "error: the payload is not MessagePack"},
+	{"msgpack extension without a length", "msgpack", unhex("c8 00"), "error: the payload is not MessagePack"},
+	{"msgpack broken time", "msgpack", unhex("d5ff0000"), "error: a timestamp has 2 bytes"},
 	{"msgpack that announces much", "msgpack", unhex("ddffffffff 01"), "error: the payload is not MessagePack"},
 	{"msgpack too deep", "msgpack", append(bytes.Repeat([]byte{0x91}, 65), 1), "error: more than 64 levels"},
 	{"json for msgpack", "msgpack", []byte(`{"t":21.7}`), "error: 9 bytes follow its end"},
@@ -227,21 +242,30 @@ func TestSchemas(t *testing.T) {
 		payload             []byte
 		want                string
 	}{
-		"the only message":   {"a.proto", schemaText, "", reading, whole},
-		"saved by Windows":   {"a.proto", "\ufeff" + strings.ReplaceAll(schemaText, "\n", "\r\n"), "Reading", reading, whole},
-		"defaults":           {"a.proto", schemaText, "plant.Reading", nil, `{"counts":[],"labels":{},"state":"OFF","step":0,"temp":0}`},
-		"descriptor set":     {"a.desc", string(set), "", reading, `{"n":3}`},
-		"cut off":            {"a.proto", schemaText, "", reading[:3], "error: the payload is not a Protobuf message plant.Reading"},
-		"too many fields":    {"a.proto", schemaText + "message L { repeated Reading r = 1; }", "L", bytes.Repeat(message(1, ""), 150_000), "error: more than 1048576 fields"},
-		"which message":      {"a.proto", schemaText + "message B {}", "", nil, "error: name the message, one of plant.B, plant.Reading"},
-		"no such message":    {"a.proto", schemaText, "Readng", nil, "error: it has no message Readng, but plant.Reading"},
-		"a mistake":          {"a.proto", schemaText + "message {", "", nil, "error: a.proto:14:"},
-		"a missing import":   {"a.proto", `import "b.proto";`, "", nil, "error: b.proto"},
-		"text, another name": {"a.txt", schemaText, "", nil, "error: let its name end with .proto"},
+		"the only message": {"a.proto", schemaText, "", reading, whole},
+		"saved by Windows": {"a.proto", "\ufeff" + strings.ReplaceAll(schemaText, "\n", "\r\n"), "Reading", reading, whole},
+		"defaults":         {"a.proto", schemaText, "plant.Reading", nil, `{"counts":[],"labels":{},"state":"OFF","step":0,"temp":0}`},
+		"descriptor set":   {"a.desc", string(set), "", reading, `{"n":3}`},
+		"cut off":          {"a.proto", schemaText, "", reading[:3], "error: the payload is not a Protobuf message plant.Reading"},
+		"too many fields":  {"a.proto", schemaText + "message L { repeated Reading r = 1; }", "L", bytes.Repeat(message(1, ""), 150_000), "error: more than 1048576 fields"},
+		"which message":    {"a.proto", schemaText + "message B {}", "", nil, "error: name the message, one of plant.B, plant.Reading"},
+		"no such message":  {"a.proto", schemaText, "Readng", nil, "error: it has no message Readng, but plant.Reading"},
+		"a mistake":        {"a.proto", schemaText + "message {", "", nil, "error: a.proto:14:"},
+		"a missing import": {"a.proto", `import "b.proto";`, "", nil, "error: b.proto"},
+		"Struct": {
+			"a.proto", `syntax = "proto3"; import "google/protobuf/struct.proto"; message A { google.protobuf.Struct o = 1; }`, "",
+			message(1, message(1, message(1, "t", 2, message(2, 0.0)), 1, message(1, "l", 2, message(6, message(1, message(1, 0), 1, message(3, "x"), 1, message(5, "")))))),
+			`{"o":{"l":[null,"x",{}],"t":0}}`,
+		},
+		"an import from the root": {"net/a.proto", `syntax = "proto3"; import "common/part.proto"; message A { Part p = 1; }`, "", message(1, message(1, 5)), `{"p":{"n":5}}`},
+		"text, another name":      {"a.txt", schemaText, "", nil, "error: let its name end with .proto"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), c.file)
-			if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			dir := t.TempDir()
+			file := filepath.Join(dir, c.file)
+			if err := os.CopyFS(dir, fstest.MapFS{
+				c.file: {Data: []byte(c.text)}, "common/part.proto": {Data: []byte(`syntax = "proto3"; message Part { int32 n = 1; }`)},
+			}); err != nil {
 				t.Fatal(err)
 			}
 			var value any

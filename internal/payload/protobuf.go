@@ -12,7 +12,7 @@ import (
 // Decode returns a message as a map keyed by the schema's field names. A field that is not sent
 // has its default, unless the schema distinguishes unset from default, as for optional fields
 // and messages: then it is missing. An enum becomes its name, a Timestamp an RFC 3339 string.
-// Unknown fields are left out.
+// A Struct, Value or ListValue becomes the JSON value that it stands for. Unknown fields are left out.
 func (s *Schema) Decode(b []byte) (any, error) {
 	return decode("a Protobuf message "+s.Name(), b, func() (any, error) {
 		message := dynamicpb.NewMessage(s.message)
@@ -41,6 +41,21 @@ func (r *messageReader) message(m protoreflect.Message) any {
 	}
 	if r.fields += fields.Len(); r.fields > maximumFields {
 		return nil
+	}
+	switch m.Descriptor().FullName() { // protobuf.dev/programming-guides/json
+	case "google.protobuf.Struct", "google.protobuf.ListValue":
+		if fields.Len() == 1 {
+			return r.field(fields.Get(0), m.Get(fields.Get(0)))
+		}
+	case "google.protobuf.Value":
+		var value any // stays nil for null_value
+		m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+			if f.Enum() == nil {
+				value = r.field(f, v)
+			}
+			return true
+		})
+		return value
 	}
 	out := make(map[string]any, fields.Len())
 	for i := range fields.Len() {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,8 +28,8 @@ type Schema struct {
 
 // LoadSchema reads a file whose name ends with .proto, or else a descriptor set as
 // "protoc --include_imports -o FILE" writes it. Imports of the former are looked for in its directory,
-// and among Google's well-known types. message is the name of the type, with or without its package;
-// it may be empty if the file has only one.
+// then in each parent directory, and among Google's well-known types. message is the name of the type,
+// with or without its package; it may be empty if the file has only one.
 func LoadSchema(file, message string) (*Schema, error) {
 	read := readDescriptors
 	if strings.EqualFold(filepath.Ext(file), ".proto") {
@@ -49,10 +50,18 @@ func LoadSchema(file, message string) (*Schema, error) {
 func (s *Schema) Name() string { return string(s.message.FullName()) }
 
 func compile(file string) ([]protoreflect.FileDescriptor, error) {
+	dir, err := filepath.Abs(filepath.Dir(file))
+	if err != nil {
+		return nil, err
+	}
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
-		ImportPaths: []string{filepath.Dir(file)},
-		Accessor: func(path string) (io.ReadCloser, error) {
-			text, err := textfile.Read(path)
+		Accessor: func(name string) (_ io.ReadCloser, err error) {
+			var text []byte
+			if name == filepath.Base(file) {
+				text, err = textfile.Read(file)
+			} else {
+				text, err = readImport(dir, name)
+			}
 			return io.NopCloser(bytes.NewReader(text)), err
 		},
 	})}
@@ -61,6 +70,19 @@ func compile(file string) ([]protoreflect.FileDescriptor, error) {
 		return nil, err
 	}
 	return []protoreflect.FileDescriptor{files[0]}, nil
+}
+
+// readImport reads an imported file. Imports are usually named from the root of a tree of schemas,
+// which is dir or one of its parents.
+func readImport(dir, name string) ([]byte, error) {
+	for root := dir; ; root = filepath.Dir(root) {
+		if text, err := textfile.Read(filepath.Join(root, name)); !errors.Is(err, fs.ErrNotExist) {
+			return text, err
+		}
+		if root == filepath.Dir(root) {
+			return nil, fmt.Errorf("the imported file %s is neither in %s nor in a parent directory", name, dir)
+		}
+	}
 }
 
 func readDescriptors(file string) (files []protoreflect.FileDescriptor, err error) {
