@@ -45,6 +45,8 @@ func TestAnswers(t *testing.T) {
 		{"read a filter", codes.GET, "/ps/#" + ann, nil, codes.BadRequest},
 		{"unknown parameter", codes.PUT, "/ps/a" + ann + "&retian=true", nil, codes.BadRequest},
 		{"QoS 3", codes.PUT, "/ps/a" + ann + "&qos=3", nil, codes.BadRequest},
+		{"negative expiry", codes.PUT, "/ps/a" + ann + "&expiry=-1", nil, codes.BadRequest},
+		{"rh 3", codes.GET, "/ps/a" + ann + "&rh=3", observe, codes.BadRequest},
 		{"no text", codes.PUT, "/ps/a?u=\xff", nil, codes.BadRequest},
 		{"DELETE", codes.DELETE, "/ps/a" + ann, nil, codes.MethodNotAllowed},
 		{"OSCORE", codes.PUT, "/ps/a" + ann, []message.Option{{ID: 9}}, codes.BadOption},
@@ -190,6 +192,11 @@ func TestDeviceThatIgnoresPingsCanPublish(t *testing.T) {
 		d.send(d.request(codes.PUT, "/ps/a"+ann, "x"))
 		if m, _ := decode(d.raw(time.Minute)); m.Code != codes.Changed {
 			t.Errorf("got %v, want 2.04", m)
+		}
+		for range maxRetransmit {
+			if m, _ := decode(d.raw(time.Minute)); !m.IsPing(false) {
+				t.Errorf("got %v, want the ping again", m)
+			}
 		}
 		if b := d.raw(time.Hour); b != nil {
 			t.Errorf("an unproven address is sent % x", b)

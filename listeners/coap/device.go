@@ -56,18 +56,30 @@ type device struct {
 	goroutines sync.WaitGroup // of the sessions
 	wake       chan struct{}  // a session has a message, or has ended; one signal is enough
 
-	upload         *upload
+	uploads        uploads
 	read, notified *download // what a GET, and what the last notification has begun
 }
 
 // confirmable is a notification or a ping that waits for its acknowledgement.
 type confirmable struct {
-	id    int32
-	bytes []byte
-	of    *observation // nil: a ping
+	*message.Message
+	of *observation // nil: a ping, or the error that has ended an observation
+	backoff
+}
+
+// backoff is the retransmission schedule of a confirmable message.
+type backoff struct {
 	sent  int
 	pause time.Duration
 	due   time.Time
+}
+
+// next notes a transmission.
+func (b *backoff) next() {
+	if b.pause *= 2; b.sent == 0 {
+		b.pause = ackTimeout + ackTimeout*time.Duration(random())/(2<<16)
+	}
+	b.sent, b.due = b.sent+1, time.Now().Add(b.pause)
 }
 
 func newDevice(e *endpoint, l *link, in <-chan []byte, out func([]byte)) *device {
@@ -94,12 +106,15 @@ func (d *device) run(ctx context.Context) {
 		case <-d.wake:
 		case <-timer.C:
 			d.expire()
+		case <-d.proof.retransmission():
+			d.ping()
 		case <-closing:
 			closing = nil
 		case <-ctx.Done():
 			return
 		}
 		d.dropEnded()
+		d.uploads.trim()
 		if len(d.sessions) == 0 && (closing == nil || d.tls == nil && d.removeIdle(d.link)) {
 			return // strangers get no memory
 		}
@@ -124,7 +139,6 @@ func (d *device) due() time.Time {
 func (d *device) expire() {
 	switch u := d.unacked; {
 	case u != nil && u.sent <= maxRetransmit:
-		u.pause *= 2
 		d.transmit()
 	case u != nil:
 		d.door.Log().Info("a device does not acknowledge any more, and is dropped", "remote", d.link.path.String())
@@ -165,7 +179,12 @@ func (d *device) answer(ctx context.Context, m *message.Message, datagram []byte
 	known := d.answers.Get(sha256.Sum256(datagram))
 	if !time.Now().Before(known.until) {
 		until := time.Now().Add(duplicateTime)
-		answer := d.carryOut(ctx, m)
+		var answer *message.Message
+		if len(datagram) > largestDatagram {
+			answer = answerTo(&tooLarge{most: d.payloadLimit, useBlocks: true})
+		} else {
+			answer = d.carryOut(ctx, m)
+		}
 		*known = answered{d.encodeAnswer(answer, m, len(datagram)), answer.Options.HasOption(message.Observe), until}
 	}
 	d.sendAnswer(known, len(datagram))
@@ -185,21 +204,21 @@ func (d *device) encodeAnswer(answer, to *message.Message, size int) []byte {
 // confirm sends a message until it is acknowledged.
 func (d *device) confirm(m *message.Message, of *observation) {
 	m.Type = message.Confirmable
-	d.unacked = &confirmable{id: m.MessageID, bytes: encode(m), of: of, pause: ackTimeout + ackTimeout*time.Duration(random())/(2<<16)}
+	d.unacked = &confirmable{Message: m, of: of}
 	d.transmit()
 }
 
 func (d *device) transmit() {
-	u := d.unacked
-	u.sent, u.due = u.sent+1, time.Now().Add(u.pause)
-	d.spend(len(u.bytes))
-	d.out(u.bytes)
+	d.unacked.next()
+	b := encode(d.unacked.Message)
+	d.spend(len(b))
+	d.out(b)
 }
 
 func (d *device) acknowledged(m *message.Message) {
 	d.checkProof(m)
 	u := d.unacked
-	if u == nil || u.id != m.MessageID {
+	if u == nil || u.MessageID != m.MessageID {
 		return
 	}
 	d.unacked, d.heard = nil, time.Now()

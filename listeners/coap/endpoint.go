@@ -2,6 +2,7 @@ package coap
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -19,9 +20,10 @@ const inboxSize = 64
 // endpoint gives each datagram of a socket to the goroutine of the device that has sent it.
 type endpoint struct {
 	*Listener
-	datagrams datagram.Conn
-	establish func(net.Conn) error
-	running   sync.WaitGroup // a goroutine for each link
+	datagrams    datagram.Conn
+	establish    func(net.Conn) error
+	payloadLimit int            // of this package or of the server, whichever is lower
+	running      sync.WaitGroup // a goroutine for each link
 
 	mu       sync.Mutex
 	stopped  bool
@@ -38,8 +40,9 @@ type link struct {
 }
 
 func newEndpoint(l *Listener, datagrams datagram.Conn, establish func(net.Conn) error) *endpoint {
+	limit := min(largestPayload, cmp.Or(l.server.Options().Capabilities.MaximumPayloadSize, largestPayload))
 	return &endpoint{
-		Listener: l, datagrams: datagrams, establish: establish,
+		Listener: l, datagrams: datagrams, establish: establish, payloadLimit: int(limit),
 		links: map[datagram.Path]*link{}, greeting: map[datagram.Path]*link{},
 	}
 }
@@ -84,8 +87,8 @@ func (e *endpoint) read(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if n >= headerBytes && n <= largestDatagram {
-			e.deliver(ctx, datagram.PathOf(from), bytes.Clone(buf[:n]))
+		if n >= headerBytes && (n <= largestDatagram || !e.secure()) { // the beginning is enough to refuse a plain one
+			e.deliver(ctx, datagram.PathOf(from), bytes.Clone(buf[:min(n, largestDatagram+1)]))
 		}
 	}
 }

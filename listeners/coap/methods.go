@@ -2,7 +2,7 @@ package coap
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"time"
 
 	"github.com/plgd-dev/go-coap/v3/message"
@@ -43,17 +43,21 @@ func (d *device) dispatch(ctx context.Context, m *message.Message) (*message.Mes
 	case r.observes:
 		return d.observe(ctx, s, r)
 	case r.cancels:
-		s.cancel(s.withToken(r.Token))
-		return &message.Message{Code: codes.Content}, nil
+		return d.deregister(ctx, s, r)
 	}
 	return d.get(ctx, s, r)
 }
 
-// upload is a payload of which some blocks have come.
-type upload struct {
-	session *session
-	topic   string
-	payload []byte
+// deregister ends an observation, and otherwise is an ordinary GET (RFC 7641, 3.6). As when the
+// observation began, the answer is empty if nothing is retained.
+func (d *device) deregister(ctx context.Context, s *session, r *request) (*message.Message, error) {
+	s.cancel(s.withToken(r.Token))
+	if topics.ValidName(r.topic) == nil {
+		if m, err := d.get(ctx, s, r); !errors.Is(err, errNotRetained) {
+			return m, err
+		}
+	}
+	return &message.Message{Code: codes.Content}, nil
 }
 
 // publish publishes a request's payload when all of it has come.
@@ -62,7 +66,8 @@ func (d *device) publish(ctx context.Context, s *session, r *request) (*message.
 	pk := &packets.Publish{Topic: r.topic, Payload: r.Payload, QoS: r.qos, Retain: r.retain}
 	pk.Properties.ContentType = r.contentType()
 	if r.inBlocks {
-		if err := d.collect(s, r); err != nil {
+		u, err := d.uploads.collect(s, r)
+		if err != nil {
 			return nil, err
 		}
 		answer.Options = answer.Options.Add(number(message.Block1, uint32(r.block1)))
@@ -70,10 +75,14 @@ func (d *device) publish(ctx context.Context, s *session, r *request) (*message.
 			answer.Code = codes.Continue
 			return answer, nil
 		}
-		pk.Payload, d.upload = d.upload.payload, nil
+		pk.Payload, pk.Properties.ContentType = u.payload, u.contentType
 	}
-	if err := s.fits(r, len(pk.Payload)); err != nil {
+	if err := s.fits(r, pk.Properties.ContentType, len(pk.Payload)); err != nil {
 		return nil, err
+	}
+	if r.expiry != nil {
+		pk.Properties.MessageExpiryInterval = *r.expiry
+		pk.Properties.Set(packets.PropMessageExpiryInterval)
 	}
 	if server := &s.client.Connack().Properties; server.Has(packets.PropMaximumQoS) {
 		pk.QoS = min(pk.QoS, server.MaximumQoS)
@@ -81,32 +90,18 @@ func (d *device) publish(ctx context.Context, s *session, r *request) (*message.
 	return answer, s.client.Publish(ctx, pk)
 }
 
-// collect adds a block to the upload.
-func (d *device) collect(s *session, r *request) error {
-	u := d.upload
-	if d.upload = nil; r.block1.offset() == 0 {
-		u = &upload{session: s, topic: r.topic}
-	}
-	if u == nil || u.session != s || u.topic != r.topic || len(u.payload) != r.block1.offset() {
-		return &refusal{codes.RequestEntityIncomplete, "an earlier block is missing"}
-	}
-	announced, _ := r.Options.GetUint32(message.Size1) // 0 without it
-	if err := s.fits(r, max(len(u.payload)+len(r.Payload), int(min(announced, largestPayload+1)))); err != nil {
-		return err
-	}
-	u.payload, d.upload = append(u.payload, r.Payload...), u
-	return nil
-}
-
 // fits refuses a payload that is too large for this package or for the server.
-func (s *session) fits(r *request, payload int) error {
-	const framing = 16 // of a PUBLISH with a Content Type, at most
-	most := largestPayload
+func (s *session) fits(r *request, contentType string, payload int) error {
+	framing := 16 // of a PUBLISH with a Content Type, at most
+	if r.expiry != nil {
+		framing += 5
+	}
+	most := s.device.payloadLimit
 	if packet := s.client.Connack().Properties.MaximumPacketSize; packet > 0 {
-		most = min(most, int(packet)-len(r.topic)-len(r.contentType())-framing)
+		most = min(most, int(packet)-len(r.topic)-len(contentType)-framing)
 	}
 	if payload > most {
-		return &refusal{codes.RequestEntityTooLarge, fmt.Sprintf("at most %d bytes", max(most, 0))}
+		return &tooLarge{most: max(most, 0)}
 	}
 	return nil
 }
@@ -121,6 +116,9 @@ func (d *device) get(ctx context.Context, s *session, r *request) (*message.Mess
 	}
 	if pk == nil {
 		return nil, errNotRetained
+	}
+	if err := r.accept.check(pk); err != nil {
+		return nil, err
 	}
 	return newDownload(s, r.topic, pk).answer(r.block2, &d.read)
 }

@@ -21,66 +21,84 @@ type observation struct {
 	session  *session
 	token    message.Token
 	block    block // the first, in the size that the device wants
+	accept   accept
 	sequence uint32
 }
 
 // numbered makes an answer the next notification of the observation.
 func (o *observation) numbered(m *message.Message) *message.Message {
 	o.sequence = (o.sequence + 1) % (1 << 24)
-	m.Token, m.Options = o.token, m.Options.Add(number(message.Observe, o.sequence))
+	m.Token, m.Options = o.token, m.Options.Set(number(message.Observe, o.sequence))
 	return m
 }
 
 // observe subscribes. The answer has the retained message of a topic; those of a filter with wildcards
 // follow as notifications.
 func (d *device) observe(ctx context.Context, s *session, r *request) (*message.Message, error) {
-	o := &observation{subscription: s.subscriptionTo(r.topic), session: s, token: bytes.Clone(r.Token), block: r.block2}
-	if err := s.add(ctx, o); err != nil {
-		return nil, err
-	}
-	var pk *packets.Publish
-	var err error
-	if isShared(r.topic) || topics.ValidName(r.topic) != nil {
-		err = s.subscribe(ctx, o.subscription, withRetained)
-	} else {
-		pk, err = s.retained(ctx, r.topic)
-	}
-	if err != nil {
-		s.remove(o)
-		return nil, err
-	}
-	if pk == nil {
-		return o.numbered(&message.Message{Code: codes.Content}), nil
-	}
-	place := &d.notified
-	if d.notified != nil { // of another observation
-		place = &d.read
-	}
-	m, err := newDownload(s, r.topic, pk).answer(r.block2, place)
+	o, isNew, err := s.register(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	return o.numbered(m), nil
+	m, err := d.firstAnswer(ctx, o, r, r.retainHandling == withRetained || r.retainHandling == 1 && isNew)
+	if err != nil { // which ends the observation (RFC 7641, 4.1)
+		s.cancel(o)
+		return nil, err
+	}
+	m = o.numbered(m)
+	if u := d.unacked; u != nil && u.of == o { // or the device would discard a retransmission as outdated (RFC 7641, 3.4)
+		o.numbered(u.Message)
+	}
+	return m, nil
 }
 
-// add adds an observation. It replaces one with the same token, whose numbers go on (RFC 7641, 4.1).
-func (s *session) add(ctx context.Context, o *observation) error {
-	if old := s.withToken(o.token); old != nil {
+func (d *device) firstAnswer(ctx context.Context, o *observation, r *request, wantsRetained bool) (_ *message.Message, err error) {
+	s := o.session
+	var pk *packets.Publish
+	switch {
+	case !wantsRetained:
+		err = s.subscribe(ctx, o.subscription, withoutRetained)
+	case isShared(r.topic) || topics.ValidName(r.topic) != nil:
+		err = s.subscribe(ctx, o.subscription, withRetained)
+	default:
+		pk, err = s.retained(ctx, r.topic)
+	}
+	if err != nil || pk == nil {
+		return &message.Message{Code: codes.Content}, err
+	}
+	if err := r.accept.check(pk); err != nil {
+		return nil, err
+	}
+	place := &d.notified
+	if d.notified != nil { // of an earlier notification
+		place = &d.read
+	}
+	return newDownload(s, r.topic, pk).answer(r.block2, place)
+}
+
+// register returns the observation that a request asks for. A device that registers again with its token
+// keeps its observation, with the notifications that are queued. With another filter it replaces the
+// observation, whose numbers continue (RFC 7641, 4.1).
+func (s *session) register(ctx context.Context, r *request) (o *observation, isNew bool, err error) {
+	old := s.withToken(r.Token)
+	if old != nil && old.filter == r.topic {
+		old.block, old.accept = r.block2, r.accept
+		return old, false, nil
+	}
+	o = &observation{subscription: s.subscriptionTo(r.topic), session: s, token: bytes.Clone(r.Token), block: r.block2, accept: r.accept}
+	if old != nil {
 		o.sequence = old.sequence
 		s.remove(old)
-		if old.filter != o.filter {
-			if err := s.release(ctx, old.filter); err != nil {
-				return err
-			}
+		if err := s.release(ctx, old.filter); err != nil {
+			return nil, false, err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.observations) >= mostObservations {
-		return &refusal{codes.TooManyRequests, "too many observations"}
+		return nil, false, &refusal{codes.TooManyRequests, "too many observations"}
 	}
 	s.observations = append(s.observations, o)
-	return nil
+	return o, true, nil
 }
 
 func (s *session) remove(o *observation) {
@@ -162,6 +180,13 @@ func (d *device) notify() {
 			return
 		}
 		n := s.next()
+		if err := n.to.accept.check(n.message); err != nil { // RFC 7641, 4.2
+			s.cancel(n.to)
+			m := answerTo(err)
+			m.MessageID, m.Token = d.newID(), n.to.token
+			d.confirm(m, nil)
+			return
+		}
 		m, _ := newDownload(s, n.to.filter, n.message).answer(n.to.block, &d.notified) // there is a first block
 		if n.to.filter != n.message.Topic {
 			m.Options = withLocation(m.Options, n.message.Topic)

@@ -1,6 +1,10 @@
 package coap
 
-import "github.com/plgd-dev/go-coap/v3/message"
+import (
+	"time"
+
+	"github.com/plgd-dev/go-coap/v3/message"
+)
 
 // Anybody can send a datagram in another's name, and would flood that one with the answers. So an
 // answer is at most three times as large as its request (RFC 9175, 2.4). For more, the address has to
@@ -8,10 +12,13 @@ import "github.com/plgd-dev/go-coap/v3/message"
 // else knows. Every device replies to a ping (RFC 7252, 4.2), while few know the Echo option.
 //
 // A Message ID can be guessed with some ten thousand datagrams of four bytes. So a reply does not prove the
-// address for good, but is worth credit, about what the guessing would cost.
+// address for good, but is worth credit, about what the guessing would cost. Once an address
+// is proven, a reply without a wrong guess before it is worth more: each attempt to forge one costs a whole
+// round of guessing. This keeps large downloads fast for libcoap, which replies to four pings a second at most.
 const (
-	amplification = 3
-	creditPerPing = 64 << 10
+	amplification    = 3
+	creditPerPing    = 64 << 10
+	creditPerRenewal = largestPayload
 	// largestNotification is a block with the longest options.
 	largestNotification = 1500
 )
@@ -19,10 +26,21 @@ const (
 // proof is how much an address without DTLS may be sent.
 type proof struct {
 	credit  int
-	replied bool   // at least once
-	asking  bool   // a ping is on its way
-	ping    int32  // its Message ID
-	owed    []byte // the answer that waits for the reply
+	replied bool    // at least once
+	asking  bool    // a ping is on its way
+	ping    int32   // its Message ID
+	owed    []byte  // the answer that waits for the reply
+	guessed bool    // a reply with another Message ID has come while asking
+	resend  backoff // of the ping that an answer waits for
+}
+
+// retransmission returns a channel that fires when the ping is to be sent again (RFC 7252, 4.2), nil if it is not.
+// All transmissions together are smaller than three times the shortest request.
+func (p *proof) retransmission() <-chan time.Time {
+	if p.resend.sent == 0 || p.resend.sent > maxRetransmit {
+		return nil
+	}
+	return time.After(time.Until(p.resend.due))
 }
 
 func (d *device) proven() bool { return d.tls != nil || d.proof.replied }
@@ -32,7 +50,7 @@ func (d *device) affords(answer, request int) bool {
 	return d.tls != nil || answer <= amplification*request+d.proof.credit
 }
 
-// sendAnswer sends an answer, or a ping first. If that or its reply is lost, the device repeats its request.
+// sendAnswer sends an answer, or a ping first.
 func (d *device) sendAnswer(answer *answered, request int) {
 	if !d.affords(len(answer.bytes), request) || answer.observing && !d.proven() {
 		d.proof.owed = answer.bytes
@@ -50,6 +68,12 @@ func (d *device) askForProof() {
 	if !d.proof.asking {
 		d.proof.asking, d.proof.ping = true, d.pingID()
 	}
+	d.proof.resend = backoff{}
+	d.ping()
+}
+
+func (d *device) ping() {
+	d.proof.resend.next()
 	d.out(encode(&message.Message{Type: message.Confirmable, MessageID: d.proof.ping}))
 }
 
@@ -64,11 +88,18 @@ func (d *device) pingID() int32 { return int32(d.nextID - random()/2) }
 
 // checkProof gives credit, and sends what is owed, if m is the reply to the ping.
 func (d *device) checkProof(m *message.Message) {
-	if !d.proof.asking || m.MessageID != d.proof.ping {
+	if !d.proof.asking {
 		return
 	}
-	owed := d.proof.owed
-	if d.proof = (proof{replied: true, credit: creditPerPing - len(owed)}); owed != nil {
+	if m.MessageID != d.proof.ping {
+		d.proof.guessed = true
+		return
+	}
+	owed, credit := d.proof.owed, creditPerPing
+	if d.proof.replied && !d.proof.guessed {
+		credit = creditPerRenewal
+	}
+	if d.proof = (proof{replied: true, credit: credit - len(owed)}); owed != nil {
 		d.out(owed)
 	}
 }

@@ -19,10 +19,14 @@ type login struct{ clientID, username, password string }
 // request is what a device asks for.
 type request struct {
 	*message.Message
-	login  login
-	topic  string // or filter
-	qos    packets.QoS
-	retain bool
+	login          login
+	topic          string // or filter
+	qos            packets.QoS
+	retain         bool
+	expiry         *uint32 // Message Expiry Interval; nil if none
+	retainHandling byte    // of an observation, as in MQTT 5.0
+	accept         accept
+	tags           string // the Request-Tag options, each after its length
 
 	observes, cancels bool
 	inBlocks          bool  // the payload is the part of one that block1 names
@@ -80,7 +84,15 @@ func (r *request) option(o message.Option) (err error) {
 		r.block2, err = parseBlock(o.Value)
 	case message.ProxyURI, message.ProxyScheme:
 		return &refusal{codes.ProxyingNotSupported, "this is no proxy"}
-	case message.URIHost, message.URIPort, message.Accept: // a payload has one format, as it was published
+	case message.Accept:
+		if len(o.Value) > 2 || r.accept.given { // RFC 7252, 5.4.3 and 5.4.5
+			return &refusal{codes.BadOption, "invalid Accept"}
+		}
+		n, _, _ := message.DecodeUint32(o.Value) // it never fails
+		r.accept = accept{true, message.MediaType(n)}
+	case requestTag:
+		r.tags += strconv.Itoa(len(o.Value)) + ":" + string(o.Value)
+	case message.URIHost, message.URIPort:
 	default:
 		if o.ID%2 == 1 { // critical: RFC 7252, 5.4.1
 			return &refusal{codes.BadOption, fmt.Sprintf("option %d is not supported", o.ID)}
@@ -97,7 +109,7 @@ func parseBlock(value []byte) (block, error) {
 	return block(n), nil
 }
 
-// parameter reads a part of the query. The long names are those of EMQX's gateway.
+// parameter reads a part of the query. The long names, expiry and rh are those of EMQX's gateway.
 func (r *request) parameter(text string) (err error) {
 	name, value, _ := strings.Cut(text, "=")
 	switch name {
@@ -110,18 +122,32 @@ func (r *request) parameter(text string) (err error) {
 	case "p", "password":
 		r.login.password = value
 	case "qos":
-		if len(value) != 1 || value[0] < '0' || value[0] > '2' {
-			return &refusal{codes.BadRequest, "qos is 0, 1 or 2"}
+		r.qos, err = upToTwo(name, value)
+		return err
+	case "rh":
+		r.retainHandling, err = upToTwo(name, value)
+		return err
+	case "expiry":
+		seconds, err := strconv.ParseUint(value, 10, 32)
+		if err != nil {
+			return &refusal{codes.BadRequest, "expiry is a number of seconds"}
 		}
-		r.qos = value[0] - '0'
+		r.expiry = new(uint32(seconds))
 	case "retain":
 		if r.retain, err = strconv.ParseBool(value); err != nil {
 			return &refusal{codes.BadRequest, "retain is true or false"}
 		}
 	default:
-		return &refusal{codes.BadRequest, "the query takes c, u, p, qos and retain"}
+		return &refusal{codes.BadRequest, "the query takes c, u, p, qos, retain, expiry and rh"}
 	}
 	return nil
+}
+
+func upToTwo(name, value string) (byte, error) {
+	if len(value) != 1 || value[0] < '0' || value[0] > '2' {
+		return 0, &refusal{codes.BadRequest, name + " is 0, 1 or 2"}
+	}
+	return value[0] - '0', nil
 }
 
 func validText(name, value string) error {
@@ -129,16 +155,4 @@ func validText(name, value string) error {
 		return &refusal{codes.BadRequest, name + " is no text in UTF-8"}
 	}
 	return nil
-}
-
-// contentType returns the Content Type of MQTT for the request's Content-Format, "" if there is none.
-func (r *request) contentType() string {
-	format, err := r.Options.ContentFormat()
-	if err != nil {
-		return ""
-	}
-	if _, err := message.ToMediaType(format.String()); err != nil { // a number without a name
-		return ""
-	}
-	return format.String()
 }

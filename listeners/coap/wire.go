@@ -2,6 +2,7 @@ package coap
 
 import (
 	"errors"
+	"fmt"
 	"hash/fnv"
 
 	"github.com/plgd-dev/go-coap/v3/message"
@@ -64,7 +65,7 @@ func (b block) more() bool  { return b&8 != 0 }
 // content returns the answer with a block of a message, which must have that block, and whether more follow.
 func content(pk *packets.Publish, b block) (m *message.Message, more bool) {
 	m = &message.Message{Code: codes.Content, Payload: pk.Payload}
-	if format, err := message.ToMediaType(pk.Properties.ContentType); err == nil {
+	if format, ok := contentFormat(pk); ok {
 		m.Options = m.Options.Add(number(message.ContentFormat, uint32(format)))
 	}
 	if b.offset() == 0 && len(pk.Payload) <= b.size() {
@@ -95,9 +96,35 @@ type refusal struct {
 // Error returns what the device is told.
 func (r *refusal) Error() string { return r.why }
 
+// tooLarge is the error for a request that is answered with 4.13.
+type tooLarge struct {
+	most      int  // bytes of a payload that are accepted
+	useBlocks bool // only the datagram is too large
+}
+
+// Error returns what the device is told.
+func (e *tooLarge) Error() string {
+	if e.useBlocks {
+		return fmt.Sprintf("use blocks: a datagram has at most %d bytes", largestDatagram)
+	}
+	return fmt.Sprintf("at most %d bytes", e.most)
+}
+
+// answer has the limit in Size1 (RFC 7252, 5.9.2.9), and suggests a block size in Block1 (RFC 7959, 2.9.3).
+func (e *tooLarge) answer() *message.Message {
+	m := &message.Message{Code: codes.RequestEntityTooLarge, Payload: []byte(e.Error())}
+	if m.Options = m.Options.Add(number(message.Size1, uint32(e.most))); e.useBlocks {
+		m.Options = m.Options.Add(number(message.Block1, uint32(firstBlock)))
+	}
+	return m
+}
+
 // answerTo returns the response to an error of a request, of the login or of MQTT. A device is told
 // no more than an MQTT client is.
 func answerTo(err error) *message.Message {
+	if large, ok := errors.AsType[*tooLarge](err); ok {
+		return large.answer()
+	}
 	r, ok := errors.AsType[*refusal](err)
 	if code, has := errors.AsType[packets.Code](err); !ok && has {
 		r = &refusal{responseCode(code), code.String()}
