@@ -2,81 +2,111 @@ package alarms
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net"
-	"strconv"
+	"maps"
+	"net/textproto"
+	"slices"
+	"time"
 
 	"github.com/wneessen/go-mail"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/loopback"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/rest"
 )
 
-// mailer sends notices by email.
+// mailer sends notifications by email. A recipient that the server refuses does not keep them from the
+// others (RFC 5321, 3.3). It belongs to the goroutine of its channel.
 type mailer struct {
 	config   *config.Mail
 	password string
 	broker   string
+
+	refusals []error              // of single recipients, for followUp to report
+	deferred map[string]*deferral // by recipient
 }
+
+// deferral has the alarms for a recipient that the server has refused temporarily.
+type deferral struct {
+	news   []rest.Alarm
+	pauses retry.Pauses
+	due    time.Time
+}
+
+// mostDeferred is how many alarms are kept, in memory, for such a recipient.
+const mostDeferred = 200
 
 func newMailer(cfg *config.Mail, broker string) (*mailer, error) {
 	password, err := cfg.Password.Reveal()
 	if err != nil {
 		return nil, fmt.Errorf("alarms.mail.password: %w", err)
 	}
-	return &mailer{cfg, password, broker}, nil
+	return &mailer{config: cfg, password: password, broker: broker, deferred: map[string]*deferral{}}, nil
 }
 
+// send returns an error only if nobody has received the mail.
 func (m *mailer) send(ctx context.Context, news []rest.Alarm) error {
-	msg := mail.NewMsg()
-	if err := msg.From(m.config.From); err != nil {
+	to := slices.DeleteFunc(slices.Clone(m.config.To), func(recipient string) bool { return m.deferred[recipient] != nil })
+	refused, err := m.deliver(ctx, to, news)
+	if err != nil {
 		return err
 	}
-	if err := msg.To(m.config.To...); err != nil {
-		return err
+	for recipient, err := range refused {
+		if m.refusals = append(m.refusals, err); !isPermanent(err) {
+			d := &deferral{pauses: retry.Pauses{First: interval, Longest: 10 * time.Minute}}
+			d.due, m.deferred[recipient] = time.Now().Add(d.pauses.Next()), d
+		}
+	}
+	for recipient, d := range m.deferred {
+		if d.news = append(d.news, news...); len(d.news) > mostDeferred {
+			m.refusals = append(m.refusals, fmt.Errorf("more than %d alarms are queued for %s: dropping the oldest", mostDeferred, recipient))
+			d.news = d.news[len(d.news)-mostDeferred:]
+		}
+	}
+	return nil
+}
+
+// followUp retries the recipients that are due, and reports those that were refused since its last call.
+func (m *mailer) followUp(ctx context.Context) error {
+	all := m.refusals
+	m.refusals = nil
+	for _, recipient := range slices.Sorted(maps.Keys(m.deferred)) {
+		d := m.deferred[recipient]
+		if time.Now().Before(d.due) {
+			continue
+		}
+		_, err := m.deliver(ctx, []string{recipient}, d.news)
+		if all, d.due = append(all, err), time.Now().Add(d.pauses.Next()); err == nil || isPermanent(err) {
+			delete(m.deferred, recipient)
+		}
+	}
+	return errors.Join(all...)
+}
+
+// isPermanent reports whether an error is a 5yz reply (RFC 5321, 4.2.1).
+func isPermanent(err error) bool {
+	reply, ok := errors.AsType[*textproto.Error](err)
+	return ok && reply.Code >= 500
+}
+
+// deliver sends one mail, and returns why the server has refused some of the recipients. It returns an
+// error if it has refused all.
+func (m *mailer) deliver(ctx context.Context, to []string, news []rest.Alarm) (refused map[string]error, err error) {
+	msg := mail.NewMsg()
+	if err := errors.Join(msg.From(m.config.From), msg.To(m.config.To...)); err != nil {
+		return nil, err
 	}
 	msg.Subject(headline(m.broker, news))
 	msg.SetDate()
 	msg.SetMessageID()
 	msg.SetBodyString(mail.TypeTextPlain, report(news))
-	client, err := m.client()
-	if err != nil {
-		return err
-	}
-	done := make(chan error, 1)
-	go func() { done <- client.DialAndSendWithContext(ctx, msg) }() //arch:ok ends by the time-outs of the client
-	select {
-	case err = <-done:
-	case <-ctx.Done(): // the client honors it only until it is connected
-		return ctx.Err()
-	}
-	if msg.IsDelivered() { // even if closing the session failed
-		return nil
-	}
-	return err
-}
-
-func (m *mailer) client() (*mail.Client, error) {
-	host, port, err := net.SplitHostPort(m.config.Server)
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	session, hangUp, err := m.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	number, err := strconv.Atoi(port)
-	if err != nil {
-		return nil, err
-	}
-	options := []mail.Option{mail.WithPort(number), mail.WithTimeout(patience)}
-	switch {
-	case port == "465":
-		options = append(options, mail.WithSSL())
-	case loopback.Host(host):
-		options = append(options, mail.WithTLSPolicy(mail.NoTLS))
-	default:
-		options = append(options, mail.WithTLSPolicy(mail.TLSMandatory))
-	}
-	if m.config.Username != "" {
-		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(m.config.Username), mail.WithPassword(m.password))
-	}
-	return mail.NewClient(host, options...)
+	defer hangUp()
+	return transact(session, msg, to)
 }

@@ -23,6 +23,10 @@ type Channel struct {
 	Name string
 	// Send reports alarms that have begun or ended, in one notice.
 	Send func(ctx context.Context, news []rest.Alarm) error
+
+	// followUp, if it is not nil, is called after each check. It retries the recipients that Send has not
+	// reached although it reached others, and reports them.
+	followUp func(ctx context.Context) error
 }
 
 // Channels returns the configured channels for the named broker.
@@ -32,14 +36,14 @@ func Channels(cfg *config.Config, broker string) (all []Channel, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Channel{"mail", m.send})
+		all = append(all, Channel{Name: "mail", Send: m.send, followUp: m.followUp})
 	}
 	if cfg.AlarmWebhook.URL != "" {
 		w, err := newWebhook(&cfg.AlarmWebhook, broker)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Channel{"webhook", w.send})
+		all = append(all, Channel{Name: "webhook", Send: w.send})
 	}
 	return all, nil
 }
@@ -88,6 +92,7 @@ func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
 		err := l.send(ctx, c)
 		if err == nil {
 			pauses.Reset()
+			l.followUp(ctx, c)
 			continue
 		}
 		if ctx.Err() != nil {
@@ -99,6 +104,15 @@ func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
 		case <-ctx.Done():
 		case <-time.After(pause):
 		}
+	}
+}
+
+func (l *List) followUp(ctx context.Context, c Channel) {
+	if c.followUp == nil {
+		return
+	}
+	if err := c.followUp(ctx); err != nil && ctx.Err() == nil {
+		l.log.Warn("some recipients did not get an alarm notification; temporary failures are retried", "channel", c.Name, "err", err)
 	}
 }
 

@@ -38,7 +38,7 @@ func (n *night) start() {
 		n.stop()
 	}
 	hangs := func(ctx context.Context, _ []rest.Alarm) error { <-ctx.Done(); return ctx.Err() }
-	n.list = New(Options{Log: slog.New(slog.DiscardHandler), Notebook: n.book, Channels: []Channel{{"hangs", hangs}, {"pager", n.send}}}, func() []rest.Alarm {
+	n.list = New(Options{Log: slog.New(slog.DiscardHandler), Notebook: n.book, Channels: []Channel{{Name: "hangs", Send: hangs}, {Name: "pager", Send: n.send}}}, func() []rest.Alarm {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.wrong
