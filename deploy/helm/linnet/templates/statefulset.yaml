@@ -15,6 +15,8 @@ spec:
   podManagementPolicy: Parallel
   {{- if $clustered }}
   # In an update, a machine that comes back gets what it missed before the next one ends.
+  # Some Kubernetes releases ignore this with Parallel (kubernetes#119234). Clients may then
+  # have to wait until the node has caught up.
   minReadySeconds: 30
   {{- end }}
   persistentVolumeClaimRetentionPolicy:
