@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -63,7 +64,7 @@ func escape(text []byte, start int, in place) []byte {
 		switch {
 		case r == utf8.RuneError && size == 1 && in == jsonString: // CheckPayload refuses such a message
 			text = append(text, `\ufffd`...)
-		case size > 1 && in != urlPart && in != headerValue, size == 1 && r != utf8.RuneError && !special(rest[i], in):
+		case size > 1 && !specialRune(r, in), size == 1 && r != utf8.RuneError && !special(rest[i], in):
 			text = append(text, rest[i:i+size]...)
 		default:
 			for _, b := range []byte(rest[i : i+size]) {
@@ -81,7 +82,7 @@ func special(b byte, in place) bool {
 	case jsonString:
 		return b < ' ' || b == '"' || b == '\\'
 	case topicLevel:
-		return b == '/' || b == '+' || b == '#' || b == '%' || b == 0
+		return b == '/' || b == '+' || b == '#' || b == '%' || b < ' ' || b == 0x7f
 	case urlPart: // RFC 3986, section 2.3
 		return (b < 'a' || b > 'z') && (b < 'A' || b > 'Z') && (b < '0' || b > '9') && b != '-' && b != '.' && b != '_' && b != '~'
 	case routingTopic:
@@ -93,6 +94,12 @@ func special(b byte, in place) bool {
 	case plain, jsonValue:
 	}
 	return false
+}
+
+// specialRune reports whether a character beyond ASCII must be escaped. MQTT clients may treat control
+// characters and noncharacters as a malformed packet (MQTT 5.0, 1.5.4).
+func specialRune(r rune, in place) bool {
+	return in == urlPart || in == headerValue || in == topicLevel && unicode.In(r, unicode.Cc, unicode.Noncharacter_Code_Point)
 }
 
 const hexDigits = "0123456789ABCDEF"

@@ -71,6 +71,7 @@ func TestMessagesOfPosts(t *testing.T) {
 		{source.Options{Topic: "${payload.to}", Within: []string{"a/#"}}, "", `{"to":"b"}`, "", `422 «b» is not within a/#`, ""},
 		{source.Options{Topic: "${payload.to}", Within: []string{"#"}}, "", `{"to":"a/+"}`, "", `422 «a/+»: `, ""},
 		{source.Options{Topic: "${payload.to}", Within: []string{"$SYS/#"}}, "", `{"to":"$SYS/a"}`, "", `422 «$SYS/a»: topics that begin with $`, ""},
+		{source.Options{Topic: "${payload.to}", Within: []string{"#"}}, "", `{"to":"a\n"}`, "", `422 «a\n»: the topic has a control character`, ""},
 		{source.Options{Topic: "a/${payload.id}"}, "", `{"id":""}`, "", "422 it lacks a value of the topic a/${payload.id}", ""},
 		{source.Options{Topic: "a", Payload: "${payload.n}"}, "", `{"n":7`, "", "422 the payload is not JSON: it is cut off", ""},
 		{source.Options{Topic: "a"}, "", strings.Repeat("x", 101), "", "413 the body has more than 100 bytes", ""},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -116,6 +117,9 @@ func validTopic(topic string, show func(string) string) error {
 	}
 	if strings.HasPrefix(topic, "$") {
 		return fmt.Errorf("%s: topics that begin with $ are the broker's own", show(topic))
+	}
+	if strings.ContainsFunc(topic, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Noncharacter_Code_Point) }) { // MQTT 5.0, 1.5.4
+		return fmt.Errorf("%s: the topic has a control character, which subscribers may treat as a protocol error", show(topic))
 	}
 	return nil
 }

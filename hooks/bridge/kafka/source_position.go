@@ -19,9 +19,10 @@ import (
 // number. Each commit writes the next one and keeps the previous one, which applies again if
 // that commit is undone.
 type position struct {
-	Number uint64                    `json:"number"`
-	Mark   string                    `json:"mark"` // of its messages, see bridge.Marked
-	Topics map[string]*topicPosition `json:"topics"`
+	Number  uint64                    `json:"number"`
+	Mark    string                    `json:"mark"`              // of its messages, see bridge.Marked
+	Cluster string                    `json:"cluster,omitempty"` // Kafka's ID of the cluster that the offsets belong to
+	Topics  map[string]*topicPosition `json:"topics"`
 
 	prefix string // of the keys
 }
@@ -64,7 +65,7 @@ func (at *position) notes() []mqtt.Note {
 func (at *position) begin(ctx context.Context, in *source.Intake, found *survey, o *ReaderOptions) error {
 	before, _ := json.Marshal(at) // as in notes
 	maps.DeleteFunc(at.Topics, func(name string, _ *topicPosition) bool { return !slices.Contains(o.Topics, name) })
-	var losses []loss
+	losses := at.enter(found)
 	for name, topic := range found.topics {
 		if !at.meet(name, topic, o.Earliest) {
 			return cmp.Or(found.trouble, fmt.Errorf("kafka: no offsets were returned for topic %s", name))
@@ -84,6 +85,20 @@ func (at *position) begin(ctx context.Context, in *source.Intake, found *survey,
 		in.Lost(l.records, l.err)
 	}
 	return nil
+}
+
+// enter notes the cluster. In another one than before, the source sees its topics for the first time: they
+// were not recreated, and their old records are not new.
+func (at *position) enter(found *survey) (losses []loss) {
+	if at.Cluster != "" && found.cluster != "" && found.cluster != at.Cluster {
+		maps.DeleteFunc(at.Topics, func(name string, t *topicPosition) bool {
+			return t.ID == "" || found.topics[name] == nil || found.topics[name].id != t.ID
+		})
+		losses = append(losses, loss{0, fmt.Errorf(
+			"kafka: the cluster ID has changed from %s to %s, so the stored offsets do not apply: the source begins as a new one does", at.Cluster, found.cluster)})
+	}
+	at.Cluster = cmp.Or(found.cluster, at.Cluster)
+	return losses
 }
 
 // meet gives offsets to the partitions of a topic that have none. It reports false if Kafka has not

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -63,15 +64,21 @@ func recordOf(r *kgo.Record) source.Record {
 		case h.Key == "response_topic" && topics.ValidName(value) == nil:
 			p.ResponseTopic = value
 		default:
+			if strings.EqualFold(h.Key, "content-type") && p.ContentType == "" { // as CloudEvents and Spring send it
+				p.ContentType = value
+			}
 			p.User = append(p.User, packets.UserProperty{Key: h.Key, Value: value})
 		}
 	}
 	return record
 }
 
-// isText reports whether MQTT can carry a text.
+// isText reports whether a string can be sent to any MQTT client. Receivers may treat control characters and
+// noncharacters as a malformed packet (MQTT 5.0, 1.5.4), and would be sent the same message again and again.
 func isText(text string) bool {
-	return len(text) <= math.MaxUint16 && utf8.ValidString(text) && !strings.ContainsRune(text, 0)
+	return len(text) <= math.MaxUint16 && utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool {
+		return unicode.In(r, unicode.Cc, unicode.Noncharacter_Code_Point)
+	})
 }
 
 // take publishes as much as the broker takes now, and stores the position after it in the same

@@ -13,6 +13,7 @@ import (
 
 // survey is what Kafka says of a Reader's topics.
 type survey struct {
+	cluster string                 // its ID, "" if Kafka reports none
 	topics  map[string]*foundTopic // one that does not exist has no partitions; one that Kafka says nothing of is missing
 	trouble error                  // the first thing that is wrong with one of them
 }
@@ -44,6 +45,9 @@ func (r *Reader) survey(ctx context.Context, client *kgo.Client) (*survey, error
 		return nil, r.explain("", err)
 	}
 	s := &survey{topics: map[string]*foundTopic{}}
+	if answer.ClusterID != nil {
+		s.cluster = *answer.ClusterID
+	}
 	for i := range answer.Topics {
 		if t := &answer.Topics[i]; t.Topic != nil {
 			s.note(r, *t.Topic, s.add(t))
@@ -114,8 +118,11 @@ func (s *survey) has(topic string, partition int32) bool {
 	return s.topics[topic] != nil && s.topics[topic].partitions[partition] != nil
 }
 
-// exceeds reports whether s has a topic or a partition that an earlier survey lacked.
+// exceeds reports whether s has a topic or a partition that an earlier survey lacked, or is of another cluster.
 func (s *survey) exceeds(earlier *survey) bool {
+	if s.cluster != "" && s.cluster != earlier.cluster {
+		return true
+	}
 	for name, topic := range s.topics {
 		before := earlier.topics[name]
 		if before == nil || len(topic.partitions) > len(before.partitions) || topic.id != "" && topic.id != before.id {

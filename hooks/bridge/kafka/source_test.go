@@ -138,6 +138,14 @@ func TestSourceRecords(t *testing.T) {
 		return s.Received == 1 && s.Refused == 1 && strings.HasPrefix(s.LastError, "topic in, partition 0, offset 1: it lacks a value")
 	})
 
+	r.must(r.producer.ProduceSync(t.Context(), &kgo.Record{Key: []byte("\x02k\n\u0085\uffffé"), Headers: []kgo.RecordHeader{
+		{Key: "note", Value: []byte("1\n2")}, {Key: "\x7f", Value: []byte("x")}, {Key: "Content-Type", Value: []byte("application/json")},
+	}}).FirstErr())
+	pk = r.expect("")
+	if got := fmt.Sprint(pk.Topic, " ", pk.Properties.ContentType, " ", pk.Properties.User); !strings.HasPrefix(got, "in/%02k%0A%C2%85%EF%BF%BFé application/json [{Content-Type application/json} {linnet-route") {
+		t.Errorf("%q", got)
+	}
+
 	transactions := clientOf(t, r.kafka.ListenAddrs(), kgo.TransactionalID("t"))
 	for value, end := range map[string]kgo.TransactionEndTry{"aborted": kgo.TryAbort, "committed": kgo.TryCommit} {
 		r.must(transactions.BeginTransaction())
@@ -185,6 +193,23 @@ func TestSourceGoesOn(t *testing.T) {
 	if err := r.server.Notebook("sources").Range("", "", func(string, []byte) bool { notes++; return true }); err != nil || notes != 2 {
 		t.Errorf("%d notes, %v", notes, err)
 	}
+}
+
+func TestSourceAtAnotherCluster(t *testing.T) {
+	t.Parallel()
+	r := newReading(t, bridgetest.NewDisk().Options(t))
+	r.start(kafka.ReaderOptions{})
+	r.produce(r.producer, "trial")
+	r.expect("trial")
+	r.stop()
+
+	r.kafka = cluster(t, kfake.SeedTopics(1, "in"), kfake.ClusterID("production"))
+	r.producer = clientOf(t, r.kafka.ListenAddrs())
+	r.produce(r.producer, "old", "older")
+	r.start(kafka.ReaderOptions{})
+	r.await(func(s source.Status) bool { return strings.Contains(s.LastError, "the cluster ID has changed") })
+	r.produce(r.producer, "new")
+	r.expect("new")
 }
 
 func TestSourceFindsNewPartitions(t *testing.T) {
