@@ -89,7 +89,7 @@ func (l *link) mayRun(in *inbound, rt *route) bool {
 	}
 	s, rc := in.server, &rt.receivers[0]
 	return rc.session != nil && !rc.session.durable() && rc.session.backlog == nil && rc.replay == nil && len(rc.subscriptionIDs) == 0 &&
-		!isOwnTopic(rt.topic) && s.histories.keeperOf(rt.topic) == nil && in.client.hooks().onSelectSubscribers == nil &&
+		!isOwnTopic(rt.topic) && !s.isRecordedBirth(rt.topic) && s.histories.keeperOf(rt.topic) == nil && in.client.hooks().onSelectSubscribers == nil &&
 		s.options.Capabilities.MaximumMessageExpiryInterval == 0 && s.options.RetryInterval == 0
 }
 

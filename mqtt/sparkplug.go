@@ -15,9 +15,20 @@ import (
 // birthRecorder is that hook. It is not part of the public API.
 type birthRecorder interface {
 	// RecordSparkplug is called with each birth before it is routed, and with each other Sparkplug message that
-	// a collector or a history gets. at is on the clock of Collected.At or, with inHistory, on that of the
-	// histories. late means that newer messages may have been reported. It must not block or keep the payload.
-	RecordSparkplug(topic string, payload []byte, at time.Time, inHistory, late bool)
+	// a collector or a history gets. It must not block.
+	RecordSparkplug(sparkplugArrival)
+}
+
+// sparkplugArrival is identical to Arrival of internal/payload, which documents the fields. This package
+// cannot import it, since it depends on the standard library only.
+type sparkplugArrival = struct {
+	Topic       string
+	Payload     []byte
+	At          time.Time
+	InHistory   bool
+	Late        bool
+	Member      string
+	ConnectedAt time.Time
 }
 
 // birthRecording is the server's side of a birthRecorder.
@@ -48,44 +59,53 @@ func (pub *publication) isSparkplug() bool {
 	return strings.HasPrefix(pub.topic, sparkplugNamespace) && pub.router.server.births.Load() != nil
 }
 
-func (pub *publication) isBirth() bool {
-	return topics.Match(birthFilters[0], pub.topic) || topics.Match(birthFilters[1], pub.topic)
+// isRecordedBirth reports whether the messages on a topic are births that must be reported.
+func (s *Server) isRecordedBirth(topic string) bool {
+	return strings.HasPrefix(topic, sparkplugNamespace) && s.births.Load() != nil &&
+		(topics.Match(birthFilters[0], topic) || topics.Match(birthFilters[1], topic))
+}
+
+// report completes an arrival and gives it to the recorder.
+func (pub *publication) report(a sparkplugArrival) {
+	if a.Topic, a.Payload = pub.topic, pub.payload; a.Member == "" && pub.from != nil {
+		a.ConnectedAt = pub.from.connectedAt
+	}
+	pub.router.server.births.Load().recorder.RecordSparkplug(a)
 }
 
 // recordBirth reports a Sparkplug publication if it is a birth.
 func (pub *publication) recordBirth(from provenance) {
-	if !pub.isBirth() {
+	r, s := pub.router, pub.router.server
+	if !s.isRecordedBirth(pub.topic) {
 		return
 	}
-	r, s := pub.router, pub.router.server
-	recorder := s.births.Load().recorder
-	recorder.RecordSparkplug(pub.topic, pub.payload, r.dateSparkplug(), false, false)
+	pub.report(sparkplugArrival{At: r.dateSparkplug(), Member: from.member})
 	if x := &s.histories; x.active != nil {
 		now := markOf(s.clock.lasting())
 		x.mu.Lock()
 		x.last = max(x.last+1, now, from.followed(now))
 		at := from.timeOf(x.last)
 		x.mu.Unlock()
-		recorder.RecordSparkplug(pub.topic, pub.payload, at.time(), true, false)
+		pub.report(sparkplugArrival{At: at.time(), InHistory: true, Member: from.member, Late: from.member != "" && from.time != lastMark})
 	}
 	if pub.sentQoS > 0 && !pub.arrived && s.options.Store != nil {
 		r.begin() // commits are ordered, so the acknowledgement follows that of the recorder
 	}
 }
 
-// recordCollected returns Collected.At for a Sparkplug publication, and reports it.
+// recordCollected returns Collected.At for a Sparkplug publication, and reports it unless recordBirth has done so.
 func (pub *publication) recordCollected() time.Time {
 	at := pub.router.dateSparkplug()
-	if !pub.isBirth() {
-		pub.router.server.births.Load().recorder.RecordSparkplug(pub.topic, pub.payload, at, false, false)
+	if !pub.router.server.isRecordedBirth(pub.topic) {
+		pub.report(sparkplugArrival{At: at})
 	}
 	return at
 }
 
 // recordKept reports a Sparkplug publication that a history has stored, unless recordBirth has done so.
 func (pub *publication) recordKept(from provenance) {
-	if from.copied || !pub.isBirth() {
-		pub.router.server.births.Load().recorder.RecordSparkplug(pub.topic, pub.payload, from.timeOf(pub.mark).time(), true, from.copied)
+	if from.copied || !pub.router.server.isRecordedBirth(pub.topic) {
+		pub.report(sparkplugArrival{At: from.timeOf(pub.mark).time(), InHistory: true, Member: from.member, Late: from.copied})
 	}
 }
 

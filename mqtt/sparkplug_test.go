@@ -1,13 +1,13 @@
 package mqtt_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/payload"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // birthHook records births in a decoder, as the linnet binary does.
@@ -15,48 +15,110 @@ type birthHook struct{ payload.Decoder }
 
 func (*birthHook) OnStarting() {}
 
-func (h *birthHook) RecordSparkplug(topic string, b []byte, at time.Time, inHistory, late bool) {
-	h.Births().Record(payload.Arrival{Topic: topic, Payload: b, At: at, InHistory: inHistory, Late: late})
+func (h *birthHook) RecordSparkplug(a payload.Arrival) { h.Births().Record(a) }
+
+const (
+	nodeBirth, nodeData = "spBv1.0/g/NBIRTH/n", "spBv1.0/g/NDATA/n"
+	aliasOneIsTwo       = "\x12\x04\x10\x01\x50\x02"
+)
+
+// birthNaming returns a birth in which alias 1 has a name of one letter.
+func birthNaming(letter string) string { return "\x12\x05\x0a\x01" + letter + "\x10\x01" }
+
+// birthMesh has two members that record births, and keep a history of the filters if there are any.
+func birthMesh(t *testing.T, filters ...string) (*mesh, map[string]*birthHook) {
+	t.Helper()
+	hooks := map[string]*birthHook{"a": {}, "b": {}}
+	return newMeshWith(t, func(name string, o *mqtt.Options) {
+		if o.Hooks = append(o.Hooks, hooks[name]); filters != nil {
+			o.MessageHistories = []mqtt.MessageHistory{{Name: "plant", Filters: filters}}
+		}
+	}, "a", "b"), hooks
+}
+
+// nameIn returns the letter of the first metric in a decoded payload.
+func nameIn(text []byte) string {
+	_, metrics, _ := strings.Cut(string(text), `"metrics":{"`)
+	return metrics[:min(1, len(metrics))]
+}
+
+// wantNames checks the names that each member reads in its history.
+func wantNames(m *mesh, hooks map[string]*birthHook, want string) {
+	m.t.Helper()
+	for member, hook := range hooks {
+		got := ""
+		payloads, times := m.kept(member, mqtt.HistoryQuery{Filter: nodeData})
+		for i, b := range payloads {
+			_, text, _ := hook.PreviewAt(times[i], true, "", nodeData, "", []byte(b))
+			got += nameIn(text)
+		}
+		if got != want {
+			m.t.Errorf("member %s reads the names %q, want %q", member, got, want)
+		}
+	}
 }
 
 func TestMemberDecodesItsHistoryWithTheBirthsOfAnother(t *testing.T) {
-	for _, filter := range []string{"spBv1.0/+/NDATA/+", "spBv1.0/#"} {
+	for filter, want := range map[string]string{"spBv1.0/+/NDATA/+": "xyy", "spBv1.0/#": "xyzy"} {
 		t.Run(filter, func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
-				hooks := map[string]*birthHook{"a": {}, "b": {}}
-				m := newMeshWith(t, func(name string, o *mqtt.Options) {
-					o.MessageHistories = []mqtt.MessageHistory{{Name: "plant", Filters: []string{filter}}}
-					o.Hooks = append(o.Hooks, hooks[name])
-				}, "a", "b")
-				var want []string
-				send := func(name string) {
-					m.say("a", "spBv1.0/g/NBIRTH/n", "\x12\x05\x0a\x01"+name+"\x10\x01", 0) // the name has alias 1
-					m.say("a", "spBv1.0/g/NDATA/n", "\x12\x04\x10\x01\x50\x02", 0)
-					want = append(want, `{"`+name+`":2}}`)
-				}
-				send("x")
-				send("y")
-				if filter == "spBv1.0/#" {
-					m.wire("a", "b").cut()
-					advance(time.Minute)
-					send("z")
+				m, hooks := birthMesh(t, filter)
+				for _, name := range strings.Split(want, "") {
+					if name == "z" {
+						m.wire("a", "b").cut()
+						advance(time.Minute)
+					}
+					m.say("a", nodeBirth, birthNaming(name), 0)
+					m.say("a", nodeData, aliasOneIsTwo, 0)
 					m.wire("a", "b").mend()
 					advance(time.Minute)
 				}
-				send("y")
-				for name, hook := range hooks {
-					var got []string
-					payloads, times := m.kept(name, mqtt.HistoryQuery{Filter: "spBv1.0/g/NDATA/n"})
-					for i, b := range payloads {
-						_, text, _ := hook.PreviewAt(times[i], true, "", "spBv1.0/g/NDATA/n", "", []byte(b))
-						_, metrics, _ := strings.Cut(string(text), `"metrics":`)
-						got = append(got, metrics)
-					}
-					if !slices.Equal(got, want) {
-						t.Errorf("member %s reads %q, want %q", name, got, want)
-					}
-				}
+				wantNames(m, hooks, want)
 			})
 		})
 	}
+}
+
+func TestMemberLearnsBirthsWhoeverSubscribes(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, hooks := birthMesh(t)
+		for _, name := range []string{"x", "y"} {
+			m.say("a", nodeBirth, birthNaming(name), 0)
+			if text, err := hooks["b"].AsJSON(nodeData, "", []byte(aliasOneIsTwo)); nameIn(text) != name {
+				t.Errorf("got %s, %v; want the name %s", text, err, name)
+			}
+			m.clean("b", "host").Subscribe("spBv1.0/#", 0) // from now on, the link may pass births on without routing them
+			advance(time.Second)
+		}
+	})
+}
+
+// An edge node moves to another member during an outage, and its older messages arrive there afterward.
+func TestQueuedBirthOfAnotherMemberDoesNotRenameLiveData(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, hooks := birthMesh(t, "spBv1.0/#")
+		live := make(chan string, 3) // one for each data message
+		if _, err := m.at("b").AddCollector("linnet:rule", mqtt.CollectorOptions{Filters: []string{nodeData}, Choose: func(pk *packets.Publish, about *mqtt.Collected) [][]byte {
+			text, _ := hooks["b"].AsJSONAt(about.At, pk.Topic, "", pk.Payload)
+			live <- nameIn(text)
+			return nil
+		}}); err != nil {
+			t.Fatal(err)
+		}
+		m.wire("a", "b").cut()
+		advance(time.Minute)
+		m.say("a", nodeBirth, birthNaming("x"), 1)
+		m.say("a", nodeData, aliasOneIsTwo, 1)
+		edge := m.clean("b", "edge")
+		edge.Publish(nodeBirth, birthNaming("y"), 1, false)
+		edge.Publish(nodeData, aliasOneIsTwo, 1, false)
+		m.wire("a", "b").mend()
+		advance(time.Minute)
+		edge.Publish(nodeData, aliasOneIsTwo, 1, false)
+		advance(time.Second)
+		if got := <-live + <-live; got != "yy" {
+			t.Errorf("a rule reads the names %q, want yy", got)
+		}
+		wantNames(m, hooks, "xyy")
+	})
 }

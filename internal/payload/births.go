@@ -43,7 +43,7 @@ const (
 	// longestDevice, in bytes, bounds group, node and device together, which are part of a record's key.
 	longestDevice = 1024
 	// birthOverhead is the approximate memory of a birth and its timeline, without the layout and the name.
-	birthOverhead = 600
+	birthOverhead = 850
 	// longestStep is the largest backward step of the clock after which overlapping times are treated as
 	// ambiguous. After a larger one, the earlier times are considered wrong.
 	longestStep = int64(24 * time.Hour / time.Microsecond)
@@ -57,13 +57,22 @@ type timelineKey struct {
 // timeline has the births of one device.
 type timeline struct {
 	timelineKey
-	births  []birth // ordered by from, never empty
-	latest  int64   // the highest time of a data message
-	last    int64   // the time of the last data message of the latest birth
-	renewed int64   // the time of the last birth, even if it changed nothing
+	births  []birth     // ordered by from, never empty
+	latest  int64       // the highest time of a data message
+	last    int64       // the time of the last data message of the latest birth
+	member  string      // from which the latest birth came without a time of its own, else ""
+	local   *localBirth // nil unless a birth was published at this member since it started
+	renewed int64       // the time of the last birth, even if it changed nothing
 
 	used     *list.Element   // in Births.used
 	replaced []*list.Element // in Births.replaced
+}
+
+// localBirth is the last birth of a device that was published at this member. It applies to the data of the same
+// connection even if an older birth arrives from another member afterward.
+type localBirth struct {
+	connectedAt time.Time
+	layout      *layout
 }
 
 // birth is a layout, and the time from which it applies.
@@ -81,8 +90,8 @@ type moment struct {
 	latest    bool // at is ignored
 }
 
-// Arrival is a Sparkplug message that the broker has accepted.
-type Arrival struct {
+// Arrival is a Sparkplug message that the broker has accepted. Package mqtt declares the same struct.
+type Arrival = struct {
 	Topic   string
 	Payload []byte // not kept
 	At      time.Time
@@ -90,6 +99,10 @@ type Arrival struct {
 	InHistory bool
 	// Late says that newer messages may have been recorded already.
 	Late bool
+	// Member is the member of the cluster at which it was published, "" for this one.
+	Member string
+	// ConnectedAt identifies the publisher's connection at this member.
+	ConnectedAt time.Time
 }
 
 // BirthStats describes Births at one moment.
@@ -123,11 +136,15 @@ func (s *Births) Record(a Arrival) {
 	defer s.mu.Unlock()
 	switch {
 	case kind == dataMessage:
-		s.recordData(key, at)
+		s.recordData(key, at, &a)
 	case a.Late:
 		s.recordLateBirth(key, at, l)
 	default:
 		s.recordBirth(key, at, l)
+		t := s.timelines[key]
+		if t.member = a.Member; a.Member == "" {
+			t.local = &localBirth{a.ConnectedAt, t.current().layout}
+		}
 	}
 	if err != nil {
 		s.warn("cannot read a Sparkplug birth certificate, so the metrics of its device are unknown", "topic", a.Topic, "err", err)
@@ -156,7 +173,7 @@ func (s *Births) readBirth(b []byte) (*layout, error) {
 	return l, err
 }
 
-func (s *Births) recordData(key timelineKey, at int64) {
+func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
 	if !key.inHistory {
 		s.journal.noteTime(at)
 	}
@@ -164,8 +181,15 @@ func (s *Births) recordData(key timelineKey, at int64) {
 	if t == nil {
 		return
 	}
-	if current := t.current(); at < current.from {
+	switch current := t.current(); {
+	case a.Member == "" && t.local != nil && t.local.layout != current.layout && t.local.connectedAt.Equal(a.ConnectedAt):
+		s.recordBirth(key, at, t.local.layout)
+		t.local.layout, t.member = t.current().layout, ""
+	case at >= current.from:
+	case a.Member == "" || a.Member == t.member: // the clock was set back, or the birth has the time of its arrival here
 		s.recordBirth(key, at, current.layout)
+	default: // it was queued at another member, and belongs to an earlier birth
+		return
 	}
 	if t.last = at; at > t.latest || t.latest-at > longestStep {
 		t.latest = at
@@ -214,6 +238,9 @@ func (s *Births) recordLateBirth(key timelineKey, at int64, l *layout) {
 	}
 	if i >= 0 && i == len(t.births)-1 && t.renewed > at { // the birth before it was repeated after it
 		s.insert(t, birth{from: t.renewed, layout: t.current().layout})
+	}
+	if at > t.renewed {
+		t.renewed, t.member = at, ""
 	}
 	s.insert(t, birth{from: at, layout: l})
 }

@@ -39,9 +39,7 @@ func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slo
 func (*Births) ID() string { return "sparkplug-births" }
 
 // RecordSparkplug is called by the server, see mqtt/sparkplug.go.
-func (x *Births) RecordSparkplug(topic string, b []byte, at time.Time, inHistory, late bool) {
-	x.births.Record(payload.Arrival{Topic: topic, Payload: b, At: at, InHistory: inHistory, Late: late})
-}
+func (x *Births) RecordSparkplug(a payload.Arrival) { x.births.Record(a) }
 
 // OnStarting learns from certificates the births that a release without this hook has received.
 func (x *Births) OnStarting() {
@@ -51,9 +49,9 @@ func (x *Births) OnStarting() {
 	now := time.Now()
 	_ = x.server.EachRetained("$sparkplug/certificates/#", func(m mqtt.RetainedMessage) bool { // the filter is valid
 		if pk := m.Packet(); !x.births.Knows(pk.Topic) {
-			x.RecordSparkplug(pk.Topic, pk.Payload, now, false, false)
+			x.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now})
 			if len(x.server.Options().MessageHistories) > 0 {
-				x.RecordSparkplug(pk.Topic, pk.Payload, now, true, false)
+				x.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now, InHistory: true})
 			}
 		}
 		return true

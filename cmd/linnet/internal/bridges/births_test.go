@@ -249,3 +249,20 @@ func TestRememberedSparkplugMessageAfterARebirth(t *testing.T) {
 		}
 	})
 }
+
+// A release that did not record births has left only their certificates.
+func TestBirthsAreLearnedFromCertificates(t *testing.T) {
+	t.Parallel()
+	s, decoder := mqtttest.NewServer(t), new(payload.Decoder)
+	births, err := AddBirths(s.Server, decoder, true, slog.New(slog.DiscardHandler))
+	if err == nil {
+		err = s.Publish("$sparkplug/certificates/spBv1.0/g/NBIRTH/n", []byte(protobuf(2, protobuf(1, "temp", 2, 1, 4, 3))), true, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	births.OnStarting()
+	if got, err := decoder.AsJSON("spBv1.0/g/NDATA/n", "", []byte(protobuf(2, protobuf(2, 1, 10, -5)))); !strings.Contains(string(got), `{"temp":-5}`) {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
