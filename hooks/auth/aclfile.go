@@ -97,11 +97,15 @@ func (f *ACLFile) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	return v, nil
 }
 
-// Warnings name the lines that may allow more than was meant.
+// Warnings name the lines that may not mean what their author thinks.
 func (f *ACLFile) Warnings() (all []string) {
 	for _, rule := range f.rules.Load().all {
-		if rule.surprise != "" {
-			all = append(all, fmt.Sprintf("%s: %q %s", rule.where, rule.text, rule.surprise))
+		warning := rule.surprise
+		if warning == "" && rule.emqx == nil {
+			warning = rule.literalWarning()
+		}
+		if warning != "" {
+			all = append(all, fmt.Sprintf("%s: %q %s", rule.where, rule.text, warning))
 		}
 	}
 	return all

@@ -182,7 +182,7 @@ func (h *Hook) Stop() error {
 }
 
 // warnOfRules warns when every admitted client may do everything, when a ledger allows
-// nothing at all, or when rules may allow more than was meant.
+// nothing at all, or when rules may not do what was intended.
 func (h *Hook) warnOfRules() {
 	for _, source := range h.chain.sources {
 		if l, ok := source.(*LedgerSource); ok && l.lacksRules() {
@@ -190,7 +190,7 @@ func (h *Hook) warnOfRules() {
 		}
 		if w, ok := source.(interface{ Warnings() []string }); ok {
 			for _, warning := range w.Warnings() {
-				h.log.Warn("an access rule may allow more than was meant", "rule", warning)
+				h.log.Warn("an ACL rule may not do what was intended", "rule", warning)
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	if pk.UsernameFlag && pk.Username != "" && pk.Username != name && !h.o.IgnoreUsername {
 		return &packets.Error{
 			Code:   packets.ErrNotAuthorized,
-			Detail: fmt.Sprintf("the certificate is of %q, the CONNECT names %q", name, pk.Username),
+			Detail: fmt.Sprintf("the certificate is of %q, the CONNECT names %q; to accept any user name, set the listener's tls.ignore_username", name, pk.Username),
 		}
 	}
 	pk.Username, pk.UsernameFlag = name, true

@@ -115,7 +115,7 @@ func newAccess(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) *Access {
 }
 
 // Check reads the files of a configuration. The error lists every bad file; the warnings
-// list rules that may allow more than was meant.
+// list rules that may not do what was intended.
 func Check(cfg *config.Config) (warnings []string, err error) {
 	a := new(Access)
 	sources, err := a.open(cfg, slog.New(slog.DiscardHandler))

@@ -1,0 +1,68 @@
+package auth
+
+import (
+	"fmt"
+	"strings"
+)
+
+// quotes are what editors and people put around a value.
+const quotes = "\"'`“”„‘’«»"
+
+func isQuoted(text string) bool { return strings.Trim(text, quotes) != text }
+
+// literalName explains a client ID or user name that looks like syntax the file does not have, or returns "".
+// Such a name is legal, so the line is not refused.
+func literalName(name string) string {
+	var advice string
+	switch {
+	case name == "*" || name == `""`:
+		return ""
+	case isQuoted(name):
+		advice = "remove the quotes"
+	case strings.Contains(name, "*"):
+		advice = "* is a wildcard only when it stands alone; write one line for each name"
+	case strings.Contains(name, ",") && !strings.Contains(name, "="): // a certificate's subject has commas
+		advice = "write one line for each name"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("applies only to the literal name %s: %s", name, advice)
+}
+
+// literalTopic does the same for a topic. placeholders says how to write the user name and client ID.
+func literalTopic(topic, placeholders string) string {
+	var advice string
+	switch first, _, _ := strings.Cut(topic, "/"); {
+	case isQuoted(topic):
+		advice = "remove the quotes"
+	case strings.Contains(topic, "*"):
+		advice = "the wildcards are + and #, not *"
+	case strings.Contains(topic, "${"), strings.Contains(topic, "{username}"), strings.Contains(topic, "{clientid}"):
+		advice = placeholders
+	case first == "$delayed" || first == "$exclusive" || first == "$history" || first == "$queue":
+		advice = "rules are checked for the topic after a prefix such as " + first + ", so leave the prefix out"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("applies only to the literal topic %s: %s", topic, advice)
+}
+
+// literalWarning returns the first warning about a rule's name or topics, "" if there is none.
+func (a *aclRule) literalWarning() string {
+	if warning := literalName(a.value); warning != "" && a.kind != byIP {
+		return warning
+	}
+	placeholders := "write %u for the user name and %c for the client ID"
+	if a.mosquitto {
+		placeholders += ", in a pattern line"
+	}
+	for _, p := range a.topics {
+		if warning := literalTopic(p.text, placeholders); warning != "" {
+			return warning
+		}
+		if a.mosquitto && !p.client && !p.username && (strings.Contains(p.text, "%u") || strings.Contains(p.text, "%c")) {
+			return fmt.Sprintf("applies only to the literal topic %s: %s", p.text, placeholders)
+		}
+	}
+	return ""
+}
