@@ -36,6 +36,9 @@ func (s *Store) Apply(b *kv.Batch, durable bool) error {
 		s.batch, s.indexed = nil, nil // the writer may still read it, and nobody writes again
 		return err
 	}
+	if batch == s.indexed && !s.opts.Sequential {
+		s.dead.add(b)
+	}
 	batch.Reset()
 	return nil
 }

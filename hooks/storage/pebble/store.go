@@ -38,6 +38,7 @@ type Store struct {
 
 	trimming sync.Mutex // one Trim at a time; taken before mu
 
+	dead      deadRanges
 	reclaimer chan struct{} // closed when reclaiming has ended
 	stop      func()        // stops the reclaiming
 }
@@ -98,6 +99,7 @@ func openOnce(o Options, lock *pebble.Lock) (*Store, error) {
 		opts: o, db: db, fence: f, events: e, lock: lock, batch: db.NewBatch(), indexed: db.NewIndexedBatch(),
 		work: make(chan *pebble.Batch), results: make(chan error, 1), writer: make(chan struct{}),
 		ballast: spare, reclaimer: make(chan struct{}),
+		dead: deadRanges{wake: make(chan struct{}, 1), byRun: make(map[string]keySpan)},
 	}
 	s.space = space.NewGuard(s.disk())
 	ctx, stop := context.WithCancel(context.Background())
@@ -105,7 +107,10 @@ func openOnce(o Options, lock *pebble.Lock) (*Store, error) {
 	go s.write() //arch:ok ends at Close, or is held by the fence: then Close does not wait
 	go func() {  //arch:ok as above
 		defer close(s.reclaimer)
+		var dead sync.WaitGroup
+		dead.Go(func() { s.compactDeadRanges(ctx) })
 		s.space.Reclaim(ctx, s.reclaim)
+		dead.Wait()
 	}()
 	return s, nil
 }

@@ -1,0 +1,92 @@
+package pebble
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/retry"
+)
+
+// deadRanges are the deleted ranges of notes that have not been compacted yet, such as the oldest
+// messages of a history. Left to itself, Pebble keeps them until their tombstones reach the last level,
+// by which time the store has three times the size of its contents.
+type deadRanges struct {
+	wake chan struct{} // holds one: a range was added
+
+	mu    sync.Mutex
+	byRun map[string]keySpan // one span covers all ranges of a run, see storage.RunEnd
+}
+
+type keySpan struct{ from, to string }
+
+const (
+	// A span is compacted when it takes this many bytes, and this fraction of the store.
+	deadBytes, deadFraction = 8 << 20, 16
+	// deadPause is how many times as long as a compaction took the next one has to wait: a span may also
+	// contain many live keys.
+	deadPause = 4
+	// maximumDeadRuns bounds the memory for a program with very many notebooks.
+	maximumDeadRuns = 256
+)
+
+// add notes the ranges that a committed batch has deleted.
+func (d *deadRanges) add(b *kv.Batch) {
+	for op := range b.Ops() {
+		if op.Kind == kv.DeleteRange && storage.IsNote(op.Key) && string(op.Key) < string(op.Value) {
+			d.extend(string(storage.RunEnd(op.Key)), keySpan{string(op.Key), string(op.Value)})
+		}
+	}
+}
+
+func (d *deadRanges) extend(run string, span keySpan) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if old, found := d.byRun[run]; found {
+		span = keySpan{min(old.from, span.from), max(old.to, span.to)}
+	} else if len(d.byRun) >= maximumDeadRuns {
+		clear(d.byRun)
+	}
+	d.byRun[run] = span
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+// compactDeadRanges runs from Open until ctx ends. It may be held by the fence.
+func (s *Store) compactDeadRanges(ctx context.Context) {
+	d := &s.dead
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.wake:
+		}
+		began := time.Now()
+		d.mu.Lock()
+		spans := maps.Clone(d.byRun)
+		d.mu.Unlock()
+		for run, span := range spans {
+			size, err := s.db.EstimateDiskUsage([]byte(span.from), []byte(span.to))
+			if err != nil || size < max(deadBytes, s.db.Metrics().DiskSpaceUsage()/deadFraction) || s.fence.spare.short() {
+				continue // a full disk is left to reclaim
+			}
+			d.mu.Lock()
+			span = d.byRun[run]
+			delete(d.byRun, run)
+			d.mu.Unlock()
+			if span.from == "" {
+				continue
+			}
+			if err := s.db.Compact(ctx, []byte(span.from), []byte(span.to), false); err != nil && ctx.Err() == nil && !errors.Is(err, errNoRoom) {
+				s.opts.Logger.Error("cannot reclaim the space of what was removed", "store", s.opts.Dir, "err", err)
+			}
+		}
+		retry.Wait(ctx.Done(), deadPause*time.Since(began))
+	}
+}
