@@ -65,7 +65,7 @@ type delayedEntry struct {
 func (e *delayedEntry) removal() []Note { return []Note{{Key: e.key}, {Key: e.key + publishedSuffix}} }
 
 func (x *delayedMessages) init(s *Server) {
-	x.server, x.book, x.wake = s, s.Notebook(delayedNotebook), make(chan struct{}, 1)
+	x.server, x.book, x.wake = s, s.ownNotebook(delayedNotebook), make(chan struct{}, 1)
 	x.byID, x.byOwner, x.postponed = make(map[int64]*delayedEntry), make(map[delayedOwner]delayedUsage), make(map[delayedStream]instant)
 }
 

@@ -145,7 +145,7 @@ type messageHistory struct {
 }
 
 func (x *messageHistories) init(s *Server) {
-	x.server, x.book = s, s.Notebook(messagesNotebook)
+	x.server, x.book = s, s.ownNotebook(messagesNotebook)
 	x.reading = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 	x.changing, x.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	for _, options := range s.options.MessageHistories {

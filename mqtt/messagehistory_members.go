@@ -83,6 +83,8 @@ func (x *messageHistories) askMembers() {
 	}
 }
 
+const fetchedNotebook = "messages-from"
+
 // historyLinks is what the histories have for all links together.
 type historyLinks struct {
 	server   *Server
@@ -97,7 +99,7 @@ type historyLinks struct {
 }
 
 func (x *historyLinks) init(s *Server) {
-	x.server, x.book, x.fetching = s, s.Notebook("messages-from"), make(chan struct{}, 1)
+	x.server, x.book, x.fetching = s, s.ownNotebook(fetchedNotebook), make(chan struct{}, 1)
 	if o := s.options.Members; o != nil {
 		x.name = o.Name
 	}

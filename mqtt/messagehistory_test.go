@@ -273,9 +273,15 @@ func TestHistoryOfAnEarlierVersionIsRead(t *testing.T) {
 			return mqtt.Note{Key: "sensors\x00m" + ordered(segment) + topic + "\x00" + ordered(at), Value: []byte("\x01\x00\x00\x03pub\x00" + payload)}
 		}
 		figures := mqtt.Note{Key: "sensors\x00s" + ordered(first), Value: append(binary.AppendUvarint(binary.AppendUvarint(nil, last), first), 2, 76)}
-		err := sc.Notebook("messages").Write(t.Context(),
-			message(first, first, "s/b", "1"), message(first, last, "s/a", "2"), figures, message(next, next, "s/a", "3"))
-		if err != nil {
+		if sc.Notebook("messages").DeleteRange(t.Context(), "", "") == nil {
+			t.Error("a program can change the server's own notebook")
+		}
+		tx, stored := sc.Options().Store.Begin().(mqtt.NoteTx), make(chan error, 1)
+		for _, note := range []mqtt.Note{message(first, first, "s/b", "1"), message(first, last, "s/a", "2"), figures, message(next, next, "s/a", "3")} {
+			tx.PutNote("messages", note)
+		}
+		tx.Commit(mqtt.StoreSynced, func(err error) { stored <- err })
+		if err := <-stored; err != nil {
 			t.Fatal(err)
 		}
 		sc.crash()

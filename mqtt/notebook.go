@@ -3,18 +3,21 @@ package mqtt
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 )
 
 // Notebook holds records that a hook or the program keeps for itself, in the order of their
 // keys. They are in the server's Store if that is a NoteStore, as those of hooks/storage are, so
 // they survive a restart, are included in backups and are on all machines of a cluster.
-// Otherwise they are in memory. The server neither reads them nor limits their number.
+// Otherwise they are in memory. The server does not limit their number.
 //
 // Its methods may be called from any goroutine, even before Serve, and until the last hook has stopped.
 type Notebook struct {
-	name   string
-	stored NoteStore    // nil: they are in memory
-	memory *memoryNotes // nil: they are stored
+	name     string
+	readOnly bool         // it is one of the server's own
+	stored   NoteStore    // nil: they are in memory
+	memory   *memoryNotes // nil: they are stored
 }
 
 // Note is a record of a Notebook.
@@ -47,8 +50,29 @@ type NoteTx interface {
 	DeleteNotes(notebook, from, to string)
 }
 
-// Notebook returns the notebook with a name, which is empty until something is written to it.
+// Notebook returns the notebook with a name, which is empty until something is written to it. The server's own
+// can only be read: "delayed", "exclusive", "messages", "messages-from", and those that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
+	n := s.ownNotebook(name)
+	n.readOnly = strings.HasPrefix(name, "members/") ||
+		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, fetchedNotebook}, name)
+	return n
+}
+
+// checkWrite returns why notes cannot be written, or nil.
+func (n *Notebook) checkWrite(notes []Note) error {
+	if n.readOnly {
+		return fmt.Errorf("write notebook %s: the server uses this name itself: choose another", n.name)
+	}
+	for _, note := range notes {
+		if note.Key == "" || len(note.Key) > MaximumNoteKey {
+			return fmt.Errorf("write notebook %s: a key has %d bytes, want 1 to %d", n.name, len(note.Key), MaximumNoteKey)
+		}
+	}
+	return nil
+}
+
+func (s *Server) ownNotebook(name string) *Notebook {
 	if store, ok := s.options.Store.(NoteStore); ok {
 		return &Notebook{name: name, stored: store}
 	}
@@ -62,10 +86,8 @@ func (n *Notebook) Durable() bool { return n.stored != nil }
 // server are on the disk. After an error that matches ErrStoreFull or ErrStoreDown nothing has
 // changed; after any other, such as that of ctx, the notes may be found later.
 func (n *Notebook) Write(ctx context.Context, notes ...Note) error {
-	for _, note := range notes {
-		if note.Key == "" || len(note.Key) > MaximumNoteKey {
-			return fmt.Errorf("write notebook %s: a key has %d bytes, want 1 to %d", n.name, len(note.Key), MaximumNoteKey)
-		}
+	if err := n.checkWrite(notes); err != nil {
+		return err
 	}
 	if n.stored == nil {
 		n.memory.write(notes)
@@ -81,6 +103,9 @@ func (n *Notebook) Write(ctx context.Context, notes ...Note) error {
 // DeleteRange removes the records with from <= key < to; an empty to means no upper bound. It returns
 // as Write does.
 func (n *Notebook) DeleteRange(ctx context.Context, from, to string) error {
+	if err := n.checkWrite(nil); err != nil {
+		return err
+	}
 	if n.stored == nil {
 		n.memory.deleteRange(from, to)
 		return nil

@@ -50,14 +50,20 @@ func (s *Server) Ready(ctx context.Context) error {
 // nil means that all is on the disk. After an error the messages are taken back, as far as their
 // receivers do not have them: durable sessions get none of QoS 2 before the commit, except with
 // DurabilityNone. The notes that were written are deleted with them, so their keys must be new;
-// those that were deleted may stay so.
+// those that were deleted may stay so. With an invalid key no note is written, but the messages stay published.
 func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
+	if err := n.checkWrite(nil); err != nil {
+		return err
+	}
 	s := c.server
 	s.slowDown()
 	in := &inbound{router: router{server: s, now: s.clock.now()}, client: c}
 	defer in.flush()
 	defer in.commitRest()
 	notes := fill(&Batch{in})
+	if err := n.checkWrite(notes); err != nil {
+		return err
+	}
 	if n.stored == nil {
 		return n.publishBeside(in, notes)
 	}

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"hash/maphash"
 	"math/rand/v2"
 	"sync"
@@ -155,17 +156,38 @@ type candidates struct {
 	except    *session // not this one
 	durable   bool     // the store must have what they get
 	connected bool     // and not busy: another member keeps the message for them
+	fitting   bool     // connected, and the message is not too large for them
 	size      int64    // of the message
 }
 
 // pick chooses the member for a message: a connected one if there is any, else one whose
 // session can keep it (QoS 1 and 2 only); nil if there is none. Members with room in their
 // queues go first: only if all are full does one drop something according to the policy.
+// A member whose Maximum Packet Size is too small leaves the message to a connected one that can receive it.
 func (g *shareGroup) pick(pub *publication, origin, topic string, qos byte, among candidates) *subscription {
+	m := g.pickAmong(pub, origin, topic, qos, among)
+	if m == nil || m.receives(among.size) {
+		return m
+	}
+	among.fitting = true
+	return cmp.Or(g.pickAmong(pub, origin, topic, qos, among), m)
+}
+
+// receives reports whether a message surely fits into the Maximum Packet Size of the member's client.
+func (sub *subscription) receives(size int64) bool {
+	const packetOverhead = plainOverhead + 16 // with a Subscription Identifier, a Topic Alias and an expiry
+	c := sub.session.online.Load()
+	return c == nil || c.maximumPacketSize == 0 || size-messageOverhead+packetOverhead <= int64(c.maximumPacketSize)
+}
+
+func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte, among candidates) *subscription {
 	moves := pub.moves
 	again := moves || among.except != nil // another session had it
 	able := func(m *subscription) bool {
 		if m.session == among.except || again && m.session.isOver() { // two ending sessions would pass it back and forth forever
+			return false
+		}
+		if among.fitting && (!m.isConnected() || !m.receives(among.size)) {
 			return false
 		}
 		return (!among.durable || m.hasBacklog()) && m.delivers(topic) &&

@@ -386,3 +386,21 @@ func TestSharedSubscriptionWithoutMembers(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedMessageGoesToAMemberThatCanReceiveIt(t *testing.T) {
+	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+		s := newServer(t)
+		limited := cleanConnect(v, "small")
+		limited.Properties.MaximumPacketSize = 1000
+		small, large := mqtttest.Dial(t, s, limited), mqtttest.Dial(t, s, cleanConnect(v, "large"))
+		small.Subscribe("$share/g/a", 1)
+		large.Subscribe("$share/g/a", 1)
+		pub, payload := mqtttest.Dial(t, s, cleanConnect(v, "pub")), string(make([]byte, 5000))
+		for qos := range byte(2) {
+			for range 4 {
+				pub.Publish("a", payload, qos, false)
+				wantMessage(t, large, "a", payload)
+			}
+		}
+	})
+}
