@@ -61,7 +61,8 @@ type Options struct {
 	OldDevices bool
 
 	// ALPN are the protocol names offered, such as "mqtt". A client that offers
-	// only others is refused, one that offers none is served.
+	// only others is refused, one that offers none is served. With "*" among them,
+	// such a client is served without a negotiated name.
 	ALPN []string
 
 	// Tickets has the keys of session tickets. Without it they are in memory, and no client resumes
@@ -164,7 +165,21 @@ func (s *Source) Config() *tls.Config {
 	c.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return pick(s.fresh().config.Certificates, hello), nil
 	}
-	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.fresh().config, nil }
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return s.forClient(hello), nil }
+	return c
+}
+
+const anyALPN = "*"
+
+// forClient returns the current configuration, without ALPN if the client would be refused for its names although any is allowed.
+func (s *Source) forClient(hello *tls.ClientHelloInfo) *tls.Config {
+	c := s.fresh().config
+	if !slices.Contains(s.o.ALPN, anyALPN) || len(hello.SupportedProtos) == 0 ||
+		slices.ContainsFunc(hello.SupportedProtos, func(name string) bool { return slices.Contains(c.NextProtos, name) }) {
+		return c
+	}
+	c = c.Clone()
+	c.NextProtos = nil
 	return c
 }
 
@@ -239,7 +254,7 @@ func (s *Source) load() error {
 	next := &loaded{config: &tls.Config{
 		MinVersion:   max(s.o.MinVersion, tls.VersionTLS12),
 		CipherSuites: suites(),
-		NextProtos:   s.o.ALPN,
+		NextProtos:   slices.DeleteFunc(slices.Clone(s.o.ALPN), func(name string) bool { return name == anyALPN }),
 	}}
 	s.o.Tickets.serve(next.config)
 	if s.o.OldDevices {

@@ -500,3 +500,26 @@ func TestOldListEndsNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestALPN(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	newAuthority(t, dir, "ca").sign("one", "one.example")
+	for _, tc := range []struct {
+		server      []string
+		client      string
+		want        string
+		wantRefused bool
+	}{
+		{[]string{"mqtt"}, "x-amzn-mqtt-ca", "", true},
+		{[]string{"mqtt", "x-amzn-mqtt-ca"}, "x-amzn-mqtt-ca", "x-amzn-mqtt-ca", false},
+		{[]string{"mqtt", "*"}, "x-amzn-mqtt-ca", "", false},
+		{[]string{"mqtt", "*"}, "mqtt", "mqtt", false},
+	} {
+		s := mustNew(t, Options{Certificates: []Pair{pairIn(dir, "one")}, ALPN: tc.server})
+		state, _, err, _ := shake(t, s.Config(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{tc.client}})
+		if (err != nil) != tc.wantRefused || state.NegotiatedProtocol != tc.want {
+			t.Errorf("%v and %s: %q, %v", tc.server, tc.client, state.NegotiatedProtocol, err)
+		}
+	}
+}

@@ -74,6 +74,9 @@ func load(l *config.Listener, tickets *tlsconf.Tickets, changed func(), log *slo
 	if l.Protocol != config.TLS && l.Protocol != config.QUIC {
 		o.ALPN = []string{"http/1.1"}
 	}
+	if len(l.TLS.ALPN) > 0 {
+		o.ALPN = l.TLS.ALPN
+	}
 	if l.TLS.MinimumVersion == "1.3" {
 		o.MinVersion = tls.VersionTLS13
 	}

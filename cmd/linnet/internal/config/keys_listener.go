@@ -87,6 +87,9 @@ func (c *Certificates) keys() Keys {
 		"old_devices", reload, Boolean(&c.OldDevices, false),
 		"Whether TLS 1.0 and 1.1, CBC ciphers and RSA key exchange are accepted as well, which devices without updates need. They can be attacked: use a listener of its own.",
 	}, Key{
+		"alpn", reload, Words(&c.ALPN, "protocol names of 1 to 255 bytes, or *", validALPN),
+		`For protocol tls: the ALPN names that are accepted, such as x-amzn-mqtt-ca; "*" accepts any. Clients that offer no name are always accepted. Default: mqtt.`,
+	}, Key{
 		"identity", restart, Choice(&c.Identity, "", CommonName, SANDNS, SANEmail, SANURI),
 		"What of a client's certificate is its user name, by which it is admitted: the common name, or the first alternative name of a kind. " +
 			"A CONNECT with another user name is refused, unless ignore_username says otherwise. Behind a proxy that ends TLS it is the name in the PROXY header, see docs/proxy.md. " +
@@ -148,6 +151,14 @@ func validNetwork(text string) error {
 func validMode(text string) error {
 	if n, err := strconv.ParseUint(text, 8, 32); err != nil || n > 0o777 {
 		return errMode
+	}
+	return nil
+}
+
+// validALPN checks the length of a protocol name (RFC 7301, 3.1).
+func validALPN(name string) error {
+	if name == "" || len(name) > 255 {
+		return errors.New("a name has 1 to 255 bytes")
 	}
 	return nil
 }

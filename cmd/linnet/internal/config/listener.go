@@ -57,6 +57,7 @@ type Certificates struct {
 	CRLFile           string            // of revoked certificates
 	MinimumVersion    string            // "1.2", "1.3"
 	OldDevices        bool              // versions and ciphers that are broken are accepted, too
+	ALPN              []string          // accepted protocol names; nil: the default
 	TicketsInMemory   bool              // their keys are not in the data directory
 }
 

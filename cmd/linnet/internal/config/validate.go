@@ -153,6 +153,7 @@ func (v *validation) listener(path string, l *Listener) {
 		v.add(path+".tls.minimum_version", "coaps speaks DTLS 1.2 only: leave it out")
 	}
 	v.useless(path+".tls.old_devices", l.TLS.OldDevices && l.OverUDP(), l, "tls and wss")
+	v.useless(path+".tls.alpn", len(l.TLS.ALPN) > 0 && l.Protocol != TLS, l, "tls")
 	v.useless(path+".unix_mode", l.UnixMode != "" && l.Protocol != Unix, l, "unix")
 	v.useless(path+".anonymous", l.Anonymous != "" && !l.ForClients(), l, "the protocols of clients")
 	v.useless(path+".ignore_users", l.IgnoreUsers && !l.ForClients(), l, "the protocols of clients")

@@ -118,6 +118,9 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	if out.Secure() {
 		out.TLS = m.certificates(l)
 	}
+	if out.Protocol == config.TLS {
+		out.TLS.ALPN = []string{"mqtt", "*"} // Mosquitto ignores ALPN
+	}
 	if out.IsWebSocket() {
 		m.im.openWebSocket(out, path)
 	}

@@ -126,6 +126,9 @@ listeners:
   #     # Whether TLS 1.0 and 1.1, CBC ciphers and RSA key exchange are accepted as well, which devices
   #     # without updates need. They can be attacked: use a listener of its own.
   #     old_devices: false
+  #     # For protocol tls: the ALPN names that are accepted, such as x-amzn-mqtt-ca; "*" accepts any. Clients
+  #     # that offer no name are always accepted. Default: mqtt. Use protocol names of 1 to 255 bytes, or *.
+  #     alpn: []
   #     # What of a client's certificate is its user name, by which it is admitted: the common name, or the
   #     # first alternative name of a kind. A CONNECT with another user name is refused, unless
   #     # ignore_username says otherwise. Behind a proxy that ends TLS it is the name in the PROXY header, see
