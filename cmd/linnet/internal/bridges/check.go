@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/tables"
 )
 
 // Check reads everything that the configured bridges, rules, webhooks and sources need, without
@@ -17,3 +18,6 @@ func Check(cfg *config.Config) error {
 	_, ofSources := (&Sources{log: log}).Prepare(cfg)
 	return errors.Join(ofBridges, ofRules, ofWebhooks, ofSources)
 }
+
+// DescribeTables returns a line about each table that is read from a file, and warnings about their contents.
+func DescribeTables(cfg *config.Config) (summaries, warnings []string) { return tables.Describe(cfg) }

@@ -63,13 +63,15 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 			cli.Tell(std.Err, "no equivalent: %s\n", text)
 		}
 	}
+	tables, doubts := bridges.DescribeTables(cfg)
+	c.warnings = append(c.warnings, doubts...)
 	for _, w := range c.warnings {
 		cli.Tell(std.Err, "warning: %s\n", w)
 	}
 	if err := c.err(); err != nil {
 		return err
 	}
-	return std.Print("the configuration is fine\n")
+	return std.Print(strings.Join(append(tables, "the configuration is fine\n"), "\n"))
 }
 
 // examined says what is examined when no file is named, and which one may have been meant.

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,11 +24,28 @@ type rows struct {
 	byKey map[string][]byte
 	bytes int
 
-	names [][]byte // of the columns, as JSON
+	names [][]byte // of the columns, as JSON; nil for one without a name
 	key   int      // the column
+
+	keyName  string
+	columns  []string // the names, for display
+	warnings []string // about what may have been misread, and how to fix it
+	warned   map[string]bool
 }
 
-func newRows() *rows { return &rows{byKey: make(map[string][]byte)} }
+// mostWarnings bounds the warnings about one table.
+const mostWarnings = 20
+
+// warn adds a warning, unless there is one about the same subject.
+func (r *rows) warn(subject, format string, args ...any) {
+	if !r.warned[subject] && len(r.warnings) < mostWarnings {
+		r.warned[subject], r.warnings = true, append(r.warnings, fmt.Sprintf(format, args...))
+	}
+}
+
+func excerpt(text string) string { return textfile.Excerpt(text, 200) }
+
+func newRows() *rows { return &rows{byKey: make(map[string][]byte), warned: make(map[string]bool)} }
 
 // head notes the names of the columns, and which has the keys: the first, if key is "".
 func (r *rows) head(columns []string, key string) error {
@@ -36,11 +54,22 @@ func (r *rows) head(columns []string, key string) error {
 	}
 	if key != "" {
 		if r.key = slices.Index(columns, key); r.key < 0 {
-			return fmt.Errorf("there is no column %s for the key, only %s", key, textfile.Excerpt(strings.Join(columns, ", "), 200))
+			return fmt.Errorf("there is no column %s for the key, only %s", key, excerpt(strings.Join(columns, ", ")))
 		}
 	}
-	for _, name := range columns {
-		r.names = append(r.names, quoted(name))
+	r.keyName, r.names = columns[r.key], make([][]byte, len(columns))
+	last := make(map[string]int, len(columns))
+	for i, name := range columns {
+		if name == "" {
+			continue
+		}
+		if before, repeated := last[name]; repeated {
+			r.warn("name "+name, "columns %d and %d are both named %s, and rules get only the last: rename one", before+1, i+1, excerpt(name))
+			r.names[before] = nil
+		} else {
+			r.columns = append(r.columns, name)
+		}
+		last[name], r.names[i] = i, quoted(name)
 	}
 	return nil
 }
@@ -49,10 +78,11 @@ func (r *rows) head(columns []string, key string) error {
 func (r *rows) addCells(key string, asJSON func(column int) []byte) error {
 	row := []byte{'{'}
 	for i, name := range r.names {
-		row = append(append(append(append(row, name...), ':'), asJSON(i)...), ',')
+		if name != nil {
+			row = append(append(append(append(row, name...), ':'), asJSON(i)...), ',')
+		}
 	}
-	row[len(row)-1] = '}'
-	return r.add(key, slices.Clone(row))
+	return r.add(key, slices.Concat(bytes.TrimSuffix(row, []byte(",")), []byte("}")))
 }
 
 // add leaves out a row without a key.

@@ -83,8 +83,8 @@ func (s *Set) Prepare(cfg *config.Config) (apply func(), err error) {
 // open reads a file for the first time.
 func (t *table) open() error {
 	t.watcher = filewatch.New(0, t.config.File)
-	t.read = func(context.Context) (*rows, error) { return readFile(t.config.File, t.config.Key) }
-	found, err := readFile(t.config.File, t.config.Key)
+	t.read = func(context.Context) (*rows, error) { return readFile(&t.config) }
+	found, err := readFile(&t.config)
 	t.rows.Store(found)
 	return err
 }
@@ -103,6 +103,9 @@ func (s *Set) replace(next map[string]*table) {
 	for name, t := range next {
 		if old := (*s.all.Load())[name]; old != nil && t.watcher == nil {
 			t.rows.Store(old.rows.Load())
+		}
+		if t.watcher != nil {
+			s.logWarnings(t, t.rows.Load())
 		}
 		s.readers.Go(func() { s.follow(ctx, t) })
 	}
@@ -161,6 +164,13 @@ func (s *Set) refresh(ctx context.Context, t *table) {
 	}
 	if before := t.rows.Swap(found); before == nil || wasFailing || t.watcher != nil {
 		s.log.Info("table read", "table", t.config.Name, "rows", len(found.byKey))
+		s.logWarnings(t, found)
+	}
+}
+
+func (s *Set) logWarnings(t *table, found *rows) {
+	for _, text := range found.warnings {
+		s.log.Warn("a table may be misread", "table", t.config.Name, "err", text)
 	}
 }
 

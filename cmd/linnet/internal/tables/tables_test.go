@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"encoding/json"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -72,6 +73,118 @@ func TestFiles(t *testing.T) {
 			t.Errorf("%s: %s, want %s", tt.name, found(s, "7"), tt.want)
 		}
 	}
+}
+
+func TestSpreadsheets(t *testing.T) {
+	t.Parallel()
+	const attic = `{"id":7,"room":"attic"}`
+	limit := func(n string) string { return `{"id":7,"limit":` + n + `}` }
+	for _, tt := range []struct {
+		text          string
+		table         config.Table
+		want, warning string
+	}{
+		{text: "id|room\n7|attic\n", want: attic},
+		{text: "sep=;\nid;room\n7;attic\n", want: attic},
+		{text: "\"sep=,\"\nid,room\n7,attic\n", want: attic},
+		{text: "id,room,,\n \n,,,\n7,attic,,\n8,hall\n", want: attic},
+		{text: ",,\n,id,room\n,7,attic\n", want: attic},
+		{text: "id;room\n7;attic\n8;a, b, c\n", want: attic},
+		{text: "id\n7\na|b\n", want: `{"id":7}`},
+		{text: "Device list,\n,\nid,room\n7,attic\n", want: attic, warning: "line 1 is taken for a title, and line 3"},
+		{text: "Devices, 2026\n\nid;room\n7;attic\n", want: attic, warning: "title"},
+		{text: "id,room,\n7,attic,x\n", want: attic, warning: "column 3 has values but no name"},
+		{text: "id,\n7,30\n", want: `{"id":7}`, warning: "column 2 has values but no name"},
+		{text: "id,room,room\n7,cellar,attic\n", want: attic, warning: "columns 2 and 3 are both named room"},
+		{text: "id,room\n7,attic\n,hall\n", want: attic, warning: "line 3 is left out"},
+
+		{text: "id,limit\n7,30.50\n8,1.5\n", want: limit("30.50")},
+		{text: "id,limit\n7,1.800\n", want: limit("1.800")},
+		{text: "id;limit\n7;1,800\n8;30,5\n", want: limit("1.800")},
+		{text: "id;limit\n7;1.800\n8;30.5\n", want: limit("1.800")},
+		{text: "id;limit\n7;0.800\n", want: limit("0.800")},
+		{text: "id;limit\n7;1.234,5\n", want: limit("1234.5")},
+		{text: "id,limit\n7,\"-1,234.5\"\n", want: limit("-1234.5")},
+		{text: "id,limit\n7,192.168.100.200\n", want: limit(`"192.168.100.200"`)},
+		{text: "id;limit\n7;1.800\n8;30,5\n", want: limit("1800"), warning: "line 2, column limit: 1.800 is read as 1800"},
+		{text: "id;limit\n7;1,800\n8;30.5\n", want: limit("1800"), warning: "1,800 is read as 1800"},
+		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800"), warning: "1,800 is read as 1800"},
+		{text: "id;limit;a\n7;1.800;2,5\n", want: `{"id":7,"limit":1800,"a":2.5}`, warning: "1.800 is read as 1800"},
+		{text: "id;limit\n7;1.800\n8;900\n", want: limit("1.800"), warning: "may mean 1800"},
+		{text: "id,limit\n7,\"1,800\"\n", want: limit(`"1,800"`), warning: "is read as a string"},
+		{text: "id\tlimit\n7\t30,5\n", want: limit(`"30,5"`), warning: "set decimal_mark"},
+		{text: "id;limit\n7;1 800\n8;900\n", want: limit(`"1 800"`), warning: "other cells are numbers"},
+		{text: "id,limit\n7,#DIV/0!\n8,1\n9,2\n", want: limit(`"#DIV/0!"`), warning: "other cells are numbers"},
+		{text: "id,limit\n7,007\n8,100\n9,200\n", want: limit(`"007"`)},
+		{text: "id,limit\n7,1\n3.56938E+14,2\n", want: limit("1"), warning: "may have rounded it"},
+		{text: "id,firmware\n7,1.10\n", want: `{"id":7,"firmware":1.10}`, warning: "add the column to string_columns"},
+		{text: "id,limit\n7,1.10\n", table: config.Table{StringColumns: []string{"limit"}}, want: limit(`"1.10"`)},
+		{text: "id;limit\n7;1.800\n8;1.234.567\n", table: config.Table{DecimalMark: "comma"}, want: limit("1800")},
+		{text: "id;limit\n7;1.800\n", table: config.Table{DecimalMark: "point"}, want: limit("1.800")},
+		{text: "id\tlimit\n7\t30,5\n", table: config.Table{DecimalMark: "comma"}, want: limit("30.5")},
+
+		{text: `[{"id":7,"room":"attic"}]`, want: attic},
+		{text: `[{"alarm":"x","id":7}]`, warning: "first field, alarm, and not by id"},
+		{text: `[{"id":7,"room":"attic"},{"room":"hall","id":8}]`, want: attic, warning: "row 2 is found by its first field, room"},
+		{text: `{"devices":[{"id":7}]}`, warning: "the list devices is one row"},
+	} {
+		tt.table.File = filepath.Join(t.TempDir(), "table")
+		write(t, tt.table.File, tt.text)
+		got, err := readFile(&tt.table)
+		if err != nil {
+			t.Errorf("%q: %v", tt.text, err)
+		} else if warnings := strings.Join(got.warnings, "\n"); string(got.byKey["7"]) != tt.want || !strings.Contains(warnings, tt.warning) || tt.warning == "" && warnings != "" {
+			t.Errorf("%q\nhave %s %q\nwant %s %q", tt.text, got.byKey["7"], warnings, tt.want, tt.warning)
+		}
+	}
+}
+
+func TestFilesThatAreNoTables(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ name, text, want string }{
+		{"list.yaml", "- id: a\n  room: attic\n", "YAML"},
+		{"comment.json", "// devices\n[{\"id\": 7}]", "it is not JSON"},
+		{"book.xlsx", "PK\x03\x04\x00", "save it as CSV"},
+		{"other.csv", "id,room\n", "there is no column firmware for string_columns, only id, room"},
+	} {
+		c := config.Table{File: filepath.Join(t.TempDir(), tt.name), StringColumns: []string{"firmware"}}
+		write(t, c.File, tt.text)
+		if _, err := readFile(&c); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: %v", tt.name, err)
+		}
+	}
+}
+
+func TestDescribe(t *testing.T) {
+	t.Parallel()
+	cfg := config.Default()
+	cfg.Tables = []config.Table{{Name: "devices", Key: "id", File: filepath.Join(t.TempDir(), "d.csv")}, {Name: "remote", Query: "SELECT 1"}}
+	write(t, cfg.Tables[0].File, "room;id;limit;\nattic;a;1.800;\nhall;b;30,5;\n")
+	summaries, warnings := Describe(cfg)
+	if len(summaries) != 1 || summaries[0] != "table devices: 2 rows, key id, columns room, id, limit" ||
+		len(warnings) != 1 || !strings.HasPrefix(warnings[0], "tables[0].file: ") {
+		t.Errorf("%q, %q", summaries, warnings)
+	}
+}
+
+// FuzzCSV checks that whatever is accepted gives rows that are JSON.
+func FuzzCSV(f *testing.F) {
+	f.Add("sep=;\nTitle\n;id;a;a\n;7;1.234,5;-1.800\n", "")
+	f.Add("id,a\n7,\"1,234,567\"\n8,1.234.567\n", "point")
+	f.Fuzz(func(t *testing.T, text, mark string) {
+		if mark != "point" && mark != "comma" {
+			mark = ""
+		}
+		got := newRows()
+		if readCSV(got, []byte(text), &config.Table{DecimalMark: mark}) != nil {
+			return
+		}
+		for _, row := range got.byKey {
+			if !json.Valid(row) {
+				t.Errorf("%q gives %s", text, row)
+			}
+		}
+	})
 }
 
 func TestFileIsFollowed(t *testing.T) {

@@ -1383,6 +1383,12 @@ sparkplug: false
   #   file: ""
   #   # The column by which rows are found. Not given: the first. Use the name of a column.
   #   key: ""
+  #   # The decimal mark of numbers in a CSV file. The other mark then separates thousands. Default: detected
+  #   # from the cells. Use point or comma.
+  #   decimal_mark: ""
+  #   # Columns of a CSV file whose cells stay strings even if they look like numbers, such as version 1.10.
+  #   # Use names of columns like firmware.
+  #   string_columns: []
   #   # Instead of file: a database, like postgres://user:password@host/database or
   #   # mysql://user:password@host/database. It appears in no log and no output. Use a text, and only one of
   #   # url and url_file.

@@ -1,0 +1,219 @@
+package tables
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+)
+
+// sheet is a CSV file: RFC 4180, or what spreadsheets write with other separators, a title
+// above the header, and empty rows and columns.
+type sheet struct {
+	text      []byte
+	separator rune
+	header    []string
+	line      int // of the header
+	titleLine int // the last line above the header that is not empty; 0 if there is none
+}
+
+var errEmpty = errors.New("it is empty: write the names of the columns into the first line")
+
+// readCSV reads a file twice: how a number is written depends on the other cells of its column.
+func readCSV(found *rows, text []byte, c *config.Table) error {
+	s, err := openSheet(text)
+	if err != nil {
+		return err
+	}
+	if s.titleLine > 0 {
+		found.warn("title", "line %d is taken for a title, and line %d for the names of the columns: if that is right, delete the title", s.titleLine, s.line)
+	}
+	columns := make([]column, len(s.header))
+	if err := s.eachRow(func(cells []string, _ int) error {
+		for i := range cells {
+			columns[i].survey(cells[i])
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	if err := s.nameColumns(found, columns, c); err != nil {
+		return fmt.Errorf("line %d: %w", s.line, err)
+	}
+	chooseMarks(columns, s.separator, c.DecimalMark)
+	return s.eachRow(func(cells []string, line int) error {
+		if cells[found.key] == "" {
+			found.warn("no key", "line %d is left out, because it has no value in the key column %s", line, excerpt(found.keyName))
+		}
+		return found.addCells(cells[found.key], func(i int) []byte {
+			value, doubt := columns[i].convert(cells[i])
+			if doubt != "" {
+				found.warn(fmt.Sprint("column ", i), "line %d, column %s: %s", line, excerpt(s.header[i]), doubt)
+			}
+			return value
+		})
+	})
+}
+
+// nameColumns sets the names and the key, and applies the settings for columns.
+func (s *sheet) nameColumns(found *rows, columns []column, c *config.Table) error {
+	if err := found.head(s.header, c.Key); err != nil {
+		return err
+	}
+	for c.Key == "" && s.header[found.key] == "" && columns[found.key].values == 0 { // an empty margin
+		found.key++
+		found.keyName = s.header[found.key]
+	}
+	for i, name := range s.header {
+		columns[i].name, columns[i].isKey, columns[i].isString = name, i == found.key, slices.Contains(c.StringColumns, name)
+		if name == "" && columns[i].values > 0 {
+			found.warn("unnamed", "column %d has values but no name in line %d, so rules cannot read it: name it, or delete any lines above the names", i+1, s.line)
+		}
+	}
+	for _, name := range c.StringColumns {
+		if !slices.Contains(s.header, name) {
+			return fmt.Errorf("there is no column %s for string_columns, only %s", name, excerpt(strings.Join(found.columns, ", ")))
+		}
+	}
+	return nil
+}
+
+// separatorLine is how Excel lets a file declare its separator.
+var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([,;\t|])"?[,;\t|]*\n`)
+
+// openSheet finds the separator and the header.
+func openSheet(text []byte) (*sheet, error) {
+	separators := ",;\t|"
+	if m := separatorLine.FindSubmatch(text); m != nil {
+		separators, text = string(m[1]), text[len(m[0])-1:] // the line break keeps the numbers of the lines
+	}
+	var best *sheet
+	var bestErr error
+	var bestRank []int
+	for _, separator := range separators {
+		s := &sheet{text: text, separator: separator}
+		err := s.findHeader()
+		// The best separator gives a header of several columns, rows that fit it, the shortest title, and the most columns.
+		rank := []int{min(filled(s.header), 2), s.sampleFits(), -s.titleLine, len(s.header)}
+		if best == nil || slices.Compare(rank, bestRank) > 0 {
+			best, bestErr, bestRank = s, err, rank
+		}
+	}
+	return best, bestErr
+}
+
+// How many lines that are not empty may be a title, and how many rows are examined to choose the separator.
+const (
+	longestTitle = 10
+	sampleRows   = 100
+)
+
+var errEnough = errors.New("no more records are needed")
+
+// findHeader takes the first line for the header, unless that begins a title: lines with a single
+// value, followed by a line of several names and a row of several values.
+func (s *sheet) findHeader() error {
+	seen, previous := 0, 0
+	var names *sheet // as it is if there is a title
+	err := s.eachRecord(func(cells []string, line int) error {
+		isSeveral := filled(cells) > 1
+		switch seen++; {
+		case seen == 1:
+			if s.header, s.line = slices.Clone(cells), line; isSeveral {
+				return errEnough
+			}
+		case names != nil:
+			if len(cells) > 1 {
+				*s = *names
+			}
+			return errEnough
+		case isSeveral && !slices.ContainsFunc(cells, isPlainNumber):
+			names = &sheet{text: s.text, separator: s.separator, header: slices.Clone(cells), line: line, titleLine: previous}
+		case isSeveral, seen > longestTitle:
+			return errEnough
+		}
+		previous = line
+		return nil
+	})
+	switch {
+	case s.header != nil: // eachRow reports an error below it
+		return nil
+	case err != nil:
+		return err
+	}
+	return errEmpty
+}
+
+// sampleFits returns 1 if the first rows have the columns of the header, else 0.
+func (s *sheet) sampleFits() int {
+	n := 0
+	err := s.eachRow(func([]string, int) error {
+		if n++; n == sampleRows {
+			return errEnough
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return 0
+	}
+	return 1
+}
+
+// eachRow calls f for the rows below the header, each with as many cells as that has.
+func (s *sheet) eachRow(f func(cells []string, line int) error) error {
+	return s.eachRecord(func(cells []string, line int) error {
+		width := len(s.header)
+		switch {
+		case line <= s.line:
+			return nil
+		case len(cells) < width && filled(s.header[len(cells):]) > 0, len(cells) > width && filled(cells[width:]) > 0:
+			return fmt.Errorf("record on line %d: %w: each line needs as many as line %d, and a field with %q in it needs double quotes",
+				line, csv.ErrFieldCount, s.line, s.separator)
+		}
+		for len(cells) < width {
+			cells = append(cells, "")
+		}
+		if err := f(cells[:width], line); err != nil {
+			return fmt.Errorf("line %d: %w", line, err)
+		}
+		return nil
+	})
+}
+
+// eachRecord calls f for the records that are not empty, without the white space around their cells.
+func (s *sheet) eachRecord(f func(cells []string, line int) error) error {
+	r := csv.NewReader(bytes.NewReader(s.text))
+	r.Comma, r.FieldsPerRecord, r.ReuseRecord, r.TrimLeadingSpace = s.separator, -1, true, s.separator != '\t'
+	for {
+		cells, err := r.Read()
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for i := range cells {
+			cells[i] = strings.TrimSpace(cells[i])
+		}
+		if line, _ := r.FieldPos(0); filled(cells) > 0 {
+			if err := f(cells, line); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// filled counts the cells that are not empty.
+func filled(cells []string) (n int) {
+	for _, cell := range cells {
+		if cell != "" {
+			n++
+		}
+	}
+	return n
+}
