@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/payload"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // Rules holds the rules of a configuration, and its tables. They end with their server.
@@ -157,6 +158,9 @@ func ruleTarget(cfg *config.Config, r *config.Rule, number int, sources *rules.S
 	t := &r.To[number]
 	b, topic := cfg.BridgeForRule(r, number)
 	if b == nil {
+		if !cfg.Delayed.Enabled && topics.DelayedPrefix.ParseName(t.Publish).Kind != 0 {
+			return nil, &rules.Mistake{Option: "publish", Err: errors.New("delayed messages are disabled: set delayed.enabled, or remove $delayed/ from the topic")}
+		}
 		return rulePublisher(r, t, sources)
 	}
 	to, err := newTarget(b, log.With("rule", r.Name))

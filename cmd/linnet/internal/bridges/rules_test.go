@@ -10,6 +10,16 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
+func TestRuleToDelayedNeedsDelayedMessages(t *testing.T) {
+	t.Parallel()
+	for _, enabled := range []bool{true, false} {
+		err := Check(configOf(t, fmt.Sprintf("delayed: {enabled: %t}\nrules: [{name: r, filters: [a], to: [{publish: $delayed/1/b}]}]", enabled)))
+		if (err == nil) != enabled || err != nil && !strings.Contains(err.Error(), "rules[0].to[0].publish: delayed messages are disabled") {
+			t.Errorf("enabled %t: %v", enabled, err)
+		}
+	}
+}
+
 // TestRuleToBroker has a rule with several targets at one bridge. Each has a connection of its
 // own, and the names that the bridge gives count where the rule gives none.
 func TestRuleToBroker(t *testing.T) {
