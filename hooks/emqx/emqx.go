@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -31,7 +32,8 @@ type Options struct {
 	Events []string
 	// Subscriptions are made for each client that connects, as if it had asked for them.
 	// In a filter ${clientid}, ${username}, ${host} and ${port} stand for the client's. A
-	// subscription is left out if such a value is empty or has + # or / in it.
+	// subscription is left out if such a value is empty or has + # or / in it, since it could then match
+	// the topics of other clients. That is logged, at most once a minute.
 	Subscriptions []packets.Subscription
 	// Logger logs what could not be done; nil discards.
 	Logger *slog.Logger
@@ -44,6 +46,9 @@ type Hook struct {
 
 	mu    sync.Mutex
 	peaks map[string]int64 // the highest value of each count; nil before the first round
+
+	skipped  int       // automatic subscriptions that were left out since the last log line
+	loggedAt time.Time // of that line
 }
 
 // New makes a hook for mqtt.Options.Hooks or AddHook. An error names the option that is wrong.
@@ -133,9 +138,26 @@ func (h *Hook) subscriptionsOf(c *mqtt.Client) (all []packets.Subscription) {
 		}
 		if sub.Filter = fill.Replace(sub.Filter); fits {
 			all = append(all, sub)
+		} else {
+			h.logSkipped(c, sub.Filter)
 		}
 	}
 	return all
+}
+
+// logSkipped logs an automatic subscription that is left out. Clients cannot flood the log with it.
+func (h *Hook) logSkipped(c *mqtt.Client, filter string) {
+	h.mu.Lock()
+	h.skipped++
+	count, due := h.skipped, time.Since(h.loggedAt) >= time.Minute
+	if due {
+		h.skipped, h.loggedAt = 0, time.Now()
+	}
+	h.mu.Unlock()
+	if due {
+		h.options.Logger.Warn("automatic subscription skipped: a placeholder's value is empty or contains /, + or #",
+			"client_id", c.ID(), "filter", filter, "count", count)
+	}
 }
 
 func (h *Hook) warn(err error, about ...any) {

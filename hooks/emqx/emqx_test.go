@@ -3,9 +3,11 @@ package emqx_test
 import (
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/emqx"
@@ -65,6 +67,25 @@ func TestAutomaticSubscriptions(t *testing.T) {
 			expect(t, ann, topic)
 		}
 		wild.Ping() // it has got nothing
+	})
+}
+
+func TestSkippedSubscriptionIsLoggedOnceAMinute(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := serve(t, emqx.Options{Subscriptions: []packets.Subscription{{Filter: "c/${clientid}"}}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		for _, id := range []string{"site/7", "site/8", "plain", "site/9"} {
+			if id == "site/9" {
+				<-time.After(time.Minute)
+			}
+			mqtttest.Dial(t, s, mqtttest.Connect(id)).Ping()
+			synctest.Wait()
+		}
+		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
+		if len(lines) != 2 || !strings.HasSuffix(lines[0], "client_id=site/7 filter=c/site/7 count=1") || !strings.HasSuffix(lines[1], "client_id=site/9 filter=c/site/9 count=2") {
+			t.Errorf("the log has %q", lines)
+		}
 	})
 }
 
