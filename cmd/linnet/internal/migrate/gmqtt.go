@@ -123,10 +123,23 @@ func (im *importer) gmqttUsers(g *gmqttFile) {
 			im.Config.Admin.Users = append(im.Config.Admin.Users, config.AdminUser{Name: user.Name, Password: config.NewSecret(user.Text), Loopback: short})
 			if short {
 				im.warn("http_server.user %q: the password has fewer than %d characters, which can be guessed, so that it works from this machine only.", user.Name, config.ShortestPassword)
+				im.trustLoopback()
 			}
 			im.note("admin.users", "The users of http_server. Here they may do more, since the management API can; password_file keeps a password out of this file.")
 		}
 	}
+}
+
+// trustLoopback lets requests from a loopback address count as local, which users with loopback: true need.
+func (im *importer) trustLoopback() {
+	trusted, path := &im.Config.Admin.ProxyTrusted, "admin.proxy_trusted"
+	for i := range im.Config.Listeners {
+		if l := &im.Config.Listeners[i]; l.Address == im.Config.Admin.Address && l.Protocol == config.WebSocket {
+			trusted, path = &l.ProxyTrusted, config.Element("listeners", i)+".proxy_trusted"
+		}
+	}
+	*trusted = []string{"127.0.0.0/8", "::1/128"}
+	im.note(path, "Users with loopback: true need this. Remove it if an HTTP proxy on this machine forwards requests without X-Forwarded-For or Forwarded, since its clients would count as local.")
 }
 
 func (im *importer) gmqttLimits(g *gmqttFile) {

@@ -113,7 +113,9 @@ func relocate(t *testing.T, cfg *config.Config, dir string) {
 		case config.Unix:
 			l.Address = filepath.Join(dir, "s")
 		case config.WebSocket, config.WebSockets:
-			l.ProxyTrusted = []string{"127.0.0.0/8"} // there is no proxy, so rules and users of this machine fit
+			if l != shared { // for the API's users, the import itself must set it
+				l.ProxyTrusted = []string{"127.0.0.0/8"} // there is no proxy, so rules of this machine fit
+			}
 		}
 		if l.Secure() {
 			l.TLS.CertFile, l.TLS.KeyFile = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
