@@ -169,10 +169,22 @@ func (e *emqx) question(ctx context.Context, to string, r *auth.Request, templat
 	case status != http.StatusOK:
 		return emqxAnswer{Result: "ignore"}, nil
 	}
+	if form, err := url.ParseQuery(string(answer)); err == nil && form.Has("result") && !json.Valid(answer) {
+		return answerInForm(form)
+	}
 	if err := json.Unmarshal(answer, &a); err != nil {
 		return a, fmt.Errorf(`%w: the service answers no JSON like {"result": "allow"}: %w`, directory.ErrNoAnswer, err)
 	}
 	return a, nil
+}
+
+// answerInForm reads a response like result=allow&is_superuser=true, which EMQX also accepts (parse_body in
+// emqx_authn_http.erl). A form cannot hold the limits of a login, so one that has them is not valid.
+func answerInForm(form url.Values) (emqxAnswer, error) {
+	if form.Has("acl") || form.Has("expire_at") {
+		return emqxAnswer{}, fmt.Errorf("%w: the service must send acl and expire_at in JSON", directory.ErrNoAnswer)
+	}
+	return emqxAnswer{Result: form.Get("result"), Superuser: form.Get("is_superuser")}, nil
 }
 
 // Login asks with the password.
