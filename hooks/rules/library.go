@@ -33,6 +33,7 @@ var library = func() map[string]*tool {
 	all := map[string]*tool{
 		"lookup":    {2, 2, `lookup("devices", client_id)`, nil, (*compiler).lookup},
 		"latest":    {1, 2, `latest("garden/temp") or latest("garden/temp", "10m")`, nil, (*compiler).latestOf},
+		"emqx":      {2, math.MaxInt, emqxExample, nil, prepareEMQX},
 		"without":   {2, math.MaxInt, `without(payload, "rssi", "uptime")`, without, nil},
 		"fromJSON":  {1, 1, "fromJSON(payload.text)", parseJSON, nil},
 		"int":       {1, 1, "int(payload.count)", wholePart, nil},

@@ -121,6 +121,10 @@ func (p *Publisher) Packet(m *bridge.Message) (*packets.Publish, error) {
 
 // fill makes pk that packet. It may use the memory of scratch.
 func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte) error {
+	m, envelope, err := p.options.Origin.unwrap(m)
+	if err != nil {
+		return err
+	}
 	read, err := p.options.Origin.forTemplates(m, p.topic, p.payload)
 	if err != nil {
 		return err
@@ -129,6 +133,7 @@ func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte)
 		return bridge.ErrOmitted
 	}
 	*pk = packets.Publish{Topic: string(p.topic.Append(scratch, read)), Payload: m.Payload, QoS: p.options.QoS, Retain: p.options.Retain, Properties: m.Properties}
+	envelope.applyTo(pk)
 	if p.payload != nil {
 		pk.Payload = p.payload.Append(nil, read)
 	}

@@ -34,6 +34,10 @@ func NewRewriter(to bridge.Target, topic, payload string) (*Rewriter, error) {
 
 // Rewrite returns the message as the target gets it.
 func (w *Rewriter) Rewrite(m *bridge.Message) (*bridge.Message, error) {
+	m, _, err := w.Origin.unwrap(m)
+	if err != nil {
+		return nil, err
+	}
 	read, err := w.Origin.forTemplates(m, w.topic, w.payload)
 	if err != nil {
 		return nil, err

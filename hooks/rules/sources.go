@@ -32,6 +32,8 @@ type Sources struct {
 type Origin struct {
 	Sources *Sources // the rule's
 	Made    bool     // the rule has a Value or Split, so they are not those that were published
+	// Envelope says that each is a JSON object with the topic, payload, QoS, retain flag and properties of a message.
+	Envelope bool
 }
 
 // forTemplates returns a message as templates read it.

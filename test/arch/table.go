@@ -58,8 +58,8 @@ var doors = []door{
 	{packages: "hooks/bridge/bridgetest", may: []string{"hooks/bridge", "hooks/storage", "hooks/storage/*", "internal/client", "mqtt", "mqtttest", "packets", "test/testport"}},
 	{packages: "hooks/bridge/sql", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "internal/mysqlurl", "internal/pgurl", "internal/retry"}, modules: []string{"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/pgconn"}},
 	{packages: "hooks/bridge/*", may: append([]string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/source", "internal/client", "internal/retry"}, core...), modules: []string{"**"}},
-	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/quote", "internal/ratelimit", "internal/retry"}, core...)},                                        // for its templates
-	{packages: "hooks/rules", may: append([]string{"hooks/bridge", "hooks/rules/internal/value", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it decides about a bridge's messages
+	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/quote", "internal/ratelimit", "internal/retry"}, core...)},                                                            // for its templates
+	{packages: "hooks/rules", may: append([]string{"hooks/bridge", "hooks/rules/internal/value", "internal/emqxsql", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it decides about a bridge's messages
 	{packages: "hooks/rules/internal/value", may: []string{"internal/jsonstring"}, modules: []string{"github.com/expr-lang/expr"}},
 	{packages: "hooks/limits", may: append([]string{"internal/ratelimit", "internal/wholefile"}, core...)},
 	{packages: "hooks/auth/guard", may: append([]string{"hooks/auth/internal/glance", "hooks/auth/verified", "internal/boundedmap", "internal/ratelimit"}, core...)},
@@ -89,8 +89,7 @@ var doors = []door{
 	{packages: "cmd/linnet/internal/stores", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/mosquittodb", "hooks/storage", "hooks/storage/*", "internal/yield", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/spf13/cobra", "github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/manage", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "internal/client", "internal/pemfile", "internal/textfile", "mqtt", "packets", "rest", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 	{packages: "cmd/linnet/internal/pubsub", may: []string{"cmd/linnet/internal/cli", "internal/client", "internal/payload", "internal/pemfile", "internal/retry", "internal/textfile", "mqtt", "packets", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
-	{packages: "cmd/linnet/internal/migrate", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/emqxsql", "cmd/linnet/internal/migrate/hocon", "hooks/auth", "hooks/auth/passwd", "hooks/limits", "internal/erlang", "internal/loopback", "internal/origin", "internal/suggest", "internal/textfile", "topics"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v4"}},
-	{packages: "cmd/linnet/internal/migrate/emqxsql"},
+	{packages: "cmd/linnet/internal/migrate", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/hocon", "hooks/auth", "hooks/auth/passwd", "hooks/limits", "internal/emqxsql", "internal/erlang", "internal/loopback", "internal/origin", "internal/suggest", "internal/textfile", "topics"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v4"}},
 	{packages: "cmd/linnet/internal/migrate/hocon", may: []string{"internal/textfile"}},
 	{packages: "cmd/linnet/internal/migrate/mosquittodb", may: core},
 	{packages: "cmd/linnet/internal/datadir", may: []string{"cmd/linnet/internal/cli", "internal/loopback", "internal/wholefile"}},
@@ -128,6 +127,7 @@ var doors = []door{
 	{packages: "internal/pgurl", may: []string{"internal/hosts"}, modules: []string{"github.com/jackc/pgx/v5/pgconn"}},
 	{packages: "internal/ratelimit", may: []string{"internal/boundedmap"}},
 	{packages: "internal/redisurl", may: []string{"internal/hosts"}, modules: []string{"github.com/redis/go-redis/v9"}},
+	{packages: "internal/emqxsql", may: []string{"packets", "topics"}},
 	{packages: "internal/quote"},
 	{packages: "internal/jsonstring"},
 	{packages: "internal/retry"},

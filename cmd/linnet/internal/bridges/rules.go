@@ -176,7 +176,7 @@ func ruleTarget(cfg *config.Config, r *config.Rule, number int, sources *rules.S
 }
 
 func originOf(r *config.Rule, sources *rules.Sources) rules.Origin {
-	return rules.Origin{Sources: sources, Made: r.Value+r.Split != ""}
+	return rules.Origin{Sources: sources, Made: r.Value+r.Split != "", Envelope: r.Envelope}
 }
 
 func rulePublisher(r *config.Rule, t *config.RuleTarget, sources *rules.Sources) (*rules.Publisher, error) {

@@ -15,14 +15,16 @@ type Rule struct {
 	Value   string
 	Split   string
 	Per     string
-	Watch   []string // filters of the topics for latest()
-	Window  time.Duration
-	Every   time.Duration // 0: Window
-	Silence time.Duration // 0: the rule forwards messages, rather than reporting their absence
-	State   RuleState
-	To      []RuleTarget
-	Queue   BridgeQueue
-	Refused BridgeRefused
+	// Envelope says that Value or Split gives whole messages, not only payloads.
+	Envelope bool
+	Watch    []string // filters of the topics for latest()
+	Window   time.Duration
+	Every    time.Duration // 0: Window
+	Silence  time.Duration // 0: the rule forwards messages, rather than reporting their absence
+	State    RuleState
+	To       []RuleTarget
+	Queue    BridgeQueue
+	Refused  BridgeRefused
 }
 
 // RuleState limits what a rule remembers.
@@ -84,6 +86,10 @@ func (r *Rule) keys() Keys {
 		{
 			"split", reload, AnyText(&r.Split, "", `an expression like payload.values`),
 			"A list, each element of which goes on as the payload of a message of its own: an expression.",
+		},
+		{
+			"envelope", reload, Boolean(&r.Envelope, false),
+			"Whether value or split gives whole messages, like {topic: \"a/b\", payload: 1, retain: true}, instead of payloads. See docs/rules.md.",
 		},
 		{
 			"window", reload, or(Duration(&r.Window, 0, time.Second, 31*day, time.Second), &r.Window, "off").defaulting("off"),
@@ -161,6 +167,9 @@ func (v *validation) rules() {
 		v.ownName(taken, path, r.Name, "hot")
 		if len(r.Filters) == 0 {
 			v.add(path+".filters", "the rule looks at nothing: write topic filters like [sensors/#]")
+		}
+		if r.Envelope && r.Value+r.Split == "" {
+			v.add(path+".envelope", `the rule computes no message: write a value like {topic: "a/b", payload: 1}`)
 		}
 		if len(r.To) == 0 {
 			v.add(path+".to", `its messages go nowhere: write a topic like [{publish: "alarms/${topic[1]}"}], or a bridge`)
@@ -244,6 +253,9 @@ func (c *Config) BridgeForRule(r *Rule, number int) (b *Bridge, topic string) {
 	}
 	if len(own.MQTT.Topics) > 0 {
 		own.MQTT.Member = c.Members.Name
+		if r.Envelope { // its QoS applies; the last topic is the rule's own
+			own.MQTT.Topics[len(own.MQTT.Topics)-1].QoS = 2
+		}
 	}
 	return &own, topic
 }

@@ -21,20 +21,29 @@ type emqx struct {
 	dir       string            // where the files go that the import makes; "": they are not written
 
 	root      *hocon.Node
-	etc, data string                    // EMQX's directories
+	etc, data string         // EMQX's directories
+	container *emqxContainer // nil unless a Compose file or variables alone describe EMQX
+	version   emqxVersion
 	partial   bool                      // there is no emqx.conf, which may say more
 	tables    map[string][]erlang.Tuple // of an export
 
 	logins   emqxLogins
 	proxies  emqxProxies
-	zones    []string // that listeners use
-	closed   []string // what keeps clients out at every listener, and has no equivalent
+	zones    []string             // that listeners use
+	closed   []string             // sentences that say why all listeners are disabled
+	used     map[*hocon.Node]bool // the connectors, actions and sources that were imported
 	mistakes []error
 }
 
-// importEMQX returns the equivalent of emqx.conf, of an export, or of both.
+// importEMQX returns the equivalent of the files that describe an EMQX node, and of the environment.
 func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config, error) {
-	x := &emqx{importer: newImporter(EMQX, files[0].name), variables: map[string]string{}, dir: dir, tables: map[string][]erlang.Tuple{}}
+	x := &emqx{
+		importer: newImporter(EMQX, "the environment"), dir: dir,
+		variables: map[string]string{}, tables: map[string][]erlang.Tuple{}, used: map[*hocon.Node]bool{},
+	}
+	if len(files) > 0 {
+		x.File = files[0].name
+	}
 	x.Files = map[string][]byte{}
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
@@ -46,11 +55,14 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 	if x.root.Get("listener") != nil || x.root.Get("allow_anonymous") != nil {
 		return nil, errEMQX4(x.File)
 	}
-	for _, step := range []func(){x.authentication, x.extensions, x.bans, x.listeners, x.authorization, x.behindProxies, x.limits, x.clients, x.rules, x.rest} {
+	for _, step := range []func(){x.authentication, x.extensions, x.bans, x.listeners, x.authorization, x.behindProxies, x.limits, x.clients, x.rules, x.ignoredVariables, x.unread} {
 		step()
 	}
 	if err := errors.Join(x.mistakes...); err != nil {
 		return nil, err
+	}
+	if len(x.Config.Listeners) == 0 {
+		return nil, errors.New(strings.Join(append([]string{x.File + " has no listener that can be imported."}, x.Missing...), "\n"))
 	}
 	if dir == "" && len(x.Files) > 0 {
 		x.lack("files that are written only with --dir: %s.", strings.Join(slices.Sorted(maps.Keys(x.Files)), ", "))
@@ -62,7 +74,24 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 var emqx4 = regexp.MustCompile(`(?m)^\s*(allow_anonymous\s*=|listener\.\w+\.)`)
 
 func errEMQX4(name string) error {
-	return fmt.Errorf("%s is a file of EMQX 4: the import reads those of EMQX 5", name)
+	return fmt.Errorf("%s is for EMQX 4, and the import reads only the settings of EMQX 5 and 6. Run linnet setup for a new configuration: "+
+		"databases.md shows how to keep users that are in MySQL, PostgreSQL or Redis", name)
+}
+
+// setting says where a setting was given, and names it, like "emqx.conf:3: mqtt.upgrade_qos". A variable is its own name.
+func setting(n *hocon.Node) string {
+	if variable := "EMQX_" + strings.Join(n.Path(), "__"); strings.EqualFold(variable, n.At()) {
+		return n.At()
+	}
+	return n.At() + ": " + strings.Join(n.Path(), ".")
+}
+
+// disableAll notes a reason for which no listener may admit clients, with what to do about it.
+func (x *emqx) disableAll(why, remedy string) {
+	if text := why + ". All listeners are disabled. " + remedy + "."; !slices.Contains(x.closed, text) {
+		x.closed = append(x.closed, text)
+		x.lack("%s", text)
+	}
 }
 
 // wrong notes a value with which EMQX would not start.
@@ -89,17 +118,21 @@ func (x *emqx) yes(n *hocon.Node, def bool) bool {
 	return x.choice(n, "true", "false") == "true"
 }
 
-// enabled reports whether a part is given and not switched off.
+// enabled reports whether a part is given and not switched off. The settings of one that is off do not matter.
 func (x *emqx) enabled(n *hocon.Node) bool {
-	return n != nil && x.yes(n.Get("enable"), true) && x.yes(n.Get("enabled"), true)
+	on := n != nil && x.yes(n.Get("enable"), true) && x.yes(n.Get("enabled"), true)
+	if !on {
+		n.Take()
+	}
+	return on
 }
 
-// emqxGaps are parts without an equivalent, and what to do about them.
+// emqxGaps are features without an equivalent, and what to do about them.
 var emqxGaps = []struct{ path, advice string }{
-	{"schema_validation.validations", "messages are not checked. A rule can pass on the valid ones"},
-	{"message_transformation.transformations", "messages are not changed. A rule can publish them anew"},
-	{"schema_registry.schemas", "see payloads for Protobuf"},
-	{"cluster.links", "use bridges to the other brokers"},
+	{"schema_validation.validations", "Messages are not validated. A rule can republish the valid ones"},
+	{"message_transformation.transformations", "Messages are not transformed. A rule can republish them changed"},
+	{"schema_registry", "Linnet reads Protobuf schemas from files: see payloads.md"},
+	{"cluster.links", "Connect to the other clusters with bridges: see bridge-mqtt.md"},
 }
 
 // extensions names what runs beside the broker. Plugins and hooks may refuse any client.
@@ -107,50 +140,29 @@ func (x *emqx) extensions() {
 	for _, path := range []string{"exhook.servers", "plugins.states"} {
 		for _, n := range x.root.Get(path).List() {
 			if x.enabled(n) {
-				x.closed = append(x.closed, narrowing(path+" at "+n.At(), "access.http, or a hook in Go"))
+				x.disableAll(setting(n.Take())+" is not imported, and might refuse clients", "Replace it with access.http, or with a hook in Go")
 			}
 		}
 	}
 	for _, gap := range emqxGaps {
-		if n := x.root.Get(gap.path).Take(); !n.Empty() {
-			x.lack("%s: %s: %s.", n.At(), gap.path, gap.advice)
+		if n := x.root.Get(gap.path); n.Unread() != nil {
+			x.lack("%s is not imported. %s.", setting(n.Take()), gap.advice)
+		}
+	}
+	for _, n := range []*hocon.Node{x.root.Get("multi_tenancy.allow_only_managed_namespaces"), x.root.Get("multi_tenancy.post_auth_tns_expression")} {
+		if !n.Empty() && n.Text("") != "false" {
+			x.disableAll(setting(n)+" is not imported, since Linnet has no namespaces", "Give each tenant its topics in an acl_file")
 		}
 	}
 	for _, path := range []string{"psk_authentication", "file_transfer"} {
 		if n := x.root.Get(path).Take(); x.yes(n.Get("enable"), false) {
-			x.lack("%s: %s has no equivalent.", n.At(), path)
+			x.lack("%s is not imported, since Linnet has no such feature.", setting(n))
 		}
 	}
-	for name, n := range x.root.Get("gateway").Take().Fields() {
+	for name, n := range x.root.Get("gateway").Fields() {
 		if name != "coap" && x.enabled(n) {
-			x.lack("%s: the gateway for %s is not taken over.", n.At(), name)
+			x.lack("%s: the gateway for %s is not imported, since Linnet does not speak that protocol.", n.Take().At(), name)
 		}
-	}
-}
-
-// emqxOwn are parts that only concern EMQX itself, and what takes their place.
-var emqxOwn = map[string]string{
-	"dashboard":  "its users and API keys are not taken over. Linnet's dashboard is at admin.address",
-	"prometheus": "the metrics are at /metrics of admin.address, with other names",
-	"log":        "see the key log",
-}
-
-// rest names the settings that no step has looked at.
-func (x *emqx) rest() {
-	if n := x.root.Get("cluster.discovery_strategy"); n.Text("manual") != "manual" && n.Text("") != "singleton" {
-		x.warn("%s: this configuration is for one machine. For several, see cluster.md.", n.At())
-	}
-	x.root.Get("node").Take()
-	x.root.Get("cluster").Take()
-	paths, nodes := x.root.Rest()
-	for i, path := range paths {
-		if instead := emqxOwn[path]; instead != "" {
-			path += ": " + instead
-		}
-		x.miss("%s: %s.", nodes[i].At(), path)
-	}
-	if x.partial {
-		x.warn("%s has only what was set in the dashboard or by the API. Name emqx.conf before it, which may say otherwise.", x.File)
 	}
 }
 

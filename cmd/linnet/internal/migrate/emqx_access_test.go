@@ -85,6 +85,13 @@ func TestEMQXDecisions(t *testing.T) {
 		{"all in place of topics", installation{conf: "authorization.no_match = deny", files: acl(`{deny, {client, "c2"}, publish, all}. {allow, all, all, all}.`)}, false, decisions{
 			anybody: "+publish a +subscribe $SYS/#", {"c2", "", "", far}: "-publish a -publish $other +subscribe a",
 		}},
+		{"all includes topics with $", installation{conf: "authorization.no_match = deny"}, false, decisions{anybody: "+publish $thing/up +subscribe $thing/#"}},
+		{"the security profiles of EMQX 6", installation{files: acl(`
+			{deny, {security_profile, hardened}}. {deny, {'and', [{security_profile, legacy}, {clientid, "c2"}]}, all, ["a"]}.
+			{allow, {security_profile, legacy}}.`)}, false, decisions{anybody: "+publish a", {"c2", "", "", far}: "-publish a +publish b"}},
+		{"the hardened profile", installation{
+			conf: noWebSocket + "authentication = [" + builtIn + "]", exported: true, environ: []string{"EMQX_SECURITY_PROFILE=hardened"}, files: acl(`{allow, {security_profile, legacy}}.`),
+		}, false, decisions{{"c1", "ann", "ann-pw", far}: "-publish a", {"c2", "root", "root-pw", far}: "+publish $thing/up"}},
 		{"superusers before an authenticator without an equivalent", installation{
 			conf: "authentication = [" + builtIn + ", {mechanism = password_based, backend = ldap}]", exported: true, files: acl(`{deny, all}.`),
 		}, true, decisions{{"c1", "root", "root-pw", far}: "+publish a", {"c1", "ann", "ann-pw", far}: "-publish a"}},
@@ -162,6 +169,10 @@ func TestEMQXService(t *testing.T) {
 		switch {
 		case q.P == "invalid":
 			fmt.Fprint(w, `{"result": "allow", "acl": [{"permission": "deny", "action": "all", "topics": ["login", "#/a"]}]}`)
+		case q.P == "form":
+			fmt.Fprint(w, "result=allow&is_superuser=true")
+		case q.P == "form with limits":
+			fmt.Fprint(w, "result=allow&expire_at=1")
 		case q.P == "right":
 			fmt.Fprintf(w, `{"result": "allow", "is_superuser": %v, "acl": [{"permission": "deny", "action": "all", "topic": "login"}, {"permission": "allow", "action": "all", "topic": "service/own"}]}`, q.U == "root")
 		case strings.HasPrefix(q.T, "service") || q.T == "file":
@@ -179,9 +190,11 @@ func TestEMQXService(t *testing.T) {
 	}.imported(t)
 	b := start(t, cfg)
 	decisions{
-		{"c1", "ann", "right", far}:   "-publish login +publish file -publish no -publish service +publish other +subscribe other/#",
-		{"c2", "root", "right", far}:  "+publish no +publish service",
-		{"c3", "bob", "invalid", far}: "-publish login",
+		{"c1", "ann", "right", far}:            "-publish login +publish file -publish no -publish service +publish other +subscribe other/#",
+		{"c2", "root", "right", far}:           "+publish no +publish service",
+		{"c3", "bob", "invalid", far}:          "-publish login",
+		{"c4", "eve", "form", far}:             "+publish no",
+		{"c5", "joe", "form with limits", far}: "refused",
 	}.check(t, b)
 	decisions{{"c2", "root", token(`{}`), far}: "-publish no -publish service"}.check(t, b)
 	decisions{{"c3", "ann", "right", far}: "+publish service/own"}.check(t, b)

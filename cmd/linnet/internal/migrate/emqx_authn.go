@@ -20,10 +20,12 @@ type emqxLogins struct {
 	nameless   bool        // one of them may admit a client without a user name
 	byClientID *hocon.Node // the built-in database knows users by that; nil if not
 	superusers []string    // of the built-in database
+
+	open, disabled []string // the listeners that ask for no login, and those for which no authenticator is left
 }
 
 // errPartly is wrapped by the error about a source that is imported, but not in full.
-var errPartly = errors.New("only a part is taken over")
+var errPartly = errors.New("only a part is imported")
 
 // authentication imports the authenticators in their order. After one that is not imported in
 // full no other is asked, since it might admit a client whom that one refuses.
@@ -31,7 +33,7 @@ var errPartly = errors.New("only a part is taken over")
 func (x *emqx) authentication() {
 	chain := x.root.Get("authentication")
 	if chain == nil && x.partial {
-		x.closed = append(x.closed, narrowing("what emqx.conf may say about authentication", "emqx.conf as the first file"))
+		x.disableAll(x.File+" has no authentication, but emqx.conf or EMQX's variables may", "Also name emqx.conf or the Compose file")
 	}
 	var gap, tokenGap *hocon.Node // of the others only a service could admit a token
 	for _, n := range chain.List() {
@@ -46,9 +48,9 @@ func (x *emqx) authentication() {
 		}
 		switch {
 		case mechanism == "scram" || mechanism == "gssapi": // which pass over other clients
-			x.lack("%s: clients that log in by %s are refused.", n.At(), mechanism)
+			x.lack("%s: clients that log in by %s are refused.", n.Take().At(), mechanism)
 		case gap != nil:
-			x.lack("%s: the authenticator %s is left out, since it might admit clients whom the one at %s refuses.", n.At(), kind, gap.At())
+			x.lack("%s: the authenticator %s is left out, since it might admit clients whom the one at %s refuses.", n.Take().At(), kind, gap.At())
 		default:
 			if err := x.authenticator(kind, n); err != nil {
 				x.lack("%s: the authenticator %s: %v.", n.At(), kind, err)
@@ -60,8 +62,8 @@ func (x *emqx) authentication() {
 			}
 		}
 	}
-	if !x.logins.any && x.variables["EMQX_SECURITY_PROFILE"] == "hardened" {
-		x.closed = append(x.closed, narrowing("EMQX_SECURITY_PROFILE=hardened without authentication", "a password_file"))
+	if !x.logins.any && x.hardened() {
+		x.disableAll("With the hardened security profile and no authenticator, EMQX refuses every client", "Add a password_file under access")
 	}
 	x.Config.Access.Order.Users = x.logins.order
 	if len(x.logins.order) == 0 {
@@ -90,6 +92,7 @@ func (x *emqx) authenticator(kind string, n *hocon.Node) (err error) {
 	}
 	if err != nil && !errors.Is(err, errPartly) {
 		x.Config.Access, x.logins.superusers = before, superusers
+		n.Take()
 		return err
 	}
 	checksPassword := func(before string) bool { return before != "jwt" && before != "http" }
@@ -112,10 +115,12 @@ func (x *emqx) tokens(n *hocon.Node) error {
 	t.In, t.User, t.Rights = x.choice(n.Get("from"), "password", "username"), config.None, n.Get("acl_claim_name").Text("acl")
 	t.Algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"}
 	x.logins.nameless = true
-	switch {
+	x.warn("%s: unlike EMQX, Linnet refuses tokens whose exp or nbf is not a number, or whose iat is in the future.", setting(n))
+	switch algorithm := n.Get("algorithm").Text(""); {
 	case x.yes(n.Get("use_jwks"), false):
 		t.JWKS = n.Get("endpoint").Text("")
-	case n.Get("algorithm").Text("") == "public-key":
+		x.alwaysVerified(n, t.JWKS, "Its certificate must be signed by a CA that the system trusts")
+	case algorithm == "public-key":
 		t.PublicKeyFile = x.pem(n.Get("public_key"), "", "jwt")
 	default:
 		if err := x.tokenSecret(n); err != nil {

@@ -21,6 +21,8 @@ type emqxRights struct {
 	order []string // the keys of our sources
 	parts []string // of the acl_file
 	file  string   // EMQX's own, if one part is that
+
+	complete bool // a rule decides about everything, so that no_match does not matter
 }
 
 // authorization imports the authorizers in their order. After one that is not imported in full
@@ -29,12 +31,12 @@ type emqxRights struct {
 func (x *emqx) authorization() {
 	var rights emqxRights
 	n, order := x.root.Get("authorization"), &x.Config.Access.Order
-	order.Otherwise = x.choice(n.Get("no_match"), "allow", "deny")
+	order.Otherwise = x.noMatch(n)
 	sources := n.Get("sources").List()
 	if n.Get("sources") == nil {
 		sources = []*hocon.Node{nil} // the file acl.conf
 	}
-	for _, source := range sources {
+	for i, source := range sources {
 		if source != nil && !x.enabled(source) {
 			continue
 		}
@@ -42,6 +44,9 @@ func (x *emqx) authorization() {
 		if err := x.authorizer(kind, source, &rights); err != nil {
 			x.lack("%s: the authorizer %s: %v. What it might deny stays closed: later authorizers and no_match allow nothing.", cmp.Or(source.At(), x.File), kind, err)
 			order.Otherwise = "deny"
+			for _, left := range sources[i:] {
+				left.Take()
+			}
 			break
 		}
 	}
@@ -49,19 +54,29 @@ func (x *emqx) authorization() {
 		order.Otherwise = "deny"
 		x.note("access.order.otherwise", "EMQX allows, unless emqx.conf has authorization.no_match = deny.")
 	}
+	if n.Get("no_match") == nil && order.Otherwise == "allow" && x.version == (emqxVersion{}) && !rights.complete {
+		x.warn("authorization.no_match is not set. The import assumes EMQX 5, which allows what no rule matches. If this is EMQX 6, set access.order.otherwise to deny.")
+	}
 	if order.Otherwise == "allow" {
 		x.note("access.order.otherwise", "Unlike in EMQX, reading $SYS/brokers/+/clients/# still needs a rule.")
 	}
 	x.writeRights(&rights)
 	order.Rights = rights.order
-	if action := n.Get("deny_action"); action.Text("") == "disconnect" {
-		x.warn("%s: what is not allowed is refused, but the client stays connected.", action.At())
+}
+
+// noMatch returns the decision when no rule matches. Its default changed to deny in EMQX 6.0.
+func (x *emqx) noMatch(authorization *hocon.Node) string {
+	if x.version.major >= 6 {
+		return x.choice(authorization.Get("no_match"), "deny", "allow")
 	}
-	n.Get("cache").Take()
+	return x.choice(authorization.Get("no_match"), "allow", "deny")
 }
 
 func (x *emqx) authorizer(kind string, n *hocon.Node, to *emqxRights) (err error) {
 	before := x.Config.Access
+	if !n.Get("precondition").Empty() {
+		return errors.New("its precondition has no equivalent")
+	}
 	switch kind {
 	case "file", "built_in_database":
 		return x.ruleFile(kind, n, to)
@@ -71,7 +86,7 @@ func (x *emqx) authorizer(kind string, n *hocon.Node, to *emqxRights) (err error
 		err = x.httpRights(n)
 	case "redis":
 		if err := x.redisRights(n); err != nil { // it only allows, so that nothing opens without it
-			x.lack("%s: the authorizer redis is left out: %v.", n.At(), err)
+			x.lack("%s: the authorizer redis is left out: %v.", n.Take().At(), err)
 			return nil
 		}
 	default:
@@ -102,7 +117,9 @@ func (x *emqx) ruleFile(kind string, n *hocon.Node, to *emqxRights) (err error) 
 		path = x.aclPath(n)
 		var content []byte
 		content, err = textfile.Read(path)
-		name, text = path, string(content)
+		if name, text = path, string(content); err != nil && x.isFromImage(path, "acl.conf") {
+			name, text, path, err = "the default acl.conf", imageACL, "", nil
+		}
 	}
 	if err != nil {
 		return err
@@ -110,6 +127,13 @@ func (x *emqx) ruleFile(kind string, n *hocon.Node, to *emqxRights) (err error) 
 	forms, err := erlang.Consult(name, text)
 	if err != nil { // else it could pass for a file of another kind
 		return err
+	}
+	if path != "" && x.version == (emqxVersion{}) && slices.ContainsFunc(forms, namesProfile) {
+		x.version = emqxVersion{6, 2} // which introduced it
+		x.Config.Access.Order.Otherwise = x.noMatch(x.root.Get("authorization"))
+	}
+	if adapted := x.adaptACL(forms, to); adapted != "" {
+		text, path = adapted, ""
 	}
 	rules, err := auth.ParseACL(name, []byte(text))
 	if err != nil {
@@ -137,7 +161,7 @@ func printableRune(r rune) rune { return max(r, ' ') }
 func (x *emqx) aclPath(n *hocon.Node) string {
 	path := x.file(n.Get("path").Text("${EMQX_ETC_DIR}/acl.conf"))
 	if _, err := os.Stat(path); err != nil && filepath.Base(filepath.Dir(path)) == "authz" {
-		return filepath.Join(x.data, "authz", filepath.Base(path))
+		return x.onHost(filepath.Join(x.data, "authz", filepath.Base(path)))
 	}
 	return path
 }
@@ -168,7 +192,7 @@ func (x *emqx) superusers() string {
 	}
 	var b strings.Builder
 	for _, name := range names {
-		fmt.Fprintf(&b, "{allow, {username, %s}, all, [\"#\", \"$SYS/#\"]}.\n", erlang.Format(name))
+		fmt.Fprintf(&b, "{allow, {username, %s}, all, all}.\n", erlang.Format(name))
 	}
 	return "%% Superusers\n" + b.String() + "\n"
 }

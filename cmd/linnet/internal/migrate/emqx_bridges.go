@@ -5,19 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate/emqxsql"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate/hocon"
+	"github.com/linnetmq/linnet/internal/emqxsql"
 	"github.com/linnetmq/linnet/topics"
 )
 
 // emqxAction is an action or a source with its connector, or a bridge of the older form, which is both.
 type emqxAction struct {
-	kind, name string
-	connector  *hocon.Node
-	parameters *hocon.Node
+	kind, name      string
+	node, connector *hocon.Node
+	parameters      *hocon.Node
 }
 
 // emqxKinds are the names that kinds of bridges have had.
@@ -37,47 +39,70 @@ func (x *emqx) lookUp(section, id string) (a emqxAction, err error) {
 			n = x.root.Get("bridges").Field(kind).Field(a.name)
 			a.connector, a.parameters = n, cmp.Or(n.Get(map[string]string{"actions": "egress", "sources": "ingress"}[section]+".remote"), n.Get("kafka"), n)
 		}
-		if x.enabled(n) && x.enabled(a.connector) {
+		if a.node = n; x.enabled(n) && x.enabled(a.connector) {
 			return a, nil
 		}
 	}
-	return a, fmt.Errorf("%s is switched off, or is not there", id)
+	return a, fmt.Errorf("%s is disabled or does not exist", id)
 }
 
-// action makes a bridge for a rule's action.
-func (x *emqx) action(id string, q *emqxsql.Query) (t config.RuleTarget, err error) {
+// action adds a bridge for a rule's action, and a rule that sends to it.
+func (x *emqx) action(r *emqxRule, id string) error {
 	a, err := x.lookUp("actions", id)
 	if err != nil {
-		return t, err
+		return err
 	}
 	b := x.newBridge(a.name)
-	t = config.RuleTarget{Bridge: b.Name, QoS: 1}
+	arguments := emqxArguments{"action": a.kind}
 	switch p := a.parameters; a.kind {
-	case "mqtt":
+	case emqxsql.MQTT:
 		x.mqttBridge(&b, a.connector)
 		b.MQTT.Topics = []config.BridgeTopic{{Filter: "$SYS/unused", Direction: "out", QoS: 1}}
 		x.note(config.Element("bridges", len(x.Config.Bridges))+".mqtt.topics", "Only a rule uses this bridge, which needs a topic all the same.")
-		t.Topic, t.Payload = p.Get("topic").Text("${topic}"), cmp.Or(p.Get("payload").Text(""), emqxsql.Whole)
-		err = templates(q, &t.Topic, &t.Payload)
-	case "http":
-		err = x.httpBridge(&b, a, q)
-	case "kafka":
-		err = x.kafkaBridge(&b, a, q)
-	case "pgsql", "mysql":
-		b.SQL.URL = config.NewSecret(x.sqlURL(a.kind, a.connector, b.Name))
-		b.SQL.Statement = quotedPlaceholder.ReplaceAllString(strings.TrimSpace(p.Get("sql").Text("")), "$1")
-		if err = templates(q, &b.SQL.Statement); b.SQL.Statement == "" && err == nil {
-			err = errors.New("it has no sql")
+		arguments["topic"], arguments["payload"] = p.Get("topic").Text("${topic}"), p.Get("payload").Text(emqxsql.Whole)
+		arguments["qos"], arguments["retain"] = p.Get("qos").Text("1"), p.Get("retain").Text("false")
+		if topic := arguments["topic"]; strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "${") {
+			err = errors.New("a rule cannot send to a topic that starts with $: forward it with the bridge's topics and a remote_prefix")
 		}
+	case emqxsql.HTTP:
+		x.httpBridge(&b, a, arguments)
+	case emqxsql.Kafka:
+		err = x.kafkaBridge(&b, a, r.query, arguments)
+	case "pgsql", "mysql":
+		err = x.sqlBridge(&b, a, arguments)
 	default:
-		err = errors.New("this kind is not translated: see bridges.md for those that Linnet has")
+		err = errors.New("this kind of action is not supported: see bridges.md for those that Linnet has")
+	}
+	if err == nil {
+		err = x.check(r, a.node, arguments)
 	}
 	if err != nil {
-		return t, fmt.Errorf("%s at %s: %w", id, a.connector.At(), err)
+		return fmt.Errorf("%s at %s: %w", id, a.connector.At(), err)
 	}
-	x.Config.Bridges = append(x.Config.Bridges, b)
-	return t, nil
+	x.addBridge(&b, a)
+	x.addRule(r, config.RuleTarget{Bridge: b.Name, QoS: 1}, arguments)
+	return nil
 }
+
+func (x *emqx) addBridge(b *config.Bridge, a emqxAction) {
+	x.used[a.node], x.used[a.connector] = true, true
+	x.Config.Bridges = append(x.Config.Bridges, *b)
+}
+
+// viaProperties translates a template for a part of a request. The rule computes each placeholder as a User Property,
+// whose name starts with prefix.
+func (arguments emqxArguments) viaProperties(prefix, text string) string {
+	count := 0
+	return emqxsql.ReplacePlaceholders(arguments["action"], text, literal, func(placeholder string) string {
+		count++
+		name := emqxsql.HeaderPrefix + prefix + "_" + strconv.Itoa(count)
+		arguments[name] = placeholder
+		return "${" + name + "}"
+	})
+}
+
+// literal escapes text for one of our templates.
+func literal(text string) string { return strings.ReplaceAll(text, "${", "$${") }
 
 func (x *emqx) newBridge(name string) config.Bridge {
 	b := config.NewBridge()
@@ -97,80 +122,131 @@ func (x *emqx) mqttBridge(b *config.Bridge, n *hocon.Node) {
 	m.Username, m.Password = n.Get("username").Text(""), config.NewSecret(x.secret(n.Get("password")))
 	m.Version = map[string]string{"v3": "3.1", "v4": "3.1.1", "v5": "5.0"}[x.choice(n.Get("proto_ver"), "v4", "v3", "v5")]
 	m.CleanStart, m.Private = x.yes(n.Get("clean_start"), true), x.yes(n.Get("bridge_mode"), false)
+	if keepAlive := n.Get("keepalive"); keepAlive != nil {
+		m.KeepAlive = time.Duration(min(max(x.amount(keepAlive, "160s", asDuration)/1000, 5), 65535)) * time.Second
+	}
 	if prefix := n.Get("clientid_prefix"); !prefix.Empty() {
 		m.ClientID = prefix.Text("") + ":" + b.Name
 	}
 }
 
-// incoming makes a bridge for a source whose messages are published here as local says.
-func (x *emqx) incoming(id string, local *hocon.Node) error {
+// incoming makes a bridge for a source whose messages are published here as local says. payload is the default template.
+func (x *emqx) incoming(id string, local *hocon.Node, payload string) error {
 	a, err := x.lookUp("sources", id)
 	if err != nil {
 		return err
 	}
 	remote := a.parameters.Get("topic").Text("")
-	t := config.BridgeTopic{Filter: remote, Direction: "in", QoS: qosOf(a.parameters.Get("qos"))}
+	t := config.BridgeTopic{Filter: remote, Direction: "in", QoS: 1}
+	if a.kind == emqxsql.MQTT {
+		t.QoS = map[string]byte{"1": 1, "2": 2}[x.choice(a.parameters.Get("qos"), "1", "0", "2")]
+	}
 	var prefixed bool
 	if t.Local, prefixed = strings.CutSuffix(local.Get("topic").Text(""), "${topic}"); !prefixed {
 		t.Filter, t.Remote = "", remote
 	}
 	switch {
 	case a.kind != "mqtt":
-		return errors.New("this kind of source is not translated: see sources.md for those that Linnet has")
-	case local.Get("payload").Text("${payload}") != "${payload}" || strings.Contains(t.Local, "${") || !prefixed && topics.ValidName(remote) != nil:
+		return errors.New("this kind of source is not supported: see sources.md for those that Linnet has")
+	case local.Get("payload").Text(payload) != "${payload}" || strings.Contains(t.Local, "${") || !prefixed && topics.ValidName(remote) != nil:
 		return errors.New("a bridge brings messages in as they are, below a local_prefix: let a rule change them from there")
+	}
+	if n := local.Get("retain"); n.Text("${retain}") != "${retain}" {
+		x.lack("%s = %s is not imported. The bridge keeps the retain flag with which it receives a message.", setting(n), n.Text(""))
+	}
+	if n := local.Get("qos"); n.Text("${qos}") != "${qos}" && (n.Text("") != "0" || t.QoS != 0) {
+		x.lack("%s = %s is not imported. The bridge keeps the QoS with which it receives a message.", setting(n), n.Text(""))
 	}
 	b := x.newBridge(a.name)
 	x.mqttBridge(&b, a.connector)
 	b.MQTT.Topics = []config.BridgeTopic{t}
-	x.Config.Bridges = append(x.Config.Bridges, b)
+	x.addBridge(&b, a)
 	return nil
 }
 
-func (x *emqx) httpBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query) error {
+func (x *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) {
 	h, p := &b.HTTP, a.parameters
-	h.URL, h.Method, h.Body = a.connector.Get("url").Text(""), strings.ToUpper(p.Get("method").Text("post")), cmp.Or(p.Get("body").Text(""), emqxsql.Whole)
-	if path := p.Get("path").Text(""); path != "" {
-		h.URL = strings.TrimSuffix(h.URL, "/") + "/" + strings.TrimPrefix(path, "/")
+	address := a.connector.Get("url").Text("")
+	if path := p.Get("path").Text(""); strings.HasPrefix(path, "?") {
+		address += path
+	} else if path != "" {
+		address = strings.TrimSuffix(address, "/") + "/" + strings.TrimPrefix(path, "/")
+	}
+	h.URL, h.Method = arguments.viaProperties("url", address), strings.ToUpper(x.choice(p.Get("method"), "post", "put", "get", "delete"))
+	if path, _, _ := strings.Cut(h.URL, "?"); strings.Contains(path, "${") {
+		x.lack("%s has a placeholder in its URL path. Linnet escapes the value, so a slash in it becomes %%2F, while EMQX inserts it as it is.", setting(a.node))
 	}
 	h.TLS, _ = x.clientTLS(a.connector, b.Name)
 	headers := map[string]bool{}
 	for _, n := range []*hocon.Node{p, a.connector} {
 		for name, value := range n.Get("headers").Fields() {
-			lower, line := strings.ToLower(name), name+": "+value.Text("")
-			switch {
-			case headers[lower], lower != "content-type" && slices.Contains(ownHeaders, lower):
-			case lower == "authorization" && !strings.Contains(line, "${"):
-				h.Header = config.NewSecret(line)
+			switch lower, text := strings.ToLower(name), value.Text(""); {
+			case headers[lower], lower == "connection", lower == "keep-alive":
+			case lower == "authorization" && !strings.Contains(text, "${"):
+				h.Header = config.NewSecret(name + ": " + text)
 			default:
-				h.Headers = append(h.Headers, line)
+				h.Headers = append(h.Headers, name+": "+arguments.viaProperties("header"+strconv.Itoa(len(headers)+1), text))
 			}
-			headers[lower] = true
+			headers[strings.ToLower(name)] = true
 		}
 	}
-	texts := []*string{&h.URL, &h.Body}
-	for i := range h.Headers {
-		texts = append(texts, &h.Headers[i])
+	if body := p.Get("body").Text(emqxsql.Whole); h.Method == "POST" || h.Method == "PUT" {
+		h.Body, h.Format, arguments["payload"] = "${payload}", "text", body
+		if !headers["content-type"] {
+			h.Headers = append(h.Headers, "content-type: application/json")
+		}
 	}
-	return templates(q, texts...)
+}
+
+// sqlBridge imports a statement. The rule makes a JSON array of its values.
+func (x *emqx) sqlBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) error {
+	var values []string
+	statement := quotedPlaceholder.ReplaceAllString(strings.TrimSpace(a.parameters.Get("sql").Text("")), "$1")
+	b.SQL.URL = config.NewSecret(x.sqlURL(a.kind, a.connector, b.Name))
+	b.SQL.Statement = emqxsql.ReplacePlaceholders(emqxsql.SQL, statement, literal, func(placeholder string) string {
+		values = append(values, placeholder)
+		return "${payload[" + strconv.Itoa(len(values)-1) + "]}"
+	})
+	if len(values) == 0 {
+		return errors.New("it has no sql with a placeholder")
+	}
+	arguments["action"], arguments["payload"] = emqxsql.SQL, strings.Join(values, " ")
+	return nil
 }
 
 // emqxMechanisms are the ways to log in to Kafka.
 var emqxMechanisms = map[string]string{"plain": "plain", "scram_sha_256": "scram-sha-256", "scram_sha_512": "scram-sha-512"}
 
-func (x *emqx) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query) error {
+func (x *emqx) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query, arguments emqxArguments) error {
 	k, p := &b.Kafka, a.parameters
-	k.Brokers, k.Topic = words(a.connector.Get("bootstrap_hosts")), p.Get("topic").Text("")
-	k.Key, k.Payload = p.Get("message.key").Text("${clientid}"), p.Get("message.value").Text(emqxsql.Whole)
+	k.Brokers, k.Topic = words(a.connector.Get("bootstrap_hosts")), arguments.viaProperties("topic", p.Get("topic").Text(""))
+	arguments["payload"] = p.Get("message.value").Text(emqxsql.Whole)
+	switch key := p.Get("message.key").Text("${.clientid}"); {
+	case (key == "${.clientid}" || key == "${clientid}") && q.Keeps("clientid"):
+		k.Key = "${client_id}"
+	case key == "":
+		k.Key = "${properties.no_key}" // an empty key would mean the default
+	default:
+		k.Key = arguments.viaProperties("key", key)
+	}
+	for _, header := range p.Get("kafka_ext_headers").List() {
+		name := header.Get("kafka_ext_header_key").Text("")
+		if strings.Contains(name, "${") {
+			return errors.New("the name of a header cannot have a placeholder")
+		}
+		arguments[emqxsql.HeaderPrefix+name] = header.Get("kafka_ext_header_value").Text("")
+	}
+	x.note(config.Element("bridges", len(x.Config.Bridges))+".kafka.topic", "Records also have Linnet's own headers, and those with the same key share a partition.")
 	k.TLS, k.Encrypted = x.clientTLS(a.connector, b.Name)
-	if compression := p.Get("compression").Text(""); compression == "gzip" || compression == "snappy" {
+	k.CreateTopics = x.yes(a.connector.Get("allow_auto_topic_creation"), false)
+	if compression := x.choice(p.Get("compression"), "no_compression", "gzip", "snappy", "lz4", "zstd"); compression != "no_compression" {
 		k.Compression = compression
 	}
 	if login := a.connector.Get("authentication"); login != nil && login.Text("") != "none" {
 		k.Username, k.Password = login.Get("username").Text(""), config.NewSecret(x.secret(login.Get("password")))
 		if k.Mechanism = emqxMechanisms[login.Get("mechanism").Text("")]; k.Mechanism == "" {
-			return errors.New("its way to log in is not translated: see bridge-kafka.md")
+			return errors.New("its authentication mechanism is not supported: see bridge-kafka.md")
 		}
 	}
-	return templates(q, &k.Topic, &k.Key, &k.Payload)
+	return nil
 }

@@ -30,7 +30,7 @@ import (
 // emqx_authn_mnesia.erl, emqx_authz_mnesia.erl and emqx_banned.erl.
 
 // needsExport says how to get at the built-in database.
-const needsExport = "run emqx ctl data export, and name that file after emqx.conf"
+const needsExport = "run emqx ctl data export, and pass that archive to the import"
 
 // emqxUser is a user of the built-in database, or of the file that fills it.
 type emqxUser struct {
@@ -143,6 +143,7 @@ func (u emqxUser) line(format *passwd.Format, salted, slow bool) (string, error)
 func (x *emqx) bootstrapUsers(n *hocon.Node) (map[string]emqxUser, error) {
 	users, given := map[string]emqxUser{}, n.Get("bootstrap_file")
 	name := given.Text("${EMQX_ETC_DIR}/auth-built-in-db-bootstrap.csv")
+	plain := x.choice(n.Get("bootstrap_type"), "plain", "hash") == "plain"
 	if name == "" || x.partial {
 		return users, nil
 	}
@@ -157,7 +158,6 @@ func (x *emqx) bootstrapUsers(n *hocon.Node) (map[string]emqxUser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read bootstrap_file: %w", err)
 	}
-	plain := x.choice(n.Get("bootstrap_type"), "plain", "hash") == "plain"
 	for _, row := range rows {
 		u := emqxUser{super: row["is_superuser"] == true || row["is_superuser"] == "true"}
 		if plain {
@@ -235,7 +235,10 @@ func whoseRights(key any) (who any, group int, ok bool) {
 // bans writes the bans that still hold into the new data directory.
 func (x *emqx) bans() {
 	if _, exported := x.tables["emqx_banned"]; !exported {
-		x.warn("banned clients are in no file. If there are any, %s.", needsExport)
+		x.warn("Banned clients are not imported, since EMQX keeps them in its database. If there are any, %s.", needsExport)
+	}
+	if n := x.root.Get("banned.bootstrap_file").Take(); !n.Empty() && x.tables["emqx_banned"] == nil {
+		x.disableAll(setting(n)+" is not imported, so banned clients could connect", "To import the bans, "+needsExport)
 	}
 	var all []limits.Ban
 	for _, r := range slices.Concat(x.tables["emqx_banned"], x.tables["emqx_banned_rules"]) {
@@ -247,8 +250,8 @@ func (x *emqx) bans() {
 		if ban.Network != "" {
 			x.decidesByAddress("the ban of " + ban.Network)
 		}
-		if what := narrowing("bans by regular expressions", "linnet bans for each client"); !ok && !slices.Contains(x.closed, what) {
-			x.closed = append(x.closed, what)
+		if !ok {
+			x.disableAll("The export has bans by regular expression, which Linnet does not support", "Ban each client with linnet bans")
 		}
 	}
 	if all = slices.DeleteFunc(all, func(b limits.Ban) bool { return b.ClientID+b.Username+b.Network == "" }); len(all) > 0 {

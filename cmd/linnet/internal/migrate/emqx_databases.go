@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate/hocon"
@@ -41,19 +42,61 @@ func (x *emqx) serverURL(scheme string, n *hocon.Node, query url.Values) string 
 	return u.String()
 }
 
+// usesTLS reports whether EMQX encrypts its connection to something, and checks the certificate.
+func (x *emqx) usesTLS(n *hocon.Node, address string) (on, verified bool) {
+	ssl := n.Get("ssl")
+	if on = x.yes(ssl.Get("enable"), false) || strings.HasPrefix(address, "https://"); !on {
+		ssl.Take()
+		return false, false
+	}
+	modes := []string{"verify_none", "verify_peer"}
+	if x.hardened() {
+		slices.Reverse(modes)
+	}
+	if verified = x.choice(ssl.Get("verify"), modes...) == "verify_peer"; !verified {
+		ssl.Get("cacertfile").Take()
+	}
+	return on, verified
+}
+
 // clientTLS reads the key ssl of something that EMQX connects to.
 func (x *emqx) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on bool) {
 	t = config.NewBridge().MQTT.TLS
-	if n = n.Get("ssl"); !x.yes(n.Get("enable"), false) {
+	on, verified := x.usesTLS(n, n.Get("url").Text(""))
+	if !on {
 		return t, false
 	}
-	t.CertFile, t.KeyFile = x.pem(n.Get("certfile"), "", name+"-cert"), x.pem(n.Get("keyfile"), "", name+"-key")
-	if x.choice(n.Get("verify"), "verify_none", "verify_peer") == "verify_none" {
-		t.Verify = config.None
+	t.CertFile, t.KeyFile = x.pem(n.Get("ssl.certfile"), "", name+"-cert"), x.pem(n.Get("ssl.keyfile"), "", name+"-key")
+	if verified {
+		t.CAFile = x.pem(n.Get("ssl.cacertfile"), "", name+"-ca")
 	} else {
-		t.CAFile = x.pem(n.Get("cacertfile"), "", name+"-ca")
+		t.Verify = config.None
 	}
 	return t, true
+}
+
+// alwaysVerified is usesTLS for a server whose certificate Linnet always checks, and reports it if EMQX does not.
+func (x *emqx) alwaysVerified(n *hocon.Node, address, remedy string) (on, verified bool) {
+	if on, verified = x.usesTLS(n, address); on && !verified {
+		x.lack("%s has ssl.verify = verify_none, but Linnet always checks this server's certificate, and refuses clients if that fails. %s.", setting(n), remedy)
+	}
+	return on, verified
+}
+
+// serverCA returns the CA file for Redis or an HTTP service. Client certificates are left unread, and so are reported.
+func (x *emqx) serverCA(n *hocon.Node, kind string) (file string, on bool) {
+	on, verified := x.alwaysVerified(n, n.Get("url").Text(""), "If the system does not trust it, set access."+kind+".ca_file")
+	if verified {
+		file = x.pem(n.Get("ssl.cacertfile"), "", kind+"-"+n.Path()[0]+"-ca")
+	}
+	return file, on
+}
+
+// timeout imports how long a backend may take. An authenticator and an authorizer share the longer time.
+func (x *emqx) timeout(d *config.Directory, n *hocon.Node) {
+	if n != nil {
+		d.Timeout = max(d.Timeout, time.Duration(min(x.amount(n, "5s", asDuration), time.Minute.Milliseconds()))*time.Millisecond)
+	}
 }
 
 // sqlURL makes the URL of PostgreSQL or MySQL.
@@ -93,8 +136,12 @@ func (x *emqx) queryOf(n *hocon.Node) (string, error) {
 }
 
 // storedAs imports how a database stores passwords.
-func (x *emqx) storedAs(d *config.Directory, n *hocon.Node) error {
-	f, _, err := x.hashFormat(n)
+func (x *emqx) storedAs(d *config.Directory, n *hocon.Node, readsSalt bool) error {
+	f, salted, err := x.hashFormat(n)
+	if !salted && readsSalt {
+		x.lack("%s = disable is not imported. Linnet uses a salt whenever the database returns one, so remove the salts or leave them out of the query.",
+			setting(n.Get("password_hash_algorithm.salt_position")))
+	}
 	if d.Hash, d.Salted = f.Hash, f.Salted; f.Hash == "pbkdf2" {
 		d.PBKDF2Digest, d.PBKDF2Rounds = f.Digest, f.Rounds
 	}
@@ -108,7 +155,8 @@ func (x *emqx) sqlUsers(kind string, n *hocon.Node) (err error) {
 	}
 	s.URL, s.Rights = config.NewSecret(x.sqlURL(kind, n, kind)), config.None
 	x.logins.nameless = x.logins.nameless || !strings.Contains(s.Users, "${username}")
-	return x.storedAs(&s.Directory, n)
+	x.timeout(&s.Directory, n.Get("query_timeout"))
+	return x.storedAs(&s.Directory, n, strings.Contains(strings.ToLower(s.Users), "salt") || strings.Contains(s.Users, "*"))
 }
 
 // sqlRights imports an authorizer. Linnet reads the rights of those for whom users_query has a row.
@@ -137,12 +185,12 @@ var (
 )
 
 func (x *emqx) redisURL(n *hocon.Node) (address config.Secret, authorities string) {
-	t, encrypted := x.clientTLS(n, "redis")
+	authorities, encrypted := x.serverCA(n, "redis")
 	query := url.Values{}
 	if n.Get("redis_type").Text("") == "sentinel" {
 		query.Set("master_name", n.Get("sentinel").Text(""))
 	}
-	return config.NewSecret(x.serverURL(map[bool]string{false: "redis", true: "rediss"}[encrypted], n, query)), t.CAFile
+	return config.NewSecret(x.serverURL(map[bool]string{false: "redis", true: "rediss"}[encrypted], n, query)), authorities
 }
 
 func (x *emqx) redisUsers(n *hocon.Node) error {
@@ -157,7 +205,7 @@ func (x *emqx) redisUsers(n *hocon.Node) error {
 	if !strings.Contains(found[3], "is_superuser") {
 		x.lack("%s: a user whose hash in Redis has is_superuser may do everything here, although cmd does not read that field. Remove it from users who are not superusers.", n.At())
 	}
-	return x.storedAs(&r.Directory, n)
+	return x.storedAs(&r.Directory, n, true)
 }
 
 func (x *emqx) redisRights(n *hocon.Node) error {
@@ -186,8 +234,9 @@ var ownHeaders = []string{"accept", "cache-control", "connection", "keep-alive",
 
 // service reads an authenticator or authorizer; asked are the placeholders of its question.
 func (x *emqx) service(n *hocon.Node, asked ...string) (s emqxService, err error) {
-	t, _ := x.clientTLS(n, "http")
-	s = emqxService{url: n.Get("url").Text(""), method: x.choice(n.Get("method"), "post", "get"), body: "json", authorities: t.CAFile}
+	authorities, _ := x.serverCA(n, "http")
+	x.timeout(&x.Config.Access.HTTP.Directory, n.Get("request_timeout"))
+	s = emqxService{url: n.Get("url").Text(""), method: x.choice(n.Get("method"), "post", "get"), body: "json", authorities: authorities}
 	for name, value := range n.Get("headers").Fields() {
 		switch text := value.Text(""); {
 		case strings.EqualFold(name, "content-type") && strings.Contains(text, "urlencoded"):
@@ -239,6 +288,9 @@ func (x *emqx) httpRights(n *hocon.Node) error {
 	if h.Method != s.method || h.Body != s.body || h.Header != config.NewSecret(s.header) {
 		return errors.New("it must be asked as the authenticator is: by the same method and with the same headers")
 	}
+	if x.contentOf(h.CAFile) != x.contentOf(s.authorities) {
+		x.lack("%s has another CA certificate than the authenticator. Put both into one file, and name it in access.http.ca_file.", setting(n))
+	}
 	h.Rights, h.Wildcards = s.url, true
 	switch {
 	case len(s.parameters) == 0:
@@ -248,3 +300,6 @@ func (x *emqx) httpRights(n *hocon.Node) error {
 	}
 	return nil
 }
+
+// contentOf identifies a PEM file: by its content if the import writes it, and otherwise by its name.
+func (x *emqx) contentOf(name string) string { return cmp.Or(string(x.Files[name]), name) }

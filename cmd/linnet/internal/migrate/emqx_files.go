@@ -53,7 +53,7 @@ func (x *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 			return nil, err
 		}
 		name := path.Base(header.Name)
-		if name != "cluster.hocon" && !slices.Contains(emqxTables, name) {
+		if name != "cluster.hocon" && name != "META.hocon" && !slices.Contains(emqxTables, name) {
 			continue
 		}
 		text, err := io.ReadAll(files)
@@ -61,6 +61,8 @@ func (x *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 			err = errors.New("there are several, as with namespaces, which have no equivalent")
 		} else if err == nil && name == "cluster.hocon" {
 			cluster = &emqxFile{filepath.Join(export.name, name), text}
+		} else if err == nil && name == "META.hocon" {
+			x.version = versionIn(string(text))
 		} else if err == nil {
 			x.tables[name], err = erlang.Backup(text)
 		}
@@ -73,27 +75,41 @@ func (x *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 // read gathers the settings from the files that were named.
 func (x *emqx) read(files []emqxFile) (err error) {
 	var main, cluster *emqxFile
+	process, hasVariables := maps.Clone(x.variables), len(files) == 0
 	for i, f := range files {
 		switch {
 		case isExport(f.text) && cluster == nil:
 			if cluster, err = x.unpack(f); err != nil {
 				return fmt.Errorf("read export %s: %w", f.name, err)
 			}
+		case isCompose(f) && x.container == nil:
+			if err := x.readCompose(f, process); err != nil {
+				return fmt.Errorf("read Compose file %s: %w", f.name, err)
+			}
+		case isEnvFile(f):
+			hasVariables = true
+			maps.Copy(x.variables, parseEnvFile(f.text, nil))
 		case filepath.Base(f.name) == "cluster.hocon" && cluster == nil:
 			cluster = &files[i]
-		case main == nil && !isExport(f.text):
+		case main == nil && !isExport(f.text) && !isCompose(f):
 			main = &files[i]
 		default:
-			return fmt.Errorf("%s is one file too many: name emqx.conf, and an export", f.name)
+			return fmt.Errorf("%s is one file too many: name at most one emqx.conf, one Compose file and one export", f.name)
 		}
 	}
-	x.etc = x.variables["EMQX_ETC_DIR"]
-	if x.partial = main == nil; x.partial {
-		x.etc = cmp.Or(x.etc, "/etc/emqx")
+	maps.Copy(x.variables, process)
+	switch {
+	case main != nil:
+		x.etc, err = filepath.Abs(filepath.Dir(main.name))
+	case x.container != nil || hasVariables:
+		main, err = x.mainOfContainer()
+	default:
+		x.partial, x.etc = true, cmp.Or(x.variables["EMQX_ETC_DIR"], "/etc/emqx")
+		x.warn("%s has only what was set in the dashboard or by the API. Also name emqx.conf or the Compose file, which may override it.", x.File)
 		x.root, err = x.layers(&hocon.Document{Alone: true}, []emqxFile{*cluster}, nil)
 		return err
 	}
-	if x.etc, err = filepath.Abs(filepath.Dir(main.name)); err != nil {
+	if err != nil {
 		return err
 	}
 	return x.readInstalled(*main, cluster)
@@ -105,24 +121,29 @@ func (x *emqx) read(files []emqxFile) (err error) {
 func (x *emqx) readInstalled(main emqxFile, exported *emqxFile) error {
 	x.findData(main)
 	configs := filepath.Join(x.data, "configs")
-	base, err1 := filesIn(x.etc, "base.hocon")
-	cluster, err2 := filesIn(configs, "cluster.hocon")
-	overrides, err3 := filesIn(configs, "cluster-override.conf", "local-override.conf")
+	base, err1 := x.filesIn(x.etc, "base.hocon")
+	cluster, err2 := x.filesIn(configs, "cluster.hocon")
+	overrides, err3 := x.filesIn(configs, "cluster-override.conf", "local-override.conf")
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return fmt.Errorf("read what EMQX has saved: %w", err)
 	}
-	switch _, err := os.Stat(configs); {
+	switch _, err := os.Stat(x.onHost(configs)); {
 	case len(overrides) > 0:
 		base, cluster = nil, nil
 	case len(cluster) == 0 && exported != nil:
 		cluster = []emqxFile{*exported}
-	case err != nil:
-		x.closed = append(x.closed, narrowing("what EMQX's dashboard has saved in "+configs+", which is not there",
-			"an export as the second file, or EMQX_NODE__DATA_DIR; if nothing was saved, an empty directory"))
+	case err != nil && len(cluster) == 0 && !isEmptyDir(x.onHost(x.data)):
+		x.disableAll("Cannot read "+configs+", where EMQX saves dashboard changes",
+			"Pass the archive from `emqx ctl data export`, or set EMQX_NODE__DATA_DIR to an empty directory if you never used the dashboard")
 	}
 	var err error
-	x.root, err = x.layers(&hocon.Document{Dirs: []string{configs}}, slices.Concat(base, cluster, []emqxFile{main}), overrides)
+	x.root, err = x.layers(&hocon.Document{Dirs: []string{x.onHost(configs)}}, slices.Concat(base, cluster, []emqxFile{main}), overrides)
 	return err
+}
+
+func isEmptyDir(name string) bool {
+	entries, err := os.ReadDir(name)
+	return err == nil && len(entries) == 0
 }
 
 // findData finds node.data_dir. EMQX runs in the directory above its configuration.
@@ -132,13 +153,13 @@ func (x *emqx) findData(main emqxFile) {
 	if d.Add(main.name, main.text) == nil { // mistakes are reported when all files are read
 		root, _ = d.Resolve(func(name string) (string, bool) { return x.variables[name], x.variables[name] != "" })
 	}
-	x.data = x.file(cmp.Or(strings.Trim(x.variables["EMQX_NODE__DATA_DIR"], `"`), root.Get("node.data_dir").Text("data")))
+	x.data = x.absolute(cmp.Or(strings.Trim(x.variables["EMQX_NODE__DATA_DIR"], `"`), root.Get("node.data_dir").Text("data")))
 }
 
 // filesIn reads those of the files that exist.
-func filesIn(dir string, names ...string) (all []emqxFile, err error) {
+func (x *emqx) filesIn(dir string, names ...string) (all []emqxFile, err error) {
 	for _, name := range names {
-		name = filepath.Join(dir, name)
+		name = x.onHost(filepath.Join(dir, name))
 		text, err := textfile.ReadPEM(name)
 		if err == nil {
 			all = append(all, emqxFile{name, text})
@@ -155,11 +176,9 @@ func (x *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node,
 	for _, f := range before {
 		mistakes = append(mistakes, d.Add(f.name, f.text))
 	}
-	for _, name := range slices.Sorted(maps.Keys(x.variables)) {
-		value := x.variables[name]
-		key, ours := strings.CutPrefix(name, "EMQX_")
-		if whole := strings.TrimSpace(value); ours && (strings.Contains(key, "__") || strings.IndexAny(whole, "[{") == 0) {
-			mistakes = append(mistakes, d.Set(name, strings.Split(strings.ToLower(key), "__"), value))
+	for _, name := range x.variableNames() {
+		if path := settingOf(name, x.variables[name]); path != nil {
+			mistakes = append(mistakes, d.Set(name, path, x.variables[name]))
 		}
 	}
 	for _, f := range after {
@@ -180,7 +199,10 @@ func (x *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node,
 }
 
 // file is where a file is that the configuration names.
-func (x *emqx) file(name string) string {
+func (x *emqx) file(name string) string { return x.onHost(x.absolute(name)) }
+
+// absolute is the path of such a file as EMQX sees it.
+func (x *emqx) absolute(name string) string {
 	if strings.HasPrefix(name, "$") {
 		name = os.Expand(name, func(variable string) string {
 			if variable == "EMQX_ETC_DIR" {

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -39,7 +40,11 @@ func emqxDuration(text string) (time.Duration, bool) {
 // mqtt returns a setting below mqtt, as it is in a zone.
 func (x *emqx) mqtt(zone, key string) *hocon.Node {
 	general := x.root.Get("mqtt." + key)
-	return cmp.Or(x.root.Get("zones").Field(zone).Get("mqtt."+key), general)
+	if own := x.root.Get("zones").Field(zone).Get("mqtt." + key); own != nil {
+		general.Take() // it is overridden
+		return own
+	}
+	return general
 }
 
 // The units of limits, by what follows the number in our own configuration.
@@ -61,7 +66,6 @@ var emqxLimits = []struct{ key, def, unit, ours string }{
 	{"shared_subscription", "true", asBoolean, "capabilities.shared_subscription_available"},
 	{"exclusive_subscription", "false", asBoolean, "capabilities.exclusive_subscription_available"},
 	{"server_keepalive", "disabled", "s", "capabilities.server_keep_alive"},
-	{"message_expiry_interval", "infinity", asDuration, "capabilities.maximum_message_expiry_interval"},
 	{"max_topic_levels", "128", asCount, "limits.topic_levels"},
 	{"max_subscriptions", "infinity", asCount, "limits.maximum_subscriptions_per_client"},
 	{"idle_timeout", "15s", asDuration, "limits.connect_timeout"},
@@ -72,6 +76,11 @@ var emqxLimits = []struct{ key, def, unit, ours string }{
 
 // noLimit is the amount of a limit that is switched off.
 const noLimit = math.MaxInt64
+
+// emqxUnlimited are the limits that 0 or infinity switches off, and the nearest value in Linnet.
+var emqxUnlimited = map[string]int64{
+	"max_mqueue_len": math.MaxInt32, "max_inflight": math.MaxUint16, "max_topic_levels": noLimit, "idle_timeout": time.Hour.Milliseconds(),
+}
 
 // amount reads a limit as a number; false is 0.
 func (x *emqx) amount(n *hocon.Node, def, unit string) int64 {
@@ -103,7 +112,7 @@ func (x *emqx) set(from *hocon.Node, path string, amount int64, unit string) {
 		return
 	}
 	if err := x.Config.Overlay([]string{"LINNET_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_")) + "=" + text}); err != nil {
-		x.warn("%s: %s keeps its default, since it cannot be %s.", from.At(), path, text)
+		x.lack("%s is not imported, since Linnet's %s cannot be %s.", setting(from), path, text)
 	}
 }
 
@@ -115,7 +124,11 @@ func (x *emqx) limits() {
 		var amounts []int64
 		for _, zone := range x.zones {
 			n := x.mqtt(zone, l.key)
-			if amounts = append(amounts, x.amount(n, l.def, l.unit)); amounts[len(amounts)-1] == slices.Min(amounts) {
+			amount := x.amount(n, l.def, l.unit)
+			if most, ok := emqxUnlimited[l.key]; ok && (amount == 0 || amount == noLimit) {
+				amount = most
+			}
+			if amounts = append(amounts, amount); amount == slices.Min(amounts) {
 				from = n
 			}
 		}
@@ -124,25 +137,35 @@ func (x *emqx) limits() {
 		}
 		least := slices.Min(amounts)
 		if least != slices.Max(amounts) {
-			x.lack("%s differs between zones: the lowest value, in %s, counts for all listeners.", l.key, l.ours)
+			x.lack("mqtt.%s differs between zones. Linnet has one value, %s, so the lowest applies to all listeners.", l.key, l.ours)
 		}
 		if l.unit == asSize {
 			least = min(least, 268_435_455) // 256MB stands for the most that MQTT allows
 		}
 		x.set(from, l.ours, least, l.unit)
 	}
+	for name, zone := range x.root.Get("zones").Fields() {
+		if !slices.Contains(x.zones, name) && zone.Unread() != nil {
+			x.miss("%s, which no imported listener uses.", setting(zone.Take()))
+		}
+	}
 	x.sessions()
 	x.retainer()
 	x.delayed()
-	if n := x.root.Get("flapping_detect").Take(); x.yes(n.Get("enable"), false) {
+	if n := x.root.Get("flapping_detect"); !x.yes(n.Get("enable"), false) {
+		n.Take()
+	} else {
 		x.set(n, "limits.flapping.count", x.amount(n.Get("max_count"), "15", asCount), asCount)
 		x.set(n, "limits.flapping.window", x.amount(n.Get("window_time"), "1m", asDuration), asDuration)
 		x.set(n, "limits.flapping.ban", x.amount(n.Get("ban_time"), "5m", asDuration), asDuration)
 	}
 }
 
-// emqxStrategies are the ways to pick a member of a shared subscription.
-var emqxStrategies = map[string]string{"random": "random", "sticky": "sticky", "hash_clientid": "hash_client", "hash_topic": "hash_topic"}
+// emqxStrategies are the ways to pick a member of a shared subscription. On one node, local is random.
+var emqxStrategies = map[string]string{
+	"round_robin": "round_robin", "round_robin_per_group": "round_robin", "random": "random", "local": "random", "sticky": "sticky",
+	"hash_clientid": "hash_client", "hash_topic": "hash_topic",
+}
 
 func (x *emqx) sessions() {
 	c := x.Config
@@ -150,28 +173,16 @@ func (x *emqx) sessions() {
 	c.Capabilities.ResponseInformation = x.mqtt("default", "response_information").Text("")
 	c.Queues.Policy = "drop_oldest"
 	c.Queues.MaximumDurableQueueMessages = max(c.Queues.MaximumDurableQueueMessages, c.Queues.MaximumMessages)
-	strategy := cmp.Or(x.mqtt("default", "shared_subscription_strategy"), x.root.Get("broker.shared_subscription_strategy"))
-	c.Sessions.SharedStrategy = cmp.Or(emqxStrategies[strategy.Text("")], c.Sessions.SharedStrategy)
-	x.note("capabilities.maximum_session_expiry_interval", "EMQX ends durable sessions of MQTT 3 after %s. A time here would limit those of MQTT 5.0, too.",
-		x.mqtt("default", "session_expiry_interval").Text("2h"))
-	for _, zone := range slices.Compact(slices.Sorted(slices.Values(x.zones))) {
-		for _, gap := range [][2]string{{"ignore_loop_deliver", "false"}, {"upgrade_qos", "false"}, {"max_clientid_len", "65535"}, {"mqueue_priorities", "disabled"}} {
-			if n := x.mqtt(zone, gap[0]).Take(); !n.Empty() && n.Text("") != gap[1] {
-				x.lack("%s: %s has no equivalent.", n.At(), gap[0])
-			}
-		}
+	strategy := cmp.Or(x.mqtt("default", "shared_subscription_strategy"), x.root.Get("broker.shared_subscription_strategy").Take())
+	if c.Sessions.SharedStrategy = emqxStrategies[strategy.Text("round_robin")]; c.Sessions.SharedStrategy == "" {
+		x.wrong(strategy, "%q is not allowed: use %s", strategy.Text(""), config.Either(slices.Sorted(maps.Keys(emqxStrategies))))
 	}
+	x.note("capabilities.maximum_session_expiry_interval", "EMQX expires durable sessions of MQTT 3 after 2h by default. A time here would also limit those of MQTT 5.0.")
 }
 
 func (x *emqx) retainer() {
-	n := x.root.Get("retainer").Take()
-	if !x.yes(n.Get("enable"), true) {
+	if n := x.root.Get("retainer"); n != nil && (!x.enabled(n) || !x.yes(n.Get("backend.enable"), true)) {
 		x.Config.Capabilities.RetainAvailable = false
-	}
-	for _, limit := range []*hocon.Node{n.Get("msg_expiry_interval"), n.Get("backend.max_retained_messages")} {
-		if strings.Trim(limit.Text(""), "0smhd") != "" {
-			x.lack("%s: retained messages have no limit of their own. See capabilities.maximum_message_expiry_interval and store.maximum_bytes.", limit.At())
-		}
 	}
 }
 
@@ -188,9 +199,14 @@ func (x *emqx) delayed() {
 func (x *emqx) clients() {
 	e := &x.Config.EMQX
 	e.Enabled, e.Node = true, cmp.Or(x.variables["EMQX_NODE_NAME"], x.root.Get("node.name").Text(e.Node))
-	sys := x.root.Get("sys_topics").Take()
-	if sys.Get("sys_msg_interval").Text("") == "disabled" {
+	if host := x.variables["EMQX_HOST"]; x.container != nil && host != "" && x.variables["EMQX_NODE_NAME"]+x.variables["EMQX_NODE__NAME"] == "" {
+		e.Node = cmp.Or(x.variables["EMQX_NAME"], "emqx") + "@" + host // as the image's entry point does
+	}
+	sys := x.root.Get("sys_topics")
+	if n := sys.Get("sys_msg_interval"); n.Text("") == "disabled" {
 		x.Config.Sys.Interval = 0
+	} else if n != nil {
+		x.set(n, "sys.interval", x.amount(n, "1m", asDuration), asDuration)
 	}
 	for i, event := range []string{"connected", "disconnected", "subscribed", "unsubscribed"} {
 		if x.yes(sys.Get("sys_event_messages.client_"+event), i < 2) {
@@ -205,7 +221,7 @@ func (x *emqx) clients() {
 		e.Subscriptions = append(e.Subscriptions, config.AutoSubscription{
 			Filter: n.Get("topic").Text(""), QoS: number("qos"), RetainHandling: number("rh"), NoLocal: number("nl") > 0, RetainAsPublished: number("rap") > 0,
 		})
-		x.note("emqx.subscriptions", "Unlike in EMQX, the access rules must allow these.")
+		x.note("emqx.subscriptions", "Unlike in EMQX, the ACL must allow these, and they are not made for a client whose identifier or user name has a slash.")
 	}
 	x.rewrites()
 }

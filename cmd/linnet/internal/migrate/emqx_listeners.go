@@ -38,7 +38,7 @@ type emqxListener struct {
 }
 
 func (l *emqxListener) keepsOut(n *hocon.Node, what, cure string) {
-	l.closed = append(l.closed, narrowing(what+" at "+n.At(), cure))
+	l.closed = append(l.closed, narrowing(what+" at "+n.Take().At(), cure))
 }
 
 // listeners imports the listeners, with EMQX's own names for them, like tcp:default.
@@ -58,7 +58,7 @@ func (x *emqx) listeners() {
 			given["default"] = nil
 		}
 		for _, name := range slices.Sorted(maps.Keys(given)) {
-			made := config.NewListener(p.kind+":"+name, p.protocol, bindAddress(given[name].Get("bind").Text(p.port)))
+			made := config.NewListener(p.kind+":"+name, p.protocol, x.bind(given[name].Get("bind").Text(p.port)))
 			if l := (&emqxListener{Listener: &made, path: config.Element("listeners", len(all)), from: given[name]}); x.listener(l) {
 				all = append(all, l)
 				x.listen(made)
@@ -69,6 +69,12 @@ func (x *emqx) listeners() {
 		l.Listener = &x.Config.Listeners[i]
 		x.admit(l)
 	}
+	if names := x.logins.disabled; len(names) > 0 {
+		x.lack("No authenticator could be imported, so these listeners are disabled: %s. Add a password_file or a database under access.", strings.Join(names, ", "))
+	}
+	if names := x.logins.open; len(names) > 0 {
+		x.warn("Anybody can connect without a password at %s, as in the imported settings. If EMQX has more of them in EMQX_... variables, pass those too.", strings.Join(names, ", "))
+	}
 }
 
 // takesPort reports whether one of the listeners has the port of their kind.
@@ -76,6 +82,14 @@ func takesPort(listeners map[string]*hocon.Node, port string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(listeners)), func(n *hocon.Node) bool {
 		return strings.HasSuffix(bindAddress(n.Get("bind").Text(port)), ":"+port)
 	})
+}
+
+// bind is bindAddress for a listener. With the hardened security profile, a port alone is on loopback.
+func (x *emqx) bind(bind string) string {
+	if x.hardened() && !strings.Contains(bind, ":") {
+		bind = "127.0.0.1:" + bind
+	}
+	return bindAddress(bind)
 }
 
 // bindAddress reads a port, or an address with a port.
@@ -106,14 +120,12 @@ func (x *emqx) listener(l *emqxListener) bool {
 		x.coapListener(l)
 	}
 	x.zones = append(x.zones, l.zone)
-	for _, tuning := range []string{"acceptors", "tcp_options", "proxy_protocol_timeout"} {
-		n.Get(tuning).Take()
-	}
+	x.publishedPort(l)
 	return true
 }
 
 func (x *emqx) certificates(l *emqxListener) bool {
-	o, t := cmp.Or(l.from.Get("ssl_options"), l.from.Get("dtls_options")).Take(), &l.TLS
+	o, t := cmp.Or(l.from.Get("ssl_options"), l.from.Get("dtls_options")), &l.TLS
 	t.CertFile = x.pem(cmp.Or(o.Get("certfile"), l.from.Get("certfile")), "${EMQX_ETC_DIR}/certs/cert.pem", l.ID+"-cert")
 	t.KeyFile = x.pem(cmp.Or(o.Get("keyfile"), l.from.Get("keyfile")), "${EMQX_ETC_DIR}/certs/key.pem", l.ID+"-key")
 	if _, err := os.Stat(t.CertFile); err != nil && x.Files[t.CertFile] == nil {
@@ -121,7 +133,7 @@ func (x *emqx) certificates(l *emqxListener) bool {
 		if l.from == nil {
 			tell = x.miss
 		}
-		tell("the listener %s is left out, since its certificate cannot be read: %v.", l.ID, err)
+		tell("the listener %s is left out, since its certificate cannot be read: %v. Copy the file there, and import again.", l.ID, err)
 		return false
 	}
 	if x.choice(o.Get("verify"), "verify_none", "verify_peer") == "verify_peer" {
@@ -129,9 +141,13 @@ func (x *emqx) certificates(l *emqxListener) bool {
 		if x.yes(o.Get("fail_if_no_peer_cert"), false) || l.Protocol == config.QUIC { // which has no such setting
 			t.VerifyClient = config.Required
 		}
+	} else {
+		for _, aboutClients := range []string{"cacertfile", "fail_if_no_peer_cert", "depth", "partial_chain"} {
+			o.Get(aboutClients).Take()
+		}
 	}
 	if n := o.Get("password"); !n.Empty() {
-		x.lack("%s: the key of %s has a password: take it off with openssl pkey.", n.At(), l.ID)
+		x.lack("%s is not imported, since Linnet reads only unencrypted keys. Decrypt the key with openssl pkey.", setting(n.Take()))
 	}
 	versions := words(o.Get("versions"))
 	t.OldDevices = !l.OverUDP() && (slices.Contains(versions, "tlsv1") || slices.Contains(versions, "tlsv1.1"))
@@ -161,9 +177,12 @@ func (x *emqx) certificateChecks(l *emqxListener, o *hocon.Node) {
 			x.lack("%s: depth = %d has no equivalent: %s also admits clients with longer chains, unless the path length in the authority's certificate forbids them.", n.At(), depth, l.ID)
 		}
 	}
-	ciphers := words(o.Get("ciphers"))
-	if len(ciphers) > 0 && !slices.ContainsFunc(ciphers, func(c string) bool { return !strings.Contains(c, "PSK") }) {
-		l.keepsOut(o.Get("ciphers"), "pre-shared keys", "certificates or passwords")
+	switch n := o.Get("ciphers"); {
+	case len(words(n)) == 0:
+	case !slices.ContainsFunc(words(n), func(c string) bool { return !strings.Contains(c, "PSK") }):
+		l.keepsOut(n, "pre-shared keys", "certificates or passwords")
+	default:
+		x.lack("%s is not imported. Linnet offers a fixed set of secure cipher suites; tls.old_devices adds older ones.", setting(n))
 	}
 }
 
@@ -176,20 +195,23 @@ func words(n *hocon.Node) (all []string) {
 }
 
 func (x *emqx) webSocket(l *emqxListener) {
-	o := l.from.Get("websocket").Take()
+	o := l.from.Get("websocket")
 	l.Path = o.Get("mqtt_path").Text(config.DefaultWSPath)
-	if l.forwarded = !l.ProxyProtocol && o.Get("proxy_address_header").Text("x-forwarded-for") != ""; l.forwarded {
+	header := o.Get("proxy_address_header")
+	if name := header.Text(""); name != "" && !strings.EqualFold(name, "x-forwarded-for") {
+		x.lack("%s is not imported. Linnet reads the client's address only from X-Forwarded-For and Forwarded.", setting(header))
+	}
+	if l.forwarded = !l.ProxyProtocol && header.Text("x-forwarded-for") != ""; l.forwarded {
 		x.note(l.path+".proxy_trusted", "EMQX believes every X-Forwarded-For. Behind a proxy name it here, or rules and bans see its address.")
 	}
 	if !x.yes(o.Get("check_origin_enable"), false) {
 		l.Origins = []string{"*"}
+		o.Get("check_origins").Take()
+		o.Get("allow_origin_absence").Take()
 		x.note(l.path+".origins", "EMQX lets every web page connect; name the origins of your own pages instead.")
 		return
 	}
 	l.Origins = slices.DeleteFunc(words(o.Get("check_origins")), func(o string) bool { return o == "*" || origin.Valid(o) != nil })
-	if n := o.Get("allow_origin_absence"); !x.yes(n, true) {
-		x.warn("%s: at %s, programs that send no origin are not refused for that.", n.At(), l.ID)
-	}
 }
 
 // listenerLimits imports max_connections and the rates, which are like 1000/s.
@@ -224,17 +246,20 @@ func (x *emqx) listenerAccess(l *emqxListener) {
 	n := l.from
 	authn := x.choice(n.Get("enable_authn"), "true", "false", "quick_deny_anonymous")
 	l.asks = authn != "false" && x.logins.any
-	if own := n.Get("authentication"); len(own.List()) > 0 && authn != "false" {
+	if own := n.Get("authentication").Take(); len(own.List()) > 0 && authn != "false" {
 		l.keepsOut(own, "its own authentication", "the listener's password_file")
 	}
 	if authn == "quick_deny_anonymous" && (!x.logins.any || x.logins.nameless) {
 		l.keepsOut(n.Get("enable_authn"), authn, "client_ids, or a password_file")
 	}
-	if rules := n.Get("access_rules"); len(rules.List()) > 0 && strings.Join(strings.Fields(rules.List()[0].Text("")), " ") != "allow all" {
+	if rules := n.Get("access_rules").Take(); len(rules.List()) > 0 && strings.Join(strings.Fields(rules.List()[0].Text("")), " ") != "allow all" {
 		l.keepsOut(rules, "access_rules", "a firewall, or linnet bans")
 	}
 	if m := n.Get("mountpoint"); !m.Empty() {
 		l.keepsOut(m, "mountpoint", "an acl_file that gives each client its topics")
+	}
+	if m := x.mqtt(l.zone, "namespace_as_mountpoint"); x.yes(m, false) {
+		l.keepsOut(m, "namespace_as_mountpoint", "an acl_file that gives each tenant its topics")
 	}
 }
 
@@ -249,7 +274,7 @@ func (x *emqx) identity(l *emqxListener) {
 	default:
 		l.keepsOut(name, "peer_cert_as_username = "+as+" with these settings", "tls.identity, which needs no password, or ${cert_common_name} in a query")
 	}
-	tied := x.mqtt(l.zone, "use_username_as_clientid")
+	tied := x.mqtt(l.zone, "use_username_as_clientid").Take() // a certificate overrides it
 	switch as := id.Text("disabled"); {
 	case certified && as == "cn" && l.TLS.Identity != "":
 		x.tieClientIDs(l, id)
@@ -267,26 +292,28 @@ func (x *emqx) identity(l *emqxListener) {
 
 func (x *emqx) tieClientIDs(l *emqxListener, why *hocon.Node) {
 	l.ClientIDs = "%u"
-	x.lack("%s: at %s, clients are refused unless their user name and client identifier are the same.", why.At(), l.ID)
+	x.lack("%s is imported only in part: at %s, Linnet refuses clients whose user name and client identifier differ.", setting(why), l.ID)
 }
 
 // admit says who comes in at a listener.
 func (x *emqx) admit(l *emqxListener) {
-	closed := slices.Concat(l.closed, x.closed)
-	if l.asks && len(x.logins.order) == 0 {
-		closed = append(closed, narrowing("its authentication", "a password_file or a database"))
-	}
-	if l.forwarded && len(closed) == 0 {
+	noUsers := l.asks && len(x.logins.order) == 0
+	if l.forwarded && len(l.closed)+len(x.closed) == 0 && !noUsers {
 		x.proxies.listeners = append(x.proxies.listeners, l.ID)
 	}
 	switch {
-	case len(closed) > 0:
-		x.shut(l.Listener, l.path, l.ID, strings.Join(closed, "; "))
+	case len(l.closed) > 0:
+		x.shut(l.Listener, l.path, l.ID, strings.Join(l.closed, "; "))
+	case len(x.closed) > 0:
+		x.disable(l.Listener, l.path, "the import is incomplete, as the top of this file explains")
+	case noUsers:
+		x.disable(l.Listener, l.path, "no authenticator could be imported")
+		x.logins.disabled = append(x.logins.disabled, l.ID)
 	case l.asks || l.TLS.VerifyClient == config.Required && l.TLS.Identity != "":
 		l.Anonymous = config.Nobody
 	default:
 		l.Anonymous = config.Everybody
-		x.warn("everybody is admitted at %s, as the files say. If EMQX gets variables EMQX_... from its container or service, set them for the import, too.", l.ID)
+		x.logins.open = append(x.logins.open, l.ID)
 		if l.TLS.Identity == "" && (len(x.logins.order) > 0 || x.Config.KnowsCertificates()) {
 			l.IgnoreUsers, l.ClientIDs = true, ""
 			x.note(l.path+".ignore_users", "Nobody checks user names here, so rules about them do not apply. In EMQX they do.")

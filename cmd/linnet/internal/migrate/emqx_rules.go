@@ -4,99 +4,161 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate/emqxsql"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate/hocon"
+	"github.com/linnetmq/linnet/internal/emqxsql"
 	"github.com/linnetmq/linnet/topics"
 )
 
-// rules imports the rules, and the bridges that they use.
+// emqxRule is a rule that is being imported. Its SQL is not translated: the function emqx of the rule engine runs it.
+type emqxRule struct {
+	name, sql string
+	query     *emqxsql.Query
+}
+
+// emqxArguments are those of an action, as emqxsql.NewAction takes them.
+type emqxArguments map[string]string
+
+// rules imports the rules, the actions and sources that work without one, and the connectors that they use.
 func (x *emqx) rules() {
-	for _, path := range []string{"bridges", "connectors", "actions", "sources", "rule_engine"} {
-		x.root.Get(path).Take()
-	}
 	for name, n := range x.root.Get("rule_engine.rules").Fields() {
 		if !x.enabled(n) || len(n.Get("actions").List()) == 0 {
-			x.miss("%s: the rule %s, which is switched off or has no action.", n.At(), name)
+			x.miss("%s: the rule %s, which is disabled or has no action.", n.Take().At(), name)
 		} else if err := x.rule(name, n); err != nil {
-			x.lack("%s: the rule %s is left out: %v.", cmp.Or(n.Get("sql"), n).At(), name, err)
+			x.lack("%s: the rule %s is left out: %v.", cmp.Or(n.Take().Get("sql"), n).At(), name, err)
 		}
 	}
-	for kind, bridges := range x.root.Get("bridges").Fields() {
-		for name, n := range bridges.Fields() {
-			if err := x.withoutRule(kind+":"+name, n); err != nil {
-				x.lack("%s: the bridge %s is left out: %v.", n.At(), name, err)
+	x.eachIntegration([]string{"actions", "sources", "bridges"}, func(id string, n *hocon.Node) {
+		if err := x.withoutRule(id, n); err != nil {
+			x.lack("%s works without a rule, but is not imported: %v.", setting(n.Take()), err)
+		}
+	})
+	x.eachIntegration([]string{"actions", "sources", "bridges", "connectors"}, func(_ string, n *hocon.Node) {
+		if !x.used[n] && n.Unread() != nil {
+			x.miss("%s, which no imported rule uses.", setting(n.Take()))
+		}
+	})
+}
+
+// eachIntegration visits what is enabled in some sections, with IDs like mqtt:cloud.
+func (x *emqx) eachIntegration(sections []string, visit func(id string, n *hocon.Node)) {
+	for _, section := range sections {
+		for kind, all := range x.root.Get(section).Fields() {
+			for name, n := range all.Fields() {
+				if x.enabled(n) {
+					visit(kind+":"+name, n)
+				}
 			}
 		}
 	}
 }
 
-func (x *emqx) rule(name string, n *hocon.Node) error {
-	q, err := emqxsql.Parse(n.Get("sql").Text(""))
-	if err != nil {
+func (x *emqx) rule(name string, n *hocon.Node) (err error) {
+	r := &emqxRule{name: name, sql: strings.TrimSpace(n.Get("sql").Text(""))}
+	if r.query, err = emqxsql.Parse(r.sql); err != nil {
 		return err
 	}
 	actions := n.Get("actions").List()
-	if source, ok := strings.CutPrefix(q.From[0], "$bridges/"); ok { //arch:ok not a topic
-		if len(q.From) > 1 || len(actions) > 1 || !q.Plain() || actions[0].Get("function").Text("") != "republish" {
+	if source, ok := strings.CutPrefix(r.query.From[0], "$bridges/"); ok { //arch:ok not a topic
+		if len(r.query.From) > 1 || len(actions) > 1 || !r.query.Plain() || actions[0].Get("function").Text("") != "republish" {
 			return errors.New("bring the messages in by a bridge with direction: in, and let a rule read those topics")
 		}
-		return x.incoming(source, actions[0].Get("args"))
+		return x.incoming(source, actions[0].Get("args"), "${payload}")
 	}
-	return x.addRule(name, q, func(add func(config.RuleTarget, error)) {
-		for _, action := range actions {
-			switch function := action.Get("function").Text(""); {
-			case action.IsText():
-				add(x.action(action.Text(""), q))
-			case function == "republish":
-				add(x.republish(action.Get("args"), q))
-			case function == "console":
-				x.miss("%s: the action console of the rule %s. linnet rules try shows what a rule does.", action.At(), name)
-			default:
-				add(config.RuleTarget{}, fmt.Errorf("the action %s has no equivalent", function))
+	if err := r.checkFilters(); err != nil {
+		return err
+	}
+	var republished []emqxArguments
+	var failed []string
+	before := len(x.Config.Rules)
+	for _, action := range actions {
+		switch function := action.Get("function").Text(""); {
+		case action.IsText():
+			err = x.action(r, action.Text(""))
+		case function == "republish":
+			var arguments emqxArguments
+			if arguments, err = x.republish(r, action.Get("args")); err == nil {
+				republished = append(republished, arguments)
 			}
+		case function == "console":
+			err = nil
+			x.miss("%s: the action console of the rule %s. linnet rules try shows what a rule does.", action.Take().At(), name)
+		default:
+			err = fmt.Errorf("the action %s has no equivalent", function)
 		}
-	})
+		if err != nil {
+			action.Take()
+			failed = append(failed, err.Error())
+		}
+	}
+	if len(republished) > 0 { // in one rule, so that none of them takes what another has published
+		x.addRule(r, publishTarget(republished), republished...)
+	}
+	if len(failed) > 0 && len(x.Config.Rules) == before {
+		return errors.New(strings.Join(failed, "; "))
+	} else if len(failed) > 0 {
+		x.lack("%s: the rule %s lacks an action: %s.", n.At(), name, strings.Join(failed, "; "))
+	}
+	return nil
 }
 
-// addRule adds a rule with the targets that can be made; it fails if none can.
-func (x *emqx) addRule(name string, q *emqxsql.Query, targets func(add func(config.RuleTarget, error))) error {
-	for _, filter := range q.From {
-		if strings.HasPrefix(filter, "$events/") {
+func (r *emqxRule) checkFilters() error {
+	for _, filter := range r.query.From {
+		switch _, _, shared := topics.SplitShare(filter); {
+		case topics.FirstLevel(filter) == "$events":
 			return errors.New("rules read messages. For events give a bridge the key events, or read $SYS/brokers/+/clients/#")
-		}
-		if _, _, shared := topics.SplitShare(filter); shared || topics.ValidFilter(filter) != nil || strings.HasPrefix(filter, "$bridges/") {
+		case topics.FirstLevel(filter) == "$SYS":
+			return errors.New("it reads $SYS topics, which EMQX's rules ignore by default")
+		case shared || topics.ValidFilter(filter) != nil || slices.Contains([]string{"$bridges", "$sources"}, topics.FirstLevel(filter)):
 			return fmt.Errorf("%s is not a topic filter", filter)
 		}
 	}
-	r := config.NewRule()
-	r.Filters, r.When, r.Value = q.From, q.When, q.Value()
-	var failed []string
-	targets(func(t config.RuleTarget, err error) {
-		if err != nil {
-			failed = append(failed, err.Error())
-		} else {
-			r.To = append(r.To, t)
-		}
-	})
-	switch {
-	case len(r.To) == 0 && len(failed) > 0:
-		return errors.New(strings.Join(failed, "; "))
-	case len(failed) > 0:
-		x.lack("the rule %s lacks an action: %s.", name, strings.Join(failed, "; "))
-	case len(r.To) == 0:
-		return nil
+	return nil
+}
+
+// check refuses an action that cannot run, and reports one that sends less than in EMQX.
+func (x *emqx) check(r *emqxRule, n *hocon.Node, arguments emqxArguments) error {
+	action, err := emqxsql.NewAction(r.query, arguments)
+	if err == nil && action.Incomplete {
+		x.lack("%s sends the whole message as JSON, which in Linnet lacks the fields %s.", setting(n), emqxsql.MissingColumns)
 	}
-	r.Name = freeName(name, func(name string) bool {
+	return err
+}
+
+// addRule adds a rule that sends what some actions make to a target.
+func (x *emqx) addRule(from *emqxRule, to config.RuleTarget, actions ...emqxArguments) {
+	r := config.NewRule()
+	r.Name = freeName(from.name, func(name string) bool {
 		return slices.ContainsFunc(x.Config.Rules, func(r config.Rule) bool { return r.Name == name })
 	})
+	parts := []string{quote(from.sql)}
+	for _, arguments := range actions {
+		var pairs []string
+		for _, name := range slices.Sorted(maps.Keys(arguments)) {
+			key := name
+			if strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_") != "" {
+				key = strconv.Quote(name)
+			}
+			pairs = append(pairs, key+": "+quote(arguments[name]))
+		}
+		parts = append(parts, "{"+strings.Join(pairs, ", ")+"}")
+	}
+	r.Filters, r.Split, r.Envelope, r.To = from.query.From, "emqx("+strings.Join(parts, ", ")+")", true, []config.RuleTarget{to}
 	x.Config.Rules = append(x.Config.Rules, r)
-	x.note("rules", "Try these with linnet rules try. Of SELECT * they send clientid, username, topic, qos, payload, flags.retain and the times.")
-	return nil
+	x.note("rules", "emqx(...) runs EMQX's SQL and fills in its templates as EMQX does: see coming-from-emqx.md. Test these with linnet rules try.")
+}
+
+// quote writes a string for an expression, without escapes if it can.
+func quote(text string) string {
+	if quoted := strconv.Quote(text); len(quoted) == len(text)+2 || strings.ContainsAny(text, "`\r") {
+		return quoted
+	}
+	return "`" + text + "`"
 }
 
 // freeName makes a name for a rule or bridge that is not taken.
@@ -109,60 +171,63 @@ func freeName(name string, taken func(string) bool) string {
 	return free
 }
 
-// templates translates several of an action.
-func templates(q *emqxsql.Query, texts ...*string) (err error) {
-	for _, text := range texts {
-		if *text, err = q.Template(*text); err != nil {
-			return err
+// republish imports the action that publishes to a topic.
+func (x *emqx) republish(r *emqxRule, args *hocon.Node) (emqxArguments, error) {
+	a := emqxArguments{
+		"action": emqxsql.Republish, "topic": args.Get("topic").Text(""), "payload": cmp.Or(args.Get("payload").Text("${payload}"), emqxsql.Whole),
+		"qos": args.Get("qos").Text("${qos}"), "retain": args.Get("retain").Text("${retain}"),
+	}
+	if user := args.Get("user_properties").Text("${user_properties}"); strings.HasPrefix(user, "${") && (user != "${user_properties}" || strings.Contains(r.sql, "user_properties")) {
+		a["user_properties"] = user
+	}
+	for name, value := range args.Get("mqtt_properties").Fields() {
+		a[name] = value.Text("")
+	}
+	if topic := a["topic"]; topic == "" || topic[0] == '$' && !strings.HasPrefix(topic, "${") {
+		return nil, fmt.Errorf("a rule cannot publish to %q", topic)
+	}
+	return a, x.check(r, args, a)
+}
+
+// publishTarget allows the topics that the actions can make.
+func publishTarget(actions []emqxArguments) config.RuleTarget {
+	t := config.RuleTarget{Publish: "${topic}", QoS: 1}
+	for _, a := range actions {
+		filter, _, varies := strings.Cut(a["topic"], "${")
+		if varies {
+			filter = filter[:strings.LastIndexByte(filter, '/')+1] + "#" //arch:ok a template
+		}
+		if !slices.Contains(t.Within, filter) {
+			t.Within = append(t.Within, filter)
 		}
 	}
-	return nil
+	return t
 }
 
-// republish imports the action that publishes to a topic. A QoS from the message becomes 1.
-func (x *emqx) republish(args *hocon.Node, q *emqxsql.Query) (config.RuleTarget, error) {
-	t := config.RuleTarget{Publish: args.Get("topic").Text(""), Payload: cmp.Or(args.Get("payload").Text("${payload}"), emqxsql.Whole), QoS: qosOf(args.Get("qos"))}
-	t.Retain = args.Get("retain").Text("") == "true"
-	if t.Publish == "" || t.Publish[0] == '$' && !strings.HasPrefix(t.Publish, "${") {
-		return t, fmt.Errorf("a rule cannot publish to %q", t.Publish)
-	}
-	if strings.Contains(topics.FirstLevel(t.Publish), "${") {
-		t.Within = []string{"#"}
-	}
-	if n := args.Get("retain"); strings.Contains(n.Text(""), "flags") {
-		x.warn("%s: what this rule publishes is not retained. Its key retain is true or false for all messages.", n.At())
-	}
-	err := templates(q, &t.Publish, &t.Payload)
-	if t.Payload == "${payload}" {
-		t.Payload = ""
-	}
-	return t, err
-}
-
-func qosOf(n *hocon.Node) byte {
-	if qos, err := strconv.ParseUint(n.Text(""), 10, 8); err == nil && qos <= 2 {
-		return byte(qos)
-	}
-	return 1
-}
-
-// withoutRule imports what a bridge of the older form does by itself.
+// withoutRule imports what an action, a source or a bridge of the older form does by itself
+// (get_matched_egress_bridges in emqx_bridge_v2.erl, maybe_publish_local in emqx_bridge_mqtt_ingress.erl).
 func (x *emqx) withoutRule(id string, n *hocon.Node) error {
-	if !x.enabled(n) {
-		return nil
+	if !cmp.Or(n.Get("parameters.topic_mapping"), n.Get("topic_mapping")).Empty() {
+		return errors.New("write a source for its topic_mapping: see sources.md")
 	}
-	if local := n.Get("ingress.local"); !local.Get("topic").Empty() {
-		if err := x.incoming(id, local); err != nil {
+	local := cmp.Or(n.Get("ingress.local"), n.Get("parameters.local"))
+	if n.Path()[0] != "actions" && !local.Get("topic").Empty() {
+		if err := x.incoming(id, local, emqxsql.Whole); err != nil {
 			return err
 		}
 	}
+	local.Take() // without a topic it does nothing; an action's repeats local_topic
 	filter := cmp.Or(n.Get("local_topic"), n.Get("egress.local.topic"))
 	if filter.Empty() {
 		return nil
 	}
-	q, err := emqxsql.Parse(`SELECT * FROM "` + filter.Text("") + `"`)
+	r := &emqxRule{name: id, sql: `SELECT * FROM "` + filter.Text("") + `"`}
+	var err error
+	if r.query, err = emqxsql.Parse(r.sql); err == nil {
+		err = r.checkFilters()
+	}
 	if err != nil {
 		return err
 	}
-	return x.addRule(id, q, func(add func(config.RuleTarget, error)) { add(x.action(id, q)) })
+	return x.action(r, id)
 }

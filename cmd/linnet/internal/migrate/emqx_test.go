@@ -41,15 +41,7 @@ func (in installation) run(t *testing.T) (*config.Config, error) {
 	dir := t.TempDir()
 	files := map[string]string{"etc/emqx.conf": in.conf, "etc/acl.conf": "{allow, all}.", "data/configs/cluster.hocon": ""}
 	maps.Copy(files, in.files)
-	for name, text := range files {
-		name = filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	writeFiles(t, dir, files)
 	names := []string{filepath.Join(dir, "etc/emqx.conf")}
 	if in.exported {
 		names = append(names, export)
@@ -229,6 +221,25 @@ func TestEMQXSettings(t *testing.T) {
 			auto_subscribe.topics = [{topic = "c/${clientid}", qos = 1, nl = 1}]
 			delayed.max_delayed_messages = 7, mqtt.exclusive_subscription = true`,
 		}, []string{"delayed.maximum_messages = 7", "capabilities.exclusive_subscription_available = true", "deny these subscriptions for d", "emqx.rewrite[0].filter = c", "emqx.rewrite[1].to = b/$1", "emqx.subscriptions[0].filter = c/${clientid}", "emqx.subscriptions[0].no_local = true"}},
+		{"no limits", installation{conf: "mqtt {max_mqueue_len = 0, max_topic_levels = 0, shared_subscription_strategy = local}"}, []string{
+			"queues.maximum_messages = 2147483647", "limits.topic_levels = none", "sessions.shared_strategy = random",
+		}},
+		{"a service whose certificate is not checked", installation{
+			conf: `authentication = [{mechanism = password_based, backend = http, url = "https://h", request_timeout = 20s}]`,
+		}, []string{"Linnet always checks this server's certificate", "access.http.timeout = 20s"}},
+		{"actions and sources without a rule", installation{
+			conf: `
+			connectors {mqtt.c.server = "c:1", kafka_producer.k.bootstrap_hosts = "k:9092", http.h.url = "http://h"}
+			actions.kafka_producer.a {connector = k, local_topic = "k/#", parameters {
+				topic = t, message.value = "${payload}", kafka_ext_headers = [{kafka_ext_header_key = from, kafka_ext_header_value = "${topic}"}]}}
+			actions.http.b {connector = h, local_topic = "h/#", parameters.path = "/${topic}"}
+			sources.mqtt.down {connector = c, parameters {topic = "cmd/#", local {topic = "from/${topic}", payload = "${payload}"}}}
+			sources.mqtt.whole {connector = c, parameters {topic = "x", local.topic = y}}`,
+		}, []string{
+			"bridges[0].http.headers = content-type: application/json", "has a placeholder in its URL path", "actions.http.b sends the whole message as JSON",
+			"rules[1].split = emqx(`SELECT * FROM \"k/#\"`, {action: \"kafka\", payload: \"${payload}\", \"properties.from\": \"${topic}\"})",
+			"bridges[2].mqtt.topics[0].local_prefix = from/", "sources.mqtt.whole works without a rule, but is not imported",
+		}},
 		{"rules and bridges", installation{
 			conf: `
 			connectors {http.web.url = "http://web/", mqtt.cloud {server = "cloud:8883", ssl.enable = true}, pgsql.db {` + pg + `}}
@@ -244,26 +255,16 @@ func TestEMQXSettings(t *testing.T) {
 			bridges.influxdb.i.server = i
 			bridges.mqtt.old {server = "old:1883", egress {local.topic = "up/#", remote {topic = "site/${topic}", payload = "${payload}"}}}`,
 		}, []string{
-			"rules[0].when = payload.t > 3", "bridges[0].http.url = http://web/d", "bridges[0].http.body = ${client_id} ${payload.t}", "bridges[1].sql.statement = INSERT INTO r VALUES (${payload.t})",
-			"rules[0].to[2].publish = hot/${client_id}", "bridges[2].mqtt.addresses = mqtts://cloud:8883", "bridges[2].mqtt.topics[0].local_prefix = in/",
-			"rules[1].filters = up/#", "rules[1].to[0].topic = site/${topic}", "emqx.conf:9: the rule c is left out: rules read messages", "emqx.conf:10: the rule d is left out: influxdb:i",
+			"rules[0].split = emqx(`SELECT payload.t AS t, clientid FROM \"s/+\" WHERE t > 3`, {action: \"http\", payload: \"${clientid} ${t}\"})",
+			"bridges[0].http.url = http://web/d", "bridges[0].http.body = ${payload}", "bridges[1].sql.statement = INSERT INTO r VALUES (${payload[0]})",
+			"rules[2].to[0].within = hot/#", "bridges[2].mqtt.addresses = mqtts://cloud:8883", "bridges[2].mqtt.topics[0].local_prefix = in/",
+			"rules[3].filters = up/#", "rules[3].to[0].bridge = old", "emqx.conf:9: the rule c is left out: rules read messages", "emqx.conf:10: the rule d is left out: influxdb:i",
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			cfg := tt.in.imported(t)
-			values, missing := cfg.Values(), cfg.Imported.Missing
-			for _, want := range tt.want {
-				key, value, isKey := strings.Cut(want, " = ")
-				before := len(missing)
-				missing = slices.DeleteFunc(missing, func(m string) bool { return strings.Contains(m, want) })
-				if isKey && values[key] != value || !isKey && len(missing) == before {
-					t.Errorf("have %q, want %s", values[key], want)
-				}
-			}
-			if len(missing) > 0 {
-				t.Errorf("also missing: %q", missing)
-			}
+			checkImport(t, cfg, tt.want)
 		})
 	}
 }
@@ -271,16 +272,47 @@ func TestEMQXSettings(t *testing.T) {
 func TestEMQXMistakes(t *testing.T) {
 	t.Parallel()
 	for conf, want := range map[string]string{
-		"allow_anonymous = false":                  "is a file of EMQX 4",
-		"listener.tcp.external = 0.0.0.0:1883":     "is a file of EMQX 4",
+		"allow_anonymous = false":                  "is for EMQX 4",
+		"listener.tcp.external = 0.0.0.0:1883":     "is for EMQX 4",
 		"\nauthorization.no_match = dney":          `emqx.conf:2: "dney" is not allowed: use allow or deny`,
 		"listeners.tcp.default.enable_authn = yes": `emqx.conf:1: "yes" is not allowed`,
 		"mqtt.max_packet_size = 1XB":               `emqx.conf:1: "1XB" is not allowed: use something like 1MB`,
-		`include "auth.conf"`:                      "emqx.conf:1: the included file auth.conf is not there",
-		"\x1f\x8b":                                 "read export ",
+		`listeners {tcp.default.enable = false, ws.default.enable = false, ssl.default.ssl_options.certfile = absent.pem}`: "absent.pem",
+		`include "auth.conf"`: "emqx.conf:1: the included file auth.conf is not there",
+		"\x1f\x8b":            "read export ",
 	} {
 		if _, err := (installation{conf: conf}).run(t); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %s", conf, err, want)
 		}
+	}
+}
+
+func writeFiles(t *testing.T, dir string, files map[string]string) {
+	t.Helper()
+	for name, text := range files {
+		name = filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// checkImport compares an import with lines like those of TestEMQXSettings.
+func checkImport(t *testing.T, cfg *config.Config, wants []string) {
+	t.Helper()
+	values, missing := cfg.Values(), cfg.Imported.Missing
+	for _, want := range wants {
+		key, value, isKey := strings.Cut(want, " = ")
+		before := len(missing)
+		missing = slices.DeleteFunc(missing, func(m string) bool { return strings.Contains(m, want) })
+		if isKey && values[key] != value || !isKey && len(missing) == before {
+			t.Errorf("have %q, want %s", values[key], want)
+		}
+	}
+	if len(missing) > 0 {
+		t.Errorf("also missing: %q", missing)
 	}
 }

@@ -1,11 +1,9 @@
 package migrate
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
@@ -24,7 +22,7 @@ func ImportEMQX(dir string, environ []string, names ...string) (*config.Config, 
 	if err != nil {
 		return nil, err
 	}
-	if err := writeImport(cli.Streams{Out: io.Discard}, made, dir, func(*config.Config) error { return nil }); err != nil {
+	if err := writeImport(made, dir, func(*config.Config) error { return nil }); err != nil {
 		return nil, err
 	}
 	read, err := Load(filepath.Join(dir, importedFile), nil)

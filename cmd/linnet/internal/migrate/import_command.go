@@ -20,7 +20,7 @@ import (
 func NewConfigImport(std cli.Streams, check func(*config.Config) error) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
-		Use:   "import " + strings.Join(Importers(), "|") + " file [export]",
+		Use:   "import " + strings.Join(Importers(), "|") + " file...",
 		Short: "Take over another broker's configuration",
 		Long: `Print the file that is equivalent to another broker's, with comments where
 something has no equivalent or another meaning. With --dir it is written into a new
@@ -30,11 +30,12 @@ broker runs.
 A listener where something without an equivalent kept clients out admits nobody.
 What matters and is missing is told on standard error, and the exit code is 3.
 
-For EMQX name emqx.conf, and after it the archive of "emqx ctl data export", which has
-the built-in users, rights and bans. Variables EMQX_... count as they do for EMQX.`,
+For EMQX, name emqx.conf or a Compose file, and the archive from "emqx ctl data export",
+which has the built-in users, ACL rules and bans. EMQX_... variables apply as they do in
+EMQX. They can also come from a file like emqx.env; with no file at all, only they are read.`,
 		ValidArgs: Importers(),
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 && (len(args) != 3 || args[0] != EMQX) {
+			if len(args) != 2 && (len(args) == 0 || args[0] != EMQX) {
 				return cli.Usagef("name the broker (%s) and its file", strings.Join(Importers(), ", "))
 			}
 			if !slices.Contains(Importers(), args[0]) {
@@ -50,11 +51,14 @@ the built-in users, rights and bans. Variables EMQX_... count as they do for EMQ
 			if dir == "" {
 				err = std.Print(cfg.File())
 			} else {
-				err = writeImport(std, cfg, dir, check)
+				err = writeImport(cfg, dir, check)
 			}
 			im := cfg.Imported
 			for _, text := range slices.Concat(im.Missing, im.Warnings, im.Unstored) {
 				cli.Tell(std.Err, "linnet: %s\n", text)
+			}
+			if err == nil && dir != "" {
+				err = std.Print(nextStep(cfg, dir))
 			}
 			if err == nil && len(im.Missing) > 0 {
 				return cli.ExitCode(cli.ExitIncomplete)
@@ -94,7 +98,7 @@ const (
 )
 
 // writeImport makes a directory from which the broker runs like the one it replaces.
-func writeImport(std cli.Streams, cfg *config.Config, dir string, check func(*config.Config) error) error {
+func writeImport(cfg *config.Config, dir string, check func(*config.Config) error) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
@@ -123,11 +127,22 @@ func writeImport(std cli.Streams, cfg *config.Config, dir string, check func(*co
 	if err := check(cfg); err != nil {
 		return fmt.Errorf("%s is written, but a start would fail: %w", name, err)
 	}
-	data := ""
-	if into.dataStay {
-		data = "The data stay in " + cfg.DataDir + ", where Linnet has left them. Stop the broker that uses them.\n"
+	return nil
+}
+
+// nextStep says what to do with the directory that writeImport has made.
+func nextStep(cfg *config.Config, dir string) (text string) {
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
 	}
-	return std.Print(data + "To start the broker: linnet -c " + name + "\n")
+	name := filepath.Join(dir, importedFile)
+	if cfg.DataDir != filepath.Join(dir, importedData) {
+		text = "The data stay in " + cfg.DataDir + ", where Linnet has left them. Stop the broker that uses them.\n"
+	}
+	if admitsNobody(cfg) {
+		return text + "Wrote " + name + ", but no client can connect with it. Fix what is reported above and import again, or edit the file.\n"
+	}
+	return text + "To start the broker: linnet -c " + name + "\n"
 }
 
 // importDir decides where the files of an import go.

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -49,18 +50,32 @@ func (im *importer) lack(format string, args ...any) {
 // here. It also gets a local address, so that opening it to others takes a separate
 // decision.
 func (im *importer) shut(l *config.Listener, path, name, what string) {
+	if im.disable(l, path, "there is no equivalent of "+what) {
+		im.lack("listener %s: nobody is admitted, since there is no equivalent of %s.", name, what)
+	}
+}
+
+// disable is shut without the report. It returns false for a listener that is not for clients.
+func (im *importer) disable(l *config.Listener, path, why string) bool {
 	if host, port, err := net.SplitHostPort(l.Address); err == nil && l.Protocol != config.Unix && !local(host) {
 		l.Address = net.JoinHostPort("127.0.0.1", port)
 	}
 	if !l.ForClients() {
-		return
+		return false
 	}
 	if l.PasswordFile != "" {
 		im.note(path+".address", "Its users are in %s.", l.PasswordFile)
 	}
 	l.Anonymous, l.IgnoreUsers, l.PasswordFile, l.ClientIDs, l.TLS.Identity, l.TLS.IgnoreUsername = config.Nobody, true, "", "", "", false
-	im.note(path+".address", "Nobody is admitted here, since there is no equivalent of %s. To open it, write who may come in and what they may do (access), remove ignore_users, and give it the address that clients use.", what)
-	im.lack("listener %s: nobody is admitted, since there is no equivalent of %s.", name, what)
+	im.note(path+".address", "Nobody is admitted here, since %s. To open it, write who may come in and what they may do (access), remove ignore_users, and give it the address that clients use.", why)
+	return true
+}
+
+// admitsNobody reports whether all listeners for clients are disabled.
+func admitsNobody(c *config.Config) bool {
+	return !slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
+		return l.ForClients() && (!l.IgnoreUsers || l.TLS.Identity != "" || cmp.Or(l.Anonymous, c.Access.Anonymous) != config.Nobody)
+	})
 }
 
 // shutAll shuts every listener.

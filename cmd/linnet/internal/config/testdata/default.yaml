@@ -1319,6 +1319,9 @@ sparkplug: false
   #   # A list, each element of which goes on as the payload of a message of its own: an expression. Use an
   #   # expression like payload.values.
   #   split: ""
+  #   # Whether value or split gives whole messages, like {topic: "a/b", payload: 1, retain: true}, instead of
+  #   # payloads. See docs/rules.md.
+  #   envelope: false
   #   # Sums messages up: one goes on at the end of each such span of the clock. Expressions name
   #   # window.count, window.average(payload) and the like. Use a duration from 1s to 31d, like 10s, 5m or
   #   # 1h30m, in whole seconds, or off.

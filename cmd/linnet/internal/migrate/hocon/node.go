@@ -37,7 +37,8 @@ type Node struct {
 	appends  bool  // +=
 	busy     bool  // it is being resolved
 
-	seen, taken bool
+	path  []string // from the root, once the document is resolved
+	taken bool     // its value was read, or all under it is accounted for
 }
 
 // At says where the value was given, like emqx.conf:12.
@@ -64,7 +65,6 @@ func (n *Node) Field(name string) *Node {
 	if n = n.fields[name]; n.kind == null {
 		return nil
 	}
-	n.seen = true
 	return n
 }
 
@@ -88,19 +88,19 @@ func (n *Node) IsText() bool { return n != nil && n.kind == text }
 // Empty reports whether the value is missing, "", [] or {}.
 func (n *Node) Empty() bool { return n == nil || len(n.text)+len(n.items)+len(n.fields) == 0 }
 
-// Text returns a text, number or word as it is written, and otherwise def.
+// Text returns a text, number or word as it is written, and otherwise def. The value then counts as read.
 func (n *Node) Text(def string) string {
 	if !n.IsText() {
 		return def
 	}
-	return n.text
+	return n.Take().text
 }
 
 // List returns the elements of a list, or of an object whose keys are numbers. Any other
 // value that is not empty is a list of itself.
 func (n *Node) List() (all []*Node) {
 	switch {
-	case n.Take().Empty():
+	case n.Empty():
 		return nil
 	case n.kind == list:
 		return n.items
@@ -128,7 +128,7 @@ func index(name string) int {
 	return i
 }
 
-// Take counts all below the value as looked at, and returns it.
+// Take marks all under the value as read, and returns it.
 func (n *Node) Take() *Node {
 	if n != nil {
 		n.taken = true
@@ -136,24 +136,49 @@ func (n *Node) Take() *Node {
 	return n
 }
 
-// Rest returns the values below n that nobody has looked at, by their paths.
-func (n *Node) Rest() (paths []string, nodes []*Node) {
-	if n == nil || n.taken {
-		return nil, nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(n.fields)) {
-		field := n.fields[name]
-		if !field.seen && !field.Empty() {
-			paths, nodes = append(paths, name), append(nodes, field)
-			continue
+// Unread returns the settings under n that were neither read nor taken, and are not empty. A setting is a string or
+// a list of strings.
+func (n *Node) Unread() (all []*Node) {
+	switch {
+	case n.Empty() || n.taken:
+		return nil
+	case n.kind == text:
+		return []*Node{n}
+	case n.kind == list && !slices.ContainsFunc(n.items, func(item *Node) bool { return !item.IsText() }):
+		if slices.ContainsFunc(n.items, func(item *Node) bool { return item.Unread() != nil }) {
+			return []*Node{n}
 		}
-		below, more := field.Rest()
-		for _, path := range below {
-			paths = append(paths, name+"."+path)
-		}
-		nodes = append(nodes, more...)
+		return nil
 	}
-	return paths, nodes
+	for _, item := range n.items {
+		all = append(all, item.Unread()...)
+	}
+	for _, field := range n.Fields() {
+		all = append(all, field.Unread()...)
+	}
+	return all
+}
+
+// Path returns the keys that lead to the value. Those of a list's elements are numbers from 1.
+func (n *Node) Path() []string {
+	if n == nil {
+		return nil
+	}
+	return n.path
+}
+
+// setPaths gives a resolved value, and all under it, their paths.
+func (n *Node) setPaths(path []string) {
+	if n == nil {
+		return
+	}
+	n.path = slices.Clip(path)
+	for i, item := range n.items {
+		item.setPaths(append(n.path, strconv.Itoa(i+1)))
+	}
+	for name, field := range n.fields {
+		field.setPaths(append(n.path, name))
+	}
 }
 
 func (n *Node) unresolved() bool { return n != nil && n.kind == pending }

@@ -13,6 +13,7 @@ const maximumWork = 4 << 20
 func (d *Document) Resolve(variable func(name string) (string, bool)) (*Node, error) {
 	r := &resolver{root: d.root, variable: variable}
 	n := r.resolve(d.root)
+	n.setPaths(nil)
 	return n, r.err
 }
 

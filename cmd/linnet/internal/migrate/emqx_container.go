@@ -1,0 +1,102 @@
+package migrate
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// imageHome is where EMQX is installed in its Docker image.
+var imageHome = filepath.FromSlash("/opt/emqx")
+
+// emqxContainer is the container in which EMQX runs.
+type emqxContainer struct {
+	mounts map[string]string // paths on the host by those in the container; "" for a volume, which cannot be read
+	ports  map[string]string // published addresses by ports like 1883/tcp; nil if the container uses the host's network
+	custom bool              // its image may have other files than EMQX's own
+}
+
+// mainOfContainer returns the emqx.conf of a container, which is empty if it is the image's.
+func (x *emqx) mainOfContainer() (*emqxFile, error) {
+	if x.container == nil {
+		if !slices.ContainsFunc(x.variableNames(), func(name string) bool {
+			return settingOf(name, x.variables[name]) != nil || emqx4Variable.MatchString(name)
+		}) {
+			return nil, errors.New("there is nothing to import: name emqx.conf, a Compose file or an export, or set EMQX's variables")
+		}
+		x.container = &emqxContainer{}
+		x.warn("Only variables were given, so the import assumes the default emqx.conf and acl.conf of EMQX's image. If you changed those, name emqx.conf too.")
+	}
+	x.etc = cmp.Or(x.variables["EMQX_ETC_DIR"], filepath.Join(imageHome, "etc"))
+	found, err := x.filesIn(x.etc, "emqx.conf")
+	if len(found) > 0 || err != nil {
+		return &append(found, emqxFile{})[0], err
+	}
+	name := filepath.Join(x.etc, "emqx.conf")
+	if !x.isFromImage(name, "emqx.conf") {
+		x.disableAll("Cannot read "+x.onHost(name)+", which is not the default file of EMQX's image",
+			"Copy the directory with `docker compose cp SERVICE:/opt/emqx/etc .`, and also name etc/emqx.conf")
+	}
+	return &emqxFile{name: x.File}, nil
+}
+
+// mountOf finds the innermost mount that has a path. The source is "" for a volume.
+func (c *emqxContainer) mountOf(name string) (source, rest string, found bool) {
+	for dir := name; c != nil; dir = filepath.Dir(dir) {
+		if source, found := c.mounts[dir]; found {
+			return source, strings.TrimPrefix(name, dir), true
+		}
+		if dir == filepath.Dir(dir) {
+			break
+		}
+	}
+	return "", "", false
+}
+
+// onHost returns where a path of EMQX's is on this machine: in a bind mount, or in a copy of the container's etc
+// and data directories.
+func (x *emqx) onHost(name string) string {
+	if source, rest, _ := x.container.mountOf(name); source != "" {
+		return filepath.Join(source, rest)
+	}
+	if rest, ok := strings.CutPrefix(name, imageHome+string(filepath.Separator)); ok && !exists(name) {
+		if copied := filepath.Join(filepath.Dir(x.etc), rest); exists(copied) {
+			return copied
+		}
+	}
+	return name
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}
+
+// isFromImage reports whether a path is that of a file in etc which comes with EMQX's image, and is not mounted over.
+func (x *emqx) isFromImage(path, name string) bool {
+	_, _, mounted := x.container.mountOf(path)
+	return x.container != nil && !x.container.custom && !mounted && path == filepath.Join(imageHome, "etc", name)
+}
+
+// publishedPort gives a listener the address at which clients reach it. One that only other containers could reach
+// stays on loopback.
+func (x *emqx) publishedPort(l *emqxListener) {
+	if x.container == nil || x.container.ports == nil {
+		return
+	}
+	host, port, _ := net.SplitHostPort(l.Address) // bindAddress has joined them
+	protocol := "/tcp"
+	if l.OverUDP() {
+		protocol = "/udp"
+	}
+	if published := x.container.ports[port+protocol]; published != "" && !local(host) {
+		l.Address = published
+		return
+	}
+	l.Address = net.JoinHostPort("127.0.0.1", port)
+	x.warn("The listener %s is bound to %s, since the Compose file does not publish its port. If other containers use it, change its address.", l.ID, l.Address)
+}

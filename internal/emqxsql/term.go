@@ -1,0 +1,186 @@
+package emqxsql
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"math"
+	"math/big"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A term is an atom, a *big.Int, a float64, a string (of any bytes), a []any or an object.
+type (
+	atom   string
+	object map[string]any
+)
+
+const (
+	undefined atom = "undefined" // a missing value
+	null      atom = "null"      // JSON's
+	yes       atom = "true"
+	no        atom = "false"
+)
+
+// atomKey starts a key that is an atom, like those of a message's own fields. An alias of the same name is a
+// different key. No JSON key has this byte.
+const atomKey = "\xff"
+
+// These errors do not quote the message, so that equal failures are counted together.
+var (
+	errType      = errors.New("an operator or function got a value of the wrong type, or a missing one")
+	errNumber    = errors.New("a string that is not a number is used as a number")
+	errRange     = errors.New("a number is too large, or is divided by 0")
+	errNoJSON    = errors.New("a value that is not JSON is read as JSON")
+	errNotUTF8   = errors.New("bytes that are not UTF-8 are used as a string or in JSON: encode them with base64_encode")
+	errTooCostly = errors.New("it takes too many steps for this message")
+)
+
+// maximumDigits bounds integers, and thus the time that arithmetic takes.
+const maximumDigits = 1000
+
+// evaluation is the work on one message. After the first error its results have no meaning.
+type evaluation struct {
+	steps   int // that are left
+	err     error
+	decoded any // the payload as JSON; nil until it is needed
+}
+
+func (e *evaluation) fail(err error) any {
+	e.err = cmp.Or(e.err, err)
+	return undefined
+}
+
+// spend charges for an operation on a number of bytes, and reports whether the evaluation continues.
+func (e *evaluation) spend(bytes int) bool {
+	if e.steps -= 1 + bytes/16; e.steps < 0 {
+		e.fail(errTooCostly)
+	}
+	return e.err == nil
+}
+
+func truth(holds bool) atom {
+	if holds {
+		return yes
+	}
+	return no
+}
+
+func integer[T int | int64 | uint32 | byte](n T) *big.Int { return big.NewInt(int64(n)) }
+
+// toFloat converts a number.
+func toFloat(v any) (f float64, ok bool) {
+	if n, ok := v.(*big.Int); ok {
+		f, _ = n.Float64()
+		return f, true
+	}
+	f, ok = v.(float64)
+	return f, ok
+}
+
+// finite returns f, unless Erlang has no such float.
+func (e *evaluation) finite(f float64) any {
+	if math.IsInf(f, 0) || math.IsNaN(f) {
+		return e.fail(errRange)
+	}
+	return f
+}
+
+var (
+	integerText = regexp.MustCompile(`^[+-]?\d+$`)
+	floatText   = regexp.MustCompile(`^[+-]?\d+[.,]\d+(?:[eE][+-]?\d+)?$`)
+)
+
+// number reads a string as binary_to_integer does, or else binary_to_float.
+func (e *evaluation) number(text string) any {
+	switch {
+	case len(text) > maximumDigits:
+		return e.fail(errRange)
+	case integerText.MatchString(text):
+		n, _ := new(big.Int).SetString(text, 10)
+		return n
+	case floatText.MatchString(text):
+		f, _ := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64) // out of range is infinite
+		return e.finite(f)
+	}
+	return e.fail(errNumber)
+}
+
+// rank is the position of a term's type in Erlang's order of terms.
+func rank(v any) int {
+	switch v.(type) {
+	case atom:
+		return 1
+	case object:
+		return 2
+	case []any:
+		return 3
+	case string:
+		return 4
+	}
+	return 0 // a number
+}
+
+// order compares any two terms. If strict, an integer never equals a float.
+func (e *evaluation) order(a, b any, strict bool) int {
+	if c := cmp.Compare(rank(a), rank(b)); c != 0 || !e.spend(0) {
+		return c
+	}
+	inner := func(a, b any) int { return e.order(a, b, strict) }
+	switch a := a.(type) {
+	case atom:
+		b, _ := b.(atom)
+		return cmp.Compare(a, b)
+	case string:
+		b, _ := b.(string)
+		e.spend(min(len(a), len(b)))
+		return cmp.Compare(a, b)
+	case []any:
+		b, _ := b.([]any)
+		return slices.CompareFunc(a, b, inner)
+	case object:
+		b, _ := b.(object)
+		e.spend(16 * (len(a) + len(b)))
+		keys := slices.Sorted(maps.Keys(a))
+		c := cmp.Or(cmp.Compare(len(a), len(b)), slices.Compare(keys, slices.Sorted(maps.Keys(b))))
+		for i := 0; c == 0 && i < len(keys); i++ {
+			c = inner(a[keys[i]], b[keys[i]])
+		}
+		return c
+	}
+	if strict && is[float64](a) != is[float64](b) {
+		return 1
+	}
+	return exact(a).Cmp(exact(b))
+}
+
+func is[T any](v any) bool {
+	_, ok := v.(T)
+	return ok
+}
+
+func exact(number any) *big.Float {
+	if n, ok := number.(*big.Int); ok {
+		return new(big.Float).SetInt(n)
+	}
+	f, _ := number.(float64)
+	return big.NewFloat(f)
+}
+
+// find returns the key under which an object has a field, and its value.
+func (o object) find(key string) (string, any) {
+	if v, ok := o[key]; ok {
+		return key, v
+	}
+	other, isAtom := strings.CutPrefix(key, atomKey)
+	if !isAtom {
+		other = atomKey + key
+	}
+	if v, ok := o[other]; ok {
+		return other, v
+	}
+	return key, undefined
+}
