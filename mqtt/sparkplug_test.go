@@ -63,7 +63,7 @@ func TestMemberDecodesItsHistoryWithTheBirthsOfAnother(t *testing.T) {
 		t.Run(filter, func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
 				m, hooks := birthMesh(t, filter)
-				for _, name := range strings.Split(want, "") {
+				for name := range strings.SplitSeq(want, "") {
 					if name == "z" {
 						m.wire("a", "b").cut()
 						advance(time.Minute)

@@ -108,14 +108,16 @@ func (d *Decoder) asJSON(topic, contentType string, b []byte, when moment) ([]by
 	return JSON(value)
 }
 
+var errUntyped = errors.New("the sign of a Sparkplug integer is unknown, because no known birth certificate defines its data type: request a rebirth from the edge node")
+
 func (d *Decoder) exactSparkplug(topic string, b []byte, when moment) (any, error) {
 	var r sparkplugReader
 	value, err := r.read(b, d.birthOf(topic, when))
 	if err == nil && r.incomplete && d != nil {
 		d.births.countUnknown(topic)
 	}
-	if err == nil && r.untyped != "" {
-		return nil, fmt.Errorf("the sign of Sparkplug metric %.100q is unknown, because no known birth certificate defines its data type: request a rebirth from the edge node", r.untyped)
+	if err == nil && r.untyped {
+		return nil, errUntyped
 	}
 	return value, err
 }

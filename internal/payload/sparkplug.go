@@ -2,7 +2,6 @@ package payload
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"strconv"
 )
@@ -27,9 +26,9 @@ func Sparkplug(b []byte) (any, error) { return new(sparkplugReader).read(b, nil)
 
 // sparkplugReader decodes one payload.
 type sparkplugReader struct {
-	names      int    // total length of the metrics' names
-	incomplete bool   // a name or a type that matters is unknown
-	untyped    string // the first item whose number cannot be determined, "" if there is none
+	names      int  // total length of the metrics' names
+	incomplete bool // a name or a type that matters is unknown
+	untyped    bool // the sign of an integer is unknown
 }
 
 func (r *sparkplugReader) read(b []byte, born *scope) (any, error) {
@@ -104,7 +103,7 @@ func (r *sparkplugReader) metric(to *metrics, b []byte, born *scope, depth int) 
 	if null, _ := entry["is_null"].(bool); null {
 		value = field{}
 	}
-	if entry["value"], err = r.metricValue(key, value, &m, depth); err != nil {
+	if entry["value"], err = r.metricValue(value, &m, depth); err != nil {
 		return err
 	}
 	if m.datatype.leavesSignOpen(value, 10) {
@@ -150,24 +149,24 @@ func (all *metrics) enter(key string, entry map[string]any) {
 	}
 }
 
-func (r *sparkplugReader) metricValue(key string, f field, m *definition, depth int) (any, error) {
+func (r *sparkplugReader) metricValue(f field, m *definition, depth int) (any, error) {
 	switch f.id {
 	case 16:
 		r.incomplete = r.incomplete || m.datatype == 0 // the bytes may be an array
 		return m.datatype.array(f.bytes)
 	case 17:
-		return r.dataSet(key, f.bytes, m.nested)
+		return r.dataSet(f.bytes, m.nested)
 	case 18:
 		return r.template(f.bytes, m.nested, depth+1)
 	default:
-		return r.scalar(key, m.datatype, f, 10), nil
+		return r.scalar(m.datatype, f, 10), nil
 	}
 }
 
 // scalar is datatype.scalar, except that it returns nil for an integer of unknown sign.
-func (r *sparkplugReader) scalar(name string, t datatype, f field, first int) any {
+func (r *sparkplugReader) scalar(t datatype, f field, first int) any {
 	if t.leavesSignOpen(f, first) {
-		r.incomplete, r.untyped = true, cmp.Or(r.untyped, name, "?")
+		r.incomplete, r.untyped = true, true
 		return nil
 	}
 	return t.scalar(f, first)
@@ -243,7 +242,7 @@ func (r *sparkplugReader) properties(b []byte, born *scope, depth int) (any, err
 			if t = born.typeOf(kindProperty, name, t); t == 0 && name == "Quality" { // the specification fixes its type
 				t = typeInt32
 			}
-			out[name] = r.scalar(name, t, value, 3)
+			out[name] = r.scalar(t, value, 3)
 		}
 		return err
 	})
@@ -265,7 +264,7 @@ func (r *sparkplugReader) template(b []byte, born *scope, depth int) (any, error
 			return r.metric(members, f.bytes, born, depth)
 		case 3:
 			name, t, value, err := readParameter(f.bytes)
-			parameters[name] = r.scalar(name, born.typeOf(kindParameter, name, t), value, 3)
+			parameters[name] = r.scalar(born.typeOf(kindParameter, name, t), value, 3)
 			return err
 		case 4:
 			out["template_ref"] = string(f.bytes)

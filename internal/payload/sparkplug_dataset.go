@@ -28,12 +28,12 @@ func (s *dataSet) read(b []byte) error {
 }
 
 // dataSet returns a table as a map of its columns, a list of names, and its rows, lists of values.
-func (r *sparkplugReader) dataSet(name string, b []byte, born *scope) (any, error) {
+func (r *sparkplugReader) dataSet(b []byte, born *scope) (any, error) {
 	set := dataSet{columns: []any{}}
 	err := set.read(b)
 	rows := make([]any, len(set.rows))
 	for i := 0; i < len(rows) && err == nil; i++ {
-		rows[i], err = r.row(name, set.rows[i], set.types, born)
+		rows[i], err = r.row(set.rows[i], set.types, born)
 	}
 	return map[string]any{"columns": set.columns, "rows": rows}, err
 }
@@ -53,7 +53,7 @@ func appendTypes(types []datatype, f field) ([]datatype, error) {
 	return types, nil
 }
 
-func (r *sparkplugReader) row(name string, b []byte, types []datatype, born *scope) (any, error) {
+func (r *sparkplugReader) row(b []byte, types []datatype, born *scope) (any, error) {
 	cells := []any{}
 	err := eachField(b, func(cell field) error {
 		if cell.id != 1 {
@@ -67,7 +67,7 @@ func (r *sparkplugReader) row(name string, b []byte, types []datatype, born *sco
 		}
 		cells = append(cells, nil)
 		return eachField(cell.bytes, func(f field) error {
-			cells[len(cells)-1] = r.scalar(name, t, f, 1)
+			cells[len(cells)-1] = r.scalar(t, f, 1)
 			return nil
 		})
 	})
