@@ -116,6 +116,25 @@ func (s *Server) expectReturn(clientID string) bool {
 	return pending
 }
 
+// cancelReturned asks the linked members about clients whose pending Wills are due, and cancels the Wills of those that have
+// a session there. That finds the returns which went unreported because either member ran release 0.3.0. m may be nil.
+func (m *Members) cancelReturned(clients []*Client) {
+	if m == nil || m.handOn == nil {
+		return
+	}
+	claims := make([]*claim, len(clients))
+	for i, c := range clients {
+		claims[i] = m.ask(c.clientID)
+	}
+	m.awaitAnswers(claims...)
+	for i, c := range clients {
+		if x := &claims[i].ownerDetails; x.Unknown || x.Exists && m.isOpenTo(c.username, x.User) {
+			c.will.Store(nil)
+		}
+		m.release(claims[i])
+	}
+}
+
 // cancelWills cancels the Will Messages of the connections that a client had here before it connected to the peer. It reports
 // whether it removed a pending one from the store. It waits for no hook.
 func (l *link) cancelWills(theirs *sessionFacts) (removed bool) {

@@ -25,6 +25,7 @@ type claim struct {
 	waiting  uint32 // the members that are to answer
 	owner    *peer  // the member that has the session, nil if none does
 	claimAnswers
+	ownerDetails answerDetails // of its answer
 }
 
 // claimAnswers is what the other members have answered about a ClientID for which they have no session.
@@ -34,8 +35,14 @@ type claimAnswers struct {
 	discard    deeds  // the latest discard that one of them knows of
 }
 
-// answerDetails follows a negative answer as JSON, unless it is empty.
+// answerDetails follows an answer as JSON, unless it is empty.
 type answerDetails struct {
+	// In a positive answer.
+	Exists  bool   `json:"exists,omitempty"` // the session, and not just a claim
+	User    string `json:"user,omitempty"`   // its owner
+	Unknown bool   `json:"-"`                // the member runs release 0.3.0, which sends no details
+
+	// In a negative answer.
 	HasWill bool `json:"has_will,omitempty"`
 	deeds
 }
@@ -86,15 +93,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 		}
 	}
 	x := m.ask(c.clientID)
-	timer := time.NewTimer(askTime)
-	defer timer.Stop()
-	select {
-	case <-x.done:
-	case <-timer.C:
-		m.mu.Lock()
-		x.decide(nil)
-		m.mu.Unlock()
-	}
+	m.awaitAnswers(x)
 	in.claimed = x.claimAnswers
 	if x.owner != nil {
 		return x, &elsewhere{x.owner.name, bytes.Clone(in.buf)}
@@ -157,12 +156,32 @@ func (m *Members) ask(clientID string) *claim {
 	return x
 }
 
+// awaitAnswers waits until the claims are decided. It decides those that are still open after askTime.
+func (m *Members) awaitAnswers(claims ...*claim) {
+	timer := time.NewTimer(askTime)
+	defer timer.Stop()
+	for _, x := range claims {
+		select {
+		case <-x.done:
+		case <-timer.C:
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			for _, x := range claims {
+				x.decide(nil)
+			}
+			return
+		}
+	}
+}
+
 // releaseClaim ends a CONNECT's part in a claim, which may be nil.
 func (in *inbound) releaseClaim(x *claim) {
-	if x == nil {
-		return
+	if x != nil {
+		in.server.members.release(x)
 	}
-	m := in.server.members
+}
+
+func (m *Members) release(x *claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if x.users--; x.users == 0 {
@@ -172,20 +191,21 @@ func (in *inbound) releaseClaim(x *claim) {
 
 // answer answers the member's question.
 func (l *link) answer(clientID string) {
-	if l.hasSession(clientID) {
-		l.say(topicAnswer, true, nil)
-		return
+	var x answerDetails
+	m, has := l.members, l.hasSession(clientID)
+	if !has {
+		x.HasWill = m.server.expectReturn(clientID)
+		m.mu.Lock()
+		x.deeds = m.lastDiscardLocked(clientID)
+		m.mu.Unlock()
+	} else if sess := m.liveSession(clientID); sess != nil {
+		x.Exists, x.User = true, sess.owner()
 	}
-	m := l.members
-	x := answerDetails{HasWill: m.server.expectReturn(clientID)}
-	m.mu.Lock()
-	x.deeds = m.lastDiscardLocked(clientID)
-	m.mu.Unlock()
 	var details []byte
-	if x.HasWill || x.DiscardedAt != 0 {
+	if x.Exists || x.HasWill || x.DiscardedAt != 0 {
 		details = asJSON(x)
 	}
-	l.say(topicAnswer, false, details)
+	l.say(topicAnswer, has, details)
 }
 
 // hasSession reports whether this member has or is creating the session of a ClientID. Claims are looked at first: they outlast the making of
@@ -215,7 +235,11 @@ func (l *link) answered(has bool, b []byte) error {
 		return errUnexpected("answer")
 	}
 	x := shift(&l.asks)
-	if has || x.decided {
+	if x.decided {
+		return nil
+	}
+	if has {
+		x.ownerDetails, x.ownerDetails.Unknown = details, !l.hasFlags
 		x.decide(l.peer)
 		return nil
 	}

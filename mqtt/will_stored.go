@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -187,6 +188,9 @@ func (s *Server) settlePendingWill(c *Client) {
 	s.unstoreWill(earlier)
 }
 
+// willBatch is how many clients the other members are asked about at a time.
+const willBatch = 256
+
 // publishPendingWills publishes the Will Messages of clients that do not return in time.
 // Those that are left when the server stops wait for its next start.
 func (s *Server) publishPendingWills() {
@@ -197,14 +201,20 @@ func (s *Server) publishPendingWills() {
 			}
 			continue
 		}
-		clients := s.pendingWills.overdue(s.clock.now())
-		for _, c := range clients {
-			c.publishLastWill()
-			s.unstoreWill(c)
-			s.pendingWills.take(c.clientID, func(other *Client) bool { return other == c })
+		published := 0
+		for clients := range slices.Chunk(s.pendingWills.overdue(s.clock.now()), willBatch) {
+			s.members.cancelReturned(clients)
+			for _, c := range clients {
+				if c.will.Load() != nil {
+					published++
+				}
+				c.publishLastWill()
+				s.unstoreWill(c)
+				s.pendingWills.take(c.clientID, func(other *Client) bool { return other == c })
+			}
 		}
-		if len(clients) > 0 {
-			s.log.Info("published the wills of clients that have not returned", "clients", len(clients), "after", s.options.WillRestartDelay)
+		if published > 0 {
+			s.log.Info("published the wills of clients that have not returned", "clients", published, "after", s.options.WillRestartDelay)
 		}
 	}
 }

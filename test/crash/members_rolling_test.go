@@ -27,8 +27,8 @@ func TestRollingRestart(t *testing.T) {
 	}
 	for name, fault := range map[string]outage{"shutdown": shutDown, "kill": killed, "suspension": suspended} {
 		t.Run(name, func(t *testing.T) {
-			r := newRollout(t, 15*time.Second)
-			r.silence = 3 * time.Second
+			r := newRollout(t, 20*time.Second)
+			r.silence = 5 * time.Second // longer than a client waits for a silent member elsewhere
 			r.run(fault, fault, fault, fault, fault, fault)
 		})
 	}
@@ -57,7 +57,7 @@ func killed(m *Members, i int) (func() error, error) { return m.launch, m.end(i)
 
 func suspended(m *Members, i int) (func() error, error) {
 	undo, err := m.pause(i)
-	<-time.After(8 * time.Second) // its devices give up on it
+	<-time.After(12 * time.Second) // its devices give up on it
 	return undo, err
 }
 
