@@ -113,7 +113,8 @@ func (s *shelf) makeRoom(key, clientID string) error {
 // does, but that does not lock out the others: together they can always have half of the limit.
 func (s *shelf) admits(key, clientID string) error {
 	most, have := s.quota.limits().MaximumKeys, s.order.Len()
-	if have >= most && (s.largest == nil || s.largest.clientID == clientID || have-s.largest.keys >= most/2) {
+	isCrowdedOut := s.largest != nil && s.largest.clientID != clientID && have-s.largest.keys < most/2
+	if have >= most && !isCrowdedOut || have >= most+most/2 { // restored keys may exceed the limit, and count as one client's
 		return errManyKeys
 	}
 	if !s.quota.allows(s.sizeOf(key, clientID)) {

@@ -111,6 +111,22 @@ func TestWindowModel(t *testing.T) {
 	}
 }
 
+// Restarts neither evict keys nor let the state grow beyond its bound.
+func TestKeyLimitAcrossRestarts(t *testing.T) {
+	t.Parallel()
+	w := newWindowed(t, "window.count", 1)
+	w.o.State.MaximumKeys = 10
+	for run := range 4 {
+		w.restart()
+		for i := range 20 {
+			_, _ = w.notes.rule.Apply(&bridge.Message{ClientID: "c", Topic: fmt.Sprint(run, "/", i), At: midnight}) // most are refused
+		}
+	}
+	if w.tick(midnight.Add(time.Minute)); len(w.told) != 15 || !slices.Contains(w.told, "0/0 1") {
+		t.Errorf("have %q", w.told)
+	}
+}
+
 // However the clock jumps, each message is in as many windows as overlap, and none waits for long.
 func TestWindowsWhenTheClockJumps(t *testing.T) {
 	t.Parallel()

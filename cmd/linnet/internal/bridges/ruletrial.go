@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -119,7 +120,7 @@ func (x *Rules) Trial(ctx context.Context, asked rest.RuleTrial) (result rest.Ru
 	}
 	for _, t := range all {
 		for _, filter := range t.Watches() {
-			x.eachRetained(filter, rules.MaximumTopics, t.Know)
+			x.eachRetained(filter, math.MaxInt, t.Know) // the rule has its own limit, and reports it
 		}
 		result.Outcomes = append(result.Outcomes, t.run(slices.Concat(given, t.last), true)...)
 	}
