@@ -90,6 +90,15 @@ func TestPayloads(t *testing.T) {
 	}
 }
 
+func TestLargePayloadIsDecodedOnce(t *testing.T) {
+	t.Parallel()
+	payload := `{"a":1,"b":"` + strings.Repeat("x", 1<<19) + `"}`
+	m, err := run(`SELECT * FROM "#"`, map[string]string{"action": "mqtt", "payload": strings.Repeat("${payload.a}", 50)}, payload)
+	if err != nil || len(m.Payload) != 50 {
+		t.Error(err)
+	}
+}
+
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

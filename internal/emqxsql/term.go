@@ -47,6 +47,9 @@ type evaluation struct {
 	steps   int // that are left
 	err     error
 	decoded any // the payload as JSON; nil until it is needed
+
+	lastText  string // the JSON that was read last, and its term; terms are never modified
+	lastValue any
 }
 
 func (e *evaluation) fail(err error) any {

@@ -13,6 +13,9 @@ import (
 
 // decode reads JSON, and reports whether the text is JSON.
 func (e *evaluation) decode(text string) (any, bool) {
+	if e.lastValue != nil && text == e.lastText { // as for each placeholder like ${payload.a}
+		return e.lastValue, true
+	}
 	if !e.spend(4*len(text)) || !utf8.ValidString(text) || !json.Valid([]byte(text)) {
 		return undefined, false
 	}
@@ -22,7 +25,8 @@ func (e *evaluation) decode(text string) (any, bool) {
 	if d.Decode(&v) != nil {
 		return undefined, false
 	}
-	return e.fromJSON(v), true
+	e.lastText, e.lastValue = text, e.fromJSON(v)
+	return e.lastValue, true
 }
 
 // mustDecode reads JSON, and fails if the value is anything else.
@@ -136,7 +140,7 @@ func (e *evaluation) printable(list []any) (runes []rune, ok bool) {
 		if !ok || n.Sign() < 0 || n.Cmp(integer(int(utf8.MaxRune))) > 0 {
 			return nil, false
 		}
-		r := rune(n.Int64()) //nolint:gosec // checked above
+		r := rune(n.Int64())
 		if r < ' ' && !strings.ContainsRune("\b\t\n\v\f\r\x1b", r) || r > '~' && r < 0xA0 || !utf8.ValidRune(r) || r == 0xFFFE || r == 0xFFFF {
 			return nil, false
 		}

@@ -33,8 +33,10 @@ func (x *emqx) mainOfContainer() (*emqxFile, error) {
 	}
 	x.etc = cmp.Or(x.variables["EMQX_ETC_DIR"], filepath.Join(imageHome, "etc"))
 	found, err := x.filesIn(x.etc, "emqx.conf")
-	if len(found) > 0 || err != nil {
-		return &append(found, emqxFile{})[0], err
+	if err != nil {
+		return nil, err
+	} else if len(found) > 0 {
+		return &found[0], nil
 	}
 	name := filepath.Join(x.etc, "emqx.conf")
 	if !x.isFromImage(name, "emqx.conf") {
@@ -89,14 +91,22 @@ func (x *emqx) publishedPort(l *emqxListener) {
 		return
 	}
 	host, port, _ := net.SplitHostPort(l.Address) // bindAddress has joined them
-	protocol := "/tcp"
-	if l.OverUDP() {
-		protocol = "/udp"
-	}
-	if published := x.container.ports[port+protocol]; published != "" && !local(host) {
+	if published := x.published(l); published != "" && !local(host) {
 		l.Address = published
 		return
 	}
 	l.Address = net.JoinHostPort("127.0.0.1", port)
 	x.warn("The listener %s is bound to %s, since the Compose file does not publish its port. If other containers use it, change its address.", l.ID, l.Address)
+}
+
+// published returns the address at which the Compose file publishes a listener's port, "" if it does not.
+func (x *emqx) published(l *emqxListener) string {
+	if x.container == nil {
+		return ""
+	}
+	_, port, _ := net.SplitHostPort(l.Address) // bindAddress has joined them
+	if l.OverUDP() {
+		return x.container.ports[port+"/udp"]
+	}
+	return x.container.ports[port+"/tcp"]
 }

@@ -59,8 +59,8 @@ func TestEMQXInDocker(t *testing.T) {
 		},
 		{
 			name:  "the defaults of EMQX 6",
-			files: map[string]string{"compose.yml": service + data + "image: emqx/emqx-enterprise:6.2.1\n    ports: [1883-1884:1883-1884]", "data/configs/cluster.hocon": ""},
-			want:  []string{"access.order.otherwise = deny", "listeners[0].address = 0.0.0.0:1883"},
+			files: map[string]string{"compose.yml": service + data + "image: emqx/emqx-enterprise:6.2.1\n    ports: [1883-1884:1883-1884, 8883:8883]", "data/configs/cluster.hocon": ""},
+			want:  []string{"access.order.otherwise = deny", "listeners[0].address = 0.0.0.0:1883", "the listener ssl:default is left out"},
 		},
 		{
 			name:  "an image with files of its own",

@@ -153,7 +153,11 @@ func (x *emqx) findData(main emqxFile) {
 	if d.Add(main.name, main.text) == nil { // mistakes are reported when all files are read
 		root, _ = d.Resolve(func(name string) (string, bool) { return x.variables[name], x.variables[name] != "" })
 	}
-	x.data = x.absolute(cmp.Or(strings.Trim(x.variables["EMQX_NODE__DATA_DIR"], `"`), root.Get("node.data_dir").Text("data")))
+	given := strings.Trim(x.variables["EMQX_NODE__DATA_DIR"], `"`)
+	x.data = x.absolute(cmp.Or(given, root.Get("node.data_dir").Text("data")))
+	if here, err := filepath.Abs(given); given != "" && err == nil && !exists(x.onHost(x.data)) && exists(here) {
+		x.data = here // it was set for the import, and is relative to where that runs
+	}
 }
 
 // filesIn reads those of the files that exist.

@@ -130,7 +130,7 @@ func (x *emqx) certificates(l *emqxListener) bool {
 	t.KeyFile = x.pem(cmp.Or(o.Get("keyfile"), l.from.Get("keyfile")), "${EMQX_ETC_DIR}/certs/key.pem", l.ID+"-key")
 	if _, err := os.Stat(t.CertFile); err != nil && x.Files[t.CertFile] == nil {
 		tell := x.lack
-		if l.from == nil {
+		if l.from == nil && x.published(l) == "" { // nothing suggests that it is used
 			tell = x.miss
 		}
 		tell("the listener %s is left out, since its certificate cannot be read: %v. Copy the file there, and import again.", l.ID, err)

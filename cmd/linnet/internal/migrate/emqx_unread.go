@@ -66,7 +66,7 @@ func sameValue(a, b string) bool {
 func matchesAny(patterns string, keys []string) bool {
 	for pattern := range strings.FieldsSeq(patterns) {
 		first, rest, _ := strings.Cut(pattern, ".")
-		for _, prefix := range strings.Fields(cmp.Or(emqxPrefixes[first], first)) {
+		for prefix := range strings.FieldsSeq(cmp.Or(emqxPrefixes[first], first)) {
 			parts := strings.Split(strings.TrimSuffix(prefix+"."+rest, "."), ".")
 			if len(parts) <= len(keys) && slices.EqualFunc(parts, keys[:len(parts)], matchesKey) {
 				return true
