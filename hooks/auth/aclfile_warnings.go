@@ -3,6 +3,8 @@ package auth
 import (
 	"fmt"
 	"strings"
+
+	"github.com/linnetmq/linnet/topics"
 )
 
 // quotes are what editors and people put around a value.
@@ -32,15 +34,15 @@ func literalName(name string) string {
 // literalTopic does the same for a topic. placeholders says how to write the user name and client ID.
 func literalTopic(topic, placeholders string) string {
 	var advice string
-	switch first, _, _ := strings.Cut(topic, "/"); {
+	switch prefix := topics.AllPrefixes.ParseFilter(topic).Kind | topics.AllPrefixes.ParseName(topic).Kind; {
 	case isQuoted(topic):
 		advice = "remove the quotes"
 	case strings.Contains(topic, "*"):
 		advice = "the wildcards are + and #, not *"
 	case strings.Contains(topic, "${"), strings.Contains(topic, "{username}"), strings.Contains(topic, "{clientid}"):
 		advice = placeholders
-	case first == "$delayed" || first == "$exclusive" || first == "$history" || first == "$queue":
-		advice = "rules are checked for the topic after a prefix such as " + first + ", so leave the prefix out"
+	case prefix != 0:
+		advice = "rules are checked for the topic after a prefix such as " + topics.FirstLevel(topic) + ", so leave the prefix out"
 	default:
 		return ""
 	}
