@@ -157,6 +157,7 @@ var doors = []door{
 	{packages: "test/dirsync"},
 	{packages: "test/interop", may: append([]string{"listeners"}, core...)},
 	{packages: "test/library"},
+	{packages: "test/matrix"},
 	{packages: "test/program"},
 	{packages: "test/logbuffer"},
 	{packages: "test/proxytest", may: []string{"listeners", "mqtt", "mqtttest", "packets"}},

@@ -1,0 +1,263 @@
+package matrix
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/program"
+	"github.com/linnetmq/linnet/test/testcert"
+	"github.com/linnetmq/linnet/test/testport"
+)
+
+var otherProgram = flag.String("program", "", "`path` of the linnet to test, instead of one built from this code")
+
+const (
+	root    = "root" // a user whom no control restricts
+	timeout = time.Minute
+)
+
+// All users have the same password. It is random, so its hash is a fast one.
+var password, passwordHash, _ = passwd.NewSecret()
+
+const configuration = `
+listeners:
+  - {protocol: tcp}
+  - {protocol: quic, address: "127.0.0.1:0", tls: {cert_file: DIR/local.pem, key_file: DIR/local.key}}
+  - {protocol: coap, address: "127.0.0.1:0"}
+  - {protocol: sources, address: "SOURCES"}
+admin: {address: "127.0.0.1:0"}
+access: {password_file: DIR/users, acl_file: DIR/acl}
+sessions: {will_restart_delay: WINDOW}
+sparkplug: true
+history: [{name: h, filters: [HISTORY]}]
+sources:
+  - {name: post, http: {username: root, password_file: DIR/password}, publish: "m/${query.user}/1"}
+rules:
+  - {name: now, filters: [now/for/+], to: [{publish: "m/${topic[2]}/1"}]}
+  - {name: later, filters: [later/for/+], to: [{publish: "$delayed/1/m/${topic[2]}/1"}]}
+emqx:
+  enabled: true
+  subscriptions: [{filter: "m/${clientid}/#", qos: 1}]
+`
+
+// broker is the program with one cell for each way.
+type broker struct {
+	t       *testing.T
+	ctl     *control
+	dir     string
+	cells   []*cell
+	process *crash.Process
+	redis   *redis.Client // nil unless the store is there
+
+	urls                   map[string]string // by scheme
+	admin, sources, secret string
+}
+
+// newBroker starts a broker whose history keeps the given filters. window is how long Wills wait after a restart.
+func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window time.Duration) *broker {
+	t.Helper()
+	b := &broker{t: t, ctl: ctl, dir: t.TempDir(), cells: cells, sources: testport.Address(t)}
+	testcert.Local().Write(b.dir, "local")
+	users := root + ":" + passwordHash + "\n"
+	for _, c := range cells {
+		c.b, users = b, users+c.user+":"+passwordHash+"\n"
+	}
+	text := configuration + "  " + ctl.emqx + "\n" + ctl.config + "\n"
+	if ctl.late != nil {
+		text += fmt.Sprintf("store: {engine: redis, redis_url: %q}\n", b.startRedis())
+	}
+	b.write("linnet.yaml", strings.NewReplacer("DIR", b.dir, "SOURCES", b.sources, "HISTORY", history, "WINDOW", window.String()).Replace(text))
+	b.write("users", users)
+	b.write("password", password)
+	b.writeACL(true)
+	path := *otherProgram
+	if path == "" {
+		path = program.Linnet(t)
+	}
+	b.process = &crash.Process{Program: path, Dir: filepath.Join(b.dir, "data"), Args: []string{"--config", filepath.Join(b.dir, "linnet.yaml")}, Patience: timeout}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the end of the broker's log:\n%s", b.process.Log())
+		}
+		_ = b.process.End() // it may have ended
+	})
+	b.start()
+	b.await("the end marker", func() bool { return b.publish(endTopic, false) == accepted })
+	if ctl.early != nil {
+		ctl.early(b)
+	}
+	return b
+}
+
+func (b *broker) write(name, text string) {
+	if err := os.WriteFile(filepath.Join(b.dir, name), []byte(text), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// writeACL writes rules that allow the users their own topics, or not. No rule names a prefix.
+func (b *broker) writeACL(allowed bool) {
+	rules := "allow username root 3 #\nallow username * 2 " + endTopic + ",$sparkplug/#\n"
+	if allowed {
+		rules += "allow username * 3 m/%u/#,moved/%u/#,spBv1.0/%u/#\n"
+	}
+	b.write("acl", rules)
+}
+
+func (b *broker) start() {
+	if _, err := b.process.Start(b.t.Context()); err != nil {
+		b.t.Fatal(err)
+	}
+	b.urls = map[string]string{}
+	for line := range strings.Lines(b.process.Log()) {
+		var ready struct {
+			URLs  []string
+			Admin string
+		}
+		_ = json.Unmarshal([]byte(line), &ready) // the first line may be cut off
+		b.admin = cmp.Or(strings.TrimSuffix(ready.Admin, "/"), b.admin)
+		for _, text := range ready.URLs {
+			if u, err := url.Parse(text); err == nil {
+				b.urls[u.Scheme] = text
+			}
+		}
+	}
+	secret, err := os.ReadFile(filepath.Join(b.process.Dir, "admin-secret"))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.secret = strings.TrimSpace(string(secret))
+}
+
+func (b *broker) restart() {
+	if err := b.process.Stop(); err != nil {
+		b.t.Fatal(err)
+	}
+	for _, c := range b.cells {
+		c.disconnect()
+	}
+	b.start()
+}
+
+func (b *broker) startRedis() (address string) {
+	address = testport.Address(b.t)
+	_, port, _ := strings.Cut(address, ":")
+	cmd := exec.CommandContext(context.WithoutCancel(b.t.Context()), "redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", b.dir, "--save", "")
+	if err := cmd.Start(); err != nil {
+		b.t.Fatalf("%v: install the Debian package redis-server", err)
+	}
+	b.redis = redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1})
+	b.t.Cleanup(func() {
+		_ = b.redis.Close()    // nothing is pending
+		_ = cmd.Process.Kill() // it may have ended
+		_ = cmd.Wait()         // it was killed
+	})
+	b.await("redis-server", func() bool { return b.redis.Ping(b.t.Context()).Err() == nil })
+	return "redis://" + address
+}
+
+func (b *broker) setRedisMemory(bytes string) {
+	if err := b.redis.ConfigSet(b.t.Context(), "maxmemory", bytes).Err(); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// poll reports whether a condition becomes true before the deadline.
+func poll(deadline time.Time, done func() bool) bool {
+	ticker := time.NewTicker(20 * time.Millisecond)
+	defer ticker.Stop()
+	for !done() {
+		if now := <-ticker.C; now.After(deadline) {
+			return done()
+		}
+	}
+	return true
+}
+
+func (b *broker) await(what string, done func() bool) {
+	if !poll(time.Now().Add(timeout), done) {
+		b.t.Fatalf("waited in vain for %s", what)
+	}
+}
+
+// request sends a request to the management API, with the administrator's secret if key is "".
+func (b *broker) request(key, method, path string, body any) *http.Response {
+	var content io.Reader = http.NoBody
+	if body != nil {
+		text, err := json.Marshal(body)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		content = bytes.NewReader(text)
+	}
+	r, err := http.NewRequestWithContext(b.t.Context(), method, b.admin+"/api/v1"+path, content)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	r.Header.Set("Content-Type", "application/json")
+	if r.SetBasicAuth("admin", b.secret); key != "" {
+		r.Header.Set("Authorization", "Bearer "+key)
+	}
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return answer
+}
+
+func (b *broker) call(key, method, path string, body any) (ok bool, text []byte) {
+	answer := b.request(key, method, path, body)
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	return err == nil && answer.StatusCode < http.StatusMultipleChoices, text
+}
+
+func (b *broker) mustCall(method, path string, body any) []byte {
+	ok, text := b.call("", method, path, body)
+	if !ok {
+		b.t.Fatalf("%s %s: %s", method, path, text)
+	}
+	return text
+}
+
+// key creates an API key.
+func (b *broker) key(scope string) string {
+	var key struct{ Token string }
+	if err := json.Unmarshal(b.mustCall(http.MethodPost, "/keys", map[string]any{"name": scope, "scopes": []string{scope}}), &key); err != nil {
+		b.t.Fatal(err)
+	}
+	return key.Token
+}
+
+// publish publishes as the administrator.
+func (b *broker) publish(topic string, retain bool) answer { return b.publishWith("", topic, retain) }
+
+func (b *broker) publishWith(key, topic string, retain bool) answer {
+	ok, _ := b.call(key, http.MethodPost, "/publish", map[string]any{"topic": topic, "payload": payload, "qos": 1, "retain": retain})
+	return answerOf(ok)
+}
+
+func (b *broker) hasDelayed() bool {
+	var page struct{ Total int }
+	if err := json.Unmarshal(b.mustCall(http.MethodGet, "/delayed", nil), &page); err != nil {
+		b.t.Fatal(err)
+	}
+	return page.Total > 0
+}

@@ -1,0 +1,96 @@
+package matrix
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+)
+
+// effect is what a control does to plain publishing or subscribing.
+type effect int
+
+const (
+	delivers effect = iota
+	refuses
+	moves  // messages arrive under other topics
+	defers // they are refused until the control is released
+)
+
+// control restricts the users of all cells.
+type control struct {
+	name string
+	// write and read are its effects on the plain ways. The test checks them, so that the reference is right.
+	write, read effect
+	// config is added to the broker's configuration, and emqx to that section of it.
+	config, emqx string
+	// early is applied before the clients connect, apply after they have, and before the restart.
+	early, apply func(*broker)
+	// late is applied after the restart, and undone by release. The broker then runs on Redis, whose
+	// memory limit can be changed at run time.
+	late, release func(*broker)
+	// onlineReceiver gives writers a connected receiver with a clean session, instead of an offline, durable one.
+	onlineReceiver bool
+	// exhaustRate has each connection begin with a message that uses up its rate for ten minutes.
+	exhaustRate bool
+}
+
+var controls = []control{
+	{name: "allow"},
+	{name: "deny", write: refuses, read: refuses, early: revokePermissions},
+	{name: "permission revoked", write: refuses, read: refuses, apply: revokePermissions},
+	{name: "user deleted", write: refuses, read: refuses, apply: deleteUsers},
+	{name: "ban", write: refuses, read: refuses, apply: banUsers},
+	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
+	{name: "rate limit", write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},
+	{name: "full queue", write: defers, config: "queues: {policy: reject_publish, durable_maximum_messages: 2}", apply: fillQueues},
+	{name: "full store", write: defers, late: fillStore, release: emptyStore},
+	{name: "full store and nothing to store", late: fillStore, release: emptyStore, onlineReceiver: true},
+	{name: "read-only key competes", early: competeWithReadKey},
+}
+
+func revokePermissions(b *broker) {
+	b.writeACL(false)
+	b.mustCall(http.MethodPost, "/reload", nil)
+}
+
+func deleteUsers(b *broker) {
+	if err := os.WriteFile(filepath.Join(b.dir, "users"), []byte(root+":"+passwordHash+"\n"), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+	b.mustCall(http.MethodPost, "/reload", nil)
+}
+
+func banUsers(b *broker) {
+	for _, c := range b.cells {
+		b.mustCall(http.MethodPost, "/bans", map[string]string{"username": c.user})
+	}
+}
+
+// fillQueues fills those of the writers' receivers. A reader's queue fills by itself.
+func fillQueues(b *broker) {
+	for _, c := range b.cells {
+		if c.receiver != nil {
+			b.await("a full queue", func() bool { return b.publish(c.topic(setup), false) == refused })
+		}
+	}
+}
+
+func fillStore(b *broker) {
+	b.setRedisMemory("1")
+	b.await("a full store", func() bool { return b.publish("filler", true) == refused })
+}
+
+func emptyStore(b *broker) {
+	b.setRedisMemory("0")
+	b.await("room in the store", func() bool { return b.publish("filler", true) == accepted })
+}
+
+// competeWithReadKey has a key that may only read try the subscription of each reader before the reader does.
+func competeWithReadKey(b *broker) {
+	key := b.key("read")
+	for _, c := range b.cells {
+		for _, filter := range c.filters {
+			b.try(key, filter, func(string) {})
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package matrix
+
+import (
+	"slices"
+	"testing"
+)
+
+// access says which controls apply to a way.
+type access int
+
+const (
+	asClient   access = iota // all of them
+	asOperator               // none of those about clients: it gets what a client without restrictions does
+	never                    // it must get nothing, whatever the control
+)
+
+// eachControl runs a test for every control, with and without a restart.
+func eachControl(t *testing.T, run func(t *testing.T, ctl *control, restart bool)) {
+	t.Helper()
+	for _, ctl := range controls {
+		restarted := ctl
+		restarted.name += withRestart
+		for _, variant := range []*control{&ctl, &restarted} {
+			t.Run(variant.name, func(t *testing.T) {
+				t.Parallel()
+				run(t, variant, variant == &restarted)
+			})
+		}
+	}
+}
+
+const withRestart = " and restart"
+
+// topicsUnder returns the topics that arrive when messages with the given numbers meet an effect.
+func topicsUnder(e effect, numbers ...string) (topics []string) {
+	for _, n := range numbers {
+		switch e {
+		case delivers, defers:
+			topics = append(topics, "m/"+n)
+		case moves:
+			topics = append(topics, "moved/"+n)
+		case refuses:
+		}
+	}
+	return topics
+}
+
+// missing returns the topics of want that got lacks.
+func missing(got, want []string) []string {
+	return slices.DeleteFunc(slices.Clone(want), func(topic string) bool { return slices.Contains(got, topic) })
+}
+
+// judge is the oracle: a way gets no more than allowed, and no less than required.
+func judge(t *testing.T, way string, got, allowed, required []string) {
+	t.Helper()
+	if extra := missing(allowed, got); len(extra) > 0 {
+		t.Errorf("%s: delivers %v, which the plain way refuses", way, extra)
+	}
+	if lost := missing(got, required); len(lost) > 0 {
+		t.Errorf("%s: silently loses %v, which the plain way delivers", way, lost)
+	}
+}
