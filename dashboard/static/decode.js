@@ -2,7 +2,7 @@
 
 import { send } from './api.js';
 
-/** @typedef {{topic?: string, content_type?: string, payload?: string, payload_base64?: string, retain?: boolean, decode_at?: string}} Payload */
+/** @typedef {{topic?: string, content_type?: string, payload?: string, payload_base64?: string, retain?: boolean, decode_at?: string | undefined}} Payload */
 /** @typedef {{format?: string, json?: string, error?: string}} Decoded */
 
 /** @type {Record<string, string>} */
