@@ -57,6 +57,8 @@ type delayedEntry struct {
 	values *[]clientValue
 	// postponements counts how often it was due and could not be published, up to the limit of its type.
 	postponements uint8
+	// delivered is set when the last attempt reached all receivers without the store. Only run uses it.
+	delivered bool
 	// published is set when only its records are left to be removed.
 	published bool
 }
@@ -150,11 +152,15 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 
 // settle schedules a message whose commit is over, or gives its room back.
 func (x *delayedMessages) settle(note *ownNote, stored bool) {
+	if !stored && x.server.limitedWarnings.allows() { // a Will has no publisher who could be told
+		x.server.log.Warn("delayed message refused: it could not be stored")
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if entry := x.byID[orderedIn(note.key[orderedSize:])]; stored {
 		x.scheduleLocked(entry)
 	} else {
+		x.stats.Refused++
 		x.forgetLocked(entry)
 	}
 }

@@ -173,6 +173,7 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 		in.commitRest()
 		in.flush()
 	} else if err := x.book.Publish(s.inline, fill); err != nil {
+		x.keepDelivered(due)
 		return nil, err
 	}
 	x.mu.Lock()
@@ -191,6 +192,19 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 	x.stats.Published += published
 	x.stats.Dropped += dropped
 	return done, nil
+}
+
+// keepDelivered follows a failed commit. Messages that needed no store have reached all their receivers,
+// and must not be published again.
+func (x *delayedMessages) keepDelivered(due []*delayedEntry) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, entry := range due {
+		if entry.delivered && !entry.published {
+			entry.published = true
+			x.stats.Published++
+		}
+	}
 }
 
 // remove removes messages that are done with.
@@ -216,7 +230,7 @@ func (x *delayedMessages) remove(done []*delayedEntry) error {
 // try publishes a message that is due. One that may pass later is postponed, and so are those that must not overtake it.
 func (x *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage, storeFull bool) error {
 	s, topic := x.server, m.Publish.Topic
-	err := b.publishDelayed(m, entry.values, storeFull)
+	err := b.publishDelayed(m, entry, storeFull)
 	switch {
 	case err == nil:
 		return nil
@@ -240,9 +254,9 @@ func (x *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage, 
 
 // publishDelayed publishes a message as if its client sent it now. This is the one check of a message that is due:
 // its publisher must not be banned or deleted, access rules apply, and so do OnPublish hooks unless they have delayed it.
-func (b *Batch) publishDelayed(m *DelayedMessage, values *[]clientValue, storeFull bool) error {
+func (b *Batch) publishDelayed(m *DelayedMessage, entry *delayedEntry, storeFull bool) error {
 	in, s := b.in, b.in.server
-	in.client = m.publisher(s, values)
+	in.client = m.publisher(s, entry.values)
 	if self := s.registry.find(m.ClientID); self != in.self { // No Local goes by the ClientID [MQTT-3.8.3-3]
 		in.self, in.routes, in.last = self, nil, nil
 	}
@@ -266,13 +280,14 @@ func (b *Batch) publishDelayed(m *DelayedMessage, values *[]clientValue, storeFu
 		}
 		_, err = in.spread(set, &pub, rt, &m.Publish, nil)
 	})
+	entry.delivered = err == nil && pub.unstored
 	return err
 }
 
 // admitDue is admit for a delayed message. What would refuse a client's message makes this one wait.
 func (in *inbound) admitDue(to *route, pub *publication) error {
 	s := in.server
-	if pub.storeFull && s.needsStore(to, pub) {
+	if pub.unstored = !s.needsStore(to, pub); pub.storeFull && !pub.unstored {
 		return errDueNeedsStore
 	}
 	if pub.qos == 0 {

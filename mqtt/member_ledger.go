@@ -257,7 +257,7 @@ func (s *session) ledgerHasRoom(limit int64) bool {
 	if noted < limit && !server.memoryTight.Load() {
 		return true
 	}
-	if server.limited.allows() {
+	if server.limitedWarnings.allows() {
 		server.log.Warn("no room to record more acknowledged messages while a member is unreachable: clients with a session there may get them twice",
 			"client_id", s.clientID, "noted", noted)
 	}

@@ -166,7 +166,7 @@ func (s *session) adopt(all []addedSubscription, ended unsubscribed, changes *st
 			err = s.claimExclusive(x.Filter)
 		}
 		if err != nil {
-			if server.limited.allows() {
+			if server.limitedWarnings.allows() {
 				server.log.Warn("a subscription that the client made at another member is dropped", "client_id", s.clientID, "filter", x.Filter, "err", err)
 			}
 			continue

@@ -39,7 +39,7 @@ func (l *link) retain(pub *publication, pk *packets.Publish, st stamp, changes *
 	}
 	if !s.mayRetain(msg) {
 		s.stats.drop(DropNotRetained, nil)
-		if s.limited.allows() {
+		if s.limitedWarnings.allows() {
 			s.log.Warn("message of another member not retained: there is no memory for another", "member", l.name, "topic", msg.Topic)
 		}
 		return 0, 0

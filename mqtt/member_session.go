@@ -298,7 +298,7 @@ func (in *inbound) handOn(to *elsewhere) {
 	if s.guard(func() { err = s.members.handOn(to.member, c, to.read) }); err == nil {
 		return
 	}
-	if s.limited.allows() {
+	if s.limitedWarnings.allows() {
 		s.log.Warn("cannot hand a client on to the member that has its session", "client_id", c.clientID, "member", to.member, "err", err)
 	}
 	if b, err := (&packets.Connack{Code: packets.ErrServerUnavailable}).Append(nil, c.version); err == nil {

@@ -76,6 +76,7 @@ type publication struct {
 	sampled   bool        // it is measured
 	admitted  bool        // it found room, so its publisher is not refused any more
 	due       bool        // it was delayed, and can wait longer
+	unstored  bool        // it is due, and needs no store
 	storeFull bool        // it is due while nothing can be stored
 	moves     bool        // it leaves the queue of a session
 	unaltered bool        // the payload is where it was read, and stays there until the next flush
