@@ -99,7 +99,7 @@ var topicInJSON = regexp.MustCompile(`"topic":"([^"]+)"`)
 // get reads the answer to a request for the cell's topics in the background.
 func get(path string) func(*cell, *readWay) {
 	return func(c *cell, _ *readWay) {
-		answer := c.b.request(c.key, http.MethodGet, path+"?filter="+url.QueryEscape(c.topic("#")), nil) //nolint:bodyclose // at the test's end
+		answer := c.b.request(c.key, http.MethodGet, path+"?filter="+url.QueryEscape(c.topic("#")), nil)
 		var reader sync.WaitGroup
 		reader.Go(func() {
 			for lines := bufio.NewScanner(answer.Body); lines.Scan(); {
