@@ -39,7 +39,7 @@ type DelayedStats struct {
 	// Messages and Bytes are what waits.
 	Messages, Bytes int64
 	// Published counts those that were published when they were due, since the server started, and Dropped those
-	// that access rules, bans or hooks refused then. Refused counts those for which there was no room.
+	// that access rules, bans or hooks refused then. Refused counts those that met a limit or could not be stored.
 	Published, Dropped, Refused int64
 	// Postponed is how many are due but wait, such as for room in a queue or in the store.
 	Postponed int64

@@ -420,7 +420,7 @@ func TestHistoryHasOnlyWhatWasAcknowledged(t *testing.T) {
 		advance(time.Minute)
 		sc.keep("s/a", "2")
 		sc.wantKept("#", "1", "2")
-		if info, delayed := sc.MessageHistories()[0], sc.DelayedStats(); info.Messages != 2 || delayed != (mqtt.DelayedStats{}) {
+		if info, delayed := sc.MessageHistories()[0], sc.DelayedStats(); info.Messages != 2 || delayed != (mqtt.DelayedStats{Refused: 1}) {
 			t.Errorf("the figures: %+v, %+v", info, delayed)
 		}
 	})
