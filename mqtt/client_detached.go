@@ -44,8 +44,11 @@ func (c *Client) impersonate(listener string, remote Remote, values *[]clientVal
 
 // checkRevocation returns an error if a client without a connection is banned or its user is deleted.
 func (set *hookSet) checkRevocation(c *Client) error {
+	if c.inline {
+		return nil
+	}
 	for _, ask := range set.revocationCheckers {
-		if err := ask(c); err != nil && !c.inline {
+		if err := ask(c); err != nil {
 			return err
 		}
 	}

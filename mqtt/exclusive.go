@@ -60,8 +60,12 @@ func (c *Client) exclusiveClaim(sess *session) *exclusiveClaim {
 
 // checkExclusive asks the hooks whether a client may hold a filter, given with its prefix.
 func (set *hookSet) checkExclusive(c *Client, filter string) error {
+	if c.inline {
+		return nil
+	}
+	plain := topics.ExclusivePrefix.ParseFilter(filter).Topic
 	for _, ask := range set.exclusiveCheckers {
-		if err := ask(c, topics.ExclusivePrefix.ParseFilter(filter).Topic); err != nil && !c.inline {
+		if err := ask(c, plain); err != nil {
 			return err
 		}
 	}

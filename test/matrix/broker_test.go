@@ -52,6 +52,7 @@ sources:
 rules:
   - {name: now, filters: [now/for/+], to: [{publish: "m/${topic[2]}/1"}]}
   - {name: later, filters: [later/for/+], to: [{publish: "$delayed/1/m/${topic[2]}/1"}]}
+  - {name: envelope, filters: [envelope/for/+], envelope: true, value: '{topic: "m/" + topic[2] + "/1", payload: "x"}', to: [{publish: "${topic}", within: ["m/#"]}]}
 emqx:
   enabled: true
   subscriptions: [{filter: "m/${clientid}/#", qos: 1}]

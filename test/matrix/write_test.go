@@ -43,6 +43,8 @@ var writeWays = []writeWay{
 	{name: "source", access: asOperator, after: postToSource},
 	{name: "rule", access: asOperator, after: func(c *cell) answer { return c.b.publish("now/for/"+c.user, false) }},
 	{name: "rule to $delayed", access: asOperator, after: func(c *cell) answer { return c.b.publish("later/for/"+c.user, false) }},
+	{name: "rule with an envelope", access: asOperator, after: func(c *cell) answer { return c.b.publish("envelope/for/"+c.user, false) }},
+	{name: "REST to $CONTROL", access: never, after: func(c *cell) answer { return c.b.publish("$CONTROL/"+c.user, false) }},
 	publishWithScope("admin", asOperator),
 	publishWithScope("publish", asOperator),
 	publishWithScope("read", never),

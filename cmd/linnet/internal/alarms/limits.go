@@ -35,7 +35,7 @@ func Delayed(stats func() mqtt.DelayedStats) Source {
 		now := stats()
 		if n := refused.update(now.Refused); n > 0 {
 			all = append(all, rest.Alarm{
-				Name: "delayed_limit", Text: fmt.Sprintf("%d delayed messages were refused at a limit; %d are pending", n, now.Messages),
+				Name: "delayed_limit", Text: fmt.Sprintf("delayed messages were refused: %d recently, with %d pending", n, now.Messages),
 				Help: "the log names the publisher and the limit; delete messages with linnet delayed delete, or raise the limit under delayed",
 			})
 		}

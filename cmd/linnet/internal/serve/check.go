@@ -63,8 +63,8 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 			cli.Tell(std.Err, "no equivalent: %s\n", text)
 		}
 	}
-	tables, doubts := bridges.DescribeTables(cfg)
-	c.warnings = append(c.warnings, doubts...)
+	tables, ambiguous := bridges.DescribeTables(cfg)
+	c.warnings = append(c.warnings, ambiguous...)
 	for _, w := range c.warnings {
 		cli.Tell(std.Err, "warning: %s\n", w)
 	}

@@ -118,8 +118,8 @@ const (
 	setString = "add the column to string_columns"
 )
 
-// convert returns a cell as JSON. If the cell may mean something else, doubt says so, and what settles it.
-func (c *column) convert(cell string) (value []byte, doubt string) {
+// convert returns a cell as JSON. If the cell may mean something else, warning says so, and what settles it.
+func (c *column) convert(cell string) (value []byte, warning string) {
 	switch {
 	case cell == "":
 		return []byte("null"), ""
@@ -131,7 +131,7 @@ func (c *column) convert(cell string) (value []byte, doubt string) {
 	n, ok := parseNumeral(cell)
 	switch {
 	case !ok:
-		return quoted(cell), c.doubtAboutString(cell)
+		return quoted(cell), c.warningAboutString(cell)
 	case n.mark == 0:
 		return []byte(cell), ""
 	case n.ambiguous:
@@ -139,18 +139,18 @@ func (c *column) convert(cell string) (value []byte, doubt string) {
 	case n.whole && c.declared && n.mark != c.mark:
 		return withoutGrouping(cell, c.mark), ""
 	case n.whole:
-		return quoted(cell), c.doubtAboutString(cell)
+		return quoted(cell), c.warningAboutString(cell)
 	case c.accepted&markOf(n.mark) == 0:
 		return quoted(cell), fmt.Sprintf("%s is read as a string: if it is a number, %s", excerpt(cell), setMark)
 	}
-	return withoutGrouping(cell, n.mark), c.doubtAboutVersion(cell)
+	return withoutGrouping(cell, n.mark), c.warningAboutVersion(cell)
 }
 
 // convertAmbiguous converts a cell like 1.800.
-func (c *column) convertAmbiguous(cell string, n numeral) (value []byte, doubt string) {
+func (c *column) convertAmbiguous(cell string, n numeral) (value []byte, warning string) {
 	switch {
 	case c.mark == n.mark && c.certain:
-		return withoutGrouping(cell, c.mark), c.doubtAboutVersion(cell)
+		return withoutGrouping(cell, c.mark), c.warningAboutVersion(cell)
 	case c.declared:
 		return withoutGrouping(cell, c.mark), ""
 	case c.mark != 0 && c.mark != n.mark && (c.proven != 0 || c.accepted&markOf(n.mark) != 0):
@@ -176,16 +176,16 @@ func withoutGrouping(cell string, mark byte) []byte {
 	return number
 }
 
-// doubtAboutVersion notices that version 1.10 would become 1.1. A measurement like 30.50 loses nothing.
-func (c *column) doubtAboutVersion(cell string) string {
+// warningAboutVersion notices that version 1.10 would become 1.1. A measurement like 30.50 loses nothing.
+func (c *column) warningAboutVersion(cell string) string {
 	if !strings.HasSuffix(cell, "0") || !versions.MatchString(c.name) {
 		return ""
 	}
 	return fmt.Sprintf("%s is read as a number, which drops the last zero: if it is a version, %s", excerpt(cell), setString)
 }
 
-// doubtAboutString notices a number that a spreadsheet has formatted, and a cell like #DIV/0! among numbers.
-func (c *column) doubtAboutString(cell string) string {
+// warningAboutString notices a number that a spreadsheet has formatted, and a cell like #DIV/0! among numbers.
+func (c *column) warningAboutString(cell string) string {
 	switch {
 	case strings.Contains(cell, "E") && scientific.MatchString(cell):
 		return excerpt(cell) + " is read as a string, and the spreadsheet may have rounded it: save the column with all of its digits"

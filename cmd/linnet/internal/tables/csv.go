@@ -52,9 +52,9 @@ func readCSV(found *rows, text []byte, c *config.Table) error {
 			found.warn("no key", "line %d is left out, because it has no value in the key column %s", line, excerpt(found.keyName))
 		}
 		return found.addCells(cells[found.key], func(i int) []byte {
-			value, doubt := columns[i].convert(cells[i])
-			if doubt != "" {
-				found.warn(fmt.Sprint("column ", i), "line %d, column %s: %s", line, excerpt(s.header[i]), doubt)
+			value, warning := columns[i].convert(cells[i])
+			if warning != "" {
+				found.warn(fmt.Sprint("column ", i), "line %d, column %s: %s", line, excerpt(s.header[i]), warning)
 			}
 			return value
 		})
