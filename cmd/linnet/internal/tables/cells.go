@@ -1,7 +1,6 @@
 package tables
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 )
@@ -14,6 +13,7 @@ type column struct {
 	// What survey has found.
 	values, numbers int   // how many cells are not empty, and how many of them are numbers
 	proven          marks // the decimal marks of cells that can be read in only one way
+	groupsByPoint   bool  // a cell may have a point as its thousands separator, like 1.800 or 1.234,5
 
 	// What chooseMarks has decided.
 	accepted marks // the decimal marks that make a cell a number
@@ -77,20 +77,23 @@ func (c *column) survey(cell string) {
 	if cell != "" {
 		c.values++
 	}
-	if n, ok := parseNumeral(cell); ok && !n.whole {
-		if c.numbers++; n.mark != 0 && !n.ambiguous {
-			c.proven |= markOf(n.mark)
-		}
+	n, ok := parseNumeral(cell)
+	if !ok || n.whole {
+		return
+	}
+	if c.numbers++; n.mark != 0 && !n.ambiguous {
+		c.proven |= markOf(n.mark)
+	}
+	if n.ambiguous && n.mark == '.' || n.grouped && n.mark == ',' {
+		c.groupsByPoint = true
 	}
 }
 
-// chooseMarks decides how each column writes its numbers. Spreadsheets separate cells with semicolons where
-// numbers have a decimal comma. In other files a cell like "1,2" may be a list, and stays a string.
+// chooseMarks decides how each column writes its numbers. A cell like "1,2" may be a list. Its comma is a
+// decimal mark in a file with semicolons, which spreadsheets write where numbers have one, and in a column
+// that also has a cell like 1.800.
 func chooseMarks(columns []column, separator rune, declared string) {
-	accepted, inFile := point, marks(0)
-	if separator == ';' {
-		accepted |= comma
-	}
+	var inFile marks
 	for i := range columns {
 		if c := &columns[i]; !c.isKey && !c.isString && !versions.MatchString(c.name) {
 			inFile |= c.proven
@@ -98,16 +101,18 @@ func chooseMarks(columns []column, separator rune, declared string) {
 	}
 	for i := range columns {
 		c := &columns[i]
-		c.accepted, c.mark, c.certain = accepted, 0, false
+		if c.accepted = point; separator == ';' || c.proven == comma && c.groupsByPoint {
+			c.accepted |= comma
+		}
 		switch {
 		case declared != "":
 			c.mark = map[string]byte{"point": '.', "comma": ','}[declared]
 			c.accepted, c.certain, c.declared = markOf(c.mark), true, true
 		case c.proven == point, c.proven == 0 && inFile == point:
 			c.mark, c.certain = '.', c.proven != 0 || separator != ';'
-		case (c.proven == comma || c.proven == 0 && inFile == comma) && accepted&comma != 0:
+		case (c.proven == comma || c.proven == 0 && inFile == comma) && c.accepted&comma != 0:
 			c.mark, c.certain = ',', true
-		case separator == ',' && c.proven&comma == 0:
+		case separator == ',' && (c.proven|inFile)&comma == 0:
 			c.mark, c.certain = '.', true
 		}
 	}
@@ -116,6 +121,16 @@ func chooseMarks(columns []column, separator rune, declared string) {
 const (
 	setMark   = "set decimal_mark to point or comma, or add the column to string_columns"
 	setString = "add the column to string_columns"
+)
+
+// The kinds of warnings about a cell. Each continues the sentence "1.800 is read as".
+const (
+	mayBeNumber    = "a string: if it is a number, " + setMark
+	mayBeFraction  = "a whole number, because other cells have the other decimal mark: " + setMark
+	mayBeThousands = "a fraction, but may be a whole number with a thousands separator: " + setMark
+	mayBeVersion   = "a number, which drops the last zero: if it is a version, " + setString
+	mayBeRounded   = "a string, and the spreadsheet may have rounded it: save the column with all of its digits"
+	amongNumbers   = "a string, but other cells are numbers: save it as a plain number, or " + setString
 )
 
 // convert returns a cell as JSON. If the cell may mean something else, warning says so, and what settles it.
@@ -141,7 +156,7 @@ func (c *column) convert(cell string) (value []byte, warning string) {
 	case n.whole:
 		return quoted(cell), c.warningAboutString(cell)
 	case c.accepted&markOf(n.mark) == 0:
-		return quoted(cell), fmt.Sprintf("%s is read as a string: if it is a number, %s", excerpt(cell), setMark)
+		return quoted(cell), mayBeNumber
 	}
 	return withoutGrouping(cell, n.mark), c.warningAboutVersion(cell)
 }
@@ -154,13 +169,11 @@ func (c *column) convertAmbiguous(cell string, n numeral) (value []byte, warning
 	case c.declared:
 		return withoutGrouping(cell, c.mark), ""
 	case c.mark != 0 && c.mark != n.mark && (c.proven != 0 || c.accepted&markOf(n.mark) != 0):
-		value = withoutGrouping(cell, c.mark)
-		return value, fmt.Sprintf("%s is read as %s, because other cells have the decimal mark %q: %s", cell, value, c.mark, setMark)
+		return withoutGrouping(cell, c.mark), mayBeFraction
 	case c.accepted&markOf(n.mark) == 0:
-		return quoted(cell), fmt.Sprintf("%s is read as a string: if it is a number, %s", cell, setMark)
+		return quoted(cell), mayBeNumber
 	}
-	value = withoutGrouping(cell, n.mark)
-	return value, fmt.Sprintf("%s is read as a fraction, but may mean %s: %s", cell, strings.Replace(cell, string(n.mark), "", 1), setMark)
+	return withoutGrouping(cell, n.mark), mayBeThousands
 }
 
 // withoutGrouping returns a number as JSON, given its decimal mark.
@@ -181,17 +194,17 @@ func (c *column) warningAboutVersion(cell string) string {
 	if !strings.HasSuffix(cell, "0") || !versions.MatchString(c.name) {
 		return ""
 	}
-	return fmt.Sprintf("%s is read as a number, which drops the last zero: if it is a version, %s", excerpt(cell), setString)
+	return mayBeVersion
 }
 
 // warningAboutString notices a number that a spreadsheet has formatted, and a cell like #DIV/0! among numbers.
 func (c *column) warningAboutString(cell string) string {
 	switch {
 	case strings.Contains(cell, "E") && scientific.MatchString(cell):
-		return excerpt(cell) + " is read as a string, and the spreadsheet may have rounded it: save the column with all of its digits"
+		return mayBeRounded
 	case c.numbers == 0 || c.isKey || strings.Trim(cell, "0123456789") == "":
 	case 2*c.numbers > c.values || formatted.MatchString(cell):
-		return fmt.Sprintf("%s is read as a string, but other cells are numbers: save it as a plain number, or %s", excerpt(cell), setString)
+		return amongNumbers
 	}
 	return ""
 }

@@ -53,8 +53,8 @@ func readCSV(found *rows, text []byte, c *config.Table) error {
 		}
 		return found.addCells(cells[found.key], func(i int) []byte {
 			value, warning := columns[i].convert(cells[i])
-			if warning != "" {
-				found.warn(fmt.Sprint("column ", i), "line %d, column %s: %s", line, excerpt(s.header[i]), warning)
+			if warning != "" { // one of each kind for a column, so that a harmless one hides no other
+				found.warn(fmt.Sprint("column ", i, warning), "line %d, column %s: %s is read as %s", line, excerpt(s.header[i]), excerpt(cells[i]), warning)
 			}
 			return value
 		})

@@ -38,7 +38,11 @@ const mostWarnings = 20
 
 // warn adds a warning, unless there is one about the same subject.
 func (r *rows) warn(subject, format string, args ...any) {
-	if !r.warned[subject] && len(r.warnings) < mostWarnings {
+	switch {
+	case r.warned[subject] || len(r.warnings) > mostWarnings:
+	case len(r.warnings) == mostWarnings:
+		r.warnings = append(r.warnings, "there are more warnings: fix these to see them")
+	default:
 		r.warned[subject], r.warnings = true, append(r.warnings, fmt.Sprintf(format, args...))
 	}
 }

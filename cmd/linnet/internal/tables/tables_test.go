@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -93,6 +94,7 @@ func TestSpreadsheets(t *testing.T) {
 		{text: "id\n7\na|b\n", want: `{"id":7}`},
 		{text: "Device list,\n,\nid,room\n7,attic\n", want: attic, warning: "line 1 is taken for a title, and line 3"},
 		{text: "Devices, 2026\n\nid;room\n7;attic\n", want: attic, warning: "title"},
+		{text: "Devices,today,\nid,room,floor\n7,attic,top\n", want: `{"Devices":7,"today":"attic"}`, warning: "delete any lines above the names"},
 		{text: "id,room,\n7,attic,x\n", want: attic, warning: "column 3 has values but no name"},
 		{text: "id,\n7,30\n", want: `{"id":7}`, warning: "column 2 has values but no name"},
 		{text: "id,room,room\n7,cellar,attic\n", want: attic, warning: "columns 2 and 3 are both named room"},
@@ -106,13 +108,17 @@ func TestSpreadsheets(t *testing.T) {
 		{text: "id;limit\n7;1.234,5\n", want: limit("1234.5")},
 		{text: "id,limit\n7,\"-1,234.5\"\n", want: limit("-1234.5")},
 		{text: "id,limit\n7,192.168.100.200\n", want: limit(`"192.168.100.200"`)},
-		{text: "id;limit\n7;1.800\n8;30,5\n", want: limit("1800"), warning: "line 2, column limit: 1.800 is read as 1800"},
-		{text: "id;limit\n7;1,800\n8;30.5\n", want: limit("1800"), warning: "1,800 is read as 1800"},
-		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800"), warning: "1,800 is read as 1800"},
-		{text: "id;limit;a\n7;1.800;2,5\n", want: `{"id":7,"limit":1800,"a":2.5}`, warning: "1.800 is read as 1800"},
-		{text: "id;limit\n7;1.800\n8;900\n", want: limit("1.800"), warning: "may mean 1800"},
+		{text: "id;limit\n7;1.800\n8;30,5\n", want: limit("1800"), warning: "line 2, column limit: 1.800 is read as a whole number"},
+		{text: "id;limit\n7;1,800\n8;30.5\n", want: limit("1800"), warning: "1,800 is read as a whole number"},
+		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800"), warning: "1,800 is read as a whole number"},
+		{text: "id;limit;a\n7;1.800;2,5\n", want: `{"id":7,"limit":1800,"a":2.5}`, warning: "1.800 is read as a whole number"},
+		{text: "id;limit\n7;1.800\n8;900\n", want: limit("1.800"), warning: "1.800 is read as a fraction, but"},
 		{text: "id,limit\n7,\"1,800\"\n", want: limit(`"1,800"`), warning: "is read as a string"},
 		{text: "id\tlimit\n7\t30,5\n", want: limit(`"30,5"`), warning: "set decimal_mark"},
+		{text: "id,limit\n7,\"1,2\"\n8,3\n", want: limit(`"1,2"`), warning: "1,2 is read as a string"},
+		{text: "id,limit,a\n7,1.800,\"2,5\"\n", want: `{"id":7,"limit":1.800,"a":"2,5"}`, warning: "1.800 is read as a fraction, but"},
+		{text: "id\tlimit\n6\t30,5\n7\t1.800\n8\t2.5\n", want: limit("1.800"), warning: "1.800 is read as a fraction, but"},
+		{text: "id;limit\n5;1\n6;n/a\n7;1.800\n", want: limit("1.800"), warning: "1.800 is read as a fraction, but"},
 		{text: "id;limit\n7;1 800\n8;900\n", want: limit(`"1 800"`), warning: "other cells are numbers"},
 		{text: "id,limit\n7,#DIV/0!\n8,1\n9,2\n", want: limit(`"#DIV/0!"`), warning: "other cells are numbers"},
 		{text: "id,limit\n7,007\n8,100\n9,200\n", want: limit(`"007"`)},
@@ -136,6 +142,35 @@ func TestSpreadsheets(t *testing.T) {
 		} else if warnings := strings.Join(got.warnings, "\n"); string(got.byKey["7"]) != tt.want || !strings.Contains(warnings, tt.warning) || tt.warning == "" && warnings != "" {
 			t.Errorf("%q\nhave %s %q\nwant %s %q", tt.text, got.byKey["7"], warnings, tt.want, tt.warning)
 		}
+	}
+}
+
+// A column with thousands separators and fractions gives the same numbers with any separator, in any order.
+func TestSeparatorsAgree(t *testing.T) {
+	t.Parallel()
+	for _, separator := range []string{",", ";", "\t", "|"} {
+		for _, cells := range [][2]string{{"1.800", "30,5"}, {"1,800", "30.5"}} {
+			large, small := `a`+separator+`"`+cells[0]+"\"\n", `b`+separator+`"`+cells[1]+"\"\n"
+			for _, body := range []string{large + small, small + large} {
+				got := newRows()
+				err := readCSV(got, []byte("id"+separator+"limit\n"+body), &config.Table{})
+				if err != nil || string(got.byKey["a"]) != `{"id":"a","limit":1800}` || string(got.byKey["b"]) != `{"id":"b","limit":30.5}` ||
+					len(got.warnings) != 1 || !strings.Contains(got.warnings[0], cells[0]+" is read as a whole number") {
+					t.Errorf("%q: %v, %s, %q", body, err, got.byKey, got.warnings)
+				}
+			}
+		}
+	}
+}
+
+func TestTooManyWarnings(t *testing.T) {
+	t.Parallel()
+	got := newRows()
+	for i := range 2 * mostWarnings {
+		got.warn(strconv.Itoa(i), "warning")
+	}
+	if len(got.warnings) != mostWarnings+1 || !strings.Contains(got.warnings[mostWarnings], "more warnings") {
+		t.Errorf("%q", got.warnings)
 	}
 }
 
