@@ -264,7 +264,7 @@ func (p *part) appendJSON(dst []byte, m *Message) []byte {
 			return p.appendText(dst, m)
 		}
 	case payloadField:
-		if text := m.text(); json.Valid(text) {
+		if text := wholeJSON(m.text()); text != nil {
 			return append(dst, text...)
 		}
 	case valueField:

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"slices"
 	"unicode/utf8"
@@ -19,7 +20,7 @@ func CheckPayload(m *Message, templates ...*Template) error {
 		if err != nil {
 			return err
 		}
-		if err := CheckJSON(bytes.TrimRight(text, "\x00")); err != nil { // firmware in C may send the end of its string
+		if err := CheckJSON(withoutTerminator(text)); err != nil {
 			return err
 		}
 	}
@@ -34,6 +35,26 @@ func CheckPayload(m *Message, templates ...*Template) error {
 		}
 	}
 	return nil
+}
+
+// withoutTerminator removes the zero bytes that firmware in C sends after its JSON.
+func withoutTerminator(text []byte) []byte {
+	if trimmed := bytes.TrimRight(text, "\x00 \t\r\n"); bytes.IndexByte(text[len(trimmed):], 0) >= 0 {
+		return trimmed
+	}
+	return text
+}
+
+// wholeJSON returns a payload as a JSON value, or nil if it is not one. As in rules, zero bytes may follow
+// only an object or a list: 37 00 is more likely a binary number than the digit 7.
+func wholeJSON(text []byte) []byte {
+	if trimmed := withoutTerminator(text); bytes.HasSuffix(trimmed, []byte("}")) || bytes.HasSuffix(trimmed, []byte("]")) {
+		text = trimmed
+	}
+	if !json.Valid(text) {
+		return nil
+	}
+	return text
 }
 
 func (t *Template) readsValues() bool {

@@ -98,6 +98,12 @@ func TestPayloadTemplate(t *testing.T) {
 		{`t=${payload.a}`, `{"\u0061":2}`, `t=2`},
 		{`t=${payload.a}`, `{"a`, `t=`},
 		{`t=${payload[0].a}`, `[{"a":7}]`, `t=7`},
+		{`[${payload},${payload.a}]`, `{"a":7}` + "\x00", `[{"a":7},7]`},
+		{`[${payload}]`, "[7]\n\x00\x00", `[[7]]`},
+		{`[${payload}]`, "7\x00", `["7\u0000"]`},
+		{`[${payload}]`, "7]\x00", `["7]\u0000"]`},
+		{`["${payload}",${hex(payload)}]`, "{}\x00", `["{}\u0000","7b7d00"]`},
+		{`${payload}`, "{}\x00", "{}\x00"},
 	} {
 		template, err := bridge.ParsePayload(tt.text)
 		if err != nil {
@@ -115,7 +121,7 @@ func TestCheckPayload(t *testing.T) {
 	whole, _ := bridge.ParsePayload("${payload}")
 	value, _ := bridge.ParsePayload("${payload.temp}")
 	for payload, want := range map[string]string{
-		`{"temp":7}`: "", `{"other":1}`: "", `7`: "", ``: "", `{"temp":7}` + "\x00": "",
+		`{"temp":7}`: "", `{"other":1}`: "", `7`: "", ``: "", `{"temp":7}` + "\x00": "", `{"temp":7}` + "\x00\r\n": "",
 		`{"temp":7`:         "it is cut off after 9 bytes",
 		`{"temp":7,"hum":4`: "it is cut off after 17 bytes",
 		`{"temp":21,5}`:     "byte 12: invalid character '5'",
