@@ -49,4 +49,9 @@ func TestMembers(t *testing.T) {
 	p.see("main", "This lacks member b")
 	p.open("#/topics?topic=$SYS/%23")
 	p.see("main", "the messages of member a")
+	p.open("#/access")
+	p.click("Ban somebody")
+	p.fill("Name or address", "intruder")
+	p.click("Ban")
+	p.see(".notices", "applies to member a only")
 }

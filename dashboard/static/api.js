@@ -26,8 +26,11 @@ export const connection = new EventTarget();
 /** @param {'up' | 'down' | 'member-down' | 'logged-out' | 'member'} state */
 const tell = (state) => connection.dispatchEvent(new Event(state));
 
-/** Where several brokers share the load: the member that serves this page, and the one that it shows. */
-export const member = { own: '', shown: '' };
+/**
+ * Where several brokers share the load: the member that serves this page, the one that it shows, and the number of
+ * changes so far that applied to the former only.
+ */
+export const member = { own: '', shown: '', localChanges: 0 };
 
 /** @param {string} name */
 export function showMember(name) {
@@ -77,6 +80,7 @@ export async function request(method, url, { body, signal, headers = {} } = {}) 
     throw new APIError(0, 'The broker does not answer.');
   }
   tell(response.status === 502 && 'Linnet-Member' in headers ? 'member-down' : 'up');
+  if (response.ok && response.headers.has('Linnet-Member-Only')) member.localChanges++;
   if (response.ok) return answer;
   if (response.status === 401 && url !== 'login') tell('logged-out');
   throw new APIError(response.status, await detail(response));

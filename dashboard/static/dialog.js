@@ -1,5 +1,6 @@
 // Questions before something that cannot be undone, and short notices.
 
+import { member } from './api.js';
 import { h } from './dom.js';
 
 /**
@@ -46,8 +47,10 @@ export function notice(text, kind) {
  */
 export async function attempt(f) {
   try {
+    const before = member.localChanges;
     const text = await f();
     if (text) notice(text);
+    if (member.localChanges > before) notice(`This change applies to member ${member.own} only, not to the other members.`);
     return true;
   } catch (err) {
     notice(err instanceof Error ? err.message : String(err), 'bad');
