@@ -69,6 +69,20 @@ func (m *Members) mayHaveMissedReturn(c *Client) bool {
 	return m.awaitsReports() && m.server.clock.at(c.connectedAt) < m.checkAwake().staleUntil
 }
 
+// errAbandoned refuses a CONNECT whose client has stopped waiting for the answer.
+var errAbandoned = protocolErrorf(packets.ErrServerUnavailable, "the client stopped waiting for the CONNACK while this member was suspended")
+
+// isAbandoned reports whether a client sent its CONNECT during a suspension and has closed the connection since. Accepting
+// it would take over the connection that the client has made at another member in the meantime. A client that still waits
+// has sent nothing more, so any further input is treated as the end of the connection.
+func (m *Members) isAbandoned(c *Client) bool {
+	if staleUntil := m.checkAwake().staleUntil; m.server.clock.now() >= staleUntil {
+		return false
+	}
+	more, known := c.transport.Unread()
+	return more && known
+}
+
 type suspendedKey struct{}
 
 // noteSuspended treats a connection that was lost during a suspension like one that a restart has interrupted.

@@ -84,6 +84,9 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	if m.handOn == nil || pk.ClientID == "" {
 		return nil, nil
 	}
+	if m.isAbandoned(c) {
+		return nil, errAbandoned
+	}
 	if m.liveSession(c.clientID) != nil {
 		if !pk.CleanStart {
 			m.awaitBequests(c.clientID)

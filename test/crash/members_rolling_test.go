@@ -18,7 +18,8 @@ import (
 
 // TestRollingRestart restarts one member after another behind round-robin. Devices publish a retained "online" and have a
 // retained Will "offline". At the end each status must say whether its device is connected, and the durable devices must
-// have every acknowledged order. With LINNET_LONG=1 there are more rounds, and members are also suspended and upgraded.
+// have every acknowledged order. No Will may be published for a device that has always returned in time.
+// With LINNET_LONG=1 there are more rounds, and members are also suspended and upgraded.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("LINNET_LONG") != "1" {
@@ -37,6 +38,7 @@ func TestRollingRestart(t *testing.T) {
 		if earlier == "" {
 			earlier = program.Commit(t, firstWithMembers)
 		}
+		r.allowsWills = true
 		for _, p := range r.machines() {
 			p.Program = earlier
 		}
@@ -70,6 +72,9 @@ type rollout struct {
 	next      atomic.Int64  // counts connections, for round-robin
 	devices   []*statusDevice
 	ordered   atomic.Int64 // the orders up to this one are acknowledged
+
+	wills       sync.Map // the topics on which a device has received a Will
+	allowsWills bool     // some members run a release that publishes Wills during a merge
 }
 
 func newRollout(t *testing.T, willDelay time.Duration) *rollout {
@@ -119,11 +124,15 @@ func (r *rollout) run(outages ...outage) {
 	r.must(wait(ctx, r.willDelay+2*time.Second)) // every Will that was not canceled is due
 	r.eventually(ctx, func() error { return errors.Join(r.areOnline(false), r.haveAllOrders(), r.compareStatuses(ctx)) })
 	for _, d := range r.devices {
-		d.mu.Lock()
-		if d.durable && !d.mortal {
-			r.t.Logf("%s: %d connections, %d orders, %d duplicates, saw %d false Wills", d.id, d.connections, len(d.orders), d.duplicates, d.falseWills)
+		if _, published := r.wills.Load("status/" + d.id); !d.mortal {
+			d.mu.Lock()
+			r.t.Logf("%s: %d connections, offline for %s at most, Will published: %t, %d orders, %d duplicates",
+				d.id, d.connections, d.longestAbsence.Round(time.Millisecond), published, len(d.orders), d.duplicates)
+			if published && d.longestAbsence < r.willDelay && !r.allowsWills {
+				r.t.Errorf("the Will of %s was published although it has always returned in time", d.id)
+			}
+			d.mu.Unlock()
 		}
-		d.mu.Unlock()
 	}
 }
 
@@ -204,7 +213,11 @@ func (r *rollout) compareStatuses(ctx context.Context) error {
 
 // connect connects a client to the next member.
 func (r *rollout) connect(ctx context.Context, pk *packets.Connect) (*link, error) {
-	conn, err := r.dialMember(ctx, int(r.next.Add(1)%memberCount))
+	return r.connectTo(ctx, int(r.next.Add(1)%memberCount), pk)
+}
+
+func (r *rollout) connectTo(ctx context.Context, member int, pk *packets.Connect) (*link, error) {
+	conn, err := r.dialMember(ctx, member)
 	if err != nil {
 		return nil, err
 	}
@@ -252,10 +265,12 @@ type statusDevice struct {
 	durable bool
 	mortal  bool // it dies with its first connection
 	online  atomic.Bool
+	heardAt time.Time // when it last received a packet; only run uses it
 
-	mu                                  sync.Mutex
-	orders                              map[string]int
-	connections, duplicates, falseWills int
+	mu                      sync.Mutex
+	orders                  map[string]int
+	connections, duplicates int
+	longestAbsence          time.Duration // from heardAt to the next CONNACK
 }
 
 func (d *statusDevice) run(ctx context.Context, r *rollout) {
@@ -280,7 +295,10 @@ func (d *statusDevice) run(ctx context.Context, r *rollout) {
 // serve returns when the connection has ended or is silent.
 func (d *statusDevice) serve(ctx context.Context, r *rollout, l *link) {
 	d.mu.Lock()
-	d.connections++
+	if d.connections++; d.connections > 1 {
+		d.longestAbsence = max(d.longestAbsence, time.Since(d.heardAt))
+	}
+	d.heardAt = time.Now()
 	d.mu.Unlock()
 	var pings sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
@@ -306,6 +324,7 @@ func (d *statusDevice) serve(ctx context.Context, r *rollout, l *link) {
 		default:
 			return
 		}
+		d.heardAt = time.Now()
 	}
 }
 
@@ -318,9 +337,7 @@ func (d *statusDevice) note(r *rollout, pk *packets.Publish) {
 		}
 		return
 	}
-	for _, other := range r.devices {
-		if pk.Topic == "status/"+other.id && !other.mortal && !pk.Retain && string(pk.Payload) == "offline" {
-			d.falseWills++
-		}
+	if string(pk.Payload) == "offline" {
+		r.wills.Store(pk.Topic, true)
 	}
 }

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -99,12 +100,19 @@ func (s *Set) handOn(member string, c *mqtt.Client, read []byte) error {
 	return nil
 }
 
-// takeClient serves a client that another member has handed on.
-func (s *Set) takeClient(p *passenger, conn net.Conn) error {
-	client, err := p.on(conn)
+// takeClient serves a client that another member has handed on. If that member falls silent, the connection
+// ends as if that member had crashed, so the client's Will Message waits for its return.
+func (s *Set) takeClient(from *other, p *passenger, conn net.Conn) error {
+	relay := &interruptible{Conn: conn}
+	client, err := p.on(relay)
 	if err != nil {
 		return errors.Join(err, conn.Close())
 	}
+	defer context.AfterFunc(from.untilSilent(), func() {
+		if from.ctx.Err() == nil { // at a shutdown the server disconnects its clients itself
+			relay.interrupt()
+		}
+	})()
 	return s.server.EstablishConnection(p.Listener, client)
 }
 
@@ -152,12 +160,7 @@ func (c *handedConn) Elsewhere() string { return c.elsewhere }
 func (c *handedConn) CertificateName() string { return c.name }
 
 // CloseWrite tells the client that nothing more comes.
-func (c *handedConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
+func (c *handedConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 // Read returns what the client has sent.
 func (c *handedConn) Read(p []byte) (int, error) { return c.sent.Read(p) }

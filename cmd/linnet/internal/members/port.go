@@ -60,7 +60,7 @@ func (s *Set) accept(conn net.Conn) error {
 			return nil
 		})
 	case forClient:
-		return s.takeClient(h.Client, conn)
+		return s.takeClient(o, h.Client, conn)
 	case forQuestion:
 		return s.answer(o, h.Question, conn)
 	default:

@@ -2,6 +2,11 @@ package members
 
 import (
 	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/retry"
@@ -38,4 +43,43 @@ func (s *Set) mindSilence(o *other) {
 			o.mu.Unlock()
 		}
 	}
+}
+
+// drainTime is how long an interrupted connection waits for more input.
+const drainTime = 100 * time.Millisecond
+
+// interruptible is a connection from another member that can be ended without losing the input that has arrived.
+// That input may hold a client's DISCONNECT.
+type interruptible struct {
+	net.Conn
+	interrupted atomic.Bool
+}
+
+// interrupt makes Read return io.ErrUnexpectedEOF once no input is left.
+func (c *interruptible) interrupt() {
+	c.interrupted.Store(true)
+	_ = c.SetReadDeadline(time.Now().Add(drainTime)) // it fails only if the connection has ended
+}
+
+// Read implements net.Conn.
+func (c *interruptible) Read(p []byte) (int, error) {
+	draining := c.interrupted.Load()
+	if draining {
+		c.interrupt() // the server may have changed the deadline
+	}
+	n, err := c.Conn.Read(p)
+	if draining && errors.Is(err, os.ErrDeadlineExceeded) { // after any other timeout the server reads again
+		return n, io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// CloseWrite closes the sending direction.
+func (c *interruptible) CloseWrite() error { return closeWrite(c.Conn) }
+
+func closeWrite(conn net.Conn) error {
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }

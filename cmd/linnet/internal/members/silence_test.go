@@ -1,14 +1,17 @@
 package members
 
 import (
+	"errors"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -54,19 +57,46 @@ func (w *wire) carry(to io.WriteCloser, from io.Reader) {
 	}
 }
 
-// The client has no Keep Alive by which it would notice.
-func TestClientDoesNotWaitForASilentMember(t *testing.T) {
+// The client has no Keep Alive by which it or the member with its session would notice.
+func TestProxiedConnectionEndsAtBothMembersWhenTheyFallSilent(t *testing.T) {
 	t.Parallel()
 	a, b := newMember(t, "a", nil, "127.0.0.1"), newMember(t, "b", nil, "127.0.0.1")
-	toA := newWire(t, a.Address())
-	a.knows(t, b.entry())
+	ends := new(endings)
+	if err := a.server.AddHook(ends, nil); err != nil {
+		t.Fatal(err)
+	}
+	toA, toB := newWire(t, a.Address()), newWire(t, b.Address())
+	a.knows(t, config.Member{Name: "b", Addresses: []string{toB.Addr().String()}})
 	b.knows(t, config.Member{Name: "a", Addresses: []string{toA.Addr().String()}})
 	serve(t, a, b)
 	linked(t, a, b)
 	pk := &packets.Connect{Version: packets.V5, ClientID: "pump"}
 	pk.Properties.SessionExpiryInterval = 3600
 	a.connect(t, nil, pk)
-	c, _, _ := b.handOn(t, a, nil, pk)
+	c, _, there := b.handOn(t, a, nil, pk)
 	toA.silent.Store(true)
+	toB.silent.Store(true)
 	c.ExpectClosedWithin(30 * time.Second)
+	a.await(t, "the end", func() bool {
+		why, ended := ends.Load(there)
+		if err, _ := why.(error); ended && !errors.Is(err, mqtt.ErrInterrupted) {
+			t.Errorf("the connection has ended with %v, so its Will does not wait", err)
+		}
+		return ended
+	})
+}
+
+func TestInterruptedConnectionKeepsItsInput(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		c := &interruptible{Conn: near}
+		c.interrupt()
+		go far.Write([]byte("\x00\x04last"))
+		<-time.After(time.Second) // the reader is late
+		if got, err := io.ReadAll(newPieces(c)); string(got) != "last" || !errors.Is(err, mqtt.ErrInterrupted) {
+			t.Errorf("%q, %v", got, err)
+		}
+	})
 }
