@@ -2,9 +2,11 @@ package alarms
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/textproto"
 	"slices"
 	"time"
@@ -22,6 +24,8 @@ type mailer struct {
 	config   *config.Mail
 	password string
 	broker   string
+	dial     func(ctx context.Context, network, address string) (net.Conn, error)
+	roots    *x509.CertPool // nil means the system's CAs
 
 	refusals []error              // of single recipients, for followUp to report
 	deferred map[string]*deferral // by recipient
@@ -42,7 +46,7 @@ func newMailer(cfg *config.Mail, broker string) (*mailer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("alarms.mail.password: %w", err)
 	}
-	return &mailer{config: cfg, password: password, broker: broker, deferred: map[string]*deferral{}}, nil
+	return &mailer{config: cfg, password: password, broker: broker, dial: new(net.Dialer).DialContext, deferred: map[string]*deferral{}}, nil
 }
 
 // send returns an error only if nobody has received the mail.
@@ -50,7 +54,7 @@ func (m *mailer) send(ctx context.Context, news []rest.Alarm) error {
 	to := slices.DeleteFunc(slices.Clone(m.config.To), func(recipient string) bool { return m.deferred[recipient] != nil })
 	refused, err := m.deliver(ctx, to, news)
 	if err != nil {
-		return err
+		return errors.Join(err, m.followUp(ctx)) // or a deferred recipient would wait for as long as all others are refused
 	}
 	for recipient, err := range refused {
 		if m.refusals = append(m.refusals, err); !isPermanent(err) {
@@ -103,10 +107,5 @@ func (m *mailer) deliver(ctx context.Context, to []string, news []rest.Alarm) (r
 	msg.SetBodyString(mail.TypeTextPlain, report(news))
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	session, hangUp, err := m.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer hangUp()
-	return transact(session, msg, to)
+	return m.submit(ctx, msg, to)
 }

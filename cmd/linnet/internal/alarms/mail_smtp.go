@@ -6,8 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/textproto"
+	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/wneessen/go-mail"
@@ -16,57 +17,115 @@ import (
 	"github.com/linnetmq/linnet/internal/loopback"
 )
 
-// dial connects to the mail server and logs in. The connection is closed by hangUp, or when ctx ends.
-func (m *mailer) dial(ctx context.Context) (session *smtp.Client, hangUp func(), err error) {
-	host, port, err := net.SplitHostPort(m.config.Server)
-	if err != nil {
-		return nil, nil, err
+// implicitTLSPort is where TLS begins before SMTP does (RFC 8314, 3.3).
+const implicitTLSPort = "465"
+
+var (
+	errNoSTARTTLS = errors.New("the mail server does not offer STARTTLS, which is required except on localhost: " +
+		"set alarms.mail.server to a port with TLS, usually 587 or 465")
+	errNoMechanism = errors.New("the mail server offers no supported way to log in")
+)
+
+// submit sends a mail, and returns what deliver does. A server on localhost is first tried without TLS, and
+// again with STARTTLS if it insists.
+func (m *mailer) submit(ctx context.Context, msg *mail.Msg, to []string) (refused map[string]error, err error) {
+	for _, insists := range []bool{false, true} {
+		var canUpgrade bool
+		err = m.withSession(ctx, insists, func(session *smtp.Client, host string) (err error) {
+			if _, secure := session.TLSConnectionState(); !secure {
+				canUpgrade, _ = session.Extension("STARTTLS")
+			}
+			if err = m.logIn(session, host); err == nil {
+				refused, err = transact(session, msg, to)
+			}
+			return err
+		})
+		if !canUpgrade || !mayNeedTLS(err) {
+			break
+		}
 	}
-	number, err := strconv.Atoi(port)
-	if err != nil {
-		return nil, nil, err
-	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", m.config.Server)
-	if err != nil {
-		return nil, nil, err
-	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // the library honors a context only while it dials
-	hangUp = func() {
-		stop()
-		_ = conn.Close() // the mail is sent, or there is an error already
-	}
-	transport, policy, local := conn, mail.TLSMandatory, false
-	if port == "465" {
-		transport, policy = tls.Client(conn, &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}), mail.NoTLS
-	} else if local = loopback.Host(host); local {
-		policy = mail.NoTLS
-	}
-	options := []mail.Option{
-		mail.WithPort(number), mail.WithTimeout(patience), mail.WithTLSPolicy(policy),
-		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return transport, nil }),
-	}
-	client, err := mail.NewClient(host, options...)
-	if err == nil {
-		session, err = client.DialToSMTPClientWithContext(ctx)
-	}
-	if err == nil && m.config.Username != "" {
-		err = m.logIn(session, host, local)
-	}
-	if err != nil {
-		hangUp()
-		return nil, nil, err
-	}
-	return session, hangUp, nil
+	return refused, err
 }
 
-// logIn uses the strongest mechanism that the server offers. The connection has TLS or is local, so
-// that may be one that sends the password itself.
-func (m *mailer) logIn(session *smtp.Client, host string, local bool) error {
-	offered, _ := session.Extension("AUTH")
-	if upgrades, _ := session.Extension("STARTTLS"); local && !offered && upgrades { // RFC 4954, 4
-		if err := session.StartTLS(&tls.Config{InsecureSkipVerify: true}); err != nil { //nolint:gosec // a local server is trusted even without TLS
-			return err
-		}
+// mayNeedTLS reports whether an error is one with which a server demands STARTTLS: it withholds its login
+// mechanisms (RFC 4954, 4), or replies 530 (RFC 3207, 4) or 538 (RFC 4954, 6).
+func mayNeedTLS(err error) bool {
+	reply, ok := errors.AsType[*textproto.Error](err)
+	return errors.Is(err, errNoMechanism) || ok && (reply.Code == 530 || reply.Code == 538)
+}
+
+// withSession calls use with a session that has TLS, or is to localhost. The connection is closed when
+// use returns or ctx ends.
+func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(session *smtp.Client, host string) error) error {
+	host, port, err := net.SplitHostPort(m.config.Server)
+	if err != nil {
+		return err
+	}
+	conn, err := m.dial(ctx, "tcp", m.config.Server)
+	if err != nil {
+		return err
+	}
+	hangUp := func() { _ = conn.Close() } // the mail is sent, or there is an error already
+	defer hangUp()
+	defer context.AfterFunc(ctx, hangUp)() // the library takes no context
+
+	local := loopback.Host(host) && loopback.End(conn.RemoteAddr()) // DNS may resolve a name under localhost to any address
+	config := &tls.Config{ServerName: host, RootCAs: m.roots, MinVersion: tls.VersionTLS12}
+	var session *smtp.Client
+	if port == implicitTLSPort {
+		session, err = greet(tls.Client(conn, config), host)
+	} else if session, err = greet(conn, host); err == nil && (!local || localTLS) {
+		config.InsecureSkipVerify = local // a local server is trusted even without TLS
+		err = startTLS(session, config)
+	}
+	if err == nil {
+		err = use(session, host)
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("the mail server did not answer within %v (a port that expects TLS first must be %s): %w", patience, implicitTLSPort, err)
+	}
+	return explainCertificate(err)
+}
+
+// greet reads the server's greeting and sends EHLO.
+func greet(conn net.Conn, host string) (*smtp.Client, error) {
+	name, err := os.Hostname()
+	if err != nil {
+		return nil, fmt.Errorf("find the host name for EHLO: %w", err)
+	}
+	session, err := smtp.NewClient(conn, host)
+	if err == nil {
+		err = session.Hello(name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("greet the mail server: %w", err)
+	}
+	return session, nil
+}
+
+func startTLS(session *smtp.Client, config *tls.Config) error {
+	if offered, _ := session.Extension("STARTTLS"); !offered {
+		return errNoSTARTTLS
+	}
+	if err := session.StartTLS(config); err != nil {
+		return fmt.Errorf("STARTTLS: %w", err)
+	}
+	return nil
+}
+
+// explainCertificate adds the remedy to the error of a certificate that does not verify.
+func explainCertificate(err error) error {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Errorf("%w: alarms.mail.server must be a name in the certificate, and the system must trust its CA", err)
+	}
+	return err
+}
+
+// logIn uses the strongest mechanism that the server offers, if there is a user name. The session has TLS or
+// is local, so the mechanism may be one that sends the password itself.
+func (m *mailer) logIn(session *smtp.Client, host string) error {
+	if m.config.Username == "" {
+		return nil
 	}
 	_, names := session.Extension("AUTH")
 	has := func(name string) bool { return slices.Contains(strings.Fields(strings.ToUpper(names)), name) }
@@ -85,11 +144,11 @@ func (m *mailer) logIn(session *smtp.Client, host string, local bool) error {
 	case has("CRAM-MD5"):
 		auth = smtp.CRAMMD5Auth(user, password)
 	case has("PLAIN"):
-		auth = smtp.PlainAuth("", user, password, host, local)
+		auth = smtp.PlainAuth("", user, password, host, !secure)
 	case has("LOGIN"):
-		auth = smtp.LoginAuth(user, password, host, local)
+		auth = smtp.LoginAuth(user, password, host, !secure)
 	default:
-		return fmt.Errorf("the mail server offers no supported way to log in (it offers %q): if it needs no login, remove alarms.mail.username", names)
+		return fmt.Errorf("%w (it offers %q): if it needs no login, remove alarms.mail.username", errNoMechanism, names)
 	}
 	if err := session.Auth(auth); err != nil {
 		return fmt.Errorf("log in at the mail server: %w", err)

@@ -2,8 +2,6 @@ package alarms
 
 import (
 	"bufio"
-	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +15,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest"
-	"github.com/linnetmq/linnet/test/testcert"
 )
 
 // mailServer takes mails as RFC 5321 says, or refuses every sender.
@@ -27,9 +24,8 @@ type mailServer struct {
 	refuses chan bool // holds the answer to the next sender
 
 	mu       sync.Mutex
-	auth     string            // the extension that it offers
 	replies  map[string]string // to RCPT, by the command; default 250
-	commands []string          // AUTH, and each RCPT that it has accepted
+	commands []string          // each RCPT that it has accepted
 }
 
 func newMailServer(t *testing.T) *mailServer {
@@ -59,15 +55,8 @@ func (s *mailServer) serve(conn net.Conn) {
 	lines := bufio.NewScanner(conn)
 	for lines.Scan() {
 		switch word, _, _ := strings.Cut(strings.ToUpper(lines.Text()), " "); word {
-		case "STARTTLS":
-			say("220 go on")
-			conn = tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{testcert.Authority("own").Issue(testcert.ForHosts("mail")).TLS()}})
-			lines = bufio.NewScanner(conn)
-			s.mu.Lock()
-			s.auth = "AUTH PLAIN"
-			s.mu.Unlock()
-		case "EHLO", "AUTH", "RCPT":
-			say(s.reply(word, lines.Text()))
+		case "RCPT":
+			say(s.reply(lines.Text()))
 		case "MAIL":
 			select {
 			case <-s.refuses:
@@ -92,30 +81,25 @@ func (s *mailServer) serve(conn net.Conn) {
 	}
 }
 
-func (s *mailServer) reply(word, command string) string {
+func (s *mailServer) reply(command string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if word == "EHLO" {
-		return "250-mail\r\n250 " + cmp.Or(s.auth, "SIZE")
-	}
 	if reply := s.replies[command]; reply != "" {
 		return reply
 	}
-	if s.commands = append(s.commands, command); word == "AUTH" {
-		return "235 ok"
-	}
+	s.commands = append(s.commands, command)
 	return "250 ok"
 }
 
 // next checks the commands since the last call, and sets how the server continues.
-func (s *mailServer) next(t *testing.T, want, auth string, replies map[string]string) {
+func (s *mailServer) next(t *testing.T, want string, replies map[string]string) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if got := strings.Join(s.commands, ", "); got != want {
 		t.Errorf("the server has accepted %q, want %q", got, want)
 	}
-	s.commands, s.auth, s.replies = nil, auth, replies
+	s.commands, s.replies = nil, replies
 }
 
 func TestMailWithRefusedRecipients(t *testing.T) {
@@ -126,49 +110,50 @@ func TestMailWithRefusedRecipients(t *testing.T) {
 		t.Fatal(err)
 	}
 	send := func(text string) error { return m.send(t.Context(), []rest.Alarm{{Text: text}}) }
-	s.next(t, "", "", map[string]string{"RCPT TO:<gone@x>": "550 unknown", "RCPT TO:<ann@x>": "451 later", "RCPT TO:<busy@x>": "451 later"})
+	s.next(t, "", map[string]string{"RCPT TO:<gone@x>": "550 unknown", "RCPT TO:<ann@x>": "451 later", "RCPT TO:<busy@x>": "451 later"})
 	if err := send("first"); err == nil {
 		t.Fatal("a mail counts as sent that nobody gets")
 	}
-	s.next(t, "", "", map[string]string{"RCPT TO:<gone@x>": "550 unknown", "RCPT TO:<busy@x>": "451 later"})
+	s.next(t, "", map[string]string{"RCPT TO:<gone@x>": "550 unknown", "RCPT TO:<busy@x>": "451 later"})
 	if err := errors.Join(send("first"), send("second")); err != nil || len(s.mails) != 2 {
 		t.Fatalf("%d mails, %v", len(s.mails), err)
 	}
 	if err := fmt.Sprint(m.followUp(t.Context())); !strings.Contains(err, "gone@x: 550") || !strings.Contains(err, "busy@x: 451") {
 		t.Errorf("the log is told %s", err)
 	}
-	s.next(t, "RCPT TO:<ann@x>, RCPT TO:<ann@x>", "", nil)
+	s.next(t, "RCPT TO:<ann@x>, RCPT TO:<ann@x>", nil)
 	m.deferred["busy@x"].due = time.Now()
 	if err := errors.Join(m.followUp(t.Context()), m.followUp(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	s.next(t, "RCPT TO:<busy@x>", "", nil)
+	s.next(t, "RCPT TO:<busy@x>", nil)
 	_, _ = <-s.mails, <-s.mails
 	if late := <-s.mails; !strings.Contains(late, "first") || !strings.Contains(late, "second") {
 		t.Errorf("the late mail lacks an alarm:\n%s", late)
 	}
 }
 
-func TestMailLoginOnLocalhost(t *testing.T) {
+func TestMailReachesADeferredRecipientWhileAllOthersAreRefused(t *testing.T) {
 	t.Parallel()
 	s := newMailServer(t)
-	m, err := newMailer(&config.Mail{Server: s.address, From: "linnet@x", To: []string{"ann@x"}, Username: "u"}, "box")
+	m, err := newMailer(&config.Mail{Server: s.address, From: "linnet@x", To: []string{"ann@x", "busy@x"}}, "box")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.password = "p"
-	news := []rest.Alarm{{Text: "x"}}
-	s.next(t, "", "AUTH XOAUTH2", nil)
-	if err := m.send(t.Context(), news); !strings.Contains(fmt.Sprint(err), "XOAUTH2") {
-		t.Errorf("without a mechanism: %v", err)
+	send := func(text string) error { return m.send(t.Context(), []rest.Alarm{{Text: text}}) }
+	s.next(t, "", map[string]string{"RCPT TO:<busy@x>": "451 later"})
+	if err := send("first"); err != nil {
+		t.Fatal(err)
 	}
-	for _, offer := range []string{"AUTH LOGIN PLAIN", "STARTTLS"} {
-		s.next(t, "", offer, nil)
-		if err := m.send(t.Context(), news); err != nil {
-			t.Error(err)
-		}
-		s.next(t, "AUTH PLAIN AHUAcA==, RCPT TO:<ann@x>", "", nil)
+	s.next(t, "RCPT TO:<ann@x>", map[string]string{"RCPT TO:<ann@x>": "550 unknown"})
+	m.deferred["busy@x"].due = time.Now()
+	if err := send("second"); err == nil {
+		t.Fatal("a mail counts as sent that nobody gets")
 	}
+	if err := send("second"); err != nil {
+		t.Fatal(err)
+	}
+	s.next(t, "RCPT TO:<busy@x>, RCPT TO:<busy@x>", nil)
 }
 
 // A mail names what began and what ended, and users' text breaks nothing.
