@@ -87,9 +87,25 @@ func (e *endpoint) read(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if n >= headerBytes && (n <= largestDatagram || !e.secure()) { // the beginning is enough to refuse a plain one
-			e.deliver(ctx, datagram.PathOf(from), bytes.Clone(buf[:min(n, largestDatagram+1)]))
+		switch path := datagram.PathOf(from); {
+		case n > largestDatagram && e.secure():
+			e.dropOversized(path, n)
+		case n >= headerBytes: // the beginning is enough to refuse a plain one that is too large
+			e.deliver(ctx, path, bytes.Clone(buf[:min(n, largestDatagram+1)]))
 		}
+	}
+}
+
+// dropOversized logs a DTLS datagram that is too large, if it is from a known device. It cannot be answered:
+// the answer needs the request's token, which is encrypted, and package dtls reads into a fixed buffer of
+// 8,192 bytes (inboundBufferSize). Anybody could have sent it, so the device's session continues.
+func (e *endpoint) dropOversized(path datagram.Path, size int) {
+	e.mu.Lock()
+	known := e.links[path] != nil || e.greeting[path] != nil
+	e.mu.Unlock()
+	if known && e.door.MayWarn() {
+		e.door.Log().Warn("dropped a DTLS datagram that is too large: the device must use block-wise transfer",
+			"remote", path.String(), "size", size, "limit", largestDatagram)
 	}
 }
 

@@ -54,7 +54,7 @@ func newWorld(t *testing.T, o Options) *world { return newWorldWith(t, mqtt.Capa
 
 func newWorldWith(t *testing.T, c mqtt.Capabilities, o Options) *world {
 	w := &world{t: t, Server: mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: c}, logins(), new(rules))}
-	w.listener = New("coap", "", w.Server.Server, o)
+	w.listener = New("coap", "127.0.0.1:0", w.Server.Server, o)
 	socket := w.network.Open(brokerAddress.String())
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -33,6 +33,9 @@ type upload struct {
 	contentType string
 	payload     []byte
 	until       time.Time
+	token       string // of block 0
+	size        int    // Size1 of block 0, 0 without it
+	replaced    []replacedUpload
 }
 
 // uploads are those of a device, the one that has been idle longest first.
@@ -41,10 +44,15 @@ type uploads []*upload
 // collect adds a block to its upload, and returns the upload. It forgets the upload after its last block.
 func (all *uploads) collect(s *session, r *request) (*upload, error) {
 	key := uploadKey{s, r.topic, r.tags}
-	u := &upload{uploadKey: key}
+	u := &upload{uploadKey: key, token: string(r.Token), size: r.size1()}
 	if i := slices.IndexFunc(*all, func(other *upload) bool { return other.uploadKey == key }); i >= 0 {
-		if r.block1.offset() > 0 {
-			u = (*all)[i]
+		switch old := (*all)[i]; {
+		case r.block1.offset() == 0:
+			u.replace(old)
+		case old.rejectForeign(r):
+			return nil, &refusal{codes.RequestEntityIncomplete, "a later upload to this topic has replaced this one: use Request-Tags"}
+		default:
+			u = old
 		}
 		*all = slices.Delete(*all, i, i+1)
 	}
@@ -56,8 +64,7 @@ func (all *uploads) collect(s *session, r *request) (*upload, error) {
 	} else if contentType != "" && contentType != u.contentType { // RFC 7959, 2.3
 		return nil, &refusal{codes.RequestEntityIncomplete, "the blocks differ in Content-Format"}
 	}
-	announced, _ := r.Options.GetUint32(message.Size1) // 0 without it
-	if err := s.fits(r, u.contentType, max(len(u.payload)+len(r.Payload), int(min(announced, largestPayload+1)))); err != nil {
+	if err := s.fits(r, u.contentType, max(len(u.payload)+len(r.Payload), r.size1())); err != nil {
 		return nil, err
 	}
 	u.payload, u.until = append(u.payload, r.Payload...), time.Now().Add(uploadTimeout)
@@ -66,6 +73,12 @@ func (all *uploads) collect(s *session, r *request) (*upload, error) {
 		all.trim()
 	}
 	return u, nil
+}
+
+// size1 returns the size that a request announces for its upload, 0 if it announces none.
+func (r *request) size1() int {
+	size, _ := r.Options.GetUint32(message.Size1) // 0 without it
+	return int(min(size, largestPayload+1))
 }
 
 // trim discards the uploads that have timed out or exceed the limits.

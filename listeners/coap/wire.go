@@ -15,6 +15,7 @@ import (
 const (
 	headerBytes = 4
 	// largestDatagram is what devices may send. RFC 7252, 4.6 advises them to stay below 1,152 bytes.
+	// Package dtls can read no more than this.
 	largestDatagram = 8 << 10
 	// largestPayload bounds a message in blocks, in both directions.
 	largestPayload = 1 << 20
