@@ -1,7 +1,9 @@
 package kafka_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -202,14 +204,65 @@ func TestSourceAtAnotherCluster(t *testing.T) {
 	r.produce(r.producer, "trial")
 	r.expect("trial")
 	r.stop()
+	r.expectNoReplayFromAnotherCluster()
+}
 
-	r.kafka = cluster(t, kfake.SeedTopics(1, "in"), kfake.ClusterID("production"))
-	r.producer = clientOf(t, r.kafka.ListenAddrs())
+func (r *reading) expectNoReplayFromAnotherCluster() {
+	r.t.Helper()
+	r.kafka = cluster(r.t, kfake.SeedTopics(1, "in"), kfake.ClusterID("production"))
+	r.producer = clientOf(r.t, r.kafka.ListenAddrs())
 	r.produce(r.producer, "old", "older")
 	r.start(kafka.ReaderOptions{})
 	r.await(func(s source.Status) bool { return strings.Contains(s.LastError, "the cluster ID has changed") })
 	r.produce(r.producer, "new")
 	r.expect("new")
+}
+
+// removeClusterID rewrites the stored positions as release 0.3.0 wrote them.
+func (r *reading) removeClusterID() {
+	r.t.Helper()
+	notebook := r.server.Notebook("sources")
+	var notes []mqtt.Note
+	r.must(notebook.Range("", "", func(key string, value []byte) bool {
+		notes = append(notes, mqtt.Note{Key: key, Value: slices.Clone(value)})
+		return true
+	}))
+	for i := range notes {
+		var fields map[string]json.RawMessage
+		r.must(json.Unmarshal(notes[i].Value, &fields))
+		if fields["cluster"] == nil {
+			r.t.Fatalf("the position has no cluster ID: %s", notes[i].Value)
+		}
+		delete(fields, "cluster")
+		var err error
+		notes[i].Value, err = json.Marshal(fields)
+		r.must(err)
+	}
+	r.must(notebook.Write(r.t.Context(), notes...))
+}
+
+func TestSourcePositionWithoutClusterID(t *testing.T) {
+	t.Parallel()
+	for name, pending := range map[string][]string{"no record arrives": nil, "records are pending": {"2", "3"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReading(t, bridgetest.NewDisk().Options(t))
+			r.produce(r.producer, "0")
+			r.start(kafka.ReaderOptions{})
+			r.produce(r.producer, "1")
+			r.expect("1")
+			r.stop()
+			r.removeClusterID()
+
+			r.produce(r.producer, pending...)
+			r.start(kafka.ReaderOptions{})
+			r.expect(pending...)
+			if r.stop(); r.source.Status().LastError != "" {
+				t.Errorf("the upgrade is reported as an error: %+v", r.source.Status())
+			}
+			r.expectNoReplayFromAnotherCluster()
+		})
+	}
 }
 
 func TestSourceFindsNewPartitions(t *testing.T) {
