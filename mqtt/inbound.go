@@ -157,13 +157,13 @@ func (in *inbound) idle(silence error) error {
 }
 
 // isTimeout distinguishes a deadline, which wakes a waiting reader, from the
-// end of the connection.
+// end of the connection. QUIC's idle timeout is a timeout too, but has closed the connection.
 func isTimeout(err error) bool {
 	if err == nil {
 		return false
 	}
 	var ne net.Error
-	return errors.As(err, &ne) && ne.Timeout()
+	return errors.As(err, &ne) && ne.Timeout() && !errors.Is(err, net.ErrClosed)
 }
 
 // read handles every packet that is complete, until something is in the way.

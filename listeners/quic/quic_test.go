@@ -43,6 +43,7 @@ type world struct {
 	network  udptest.Network
 	listener *Listener
 	socket   *udptest.Socket
+	client   *quic.Config // nil means the defaults of quic-go, among them an idle timeout of 30 seconds
 }
 
 func inWorld(t *testing.T, o Options, hooks func() []any, f func(t *testing.T, w *world)) {
@@ -72,11 +73,10 @@ func (w *world) listen(o Options) {
 	})
 }
 
-// handshake connects with the defaults of quic-go, among them an idle timeout of 30 seconds.
 func (w *world) handshake(from *udptest.Socket, config *tls.Config) (*quic.Conn, error) {
 	transport := &quic.Transport{Conn: buffered{from}}
 	w.t.Cleanup(func() { transport.Close() })
-	return transport.Dial(w.t.Context(), brokerAddress, withALPN(config), nil)
+	return transport.Dial(w.t.Context(), brokerAddress, withALPN(config), w.client)
 }
 
 func (w *world) connect(from *udptest.Socket, config *tls.Config, pk *packets.Connect) (*mqtttest.Client, *quic.Conn) {
@@ -163,6 +163,47 @@ func TestKeepAliveDecides(t *testing.T) {
 			t.Errorf("the connection ended after %v, want 15 minutes", after)
 		}
 	})
+}
+
+// A client that vanishes is disconnected at its idle timeout, even without a Keep Alive.
+func TestIdleTimeoutEndsTheClient(t *testing.T) {
+	inWorld(t, Options{}, nil, func(t *testing.T, w *world) {
+		watcher := mqtttest.Dial(t, w.Server, mqtttest.Connect("watcher"))
+		watcher.Subscribe("will", 0)
+		pk := mqtttest.Connect("lost")
+		pk.KeepAlive, pk.WillFlag, pk.Will = 0, true, packets.Will{Topic: "will"}
+		socket := w.network.Open("198.51.100.1:1")
+		w.connect(socket, clientTLS(), pk)
+		<-time.After(time.Second)
+		socket.Close()
+		<-time.After(46 * time.Second) // a ping after 15 seconds, and 30 without a reply
+		watcher.Message()
+		if n := w.Stats().ClientsConnected; n != 1 {
+			t.Errorf("%d clients are connected, want only the watcher", n)
+		}
+	})
+}
+
+// The manual states these limits. If the last case survives, quic-go has lifted its minimum.
+func TestShortIdleTimeouts(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		timeout, ownPings time.Duration
+		survives          bool
+	}{{5 * time.Second, 0, true}, {2600 * time.Millisecond, 0, true}, {2 * time.Second, time.Second, true}, {2 * time.Second, 0, false}} {
+		t.Run(fmt.Sprint(tt.timeout, " ", tt.ownPings), func(t *testing.T) {
+			inWorld(t, Options{}, nil, func(t *testing.T, w *world) {
+				w.client = &quic.Config{MaxIdleTimeout: tt.timeout, KeepAlivePeriod: tt.ownPings}
+				pk := mqtttest.Connect("a")
+				pk.KeepAlive = 600
+				_, qc := w.connect(w.network.Open("198.51.100.1:1"), clientTLS(), pk)
+				<-time.After(time.Minute)
+				if err := context.Cause(qc.Context()); (err == nil) != tt.survives {
+					t.Errorf("after a minute of silence the connection has the error %v", err)
+				}
+			})
+		})
+	}
 }
 
 func TestOneStreamAndNoEarlyData(t *testing.T) {

@@ -17,7 +17,8 @@ func settings(handshake time.Duration) *quic.Config {
 	return &quic.Config{
 		HandshakeIdleTimeout: handshake / 2, // quic-go allows twice that in all
 		// Keep Alive decides when a connection is dead. The lower idle timeout of both ends counts, so
-		// quic-go sends a PING after half of it.
+		// quic-go sends a PING after half of it. It raises a peer's timeout to 5 seconds (MinRemoteIdleTimeout),
+		// and has no way to send a PING on demand. Only a short period for all clients would serve those with less.
 		MaxIdleTimeout: longestSilence, KeepAlivePeriod: longestSilence,
 		MaxIncomingStreams: -1, MaxIncomingUniStreams: -1,
 		// A window grows only while it is read as fast as it is filled.
