@@ -82,7 +82,10 @@ func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(sessio
 		err = use(session, host)
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("the mail server did not answer within %v (a port that expects TLS first must be %s): %w", patience, implicitTLSPort, err)
+		if session == nil && port != implicitTLSPort {
+			err = fmt.Errorf("%w; if it expects TLS from the start, use port %s", err, implicitTLSPort)
+		}
+		return fmt.Errorf("the mail server did not answer within %v: %w", patience, err)
 	}
 	return explainCertificate(err)
 }

@@ -278,6 +278,10 @@ func TestMailServerHangs(t *testing.T) {
 						} else if !accepted && ending == "timeout" && !strings.Contains(err.Error(), "did not answer within 30s") {
 							t.Errorf("the error does not name the cause: %v", err)
 						}
+						wantHint := ending == "timeout" && !s.implicitTLS && (step == "greeting" || step == "EHLO")
+						if strings.Contains(fmt.Sprint(err), "use port 465") != wantHint {
+							t.Errorf("got the error %v, want a hint at port 465: %v", err, wantHint)
+						}
 					})
 				})
 			}
