@@ -79,6 +79,37 @@ func TestTokensOfIssuers(t *testing.T) {
 	})
 }
 
+func TestLenientTimes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { // the time is 946684800
+		i := newIssuer(t)
+		for _, tt := range []struct {
+			claims          string
+			strict, lenient bool
+			expires         int64
+		}{
+			{`"exp":946690000`, true, true, 946690000},
+			{`"exp":"946690000"`, false, true, 946690000},
+			{`"exp":"946690000.5","nbf":"1"`, false, true, 946690000},
+			{`"iat":946690000`, false, true, 0},
+			{`"iat":"today"`, false, true, 0},
+			{`"exp":"1"`, false, false, 0},
+			{`"exp":""`, false, false, 0},
+			{`"exp":"never"`, false, false, 0},
+			{`"nbf":"946690000"`, false, false, 0},
+		} {
+			text := i.sign(t, tt.claims, "", `{"sub":"ann",`+tt.claims+`}`)
+			for lenient, want := range map[bool]bool{false: tt.strict, true: tt.lenient} {
+				i.source.o.LenientTimes = lenient
+				g, user := i.source.verify(text, "", "")
+				if g.err != nil || (user == "ann") != want || want && max(0, g.expires.Unix()) != tt.expires {
+					t.Errorf("%s, lenient %v: user %q, %+v", tt.claims, lenient, user, g)
+				}
+			}
+		}
+	})
+}
+
 // Tokens with keys that do not exist share one request.
 func TestInventedKeys(t *testing.T) {
 	t.Parallel()

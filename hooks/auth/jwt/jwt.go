@@ -10,8 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,6 +57,9 @@ type Options struct {
 	// Rights is the claim that says what the client may do; default acl. None leaves
 	// it to other sources.
 	Rights string
+	// LenientTimes reads times as EMQX does: exp and nbf may be strings that hold a number, and iat is
+	// ignored. Otherwise all three must be numbers, as RFC 7519 requires, and iat must not be in the future.
+	LenientTimes bool
 
 	// Client makes the requests for the JWKS; if nil, the Source creates one.
 	Client *http.Client
@@ -179,8 +184,10 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 	all := map[string]any{}
 	exact := json.NewDecoder(bytes.NewReader(payload))
 	exact.UseNumber()
-	g.refused = errors.Join(josejson.Unmarshal(payload, &registered), exact.Decode(&all))
-	if g.refused != nil {
+	if g.refused = exact.Decode(&all); g.refused == nil && s.o.LenientTimes {
+		payload, g.refused = withStandardTimes(all)
+	}
+	if g.refused = errors.Join(g.refused, josejson.Unmarshal(payload, &registered)); g.refused != nil {
 		return g, ""
 	}
 	expected := token.Expected{Issuer: s.o.Issuer, Time: time.Now()}
@@ -217,6 +224,21 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 		g.rules, g.refused = rulesOf(claim, "jwt "+subject)
 	}
 	return g, subject
+}
+
+var decimal = regexp.MustCompile(`^(0|[1-9]\d*)(\.\d+)?$`)
+
+// withStandardTimes returns claims as JSON without iat, and with numbers in place of strings that hold one in
+// exp and nbf. See try_convert_to_num in emqx_authn_jwt.erl of EMQX 5.8.
+func withStandardTimes(claims map[string]any) ([]byte, error) {
+	claims = maps.Clone(claims)
+	delete(claims, "iat")
+	for _, name := range []string{"exp", "nbf"} {
+		if text, ok := claims[name].(string); ok && decimal.MatchString(text) {
+			claims[name] = json.Number(text)
+		}
+	}
+	return json.Marshal(claims)
 }
 
 // open checks the signature of a token and reads its payload. err says that there are no keys

@@ -82,6 +82,7 @@ type Tokens struct {
 	Issuer, Audience string
 	Claims           []string // name=value
 	User, Rights     string
+	LenientTimes     bool
 }
 
 // Given reports whether there is a key for tokens.
@@ -100,6 +101,7 @@ func (t *Tokens) keys() Keys {
 		{"claims", restart, Words(&t.Claims, "claims like client_id=%c", pairLike("client_id=%c")), "Values that further claims must have; %c is the client identifier, %u the user name that the client gives."},
 		{"user_claim", restart, AnyText(&t.User, "sub", "a text, or none"), "Claim that becomes the user name, whatever name the client gives. With none it may give any."},
 		{"rights_claim", restart, AnyText(&t.Rights, "acl", "a text, or none"), "Claim that says what the client may do. None leaves it to acl_file and the others."},
+		{"lenient_times", restart, Boolean(&t.LenientTimes, false), "Accept a number in quotes for the claims exp and nbf, and ignore iat, as EMQX does."},
 	}...)
 }
 

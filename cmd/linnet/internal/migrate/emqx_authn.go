@@ -115,7 +115,7 @@ func (x *emqx) tokens(n *hocon.Node) error {
 	t.In, t.User, t.Rights = x.choice(n.Get("from"), "password", "username"), config.None, n.Get("acl_claim_name").Text("acl")
 	t.Algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"}
 	x.logins.nameless = true
-	x.warn("%s: unlike EMQX, Linnet refuses tokens whose exp or nbf is not a number, or whose iat is in the future.", setting(n))
+	t.LenientTimes = true
 	switch algorithm := n.Get("algorithm").Text(""); {
 	case x.yes(n.Get("use_jwks"), false):
 		t.JWKS = n.Get("endpoint").Text("")

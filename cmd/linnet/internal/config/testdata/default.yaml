@@ -412,6 +412,8 @@ access:
     user_claim: sub
     # Claim that says what the client may do. None leaves it to acl_file and the others. Use a text, or none.
     rights_claim: acl
+    # Accept a number in quotes for the claims exp and nbf, and ignore iat, as EMQX does.
+    lenient_times: false
 
 # The management API.
 admin:
