@@ -18,6 +18,7 @@ type Bridge struct {
 	Target    string    `json:"target" doc:"The kind of system it forwards to; custom: a target of a program that embeds the broker." enum:"mqtt,kafka,rabbitmq,rocketmq,http,sql,file,custom"`
 	Connected bool      `json:"connected" doc:"Whether the target answers."`
 	Since     time.Time `json:"since,omitzero" doc:"When connected last changed; missing: the target has not answered since the start."`
+	Refusing  bool      `json:"refusing,omitempty" doc:"Whether the target refuses every message; last_error has its answer."`
 	Paused    bool      `json:"paused" doc:"Whether forwarding is paused until the bridge is resumed."`
 
 	Waiting             int       `json:"waiting" doc:"Messages that the target does not have yet."`

@@ -33,6 +33,7 @@ type Rule struct {
 	Oldest         time.Time        `json:"oldest,omitzero" doc:"When the oldest waiting message arrived; missing: none is waiting, or the time is unknown."`
 	Dropped        map[string]int64 `json:"dropped" nullable:"false" doc:"Messages that its targets will never get, by reason."`
 	Connected      bool             `json:"connected" doc:"Whether its targets answer."`
+	Refusing       bool             `json:"refusing,omitempty" doc:"Whether a target refuses every message; last_error has its answer."`
 
 	LastError   string    `json:"last_error,omitempty" doc:"The last error with a target, and how to fix it."`
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`

@@ -67,3 +67,20 @@ func TestRefusedMessages(t *testing.T) {
 	p.click("Delete")
 	p.see(".state", "All is well")
 }
+
+// A target that refuses everything is not shown as unreachable, and a rule shows that it is at its limit.
+func TestRefusingTargetAndRuleLimit(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "--config", configured(t, "bridges: [{name: history, filters: ['s/#'], refused: {maximum_messages: 10}, file: {directory: '"+t.TempDir()+"', payload: '${payload.temp}'}}]\n"+
+		"rules: [{name: few, filters: ['s/#'], when: changed(payload), state: {maximum_keys: 2}, to: [{publish: a}]}]\n"))
+	for i := range 12 {
+		b.api("POST", "publish", `{"topic":"s/`+strconv.Itoa(i)+`","payload":"cut","qos":1}`, nil)
+	}
+	p := logIn(t, b)
+	p.open("#/bridges")
+	p.see(".state", "history has a target that refuses every message: 2 messages wait.")
+	p.see(".card", "filled the dead-letter queue")
+	p.open("#/rules")
+	p.see(".card.rule", "Keys in memory")
+	p.see(".card.rule", "10 messages")
+}

@@ -133,6 +133,7 @@
  * @property {string} target
  * @property {boolean} connected
  * @property {string} [since]
+ * @property {boolean} [refusing]
  * @property {boolean} paused
  * @property {number} waiting
  * @property {number} waiting_maximum
@@ -189,12 +190,15 @@
  * @property {number} matched
  * @property {number} passed
  * @property {number} failed
+ * @property {number} [limited]
+ * @property {number} [keys]
  * @property {number} forwarded
  * @property {number} waiting
  * @property {number} waiting_maximum
  * @property {string} [oldest]
  * @property {Record<string, number>} dropped
  * @property {boolean} connected
+ * @property {boolean} [refusing]
  * @property {string} [last_error]
  * @property {string} [last_error_at]
  * @property {{error: string, count: number, at: string, message: RuleMessage}[]} [failures]

@@ -41,6 +41,7 @@ type carrier struct {
 	recalled atomic.Bool              // see Message.Recalled
 	lone     atomic.Pointer[underway] // see Message.Alone
 	stalled  atomic.Bool              // the target fails every attempt, whatever state it reports
+	refusing atomic.Bool              // the cause of that is errRefusesAll
 	widened  atomic.Bool              // see reach
 
 	// Used by keep, see aside.go.
@@ -335,11 +336,14 @@ func (c *carrier) Up() {
 
 // Down reports why the other side is unreachable.
 func (c *carrier) Down(err error) {
+	c.refusing.Store(false)
 	isNews := c.bridge.figures.target.Down(err)
 	switch {
 	case !isNews:
 	case err == nil:
 		c.bridge.log.Info("a bridge has disconnected, as there is nothing to send")
+	case c.other == nil && IsPassing(err): // a target that publishes in this broker, as rules do
+		c.bridge.log.Warn("the broker cannot accept a message now; it stays queued and is retried", "err", err)
 	default:
 		c.bridge.log.Warn("the target of a bridge does not answer; messages for it wait", "err", err)
 	}

@@ -37,6 +37,9 @@ type Status struct {
 	// refused messages were deleted or resent. RefusingSince is when it refused the first of them.
 	RefusedInRow  int64
 	RefusingSince time.Time
+	// Refusing reports that the target refuses every message: three or more in a row for a minute, or so
+	// many that there is no room to keep more. LastError has its answer.
+	Refusing bool
 
 	// Waiting are the messages that the target has not finished yet, UnderWay those of
 	// them that it was given. Oldest is when the first of them came; zero if none
@@ -71,6 +74,7 @@ func (b *Bridge) Status() Status {
 		return st
 	}
 	st.RefusedInRow, st.RefusingSince = b.streak.status()
+	st.Refusing = c != nil && c.refusing.Load() || st.RefusedInRow >= refusingCount && time.Since(st.RefusingSince) >= refusingTime
 	st.Discarded = b.shelf.discarded.Load()
 	if t := b.shelf.last.Load(); t != nil {
 		st.Refused, st.RefusedBytes = t.messages, t.bytes

@@ -76,8 +76,24 @@ func (s *streak) status() (refused int64, since time.Time) {
 	return s.refused, s.since
 }
 
-var errRefusesAll = errors.New("the target refuses every message and the dead-letter queue is full, so messages stay queued: " +
-	"fix the cause, then resend the refused messages (linnet bridges refused)")
+// Before the dead-letter queue is full, a target counts as refusing everything once it has refused this many
+// messages in a row, and accepted none for this long.
+const (
+	refusingCount = 3
+	refusingTime  = time.Minute
+)
+
+var errRefusesAll = errors.New("refused messages have filled the dead-letter queue, so further ones stay queued")
+
+// stallOnRefusals is stall for a target that answers, but with nothing other than refusals.
+func (c *carrier) stallOnRefusals(why error) {
+	c.stalled.Store(true)
+	target := &c.bridge.figures.target
+	target.Note(why)
+	if target.Up(); !c.refusing.Swap(true) {
+		c.bridge.log.Warn("the target of a bridge refuses every message; fix the cause, then resend the refused messages", "err", why)
+	}
+}
 
 // followStreak returns a target's result for a message, as a Suspect if it is a refusal that has to wait.
 func (c *carrier) followStreak(u *underway, err error) error {
@@ -96,5 +112,5 @@ func (c *carrier) followStreak(u *underway, err error) error {
 		return err
 	}
 	u.parts.forgetRefusals()
-	return Suspect(fmt.Errorf("%w; the last error: %w", errRefusesAll, err))
+	return Suspect(fmt.Errorf("%w; %w", err, errRefusesAll))
 }

@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -43,7 +44,7 @@ func TestTargetRefusesEverything(t *testing.T) {
 						t.Helper()
 						pass(time.Minute)
 						if st := b.Status(); st.Discarded != 0 || st.Refused < 10 || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
-							st.Connected || !strings.Contains(st.LastError, "refuses every message") || !strings.Contains(st.LastError, "too hot") {
+							!st.Connected || !st.Refusing || !strings.Contains(st.LastError, "filled the dead-letter queue") || !strings.Contains(st.LastError, "too hot") {
 							t.Fatalf("%+v", st)
 						}
 					}
@@ -59,7 +60,7 @@ func TestTargetRefusesEverything(t *testing.T) {
 					expectWaiting()
 					to.accept()
 					pass(time.Minute)
-					if st := b.Status(); st.Discarded != 0 || st.Waiting != 0 || int(st.Forwarded)+st.Refused != sent || !st.Connected || st.RefusedInRow != 0 {
+					if st := b.Status(); st.Discarded != 0 || st.Waiting != 0 || int(st.Forwarded)+st.Refused != sent || !st.Connected || st.Refusing || st.RefusedInRow != 0 {
 						t.Errorf("after the target has recovered: %+v", st)
 					}
 				})
@@ -84,5 +85,34 @@ func TestDeletingDeadLettersEndsTheWait(t *testing.T) {
 		if st := b.Status(); st.Refused != 3 || st.Waiting != 0 || st.Discarded != 0 || !st.Connected {
 			t.Errorf("%+v", st)
 		}
+	})
+}
+
+// The status names the current cause when a target that refuses everything goes down and comes back.
+func TestRefusingTargetGoesDown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		to := refusing()
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to, Refused: bridge.RefusedOptions{MaximumMessages: 10}})
+		c := dial(t, mqtttest.NewServerWith(t, nil, b), "device")
+		for i := range 12 {
+			c.Publish("t", fmt.Sprint(i), 1, false)
+		}
+		expect := func(connected, refusing bool, lastError string) {
+			t.Helper()
+			pass(10 * time.Second)
+			if st := b.Status(); st.Connected != connected || st.Refusing != refusing || !strings.HasPrefix(st.LastError, lastError) {
+				t.Fatalf("%+v", st)
+			}
+		}
+		expect(true, true, "too hot")
+		to.mu.Lock()
+		to.away = true
+		to.mu.Unlock()
+		pass(5 * time.Second) // until the next try is with the target
+		to.link.Down(errors.New("no route"))
+		expect(false, false, "no route")
+		to.comeBack()
+		expect(true, true, "too hot")
 	})
 }

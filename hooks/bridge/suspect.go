@@ -251,10 +251,13 @@ func (t *trial) search() bool {
 			return true
 		}
 	}
-	if len(failed) == 1 && !isGentle {
-		t.stall(fmt.Errorf("%w; the next message will show whether this one is at fault", t.suspect.err))
-	} else {
-		t.stall(t.suspect.err)
+	switch why := t.suspect.err; {
+	case errors.Is(why, errRefusesAll):
+		t.stallOnRefusals(why)
+	case len(failed) == 1 && !isGentle:
+		t.stall(fmt.Errorf("%w; the next message will show whether this one is at fault", why))
+	default:
+		t.stall(why)
 	}
 	isExhausted := len(failed) >= t.window || isGentle && 1+len(waiting) >= t.window
 	if isExhausted && t.window < leastReach && !t.widened.Swap(true) {
@@ -358,6 +361,9 @@ func orderMatters(a, b *Message) bool {
 // recovered stops treating the target as away.
 func (c *carrier) recovered() {
 	if c.stalled.Load() && c.stalled.Swap(false) {
+		if c.refusing.Swap(false) {
+			c.bridge.log.Info("a bridge whose target refused every message continues")
+		}
 		c.Up()
 	}
 }

@@ -31,7 +31,7 @@ func (all bridges) List() []rest.Bridge {
 			Name: s.Name, Target: cmp.Or(kinds[fmt.Sprintf("%T", o.Target)], "custom"), Connected: s.Connected, Since: s.Since, Paused: s.Paused,
 			Waiting: s.Waiting, WaitingMaximum: o.Queue.MaximumMessages, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: o.Queue.MaximumBytes,
 			Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.Dropped, Refused: s.Refused,
-			LastError: s.LastError, LastErrorAt: s.LastErrorAt,
+			Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt,
 		})
 	}
 	return list
@@ -66,7 +66,7 @@ func (all bridges) Try(_ context.Context, name string) (rest.BridgeAttempt, erro
 		return rest.BridgeAttempt{}, err
 	}
 	s := b.Status()
-	if s.Connected {
+	if s.Connected && (!s.Refusing || s.Waiting == 0 || s.Paused) {
 		return rest.BridgeAttempt{Connected: true}, nil
 	}
 	return rest.BridgeAttempt{Error: cmp.Or(s.LastError, "the target has not answered yet") + "; the bridge tries again by itself"}, nil

@@ -64,14 +64,17 @@ function summary(list, refused, sources) {
   if (list.length + kept.length + sources.length === 0) {
     return [h('p', {}, 'There are no bridges. They forward messages to another MQTT broker, to Kafka, RabbitMQ or by HTTP:'), h('pre', {}, 'linnet config doc bridges')];
   }
-  const concerns = list.filter((b) => b.paused || !b.connected || fullness(b) >= 0.5);
+  const concerns = list.filter((b) => b.paused || !working(b) || fullness(b) >= 0.5);
   const idle = sources.filter((s) => !s.connected);
   const answering = list.length === 1 ? ' The target answers.' : ` All ${list.length} targets answer.`;
   if (concerns.length + kept.length + idle.length === 0) return h('p', { class: 'good' }, `All is well.${list.length > 0 ? answering : ''}`);
-  return h('ul', {}, concerns.map((b) => h('li', { class: b.connected || b.paused ? 'warn' : 'bad' }, `${b.name} ${trouble(b)}`)),
+  return h('ul', {}, concerns.map((b) => h('li', { class: working(b) || b.paused ? 'warn' : 'bad' }, `${b.name} ${trouble(b)}`)),
     kept.map((c) => h('li', { class: 'warn' }, `${c.name} has put ${counted(c.messages, 'message')} aside.`)),
     idle.map((s) => h('li', { class: 'bad' }, `The source ${s.name} takes no records.`)));
 }
+
+/** @param {Bridge} b */
+const working = (b) => b.connected && !b.refusing;
 
 /** @param {Bridge} b */
 const fullness = (b) => Math.max(b.waiting / b.waiting_maximum, b.waiting_bytes / b.waiting_bytes_maximum);
@@ -81,6 +84,7 @@ function trouble(b) {
   const waits = b.waiting ? `${counted(b.waiting, 'message')} wait${b.waiting === 1 ? 's' : ''}` : 'nothing waits';
   if (b.paused) return `is paused: ${waits}.`;
   if (!b.connected) return `is not connected: ${waits}.`;
+  if (b.refusing) return `has a target that refuses every message: ${waits}.`;
   return `is behind: its queue is ${Math.round(fullness(b) * 100)} % full.`;
 }
 
@@ -126,11 +130,11 @@ function card({ may }, name, refresh) {
       const flow = (what) => `${count(b[what])}${before && seconds > 0 ? `, ${rate(Math.max(0, now[what] - before[what]) / seconds)}/s` : ''}`;
       paused = b.paused;
       pause.textContent = paused ? 'Resume' : 'Pause';
-      tryNow.hidden = b.connected;
-      dot.className = `dot ${b.connected ? 'on' : 'off'}`;
+      tryNow.hidden = working(b);
+      dot.className = `dot ${working(b) ? 'on' : 'off'}`;
       list.update([
         ['Target', kinds[b.target] ?? b.target],
-        ['State', h('span', { class: b.paused ? 'warn' : b.connected ? 'good' : 'bad' }, standing(b))],
+        ['State', h('span', { class: b.paused ? 'warn' : working(b) ? 'good' : 'bad' }, standing(b))],
         ['Waiting', gauge('Waiting', b.waiting, b.waiting_maximum, count)],
         b.waiting_bytes > 0 && ['Their size', gauge('Their size', b.waiting_bytes, b.waiting_bytes_maximum, bytes)],
         b.waiting > 0 && !!b.oldest && ['The oldest', `came ${ago(b.oldest)}`],
@@ -146,6 +150,7 @@ function card({ may }, name, refresh) {
 
 /** @param {Bridge} b */
 function standing(b) {
+  if (b.connected && b.refusing) return `${b.paused ? 'paused, ' : ''}the target refuses every message`;
   const answers = b.connected ? 'connected' : 'not connected';
   const since = b.since ? ` for ${duration(Math.max(1, Math.floor((now() - Date.parse(b.since)) / 1000)))}` : '';
   return `${b.paused ? 'paused, ' : ''}${answers}${since}`;

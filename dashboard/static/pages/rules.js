@@ -75,7 +75,8 @@ function trouble(r) {
   const list = [];
   const failing = r.recent.filter((o) => o.result === 'fails').length;
   if (failing > 0) list.push(r.recent.length === 1 ? 'could not work with the last message.' : `could not work with ${failing} of the last ${r.recent.length} messages.`);
-  if (!r.connected && r.last_error) list.push(`has a target that does not answer: ${counted(r.waiting, 'message')} wait${r.waiting === 1 ? 's' : ''}.`);
+  if (!r.connected && r.last_error) list.push(`has a target that accepts no messages: ${counted(r.waiting, 'message')} wait${r.waiting === 1 ? 's' : ''}.`);
+  else if (r.refusing) list.push('has a target that refuses every message.');
   else if (r.waiting_maximum && r.waiting >= r.waiting_maximum / 2) list.push(`is behind: its queue is ${Math.round(100 * r.waiting / r.waiting_maximum)} % full.`);
   return list;
 }
@@ -124,8 +125,10 @@ function card(name, load, changed) {
       became.update([
         r.waiting > 0 && ['Waiting', gauge('Waiting', r.waiting, r.waiting_maximum, count)],
         r.waiting > 0 && !!r.oldest && ['The oldest', `came ${ago(r.oldest)}`],
+        !!r.keys && ['Keys in memory', count(r.keys)],
+        !!r.limited && ['Reached a limit', h('span', { class: 'bad' }, counted(r.limited, 'message'))],
         ...drops(r.dropped),
-        !r.connected && !!r.last_error && ['Last error', h('span', { class: 'bad', title: date(r.last_error_at) }, `${ago(r.last_error_at)}: ${visible(r.last_error)}`)],
+        (!r.connected || !!r.refusing) && !!r.last_error && ['Last error', h('span', { class: 'bad', title: date(r.last_error_at) }, `${ago(r.last_error_at)}: ${visible(r.last_error)}`)],
       ]);
       failed.update(r.failures ?? []);
       recent.update(r.recent);

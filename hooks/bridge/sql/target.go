@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/internal/batch"
+	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -156,7 +157,7 @@ func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
 			t.finish(rows[:1], []error{err})
 			rows = rows[1:]
 		case size == 1 && (what == unclear || what == hungUp && failures > 0):
-			rows[0].Done(bridge.Suspect(fmt.Errorf("%s: %w", t.address, err)))
+			rows[0].Done(bridge.Suspect(t.rowError(err)))
 			return // the others are redelivered after it
 		case size <= siftRows && what == refused && !t.sifting:
 			t.sifting = true
@@ -178,12 +179,17 @@ func (t *Target) finish(rows []batch.Item, refusals []error) {
 	for i, row := range rows {
 		var err error
 		if i < len(refusals) && refusals[i] != nil {
-			err = bridge.Refuse(fmt.Errorf("%s: %w", t.address, refusals[i]))
+			err = bridge.Refuse(t.rowError(refusals[i]))
 			found++
 		}
 		row.Done(err)
 	}
 	t.sifting = found > 1
+}
+
+// rowError marks a server's answer to a row as a quotation, since it may repeat the row's values.
+func (t *Target) rowError(err error) error {
+	return fmt.Errorf("%s: "+quote.Mark("%w"), t.address, err)
 }
 
 // write writes rows in one transaction, or returns an error and its verdict.

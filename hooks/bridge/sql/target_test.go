@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/sql"
+	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/testdb"
 )
@@ -120,6 +121,8 @@ func TestRefusedRows(t *testing.T) {
 				for _, i := range []int{0, 13, 100, 101, 299} {
 					if refused[i] == nil {
 						t.Errorf("row %d is not refused", i)
+					} else if text := quote.Omit(refused[i].Error()); strings.Contains(text, "much") {
+						t.Errorf("a value is outside the quotation: %s", text)
 					}
 				}
 				if len(refused) != 5 {

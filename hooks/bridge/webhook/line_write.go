@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/linnetmq/linnet/internal/quote"
 )
 
 // lineWriter writes a line of InfluxDB so that no value can break out of its place, and
@@ -40,7 +42,7 @@ var (
 
 func (w *lineWriter) fail(format string, args ...any) {
 	if w.err == nil {
-		w.err = fmt.Errorf(format, args...)
+		w.err = fmt.Errorf("line protocol: %s", quote.Mark(fmt.Sprintf(format, args...))) // it may have values of the payload
 	}
 }
 

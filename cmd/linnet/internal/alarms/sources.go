@@ -72,7 +72,7 @@ func Standing(list func() []rest.Bridge) Source {
 		for _, b := range list() {
 			p, ok := before[b.Name]
 			done := b.Forwarded + b.Dropped["refused"]
-			if down := !b.Connected && b.LastError != ""; !ok || done != p.done || b.Waiting == 0 || b.Paused || down { // down has its own alarm
+			if down := !b.Connected && b.LastError != "" || b.Refusing; !ok || done != p.done || b.Waiting == 0 || b.Paused || down { // down has its own alarm
 				p = progress{done, time.Now()}
 			}
 			known[b.Name] = p

@@ -100,6 +100,7 @@ func TestStandingBridges(t *testing.T) {
 			{Name: "idle", Connected: true},
 			{Name: "paused", Connected: true, Waiting: 9, Paused: true},
 			{Name: "down", Waiting: 9, LastError: "refused"},
+			{Name: "refusing", Connected: true, Refusing: true, Waiting: 9},
 		}
 		look := Standing(func() []rest.Bridge { return bridges })
 		for i := range 6 {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -22,29 +21,24 @@ func (x *Set) Alarms() (all []rest.Alarm) {
 	return all
 }
 
-// A target that has refused this many messages in a row, and accepted none for this long, raises an alarm.
-const (
-	refusedInRow = 3
-	refusingTime = time.Minute
-)
-
-// Alarms reports targets of bridges, rules and webhooks that refuse every message. The text leaves out
-// the reason, which may quote a message.
+// Alarms reports targets of bridges, rules and webhooks that refuse every message. Only the alarm of a bridge
+// has the reason, like its other alarm: a rule's reason may contain values of a message.
 func (x Refused) Alarms() (all []rest.Alarm) {
 	for _, b := range x.all() {
-		if s := b.Status(); refusesAll(&s) {
-			all = append(all, rest.Alarm{
-				Name: "bridge_refusing", Subject: s.Name,
-				Text: fmt.Sprintf("the target of %s has refused the last %d messages; %d more are queued", s.Name, s.RefusedInRow, s.Waiting),
-				Help: "linnet bridges refused " + s.Name + " shows the reasons; fix the cause, then resend the messages",
-			})
+		s := b.Status()
+		if !s.Refusing {
+			continue
 		}
+		text := fmt.Sprintf("the target of %s refuses every message (%d in the dead-letter queue, %d queued)", s.Name, s.Refused, s.Waiting)
+		if x.Bridges.named(s.Name) != nil {
+			text += ": " + quote.Omit(s.LastError)
+		}
+		all = append(all, rest.Alarm{
+			Name: "bridge_refusing", Subject: s.Name, Text: text,
+			Help: "linnet bridges refused " + s.Name + " shows the reasons; fix the cause, then resend the messages",
+		})
 	}
 	return all
-}
-
-func refusesAll(s *bridge.Status) bool {
-	return s.RefusedInRow >= refusedInRow && time.Since(s.RefusingSince) >= refusingTime
 }
 
 // limitAlarmTime is how long the alarm lasts after a message has reached a limit of a rule.
@@ -62,7 +56,7 @@ func (x *Rules) Alarms() (all []rest.Alarm) {
 		if s := r.hook.Status(); !s.Connected && s.LastError != "" && s.Waiting > 0 {
 			all = append(all, rest.Alarm{
 				Name: "rule_target", Subject: r.name, Text: fmt.Sprintf("a target of rule %s accepts no messages: %d are queued", r.name, s.Waiting),
-				Help: "last_error in linnet rules --json has the cause",
+				Help: "linnet rules shows the cause",
 			})
 		}
 	}

@@ -32,7 +32,7 @@ rules:
 		}{
 			{2, "secret", 2 * time.Minute, ""},
 			{3, "secret", time.Second, "rule_limit few, bridge_refusing rule:wrong"},
-			{9, "secret", 11 * time.Minute, "rule_target wrong, bridge_refusing rule:wrong"},
+			{9, "secret", 11 * time.Minute, "bridge_refusing rule:wrong"},
 			{1, `{"id":1}`, time.Minute, ""},
 		} {
 			for i := range step.messages {

@@ -29,14 +29,14 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Set, error) {
 	return x, apply()
 }
 
-// Prepare makes the targets of bridges that are new, changed or not connected. After apply
+// Prepare makes the targets of bridges that are new, changed or not working. After apply
 // the set matches next; unchanged bridges run uninterrupted, and queued messages are kept.
 func (x *Set) Prepare(next *config.Config) (apply func() error, err error) {
 	var entries []entry[config.Bridge, bridge.Options]
 	var mistakes []error
 	for i, b := range next.Bridges {
 		e := entry[config.Bridge, bridge.Options]{name: b.Name, config: b, basis: digestOf(b)} // first, so that the next reload notices a change made from now on
-		if old := x.named(b.Name); old == nil || !reflect.DeepEqual(old.config, b) || old.basis != e.basis || !old.hook.Status().Connected {
+		if old := x.named(b.Name); old == nil || !reflect.DeepEqual(old.config, b) || old.basis != e.basis || !isWorking(old.hook.Status()) {
 			o, err := x.optionsOf(&b)
 			if err != nil {
 				mistakes = append(mistakes, next.Blame(config.Element("bridges", i)+"."+b.Target(), err))

@@ -50,7 +50,7 @@ func (x *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error) 
 	if isIdle(&b.config, &before) {
 		return rest.BridgeAttempt{Error: "a bridge with start: lazy connects when it has something to send, and there is nothing"}, nil
 	}
-	if !before.Connected {
+	if !isWorking(before) {
 		if err := x.reconnect(name); err != nil {
 			return rest.BridgeAttempt{Error: err.Error()}, nil
 		}
@@ -61,10 +61,10 @@ func (x *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error) 
 		came, s := rest.BridgeAttempt{Seconds: time.Since(began).Seconds()}, b.hook.Status()
 		moved := before.Waiting == 0 || s.Paused || s.Waiting < before.Waiting || s.Forwarded > before.Forwarded
 		switch {
-		case s.Connected && moved:
+		case isWorking(s) && moved:
 			came.Connected = true
 			return came, nil
-		case !s.Connected && s.LastErrorAt.After(began):
+		case !isWorking(s) && s.LastErrorAt.After(began):
 			came.Error = s.LastError
 			return came, nil
 		}
@@ -75,6 +75,11 @@ func (x *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error) 
 			return came, nil
 		}
 	}
+}
+
+// isWorking reports whether a bridge's target answers, and is not refusing queued messages now.
+func isWorking(s bridge.Status) bool {
+	return s.Connected && (!s.Refusing || s.Waiting == 0 || s.Paused)
 }
 
 // isIdle reports whether a bridge is disconnected because it has nothing to send.

@@ -40,6 +40,9 @@ func bridgeCells(b *rest.Bridge) []string {
 	if b.Connected {
 		state = "connected"
 	}
+	if b.Connected && b.Refusing {
+		state = "refuses every message"
+	}
 	if b.Paused {
 		state = "paused, " + state
 	}

@@ -20,7 +20,8 @@ func newRefused(std cli.Streams) *cobra.Command {
 	f, limit := &apiFlags{}, 0
 	cmd := apiCommand("refused [NAME]", "List, get, resend and delete messages that targets have refused",
 		`Without a name, count the refused messages of all bridges, rules and webhooks.
-With one of the names shown there, list its messages, oldest first.`, f, 0, 1,
+With one of the names shown there, list its messages, oldest first.
+The name of a rule is rule:NAME, here and in the subcommands.`, f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if len(args) == 0 {
 				return countRefused(ctx, api, newTable(std.Out, f.json, "NAME", "MESSAGES", "SIZE", "DISCARDED"))
@@ -95,7 +96,7 @@ func newGetRefused(std cli.Streams) *cobra.Command {
 
 func newResendRefused(std cli.Streams) *cobra.Command {
 	return apiCommand("resend NAME [ID...]", "Send refused messages again",
-		"Put refused messages behind those that wait for the target: all, or those with the IDs.", &apiFlags{}, 1, 1001,
+		"Put refused messages behind those that wait for the target: all, or those with the IDs.\nFor a rule, the name is rule:NAME.", &apiFlags{}, 1, 1001,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			n, err := api.changeRefused(ctx, http.MethodPost, bridgePath(args[0], "refused/resend"), args[1:])
 			if err != nil {

@@ -29,18 +29,21 @@ func newRules(std cli.Streams, local TryRules) *cobra.Command {
 
 func newListRules(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand(use, short, `List rules: how many messages each was asked about, let pass and could not work with,
-how many its targets have and do not have yet, and why the first one failed. Below the list is
-each kind of error, with the last message that failed so.`, f, 0, 0,
+	return apiCommand(use, short, `Show matched, passed, failed, forwarded and queued messages for each rule, how many keys it
+has state for, how many messages reached one of its limits, and why the first one failed. Below
+the list are problems with targets, and each kind of error with the last message that caused it.
+"linnet bridges refused rule:NAME" lists the messages that a rule's targets have refused.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			list, err := api.rules(ctx)
 			if err != nil {
 				return err
 			}
-			t := newTable(std.Out, f.json, "RULE", "MATCHED", "PASSED", "FAILED", "FORWARDED", "WAITING", "FAILURE")
+			t := newTable(std.Out, f.json, "RULE", "MATCHED", "PASSED", "FAILED", "FORWARDED", "WAITING", "KEYS", "LIMITED", "FAILURE")
 			for i := range list {
 				r := &list[i]
-				if err := t.row(r, r.Name, digits(r.Matched), digits(r.Passed), digits(r.Failed), digits(r.Forwarded), digits(r.Waiting), r.Failure); err != nil {
+				err := t.row(r, r.Name, digits(r.Matched), digits(r.Passed), digits(r.Failed), digits(r.Forwarded), digits(r.Waiting),
+					digits(r.Keys), digits(r.Limited), r.Failure)
+				if err != nil {
 					return err
 				}
 			}
@@ -54,6 +57,12 @@ each kind of error, with the last message that failed so.`, f, 0, 0,
 func showFailures(out io.Writer, list []rest.Rule) error {
 	var text strings.Builder
 	for i := range list {
+		switch r := &list[i]; {
+		case !r.Connected && r.LastError != "":
+			fmt.Fprintf(&text, "\n%s: a target accepts no messages: %s\n", r.Name, printable(r.LastError))
+		case r.Refusing:
+			fmt.Fprintf(&text, "\n%s: a target refuses every message: %s\n", r.Name, printable(r.LastError))
+		}
 		for _, f := range list[i].Failures {
 			fmt.Fprintf(&text, "\n%s: %s failed: %s\n  the last at %s: %s\n", list[i].Name, digits(f.Count), printable(f.Error),
 				f.At.Local().Format(time.DateTime), printable(messageLine(&f.Message)))
