@@ -106,10 +106,14 @@ func (r *cborReader) pair(to map[string]any) error {
 		return err
 	}
 	text, err := keyText(key)
-	if err == nil {
-		to[text], err = r.value()
+	if err != nil {
+		return err
 	}
-	return err
+	value, err := r.value()
+	if err != nil {
+		return err
+	}
+	return put(to, text, value)
 }
 
 func (r *cborReader) scalar(item []byte) (value any, err error) {

@@ -56,20 +56,25 @@ func (r *packReader) pairs(depth int) (_ any, err error) {
 	var n uint32
 	pairs := map[string]any{}
 	for n, r.rest, err = msgp.ReadMapHeaderBytes(r.rest); n > 0 && err == nil; n-- {
-		var key string
-		if key, err = r.key(depth); err == nil {
-			pairs[key], err = r.value(depth)
-		}
+		err = r.pair(pairs, depth)
 	}
 	return pairs, err
 }
 
-func (r *packReader) key(depth int) (string, error) {
+func (r *packReader) pair(to map[string]any, depth int) error {
 	key, err := r.value(depth)
 	if err != nil {
-		return "", err
+		return err
 	}
-	return keyText(key)
+	text, err := keyText(key)
+	if err != nil {
+		return err
+	}
+	value, err := r.value(depth)
+	if err != nil {
+		return err
+	}
+	return put(to, text, value)
 }
 
 func (r *packReader) scalar() (value any, err error) {

@@ -65,6 +65,7 @@ var samples = []struct {
 	{"cbor cut off", "cbor", unhex("a2 6174 01"), "error: the payload is not CBOR"},
 	{"cbor that announces much", "cbor", unhex("9a003fffff 01"), "error: the payload is not CBOR"},
 	{"cbor too deep", "cbor", append(bytes.Repeat([]byte{0x81}, 65), 1), "error: nested level"},
+	{"cbor keys that become one string", "cbor", unhex("a2 01 01 6131 02"), "error: a map has a key twice"},
 	{"json for cbor", "cbor", []byte(`{"t":21.7}`), "error: the payload is not CBOR"},
 	{"msgpack map", "msgpack", unhex("83 a174 ca41ad999a 07 d0fb a16c 92 c0 c4020102"), `{"7":-5,"l":[null,"AQI="],"t":21.7}`},
 	{"msgpack large number, time, extension", "msgpack", unhex("93 cfffffffffffffffff d6ff65000000 d42a07"), `[18446744073709551615,"2023-09-12T06:06:56Z",{"data":"Bw==","type":42}]`},
@@ -76,6 +77,8 @@ var samples = []struct {
 	{"msgpack broken time", "msgpack", unhex("d5ff0000"), "error: a timestamp has 2 bytes"},
 	{"msgpack that announces much", "msgpack", unhex("ddffffffff 01"), "error: the payload is not MessagePack"},
 	{"msgpack too deep", "msgpack", append(bytes.Repeat([]byte{0x91}, 65), 1), "error: more than 64 levels"},
+	{"msgpack keys that become one string", "msgpack", unhex("82 01 01 a131 02"), "error: a map has a key twice"},
+	{"msgpack in Latin-1", "msgpack", unhex("83 a1fc 93 a4fc225c0a 90 80 a1f6 c40101 a174 07"), "{\"t\":7,\"\xf6\":\"AQ==\",\"\xfc\":[\"\xfc\\\"\\\\\\u000a\",[],{}]}"},
 	{"json for msgpack", "msgpack", []byte(`{"t":21.7}`), "error: 9 bytes follow its end"},
 	{"too long", "msgpack", make([]byte, payload.MaximumSize+1), "error: at most 1048576"},
 	{
@@ -135,6 +138,7 @@ func TestValuesOfSparkplug(t *testing.T) {
 		"Double":             {message(4, 10, 13, 0.1), "0.1"},
 		"Boolean":            {message(4, 11, 14, 1), "true"},
 		"String":             {message(4, 12, 15, "on"), `"on"`},
+		"String in Latin-1":  {message(4, 12, 15, "\xb0C"), "\"\xb0C\""},
 		"null":               {message(4, 3, 7, 1, 10, 0), "null"},
 		"Bytes":              {message(4, 17, 16, "\x01\x02"), `"AQI="`},
 		"Int16Array":         {message(4, 23, 16, unhex("feff 0001")), "[-2,256]"},
@@ -189,6 +193,18 @@ func TestBirthsGiveNamesAndTypes(t *testing.T) {
 			t.Errorf("%s: %s, %v; want %s in it", step.topic, got, err, step.want)
 		}
 	}
+}
+
+func TestNamesThatAreNotUTF8(t *testing.T) {
+	t.Parallel()
+	const topic = "spBv1.0/g/NBIRTH/n"
+	var d payload.Decoder
+	birth := message(2, message(1, "T_\xe4", 4, 3, 10, 1), 2, message(1, "T_\xf6", 4, 3, 10, 2))
+	if got, err := d.AsJSON(topic, "", birth); err != nil || !strings.Contains(string(got), "\"metrics\":{\"T_\xe4\":1,\"T_\xf6\":2}") {
+		t.Errorf("forwarded %q, %v", got, err)
+	}
+	_, shown, err := d.Preview("", topic, "", birth)
+	expect(t, shown, err, "error: not valid UTF-8")
 }
 
 func TestFormatOf(t *testing.T) {
@@ -248,6 +264,7 @@ func TestSchemas(t *testing.T) {
 		"descriptor set":   {"a.desc", string(set), "", reading, `{"n":3}`},
 		"cut off":          {"a.proto", schemaText, "", reading[:3], "error: the payload is not a Protobuf message plant.Reading"},
 		"too many fields":  {"a.proto", schemaText + "message L { repeated Reading r = 1; }", "L", bytes.Repeat(message(1, ""), 150_000), "error: more than 1048576 fields"},
+		"proto2, Latin-1":  {"a.proto", `syntax = "proto2"; message A { optional string s = 1; }`, "", message(1, "\xb0C"), "{\"s\":\"\xb0C\"}"},
 		"which message":    {"a.proto", schemaText + "message B {}", "", nil, "error: name the message, one of plant.B, plant.Reading"},
 		"no such message":  {"a.proto", schemaText, "Readng", nil, "error: it has no message Readng, but plant.Reading"},
 		"a mistake":        {"a.proto", schemaText + "message {", "", nil, "error: a.proto:14:"},

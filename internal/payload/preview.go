@@ -1,6 +1,12 @@
 package payload
 
-import "time"
+import (
+	"errors"
+	"time"
+	"unicode/utf8"
+)
+
+var errNotUTF8 = errors.New("a string in the payload is not valid UTF-8, so it cannot be shown as JSON: have the device send UTF-8")
 
 // Preview returns a payload as JSON for inspection, with the name of its format: the one
 // given, or else that of FormatOf. Without a format there is no JSON. Sparkplug is decoded
@@ -25,6 +31,9 @@ func (d *Decoder) preview(format, topic, contentType string, b []byte, when mome
 	value, err := d.decode(Format(format), topic, b, when)
 	if err == nil {
 		json, err = JSON(value)
+	}
+	if !utf8.Valid(json) {
+		return format, nil, errNotUTF8
 	}
 	return format, json, err
 }

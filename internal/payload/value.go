@@ -1,9 +1,7 @@
 package payload
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -33,15 +31,6 @@ func decode(what string, b []byte, read func() (any, error)) (any, error) {
 	return value, nil
 }
 
-// JSON returns a decoded value as JSON, with bytes in Base64.
-func JSON(value any) ([]byte, error) {
-	var out bytes.Buffer
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(value)
-	return bytes.TrimSuffix(out.Bytes(), []byte("\n")), err
-}
-
 func unsigned(n uint64) any {
 	if n > math.MaxInt64 {
 		return n
@@ -65,6 +54,17 @@ func double(f float64) any {
 func single(f float32) any {
 	meant, _ := strconv.ParseFloat(strconv.FormatFloat(float64(f), 'g', -1, 32), 64) // it was a number just now
 	return double(meant)
+}
+
+var errRepeatedKey = errors.New(`a map has a key twice, or two keys that become the same string, like 1 and "1"`)
+
+// put adds a pair to a map. It never replaces a value.
+func put(pairs map[string]any, key string, value any) error {
+	before := len(pairs)
+	if pairs[key] = value; len(pairs) == before {
+		return errRepeatedKey
+	}
+	return nil
 }
 
 // keyText returns the key of a map as a string. Small devices often use numeric keys.
