@@ -29,7 +29,7 @@ func CheckPayload(m *Message, templates ...*Template) error {
 			if t.parts[i].isOmitted(m) {
 				return ErrOmitted
 			}
-			if err := t.parts[i].checkUTF8(m); err != nil {
+			if err := t.parts[i].checkForJSON(m); err != nil {
 				return err
 			}
 		}
@@ -37,21 +37,19 @@ func CheckPayload(m *Message, templates ...*Template) error {
 	return nil
 }
 
-// withoutTerminator removes the zero bytes that firmware in C sends after its JSON.
+// withoutTerminator removes the zero bytes that firmware in C sends after its JSON. As in rules, they may
+// follow only an object or a list: 37 00 is more likely a binary number than the digit 7.
 func withoutTerminator(text []byte) []byte {
-	if trimmed := bytes.TrimRight(text, "\x00 \t\r\n"); bytes.IndexByte(text[len(trimmed):], 0) >= 0 {
+	trimmed := bytes.TrimRight(text, "\x00 \t\r\n")
+	if bytes.IndexByte(text[len(trimmed):], 0) >= 0 && (bytes.HasSuffix(trimmed, []byte("}")) || bytes.HasSuffix(trimmed, []byte("]"))) {
 		return trimmed
 	}
 	return text
 }
 
-// wholeJSON returns a payload as a JSON value, or nil if it is not one. As in rules, zero bytes may follow
-// only an object or a list: 37 00 is more likely a binary number than the digit 7.
+// wholeJSON returns a payload as a JSON value, or nil if it is not one.
 func wholeJSON(text []byte) []byte {
-	if trimmed := withoutTerminator(text); bytes.HasSuffix(trimmed, []byte("}")) || bytes.HasSuffix(trimmed, []byte("]")) {
-		text = trimmed
-	}
-	if !json.Valid(text) {
+	if text = withoutTerminator(text); !json.Valid(text) {
 		return nil
 	}
 	return text
@@ -69,18 +67,19 @@ func (t *Template) ReadsPayload() bool {
 	})
 }
 
-// checkUTF8 returns an error if the value goes into JSON, which must be UTF-8 (RFC 8259, section 8.1), and is not.
-func (p *part) checkUTF8(m *Message) error {
+// checkForJSON returns an error if the value goes into JSON, and either comes from a payload that cannot be
+// decoded or is not UTF-8 (RFC 8259, section 8.1).
+func (p *part) checkForJSON(m *Message) error {
 	if p.in != jsonString && p.in != jsonValue || p.encodes() {
 		return nil
 	}
 	if p.field == payloadField || p.field == valueField {
 		text, err := m.readable()
-		if utf8.Valid(text) && (p.field == payloadField || !bytes.Contains(text, []byte(`\u`))) {
-			return nil // the usual case, without looking for the value
-		}
 		if err != nil {
 			return err
+		}
+		if utf8.Valid(text) && (p.field == payloadField || !bytes.Contains(text, []byte(`\u`))) {
+			return nil // the usual case, without looking for the value
 		}
 	}
 	var scratch [128]byte

@@ -97,6 +97,9 @@ func TestPayloadTemplate(t *testing.T) {
 		{`t=${payload}`, `{"a":1}`, `t={"a":1}`},
 		{`t=${payload.a}`, `{"\u0061":2}`, `t=2`},
 		{`t=${payload.a}`, `{"a`, `t=`},
+		{`t=${payload.a}`, `{"a":1,"b":{"a":2},"a":3,"c":{"a":4}}`, `t=3`},
+		{`t=${payload.a} ${payload.b}`, `{"a":1,"\u0061":2,"\u0062":3,"b":4}`, `t=2 4`},
+		{`t=${payload.o.a}`, `{"o":{"a":1},"a":2}`, `t=1`},
 		{`t=${payload[0].a}`, `[{"a":7}]`, `t=7`},
 		{`[${payload},${payload.a}]`, `{"a":7}` + "\x00", `[{"a":7},7]`},
 		{`[${payload}]`, "[7]\n\x00\x00", `[[7]]`},
@@ -125,6 +128,7 @@ func TestCheckPayload(t *testing.T) {
 		`{"temp":7`:         "it is cut off after 9 bytes",
 		`{"temp":7,"hum":4`: "it is cut off after 17 bytes",
 		`{"temp":21,5}`:     "byte 12: invalid character '5'",
+		"21.5\x00":          "byte 5: invalid character",
 		`nonsense`:          "byte 2: invalid character 'o'",
 	} {
 		if err := bridge.CheckPayload(message(payload), whole, nil); err != nil {
@@ -212,6 +216,9 @@ func TestDecoding(t *testing.T) {
 	}{
 		{`[${payload.a},${payload},"${payload}"]`, "back", `}1:"a"{`, "", `[1,{"a":1},"{\"a\":1}"] <nil>`, 1},
 		{`${payload}`, "back", `}1:"a"{`, "", `}1:"a"{ <nil>`, 0},
+		{`[${payload}]`, "back", `B`, "", `["B"] decode the payload: the payload is not JSON: byte 1: invalid character 'B' looking for beginning of value`, 1},
+		{`["${payload}"]`, "back", `{`, "", `["{"] decode the payload: the payload is not JSON: it is cut off after 1 bytes`, 1},
+		{`[${hex(payload)}]`, "back", `B`, "", `["42"] <nil>`, 0},
 		{`${payload.a}`, "other", `{"a":1}`, "", `1 <nil>`, 0},
 		{`${payload.a}`, "back", `}1:"a"{`, `{"a":2}`, `2 <nil>`, 0},
 		{`${payload.a}`, "back", `1:"a"{`, "", ` decode the payload: the payload is not JSON: it is cut off after 6 bytes`, 1},
@@ -227,6 +234,20 @@ func TestDecoding(t *testing.T) {
 		}}, &format).Send(&bridge.Message{Topic: tt.topic, Payload: []byte(tt.payload)}, nil)
 		if got != tt.want || format.decoded != tt.decoded {
 			t.Errorf("%s of %s, decoded %d times\nhave %s\nwant %s", tt.text, tt.payload, format.decoded, got, tt.want)
+		}
+	}
+}
+
+func TestUndecodablePayloadIsNoJSONValue(t *testing.T) {
+	t.Parallel()
+	template, _ := bridge.ParseTemplate("${payload}", bridge.Text)
+	_, values := template.Values()
+	for payload, want := range map[string]string{"]1[": "[1]", "B\x01": "B\x01"} {
+		var got []byte
+		bridge.Decoding(sender{send: func(m *bridge.Message) { got = values[0].JSON(m) }}, new(backwards)).
+			Send(&bridge.Message{Topic: "back", Payload: []byte(payload)}, nil)
+		if string(got) != want {
+			t.Errorf("have %q, want %q", got, want)
 		}
 	}
 }
@@ -337,7 +358,7 @@ func FuzzTemplate(f *testing.F) {
 	})
 }
 
-// member is the first member of that name in a JSON object; false if text is none.
+// member is the last member of that name in a JSON object; false if text is none.
 func member(text, name string) (value string, isObject bool) {
 	if !json.Valid([]byte(text)) || !utf8.ValidString(text) {
 		return "", false
@@ -346,6 +367,7 @@ func member(text, name string) (value string, isObject bool) {
 	if start, err := d.Token(); err != nil || start != json.Delim('{') {
 		return "", false
 	}
+	value = "null"
 	for d.More() {
 		key, err := d.Token()
 		var raw json.RawMessage
@@ -353,8 +375,8 @@ func member(text, name string) (value string, isObject bool) {
 			return "", false
 		}
 		if key == name {
-			return string(bytes.TrimSpace(raw)), true
+			value = string(bytes.TrimSpace(raw))
 		}
 	}
-	return "null", true
+	return value, true
 }

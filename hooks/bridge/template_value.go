@@ -147,26 +147,33 @@ func (s *scanner) enter(name string, index int) bool {
 		}
 		return true
 	}
-	if !s.take('{') {
-		return false
-	}
-	for {
+	return s.take('{') && s.member(name)
+}
+
+// member goes to the value of an object's member. If the name repeats, the last one applies, as it does for
+// most programs that read the same payload (RFC 8259, section 4).
+func (s *scanner) member(name string) bool {
+	found := 0
+	for more := true; more; more = s.value() && s.take(',') {
 		s.space()
 		start := s.at
 		if !s.quoted() {
-			return false
+			break
 		}
-		found := sameName(s.text[start:s.at], name)
+		quoted := s.text[start:s.at]
 		if !s.take(':') {
-			return false
+			break
 		}
-		if found {
-			return true
+		if !sameName(quoted, name) {
+			continue
 		}
-		if !s.value() || !s.take(',') {
-			return false
+		if found == 0 && bytes.IndexByte(s.text[start:], '\\') < 0 && !bytes.Contains(s.text[s.at:], quoted) {
+			return true // it cannot repeat, so the rest need not be scanned
 		}
+		found = s.at
 	}
+	s.at = found
+	return found > 0
 }
 
 func sameName(quoted []byte, name string) bool {

@@ -64,8 +64,14 @@ func (v *Value) Of(m *Message) any {
 }
 
 // JSON returns the value of a message as JSON, a text with its quotes; nil if the message does
-// not have it.
+// not have it. A whole payload that cannot be decoded is returned as it was published, so that
+// the target refuses it instead of storing its bytes as a string.
 func (v *Value) JSON(m *Message) []byte {
+	if v.part.field == payloadField && v.part.function == noFunction {
+		if published, err := m.readable(); err != nil {
+			return published
+		}
+	}
 	if text := v.part.appendJSON(nil, m); string(text) != "null" {
 		return text
 	}

@@ -24,8 +24,9 @@ type builder struct {
 	*compiler
 	traced    bool
 	depth     int
-	nodes     int      // built so far
-	variables []string // by their place in reading.lets
+	nodes     int        // built so far
+	variables []string   // by their place in reading.lets
+	tested    []ast.Node // operands of testOperators
 }
 
 func (b *builder) site(n ast.Node, operands ...ast.Node) *site {
@@ -65,6 +66,9 @@ func (b *builder) step(node ast.Node) code {
 	case *ast.BuiltinNode:
 		if loops[n.Name] != nil {
 			return b.loop(n)
+		}
+		if n.Name == "string" {
+			return b.apply(n, toString(slices.Contains(b.tested, node)), n.Arguments...)
 		}
 		return b.apply(n, builtinNamed(n.Name), n.Arguments...)
 	case *ast.PointerNode:

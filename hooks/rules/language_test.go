@@ -70,6 +70,8 @@ func TestValues(t *testing.T) {
 		{"[sum(payload), 3 ** 40, bitshl(1, 64), int(1e20)]", "[9223372036854775807, 1]", "[9223372036854775808,12157665459056928801,18446744073709551616,100000000000000000000]"},
 		{"fromJSON(payload.text).id", `{"text":"{\"id\":9007199254740993}"}`, "9007199254740993"},
 		{"merge(payload, {b: 2})", `{"a":18446744073709551615,"b":1}`, `{"a":18446744073709551615,"b":2}`},
+		{"[payload.t, payload.o.a, payload]", `{"t":20,"o":{"a":1,"a":2},"t":99}`, `[99,2,{"o":{"a":2},"t":99}]`},
+		{"[payload.t, payload.u]", `{"t":1,"u":2,` + strings.Repeat(`"x":0,`, 10_000) + `"t":3,"t":4}`, "[4,2]"},
 		{"[fromPairs([['a', 1]]), groupBy([1, 2], # % 2)]", "", `[{"a":1},{"0":[2],"1":[1]}]`},
 		{`[payload["PM2.5"], round(1.005 * 3, 2), round(-0.2)]`, `{"PM2.5":7}` + "\x00", "[7,3.01,0]"},
 		{"[payload?.temp, payload]", "offline", `[null,"offline"]`},
@@ -81,6 +83,26 @@ func TestValues(t *testing.T) {
 	} {
 		if got, err := mustRule(t, rules.Options{Value: tt.value}).Apply(message("a", tt.payload)); err != nil || joined(got) != tt.want {
 			t.Errorf("%s\nhave %s, %v\nwant %s", tt.value, got, err, tt.want)
+		}
+	}
+}
+
+func TestConversionsToStrings(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ value, payload, want, failure string }{
+		{`"SN-" + string(payload.sn)`, `{"sn":7}`, "SN-7", ""},
+		{`"SN-" + string(payload.sn)`, `{"sn":1234567.0}`, "SN-1234567", ""},
+		{`"SN-" + string(payload.sn)`, `{}`, "", "payload.sn is missing"},
+		{`"SN-" + string(payload.sn)`, `{"sn":null}`, "", "payload.sn is missing"},
+		{`map(payload, string(#))`, `[1,null]`, "", "is missing"},
+		{`"SN-" + string(payload.sn ?? "none")`, `{}`, "SN-none", ""},
+		{`[string(payload.sn) != "0", string(payload.sn) in ["1"], string(payload.sn) not startsWith "1"]`, `{}`, "[true,false,true]", ""},
+		{`groupBy(payload, #)`, `[1,"1"]`, "", "the same name"},
+		{`groupBy(payload, string(#))`, `[1,"1"]`, `{"1":[1,"1"]}`, ""},
+	} {
+		got, err := mustRule(t, rules.Options{Value: tt.value}).Apply(message("a", tt.payload))
+		if joined(got) != tt.want || (err != nil) != (tt.failure != "") || err != nil && !strings.Contains(err.Error(), tt.failure) {
+			t.Errorf("%s of %s: %s, %v", tt.value, tt.payload, joined(got), err)
 		}
 	}
 }

@@ -194,6 +194,24 @@ func builtinNamed(name string) function {
 	}
 }
 
+// toString is the language's string(), except that 1234567.5 does not become "1.2345675e+06", and that a
+// missing value is an error instead of "<nil>". A result that is only tested, as in string(payload.code) != "0",
+// cannot reach a message, so there a value may be missing.
+func toString(onlyTested bool) function {
+	general := builtinNamed("string")
+	return func(r *reading, values []any) (any, error) {
+		switch kind := value.KindOf(values[0]); {
+		case kind == value.Missing && !onlyTested:
+			return nil, value.ErrKinds
+		case kind == value.Fraction:
+			if text, err := value.AppendJSON(nil, values[0]); err == nil { // not NaN or infinity
+				return string(text), r.spend(libraryStep)
+			}
+		}
+		return general(r, values)
+	}
+}
+
 func without(r *reading, values []any) (any, error) {
 	object, ok := values[0].(map[string]any)
 	if !ok {

@@ -62,7 +62,13 @@ func negate(v any) (any, error) {
 	return guarded(func() any { return runtime.Negate(v) })
 }
 
+// testOperators give true or false, and nothing of their operands.
+var testOperators = []string{"==", "!=", "in", "contains", "startsWith", "endsWith", "matches"}
+
 func (b *builder) binary(n *ast.BinaryNode) code {
+	if slices.Contains(testOperators, n.Operator) {
+		b.tested = append(b.tested, n.Left, n.Right)
+	}
 	switch n.Operator {
 	case "&&", "and":
 		return b.logical(n, false)

@@ -304,6 +304,7 @@ func FuzzPayload(f *testing.F) {
 	f.Add(device)
 	f.Add(`{"a":{"b":[1,{"c":"x"}]}}`)
 	f.Add(`{"a":{"b":[1,{"c":1e999}]}}`)
+	f.Add(`{"a":{"b":1},"a":{"b":2,"b":[1,{"c":3,"c":4}]}}`)
 	f.Add(`[[[[`)
 	f.Add("\x00")
 	part := mustRule(f, rules.Options{Value: "[payload.a.b[1].c, payload.a.b]"})
@@ -312,8 +313,8 @@ func FuzzPayload(f *testing.F) {
 	f.Fuzz(func(t *testing.T, payload string) {
 		_, _ = all.Apply(message("a", payload)) // it must not panic
 		want, err := whole.Apply(message("a", payload))
-		if err != nil || len(want) == 0 || strings.Count(payload, `"a"`)+strings.Count(payload, `"b"`)+strings.Count(payload, `"c"`) > 3 || strings.Contains(payload, `\`) {
-			return // names that are there twice
+		if err != nil || len(want) == 0 || strings.Contains(payload, `\`) {
+			return
 		}
 		if got, err := part.Apply(message("a", payload)); err != nil || joined(got) != joined(want) {
 			t.Errorf("%q: have %q, %v, want %q", payload, got, err, want)

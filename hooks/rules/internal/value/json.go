@@ -57,16 +57,24 @@ func (d *Document) Read(text []byte) error {
 	return nil
 }
 
-// Member returns the first member with a name as it is written, nil if there is none.
+// Member returns the member with a name as it is written, nil if there is none. If the name repeats, it
+// returns the last one, as Parse does.
 func (d *Document) Member(name string) []byte {
-	for i := range d.members {
+	if d.more {
+		if text := d.unindexedMember(name); text != nil {
+			return text
+		}
+	}
+	for i := len(d.members) - 1; i >= 0; i-- {
 		if m := &d.members[i]; m.isNamed(d.Text, name) {
 			return d.Text[m.value:m.end]
 		}
 	}
-	if !d.more {
-		return nil
-	}
+	return nil
+}
+
+// unindexedMember is Member for those after the first indexedMembers.
+func (d *Document) unindexedMember(name string) (text []byte) {
 	s := scanner{text: d.Text, at: d.members[indexedMembers-1].end}
 	for s.next() == ',' {
 		var m member
@@ -74,10 +82,10 @@ func (d *Document) Member(name string) []byte {
 			break
 		}
 		if m.isNamed(d.Text, name) {
-			return d.Text[m.value:s.at]
+			text = d.Text[m.value:s.at]
 		}
 	}
-	return nil
+	return text
 }
 
 func (m *member) isNamed(text []byte, name string) bool {

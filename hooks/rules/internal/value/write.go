@@ -15,6 +15,7 @@ import (
 var (
 	errNoNumber = errors.New("it gives NaN or infinity, which is no number: was something divided by 0?")
 	errNoJSON   = errors.New("what it gives cannot be written as JSON")
+	errSameName = errors.New(`two keys of an object would have the same name in JSON, like 1 and "1": convert them with string()`)
 )
 
 // ErrNotUTF8 reports a string that cannot be written as JSON, or treated as characters, without changing its bytes.
@@ -69,9 +70,9 @@ func AppendJSON(dst []byte, v any) (_ []byte, err error) {
 	case map[string]any:
 		return appendObject(dst, v)
 	case map[any]any:
-		return appendObject(dst, named(v))
+		return appendNamed(dst, v)
 	case map[any][]any:
-		return appendObject(dst, named(v))
+		return appendNamed(dst, v)
 	}
 	text := bytes.NewBuffer(dst)
 	e := json.NewEncoder(text)
@@ -82,13 +83,16 @@ func AppendJSON(dst []byte, v any) (_ []byte, err error) {
 	return text.Bytes()[:text.Len()-1], nil // without the line break
 }
 
-// named returns an object with its keys as texts.
-func named[V any](from map[any]V) map[string]any {
+// appendNamed appends an object with its keys as strings.
+func appendNamed[V any](dst []byte, from map[any]V) ([]byte, error) {
 	object := make(map[string]any, len(from))
 	for key, member := range from {
 		object[fmt.Sprint(key)] = member
 	}
-	return object
+	if len(object) < len(from) {
+		return nil, errSameName
+	}
+	return appendObject(dst, object)
 }
 
 func needsNoEscape(text string) bool {
