@@ -54,7 +54,7 @@ var doors = []door{
 	{packages: "hooks/webhook", may: append([]string{"internal/eventpost", "internal/retry"}, core...)},
 	{packages: "hooks/bridge", may: append([]string{"hooks/webhook", "internal/client", "internal/jsonstring", "internal/retry", "listeners"}, core...)}, // events are the JSON of webhooks
 	{packages: "hooks/bridge/internal/*", may: []string{"hooks/bridge"}},
-	{packages: "hooks/bridge/webhook", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/webhook", "internal/eventpost", "internal/hosts", "internal/quote"}, modules: []string{"golang.org/x/oauth2"}},
+	{packages: "hooks/bridge/webhook", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/webhook", "internal/eventpost", "internal/hosts", "internal/jsonstring", "internal/quote"}, modules: []string{"golang.org/x/oauth2"}},
 	{packages: "hooks/bridge/bridgetest", may: []string{"hooks/bridge", "hooks/storage", "hooks/storage/*", "internal/client", "mqtt", "mqtttest", "packets", "test/testport"}},
 	{packages: "hooks/bridge/sql", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "internal/mysqlurl", "internal/pgurl", "internal/quote", "internal/retry"}, modules: []string{"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/pgconn"}},
 	{packages: "hooks/bridge/*", may: append([]string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/source", "internal/client", "internal/retry"}, core...), modules: []string{"**"}},

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/linnetmq/linnet/internal/jsonstring"
 	"github.com/linnetmq/linnet/internal/quote"
 )
 
@@ -21,6 +22,7 @@ import (
 type lineWriter struct {
 	text   []byte
 	fields int
+	values map[string]string // of the fields, without the marks of their types
 	err    error
 }
 
@@ -83,10 +85,16 @@ func (w *lineWriter) field(key, value string) {
 		key = "time_"
 	}
 	if w.fields++; w.fields == 1 {
-		w.text = append(w.text, ' ')
+		w.text, w.values = append(w.text, ' '), map[string]string{}
 	} else {
 		w.text = append(w.text, ',')
 	}
+	// InfluxDB stores one value for a name. A template may repeat a value to set its type: ${payload},n=${payload.n}i.
+	bare := strings.Trim(strings.TrimSuffix(value, "i"), `"`)
+	if earlier, repeated := w.values[key]; repeated && earlier != bare {
+		w.fail("two different values are both named %.40q: name the fields in the template, like a=${payload.a}", key)
+	}
+	w.values[key] = bare
 	w.name(key, escapeName)
 	w.text = append(append(w.text, '='), value...)
 }
@@ -126,6 +134,10 @@ func (w *lineWriter) object(value []byte) {
 func (w *lineWriter) decode(text []byte) (value any) {
 	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("{")) > mostDecoded {
 		w.fail("the message has more than %d fields", mostFields)
+		return nil
+	}
+	if bytes.Contains(text, []byte(`\u`)) && !utf8.Valid(jsonstring.AppendUnquoted(nil, fmt.Appendf(nil, `"%s"`, text))) {
+		w.fail("a string is not valid UTF-8: it has half of a surrogate pair") // which encoding/json would replace
 		return nil
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
