@@ -5,18 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // ReceiverOptions configure a Receiver. Header, Password or Signature must be given; a request must pass
@@ -134,7 +129,7 @@ func (x *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the body is incomplete", http.StatusRequestTimeout)
 		return
 	}
-	record := recordOf(r, body)
+	record, unreadable := x.recordOf(r, body)
 	if err := x.login.attempt(from, func() error { return x.login.checkSignature(r.Header, record) }); err != nil {
 		x.deny(w, r, err)
 		return
@@ -147,7 +142,12 @@ func (x *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, err.Error(), status)
 			return
 		}
-		record = recordOf(r, plain)
+		record, unreadable = x.recordOf(r, plain)
+	}
+	if unreadable != nil {
+		x.in.refused(unreadable)
+		http.Error(w, unreadable.Error(), http.StatusUnprocessableEntity)
+		return
 	}
 	x.answer(w, r, record)
 }
@@ -178,25 +178,6 @@ func (x *Receiver) deny(w http.ResponseWriter, r *http.Request, err error) {
 func later(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "5")
 	http.Error(w, "it cannot be stored now: send it again", http.StatusServiceUnavailable)
-}
-
-// recordOf returns the record for a request.
-func recordOf(r *http.Request, body []byte) *Record {
-	record := &Record{Payload: body, At: time.Now()}
-	add := func(prefix string, all map[string][]string) {
-		for name, values := range all {
-			for _, value := range values[:min(len(values), 1)] {
-				record.Values = append(record.Values, packets.UserProperty{Key: prefix + strings.ToLower(name), Value: value})
-			}
-		}
-	}
-	add("header.", r.Header)
-	add("query.", r.URL.Query())
-	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind == "application/x-www-form-urlencoded" {
-		form, _ := url.ParseQuery(string(body)) // a body that is not a form has no values
-		add("form.", form)
-	}
-	return record
 }
 
 // answer answers a request when its record is stored, or cannot be.

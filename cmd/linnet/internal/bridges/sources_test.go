@@ -80,8 +80,12 @@ func TestPostsOfSourcesPage(t *testing.T) {
 		{"/chirpstack?event=up", uplink, "Authorization: Bearer secret", "lorawan/0a0b/up " + uplink, 1},
 		{"/chirpstack?event=status", uplink, "Authorization: Bearer secret", "lorawan/0a0b/status " + uplink, 1},
 		{
-			"/things/uplink", `{"end_device_ids":{"device_id":"well"},"received_at":"2026-01-31T12:00:00.1Z","uplink_message":{"decoded_payload":{"level":3}}}`,
-			"Authorization: Basic dGhpbmdzOnNlY3JldA==", `lorawan/well/up {"level":3}`, 1,
+			"/things/uplink", `{"end_device_ids":{"device_id":"well"},"received_at":"2026-01-31T12:00:00.1Z","uplink_message":{"f_port":1,"frm_payload":"Aw==","decoded_payload":{"level":3}}}`,
+			"Authorization: Basic dGhpbmdzOnNlY3JldA==", `lorawan/well/up {"decoded": {"level":3}, "port": 1, "raw": "Aw=="}`, 1,
+		},
+		{
+			"/things/uplink", `{"end_device_ids":{"device_id":"well"},"received_at":"2026-01-31T12:01:00.1Z","uplink_message":{"f_port":2,"frm_payload":"AQI="}}`,
+			"Authorization: Basic dGhpbmdzOnNlY3JldA==", `lorawan/well/up {"decoded": null, "port": 2, "raw": "AQI="}`, 1,
 		},
 		{
 			"/grafana", `{"status":"firing","title":"Hot","commonLabels":{"alertname":"Boiler"}}`,
