@@ -19,6 +19,9 @@ import (
 type Sources struct {
 	// Lookup returns the row of a table as JSON, nil if the table has none with that key.
 	Lookup func(table, key string) ([]byte, error)
+	// LookupValue, if it is not nil, is called instead of Lookup when the key is a number or a Boolean, which
+	// it gets as JSON. It is for tables that may write the number 2.5 as 2.50 or 2,5.
+	LookupValue func(table, key string) ([]byte, error)
 	// Decode returns a payload in a binary format as JSON, and any other as it is.
 	Decode func(topic, contentType string, payload []byte) ([]byte, error)
 	// DecodeAt, if it is not nil, is called instead of Decode, with the time at which the broker received the
@@ -70,7 +73,7 @@ func (c *compiler) lookup(arguments []ast.Node) (function, error) {
 		return nil, errors.New("there are no tables")
 	}
 	c.tables[table.Value] = c.option
-	find := c.sources.Lookup
+	byString, byValue := c.sources.Lookup, c.sources.LookupValue
 	return func(r *reading, values []any) (any, error) {
 		key, ok := keyOf(values[1])
 		if !ok {
@@ -78,6 +81,10 @@ func (c *compiler) lookup(arguments []ast.Node) (function, error) {
 		}
 		if err := r.spend(len(key) / value.BytesInStep); err != nil {
 			return nil, err
+		}
+		find := byString
+		if _, isString := values[1].(string); !isString && byValue != nil {
+			find = byValue
 		}
 		row, err := find(table.Value, key)
 		if row == nil || err != nil {

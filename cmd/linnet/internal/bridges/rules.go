@@ -40,9 +40,9 @@ type ruleBasis struct {
 // newRules returns Rules that have no server.
 func newRules(decoder *payload.Decoder, log *slog.Logger) *Rules {
 	x := &Rules{log: log, tables: tables.New(log), decoder: decoder}
-	x.sources = &rules.Sources{Lookup: x.tables.Lookup, DecodeAt: decoder.AsJSONAt}
+	x.sources = &rules.Sources{Lookup: x.tables.Lookup, LookupValue: x.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
 	x.sources.IsBinary = func(contentType string) bool { return decoder.FormatOf("", contentType) != "" }
-	x.trying = &rules.Sources{Lookup: x.tables.Lookup, DecodeAt: decoder.AsJSONAt}
+	x.trying = &rules.Sources{Lookup: x.tables.Lookup, LookupValue: x.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
 	return x
 }
 

@@ -33,7 +33,8 @@ func readJSON(found *rows, text []byte, key string) error {
 			name, err = found.keyIn(row, key, number)
 		}
 		if err == nil {
-			err = found.add(fmt.Sprint(name), row)
+			digits, _ := name.(json.Number)
+			err = found.add(fmt.Sprint(name), []byte(digits), row)
 		}
 		if err != nil {
 			err = fmt.Errorf("row %d: %w", number, err)
@@ -63,12 +64,12 @@ func fieldsOf(row []byte) (names []string) {
 	return names
 }
 
-// keyIn returns a member of an object as text: the first, if key is "".
-func (r *rows) keyIn(row []byte, key string, number int) (string, error) {
+// keyIn returns the value of an object's member: the first, if key is "".
+func (r *rows) keyIn(row []byte, key string, number int) (any, error) {
 	d := json.NewDecoder(bytes.NewReader(row))
 	d.UseNumber()
 	if opening, _ := d.Token(); opening != json.Delim('{') {
-		return "", errors.New(`it is no object, like {"id": "pump7", "room": "cellar"}`)
+		return nil, errors.New(`it is no object, like {"id": "pump7", "room": "cellar"}`)
 	}
 	for d.More() {
 		var value any
@@ -81,9 +82,9 @@ func (r *rows) keyIn(row []byte, key string, number int) (string, error) {
 		} else if name != r.keyName {
 			r.warn("key", "row %d is found by its first field, %s, but row 1 by %s: name the identifying field in key", number, excerpt(fmt.Sprint(name)), excerpt(r.keyName))
 		}
-		return fmt.Sprint(value), nil
+		return value, nil
 	}
-	return "", fmt.Errorf("it has no field %s for the key", key)
+	return nil, fmt.Errorf("it has no field %s for the key", key)
 }
 
 // checkDefaultKey warns if the first field of a list's objects does not look like their identifier. The

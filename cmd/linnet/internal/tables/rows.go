@@ -21,8 +21,9 @@ var errLarge = errors.New("it has more than 1,000,000 rows, or more than 256 MiB
 
 // rows are the rows of a table, each as JSON.
 type rows struct {
-	byKey map[string][]byte
-	bytes int
+	byKey   map[string][]byte
+	byValue valueIndex
+	bytes   int
 
 	names [][]byte // of the columns, as JSON; nil for one without a name
 	key   int      // the column
@@ -80,17 +81,22 @@ func (r *rows) head(columns []string, key string) error {
 
 // addCells adds a row; asJSON writes the cell of a column.
 func (r *rows) addCells(key string, asJSON func(column int) []byte) error {
+	var keyValue []byte
 	row := []byte{'{'}
 	for i, name := range r.names {
-		if name != nil {
-			row = append(append(append(append(row, name...), ':'), asJSON(i)...), ',')
+		if name == nil {
+			continue
+		}
+		value := asJSON(i)
+		if row = append(append(append(append(row, name...), ':'), value...), ','); i == r.key {
+			keyValue = value
 		}
 	}
-	return r.add(key, slices.Concat(bytes.TrimSuffix(row, []byte(",")), []byte("}")))
+	return r.add(key, keyValue, slices.Concat(bytes.TrimSuffix(row, []byte(",")), []byte("}")))
 }
 
-// add leaves out a row without a key.
-func (r *rows) add(key string, row []byte) error {
+// add leaves out a row without a key. keyValue is the key as JSON, and may be nil for a string.
+func (r *rows) add(key string, keyValue, row []byte) error {
 	switch r.bytes += len(key) + len(row); {
 	case key == "":
 		return nil
@@ -100,6 +106,7 @@ func (r *rows) add(key string, row []byte) error {
 		return errLarge
 	}
 	r.byKey[strings.Clone(key)] = row
+	r.indexValue(key, keyValue)
 	return nil
 }
 

@@ -176,12 +176,29 @@ func (s *Set) logWarnings(t *table, found *rows) {
 
 // Lookup returns a row as JSON, nil if the table has none with that key. It does not wait.
 func (s *Set) Lookup(name, key string) ([]byte, error) {
+	found, err := s.rowsOf(name)
+	if err != nil {
+		return nil, err
+	}
+	return found.byKey[key], nil
+}
+
+// LookupValue is Lookup for a number or a Boolean in JSON. It finds the key however the table writes it.
+func (s *Set) LookupValue(name, key string) ([]byte, error) {
+	found, err := s.rowsOf(name)
+	if err != nil {
+		return nil, err
+	}
+	return found.withValue(key)
+}
+
+func (s *Set) rowsOf(name string) (*rows, error) {
 	t := (*s.all.Load())[name]
 	if t == nil {
 		return nil, fmt.Errorf("there is no table %s", name)
 	}
 	if found := t.rows.Load(); found != nil {
-		return found.byKey[key], nil
+		return found, nil
 	}
 	return nil, *t.unread.Load()
 }

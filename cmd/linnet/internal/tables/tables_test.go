@@ -113,6 +113,8 @@ func TestSpreadsheets(t *testing.T) {
 		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800"), warning: "1,800 is read as a whole number"},
 		{text: "id;limit;a\n7;1.800;2,5\n", want: `{"id":7,"limit":1800,"a":2.5}`, warning: "1.800 is read as a whole number"},
 		{text: "id;limit\n7;1.800\n8;900\n", want: limit("1.800"), warning: "1.800 is read as a fraction, but"},
+		{text: "id\tlimit\ta\n7\t1.800\t2.5\n", want: `{"id":7,"limit":1.800,"a":2.5}`},
+		{text: "id;limit;a\n7;1.800;2.5\n", want: `{"id":7,"limit":1.800,"a":2.5}`, warning: "1.800 is read as a fraction, but"},
 		{text: "id,limit\n7,\"1,800\"\n", want: limit(`"1,800"`), warning: "is read as a string"},
 		{text: "id\tlimit\n7\t30,5\n", want: limit(`"30,5"`), warning: "set decimal_mark"},
 		{text: "id,limit\n7,\"1,2\"\n8,3\n", want: limit(`"1,2"`), warning: "1,2 is read as a string"},
