@@ -59,7 +59,7 @@ func (c *carrier) release(all []aside) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range all {
-		c.reserved = c.reserved.plus(amount{-all[i].reserved.messages, -all[i].reserved.bytes})
+		c.reserved, c.admitted = c.reserved.minus(all[i].reserved), c.admitted.minus(all[i].way.admitted)
 	}
 }
 
@@ -69,6 +69,7 @@ func (c *carrier) putAside(a *aside) {
 	defer c.mu.Unlock()
 	if a.way.id == 0 && a.reserved.messages == 0 && len(c.aside) >= max(c.window, c.refused.MaximumMessages) { // the window does not bound QoS 0 while the store fails
 		c.bridge.shelf.discarded.Add(1)
+		c.admitted = c.admitted.minus(a.way.admitted)
 		return
 	}
 	c.aside = append(c.aside, *a)
@@ -101,6 +102,7 @@ func (c *carrier) keep(ctx context.Context) {
 // store writes messages to the shelf, with retries, and reports whether it succeeded.
 func (c *carrier) store(ctx context.Context, all []aside) bool {
 	if len(all) == 0 || c.refused.MaximumMessages < 0 {
+		c.release(all)
 		return true
 	}
 	b, records := c.bridge, make([][]byte, 0, len(all))

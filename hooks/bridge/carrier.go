@@ -56,6 +56,7 @@ type carrier struct {
 	back     []*underway // messages that the target finished during a recall
 	aside    []aside
 	reserved amount // for suspects that are not on the shelf yet
+	admitted amount // the same for refused messages, see admit
 }
 
 // underway is a message that the target has, or is about to get.
@@ -72,6 +73,8 @@ type underway struct {
 	arrived bool        // it ended up at the target
 	doubts  *doubts     // nil for most
 	parts   partOutcomes
+
+	admitted amount // its share of carrier.admitted
 }
 
 func newCarrier(b *Bridge, o *Options) *carrier {

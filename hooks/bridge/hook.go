@@ -141,9 +141,7 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 		b.log.Warn("the refused messages of a bridge cannot be counted", "err", err)
 	}
 	b.server, b.collector = s, c
-	if t := b.shelf.last.Load(); t != nil {
-		b.streak.resume(t.amount)
-	}
+	b.streak.resume(b.shelf.last.Load())
 	if m := s.Members(); m != nil {
 		b.member = m.Name()
 	}

@@ -19,8 +19,8 @@ type RefusedOptions struct {
 	Tries int
 	// MaximumMessages and MaximumBytes bound what is kept, in the server's Store or else in memory; default
 	// 10,000 messages and 64 MiB. Beyond these limits the oldest are discarded, but never a Suspect: when
-	// suspects fill the space, the bridge waits. It also waits when the space is filled by ten or more messages
-	// that the target has refused in a row, until it accepts one. A negative MaximumMessages keeps nothing.
+	// suspects fill the space, the bridge waits. It also waits when the messages that the target has refused in
+	// a row do not fit, until the target accepts one. A negative MaximumMessages keeps nothing.
 	MaximumMessages int
 	MaximumBytes    int64
 	// Topic, if not empty, also receives each refused message, as Message.JSON plus the fields "bridge",
@@ -99,12 +99,6 @@ func (b *Bridge) DeleteRefused(ctx context.Context, ids ...uint64) (int, error) 
 	}
 	defer b.shrinkStreak()
 	return b.shelf.remove(ctx, ids, nil)
-}
-
-func (b *Bridge) shrinkStreak() {
-	if t := b.shelf.last.Load(); t != nil {
-		b.streak.shrink(t.amount)
-	}
 }
 
 // age subtracts whole seconds from the Message Expiry Interval [MQTT-3.3.2-6], and reports whether the

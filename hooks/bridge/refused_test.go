@@ -162,16 +162,18 @@ func TestRefusedAreBounded(t *testing.T) {
 		for _, together := range []bool{true, false} {
 			t.Run(fmt.Sprint(tt.name, ", together ", together), func(t *testing.T) {
 				bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
-					to := refusing()
-					to.away = together
-					b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to, Refused: tt.o})
+					b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusingAllButGood(), Refused: tt.o})
+					if together {
+						b.Pause()
+					}
 					c := dial(t, mqtttest.NewServerWith(t, options, b), "device")
 					for _, payload := range tt.published {
 						c.Publish("t", payload, 1, false)
+						c.Publish("t", "good", 1, false) // nothing is discarded while the target refuses everything
 						pass(time.Second)
 					}
-					to.comeBack()
-					pass(time.Second)
+					b.Resume()
+					pass(time.Minute)
 					got, st := payloadsOf(refusedOf(t, b)), b.Status()
 					if !slices.Equal(got, tt.kept) || st.Discarded != tt.discarded || st.Waiting != 0 || st.Dropped["refused"] != int64(len(tt.published)) {
 						t.Errorf("kept %.9q, want %.9q; the bridge says %+v", got, tt.kept, st)
@@ -253,15 +255,17 @@ func TestTransientRefusedOnFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &fullDisk{KV: bridgetest.NewDisk()}
 		b := newBridge(t, bridge.Options{
-			Filters: []string{"#"}, Target: refusing(), Window: 1,
+			Filters: []string{"#"}, Target: refusingAllButGood(), Window: 1,
 			Queue: mqtt.CollectorOptions{TransientQoS0: true}, Refused: bridge.RefusedOptions{MaximumMessages: 2},
 		})
 		c := dial(t, mqtttest.NewServerWith(t, bridgetest.Disk{KV: disk}.Options(t), b), "device")
 		pass(time.Second)
 		disk.full.Store(true)
 		for range 10 {
-			c.Publish("t", "x", 0, false)
-			pass(time.Second)
+			for _, payload := range []string{"x", "good"} {
+				c.Publish("t", payload, 0, false)
+				pass(time.Second)
+			}
 		}
 		if st := b.Status(); st.Discarded != 7 { // one is being stored, and two wait for that
 			t.Errorf("the bridge says %+v", st)

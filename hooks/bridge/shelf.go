@@ -42,6 +42,8 @@ type amount struct {
 
 func (a amount) plus(b amount) amount { return amount{a.messages + b.messages, a.bytes + b.bytes} }
 
+func (a amount) minus(b amount) amount { return amount{a.messages - b.messages, a.bytes - b.bytes} }
+
 func (a amount) fits(o *RefusedOptions) bool {
 	return a.messages <= o.MaximumMessages && a.bytes <= o.MaximumBytes
 }

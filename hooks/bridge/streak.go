@@ -3,6 +3,7 @@ package bridge
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,22 +17,23 @@ type streak struct {
 	active atomic.Bool // saves the lock while the target accepts messages
 
 	mu      sync.Mutex // a leaf
-	stored  amount     // its part of the dead-letter queue
+	stored  amount     // its part of the dead-letter queue, including what is on its way there
 	refused int64      // in this process
 	since   time.Time  // of the first of those
 }
-
-// shortestStreak is how many messages must have been refused in a row before the target is blamed.
-const shortestStreak = 10
 
 // recordSlack covers the timestamp of a record, whose length varies.
 const recordSlack = 16
 
 // resume begins with the dead letters of an earlier run, which may be those of a streak that continues.
-func (s *streak) resume(stored amount) {
+// If they could not be counted, t is nil, and the dead-letter queue is assumed to be full.
+func (s *streak) resume(t *tally) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stored = stored
+	s.stored = amount{math.MaxInt32 / 2, math.MaxInt64 / 2}
+	if t != nil {
+		s.stored = t.minus(t.suspects) // extend adds those
+	}
 	s.active.Store(true)
 }
 
@@ -49,7 +51,7 @@ func (s *streak) end() {
 func (s *streak) extend(record, suspects amount, o *RefusedOptions) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if o.MaximumMessages > 0 && s.stored.messages >= shortestStreak && !s.stored.plus(record).plus(suspects).fits(o) {
+	if o.MaximumMessages > 0 && !s.stored.plus(record).plus(suspects).fits(o) {
 		return false
 	}
 	if s.stored, s.refused = s.stored.plus(record), s.refused+1; s.since.IsZero() {
@@ -59,7 +61,7 @@ func (s *streak) extend(record, suspects amount, o *RefusedOptions) bool {
 	return true
 }
 
-// shrink records that dead letters were deleted or resent, and how many are left.
+// shrink records that dead letters were deleted or resent, and how many are left or about to be stored.
 func (s *streak) shrink(left amount) {
 	if left.messages == 0 {
 		s.end()
@@ -103,14 +105,46 @@ func (c *carrier) followStreak(u *underway, err error) error {
 	if err == nil || comesAgain(err) || errors.Is(err, ErrExpired) || errors.Is(err, ErrNoNews) {
 		return err
 	}
-	record, _ := encodeRefused(&newAside(u, err, err).Refused, false) // store reports any error
-	var suspects amount
-	if t := c.bridge.shelf.last.Load(); t != nil {
-		suspects = t.suspects
+	if c.isVouched(u) { // the target has accepted another message since, so the fault is in this one
+		return err
 	}
-	if c.bridge.streak.extend(amount{1, int64(len(record)) + recordSlack}, suspects, &c.refused) {
+	if c.admit(u, err) {
 		return err
 	}
 	u.parts.forgetRefusals()
 	return Suspect(fmt.Errorf("%w; %w", err, errRefusesAll))
+}
+
+// admit adds a refused message to the streak, and reports whether the dead-letter queue has room for it.
+func (c *carrier) admit(u *underway, why error) bool {
+	record, _ := encodeRefused(&newAside(u, why, why).Refused, false) // store reports any error
+	size := amount{1, int64(len(record)) + recordSlack}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	suspects := c.reserved
+	if t := c.bridge.shelf.last.Load(); t != nil {
+		suspects = suspects.plus(t.suspects)
+	}
+	if !c.bridge.streak.extend(size, suspects, &c.refused) {
+		return false
+	}
+	u.admitted, c.admitted = size, c.admitted.plus(size)
+	return true
+}
+
+// shrinkStreak makes the room that deleted or resent dead letters have left available to the streak.
+// Messages that the target has refused meanwhile may not be stored yet, and still need theirs.
+func (b *Bridge) shrinkStreak() {
+	b.mu.Lock()
+	c := b.carrier
+	b.mu.Unlock()
+	var pending amount
+	if c != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		pending = c.admitted
+	}
+	if t := b.shelf.last.Load(); t != nil {
+		b.streak.shrink(t.minus(t.suspects).plus(pending))
+	}
 }

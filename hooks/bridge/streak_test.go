@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtttest"
 )
 
@@ -23,7 +25,10 @@ func (x *target) accept() {
 // queued, also across a restart, and flow again by themselves when the target recovers.
 func TestTargetRefusesEverything(t *testing.T) {
 	t.Parallel()
-	for name, limits := range map[string]bridge.RefusedOptions{"messages": {MaximumMessages: 12}, "bytes": {MaximumBytes: 4000}} {
+	for name, limits := range map[string]bridge.RefusedOptions{
+		"messages": {MaximumMessages: 12}, "five messages": {MaximumMessages: 5}, "one message": {MaximumMessages: 1},
+		"bytes": {MaximumBytes: 4000}, "few bytes": {MaximumBytes: 600}, "too few bytes for one message": {MaximumBytes: 10},
+	} {
 		for _, asPart := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", part ", asPart), func(t *testing.T) {
 				t.Parallel()
@@ -43,7 +48,7 @@ func TestTargetRefusesEverything(t *testing.T) {
 					expectWaiting := func() {
 						t.Helper()
 						pass(time.Minute)
-						if st := b.Status(); st.Discarded != 0 || st.Refused < 10 || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
+						if st := b.Status(); st.Discarded != 0 || (st.Refused == 0) != (limits.MaximumBytes == 10) || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
 							!st.Connected || !st.Refusing || !strings.Contains(st.LastError, "filled the dead-letter queue") || !strings.Contains(st.LastError, "too hot") {
 							t.Fatalf("%+v", st)
 						}
@@ -67,6 +72,60 @@ func TestTargetRefusesEverything(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Resending too early loses nothing, although the target refuses messages while the resend is still running.
+func TestResendWhileTargetRefuses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const sent, room = 60, 50
+		disk := &slowDisk{KV: bridgetest.NewDisk()}
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusing(), Refused: bridge.RefusedOptions{MaximumMessages: room}})
+		c := dial(t, mqtttest.NewServerWith(t, bridgetest.Disk{KV: disk}.Options(t), b), "device")
+		for i := range sent {
+			if i == room/2 {
+				pass(time.Second)
+				if n, err := b.SendAgain(t.Context()); n != i || err != nil {
+					t.Fatalf("resent %d: %v", n, err)
+				}
+			}
+			c.Publish("t", fmt.Sprint(i), 1, false)
+		}
+		pass(time.Minute)
+		if st := b.Status(); st.Discarded != 0 || st.Refused+st.Waiting != sent {
+			t.Errorf("%+v", st)
+		}
+	})
+}
+
+// slowDisk takes fake time for each write.
+type slowDisk struct{ kv.KV }
+
+func (d *slowDisk) Apply(b *kv.Batch, sync bool) error {
+	<-time.After(10 * time.Millisecond)
+	return d.KV.Apply(b, sync)
+}
+
+// Runs of bad messages that are longer than the dead-letter queue do not stop a target that accepts others.
+func TestRunsOfRefusalsDoNotBlock(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusingAllButGood(), Refused: bridge.RefusedOptions{MaximumMessages: 10}})
+		publishEach(t, mqtttest.NewServer(t, b), strings.Repeat(strings.Repeat("bad ", 35)+"good ", 3))
+		pass(time.Hour)
+		if st := b.Status(); st.Forwarded != 3 || st.Waiting != 0 || st.Refused != 10 || st.Discarded != 95 || st.Refusing {
+			t.Errorf("%+v", st)
+		}
+	})
+}
+
+func refusingAllButGood() bridge.Target {
+	return bridge.Deliver(func(_ context.Context, m *bridge.Message) error {
+		if string(m.Payload) == "good" {
+			return nil
+		}
+		return bridge.Refuse(errors.New("too hot"))
+	})
 }
 
 func TestDeletingDeadLettersEndsTheWait(t *testing.T) {

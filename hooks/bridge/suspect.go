@@ -116,7 +116,7 @@ func (c *carrier) examine(u *underway) {
 	t := trial{carrier: c, suspect: u, tries: 1, depth: shallowSearch, pauses: retry.Pauses{First: firstPause, Longest: longestPause}}
 	t.awayPauses, t.overtookAt = retry.Pauses{First: firstAwayPause, Longest: longestAwayPause}, time.Now()
 	left := c.refused.Tries - 1 // until the verdict, if there is a witness
-	witnessed := u.doubts != nil && u.doubts.vouched == c.inquiry.acquitted+1
+	witnessed := c.isVouched(u)
 	if !witnessed && mayBeAway(u.err) {
 		c.stall(u.err)
 	}
@@ -130,6 +130,12 @@ func (c *carrier) examine(u *underway) {
 			return
 		}
 	}
+}
+
+// isVouched reports whether the target accepted a witness right after the message had failed. What it
+// reads changes only while the target holds no message.
+func (c *carrier) isVouched(u *underway) bool {
+	return u.doubts != nil && u.doubts.vouched == c.inquiry.acquitted+1
 }
 
 func timedOut(err error) bool { return errors.Is(err, context.DeadlineExceeded) }

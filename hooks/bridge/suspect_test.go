@@ -262,7 +262,7 @@ func TestSuspectsAreNotDiscarded(t *testing.T) {
 					}
 				}
 				s := mqtttest.NewServerWith(t, d.Options(t), b)
-				publishEach(t, s, strings.ReplaceAll("s1_ good r1_ r2_", "_", fill))
+				publishEach(t, s, strings.ReplaceAll("s1_ good r1_ r2_ good", "_", fill))
 				expect("s1 r2", 1, false)
 				publishEach(t, s, strings.ReplaceAll("s2_ good r3_ s3_ good s4_ good", "_", fill))
 				expect("s1 s2", 3, true)
