@@ -28,7 +28,8 @@ const longestReason = 1000
 func newAside(u *underway, why, ack error) *aside {
 	reason := why.Error()
 	reason = strings.ToValidUTF8(reason[:min(len(reason), longestReason)], "")
-	return &aside{Refused: Refused{At: time.Now(), Reason: reason, Message: u.message}, way: u, ack: ack}
+	r := Refused{At: time.Now(), Reason: reason, Message: u.message, delivered: u.parts.accepted(u.delivered)}
+	return &aside{Refused: r, way: u, ack: ack}
 }
 
 // reserve reserves room on the shelf for a suspect, and reports whether there was any. The target may

@@ -74,7 +74,8 @@ type underway struct {
 	doubts  *doubts     // nil for most
 	parts   partOutcomes
 
-	admitted amount // its share of carrier.admitted
+	admitted  amount    // its share of carrier.admitted
+	delivered delivered // empty unless it is a resent dead letter
 }
 
 func newCarrier(b *Bridge, o *Options) *carrier {
@@ -164,11 +165,11 @@ func (c *carrier) attach(s *session) {
 
 // received takes a message from the session.
 func (c *carrier) received(s *session, pk *packets.Publish) error {
-	m, err := messageOf(pk)
+	m, skipped, err := messageOf(pk)
 	if err != nil {
 		return err
 	}
-	u := &underway{carrier: c, session: s, id: pk.PacketID, message: m, came: time.Now()}
+	u := &underway{carrier: c, session: s, id: pk.PacketID, message: m, came: time.Now(), delivered: skipped}
 	m.way = u
 	if pk.QoS > 0 {
 		u.place = s.oldest.begin(m.At)

@@ -76,17 +76,18 @@ func (b *Bridge) wants(e Event) bool { return slices.Contains(b.current().Events
 
 func (b *Bridge) add(e Event, about mqtt.Collected, details *Details) {
 	details.Member = b.member
-	if err := b.enqueue(&Message{Event: e, At: about.At, ClientID: about.ClientID, Username: about.Username, Details: details}); err != nil {
+	if err := b.enqueue(&Message{Event: e, At: about.At, ClientID: about.ClientID, Username: about.Username, Details: details}, ""); err != nil {
 		b.log.Warn("an event is lost for a bridge", "event", string(e), "client_id", about.ClientID, "err", err)
 	}
 }
 
-// enqueue puts a message or an event behind those that wait.
-func (b *Bridge) enqueue(m *Message) error {
+// enqueue puts a message or an event behind those that wait. The parts in skipped will not get it.
+func (b *Bridge) enqueue(m *Message, skipped delivered) error {
 	pk, err := m.queued()
 	if err != nil {
 		return err
 	}
+	skipped.attachTo(pk)
 	return b.collector.Add(pk, mqtt.Collected{ClientID: m.ClientID, Username: m.Username, At: m.At, QoS: m.QoS, Retain: m.Retain})
 }
 
@@ -106,13 +107,17 @@ func (m *Message) queued() (*packets.Publish, error) {
 	return pk, nil
 }
 
-// messageOf is what the target gets for a PUBLISH of the session.
-func messageOf(pk *packets.Publish) (*Message, error) {
+// messageOf is what the target gets for a PUBLISH of the session, and which of its parts already have it.
+func messageOf(pk *packets.Publish) (m *Message, skipped delivered, err error) {
 	about, err := mqtt.TakeCollected(pk)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	return messageFrom(pk, &about)
+	if about.Inside {
+		skipped = takeDelivered(pk)
+	}
+	m, err = messageFrom(pk, &about)
+	return m, skipped, err
 }
 
 func messageFrom(pk *packets.Publish, about *mqtt.Collected) (*Message, error) {

@@ -220,7 +220,7 @@ func (b *Bridge) Add(m *Message) error {
 	if b.collector == nil {
 		return errNotAdded
 	}
-	return b.enqueue(m)
+	return b.enqueue(m, "")
 }
 
 var errNotAdded = errors.New("bridge: it was not added to a server")

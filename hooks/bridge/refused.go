@@ -48,6 +48,8 @@ type Refused struct {
 	At      time.Time // when it was put aside
 	Reason  string
 	Message *Message
+
+	delivered delivered
 }
 
 // Errors of SendAgain and DeleteRefused.
@@ -67,7 +69,7 @@ func (b *Bridge) Refused(from uint64, f func(*Refused) bool) error {
 
 // SendAgain requeues the refused messages with the given IDs, or all if no ID is given, behind those
 // that are waiting. It returns how many, even on error. A message that is refused again gets a new ID;
-// one whose Message Expiry Interval has passed counts as expired.
+// one whose Message Expiry Interval has passed counts as expired. See NamedPart for bridges with several targets.
 func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 	if b.collector == nil {
 		return 0, errNotAdded
@@ -87,7 +89,7 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 			b.figures.expired.Add(1)
 			return nil
 		}
-		return b.enqueue(r.Message)
+		return b.enqueue(r.Message, r.delivered)
 	})
 }
 

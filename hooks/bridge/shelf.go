@@ -269,6 +269,7 @@ type recordHead struct {
 	At        time.Time `json:"at,omitzero"`
 	QoS       byte      `json:"qos,omitempty"`
 	Retain    bool      `json:"retain,omitempty"`
+	Delivered delivered `json:"delivered,omitempty"`
 }
 
 // holdsSuspect reports whether a record holds a message that the target has not definitely refused.
@@ -276,7 +277,7 @@ func holdsSuspect(record []byte) bool { return bytes.HasPrefix(record, []byte(`{
 
 func encodeRefused(r *Refused, isSuspect bool) ([]byte, error) {
 	m := r.Message
-	head, err := json.Marshal(recordHead{isSuspect, r.At, r.Reason, m.ClientID, m.Username, m.At, m.QoS, m.Retain})
+	head, err := json.Marshal(recordHead{isSuspect, r.At, r.Reason, m.ClientID, m.Username, m.At, m.QoS, m.Retain, r.delivered})
 	if err != nil {
 		return nil, err
 	}
@@ -304,5 +305,5 @@ func decodeRefused(record []byte) (*Refused, error) {
 		return nil, fmt.Errorf("it holds %s, not PUBLISH", read.Type())
 	}
 	m, err := messageFrom(pk, &mqtt.Collected{ClientID: h.ClientID, Username: h.Username, At: h.At, QoS: h.QoS, Retain: h.Retain, Inside: true})
-	return &Refused{At: h.RefusedAt, Reason: h.Reason, Message: m}, err
+	return &Refused{At: h.RefusedAt, Reason: h.Reason, Message: m, delivered: h.Delivered}, err
 }

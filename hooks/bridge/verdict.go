@@ -76,16 +76,33 @@ func (m *Message) Recalled() bool { return m.way != nil && m.way.carrier.recalle
 func (m *Message) Alone() bool { return m.way != nil && m.way.carrier.lone.Load() == m.way }
 
 // Part wraps one of several targets that all get each message of a bridge. When the bridge repeats a
-// message for another of these targets, t does not get it twice.
-func Part(t Target) Target { return &partTarget{t} }
+// message for another of these targets, t does not get it twice. It does get a message that
+// SendAgain requeues, unless t was returned by NamedPart.
+func Part(t Target) Target {
+	if p, is := t.(*partTarget); is {
+		return p
+	}
+	return &partTarget{Target: t}
+}
 
-type partTarget struct{ Target }
+// NamedPart is like Part, but SendAgain also skips t for the messages that it has already accepted. The name
+// identifies t across restarts and Change, and must differ from those of the bridge's other parts.
+func NamedPart(name string, t Target) Target { return &partTarget{t, partID(name)} }
+
+type partTarget struct {
+	Target
+	id string // "" if it has no name
+}
 
 // Send implements Target.
 func (p *partTarget) Send(m *Message, done func(error)) {
 	u := m.way
 	if u == nil {
 		p.Target.Send(m, done)
+		return
+	}
+	if u.delivered.has(p.id) {
+		done(nil)
 		return
 	}
 	if before, is := u.parts.find(p); is {
@@ -124,6 +141,18 @@ func (x *partOutcomes) forgetRefusals() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.all = slices.DeleteFunc(x.all, func(o partOutcome) bool { return o.err != nil })
+}
+
+// accepted returns the list with the named parts added that have accepted the message.
+func (x *partOutcomes) accepted(list delivered) delivered {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, o := range x.all {
+		if o.err == nil && o.part.id != "" {
+			list = list.with(o.part.id)
+		}
+	}
+	return list
 }
 
 func (x *partOutcomes) find(p *partTarget) (partOutcome, bool) {

@@ -3,6 +3,7 @@ package rules
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -11,7 +12,7 @@ import (
 
 // Several returns a target that fans each message out to several others. A message is done
 // when all of them are done with it, and is redelivered to all if one does not finish in
-// time.
+// time. A resent dead letter goes to all of them, except those from bridge.NamedPart that already have it.
 func Several(targets ...bridge.Target) bridge.Target {
 	if len(targets) == 1 {
 		return targets[0]
@@ -65,10 +66,20 @@ func (s *several) Send(m *bridge.Message, done func(error)) {
 			isLast, all := left == 0, errs
 			mu.Unlock()
 			if isLast {
-				done(errors.Join(all...))
+				done(joinResults(all))
 			}
 		})
 	}
+}
+
+// joinResults combines the results of all targets. A target that has no use for the message must not hide
+// another one's refusal, or the message would not reach the dead-letter queue.
+func joinResults(all []error) error {
+	unwanted := func(err error) bool { return errors.Is(err, bridge.ErrNoNews) }
+	if slices.ContainsFunc(all, func(err error) bool { return err != nil && !unwanted(err) }) {
+		all = slices.DeleteFunc(all, unwanted)
+	}
+	return errors.Join(all...)
 }
 
 // Close closes all targets concurrently.

@@ -154,6 +154,20 @@ func TestSeveral(t *testing.T) {
 	}
 }
 
+func TestUnwantedMessageHidesNoRefusal(t *testing.T) {
+	t.Parallel()
+	for _, other := range []error{nil, errors.New("too large")} {
+		one, two := &held{}, &held{}
+		var got error
+		rules.Several(one, two).Send(message("a", "1"), func(err error) { got = err })
+		one.done[0](bridge.ErrNoNews)
+		two.done[0](other)
+		if errors.Is(got, bridge.ErrNoNews) != (other == nil) || other != nil && !errors.Is(got, other) {
+			t.Errorf("with %v the result is %v", other, got)
+		}
+	}
+}
+
 // A target that cannot be opened closes those before it.
 func TestSeveralWithMistake(t *testing.T) {
 	t.Parallel()

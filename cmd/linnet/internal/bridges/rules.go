@@ -146,10 +146,28 @@ func (x *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sou
 		if r.To[i].Bridge != "" && !originOf(r, sources).Made { // for the bridge's own templates
 			t = bridge.Decoding(t, &formats{x.decoder})
 		}
+		if len(r.To) > 1 {
+			t = bridge.NamedPart(targetName(r, i), t)
+		}
 		to = append(to, t)
 	}
 	o.Target = rules.Several(to...)
 	return o, nil
+}
+
+// targetName identifies a target of a rule by what it sends where, so that reordering the targets does not
+// mix them up. Dead letters depend on these names: the format must not change.
+func targetName(r *config.Rule, number int) string {
+	describe := func(t *config.RuleTarget) string {
+		return fmt.Sprintf("%q %q %q %q %q", t.Publish, t.Bridge, t.Topic, t.Key, t.Payload)
+	}
+	name, twins := describe(&r.To[number]), 0
+	for i := range number {
+		if describe(&r.To[i]) == name {
+			twins++
+		}
+	}
+	return fmt.Sprintf("%s %d", name, twins)
 }
 
 // ruleTarget makes one of a rule's targets: a topic of this broker, or what a bridge

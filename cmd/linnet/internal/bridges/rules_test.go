@@ -2,11 +2,15 @@ package bridges
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -18,6 +22,44 @@ func TestRuleToDelayedNeedsDelayedMessages(t *testing.T) {
 			t.Errorf("enabled %t: %v", enabled, err)
 		}
 	}
+}
+
+// A resent dead letter does not replace a newer retained message at a target that had accepted it,
+// even after the targets have been reordered.
+func TestResendOfRuleWithSeveralTargets(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const rule, valve = "rules: [{name: two, filters: [cmd], to: [%s, %s]}]", "{publish: out/valve, retain: true}"
+		s := mqtttest.NewServer(t)
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Second)
+			synctest.Wait()
+		}
+		arrived := make(chan string, 10)
+		must(s.Subscribe("out/#", 1, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
+			arrived <- pk.Topic + " " + string(pk.Payload)
+		}))
+		x, err := AddRules(s.Server, configOf(t, fmt.Sprintf(rule, valve, `{publish: "out/${payload.id}"}`)), nil, slog.New(slog.DiscardHandler))
+		must(err)
+		must(s.Publish("cmd", []byte("open"), false, 1)) // not JSON, so the second target refuses it
+		apply, err := x.Prepare(configOf(t, fmt.Sprintf(rule, "{publish: out/log}", valve)))
+		must(err)
+		must(apply())
+		must(s.Publish("cmd", []byte("closed"), false, 1))
+		_, err = Refused{Bridges: new(Set), Rules: x}.Resend(t.Context(), "rule:two", nil)
+		must(err)
+		var got []string
+		for len(arrived) > 0 {
+			got = append(got, <-arrived)
+		}
+		if want := []string{"out/valve open", "out/log closed", "out/valve closed", "out/log open"}; !slices.Equal(got, want) {
+			t.Errorf("have %q, want %q", got, want)
+		}
+	})
 }
 
 // TestRuleToBroker has a rule with several targets at one bridge. Each has a connection of its

@@ -96,7 +96,7 @@ func newGetRefused(std cli.Streams) *cobra.Command {
 
 func newResendRefused(std cli.Streams) *cobra.Command {
 	return apiCommand("resend NAME [ID...]", "Send refused messages again",
-		"Put refused messages behind those that wait for the target: all, or those with the IDs.\nFor a rule, the name is rule:NAME.", &apiFlags{}, 1, 1001,
+		"Put refused messages behind those that wait for the target: all, or those with the IDs.\nFor a rule, the name is rule:NAME, and targets that have already accepted a message are skipped.", &apiFlags{}, 1, 1001,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			n, err := api.changeRefused(ctx, http.MethodPost, bridgePath(args[0], "refused/resend"), args[1:])
 			if err != nil {
