@@ -57,6 +57,9 @@ type CollectorOptions struct {
 	// before it is stored. The collector does not get those for which it returns true. It must not
 	// block or call the server; the packet must not be kept or changed.
 	Skip func(pk *packets.Publish, about *Collected) bool
+	// Retries, if it is not nil, reports whether the program publishes a message again after the server has
+	// refused it with this packets.Code. Such a refusal does not count as a dropped message. It must not block.
+	Retries func(code error) bool
 }
 
 // Check returns the error with which a Collector would refuse the options.
@@ -315,6 +318,16 @@ func (c *Collector) countDropped(reason DropReason) {
 	if c != nil {
 		c.dropped[reason].Add(1)
 	}
+}
+
+// retries reports whether the session belongs to a collector that publishes a message again after this
+// refusal; s may be nil.
+func (s *session) retries(code packets.Code) bool {
+	if s == nil || s.collector == nil {
+		return false
+	}
+	o := s.collector.options.Load()
+	return o != nil && o.Retries != nil && o.Retries(code)
 }
 
 // ClientID returns its ClientID.

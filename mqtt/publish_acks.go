@@ -62,8 +62,11 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	c := in.client
 	in.noted = 0
 	code := codeFor(err)
-	in.server.stats.drop(refusalReason(err), c.session.Load())
-	if errors.Is(err, ErrRejectPacket) || errors.Is(err, ErrIgnorePacket) {
+	isSilent := errors.Is(err, ErrRejectPacket) || errors.Is(err, ErrIgnorePacket)
+	if sess := c.session.Load(); isSilent || pub.sentQoS == 0 || !sess.retries(code) {
+		in.server.stats.drop(refusalReason(err), sess)
+	}
+	if isSilent {
 		code = packets.CodeSuccess
 	} else {
 		in.server.stats.refuse(code)

@@ -35,7 +35,7 @@ type Options struct {
 	Hops int
 
 	// Queue says how much may wait while the target is unreachable, and what happens
-	// then. Its Filters and Skip are ignored.
+	// then. Its Filters, Skip and Retries are ignored.
 	Queue mqtt.CollectorOptions
 	// Window is how many messages the target may have outstanding at a time; default
 	// 10,000, at most 65,535. That many may be redelivered after a crash.
@@ -54,7 +54,7 @@ func (o *Options) withDefaults() (Options, error) {
 		out.Logger = slog.New(slog.DiscardHandler)
 	}
 	out.Logger = out.Logger.With("bridge", out.Name)
-	out.Queue.Filters, out.Queue.Skip = out.Filters, nil
+	out.Queue.Filters, out.Queue.Skip, out.Queue.Retries = out.Filters, nil, IsPassing
 	if out.Hops > 0 {
 		out.Queue.Skip = func(pk *packets.Publish, about *mqtt.Collected) bool {
 			return hops(pk.Properties.User, about) >= out.Hops

@@ -195,3 +195,34 @@ func (r *refusingOnce) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.
 	}
 	return pk, nil
 }
+
+// A message that waits for room in a subscriber's queue is not lost, and does not count as dropped.
+func TestRetriesAreNotDropped(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h, err := rules.NewHook(rules.HookOptions{Name: "r", Filters: []string{"in"}, Target: mustPublisher(t, rules.PublisherOptions{Rule: "r", Topic: "out", QoS: 1})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := mqtttest.NewServer(t, h)
+		full, err := s.AddCollector(mqtt.CollectorPrefix+"full", mqtt.CollectorOptions{Filters: []string{"out"}, MaximumMessages: 1, QueuePolicy: mqtt.RejectPublish})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := mqtttest.Dial(t, s, mqtttest.Connect("device"))
+		for range 3 {
+			c.Publish("in", "x", 1, false)
+		}
+		expect := func(waiting int) {
+			t.Helper()
+			<-time.After(time.Minute)
+			synctest.Wait()
+			if info, ok := s.Session("linnet:bridge:rule:r"); !ok || info.Dropped != 0 || s.Stats().MessagesDropped != 0 || h.Status().Waiting != waiting {
+				t.Errorf("the session has dropped %d and the broker %d; the status is %+v", info.Dropped, s.Stats().MessagesDropped, h.Status())
+			}
+		}
+		expect(2)
+		full.Remove()
+		expect(0)
+	})
+}
