@@ -17,6 +17,7 @@ type Source struct {
 	Kind      string    `json:"kind" doc:"The kind of system it reads from: kafka or http."`
 	Connected bool      `json:"connected" doc:"Whether it takes records."`
 	Since     time.Time `json:"since,omitzero" doc:"When that changed; missing: it never did."`
+	Blocked   bool      `json:"blocked,omitzero" doc:"Whether connected is false because this broker accepts no message now, for example because a queue with reject_publish is full."`
 	Behind    int64     `json:"behind" doc:"Records in Kafka that it has not read, as of some seconds ago."`
 
 	Received int64 `json:"received" doc:"Records and posts that became messages."`

@@ -109,6 +109,7 @@ func (in *Intake) Up() {
 
 // Down reports why no records arrive. The origin keeps trying.
 func (in *Intake) Down(err error) {
+	in.source.figures.blocked.Store(errors.Is(err, ErrNotNow))
 	if !errors.Is(err, mqtt.ErrServerClosed) && in.source.figures.origin.Down(err) {
 		in.source.log.Warn("a source takes no records", "err", err)
 	}
@@ -122,6 +123,12 @@ func (in *Intake) Lost(n int64, err error) {
 	in.source.figures.expired.Add(n)
 	in.source.figures.origin.Note(err)
 	in.source.log.Warn("records were deleted before a source read them", "err", err)
+}
+
+// Reset reports why the stored position does not apply, so that the origin begins as a new one does.
+func (in *Intake) Reset(err error) {
+	in.source.figures.origin.Note(err)
+	in.source.log.Warn("a source cannot resume at its stored position", "err", err)
 }
 
 // Repeated counts a record that was already published.

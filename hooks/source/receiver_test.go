@@ -290,11 +290,11 @@ func TestPostComesAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if first, second := post(s, "", "1", login), post(s, "", "2", login); first != "200" || !strings.HasPrefix(second, "503") || s.Status().Connected {
+		if first, second := post(s, "", "1", login), post(s, "", "2", login); first != "200" || !strings.HasPrefix(second, "503") || s.Status().Connected || !s.Status().Blocked {
 			t.Errorf("have %s and %s: %+v", first, second, s.Status())
 		}
 		full.Remove()
-		if got := post(s, "", "2", login); got != "200" || !s.Status().Connected {
+		if got := post(s, "", "2", login); got != "200" || !s.Status().Connected || s.Status().Blocked {
 			t.Errorf("have %s: %+v", got, s.Status())
 		}
 		for _, want := range []string{"1", "2"} {

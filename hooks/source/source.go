@@ -78,7 +78,8 @@ type Source struct {
 type figures struct {
 	received, repeated, refused, expired, denied, behind atomic.Int64
 
-	origin retry.State
+	origin  retry.State
+	blocked atomic.Bool // the origin was last reported down with ErrNotNow
 }
 
 // New returns a Source, which AddHook starts. An error names the option that is wrong.
@@ -165,6 +166,9 @@ type Status struct {
 	// Connected reports whether records can come. Since is when that changed; zero if they never could.
 	Connected bool
 	Since     time.Time
+	// Blocked reports that Connected is false because this broker accepts no message now, for example
+	// because a queue with RejectPublish is full.
+	Blocked bool
 	// LastError is the last thing that went wrong, "" if nothing has, and LastErrorAt when.
 	LastError   string
 	LastErrorAt time.Time
@@ -186,7 +190,7 @@ func (s *Source) Status() Status {
 	st := Status{
 		Name: s.name, Connected: now.Answers, Since: now.Since, LastErrorAt: now.ErrAt,
 		Received: f.received.Load(), Repeated: f.repeated.Load(), Refused: f.refused.Load(), Expired: f.expired.Load(),
-		Denied: f.denied.Load(), Behind: f.behind.Load(),
+		Denied: f.denied.Load(), Behind: f.behind.Load(), Blocked: !now.Answers && f.blocked.Load(),
 	}
 	if now.Err != nil {
 		st.LastError = now.Err.Error()

@@ -9,6 +9,7 @@ import { Table } from '../table.js';
  * @property {string} name
  * @property {string} kind
  * @property {boolean} connected
+ * @property {boolean} [blocked]
  * @property {number} behind
  * @property {number} received
  * @property {number} refused
@@ -25,7 +26,7 @@ export function sourcesCard() {
     label: 'Sources', key: (s) => s.name,
     columns: [
       { title: 'Source', text: (s) => s.name },
-      { title: 'State', kind: 'word', text: (s) => (s.connected ? 'connected' : 'not connected') },
+      { title: 'State', kind: 'word', text: (s) => (s.connected ? 'connected' : s.blocked ? 'blocked' : 'not connected') },
       { title: 'Behind', kind: 'number wide', text: (s) => (s.kind === 'kafka' ? count(s.behind) : '') },
       { title: 'Received', kind: 'number', text: (s) => count(s.received) },
       { title: 'Refused', kind: 'number wide', text: (s) => count(s.refused) },

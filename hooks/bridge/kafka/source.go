@@ -167,7 +167,7 @@ func (r *Reader) readUntil(ctx context.Context, client *kgo.Client, at *position
 	defer cancel()
 	for polling.Err() == nil {
 		fetches := client.PollRecords(polling, readAtOnce)
-		if err := r.publish(ctx, at, fetches.Records()); err != nil {
+		if err := r.publish(ctx, client, at, fetches.Records()); err != nil {
 			return err
 		}
 		for _, failed := range fetches.Errors() {
@@ -181,9 +181,10 @@ func (r *Reader) readUntil(ctx context.Context, client *kgo.Client, at *position
 	return ctx.Err()
 }
 
-// publish returns when all records are dealt with, or the store has failed.
-func (r *Reader) publish(ctx context.Context, at *position, records []*kgo.Record) error {
-	pauses := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}
+// publish returns when all records are dealt with, or the store has failed. While they wait, it keeps
+// the number of unread records up to date.
+func (r *Reader) publish(ctx context.Context, client *kgo.Client, at *position, records []*kgo.Record) error {
+	pauses, surveyed := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}, time.Now()
 	for b := batchOf(r.in, at, records); ; {
 		err := b.take(ctx, r.in, at, r.patience.waits)
 		switch {
@@ -199,6 +200,12 @@ func (r *Reader) publish(ctx context.Context, at *position, records []*kgo.Recor
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
+		}
+		if time.Since(surveyed) >= surveyPause {
+			if found, err := r.survey(ctx, client); err == nil { // read reports Kafka's errors once the wait is over
+				r.in.Behind(at.behind(found))
+			}
+			surveyed = time.Now()
 		}
 	}
 }

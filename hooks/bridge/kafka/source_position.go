@@ -65,7 +65,8 @@ func (at *position) notes() []mqtt.Note {
 func (at *position) begin(ctx context.Context, in *source.Intake, found *survey, o *ReaderOptions) error {
 	before, _ := json.Marshal(at) // as in notes
 	maps.DeleteFunc(at.Topics, func(name string, _ *topicPosition) bool { return !slices.Contains(o.Topics, name) })
-	losses := at.enter(found)
+	reset := at.enter(found)
+	var losses []loss
 	for name, topic := range found.topics {
 		if !at.meet(name, topic, o.Earliest) {
 			return cmp.Or(found.trouble, fmt.Errorf("kafka: no offsets were returned for topic %s", name))
@@ -81,6 +82,9 @@ func (at *position) begin(ctx context.Context, in *source.Intake, found *survey,
 			return err
 		}
 	}
+	if reset != nil {
+		in.Reset(reset)
+	}
 	for _, l := range losses {
 		in.Lost(l.records, l.err)
 	}
@@ -88,17 +92,17 @@ func (at *position) begin(ctx context.Context, in *source.Intake, found *survey,
 }
 
 // enter notes the cluster. In another one than before, the source sees its topics for the first time: they
-// were not recreated, and their old records are not new.
-func (at *position) enter(found *survey) (losses []loss) {
+// were not recreated, and their old records are not new. The result then says so, and is nil otherwise.
+func (at *position) enter(found *survey) (reset error) {
 	if at.Cluster != "" && found.cluster != "" && found.cluster != at.Cluster {
 		maps.DeleteFunc(at.Topics, func(name string, t *topicPosition) bool {
 			return t.ID == "" || found.topics[name] == nil || found.topics[name].id != t.ID
 		})
-		losses = append(losses, loss{0, fmt.Errorf(
-			"kafka: the cluster ID has changed from %s to %s, so the stored offsets do not apply: the source begins as a new one does", at.Cluster, found.cluster)})
+		reset = fmt.Errorf(
+			"kafka: the cluster ID has changed from %s to %s, so the stored offsets do not apply: the source begins as a new one does", at.Cluster, found.cluster)
 	}
 	at.Cluster = cmp.Or(found.cluster, at.Cluster)
-	return losses
+	return reset
 }
 
 // meet gives offsets to the partitions of a topic that have none. It reports false if Kafka has not
@@ -169,8 +173,9 @@ func (at *position) offsets(found *survey) map[string]map[int32]kgo.Offset {
 // behind counts the records that were found and are not read.
 func (at *position) behind(found *survey) (n int64) {
 	for name, topic := range found.topics {
+		known := cmp.Or(at.Topics[name], &topicPosition{}) // it may have appeared while records were waiting
 		for partition, b := range topic.partitions {
-			n += max(0, b.end-at.Topics[name].Next[partition])
+			n += max(0, b.end-known.Next[partition])
 		}
 	}
 	return n

@@ -1,8 +1,10 @@
 package kafka_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +32,7 @@ type reading struct {
 	server   *mqtttest.Server
 	source   *source.Source
 	got      chan *packets.Publish
+	log      bytes.Buffer // the source's; read it only after stop
 }
 
 func newReading(t *testing.T, broker *mqtt.Options) *reading {
@@ -58,7 +61,7 @@ func (r *reading) start(o kafka.ReaderOptions) {
 	o.Connection.Brokers, o.Topics = r.kafka.ListenAddrs(), append(o.Topics, "in")
 	reader, err := kafka.NewReader(o)
 	if err == nil {
-		r.source, err = source.New(source.Options{Name: "s", Origin: reader, Topic: "in/${key}", QoS: 1})
+		r.source, err = source.New(source.Options{Name: "s", Origin: reader, Topic: "in/${key}", QoS: 1, Logger: slog.New(slog.NewTextHandler(&r.log, nil))})
 	}
 	if err == nil {
 		err = r.server.AddHook(r.source, nil)
@@ -216,6 +219,10 @@ func (r *reading) expectNoReplayFromAnotherCluster() {
 	r.await(func(s source.Status) bool { return strings.Contains(s.LastError, "the cluster ID has changed") })
 	r.produce(r.producer, "new")
 	r.expect("new")
+	r.stop()
+	if log := r.log.String(); strings.Contains(log, "deleted") || !strings.Contains(log, "cannot resume at its stored position") {
+		r.t.Errorf("the log has %s", log)
+	}
 }
 
 // removeClusterID rewrites the stored positions as release 0.3.0 wrote them.
@@ -316,6 +323,22 @@ func TestSourceWaitsForSubscribers(t *testing.T) {
 			r.expect(values...)
 		})
 	}
+}
+
+// A source that waits for room in a queue reports that, and how many records wait in Kafka.
+func TestSourceBlockedByFullQueue(t *testing.T) {
+	t.Parallel()
+	r := newReading(t, nil)
+	full, err := r.server.AddCollector(mqtt.CollectorPrefix+"full", mqtt.CollectorOptions{Filters: []string{"in/#"}, MaximumMessages: 1, QueuePolicy: mqtt.RejectPublish})
+	r.must(err)
+	r.start(kafka.ReaderOptions{})
+	r.produce(r.producer, "1", "2")
+	r.await(func(s source.Status) bool { return s.Blocked && !s.Connected })
+	r.produce(r.producer, "3", "4")
+	r.await(func(s source.Status) bool { return s.Blocked && s.Behind == 3 })
+	full.Remove()
+	r.expect("1", "2", "3", "4")
+	r.await(func(s source.Status) bool { return s.Connected && !s.Blocked && s.Behind == 0 })
 }
 
 func TestReaderOptionsRefused(t *testing.T) {

@@ -14,7 +14,7 @@ func (x *Sources) List() (list []rest.Source) {
 	for _, running := range x.running() {
 		s := running.hook.Status()
 		list = append(list, rest.Source{
-			Name: s.Name, Kind: running.config.Kind(), Connected: s.Connected, Since: s.Since, Behind: s.Behind,
+			Name: s.Name, Kind: running.config.Kind(), Connected: s.Connected, Since: s.Since, Blocked: s.Blocked, Behind: s.Behind,
 			Received: s.Received, Repeated: s.Repeated, Refused: s.Refused, Expired: s.Expired, Denied: s.Denied,
 			LastError: s.LastError, LastErrorAt: s.LastErrorAt,
 		})

@@ -23,6 +23,8 @@ func sourceCells(s *rest.Source) []string {
 	state := "not connected"
 	if s.Connected {
 		state = "connected"
+	} else if s.Blocked {
+		state = "blocked"
 	}
 	return []string{s.Name, s.Kind, state, digits(s.Behind), digits(s.Received), digits(s.Repeated), digits(s.Refused), digits(s.Expired), digits(s.Denied), s.LastError}
 }
