@@ -99,6 +99,7 @@ func TestPayloadTemplate(t *testing.T) {
 		{`t=${payload.a}`, `{"a`, `t=`},
 		{`t=${payload.a}`, `{"a":1,"b":{"a":2},"a":3,"c":{"a":4}}`, `t=3`},
 		{`t=${payload.a} ${payload.b}`, `{"a":1,"\u0061":2,"\u0062":3,"b":4}`, `t=2 4`},
+		{`t=${payload.ä} ${payload.a/b}`, `{"ä":1,"\u00e4":2,"a/b":3,"a\/b":4}`, `t=2 4`},
 		{`t=${payload.o.a}`, `{"o":{"a":1},"a":2}`, `t=1`},
 		{`t=${payload[0].a}`, `[{"a":7}]`, `t=7`},
 		{`[${payload},${payload.a}]`, `{"a":7}` + "\x00", `[{"a":7},7]`},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/linnetmq/linnet/internal/jsonstring"
 )
@@ -167,13 +168,35 @@ func (s *scanner) member(name string) bool {
 		if !sameName(quoted, name) {
 			continue
 		}
-		if found == 0 && bytes.IndexByte(s.text[start:], '\\') < 0 && !bytes.Contains(s.text[s.at:], quoted) {
-			return true // it cannot repeat, so the rest need not be scanned
+		if found == 0 && !mayRepeat(quoted, s.text[s.at:]) {
+			return true
 		}
 		found = s.at
 	}
 	s.at = found
 	return found > 0
+}
+
+// mayRepeat reports whether a name in quotes may occur in rest, in any spelling. It is much faster than
+// scanning rest; see BenchmarkTemplate.
+func mayRepeat(quoted, rest []byte) bool {
+	if bytes.Contains(rest, quoted[1:]) { // searching for a quote first would be slow
+		return true
+	}
+	for _, b := range quoted {
+		if b == '\\' || b == '/' || b >= utf8.RuneSelf { //arch:ok JSON may escape a slash
+			return true
+		}
+	}
+	for { // only \u0020 to \u007f can spell the other characters differently
+		i := bytes.IndexByte(rest, '\\')
+		if rest = rest[i+1:]; i < 0 || len(rest) < len("u0020") {
+			return false
+		}
+		if string(rest[:3]) == "u00" && rest[3] < '8' {
+			return true
+		}
+	}
 }
 
 func sameName(quoted []byte, name string) bool {
