@@ -53,3 +53,18 @@ func TestSessionsTakeTheirQueuesFromAFullDisk(t *testing.T) {
 		})
 	}
 }
+
+// A full store that keeps refusing messages still removes a deleted session and its queue.
+func TestDeleteSessionWhileTheStoreRefusesMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenario(t, packets.V5)
+		sc.offline("sub", "t", 1)
+		sc.publish("t", "a", 1)
+		sc.failNow(kv.ErrNoSpace)
+		sc.endSession("sub")
+		advance(3 * time.Second)
+		if sessions, queued := sc.count(t, 's'), sc.count(t, 'q'); sessions > 0 || queued > 0 {
+			t.Errorf("the store has %d sessions and %d messages, want none", sessions, queued)
+		}
+	})
+}

@@ -16,8 +16,8 @@ type Options struct {
 	// Commit tunes the group committer. Its OnState is called in addition to the store's.
 	Commit kv.Options
 	// SweepAfter is how long after New the store looks for message bodies that
-	// nobody needs any more, and the minimum time between two such sweeps;
-	// default 1 min.
+	// nobody needs any more, and the minimum time between two such sweeps
+	// unless the store is full; default 1 min.
 	SweepAfter time.Duration
 	// TrackedReferences bounds how many references to shared bodies are
 	// remembered, so that a body is deleted with the last of them; the sweep

@@ -13,8 +13,7 @@ type purge struct {
 	wake chan struct{} // capacity 1
 }
 
-// note schedules the removal of sessions; the transaction that deletes them may
-// still be open.
+// note schedules the removal of sessions whose deletion has been committed.
 func (p *purge) note() {
 	select {
 	case p.wake <- struct{}{}:
@@ -67,6 +66,7 @@ func (s *Store) purgePortion() (more bool, err error) {
 	if err != nil || p.failed != nil || !more {
 		return false, firstOf(err, p.failed)
 	}
+	defer s.sweep.noteRemoval()
 	return true, s.await(&p.batch, kv.Lazy)
 }
 

@@ -57,6 +57,7 @@ func New(open func() (kv.KV, error), o Options) (*Store, error) {
 	s := &Store{opts: o, log: o.Logger.With("store", o.Name), stop: make(chan struct{})}
 	s.tracker.limit = o.TrackedReferences / 2
 	s.purge.wake = make(chan struct{}, 1)
+	s.sweep.wake = make(chan struct{}, 1)
 	commit := o.Commit
 	commit.OnState = s.onState
 	var err error
@@ -196,6 +197,7 @@ func (s *Store) commitFailed(err error) error {
 	s.forgetMark()
 	if errors.Is(err, kv.ErrNoSpace) {
 		s.refused(err)
+		s.sweep.hurry()
 		return fmt.Errorf("%w: %w", mqtt.ErrStoreFull, err)
 	}
 	if errors.Is(err, kv.ErrNotTried) || errors.Is(err, kv.ErrClosed) {

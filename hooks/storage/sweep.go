@@ -13,6 +13,28 @@ import (
 // their numbers. It finds what the tracker has forgotten.
 type sweep struct {
 	passes, examined, deleted atomic.Uint64
+
+	removed atomic.Bool   // references were removed since the last background pass began
+	wake    chan struct{} // capacity 1: the store is full and needs a pass now
+}
+
+// noteRemoval records that the removal of references has been committed.
+func (w *sweep) noteRemoval() {
+	if !w.removed.Load() {
+		w.removed.Store(true)
+	}
+}
+
+// hurry starts a pass early if it could free space. A refused commit clears the tracker, so in a full
+// store only the sweep deletes shared bodies, and its next regular pass may be an hour away.
+func (w *sweep) hurry() {
+	if !w.removed.Load() {
+		return
+	}
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
 }
 
 // Limits of one portion of a sweep, in bodies and in receivers looked up, and
@@ -21,22 +43,36 @@ const (
 	sweepPortion   = 256
 	sweepReceivers = 4096
 	sweepShare     = 9
-	sweepLongest   = time.Hour // between two sweeps
+	sweepLongest   = time.Hour   // between two sweeps
+	sweepDelay     = time.Second // before a sweep that a full store has asked for
 )
 
 // runSweep is started by New and ends at Close.
 func (s *Store) runSweep() {
 	wait := s.opts.SweepAfter
 	alive := 1 // bodies the tracker does not know; unknown before the first sweep
-	for s.pause(wait) {
-		alive += s.tracker.takeLost()
-		if alive == 0 {
-			continue
+	for {
+		select {
+		case <-s.stop:
+			return
+		case <-s.sweep.wake:
+			if !s.pause(sweepDelay) {
+				return
+			}
+			if !s.sweep.removed.Load() { // the last pass has covered it
+				continue
+			}
+		case <-time.After(wait):
+			if alive += s.tracker.takeLost(); alive == 0 {
+				continue
+			}
 		}
+		s.sweep.removed.Store(false)
 		var deleted int
 		var err error
 		if alive, deleted, err = s.sweepAll(sweepShare); err != nil {
 			alive = max(alive, 1)
+			s.sweep.noteRemoval() // still to be swept
 		}
 		if wait = min(2*wait, sweepLongest); deleted > 0 {
 			wait = s.opts.SweepAfter

@@ -20,6 +20,7 @@ type tx struct {
 	session uint64 // the highest number put
 	err     error  // a record could not be encoded
 	raises  bool   // it writes formatVersion
+	purges  bool   // it deletes a session
 	done    func(error)
 	finish  func(error) // t.finished, made once
 }
@@ -42,7 +43,7 @@ func (t *tx) recycle() {
 		return
 	}
 	t.batch.Reset()
-	t.settled, t.session, t.err, t.done, t.raises = t.settled[:0], 0, nil, nil, false
+	t.settled, t.session, t.err, t.done, t.raises, t.purges = t.settled[:0], 0, nil, nil, false, false
 	t.store.pool.Put(t)
 }
 
@@ -78,7 +79,7 @@ func (t *tx) DeleteSession(session uint64) {
 	t.key = appendNumberKey(t.key[:0], prefixDeleted, session)
 	t.value = kv.SealFrom(append(t.value[:0], format), 0)
 	t.batch.Note(t.key, t.value) // the rest goes in the background
-	t.store.purge.note()
+	t.purges = true
 	t.settled = append(t.settled, settlement{session, 0, math.MaxUint64})
 }
 
@@ -269,8 +270,8 @@ func (t *tx) raiseMarkLocked() (mark uint64, raised bool) {
 	}
 	s.highestMark = max(s.highestMark, t.session+markStep)
 	t.key = append(t.key[:0], keySessions...)
-	t.value = appendMark(t.value[:0], s.highestMark)
-	t.put()
+	t.value = kv.SealFrom(appendMark(t.value[:0], s.highestMark), 0)
+	t.batch.Note(t.key, t.value) // with Put, a full store would refuse to delete a session
 	return s.highestMark, true
 }
 
@@ -279,6 +280,12 @@ func (t *tx) finished(err error) {
 	if err == nil {
 		if err = t.err; err == nil && t.raises {
 			t.store.noteRaised()
+		}
+		if t.purges {
+			t.store.purge.note()
+		}
+		if len(t.settled) > 0 {
+			t.store.sweep.noteRemoval()
 		}
 		if t.store.fullness.full.Load() && t.batch.Grows() && !t.store.committer.Full() {
 			t.store.fitted()
