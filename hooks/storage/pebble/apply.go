@@ -39,6 +39,9 @@ func (s *Store) Apply(b *kv.Batch, durable bool) error {
 	if batch == s.indexed && !s.opts.Sequential {
 		s.dead.add(b)
 	}
+	if s.opts.Replica {
+		s.space.Applied(b)
+	}
 	batch.Reset()
 	return nil
 }

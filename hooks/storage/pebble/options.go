@@ -90,6 +90,9 @@ func (o Options) engine(f *fence, events *events) *pebble.Options {
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 	}
 	opts.Experimental.SpanPolicyFunc = tableEnd
+	if o.MaximumBytes > 0 { // the manifest counts toward the maximum, and by default it grows to 128 MiB before it is rewritten
+		opts.MaxManifestFileSize = int64(min(o.MaximumBytes/32+1, 128<<20))
+	}
 	if o.Sequential {
 		opts.L0CompactionThreshold = 2                                           // each table goes down alone, so it is moved; several would be rewritten
 		opts.Experimental.DisableIngestAsFlushable = func() bool { return true } // Trim leaves the write-ahead log alone

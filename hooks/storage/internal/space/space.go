@@ -64,10 +64,10 @@ func (g *Guard) Refuse(b *kv.Batch) error {
 	if err := g.ask(b.Size()); err != nil {
 		return err
 	}
-	err := g.lacking(b)
+	err := g.lacking(b.Grows(), b.Size())
 	if err != nil && !b.Grows() && g.disk.Release != nil && g.disk.Release() {
 		if err = g.ask(0); err == nil {
-			err = g.lacking(b)
+			err = g.lacking(false, b.Size())
 		}
 	}
 	if err != nil {
@@ -78,16 +78,25 @@ func (g *Guard) Refuse(b *kv.Batch) error {
 	return nil
 }
 
-func (g *Guard) lacking(b *kv.Batch) error {
-	if g.disk.Maximum > 0 && g.used+uint64(g.since) > g.disk.Maximum && b.Grows() {
+// Applied is for a replica, which has written b without calling Refuse. Nothing is ever refused on a
+// follower, so this is what triggers Reclaim when it is full.
+func (g *Guard) Applied(b *kv.Batch) {
+	g.removed = g.removed || b.Removes()
+	if g.removed && g.ask(0) == nil && g.lacking(true, 0) != nil {
+		g.wantSpace()
+	}
+}
+
+func (g *Guard) lacking(grows bool, size int) error {
+	if g.disk.Maximum > 0 && g.used+uint64(g.since) > g.disk.Maximum && grows {
 		return fmt.Errorf("store %s: its files have %d bytes, the maximum is %d; let clients take what is queued, delete sessions nobody uses, or raise the maximum: %w",
 			g.disk.Store, g.used, g.disk.Maximum, kv.ErrNoSpace)
 	}
 	reserve := g.store
-	if !b.Grows() {
+	if !grows {
 		reserve = g.remove
 	}
-	if !g.unknown && reserve > 0 && g.free < reserve+uint64(b.Size())*max(1, g.disk.Copies) {
+	if !g.unknown && reserve > 0 && g.free < reserve+uint64(size)*max(1, g.disk.Copies) {
 		return fmt.Errorf("store %s: %d bytes are free and %d kept in reserve; make room on its disk: %w",
 			g.disk.Store, g.free, g.store, kv.ErrNoSpace)
 	}
