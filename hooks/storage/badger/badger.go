@@ -70,6 +70,8 @@ type Store struct {
 	ctx     context.Context     // until Close
 	stop    *context.CancelFunc // behind a pointer, to keep Store comparable
 	wg      sync.WaitGroup
+
+	reclaimLogged time.Time // when reclaim last logged an error; only it uses this
 }
 
 // Open opens the store in o.Dir, or creates a new one. The error may match

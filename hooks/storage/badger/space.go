@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -83,7 +84,8 @@ func (s *Store) collectValues(share float64) {
 
 // reclaim makes room on a full disk.
 func (s *Store) reclaim(context.Context) {
-	if err := s.compact(); err != nil {
+	if err := s.compact(); err != nil && time.Since(s.reclaimLogged) > time.Minute {
+		s.reclaimLogged = time.Now()
 		s.log.Error("cannot reclaim the space of what was removed", "store", s.dir, "err", err)
 	}
 }
@@ -98,15 +100,44 @@ func (s *Store) Compact() error {
 }
 
 func (s *Store) compact() error {
-	if free, err := space.Free(s.dir); err == nil && free < s.toWrite()+leastReserve {
-		return fmt.Errorf("compact store %s: %d bytes are free, which is too little: %w", s.dir, free, kv.ErrNoSpace)
-	}
-	err := health.Guard(func() error { return errors.Join(s.flush(), s.db.Flatten(2)) })
+	err := health.Guard(func() error {
+		if free, err := space.Free(s.dir); err == nil && !s.canCompact(free) {
+			return fmt.Errorf("%d bytes are free, too few to rewrite what is stored; delete more, or make room on its disk: %w", free, kv.ErrNoSpace)
+		}
+		return errors.Join(s.flush(), s.db.Flatten(1))
+	})
 	if err != nil {
 		return fmt.Errorf("compact store %s: %w", s.dir, err)
 	}
 	s.collectValues(0.1)
 	return nil
+}
+
+// entryOverhead is an upper bound on what a table needs for a key besides the key and its value.
+const entryOverhead = 32
+
+// canCompact reports whether free bytes are enough for compact. One small table may overlap all others,
+// so a single step of Flatten may rewrite every live key before it deletes any file.
+func (s *Store) canCompact(free uint64) bool {
+	if free < s.toWrite()+leastReserve {
+		return false
+	}
+	needed := uint64(2 * leastReserve) // the tables at both ends of a step may still have deleted keys
+	if needed+space.Used(s.dir, ".sst")+space.Used(s.dir, logSuffix) <= free {
+		return true
+	}
+	txn := s.db.NewTransaction(false)
+	defer txn.Discard()
+	it := txn.NewIterator(badger.IteratorOptions{})
+	defer it.Close()
+	threshold := s.db.Opts().ValueThreshold // larger values are in the value log
+	for it.Rewind(); it.Valid() && needed <= free; it.Next() {
+		needed += uint64(it.Item().KeySize()) + entryOverhead
+		if size := it.Item().ValueSize(); size < threshold {
+			needed += uint64(size)
+		}
+	}
+	return needed <= free
 }
 
 // markPrefix is the prefix of the one key that flush writes and removes.
