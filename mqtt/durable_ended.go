@@ -77,6 +77,7 @@ func (s *session) erase(changes *storeChanges) {
 
 func (s *session) eraseLocked(changes *storeChanges) {
 	b, tx := s.backlog, s.server.options.Store.Begin()
+	s.server.members.putConnectTime(tx, b.number, 0)
 	if b.endedInStore = b.owesOthers(); b.endedInStore {
 		tx.ResetSession(b.number)
 		tx.PutSession(&StoredSession{Session: b.number, SentBefore: b.sent, DisconnectedAt: s.server.clock.lasting()})

@@ -31,10 +31,15 @@ type bequest struct {
 	Flows    []*flow         `json:"flows,omitempty"`
 	Will     *bequeathedWill `json:"will,omitempty"`
 	Extra    extraRoom       `json:"extra,omitzero"` // what the merge may add to the target session's queue
+	// ConnectedAt is the client's last CONNECT, in microseconds since 1970; 0 from release 0.3.0.
+	ConnectedAt int64 `json:"connected_at,omitempty"`
 	// Subscribes has the CONNECT wait for the parcel with the subscriptions, too. That comes soon from a member
 	// that leaves, and behind the messages that must be first.
 	Subscribes bool `json:"subscribes,omitempty"`
 }
+
+// isBefore reports whether the provisional session's last CONNECT is known to be earlier than a time.
+func (x *bequest) isBefore(at int64) bool { return x.ConnectedAt != 0 && x.ConnectedAt < at }
 
 // bequests is what a link has for them. It is guarded by Members.mu.
 type bequests struct {
@@ -148,7 +153,7 @@ func (s *session) bequest(d *doubt, late bool) *bequest {
 	x.Will, x.Subscribes = s.bequeathWill(d), d.Leaves && s.subscriptions.len() > 0
 	own := s.openLedger(false)
 	x.address, x.HeardAt = d.Heir.addressFor(s.username), microsecondsOf(s.server.clock.wall(own.heardAt))
-	x.Extra = own.unnoted
+	x.Extra, x.ConnectedAt = own.unnoted, s.connectedAt
 	x.Extra.add(int(s.window.used), s.inflightBytes)
 	if !d.Leaves { // else the target session is new, and has as much room as this one
 		x.Extra.add(s.queued(), s.queuedBytes())
@@ -210,9 +215,12 @@ func (s *session) accept(x *bequest) {
 	}
 	s.storeInLedger(headNote, 0, asJSON(&own.ledgerHead))
 	s.noteHad(identitiesIn(x.Had)...)
+	if x.isBefore(s.connectedAt) && s.client == nil {
+		x.Will = nil // the client has connected since, here or at a third member
+	}
 	switch c, heardAt := s.client, clock.atMicroseconds(x.HeardAt); {
 	case !isNew:
-	case c != nil && clock.at(c.connectedAt) >= heardAt:
+	case c != nil && (clock.at(c.connectedAt) >= heardAt || x.isBefore(microsecondsOf(c.connectedAt))):
 		s.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *flow) bool { return s.window.find(f.PacketID) != nil })))
 		s.later(s.sendWaiting)
 	case c == nil && own.heardAt > heardAt:
@@ -221,14 +229,14 @@ func (s *session) accept(x *bequest) {
 		s.replaceFlows(releasesOf(x.Flows))
 		s.replaceReceived(nil)
 		if s.will == nil {
-			s.takeWill(x.Will)
+			s.takeWill(x.Will, x.ConnectedAt)
 		}
 	default:
 		own.heardAt = max(own.heardAt, heardAt)
 		s.supersede()
 		s.replaceFlows(x.Flows)
 		s.replaceReceived(x.Received)
-		s.takeWill(x.Will)
+		s.takeWill(x.Will, x.ConnectedAt)
 	}
 }
 

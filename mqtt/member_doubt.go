@@ -25,6 +25,8 @@ type doubt struct {
 	ClientID string `json:"client_id"`
 	Since    int64  `json:"since,omitempty"`  // when the session was made, in microseconds since 1970; 0: unknown
 	Leaves   bool   `json:"leaves,omitempty"` // this member does: the other is to make an heir
+	// ConnectedAt is the CONNECT that caused it, in microseconds since 1970; 0 from release 0.3.0.
+	ConnectedAt int64 `json:"connected_at,omitempty"`
 	// Heir is the member's session; nil before the ruling.
 	Heir    *sessionFacts   `json:"heir,omitempty"`
 	Merges  bool            `json:"merges,omitempty"`  // the session is being merged into that
@@ -121,12 +123,15 @@ func (m *Members) noteDoubts(c *Client, a *attachment, answers claimAnswers, cha
 		case unasked&p.bit == 0 && (old == nil || a.present && old.Owner == owner):
 			continue
 		}
-		d := &doubt{Member: p.name, ClientID: c.clientID, deeds: deeds{Owner: owner, Clean: c.cleanStart}, stored: m.server.options.Store != nil}
+		d := &doubt{
+			Member: p.name, ClientID: c.clientID, ConnectedAt: microsecondsOf(c.connectedAt),
+			deeds: deeds{Owner: owner, Clean: c.cleanStart}, stored: m.server.options.Store != nil,
+		}
 		switch {
 		case !a.present:
 			d.Since, d.DiscardedAt = microsecondsOf(m.server.clock.lasting()), answers.discard.of(owner).DiscardedAt
 			if c.cleanStart {
-				d.DiscardedAt = microsecondsOf(c.connectedAt)
+				d.DiscardedAt = d.ConnectedAt
 			} else if old != nil {
 				d.DiscardedAt = max(d.DiscardedAt, old.of(owner).DiscardedAt)
 			}
@@ -245,7 +250,9 @@ func (l *link) tellDoubts() {
 		if sess := m.liveSession(d.ClientID); sess != nil {
 			l.sayDoubt(d, sess.factsFor(d))
 		} else if l.hasFlags && !d.Leaves { // an older release would take it for a session that exists
-			l.sayDoubt(d, &sessionFacts{ClientID: d.ClientID, Owner: d.Owner, Since: d.Since, DiscardedAt: d.DiscardedAt, Ended: true})
+			l.sayDoubt(d, &sessionFacts{
+				ClientID: d.ClientID, Owner: d.Owner, Since: d.Since, ConnectedAt: d.ConnectedAt, DiscardedAt: d.DiscardedAt, Ended: true,
+			})
 		} else {
 			l.ruled(&sessionFacts{ClientID: d.ClientID}, false)
 		}
@@ -389,6 +396,7 @@ func (s *session) renew(by *sessionFacts) {
 	s.mu.Lock()
 	defer s.unlock()
 	s.connectedAt = max(s.connectedAt, by.ConnectedAt)
+	s.saveConnectTime()
 	if c := s.client; c != nil && c.username == "" && by.Owner != "" { // it is being disconnected
 		s.expiry.Store(max(s.expiry.Load(), by.Expiry))
 	}

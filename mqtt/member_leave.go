@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -156,6 +157,7 @@ func (l *link) makeHeir(theirs *sessionFacts, changes *storeChanges) *session {
 	sess := s.restoreOffline(from, b, false)
 	if sess != nil {
 		sess.mu.Lock()
+		sess.connectedAt = cmp.Or(theirs.ConnectedAt, sess.connectedAt)
 		sess.openLedger(true).heardAt = math.MinInt64
 		sess.storeInLedger(headNote, 0, asJSON(&sess.ledger.ledgerHead))
 		sess.unlock()

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -153,21 +154,15 @@ func (m *Members) cancelReturned(clients []*Client) {
 // whether it removed a pending one from the store. It waits for no hook.
 func (l *link) cancelWills(theirs *sessionFacts) (removed bool) {
 	m, s := l.members, l.members.server
-	returnedAt := max(theirs.ConnectedAt, theirs.Since)
+	returnedAt := cmp.Or(theirs.ConnectedAt, theirs.Since)
 	if theirs.Leaves || returnedAt == 0 {
 		return false
 	}
-	m.mu.Lock()
-	own := l.doubts.get(theirs.ClientID)
-	m.mu.Unlock()
-	if own != nil && own.Since > returnedAt { // a restored Will does not know when its connection began
-		return false
-	}
-	isEarlier := func(c *Client) bool {
-		return m.isOpenTo(c.username, theirs.Owner) && microsecondsOf(c.connectedAt) <= returnedAt
+	isEarlier := func(c *Client) bool { // a merge may already have brought the Will of the reported connection itself
+		return m.isOpenTo(c.username, theirs.Owner) && microsecondsOf(c.connectedAt) < returnedAt
 	}
 	if sess := s.registry.find(theirs.ClientID); sess != nil && sess.peer == nil && sess.collector == nil {
-		sess.cancelWill(isEarlier, returnedAt)
+		sess.cancelWill(isEarlier)
 	}
 	c := s.pendingWills.take(theirs.ClientID, isEarlier) // second, because a connection that ends moves its Will there
 	if c != nil {
@@ -178,10 +173,10 @@ func (l *link) cancelWills(theirs *sessionFacts) (removed bool) {
 }
 
 // cancelWill cancels the session's delayed Will Message, or closes its connection, if that is from before the client's return.
-func (s *session) cancelWill(isEarlier func(*Client) bool, returnedAt int64) {
+func (s *session) cancelWill(isEarlier func(*Client) bool) {
 	s.mu.Lock()
 	defer s.unlock()
-	if c := s.client; c != nil && isEarlier(c) && microsecondsOf(c.connectedAt) != returnedAt {
+	if c := s.client; c != nil && isEarlier(c) {
 		s.supersede()
 	}
 	if s.will != nil && isEarlier(s.will.client) {

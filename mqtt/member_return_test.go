@@ -364,3 +364,85 @@ func TestRemovedMemberLeavesNoMergeBehind(t *testing.T) {
 		expectAcross(t, m.durable("b", "x"), "kept")
 	})
 }
+
+// The client moves from a to b, and on when b goes down too. a returns before b, whose Will is then that of an old connection.
+func TestOnlyTheWillOfTheLatestConnectionCounts(t *testing.T) {
+	pk := device(false, 3600, 0)
+	for name, tc := range map[string]struct {
+		history func(m *mesh)
+		want    []string
+	}{
+		"it disconnects at c": {history: func(m *mesh) { m.dial("c", pk).Disconnect(packets.CodeSuccess); m.start("a") }},
+		"it dies at c":        {func(m *mesh) { m.dial("c", pk).Close(); m.start("a") }, []string{"offline"}},
+		"it does not return from the merge": {func(m *mesh) {
+			c := m.dial("c", pk)
+			m.start("a")
+			advance(time.Second)
+			c.ExpectDisconnect(packets.ErrSessionTakenOver)
+		}, []string{"offline"}},
+		"it disconnects at a": {history: func(m *mesh) {
+			m.start("a")
+			advance(4 * time.Second)
+			m.dial("a", pk).Disconnect(packets.CodeSuccess)
+		}},
+		"it disconnects at c, and a restarts again": {history: func(m *mesh) {
+			m.dial("c", pk).Disconnect(packets.CodeSuccess)
+			m.start("a")
+			advance(5 * time.Second)
+			m.crash("a")
+		}},
+		"it does not return from the merge, and a restarts again": {func(m *mesh) {
+			m.dial("c", pk)
+			m.start("a")
+			advance(5 * time.Second)
+			m.crash("a")
+		}, []string{"offline"}},
+		"it has died with b": {func(m *mesh) { m.start("a") }, []string{"offline"}},
+	} {
+		for end, stop := range map[string]func(*mesh, string){"crash": (*mesh).kill, "shutdown": (*mesh).stop} {
+			t.Run(name+"/"+end, func(t *testing.T) {
+				inMesh(t, func(t *testing.T) {
+					m, w := watchWills(t)
+					m.dial("a", pk)
+					advance(time.Second)
+					stop(m, "a")
+					advance(time.Second)
+					m.dial("b", pk)
+					advance(time.Second)
+					stop(m, "b")
+					advance(time.Second)
+					tc.history(m)
+					advance(5 * time.Second)
+					m.wire("b", "c").slow(time.Second / 2) // b hears from a first
+					m.start("b")
+					advance(3 * time.Minute)
+					expectAcross(t, w, tc.want...)
+				})
+			})
+		}
+	}
+}
+
+func TestConnectTimesEndWithTheirSessions(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m := newMesh(t, "a", "b")
+		expectTimes := func(want int) {
+			t.Helper()
+			advance(time.Second)
+			got := 0
+			_ = m.at("a").Notebook("members/connects").Range("", "", func(string, []byte) bool { got++; return true })
+			if got != want {
+				t.Fatalf("%d times are stored, want %d", got, want)
+			}
+		}
+		m.durable("a", "y").Close()
+		c := m.dial("a", device(true, 0, 0))
+		expectTimes(2)
+		c.Disconnect(packets.CodeSuccess)
+		expectTimes(1)
+		m.crash("a")
+		expectTimes(1)
+		m.clean("a", "y")
+		expectTimes(0)
+	})
+}

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/linnetmq/linnet/packets"
 )
@@ -74,11 +75,13 @@ func (l *link) forwardWill(sess *session, to *sessionFacts) {
 	}
 	x.Interrupted = true
 	heardAt := microsecondsOf(s.clock.wall(instant(c.lastReceived.Load())))
-	l.say(topicBequest, true, asJSON(&bequest{address: to.addressFor(c.username), Bequest: rand.Uint64() | 1, HeardAt: heardAt, Will: x}))
+	l.say(topicBequest, true, asJSON(&bequest{
+		address: to.addressFor(c.username), Bequest: rand.Uint64() | 1, HeardAt: heardAt, ConnectedAt: microsecondsOf(c.connectedAt), Will: x,
+	}))
 }
 
 // takeWill gives one to a session whose client is gone or being disconnected, in place of its own; x may be nil. s.mu is held.
-func (s *session) takeWill(x *bequeathedWill) {
+func (s *session) takeWill(x *bequeathedWill, connectedAt int64) {
 	pk := new(packets.Connect)
 	if x == nil || pk.Decode(0, x.Connect, 0) != nil || !pk.WillFlag {
 		return
@@ -88,6 +91,7 @@ func (s *session) takeWill(x *bequeathedWill) {
 	}
 	remote, _ := ParseRemote(x.Remote) // an unknown one matches no rule about addresses
 	will := s.offlineWill(&pk.Will, x.Listener, remote, s.server.clock.atMicroseconds(x.Due))
+	will.client.connectedAt = time.UnixMicro(connectedAt)
 	if x.Interrupted {
 		will.client.ending = ErrInterrupted
 	}

@@ -62,7 +62,7 @@ type session struct {
 	endsAt   instant                // when the offline session expires, 0 never
 	leftAt   instant                // when its last connection ended, 0 while there was none
 	lost     atomic.Pointer[losses] // nil while it has lost nothing
-	// connectedAt is the time of its last CONNECT, in microseconds since 1970. After a restart it is the end of that connection.
+	// connectedAt is the time of its last CONNECT, in microseconds since 1970. Only members keep it across a restart.
 	connectedAt int64
 	// deliveryTime is how long messages take to be acknowledged, a moving average.
 	deliveryTime instant

@@ -43,6 +43,7 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 	}
 	a.session.mu.Lock()
 	err := a.session.openQueueLocked()
+	a.session.saveConnectTime()
 	a.session.save(changes)
 	a.session.unlock()
 	if err == nil {
@@ -127,14 +128,15 @@ func (s *Server) loadStore() error {
 	}
 	began := time.Now()
 	s.options.Store.Watch(s.storeChanged)
-	if err := errors.Join(s.histories.load(), s.delayed.load()); err != nil {
+	connects, err := s.members.loadConnectTimes()
+	if err := errors.Join(err, s.histories.load(), s.delayed.load()); err != nil {
 		return fmt.Errorf("load the store: %w", err)
 	}
 	var state *StoredState
 	var sessions map[uint64]*session
 	retained := 0
 	var expiredTopics []string
-	err := loadParts(s.options.Store, func(rest *StoredState) {
+	err = loadParts(s.options.Store, func(rest *StoredState) {
 		state, sessions = rest, s.loadSessions(rest)
 	}, func(body *StoredBody) {
 		retained++
@@ -146,6 +148,7 @@ func (s *Server) loadStore() error {
 		s.unloadSessions(sessions)
 		return fmt.Errorf("load the store: %w", err)
 	}
+	s.members.restoreConnectTimes(connects, sessions)
 	s.sessions.Store(max(state.NextSession, 1) - 1)
 	if state.Totals != nil && s.options.Capabilities.Compatibilities.RestoreSysInfoOnRestart {
 		s.stats.base = *state.Totals

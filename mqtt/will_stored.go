@@ -56,6 +56,7 @@ func (s *Server) writeWill(c *Client) {
 		Session: r.number, ClientID: c.clientID, Username: c.username, Version: c.version,
 		Will: will, Listener: c.listener, Remote: c.Remote(),
 	})
+	s.members.putConnectTime(tx, r.number, microsecondsOf(c.connectedAt))
 	s.commitLazily(tx)
 }
 
@@ -82,6 +83,7 @@ func (s *Server) unstoreWill(c *Client) {
 func (s *Server) removeWillRecord(number uint64) {
 	tx := s.options.Store.Begin()
 	tx.DeleteSession(number)
+	s.members.putConnectTime(tx, number, 0)
 	tx.Commit(StoreLazy, func(err error) {
 		if err != nil { // a Will Message that was withdrawn must not come back
 			s.repair.noteWillRecord(number)

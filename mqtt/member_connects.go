@@ -1,0 +1,88 @@
+package mqtt
+
+import (
+	"encoding/binary"
+	"time"
+)
+
+// Members compare the times of a client's CONNECTs to decide which of its Wills counts, and whether it has discarded
+// a session. A session's record has no room for that time, so a member stores it beside the record.
+
+// connectsNotebook has the time of the latest CONNECT by the number of a session or of a Will's record.
+const connectsNotebook = "members/connects"
+
+// putConnectTime adds a time in microseconds since 1970 to a transaction, or its deletion for 0. m may be nil.
+func (m *Members) putConnectTime(tx StoreTx, number uint64, at int64) {
+	notes, ok := tx.(NoteTx)
+	if m == nil || !ok {
+		return
+	}
+	note := Note{Key: string(binary.BigEndian.AppendUint64(nil, number))}
+	if at > 0 {
+		note.Value = binary.BigEndian.AppendUint64(nil, uint64(at))
+	}
+	notes.PutNote(connectsNotebook, note)
+}
+
+// saveConnectTime stores s.connectedAt. It has its own transaction, so that a full store refuses nothing else
+// because of it. s.mu is held.
+func (s *session) saveConnectTime() {
+	if server := s.server; server.members != nil && s.backlog != nil && !s.ended && !server.storeRefuses() {
+		tx := server.options.Store.Begin()
+		server.members.putConnectTime(tx, s.backlog.number, s.connectedAt)
+		server.commitLazily(tx)
+	}
+}
+
+// connectTimes are the stored times, by number.
+type connectTimes map[uint64]int64
+
+// loadConnectTimes reads those of an earlier run. m may be nil.
+func (m *Members) loadConnectTimes() (connectTimes, error) {
+	if m == nil {
+		return nil, nil
+	}
+	all := make(connectTimes)
+	err := m.server.ownNotebook(connectsNotebook).Range("", "", func(key string, value []byte) bool {
+		if len(key) == 8 && len(value) == 8 {
+			all[binary.BigEndian.Uint64([]byte(key))] = int64(binary.BigEndian.Uint64(value))
+		}
+		return true
+	})
+	return all, err
+}
+
+// restoreConnectTimes gives the times to the sessions and pending Wills that were loaded, and deletes the others. Release
+// 0.3.0 stores none, so its sessions keep the time at which their connections ended.
+func (m *Members) restoreConnectTimes(all connectTimes, sessions map[uint64]*session) {
+	if len(all) == 0 {
+		return
+	}
+	s := m.server
+	s.pendingWills.mu.Lock()
+	for _, p := range s.pendingWills.byID {
+		if r := p.client.willRecord(); r != nil && all[r.number] != 0 {
+			p.client.connectedAt = time.UnixMicro(all[r.number])
+			delete(all, r.number)
+		}
+	}
+	s.pendingWills.mu.Unlock()
+	for number, at := range all {
+		if sess := sessions[number]; sess != nil {
+			sess.restoreConnectTime(at)
+			continue
+		}
+		tx := s.options.Store.Begin()
+		m.putConnectTime(tx, number, 0)
+		s.commitLazily(tx)
+	}
+}
+
+func (s *session) restoreConnectTime(at int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.connectedAt = at
+	if s.will != nil {
+		s.will.client.connectedAt = time.UnixMicro(at)
+	}
+}
