@@ -104,11 +104,11 @@ func (h *Handler) subscriptionOperations(a huma.API) {
 		id: "subscribeClient", method: http.MethodPost, path: "/clients/{client_id}/subscribe", scope: ScopeAdmin, tag: "subscriptions",
 		summary: "Subscribe on behalf of a client",
 		about:   "The client need not be connected. Access rules apply as if it had subscribed itself.",
-		errors:  []int{http.StatusNotFound},
+		errors:  []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, h.subscribeClient)
 	register(a, operation{
 		id: "unsubscribeClient", method: http.MethodPost, path: "/clients/{client_id}/unsubscribe", scope: ScopeAdmin, tag: "subscriptions",
-		summary: "Unsubscribe on behalf of a client", errors: []int{http.StatusNotFound},
+		summary: "Unsubscribe on behalf of a client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, h.unsubscribeClient)
 }
 
@@ -150,7 +150,7 @@ func (h *Handler) subscribeClient(ctx context.Context, in *subscribeInput) (*bod
 	audited(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", filters))
 	codes, err := h.server.SubscribeClient(in.ClientID, subs, in.Body.SubscriptionID)
 	if err != nil {
-		return nil, problemOf(err)
+		return nil, h.problemOfClient(ctx, in.ClientID, err)
 	}
 	return answer(results(filters, codes, grantedText)), nil
 }
@@ -159,7 +159,7 @@ func (h *Handler) unsubscribeClient(ctx context.Context, in *unsubscribeInput) (
 	audited(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", in.Body.Filters))
 	codes, err := h.server.UnsubscribeClient(in.ClientID, in.Body.Filters)
 	if err != nil {
-		return nil, problemOf(err)
+		return nil, h.problemOfClient(ctx, in.ClientID, err)
 	}
 	return answer(results(in.Body.Filters, codes, packets.Code.String)), nil
 }

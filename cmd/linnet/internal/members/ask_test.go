@@ -92,12 +92,14 @@ func (m *managed) key(t *testing.T, scope rest.Scope) string {
 // open makes a request, such as "GET /api/v1/stats"; a third word names the member that is to answer.
 func (m *managed) open(t *testing.T, token, request string) (status int, body *bufio.Reader) {
 	t.Helper()
+	request, content, _ := strings.Cut(request, "\n")
 	words := append(strings.Fields(request), "")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	m.leave()
 	m.leave = cancel
-	r, _ := http.NewRequestWithContext(ctx, words[0], m.web.URL+words[1], nil)
+	r, _ := http.NewRequestWithContext(ctx, words[0], m.web.URL+words[1], strings.NewReader(content))
+	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Authorization", "Bearer "+token)
 	r.Header.Set(rest.MemberHeader, words[2])
 	answer, err := m.web.Client().Do(r)
@@ -148,6 +150,7 @@ func TestClientsOfAllMembers(t *testing.T) {
 	a.answers(t, "GET /api/v1/clients/%2E%2E b", "status 200", `"member":"c"`)
 	a.answers(t, "GET /api/v1/clients/nobody", "status 404")
 	a.answers(t, "DELETE /api/v1/clients/b2", "status 404", "its session is at member b")
+	a.answers(t, "POST /api/v1/clients/b2/subscribe\n"+`{"subscriptions": [{"filter": "t"}]}`, "status 404", "its session is at member b")
 	a.answers(t, "GET /api/v1/clients?all_members=true&listener=mqtt&sort=client_id&limit=1", `"total":7`)
 	for _, scope := range []rest.Scope{rest.ScopeMetrics, rest.ScopePublish} {
 		if status, _ := a.open(t, a.key(t, scope), "GET /api/v1/clients/b2"); status != http.StatusForbidden {
