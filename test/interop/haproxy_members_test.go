@@ -49,7 +49,12 @@ func TestProxyBeforeMembers(t *testing.T) {
 		if err := brokers[name].AddListener(l); err != nil {
 			t.Fatal(err)
 		}
-		config = strings.Replace(config, name+".example:1883", l.Address(), 1)
+		health := listeners.NewWebsocket("ws", "127.0.0.1:0", nil)
+		if err := brokers[name].AddListener(health); err != nil {
+			t.Fatal(err)
+		}
+		_, port, _ := net.SplitHostPort(health.Address())
+		config = strings.Replace(config, name+".example:1883 port 8083", l.Address()+" port "+port, 1)
 	}
 	startProxy(t, path, dir, config, []string{"-db", "-f", "config"})
 
