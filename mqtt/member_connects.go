@@ -1,9 +1,6 @@
 package mqtt
 
-import (
-	"encoding/binary"
-	"time"
-)
+import "encoding/binary"
 
 // Members compare the times of a client's CONNECTs to decide which of its Wills counts, and whether it has discarded
 // a session. A session's record has no room for that time, so a member stores it beside the record.
@@ -62,7 +59,7 @@ func (m *Members) restoreConnectTimes(all connectTimes, sessions map[uint64]*ses
 	s.pendingWills.mu.Lock()
 	for _, p := range s.pendingWills.byID {
 		if r := p.client.willRecord(); r != nil && all[r.number] != 0 {
-			p.client.connectedAt = time.UnixMicro(all[r.number])
+			p.client.connectedAt = dateOfMicroseconds(all[r.number])
 			delete(all, r.number)
 		}
 	}
@@ -83,6 +80,6 @@ func (s *session) restoreConnectTime(at int64) {
 	defer s.mu.Unlock()
 	s.connectedAt = at
 	if s.will != nil {
-		s.will.client.connectedAt = time.UnixMicro(at)
+		s.will.client.connectedAt = dateOfMicroseconds(at)
 	}
 }

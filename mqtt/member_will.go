@@ -2,7 +2,6 @@ package mqtt
 
 import (
 	"math/rand/v2"
-	"time"
 
 	"github.com/linnetmq/linnet/packets"
 )
@@ -91,7 +90,7 @@ func (s *session) takeWill(x *bequeathedWill, connectedAt int64) {
 	}
 	remote, _ := ParseRemote(x.Remote) // an unknown one matches no rule about addresses
 	will := s.offlineWill(&pk.Will, x.Listener, remote, s.server.clock.atMicroseconds(x.Due))
-	will.client.connectedAt = time.UnixMicro(connectedAt)
+	will.client.connectedAt = dateOfMicroseconds(connectedAt)
 	if x.Interrupted {
 		will.client.ending = ErrInterrupted
 	}

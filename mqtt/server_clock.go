@@ -82,6 +82,9 @@ func nanosecondsOf(date time.Time) int64 { return date.UnixNano() }
 
 func microsecondsOf(date time.Time) int64 { return date.UnixMicro() }
 
+// dateOfMicroseconds undoes microsecondsOf exactly, for a timestamp that members compare. Timers use atMicroseconds.
+func dateOfMicroseconds(n int64) time.Time { return time.UnixMicro(n) }
+
 // dateOf is a time since 1970, in UTC.
 func dateOf(seconds, nanoseconds int64) time.Time { return time.Unix(seconds, nanoseconds).UTC() }
 
