@@ -106,8 +106,13 @@ func (c *carrier) store(ctx context.Context, all []aside) bool {
 		c.release(all)
 		return true
 	}
-	b, records := c.bridge, make([][]byte, 0, len(all))
+	b, records, skipped := c.bridge, make([][]byte, 0, len(all)), 0
 	for i := range all {
+		if all[i].way.discard {
+			b.shelf.discarded.Add(1)
+			skipped++
+			continue
+		}
 		record, err := encodeRefused(&all[i].Refused, all[i].reserved.messages > 0)
 		if err != nil {
 			b.shelf.discarded.Add(1)
@@ -121,7 +126,7 @@ func (c *carrier) store(ctx context.Context, all []aside) bool {
 		discarded, err := b.shelf.put(ctx, records, &c.refused)
 		if err == nil {
 			c.release(all)
-			c.tellDiscarded(discarded)
+			c.tellDiscarded(skipped + discarded)
 			return true
 		}
 		if ctx.Err() == nil && state.Down(err) {

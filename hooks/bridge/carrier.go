@@ -75,6 +75,7 @@ type underway struct {
 	parts   partOutcomes
 
 	admitted  amount    // its share of carrier.admitted
+	discard   bool      // it is Malformed, and the dead-letter queue has no room for it
 	delivered delivered // empty unless it is a resent dead letter
 }
 

@@ -20,7 +20,8 @@ type RefusedOptions struct {
 	// MaximumMessages and MaximumBytes bound what is kept, in the server's Store or else in memory; default
 	// 10,000 messages and 64 MiB. Beyond these limits the oldest are discarded, but never a Suspect: when
 	// suspects fill the space, the bridge waits. It also waits when the messages that the target has refused in
-	// a row do not fit, until the target accepts one. A negative MaximumMessages keeps nothing.
+	// a row do not fit, until the target accepts one, and meanwhile discards those that are Malformed.
+	// A negative MaximumMessages keeps nothing.
 	MaximumMessages int
 	MaximumBytes    int64
 	// Topic, if not empty, also receives each refused message, as Message.JSON plus the fields "bridge",

@@ -7,12 +7,16 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // streak counts the messages that a target has refused since it last accepted one. A target that refuses
 // everything is more likely broken or misconfigured than all messages are wrong. So once a streak alone
 // fills the dead-letter queue, further refusals count as suspects: they stay queued until the target
-// accepts a message, or the dead-letter queue is emptied.
+// accepts a message, or the dead-letter queue is emptied. Further Malformed messages are discarded instead,
+// so that one faulty device cannot block the others.
 type streak struct {
 	active atomic.Bool // saves the lock while the target accepts messages
 
@@ -45,6 +49,20 @@ func (s *streak) end() {
 		s.stored, s.refused, s.since = amount{}, 0, time.Time{}
 		s.active.Store(false)
 	}
+}
+
+// watch returns the options of a queue in which a message that bypasses the queue ends the streak too.
+func (s *streak) watch(o mqtt.CollectorOptions) mqtt.CollectorOptions {
+	if shortcut := o.Shortcut; shortcut != nil {
+		o.Shortcut = func(pk *packets.Publish, about *mqtt.Collected, publish func(*packets.Publish) error) bool {
+			done := shortcut(pk, about, publish)
+			if done {
+				s.end()
+			}
+			return done
+		}
+	}
+	return o
 }
 
 // extend counts a refused message, unless it has to wait. suspects are the dead letters that are never evicted.
@@ -109,6 +127,9 @@ func (c *carrier) followStreak(u *underway, err error) error {
 		return err
 	}
 	if c.admit(u, err) {
+		return err
+	}
+	if u.discard = isMalformed(err); u.discard { // storing it would evict a message of the streak
 		return err
 	}
 	u.parts.forgetRefusals()

@@ -128,6 +128,38 @@ func refusingAllButGood() bridge.Target {
 	})
 }
 
+// Malformed messages neither block others nor evict what the target has refused, however many there are.
+func TestMalformedMessagesBlockNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		to := bridge.Deliver(func(_ context.Context, m *bridge.Message) error {
+			switch string(m.Payload) {
+			case "refused":
+				return bridge.Refuse(errors.New("too hot"))
+			case "malformed":
+				return bridge.Malformed(bridge.ErrNoJSON)
+			}
+			return nil
+		})
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to, Window: 20, Refused: bridge.RefusedOptions{MaximumMessages: 5}})
+		s := mqtttest.NewServerWith(t, nil, b)
+		faulty := dial(t, s, "faulty")
+		faulty.Publish("t", "refused", 1, false)
+		for range 300 {
+			faulty.Publish("t", "malformed", 1, false)
+		}
+		dial(t, s, "healthy").Publish("t", "good", 1, false)
+		pass(time.Second)
+		if st := b.Status(); st.Forwarded != 1 || st.Waiting != 0 || st.Refused != 5 || st.Discarded != 296 || st.Refusing {
+			t.Errorf("%+v", st)
+		}
+		var oldest string
+		if err := b.Refused(0, func(r *bridge.Refused) bool { oldest = string(r.Message.Payload); return false }); err != nil || oldest != "refused" {
+			t.Errorf("the oldest dead letter is %q: %v", oldest, err)
+		}
+	})
+}
+
 func TestDeletingDeadLettersEndsTheWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

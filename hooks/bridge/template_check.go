@@ -12,7 +12,7 @@ var errNotUTF8 = errors.New("a value is not valid UTF-8, so JSON cannot hold it:
 
 // CheckPayload returns an error if one of the templates takes values from a payload that is not JSON
 // (ErrNoJSON) or cannot be decoded, would put bytes that are not UTF-8 into JSON, or inserts a part that
-// was omitted (ErrOmitted). Such a message should be refused, since the templates' output would have
+// was omitted (ErrOmitted). Such a message is Malformed, since the templates' output would have
 // gaps or U+FFFD in place of its data. An empty payload has no values and passes. Templates may be nil.
 func CheckPayload(m *Message, templates ...*Template) error {
 	if len(m.Payload) > 0 && slices.ContainsFunc(templates, (*Template).readsValues) {

@@ -13,10 +13,27 @@ func Refuse(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &refusedError{err}
+	return &refusedError{error: err}
 }
 
-type refusedError struct{ error }
+// Malformed is like Refuse, for a message that cannot even be converted to what the other side expects.
+// That says nothing about the other side, so such messages never make the bridge wait.
+func Malformed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &refusedError{error: err, malformed: true}
+}
+
+type refusedError struct {
+	error
+	malformed bool
+}
+
+func isMalformed(err error) bool {
+	e, is := errors.AsType[*refusedError](err)
+	return is && e.malformed
+}
 
 func (e *refusedError) Unwrap() error { return e.error }
 

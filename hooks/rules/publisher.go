@@ -157,7 +157,7 @@ func (p *Publisher) Send(m *bridge.Message, done func(error)) {
 	}
 	pk, err := p.Packet(m)
 	if err != nil {
-		done(err)
+		done(bridge.Malformed(err))
 		return
 	}
 	x := &publication{packet: pk, since: time.Now(), done: done}

@@ -60,7 +60,7 @@ func (w *Rewriter) Rewrite(m *bridge.Message) (*bridge.Message, error) {
 func (w *Rewriter) Send(m *bridge.Message, done func(error)) {
 	changed, err := w.Rewrite(m)
 	if err != nil {
-		done(err)
+		done(bridge.Malformed(err))
 		return
 	}
 	w.Target.Send(changed, done)

@@ -57,7 +57,7 @@ func (t *Target) Open(link bridge.Link) error {
 // existed have no time; they are skipped and done at once.
 func (t *Target) Send(m *bridge.Message, done func(error)) {
 	if err := bridge.CheckPayload(m, t.name, t.line); err != nil && !m.At.IsZero() {
-		done(err)
+		done(bridge.Malformed(err))
 		return
 	}
 	t.queue.Send(m, done)

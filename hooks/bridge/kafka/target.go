@@ -100,7 +100,7 @@ func (t *Target) Open(link bridge.Link) error {
 func (t *Target) Send(m *bridge.Message, done func(error)) {
 	record, err := t.record(m)
 	if err != nil {
-		done(bridge.Refuse(fmt.Errorf("kafka: %w", err)))
+		done(bridge.Malformed(fmt.Errorf("kafka: %w", err)))
 		return
 	}
 	s := &sending{record: record, done: done}

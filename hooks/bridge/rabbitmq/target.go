@@ -56,7 +56,7 @@ func (t *Target) Open(link bridge.Link) error {
 func (t *Target) Send(m *bridge.Message, done func(error)) {
 	s, err := t.encoder.encode(m)
 	if err != nil {
-		done(err)
+		done(bridge.Malformed(err))
 		return
 	}
 	s.done = done

@@ -64,7 +64,7 @@ func (t *Target) Open(link bridge.Link) error {
 func (t *Target) Send(m *bridge.Message, done func(error)) {
 	e := t.encoder
 	if err := bridge.CheckPayload(m, e.topic, e.group, e.tag, e.keys, e.payload); err != nil {
-		done(err)
+		done(bridge.Malformed(err))
 		return
 	}
 	s := t.encode(m)

@@ -129,7 +129,7 @@ func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 		}
 		p, err := t.form.partOf(item.Message)
 		if err != nil {
-			item.Done(err)
+			item.Done(bridge.Malformed(err))
 			continue
 		}
 		if last != nil && !p.goesWith(last) {

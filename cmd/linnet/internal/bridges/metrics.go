@@ -9,7 +9,7 @@ import (
 var (
 	bridgeConnected = prometheus.NewDesc("linnet_bridge_connected", "Whether the target of a bridge answers.", []string{"bridge", "target"}, nil)
 	bridgeWaiting   = prometheus.NewDesc("linnet_bridge_waiting_messages", "Messages that the target of a bridge does not have yet.", []string{"bridge"}, nil)
-	bridgeBytes     = prometheus.NewDesc("linnet_bridge_waiting_bytes", "Size of what waits for the target of a bridge.", []string{"bridge"}, nil)
+	bridgeBytes     = prometheus.NewDesc("linnet_bridge_waiting_bytes", "Size of what waits for the target of a bridge, without messages in flight.", []string{"bridge"}, nil)
 	bridgeOldest    = prometheus.NewDesc("linnet_bridge_oldest_seconds", "How long the first of the messages has waited that the target of a bridge does not have; 0 if there is none.", []string{"bridge"}, nil)
 	bridgeForwarded = prometheus.NewDesc("linnet_bridge_forwarded_total", "Messages and events that the target of a bridge has acknowledged.", []string{"bridge"}, nil)
 	bridgeReceived  = prometheus.NewDesc("linnet_bridge_received_total", "Messages that came from the target of a bridge.", []string{"bridge"}, nil)
