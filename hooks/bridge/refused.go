@@ -76,6 +76,8 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 		return 0, errNotAdded
 	}
 	queue := b.current().Queue
+	b.streak.resends.Add(1)
+	defer b.streak.resends.Add(-1)
 	defer b.shrinkStreak()
 	return b.shelf.remove(ctx, ids, func(record []byte) error {
 		r, err := decodeRefused(record)

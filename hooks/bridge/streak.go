@@ -18,7 +18,8 @@ import (
 // accepts a message, or the dead-letter queue is emptied. Further Malformed messages are discarded instead,
 // so that one faulty device cannot block the others.
 type streak struct {
-	active atomic.Bool // saves the lock while the target accepts messages
+	active  atomic.Bool  // saves the lock while the target accepts messages
+	resends atomic.Int32 // calls of SendAgain that have not yet freed the room of their dead letters
 
 	mu      sync.Mutex // a leaf
 	stored  amount     // its part of the dead-letter queue, including what is on its way there
@@ -126,10 +127,11 @@ func (c *carrier) followStreak(u *underway, err error) error {
 	if c.isVouched(u) { // the target has accepted another message since, so the fault is in this one
 		return err
 	}
+	mayDiscard := isMalformed(err) && c.bridge.streak.resends.Load() == 0 // before admit, because a resend may end in between
 	if c.admit(u, err) {
 		return err
 	}
-	if u.discard = isMalformed(err); u.discard { // storing it would evict a message of the streak
+	if u.discard = mayDiscard; u.discard { // storing it would evict a message of the streak
 		return err
 	}
 	u.parts.forgetRefusals()

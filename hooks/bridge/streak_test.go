@@ -160,6 +160,26 @@ func TestMalformedMessagesBlockNothing(t *testing.T) {
 	})
 }
 
+// Resending a full dead-letter queue discards nothing, although the messages fail again before their room is free.
+func TestResendOfMalformedMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const sent = 20
+		d := bridgetest.Disk{KV: &slowDisk{KV: bridgetest.NewDisk()}}
+		to := &target{refuse: bridge.Malformed(bridge.ErrNoJSON)}
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to, Refused: bridge.RefusedOptions{MaximumMessages: sent}})
+		publishEach(t, mqtttest.NewServerWith(t, d.Options(t), b), strings.Repeat("bad ", sent))
+		pass(time.Minute)
+		if n, err := b.SendAgain(t.Context()); n != sent || err != nil {
+			t.Fatalf("resent %d: %v", n, err)
+		}
+		pass(time.Minute)
+		if st := b.Status(); st.Refused != sent || st.Waiting != 0 || st.Discarded != 0 {
+			t.Errorf("%+v", st)
+		}
+	})
+}
+
 func TestDeletingDeadLettersEndsTheWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
