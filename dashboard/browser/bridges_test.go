@@ -1,6 +1,8 @@
 package browser
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"testing"
 
@@ -71,7 +73,9 @@ func TestRefusedMessages(t *testing.T) {
 // A target that refuses everything is not shown as unreachable, and a rule shows that it is at its limit.
 func TestRefusingTargetAndRuleLimit(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, "--config", configured(t, "bridges: [{name: history, filters: ['s/#'], refused: {maximum_messages: 10}, file: {directory: '"+t.TempDir()+"', payload: '${payload.temp}'}}]\n"+
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) }))
+	t.Cleanup(target.Close)
+	b := startBroker(t, "--config", configured(t, "bridges: [{name: history, filters: ['s/#'], refused: {maximum_messages: 10}, http: {url: '"+target.URL+"'}}]\n"+
 		"rules: [{name: few, filters: ['s/#'], when: changed(payload), state: {maximum_keys: 2}, to: [{publish: a}]}]\n"))
 	for i := range 12 {
 		b.api("POST", "publish", `{"topic":"s/`+strconv.Itoa(i)+`","payload":"cut","qos":1}`, nil)

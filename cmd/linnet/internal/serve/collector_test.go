@@ -30,10 +30,12 @@ func startCollector(ts *testscript.TestScript, neg bool, args []string) {
 	collectorsMu.Lock()
 	collectors[ts] = got
 	collectorsMu.Unlock()
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		switch {
 		case err != nil:
+		case r.URL.Path == "/refuse":
+			http.Error(w, "no such index", http.StatusBadRequest)
 		case r.URL.Path == "/v1/traces":
 			data := &tracepb.TracesData{}
 			if err = proto.Unmarshal(body, data); err == nil {

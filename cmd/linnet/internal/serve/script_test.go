@@ -42,7 +42,7 @@ import (
 //	fillstore dir engine [keep]         write a store with 1000 retained and 2000 queued messages
 //	storeversion dir version            mark a store as one of another format
 //	damage glob offset                  flip a bit of the files that match
-//	collector VAR                       serve HTTP, and set a variable to its port
+//	collector VAR                       serve HTTP, and set a variable to its port; /refuse answers 400
 //	collected regexp                    wait for a line about what the collector got; with !, there is none so far
 //	certificates                        write ca.pem, cert.pem, key.pem, client.pem, client.key, expired.pem, expired.key
 //
