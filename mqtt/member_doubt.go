@@ -25,7 +25,7 @@ type doubt struct {
 	ClientID string `json:"client_id"`
 	Since    int64  `json:"since,omitempty"`  // when the session was made, in microseconds since 1970; 0: unknown
 	Leaves   bool   `json:"leaves,omitempty"` // this member does: the other is to make an heir
-	// ConnectedAt is the CONNECT that caused it, in microseconds since 1970; 0 from release 0.3.0.
+	// ConnectedAt is the time of the CONNECT that created this record, in microseconds since 1970; 0 from release 0.3.0.
 	ConnectedAt int64 `json:"connected_at,omitempty"`
 	// Heir is the member's session; nil before the ruling.
 	Heir    *sessionFacts   `json:"heir,omitempty"`

@@ -133,7 +133,7 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if o.Target == nil {
 		return errors.New("bridge: make it with New")
 	}
-	c, err := s.AddCollector(SessionPrefix+o.Name, b.streak.watch(o.Queue))
+	c, err := s.AddCollector(SessionPrefix+o.Name, b.streak.endOnShortcut(o.Queue))
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (b *Bridge) Change(o Options) error {
 		return errNotAdded
 	}
 	b.end() // first: the last target would refuse what other filters bring
-	if err := b.collector.SetOptions(b.streak.watch(o.Queue)); err != nil {
+	if err := b.collector.SetOptions(b.streak.endOnShortcut(o.Queue)); err != nil {
 		return err
 	}
 	b.mu.Lock()

@@ -52,8 +52,8 @@ func (s *streak) end() {
 	}
 }
 
-// watch returns the options of a queue in which a message that bypasses the queue ends the streak too.
-func (s *streak) watch(o mqtt.CollectorOptions) mqtt.CollectorOptions {
+// endOnShortcut wraps o.Shortcut so that a message that is delivered without being queued also ends the streak.
+func (s *streak) endOnShortcut(o mqtt.CollectorOptions) mqtt.CollectorOptions {
 	if shortcut := o.Shortcut; shortcut != nil {
 		o.Shortcut = func(pk *packets.Publish, about *mqtt.Collected, publish func(*packets.Publish) error) bool {
 			done := shortcut(pk, about, publish)
@@ -127,11 +127,13 @@ func (c *carrier) followStreak(u *underway, err error) error {
 	if c.isVouched(u) { // the target has accepted another message since, so the fault is in this one
 		return err
 	}
-	mayDiscard := isMalformed(err) && c.bridge.streak.resends.Load() == 0 // before admit, because a resend may end in between
+	// A resend frees its room only when it ends, so messages wait until then. Check that before admit: it may end in between.
+	mayDiscard := isMalformed(err) && c.bridge.streak.resends.Load() == 0
 	if c.admit(u, err) {
 		return err
 	}
-	if u.discard = mayDiscard; u.discard { // storing it would evict a message of the streak
+	if mayDiscard {
+		u.discard = true // storing it would evict a message of the streak
 		return err
 	}
 	u.parts.forgetRefusals()

@@ -17,7 +17,7 @@ func Refuse(err error) error {
 }
 
 // Malformed is like Refuse, for a message that cannot even be converted to what the other side expects.
-// That says nothing about the other side, so such messages never make the bridge wait.
+// That says nothing about the other side, so such messages do not stop the bridge.
 func Malformed(err error) error {
 	if err == nil {
 		return nil
