@@ -160,6 +160,32 @@ func TestMalformedMessagesBlockNothing(t *testing.T) {
 	})
 }
 
+// A message that is malformed for one of several targets still waits for another that refuses everything.
+func TestMalformedForOneTargetOnly(t *testing.T) {
+	t.Parallel()
+	malformed, refused := bridge.Malformed(bridge.ErrNoJSON), bridge.Refuse(errors.New("too hot"))
+	for name, tc := range map[string]struct {
+		result  error
+		waiting int
+	}{
+		"malformed first":    {errors.Join(malformed, refused), 3},
+		"refused first":      {errors.Join(refused, malformed), 3},
+		"malformed for both": {errors.Join(malformed, malformed), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: &target{refuse: tc.result}, Refused: bridge.RefusedOptions{MaximumMessages: 5}})
+				publishEach(t, mqtttest.NewServer(t, b), strings.Repeat("bad ", 8))
+				pass(time.Minute)
+				if st := b.Status(); st.Refused != 5 || st.Waiting != tc.waiting || int(st.Discarded) != 3-tc.waiting {
+					t.Errorf("%+v", st)
+				}
+			})
+		})
+	}
+}
+
 // Resending a full dead-letter queue discards nothing, although the messages fail again before their room is free.
 func TestResendOfMalformedMessages(t *testing.T) {
 	t.Parallel()

@@ -30,7 +30,11 @@ type refusedError struct {
 	malformed bool
 }
 
+// isMalformed reports whether Malformed has marked an error, or every error that it joins.
 func isMalformed(err error) bool {
+	if joined, is := err.(interface{ Unwrap() []error }); is { // the results of several targets
+		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !isMalformed(err) })
+	}
 	e, is := errors.AsType[*refusedError](err)
 	return is && e.malformed
 }
