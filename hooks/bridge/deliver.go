@@ -9,44 +9,44 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Deliver returns a Target that calls f for one message at a time. nil means that the message has
-// arrived. After an error it is retried, with pauses that grow to five seconds, while the others
-// wait; but an error from Refuse puts it aside, as does one from Suspect if the message turns out
-// to be at fault. ctx ends when the bridge does. f must not change the message.
+// Deliver returns a Target that calls f for one message at a time. A nil result means that the message was
+// delivered. After an error the message is retried, with a backoff of up to five seconds, while later
+// messages wait. An error from Refuse dead-letters the message instead, as does an error from Suspect if the
+// message turns out to be at fault. ctx is canceled when the bridge stops. f must not modify the message.
 func Deliver(f func(ctx context.Context, m *Message) error) Target {
-	return &function{f: f, turn: make(chan struct{}, 1)}
+	return &funcTarget{f: f, sem: make(chan struct{}, 1)}
 }
 
-// function is the Target of Deliver. It can be opened again after Close.
-type function struct {
-	f    func(context.Context, *Message) error
-	turn chan struct{} // has a value while Send is at work
+// funcTarget is the Target that Deliver returns. It can be reopened after Close.
+type funcTarget struct {
+	f   func(context.Context, *Message) error
+	sem chan struct{} // a semaphore, held while Send runs
 
 	mu  sync.Mutex
-	run *functionRun
+	run *funcTargetRun
 }
 
-// functionRun lasts from Open to Close.
-type functionRun struct {
-	link    Link
-	ctx     context.Context
-	cancel  context.CancelFunc
-	leaving chan struct{} // closed when f is not called any more
-	closing sync.Once
+// funcTargetRun is the state of a funcTarget between Open and Close.
+type funcTargetRun struct {
+	link     Link
+	ctx      context.Context
+	cancel   context.CancelFunc
+	stopping chan struct{} // closed when f must no longer be called
+	closing  sync.Once
 }
 
-func (t *function) current() *functionRun {
+func (t *funcTarget) current() *funcTargetRun {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.run
 }
 
 // Open implements Target.
-func (t *function) Open(link Link) error {
+func (t *funcTarget) Open(link Link) error {
 	if t.f == nil {
 		return errors.New("the function given to Deliver is nil")
 	}
-	r := &functionRun{link: link, leaving: make(chan struct{})}
+	r := &funcTargetRun{link: link, stopping: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	t.mu.Lock()
 	t.run = r
@@ -56,12 +56,12 @@ func (t *function) Open(link Link) error {
 }
 
 // Send implements Target.
-func (t *function) Send(m *Message, done func(error)) {
+func (t *funcTarget) Send(m *Message, done func(error)) {
 	r := t.current()
-	t.turn <- struct{}{}
-	defer func() { <-t.turn }()
+	t.sem <- struct{}{}
+	defer func() { <-t.sem }()
 	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: 5 * time.Second}
-	for !isClosed(r.leaving) {
+	for !isClosed(r.stopping) {
 		err := t.f(r.ctx, m)
 		if err != nil && r.ctx.Err() != nil {
 			return // the shutdown is not the message's fault
@@ -73,21 +73,21 @@ func (t *function) Send(m *Message, done func(error)) {
 			return
 		}
 		r.link.Down(err)
-		pauses.Wait(r.leaving)
+		pauses.Wait(r.stopping)
 	}
 }
 
-// Close lets a call of f run until ctx ends, and waits for it.
-func (t *function) Close(ctx context.Context) error {
+// Close waits for a running call of f, and cancels it when ctx is done.
+func (t *funcTarget) Close(ctx context.Context) error {
 	r := t.current()
 	if r == nil {
 		return nil
 	}
-	r.closing.Do(func() { close(r.leaving) })
+	r.closing.Do(func() { close(r.stopping) })
 	defer r.cancel()
 	defer context.AfterFunc(ctx, r.cancel)()
-	t.turn <- struct{}{}
-	<-t.turn
+	t.sem <- struct{}{}
+	<-t.sem
 	return nil
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// eventTopic is the prefix of event topics in the session's queue. Nobody can subscribe
-// to them: they are in no other queue.
+// eventTopic is the topic prefix of events in the session's queue. Clients cannot subscribe to these topics,
+// because events are added to no other queue.
 const eventTopic = "$events/"
 
 // OnStarting forwards Started, before any other event of this run.
@@ -24,15 +24,15 @@ func (b *Bridge) OnStarting() {
 // OnSessionEstablished forwards Connected.
 func (b *Bridge) OnSessionEstablished(cl *mqtt.Client, pk *packets.Connect) {
 	if pk.Bridge {
-		b.circle.connected(cl.ID())
+		b.loops.addBridge(cl.ID())
 	}
-	b.tell(Connected, cl, func() *Details { return aboutConnection(cl) })
+	b.emit(Connected, cl, func() *Details { return connectionDetails(cl) })
 }
 
 // OnDisconnect forwards Disconnected.
 func (b *Bridge) OnDisconnect(cl *mqtt.Client, err error, _ bool) {
-	b.tell(Disconnected, cl, func() *Details {
-		d := aboutConnection(cl)
+	b.emit(Disconnected, cl, func() *Details {
+		d := connectionDetails(cl)
 		if err != nil {
 			d.Reason = err.Error()
 		}
@@ -49,7 +49,7 @@ func (b *Bridge) OnSubscribed(cl *mqtt.Client, pk *packets.Subscribe, codes []pa
 		}
 	}
 	if len(granted) > 0 {
-		b.tell(Subscribed, cl, func() *Details { return &Details{Filters: granted} })
+		b.emit(Subscribed, cl, func() *Details { return &Details{Filters: granted} })
 	}
 }
 
@@ -58,15 +58,15 @@ func (b *Bridge) OnUnsubscribed(cl *mqtt.Client, pk *packets.Unsubscribe) {
 	if pk.PacketID == 0 {
 		return // the session has ended, which is an event of its own
 	}
-	b.tell(Unsubscribed, cl, func() *Details { return &Details{Filters: pk.Filters} })
+	b.emit(Unsubscribed, cl, func() *Details { return &Details{Filters: pk.Filters} })
 }
 
-func aboutConnection(cl *mqtt.Client) *Details {
+func connectionDetails(cl *mqtt.Client) *Details {
 	return &Details{Remote: cl.RemoteAddr(), Listener: cl.Listener(), Version: cl.Version(), CleanStart: cl.CleanStart()}
 }
 
-// tell puts an event into the queue, if it is wanted. The program's own clients have none.
-func (b *Bridge) tell(e Event, cl *mqtt.Client, details func() *Details) {
+// emit queues a client event if the bridge forwards that kind. Inline clients produce no events.
+func (b *Bridge) emit(e Event, cl *mqtt.Client, details func() *Details) {
 	if !cl.Inline() && b.wants(e) {
 		b.add(e, mqtt.Collected{ClientID: cl.ID(), Username: cl.Username(), At: time.Now()}, details())
 	}
@@ -81,9 +81,9 @@ func (b *Bridge) add(e Event, about mqtt.Collected, details *Details) {
 	}
 }
 
-// enqueue puts a message or an event behind those that wait. The parts in skipped will not get it.
+// enqueue appends a message or an event to the queue. The parts listed in skipped will not receive it.
 func (b *Bridge) enqueue(m *Message, skipped delivered) error {
-	pk, err := m.queued()
+	pk, err := m.toPublish()
 	if err != nil {
 		return err
 	}
@@ -91,23 +91,24 @@ func (b *Bridge) enqueue(m *Message, skipped delivered) error {
 	return b.collector.Add(pk, mqtt.Collected{ClientID: m.ClientID, Username: m.Username, At: m.At, QoS: m.QoS, Retain: m.Retain})
 }
 
-// noEvent prefixes the topic of a message that would otherwise be mistaken for an event.
-const noEvent = eventTopic + string(Published) + "/"
+// escapedTopicPrefix is added to the topic of a message that would otherwise be mistaken for an event.
+const escapedTopicPrefix = eventTopic + string(Published) + "/"
 
-// queued is the PUBLISH by which the program itself puts a message or an event into the queue.
-func (m *Message) queued() (*packets.Publish, error) {
+// toPublish encodes a message or an event as the PUBLISH that the bridge adds to its own queue.
+func (m *Message) toPublish() (*packets.Publish, error) {
 	if m.Details != nil && m.Event != Published {
 		payload, err := json.Marshal(m.Details)
 		return &packets.Publish{Topic: eventTopic + string(m.Event), Payload: payload}, err
 	}
 	pk := &packets.Publish{Topic: m.Topic, Payload: m.Payload, Properties: m.Properties}
 	if strings.HasPrefix(m.Topic, eventTopic) {
-		pk.Topic = noEvent + m.Topic
+		pk.Topic = escapedTopicPrefix + m.Topic
 	}
 	return pk, nil
 }
 
-// messageOf is what the target gets for a PUBLISH of the session, and which of its parts already have it.
+// messageOf converts a PUBLISH from the session to a Message, and returns the parts of the target that
+// already have it.
 func messageOf(pk *packets.Publish) (m *Message, skipped delivered, err error) {
 	about, err := mqtt.TakeCollected(pk)
 	if err != nil {
@@ -128,7 +129,7 @@ func messageFrom(pk *packets.Publish, about *mqtt.Collected) (*Message, error) {
 	if !about.Inside || !strings.HasPrefix(pk.Topic, eventTopic) {
 		return m, nil
 	}
-	if topic, is := strings.CutPrefix(pk.Topic, noEvent); is {
+	if topic, is := strings.CutPrefix(pk.Topic, escapedTopicPrefix); is {
 		m.Topic = topic
 		return m, nil
 	}

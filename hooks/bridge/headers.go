@@ -6,7 +6,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// The headers of a message, for targets whose messages have some.
+// Header names, for targets whose protocol has message headers.
 const (
 	eventHeader           = "event"
 	topicHeader           = "topic"
@@ -25,9 +25,8 @@ var (
 	retainTexts = map[bool]string{false: "false", true: "true"}
 )
 
-// Headers reports the parts of the message that are not in its payload, by name. User
-// Properties keep their names, which may repeat, except those that could be mistaken for
-// one of ours.
+// Headers yields the message's metadata as name-value pairs. User Properties keep their names, which may
+// repeat; a name that clashes with a built-in header gets the prefix "user.".
 func (m *Message) Headers() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		p := &m.Properties

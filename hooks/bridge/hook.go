@@ -14,36 +14,36 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// SessionPrefix is the prefix of the ClientIDs of bridges' sessions; the name follows.
+// SessionPrefix, followed by a bridge's name, is the ClientID of the bridge's session.
 const SessionPrefix = mqtt.CollectorPrefix + "bridge:"
 
-// Options say what a Bridge forwards, where to, and how much may wait for that.
+// Options configures what a Bridge forwards, where to, and how much it may queue.
 type Options struct {
-	// Name identifies the bridge: its session is named after it, and is found by it
-	// after a restart. It must not be empty or contain a slash.
+	// Name identifies the bridge and its session, also across restarts. It must not be empty or contain a
+	// slash.
 	Name string
-	// Filters select the messages that it forwards; none, if it only brings messages or
-	// forwards events.
+	// Filters select the messages to forward. It may be empty for a bridge that only receives messages or
+	// only forwards events.
 	Filters []string
-	// Events are what else it forwards; Published is governed by Filters and ignored here.
+	// Events lists the events to forward. Published is controlled by Filters and is ignored here.
 	Events []Event
-	// Target is where messages go.
+	// Target is the destination of the messages.
 	Target Target
-	// Hops is how many bridges a message may cross, including this one; 0: any number. So 1
-	// leaves out what another bridge has brought. An MQTT 3 bridge counts as one hop, whatever
-	// came before it, and a message that it retained here counts as none.
+	// Hops is the maximum number of bridges that a message may cross, including this one; 0 means no limit.
+	// For example, 1 excludes messages that arrived over another bridge. An MQTT 3 bridge counts as one hop
+	// regardless of earlier ones, and a message that it retained here counts as none.
 	Hops int
 
-	// Queue says how much may wait while the target is unreachable, and what happens
-	// then. Its Filters, Skip and Retries are ignored.
+	// Queue sets the limits and the overflow policy of the queue that holds messages while the target is
+	// unreachable. Its Filters, Skip and Retries are ignored.
 	Queue mqtt.CollectorOptions
 	// Window is how many messages the target may have outstanding at a time; default
 	// 10,000, at most 65,535. That many may be redelivered after a crash.
 	Window int
-	// Refused says what becomes of messages that the target does not take.
+	// Refused configures the dead-letter queue, which holds the messages that the target rejects.
 	Refused RefusedOptions
 
-	// Logger logs when the target goes up or down, and what it refuses; nil discards.
+	// Logger logs when the target goes up or down, and what it rejects. Nil disables logging.
 	Logger *slog.Logger
 }
 
@@ -75,36 +75,35 @@ func (o *Options) withDefaults() (Options, error) {
 			return out, fmt.Errorf("bridge %q: there is no event %q", out.Name, e)
 		}
 	}
-	if err := errors.Join(out.Refused.setDefaults(), out.Queue.Check()); err != nil { // before Change ends the last target
+	if err := errors.Join(out.Refused.setDefaults(), out.Queue.Check()); err != nil { // validate before Change closes the previous target
 		return out, fmt.Errorf("bridge %q: %w", out.Name, err)
 	}
 	return out, nil
 }
 
-// Bridge forwards what is published to its target. It is a hook: AddHook before Serve
-// starts it so that it misses nothing; RemoveHook ends it for good. Messages to forward
-// wait in a session of its own, which stays when the server stops, and when RemoveHook
-// finds messages in it.
+// Bridge forwards published messages to its target. It is a hook: call AddHook before Serve so that it misses
+// nothing, and RemoveHook to remove it permanently. Outbound messages are queued in its own session, which
+// survives a server shutdown, and also survives RemoveHook unless it is empty.
 type Bridge struct {
-	log       *slog.Logger
-	server    *mqtt.Server
-	collector *mqtt.Collector
-	member    string // the server's name among members; "": it is none
-	figures   figures
-	circle    circle
-	shelf     shelf
-	streak    streak
+	log         *slog.Logger
+	server      *mqtt.Server
+	collector   *mqtt.Collector
+	member      string // the server's member name; "" if it is not a member
+	stats       stats
+	loops       loopDetector
+	deadLetters deadLetterQueue
+	streak      streak
 
-	changing sync.Mutex // held while a carrier is replaced
+	changing sync.Mutex // held while the forwarder is replaced
 
-	mu      sync.Mutex
-	options Options
-	carrier *carrier      // nil until Attach, and when it could not be opened
-	resumed chan struct{} // closed while the bridge is not paused
-	paused  bool
+	mu        sync.Mutex
+	options   Options
+	forwarder *forwarder    // nil before Attach, and if the target could not be opened
+	resumed   chan struct{} // closed while the bridge is not paused
+	paused    bool
 }
 
-// New returns a Bridge, which AddHook starts. An error names the option that is wrong.
+// New returns a Bridge, which AddHook starts. An error names the invalid option.
 func New(o Options) (*Bridge, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -115,7 +114,7 @@ func New(o Options) (*Bridge, error) {
 	return b, nil
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (b *Bridge) ID() string { return "bridge-" + b.Name() }
 
 // Name returns the bridge's name.
@@ -137,26 +136,26 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if err != nil {
 		return err
 	}
-	if err := b.shelf.open(s, o.Name); err != nil {
+	if err := b.deadLetters.open(s, o.Name); err != nil {
 		b.log.Warn("the refused messages of a bridge cannot be counted", "err", err)
 	}
 	b.server, b.collector = s, c
-	b.streak.resume(b.shelf.last.Load())
+	b.streak.resume(b.deadLetters.totals.Load())
 	if m := s.Members(); m != nil {
 		b.member = m.Name()
 	}
-	return b.begin(&o)
+	return b.startForwarder(&o)
 }
 
-// begin opens the target and carries messages to it.
-func (b *Bridge) begin(o *Options) error {
-	c := newCarrier(b, o)
-	b.circle.restart()
+// startForwarder opens the target and starts forwarding to it.
+func (b *Bridge) startForwarder(o *Options) error {
+	c := newForwarder(b, o)
+	b.loops.restart()
 	if err := o.Target.Open(c); err != nil {
 		return fmt.Errorf("bridge %q: %w", o.Name, err)
 	}
 	b.mu.Lock()
-	b.carrier = c
+	b.forwarder = c
 	b.mu.Unlock()
 	c.start()
 	return nil
@@ -177,21 +176,21 @@ func (b *Bridge) Change(o Options) error {
 	if b.collector == nil {
 		return errNotAdded
 	}
-	b.end() // first: the last target would refuse what other filters bring
+	b.stopForwarder() // first, or the old target would reject messages that match the new filters
 	if err := b.collector.SetOptions(b.streak.endOnShortcut(o.Queue)); err != nil {
 		return err
 	}
 	b.mu.Lock()
 	b.options = o
 	b.mu.Unlock()
-	return b.begin(&o)
+	return b.startForwarder(&o)
 }
 
-// end stops the current carrier.
-func (b *Bridge) end() {
+// stopForwarder stops the current forwarder and waits for its goroutines.
+func (b *Bridge) stopForwarder() {
 	b.mu.Lock()
-	c := b.carrier
-	b.carrier = nil
+	c := b.forwarder
+	b.forwarder = nil
 	b.mu.Unlock()
 	if c != nil {
 		c.close()
@@ -203,7 +202,7 @@ func (b *Bridge) end() {
 func (b *Bridge) Stop() error {
 	b.changing.Lock()
 	defer b.changing.Unlock()
-	b.end()
+	b.stopForwarder()
 	if b.collector == nil {
 		return nil
 	}
@@ -215,7 +214,7 @@ func (b *Bridge) Stop() error {
 	return nil
 }
 
-// Add appends a message from the program itself to the queue.
+// Add appends a message from the embedding program to the queue.
 func (b *Bridge) Add(m *Message) error {
 	if b.collector == nil {
 		return errNotAdded
@@ -235,7 +234,7 @@ func (b *Bridge) Pause() {
 	}
 }
 
-// Resume ends Pause.
+// Resume restarts delivery after Pause.
 func (b *Bridge) Resume() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -246,15 +245,15 @@ func (b *Bridge) Resume() {
 	}
 }
 
-// gate is closed while messages may go to the target.
+// gate returns a channel that is closed while the bridge is not paused.
 func (b *Bridge) gate() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.resumed
 }
 
-// retryTime is the pause before reconnecting to a lost session.
-const retryTime = time.Second
+// reconnectDelay is the delay before reconnecting to the session.
+const reconnectDelay = time.Second
 
-// farewellTime is how long a target may take to finish what it has when the bridge ends.
-const farewellTime = 2 * time.Second
+// closeTimeout is how long a target may take to finish its in-flight messages when the bridge stops.
+const closeTimeout = 2 * time.Second

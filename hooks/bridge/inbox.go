@@ -5,82 +5,81 @@ import (
 	"sync"
 )
 
-// inbox has the messages that were read from the session and not yet given to the target, in
-// their order. Its memory is proportional to its contents, since there may be thousands of
-// bridges.
+// inbox is a FIFO queue of the messages that have been read from the session but not yet sent to the target.
+// Its memory use is proportional to its contents, since there may be thousands of bridges.
 type inbox struct {
-	wake chan struct{} // holds one: there may be something to take
+	wake chan struct{} // capacity 1; signaled when a message is added
 
 	mu   sync.Mutex
-	list []*underway
-	next int // in list; those before it were taken
+	list []*inflight
+	next int // index of the first message in list that has not been popped
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
 
-func (x *inbox) put(u *underway) {
-	x.mu.Lock()
-	if x.next > len(x.list)/2 && len(x.list) == cap(x.list) {
-		left := copy(x.list, x.list[x.next:])
-		clear(x.list[left:])
-		x.list, x.next = x.list[:left], 0
+func (q *inbox) push(u *inflight) {
+	q.mu.Lock()
+	if q.next > len(q.list)/2 && len(q.list) == cap(q.list) {
+		left := copy(q.list, q.list[q.next:])
+		clear(q.list[left:])
+		q.list, q.next = q.list[:left], 0
 	}
-	x.list = append(x.list, u)
-	x.mu.Unlock()
-	nudge(x.wake)
+	q.list = append(q.list, u)
+	q.mu.Unlock()
+	notify(q.wake)
 }
 
-// putBack puts messages before all others.
-func (x *inbox) putBack(first ...*underway) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if len(first) > x.next {
-		x.list, x.next = slices.Concat(first, x.list[x.next:]), 0
+// pushFront inserts messages at the front of the queue.
+func (q *inbox) pushFront(first ...*inflight) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(first) > q.next {
+		q.list, q.next = slices.Concat(first, q.list[q.next:]), 0
 		return
 	}
-	x.next -= len(first)
-	copy(x.list[x.next:], first)
+	q.next -= len(first)
+	copy(q.list[q.next:], first)
 }
 
-// all returns a copy of what is there.
-func (x *inbox) all() []*underway {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return slices.Clone(x.list[x.next:])
+// all returns a copy of the queue.
+func (q *inbox) all() []*inflight {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.list[q.next:])
 }
 
-// remove takes a message out before its turn, if it is there.
-func (x *inbox) remove(u *underway) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if i := slices.Index(x.list, u); i >= 0 {
-		x.list = slices.Delete(x.list, i, i+1)
+// remove removes a message from anywhere in the queue, if present.
+func (q *inbox) remove(u *inflight) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if i := slices.Index(q.list, u); i >= 0 {
+		q.list = slices.Delete(q.list, i, i+1)
 	}
 }
 
-// keptWhenEmpty is the most messages an empty inbox keeps memory for.
-const keptWhenEmpty = 1024
+// maxIdleCapacity is the largest capacity that an empty inbox retains.
+const maxIdleCapacity = 1024
 
-// take returns nil if nothing is there.
-func (x *inbox) take() *underway {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.next == len(x.list) {
+// pop removes and returns the first message, or nil if the inbox is empty.
+func (q *inbox) pop() *inflight {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next == len(q.list) {
 		return nil
 	}
-	u := x.list[x.next]
-	x.list[x.next] = nil
-	if x.next++; x.next == len(x.list) {
-		x.list, x.next = x.list[:0], 0
-		if cap(x.list) > keptWhenEmpty {
-			x.list = nil
+	u := q.list[q.next]
+	q.list[q.next] = nil
+	if q.next++; q.next == len(q.list) {
+		q.list, q.next = q.list[:0], 0
+		if cap(q.list) > maxIdleCapacity {
+			q.list = nil
 		}
 	}
 	return u
 }
 
-func (x *inbox) size() int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return len(x.list) - x.next
+func (q *inbox) size() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.list) - q.next
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/webhook"
 )
 
-// Notice returns the message or event as webhooks post it.
+// Notice returns the message or event in the form that webhooks send.
 func (m *Message) Notice() webhook.Notice {
 	n := webhook.Notice{Event: webhook.Event(m.Event), At: m.At, ClientID: m.ClientID, Username: m.Username}
 	if d := m.Details; d != nil {
@@ -28,7 +28,7 @@ func (m *Message) Notice() webhook.Notice {
 	return n
 }
 
-// JSON returns the message or event as the JSON object that webhooks post.
+// JSON returns the message or event as the JSON object that webhooks send.
 func (m *Message) JSON() []byte {
 	text, err := json.Marshal(m.Notice())
 	if err != nil { // a date beyond the year 9999

@@ -1,7 +1,7 @@
 package bridge
 
-// Options returns the options in force, defaults filled in; Queue's defaults only once the
-// bridge has started. The caller must not change their slices.
+// Options returns the current options with defaults applied. The defaults of Queue appear only once the
+// bridge has started. The caller must not modify the slices.
 func (b *Bridge) Options() Options {
 	o := b.current()
 	if b.collector == nil {

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Path leads to a value in a JSON text. The zero value is the text itself.
+// Path selects a value in a JSON document. The zero value selects the whole document.
 type Path []step
 
-// ParsePath reads a path like state.values[0] or sensors["PM2.5"].
+// ParsePath parses a path like state.values[0] or sensors["PM2.5"].
 func ParsePath(text string) (Path, error) {
 	if text != "" && !strings.HasPrefix(text, "[") {
 		text = "." + text
@@ -19,22 +19,21 @@ func ParsePath(text string) (Path, error) {
 	return parsePath(text)
 }
 
-// Member returns the path to a member of the object that p leads to. Its name must
-// not be empty.
+// Member returns the path to a member of the object that p selects. The name must not be empty.
 func (p Path) Member(name string) Path { return append(slices.Clip(p), step{name: name}) }
 
-// Element returns the path to an element of the list that p leads to, the first being 0.
+// Element returns the path to an element of the array that p selects. Indexes start at 0.
 func (p Path) Element(index int) Path { return append(slices.Clip(p), step{index: index}) }
 
-// Find returns the value as it is written in the text, nil if there is none. It reads no
-// further than it must, so what it returns may be invalid JSON if the text is; CheckJSON
-// detects that.
+// Find returns the raw JSON of the selected value, or nil if there is none. It scans only as far as
+// necessary, so the result may be invalid JSON if the document is; CheckJSON detects that.
 func (p Path) Find(text []byte) []byte { return find(text, p) }
 
 // ErrNoJSON is matched by the errors of CheckJSON.
 var ErrNoJSON = errors.New("the payload is not JSON")
 
-// CheckJSON returns nil for a payload that is JSON, or else an error that says where it is not.
+// CheckJSON returns nil if the payload is valid JSON, and otherwise an error with the position of the
+// problem.
 func CheckJSON(payload []byte) error {
 	if json.Valid(payload) {
 		return nil

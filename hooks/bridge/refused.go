@@ -11,20 +11,22 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// RefusedOptions configure what happens to messages that the target does not accept. Zero values select
-// the defaults.
+// RefusedOptions configures dead-lettering: what happens to messages that the target does not accept. Zero
+// values select the defaults.
 type RefusedOptions struct {
-	// Tries is the minimum number of times a Suspect is sent before it is put aside; default 10, at least 2.
-	// One whose error is context.DeadlineExceeded gets fewer, since each try holds up all others for long.
+	// Tries is the minimum number of attempts before a message that fails with Suspect is dead-lettered;
+	// default 10, at least 2. A message that fails with context.DeadlineExceeded gets fewer, since each
+	// attempt delays all other messages for a long time.
 	Tries int
-	// MaximumMessages and MaximumBytes bound what is kept, in the server's Store or else in memory; default
-	// 10,000 messages and 64 MiB. Beyond these limits the oldest are discarded, but never a Suspect: when
-	// suspects fill the space, the bridge waits. It also waits when the messages that the target has refused in
-	// a row do not fit, until the target accepts one, and meanwhile discards those that are Malformed.
-	// A negative MaximumMessages keeps nothing.
+	// MaximumMessages and MaximumBytes limit the dead-letter queue, which is in the server's Store if it has
+	// one, and otherwise in memory; default 10,000 messages and 64 MiB. Beyond these limits the oldest dead
+	// letters are discarded, except those that failed with Suspect: when these fill the queue, the bridge
+	// stops forwarding. It also stops when consecutive rejections no longer fit, until the target accepts a
+	// message; Malformed messages are discarded meanwhile. A negative MaximumMessages disables the
+	// dead-letter queue.
 	MaximumMessages int
 	MaximumBytes    int64
-	// Topic, if not empty, also receives each refused message, as Message.JSON plus the fields "bridge",
+	// Topic, if not empty, also receives each dead letter, as Message.JSON plus the fields "bridge",
 	// "refused_at" and "refused_because". Another bridge can forward it from there.
 	Topic string
 }
@@ -42,11 +44,11 @@ func (o *RefusedOptions) setDefaults() error {
 	return nil
 }
 
-// Refused is a message that was put aside.
+// Refused is a dead letter: a message that the target did not accept.
 type Refused struct {
-	// ID grows with each message that a bridge puts aside, and is never used again.
+	// ID increases with each dead letter of a bridge, and is never reused.
 	ID      uint64
-	At      time.Time // when it was put aside
+	At      time.Time // when it was dead-lettered
 	Reason  string
 	Message *Message
 
@@ -59,18 +61,19 @@ var (
 	ErrQueueFull = errors.New("the queue of the bridge is full: send the rest again when the target has caught up")
 )
 
-// Refused calls f for the messages that were put aside and have an ID of at least from, oldest
-// first, until f returns false. f may keep them, and must not call SendAgain or DeleteRefused.
+// Refused calls f for each dead letter with an ID of at least from, oldest first, until f returns false. f
+// may retain its argument, and must not call SendAgain or DeleteRefused.
 func (b *Bridge) Refused(from uint64, f func(*Refused) bool) error {
 	if b.collector == nil {
 		return errNotAdded
 	}
-	return b.shelf.each(from, f)
+	return b.deadLetters.each(from, f)
 }
 
-// SendAgain requeues the refused messages with the given IDs, or all if no ID is given, behind those
-// that are waiting. It returns how many, even on error. A message that is refused again gets a new ID;
-// one whose Message Expiry Interval has passed counts as expired. See NamedPart for bridges with several targets.
+// SendAgain moves the dead letters with the given IDs, or all of them if no ID is given, to the end of the
+// bridge's queue. It returns how many it moved, even on error. A message that is rejected again gets a new
+// ID, and one whose Message Expiry Interval has passed is counted as expired. See NamedPart for bridges with
+// several targets.
 func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 	if b.collector == nil {
 		return 0, errNotAdded
@@ -79,7 +82,7 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 	b.streak.resends.Add(1)
 	defer b.streak.resends.Add(-1)
 	defer b.shrinkStreak()
-	return b.shelf.remove(ctx, ids, func(record []byte) error {
+	return b.deadLetters.remove(ctx, ids, func(record []byte) error {
 		r, err := decodeRefused(record)
 		if err != nil {
 			return err
@@ -89,21 +92,21 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 			return ErrQueueFull
 		}
 		if !r.Message.age(time.Since(r.At)) {
-			b.figures.expired.Add(1)
+			b.stats.expired.Add(1)
 			return nil
 		}
 		return b.enqueue(r.Message, r.delivered)
 	})
 }
 
-// DeleteRefused deletes the refused messages with the given IDs, or all if no ID is given. It returns
-// how many, even on error.
+// DeleteRefused deletes the dead letters with the given IDs, or all of them if no ID is given. It returns how
+// many it deleted, even on error.
 func (b *Bridge) DeleteRefused(ctx context.Context, ids ...uint64) (int, error) {
 	if b.collector == nil {
 		return 0, errNotAdded
 	}
 	defer b.shrinkStreak()
-	return b.shelf.remove(ctx, ids, nil)
+	return b.deadLetters.remove(ctx, ids, nil)
 }
 
 // age subtracts whole seconds from the Message Expiry Interval [MQTT-3.3.2-6], and reports whether the

@@ -8,21 +8,22 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// routeProperty is the User Property with the marks of the bridges and rules that a message has
-// passed. None takes it twice, which breaks loops in a ring of brokers or between rules. MQTT 3
-// has no properties, and so only two brokers are safe from loops there. The marks of bridges
-// have no colon, those of rules do.
+// routeProperty is the User Property that lists the marks of the bridges and rules that a message has passed
+// through. None of them accepts a message with its own mark, which breaks loops in a ring of brokers or
+// between rules. MQTT 3 has no properties, so there only a pair of brokers is safe from loops. The marks of
+// rules contain a colon; those of bridges do not.
 const routeProperty = "linnet-route"
 
-// Passed reports whether a message with these User Properties has a mark.
+// Passed reports whether the route in the User Properties contains mark, that is, whether the message has
+// already passed through that bridge or rule.
 func Passed(user []packets.UserProperty, mark string) bool {
 	return slices.ContainsFunc(user, func(u packets.UserProperty) bool {
 		return u.Key == routeProperty && slices.Contains(strings.Fields(u.Value), mark)
 	})
 }
 
-// Marked returns User Properties with a mark added, without modifying those given. The
-// mark has no spaces.
+// Marked returns a copy of the User Properties with mark added to the route. The mark must not contain
+// spaces.
 func Marked(user []packets.UserProperty, mark string) []packets.UserProperty {
 	all := append(make([]packets.UserProperty, 0, len(user)+1), user...)
 	for i := range all {
@@ -34,8 +35,8 @@ func Marked(user []packets.UserProperty, mark string) []packets.UserProperty {
 	return append(all, packets.UserProperty{Key: routeProperty, Value: mark})
 }
 
-// hops is how many bridges a message has crossed, as far as that is known. Those of MQTT 3
-// leave no mark, and count as one.
+// hops returns the number of bridges that a message is known to have crossed. MQTT 3 bridges leave no mark,
+// and count as one in total.
 func hops(user []packets.UserProperty, about *mqtt.Collected) (n int) {
 	marked := false
 	for i := range user {

@@ -11,24 +11,24 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// session is a connection to the bridge's session in the broker, from the client's side:
-// MQTT 5.0, all messages at QoS 1, acknowledged in any order.
+// session is the client side of a connection to the bridge's session in the broker. It uses MQTT 5.0,
+// receives durable messages at QoS 1, and acknowledges them in any order.
 type session struct {
 	conn    net.Conn
 	reader  *packets.Reader
 	window  int
 	connack *packets.Connack
-	ended   chan struct{} // closed when nothing is read any more
+	ended   chan struct{} // closed when read has returned
 	writer  sync.WaitGroup
-	wake    chan struct{} // holds one: there is something to write
-	oldest  oldest
+	wake    chan struct{} // capacity 1; signaled when there is data to write
+	oldest  ageTracker
 
 	mu     sync.Mutex
 	out    []byte // to be written
 	closed bool
 }
 
-// readBuffer is what is read from the session at once.
+// readBuffer is the size of the read buffer.
 const readBuffer = 64 << 10
 
 func newSession(conn net.Conn, window int) *session {
@@ -38,8 +38,8 @@ func newSession(conn net.Conn, window int) *session {
 	}
 }
 
-// handshake connects, and then starts writing what is queued. The first connection of a
-// carrier ends what others have left half done: their packet identifiers are forgotten.
+// handshake connects and starts the writer. A forwarder's first connection sets Clean Start, which discards
+// the packet identifiers of flows that earlier forwarders left incomplete.
 func (s *session) handshake(first bool) error {
 	connect := &packets.Connect{Version: packets.V5, CleanStart: first}
 	connect.Properties.ReceiveMaximum = uint16(s.window)
@@ -67,8 +67,8 @@ func (s *session) handshake(first bool) error {
 	return nil
 }
 
-// read handles what comes until the connection ends, and returns why it did.
-func (s *session) read(c *carrier) error {
+// read handles incoming packets until the connection closes, and returns the reason.
+func (s *session) read(c *forwarder) error {
 	defer close(s.ended)
 	for {
 		pk, err := s.reader.ReadPacket()
@@ -77,13 +77,13 @@ func (s *session) read(c *carrier) error {
 		}
 		switch pk := pk.(type) {
 		case *packets.Publish:
-			err = c.received(s, pk)
+			err = c.handlePublish(s, pk)
 		case *packets.Puback:
-			c.brought.answered(pk.PacketID, refusal(pk.Code, &pk.Properties), false)
+			c.inbound.handleAck(pk.PacketID, ackError(pk.Code, &pk.Properties), false)
 		case *packets.Pubrec:
-			c.brought.answered(pk.PacketID, refusal(pk.Code, &pk.Properties), true)
+			c.inbound.handleAck(pk.PacketID, ackError(pk.Code, &pk.Properties), true)
 		case *packets.Pubcomp:
-			c.brought.completed(pk.PacketID)
+			c.inbound.handlePubcomp(pk.PacketID)
 		case *packets.Disconnect:
 			err = fmt.Errorf("the broker ended it: %w %s", pk.Code, pk.Properties.ReasonString)
 		}
@@ -104,7 +104,7 @@ func (s *session) write() {
 			continue
 		}
 		if _, err := s.conn.Write(b); err != nil {
-			_ = s.conn.Close() // so that the reader ends, too
+			_ = s.conn.Close() // also stops the reader
 		}
 		if cap(b) > 1<<20 {
 			b = nil
@@ -112,7 +112,7 @@ func (s *session) write() {
 	}
 }
 
-// queue queues what f appends for writing. It returns how much is queued.
+// queue lets f append to the write buffer, and returns the buffer's size.
 func (s *session) queue(f func([]byte) []byte) (waiting int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,13 +127,13 @@ func (s *session) queue(f func([]byte) []byte) (waiting int) {
 	return len(s.out)
 }
 
-// acknowledge tells the broker that a message is done, or that nobody will take it.
-func (s *session) acknowledge(u *underway, err error) {
+// acknowledge sends the PUBACK for a message, with an error code if the message was rejected.
+func (s *session) acknowledge(u *inflight, err error) {
 	code := packets.CodeSuccess
 	if err != nil {
 		code = packets.ErrUnspecified
 	}
-	s.oldest.end(u.place)
+	s.oldest.end(u.seq)
 	s.queue(func(b []byte) []byte { return packets.AppendAck(b, packets.TypePuback, packets.V5, u.id, code) })
 }
 
@@ -144,7 +144,7 @@ func (s *session) release(id uint16) {
 	})
 }
 
-// receiveMaximum is how many messages of QoS 1 and 2 the broker takes at a time.
+// receiveMaximum returns the broker's limit on unacknowledged QoS 1 and 2 messages.
 func (s *session) receiveMaximum() int {
 	if n := s.connack.Properties.ReceiveMaximum; n > 0 {
 		return int(n)
@@ -152,16 +152,16 @@ func (s *session) receiveMaximum() int {
 	return 1<<16 - 1
 }
 
-// disconnect says DISCONNECT.
+// disconnect sends DISCONNECT.
 func (s *session) disconnect() {
 	s.queue(func(b []byte) []byte {
-		b, _ = (&packets.Disconnect{}).Append(b, packets.V5) // an empty one can be encoded
+		b, _ = (&packets.Disconnect{}).Append(b, packets.V5) // encoding an empty DISCONNECT cannot fail
 		return b
 	})
 }
 
-// leave says DISCONNECT and waits until the broker has read it and what came before.
-func (s *session) leave(ctx context.Context) {
+// disconnectAndWait sends DISCONNECT and waits until the broker has read it and all earlier packets.
+func (s *session) disconnectAndWait(ctx context.Context) {
 	s.disconnect()
 	select {
 	case <-s.ended:
@@ -175,26 +175,26 @@ func (s *session) isClosed() bool {
 	return s.closed
 }
 
-// close ends the connection and waits for its writer.
+// close closes the connection and waits for the writer.
 func (s *session) close() {
 	s.mu.Lock()
 	s.closed = true
 	close(s.wake)
 	s.mu.Unlock()
-	_ = s.conn.Close() // it is over in any case
+	_ = s.conn.Close() // the connection is discarded either way
 	s.writer.Wait()
 }
 
-// oldest tracks how long the target's oldest message, which is also the session's
-// oldest, has been waiting: places are assigned in order and released in any order.
-type oldest struct {
+// ageTracker tracks the arrival time of the oldest unacknowledged message, which is also the oldest in the
+// session. Sequence numbers are assigned in order and released in any order.
+type ageTracker struct {
 	mu    sync.Mutex
 	first uint64
-	since []time.Time // by place, from first on; zero for one that is over
+	since []time.Time // indexed by sequence number minus first; zero once acknowledged
 }
 
-// begin notes a message that came at a time, and returns its place.
-func (o *oldest) begin(at time.Time) uint64 {
+// begin records a message's arrival time, and returns its sequence number.
+func (o *ageTracker) begin(at time.Time) uint64 {
 	if at.IsZero() {
 		at = time.Now()
 	}
@@ -204,10 +204,10 @@ func (o *oldest) begin(at time.Time) uint64 {
 	return o.first + uint64(len(o.since)) - 1
 }
 
-func (o *oldest) end(place uint64) {
+func (o *ageTracker) end(seq uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.since[place-o.first] = time.Time{}
+	o.since[seq-o.first] = time.Time{}
 	n := 0
 	for n < len(o.since) && o.since[n].IsZero() {
 		n++
@@ -215,8 +215,8 @@ func (o *oldest) end(place uint64) {
 	o.first, o.since = o.first+uint64(n), o.since[n:]
 }
 
-// at is zero if none waits.
-func (o *oldest) at() time.Time {
+// at returns the oldest arrival time, or zero if no message is pending.
+func (o *ageTracker) at() time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.since) == 0 {

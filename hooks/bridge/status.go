@@ -11,60 +11,58 @@ import (
 // Status is a bridge's current state and its counters since it was created.
 type Status struct {
 	Name string
-	// Connected reports whether the target's other side answers. Since is when that changed;
-	// zero if it never answered.
+	// Connected reports whether the remote system is reachable. Since is when that last changed; zero if it
+	// has never been reachable.
 	Connected bool
 	Since     time.Time
 	Paused    bool
-	// LastError is the last thing that went wrong, "" if nothing has, and LastErrorAt when.
+	// LastError is the most recent error, or "" if there was none. LastErrorAt is its time.
 	LastError   string
 	LastErrorAt time.Time
 
-	// Forwarded are the messages and events that the other side has, Dropped those that it
-	// will never get, by reason: "refused" by the target, "queue_full", "expired" and
-	// others as in the server's statistics. Incoming messages that the broker refuses also
-	// count as "refused".
+	// Forwarded counts the messages and events that the remote system has accepted. Dropped counts those that
+	// it will never receive, by reason: "refused" by the target, "queue_full", "expired" and others as in the
+	// server's statistics. Inbound messages that the broker rejects also count as "refused".
 	Forwarded int64
 	Dropped   map[string]int64
-	// Received are the messages that came from the other side.
+	// Received counts the inbound messages from the remote system.
 	Received int64
 
-	// Refused are the messages that were put aside and are kept now, see Bridge.Refused, and
-	// RefusedBytes their size. Discarded are those for which there was no more room.
+	// Refused and RefusedBytes are the number and size of the messages in the dead-letter queue; see
+	// Bridge.Refused. Discarded counts the dead letters that were dropped for lack of space.
 	Refused                 int
 	RefusedBytes, Discarded int64
 	// RefusedInRow counts the messages that the target has refused since it last accepted one, or since all
 	// refused messages were deleted or resent. RefusingSince is when it refused the first of them.
 	RefusedInRow  int64
 	RefusingSince time.Time
-	// Refusing reports that the target refuses every message: three or more in a row for a minute, or so
-	// many that there is no room to keep more. LastError has its answer.
+	// Refusing reports that the target refuses every message: three or more in a row for a minute, or so many
+	// that the dead-letter queue is full. LastError has the target's response.
 	Refusing bool
 
-	// Waiting are the messages that the target has not finished yet, UnderWay those of
-	// them that it was given. Oldest is when the first of them came; zero if none
-	// waits.
+	// Waiting is the backlog: the messages that the target has not finished. UnderWay is how many of them are
+	// in flight. Oldest is the arrival time of the first, or zero if there is no backlog.
 	Waiting, UnderWay int
 	WaitingBytes      int64
 	Oldest            time.Time
 }
 
-// figures are what Status counts.
-type figures struct {
-	forwarded, brought, overrun, expired atomic.Int64
-	unwanted                             atomic.Int64 // brought, but refused by the broker
+// stats holds the counters behind Status.
+type stats struct {
+	forwarded, received, overrun, expired atomic.Int64
+	inboundRejected                       atomic.Int64 // inbound messages that the broker rejected
 
 	target retry.State
 }
 
-// Status returns how the bridge is doing.
+// Status returns the bridge's current state and counters.
 func (b *Bridge) Status() Status {
 	b.mu.Lock()
-	c := b.carrier
+	c := b.forwarder
 	st := Status{Name: b.options.Name, Paused: b.paused, Dropped: make(map[string]int64)}
 	b.mu.Unlock()
-	f := &b.figures
-	st.Forwarded, st.Received = f.forwarded.Load(), f.brought.Load()
+	f := &b.stats
+	st.Forwarded, st.Received = f.forwarded.Load(), f.received.Load()
 	now := f.target.Standing()
 	st.Connected, st.Since, st.LastErrorAt = now.Answers, now.Since, now.ErrAt
 	if now.Err != nil {
@@ -75,8 +73,8 @@ func (b *Bridge) Status() Status {
 	}
 	st.RefusedInRow, st.RefusingSince = b.streak.status()
 	st.Refusing = c != nil && c.refusing.Load() || st.RefusedInRow >= refusingCount && time.Since(st.RefusingSince) >= refusingTime
-	st.Discarded = b.shelf.discarded.Load()
-	if t := b.shelf.last.Load(); t != nil {
+	st.Discarded = b.deadLetters.discarded.Load()
+	if t := b.deadLetters.totals.Load(); t != nil {
 		st.Refused, st.RefusedBytes = t.messages, t.bytes
 	}
 	maps.Copy(st.Dropped, b.collector.Dropped())
@@ -86,7 +84,7 @@ func (b *Bridge) Status() Status {
 	if n := f.expired.Load(); n > 0 {
 		st.Dropped["expired"] += n
 	}
-	if n := f.unwanted.Load(); n > 0 {
+	if n := f.inboundRejected.Load(); n > 0 {
 		st.Dropped["refused"] += n
 	}
 	if info, ok := b.collector.Session(); ok {
@@ -98,8 +96,8 @@ func (b *Bridge) Status() Status {
 	return st
 }
 
-// oldest is when the target's oldest unfinished message arrived.
-func (c *carrier) oldest() time.Time {
+// oldest returns the arrival time of the oldest unfinished message.
+func (c *forwarder) oldest() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.session == nil {

@@ -18,24 +18,24 @@ import (
 // accepts a message, or the dead-letter queue is emptied. Further Malformed messages are discarded instead,
 // so that one faulty device cannot block the others.
 type streak struct {
-	active  atomic.Bool  // saves the lock while the target accepts messages
+	active  atomic.Bool  // avoids the lock while the target accepts messages
 	resends atomic.Int32 // calls of SendAgain that have not yet freed the room of their dead letters
 
-	mu      sync.Mutex // a leaf
-	stored  amount     // its part of the dead-letter queue, including what is on its way there
-	refused int64      // in this process
-	since   time.Time  // of the first of those
+	mu      sync.Mutex // a leaf lock
+	stored  usage      // the streak's share of the dead-letter queue, including pending dead letters
+	refused int64      // rejections since this process started
+	since   time.Time  // the time of the first of these rejections
 }
 
 // recordSlack covers the timestamp of a record, whose length varies.
 const recordSlack = 16
 
-// resume begins with the dead letters of an earlier run, which may be those of a streak that continues.
-// If they could not be counted, t is nil, and the dead-letter queue is assumed to be full.
-func (s *streak) resume(t *tally) {
+// resume initializes the streak with the dead letters of an earlier run, since that run's streak may
+// continue. If they could not be counted, t is nil, and the dead-letter queue is assumed to be full.
+func (s *streak) resume(t *deadLetterTotals) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stored = amount{math.MaxInt32 / 2, math.MaxInt64 / 2}
+	s.stored = usage{math.MaxInt32 / 2, math.MaxInt64 / 2}
 	if t != nil {
 		s.stored = t.minus(t.suspects) // extend adds those
 	}
@@ -47,7 +47,7 @@ func (s *streak) end() {
 	if s.active.Load() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.stored, s.refused, s.since = amount{}, 0, time.Time{}
+		s.stored, s.refused, s.since = usage{}, 0, time.Time{}
 		s.active.Store(false)
 	}
 }
@@ -66,8 +66,9 @@ func (s *streak) endOnShortcut(o mqtt.CollectorOptions) mqtt.CollectorOptions {
 	return o
 }
 
-// extend counts a refused message, unless it has to wait. suspects are the dead letters that are never evicted.
-func (s *streak) extend(record, suspects amount, o *RefusedOptions) bool {
+// extend adds a rejected message to the streak, and reports false if it does not fit. suspects is the space
+// used by dead letters that are never evicted.
+func (s *streak) extend(record, suspects usage, o *RefusedOptions) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.MaximumMessages > 0 && !s.stored.plus(record).plus(suspects).fits(o) {
@@ -81,14 +82,14 @@ func (s *streak) extend(record, suspects amount, o *RefusedOptions) bool {
 }
 
 // shrink records that dead letters were deleted or resent, and how many are left or about to be stored.
-func (s *streak) shrink(left amount) {
+func (s *streak) shrink(left usage) {
 	if left.messages == 0 {
 		s.end()
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stored = amount{min(s.stored.messages, left.messages), min(s.stored.bytes, left.bytes+recordSlack*int64(left.messages))}
+	s.stored = usage{min(s.stored.messages, left.messages), min(s.stored.bytes, left.bytes+recordSlack*int64(left.messages))}
 }
 
 func (s *streak) status() (refused int64, since time.Time) {
@@ -106,25 +107,26 @@ const (
 
 var errRefusesAll = errors.New("refused messages have filled the dead-letter queue, so further ones stay queued")
 
-// stallOnRefusals is stall for a target that answers, but with nothing other than refusals.
-func (c *carrier) stallOnRefusals(why error) {
+// stallOnRefusals is like stall, for a target that is reachable but rejects every message.
+func (c *forwarder) stallOnRefusals(why error) {
 	c.stalled.Store(true)
-	target := &c.bridge.figures.target
+	target := &c.bridge.stats.target
 	target.Note(why)
 	if target.Up(); !c.refusing.Swap(true) {
 		c.bridge.log.Warn("the target of a bridge refuses every message; fix the cause, then resend the refused messages", "err", why)
 	}
 }
 
-// followStreak returns a target's result for a message, as a Suspect if it is a refusal that has to wait.
-func (c *carrier) followStreak(u *underway, err error) error {
+// applyStreak updates the streak with the target's result for a message, and returns the result to act on. A
+// rejection that does not fit in the dead-letter queue becomes a Suspect, so that the message stays queued.
+func (c *forwarder) applyStreak(u *inflight, err error) error {
 	if err == nil {
 		c.bridge.streak.end()
 	}
-	if err == nil || comesAgain(err) || errors.Is(err, ErrExpired) || errors.Is(err, ErrNoNews) {
+	if err == nil || isRedelivered(err) || errors.Is(err, ErrExpired) || errors.Is(err, ErrNoNews) {
 		return err
 	}
-	if c.isVouched(u) { // the target has accepted another message since, so the fault is in this one
+	if c.failedBeforeProbe(u) { // the target has accepted another message since, so the fault is in this one
 		return err
 	}
 	// A resend frees its room only when it ends, so messages wait until then. Check that before admit: it may end in between.
@@ -141,13 +143,13 @@ func (c *carrier) followStreak(u *underway, err error) error {
 }
 
 // admit adds a refused message to the streak, and reports whether the dead-letter queue has room for it.
-func (c *carrier) admit(u *underway, why error) bool {
-	record, _ := encodeRefused(&newAside(u, why, why).Refused, false) // store reports any error
-	size := amount{1, int64(len(record)) + recordSlack}
+func (c *forwarder) admit(u *inflight, why error) bool {
+	record, _ := encodeRefused(&newPendingDeadLetter(u, why, why).Refused, false) // store reports any error
+	size := usage{1, int64(len(record)) + recordSlack}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	suspects := c.reserved
-	if t := c.bridge.shelf.last.Load(); t != nil {
+	if t := c.bridge.deadLetters.totals.Load(); t != nil {
 		suspects = suspects.plus(t.suspects)
 	}
 	if !c.bridge.streak.extend(size, suspects, &c.refused) {
@@ -161,15 +163,15 @@ func (c *carrier) admit(u *underway, why error) bool {
 // Messages that the target has refused meanwhile may not be stored yet, and still need theirs.
 func (b *Bridge) shrinkStreak() {
 	b.mu.Lock()
-	c := b.carrier
+	c := b.forwarder
 	b.mu.Unlock()
-	var pending amount
+	var pending usage
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		pending = c.admitted
 	}
-	if t := b.shelf.last.Load(); t != nil {
+	if t := b.deadLetters.totals.Load(); t != nil {
 		b.streak.shrink(t.minus(t.suspects).plus(pending))
 	}
 }

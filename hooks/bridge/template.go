@@ -12,24 +12,23 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Template is a text with placeholders ("places") for parts of a message, like
-// "site/${client_id}/${payload.state}". It is parsed once and is safe for concurrent
-// use. The places are
+// Template is a string with placeholders for parts of a message, like "site/${client_id}/${payload.state}".
+// It is parsed once and is safe for concurrent use. The placeholders are:
 //
-//	${topic}            the topic
-//	${topic[1]}         one of its levels, the first being 0
-//	${client_id}        whose message it is
-//	${username}         the user name of that client
-//	${payload}          the payload
-//	${payload.a.b[0]}   a value of a payload that is JSON; numbers stay as they are written
-//	${payload["PM2.5"]} the same, for a name with any characters
-//	${properties.name}  the first User Property of that name
-//	${qos}              0, 1 or 2
-//	${retain}           true or false
-//	${at}               when the broker took it, like 2026-01-31T12:00:00.000Z
-//	${at.date}          that day in UTC, like 2026-01-31
-//	${at.s}             that time in seconds since 1970; also ms, us and ns
-//	${event}            published, connected, disconnected, subscribed or unsubscribed
+//	${topic}             the topic
+//	${topic[1]}          one topic level, counted from 0
+//	${client_id}         the publisher's client ID
+//	${username}          the publisher's user name
+//	${payload}           the payload
+//	${payload.a.b[0]}    a value in a JSON payload; numbers are copied verbatim
+//	${payload["PM2.5"]}  the same, for a name with any characters
+//	${properties.name}   the first User Property of that name
+//	${qos}               0, 1 or 2
+//	${retain}            true or false
+//	${at}                when the broker received it, like 2026-01-31T12:00:00.000Z
+//	${at.date}           that day in UTC, like 2026-01-31
+//	${at.s}              that time in seconds since 1970; also ms, us and ns
+//	${event}             published, connected, disconnected, subscribed or unsubscribed
 //
 // A function may be applied to any of them:
 //
@@ -37,13 +36,13 @@ import (
 //	${hex(payload)}            its bytes as lowercase hexadecimal digits
 //	${truncate(payload, 100)}  at most 100 characters; if it is cut, the last is an ellipsis
 //
-// Values that a message lacks are empty. "$${" stands for "${". CheckPayload finds the messages
-// that a template must not be used for.
+// Missing values are empty. "$${" produces a literal "${". Use CheckPayload to detect messages that a
+// template cannot render correctly.
 type Template struct {
 	parts []part
 }
 
-// part is some text and the place after it.
+// part is a literal string and the placeholder that follows it.
 type part struct {
 	text  string
 	field field
@@ -51,45 +50,45 @@ type part struct {
 	path  []step        // into the payload
 	name  string        // of the User Property
 	unit  time.Duration // of the time since 1970
-	in    place         // where the value goes
+	in    escapeContext // how the value is escaped
 
 	function transform
 	length   int // for truncate, in characters
 }
 
-// Syntax says what a template produces, so that no value can break out of its place.
+// Syntax is the kind of output that a template produces. It determines how values are escaped, so that none
+// can break out of its placeholder.
 type Syntax int
 
 // The syntaxes.
 const (
-	// Text takes values as they are.
+	// Text inserts values unchanged.
 	Text Syntax = iota
-	// JSON makes a JSON text. A place between quotes inserts the value as text; any
-	// other inserts the whole value: a number, an object, or a text with its quotes;
-	// null if the message does not have it.
+	// JSON produces a JSON document. A placeholder inside quotes inserts the value as string content. Any
+	// other inserts a complete JSON value: a number, an object, a quoted string, or null if the value is
+	// missing.
 	JSON
-	// Topic makes an MQTT topic. A value other than ${topic} stays within its level:
-	// '/', '+', '#' and '%' become %2F, %2B, %23 and %25.
+	// Topic produces an MQTT topic. A value other than ${topic} stays within its level: '/', '+', '#' and '%'
+	// become %2F, %2B, %23 and %25.
 	Topic
-	// URL makes a URL, with everything but letters, digits and "-._~" written as %XX.
+	// URL produces a URL, with everything but letters, digits and "-._~" written as %XX.
 	URL
-	// RoutingKey makes an AMQP routing key, whose words are separated by dots: in ${topic}
-	// '/' becomes '.', and '.' becomes '/', as RabbitMQ translates the topics of its own MQTT
-	// clients. Any other value stays within its word: '.' becomes '/'.
+	// RoutingKey produces an AMQP routing key, whose words are separated by dots: in ${topic} '/' becomes
+	// '.', and '.' becomes '/', as RabbitMQ translates the topics of its own MQTT clients. Any other value
+	// stays within its word: '.' becomes '/'.
 	RoutingKey
-	// Header makes the value of an HTTP header, with '%' and all that is not printable ASCII
-	// written as %XX.
+	// Header produces an HTTP header value, with '%' and everything but printable ASCII written as %XX.
 	Header
 )
 
-// TimeLayout is how targets write a time, in UTC.
+// TimeLayout is the layout in which targets format times, always in UTC.
 const TimeLayout = "2006-01-02T15:04:05.000Z"
 
 // ParsePayload parses the template of a payload. One that begins with '{' or '['
 // is JSON, any other is text.
 func ParsePayload(text string) (*Template, error) { return ParseTemplate(text, SyntaxOf(text)) }
 
-// SyntaxOf returns JSON for the template of a payload that begins with '{' or '[', else Text.
+// SyntaxOf returns JSON for a payload template that begins with '{' or '[', and Text otherwise.
 func SyntaxOf(text string) Syntax {
 	if start := strings.TrimLeft(text, " \t\r\n"); strings.HasPrefix(start, "{") || strings.HasPrefix(start, "[") {
 		return JSON
@@ -99,13 +98,13 @@ func SyntaxOf(text string) Syntax {
 
 // ParseTemplate parses a template. An error names the column.
 func ParseTemplate(text string, syntax Syntax) (*Template, error) {
-	return messagePlaces.Parse(text, syntax)
+	return messagePlaceholders.Parse(text, syntax)
 }
 
-// Parse is ParseTemplate for a template that has these places.
+// Parse is like ParseTemplate, but allows this set of placeholders.
 func (all Places) Parse(text string, syntax Syntax) (*Template, error) {
 	t := &Template{}
-	sample := []byte(text) // the same columns with values in the places, to be checked as JSON
+	sample := []byte(text) // the template with sample values of equal length, for JSON validation
 	quoted := false
 	var literal strings.Builder
 	for i := 0; i < len(text); i++ {
@@ -123,7 +122,7 @@ func (all Places) Parse(text string, syntax Syntax) (*Template, error) {
 			if err != nil {
 				return nil, fmt.Errorf("column %d: %w", column(text, i), err)
 			}
-			p.text, p.in = literal.String(), placeIn(syntax, p.field == topicField && !p.encodes(), quoted)
+			p.text, p.in = literal.String(), escapeContextOf(syntax, p.field == topicField && !p.encodes(), quoted)
 			t.parts = append(t.parts, p)
 			literal.Reset()
 			copy(sample[i:], sampleValue(length, quoted))
@@ -149,9 +148,9 @@ func (all Places) Parse(text string, syntax Syntax) (*Template, error) {
 	return t, nil
 }
 
-// sampleValue stands for a value when a template is checked as JSON. Between quotes it is
-// text. Elsewhere it is a list, which joins with nothing beside it and cannot be a member
-// name: "1${qos}" would be a number.
+// sampleValue returns the stand-in for a placeholder when a template is validated as JSON. Inside quotes it
+// is string content. Elsewhere it is an array, which cannot merge with adjacent characters or be a member
+// name; with a number, "1${qos}" would be valid.
 func sampleValue(length int, quoted bool) string {
 	if quoted {
 		return strings.Repeat("1", length)
@@ -159,7 +158,7 @@ func sampleValue(length int, quoted bool) string {
 	return "[" + strings.Repeat("1", length-2) + "]"
 }
 
-// column is the position as people count it: in characters, from 1.
+// column converts a byte offset to a column in characters, counted from 1.
 func column(text string, i int) int { return utf8.RuneCountInString(text[:i]) + 1 }
 
 func checkJSON(text string, sample []byte) error {
@@ -172,7 +171,7 @@ func checkJSON(text string, sample []byte) error {
 	return nil
 }
 
-// Constant returns the text of a template without places.
+// Constant returns the template's text and true if it has no placeholders.
 func (t *Template) Constant() (string, bool) {
 	return t.parts[0].text, len(t.parts) == 1 && t.parts[0].field == noField
 }
@@ -200,7 +199,7 @@ func (t *Template) Append(dst []byte, m *Message) []byte {
 	return dst
 }
 
-// appendArgument appends a value as it is, before any function is applied.
+// appendArgument appends the raw value, before any function is applied.
 func (p *part) appendArgument(dst []byte, m *Message) []byte {
 	switch p.field {
 	case noField:

@@ -37,8 +37,8 @@ func CheckPayload(m *Message, templates ...*Template) error {
 	return nil
 }
 
-// withoutTerminator removes the zero bytes that firmware in C sends after its JSON. As in rules, they may
-// follow only an object or a list: 37 00 is more likely a binary number than the digit 7.
+// withoutTerminator removes the zero bytes that firmware written in C sends after its JSON. As in rules, they
+// may follow only an object or a list: 37 00 is more likely a binary number than the digit 7.
 func withoutTerminator(text []byte) []byte {
 	trimmed := bytes.TrimRight(text, "\x00 \t\r\n")
 	if bytes.IndexByte(text[len(trimmed):], 0) >= 0 && (bytes.HasSuffix(trimmed, []byte("}")) || bytes.HasSuffix(trimmed, []byte("]"))) {

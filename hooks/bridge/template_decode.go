@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Formats handles payloads that are not JSON, but can be read as if they were.
+// Formats converts payloads in other formats to JSON.
 type Formats interface {
 	// Has reports whether payloads with a given topic or Content Type are in such a format.
 	Has(topic, contentType string) bool
@@ -14,9 +14,9 @@ type Formats interface {
 	AsJSON(topic, contentType string, payload []byte) ([]byte, error)
 }
 
-// Decoding returns a target whose templates read payloads in other formats as JSON: in places like
-// ${payload.temp}, and in a ${payload} inside JSON. Everywhere else t gets the bytes that were
-// published. A payload is decoded only when a template needs it.
+// Decoding returns a target whose templates read payloads in other formats as JSON: in placeholders like
+// ${payload.temp}, and in a ${payload} inside JSON. Everywhere else t gets the bytes that were published. A
+// payload is decoded only when a template needs it.
 //
 // If formats also has the following method, it is called instead of AsJSON, with Message.At. It is for
 // formats such as Sparkplug, where the meaning of a payload depends on earlier messages.
@@ -50,13 +50,13 @@ func (d *decoding) Send(m *Message, done func(error)) {
 	d.Target.Send(&with, done)
 }
 
-// decoded is a payload that is not empty, and its JSON.
+// decoded is a non-empty payload and its lazily computed JSON form.
 type decoded struct {
 	payload []byte
 	json    func() ([]byte, error)
 }
 
-// readable returns the payload as templates read it. After an error it is as it was published.
+// readable returns the payload as templates read it. On error it returns the payload as published.
 func (m *Message) readable() ([]byte, error) {
 	d := m.decoded
 	if d == nil || len(m.Payload) != len(d.payload) || &m.Payload[0] != &d.payload[0] { // a copy may have been given another payload

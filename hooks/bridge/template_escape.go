@@ -5,11 +5,11 @@ import (
 	"unicode/utf8"
 )
 
-// place is where a value goes.
-type place int
+// escapeContext is the syntactic context of a placeholder, which determines how its value is escaped.
+type escapeContext int
 
 const (
-	plain place = iota
+	plain escapeContext = iota
 	jsonString
 	jsonValue
 	topicLevel
@@ -19,7 +19,7 @@ const (
 	headerValue
 )
 
-func placeIn(syntax Syntax, isTopic, quoted bool) place {
+func escapeContextOf(syntax Syntax, isTopic, quoted bool) escapeContext {
 	switch syntax {
 	case Text:
 	case JSON:
@@ -28,7 +28,7 @@ func placeIn(syntax Syntax, isTopic, quoted bool) place {
 		}
 		return jsonValue
 	case Topic:
-		if !isTopic { // its levels must remain levels
+		if !isTopic { // ${topic} keeps its level separators
 			return topicLevel
 		}
 	case URL:
@@ -44,9 +44,8 @@ func placeIn(syntax Syntax, isTopic, quoted bool) place {
 	return plain
 }
 
-// escape rewrites text[start:] so that it stays within its place. Where there is
-// nothing to escape it does not allocate.
-func escape(text []byte, start int, in place) []byte {
+// escape escapes text[start:] for the given context. It does not allocate if there is nothing to escape.
+func escape(text []byte, start int, in escapeContext) []byte {
 	if in == plain {
 		return text
 	}
@@ -76,8 +75,8 @@ func escape(text []byte, start int, in place) []byte {
 	return text
 }
 
-// special reports whether an ASCII character has a meaning where it goes.
-func special(b byte, in place) bool {
+// special reports whether an ASCII character must be escaped in the given context.
+func special(b byte, in escapeContext) bool {
 	switch in {
 	case jsonString:
 		return b < ' ' || b == '"' || b == '\\'
@@ -98,13 +97,13 @@ func special(b byte, in place) bool {
 
 // specialRune reports whether a character beyond ASCII must be escaped. MQTT clients may treat control
 // characters and noncharacters as a malformed packet (MQTT 5.0, 1.5.4).
-func specialRune(r rune, in place) bool {
+func specialRune(r rune, in escapeContext) bool {
 	return in == urlPart || in == headerValue || in == topicLevel && unicode.In(r, unicode.Cc, unicode.Noncharacter_Code_Point)
 }
 
 const hexDigits = "0123456789ABCDEF"
 
-func appendSpecial(dst []byte, b byte, in place) []byte {
+func appendSpecial(dst []byte, b byte, in escapeContext) []byte {
 	switch {
 	case in == routingTopic && b == '/': //arch:ok AMQP's words
 		return append(dst, '.')

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// transform is what a placeholder like ${base64(payload)} does with its value.
+// transform identifies the function in a placeholder like ${base64(payload)}.
 type transform int
 
 const (
@@ -24,7 +24,7 @@ var functions = map[string]transform{"base64": base64Function, "hex": hexFunctio
 
 var errTruncate = errors.New("write a value and the maximum number of characters, like ${truncate(payload.text, 3000)}")
 
-// parseCall reads the text between "${" and "}", which may be a call of a function.
+// parseCall parses the text between "${" and "}", which may be a function call.
 func (all Places) parseCall(text string) (p part, err error) {
 	open := strings.IndexAny(text, "(.[")
 	if open < 0 || text[open] != '(' || !strings.HasSuffix(text, ")") {

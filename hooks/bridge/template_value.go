@@ -11,12 +11,12 @@ import (
 	"github.com/linnetmq/linnet/internal/jsonstring"
 )
 
-// step is one step into a JSON value: a member's name, or "" and the place in an array.
+// step is one element of a JSON path: a member name, or an array index if name is "".
 type step struct {
 	name  string
 	index int
-	// joined is its name together with those of the next steps, as far as they were written with dots:
-	// PM2.5 may be one name.
+	// joined is name joined with the names of the following dotted steps, because PM2.5 may be a single
+	// member name.
 	joined string
 }
 
@@ -25,7 +25,7 @@ var (
 	errDot      = errors.New("write a name after each dot, like payload.state.temp")
 )
 
-// parsePath reads a path like `.state.values[0]["PM2.5"]`.
+// parsePath parses a path like `.state.values[0]["PM2.5"]`.
 func parsePath(text string) ([]step, error) {
 	var path []step
 	dotted := 0 // start of the steps separated only by dots
@@ -53,7 +53,7 @@ func parsePath(text string) ([]step, error) {
 	return path, nil
 }
 
-// cutBrackets reads the step after a '['.
+// cutBrackets parses the step after a '['.
 func cutBrackets(text string) (next step, rest string, err error) {
 	if name, after, err := cutQuoted(text); err == nil && name != "" && strings.HasPrefix(after, "]") {
 		return step{name: name}, after[1:], nil
@@ -66,7 +66,7 @@ func cutBrackets(text string) (next step, rest string, err error) {
 	return step{index: int(index)}, rest, nil
 }
 
-// cutQuoted reads a name in double quotes, as JSON has it, or in single ones, as it is.
+// cutQuoted parses a name in double quotes, with JSON escapes, or in single quotes, without escapes.
 func cutQuoted(text string) (name, rest string, err error) {
 	if inner, ok := strings.CutPrefix(text, "'"); ok {
 		if name, rest, ok = strings.Cut(inner, "'"); ok {
@@ -80,8 +80,8 @@ func cutQuoted(text string) (name, rest string, err error) {
 	return name, text[s.at:], nil
 }
 
-// find returns a value of a JSON text as it is written there, nil if there is none. It
-// reads no further than it must, so the text and the value may be invalid JSON.
+// find returns the raw JSON of the value at path, or nil if there is none. It scans only as far as necessary,
+// so the document and the value may be invalid JSON.
 func find(text []byte, path []step) []byte {
 	s := scanner{text: text}
 	for i := 0; i < len(path); i++ {
@@ -102,7 +102,7 @@ func find(text []byte, path []step) []byte {
 	return text[start:s.at]
 }
 
-// appendUnquoted appends a JSON value, a text without its quotes. null is nothing.
+// appendUnquoted appends a JSON value, unquoting strings. It appends nothing for null.
 func appendUnquoted(dst, value []byte) []byte {
 	if len(value) == 0 || string(value) == "null" {
 		return dst
@@ -113,7 +113,7 @@ func appendUnquoted(dst, value []byte) []byte {
 	return jsonstring.AppendUnquoted(dst, value)
 }
 
-// scanner walks through a JSON text.
+// scanner is a cursor in a JSON document.
 type scanner struct {
 	text []byte
 	at   int
@@ -135,7 +135,7 @@ func (s *scanner) take(b byte) bool {
 	return false
 }
 
-// enter goes to the member with a name or, if that is empty, to an element.
+// enter advances to the named member or, if name is empty, to the array element at index.
 func (s *scanner) enter(name string, index int) bool {
 	if name == "" {
 		if !s.take('[') {
@@ -151,8 +151,8 @@ func (s *scanner) enter(name string, index int) bool {
 	return s.take('{') && s.member(name)
 }
 
-// member goes to the value of an object's member. If the name repeats, the last one applies, as it does for
-// most programs that read the same payload (RFC 8259, section 4).
+// member advances to the value of an object's member. If the name repeats, the last one applies, as it does
+// for most programs that read the same payload (RFC 8259, section 4).
 func (s *scanner) member(name string) bool {
 	found := 0
 	for more := true; more; more = s.value() && s.take(',') {
@@ -207,7 +207,7 @@ func sameName(quoted []byte, name string) bool {
 	return json.Unmarshal(quoted, &text) == nil && text == name
 }
 
-// quoted skips a text in quotes.
+// quoted skips a quoted string.
 func (s *scanner) quoted() bool {
 	if s.at >= len(s.text) || s.text[s.at] != '"' {
 		return false
@@ -224,7 +224,7 @@ func (s *scanner) quoted() bool {
 	return false
 }
 
-// value skips a value, however deep it is.
+// value skips one value, including any nested values.
 func (s *scanner) value() bool {
 	s.space()
 	start := s.at

@@ -4,8 +4,8 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Value is what one place of a Template stands for, for targets that keep values separate
-// from the surrounding text, as SQL does.
+// Value is one placeholder of a Template, for targets that pass values separately from the surrounding text,
+// such as SQL parameters.
 type Value struct{ part part }
 
 // Values splits a template: texts[i] precedes values[i], and the last text follows them
@@ -23,8 +23,8 @@ func (t *Template) Values() (texts []string, values []Value) {
 	return texts, values
 }
 
-// Of returns the value of a message: a bool, a time.Time, or a number or text as []byte,
-// which may be the message's own. It returns nil if the message lacks the value.
+// Of evaluates the placeholder for a message. It returns a bool, a time.Time, or a number or string as
+// []byte, which may alias the message. It returns nil if the value is missing.
 func (v *Value) Of(m *Message) any {
 	p := &v.part
 	if p.function != noFunction {
@@ -63,9 +63,9 @@ func (v *Value) Of(m *Message) any {
 	}
 }
 
-// JSON returns the value of a message as JSON, a text with its quotes; nil if the message does
-// not have it. A whole payload that cannot be decoded is returned as it was published, so that
-// the target refuses it instead of storing its bytes as a string.
+// JSON evaluates the placeholder as JSON, so strings are quoted. It returns nil if the value is missing. A
+// whole payload that cannot be decoded is returned as it was published, so that the target refuses it instead
+// of storing its bytes as a string.
 func (v *Value) JSON(m *Message) []byte {
 	if v.part.field == payloadField && v.part.function == noFunction {
 		if published, err := m.readable(); err != nil {
@@ -78,7 +78,7 @@ func (v *Value) JSON(m *Message) []byte {
 	return nil
 }
 
-// valueOf is what a JSON value is to a target.
+// valueOf converts raw JSON to the types that Of returns.
 func valueOf(text []byte) any {
 	switch string(text) {
 	case "", "null":

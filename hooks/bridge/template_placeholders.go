@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// Places names the places that a Template may have, as listed in errors. Those that messages do
-// not have are for data from other systems, and are read from User Properties: "key" stands for
-// ${key} and the property "key", "header.name" for all like ${header.Host} and the property
-// "header.host", in lower case.
+// Places lists the placeholders that a Template may use, in the form shown in errors. Names that are not
+// message fields are for data from other systems, and are read from User Properties: "key" allows ${key},
+// which reads the property "key", and "header.name" allows placeholders like ${header.Host}, which reads the
+// lowercase property "header.host".
 type Places []string
 
-var messagePlaces = Places{
+var messagePlaceholders = Places{
 	"topic", "topic[0]", "client_id", "username", "payload", "payload.name", "properties.name", "qos", "retain", "at", "at.ms", "event",
 }
 
@@ -43,8 +43,8 @@ var fields = map[string]field{
 
 var units = map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond}
 
-// PlaceLength returns the length of the place that a text begins with, from "${" to "}"; 0 if it
-// has no end. A name in quotes may hold a '}'.
+// PlaceLength returns the length of the placeholder at the start of text, from "${" to "}", or 0 if it is
+// unterminated. A quoted name may contain '}'.
 func PlaceLength(text string) int {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
@@ -59,7 +59,7 @@ func PlaceLength(text string) int {
 	return 0
 }
 
-// parse reads the text between "${" and "}".
+// parse parses the text between "${" and "}".
 func (all Places) parse(text string) (part, error) {
 	first, rest := text, ""
 	if end := strings.IndexAny(text, ".["); end >= 0 {
@@ -76,7 +76,7 @@ func (all Places) parse(text string) (part, error) {
 	return part{}, fmt.Errorf("there is no ${%s}; there are %s and %s", text, strings.Join(all[:last], ", "), all[last])
 }
 
-// find returns the place with a first word and a path after it.
+// find resolves a placeholder from its first word and the path that follows.
 func (all Places) find(first string, path []step) (p part, ok bool) {
 	name, isName := joinedName(path)
 	f, ofMessage := fields[first]
@@ -101,7 +101,7 @@ func (all Places) find(first string, path []step) (p part, ok bool) {
 	return part{field: propertyField, name: first + "." + strings.ToLower(name)}, true
 }
 
-// joinedName returns the names of a path with dots between them; false unless it has only names.
+// joinedName joins the names of a path with dots. It reports false if the path is empty or contains an index.
 func joinedName(path []step) (string, bool) {
 	names := make([]string, len(path))
 	for i := range path {

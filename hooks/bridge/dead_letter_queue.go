@@ -16,50 +16,52 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// shelf keeps the refused messages of a bridge in a notebook of its own. Each key is the message's ID in
-// eight bytes; the note of ID 0 holds the last key assigned.
-type shelf struct {
+// deadLetterQueue stores the dead letters of a bridge in a dedicated mqtt.Notebook. Each key is a message's
+// ID in eight bytes. The record with ID 0 holds the last key assigned.
+type deadLetterQueue struct {
 	notebook  *mqtt.Notebook
-	turn      chan struct{}         // holds a value while the notebook is being changed
-	isKnown   bool                  // whether last is accurate; guarded by turn
-	last      atomic.Pointer[tally] // nil until the notebook was read
-	discarded atomic.Int64          // for lack of room
+	sem       chan struct{}                    // a semaphore, held while the notebook is updated
+	isKnown   bool                             // whether totals is accurate; guarded by sem
+	totals    atomic.Pointer[deadLetterTotals] // nil until the notebook has been read
+	discarded atomic.Int64                     // for lack of room
 }
 
-// tally is what is on a shelf.
-type tally struct {
-	amount
+// deadLetterTotals summarizes the contents of a dead-letter queue.
+type deadLetterTotals struct {
+	usage
 	lastID   uint64
-	suspects amount // a subset of the total
-	searched uint64 // up to this ID there are only suspects
+	suspects usage  // a subset of the total
+	searched uint64 // all records up to this ID are poison messages, so eviction can skip them
 }
 
-// amount is a number of records and their size.
-type amount struct {
+// usage is a number of records and their total size.
+type usage struct {
 	messages int
 	bytes    int64
 }
 
-func (a amount) plus(b amount) amount { return amount{a.messages + b.messages, a.bytes + b.bytes} }
+func (a usage) plus(b usage) usage { return usage{a.messages + b.messages, a.bytes + b.bytes} }
 
-func (a amount) minus(b amount) amount { return amount{a.messages - b.messages, a.bytes - b.bytes} }
+func (a usage) minus(b usage) usage { return usage{a.messages - b.messages, a.bytes - b.bytes} }
 
-func (a amount) fits(o *RefusedOptions) bool {
+func (a usage) fits(o *RefusedOptions) bool {
 	return a.messages <= o.MaximumMessages && a.bytes <= o.MaximumBytes
 }
 
-func (t *tally) add(record []byte) { t.count(record, amount{1, int64(len(record))}) }
+func (t *deadLetterTotals) add(record []byte) { t.count(record, usage{1, int64(len(record))}) }
 
-func (t *tally) remove(record []byte) { t.count(record, amount{-1, -int64(len(record))}) }
+func (t *deadLetterTotals) remove(record []byte) { t.count(record, usage{-1, -int64(len(record))}) }
 
-func (t *tally) count(record []byte, a amount) {
-	if t.amount = t.plus(a); holdsSuspect(record) {
+func (t *deadLetterTotals) count(record []byte, a usage) {
+	if t.usage = t.plus(a); holdsSuspect(record) {
 		t.suspects = t.suspects.plus(a)
 	}
 }
 
-// note returns the note of ID 0.
-func (t *tally) note() mqtt.Note { return mqtt.Note{Key: keyOf(0), Value: []byte(keyOf(t.lastID))} }
+// lastIDRecord returns the record with ID 0.
+func (t *deadLetterTotals) lastIDRecord() mqtt.Note {
+	return mqtt.Note{Key: keyOf(0), Value: []byte(keyOf(t.lastID))}
+}
 
 func keyOf(id uint64) string { return string(binary.BigEndian.AppendUint64(nil, id)) }
 
@@ -71,14 +73,15 @@ func idOf(key string) uint64 {
 	return binary.BigEndian.Uint64([]byte(key))
 }
 
-// open loads what earlier runs left. If the store cannot be read now, the first change does so.
-func (s *shelf) open(server *mqtt.Server, name string) error {
-	s.notebook, s.turn = server.Notebook("refused:"+name), make(chan struct{}, 1)
+// open counts the dead letters of earlier runs. If the store cannot be read now, the first update counts
+// them.
+func (s *deadLetterQueue) open(server *mqtt.Server, name string) error {
+	s.notebook, s.sem = server.Notebook("refused:"+name), make(chan struct{}, 1)
 	return s.count()
 }
 
-func (s *shelf) count() error {
-	var t tally
+func (s *deadLetterQueue) count() error {
+	var t deadLetterTotals
 	err := s.notebook.Range("", "", func(key string, value []byte) bool {
 		if key == keyOf(0) {
 			key = string(value)
@@ -89,24 +92,24 @@ func (s *shelf) count() error {
 		return true
 	})
 	if s.isKnown = err == nil; s.isKnown {
-		s.last.Store(&t)
+		s.totals.Store(&t)
 	}
 	return err
 }
 
 // recount counts again once any write with an unknown outcome has settled.
-func (s *shelf) recount(ctx context.Context) error {
-	if err := s.notebook.Write(ctx); err != nil { // behind all earlier ones
+func (s *deadLetterQueue) recount(ctx context.Context) error {
+	if err := s.notebook.Write(ctx); err != nil { // a barrier: completes after all earlier writes
 		return err
 	}
 	return s.count()
 }
 
-// change writes the notes that f returns, and adopts the tally as f leaves it.
-func (s *shelf) change(ctx context.Context, f func(*tally) ([]mqtt.Note, error)) error {
+// update writes the records that f returns and, on success, adopts f's changes to the totals.
+func (s *deadLetterQueue) update(ctx context.Context, f func(*deadLetterTotals) ([]mqtt.Note, error)) error {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.sem <- struct{}{}:
+		defer func() { <-s.sem }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -115,25 +118,25 @@ func (s *shelf) change(ctx context.Context, f func(*tally) ([]mqtt.Note, error))
 			return err
 		}
 	}
-	t := *s.last.Load()
+	t := *s.totals.Load()
 	notes, err := f(&t)
 	if err != nil || len(notes) == 0 {
 		return err
 	}
 	if err = s.notebook.Write(ctx, notes...); err == nil {
-		s.last.Store(&t)
+		s.totals.Store(&t)
 	}
 	s.isKnown = err == nil || errors.Is(err, mqtt.ErrStoreFull) || errors.Is(err, mqtt.ErrStoreDown) // otherwise the write may still succeed
 	return err
 }
 
-// put stores records, discards the oldest if there is no room, and returns how many it discarded. It
-// never discards a suspect: see carrier.reserve for what bounds those.
-func (s *shelf) put(ctx context.Context, records [][]byte, o *RefusedOptions) (discarded int, err error) {
-	err = s.change(ctx, func(t *tally) (notes []mqtt.Note, err error) {
+// put stores records, evicts the oldest if the queue is full, and returns how many it discarded. It never
+// discards a poison message; forwarder.reserve bounds those.
+func (s *deadLetterQueue) put(ctx context.Context, records [][]byte, o *RefusedOptions) (discarded int, err error) {
+	err = s.update(ctx, func(t *deadLetterTotals) (notes []mqtt.Note, err error) {
 		var added []mqtt.Note
 		for _, record := range records {
-			if !holdsSuspect(record) && !t.suspects.plus(amount{1, int64(len(record))}).fits(o) { // it would push out all others, and then itself
+			if !holdsSuspect(record) && !t.suspects.plus(usage{1, int64(len(record))}).fits(o) { // it would evict all others, and then itself
 				discarded++
 				continue
 			}
@@ -159,7 +162,7 @@ func (s *shelf) put(ctx context.Context, records [][]byte, o *RefusedOptions) (d
 			return true
 		})
 		added = slices.DeleteFunc(added, func(n mqtt.Note) bool { return discard(n.Value) })
-		return append(append(notes, added...), t.note()), err
+		return append(append(notes, added...), t.lastIDRecord()), err
 	})
 	if err != nil {
 		return 0, err
@@ -168,7 +171,7 @@ func (s *shelf) put(ctx context.Context, records [][]byte, o *RefusedOptions) (d
 	return discarded, nil
 }
 
-func (s *shelf) each(from uint64, f func(*Refused) bool) error {
+func (s *deadLetterQueue) each(from uint64, f func(*Refused) bool) error {
 	var broken error
 	err := s.notebook.Range(keyOf(max(from, 1)), "", func(key string, record []byte) bool {
 		r, err := decodeRefused(record)
@@ -184,26 +187,26 @@ func (s *shelf) each(from uint64, f func(*Refused) bool) error {
 
 // Limits on the number and approximate total size of the records removed in one step.
 const (
-	stepMessages = 1000
-	stepBytes    = 4 << 20
+	removeBatchMessages = 1000
+	removeBatchBytes    = 4 << 20
 )
 
-// remove removes the records with the IDs, or all that are there now, and returns how many. take,
-// unless it is nil, moves each to another place in the store first.
-func (s *shelf) remove(ctx context.Context, ids []uint64, take func(record []byte) error) (removed int, err error) {
+// remove deletes the records with the given IDs, or all current records, and returns how many. If take is not
+// nil, it first copies each record elsewhere in the store.
+func (s *deadLetterQueue) remove(ctx context.Context, ids []uint64, take func(record []byte) error) (removed int, err error) {
 	if ids, err = s.find(ids); err != nil {
 		return 0, err
 	}
 	if take != nil && len(ids) > 0 {
-		defer func() { _ = s.notebook.DeleteRange(ctx, keyOf(0)+"\x00", keyOf(1)) }() // the probes; on failure, next time
-		err = s.notebook.Write(ctx, probe())                                          // first, or a full store would leave each in both places
+		defer func() { _ = s.notebook.DeleteRange(ctx, keyOf(0)+"\x00", keyOf(1)) }() // the space checks; a failure is retried next time
+		err = s.notebook.Write(ctx, spaceCheck())                                     // check first, or a full store would leave each message in both places
 	}
 	for len(ids) > 0 && err == nil {
 		n := 0
-		failure := s.change(ctx, func(t *tally) (notes []mqtt.Note, _ error) {
-			notes, ids, err = s.step(t, ids, take) // those before an error are removed all the same
+		failure := s.update(ctx, func(t *deadLetterTotals) (notes []mqtt.Note, _ error) {
+			notes, ids, err = s.removeBatch(t, ids, take) // records before an error are still removed
 			if n = len(notes); n > 0 && take != nil {
-				notes = append(notes, probe()) // a store that has had no room for the copies must not delete these
+				notes = append(notes, spaceCheck()) // if the store had no space for the copies, it must not delete the originals
 			}
 			return notes, nil
 		})
@@ -215,13 +218,13 @@ func (s *shelf) remove(ctx context.Context, ids []uint64, take func(record []byt
 	return removed, err
 }
 
-// probe returns a new note whose key is between those of IDs 0 and 1. A full store still deletes and
-// replaces notes, but refuses a write that contains a probe.
-func probe() mqtt.Note { return mqtt.Note{Key: keyOf(0) + rand.Text(), Value: []byte{}} }
+// spaceCheck returns a new record whose key sorts between IDs 0 and 1. A full store still deletes and
+// replaces records, but rejects any write that contains a new one.
+func spaceCheck() mqtt.Note { return mqtt.Note{Key: keyOf(0) + rand.Text(), Value: []byte{}} }
 
-// step returns the notes that delete the first of some records, and the IDs of the rest.
-func (s *shelf) step(t *tally, ids []uint64, take func([]byte) error) (notes []mqtt.Note, rest []uint64, err error) {
-	for before := t.bytes; len(ids) > 0 && len(notes) < stepMessages && before-t.bytes < stepBytes; ids = ids[1:] {
+// removeBatch returns the writes that delete the first batch of ids, and the remaining IDs.
+func (s *deadLetterQueue) removeBatch(t *deadLetterTotals, ids []uint64, take func([]byte) error) (notes []mqtt.Note, rest []uint64, err error) {
+	for before := t.bytes; len(ids) > 0 && len(notes) < removeBatchMessages && before-t.bytes < removeBatchBytes; ids = ids[1:] {
 		record, err := s.notebook.Get(keyOf(ids[0]))
 		if err == nil && record != nil && take != nil {
 			err = take(record)
@@ -229,7 +232,7 @@ func (s *shelf) step(t *tally, ids []uint64, take func([]byte) error) (notes []m
 		if err != nil {
 			return notes, ids, err
 		}
-		if record != nil { // else it has gone meanwhile
+		if record != nil { // otherwise it has already been removed
 			t.remove(record)
 			notes = append(notes, mqtt.Note{Key: keyOf(ids[0])})
 		}
@@ -237,8 +240,8 @@ func (s *shelf) step(t *tally, ids []uint64, take func([]byte) error) (notes []m
 	return notes, ids, nil
 }
 
-// find returns ids in order if all of them are stored; given none, it returns all stored IDs.
-func (s *shelf) find(ids []uint64) (found []uint64, err error) {
+// find returns ids sorted, or an error if one does not exist. Given no IDs, it returns all stored IDs.
+func (s *deadLetterQueue) find(ids []uint64) (found []uint64, err error) {
 	if len(ids) == 0 {
 		err = s.notebook.Range(keyOf(1), "", func(key string, _ []byte) bool {
 			found = append(found, idOf(key))
@@ -261,7 +264,7 @@ func (s *shelf) find(ids []uint64) (found []uint64, err error) {
 // recordHead is the first line of a record, in JSON. The message follows as an MQTT 5.0 PUBLISH, as it
 // was in the queue.
 type recordHead struct {
-	Suspect   bool      `json:"suspect,omitempty"` // first, see holdsSuspect
+	Suspect   bool      `json:"suspect,omitempty"` // must be first; see holdsSuspect
 	RefusedAt time.Time `json:"refused_at"`
 	Reason    string    `json:"reason"`
 	ClientID  string    `json:"client_id,omitempty"`
@@ -272,7 +275,8 @@ type recordHead struct {
 	Delivered delivered `json:"delivered,omitempty"`
 }
 
-// holdsSuspect reports whether a record holds a message that the target has not definitely refused.
+// holdsSuspect reports whether a record holds a poison message, as opposed to one that the target explicitly
+// rejected.
 func holdsSuspect(record []byte) bool { return bytes.HasPrefix(record, []byte(`{"suspect":true`)) }
 
 func encodeRefused(r *Refused, isSuspect bool) ([]byte, error) {
@@ -281,7 +285,7 @@ func encodeRefused(r *Refused, isSuspect bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	pk, err := m.queued()
+	pk, err := m.toPublish()
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,236 @@
+package bridge
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/webhook"
+	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// This file implements dead-lettering. A message takes these steps once the target has rejected it, or
+// poison.go has identified it as a poison message:
+//
+//   - deadLetter adds it to a list of pending dead letters.
+//   - The deadLetterLoop goroutine writes the list to the dead-letter queue (dead_letter_queue.go).
+//   - If RefusedOptions.Topic is set, the same goroutine publishes a notification there.
+//   - Only then is the message acknowledged, which removes it from the bridge's queue. A crash can therefore
+//     duplicate a dead letter, but cannot lose it.
+//
+// A full dead-letter queue evicts its oldest entries, with two exceptions. Poison messages are never evicted,
+// because the target might still accept them; they need a reservation instead (reserve). An unbroken series
+// of rejections may not evict its own messages either (streak.go). The public API is in refused.go.
+
+// pendingDeadLetter is a rejected message that has not been written to the dead-letter queue yet. It stays in
+// the bridge's queue until then.
+type pendingDeadLetter struct {
+	Refused
+	inflight *inflight
+	ack      error // the result to acknowledge the message with
+	reserved usage // zero unless it is a poison message that will be stored
+}
+
+// maxReasonBytes limits the stored error text, which may quote the message.
+const maxReasonBytes = 1000
+
+func newPendingDeadLetter(u *inflight, why, ack error) *pendingDeadLetter {
+	reason := why.Error()
+	reason = strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")
+	r := Refused{At: time.Now(), Reason: reason, Message: u.message, delivered: u.parts.accepted(u.delivered)}
+	return &pendingDeadLetter{Refused: r, inflight: u, ack: ack}
+}
+
+// reserve reserves space in the dead-letter queue for a poison message, and reports whether there was enough.
+// The target may still accept such a message later, so only messages that it has explicitly rejected are
+// evicted.
+func (c *forwarder) reserve(a *pendingDeadLetter) bool {
+	if c.refused.MaximumMessages < 0 {
+		return true
+	}
+	record, _ := encodeRefused(&a.Refused, true) // store reports any error
+	a.reserved = usage{1, int64(len(record))}
+	if s := &c.bridge.deadLetters; s.totals.Load() == nil { // the store could not be read at startup
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = s.update(ctx, func(*deadLetterTotals) ([]mqtt.Note, error) { return nil, nil }) // forces a recount; a failure is retried on the next call
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := c.bridge.deadLetters.totals.Load()
+	if t == nil || !t.suspects.plus(c.reserved).plus(a.reserved).fits(&c.refused) {
+		return false
+	}
+	c.reserved = c.reserved.plus(a.reserved)
+	return true
+}
+
+// release frees the reservations of messages that the dead-letter queue's totals now include.
+func (c *forwarder) release(all []pendingDeadLetter) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range all {
+		c.reserved, c.admitted = c.reserved.minus(all[i].reserved), c.admitted.minus(all[i].inflight.admitted)
+	}
+}
+
+// deadLetter queues a message to be stored as a dead letter and then acknowledged.
+func (c *forwarder) deadLetter(a *pendingDeadLetter) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.inflight.id == 0 && a.reserved.messages == 0 && len(c.pendingDead) >= max(c.window, c.refused.MaximumMessages) { // the window does not bound QoS 0 while the store fails
+		c.bridge.deadLetters.discarded.Add(1)
+		c.admitted = c.admitted.minus(a.inflight.admitted)
+		return
+	}
+	c.pendingDead = append(c.pendingDead, *a)
+	notify(c.deadLetterWake)
+}
+
+// deadLetterLoop stores, announces and acknowledges pending dead letters in batches. It is started by start,
+// and returns when ctx is canceled, or when the target is closed and nothing is pending.
+func (c *forwarder) deadLetterLoop(ctx context.Context) {
+	defer close(c.deadLetterLoopDone)
+	for last := false; !last; {
+		select {
+		case <-c.deadLetterWake:
+		case <-c.targetClosed:
+			last = true
+		}
+		c.mu.Lock()
+		all := c.pendingDead
+		c.pendingDead = nil
+		c.mu.Unlock()
+		if !c.store(ctx, all) || !c.announce(ctx, all) {
+			return
+		}
+		for i := range all {
+			all[i].inflight.acknowledge(all[i].ack)
+		}
+	}
+}
+
+// store writes messages to the dead-letter queue, with retries, and reports whether it succeeded.
+func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
+	if len(all) == 0 || c.refused.MaximumMessages < 0 {
+		c.release(all)
+		return true
+	}
+	b, records, skipped := c.bridge, make([][]byte, 0, len(all)), 0
+	for i := range all {
+		if all[i].inflight.discard {
+			b.deadLetters.discarded.Add(1)
+			skipped++
+			continue
+		}
+		record, err := encodeRefused(&all[i].Refused, all[i].reserved.messages > 0)
+		if err != nil {
+			b.deadLetters.discarded.Add(1)
+			b.log.Warn("a refused message cannot be kept", "topic", all[i].Message.Topic, "err", err)
+			continue
+		}
+		records = append(records, record)
+	}
+	var state retry.State
+	for pauses := (retry.Pauses{First: minBackoff, Longest: maxBackoff}); ; {
+		discarded, err := b.deadLetters.put(ctx, records, &c.refused)
+		if err == nil {
+			c.release(all)
+			c.logDiscarded(skipped + discarded)
+			return true
+		}
+		if ctx.Err() == nil && state.Down(err) {
+			b.log.Warn("refused messages cannot be stored now, and stay in the queue of their bridge", "err", err)
+		}
+		if !pauses.Wait(ctx.Done()) {
+			return false
+		}
+	}
+}
+
+func (c *forwarder) logDiscarded(n int) {
+	if n > 0 && time.Since(c.loggedAt) > time.Minute {
+		c.loggedAt = time.Now()
+		c.bridge.log.Warn("refused messages are discarded for want of room: send them again or delete them, or raise the limits",
+			"discarded", c.bridge.deadLetters.discarded.Load(), "maximum_messages", c.refused.MaximumMessages, "maximum_bytes", c.refused.MaximumBytes)
+	}
+}
+
+// refusedMark is the route mark of a dead-letter notification; see Marked. A rejected notification causes no
+// further notification, or two bridges could loop forever.
+const refusedMark = "bridge:refused"
+
+// announce publishes dead letters to RefusedOptions.Topic, and reports whether it finished. If the
+// dead-letter queue is disabled, it retries temporary failures.
+func (c *forwarder) announce(ctx context.Context, all []pendingDeadLetter) bool {
+	if c.refused.Topic == "" {
+		return true
+	}
+	left := slices.DeleteFunc(slices.Clone(all), func(a pendingDeadLetter) bool { return Passed(a.Message.Properties.User, refusedMark) })
+	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	for isRetry := false; ; isRetry = true {
+		answers := c.publishRefused(left, isRetry)
+		var again []pendingDeadLetter
+		for i := range left {
+			select {
+			case err := <-answers:
+				if err != nil && c.announceFailed(err) {
+					again = append(again, left[i])
+				}
+			case <-ctx.Done():
+				return false
+			}
+		}
+		if left = again; len(left) == 0 {
+			return true
+		}
+		if !pauses.Wait(ctx.Done()) {
+			return false
+		}
+	}
+}
+
+// publishRefused makes one attempt to publish each notification. The results arrive on the channel in the
+// same order.
+func (c *forwarder) publishRefused(all []pendingDeadLetter, isRetry bool) <-chan error {
+	answers := make(chan error, len(all)) // buffered so that no callback blocks
+	for i := range all {
+		pk := &packets.Publish{Topic: c.refused.Topic, QoS: 1, Payload: announcement(c.bridge.Name(), &all[i].Refused)}
+		pk.Properties.ContentType, pk.Properties.User = "application/json", Marked(nil, refusedMark)
+		m := &inboundMessage{topic: pk.Topic, internal: true, done: func(err error) { answers <- err }}
+		if isRetry {
+			m.err = c.checkStore()
+		}
+		c.inbound.publish(m, pk)
+	}
+	return answers
+}
+
+// announceFailed logs why a message was not published, and reports whether to retry it.
+func (c *forwarder) announceFailed(err error) (again bool) {
+	if again = c.refused.MaximumMessages < 0 && IsPassing(err); again {
+		c.bridge.stats.target.Note(fmt.Errorf("refused messages stay in the queue until %s takes them: %w", c.refused.Topic, err))
+	}
+	if _, isNews := c.announcing.Refuse(err); isNews {
+		c.bridge.log.Warn("a refused message cannot be published", "topic", c.refused.Topic, "tried_again", again, "err", err)
+	}
+	return again
+}
+
+func announcement(bridge string, r *Refused) []byte {
+	text, err := json.Marshal(struct {
+		Bridge    string    `json:"bridge"`
+		RefusedAt time.Time `json:"refused_at"`
+		Because   string    `json:"refused_because"`
+		webhook.Notice
+	}{bridge, r.At, r.Reason, r.Message.Notice()})
+	if err != nil { // a date beyond the year 9999
+		return []byte("{}")
+	}
+	return text
+}

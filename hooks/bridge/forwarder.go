@@ -1,0 +1,411 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// This file implements the forwarding path. A bridge is an MQTT client of its own broker: its queue is a
+// durable session (an mqtt.Collector), which it reads over an in-process connection. An outbound message
+// takes these steps:
+//
+//   - The broker queues the message in the session, and delivers up to Options.Window messages at a time.
+//   - The run goroutine reads it (session.go) and appends it to the inbox (inbox.go).
+//   - The sendLoop goroutine passes it to Target.Send, in order.
+//   - The target calls inflight.done. On success the message is acknowledged, which removes it from the
+//     queue. A permanent error dead-letters it (dead_letter.go). An error from Suspect recalls all in-flight
+//     messages and starts poison message detection (poison.go).
+//
+// A message is acknowledged only when its outcome is final, so delivery is at least once: after a crash or a
+// reconnect, the session redelivers the rest. Inbound messages use the same connection in the other direction
+// (inbound.go). Bridge (hook.go) owns the state that outlives a forwarder.
+
+// forwarder moves messages between a bridge's session and its target while the target is open, and is the
+// target's Link. Its goroutines read the session (run), send messages to the target (sendLoop), store dead
+// letters (deadLetterLoop), report the results of inbound messages (inboundResultLoop), and wait for the
+// server to stop.
+type forwarder struct {
+	bridge  *Bridge
+	target  Target
+	window  int
+	hops    int          // see Options.Hops
+	broker  brokerTarget // the target if it is a broker, else nil
+	refused RefusedOptions
+
+	inbox        *inbox // at most a window of messages, and as many of QoS 0
+	inbound      inbound
+	stopping     chan struct{} // closed when no more messages will be sent to the target
+	sendLoopDone chan struct{} // closed when sendLoop has returned
+	runDone      chan struct{} // closed when run has returned
+	cancel       context.CancelFunc
+	closing      sync.Once
+	routines     sync.WaitGroup
+
+	// Owned by sendLoop; see poison.go.
+	sendCount   uint64
+	poison      poisonState
+	outstanding atomic.Int64             // the number of messages that the target has not finished
+	drained     chan struct{}            // signaled when outstanding may have reached 0
+	recalled    atomic.Bool              // see Message.Recalled
+	solo        atomic.Pointer[inflight] // see Message.Alone
+	stalled     atomic.Bool              // the target fails every attempt, whatever state it reports
+	refusing    atomic.Bool              // the cause of that is errRefusesAll
+	widened     atomic.Bool              // see receiveWindow
+
+	// Used by deadLetterLoop; see dead_letter.go.
+	deadLetterWake     chan struct{} // signaled when pendingDead may be non-empty
+	targetClosed       chan struct{} // closed once the target is closed
+	deadLetterLoopDone chan struct{} // closed when deadLetterLoop has returned
+	loggedAt           time.Time     // when discarded messages were last logged
+	announcing         retry.State
+
+	mu          sync.Mutex
+	session     *session    // the current connection; nil while disconnected
+	returned    []*inflight // messages that the target returned during a recall
+	pendingDead []pendingDeadLetter
+	reserved    usage // dead-letter queue space for poison messages that are not stored yet
+	admitted    usage // the same for rejected messages; see admit
+}
+
+// inflight is a message that has been read from the session and not yet acknowledged.
+type inflight struct {
+	forwarder  *forwarder
+	session    *session
+	id         uint16 // 0 for QoS 0
+	message    *Message
+	receivedAt time.Time   // when it arrived from the session
+	seq        uint64      // position among the session's messages
+	sendSeq    uint64      // position among the messages sent to the target
+	doneCalled atomic.Bool // the target has called done since it last got the message
+	err        error       // the error passed to done, if the result was not final
+	accepted   bool        // the target has accepted it
+	probe      *probeState // nil for most messages
+	parts      partOutcomes
+
+	admitted  usage     // its share of forwarder.admitted
+	discard   bool      // it is Malformed, and the dead-letter queue has no room for it
+	delivered delivered // empty unless it is a resent dead letter
+}
+
+func newForwarder(b *Bridge, o *Options) *forwarder {
+	c := &forwarder{
+		bridge: b, target: o.Target, window: o.Window, hops: o.Hops, refused: o.Refused, inbox: newInbox(),
+		stopping: make(chan struct{}), sendLoopDone: make(chan struct{}), runDone: make(chan struct{}),
+		drained: make(chan struct{}, 1), deadLetterWake: make(chan struct{}, 1), targetClosed: make(chan struct{}), deadLetterLoopDone: make(chan struct{}),
+	}
+	c.broker, _ = o.Target.(brokerTarget)
+	c.inbound.init()
+	return c
+}
+
+func (c *forwarder) start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	c.cancel = cancel
+	c.routines.Go(func() { c.run(ctx) })
+	c.routines.Go(c.sendLoop)
+	c.routines.Go(func() { c.deadLetterLoop(ctx) })
+	c.routines.Go(c.inboundResultLoop)
+	c.routines.Go(func() {
+		select {
+		case <-c.bridge.collector.Stopping():
+			c.close()
+		case <-c.stopping:
+		}
+	})
+}
+
+// run maintains a connection to the session until ctx is canceled or the server stops.
+func (c *forwarder) run(ctx context.Context) {
+	defer close(c.runDone)
+	var state retry.State // of the session
+	first := true
+	for {
+		conn, err := c.bridge.collector.Connect(ctx)
+		if err != nil {
+			return // the forwarder or the server is stopping
+		}
+		s := newSession(conn, c.receiveWindow())
+		stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // unblocks the read
+		err = s.handshake(first)
+		if err == nil {
+			state.Up()
+			first = false
+			c.attach(s)
+			err = s.read(c)
+			c.attach(nil)
+		}
+		stop()
+		s.close()
+		c.clearInbox()
+		select {
+		case <-c.stopping:
+			return
+		case <-c.bridge.collector.Stopping():
+			return
+		default:
+		}
+		if s.window != c.receiveWindow() {
+			continue // disconnected on purpose, to change the window
+		}
+		if state.Down(err) {
+			c.bridge.log.Warn("a bridge has no session, and tries to take it up again", "err", err)
+		}
+		retry.Wait(ctx.Done(), reconnectDelay)
+	}
+}
+
+// clearInbox empties the inbox after the connection has closed. The session redelivers the messages, except
+// those of QoS 0.
+func (c *forwarder) clearInbox() {
+	for u := c.inbox.pop(); u != nil; u = c.inbox.pop() {
+		if u.id == 0 {
+			c.bridge.stats.overrun.Add(1)
+		}
+	}
+}
+
+// attach switches to a new connection, or to none.
+func (c *forwarder) attach(s *session) {
+	c.mu.Lock()
+	c.session = s
+	c.mu.Unlock()
+	c.inbound.attach(s)
+}
+
+// handlePublish adds a message from the session to the inbox.
+func (c *forwarder) handlePublish(s *session, pk *packets.Publish) error {
+	m, skipped, err := messageOf(pk)
+	if err != nil {
+		return err
+	}
+	u := &inflight{forwarder: c, session: s, id: pk.PacketID, message: m, receivedAt: time.Now(), delivered: skipped}
+	m.inflight = u
+	if pk.QoS > 0 {
+		u.seq = s.oldest.begin(m.At)
+	} else if c.inbox.size() >= c.window { // the remaining room is for QoS 1 and 2, which the window bounds
+		c.bridge.stats.overrun.Add(1)
+		return nil
+	}
+	c.inbox.push(u) // blocking here would delay the acknowledgements of Publish
+	return nil
+}
+
+// sendLoop sends the messages in the inbox to the target, in order.
+func (c *forwarder) sendLoop() {
+	defer close(c.sendLoopDone)
+	for {
+		select {
+		case <-c.stopping:
+			return
+		case <-c.inbox.wake:
+		}
+		for c.sendNext() {
+		}
+	}
+}
+
+// sendNext sends the next message to the target, and reports whether there may be another.
+func (c *forwarder) sendNext() bool {
+	if c.recalled.Load() {
+		c.handleRecall()
+		return !isClosed(c.stopping)
+	}
+	u := c.inbox.pop()
+	switch {
+	case u == nil || !c.waitUnpaused():
+		return false
+	case u.session.isClosed(): // it will be redelivered
+	case c.widened.Load() && c.outstanding.Load() >= int64(c.window):
+		c.inbox.pushFront(u)
+		return c.drain()
+	case u.isEarly():
+		c.finishEarly(u)
+	default:
+		c.send(u)
+	}
+	return true
+}
+
+// waitUnpaused blocks while the bridge is paused, and reports whether the forwarder is still running.
+func (c *forwarder) waitUnpaused() bool {
+	if gate := c.bridge.gate(); !isClosed(gate) {
+		select {
+		case <-c.stopping:
+		case <-gate:
+		}
+	}
+	return !isClosed(c.stopping)
+}
+
+// send passes a message to the target, with the remainder of its Message Expiry Interval.
+func (c *forwarder) send(u *inflight) {
+	m, isFirst := u.message, u.sendSeq == 0
+	c.sendCount++
+	u.sendSeq = c.sendCount
+	u.doneCalled.Store(false)
+	c.outstanding.Add(1)
+	if m.Properties.MessageExpiryInterval > 0 {
+		waited := time.Since(u.receivedAt).Truncate(time.Second)
+		if u.receivedAt = u.receivedAt.Add(waited); !m.age(waited) {
+			u.done(ErrExpired)
+			return
+		}
+	}
+	if isFirst && c.broker != nil && m.ClientID != "" {
+		c.checkLoop(m.ClientID, m.Topic, m.Payload, hops(m.Properties.User, &mqtt.Collected{}))
+	}
+	c.target.Send(m, u.done)
+}
+
+// checkLoop breaks a message loop, or at least reports it; see loopDetector. marks is the number of other
+// bridges that have marked the message.
+func (c *forwarder) checkLoop(from, topic string, payload []byte, marks int) {
+	x := &c.bridge.loops
+	if marks > 0 && c.broker.KeepsMarks() || marks == 0 && !x.mayLoop(from) || !x.observe(topic, payload) {
+		return
+	}
+	c.bridge.stats.target.Note(errLoop)
+	c.bridge.log.Warn("a message may go round in a loop", "topic", topic, "client_id", from, "err", errLoop)
+	c.broker.EndLoop()
+}
+
+// done records the target's result for a message. Only the first call after each send has an effect.
+func (u *inflight) done(err error) {
+	if u.doneCalled.Swap(true) {
+		return
+	}
+	c := u.forwarder
+	switch err = c.applyStreak(u, err); {
+	case c.solo.Load() == u:
+		u.err = err
+	case isRedelivered(err), err == nil && u.message.Retain && c.recalled.Load():
+		u.err = err
+		c.mu.Lock()
+		c.returned = append(c.returned, u)
+		c.mu.Unlock()
+		c.recalled.Store(true)
+		notify(c.inbox.wake)
+	default:
+		u.finish(err)
+	}
+	if c.outstanding.Add(-1) == 0 {
+		notify(c.drained)
+	}
+}
+
+// finish applies the final result of a message.
+func (u *inflight) finish(err error) {
+	c := u.forwarder
+	f := &c.bridge.stats
+	_, isCounted := errors.AsType[*countedError](err)
+	switch {
+	case err == nil:
+		u.accepted = true
+		c.recovered()
+		f.forwarded.Add(1)
+	case isCounted:
+		c.deadLetter(newPendingDeadLetter(u, err, nil))
+		return
+	case errors.Is(err, ErrExpired):
+		f.expired.Add(1)
+	case errors.Is(err, ErrNoNews):
+	default:
+		c.refuse(newPendingDeadLetter(u, err, err))
+		return
+	}
+	u.acknowledge(nil)
+}
+
+// refuse counts and logs a message that the target does not accept, and dead-letters it.
+func (c *forwarder) refuse(a *pendingDeadLetter) {
+	if refused, isNews := c.bridge.stats.target.Refuse(a.ack); isNews {
+		c.bridge.log.Warn("the target of a bridge refuses a message, which is put aside",
+			"topic", a.Message.Topic, "client_id", a.Message.ClientID, "refused", refused, "err", a.ack)
+	}
+	c.deadLetter(a)
+}
+
+// acknowledge removes a message from the bridge's queue. With an error, the session counts it as refused.
+func (u *inflight) acknowledge(err error) {
+	if u.id != 0 {
+		u.session.acknowledge(u, err)
+	}
+}
+
+// notify wakes the goroutine that waits on a channel of capacity one, without blocking.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Up reports that the remote system is reachable.
+func (c *forwarder) Up() {
+	if !c.stalled.Load() && c.bridge.stats.target.Up() {
+		c.bridge.log.Info("the target of a bridge answers")
+	}
+}
+
+// Down reports why the remote system is unreachable.
+func (c *forwarder) Down(err error) {
+	c.refusing.Store(false)
+	isNews := c.bridge.stats.target.Down(err)
+	switch {
+	case !isNews:
+	case err == nil:
+		c.bridge.log.Info("a bridge has disconnected, as there is nothing to send")
+	case c.broker == nil && IsPassing(err): // a target that publishes in this broker, as rules do
+		c.bridge.log.Warn("the broker cannot accept a message now; it stays queued and is retried", "err", err)
+	default:
+		c.bridge.log.Warn("the target of a bridge does not answer; messages for it wait", "err", err)
+	}
+}
+
+// close closes the target, then the connection to the session, which keeps unfinished messages.
+func (c *forwarder) close() {
+	c.closing.Do(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		c.routines.Go(func() { // stop waiting as soon as the session is gone
+			select {
+			case <-c.runDone:
+				cancel()
+			case <-ctx.Done():
+			}
+			c.inbound.close() // the target may be blocked in Publish
+		})
+		close(c.stopping)
+		finish, stop := context.WithCancel(ctx)
+		defer stop()
+		// An unreachable target would finish nothing. Another broker may still be connected, with a full queue
+		// on either side; its target does its own waiting, and only if it is connected.
+		if c.broker == nil && !c.bridge.stats.target.Standing().Answers {
+			stop()
+		}
+		if err := c.target.Close(finish); err != nil {
+			c.bridge.log.Warn("close the target of a bridge", "err", err)
+		}
+		<-c.sendLoopDone
+		close(c.targetClosed)
+		select {
+		case <-c.deadLetterLoopDone:
+		case <-ctx.Done():
+		}
+		c.mu.Lock()
+		s := c.session
+		c.mu.Unlock()
+		if s != nil {
+			s.disconnectAndWait(ctx)
+		}
+		c.cancel()
+		c.inbound.close()
+	})
+}
