@@ -11,36 +11,39 @@ import (
 	"time"
 )
 
-// MemberPrefix begins the ClientID of the session in which messages wait for another member.
+// MemberPrefix is the prefix of the ClientID of the session that queues messages for another member.
 const MemberPrefix = CollectorPrefix + "member:"
 
-// MaximumMembers is how many members there may be, this one included.
+// MaximumMembers is the maximum number of members, including this one.
 const MaximumMembers = 32
 
-// ErrNoMember is matched by the error for a name that is not among the other members.
+// ErrNoMember is matched by the error for a name that is not one of the other members.
 var ErrNoMember = errors.New("not a member")
 
-// MembersOptions make a server one of several that behave as one broker. The program connects
-// them, see [Members].
+// MembersOptions make a server one of several that behave as one broker. The caller provides the connections
+// between them; see [Members].
 type MembersOptions struct {
-	// Name is that of this member, Others are those of all the others.
+	// Name is this member's name. Others lists the names of all other members.
 	Name   string
 	Others []string
-	// MaximumMessages and MaximumBytes bound what waits for each other member. From half of them on, only
-	// what its last known filters match is added. Beyond them the oldest messages are dropped or, with
-	// RejectPublish, new ones are refused. The default is 10,000,000 messages and 10 GiB with a Store,
-	// and 1,000,000 messages and 256 MiB without.
+	// MaximumMessages and MaximumBytes limit the queue for each other member. Once the queue is half full, it
+	// accepts only messages that match the member's last known filters. When it is full, the oldest messages
+	// are dropped or, with RejectPublish, new ones are rejected. The default is 10,000,000 messages and 10
+	// GiB with a Store, and 1,000,000 messages and 256 MiB without.
 	MaximumMessages int
 	MaximumBytes    int64
-	// HandOn relays a client to the member that has its session, where the program gives the connection
-	// to EstablishConnection. read is all that was read from c.Conn(), beginning with the CONNECT. HandOn
-	// returns when the connection is over; the server closes it then, and when it stops. An error means
-	// that nothing was written to the client, which is told that the server is unavailable.
+	// HandOn proxies a client to the member that has its session. There, the caller passes the connection to
+	// EstablishConnection. read holds everything that was already read from c.Conn(), starting with the
+	// CONNECT. HandOn returns when the connection has ended; the server closes the connection then, or when
+	// it shuts down. An error means that nothing was written to the client, which then gets a "server
+	// unavailable" CONNACK.
 	//
-	// Without HandOn no member is asked for sessions, and a ClientID must always reach the same member.
+	// If HandOn is nil, sessions are not looked up at other members, and a ClientID must always connect to
+	// the same member.
 	HandOn func(member string, c *Client, read []byte) error `json:"-"`
-	// RefuseWhileAway refuses a client that asks for a durable session and has none here, while a member that may
-	// have it does not answer. By default it gets a new session, which is merged into the old one later.
+	// RefuseWhileAway rejects a client that asks for a durable session and has none here, while a member that
+	// may have the session is unreachable. By default the client gets a new session, which is later merged
+	// into the old one.
 	RefuseWhileAway bool
 }
 
@@ -55,65 +58,65 @@ func ValidMemberName(name string) error {
 	return nil
 }
 
-// Members links a server to the other members. Each pair of them needs one connection: one side
-// gives it to ServeDialed, the other to ServeAccepted. What is published at one member then reaches
-// the subscribers of all. The methods may be called from any goroutine.
+// Members links a server to the other members. Each pair of members needs one connection: one side passes it
+// to ServeDialed, the other to ServeAccepted. A message published at one member then reaches the subscribers
+// of all. The methods are safe for concurrent use.
 type Members struct {
 	server *Server
 	name   string
 	handOn func(member string, c *Client, read []byte) error
 	limits atomic.Pointer[queueLimits]
-	peers  atomic.Pointer[[]*peer] // those that have their session, sorted by name
+	peers  atomic.Pointer[[]*peer] // peers whose session exists, sorted by name
 	serves atomic.Bool
 	ready  chan struct{}
-	wake   chan struct{} // holds one: the server may be ready
+	wake   chan struct{} // capacity 1; see recheckReady
 
 	refuses   atomic.Bool // see MembersOptions.RefuseWhileAway
 	leaves    atomic.Bool
-	inLedgers atomic.Int64 // see maximumInLedgers
+	inLedgers atomic.Int64 // entries in all dedup sets; see maximumDedupEntries
 
-	identifying atomic.Bool // QoS 1 messages get IDs, see updateIdentifyingLocked
+	identifying atomic.Bool // QoS 1 messages get IDs; see updateAssignIDsLocked
 
-	durability Durability // of links, which carry the messages of all listeners
+	durability Durability // used for links, which carry the messages of all listeners
 
 	theirs peerFilters
 	stamps stamps
 
-	changing sync.Mutex // held while members are added or removed; taken before all others
+	changing sync.Mutex // held while members are added or removed; taken before all other locks
 	begun    bool
 
-	mu       sync.Mutex // a leaf, but for the outbound queues of links and the store
+	mu       sync.Mutex // only a link's outbound queue and the store may be used under it
 	byName   map[string]*peer
-	links    uint32 // how many there have been
+	links    uint32 // links established so far
 	own      ownFilters
 	claims   map[string]*claim     // by ClientID
-	merging  map[string]*doubt     // by ClientID, the sessions that are being merged into another member's
-	ledgers  map[*session]struct{} // the sessions that keep one
-	echoes   uint64                // the number of the last echo that was asked for
-	progress chan struct{}         // closed and replaced when a member has confirmed filters
+	merging  map[string]*doubt     // sessions that are being merged into a peer's session, by ClientID
+	ledgers  map[*session]struct{} // sessions that have a dedup set
+	echoes   uint64                // the number of the last barrier sent
+	progress chan struct{}         // closed and replaced when a peer acknowledges filters
 
-	hasConflicts bool    // a session here may still be merged into another member's
+	hasConflicts bool    // a local session may still be merged into a peer's
 	rejoinedAt   instant // when a link last came up while there was no other
 	awake        wakefulness
 }
 
-// peer is another member as this one knows it, whether or not there is a link.
+// peer is the local state for another member. It exists whether or not the link is up.
 type peer struct {
 	members *Members
 	name    string
-	session *session      // what waits for it; set with bit, before it is among Members.peers
-	bit     uint32        // stands for it in sets of members
-	turn    chan struct{} // holds one while a link is served
+	session *session      // queues the messages for the peer; set, like bit, before the peer is added to Members.peers
+	bit     uint32        // represents the peer in bit sets
+	turn    chan struct{} // semaphore, held while a link is served
 
-	lease   atomic.Pointer[lease] // nil: its filters are not known
-	waiting atomic.Int64          // mirrors the length of its queue
-	compare atomic.Bool           // its retained messages may differ
-	hasTold atomic.Bool           // all its filters were known at some time
-	seen    atomic.Uint64         // the place of the last preview from it
+	lease   atomic.Pointer[lease] // nil while the peer's filters are unknown
+	waiting atomic.Int64          // length of the session's queue, readable without its lock
+	compare atomic.Bool           // the peer's retained messages may differ from ours
+	hasTold atomic.Bool           // all its filters have been received at least once
+	seen    atomic.Uint64         // sequence number of the last degraded copy received from the peer
 
-	fullThere atomic.Pointer[fullFilters] // what it has told on this link
+	fullThere atomic.Pointer[fullFilters] // reported by the peer on the current link
 
-	_        cacheLine // publishers on all cores read what is above for each message
+	_        cacheLine // the fields above are read for each message, on all cores
 	sent     atomic.Int64
 	_        cacheLine
 	received atomic.Int64
@@ -121,26 +124,26 @@ type peer struct {
 
 	// Guarded by session.mu.
 	riders    riders
-	previewed uint64 // it has seen the previews up to this place
-	paused    bool   // its backlog waits for flagResume
+	previewed uint64 // the peer has received degraded copies up to this sequence number
+	paused    bool   // the backlog is not sent until the peer sets flagResume
 
 	// Guarded by Members.mu.
-	wanted      bool // it is among the members, and not just a session in the store
+	wanted      bool // false for a former member whose session is still in the store
 	link        *link
 	since       instant
 	err         error
-	copied      bool    // its retained messages have come
-	confirmed   uint64  // it knows the changes of own filters up to this number
-	pinged      instant // when its last PINGREQ came; before the first, when it was added
+	copied      bool    // the peer has answered a digest of retained messages
+	confirmed   uint64  // the number of the last change to our filters that the peer has acknowledged
+	pinged      instant // when the last PINGREQ arrived or, before the first, when the peer was added
 	doubts      doubts
 	heirs       heirs
-	echoed      uint64 // the highest number that it has echoed
-	hadStandIns bool   // at its last echo
+	echoed      uint64 // the highest barrier that the peer has acknowledged
+	hadStandIns bool   // reported with that acknowledgment
 
-	reportedUntil instant // it has reported all clients that connected to it before this time
+	reportedUntil instant // the peer has reported all clients that connected to it before this time
 }
 
-// cacheLine keeps apart what different cores write.
+// cacheLine is padding against false sharing.
 type cacheLine [64]byte
 
 // newMembers returns nil for a server without members.
@@ -168,18 +171,18 @@ func newMembers(s *Server, o *MembersOptions) (*Members, error) {
 	return m, nil
 }
 
-// Members returns the server's links to other members, nil without Options.Members.
+// Members returns the server's links to other members, or nil if Options.Members is not set.
 func (s *Server) Members() *Members { return s.members }
 
 // Name returns the name of this member.
 func (m *Members) Name() string { return m.name }
 
-// Ready returns a channel that is closed when the server knows the filters and has the retained messages
-// of all members, or three seconds after Serve if some are away. A server that began without retained
-// messages waits for those that are on their way, however long it takes. CONNECTs wait until then.
+// Ready returns a channel that is closed when the server has the filters and retained messages of all
+// members, or three seconds after Serve if some are unreachable. A server that started without retained
+// messages waits for a transfer in progress, however long it takes. CONNECTs wait until the server is ready.
 func (m *Members) Ready() <-chan struct{} { return m.ready }
 
-// SetQueue changes MembersOptions.MaximumMessages and MaximumBytes; 0 is the default.
+// SetQueue changes MembersOptions.MaximumMessages and MaximumBytes. A value of 0 selects the default.
 func (m *Members) SetQueue(messages int, bytes int64) {
 	limits := queueLimits{messages: 10_000_000, bytes: 10 << 30, policy: DropOldest}
 	if m.server.options.Store == nil {
@@ -200,8 +203,8 @@ func (m *Members) SetQueue(messages int, bytes int64) {
 // SetRefuseWhileAway changes MembersOptions.RefuseWhileAway.
 func (m *Members) SetRefuseWhileAway(refuse bool) { m.refuses.Store(refuse) }
 
-// Add adds another member. Everything that is published from now on waits for it until it is linked.
-// Adding one twice is harmless.
+// Add adds another member. Messages published from now on are queued for it until its link is up. Adding a
+// member twice has no effect.
 func (m *Members) Add(name string) error {
 	if err := ValidMemberName(name); err != nil {
 		return err
@@ -227,7 +230,7 @@ func (m *Members) Add(name string) error {
 	return nil
 }
 
-// Remove ends the link to a member and drops what waits for it.
+// Remove closes the link to a member and drops the messages queued for it.
 func (m *Members) Remove(name string) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
@@ -252,13 +255,14 @@ func (m *Members) Remove(name string) error {
 	m.server.log.Info("member removed", "member", name, "dropped_messages", p.session.undelivered())
 	m.theirs.forget(p.bit, links+1)
 	m.changed()
-	_ = m.server.DeleteSession(p.session.clientID) // it is gone if somebody else was faster
+	_ = m.server.DeleteSession(p.session.clientID) // fails only if it was already deleted
 	return nil
 }
 
 var errMemberRemoved = errors.New("the member was removed")
 
-// peerOf returns the member that a session with this ClientID is for, nil if there is none; m may be nil.
+// peerOf returns the peer that a session with this ClientID belongs to, and creates it if necessary. It
+// returns nil for the ClientID of an ordinary client. m may be nil.
 func (m *Members) peerOf(clientID string) *peer {
 	if m == nil || !strings.HasPrefix(clientID, MemberPrefix) {
 		return nil
@@ -276,7 +280,7 @@ func (m *Members) peerOf(clientID string) *peer {
 	return p
 }
 
-// wantedPeer returns the member with a name, nil if there is none.
+// configuredPeer returns the current member with the given name, or nil.
 func (m *Members) wantedPeer(name string) *peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -286,10 +290,10 @@ func (m *Members) wantedPeer(name string) *peer {
 	return nil
 }
 
-// isWanted reports whether p is one of the members; it may be nil.
+// isConfigured reports whether p is a current member. p may be nil.
 func (p *peer) isWanted() bool { return p != nil && p.members.wantedPeer(p.name) == p }
 
-// known returns the members, and the former ones that the store had a session for.
+// listPeers returns the current members, and the former members that still have a session in the store.
 func (m *Members) known() (wanted, former []*peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -303,8 +307,8 @@ func (m *Members) known() (wanted, former []*peer) {
 	return wanted, former
 }
 
-// begin makes the sessions of the members, once the store is loaded and before anything is published;
-// m may be nil.
+// start creates the peers' sessions and loads the state of an earlier run. It is called after the store is
+// loaded and before anything is published. m may be nil.
 func (m *Members) begin() {
 	if m == nil {
 		return
@@ -319,7 +323,7 @@ func (m *Members) begin() {
 		}
 	}
 	m.changing.Unlock()
-	if !first { // what follows logs, and a logger may publish
+	if !first { // the rest logs, and a logger may publish, which calls start again
 		return
 	}
 	m.loadCleared()
@@ -332,7 +336,8 @@ func (m *Members) begin() {
 	}
 }
 
-// begin gives the member its session, and everything from now on. Members.changing is held.
+// start gives the peer its session and adds it to Members.peers, so that messages are forwarded to it.
+// Members.membershipMu is held.
 func (p *peer) begin() {
 	m, s := p.members, p.members.server
 	if p.session = s.registry.find(MemberPrefix + p.name); p.session == nil {
@@ -349,10 +354,11 @@ func (p *peer) begin() {
 	m.mu.Unlock()
 	slices.SortFunc(all, func(a, b *peer) int { return strings.Compare(a.name, b.name) })
 	m.peers.Store(&all)
-	m.identifying.Store(true) // it has no link yet
+	m.identifying.Store(true) // the peer has no link yet
 }
 
-// retireMember ends the subscriptions of a former member, and its session if nothing waits for it.
+// retireMember removes the subscriptions of a former member's session, and deletes the session if it is
+// empty.
 func (s *session) retireMember() {
 	s.leaveGroups(nil)
 	if waits := s.undelivered(); waits > 0 {
@@ -360,10 +366,10 @@ func (s *session) retireMember() {
 			"client_id", s.clientID, "messages", waits)
 		return
 	}
-	_ = s.server.DeleteSession(s.clientID) // it is gone if somebody else was faster
+	_ = s.server.DeleteSession(s.clientID) // fails only if it was already deleted
 }
 
-// undelivered counts the messages that wait or are in flight; at least one if the queue cannot be read.
+// undelivered counts the queued and in-flight messages. It returns 1 if the queue cannot be read.
 func (s *session) undelivered() int {
 	s.mu.Lock()
 	defer s.unlock()
@@ -373,7 +379,7 @@ func (s *session) undelivered() int {
 	return s.queued() + int(s.window.used)
 }
 
-// queued counts the messages that wait for other members; m may be nil.
+// queued counts the messages that are queued for all peers. m may be nil.
 func (m *Members) queued() (n int64) {
 	if m != nil {
 		for _, p := range *m.peers.Load() {
@@ -383,13 +389,13 @@ func (m *Members) queued() (n int64) {
 	return n
 }
 
-// run is started by Serve and ends with the server.
+// run closes m.ready and does the periodic maintenance. It is started by Serve and ends with the server.
 func (m *Members) run() {
 	s := m.server
 	began, isNew, ready := s.clock.now(), !s.retained.hasAny(), false
 	m.mu.Lock()
 	for _, p := range m.byName {
-		p.pinged = began // an earlier run may have answered one just now
+		p.pinged = began // the previous process may have just granted a lease
 	}
 	m.mu.Unlock()
 	m.checkAwake()
@@ -419,7 +425,7 @@ func (m *Members) run() {
 	}
 }
 
-// changed has run look again.
+// recheckReady wakes the run goroutine so that it checks again whether the server is ready.
 func (m *Members) changed() { signal(m.wake) }
 
 // signal fills a channel that holds one, unless it is full.
@@ -430,7 +436,8 @@ func signal(wake chan<- struct{}) {
 	}
 }
 
-// isReady reports whether clients may come in; late says that members have had their time.
+// isReady reports whether clients may connect. late means that peerTimeout has passed since the start, and
+// isNew that the server started without retained messages.
 func (m *Members) isReady(late, isNew bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -445,30 +452,30 @@ func (m *Members) isReady(late, isNew bool) bool {
 // MemberStatus describes another member as this one sees it.
 type MemberStatus struct {
 	Name string
-	// Linked reports whether there is a link; Since is when that last changed.
+	// Linked reports whether the link is up. Since is when that last changed.
 	Linked bool
 	Since  time.Time
-	// Known reports whether its filters are known. While they are not, it gets every message.
+	// Known reports whether the member's filters are known. While they are not, it is sent every message.
 	Known bool
-	// Stalled reports whether it is linked but has answered no message for three seconds, as when
-	// its disk is full or hangs.
+	// Stalled reports whether the link is up but the member has acknowledged no message for three seconds, as
+	// happens when its disk is full or hangs.
 	Stalled bool
-	// Filters counts its filters and shared subscriptions.
+	// Filters counts the member's filters and shared subscriptions.
 	Filters int
-	// Waiting counts the messages that are queued for it, Unanswered those that are on their way.
+	// Waiting counts the messages that are queued for the member, and Unanswered those in flight.
 	Waiting      int
 	WaitingBytes int64
 	Unanswered   int
-	// Sent counts the messages for it since the server was made, and Dropped those of them that it did
-	// not get. Received counts those from it.
+	// Sent counts the messages routed to the member since the server was created, and Dropped those among
+	// them that it did not get. Received counts the messages from the member.
 	Sent, Received, Dropped int64
-	// RoundTrip is how long its last PINGRESP took.
+	// RoundTrip is the round-trip time of the last PINGREQ.
 	RoundTrip time.Duration
-	// Err is why the last link ended or was refused; nil while there is one.
+	// Err is why the last link ended or was rejected. It is nil while the link is up.
 	Err error
 }
 
-// Status describes the other members, sorted by name. There are none before Serve.
+// Status describes the other members, sorted by name. The result is empty before Serve.
 func (m *Members) Status() []MemberStatus {
 	peers := *m.peers.Load()
 	all := make([]MemberStatus, len(peers))
@@ -485,7 +492,7 @@ func (p *peer) status() MemberStatus {
 		Sent: p.sent.Load(), Received: p.received.Load(), Dropped: sess.losses().Total(),
 	}
 	sess.mu.Lock()
-	_ = sess.openQueueLocked() // who publishes is told if it cannot be read
+	_ = sess.openQueueLocked() // publishers get the error
 	st.Waiting, st.WaitingBytes, st.Unanswered = sess.queued(), sess.queuedBytes(), int(sess.window.used)
 	st.Filters = sess.subscriptions.len() + int(m.theirs.count(p.bit).Load())
 	sess.unlock()

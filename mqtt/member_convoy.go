@@ -11,26 +11,27 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// convoy is messages of one publisher for a member, as they go on the link. While it rides, those bytes are
-// their only copy: they count in the window, but have no Message and no slot there. Whatever needs more than
-// their PUBACKs in order dissolves the convoy into single riders.
+// outboundBatch holds up to 64 messages from one publisher to one peer, encoded as they are sent on the link.
+// While a pass-through batch is in flight, those bytes are the only copy of its messages: they count toward
+// the window, but have no Message and no slot in it. PUBACKs that arrive in order only advance a counter.
+// Anything else first splits the batch into single pass-through deliveries.
 type convoy struct {
-	frames []byte // the PUBLISHes; given back when the convoy is over
+	frames []byte // the PUBLISH packets; returned to the pool when the batch is done
 	n      int
-	size   int64 // of all as Messages
+	size   int64 // sum of Message.size
 	origin string
 	came   instant
-	ride   *ride  // which has one wait for all of them; nil if their publisher waits for no member
-	seats  uint64 // a bit for each that is not answered
+	ride   *ride  // the batch holds one reference; nil if the publisher does not wait for peers
+	seats  uint64 // one bit for each unacknowledged message
 
-	// While it rides.
-	place    uint64 // of the first
-	total    uint64 // see StoredReference; before the first
+	// Set while the batch is in flight.
+	place    uint64 // of the first message
+	total    uint64 // backlog.total before the first message; see StoredReference
 	answered int
 }
 
-// takesConvoy reports whether n more may ride together on the connection that linkToRide has returned.
-// s.mu is held.
+// acceptsBatch reports whether a batch of n messages may be sent on the connection that passThroughLink
+// returned. s.mu is held.
 func (s *session) takesConvoy(n int) bool {
 	next := s.backlog.next
 	if next <= s.peer.previewed || s.calling || len(s.after) > 0 {
@@ -47,7 +48,7 @@ func (s *session) takesConvoy(n int) bool {
 	return true
 }
 
-// rideConvoy gives a convoy that was sent its places. s.mu is held.
+// trackBatch assigns sequence numbers to a batch that was sent, and counts it as in flight. s.mu is held.
 func (s *session) rideConvoy(v convoy) {
 	b, x := s.backlog, &s.peer.riders
 	v.place, v.total = b.next, b.total
@@ -60,7 +61,7 @@ func (s *session) rideConvoy(v convoy) {
 	s.outstanding += v.n
 }
 
-// countConvoyed is countInflight for messages in convoys.
+// countBatched adds batched messages to the in-flight counters, or subtracts them.
 func (s *session) countConvoyed(n int, size int64) {
 	s.peer.riders.inConvoys += n
 	s.window.used += int32(n)
@@ -69,8 +70,8 @@ func (s *session) countConvoyed(n int, size int64) {
 	s.tally.inflightBytes += size
 }
 
-// takePubacks handles the PUBACKs at the start of b for as long as they are those that convoys expect,
-// and returns how many bytes they had.
+// consumePubacks handles the PUBACKs at the start of b for as long as they are the ones that the batches in
+// flight expect next. It returns the number of bytes consumed.
 func (l *link) takePubacks(in *inbound, b []byte) (used int) {
 	l.intake.commit(in)
 	s := l.session
@@ -87,11 +88,11 @@ func (l *link) takePubacks(in *inbound, b []byte) (used int) {
 	return used
 }
 
-// A PUBACK without a Reason Code, but for its packet identifier.
+// The fixed header and the size of a PUBACK without a Reason Code.
 const pubackHead, pubackSize = uint32(packets.TypePuback)<<28 | 2<<16, 4
 
-// answerConvoys is the part of takePubacks for which s.mu is held. It appends to rides those of the convoys that
-// are over: to arrive there may take a system call, so the caller does that without the lock.
+// ackBatches is the part of consumePubacks that runs under s.mu. It appends the ack groups of completed
+// batches to groups. Releasing a group may need a system call, so the caller does that after unlocking.
 func (s *session) answerConvoys(b []byte, rides []*ride) (used int, _ []*ride) {
 	convoys := &s.peer.riders.convoys
 	for v := convoys.first(); v != nil; v = convoys.first() {
@@ -109,11 +110,12 @@ func (s *session) answerConvoys(b []byte, rides []*ride) (used int, _ []*ride) {
 	return used, rides
 }
 
-// expected returns the place of the message that is to be answered after n more.
+// expected returns the sequence number of the unacknowledged message at index n.
 func (v *convoy) expected(n int) uint64 { return v.place + uint64(v.answered+n) }
 
-// answerConvoy handles an acknowledgement if it is the PUBACK that the oldest convoy expects. If it may be for
-// another message in a convoy, the window has that afterwards. s.mu is held.
+// ackBatched handles an acknowledgment if it is the PUBACK that the oldest batch expects next. If it may be
+// for another batched message, the batches are split, so that the caller finds the message in the window.
+// s.mu is held.
 func (s *session) answerConvoy(t packets.Type, id uint16, code packets.Code) (handled bool) {
 	v := s.peer.riders.convoys.first()
 	switch {
@@ -127,7 +129,7 @@ func (s *session) answerConvoy(t packets.Type, id uint16, code packets.Code) (ha
 	return false
 }
 
-// advanceConvoy is completeLocked for the next n messages of the oldest convoy. s.mu is held.
+// advanceBatch completes the next n messages of the oldest batch. s.mu is held.
 func (s *session) advanceConvoy(v *convoy, n int) {
 	for i := range n {
 		place := v.expected(i)
@@ -146,7 +148,7 @@ func (s *session) advanceConvoy(v *convoy, n int) {
 	}
 }
 
-// endConvoy forgets the oldest convoy. s.mu is held.
+// removeBatch removes the oldest batch and releases its buffer and ack group. s.mu is held.
 func (s *session) endConvoy() {
 	x := &s.peer.riders
 	v := x.convoys.first()
@@ -156,7 +158,8 @@ func (s *session) endConvoy() {
 	x.convoys.pop()
 }
 
-// dissolveConvoys makes single riders of what is not answered in convoys. s.mu is held.
+// splitBatches converts the unacknowledged messages of all batches into single pass-through deliveries in the
+// window. s.mu is held.
 func (s *session) dissolveConvoys() {
 	x := &s.peer.riders
 	if x.inConvoys == 0 {
@@ -168,7 +171,7 @@ func (s *session) dissolveConvoys() {
 				continue
 			}
 			d := delivery{msg: m, place: v.place + uint64(i), came: v.came, qos: 1, state: awaitAck}
-			s.window.hasFree(identifier(d.place)) // it is; this makes its slot free
+			s.window.hasFree(identifier(d.place)) // always true; called because it frees the slot
 			s.window.keep(d)
 			s.countInflight(1, d)
 			x.singles.push(rider{place: d.place, seat: v.nextSeat(), total: v.total, came: v.came})
@@ -178,12 +181,13 @@ func (s *session) dissolveConvoys() {
 	slices.SortFunc(x.singles.all(), func(a, b rider) int { return cmp.Compare(a.place, b.place) })
 }
 
-// store gives the messages of a convoy that cannot ride to the member's session, in one transaction for which
-// their publisher waits. That may be in the middle of a publication, so it has a router of its own.
+// store queues the messages of a batch that cannot pass through in the peer's session. It uses one
+// transaction, which their publisher waits for. It may be called in the middle of a publication, so it uses
+// its own router.
 func (v *convoy) store(s *session) {
 	r := router{server: s.server, now: v.came}
 	defer r.flush()
-	defer r.commitRest() // after a panic
+	defer r.commitRest() // in case of a panic
 	st := r.begin()
 	for _, m := range v.messages() {
 		pub := publication{router: &r, durability: DurabilityFsync, admitted: true}
@@ -197,7 +201,7 @@ func (v *convoy) store(s *session) {
 	r.commit(StoreSynced, nil, 0)
 }
 
-// nextSeat gives the first message that is left a wait of its own.
+// nextSlot returns the ack slot of the first remaining message, with its own reference to the ack group.
 func (v *convoy) nextSeat() seat {
 	if v.ride == nil {
 		return seat{}
@@ -208,11 +212,11 @@ func (v *convoy) nextSeat() seat {
 	return seat{v.ride, number}
 }
 
-// messages is the inverse of gathering.add at QoS 1.
+// messages decodes a QoS 1 batch. It is the inverse of batchBuilder.add.
 func (v *convoy) messages() []*Message {
 	all, rest := make([]*Message, v.n), v.frames
 	for i := range all {
-		_, head, size, _ := packets.ScanHeader(rest) // it was encoded here
+		_, head, size, _ := packets.ScanHeader(rest) // we encoded it ourselves
 		body := rest[head : head+size]
 		rest = rest[head+size:]
 		end := 2 + int(binary.BigEndian.Uint16(body))

@@ -11,19 +11,19 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// peerFilters are the filters of the other members, but for shared subscriptions. A filter is an entry
-// in an index and nothing more: there may be millions.
+// peerFilters holds the filters that peers have advertised, except for shared subscriptions. There may be
+// millions, so each is only an index entry.
 type peerFilters struct {
-	index   topics.Index[uint32, toldBy] // by the member's bit
+	index   topics.Index[uint32, toldBy] // keyed by peer.bit
 	counts  [MaximumMembers]atomic.Int64
-	changes atomic.Uint64 // counts those of the index, each when it is made
-	mu      sync.Mutex    // of writers; a leaf
+	changes atomic.Uint64 // incremented after each change to the index
+	mu      sync.Mutex    // serializes writers; a leaf lock
 }
 
-// toldBy says which member has told a filter, and on which link.
+// filterSource identifies the peer that advertised a filter, and the link on which it did.
 type toldBy struct{ bit, link uint32 }
 
-// count returns the number of a member's filters.
+// count returns the counter of a peer's filters.
 func (x *peerFilters) count(bit uint32) *atomic.Int64 { return &x.counts[bits.TrailingZeros32(bit)] }
 
 func (x *peerFilters) put(filter string, by toldBy) {
@@ -35,7 +35,7 @@ func (x *peerFilters) put(filter string, by toldBy) {
 	}
 }
 
-// remove removes a member's filter if it was told on a link before the given one.
+// remove removes a peer's filter if it was advertised on a link with a number below before.
 func (x *peerFilters) remove(filter string, bit, before uint32) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -46,7 +46,7 @@ func (x *peerFilters) remove(filter string, bit, before uint32) {
 	}
 }
 
-// forget does that for all filters.
+// removeStale removes all filters that a peer advertised on links with a number below before.
 func (x *peerFilters) forget(bit, before uint32) {
 	x.index.Filters(func(filter string, _ int) bool {
 		x.remove(filter, bit, before)
@@ -54,10 +54,11 @@ func (x *peerFilters) forget(bit, before uint32) {
 	})
 }
 
-// wanting returns the set of members that have a filter for a route's topic.
+// matchingPeers returns the set of peers that have a filter matching the route's topic. The result is cached
+// in the route.
 func (x *peerFilters) wanting(rt *route) uint32 {
 	changes := x.changes.Load()
-	if changes == rt.wantedSince { // that is cheaper to find out than the topic's generation
+	if changes == rt.wantedSince { // cheaper to check than the topic's generation
 		return rt.wanted
 	}
 	rt.wantedSince = changes
@@ -71,7 +72,7 @@ func (x *peerFilters) wanting(rt *route) uint32 {
 	return rt.wanted
 }
 
-// subscribe handles the member's SUBSCRIBE.
+// subscribe handles a SUBSCRIBE from the peer.
 func (l *link) subscribe(pk *packets.Subscribe) error {
 	if len(pk.Properties.SubscriptionIDs) != 1 {
 		return errUnexpected("SUBSCRIBE without an identifier")
@@ -90,7 +91,7 @@ func (l *link) subscribe(pk *packets.Subscribe) error {
 	return l.client.appendPacket(&packets.Suback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Subscriptions))})
 }
 
-// unsubscribe handles the member's UNSUBSCRIBE.
+// unsubscribe handles an UNSUBSCRIBE from the peer.
 func (l *link) unsubscribe(pk *packets.Unsubscribe) error {
 	for _, filter := range pk.Filters {
 		if _, _, shared := topics.SplitShare(filter); shared {
@@ -102,36 +103,38 @@ func (l *link) unsubscribe(pk *packets.Unsubscribe) error {
 	return l.client.appendPacket(&packets.Unsuback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Filters))})
 }
 
-// lease is a time in which the filters known here are all that a member has promised to its clients.
-// It is immutable.
+// lease is a period during which our copy of a peer's filters includes every subscription that the peer has
+// acknowledged to its clients. It is immutable.
 type lease struct {
 	from, until instant
-	untilWall   int64 // the same by wallNow
+	untilWall   int64 // until, by wallNow
 }
 
-// wallNow is the wall clock in nanoseconds. A lease must hold by both clocks: the monotonic one stands
-// still while the machine sleeps.
+// wallNow returns the wall clock in nanoseconds. A lease must be valid by both clocks, because the monotonic
+// clock stops while the machine sleeps.
 func wallNow() int64 {
 	return time.Now().UnixNano() //arch:ok setting the clock only ends a lease early
 }
 
-// holds reports whether the lease covers what was read at a time; x may be nil. The time must be after its
-// beginning, since the route may have been looked up at that very time.
+// covers reports whether the lease covers a message that was read at the given time. The time must be
+// strictly after the start of the lease, because the route may have been looked up at that same instant. l
+// may be nil.
 func (x *lease) holds(at instant, wall int64) bool {
 	return x != nil && x.from < at && at <= x.until && wall <= x.untilWall
 }
 
-// ping queues a PINGREQ. The lease counts from now, not from the answer, which may be old when it is read.
+// ping queues a PINGREQ. The resulting lease is measured from now rather than from the PINGRESP, which may be
+// old by the time it is read.
 func (l *link) ping() {
 	m := l.members
 	now := m.server.clock.now()
 	m.mu.Lock()
 	l.pings = append(l.pings, lease{from: now, until: now + instant(leaseTime), untilWall: wallNow() + int64(leaseTime)})
 	m.mu.Unlock()
-	_ = l.client.appendPacket(new(packets.Pingreq)) // a closed queue needs none
+	_ = l.client.appendPacket(new(packets.Pingreq)) // fails only if the link is closed
 }
 
-// renewLease handles a PINGRESP, which stands behind all filters that the member had.
+// renewLease handles a PINGRESP. The peer sends it after all filters that it had when the PINGREQ arrived.
 func (l *link) renewLease() error {
 	m := l.members
 	now := m.server.clock.now()
@@ -157,7 +160,8 @@ func (l *link) renewLease() error {
 	return nil
 }
 
-// synced forgets what the member has not told again on this link.
+// finishFilterSync removes the filters and shared subscriptions that the peer has not advertised again on
+// this link.
 func (l *link) synced() {
 	m := l.members
 	l.session.leaveGroups(l.intake.groups)

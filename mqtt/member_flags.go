@@ -1,9 +1,10 @@
 package mqtt
 
-// Members tell each other three facts about session conflicts, as one byte of flags that is sent whenever it changes.
-// Together they make sure that a client does not get again, after a merge, what it acknowledged in its provisional session.
+// Members tell each other three facts about session conflicts, as one byte of flags that is sent whenever it
+// changes. Together they ensure that, after a merge, a client does not receive again what it acknowledged in
+// its provisional session.
 
-// topicFlags is that of the control message with the flags.
+// topicFlags is the topic of the control message that carries the flags.
 const topicFlags = "$SYS/member/flags"
 
 type linkFlags byte
@@ -14,7 +15,7 @@ const (
 	// flagSettled means that the sender has reported every client that connected while the receiver was unreachable,
 	// and has sent the deduplication sets of their sessions.
 	flagSettled
-	// flagResume asks the receiver to send its backlog. It is never taken back on a link.
+	// flagResume asks the receiver to send its backlog. It is never cleared on a link.
 	flagResume
 )
 
@@ -64,9 +65,9 @@ func (l *link) isSettledLocked() bool {
 	return l.peerFlags&flagSettled != 0
 }
 
-// readyForBacklogsLocked reports whether the sessions here know what their clients have acknowledged at other members.
-// A backlog that arrived earlier would fill their queues with those messages. After a restart or an isolation, members
-// that are not linked yet get memberPatience to appear. m.mu is held.
+// readyForBacklogsLocked reports whether the sessions here know what their clients have acknowledged at other
+// members. A backlog that arrived earlier would fill their queues with those messages. After a restart or an
+// isolation, members that are not linked yet get peerTimeout to appear. m.mu is held.
 func (m *Members) readyForBacklogsLocked() bool {
 	late := m.server.clock.now()-m.rejoinedAt >= instant(memberPatience)
 	for _, p := range *m.peers.Load() {
@@ -89,8 +90,9 @@ func (l *link) resumeBacklog() {
 	}
 }
 
-// updateIdentifyingLocked decides whether QoS 1 messages get IDs: they do while any member has session conflicts, or is
-// unreachable and may have some. Messages with IDs are not batched, so they get none otherwise. m.mu is held.
+// updateAssignIDsLocked decides whether QoS 1 messages get IDs: they do while any member has session
+// conflicts, or is unreachable and may have some. Messages with IDs are not batched, so they get none
+// otherwise. m.mu is held.
 func (m *Members) updateIdentifyingLocked() {
 	conflicts, elsewhere := len(m.merging) > 0, false
 	for _, p := range *m.peers.Load() {

@@ -10,26 +10,26 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// A member cannot refuse a message: its publisher may have the acknowledgement, and other members the
-// message. So it tells the filters of its full queues, and the publisher's member refuses what matches them
-// or picks another member of the shared subscription.
+// A member cannot reject a forwarded message: the publisher may already have its acknowledgment, and other
+// members the message. Instead, it reports the filters of its full queues to the sending peer. That peer then
+// rejects matching messages at the source, or picks another subscriber of the shared subscription.
 
-// fullQueues are those that a link has told, by their key.
+// fullQueues holds the full local queues that have been reported on a link, by key.
 type fullQueues struct {
 	mu   sync.Mutex // taken before session.mu
 	told map[uint64]*fullQueue
 }
 
-// fullQueue is that of a session, or those of all clients here that have a shared subscription.
+// fullQueue is either one session's queue, or the queues of all local subscribers of a shared subscription.
 type fullQueue struct {
 	session *session
 	group   *shareGroup
-	topic   string // of the message that filled those of a group
+	topic   string // for a group, the topic of the message that filled it
 	filters []string
 }
 
-// fullFilters are the filters of another member's full queues, by their key. The value is false for a
-// shared subscription.
+// fullFilters indexes the filters of a peer's full queues by queue key. The value is false for a shared
+// subscription.
 type fullFilters = topics.Index[uint64, bool]
 
 // sharedKey marks the key of a shared subscription, which is the same at all members.
@@ -56,10 +56,10 @@ func (q *fullQueue) filtersNow() []string {
 	return q.session.queueingFilters()
 }
 
-// queueingFilters returns the sorted filters by which the session itself gets QoS 1 and 2.
+// queueingFilters returns the sorted filters of the session's non-shared QoS 1 and 2 subscriptions.
 func (s *session) queueingFilters() []string { return s.queueingFiltersSince(math.MaxInt64) }
 
-// queueingFiltersSince returns those that it has had since an instant.
+// queueingFiltersSince returns the queueingFilters that already existed at the given time.
 func (s *session) queueingFiltersSince(at instant) (filters []string) {
 	s.mu.Lock()
 	s.subscriptions.all(func(sub *subscription) {
@@ -72,7 +72,7 @@ func (s *session) queueingFiltersSince(at instant) (filters []string) {
 	return filters
 }
 
-// tellFull tells the member of the receivers of its message that have no room for the next.
+// reportFull reports to the peer those receivers of its message that have no room for another.
 func (l *link) tellFull(to *route) {
 	rejects := l.members.server.options.Capabilities.QueuePolicy == RejectPublish
 	for i := range to.receivers {
@@ -101,7 +101,7 @@ func (l *link) noteFull(q fullQueue) {
 	l.sayFull(&q, true)
 }
 
-// tellRoom takes back what is not true any more.
+// reportDrained withdraws the reports for queues that have room again or whose filters have changed.
 func (l *link) tellRoom() {
 	x := &l.fullHere
 	x.mu.Lock()
@@ -123,7 +123,8 @@ func (l *link) sayFull(q *fullQueue, full bool) {
 	}
 }
 
-// fullCame handles that.
+// handleQueueFull processes a peer's notice that the queue behind a filter has become full, or has room
+// again.
 func (l *link) fullCame(b []byte, full bool) error {
 	if len(b) < 8 || topics.ValidFilter(string(b[8:])) != nil {
 		return errUnexpected("filter of a full queue")
@@ -136,7 +137,8 @@ func (l *link) fullCame(b []byte, full bool) error {
 	return nil
 }
 
-// isFullFor reports whether the member has told that its clients in a shared subscription have no room; p may be nil.
+// isFullFor reports whether the peer has reported that its subscribers in a shared subscription are all full.
+// p may be nil.
 func (p *peer) isFullFor(g *shareGroup) (full bool) {
 	if p != nil {
 		_, full = p.fullThere.Load().Get(g.filter, g.id|sharedKey)
@@ -144,8 +146,8 @@ func (p *peer) isFullFor(g *shareGroup) (full bool) {
 	return full
 }
 
-// anyFull is route.anyFull for the queues at other members, and those here for members that want the
-// message. m may be nil.
+// anyFull reports whether a message would go to a full queue at a peer, or to a full local queue for a peer.
+// m may be nil.
 func (m *Members) anyFull(rt *route, size int64) bool {
 	if m == nil || isOwnTopic(rt.topic) {
 		return false
@@ -162,11 +164,11 @@ func (m *Members) anyFull(rt *route, size int64) bool {
 	return false
 }
 
-// mayWant reports whether the member is in a set of those that want a topic, or has never told its filters.
+// mayWant reports whether the peer is in the set of matching peers, or has never advertised its filters.
 func (p *peer) mayWant(wanted uint32) bool { return wanted&p.bit != 0 || !p.hasTold.Load() }
 
-// sheds drops a message that none of the member's last known filters wants, if its queue is half full:
-// the other half is for those that are wanted.
+// shed drops a message that matches none of the peer's last known filters if the peer's queue is half full,
+// and reports whether it did. The other half is reserved for matching messages.
 func (p *peer) sheds(pub *publication) bool {
 	if p.waiting.Load() == 0 {
 		return false
@@ -181,7 +183,7 @@ func (p *peer) sheds(pub *publication) bool {
 	return true
 }
 
-// fillsLess reports whether the member's queue has less than an nth of what it may. session.mu is held.
+// belowFraction reports whether the peer's queue is below 1/nth of its limits. session.mu is held.
 func (p *peer) fillsLess(nth int) bool {
 	s, limits := p.session, p.members.limits.Load()
 	return nth*s.queued() < limits.messages && int64(nth)*s.queuedBytes() < limits.bytes

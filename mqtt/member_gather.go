@@ -11,24 +11,25 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// gathering is a convoy that a router still adds to, without any lock. It departs at the end of the router's
-// batch, and before the router gives its member anything else. See bench/members.
+// batchBuilder is an outboundBatch that a router is still filling, without any lock. It is sent at the end of
+// the router's own batch, and before the router sends the same peer anything else. bench/members measures the
+// gain.
 type gathering struct {
 	convoy
 	to     *peer
 	link   *Client
 	qos    byte
-	ids    [rideSize]uint16 // where in frames the packet identifiers go
+	ids    [rideSize]uint16 // offsets of the packet identifiers in frames
 	sample instant          // see outgoing
-	number uint64           // in riders.gathered
-	next   *gathering       // for another member
+	number uint64           // its entry in passThroughState.building
+	next   *gathering       // the router's builder for another peer
 }
 
 var gatherings = sync.Pool{New: func() any { return new(gathering) }}
 
-// gather adds a publication without a note to the convoy for a member, and reports whether it could.
+// addToBatch adds a publication that has no metadata to the batch for a peer, and reports whether it did.
 func (pub *publication) gather(p *peer) bool {
-	r, size := pub.router, pub.size() // which is more than its PUBLISH takes
+	r, size := pub.router, pub.size() // an upper bound for the encoded PUBLISH
 	if size >= minimumLent || !pub.mayGather(p.session) {
 		return false
 	}
@@ -49,8 +50,8 @@ func (pub *publication) gather(p *peer) bool {
 	return true
 }
 
-// mayGather reports whether the publication may go to a member's session in a convoy, as far as that
-// can be said without a lock.
+// mayBatch reports whether the publication may be sent to a peer's session in a batch, as far as that can be
+// determined without a lock.
 func (pub *publication) mayGather(s *session) bool {
 	if pub.qos == 0 {
 		return pub.tally == nil && !s.qos0Waits.Load()
@@ -58,7 +59,8 @@ func (pub *publication) mayGather(s *session) bool {
 	return pub.qos == 1 && pub.mayRide && s.backlog != nil && s.waiting.Load() == waitsNothing
 }
 
-// gatheringFor returns where the router has that for a member; nil is there if it has none.
+// builderFor returns the list link that points to the router's builder for a peer. The link is nil if there
+// is none.
 func (r *router) gatheringFor(p *peer) **gathering {
 	at := &r.gathering
 	for *at != nil && (*at).to != p {
@@ -67,7 +69,7 @@ func (r *router) gatheringFor(p *peer) **gathering {
 	return at
 }
 
-// beginGathering returns nil if the member takes no convoy now.
+// newBuilder starts a batch for a peer. It returns nil if the peer cannot accept a batch now.
 func (pub *publication) beginGathering(p *peer, awaited *ride) *gathering {
 	r, c, number := pub.router, p.session.online.Load(), uint64(0)
 	if pub.qos > 0 {
@@ -86,7 +88,7 @@ func (pub *publication) beginGathering(p *peer, awaited *ride) *gathering {
 	return x
 }
 
-// add encodes a publication, but for its packet identifier.
+// add encodes a publication, leaving its packet identifier to be filled in.
 func (x *gathering) add(pub *publication) {
 	if pub.sampled {
 		x.sample = pub.sample()
@@ -108,7 +110,8 @@ func (x *gathering) add(pub *publication) {
 	x.n++
 }
 
-// turnTo counts a message for a member that is in no convoy, and lets those before it go first; p may be nil.
+// beforeUnbatched prepares for a message that is sent to a peer outside a batch: it sends the open batch
+// first, to preserve order, and counts the message. p may be nil.
 func (r *router) turnTo(p *peer) {
 	if p != nil {
 		r.sendGathered(p)
@@ -116,15 +119,15 @@ func (r *router) turnTo(p *peer) {
 	}
 }
 
-// sendAllGathered lets all convoys of the router depart.
+// sendAllBatches sends all of the router's open batches.
 func (r *router) sendAllGathered() {
 	for r.gathering != nil {
 		r.sendGathered(r.gathering.to)
 	}
 }
 
-// sendUnawaited lets the convoys depart for which no acknowledgement waits, before one can leave: what is published
-// in answer to that must not overtake them.
+// sendUnawaited sends the open batches that no acknowledgment waits for. It is called before an
+// acknowledgment is sent, so that a message published in response cannot overtake them.
 func (r *router) sendUnawaited() {
 	for x := r.gathering; x != nil; {
 		next := x.next
@@ -135,11 +138,11 @@ func (r *router) sendUnawaited() {
 	}
 }
 
-// linkWriteSize is how many bytes are written to a link without waiting for the convoys of other routers. More
-// would not save a system call below TLS, and outgrow the buffers that the processor has in its cache.
+// linkWriteSize is the number of pending bytes at which a link is flushed without waiting for other routers'
+// batches. Larger writes would not save system calls below TLS, and would no longer fit in the CPU cache.
 const linkWriteSize = buffer.Large / 2
 
-// sendGathered lets the convoy for a member depart, if there is one. No lock is held.
+// sendBatch sends the router's open batch for a peer, if there is one. The caller holds no lock.
 func (r *router) sendGathered(p *peer) {
 	at := r.gatheringFor(p)
 	x := *at
@@ -161,7 +164,7 @@ func (r *router) sendGathered(p *peer) {
 	gatherings.Put(x)
 }
 
-// sendQoS0 is publication.sendQoS0 for all of it.
+// sendQoS0 queues the batch on the link, or drops it if the link is closed or too far behind.
 func (x *gathering) sendQoS0(r *router) {
 	o, reason := &x.link.out, DropSlowConnection
 	o.mu.Lock()
@@ -178,11 +181,11 @@ func (x *gathering) sendQoS0(r *router) {
 	r.server.stats.undelivered(reason, int64(x.n), x.to.session)
 }
 
-// sendRiding sends it if it may still ride, and reports whether it may.
+// sendPassThrough sends the batch without storing it, if that is still allowed, and reports whether it did.
 func (x *gathering) sendRiding(r *router) bool {
 	s, c, riding := x.to.session, x.link, x.convoy
 	small := len(x.frames) < cap(x.frames)/8
-	if small { // all publishers wait for the lock, and nobody reads the packet identifiers of this copy
+	if small { // copy before locking, since all publishers share the lock; the copy's packet identifiers are never read
 		riding.frames = bytes.Clone(x.frames)
 	}
 	s.mu.Lock()
@@ -206,7 +209,8 @@ func (x *gathering) sendRiding(r *router) bool {
 	return true
 }
 
-// sendStored gives it to the member's session. It counts as departed even if the store panics: echoes wait for that.
+// sendStored queues the batch in the peer's session. The batch is marked as sent even if the store panics,
+// because barriers wait for that.
 func (x *gathering) sendStored() {
 	s := x.to.session
 	defer func() {
@@ -217,7 +221,7 @@ func (x *gathering) sendStored() {
 	x.store(s)
 }
 
-// appendLocked queues it for the link, whose outbound queue is open and locked.
+// appendLocked appends the batch to the link's outbound queue, which is open and locked.
 func (x *gathering) appendLocked(r *router) {
 	o := &x.link.out
 	o.setBufferLocked(append(o.roomLocked(len(x.frames)), x.frames...))
@@ -227,7 +231,8 @@ func (x *gathering) appendLocked(r *router) {
 	r.traffic.bytesOut += int64(len(x.frames))
 }
 
-// expectConvoy returns the member's connection and a number for a convoy of QoS 1; nil if nothing may ride.
+// registerBuilder registers a QoS 1 batch that is about to be built, and returns the link's connection and
+// the batch's number. The connection is nil if pass-through is not possible.
 func (p *peer) expectConvoy() (c *Client, number uint64) {
 	s, x := p.session, &p.riders
 	s.mu.Lock()
@@ -239,17 +244,17 @@ func (p *peer) expectConvoy() (c *Client, number uint64) {
 	return c, x.begun
 }
 
-// departed notes that the session has the messages of a convoy.
+// unregister records that the session has received the messages of a batch.
 func (x *riders) departed(number uint64) {
 	i := slices.Index(x.gathered, number)
 	x.gathered = slices.Delete(x.gathered, i, i+1)
 }
 
-// gatherPause is how often awaitGathered looks.
+// builderPollInterval is how often awaitBuilders checks.
 const gatherPause = 10 * time.Millisecond
 
-// awaitGathered waits until the member's session has all of QoS 1 that was routed to it so far. It returns
-// false if the link ends first.
+// awaitBuilders waits until the peer's session has all QoS 1 messages that have been routed to the peer so
+// far. It returns false if the link ends first.
 func (l *link) awaitGathered() bool {
 	s, x := l.session, &l.riders
 	s.mu.Lock()

@@ -18,15 +18,15 @@ const (
 	linkVersionKey = "linnet-members"
 	linkVersion    = "1"
 	linkToKey      = "linnet-to"    // the name of the member that was dialed
-	linkSeenKey    = "linnet-seen"  // in the CONNACK too, see greeting
-	linkFlagsKey   = "linnet-flags" // likewise
+	linkSeenKey    = "linnet-seen"  // also in the CONNACK; see hello
+	linkFlagsKey   = "linnet-flags" // also in the CONNACK
 )
 
-// greeting is what each side says in its CONNECT or CONNACK.
+// hello is the information that each side sends in its CONNECT or CONNACK.
 type greeting struct {
 	fresh bool   // see session.isFresh
-	seen  uint64 // the place of the last preview that it has got
-	flags bool   // it sends and understands linkFlags; release 0.3.0 does not
+	seen  uint64 // sequence number of the last degraded copy that the sender received
+	flags bool   // the sender supports linkFlags; release 0.3.0 does not
 }
 
 func (g greeting) properties() []packets.UserProperty {
@@ -44,18 +44,18 @@ func greetingOf(fresh bool, properties []packets.UserProperty) greeting {
 		case linkFlagsKey:
 			g.flags = true
 		case linkSeenKey:
-			g.seen, _ = strconv.ParseUint(p.Value, 10, 48) // without it some messages come twice
+			g.seen, _ = strconv.ParseUint(p.Value, 10, 48) // on an error, some messages are delivered twice
 		}
 	}
 	return g
 }
 
-// ServeDialed serves the link to a member on a connection that the program has dialed. It returns why the
-// link has ended, and closes the connection. The program dials again then. Put listeners.Beneath under a
-// layer of TLS.
+// ServeDialed serves the link to a member on a connection that the caller has dialed. When the link ends, it
+// closes the connection and returns the reason; the caller should then dial again. For TLS, wrap the
+// underlying connection with listeners.Beneath.
 func (m *Members) ServeDialed(name string, conn net.Conn) error {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(memberPatience)) // an error shows at the next read
+	_ = conn.SetDeadline(time.Now().Add(memberPatience)) // an error surfaces at the next read
 	return m.serve(name, conn, true, func(ours greeting) (theirs greeting, err error) {
 		pk := &packets.Connect{Version: packets.V5, ClientID: MemberPrefix + m.name, CleanStart: ours.fresh}
 		pk.Properties.User = append(ours.properties(),
@@ -74,12 +74,12 @@ func (m *Members) ServeDialed(name string, conn net.Conn) error {
 	})
 }
 
-// ServeAccepted is ServeDialed for a connection that another member has dialed. admit gets the name that
-// it claims, and returns an error if the connection does not prove that. With nil anybody may claim any
-// name. A new link replaces an earlier one.
+// ServeAccepted is like ServeDialed, for a connection that another member has dialed. admit is called with
+// the name that the other side claims, and returns an error if the connection does not prove that identity.
+// If admit is nil, any name is accepted. A new link replaces an existing one.
 func (m *Members) ServeAccepted(conn net.Conn, admit func(name string) error) error {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(memberPatience)) // an error shows at the next read
+	_ = conn.SetDeadline(time.Now().Add(memberPatience)) // an error surfaces at the next read
 	pk, err := readGreeting[*packets.Connect](conn)
 	if err != nil {
 		return fmt.Errorf("link from %s: %w", conn.RemoteAddr(), err)
@@ -88,7 +88,7 @@ func (m *Members) ServeAccepted(conn net.Conn, admit func(name string) error) er
 	if err != nil {
 		ack := &packets.Connack{Code: packets.ErrNotAuthorized}
 		ack.Properties.ReasonString = clipped(plainText(err.Error(), maximumText))
-		_ = writeGreeting(conn, ack) // the error that counts is the refusal
+		_ = writeGreeting(conn, ack) // the rejection is the error to return
 		return fmt.Errorf("link from %s: %w", conn.RemoteAddr(), err)
 	}
 	return m.serve(name, conn, false, func(ours greeting) (greeting, error) {
@@ -98,7 +98,7 @@ func (m *Members) ServeAccepted(conn net.Conn, admit func(name string) error) er
 	})
 }
 
-// checkGreeting returns the name of the member that has sent a CONNECT, or why it is refused.
+// checkHello returns the name of the member that sent a CONNECT, or the reason for rejecting it.
 func (m *Members) checkGreeting(pk *packets.Connect, admit func(name string) error) (string, error) {
 	has := func(key, value string) bool {
 		return slices.Contains(pk.Properties.User, packets.UserProperty{Key: key, Value: value})
@@ -131,10 +131,10 @@ func writeGreeting(conn net.Conn, pk packets.Packet) error {
 	return err
 }
 
-// maximumGreeting bounds the CONNECT and CONNACK of a link, in bytes.
+// maximumHello limits the size of a link's CONNECT and CONNACK, in bytes.
 const maximumGreeting = 4 << 10
 
-// readGreeting reads the first packet of a link, and not a byte more.
+// readHello reads the first packet of a link without reading past its end.
 func readGreeting[P packets.Packet](conn net.Conn) (pk P, err error) {
 	var head [5]byte
 	first, n, size := byte(0), 0, 0
@@ -157,13 +157,13 @@ func readGreeting[P packets.Packet](conn net.Conn) (pk P, err error) {
 	if err != nil {
 		return pk, fmt.Errorf("%w: %w", errNoGreeting, err)
 	}
-	pk, _ = decoded.(P) // its type was checked
+	pk, _ = decoded.(P) // the type was checked above
 	return pk, nil
 }
 
 var errNoGreeting = errors.New("the other end does not greet as a member")
 
-// serve serves a link until it ends. greet exchanges CONNECT and CONNACK.
+// serve runs a link until it ends. handshake exchanges CONNECT and CONNACK.
 func (m *Members) serve(name string, conn net.Conn, dialed bool, greet func(greeting) (greeting, error)) error {
 	select {
 	case <-m.server.stopping:
@@ -212,7 +212,7 @@ func (p *peer) serve(conn net.Conn, dialed bool, greet func(greeting) (greeting,
 	return l.client.endingReason()
 }
 
-// takeTurn ends the link that there is, and waits until it is over.
+// acquireLinkSlot closes the current link, if any, and acquires p.linkSlot once that link has ended.
 func (p *peer) takeTurn(reason error) error {
 	timer := time.NewTimer(memberPatience)
 	defer timer.Stop()
@@ -230,8 +230,9 @@ func (p *peer) takeTurn(reason error) error {
 	}
 }
 
-// isFresh reports whether nothing that the session holds can have been sent before. Its member then
-// forgets the packet identifiers of unfinished QoS 2 messages: they are from a run that left nothing.
+// isFresh reports whether none of the session's messages can have been sent before. In that case the peer
+// discards the packet identifiers of unfinished QoS 2 flows, which belong to a previous process whose queue
+// was lost.
 func (s *session) isFresh() bool {
 	s.mu.Lock()
 	defer s.unlock()

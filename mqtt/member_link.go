@@ -13,45 +13,66 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
+// A link is the single connection between two members. It speaks MQTT 5.0, and each side acts as the other's
+// client. Each member has a durable session for the other (peer.session), so queuing, the in-flight window,
+// retransmission and QoS 2 are handled by the same code that serves clients.
+//
+// MQTT packets have these meanings on a link:
+//
+//   - SUBSCRIBE and UNSUBSCRIBE advertise the sender's filters (member_advertise.go, member_filters.go).
+//   - PINGREQ detects a dead link, and its PINGRESP grants a lease on the advertised filters. Without a
+//     lease, every message is forwarded.
+//   - PUBLISH forwards a message (member_route.go). Its Subscription Identifiers carry metadata
+//     (member_metadata.go).
+//   - A QoS 0 PUBLISH under $SYS/member/ is a control message; see link.control.
+//
+// A message crosses at most one link. Access control and hooks run at the member where it was published, and
+// the receiving member only delivers it to its own clients.
+//
+// A link starts with a handshake (member_handshake.go). Then link.serve reads it, and other goroutines send
+// control traffic, until either side closes it or nothing arrives for peerTimeout. State that must outlive a
+// link belongs to the peer.
+
 const (
 	// pingInterval is the time between two PINGREQs on a link.
 	pingInterval = 500 * time.Millisecond
-	// leaseTime is how long a member's filters count as known, from when a PINGREQ was sent that it has
-	// answered.
+	// leaseTime is how long a peer's filters are considered complete, measured from when an answered PINGREQ
+	// was sent.
 	leaseTime = 2 * time.Second
-	// memberPatience is how long anything waits for a silent member. It must be longer than leaseTime.
+	// peerTimeout is the longest wait for a peer that does not respond. It must be longer than leaseTime.
 	memberPatience = 3 * time.Second
-	// linkWindow is how many messages may be unanswered on a link.
+	// linkWindow is the maximum number of unacknowledged messages on a link.
 	linkWindow = 1 << 15
-	// linkListener is what the listener of a link is called.
+	// linkListener is the listener name that a link's Client reports.
 	linkListener = "members"
 )
 
-// link is one connection to another member, on which each is the other's client. Its reader handles what
-// comes; more goroutines (talk, copyRetained, sendBequests, mergeSessions, preview) send what is not a message.
+// link is one connection to a peer. Its reader handles all incoming packets. Everything other than forwarded
+// messages is sent by controlLoop, syncRetained, sendInflightStates, mergeSessions and sendDegradedCopies,
+// each in its own goroutine.
 type link struct {
 	*peer
 	client *Client
 	began  instant
-	number uint32        // higher for later links
-	wake   chan struct{} // holds one: there may be something to tell
+	number uint32        // increases with each new link
+	wake   chan struct{} // capacity 1; wakes controlLoop
 	over   chan struct{} // closed when the reader has ended
 
-	hasFlags bool // see greeting.flags; set before the link is up
+	hasFlags bool // see hello.flags; set before the link is up
 
 	stalled  atomic.Bool
-	digests  chan digestRequest // holds one
-	merges   chan struct{}      // holds one: there may be sessions to merge
+	digests  chan digestRequest // capacity 1
+	merges   chan struct{}      // capacity 1; wakes mergeSessions
 	fullHere fullQueues
 	history  historyTalk
-	intake   intake // of the reader
+	intake   intake // owned by the reader
 
 	// Guarded by Members.mu.
 	teller
 	bequests  bequests
-	pings     []lease // what the PINGREQs without an answer will give, the oldest first
+	pings     []lease // the leases that unanswered PINGREQs will grant, oldest first
 	roundTrip time.Duration
-	asks      []*claim // without an answer, the oldest first
+	asks      []*claim // unanswered claims, oldest first
 	sentFlags linkFlags
 	peerFlags linkFlags
 }
@@ -79,7 +100,7 @@ func (p *peer) newLink(conn net.Conn) (*link, error) {
 	}, nil
 }
 
-// trackLink registers the connection of a link, unless the server does not serve.
+// trackLink registers a link's connection. It fails unless the server is serving.
 func (s *Server) trackLink(c *Client) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,34 +120,35 @@ func (c *Client) isLink() bool {
 	return sess != nil && sess.peer != nil
 }
 
-// fewMessages is up to how many messages for each receiver the writes cost more than all the rest.
+// fewMessages is the number of messages per receiver up to which the write system calls dominate the cost of
+// delivery.
 const fewMessages = 8
 
-// leavesWrites reports whether the router leaves the writing to its many receivers to other cores. The
-// reader of a link does, since all messages of a member wait for that one goroutine.
+// offloadsWrites reports whether the router lets other cores write to its many receivers. A link's reader
+// does, because all messages from the peer pass through that one goroutine.
 func (r *router) leavesWrites() bool {
 	return r.self != nil && r.self.peer != nil && int(r.traffic.matched) <= fewMessages*len(r.touched)
 }
 
-// ofLinks are the hooks that concern a link. Those that decide about a message, change it or count it
-// have run where it was published.
+// forLinks returns the hooks that run for a link. Hooks that authorize, modify or count a message have
+// already run at the member where it was published.
 func (set *hookSet) ofLinks() *hookSet {
 	return &hookSet{generation: set.generation, onSelectSubscribers: set.onSelectSubscribers, onRetainMessage: set.onRetainMessage}
 }
 
 var errLinkPanic = errors.New("a hook, the logger or the store panicked")
 
-// serve reads the link until it ends. It gives up the member's turn, even after a panic.
+// serve reads the link until it ends. It releases the peer's linkSlot, even after a panic.
 func (l *link) serve(dialed bool, ours, theirs greeting) {
 	c, s := l.client, l.members.server
 	defer func() {
 		<-l.turn
 		c.closeAndDrain(lingerTime)
-		_ = c.conn.Close() // whatever was to be said has been said
+		_ = c.conn.Close() // all output has been flushed
 		s.untrack(c)
 	}()
 	defer l.down()
-	defer c.setEnding(errLinkPanic) // only the first reason counts
+	defer c.setEnding(errLinkPanic) // only the first reason is kept
 	l.hasFlags = theirs.flags
 	in := s.newInbound(c)
 	in.link, in.handle, in.maximum = l, l.handle, maxPacketSize
@@ -194,7 +216,7 @@ func (l *link) down() {
 	l.bequests.giveUp()
 	m.updateIdentifyingLocked()
 	m.mu.Unlock()
-	m.compareWithAll(l.peer) // it may have given retained messages to some members only
+	m.compareWithAll(l.peer) // the peer may have sent retained messages to only some members
 	m.changed()
 	select {
 	case <-m.server.stopping:
@@ -203,7 +225,8 @@ func (l *link) down() {
 	}
 }
 
-// takeRow handles the packets at the start of b that need not be decoded one by one, and returns how many bytes they had.
+// consumeUndecoded handles the packets at the start of b that need not be decoded one by one, and returns the
+// number of bytes consumed.
 func (l *link) takeRow(in *inbound, b []byte) (used int) {
 	switch t := packets.Type(b[0] >> 4); {
 	case t == packets.TypePuback && len(in.steps) == 0:
@@ -215,7 +238,7 @@ func (l *link) takeRow(in *inbound, b []byte) (used int) {
 	return used
 }
 
-// handle handles a packet. Acknowledgements take the way of any client's.
+// handle processes one packet. Acknowledgments take the same path as a client's.
 func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 	t := packets.Type(first >> 4)
 	if t != packets.TypePublish {
@@ -226,7 +249,7 @@ func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 		return in.connected(first, body, frame)
 	case packets.TypePublish:
 		in.handleSteps()
-		in.traffic.in[t].packets-- // it counts where it was published, so that the members' figures add up
+		in.traffic.in[t].packets-- // counted where it was published, so that the members' statistics add up
 		if err := in.publish.Decode(first&15, body, packets.V5); err != nil {
 			return err
 		}
@@ -268,7 +291,7 @@ func errUnexpected(what string) error {
 	return protocolErrorf(packets.ErrProtocolError, "the member sent an unexpected %s", what)
 }
 
-// What MQTT has no packet for is a PUBLISH of QoS 0 below $SYS, where no message crosses a link.
+// Control messages are QoS 0 PUBLISH packets under $SYS, where no ordinary message crosses a link.
 const (
 	topicAsk     = "$SYS/member/ask"
 	topicAnswer  = "$SYS/member/answer"
@@ -280,8 +303,8 @@ const (
 	topicIgnores = "$SYS/member/ignores"
 )
 
-// control handles one of those. Each begins with a byte that says yes or no. Those of later releases
-// are ignored.
+// control handles a control message. The first byte of its payload is a Boolean whose meaning depends on the
+// topic. Unknown topics, from later releases, are ignored.
 func (l *link) control(pk *packets.Publish) error {
 	if len(pk.Payload) == 0 {
 		return nil
@@ -317,7 +340,7 @@ func (l *link) control(pk *packets.Publish) error {
 	return nil
 }
 
-// say queues what control handles. The caller flushes.
+// sendControl queues a control message. The caller flushes.
 func (l *link) say(topic string, yes bool, rest []byte) {
 	payload := append(make([]byte, 1, 1+len(rest)), rest...)
 	if yes {
@@ -326,7 +349,7 @@ func (l *link) say(topic string, yes bool, rest []byte) {
 	l.client.appendPublish(&outgoing{topic: topic, payload: payload}, nil)
 }
 
-// talk tells filters and sends pings until the link is over.
+// controlLoop sends filters, conflict records, flags and pings until the link ends.
 func (l *link) talk() {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
@@ -336,7 +359,7 @@ func (l *link) talk() {
 	for {
 		l.tellDoubts()
 		l.sendFlags()
-		l.tell(all) // last, so that a PINGRESP follows all that was known when its PINGREQ came
+		l.tell(all) // last, so that a PINGRESP follows everything that was known when its PINGREQ arrived
 		l.client.flush()
 		select {
 		case <-l.over:
@@ -350,7 +373,8 @@ func (l *link) talk() {
 	}
 }
 
-// watch ends a link that is of no use, and does not let publishers wait for a slow one.
+// checkHealth closes a link that is silent or must be restarted, and keeps publishers from waiting for a slow
+// peer.
 func (l *link) watch() {
 	c, s := l.client, l.members.server
 	now := s.clock.now()
@@ -359,7 +383,7 @@ func (l *link) watch() {
 		c.kill(fmt.Errorf("nothing came for %s", memberPatience))
 	case !l.intake.ignores.Load():
 	case s.storeRefuses():
-		s.storeTotals() // only a write shows that there is space again
+		s.storeTotals() // only a write reveals that there is space again
 	default:
 		c.kill(errors.New("the store works again: a new link brings what could not be stored"))
 	}
@@ -370,8 +394,8 @@ func (l *link) watch() {
 	l.forgetHeirs(now)
 }
 
-// holdsShutdown reports whether a server that stops keeps the link: for the Will Messages of its clients,
-// and for what is on its way.
+// delaysShutdown reports whether a stopping server should keep the link open, for the Will Messages of its
+// clients and for messages in flight.
 func (c *Client) holdsShutdown(since instant) bool {
 	s := c.server
 	return !c.Ending() && s.clock.now()-since < instant(memberPatience) &&

@@ -2,37 +2,39 @@ package mqtt
 
 import "slices"
 
-// note is what a member says about a message besides its PUBLISH. It travels as Subscription
-// Identifiers, which no publisher can forge and which queues and the store keep anyway:
+// metadata is the information that a member attaches to a forwarded PUBLISH. It is encoded as Subscription
+// Identifiers, which publishers cannot forge and which queues and the store already preserve:
 //
-//	flags, a value, perhaps a time, any number of shared subscriptions
+//	flags, a value, an optional time, any number of shared subscription IDs
 //
-// The value and each shared subscription have 48 bits, in two identifiers. The value is the message's stamp,
-// if it has one. Most messages have no note, and go to the subscriptions that are not shared.
+// The value and each shared subscription ID have 48 bits, in two identifiers. The value is the message's
+// versionID, if it has one. Most messages have no metadata, and go to all non-shared subscriptions.
 type note []uint32
 
-// The flags of a note.
+// The metadata flags.
 const (
-	// noteBegins makes the first identifier greater than 0.
+	// metaPresent keeps the first identifier greater than 0.
 	noteBegins = 1 << iota
-	// noteRetain: the message is to be retained.
+	// metaRetain means that the message is to be retained.
 	noteRetain
-	// noteCopy: it is to be retained and goes to nobody. Its QoS is in the flags.
+	// metaCopy means that the message is to be retained but not delivered. Its QoS is in the flags.
 	noteCopy
-	// noteOnly: it goes to the shared subscription in the note, and to nobody else. The value stands for
-	// the publisher.
+	// metaOnly means that the message goes only to the listed shared subscription. The value identifies the
+	// publisher.
 	noteOnly
-	// noteExcept: the sender did not know the receiver's filters. It also goes to the shared
-	// subscriptions that are not in the note.
+	// metaExcept means that the sender did not know the receiver's filters. The message also goes to the
+	// shared subscriptions that are not listed.
 	noteExcept
-	// notePreview: it goes to the receivers that need no store. Its QoS is in the flags, and the note ends
-	// with its place.
+	// metaDegraded marks a degraded copy, which goes to the receivers that do not need the store. Its QoS is
+	// in the flags, and the metadata ends with its sequence number.
 	notePreview
-	// noteSent: the message of that preview may have been sent.
+	// metaSent means that the original of a degraded copy may have been sent already.
 	noteSent
-	// noteRest: a preview of it has come, so it goes to the other receivers.
+	// metaRest means that a degraded copy of the message was received, so it goes only to the remaining
+	// receivers.
 	noteRest
-	// noteTimed: a history of the sender keeps it, and two numbers after the value are its time.
+	// metaTimed means that the sender recorded the message in a history. The two numbers after the value are
+	// its timestamp.
 	noteTimed
 
 	noteQoSShift = iota
@@ -56,15 +58,15 @@ func (n note) isValid() bool {
 	return len(n) == 0 || len(n)%2 == 1 && (len(n) >= 5 || len(n) == 3 && !n.has(notePreview))
 }
 
-// isPlain reports whether the note is empty or has only the message's ID.
+// isPlain reports whether the metadata is empty or holds only the message's ID.
 func (n note) isPlain() bool { return len(n) == 0 || n[0] == noteBegins }
 
-// qos is that of a copy or a preview.
+// qos returns the original QoS of a retained copy or a degraded copy.
 func (n note) qos() byte { return min(2, byte(n[0]>>noteQoSShift&3)) }
 
 func (n note) has(flag uint32) bool { return len(n) > 0 && n[0]&flag != 0 }
 
-// flagged returns a copy with more flags.
+// withFlags returns a copy with additional flags.
 func (n note) flagged(flags uint32) note {
 	if len(n) == 0 {
 		return newNote(flags, 0)
@@ -76,7 +78,7 @@ func (n note) flagged(flags uint32) note {
 
 func (n note) value() uint64 { return n.numberAt(1) }
 
-// queuedStamp is that of a message of QoS 1 or 2 from a member, 0 if the note has none.
+// queuedID returns the ID of a QoS 1 or 2 message from the given member, or 0 if it has none.
 func (n note) queuedStamp(member string) stamp {
 	switch {
 	case len(n) == 0 || n.has(noteOnly):
@@ -91,7 +93,7 @@ func (n note) numberAt(i int) uint64 {
 	return uint64((n[i]-1)&halfMask)<<halfBits | uint64((n[i+1]-1)&halfMask)
 }
 
-// isFor reports whether a message with this note goes to a receiver.
+// isFor reports whether a message with this metadata goes to a receiver.
 func (n note) isFor(rc *receiver) bool {
 	switch {
 	case n.has(notePreview|noteRest) && n.has(notePreview) == rc.needsStore():
@@ -113,7 +115,7 @@ func (n note) names(g *shareGroup) bool {
 	return false
 }
 
-// commonHash is a hash that is the same at all members: FNV-1a, whose bits are mixed at the end.
+// stableHash returns a hash that is the same at all members: FNV-1a, followed by mixBits.
 func commonHash(s string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(s) {

@@ -7,20 +7,24 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A member whose store takes nothing answers no QoS 1 or 2 from the first message that needs it, so they all
-// stay in the other's queue, in order. That one reads its queue a second time and sends a preview of each,
-// which goes to the receivers that need no store. The greeting of the next link says how far the previews came,
-// and the messages up to there go to the rest.
+// Degraded mode keeps non-durable subscribers served while their member's store is full or down.
+//
+// That member stops acknowledging QoS 1 and 2 at the first message that needs the store, so all later
+// messages stay in the sender's queue, in order. The sender reads its queue a second time and sends a
+// degraded copy of each message at QoS 0. A copy goes only to the receivers that do not need the store. When
+// the store recovers, the link is restarted. The new handshake reports the last copy received, and the
+// originals up to that one go only to the remaining receivers.
 
-// previewPause is how often the end of the queue is looked at for previews.
+// degradedPollInterval is how often the end of the queue is checked for new messages to copy.
 const previewPause = 10 * time.Millisecond
 
-// needsStore reports whether a receiver must wait for the store to get a message of QoS 1 or 2.
+// needsStore reports whether a QoS 1 or 2 message must be stored before the receiver gets it.
 func (rc *receiver) needsStore() bool {
 	return rc.group != nil || rc.replay != nil || rc.session != nil && rc.session.backlog != nil && rc.qos > 0
 }
 
-// ignore reports whether a message of QoS 1 or 2 is left for the next link, see intake.ignores.
+// deferToNextLink reports whether a QoS 1 or 2 message is left unacknowledged for the next link. See
+// receiveState.degraded.
 func (l *link) ignore(rt *route, pk *packets.Publish) bool {
 	s := l.members.server
 	if l.intake.ignores.Load() {
@@ -48,7 +52,8 @@ func (s *Server) storeRefuses() bool {
 	return ok && limited.Full() || s.repair.down.Load()
 }
 
-// ignoresCame begins the previews at the message with a packet identifier.
+// handleDegraded starts sending degraded copies, beginning with the message that has the given packet
+// identifier.
 func (l *link) ignoresCame(id []byte) error {
 	if len(id) != 2 {
 		return errUnexpected("packet identifier")
@@ -56,7 +61,7 @@ func (l *link) ignoresCame(id []byte) error {
 	s := l.session
 	s.mu.Lock()
 	defer s.unlock()
-	s.dissolveConvoys() // it may be in one
+	s.dissolveConvoys() // the message may be in a batch
 	d := s.window.find(binary.BigEndian.Uint16(id))
 	if d == nil || s.backlog == nil || l.riders.ignored {
 		return nil
@@ -68,12 +73,12 @@ func (l *link) ignoresCame(id []byte) error {
 	return nil
 }
 
-// preview sends previews of what is stored from a place on, until the link is over.
+// sendDegradedCopies sends copies of the stored messages, starting at a sequence number, until the link ends.
 func (l *link) preview(from uint64) {
 	for {
 		next, err := l.previewSome(from)
 		pause := time.Duration(0)
-		if err != nil { // whoever reads the queue to send it logs that
+		if err != nil { // the regular reader of the queue logs the error
 			pause = unreadablePause
 		} else if next == from {
 			pause = previewPause
@@ -84,7 +89,7 @@ func (l *link) preview(from uint64) {
 	}
 }
 
-// pause waits, and reports whether the link is still there.
+// pause sleeps for d, and reports whether the link is still up.
 func (l *link) pause(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -96,7 +101,8 @@ func (l *link) pause(d time.Duration) bool {
 	}
 }
 
-// previewSome returns the place at which to go on.
+// sendDegradedPage sends the copies for one page of the queue, and returns the sequence number at which to
+// continue.
 func (l *link) previewSome(from uint64) (next uint64, err error) {
 	s, b := l.session, l.session.backlog
 	s.mu.Lock()
@@ -136,8 +142,8 @@ func (l *link) previewSome(from uint64) (next uint64, err error) {
 	return next, nil
 }
 
-// takePreview turns a preview into the message that it stands for. It returns false if those who
-// need no store have that already.
+// acceptDegradedCopy converts a degraded copy back into the original message. It returns false if the
+// receivers that do not need the store already have that message.
 func (l *link) takePreview(pub *publication, pk *packets.Publish) bool {
 	n := note(pk.Properties.SubscriptionIDs)
 	place := n.numberAt(len(n) - 2)
@@ -154,7 +160,7 @@ func (l *link) takePreview(pub *publication, pk *packets.Publish) bool {
 	return !received && (!given || first.content != contentOf(pk))
 }
 
-// noteFor returns the note with which a delivery is sent to the member. session.mu is held.
+// metadataFor returns the metadata to send to the peer with a delivery. session.mu is held.
 func (p *peer) noteFor(d *delivery) note {
 	if d.qos > 0 && d.place <= p.previewed {
 		return note(d.subscriptionIDs).flagged(noteRest)
@@ -162,8 +168,8 @@ func (p *peer) noteFor(d *delivery) note {
 	return d.subscriptionIDs
 }
 
-// endPreviews has both sides forget how far previews came when nothing is left of them: after a restart the
-// places of an empty queue begin anew. session.mu is held.
+// resetDegraded makes both sides forget the position of the last degraded copy once the queue is empty,
+// because the sequence numbers of an empty queue start over after a restart. session.mu is held.
 func (l *link) endPreviews() {
 	if s := l.session; l.previewed > 0 && s.window.used == 0 && !s.hasQueued() {
 		l.previewed = 0

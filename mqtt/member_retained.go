@@ -8,30 +8,30 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A retained message goes to all members as it is published. Whatever that misses, for whichever reason,
-// is found by comparing: one member sends a digest, and the other answers with copies of what it has
-// where its own digest differs.
+// A retained message is forwarded to all members when it is published. Anything that a member misses, for any
+// reason, is repaired by anti-entropy: one member sends a digest, and the other replies with copies of its
+// messages in the partitions whose digests differ.
 
 const (
-	// digestParts is into how many parts topics are divided, by their hash.
+	// digestParts is the number of partitions into which topics are hashed.
 	digestParts = 1 << 12
-	// compareInterval is the least time between two comparisons on one link.
+	// resyncInterval is the minimum time between two comparisons on one link.
 	compareInterval = 5 * time.Second
-	// copyBacklog is how many bytes may wait for a link before more copies are added.
+	// maximumUnqueuedBytes is the number of pending bytes on a link above which sendUnqueued waits.
 	copyBacklog = 4 * buffer.Large
 )
 
-// digest has the sum of the hashes of each part's retained messages.
+// digest holds, for each partition, the sum of the hashes of its retained messages.
 type digest [digestParts]uint64
 
-// digestRequest is the digest of the other member, which may want this one's in return.
+// digestRequest is a peer's digest. mutual means that the peer wants ours in return.
 type digestRequest struct {
 	digest *digest
 	mutual bool
 }
 
-// retain keeps a message from the member as its topic's retained one, unless a later one is there or
-// there is no room. The results are those of retained.set.
+// retain makes a message from the peer the retained message of its topic, unless a later version is present
+// or memory is short. The results are those of retained.set.
 func (l *link) retain(pub *publication, pk *packets.Publish, st stamp, changes *storeChanges) (result int64, seq uint64) {
 	s, msg := l.members.server, pub.asMessage()
 	if s.options.Capabilities.RetainAvailable == Unavailable {
@@ -53,7 +53,7 @@ func (l *link) retain(pub *publication, pk *packets.Publish, st stamp, changes *
 	return result, seq
 }
 
-// takeCopy handles the copy of a retained message, or of the stamp of a cleared topic.
+// handleRetainedCopy handles a copy of a retained message or of a tombstone.
 func (l *link) takeCopy(pub *publication, pk *packets.Publish, n note) {
 	pub.qos = n.qos()
 	if result, _ := l.retain(pub, pk, stamp(n.value()), nil); result != 0 {
@@ -61,7 +61,7 @@ func (l *link) takeCopy(pub *publication, pk *packets.Publish, n note) {
 	}
 }
 
-// compareWithAll has the retained messages compared with those of all members but one.
+// requestResync schedules a comparison of retained messages with all peers but one.
 func (m *Members) compareWithAll(except *peer) {
 	for _, p := range *m.peers.Load() {
 		if p != except {
@@ -70,7 +70,7 @@ func (m *Members) compareWithAll(except *peer) {
 	}
 }
 
-// digestCame handles the member's digest. It replaces one that still waits.
+// handleDigest queues the peer's digest, replacing one that has not been answered yet.
 func (l *link) digestCame(b []byte, mutual bool) error {
 	theirs := new(digest)
 	if n, err := binary.Decode(b, binary.BigEndian, theirs[:]); err != nil || n != len(b) {
@@ -81,11 +81,11 @@ func (l *link) digestCame(b []byte, mutual bool) error {
 		mutual = mutual || old.mutual
 	default:
 	}
-	l.digests <- digestRequest{theirs, mutual} // only the reader sends
+	l.digests <- digestRequest{theirs, mutual} // cannot block: only the reader sends
 	return nil
 }
 
-// copyCame notes that the member has answered a digest.
+// handleRetainedSynced records that the peer has finished answering a digest.
 func (l *link) copyCame() {
 	l.members.mu.Lock()
 	l.copied = true
@@ -93,8 +93,8 @@ func (l *link) copyCame() {
 	l.members.changed()
 }
 
-// copyRetained sends digests and answers those of the member until the link is over. The member that has
-// dialed begins.
+// syncRetained sends digests and answers the peer's until the link ends. The member that dialed sends the
+// first.
 func (l *link) copyRetained(dialed bool) {
 	s := l.members.server
 	l.compare.Store(false)
@@ -120,12 +120,12 @@ func (l *link) copyRetained(dialed bool) {
 }
 
 func (l *link) sendDigest(d *digest, mutual bool) {
-	b, _ := binary.Append(nil, binary.BigEndian, d[:]) // its size is fixed
+	b, _ := binary.Append(nil, binary.BigEndian, d[:]) // cannot fail for a fixed size
 	l.say(topicDigest, mutual, b)
 	l.client.flush()
 }
 
-// answerDigest sends what this member has in the parts that differ.
+// answerDigest sends our retained messages and tombstones in the partitions that differ.
 func (l *link) answerDigest(theirs digestRequest) {
 	m := l.members
 	own := m.server.retained.digest()
@@ -148,8 +148,8 @@ func (l *link) sendCopy(msg *Message) bool {
 	return l.sendBeside(&delivery{msg: msg, retain: true, subscriptionIDs: newNote(noteCopy|uint32(msg.QoS)<<noteQoSShift, uint64(msg.stamp()))})
 }
 
-// sendBeside sends a delivery of QoS 0 past the session when the link has room, and reports whether that
-// is still there.
+// sendUnqueued sends a QoS 0 delivery directly on the link, bypassing the session's queue. It waits for room,
+// and reports whether the link is still up.
 func (l *link) sendBeside(d *delivery) bool {
 	c, s := l.client, l.members.server
 	for c.out.pendingHint.Load() > copyBacklog {
@@ -161,7 +161,7 @@ func (l *link) sendBeside(d *delivery) bool {
 	return c.refusesSize(&out) || c.appendPublish(&out, nil)
 }
 
-// eachCleared calls f with an empty message for each cleared topic, until f returns false.
+// eachTombstone calls f with an empty message for each tombstone, until f returns false.
 func (m *Members) eachCleared(f func(*Message) bool) {
 	type cleared struct {
 		topic string
@@ -181,8 +181,8 @@ func (m *Members) eachCleared(f func(*Message) bool) {
 	}
 }
 
-// eachShared calls f for the retained messages that all members have, until f returns false. No lock is
-// held during a call.
+// eachShared calls f for the retained messages that are replicated to all members, until f returns false. No
+// lock is held during a call.
 func (x *retained) eachShared(f func(*Message) bool) {
 	found := make([]*retainedMessage, 0, lookahead)
 	for last := ""; ; last = found[len(found)-1].message.Topic {
@@ -200,7 +200,7 @@ func (x *retained) eachShared(f func(*Message) bool) {
 	}
 }
 
-// hasAny reports whether eachShared finds any.
+// hasAny reports whether there is any replicated retained message.
 func (x *retained) hasAny() (found bool) {
 	x.eachShared(func(*Message) bool {
 		found = true

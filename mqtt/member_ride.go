@@ -7,33 +7,40 @@ import (
 	"time"
 )
 
-// A message of QoS 1 for a member that is linked, and for which nothing waits, is not stored: it rides,
-// and its publisher is acknowledged when the member has answered. In the member's backlog it stays
-// undecided until then. Those that ride are stored when the link ends, when the member is slow, and before
-// anything else is stored for it: after a crash that would overtake them.
+// Pass-through delivery forwards a QoS 1 message without storing it, provided that the peer's link is up and
+// its queue is empty. The publisher gets its PUBACK only after the peer has acknowledged the message. Until
+// then, the message's sequence number counts as uncommitted in the peer's backlog.
+//
+// Pass-through messages are stored after all when the link ends, when the peer is slow, and before anything
+// else is stored for that peer. Otherwise, after a crash, a stored message could overtake an earlier one that
+// its publisher must resend.
 
-// rideTime is how long a publisher waits for a member's answer, give or take a pingInterval.
+// passThroughTimeout is how long a publisher waits for a peer's acknowledgment before the message is stored
+// instead. It is checked once per pingInterval.
 const rideTime = time.Second
 
-// rideSize is how many PUBLISHes share a ride at most: the first acknowledgement waits for the last answer.
+// ackGroupSize is the maximum number of messages in an ackGroup. It is limited because the first PUBACK waits
+// for the last message.
 const rideSize = 64
 
-// ride is what the acknowledgements of PUBLISHes wait for that were read together.
+// ackGroup tracks up to 64 QoS 1 messages from one read that were forwarded without being stored. Their
+// PUBACKs are sent once every peer has acknowledged them, or they have been stored instead.
 type ride struct {
-	waits   atomic.Int32 // one for each convoy and single rider, and one until its router is done with it
-	seats   uint8        // that are taken; of the router until it is done
+	waits   atomic.Int32 // one for each batch and single delivery, and one while the group is open
+	seats   uint8        // slots in use; owned by the router while the group is open
 	failure atomic.Pointer[error]
-	refused atomic.Uint64            // a bit for each seat that the failure concerns
-	acks    atomic.Pointer[ackQueue] // nil while no acknowledgement waits for it
+	refused atomic.Uint64            // one bit for each slot that the failure applies to
+	acks    atomic.Pointer[ackQueue] // nil while no acknowledgment waits for the group
 }
 
-// seat is the share of one PUBLISH in a ride. Without a ride its publisher waits for no member.
+// ackSlot is the position of one PUBLISH in an ackGroup. A nil group means that the publisher does not wait
+// for any peer.
 type seat struct {
 	ride   *ride
 	number uint8
 }
 
-// takeSeat returns the seat of a publication, which all its riders share.
+// reserveAckSlot returns the publication's slot, which its deliveries to all peers share.
 func (pub *publication) takeSeat() seat {
 	if r := pub.router; pub.seat.ride == nil {
 		if r.ride == nil || r.ride.seats == rideSize {
@@ -47,20 +54,21 @@ func (pub *publication) takeSeat() seat {
 	return pub.seat
 }
 
-// endBoarding lets the router's ride be over when its riders are answered.
+// closeAckGroup drops the router's reference to its open group, so that the group can complete.
 func (r *router) endBoarding() {
 	r.ride.arrive()
 	r.ride = nil
 }
 
-// arrive ends one wait; x may be nil.
+// release drops one reference, and wakes the completer if it was the last. g may be nil.
 func (x *ride) arrive() {
 	if acks := x.endWait(); acks != nil {
 		acks.poke()
 	}
 }
 
-// endWait is arrive for a caller that sees to the acknowledgements. It returns their queue if they may go now.
+// unref drops one reference. If it was the last, it returns the queue whose acknowledgments the caller must
+// now send.
 func (x *ride) endWait() *ackQueue {
 	if x == nil || x.waits.Add(-1) > 0 {
 		return nil
@@ -68,8 +76,9 @@ func (x *ride) endWait() *ackQueue {
 	return x.acks.Load()
 }
 
-// arriveAll is arrive for the reader of a link, which holds no lock. It saves waking the completer, and sends the
-// acknowledgements itself. But a link waits neither for many small writes nor for a publisher's hook.
+// releaseGroups drops one reference from each ack group and sends the PUBACKs of those that are complete.
+// Groups of up to fewMessages, and all groups when a hook observes sent packets, go to the completer instead,
+// so that the link reader is not delayed. The caller must hold no lock.
 func arriveAll(rides []*ride) {
 	clients := make([]*Client, 0, jointWriteSize)
 	for _, x := range rides {
@@ -85,18 +94,18 @@ func arriveAll(rides []*ride) {
 	flushEach(clients, nil)
 }
 
-// stored ends the wait of a rider with the outcome of its commit.
+// stored drops the reference of a delivery that was stored instead, and records the result of its commit.
 func (s seat) stored(err error) {
 	if s.ride != nil && err != nil {
-		failure := err // a copy of its own keeps err off the heap
+		failure := err // the copy keeps err off the heap
 		s.ride.failure.Store(&failure)
 		s.ride.refused.Or(1 << s.number)
 	}
 	s.ride.arrive()
 }
 
-// acknowledgeAfterRide has an acknowledgement wait for its ride alone. Those behind the first of a ride are
-// gathered, and wait as one.
+// acknowledgeAfterGroup defers an acknowledgment that waits only for its ack group. After the first of a
+// group, consecutive acknowledgments are merged into one entry.
 func (in *inbound) acknowledgeAfterRide(a pendingAck) {
 	a.ready = true
 	switch x, next := &in.riding, in.riding.more+1; {
@@ -111,11 +120,11 @@ func (in *inbound) acknowledgeAfterRide(a pendingAck) {
 		in.awaitRoom()
 	}
 	if a.seat == rideSize-1 {
-		in.queueAnswers() // before the ride is over
+		in.queueAnswers() // before the group can complete
 	}
 }
 
-// queueRiding puts those that were gathered behind the acknowledgements that wait.
+// queueGroupedAcks appends the merged entry to the queue of pending acknowledgments.
 func (in *inbound) queueRiding() {
 	if in.confirmOrStop() {
 		in.acks.push(in.riding)
@@ -124,7 +133,7 @@ func (in *inbound) queueRiding() {
 	in.riding = pendingAck{}
 }
 
-// awaitRide says that the acknowledgement which was deferred last waits for a ride; x may be nil.
+// awaitAckGroup records that the most recently deferred acknowledgment waits for an ack group. g may be nil.
 func (in *inbound) awaitRide(x *ride) {
 	if x == nil {
 		return
@@ -132,15 +141,16 @@ func (in *inbound) awaitRide(x *ride) {
 	if x.acks.Load() == nil {
 		x.acks.Store(in.acks)
 	}
-	if x != in.ride { // a flush came in between, so it may be over
+	if x != in.ride { // a flush has closed the group, so it may already be complete
 		in.acks.poke()
 	}
 }
 
-// isOver reports whether acknowledgements may go; x may be nil.
+// isComplete reports whether the group's acknowledgments may be sent. g may be nil.
 func (x *ride) isOver() bool { return x == nil || x.waits.Load() == 0 }
 
-// appendOutcome appends a to acks: one by one, with the failures of their seats, if there are any. x is over, or nil.
+// appendOutcome appends a to acks. If any slot failed, a merged entry is expanded, so that each
+// acknowledgment carries its own result. g is complete or nil.
 func (x *ride) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
 	if a.ride = nil; x == nil || x.refused.Load() == 0 {
 		return append(acks, a)
@@ -155,29 +165,29 @@ func (x *ride) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
 	return acks
 }
 
-// poke has the completer send the acknowledgements whose rides are over.
+// poke makes the completer send the acknowledgments whose ack groups are complete.
 func (q *ackQueue) poke() {
 	if !q.poked.Load() && !q.poked.Swap(true) {
 		q.client.server.completer.add(&commit{acks: q, pokes: true})
 	}
 }
 
-// riders are the deliveries that ride to one member.
+// passThroughState tracks the pass-through deliveries to one peer.
 type riders struct {
-	singles   line[rider]  // by their places; the first one is not answered
-	convoys   line[convoy] // by their places
-	inConvoys int          // messages that are not answered
-	gathered  []uint64     // the numbers of the convoys that are still to depart, in order
-	begun     uint64       // the highest such number so far
-	slow      bool         // the member has not answered since some were stored: none rides
-	ignored   bool         // it has said that it answers none on this link: none rides
+	singles   line[rider]  // ordered by sequence number; the first is unacknowledged
+	convoys   line[convoy] // ordered by sequence number
+	inConvoys int          // unacknowledged messages in batches
+	gathered  []uint64     // the numbers of the batches that routers are still building, in order
+	begun     uint64       // the highest batch number so far
+	slow      bool         // deliveries timed out and the peer has acknowledged nothing since: pass-through is off
+	ignored   bool         // the peer acknowledges nothing on this link: pass-through is off
 
-	answered  bool    // something was, since watchAnswers looked
-	keptUpAt  instant // when it last found an answer, or that none was due
-	lostSoFar int64   // the session's losses at that time
+	answered  bool    // an acknowledgment has arrived since the last checkAcks
+	keptUpAt  instant // when checkAcks last saw an acknowledgment, or that none was due
+	lostSoFar int64   // the session's losses at the last checkAcks
 }
 
-// rider is a delivery in the window that rides by itself.
+// passThrough is a pass-through delivery that is in the window rather than in a batch.
 type rider struct {
 	place    uint64
 	seat     seat
@@ -186,7 +196,7 @@ type rider struct {
 	answered bool
 }
 
-// line is values of which the first one leaves first. It uses its memory again.
+// fifo is a first-in, first-out queue that reuses its memory.
 type line[T any] struct {
 	list []T
 	head int
@@ -196,7 +206,7 @@ func (l *line[T]) all() []T { return l.list[l.head:] }
 
 func (l *line[T]) push(v T) { l.list = append(l.list, v) }
 
-// first returns nil if there is none.
+// first returns the oldest element, or nil if the queue is empty.
 func (l *line[T]) first() *T {
 	if l.head == len(l.list) {
 		return nil
@@ -211,7 +221,7 @@ func (l *line[T]) pop() {
 	}
 }
 
-// single returns the rider at a place, nil if there is none.
+// single returns the unbatched delivery with a sequence number, or nil.
 func (x *riders) single(place uint64) *rider {
 	if r := x.singles.first(); r == nil || r.place == place {
 		return r
@@ -223,13 +233,14 @@ func (x *riders) single(place uint64) *rider {
 	return nil
 }
 
-// cameBy reports whether something rides that came at an instant, or earlier.
+// hasOlderThan reports whether any pass-through delivery was received at or before the given time.
 func (x *riders) cameBy(at instant) bool {
 	r, v := x.singles.first(), x.convoys.first()
 	return r != nil && r.came <= at || v != nil && v.came <= at
 }
 
-// sendRider sends a delivery without storing it, if it may ride. s.mu is held.
+// sendPassThrough sends a delivery without storing it, if that is allowed, and reports whether it did. s.mu
+// is held.
 func (s *session) sendRider(pub *publication, d *delivery) bool {
 	if !pub.mayRide || d.qos != 1 {
 		return false
@@ -250,20 +261,22 @@ func (s *session) sendRider(pub *publication, d *delivery) bool {
 	return true
 }
 
-// linkToRide returns the member's connection if the next delivery may ride, else nil. s.mu is held.
+// passThroughLink returns the peer's connection if the next delivery may pass through, and nil otherwise.
+// s.mu is held.
 func (s *session) linkToRide() *Client {
 	c, b, x := s.online.Load(), s.backlog, &s.peer.riders
 	if c == nil || !b.opened.Load() || x.slow || x.ignored || !b.idle() || len(b.uncertain) > 0 || len(s.resend) > 0 ||
 		!s.hasRoom(c) || !s.window.hasFree(identifier(b.next)) {
 		return nil
 	}
-	if v := x.convoys.first(); v != nil && b.next-v.place >= linkWindow { // the window does not know its identifiers
+	if v := x.convoys.first(); v != nil && b.next-v.place >= linkWindow { // the window does not track the packet identifiers of batches
 		return nil
 	}
 	return c
 }
 
-// answerRider notes that the delivery at a place is over, and reports whether it rode. s.mu is held.
+// ackPassThrough completes the delivery with a sequence number, and reports whether it was a pass-through
+// delivery. s.mu is held.
 func (s *session) answerRider(place uint64) bool {
 	x := &s.peer.riders
 	r := x.single(place)
@@ -279,7 +292,8 @@ func (s *session) answerRider(place uint64) bool {
 	return true
 }
 
-// storeRiders stores what rides, in one transaction, for which the publishers wait instead. s.mu is held.
+// storePassThrough stores all pass-through deliveries in one transaction. Their publishers then wait for that
+// commit instead of the peer. s.mu is held.
 func (s *session) storeRiders() {
 	x := &s.peer.riders
 	if s.dissolveConvoys(); x.singles.first() == nil {
@@ -303,7 +317,7 @@ func (s *session) storeRiders() {
 	tx.Commit(StoreSynced, c.done)
 }
 
-// watchAnswers stores what has been riding for too long, and notes whether the member keeps up.
+// checkAcks stores pass-through deliveries that have timed out, and records whether the peer is keeping up.
 func (l *link) watchAnswers(now instant) {
 	s, x := l.session, &l.riders
 	s.mu.Lock()
@@ -317,7 +331,7 @@ func (l *link) watchAnswers(now instant) {
 	}
 	l.endPreviews()
 	l.stalled.Store(now-max(x.keptUpAt, l.began) >= instant(memberPatience))
-	if lost := s.losses().Total(); lost != x.lostSoFar { // retained messages may be among them
+	if lost := s.losses().Total(); lost != x.lostSoFar { // the dropped messages may include retained ones
 		x.lostSoFar = lost
 		l.compare.Store(true)
 	}

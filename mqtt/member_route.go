@@ -8,8 +8,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// forward gives a publication to the members that want it or whose filters are not known, and one that
-// was retained to all. It returns how many of them may have a subscriber. local are its receivers here.
+// forward sends a publication to the peers that have a matching filter or whose filters are unknown, and a
+// retained one to all peers. It returns the number of peers that may have a subscriber. local is the
+// publication's local route.
 func (pub *publication) forward(local *route) (receivers int) {
 	r, m := pub.router, pub.router.server.members
 	if r.wallAt != r.now {
@@ -53,15 +54,16 @@ func (pub *publication) forward(local *route) (receivers int) {
 	return receivers
 }
 
-// takeStamps prepares a publication of this member that may be retained, or needs an ID, for forward.
+// assignVersionIDs records the retained version of a locally published message and gives it its ID, for
+// forward.
 func (pub *publication) takeStamps() {
 	if pub.retained = pub.asMessage().stamp(); pub.qos > 0 {
 		pub.identify(queuedStamp(pub.router.server.members.name, pub.retained))
 	}
 }
 
-// countOut counts a PUBLISH that is queued for a connection. One for a member counts as sent where it
-// reaches a client.
+// countOut counts a PUBLISH that is queued for a connection. A PUBLISH for a peer is counted as sent at the
+// member that delivers it to a client.
 func (t *traffic) countOut(c *Client, qos byte, size int) {
 	t.bytesOut += int64(size)
 	if !c.isLink() {
@@ -71,7 +73,8 @@ func (t *traffic) countOut(c *Client, qos byte, size int) {
 	}
 }
 
-// exceptGroupsOf returns the note for a member that may have shared subscriptions which are not known here.
+// exceptGroupsOf returns the metadata for a peer that may have shared subscriptions unknown to us. It lists
+// the groups that are served from here.
 func (n note) exceptGroupsOf(rt *route) note {
 	n = n.flagged(noteExcept)
 	for i := range rt.receivers {
@@ -82,26 +85,27 @@ func (n note) exceptGroupsOf(rt *route) note {
 	return n
 }
 
-// intake is what the reader of a link keeps.
+// receiveState is the state of a link's reader.
 type intake struct {
-	// ignores is set when a message needed the store and that took none. Later ones of QoS 1 and 2 must
-	// not overtake it: none is answered any more, and the next link brings them all again. See previews.
+	// degraded is set when a message needed the store and the store rejected writes. Later QoS 1 and 2
+	// messages must not overtake that message, so none is acknowledged from then on, and the next link
+	// resends them all. See member_degraded.go.
 	ignores atomic.Bool
 
-	hadFilters bool                // some are known from earlier links
-	groups     map[string]struct{} // the shared subscriptions told before the first PINGRESP
-	to         route               // used again for each message
-	storeTakes bool                // it was found to, in this batch
-	uncounted  int64               // messages that peer.received is still to count
+	hadFilters bool                // we have filters from earlier links
+	groups     map[string]struct{} // the shared subscriptions advertised before the first PINGRESP
+	to         route               // reused for each message
+	storeTakes bool                // the store was found writable during this read
+	uncounted  int64               // messages not yet added to peer.received
 	run        run
 
-	// Messages of QoS 1 that come in a row share a transaction.
-	owed       int        // the PUBACKs that wait for the router's
-	durability Durability // the strictest of their messages
+	// Consecutive QoS 1 messages share a transaction.
+	owed       int        // PUBACKs that wait for the router's transaction
+	durability Durability // the strictest among those messages
 }
 
-// receive handles a message from the member. It goes to clients alone, and nothing about it ends the link:
-// the member that has accepted it would send it again for ever.
+// receive handles a message from the peer, which goes to local clients only. No limit or policy may end the
+// link here, because the peer would resend the message forever.
 func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 	if !note(pk.Properties.SubscriptionIDs).isValid() || pk.Topic == "" {
 		return errUnexpected("PUBLISH")
@@ -116,7 +120,7 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 	return l.receiveSingle(in, rt, pk, frame)
 }
 
-// receiveSingle is receive for a message that is in no run.
+// receiveSingle handles a message that is not part of an inbound batch.
 func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame []byte) error {
 	pk.Topic = rt.topic
 	n := note(pk.Properties.SubscriptionIDs)
@@ -124,7 +128,7 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 	if !shares {
 		l.intake.commit(in)
 	}
-	var pub publication // a literal would be built elsewhere and copied
+	var pub publication // a composite literal would be built elsewhere and copied
 	pub.router, pub.from, pub.packetID, pub.sentQoS = &in.router, in.client, pk.PacketID, pk.QoS
 	pub.unaltered, pub.admitted, pub.arrived = true, true, true
 	pub.topic, pub.payload, pub.qos, pub.retain, pub.originID = rt.topic, pk.Payload, pk.QoS, pk.Retain, in.client.clientID
@@ -164,8 +168,9 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 	return nil
 }
 
-// owe is inbound.accept for a message that leaves the router's transaction open for the next. One that a history
-// keeps does not: all who read a history wait for its commit, also handlers of later messages on this goroutine.
+// deferCommit defers a message's PUBACK and leaves the router's transaction open for the next message. A
+// message that is recorded in a history is committed at once, because history readers wait for that commit,
+// including handlers of later messages on this goroutine.
 func (x *intake) owe(in *inbound, pub *publication) {
 	if x.owed++; x.owed == 1 || pub.durability < x.durability {
 		x.durability = pub.durability
@@ -176,7 +181,7 @@ func (x *intake) owe(in *inbound, pub *publication) {
 	}
 }
 
-// commit commits that transaction, if there is one.
+// commit commits the shared transaction, if there is one.
 func (x *intake) commit(in *inbound) {
 	if x.owed > 0 {
 		in.commit(x.durability.level(), in.acks, x.owed)
@@ -184,20 +189,21 @@ func (x *intake) commit(in *inbound) {
 	}
 }
 
-// endRow finishes the messages that have come in a row, before the reader turns to something else.
+// finishMessages sends the inbound batch and commits the shared transaction, before the reader handles
+// another kind of packet.
 func (l *link) endRow(in *inbound) {
 	l.endRun(in)
 	l.intake.commit(in)
 }
 
-// endBatch does what is done once for all packets that were read together.
+// finishRead does the work that is needed once for all packets of one read.
 func (l *link) endBatch(in *inbound) {
 	l.endRow(in)
 	l.received.Add(l.intake.uncounted)
 	l.intake.uncounted, l.intake.storeTakes = 0, false
 }
 
-// distribute retains a message from the member if that has retained it, and sends it to its receivers.
+// distribute delivers a message from the peer to its local receivers, and retains it if the peer did.
 func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.Publish) {
 	set, n, watched, found := in.client.hooks(), note(pk.Properties.SubscriptionIDs), rt.watched, rt
 	if set.seesMessages() {
@@ -240,7 +246,8 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 	}
 }
 
-// receivers returns those of a route that a message with a note is for, valid until the next call.
+// receivers returns the part of a route that a message with the given metadata goes to. The result is valid
+// until the next call.
 func (x *intake) receivers(rt *route, n note) *route {
 	if len(n) == 0 && !rt.shared && rt.collectors == nil {
 		return rt

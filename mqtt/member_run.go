@@ -6,17 +6,19 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// run is plain messages of QoS 0 and 1 that have come in a row on a link, all for one session alone, which
-// needs no copy of them. They are sent together: all of a member's messages wait for the one reader of its
-// link, and that locks the session and its connection for a run, not for a message. See bench/members.
+// inboundBatch holds consecutive plain QoS 0 and 1 messages from a link that all go to the same single
+// session, which does not need to keep copies of them. All messages from a peer pass through the link's one
+// reader, so that reader locks the session and its connection once per batch instead of once per message.
+// bench/members measures the gain.
 //
-// A run ends before the reader handles anything else, and with its batch: the payloads are where they were read.
+// The payloads point into the read buffer, so a batch is sent before the reader handles anything else, and at
+// the end of each read.
 type run struct {
 	list   []runner
-	single packets.Publish // used again for those that the session does not take at once
+	single packets.Publish // reused for the messages that the session cannot accept at once
 }
 
-// runner is a message in a run.
+// inboundMessage is a message in an inboundBatch.
 type runner struct {
 	route   *route
 	payload []byte
@@ -24,11 +26,11 @@ type runner struct {
 	qos     byte
 }
 
-// runSize bounds the messages that the locks are held for.
+// inboundBatchSize limits the number of messages that are sent under one lock.
 const runSize = 64
 
-// lastRoute returns the route of the last message if that has a topic, else nil. It is as good as a new one for
-// what was read together with that message.
+// lastRoute returns the route of the last message if it has the given topic, and nil otherwise. That route is
+// still valid for messages from the same read.
 func (x *run) lastRoute(topic string) *route {
 	if n := len(x.list); n > 0 && x.list[n-1].route.topic == topic {
 		return x.list[n-1].route
@@ -36,7 +38,8 @@ func (x *run) lastRoute(topic string) *route {
 	return nil
 }
 
-// joinRun adds a message to the run, or begins another with it. If it can do neither, it ends the run.
+// addToInboundBatch adds a message to the current batch or starts a new batch with it. If the message cannot
+// be batched, it sends the current batch and returns false.
 func (l *link) joinRun(in *inbound, rt *route, pk *packets.Publish) (joined bool) {
 	x := &l.intake.run
 	n := len(x.list)
@@ -54,18 +57,19 @@ func (l *link) joinRun(in *inbound, rt *route, pk *packets.Publish) (joined bool
 
 func (x *run) add(rt *route, payload []byte, id uint16, qos byte) {
 	x.list = append(x.list, runner{})
-	m := &x.list[len(x.list)-1] // a literal would be built elsewhere and copied
+	m := &x.list[len(x.list)-1] // a composite literal would be built elsewhere and copied
 	m.route, m.payload, m.id, m.qos = rt, payload, id, qos
 }
 
-// extend adds the PUBLISHes at the start of b for as long as they differ from the last one in packet identifier and
-// payload alone, and returns how many bytes they had. Such are most in a convoy, and they need no second check.
+// extend adds the PUBLISH packets at the start of b for as long as they differ from the last message only in
+// packet identifier and payload, and returns the number of bytes consumed. That is the common case in a
+// peer's outbound batch, and such packets need no further checks.
 func (x *run) extend(b []byte) (used int) {
 	rt, qos := x.list[len(x.list)-1].route, x.list[len(x.list)-1].qos
 	topicEnd := 2 + len(rt.topic)
 	head := topicEnd + 2*int(qos) + 1
 	for len(x.list) < runSize {
-		first, n, size, _ := packets.ScanHeader(b[used:]) // with an error n is 0
+		first, n, size, _ := packets.ScanHeader(b[used:]) // n is 0 on an error
 		if n == 0 || first != byte(packets.TypePublish)<<4|qos<<1 || size < head || size-head >= minimumLent || used+n+size > len(b) {
 			break
 		}
@@ -82,7 +86,8 @@ func (x *run) extend(b []byte) (used int) {
 	return used
 }
 
-// mayRun reports whether nothing is to be done with the plain messages of a route but to send them to one session.
+// mayBatchInbound reports whether plain messages on a route need nothing but delivery to one session. Batched
+// messages bypass link.distribute and publication.route, so any feature added there must be excluded here.
 func (l *link) mayRun(in *inbound, rt *route) bool {
 	if len(rt.receivers) != 1 || rt.denied != nil || rt.watched != nil || l.intake.ignores.Load() {
 		return false
@@ -93,7 +98,7 @@ func (l *link) mayRun(in *inbound, rt *route) bool {
 		s.options.Capabilities.MaximumMessageExpiryInterval == 0 && s.options.RetryInterval == 0
 }
 
-// endRun sends and acknowledges the run, if there is one.
+// sendInboundBatch delivers and acknowledges the current batch, if there is one.
 func (l *link) endRun(in *inbound) {
 	x := &l.intake.run
 	list := x.list
@@ -111,13 +116,14 @@ func (l *link) endRun(in *inbound) {
 	}
 	for _, m := range list[sent:] {
 		x.single = packets.Publish{Payload: m.payload, QoS: m.qos, PacketID: m.id}
-		_ = l.receiveSingle(in, m.route, &x.single, nil) // only properties can make it fail
+		_ = l.receiveSingle(in, m.route, &x.single, nil) // only properties can make it fail, and there are none
 	}
 	x.single.Payload = nil
 	clear(list)
 }
 
-// sendRun is sendUncopied for the first messages of a run, as far as there is room. It returns their number.
+// sendInbound sends as many messages of a batch as there is room for, without keeping copies, and returns
+// their number.
 func (s *session) sendRun(r *router, list []runner) (sent int) {
 	s.mu.Lock()
 	c := s.online.Load()
@@ -134,7 +140,7 @@ func (s *session) sendRun(r *router, list []runner) (sent int) {
 	return sent
 }
 
-// appendRunLocked is the part of sendRun for which s.mu and c.out.mu are held.
+// appendInboundLocked is the part of sendInbound that runs under s.mu and c.out.mu.
 func (s *session) appendRunLocked(c *Client, r *router, list []runner) (sent int) {
 	o, most := &c.out, s.server.mayPend()/2
 	var pub publication

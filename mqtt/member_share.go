@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// Another member takes part in a shared subscription as one subscription of its session, which has the
-// weight of its connected clients. So messages move between members as they do between clients.
+// A peer takes part in a shared subscription as one subscription of its session, weighted by the number of
+// its connected subscribers. Messages therefore move between members in the same way as between clients.
 
-// joinGroup enters the member's subscription, or changes its weight. A new one is stored, so that this
-// server knows it after a restart.
+// joinGroup adds the peer's shared subscription, or updates its weight. A new subscription is stored, so that
+// it is known after a restart.
 func (l *link) joinGroup(sub *subscription) {
 	s, sess := l.members.server, l.session
 	if sess.subscriptionTo(sub.filter) == nil {
@@ -27,7 +27,7 @@ func (l *link) joinGroup(sub *subscription) {
 	}
 }
 
-// leaveGroups ends the subscriptions of a member's session, except some.
+// leaveGroups removes the subscriptions of a peer's session, except for the given ones.
 func (s *session) leaveGroups(except map[string]struct{}) {
 	var filters []string
 	s.mu.Lock()
@@ -42,15 +42,16 @@ func (s *session) leaveGroups(except map[string]struct{}) {
 	}
 }
 
-// weight is the number of connected clients that the subscription of another member stands for.
+// weight returns the number of connected clients that a peer's subscription represents.
 func (sub *subscription) weight() uint64 { return uint64(sub.id) - 1 }
 
-// isConnected reports whether a client can get a message by the subscription now.
+// isConnected reports whether the subscription can deliver to a connected client now.
 func (sub *subscription) isConnected() bool {
 	return sub.session.online.Load() != nil && (sub.session.peer == nil || sub.weight() > 0)
 }
 
-// idsFor returns the Subscription Identifiers of a publisher's message for a member of a shared subscription.
+// idsFor returns the Subscription Identifiers to send with a message to a subscriber of a shared
+// subscription. For a peer, they are its metadata.
 func (sub *subscription) idsFor(origin string) []uint32 {
 	if sub.session.peer == nil {
 		return sub.ids()
@@ -62,14 +63,15 @@ func (sub *subscription) idsFor(origin string) []uint32 {
 	return newNote(noteOnly, publisher).with(sub.group.id)
 }
 
-// isHere reports whether a client of this member has the shared subscription.
+// hasLocalSubscriber reports whether a client of this member has the shared subscription.
 func (g *shareGroup) isHere() bool { return g.members.len.Load() > g.peers.Load() }
 
-// spread is where the members of a shared subscription were when comings and changes had these values.
+// placement caches which subscribers of a shared subscription are connected locally and which are on peers.
+// It is valid until the connection epoch or the group's version changes.
 type spread struct {
 	comings, changes uint64
 	here             []atomic.Pointer[subscription] // connected clients
-	there            []*subscription                // of other members
+	there            []*subscription                // the peers' subscriptions
 }
 
 func (g *shareGroup) spreadNow(x *shares) *spread {
@@ -91,9 +93,9 @@ func (g *shareGroup) spreadNow(x *shares) *spread {
 	return sp
 }
 
-// chooseAnywhere is choose for a shared subscription that other members have. Connected clients have
-// equal chances wherever they are. Otherwise those here go first: for a message that another member has
-// sent, for one that must wait, and with Sticky.
+// chooseAnywhere picks the subscriber of a shared subscription that peers take part in. Connected clients
+// have equal chances wherever they are. Local subscribers are preferred for a message that came from a peer,
+// for a message that must be queued, and with the Sticky strategy.
 func (g *shareGroup) chooseAnywhere(c *choice, able func(*subscription) bool) *subscription {
 	sp, strategy := g.spreadNow(&c.server.shares), c.server.options.SharedStrategy
 	inTurns, turn := c.connected && (strategy == RoundRobin || strategy == Random), c.start
@@ -121,7 +123,8 @@ func (g *shareGroup) chooseAnywhere(c *choice, able func(*subscription) bool) *s
 	return m
 }
 
-// inTurn returns the other member whose turn it is, or else whose turn it is among the clients here.
+// weightedRoundRobin returns the peer that is next in the rotation. If a local client is next, it returns nil
+// and that client's index.
 func (sp *spread) inTurn(start uint64, able func(*subscription) bool) (there *subscription, here uint64) {
 	var room [MaximumMembers]*subscription
 	ready, total := room[:0], uint64(len(sp.here))
@@ -140,8 +143,8 @@ func (sp *spread) inTurn(start uint64, able func(*subscription) bool) (there *su
 	return nil, turn
 }
 
-// rendezvous returns the member for a key by weighted rendezvous hashing, nil for this one. All members
-// come to the same result.
+// rendezvous picks the member for a key by weighted rendezvous hashing, and returns nil for this member. All
+// members compute the same result.
 func (sp *spread) rendezvous(self, key string, able func(*subscription) bool) (best *subscription) {
 	h := commonHash(key)
 	score := func(name string, weight uint64) float64 {

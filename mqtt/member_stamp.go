@@ -9,41 +9,42 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// stamp orders the retained messages of a topic among members: the highest stays. It is the time since 1970
-// in stampUnits, and higher than that of the message it replaces. It has 48 bits; 0 is a message from
-// before there were members. In queues it is the ID that tells a message from others, see identify.
+// versionID is a 48-bit number with two uses. For a retained message it is a last-writer-wins version: the
+// time since 1970 in versionUnits, raised if necessary above the version that it replaces. 0 marks a message
+// that was retained before the server had members. For a queued message it is the ID that is used for
+// deduplication; see assignID.
 type stamp uint64
 
 const stampUnit = 16 * time.Microsecond
 
 const (
-	// clearedTime is how long the stamp of a cleared topic is kept at least, so that an older message does
-	// not come back. maximumCleared bounds how many those are.
+	// tombstoneTTL is the minimum time for which the version of a deleted retained message is kept, so that
+	// an older message cannot come back. maximumTombstones limits their number.
 	clearedTime    = time.Hour
 	maximumCleared = 1_000_000
-	// clearedNotebook has their stamps, each followed by the topic.
+	// tombstonesNotebook stores each tombstone as its version followed by its topic.
 	clearedNotebook = "members/cleared"
 )
 
-// stamps has the cleared topics. Its lock is held for a whole change of a retained message, and taken
-// before that of the tree.
+// tombstones records the topics whose retained message was deleted or has expired. Its lock is held for the
+// whole change of a retained message, and is taken before the lock of the retained tree.
 type stamps struct {
 	mu      sync.Mutex
 	cleared map[string]stamp
-	sweptAt instant // of run
+	sweptAt instant // owned by Members.run
 }
 
 func (m *Message) stamp() stamp {
 	return stamp(binary.LittleEndian.Uint32(m.stamped[:])) | stamp(binary.LittleEndian.Uint16(m.stamped[4:]))<<32
 }
 
-// setStamp is for a message that is not shared yet.
+// setVersionID may be called only before the message is shared.
 func (m *Message) setStamp(st stamp) {
 	binary.LittleEndian.PutUint32(m.stamped[:], uint32(st))
 	binary.LittleEndian.PutUint16(m.stamped[4:], uint16(st>>32))
 }
 
-// fingerprint decides between messages with the same stamp.
+// fingerprint breaks the tie between messages with the same version.
 func (m *Message) fingerprint() uint32 {
 	return crc32.Update(crc32.ChecksumIEEE(m.Payload), crc32.IEEETable, m.properties) + uint32(m.QoS)
 }
@@ -52,8 +53,8 @@ func (m *Members) stampNow() stamp {
 	return stamp(max(0, m.server.clock.lasting().UnixNano()) / int64(stampUnit)) //arch:ok members compare it
 }
 
-// latest returns a topic's retained message, nil if there is none, and its stamp or that of its end.
-// stamps.mu is held.
+// latest returns a topic's retained message and its version, or nil and the version of its tombstone.
+// tombstones.mu is held.
 func (m *Members) latest(topic string) (*Message, stamp) {
 	x := &m.server.retained
 	x.mu.RLock()
@@ -64,7 +65,8 @@ func (m *Members) latest(topic string) (*Message, stamp) {
 	return nil, m.stamps.cleared[topic]
 }
 
-// retainNew stamps a message that was published here, and is retained.set otherwise.
+// retainNew assigns a version to a locally published message and retains it. The results are those of
+// retained.set.
 func (m *Members) retainNew(msg *Message, changes *storeChanges) (result int64, seq uint64) {
 	now := m.stampNow()
 	m.stamps.mu.Lock()
@@ -74,7 +76,8 @@ func (m *Members) retainNew(msg *Message, changes *storeChanges) (result int64, 
 	return m.replace(msg, changes)
 }
 
-// retainIfLater is retained.set for a message from another member. It returns 0 and 0 if a later one stays.
+// retainIfLater retains a message from a peer unless a later version is present, in which case it returns
+// zeros. The results are those of retained.set.
 func (m *Members) retainIfLater(msg *Message, changes *storeChanges) (result int64, seq uint64) {
 	m.stamps.mu.Lock()
 	defer m.stamps.mu.Unlock()
@@ -83,7 +86,7 @@ func (m *Members) retainIfLater(msg *Message, changes *storeChanges) (result int
 	switch {
 	case msg.stamp() != last:
 	case old == nil:
-		later = last == 0 // else the topic was cleared
+		later = last == 0 // otherwise the tombstone wins the tie
 	default:
 		later = len(msg.Payload) == 0 || msg.fingerprint() > old.fingerprint()
 	}
@@ -93,7 +96,7 @@ func (m *Members) retainIfLater(msg *Message, changes *storeChanges) (result int
 	return m.replace(msg, changes)
 }
 
-// replace retains a message with a stamp. stamps.mu is held.
+// replace retains a message that has its version, and updates the tombstones. tombstones.mu is held.
 func (m *Members) replace(msg *Message, changes *storeChanges) (result int64, seq uint64) {
 	if len(msg.Payload) == 0 {
 		m.noteCleared(msg.Topic, msg.stamp(), changes)
@@ -103,8 +106,8 @@ func (m *Members) replace(msg *Message, changes *storeChanges) (result int64, se
 	return m.server.retained.replace(msg, changes)
 }
 
-// expired notes a retained message that ends by itself: a member that has missed it must not bring back the
-// one before it. m may be nil.
+// expired adds a tombstone for an expired retained message, so that a member that missed it cannot bring back
+// its predecessor. m may be nil.
 func (m *Members) expired(msg *Message) {
 	if m == nil || msg.stamp() == 0 {
 		return
@@ -116,10 +119,10 @@ func (m *Members) expired(msg *Message) {
 	}
 }
 
-// clearedSize is what the stamp of a cleared topic counts as in the memory budget.
+// tombstoneSize is the size of a tombstone in the memory budget.
 func clearedSize(topic string) int64 { return int64(len(topic)) + 48 }
 
-// noteCleared keeps the stamp of a cleared topic, at the cost of any other if there are too many. stamps.mu
+// addTombstone adds or updates a tombstone. If there are too many, it evicts an arbitrary one. tombstones.mu
 // is held.
 func (m *Members) noteCleared(topic string, st stamp, changes *storeChanges) {
 	x := &m.stamps
@@ -136,7 +139,7 @@ func (m *Members) noteCleared(topic string, st stamp, changes *storeChanges) {
 	m.storeCleared(topic, append(binary.BigEndian.AppendUint64(nil, uint64(st)), topic...), changes)
 }
 
-// dropCleared forgets the stamp of a cleared topic, if there is one. stamps.mu is held.
+// removeTombstone removes a topic's tombstone, if it has one. tombstones.mu is held.
 func (m *Members) dropCleared(topic string) {
 	if _, known := m.stamps.cleared[topic]; known {
 		delete(m.stamps.cleared, topic)
@@ -149,7 +152,7 @@ func (m *Members) storeCleared(topic string, value []byte, changes *storeChanges
 	if m.server.options.Store == nil {
 		return
 	}
-	if m.server.storeRefuses() { // clearing a topic needs no space, and must go on working
+	if m.server.storeRefuses() { // deleting a retained message must work even when the store is full
 		changes = nil
 	}
 	m.putNote(clearedNotebook, topic, value, changes)
@@ -171,8 +174,8 @@ func (m *Members) loadCleared() {
 	}
 }
 
-// forgetCleared forgets, now and then, the old stamps of cleared topics, if all members have been linked
-// for long enough to know them.
+// pruneTombstones periodically removes old tombstones, provided that all peers have been linked long enough
+// to have received them.
 func (m *Members) forgetCleared() {
 	const interval = instant(clearedTime / 6)
 	x, now := &m.stamps, m.server.clock.now()
@@ -199,10 +202,10 @@ func (m *Members) forgetCleared() {
 	}
 }
 
-// In the store a message's stamp stands before its properties, as two Subscription Identifiers:
-// no message has one of its own.
+// In the store, a message's versionID precedes its properties, encoded as two Subscription Identifiers. That
+// is unambiguous because a published message never has any.
 
-// stampedProperties returns what the store keeps as the properties of a message with a stamp.
+// propertiesWithVersion returns the properties to store for a message that has a versionID.
 func (m *Message) stampedProperties() []byte {
 	b := make([]byte, 0, 10+len(m.properties))
 	for _, half := range note(nil).with(uint64(m.stamp())) {
@@ -211,7 +214,7 @@ func (m *Message) stampedProperties() []byte {
 	return append(b, m.properties...)
 }
 
-// takeStamp undoes that for a message from the store.
+// extractVersion reverses propertiesWithVersion for a message that was read from the store.
 func (m *Message) takeStamp() {
 	var halves [2]uint32
 	rest := m.properties
@@ -219,7 +222,7 @@ func (m *Message) takeStamp() {
 		if len(rest) == 0 || rest[0] != byte(packets.PropSubscriptionID) {
 			return
 		}
-		half, n := binary.Uvarint(rest[1:]) // the same encoding
+		half, n := binary.Uvarint(rest[1:]) // same encoding as an MQTT Variable Byte Integer
 		if n <= 0 {
 			return
 		}

@@ -8,29 +8,30 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// The filters of this member, and how the others learn of them.
+// This file tracks the filters of local clients and advertises them to peers.
 
 const (
-	// idleTime is how long a filter stays known after its last subscription has ended: a client that
-	// comes back costs nothing. maximumIdle bounds how many those are.
+	// idleTime is how long a filter stays advertised after its last subscription has ended, so that a client
+	// that reconnects causes no traffic. maximumIdle limits the number of such filters.
 	idleTime    = 30 * time.Second
 	maximumIdle = 100_000
-	// tellBatch bounds the filters of one SUBSCRIBE, tellWindow those without an answer, in bytes.
+	// advertiseBatchBytes limits the filters in one SUBSCRIBE, and advertiseWindowBytes the unacknowledged
+	// filters.
 	tellBatch  = 32 << 10
 	tellWindow = 8 * tellBatch
 )
 
-// ownFilters are the filters that clients of this member have. They are guarded by Members.mu.
+// localFilters holds the filters that local clients have. It is guarded by Members.mu.
 type ownFilters struct {
 	byName  map[string]ownFilter
 	changes uint64       // the number of the last change
-	idle    []idleFilter // the oldest first
+	idle    []idleFilter // oldest first
 }
 
 type ownFilter struct {
 	subscriptions int32
-	connected     int32   // how many of those of a shared subscription have a connection
-	idleSince     instant // when the last one ended
+	connected     int32   // for a shared subscription, the subscribers that are connected
+	idleSince     instant // when the last subscription ended
 }
 
 type idleFilter struct {
@@ -38,31 +39,31 @@ type idleFilter struct {
 	since  instant
 }
 
-// teller is what a link has to say about filters.
+// advertiser is the state of advertising filters on one link.
 type teller struct {
-	walks       bool     // it is still telling all filters, which come first
-	walkFrom    uint64   // the number of the last change before the link
-	untold      []change // the oldest first
-	unconfirmed []batch  // the oldest first
-	bytes       int      // of those
+	walks       bool     // the initial transfer of all filters is still running; changes follow it
+	walkFrom    uint64   // the number of the last change before the link came up
+	untold      []change // oldest first
+	unconfirmed []batch  // oldest first
+	bytes       int      // total size of unacked
 	packetID    uint16
 }
 
-// change says that a filter is to be told, as it is by then. Without a filter it is a PINGRESP, which
-// must stand behind all earlier changes.
+// filterChange means that a filter's state, as of the time of sending, must be advertised. An empty filter
+// represents a PINGRESP, which must follow all earlier changes.
 type change struct {
 	filter string
 	number uint64
 }
 
-// batch is a SUBSCRIBE or UNSUBSCRIBE on its way.
+// filterBatch is an unacknowledged SUBSCRIBE or UNSUBSCRIBE.
 type batch struct {
-	number uint64 // of its last change
+	number uint64 // the number of its last change
 	bytes  int
 }
 
-// count notes that a subscription begins (1) or ends (-1). The lock of its session is held, unless that
-// has ended. m may be nil.
+// count records that a subscription starts (n = 1) or ends (n = -1). The session's lock is held unless the
+// session has ended. m may be nil.
 func (m *Members) count(sub *subscription, n int32) {
 	if m == nil || sub.session.collector != nil || sub.session.peer != nil {
 		return
@@ -74,7 +75,7 @@ func (m *Members) count(sub *subscription, n int32) {
 	}
 }
 
-// countConnected notes that a session gets (1) or loses (-1) its connection. s.mu is held.
+// countConnected records that a session gains (n = 1) or loses (n = -1) its connection. s.mu is held.
 func (m *Members) countConnected(s *session, n int32) {
 	if s.peer == nil {
 		s.subscriptions.all(func(sub *subscription) {
@@ -85,7 +86,7 @@ func (m *Members) countConnected(s *session, n int32) {
 	}
 }
 
-// countFilter changes the counts of a filter; m may be nil.
+// countFilter adjusts the counts of a filter. m may be nil.
 func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 	if m == nil {
 		return
@@ -102,7 +103,7 @@ func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 	switch {
 	case f.subscriptions > 0:
 		m.own.byName[filter] = f
-	case shared: // others would choose this member for it
+	case shared: // no idle period: peers would keep sending us the group's messages
 		delete(m.own.byName, filter)
 	default:
 		f.idleSince = m.server.clock.now()
@@ -116,7 +117,7 @@ func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 	}
 }
 
-// forgetIdle forgets the filters that nobody has had for idleTime.
+// expireIdle removes the filters that have had no subscription for idleTime.
 func (m *Members) forgetIdle() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -126,7 +127,7 @@ func (m *Members) forgetIdle() {
 	}
 }
 
-// forgetOldest forgets the filter that became idle first, unless it was used since. m.mu is held.
+// expireOldest removes the filter that became idle first, unless it has been used since. m.mu is held.
 func (m *Members) forgetOldest() {
 	oldest := shift(&m.own.idle)
 	if f, known := m.own.byName[oldest.filter]; known && f.subscriptions == 0 && f.idleSince == oldest.since {
@@ -135,17 +136,17 @@ func (m *Members) forgetOldest() {
 	}
 }
 
-// shift takes the first element from a list that is used as a queue.
+// shift removes and returns the first element of a slice that is used as a queue.
 func shift[T any](list *[]T) T {
 	first := (*list)[0]
 	clear((*list)[:1])
 	if *list = (*list)[1:]; len(*list) == 0 {
-		*list = nil // an empty slice of it would keep the array
+		*list = nil // an empty slice would keep the array alive
 	}
 	return first
 }
 
-// noteChange has a filter told on all links. m.mu is held.
+// queueChange queues a filter to be advertised on all links. m.mu is held.
 func (m *Members) noteChange(filter string) {
 	m.own.changes++
 	for _, p := range *m.peers.Load() {
@@ -156,7 +157,7 @@ func (m *Members) noteChange(filter string) {
 	}
 }
 
-// tellAll has a new link tell all filters. Members.mu is held.
+// startFullSync makes a new link advertise all filters. Members.mu is held.
 func (l *link) tellAll() {
 	own := &l.members.own
 	if l.walks, l.walkFrom = len(own.byName) > 0, own.changes; !l.walks {
@@ -164,12 +165,12 @@ func (l *link) tellAll() {
 	}
 }
 
-// walk returns the next packet of ownFilters.subscribes. Members.mu is held.
+// filterIterator returns the next packet of localFilters.subscribes. Members.mu is held.
 type walk func() (pk *packets.Subscribe, more bool)
 
-// subscribes yields all filters, in one packet that it uses again: garbage would start a collection of a
-// heap with all their sessions. Members.mu is held for each step only, so it may miss those that come
-// meanwhile, which are told as changes.
+// subscribes yields all filters. It reuses one packet, because the garbage would trigger a collection of a
+// heap that holds all the filters' sessions. Members.mu is held only during each step, so it may miss filters
+// that are added meanwhile; those are advertised as changes.
 func (x *ownFilters) subscribes(yield func(*packets.Subscribe) bool) {
 	pk, bytes := subscribeWith(0), 0
 	for filter, f := range x.byName {
@@ -188,10 +189,10 @@ func (x *ownFilters) subscribes(yield func(*packets.Subscribe) bool) {
 	}
 }
 
-// toldSize is what a filter counts in tellBatch and tellWindow.
+// advertisedSize is the size of a filter for the purposes of advertiseBatchBytes and advertiseWindowBytes.
 func toldSize(filter string) int { return len(filter) + 8 }
 
-// owePingresp handles a PINGREQ that came at a time.
+// queuePingresp handles a PINGREQ that arrived at the given time.
 func (l *link) owePingresp(at instant) {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
@@ -200,12 +201,12 @@ func (l *link) owePingresp(at instant) {
 	signal(l.wake)
 }
 
-// tell queues what there is to tell, as far as the member keeps up.
+// advertise queues pending filter changes and PINGRESPs, as far as the window allows.
 func (l *link) tell(all walk) {
-	scratch := buffer.Borrow(buffer.Large) // appendPacket would grow a small one for each batch
+	scratch := buffer.Borrow(buffer.Large) // appendPacket would grow a small buffer for each batch
 	defer buffer.GiveBack(scratch)
 	for pk := l.next(all); pk != nil; pk = l.next(all) {
-		if pk.Type() == packets.TypePingresp { // a server that was replaced must not keep its filters valid
+		if pk.Type() == packets.TypePingresp { // a server that was replaced as leader must not renew the lease on its filters
 			if err := l.members.server.options.confirmed(); err != nil {
 				l.client.kill(err)
 				return
@@ -222,7 +223,7 @@ func (l *link) tell(all walk) {
 	}
 }
 
-// next returns the packet for the next changes, nil if there is none for now.
+// nextAdvertisement returns the packet for the next changes, or nil if there is nothing to send now.
 func (l *link) next(all walk) packets.Packet {
 	m := l.members
 	m.mu.Lock()
@@ -263,7 +264,7 @@ func (l *link) next(all walk) packets.Packet {
 	return pk
 }
 
-// nextOfAll takes a step of the walk, and returns nil at its end. Members.mu is held.
+// nextOfFullSync returns the next packet of the initial transfer, or nil at its end. Members.mu is held.
 func (l *link) nextOfAll(all walk) *packets.Subscribe {
 	pk, more := all()
 	switch {
@@ -283,15 +284,15 @@ func (l *link) nextOfAll(all walk) *packets.Subscribe {
 	return nil
 }
 
-// sending notes that a batch is on its way, and returns its packet identifier.
+// track records that a batch is being sent, and returns its packet identifier.
 func (t *teller) sending(b batch) uint16 {
 	t.unconfirmed, t.bytes = append(t.unconfirmed, b), t.bytes+b.bytes
 	t.packetID = t.packetID%identifiers + 1
 	return t.packetID
 }
 
-// subscribeWith begins the SUBSCRIBE of a link. Its Subscription Identifier is one more than the number of
-// connected clients in each of its shared subscriptions.
+// subscribeWith returns an empty SUBSCRIBE for a link. Its Subscription Identifier is one more than the
+// number of connected clients in each of its shared subscriptions.
 func subscribeWith(connected int32) *packets.Subscribe {
 	return &packets.Subscribe{Properties: packets.Properties{SubscriptionIDs: []uint32{uint32(connected) + 1}}}
 }
@@ -300,7 +301,7 @@ func linkSubscription(filter string) packets.Subscription {
 	return packets.Subscription{Filter: filter, QoS: 2, RetainAsPublished: true, RetainHandling: 2}
 }
 
-// confirm handles SUBACK and UNSUBACK, which come in the order of what they answer.
+// handleFilterAck handles a SUBACK or UNSUBACK. They arrive in the order of the requests.
 func (l *link) confirm() error {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
@@ -314,7 +315,7 @@ func (l *link) confirm() error {
 	return nil
 }
 
-// confirmUpTo notes that the member knows the changes up to a number. Members.mu is held.
+// ackChangesUpTo records that the peer has the filter changes up to the given number. Members.mu is held.
 func (p *peer) confirmUpTo(number uint64) {
 	if m := p.members; number > p.confirmed {
 		p.confirmed = number
@@ -323,10 +324,11 @@ func (p *peer) confirmUpTo(number uint64) {
 	}
 }
 
-// awaitTold waits until every member has the filters that there are now, or has lost its lease and sends
-// everything. If it gives up because interrupted says so, it returns false. m and interrupted may be nil.
+// awaitAdvertised waits until every peer either has all current filters, or has lost its lease and therefore
+// forwards everything. It returns false if interrupted returns true or the server stops. m and interrupted
+// may be nil.
 func (m *Members) awaitTold(interrupted func() bool) bool {
-	if m == nil || !m.serves.Load() { // before Serve there is no link to wait for
+	if m == nil || !m.serves.Load() { // there are no links before Serve
 		return true
 	}
 	s, peers := m.server, *m.peers.Load()
@@ -334,7 +336,7 @@ func (m *Members) awaitTold(interrupted func() bool) bool {
 	m.mu.Lock()
 	number := m.own.changes
 	for i, p := range peers {
-		until[i] = p.pinged + instant(memberPatience) // the PINGRESPs for later ones stand behind the filters
+		until[i] = p.pinged + instant(memberPatience) // the PINGRESPs for later PINGREQs follow the filters
 	}
 	for {
 		var last instant
@@ -364,8 +366,8 @@ func (m *Members) awaitTold(interrupted func() bool) bool {
 	}
 }
 
-// awaitMembers waits until a SUBACK may be sent. If it returns false, the caller does not send it: the
-// connection has ended, or a CONNECT waits for this reader and another goroutine sends the SUBACK.
+// awaitMembers waits until a SUBACK may be sent. If it returns false, the caller must not send it: either the
+// connection has ended, or a CONNECT is waiting for this reader and another goroutine sends the SUBACK.
 func (in *inbound) awaitMembers(answer *packets.Suback) bool {
 	c, s := in.client, in.server
 	if s.members == nil || c.collects {
