@@ -7,58 +7,64 @@ import (
 	"time"
 )
 
-// Before a stand-in is merged it tells its heir, in a bequest, where its client stands with QoS 1 and 2. That must be
-// there before the client is, so it does not wait in the member's queue, and the client's CONNECT waits for it.
+// Before a provisional session is merged, its in-flight state is sent to the target session: the dedup set,
+// the unfinished QoS 2 flows in both directions, and a delayed Will. This state must arrive before the client
+// does, so it bypasses the peer's queue, and the client's CONNECT at the target waits for it.
 
 const (
-	// topicBequest says yes and has a part of one as JSON. It says no once on each link, when the heirs of all
-	// stand-ins that there were know of them.
+	// topicInflightState is the control topic for in-flight state. With true, the payload is one part as
+	// JSON. With false, sent once per link, it means that all conflicts known at the start of the link have
+	// been resolved.
 	topicBequest = "$SYS/member/bequest"
-	// bequestPart is how many bytes of identities one part has.
+	// inflightStatePartBytes limits the dedup keys in one part.
 	bequestPart = 8 << 10
-	// bequestPatience is how long a bequest waits for the store to take what the client has published.
+	// inflightStateTimeout is how long a transfer waits for the store to commit what the client has
+	// published.
 	bequestPatience = time.Second
 )
 
 type bequest struct {
 	address
-	Had []byte `json:"had,omitempty"` // identities
+	Had []byte `json:"had,omitempty"` // dedup keys, 8 bytes each
 
 	// Only in the last part.
-	Bequest  uint64          `json:"bequest,omitempty"`  // tells it from other bequests; a new link brings it again
-	HeardAt  int64           `json:"heard_at,omitempty"` // the client's last packet, in microseconds since 1970
-	Received []uint16        `json:"received,omitempty"` // of its PUBLISHes that wait for PUBREL
+	Bequest  uint64          `json:"bequest,omitempty"`  // identifies the transfer, which is repeated on each new link
+	HeardAt  int64           `json:"heard_at,omitempty"` // time of the client's last packet, in microseconds since 1970
+	Received []uint16        `json:"received,omitempty"` // packet identifiers of the client's PUBLISHes that await PUBREL
 	Flows    []*flow         `json:"flows,omitempty"`
 	Will     *bequeathedWill `json:"will,omitempty"`
-	Extra    extraRoom       `json:"extra,omitzero"` // what the merge may add to the target session's queue
-	// ConnectedAt is the client's last CONNECT, in microseconds since 1970; 0 from release 0.3.0.
+	Extra    extraRoom       `json:"extra,omitzero"` // how much the merge may add to the target session's queue
+	// ConnectedAt is the time of the client's last CONNECT, in microseconds since 1970. Release 0.3.0 sends
+	// 0.
 	ConnectedAt int64 `json:"connected_at,omitempty"`
-	// Subscribes has the CONNECT wait for the parcel with the subscriptions, too. That comes soon from a member
-	// that leaves, and behind the messages that must be first.
+	// Subscribes makes the CONNECT also wait for the transfer record with the subscriptions. A leaving member
+	// sends that record promptly, after the messages that must be delivered first.
 	Subscribes bool `json:"subscribes,omitempty"`
 }
 
 // isBefore reports whether the provisional session's last CONNECT is known to be earlier than a time.
 func (x *bequest) isBefore(at int64) bool { return x.ConnectedAt != 0 && x.ConnectedAt < at }
 
-// bequests is what a link has for them. It is guarded by Members.mu.
+// stateTransfers tracks the transfers of in-flight state on one link, in both directions. It is guarded by
+// Members.mu.
 type bequests struct {
-	due  []*doubt      // the merges whose heirs are still to be told on this link
-	wake chan struct{} // holds one
-	idle bool          // sendBequests has sent all that it has taken from due
+	due  []*doubt      // the merges whose state has yet to be sent on this link
+	wake chan struct{} // capacity 1; wakes sendInflightStates
+	idle bool          // sendInflightStates has sent everything that it took from due
 
-	awaited map[string]chan struct{} // by ClientID; closed when the member's bequest has come
-	known   chan struct{}            // closed when all its stand-ins are known here; then nil
+	awaited map[string]chan struct{} // by ClientID; closed when the state has arrived
+	known   chan struct{}            // closed, then set to nil, when the peer has reported all its provisional sessions
 }
 
-// oweBequest holds a merge back until its heir has been told, again if need be. Members.mu is held.
+// scheduleInflightState blocks a merge until its in-flight state has been sent, or sent again. Members.mu is
+// held.
 func (l *link) oweBequest(d *doubt) {
 	d.bequeathedOn, d.owedSince = nil, l.members.server.clock.now()
 	l.bequests.due = append(l.bequests.due, d)
 	signal(l.bequests.wake)
 }
 
-// sendBequests does so until the link is over.
+// sendInflightStates sends the scheduled in-flight states until the link ends.
 func (l *link) sendBequests() {
 	m := l.members
 	m.mu.Lock()
@@ -96,14 +102,14 @@ func (l *link) sendBequests() {
 	}
 }
 
-// allRuled reports whether there is no doubt about the member.
+// allResolved reports whether there are no unresolved conflicts with the peer.
 func (l *link) allRuled() bool {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
 	return l.doubts.len() == 0
 }
 
-// bequeath reports false if it must be called again.
+// transferInflightState sends the state for one merge. It returns false if the state is not available yet.
 func (l *link) bequeath(d *doubt) bool {
 	m := l.members
 	m.mu.Lock()
@@ -132,8 +138,9 @@ func (l *link) sendBequest(x *bequest) {
 	l.sendBeside(&delivery{msg: &Message{Topic: topicBequest, Payload: append([]byte{1}, asJSON(x)...)}})
 }
 
-// bequest returns nil while the session has a client, or it is open whether a message of that will be stored. Once it
-// is late, such a message is left out: the heir must not take it for known.
+// exportInflightState returns nil while the session has a client, or while the commit of a message from that
+// client is pending. If late is set, such a message is left out instead, so that the target does not treat it
+// as received.
 func (s *session) bequest(d *doubt, late bool) *bequest {
 	if s.current() != nil {
 		return nil
@@ -155,7 +162,7 @@ func (s *session) bequest(d *doubt, late bool) *bequest {
 	x.address, x.HeardAt = d.Heir.addressFor(s.username), microsecondsOf(s.server.clock.wall(own.heardAt))
 	x.Extra, x.ConnectedAt = own.unnoted, s.connectedAt
 	x.Extra.add(int(s.window.used), s.inflightBytes)
-	if !d.Leaves { // else the target session is new, and has as much room as this one
+	if !d.Leaves { // otherwise the target session is new, and has as much room as this one
 		x.Extra.add(s.queued(), s.queuedBytes())
 	}
 	for id := range own.had {
@@ -164,7 +171,7 @@ func (s *session) bequest(d *doubt, late bool) *bequest {
 	return x
 }
 
-// bequestCame handles a part of one, and ignores what has another form.
+// handleInflightState handles one part of an in-flight state. Malformed parts are ignored.
 func (l *link) bequestCame(b []byte, isPart bool) {
 	m, x := l.members, new(bequest)
 	if !isPart {
@@ -188,7 +195,7 @@ func (l *link) bequestCame(b []byte, isPart bool) {
 	if !x.Subscribes {
 		l.bequests.noteCame(x.ClientID)
 	}
-	if d := m.merging[x.ClientID]; d != nil { // its own heir must know, too
+	if d := m.merging[x.ClientID]; d != nil { // the target is being merged itself, so pass the state on
 		d.Bequest = x.Bequest
 		if p := m.byName[d.Member]; p != nil && p.link != nil {
 			p.link.oweBequest(d)
@@ -196,8 +203,8 @@ func (l *link) bequestCame(b []byte, isPart bool) {
 	}
 }
 
-// accept takes a part of a bequest. The flows that go on are those of the session which the client has used last. It may
-// still hold the packet identifiers of the others.
+// importInflightState applies one part of an in-flight state. The flows of the session that the client used
+// last are continued. The client may still hold the packet identifiers of the other session's flows.
 func (s *session) accept(x *bequest) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -209,7 +216,7 @@ func (s *session) accept(x *bequest) {
 	if isNew {
 		own.Bequest = x.Bequest
 		own.Extra.add(x.Extra.Messages, x.Extra.Bytes)
-		if had := len(own.had) + len(x.Had)/8; had > 0 && s.openQueueLocked() == nil { // some may be queued here already
+		if had := len(own.had) + len(x.Had)/8; had > 0 && s.openQueueLocked() == nil { // some of those messages may already be queued here
 			own.Extra.add(min(had, s.queued()), s.queuedBytes())
 		}
 	}
@@ -224,8 +231,9 @@ func (s *session) accept(x *bequest) {
 		s.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *flow) bool { return s.window.find(f.PacketID) != nil })))
 		s.later(s.sendWaiting)
 	case c == nil && own.heardAt > heardAt:
-		// That may have been the end of a connection which the client had left long before. So all packet identifiers
-		// are freed: one that only one side holds would swallow a message.
+		// The last packet here may have been the end of a connection that the client abandoned long before.
+		// So all packet identifiers are released: an identifier that only one side holds would cause a
+		// message to be discarded as a duplicate.
 		s.replaceFlows(releasesOf(x.Flows))
 		s.replaceReceived(nil)
 		if s.will == nil {
@@ -240,7 +248,7 @@ func (s *session) accept(x *bequest) {
 	}
 }
 
-// replaceReceived sets the packet identifiers of the client's PUBLISHes that wait for PUBREL. s.mu is held.
+// replaceReceived sets the packet identifiers of the client's PUBLISHes that await PUBREL. s.mu is held.
 func (s *session) replaceReceived(all []uint16) {
 	for packetID := range s.received {
 		if delete(s.received, packetID); s.backlog != nil {
@@ -277,7 +285,7 @@ func (x *bequests) noteKnown() {
 	}
 }
 
-// giveUp lets all CONNECTs go on.
+// releaseWaiters unblocks all waiting CONNECTs.
 func (x *bequests) giveUp() {
 	x.noteKnown()
 	for clientID := range x.awaited {
@@ -285,7 +293,8 @@ func (x *bequests) giveUp() {
 	}
 }
 
-// awaitBequests has a CONNECT wait, for askTime at most, while a linked member may have one for its session.
+// awaitInflightState blocks a CONNECT, for at most claimTimeout, while a linked peer may have in-flight state
+// for its session.
 func (m *Members) awaitBequests(clientID string) {
 	var late <-chan time.Time
 	for next := m.awaitedFor(clientID); next != nil; next = m.awaitedFor(clientID) {
@@ -300,7 +309,7 @@ func (m *Members) awaitBequests(clientID string) {
 	}
 }
 
-// awaitedFor returns nil if there is nothing to wait for.
+// pendingTransfer returns the channel that a CONNECT must wait for next, or nil.
 func (m *Members) awaitedFor(clientID string) <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -6,21 +6,23 @@ import (
 	"time"
 )
 
-// An heir needs its ledger until no second copy can come. A census is an echo that also tells whether a member
-// has stand-ins for this one. After one without any, all parcels are here; after the next, so is all that third
-// members had queued for both sessions.
+// After a merge, the target session keeps its dedup set until no duplicate can arrive. To find out, we send a
+// barrier to every peer and ask whether it still has sessions to merge into ours. One round in which all say
+// no proves that all transfers have arrived. A second proves the same for messages that other peers had
+// queued for either session.
 
-// censusInterval is how often ledgers are looked at.
+// quiescenceInterval is how often dedup sets are checked for whether they are still needed.
 const censusInterval = 5 * time.Second
 
-// census has numbers of echoes; 0 is none.
+// quiescenceCheck tracks those rounds by their barrier numbers. 0 means none.
 type census struct {
-	asked uint64 // the one that is under way
-	clean uint64 // the last one, if it found no stand-in
-	calm  uint64 // no second copy is still to come for what happened before this one
+	asked uint64 // the round in progress
+	clean uint64 // the previous round, if it found no provisional session
+	calm  uint64 // no duplicate can still arrive for merges that started before this round
 }
 
-// closeLedgers closes those that are of no use any more. It is started by Serve and ends with the server.
+// closeDedupSets closes the dedup sets that are no longer needed. It is started by Serve and ends with the
+// server.
 func (m *Members) closeLedgers() {
 	var x census
 	for m.server.wait(censusInterval) {
@@ -38,7 +40,7 @@ func (m *Members) closeLedgers() {
 	}
 }
 
-// count ends the census if all members have answered. Members.mu is held.
+// finishRound ends the current round if all peers have answered. Members.mu is held.
 func (x *census) count(peers []*peer) {
 	if x.asked == 0 || slices.ContainsFunc(peers, func(p *peer) bool { return p.echoed < x.asked }) {
 		return
@@ -51,7 +53,8 @@ func (x *census) count(peers []*peer) {
 	x.asked = 0
 }
 
-// askCensus begins one, or asks again who has not answered, unless a member is away.
+// sendQuiescenceCheck starts a round, or repeats it for the peers that have not answered. It does nothing
+// while a peer is unreachable.
 func (m *Members) askCensus(x *census) {
 	peers := *m.peers.Load()
 	if slices.ContainsFunc(peers, (*peer).isAway) {
@@ -62,17 +65,19 @@ func (m *Members) askCensus(x *census) {
 	}
 	for _, p := range peers {
 		if !p.hasEchoed(x.asked) {
-			_ = p.post(&parcel{Echo: x.asked, Census: true}) // it is asked for again
+			_ = p.post(&parcel{Echo: x.asked, Census: true}) // retried in the next interval
 		}
 	}
 }
 
-// hasStandIns reports whether a session here is being merged into one of the member, or may be later.
+// hasProvisionalSessions reports whether a local session is being merged into one of the peer's, or may be
+// later.
 func (l *link) hasStandIns() bool {
-	return !l.allRuled() || l.hasMergers() // in this order: a ruling begins the merge
+	return !l.allRuled() || l.hasMergers() // in this order, because a resolution starts the merge
 }
 
-// tendLedger closes the ledger if it may, and reports whether that takes another census.
+// closeDedupSetIfDone closes the session's dedup set if it is no longer needed, and reports whether that
+// decision needs another quiescence check.
 func (s *session) tendLedger(calm uint64) (needsCensus bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -95,21 +100,22 @@ func (s *session) tendLedger(calm uint64) (needsCensus bool) {
 	return false
 }
 
-// mayInherit reports whether something of a stand-in may still come for the session.
+// awaitsMerge reports whether data from a provisional session may still arrive for this session.
 func (s *session) mayInherit() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ledger != nil && s.ledger.Heir && !s.ledger.calm
 }
 
-// isInDoubt reports whether the session with a ClientID may still be merged into another.
+// isInConflict reports whether the session with a ClientID may still be merged into another.
 func (m *Members) isInDoubt(clientID string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.merging[clientID] != nil || slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.doubts.get(clientID) != nil })
 }
 
-// hasSentCopies reports whether the session is through with all that it had when this was first asked. s.mu is held.
+// hasDrainedDuplicates reports whether the session has delivered everything that it held when this method was
+// first called. s.mu is held.
 func (s *session) hasSentCopies() bool {
 	x, b := s.ledger, s.backlog
 	if s.openQueueLocked() != nil || len(x.flows) > 0 || len(s.resend) > 0 || s.client == nil && s.window.used > 0 {

@@ -2,10 +2,11 @@ package mqtt
 
 import "encoding/binary"
 
-// Members compare the times of a client's CONNECTs to decide which of its Wills counts, and whether it has discarded
-// a session. A session's record has no room for that time, so a member stores it beside the record.
+// Members compare the times of a client's CONNECTs to decide which of its Wills is valid, and whether it has
+// discarded a session. A session's record has no room for that time, so a member stores it beside the record.
 
-// connectsNotebook has the time of the latest CONNECT by the number of a session or of a Will's record.
+// connectsNotebook stores the time of the latest CONNECT, keyed by the number of a session or of a Will's
+// record.
 const connectsNotebook = "members/connects"
 
 // putConnectTime adds a time in microseconds since 1970 to a transaction, or its deletion for 0. m may be nil.
@@ -34,7 +35,7 @@ func (s *session) saveConnectTime() {
 // connectTimes are the stored times, by number.
 type connectTimes map[uint64]int64
 
-// loadConnectTimes reads those of an earlier run. m may be nil.
+// loadConnectTimes reads the times that an earlier run stored. m may be nil.
 func (m *Members) loadConnectTimes() (connectTimes, error) {
 	if m == nil {
 		return nil, nil

@@ -10,11 +10,11 @@ import (
 // A client can discard its session while the member that has it is unreachable. The conflict record therefore outlives
 // the provisional session, and carries the time of the discard. It ends only a session that has not been used since.
 
-// maximumEndedDoubts bounds the conflict records for one member whose provisional sessions have ended.
+// maximumEndedConflicts limits, for each peer, the conflict records whose provisional sessions have ended.
 const maximumEndedDoubts = 100_000
 
-// noteEnded records that a session has ended with its connection, as its client asked. That also discards the older
-// session which the client meant to resume [MQTT-3.1.2-23]. m may be nil.
+// recordSessionEnd records that a session has ended with its connection, as its client asked. That also
+// discards the older session which the client meant to resume [MQTT-3.1.2-23]. m may be nil.
 func (m *Members) noteEnded(c *Client) {
 	if m == nil || c.cleanStart || c.mayReturn() || errors.Is(c.endingReason(), errSessionElsewhere) {
 		return
@@ -23,7 +23,7 @@ func (m *Members) noteEnded(c *Client) {
 	defer m.mu.Unlock()
 	for _, p := range *m.peers.Load() {
 		if old := p.doubts.get(c.clientID); old != nil {
-			d := *old // a ruling on the old record no longer applies
+			d := *old // a resolution of the old record no longer applies
 			d.DiscardedAt, d.said = microsecondsOf(c.connectedAt), false
 			p.doubts.untold[c.clientID] = &d
 			m.storeDoubt(&d, nil)
@@ -52,7 +52,7 @@ func (s *session) isDiscardedBy(theirs *sessionFacts, provisional bool) bool {
 	return s.connectedAt < theirs.DiscardedAt || s.connectedAt == theirs.DiscardedAt && !provisional
 }
 
-// pruneDoubts drops the oldest records of ended sessions that exceed the limit.
+// pruneConflicts drops the oldest records of ended sessions that exceed the limit.
 func (p *peer) pruneDoubts() {
 	m, x := p.members, &p.doubts
 	m.mu.Lock()

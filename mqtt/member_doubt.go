@@ -9,56 +9,58 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A session that is made while a member cannot be asked leaves a doubt, which is put to that member when it is
-// back. If the member has a session too, its ruling says which of the two stays.
+// A session that is created while a peer cannot be asked is provisional, and gets a conflict record. The
+// record is sent to the peer when its link is up again. If the peer also has a session for the ClientID, its
+// resolution decides which of the two survives. member_merge.go has the overview.
 
 const (
-	// doubtWindow is how many doubts may be without a ruling.
+	// conflictWindow is the maximum number of conflict records that await a resolution on one link.
 	doubtWindow = 1024
-	// doubtsNotebook has the doubts, as JSON.
+	// conflictsNotebook stores the conflict records as JSON.
 	doubtsNotebook = "members/doubts"
 )
 
-// doubt is about one session here and one other member.
+// conflict records that a local session may have a counterpart at one peer.
 type doubt struct {
 	Member   string `json:"member"`
 	ClientID string `json:"client_id"`
-	Since    int64  `json:"since,omitempty"`  // when the session was made, in microseconds since 1970; 0: unknown
-	Leaves   bool   `json:"leaves,omitempty"` // this member does: the other is to make an heir
-	// ConnectedAt is the time of the CONNECT that created this record, in microseconds since 1970; 0 from release 0.3.0.
+	Since    int64  `json:"since,omitempty"`  // when the session was created, in microseconds since 1970; 0 if unknown
+	Leaves   bool   `json:"leaves,omitempty"` // this member is leaving, and asks the peer to create a target session
+	// ConnectedAt is the time of the CONNECT that created this record, in microseconds since 1970; 0 if
+	// release 0.3.0 wrote it.
 	ConnectedAt int64 `json:"connected_at,omitempty"`
-	// Heir is the member's session; nil before the ruling.
+	// Target describes the peer's session. It is nil before the resolution.
 	Heir    *sessionFacts   `json:"heir,omitempty"`
-	Merges  bool            `json:"merges,omitempty"`  // the session is being merged into that
-	Bequest uint64          `json:"bequest,omitempty"` // its number
+	Merges  bool            `json:"merges,omitempty"`  // the session is being merged into Target
+	Bequest uint64          `json:"bequest,omitempty"` // identifies the transfer of in-flight state
 	Will    *bequeathedWill `json:"will,omitempty"`
-	// Awaits are the third members whose messages are all that the merge still has to move.
+	// Awaits lists the third members whose messages are all that the merge still has to move.
 	Awaits []string `json:"awaits,omitempty"`
 
 	deeds
 
 	stored bool
-	said   bool // on this link
+	said   bool // sent on the current link
 
-	owedSince    instant // the bequest
-	bequeathedOn *link   // nil while it is owed
+	owedSince    instant // when the transfer of in-flight state was scheduled
+	bequeathedOn *link   // the link on which the in-flight state was sent; nil while it is pending
 }
 
-// sessionFacts are what one member tells another of a session.
+// sessionInfo describes a session in a conflict record or a resolution that is sent to a peer.
 type sessionFacts struct {
 	ClientID string   `json:"client_id"`
-	Number   uint64   `json:"number,omitempty"` // tells it from later sessions with its ClientID
+	Number   uint64   `json:"number,omitempty"` // distinguishes it from later sessions with the same ClientID
 	Owner    string   `json:"owner,omitempty"`
 	Expiry   uint32   `json:"expiry,omitempty"`  // Session Expiry Interval
-	Filters  []string `json:"filters,omitempty"` // only in a ruling: the queueingFilters that are older than the other session
+	Filters  []string `json:"filters,omitempty"` // only in a resolution: the queueingFilters that are older than the other session
 
-	// Only in a doubt.
+	// Only in a conflict record.
 	Since        int64           `json:"since,omitempty"`
 	Unsubscribed unsubscribed    `json:"unsubscribed,omitempty"`
 	Leaves       bool            `json:"leaves,omitempty"`
 	Version      packets.Version `json:"version,omitempty"`
-	ConnectedAt  int64           `json:"connected_at,omitempty"` // the client's last CONNECT, in microseconds since 1970
-	DiscardedAt  int64           `json:"discarded_at,omitempty"` // see deeds
+	ConnectedAt  int64           `json:"connected_at,omitempty"` // time of the client's last CONNECT, in microseconds since 1970
+	DiscardedAt  int64           `json:"discarded_at,omitempty"` // see pendingChanges
 	Ended        bool            `json:"ended,omitempty"`        // the session no longer exists
 }
 
@@ -75,17 +77,17 @@ func (s *session) number() uint64 {
 
 // asJSON encodes one of the plain structs that members exchange.
 func asJSON(v any) []byte {
-	b, _ := json.Marshal(v) // they have only strings and numbers
+	b, _ := json.Marshal(v) // cannot fail for strings and numbers
 	return b
 }
 
-// doubts are those about one member, by ClientID. They are guarded by Members.mu.
+// conflictSet holds the conflict records for one peer, by ClientID. It is guarded by Members.mu.
 type doubts struct {
 	untold, told map[string]*doubt
-	pruned       int // how many were left the last time
+	pruned       int // the number of records left after the last pruning
 }
 
-// get returns the latest doubt about a ClientID, nil if there is none.
+// get returns the latest record for a ClientID, or nil.
 func (x *doubts) get(clientID string) *doubt {
 	if d := x.untold[clientID]; d != nil {
 		return d
@@ -103,7 +105,8 @@ func (x *doubts) tellAgain() {
 	clear(x.told)
 }
 
-// noteDoubts notes the doubts about the session that a client has just got, before that is stored. m may be nil.
+// recordConflicts creates the conflict records for the session that a client has just been given, before that
+// session is stored. m may be nil.
 func (m *Members) noteDoubts(c *Client, a *attachment, answers claimAnswers, changes *storeChanges) {
 	if m == nil {
 		return
@@ -160,7 +163,8 @@ func (m *Members) noteDoubts(c *Client, a *attachment, answers claimAnswers, cha
 	}
 }
 
-// forgetDoubts drops the conflict records and unfinished merges of a member that was removed. Their sessions stay here.
+// dropConflicts drops the conflict records and unfinished merges of a member that was removed. Their sessions
+// stay here.
 func (p *peer) forgetDoubts() {
 	m := p.members
 	m.mu.Lock()
@@ -176,21 +180,22 @@ func (p *peer) forgetDoubts() {
 	m.updateIdentifyingLocked()
 }
 
-// storeDoubt writes a doubt if there is a store. Members.mu is held.
+// storeConflict writes a conflict record, if there is a store. Members.mu is held.
 func (m *Members) storeDoubt(d *doubt, changes *storeChanges) {
 	if d.stored {
 		m.putNote(doubtsNotebook, d.Member+"/"+d.ClientID, asJSON(d), changes)
 	}
 }
 
-// unstoreDoubt undoes that; d may be nil. Members.mu is held.
+// unstoreConflict deletes a stored conflict record. d may be nil. Members.mu is held.
 func (m *Members) unstoreDoubt(d *doubt) {
 	if d != nil && d.stored {
 		m.putNote(doubtsNotebook, d.Member+"/"+d.ClientID, nil, nil)
 	}
 }
 
-// putNote commits a note under the hash of a name, which may be longer than a key.
+// putHashedRecord commits a record under the hash of its name, because a name may exceed the maximum key
+// length.
 func (m *Members) putNote(notebook, name string, value []byte, changes *storeChanges) {
 	tx := m.server.options.Store.Begin()
 	if notes, ok := tx.(NoteTx); ok {
@@ -200,7 +205,7 @@ func (m *Members) putNote(notebook, name string, value []byte, changes *storeCha
 	m.server.commitChange(tx, changes, nil)
 }
 
-// loadDoubts reads those of an earlier run, and forgets those about former members.
+// loadConflicts reads the conflict records of an earlier run, and deletes those for former members.
 func (m *Members) loadDoubts() {
 	var all []*doubt
 	err := m.server.Notebook(doubtsNotebook).Range("", "", func(_ string, value []byte) bool {
@@ -231,7 +236,7 @@ func (m *Members) loadDoubts() {
 	}
 }
 
-// tellDoubts asks the member for rulings, as far as it keeps up.
+// sendConflicts sends unsent conflict records to the peer, as far as conflictWindow allows.
 func (l *link) tellDoubts() {
 	m, x := l.members, &l.doubts
 	var next []*doubt
@@ -249,7 +254,7 @@ func (l *link) tellDoubts() {
 	for _, d := range next {
 		if sess := m.liveSession(d.ClientID); sess != nil {
 			l.sayDoubt(d, sess.factsFor(d))
-		} else if l.hasFlags && !d.Leaves { // an older release would take it for a session that exists
+		} else if l.hasFlags && !d.Leaves { // release 0.3.0 would treat it as an existing session
 			l.sayDoubt(d, &sessionFacts{
 				ClientID: d.ClientID, Owner: d.Owner, Since: d.Since, ConnectedAt: d.ConnectedAt, DiscardedAt: d.DiscardedAt, Ended: true,
 			})
@@ -259,7 +264,8 @@ func (l *link) tellDoubts() {
 	}
 }
 
-// sayDoubt queues a doubt, unless that is done or must wait for the ruling on an earlier one.
+// sendConflict queues a conflict record, unless it was already sent or must wait for the resolution of an
+// earlier one.
 func (l *link) sayDoubt(d *doubt, facts *sessionFacts) {
 	x, b := &l.doubts, asJSON(facts)
 	l.members.mu.Lock()
@@ -274,7 +280,7 @@ func (l *link) sayDoubt(d *doubt, facts *sessionFacts) {
 	}
 }
 
-// factsCame handles a doubt or a ruling, and ignores one of another form.
+// decodeSessionInfo passes a conflict record or a resolution to its handler. Malformed ones are ignored.
 func factsCame(b []byte, yes bool, handle func(*sessionFacts, bool)) {
 	if facts := new(sessionFacts); json.Unmarshal(b, facts) == nil {
 		handle(facts, yes)
@@ -289,7 +295,8 @@ func (l *link) doubtCame(theirs *sessionFacts, clean bool) {
 	}
 }
 
-// judge applies a client's connection at the peer to its Will and its session here, and answers with a ruling.
+// answerConflict applies a client's connection at the peer to its local Will and session, and replies with a
+// resolution.
 func (l *link) judge(theirs *sessionFacts, clean bool) {
 	m := l.members
 	sess := m.liveSession(theirs.ClientID)
@@ -297,7 +304,7 @@ func (l *link) judge(theirs *sessionFacts, clean bool) {
 	own := l.doubts.get(theirs.ClientID)
 	m.mu.Unlock()
 	if own != nil && sess != nil {
-		l.sayDoubt(own, sess.factsFor(own)) // before the ruling ends the member's doubt, so that it judges by the same rule
+		l.sayDoubt(own, sess.factsFor(own)) // before the resolution removes the peer's record, so that both sides apply the same rule
 	}
 	switch canceled := l.cancelWills(theirs); {
 	case sess != nil && sess.isDiscardedBy(theirs, own != nil):
@@ -311,9 +318,9 @@ func (l *link) judge(theirs *sessionFacts, clean bool) {
 	}
 }
 
-// resolve decides between a session that the member has made and one here. That here is the older one and
-// stays if its client can resume it. If both were made in doubt, a durable one wins, or else the first name
-// in the alphabet.
+// resolve decides between the peer's provisional session and a local one. The local session is older, and
+// survives if the client can resume it. If both are provisional, a durable session wins, and otherwise the
+// member whose name sorts first.
 func (l *link) resolve(sess *session, own *doubt, theirs *sessionFacts, clean bool) {
 	m, ours := l.members, sess.facts()
 	open := m.isOpenTo(ours.Owner, theirs.Owner)
@@ -325,40 +332,40 @@ func (l *link) resolve(sess *session, own *doubt, theirs *sessionFacts, clean bo
 	}
 	switch {
 	case stays && open:
-		sess.keepLedger(true) // while it knows when the client has left
+		sess.keepLedger(true) // now, while the session still has the time at which its client left
 		sess.renew(theirs)
 		l.inherit(sess, theirs)
-		if !sess.hasOverflowed() { // else it has not got all that its filters match, so the merge moves everything
+		if !sess.hasOverflowed() { // otherwise it lacks some messages that its filters match, so the merge must move everything
 			ours.Filters = sess.queueingFiltersSince(m.server.clock.atMicroseconds(theirs.Since))
 		}
-	case !stays && own == nil: // else the ruling on the doubt here follows
+	case !stays && own == nil: // otherwise the resolution of our own record ends the session
 		l.yield(sess)
 	}
 	l.say(topicRuling, stays, asJSON(ours))
 }
 
-// ruleWhenStored makes a change, and rules that there is no conflicting session once the store has it. The peer drops its
-// record then, so a crash must not bring back a discarded session or a canceled Will.
+// resolveWhenStored makes a change and, once it is stored, replies that there is no conflicting session. The
+// peer then drops its record, so a crash must not bring back a discarded session or a canceled Will.
 func (l *link) ruleWhenStored(clientID string, change func()) {
 	s := l.members.server
 	s.spawn(func() {
 		s.guard(change)
 		if s.options.Store != nil {
-			_ = s.await(new(storeChanges), DurabilityFsync) // the store's repair repeats removals that have failed
+			_ = s.await(new(storeChanges), DurabilityFsync) // the store repair retries failed deletions
 		}
 		l.say(topicRuling, false, asJSON(&sessionFacts{ClientID: clientID}))
 		l.client.flush()
 	})
 }
 
-// isOpenTo reports whether a user may have a session that has the given owner.
+// isOpenTo reports whether a user may resume a session that has the given owner.
 func (m *Members) isOpenTo(owner, user string) bool {
 	return owner == "" || owner == user || m.server.options.SessionsOpenToAnyUser
 }
 
-// giveTo makes a user the owner of a session that has none, as the user's CONNECT would: a client that is
-// connected without a user name gets no more messages, and is disconnected. It reports whether the session
-// may have that user's subscriptions and messages. Those of nobody may go to any session.
+// assignOwner makes a user the owner of a session that has none, as the user's CONNECT would. A client that
+// is connected without a user name gets no more messages and is disconnected. It reports whether the session
+// may receive that user's subscriptions and messages. Those of an anonymous client may go to any session.
 func (s *session) giveTo(user string) bool {
 	if user == "" {
 		return true
@@ -379,7 +386,8 @@ func (s *session) giveTo(user string) bool {
 	return true
 }
 
-// dismiss disconnects the session's client, if it has one, as a connection at another member would have. s.mu is held.
+// disconnectForPeer disconnects the session's client, if any, as if a connection at another member had taken
+// over. s.mu is held.
 func (s *session) dismiss() {
 	if c := s.client; c != nil {
 		s.setOnline(nil)
@@ -387,8 +395,8 @@ func (s *session) dismiss() {
 	}
 }
 
-// renew does to a session what the connection at another member would have done to it: it has an owner, and
-// its time counts from now.
+// renew applies the effects of a connection at another member to the session: it gets an owner, and its
+// expiry interval restarts.
 func (s *session) renew(by *sessionFacts) {
 	if !s.giveTo(by.Owner) {
 		return
@@ -397,7 +405,7 @@ func (s *session) renew(by *sessionFacts) {
 	defer s.unlock()
 	s.connectedAt = max(s.connectedAt, by.ConnectedAt)
 	s.saveConnectTime()
-	if c := s.client; c != nil && c.username == "" && by.Owner != "" { // it is being disconnected
+	if c := s.client; c != nil && c.username == "" && by.Owner != "" { // the client is being disconnected
 		s.expiry.Store(max(s.expiry.Load(), by.Expiry))
 	}
 	if s.client == nil && !s.ended && !s.over {
@@ -407,13 +415,14 @@ func (s *session) renew(by *sessionFacts) {
 		s.scheduleLocked()
 		if s.backlog != nil {
 			s.backlog.disconnectedAt = s.server.lastSeen()
-			_ = s.openQueueLocked() // else the record says that all it will ever get may have been sent
+			_ = s.openQueueLocked() // otherwise the record would mark all future messages as possibly sent
 		}
 	}
 	s.save(nil)
 }
 
-// ruled handles a ruling: whether the member keeps a session of its own.
+// handleResolution handles the peer's answer to a conflict record. peerWins means that the peer keeps its own
+// session.
 func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	m, x := l.members, &l.doubts
 	sess := m.liveSession(theirs.ClientID)
@@ -424,7 +433,7 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	d := x.told[theirs.ClientID]
 	delete(x.told, theirs.ClientID)
 	switch {
-	case d == nil || x.untold[theirs.ClientID] != nil: // the client has connected since: the next ruling counts
+	case d == nil || x.untold[theirs.ClientID] != nil: // the client has connected since, so the next resolution applies
 		stays = false
 	case merges && m.merging[d.ClientID] == nil:
 		d.Merges, d.Heir, d.Bequest = true, theirs, rand.Uint64()|1
@@ -455,16 +464,19 @@ func (x *sessionFacts) has(filter string) bool {
 	return has
 }
 
-// errSessionElsewhere ends a connection, whose client connects again and is handed on.
+// errSessionElsewhere ends a connection whose session is at another member. The client reconnects and is
+// proxied there.
 var errSessionElsewhere = protocolErrorf(packets.ErrSessionTakenOver, "another member has a session with this client identifier")
 
-// errMerging ends a connection whose session is merged into another member's. Its Will Message waits for the client's return.
+// errMerging ends a connection whose session is merged into another member's. Its Will Message is delayed so
+// that the client can return.
 var errMerging = protocolErrorf(packets.ErrSessionTakenOver, "the session moves to another member: connect again")
 
-// yield ends a session in favor of the member's.
+// yield ends a local session in favor of the peer's.
 func (l *link) yield(sess *session) { l.members.server.spawn(l.evict(sess)) }
 
-// evict makes a session unavailable to clients, and returns the function that ends it. That runs hooks, which may block.
+// evict makes a session unavailable to clients, and returns a function that ends it. That function runs
+// hooks, so it may block.
 func (l *link) evict(sess *session) (end func()) {
 	s := l.members.server
 	if s.limited.allows() {

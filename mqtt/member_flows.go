@@ -6,18 +6,19 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A client that comes from its stand-in still has the QoS 2 flows that it has not finished there. The heir finishes
-// them under their packet identifiers, before it sends anything under its own. Their messages also come to its queue
-// like all others, and are skipped there if the client has them by then. So a flow can be dropped without a loss.
+// A client that moves from its provisional session to the target still has the QoS 2 flows that it did not
+// finish there. The target finishes them under their original packet identifiers before it sends anything
+// under its own. The same messages also reach the target's queue in the merge, and are skipped there if the
+// client has them by then. A flow can therefore be dropped without losing its message.
 
-// flow is the delivery of a message of QoS 2 that a stand-in has begun.
+// flow is a QoS 2 delivery that a provisional session started.
 type flow struct {
 	Turn     uint64 `json:"turn"`
 	PacketID uint16 `json:"packet_id"`
 	// Message is nil if PUBREL is due.
 	Message *flowMessage `json:"message,omitempty"`
 
-	sentOn  *Client // the connection that has got what is due
+	sentOn  *Client // the connection on which the current step was sent
 	storing bool    // PUBREL waits for the store
 }
 
@@ -28,19 +29,19 @@ type flowMessage struct {
 	Properties []byte   `json:"properties,omitempty"`
 	Retain     bool     `json:"retain,omitempty"`
 	IDs        []uint32 `json:"ids,omitempty"`
-	ExpiresAt  int64    `json:"expires_at,omitempty"` // in microseconds since 1970; 0: never
+	ExpiresAt  int64    `json:"expires_at,omitempty"` // in microseconds since 1970; 0 means never
 }
 
-// maximumFlowBytes bounds the messages in the flows of a session. For the rest the client gets a PUBREL, and may
-// get the message twice.
+// maximumFlowBytes limits the messages in a session's flows. For the remaining flows the client gets a
+// PUBREL, and may receive the message twice.
 const maximumFlowBytes = 2 * maximumInflightBytes
 
-// standInsSkip is how many packet identifiers a stand-in begins after. Paho's Python client, for one, keeps a message
-// that waits for PUBREL although it gets a new session, and loses it to another with its identifier. Those of the
-// heir are mostly low, since they begin anew at a restart.
+// provisionalIDOffset is where the packet identifiers of a provisional session start. Some clients, such as
+// Paho for Python, keep a message that awaits PUBREL even when they get a new session, and overwrite it if
+// its identifier is reused. The target's identifiers are usually low, because they start over at a restart.
 const standInsSkip = identifiers / 2
 
-// beginAsStandIn is for a new session.
+// offsetPacketIDs applies provisionalIDOffset to a new session.
 func (s *session) beginAsStandIn() {
 	s.mu.Lock()
 	defer s.unlock()
@@ -50,7 +51,7 @@ func (s *session) beginAsStandIn() {
 	}
 }
 
-// flowList gathers the flows of a session, in order.
+// flowList collects the flows of a session, in order.
 type flowList struct {
 	server *Server
 	all    []*flow
@@ -68,13 +69,13 @@ func (x *flowList) add(d *delivery, packetID uint16, received bool) {
 	x.all = append(x.all, f)
 }
 
-// unfinishedFlows returns those of a session without a client. What an earlier run may have sent counts, as far as
-// that can have been in flight.
+// unfinishedFlows returns the flows of a session that has no client. It includes messages that may have been
+// in flight before a restart.
 func (s *session) unfinishedFlows() []*flow {
 	x := flowList{server: s.server}
 	from, to := s.listFlows(&x)
 	if from < to {
-		_ = s.server.options.Store.Queue(s.backlog.number, from, to, func(sd *StoredDelivery) bool { // the merge says what is wrong
+		_ = s.server.options.Store.Queue(s.backlog.number, from, to, func(sd *StoredDelivery) bool { // the merge reports the error
 			d := delivery{msg: new(Message), qos: 2}
 			if !sd.Released {
 				d = s.restored(sd)
@@ -86,11 +87,12 @@ func (s *session) unfinishedFlows() []*flow {
 	return x.all
 }
 
-// listFlows adds those that memory has, and returns the places of the rest.
+// listFlows adds the flows that are in memory, and returns the range of sequence numbers that must be read
+// from the store.
 func (s *session) listFlows(x *flowList) (from, to uint64) {
 	s.mu.Lock()
 	defer s.unlock()
-	if s.ledger.hasFlows() { // as an heir: the client has none of its own
+	if s.ledger.hasFlows() { // a target that has not finished imported flows has started none of its own
 		for _, f := range s.ledger.flows {
 			x.all = append(x.all, &flow{Turn: f.Turn, PacketID: f.PacketID, Message: f.Message})
 		}
@@ -111,7 +113,7 @@ func (s *session) listFlows(x *flowList) (from, to uint64) {
 	return b.from, b.sentBefore
 }
 
-// flowMessageOf returns nil for a message without an identity.
+// flowMessageOf returns nil for a message without a dedup key.
 func (s *Server) flowMessageOf(d *delivery) *flowMessage {
 	x := &flowMessage{
 		Identity: d.identity(), Topic: d.msg.Topic, Payload: d.msg.Payload, Properties: d.msg.properties, Retain: d.retain, IDs: d.subscriptionIDs,
@@ -138,10 +140,10 @@ func (x *flowMessage) packet(packetID uint16, clock clock) *packets.Publish {
 	return pk
 }
 
-// hasFlows may be called with nil.
+// hasFlows reports whether imported flows are unfinished. The receiver may be nil.
 func (x *ledger) hasFlows() bool { return x != nil && len(x.flows) > 0 }
 
-// replaceFlows drops those that there are. s.mu is held.
+// replaceFlows replaces the imported flows, in memory and in the store. s.mu is held.
 func (s *session) replaceFlows(all []*flow) {
 	for _, f := range s.ledger.flows {
 		s.storeInLedger(flowNote, f.Turn, nil)
@@ -152,7 +154,7 @@ func (s *session) replaceFlows(all []*flow) {
 	}
 }
 
-// releasesOf turns flows into their PUBRELs.
+// releasesOf advances flows to their PUBREL step.
 func releasesOf(all []*flow) []*flow {
 	for _, f := range all {
 		f.Message = nil
@@ -160,7 +162,7 @@ func releasesOf(all []*flow) []*flow {
 	return all
 }
 
-// sendFlows sends what is due, as far as the client's Receive Maximum allows. s.mu is held.
+// sendFlows sends the next packet of each flow, as far as the client's Receive Maximum allows. s.mu is held.
 func (s *session) sendFlows(c *Client) {
 	flows := s.ledger.flows
 	for _, f := range flows[:min(len(flows), int(c.receiveMaximum), inflightOfAnySize)] {
@@ -177,7 +179,8 @@ func (s *session) sendFlows(c *Client) {
 	}
 }
 
-// advanceFlow handles an acknowledgement if a flow has its packet identifier, and reports whether one has. s.mu is held.
+// advanceFlow handles an acknowledgment if it belongs to an imported flow, and reports whether it did. s.mu
+// is held.
 func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code packets.Code) bool {
 	x := s.ledger
 	i := slices.IndexFunc(x.flows, func(f *flow) bool { return f.PacketID == packetID })
@@ -195,13 +198,13 @@ func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code p
 		s.releaseFlow(f)
 		return true
 	}
-	copy(x.flows[1:], x.flows[:i]) // it is among the first of perhaps many
+	copy(x.flows[1:], x.flows[:i]) // the flow is near the front of a possibly long list
 	shift(&x.flows)
 	s.storeInLedger(flowNote, f.Turn, nil)
 	return true
 }
 
-// releaseFlow has PUBREL sent when the store knows that it is due. s.mu is held.
+// releaseFlow advances a flow to its PUBREL, which is sent once that step is stored. s.mu is held.
 func (s *session) releaseFlow(f *flow) {
 	f.Message, f.sentOn = nil, nil
 	if s.backlog == nil {
@@ -212,7 +215,7 @@ func (s *session) releaseFlow(f *flow) {
 	durability := s.client.durability()
 	s.later(func() {
 		s.server.spawn(func() {
-			_ = s.server.await(new(storeChanges), durability) // if that fails, only a crash brings the message again
+			_ = s.server.await(new(storeChanges), durability) // on failure, the message is resent only after a crash
 			s.mu.Lock()
 			f.storing = false
 			s.unlock()

@@ -7,20 +7,22 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// While a client has two sessions, an UNSUBSCRIBE at either must hold for the one that stays. Those at
-// the stand-in go to the heir with the doubt. Those at the heir are remembered until the merge is over.
+// While a client has two sessions, an UNSUBSCRIBE on either must apply to the one that survives. Those on the
+// provisional session travel with the conflict record. Those on the target session are remembered until the
+// merge is complete.
 
 const (
-	// maximumUnsubscribed bounds what is remembered of one client's UNSUBSCRIBEs, in bytes.
+	// maximumUnsubscribed limits the remembered UNSUBSCRIBE filters of one client, in bytes.
 	maximumUnsubscribed = 32 << 10
-	// heirTime is how long a linked member has said nothing about merges when they count as over. It must
-	// be longer than mergePatience.
+	// mergeIdleTimeout is how long a linked peer must send nothing about merges before they are considered
+	// complete. It must be longer than mergeTimeout.
 	heirTime = 15 * time.Second
 )
 
-// deeds are what the clients of a stand-in have done that takes something from the older session.
+// pendingChanges records a Clean Start or UNSUBSCRIBE made on the provisional session. They are applied to
+// the original session when the conflict is resolved.
 type deeds struct {
-	Owner        string       `json:"owner,omitempty"` // of the stand-in at that time
+	Owner        string       `json:"owner,omitempty"` // the owner of the provisional session at that time
 	Clean        bool         `json:"clean,omitempty"` // Clean Start
 	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
 	// DiscardedAt is when the client last discarded a session, in microseconds since 1970. Unlike Clean, it also
@@ -28,8 +30,9 @@ type deeds struct {
 	DiscardedAt int64 `json:"discarded_at,omitempty"`
 }
 
-// of returns the deeds that count while a user owns the stand-in. Those from before it had an owner do not:
-// the older session may be that user's, and would have refused their client.
+// forOwner returns the changes that apply while the given user owns the provisional session. Changes from
+// before it had an owner do not apply: the original session may belong to that user, and would have rejected
+// the anonymous client.
 func (x deeds) of(owner string) deeds {
 	if x.Owner != owner {
 		return deeds{Owner: owner}
@@ -37,10 +40,11 @@ func (x deeds) of(owner string) deeds {
 	return x
 }
 
-// unsubscribed says when a client has unsubscribed from filters, in microseconds since 1970. It is immutable.
+// unsubscribed maps filters to the time at which a client unsubscribed, in microseconds since 1970. It is
+// immutable.
 type unsubscribed map[string]int64
 
-// with returns a copy with more filters, as far as there is room.
+// with returns a copy with additional filters, up to maximumUnsubscribed.
 func (x unsubscribed) with(filters []string, at time.Time) unsubscribed {
 	size := 0
 	for filter := range x {
@@ -60,13 +64,14 @@ func (x unsubscribed) with(filters []string, at time.Time) unsubscribed {
 	return more
 }
 
-// heirs are the sessions here into which another member may be merging its own. They are guarded by Members.mu.
+// mergeTargets holds the local sessions into which a peer may be merging its own. It is guarded by
+// Members.mu.
 type heirs struct {
 	byID    map[string]unsubscribed
-	heardAt instant // of the last doubt or parcel
+	heardAt instant // when the last conflict record or transfer record arrived
 }
 
-// noteUnsubscribed notes an UNSUBSCRIBE of a client that may have a second session; m may be nil.
+// recordUnsubscribe records an UNSUBSCRIBE from a client that may have a second session. m may be nil.
 func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *storeChanges) {
 	if m == nil {
 		return
@@ -79,7 +84,7 @@ func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *s
 			p.heirs.byID[clientID] = before.with(filters, now)
 		}
 		if old := p.doubts.get(clientID); old != nil {
-			d := *old // a ruling on the old one does not count any more
+			d := *old // a resolution of the old record no longer applies
 			d.Unsubscribed, d.said = old.Unsubscribed.with(filters, now), false
 			p.doubts.untold[clientID] = &d
 			m.storeDoubt(&d, changes)
@@ -87,7 +92,7 @@ func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *s
 	}
 }
 
-// factsFor returns what a doubt says about its session.
+// infoFor returns the description of the session to send with a conflict record.
 func (s *session) factsFor(d *doubt) *sessionFacts {
 	facts := s.facts()
 	facts.Since, facts.Leaves, facts.Unsubscribed = d.Since, d.Leaves, maps.Clone(d.of(facts.Owner).Unsubscribed)
@@ -99,8 +104,8 @@ func (s *session) factsFor(d *doubt) *sessionFacts {
 	return facts
 }
 
-// inherit prepares a session for the merge of the member's: it loses the subscriptions that its client has
-// ended there, unless the client has made them again here.
+// prepareTarget prepares a session to receive a merge from the peer. It removes the subscriptions that the
+// client ended there, unless the client has since made them again here.
 func (l *link) inherit(sess *session, from *sessionFacts) {
 	m, s := l.members, l.members.server
 	for filter, at := range from.Unsubscribed {
@@ -125,7 +130,7 @@ func (l *link) inherit(sess *session, from *sessionFacts) {
 	}
 }
 
-// hasOverflowed reports whether the session's queue is full, or was and has not drained since.
+// hasOverflowed reports whether the session's queue is full, or was full and has not drained since.
 func (s *session) hasOverflowed() bool {
 	full := s.full(1, false)
 	s.mu.Lock()
@@ -133,7 +138,8 @@ func (s *session) hasOverflowed() bool {
 	return full || s.warnedFull
 }
 
-// parcelCame notes that the member is still merging, and returns what the client has unsubscribed from meanwhile.
+// recordTransfer records that the peer is still merging, and returns the filters from which the client has
+// unsubscribed in the meantime.
 func (l *link) parcelCame(clientID string, now instant) unsubscribed {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
@@ -141,7 +147,7 @@ func (l *link) parcelCame(clientID string, now instant) unsubscribed {
 	return l.heirs.byID[clientID]
 }
 
-// forgetHeirs does so when the member's merges are over.
+// expireTargets forgets the merge targets after mergeIdleTimeout.
 func (l *link) forgetHeirs(now instant) {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
@@ -151,7 +157,7 @@ func (l *link) forgetHeirs(now instant) {
 	}
 }
 
-// isHeir reports whether a linked member may be merging a session into the one here. m.mu is held.
+// isMergeTarget reports whether a linked peer may be merging a session into the local one. m.mu is held.
 func (m *Members) isHeir(clientID string) bool {
 	for _, p := range *m.peers.Load() {
 		if _, is := p.heirs.byID[clientID]; is && p.link != nil {

@@ -9,23 +9,24 @@ import (
 	"time"
 )
 
-// A member that leaves treats each of its durable sessions as a stand-in. Its doubt asks another member to make an
-// heir, and the merge does the rest.
+// A leaving member treats each of its durable sessions as provisional. The conflict record asks a peer to
+// create an empty target session, and an ordinary merge does the rest.
 
 const (
-	// leaveBatch is how many sessions move at a time. Their clients wait for that, and what is published meanwhile
-	// may come out of order.
+	// leaveBatch is the number of sessions that move at a time. Their clients wait for the move, and messages
+	// published during it may arrive out of order.
 	leaveBatch = 256
-	// leaveRound is the pause before the sessions that are still here are offered to the next member.
+	// leaveRetryInterval is the pause before the remaining sessions are offered to the next peer.
 	leaveRound = time.Second
 )
 
-// Leave begins to move all durable sessions to the other members, with their subscriptions and their messages of
-// QoS 1 and 2. Delayed messages and the queues of collectors stay. The sessions' clients are disconnected once. From
-// now on a client that would get a new durable session here is refused.
+// Leave starts moving all durable sessions to the other members, with their subscriptions and their QoS 1 and
+// 2 messages. Delayed messages and the queues of collectors are not moved. Each session's client is
+// disconnected once. From now on, a client that would get a new durable session here is rejected.
 //
-// The member may be stopped and removed when Leaving counts no session, Status shows nothing waiting or unanswered,
-// and no other member is Copying. A restart ends leaving; moves that have begun go on. Calling it twice is harmless.
+// The member may be stopped and removed when Leaving counts no sessions, Status shows no queued or in-flight
+// messages, and no other member is Copying. A restart cancels leaving, but moves that have started continue.
+// Calling Leave twice has no effect.
 func (m *Members) Leave() error {
 	if m.handOn == nil {
 		return errors.New("leave: without MembersOptions.HandOn no client would find its session")
@@ -43,8 +44,8 @@ func (m *Members) Leave() error {
 	return nil
 }
 
-// Leaving reports whether Leave was called, and then how many durable sessions of clients are still here. For that
-// it looks at all sessions.
+// Leaving reports whether Leave was called and, if so, how many durable client sessions remain. It scans all
+// sessions.
 func (m *Members) Leaving() (leaving bool, sessions int) {
 	if !m.leaves.Load() {
 		return false, 0
@@ -52,8 +53,8 @@ func (m *Members) Leaving() (leaving bool, sessions int) {
 	return true, len(m.durableSessions())
 }
 
-// Copying reports whether the server is getting the retained messages or the histories of a member that has
-// just been linked. A member that leaves must not be stopped while another one is.
+// Copying reports whether the server is fetching the retained messages or histories of a member whose link
+// has just come up. A leaving member must not be stopped while another member is copying.
 func (m *Members) Copying() bool {
 	behind := m.server.histories.links.isBehind()
 	m.mu.Lock()
@@ -71,7 +72,7 @@ func (m *Members) durableSessions() (all []*session) {
 	return all
 }
 
-// moveSessions ends with the server: a client may still make its session durable.
+// moveSessions runs until the server stops, because a connected client can still make its session durable.
 func (m *Members) moveSessions() {
 	for round := uint64(0); ; round++ {
 		for batch := range slices.Chunk(m.durableSessions(), leaveBatch) {
@@ -88,8 +89,9 @@ func (m *Members) moveSessions() {
 	}
 }
 
-// offer makes the doubts that begin to move sessions, unless those are part of a merge. They are stored before they are told: an
-// heir that no doubt leads to would be a second session for good.
+// offer creates the conflict records that start moving sessions, skipping sessions that are already part of a
+// merge. The records are stored before they are sent. Otherwise a crash could leave a target session that no
+// record refers to, which would remain a duplicate forever.
 func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
 	peers, changes := *m.peers.Load(), new(storeChanges)
 	for _, sess := range batch {
@@ -119,8 +121,9 @@ func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
 	return offered
 }
 
-// takeOn judges the doubt of a member that leaves, when an heir is in the store. If none can be made, the ruling says
-// that there is no session here, and the member tries another one.
+// acceptOffer creates and stores a target session for a leaving peer, and then answers its conflict record.
+// If no target can be created, the resolution says that there is no session here, and the peer tries another
+// member.
 func (l *link) takeOn(theirs *sessionFacts) {
 	m, s, changes := l.members, l.members.server, new(storeChanges)
 	sess, made := m.liveSession(theirs.ClientID), false
@@ -141,7 +144,7 @@ func (l *link) takeOn(theirs *sessionFacts) {
 	})
 }
 
-// makeHeir returns nil if the ClientID has a session.
+// createTarget creates an empty target session. It returns nil if the ClientID already has a session.
 func (l *link) makeHeir(theirs *sessionFacts, changes *storeChanges) *session {
 	m, s := l.members, l.members.server
 	var b *backlog
@@ -151,7 +154,7 @@ func (l *link) makeHeir(theirs *sessionFacts, changes *storeChanges) *session {
 		b.disconnectedAt = s.lastSeen()
 	}
 	m.mu.Lock()
-	l.bequests.expect(theirs.ClientID) // before a client can find it
+	l.bequests.expect(theirs.ClientID) // before a client can find the session
 	m.mu.Unlock()
 	from := &StoredClient{ClientID: theirs.ClientID, Username: theirs.Owner, Version: theirs.Version, SessionExpiryInterval: theirs.Expiry}
 	sess := s.restoreOffline(from, b, false)

@@ -9,30 +9,31 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// While a client may have two sessions, both may get the same message, and a merge may move one twice. So each of
-// them keeps a ledger of the messages of QoS 1 and 2 that the client has acknowledged, and neither queues nor sends those again.
+// While a client may have two sessions, both may receive the same message, and a merge may move a message
+// twice. Each session therefore keeps a dedup set of the QoS 1 and 2 messages that the client has
+// acknowledged, and neither queues nor sends those again.
 
 const (
-	// maximumInLedgers bounds the identities in all ledgers of a member. QoS 1 messages are added only up to half of
-	// it, so that they leave room for QoS 2.
+	// maximumDedupEntries limits the keys in all dedup sets of a member. QoS 1 messages are added only up to
+	// half of it, to leave room for QoS 2.
 	maximumInLedgers = 8_000_000
-	// ledgersNotebook has the ledgers of stored sessions. A key is the session's number, a kind, and what tells
-	// notes of that kind apart.
+	// dedupNotebook stores the dedup sets of stored sessions. A record's key is the session's number, the
+	// record's kind, and a number that distinguishes records of that kind.
 	ledgersNotebook = "members/ledgers"
 )
 
-// The kinds of notes in a ledger.
+// The kinds of records in dedupNotebook.
 const (
-	headNote = iota // ledgerHead as JSON
-	hadNote         // identities; the key ends with the first
-	flowNote        // a flow as JSON; the key ends with its turn
+	headNote = iota // a dedupHeader as JSON
+	hadNote         // dedup keys; the record's key ends with the first
+	flowNote        // a flow as JSON; the record's key ends with its Order
 )
 
-// identity is the same for all copies of a message, at all members. It is 0 for a message without an ID: those of
-// QoS 0, and those of QoS 1 that were published while there was no session conflict.
+// dedupKey is the same for all copies of a message, at all members. It is 0 for a message without an ID: QoS
+// 0, or QoS 1 published while there was no session conflict.
 type identity uint64
 
-// identify gives a message its stamp for queues; a random one for 0.
+// assignID sets the ID that the message has in queues. If id is 0, it picks a random one.
 func (pub *publication) identify(st stamp) {
 	if retained := pub.asMessage(); retained.stamp() != 0 {
 		queued := *retained
@@ -44,8 +45,9 @@ func (pub *publication) identify(st stamp) {
 	pub.message.setStamp(st)
 }
 
-// queuedStamp is that for a message which a member has retained with a stamp, or 0 without one. Another
-// member may retain another message with the same.
+// queuedID derives the ID of a message from the version with which a member retained it, or returns 0 if it
+// was not retained. The member's name is mixed in because two members may assign the same version to
+// different messages.
 func queuedStamp(member string, retained stamp) stamp {
 	if retained == 0 {
 		return 0
@@ -53,8 +55,8 @@ func queuedStamp(member string, retained stamp) stamp {
 	return retained ^ stamp(commonHash(member)>>16)
 }
 
-// stamp is that of the message, but for what a session rightly gets besides: by a shared subscription, and
-// as a retained message.
+// messageID returns the ID of the delivery's message. A session may legitimately receive a message again
+// through a shared subscription or as a retained message, so those deliveries get a different ID or none.
 func (d *delivery) stamp() stamp {
 	st := d.msg.stamp()
 	switch {
@@ -66,7 +68,8 @@ func (d *delivery) stamp() stamp {
 	return st
 }
 
-// identity takes the topic too: the retained messages of two topics may have one stamp.
+// dedupKey combines the ID with the topic, because the retained messages of two topics may have the same
+// version.
 func (d *delivery) identity() identity {
 	st := d.stamp()
 	if st == 0 {
@@ -75,33 +78,35 @@ func (d *delivery) identity() identity {
 	return identity(mixBits(commonHash(d.msg.Topic)+uint64(st)) | 1)
 }
 
-// ledger is guarded by session.mu.
+// dedupSet is the deduplication state of a session that is provisional or the target of a merge. It is
+// guarded by session.mu.
 type ledger struct {
 	ledgerHead
-	had     map[identity]struct{} // PUBACK or PUBREC has come for them
-	sending map[identity]uint16   // the packet identifiers of those that wait for it
-	flows   []*flow               // that the client has not finished at the stand-in, in order
-	heardAt instant               // the client's last packet on an earlier connection
-	stored  bool                  // the head is
-	unnoted extraRoom             // acknowledged messages that are not in had, and may come again
+	had     map[identity]struct{} // messages for which PUBACK or PUBREC has arrived
+	sending map[identity]uint16   // packet identifiers of the messages that await one
+	flows   []*flow               // imported from the provisional session, in order
+	heardAt instant               // time of the client's last packet on an earlier connection
+	stored  bool                  // the header is in the store
+	unnoted extraRoom             // acknowledged messages that are not in acked, and may arrive again
 
-	// Of an heir; see tendLedger.
-	echoes uint64 // Members.echoes when it last heard of a stand-in
-	calm   bool   // all that its stand-ins had is here
-	until  uint64 // no second copy has this place or a later one; 0: unknown
+	// Only for a target session; see closeDedupSetIfDone.
+	echoes uint64 // Members.lastBarrier when a provisional session was last reported
+	calm   bool   // everything that the provisional sessions held has arrived
+	until  uint64 // no duplicate has this sequence number or a later one; 0 if unknown
 }
 
 type ledgerHead struct {
 	ClientID string `json:"client_id"`
 	Owner    string `json:"owner,omitempty"`
 	Heir     bool   `json:"heir,omitempty"`
-	Bequest  uint64 `json:"bequest,omitempty"` // the number of the last one
+	Bequest  uint64 `json:"bequest,omitempty"` // the last in-flight state that was imported
 
 	Extra extraRoom `json:"extra,omitzero"`
 }
 
-// extraRoom is how far the queue of a merge's target may exceed its limits while it has a ledger: by what the provisional
-// session held, and by the duplicates that it may have queued. So neither displaces a message that the client has not had.
+// extraRoom is the amount by which a target session's queue may exceed its limits while it has a dedup set.
+// It covers what the provisional session held and the duplicates that may be queued, so that neither
+// displaces a message that the client has not received.
 type extraRoom struct {
 	Messages int   `json:"messages,omitempty"`
 	Bytes    int64 `json:"bytes,omitempty"`
@@ -119,7 +124,7 @@ func (x *extraRoom) raise(limits queueLimits) queueLimits {
 	return limits
 }
 
-// keepLedger has the session keep one, if it is durable.
+// enableDedup gives the session a dedup set, if the session is durable.
 func (s *session) keepLedger(asHeir bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -128,8 +133,8 @@ func (s *session) keepLedger(asHeir bool) {
 	}
 }
 
-// openLedger returns the session's ledger, which it makes if need be. What was received before the session had
-// an owner does not count, as with deeds. s.mu is held.
+// openDedupSet returns the session's dedup set, creating it if necessary. As with pendingChanges, entries
+// from before the session had an owner are discarded. s.mu is held.
 func (s *session) openLedger(asHeir bool) *ledger {
 	m, x := s.server.members, s.ledger
 	if x == nil {
@@ -150,7 +155,7 @@ func (s *session) openLedger(asHeir bool) *ledger {
 	return x
 }
 
-// emptyLedger removes what the client has, and all notes. s.mu is held.
+// clearDedupSet removes all keys and flows, in memory and in the store. s.mu is held.
 func (s *session) emptyLedger() {
 	x := s.ledger
 	if x.stored {
@@ -162,7 +167,8 @@ func (s *session) emptyLedger() {
 	x.had, x.flows, x.stored = nil, nil, false
 }
 
-// deleteLedger spares the store a range if there is only the head, as for all clients that acknowledged nothing.
+// deleteDedupRecords deletes a session's records. It avoids a range deletion if there is only the header,
+// which is the case for every client that acknowledged nothing.
 func deleteLedger(tx NoteTx, session uint64, hasMore bool) {
 	if hasMore {
 		tx.DeleteNotes(ledgersNotebook, ledgerKey(session, headNote, 0), ledgerKey(session+1, headNote, 0))
@@ -180,8 +186,8 @@ func (x *ledger) noteSending(d *delivery) {
 	}
 }
 
-// skipsCopy ends a delivery that is about to be sent if the client has its message or is getting it, and reports
-// whether it has done so. s.mu is held.
+// skipDuplicate completes a delivery that is about to be sent if the client has its message or is receiving
+// it, and reports whether it did. s.mu is held.
 func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
 	x, id := s.ledger, d.identity()
 	if id == 0 {
@@ -193,7 +199,7 @@ func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
 			return false
 		}
 	}
-	if dup && d.qos == 2 { // the client may hold its packet identifier, until a PUBREL comes
+	if dup && d.qos == 2 { // the client may hold the packet identifier until it gets a PUBREL
 		s.advanceLocked(c, packets.TypePubrec, d.packetID, packets.CodeSuccess)
 		return true
 	}
@@ -202,17 +208,17 @@ func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
 	return true
 }
 
-// skipsAcked completes a new delivery without queuing it if the client has acknowledged its message, and reports whether
-// it did. s.mu is held.
+// skipAcked completes a new delivery without queuing it if the client has acknowledged its message, and
+// reports whether it did. s.mu is held.
 func (s *session) skipsAcked(d *delivery) bool {
-	if _, had := s.ledger.had[d.identity()]; !had || d.group != nil { // a shared subscription's may be moving between queues
+	if _, had := s.ledger.had[d.identity()]; !had || d.group != nil { // a shared subscription's message may be moving between queues
 		return false
 	}
 	s.tally.completed++
 	return true
 }
 
-// noteAcked notes the PUBACK or PUBREC for a delivery. s.mu is held.
+// recordAck records the PUBACK or PUBREC for a delivery. s.mu is held.
 func (s *session) noteAcked(d *delivery) {
 	x, id := s.ledger, d.identity()
 	if delete(x.sending, id); id != 0 && (d.qos == 2 || s.ledgerHasRoom(maximumInLedgers/2)) {
@@ -223,7 +229,8 @@ func (s *session) noteAcked(d *delivery) {
 	}
 }
 
-// noteHad notes messages that the client has, in the transaction of their acknowledgement. s.mu is held.
+// addAcked adds keys to the dedup set, and stores them in the same transaction as the acknowledgment. s.mu is
+// held.
 func (s *session) noteHad(all ...identity) {
 	var added []byte
 	for _, id := range all {
@@ -236,7 +243,7 @@ func (s *session) noteHad(all ...identity) {
 	}
 }
 
-// enterHad reports whether an identity is new, and there is room for it. s.mu is held.
+// insertAcked adds a key in memory, and reports whether it was new and there was room for it. s.mu is held.
 func (s *session) enterHad(id identity) bool {
 	x, server := s.ledger, s.server
 	if _, known := x.had[id]; known || id == 0 || !s.ledgerHasRoom(maximumInLedgers) {
@@ -250,7 +257,7 @@ func (s *session) enterHad(id identity) bool {
 	return true
 }
 
-// ledgerHasRoom reports whether all ledgers together are below a limit, and logs it if they are not.
+// dedupHasRoom reports whether all dedup sets together are below a limit, and logs a warning if they are not.
 func (s *session) ledgerHasRoom(limit int64) bool {
 	server := s.server
 	noted := server.members.inLedgers.Load()
@@ -268,7 +275,8 @@ func ledgerKey(session uint64, kind byte, number uint64) string {
 	return string(binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, session), kind), number))
 }
 
-// storeInLedger writes a note, or deletes it. A full store gets none: that would hold up the PUBREL. s.mu is held.
+// storeDedupRecord writes a record, or deletes it if value is nil. Nothing is written to a full store,
+// because that would hold up the PUBREL. s.mu is held.
 func (s *session) storeInLedger(kind byte, number uint64, value []byte) {
 	if s.backlog == nil || s.ended || value != nil && s.server.storeRefuses() {
 		return
@@ -284,7 +292,7 @@ func (s *session) storeInLedger(kind byte, number uint64, value []byte) {
 	tx.PutNote(ledgersNotebook, Note{Key: ledgerKey(s.backlog.number, kind, number), Value: value})
 }
 
-// identitiesIn is the inverse of what noteHad stores.
+// decodeDedupKeys decodes the keys that addAcked stores.
 func identitiesIn(b []byte) []identity {
 	all := make([]identity, len(b)/8)
 	for i := range all {
@@ -293,7 +301,7 @@ func identitiesIn(b []byte) []identity {
 	return all
 }
 
-// loadLedgers reads those of an earlier run, and deletes those whose sessions have ended.
+// loadDedupSets reads the dedup sets of an earlier run, and deletes those whose sessions have ended.
 func (m *Members) loadLedgers() {
 	var sess *session
 	ended := make(map[uint64]struct{})
@@ -333,7 +341,7 @@ func (s *session) loadLedgerNote(kind byte, value []byte) {
 	}
 	switch x.stored = true; kind {
 	case headNote:
-		_ = json.Unmarshal(value, &x.ledgerHead) // it was read once before
+		_ = json.Unmarshal(value, &x.ledgerHead) // the caller has already decoded it once
 	case hadNote:
 		for _, id := range identitiesIn(value) {
 			s.enterHad(id)

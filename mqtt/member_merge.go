@@ -9,32 +9,50 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// A durable session that loses against another member's is merged into that, its heir. It has no client
-// meanwhile, and goes on getting messages until all that were published before the heir had its
-// subscriptions have come. The heir has got by itself what its older filters match. If a third member is away,
-// the session lingers: the heir has all the rest, and gets what that member brings when it is back.
+// Session merge. If a client connects while the member that has its session is unreachable, it gets a new,
+// provisional session. When the two members are linked again, the two sessions become one:
+//
+//   1. The provisional session's member sends a conflict record, and the peer answers with a resolution that
+//      says which session survives (member_conflict.go). The survivor is the target. If both are durable, the
+//      other is merged into it; otherwise the other simply ends.
+//   2. The client is disconnected, and its in-flight state is sent to the target (member_inflight_state.go,
+//      member_flows.go, member_will.go). The client can now resume the target session.
+//   3. The queued messages and then the subscriptions follow as transfer records, through the peer's queue
+//      (member_transfer.go). Messages that the target's older filters match are left out, because it has
+//      received those itself.
+//   4. The provisional session keeps receiving until a barrier has passed through the queues of all peers,
+//      behind everything that they routed by the old filters. Then the rest of its queue is moved and it
+//      ends. If a third member is unreachable, the session keeps draining: it passes on that member's
+//      messages when they arrive.
+//   5. Both sessions keep a dedup set, so that the client receives no acknowledged message twice
+//      (member_dedup.go). The target drops its set after a quiescence check (member_quiescence.go).
+//
+// Every step can be repeated. The conflict record is stored, so a merge continues after a restart or on the
+// next link.
 
 const (
-	// mergePause is how often a merge looks at what it waits for.
+	// mergePollInterval is how often a merge checks the condition that it is waiting for.
 	mergePause = 20 * time.Millisecond
-	// mergeRound is how often merges are taken up again that could not be finished.
+	// mergeRetryInterval is how often unfinished merges are retried.
 	mergeRound = time.Second
-	// mergePatience is how long after a link began its merges wait for a third member that is away, before they linger.
+	// mergeTimeout is how long after a link comes up its merges wait for an unreachable third member, before
+	// they start draining.
 	mergePatience = 10 * time.Second
-	// echoInterval is the time after which an echo is asked for again.
+	// barrierRetryInterval is the time after which an unanswered barrier is sent again.
 	echoInterval = 5 * time.Second
 )
 
-// merger is one session on its way into its heir.
+// merge is the state of one attempt to merge a session into its target.
 type merger struct {
 	*doubt
 	session *session
-	added   []addedSubscription // those that the heir may lack
-	lacking []string            // the queueingFilters that are not among the heir's
+	added   []addedSubscription // the subscriptions that the target may lack
+	lacking []string            // the queueingFilters that are not among the target's
 	awaits  []string            // a copy of Awaits
 }
 
-// mergeSessions merges sessions into the member's until the link is over. The next link goes on with the rest.
+// mergeSessions merges local sessions into the peer's until the link ends. The next link continues with the
+// rest.
 func (l *link) mergeSessions() {
 	for {
 		var again <-chan time.Time
@@ -50,8 +68,8 @@ func (l *link) mergeSessions() {
 	}
 }
 
-// mergers leaves out a session whose bequest is owed, and one into which another is still being merged: the rest
-// of that would be lost.
+// readyMerges returns the merges that can proceed. It leaves out a session whose in-flight state has not been
+// sent, and one that is itself the target of an unfinished merge, whose remainder would be lost.
 func (l *link) mergers() (fresh, lingering []*merger) {
 	m := l.members
 	m.mu.Lock()
@@ -84,14 +102,14 @@ func (l *link) hasMergers() bool {
 	return false
 }
 
-// merge reports whether it is done. What was on its way to the sessions goes before their subscriptions, so
-// that newer messages do not overtake it.
+// runMerges performs steps 3 and 4, and reports whether it finished. Messages that were already on their way
+// to the sessions are moved before the subscriptions, so that newer messages do not overtake them.
 func (l *link) merge(all []*merger) bool {
 	echoed := func(peers ...*peer) bool {
 		_, ok := l.echo(peers)
 		return ok
 	}
-	if len(all) > 0 && !echoed(l.peer) { // then the member has stored the bequests
+	if len(all) > 0 && !echoed(l.peer) { // proves that the peer has stored the in-flight states
 		return false
 	}
 	var waiting []*merger
@@ -111,7 +129,8 @@ func (l *link) merge(all []*merger) bool {
 		l.post(subscriptions...) == nil && echoed(l.peer) && l.finishAfterEcho(waiting)
 }
 
-// linger finishes the merges whose third members are back or removed, and empties the queues of the others.
+// drain finishes the merges whose third members are back or removed, and moves what the other sessions have
+// queued.
 func (l *link) linger(all []*merger) bool {
 	isAway := func(name string) bool {
 		p := l.members.wantedPeer(name)
@@ -128,7 +147,7 @@ func (l *link) linger(all []*merger) bool {
 	return len(due) == 0 || l.finishAfterEcho(due)
 }
 
-// finishAfterEcho finishes merges when all has come that members have routed by the old filters.
+// finishAfterBarrier finishes merges once everything that peers routed by the old filters has arrived.
 func (l *link) finishAfterEcho(all []*merger) bool {
 	away, ok := l.echo(*l.members.peers.Load())
 	return ok && every(all, func(x *merger) bool {
@@ -136,13 +155,15 @@ func (l *link) finishAfterEcho(all []*merger) bool {
 	})
 }
 
-// takesFrom reports whether a member may have messages for the session that the heir does not get by itself.
+// takesFrom reports whether a member may have messages for the session that the target does not receive
+// directly.
 func (x *merger) takesFrom(member string) bool {
 	return len(x.awaits) == 0 || slices.Contains(x.awaits, member)
 }
 
-// moves reports whether a delivery is one that the heir may not get by itself. One that filters of both kinds
-// match is: the client may end the heir's subscription before the message is there.
+// moves reports whether a delivery must be moved because the target may not receive it directly. That
+// includes a message that matches filters of both sessions, because the client may end the target's
+// subscription before the message arrives.
 func (x *merger) moves(d *delivery) bool {
 	matches := func(filter string) bool { return topics.Match(filter, d.msg.Topic) }
 	member, crossed := strings.CutPrefix(d.msg.Origin, MemberPrefix)
@@ -154,7 +175,7 @@ func every(all []*merger, step func(*merger) bool) bool {
 	return !slices.ContainsFunc(all, func(x *merger) bool { return !step(x) })
 }
 
-// await waits until done says so, and reports whether the link has lasted.
+// await polls until done returns true, and reports whether the link is still up.
 func (l *link) await(done func() bool) bool {
 	for !done() {
 		if !l.pause(mergePause) {
@@ -164,8 +185,8 @@ func (l *link) await(done func() bool) bool {
 	return true
 }
 
-// goesOn reports whether a session is still to be merged: its client comes back to it if the member is
-// away again.
+// isActive reports whether a merge is still wanted. It is canceled if the peer becomes unreachable again and
+// the client resumes the provisional session.
 func (l *link) goesOn(x *merger) bool {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
@@ -185,7 +206,8 @@ func (x *merger) findAdded() {
 	})
 }
 
-// finish moves the rest of a session's queue, and ends it unless it awaits members.
+// finish moves the rest of a session's queue. It then ends the session, or lets it drain if awaits lists any
+// members.
 func (l *link) finish(x *merger, awaits []string) bool {
 	m, s := l.members, l.members.server
 	if !l.moveQueue(x) {
@@ -214,8 +236,8 @@ func (m *Members) forgetMerge(d *doubt) {
 	}
 }
 
-// endLingering ends a lingering session if the heir's member has answered that it has none: the heir has
-// ended, and no client may resume what is left of it here.
+// endDraining ends a draining session if the target's member has answered a claim by saying that it has no
+// session. The target has ended, so no client may resume what is left of it here.
 func (m *Members) endLingering(x *claim) {
 	sess := m.server.registry.find(x.clientID)
 	if sess == nil {
@@ -248,7 +270,8 @@ func (l *link) beginLingering(x *merger, awaits []string) {
 	}
 }
 
-// moveQueue moves what a session has now. A message leaves it when the member's queue has it.
+// moveQueue moves the messages that the session holds now. A message is removed only after the peer's queue
+// has stored it.
 func (l *link) moveQueue(x *merger) bool {
 	until := uint64(math.MaxUint64)
 	for x.session != nil && l.goesOn(x) {
@@ -273,8 +296,8 @@ func (l *link) moveQueue(x *merger) bool {
 	return true
 }
 
-// postWithRoom posts parcels as the member's queue has room, well below where it sheds or drops. It reports whether
-// all are stored.
+// enqueueWithRoom enqueues transfer records as the peer's queue has room for them, staying well below the
+// level at which it sheds or drops. It reports whether all were stored.
 func (l *link) postWithRoom(parcels []*parcel) bool {
 	hasRoom := func() bool {
 		l.session.mu.Lock()
@@ -296,8 +319,8 @@ func (l *link) postWithRoom(parcels []*parcel) bool {
 	return true
 }
 
-// oldestBefore returns the oldest deliveries of QoS 1 and 2 that the client may not have, and whether there
-// may be more before a place. It lowers that to the end of the backlog.
+// oldestBefore returns the oldest QoS 1 and 2 deliveries that the client may not have, and whether there may
+// be more before the sequence number until. It lowers until to the end of the backlog.
 func (s *session) oldestBefore(until *uint64) (list []delivery, more bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -323,7 +346,7 @@ func (s *session) oldestBefore(until *uint64) (list []delivery, more bool) {
 	return list, more
 }
 
-// moved removes deliveries that oldestBefore has returned.
+// removeMoved removes deliveries that oldestBefore returned.
 func (s *session) moved(list []delivery) {
 	gone := make(map[*Message]struct{}, len(list))
 	for _, d := range list {
@@ -359,8 +382,9 @@ func (s *session) moved(list []delivery) {
 	})
 }
 
-// echo waits until members have handled what was posted to them, and all that they had queued for this one
-// by then has come. It returns the third members that it has given up on, and whether the link has lasted.
+// barrier waits until the peers have processed everything that was enqueued for them, and everything that
+// they had queued for this member by then has arrived. It returns the unreachable third members that it
+// stopped waiting for, and whether the link is still up.
 func (l *link) echo(peers []*peer) (missing []string, ok bool) {
 	number, clock := l.members.nextEcho(), l.members.server.clock
 	var again [MaximumMembers]instant
@@ -376,7 +400,7 @@ func (l *link) echo(peers []*peer) (missing []string, ok bool) {
 				done = false
 			default:
 				done, again[i] = false, now+instant(echoInterval)
-				_ = p.post(&parcel{Echo: number}) // it is asked for again
+				_ = p.post(&parcel{Echo: number}) // retried after barrierRetryInterval
 			}
 		}
 		return done
@@ -384,7 +408,7 @@ func (l *link) echo(peers []*peer) (missing []string, ok bool) {
 	return missing, ok
 }
 
-// nextEcho returns a number that is higher than all before, also those of earlier runs.
+// nextBarrier returns a number higher than all previous ones, including those of earlier runs.
 func (m *Members) nextEcho() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -398,7 +422,7 @@ func (p *peer) hasEchoed(number uint64) bool {
 	return p.echoed >= number
 }
 
-// isAway reports whether the member cannot answer an echo.
+// isUnreachable reports whether the peer cannot answer a barrier, because its link is down or stalled.
 func (p *peer) isAway() bool {
 	p.members.mu.Lock()
 	defer p.members.mu.Unlock()

@@ -8,13 +8,14 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// topicParcel is that of a parcel, whose payload is a line of JSON and then that of its message.
+// topicTransfer is the topic of a transfer record. Its payload is one line of JSON, followed by the payload
+// of the message being moved.
 const topicParcel = "$SYS/member/parcel"
 
-// parcel is what a merge sends. It goes through the member's queue at QoS 2, so it keeps its place among
-// the messages, and survives what they survive.
+// transferRecord carries a message, a list of subscriptions or a barrier in a merge. It goes through the
+// peer's queue at QoS 2, so it keeps its order relative to forwarded messages and is as durable as they are.
 type parcel struct {
-	address // of the session that gets the subscriptions or the message
+	address // the session that receives the subscriptions or the message
 
 	Subscriptions []addedSubscription `json:"subscriptions,omitempty"`
 
@@ -28,25 +29,28 @@ type parcel struct {
 	payload    []byte
 	expires    instant
 
-	// Echo asks for a parcel with that number as Echoed, once all members know the filters that there are.
+	// Barrier asks the peer to reply with the same number in BarrierAck, once all members know its current
+	// filters.
 	Echo   uint64 `json:"echo,omitempty"`
 	Echoed uint64 `json:"echoed,omitempty"`
-	// Census says of an Echo that no merge asks for it. StandIns comes with Echoed, see hasStandIns.
+	// Quiescence marks a Barrier that is not part of a merge. HasProvisional accompanies BarrierAck; see
+	// hasProvisionalSessions.
 	Census   bool `json:"census,omitempty"`
 	StandIns bool `json:"stand_ins,omitempty"`
 }
 
-// address names an heir.
+// targetAddress identifies a target session.
 type address struct {
 	ClientID string `json:"client_id,omitempty"`
 	Number   uint64 `json:"number,omitempty"`
-	// Owner is the user of the stand-in. Number is not enough: a member without a store uses it again.
+	// Owner is the user of the provisional session. Number alone is not enough, because a member without a
+	// store reuses numbers after a restart.
 	Owner string `json:"owner,omitempty"`
 }
 
 func (x *sessionFacts) addressFor(owner string) address { return address{x.ClientID, x.Number, owner} }
 
-// heirAt returns the session with an address, nil if there is none.
+// findTarget returns the session with the given address, or nil.
 func (m *Members) heirAt(a address) *session {
 	sess := m.server.registry.find(a.ClientID)
 	if sess == nil || sess.peer != nil || sess.collector != nil || sess.number() != a.Number || !sess.giveTo(a.Owner) {
@@ -71,10 +75,10 @@ func parcelOf(to *sessionFacts, owner string, d *delivery) *parcel {
 	}
 }
 
-// size is about what it counts as in the member's queue.
+// size estimates the record's size in the peer's queue.
 func (x *parcel) size() int64 { return messageSize(x.Topic, x.payload, x.Properties) + messageOverhead }
 
-// post queues parcels for the member, and waits until they are stored.
+// enqueue adds transfer records to the peer's queue, and waits until they are stored.
 func (p *peer) post(parcels ...*parcel) error {
 	s := p.members.server
 	r := router{server: s, now: s.clock.now()}
@@ -95,7 +99,8 @@ func (p *peer) post(parcels ...*parcel) error {
 	return <-stored
 }
 
-// unpack handles a parcel. One that makes no sense is dropped: it would come again for ever.
+// handleTransfer handles a transfer record. A malformed one is dropped, because the peer would otherwise
+// resend it forever.
 func (l *link) unpack(in *inbound, pub *publication) {
 	m, x := l.members, new(parcel)
 	head, payload, _ := bytes.Cut(pub.payload, []byte{'\n'})
@@ -110,7 +115,7 @@ func (l *link) unpack(in *inbound, pub *publication) {
 	case x.Echo != 0:
 		m.server.spawn(func() {
 			if m.awaitTold(nil) && l.awaitGathered() {
-				_ = l.post(&parcel{Echoed: x.Echo, StandIns: l.hasStandIns()}) // it is asked for again
+				_ = l.post(&parcel{Echoed: x.Echo, StandIns: l.hasStandIns()}) // the peer repeats an unanswered barrier
 			}
 		})
 	case x.Echoed != 0:
@@ -141,8 +146,8 @@ func (l *link) unpack(in *inbound, pub *publication) {
 	}
 }
 
-// clientMayGet reports whether the session's client may get messages of a topic. Without a connection it may:
-// the queue is checked when there is one.
+// clientMayGet reports whether the session's client is authorized to receive messages on a topic. It returns
+// true if there is no client, because the queue is checked when one connects.
 func (s *session) clientMayGet(topic string) bool {
 	c := s.current()
 	if c == nil {
@@ -152,8 +157,8 @@ func (s *session) clientMayGet(topic string) bool {
 	return check == nil || (*check)(topic)
 }
 
-// adopt makes the subscriptions that another member has granted to the session's client, unless that has
-// ended them since or they exceed its limit.
+// importSubscriptions adds the subscriptions that another member granted to the session's client, except
+// those that the client has ended since or that exceed its limit.
 func (s *session) adopt(all []addedSubscription, ended unsubscribed, changes *storeChanges) {
 	server, c, quota := s.server, s.current(), s.subscriptionQuota(len(all))
 	for _, x := range all {

@@ -13,24 +13,25 @@ import (
 // A member that starts, or wakes from a suspension, publishes no Will of an earlier connection before it has those reports.
 
 const (
-	// returnGrace is how long a pending Will waits at least for a CONNECT that another member is still authenticating.
+	// returnGrace is the minimum time that a pending Will waits for a CONNECT that another member is still
+	// authenticating.
 	returnGrace = 5 * time.Second
 	// reportPoll is how often overdue Wills check whether the other members have reported.
 	reportPoll = 100 * time.Millisecond
 )
 
-// wakefulness detects that the process was suspended. It is guarded by Members.mu.
+// suspensionDetector detects that the process was suspended. It is guarded by Members.mu.
 type wakefulness struct {
 	checkedAt   instant
-	checkedWall int64   // the monotonic clock stands still while a machine sleeps
+	checkedWall int64   // the monotonic clock stops while a machine sleeps
 	wokeAt      instant // the start, or the end of the last suspension
 	// staleUntil is the time before which a connection may be one that its client has left for another member. That includes
 	// those which the kernel accepted during a suspension, and whose CONNECTs are read afterwards.
 	staleUntil instant
 }
 
-// checkAwake is called twice a second, and returns the current state. A gap of askTime is long enough
-// for another member to accept a client without this one's answer.
+// checkSuspension is called twice a second, and returns the current state. A gap of claimTimeout is long
+// enough for another member to accept a client without this one's answer.
 func (m *Members) checkAwake() wakefulness {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -45,8 +46,8 @@ func (m *Members) checkAwake() wakefulness {
 	return *x
 }
 
-// awaitsReports reports whether a member has yet to report the clients that returned while this one was down or suspended.
-// It is false from WillRestartDelay after that. m may be nil.
+// awaitsReports reports whether a member has yet to report the clients that returned while this one was down
+// or suspended. It returns false once WillRestartDelay has passed. m may be nil.
 func (m *Members) awaitsReports() bool {
 	if m == nil || m.handOn == nil {
 		return false
@@ -86,7 +87,8 @@ func (m *Members) isAbandoned(c *Client) bool {
 
 type suspendedKey struct{}
 
-// noteSuspended treats a connection that was lost during a suspension like one that a restart has interrupted.
+// markIfSuspended treats a connection that was lost during a suspension like one that a restart has
+// interrupted.
 func (c *Client) noteSuspended() {
 	if c.server.members == nil || c.will.Load() == nil {
 		return

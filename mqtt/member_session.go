@@ -9,45 +9,47 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// One ClientID has one session among all members. A CONNECT that finds none here claims the ClientID and
-// asks the others; of two claims at the same time that of the first name in the alphabet wins. A member
-// that does not answer leaves a doubt, which is settled when it is back.
+// A ClientID has one session across all members. A CONNECT that finds no local session claims the ClientID
+// and asks all peers. If one has the session, the client is proxied to it. Of two simultaneous claims, that
+// of the member whose name sorts first wins. If a peer does not answer, the client gets a provisional
+// session; member_merge.go describes how that is resolved.
 
-// askTime is how long a CONNECT waits for the members' answers.
+// claimTimeout is how long a CONNECT waits for the peers' answers.
 const askTime = 2 * time.Second
 
-// claim is the question of the CONNECTs with one ClientID. It is guarded by Members.mu until it is decided.
+// claim is the lookup of one ClientID at all peers, shared by concurrent CONNECTs. It is guarded by
+// Members.mu until it is decided.
 type claim struct {
 	clientID string
 	users    int
-	done     chan struct{} // closed when it is decided
+	done     chan struct{} // closed when the claim is decided
 	decided  bool
-	waiting  uint32 // the members that are to answer
-	owner    *peer  // the member that has the session, nil if none does
+	waiting  uint32 // the peers whose answers are outstanding
+	owner    *peer  // the peer that has the session, or nil
 	claimAnswers
-	ownerDetails answerDetails // of its answer
+	ownerDetails answerDetails // from that peer's answer
 }
 
-// claimAnswers is what the other members have answered about a ClientID for which they have no session.
+// claimAnswers summarizes the answers of the peers that have no session for a ClientID.
 type claimAnswers struct {
-	unanswered uint32 // the members that have not answered
-	haveWills  uint32 // those with a pending Will, which must be told if the client is accepted
-	discard    deeds  // the latest discard that one of them knows of
+	unanswered uint32 // the peers that have not answered
+	haveWills  uint32 // the peers with a pending Will, which must be notified if the client is accepted
+	discard    deeds  // the latest discard that any of them knows of
 }
 
-// answerDetails follows an answer as JSON, unless it is empty.
+// answerDetails is the JSON payload of an answer. It is omitted if empty.
 type answerDetails struct {
 	// In a positive answer.
-	Exists  bool   `json:"exists,omitempty"` // the session, and not just a claim
+	Exists  bool   `json:"exists,omitempty"` // the session exists, rather than only a claim
 	User    string `json:"user,omitempty"`   // its owner
-	Unknown bool   `json:"-"`                // the member runs release 0.3.0, which sends no details
+	Unknown bool   `json:"-"`                // the peer runs release 0.3.0, which sends no details
 
 	// In a negative answer.
 	HasWill bool `json:"has_will,omitempty"`
 	deeds
 }
 
-// decide ends the wait. Members.mu is held.
+// decide records the result and wakes the waiting CONNECTs. Members.mu is held.
 func (x *claim) decide(owner *peer) {
 	if !x.decided {
 		x.decided, x.owner = true, owner
@@ -55,7 +57,7 @@ func (x *claim) decide(owner *peer) {
 	}
 }
 
-// elsewhere is the error of a CONNECT whose session another member has.
+// proxyError is returned for a CONNECT whose session is at another member.
 type elsewhere struct {
 	member string
 	read   []byte
@@ -64,8 +66,8 @@ type elsewhere struct {
 // Error names the member.
 func (e *elsewhere) Error() string { return "member " + e.member + " has the session" }
 
-// claimSession waits until the server is ready, and returns an *elsewhere if another member has the
-// session. The claim, which may be nil, holds until it is released.
+// claimSession waits until the server is ready, and returns a *proxyError if another member has the session.
+// The returned claim may be nil; it holds until it is released.
 func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	c, m := in.client, in.server.members
 	if m == nil {
@@ -91,7 +93,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 		if !pk.CleanStart {
 			m.awaitBequests(c.clientID)
 		}
-		if m.liveSession(c.clientID) != nil { // else it has lost meanwhile
+		if m.liveSession(c.clientID) != nil { // otherwise it lost a conflict in the meantime
 			return nil, nil
 		}
 	}
@@ -105,7 +107,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	return x, m.mayMake(x, !pk.CleanStart, in.server.sessionExpiry(c, pk) > 0)
 }
 
-// mayMake returns why a client whose claim has found no session gets none, nil if it does.
+// checkMayCreate returns an error if a client whose claim found no session must not get a new one.
 func (m *Members) mayMake(x *claim, resumes, durable bool) error {
 	switch {
 	case durable && m.leaves.Load():
@@ -116,7 +118,7 @@ func (m *Members) mayMake(x *claim, resumes, durable bool) error {
 	return nil
 }
 
-// liveSession returns the session of a ClientID, nil if there is none or it is about to end or to be merged.
+// liveSession returns the session of a ClientID, or nil if there is none or it is about to end or be merged.
 func (m *Members) liveSession(clientID string) *session {
 	sess := m.server.registry.find(clientID)
 	if sess == nil || sess.peer != nil || sess.collector != nil || sess.isOver() {
@@ -130,7 +132,7 @@ func (m *Members) liveSession(clientID string) *session {
 	return sess
 }
 
-// ask claims a ClientID, or joins the claim that there is.
+// startClaim claims a ClientID, or joins the existing claim.
 func (m *Members) ask(clientID string) *claim {
 	var room [MaximumMembers]*Client
 	asked := room[:0]
@@ -159,7 +161,8 @@ func (m *Members) ask(clientID string) *claim {
 	return x
 }
 
-// awaitAnswers waits until the claims are decided. It decides those that are still open after askTime.
+// awaitAnswers waits until the claims are decided. After claimTimeout, it decides the remaining ones as
+// having no owner.
 func (m *Members) awaitAnswers(claims ...*claim) {
 	timer := time.NewTimer(askTime)
 	defer timer.Stop()
@@ -177,7 +180,7 @@ func (m *Members) awaitAnswers(claims ...*claim) {
 	}
 }
 
-// releaseClaim ends a CONNECT's part in a claim, which may be nil.
+// releaseClaim drops a CONNECT's reference to a claim, which may be nil.
 func (in *inbound) releaseClaim(x *claim) {
 	if x != nil {
 		in.server.members.release(x)
@@ -192,7 +195,7 @@ func (m *Members) release(x *claim) {
 	}
 }
 
-// answer answers the member's question.
+// answerClaim answers the peer's claim of a ClientID.
 func (l *link) answer(clientID string) {
 	var x answerDetails
 	m, has := l.members, l.hasSession(clientID)
@@ -211,8 +214,8 @@ func (l *link) answer(clientID string) {
 	l.say(topicAnswer, has, details)
 }
 
-// hasSession reports whether this member has or is creating the session of a ClientID. Claims are looked at first: they outlast the making of
-// their session.
+// hasSession reports whether this member has or is creating the session of a ClientID. Claims are checked
+// first, because a claim is held until its session exists.
 func (l *link) hasSession(clientID string) bool {
 	m := l.members
 	m.mu.Lock()
@@ -221,12 +224,12 @@ func (l *link) hasSession(clientID string) bool {
 		x.decide(l.peer)
 	}
 	claimed, d := x != nil && x.owner == nil, m.merging[clientID]
-	moves := d != nil && d.Leaves && d.Member != l.name // the heir may be younger than the answer of its member
+	moves := d != nil && d.Leaves && d.Member != l.name // the target may have been created after its member answered
 	m.mu.Unlock()
 	return claimed || moves || m.liveSession(clientID) != nil
 }
 
-// answered handles the answer to the oldest question.
+// handleClaimAnswer handles the answer to the oldest outstanding claim.
 func (l *link) answered(has bool, b []byte) error {
 	var details answerDetails
 	if len(b) > 0 && json.Unmarshal(b, &details) != nil {
@@ -259,7 +262,8 @@ func (l *link) answered(has bool, b []byte) error {
 	return nil
 }
 
-// abandonAsks lets those go on that wait for a link which has ended. Members.mu is held.
+// abandonClaims stops waiting for answers on a link that has ended, and marks its conflict records as unsent.
+// Members.mu is held.
 func (l *link) abandonAsks() {
 	for _, x := range l.asks {
 		if x.waiting &^= l.bit; x.waiting == 0 {
@@ -270,7 +274,8 @@ func (l *link) abandonAsks() {
 	l.doubts.tellAgain()
 }
 
-// handOn gives the connection to the program until it is over. It is no longer one of the server's.
+// proxy passes the connection to MembersOptions.HandOn, and returns when it has ended. The server stops
+// tracking the connection.
 func (in *inbound) handOn(to *elsewhere) {
 	c, s := in.client, in.server
 	s.deadlines.retire(&c.deadline)
@@ -291,7 +296,7 @@ func (in *inbound) handOn(to *elsewhere) {
 		case <-over:
 		case <-s.stopping:
 		}
-		_ = c.conn.Close() // that ends the relay
+		_ = c.conn.Close() // ends the proxying
 	})
 	if !closes || c.conn.SetReadDeadline(time.Time{}) != nil {
 		_ = c.conn.Close() // the server has stopped, or the client has gone
@@ -305,7 +310,7 @@ func (in *inbound) handOn(to *elsewhere) {
 		s.log.Warn("cannot hand a client on to the member that has its session", "client_id", c.clientID, "member", to.member, "err", err)
 	}
 	if b, err := (&packets.Connack{Code: packets.ErrServerUnavailable}).Append(nil, c.version); err == nil {
-		_ = c.conn.SetWriteDeadline(time.Now().Add(lingerTime)) // an error shows at the write
+		_ = c.conn.SetWriteDeadline(time.Now().Add(lingerTime)) // an error surfaces at the write
 		_, _ = c.conn.Write(b)                                  // nothing more can be done for the client
 	}
 }

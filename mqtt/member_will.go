@@ -6,10 +6,10 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// bequeathedWill is the delayed Will Message of a stand-in. The heir has it from then on, since the client's return
-// there cancels it.
+// transferredWill is the delayed Will Message of a provisional session. It moves to the target session, where
+// the client's return cancels it.
 type bequeathedWill struct {
-	Connect  []byte `json:"connect"` // a CONNECT with it, without the fixed header
+	Connect  []byte `json:"connect"` // a CONNECT that carries the Will, without its fixed header
 	Listener string `json:"listener,omitempty"`
 	Remote   string `json:"remote,omitempty"`
 	Due      int64  `json:"due"` // in microseconds since 1970
@@ -17,7 +17,8 @@ type bequeathedWill struct {
 	Interrupted bool `json:"interrupted,omitempty"`
 }
 
-// bequeathWill moves it from the session to its doubt, which keeps it for the next link; nil if there is none. s.mu is held.
+// exportWill moves the session's delayed Will to its conflict record, which keeps it in case it must be sent
+// again. It returns nil if there is none. s.mu is held.
 func (s *session) bequeathWill(d *doubt) *bequeathedWill {
 	m, will := s.server.members, s.giveUpWill()
 	m.mu.Lock()
@@ -30,7 +31,7 @@ func (s *session) bequeathWill(d *doubt) *bequeathedWill {
 	return d.Will
 }
 
-// giveUpWill takes it from the session; nil if that has none to give. s.mu is held.
+// detachWill removes the delayed Will from the session and returns it, or nil. s.mu is held.
 func (s *session) giveUpWill() *bequeathedWill {
 	if s.will == nil {
 		return nil
@@ -43,7 +44,8 @@ func (s *session) giveUpWill() *bequeathedWill {
 	return x
 }
 
-// giveUp takes the Will Message from its client; nil if it may not or cannot be published any more.
+// detach removes the Will Message from its client and encodes it. It returns nil if the Will can no longer be
+// published.
 func (w *delayedWill) giveUp() *bequeathedWill {
 	c := w.client
 	if c.storableWill(w.will) == nil {
@@ -53,7 +55,7 @@ func (w *delayedWill) giveUp() *bequeathedWill {
 	if err != nil || !c.will.CompareAndSwap(w.will, nil) {
 		return nil
 	}
-	_, head, _, _ := packets.ScanHeader(b) // it was encoded here
+	_, head, _, _ := packets.ScanHeader(b) // we encoded it ourselves
 	return &bequeathedWill{b[head:], c.listener, c.Remote().String(), microsecondsOf(c.server.clock.wall(w.due)), c.mayReturn()}
 }
 
@@ -79,7 +81,8 @@ func (l *link) forwardWill(sess *session, to *sessionFacts) {
 	}))
 }
 
-// takeWill gives one to a session whose client is gone or being disconnected, in place of its own; x may be nil. s.mu is held.
+// importWill replaces the Will of a session whose client is gone or being disconnected. It does nothing for
+// nil. s.mu is held.
 func (s *session) takeWill(x *bequeathedWill, connectedAt int64) {
 	pk := new(packets.Connect)
 	if x == nil || pk.Decode(0, x.Connect, 0) != nil || !pk.WillFlag {
@@ -88,7 +91,7 @@ func (s *session) takeWill(x *bequeathedWill, connectedAt int64) {
 	if s.will != nil {
 		s.will.client.will.Store(nil)
 	}
-	remote, _ := ParseRemote(x.Remote) // an unknown one matches no rule about addresses
+	remote, _ := ParseRemote(x.Remote) // an unknown address matches no ACL rule on addresses
 	will := s.offlineWill(&pk.Will, x.Listener, remote, s.server.clock.atMicroseconds(x.Due))
 	will.client.connectedAt = dateOfMicroseconds(connectedAt)
 	if x.Interrupted {

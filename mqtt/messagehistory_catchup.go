@@ -12,35 +12,36 @@ import (
 const (
 	// catchUpInterval is the time between two rounds of a catchUp.
 	catchUpInterval = 10 * time.Second
-	// catchUpPatience is how long a round goes on without progress.
+	// catchUpTimeout is how long a round may run without progress.
 	catchUpPatience = 30 * time.Second
-	// queuePause is the time between two questions whether a member has sent its queue.
+	// queuePollInterval is how often a peer is asked whether it has sent its queue.
 	queuePause = 20 * time.Millisecond
 )
 
-// catchUp fetches from a member's history what its link has not brought: messages of QoS 0 from while there was
-// none, those that were dropped or not stored, and all earlier ones if this member is new. In each round it
+// catchUp fetches from a peer's history the messages that the link did not deliver: QoS 0 messages from while
+// the link was down, messages that were dropped or not stored, and all earlier messages if this member is
+// new. Each round has three steps:
 //
-//  1. notes the member's latest mark, and waits until what was queued by then has come;
-//  2. if the link is new or something was lost, reads the member's messages from the stored time to that mark,
-//     and keeps those that are not here;
-//  3. stores how far it has all of them.
+//  1. Get the peer's latest timestamp, and wait until everything that it had queued by then has arrived.
+//  2. If the link is new or messages were lost, read the peer's messages from the checkpoint to that
+//     timestamp, and record those that are missing here.
+//  3. Store the new checkpoint.
 //
-// Readers wait for the first round, as long as it makes progress.
+// History readers wait for the first round, as long as it makes progress.
 type catchUp struct {
 	*link
 	histories *messageHistories
 
-	awaited  bool // by readers
+	awaited  bool // readers are waiting for this round
 	hasBegun bool
-	previous mark  // the member's latest in the round before
-	losses   int64 // the member's and this one's, at that time
+	previous mark  // the peer's latest timestamp in the previous round
+	losses   int64 // the peer's and our losses in the previous round
 }
 
-// memberState is what a member says of its history, and of its queue for the one that asks.
+// peerHistoryState is a peer's report on its history, and on its queue for the requesting member.
 type memberState struct {
 	latest       mark
-	unsent, next int64 // places in the queue
+	unsent, next int64 // sequence numbers in the queue
 	dropped      int64
 }
 
@@ -105,7 +106,7 @@ func (c *catchUp) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	has, losses := c.previous, st.dropped+x.unstored.Load() // later ones of QoS 0 may still be dropped
+	has, losses := c.previous, st.dropped+x.unstored.Load() // later QoS 0 messages may still be dropped
 	if !c.hasBegun || losses != c.losses {
 		if err := c.fetch(ctx, q); err != nil {
 			return err
@@ -121,7 +122,8 @@ func (c *catchUp) round(ctx context.Context) error {
 	return nil
 }
 
-// noteHas stores the time up to which the member's messages are here, and whether this member is still new.
+// storeCheckpoint stores the time up to which we have the peer's messages, and whether this member is still
+// new.
 func (c *catchUp) noteHas(ctx context.Context, until mark, stillNew bool) error {
 	value := appendNumbers(nil, int64(until))
 	if stillNew {
@@ -130,15 +132,16 @@ func (c *catchUp) noteHas(ctx context.Context, until mark, stillNew bool) error 
 	return c.histories.links.book.Write(ctx, Note{Key: c.name, Value: value})
 }
 
-// advance has readers go on waiting.
+// advance reports progress, so that readers keep waiting.
 func (c *catchUp) advance() {
 	if c.awaited {
 		c.histories.links.advance()
 	}
 }
 
-// firstQuestion asks for what may be missing. A new member asks for the messages of all members, until one has given it
-// all of them: some may be away, or gone for good.
+// firstPageRequest returns the request for the messages that may be missing. A new member requests the
+// messages of all members until one peer has supplied them, because some members may be unreachable or
+// removed.
 func (c *catchUp) firstQuestion(until mark) (q pageQuestion, err error) {
 	q.until = until
 	err = c.histories.links.book.Range("", "", func(member string, value []byte) bool {
@@ -154,7 +157,7 @@ func (c *catchUp) firstQuestion(until mark) (q pageQuestion, err error) {
 	return q, err
 }
 
-// ask is askHistory with a limit, and not while nothing can be stored.
+// request sends a history request with a timeout. It fails while the store rejects writes.
 func (c *catchUp) ask(ctx context.Context, question []byte) (*fieldReader, error) {
 	if c.histories.server.storeRefuses() {
 		return nil, errors.New("the store takes no messages")
@@ -172,7 +175,7 @@ func (c *catchUp) askState(ctx context.Context) (memberState, error) {
 	return memberState{mark(fields.number()), fields.number(), fields.number(), fields.number()}, nil
 }
 
-// awaitQueue returns the member's state, when all that it had queued at that time has come.
+// awaitQueue returns the peer's state once everything that it had queued at that time has arrived.
 func (c *catchUp) awaitQueue(ctx context.Context) (memberState, error) {
 	clock := c.histories.server.clock
 	first, err := c.askState(ctx)
@@ -189,11 +192,11 @@ func (c *catchUp) awaitQueue(ctx context.Context) (memberState, error) {
 	return first, err
 }
 
-// pageQuestion asks for the first messages with after < time <= until. The answer is the time up to which that is
-// all of them, and the messages.
+// pageRequest asks for the first messages with after < time <= until. The response is the time up to which
+// the page is complete, followed by the messages.
 type pageQuestion struct {
 	after, until mark
-	member       string // where they were published, "" for anywhere
+	member       string // the member where they were published, or "" for any
 }
 
 func (q pageQuestion) encode() []byte {
@@ -236,7 +239,7 @@ func (l *link) appendPage(dst []byte, q pageQuestion) ([]byte, error) {
 	return dst, err
 }
 
-// readCopy reads one message of what appendPage has written.
+// readCopy decodes one message that appendPage wrote.
 func readCopy(fields *fieldReader, pub *publication) (from provenance, err error) {
 	from = provenance{time: mark(fields.number()), copied: true}
 	flags := byte(fields.number())
@@ -252,7 +255,8 @@ func readCopy(fields *fieldReader, pub *publication) (from provenance, err error
 	return from, nil
 }
 
-// fetch keeps those of the messages that are not here. It notes each page, so that the next goes on from there.
+// fetch records the requested messages that are missing here. It stores a checkpoint after each page, so that
+// an interrupted fetch continues from there.
 func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
 	x := c.histories
 	own := x.reader("", x.latest())
@@ -287,13 +291,13 @@ func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
 	return nil
 }
 
-// keepCopies stores the messages of a page that are not known, and counts them.
+// recordMissing stores the messages of a page that are not yet known, and returns their number.
 func (c *catchUp) keepCopies(ctx context.Context, page *fieldReader, known *knownMessages) (kept int, err error) {
 	s := c.histories.server
 	in := &inbound{router: router{server: s, now: s.clock.now()}}
 	var pubs []publication
 	var from []provenance
-	for len(page.rest) > 0 { // nothing is kept yet: readers would wait for its commit
+	for len(page.rest) > 0 { // record nothing in this loop: readers would wait for the commit
 		pub := publication{router: &in.router}
 		p, err := readCopy(page, &pub)
 		if err != nil {
@@ -316,7 +320,8 @@ func (c *catchUp) keepCopies(ctx context.Context, page *fieldReader, known *know
 	return kept, <-in.commitAwaited(StoreWritten)
 }
 
-// knownMessages says which messages were here when a fetch began. It is asked in the order of time.
+// knownMessages answers whether a message was already present when a fetch started. It must be queried in
+// time order.
 type knownMessages struct {
 	sweep *sweep
 	page  []foundMessage

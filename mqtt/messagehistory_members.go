@@ -11,21 +11,23 @@ import (
 	"time"
 )
 
-// Each member keeps the messages of all, so a reader needs no other. They come by the links as for any subscriber,
-// with the time that they got at their publisher's member. What a link has not brought is fetched: see catchUp.
+// Each member records the messages of all members, so a history can be read without a peer. The messages
+// arrive over the links as for any subscriber, with the timestamp that the publisher's member assigned.
+// Whatever a link fails to deliver is fetched later; see catchUp.
 
-// ErrMemberAway is matched by the error of what needs all members, if one has no link or does not answer.
+// ErrMemberAway is matched by the error of an operation that needs all members, if one is unreachable or does
+// not answer.
 var ErrMemberAway = errors.New("a member is away")
 
-// provenance is where and when a message was published. It is zero for one of this member.
+// provenance says where and when a message was published. It is zero for a message of this member.
 type provenance struct {
 	member    string
-	time      mark // lastMark if that member has no history for it
-	copied    bool // it was fetched, and goes to no subscriber
-	corrected bool // it is of this server, with a time before its mark: see correctTime
+	time      mark // the maximum value if that member has no history for the topic
+	copied    bool // the message was fetched, and goes to no subscriber
+	corrected bool // the message is local, but its time is before its sequence timestamp; see correctTime
 }
 
-// hasTime reports whether the message's time is not its mark.
+// hasTime reports whether the message's time differs from its sequence timestamp.
 func (p provenance) hasTime() bool { return p.member != "" || p.corrected }
 
 func (p provenance) flags() byte {
@@ -38,7 +40,7 @@ func (p provenance) flags() byte {
 	return 0
 }
 
-// timeOf returns the time of a message that has got a mark here.
+// timeOf returns the time of a message that was given the sequence timestamp at.
 func (p provenance) timeOf(at mark) mark {
 	if !p.hasTime() {
 		return at
@@ -46,11 +48,12 @@ func (p provenance) timeOf(at mark) mark {
 	return min(at, p.time)
 }
 
-// clockLead is how far the clock of another member may be ahead. Marks follow it that far, so that an answer is
-// later than its question at all members. A clock that is wrong by years must not set theirs.
+// maximumClockLead is how far a peer's clock may be ahead of ours. Our sequence timestamps follow it up to
+// that limit, so that a response is later than its request at all members. A clock that is off by years must
+// not affect them.
 const clockLead = mark(time.Minute / time.Microsecond)
 
-// followed returns what the message's mark must be at least.
+// lowerBound returns the minimum sequence timestamp for the message.
 func (p provenance) followed(now mark) mark {
 	if p.time > now+clockLead {
 		return 0
@@ -58,7 +61,8 @@ func (p provenance) followed(now mark) mark {
 	return p.time
 }
 
-// timed returns the note with the time of a message, unless that is 0. It has no shared subscriptions yet.
+// timed returns the metadata with a message's timestamp added, unless that is 0. It must be called before
+// shared subscriptions are added.
 func (n note) timed(at mark) note {
 	if at == 0 {
 		return n
@@ -66,7 +70,7 @@ func (n note) timed(at mark) note {
 	return n.flagged(noteTimed).with(uint64(at) >> (2 * halfBits)).with(uint64(at))
 }
 
-// provenanceOf returns that of a message which came with a note.
+// provenanceOf returns the provenance of a message that arrived with the given metadata.
 func (l *link) provenanceOf(n note) provenance {
 	if !n.has(noteTimed) || len(n) < 7 {
 		return provenance{member: l.name, time: lastMark}
@@ -74,7 +78,8 @@ func (l *link) provenanceOf(n note) provenance {
 	return provenance{member: l.name, time: mark(n.numberAt(3)<<(2*halfBits)|n.numberAt(5)) & (1<<62 - 1)}
 }
 
-// askMembers has the other members send what the histories keep, as if a client subscribed to it for good.
+// advertiseFilters advertises the histories' filters to all peers, as if a client had subscribed to them
+// permanently.
 func (x *messageHistories) askMembers() {
 	for _, h := range x.active {
 		for _, filter := range h.Filters {
@@ -85,17 +90,17 @@ func (x *messageHistories) askMembers() {
 
 const fetchedNotebook = "messages-from"
 
-// historyLinks is what the histories have for all links together.
+// historyLinks is the catch-up state that all links share.
 type historyLinks struct {
 	server   *Server
-	name     string        // of this member, "" if it is none
-	book     *Notebook     // by member, the time up to which its messages are here
-	fetching chan struct{} // has one during the round of a catchUp: two members may have the same messages
-	advanced atomic.Int64  // the instant at which a catchUp that readers wait for last made progress
+	name     string        // this member's name, or "" without members
+	book     *Notebook     // checkpoints: for each peer, the time up to which we have its messages
+	fetching chan struct{} // semaphore, held during a catchUp round, because two peers may have the same messages
+	advanced atomic.Int64  // when a catchUp that readers wait for last made progress
 
 	mu       sync.Mutex
-	behind   int           // links that are new, and whose members' messages are not all here
-	caughtUp chan struct{} // closed when that is 0 again
+	behind   int           // new links whose first round has not finished
+	caughtUp chan struct{} // closed when behind drops to 0
 }
 
 func (x *historyLinks) init(s *Server) {
@@ -105,7 +110,7 @@ func (x *historyLinks) init(s *Server) {
 	}
 }
 
-// fallBehind has readers wait until the returned function is called, once or more often.
+// fallBehind makes readers wait until the returned function is called. That function is idempotent.
 func (x *historyLinks) fallBehind() (caughtUp func()) {
 	x.advance()
 	x.mu.Lock()
@@ -125,7 +130,7 @@ func (x *historyLinks) fallBehind() (caughtUp func()) {
 
 func (x *historyLinks) advance() { x.advanced.Store(int64(x.server.clock.now())) }
 
-// awaited returns a channel that is closed when this member is not behind any more, nil if it is not now.
+// awaited returns a channel that is closed when this member has caught up, or nil if it is not behind.
 func (x *historyLinks) awaited() <-chan struct{} {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -134,8 +139,8 @@ func (x *historyLinks) awaited() <-chan struct{} {
 
 func (x *historyLinks) isBehind() bool { return x.awaited() != nil }
 
-// awaitCaughtUp waits until the members have had their time to link, and their messages are here, or none
-// has come for as long as its patience lasts.
+// awaitCaughtUp waits until the peers have had time to link and their messages have been fetched, or there
+// has been no progress for the given timeout.
 func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration) error {
 	m := x.server.members
 	if m == nil || !m.serves.Load() {
@@ -152,7 +157,7 @@ func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration
 	return err
 }
 
-// awaitFetched is awaitCaughtUp that also waits for a fetch under way, which readers do not.
+// awaitFetched is like awaitCaughtUp, but also waits for a later round that is in progress.
 func (x *historyLinks) awaitFetched(ctx context.Context) error {
 	if err := x.awaitCaughtUp(ctx, catchUpPatience); err != nil {
 		return err
@@ -176,13 +181,13 @@ func (x *historyLinks) await(ctx context.Context, event <-chan struct{}, timeout
 	return nil
 }
 
-// deleteAtMembers has all other members delete the messages of a filter, if this one has a history.
+// deleteAtMembers makes all peers delete the messages that match a filter, if this member has a history.
 func (x *historyLinks) deleteAtMembers(ctx context.Context, filter string) (err error) {
 	m := x.server.members
 	if m == nil || x.server.histories.active == nil {
 		return nil
 	}
-	var apart error // two others have no link: what waits in the queue between them is not deleted
+	var apart error // two peers are not linked, so the messages queued between them are not deleted
 	for _, p := range *m.peers.Load() {
 		unlinked, failure := p.deleteHistory(ctx, filter)
 		switch {
@@ -196,7 +201,8 @@ func (x *historyLinks) deleteAtMembers(ctx context.Context, filter string) (err 
 	return cmp.Or(err, apart)
 }
 
-// deleteHistory has the member delete the messages of a filter, and returns its answer: see Members.anyUnlinked.
+// deleteHistory makes the peer delete the messages that match a filter. It returns the peer's result of
+// anyUnlinked.
 func (p *peer) deleteHistory(ctx context.Context, filter string) (unlinked string, err error) {
 	p.members.mu.Lock()
 	l := p.link
@@ -211,7 +217,7 @@ func (p *peer) deleteHistory(ctx context.Context, filter string) (unlinked strin
 	return string(fields.rest), nil
 }
 
-// anyUnlinked returns the name of a member to which there is no link, "" if all have one.
+// anyUnlinked returns the name of a peer whose link is down, or "".
 func (m *Members) anyUnlinked() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -223,27 +229,28 @@ func (m *Members) anyUnlinked() string {
 	return ""
 }
 
-// topicHistory carries questions about histories, for which it says yes, and their answers. A question is a number
-// that its answer repeats, its kind, and more fields. An answer goes on with the text of an error, or an empty one and its fields.
+// topicHistory carries history requests (true) and their responses (false). A request consists of a number, a
+// kind and more fields. A response repeats the number, followed by an error text, or by an empty string and
+// the result.
 const topicHistory = "$SYS/member/history"
 
-// The kinds of questions.
+// The kinds of requests.
 const (
-	askState    = iota // see memberState
-	askPage            // see pageQuestion
-	askDeletion        // of the filter that follows
+	askState    = iota // see peerHistoryState
+	askPage            // see pageRequest
+	askDeletion        // followed by the filter
 )
 
-// historyTalk is what the histories have for one link.
+// historyRequests is the state of history requests on one link.
 type historyTalk struct {
-	reader atomic.Pointer[historyReader] // of the last page that the member has asked for
+	reader atomic.Pointer[historyReader] // continues after the last page that the peer requested
 
 	mu      sync.Mutex
 	asked   int64
-	waiting map[int64]chan []byte // each holds one
+	waiting map[int64]chan []byte // each has capacity 1
 }
 
-// askHistory returns the fields of the member's answer.
+// requestHistory sends a request, and returns the fields of the peer's response.
 func (l *link) askHistory(ctx context.Context, question []byte) (*fieldReader, error) {
 	t, answer := &l.history, make(chan []byte, 1)
 	t.mu.Lock()
@@ -270,7 +277,8 @@ func (l *link) askHistory(ctx context.Context, question []byte) (*fieldReader, e
 	}
 }
 
-// take returns where the answer to a question goes, nil if nobody waits for it any more.
+// take removes and returns the channel for a request's response. It returns nil if the caller has stopped
+// waiting.
 func (t *historyTalk) take(number int64) chan<- []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -278,7 +286,7 @@ func (t *historyTalk) take(number int64) chan<- []byte {
 	return t.waiting[number]
 }
 
-// historyCame handles a question or an answer. It does not hold up the link's reader.
+// handleHistory handles a request or a response, without blocking the link's reader.
 func (l *link) historyCame(b []byte, isQuestion bool) {
 	fields := &fieldReader{rest: bytes.Clone(b)}
 	number := fields.number()
@@ -299,7 +307,7 @@ func (l *link) historyCame(b []byte, isQuestion bool) {
 	})
 }
 
-// answerHistory appends the fields of an answer.
+// answerHistory appends the fields of the response to a request.
 func (l *link) answerHistory(dst []byte, question *fieldReader) ([]byte, error) {
 	switch kind := question.number(); {
 	case question.short:
@@ -309,7 +317,7 @@ func (l *link) answerHistory(dst []byte, question *fieldReader) ([]byte, error) 
 		return l.appendPage(dst, readPageQuestion(question))
 	case kind == askDeletion && validPlainFilter(string(question.rest)) == nil:
 		s, filter := l.members.server, string(question.rest)
-		unlinked := l.members.anyUnlinked() // first: delete waits only for links that are up
+		unlinked := l.members.anyUnlinked() // checked first, because delete waits only for links that are up
 		deleted, err := s.histories.delete(l.client.Context(), filter)
 		s.log.Info("history deleted as a member has asked", "member", l.name, "filter", filter, "deleted", deleted)
 		return append(dst, unlinked...), err
