@@ -46,7 +46,7 @@ func (s *Server) DeleteSession(clientID string) error {
 	if sess == nil {
 		return ErrNoSession
 	}
-	if sess.peer.isWanted() {
+	if sess.peer.isConfigured() {
 		return errSessionOfMember
 	}
 	s.deleteSession(sess, administrative(packets.ErrAdministrativeAction, "the session was deleted"))
@@ -92,7 +92,7 @@ func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, i
 	}
 	in.client.resume()
 	in.joined()
-	s.members.awaitTold(nil)
+	s.members.awaitAdvertised(nil)
 	return answer.Codes, nil
 }
 

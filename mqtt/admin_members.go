@@ -6,9 +6,9 @@ import "slices"
 // filter stays advertised for a while after its last subscription has ended. Shared subscriptions are not
 // included: [Server.Subscriptions] lists them.
 func (m *Members) Subscribed(topic string) (names []string) {
-	told := m.theirs.index.Match(topic, nil)
+	told := m.peerFilters.index.Match(topic, nil)
 	for _, p := range *m.peers.Load() {
-		if slices.ContainsFunc(told, func(by toldBy) bool { return by.bit == p.bit }) {
+		if slices.ContainsFunc(told, func(by filterSource) bool { return by.bit == p.bit }) {
 			names = append(names, p.name)
 		}
 	}

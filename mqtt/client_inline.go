@@ -217,7 +217,7 @@ func (s *Server) subscribeInline(key inlineKey, handler InlineHandler) error {
 		handler(s.inline, i.sub, d.packet(s.clock.now()).Clone())
 		return true
 	})
-	s.members.awaitTold(nil)
+	s.members.awaitAdvertised(nil)
 	return nil
 }
 

@@ -26,7 +26,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		s.unlockFor(r)
 		return
 	}
-	if s.peer != nil && s.sendRider(pub, &d) || s.ledger != nil && s.skipsAcked(&d) {
+	if s.peer != nil && s.sendPassThrough(pub, &d) || s.dedup != nil && s.skipAcked(&d) {
 		s.unlockFor(r)
 		return
 	}
@@ -55,7 +55,7 @@ func (r *router) addReference(s *session, d *delivery) {
 		s.server.undo() // else a crash could bring back what is older than d, or d at a place that it had before
 	}
 	if s.peer != nil {
-		s.storeRiders()
+		s.storePassThrough()
 	}
 	st := r.begin()
 	st.refs = append(st.refs, s.backlog.assign(d))
@@ -295,7 +295,7 @@ func (s *session) sendDurable(c *Client) bool {
 
 // forget removes a delivery that is not in flight any more from the store. s.mu is held.
 func (s *session) forget(d *delivery) {
-	if s.peer != nil && s.answerRider(d.place) {
+	if s.peer != nil && s.ackPassThrough(d.place) {
 		return
 	}
 	if s.backlog != nil && d.qos > 0 {

@@ -172,7 +172,7 @@ func (s *Server) readStored(m *Message, body *StoredBody) {
 		Topic: body.Topic, Payload: body.Payload, QoS: body.QoS, Retain: body.Retain, Origin: body.Origin,
 		properties: body.Properties,
 	}
-	m.takeStamp()
+	m.extractVersion()
 	if body.ExpiresAt != 0 {
 		m.expires = max(1, s.clock.restored(body.ExpiresAt))
 	}

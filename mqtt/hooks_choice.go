@@ -76,7 +76,7 @@ func (set *hookSet) choose(c *Client, chosen *atomic.Pointer[hookSet]) *hookSet 
 		if c.collects {
 			some = some.ofCollectors()
 		} else if c.isLink() {
-			some = some.ofLinks()
+			some = some.forLinks()
 		}
 		mine, _ = set.choices.LoadOrStore(string(found), some)
 	}

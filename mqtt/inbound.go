@@ -23,12 +23,12 @@ type inbound struct {
 	maximum int    // packet size in bytes
 	handle  func(*inbound, byte, []byte, []byte) error
 
-	aliases inboundAliases
-	publish packets.Publish // reused for every PUBLISH
-	steps   []flowStep      // acknowledgements in a row, not yet handled
-	answers []byte          // acknowledgements to the client, not yet queued
-	riding  pendingAck      // those that wait for a ride, not yet in acks; without a ride there are none
-	forward []byte          // encoded properties, reused for every PUBLISH
+	aliases     inboundAliases
+	publish     packets.Publish // reused for every PUBLISH
+	steps       []flowStep      // acknowledgements in a row, not yet handled
+	answers     []byte          // acknowledgements to the client, not yet queued
+	groupedAcks pendingAck      // those that wait for a ride, not yet in acks; without a ride there are none
+	forward     []byte          // encoded properties, reused for every PUBLISH
 	// reserved is what a large packet being handled counts against the memory budget, in bytes.
 	reserved int64
 	// noted is the packet identifier of a QoS 2 PUBLISH until that is routed; 0 if there is none.
@@ -83,8 +83,8 @@ func (in *inbound) serve() {
 		in.done()
 		return
 	}
-	if to, ok := errors.AsType[*elsewhere](err); ok {
-		in.handOn(to)
+	if to, ok := errors.AsType[*proxyError](err); ok {
+		in.proxy(to)
 		return
 	}
 	in.flush() // after a panic in the middle of a batch, others wait for what it has
@@ -243,11 +243,11 @@ func (in *inbound) batch(b []byte, silence time.Duration) (used int, err error) 
 	}
 	used, err = in.packets(b)
 	if in.link != nil {
-		in.link.endBatch(in)
+		in.link.finishRead(in)
 	}
 	in.handleSteps()
 	in.queueAnswers()
-	in.sendAllGathered()
+	in.sendAllBatches()
 	c.received.add(&in.traffic)
 	return used, err
 }

@@ -24,7 +24,7 @@ func (in *inbound) first(first byte, body, _ []byte) error {
 	}
 	in.client.identify(pk)
 	err := in.connect(pk)
-	if to, ok := errors.AsType[*elsewhere](err); ok {
+	if to, ok := errors.AsType[*proxyError](err); ok {
 		return to
 	}
 	if err != nil {
@@ -220,7 +220,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		return err
 	}
 	s.takeOver(c, &a, until, &changes)
-	s.members.noteDoubts(c, &a, in.claimed, &changes)
+	s.members.recordConflicts(c, &a, in.claimed, &changes)
 	if err := s.storeSession(c, &a, &changes); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func (in *inbound) packets(b []byte) (used int, err error) {
 	}
 	for used < len(b) {
 		if in.link != nil {
-			if n := in.link.takeRow(in, b[used:]); n > 0 {
+			if n := in.link.consumeUndecoded(in, b[used:]); n > 0 {
 				used += n
 				continue
 			}

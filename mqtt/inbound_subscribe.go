@@ -343,7 +343,7 @@ func (in *inbound) carryOutUnsubscribe(pk *packets.Unsubscribe) (answer *packets
 			answer.Codes[i] = packets.CodeNoSubscriptionExisted
 		}
 	}
-	s.members.noteUnsubscribed(c.clientID, pk.Filters, &changes)
+	s.members.recordUnsubscribe(c.clientID, pk.Filters, &changes)
 	if in.session().backlog != nil {
 		err = in.unsubscribed(pk, answer, in.awaitStore(&changes))
 	}

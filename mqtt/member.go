@@ -62,59 +62,59 @@ func ValidMemberName(name string) error {
 // to ServeDialed, the other to ServeAccepted. A message published at one member then reaches the subscribers
 // of all. The methods are safe for concurrent use.
 type Members struct {
-	server *Server
-	name   string
-	handOn func(member string, c *Client, read []byte) error
-	limits atomic.Pointer[queueLimits]
-	peers  atomic.Pointer[[]*peer] // peers whose session exists, sorted by name
-	serves atomic.Bool
-	ready  chan struct{}
-	wake   chan struct{} // capacity 1; see recheckReady
+	server  *Server
+	name    string
+	proxy   func(member string, c *Client, read []byte) error
+	limits  atomic.Pointer[queueLimits]
+	peers   atomic.Pointer[[]*peer] // peers whose session exists, sorted by name
+	serving atomic.Bool
+	ready   chan struct{}
+	wake    chan struct{} // capacity 1; see recheckReady
 
-	refuses   atomic.Bool // see MembersOptions.RefuseWhileAway
-	leaves    atomic.Bool
-	inLedgers atomic.Int64 // entries in all dedup sets; see maximumDedupEntries
+	refuseWhileDown atomic.Bool // see MembersOptions.RefuseWhileAway
+	leaving         atomic.Bool
+	dedupEntries    atomic.Int64 // entries in all dedup sets; see maximumDedupEntries
 
-	identifying atomic.Bool // QoS 1 messages get IDs; see updateAssignIDsLocked
+	assignIDs atomic.Bool // QoS 1 messages get IDs; see updateAssignIDsLocked
 
 	durability Durability // used for links, which carry the messages of all listeners
 
-	theirs peerFilters
-	stamps stamps
+	peerFilters peerFilters
+	tombstones  tombstones
 
-	changing sync.Mutex // held while members are added or removed; taken before all other locks
-	begun    bool
+	membershipMu sync.Mutex // held while members are added or removed; taken before all other locks
+	started      bool
 
-	mu       sync.Mutex // only a link's outbound queue and the store may be used under it
-	byName   map[string]*peer
-	links    uint32 // links established so far
-	own      ownFilters
-	claims   map[string]*claim     // by ClientID
-	merging  map[string]*doubt     // sessions that are being merged into a peer's session, by ClientID
-	ledgers  map[*session]struct{} // sessions that have a dedup set
-	echoes   uint64                // the number of the last barrier sent
-	progress chan struct{}         // closed and replaced when a peer acknowledges filters
+	mu            sync.Mutex // only a link's outbound queue and the store may be used under it
+	byName        map[string]*peer
+	linkCount     uint32 // links established so far
+	localFilters  localFilters
+	claims        map[string]*claim     // by ClientID
+	merging       map[string]*conflict  // sessions that are being merged into a peer's session, by ClientID
+	dedupSessions map[*session]struct{} // sessions that have a dedup set
+	lastBarrier   uint64                // the number of the last barrier sent
+	filtersAcked  chan struct{}         // closed and replaced when a peer acknowledges filters
 
 	hasConflicts bool    // a local session may still be merged into a peer's
 	rejoinedAt   instant // when a link last came up while there was no other
-	awake        wakefulness
+	suspension   suspensionDetector
 }
 
 // peer is the local state for another member. It exists whether or not the link is up.
 type peer struct {
-	members *Members
-	name    string
-	session *session      // queues the messages for the peer; set, like bit, before the peer is added to Members.peers
-	bit     uint32        // represents the peer in bit sets
-	turn    chan struct{} // semaphore, held while a link is served
+	members  *Members
+	name     string
+	session  *session      // queues the messages for the peer; set, like bit, before the peer is added to Members.peers
+	bit      uint32        // represents the peer in bit sets
+	linkSlot chan struct{} // semaphore, held while a link is served
 
-	lease   atomic.Pointer[lease] // nil while the peer's filters are unknown
-	waiting atomic.Int64          // length of the session's queue, readable without its lock
-	compare atomic.Bool           // the peer's retained messages may differ from ours
-	hasTold atomic.Bool           // all its filters have been received at least once
-	seen    atomic.Uint64         // sequence number of the last degraded copy received from the peer
+	lease            atomic.Pointer[lease] // nil while the peer's filters are unknown
+	queueLen         atomic.Int64          // length of the session's queue, readable without its lock
+	needsResync      atomic.Bool           // the peer's retained messages may differ from ours
+	filtersSynced    atomic.Bool           // all its filters have been received at least once
+	degradedReceived atomic.Uint64         // sequence number of the last degraded copy received from the peer
 
-	fullThere atomic.Pointer[fullFilters] // reported by the peer on the current link
+	fullFilters atomic.Pointer[fullFilters] // reported by the peer on the current link
 
 	_        cacheLine // the fields above are read for each message, on all cores
 	sent     atomic.Int64
@@ -123,22 +123,22 @@ type peer struct {
 	_        cacheLine
 
 	// Guarded by session.mu.
-	riders    riders
-	previewed uint64 // the peer has received degraded copies up to this sequence number
-	paused    bool   // the backlog is not sent until the peer sets flagResume
+	passThrough  passThroughState
+	degradedSent uint64 // the peer has received degraded copies up to this sequence number
+	paused       bool   // the backlog is not sent until the peer sets flagResume
 
 	// Guarded by Members.mu.
-	wanted      bool // false for a former member whose session is still in the store
-	link        *link
-	since       instant
-	err         error
-	copied      bool    // the peer has answered a digest of retained messages
-	confirmed   uint64  // the number of the last change to our filters that the peer has acknowledged
-	pinged      instant // when the last PINGREQ arrived or, before the first, when the peer was added
-	doubts      doubts
-	heirs       heirs
-	echoed      uint64 // the highest barrier that the peer has acknowledged
-	hadStandIns bool   // reported with that acknowledgment
+	configured     bool // false for a former member whose session is still in the store
+	link           *link
+	since          instant
+	err            error
+	retainedSynced bool    // the peer has answered a digest of retained messages
+	ackedChange    uint64  // the number of the last change to our filters that the peer has acknowledged
+	lastPingAt     instant // when the last PINGREQ arrived or, before the first, when the peer was added
+	conflicts      conflictSet
+	mergeTargets   mergeTargets
+	ackedBarrier   uint64 // the highest barrier that the peer has acknowledged
+	hadProvisional bool   // reported with that acknowledgment
 
 	reportedUntil instant // the peer has reported all clients that connected to it before this time
 }
@@ -152,10 +152,10 @@ func newMembers(s *Server, o *MembersOptions) (*Members, error) {
 		return nil, nil
 	}
 	m := &Members{
-		server: s, name: o.Name, handOn: o.HandOn, ready: make(chan struct{}), wake: make(chan struct{}, 1),
-		byName: make(map[string]*peer), claims: make(map[string]*claim), merging: make(map[string]*doubt), progress: make(chan struct{}),
-		own: ownFilters{byName: make(map[string]ownFilter)}, stamps: stamps{cleared: make(map[string]stamp)},
-		ledgers: make(map[*session]struct{}),
+		server: s, name: o.Name, proxy: o.HandOn, ready: make(chan struct{}), wake: make(chan struct{}, 1),
+		byName: make(map[string]*peer), claims: make(map[string]*claim), merging: make(map[string]*conflict), filtersAcked: make(chan struct{}),
+		localFilters: localFilters{byName: make(map[string]localFilter)}, tombstones: tombstones{byTopic: make(map[string]versionID)},
+		dedupSessions: make(map[*session]struct{}),
 	}
 	m.durability = s.options.strictestDurability()
 	m.peers.Store(new([]*peer))
@@ -201,7 +201,7 @@ func (m *Members) SetQueue(messages int, bytes int64) {
 }
 
 // SetRefuseWhileAway changes MembersOptions.RefuseWhileAway.
-func (m *Members) SetRefuseWhileAway(refuse bool) { m.refuses.Store(refuse) }
+func (m *Members) SetRefuseWhileAway(refuse bool) { m.refuseWhileDown.Store(refuse) }
 
 // Add adds another member. Messages published from now on are queued for it until its link is up. Adding a
 // member twice has no effect.
@@ -212,49 +212,49 @@ func (m *Members) Add(name string) error {
 	if name == m.name {
 		return fmt.Errorf("add member %s: that is the name of this member", name)
 	}
-	m.changing.Lock()
-	defer m.changing.Unlock()
-	if m.wantedPeer(name) != nil {
+	m.membershipMu.Lock()
+	defer m.membershipMu.Unlock()
+	if m.configuredPeer(name) != nil {
 		return nil
 	}
-	if wanted, _ := m.known(); len(wanted) == MaximumMembers-1 {
+	if wanted, _ := m.listPeers(); len(wanted) == MaximumMembers-1 {
 		return fmt.Errorf("add member %s: there may be %d members at most", name, MaximumMembers)
 	}
 	p := m.peerOf(MemberPrefix + name)
 	m.mu.Lock()
-	p.wanted = true
+	p.configured = true
 	m.mu.Unlock()
-	if m.begun {
-		p.begin()
+	if m.started {
+		p.start()
 	}
 	return nil
 }
 
 // Remove closes the link to a member and drops the messages queued for it.
 func (m *Members) Remove(name string) error {
-	m.changing.Lock()
-	defer m.changing.Unlock()
-	p := m.wantedPeer(name)
+	m.membershipMu.Lock()
+	defer m.membershipMu.Unlock()
+	p := m.configuredPeer(name)
 	if p == nil {
 		return fmt.Errorf("remove member %s: %w", name, ErrNoMember)
 	}
 	rest := slices.DeleteFunc(slices.Clone(*m.peers.Load()), func(other *peer) bool { return other == p })
 	m.peers.Store(&rest)
 	m.mu.Lock()
-	p.wanted = false
+	p.configured = false
 	delete(m.byName, name)
-	links := m.links
+	links := m.linkCount
 	m.mu.Unlock()
-	if !m.begun {
+	if !m.started {
 		return nil
 	}
-	if p.takeTurn(errMemberRemoved) == nil {
-		<-p.turn
+	if p.acquireLinkSlot(errMemberRemoved) == nil {
+		<-p.linkSlot
 	}
-	p.forgetDoubts()
+	p.dropConflicts()
 	m.server.log.Info("member removed", "member", name, "dropped_messages", p.session.undelivered())
-	m.theirs.forget(p.bit, links+1)
-	m.changed()
+	m.peerFilters.removeStale(p.bit, links+1)
+	m.recheckReady()
 	_ = m.server.DeleteSession(p.session.clientID) // fails only if it was already deleted
 	return nil
 }
@@ -272,33 +272,33 @@ func (m *Members) peerOf(clientID string) *peer {
 	defer m.mu.Unlock()
 	p := m.byName[name]
 	if p == nil {
-		p = &peer{members: m, name: name, turn: make(chan struct{}, 1)}
-		p.doubts.untold, p.doubts.told = make(map[string]*doubt), make(map[string]*doubt)
-		p.fullThere.Store(new(fullFilters))
+		p = &peer{members: m, name: name, linkSlot: make(chan struct{}, 1)}
+		p.conflicts.unsent, p.conflicts.awaiting = make(map[string]*conflict), make(map[string]*conflict)
+		p.fullFilters.Store(new(fullFilters))
 		m.byName[name] = p
 	}
 	return p
 }
 
 // configuredPeer returns the current member with the given name, or nil.
-func (m *Members) wantedPeer(name string) *peer {
+func (m *Members) configuredPeer(name string) *peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.byName[name]; p != nil && p.wanted {
+	if p := m.byName[name]; p != nil && p.configured {
 		return p
 	}
 	return nil
 }
 
 // isConfigured reports whether p is a current member. p may be nil.
-func (p *peer) isWanted() bool { return p != nil && p.members.wantedPeer(p.name) == p }
+func (p *peer) isConfigured() bool { return p != nil && p.members.configuredPeer(p.name) == p }
 
 // listPeers returns the current members, and the former members that still have a session in the store.
-func (m *Members) known() (wanted, former []*peer) {
+func (m *Members) listPeers() (wanted, former []*peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.byName {
-		if p.wanted {
+		if p.configured {
 			wanted = append(wanted, p)
 		} else {
 			former = append(former, p)
@@ -309,26 +309,26 @@ func (m *Members) known() (wanted, former []*peer) {
 
 // start creates the peers' sessions and loads the state of an earlier run. It is called after the store is
 // loaded and before anything is published. m may be nil.
-func (m *Members) begin() {
+func (m *Members) start() {
 	if m == nil {
 		return
 	}
-	m.changing.Lock()
-	first := !m.begun
-	m.begun = true
-	wanted, former := m.known()
+	m.membershipMu.Lock()
+	first := !m.started
+	m.started = true
+	wanted, former := m.listPeers()
 	if first {
 		for _, p := range wanted {
-			p.begin()
+			p.start()
 		}
 	}
-	m.changing.Unlock()
+	m.membershipMu.Unlock()
 	if !first { // the rest logs, and a logger may publish, which calls start again
 		return
 	}
-	m.loadCleared()
-	m.loadLedgers()
-	m.loadDoubts()
+	m.loadTombstones()
+	m.loadDedupSets()
+	m.loadConflicts()
 	for _, p := range former {
 		if sess := m.server.registry.find(MemberPrefix + p.name); sess != nil {
 			sess.retireMember()
@@ -338,7 +338,7 @@ func (m *Members) begin() {
 
 // start gives the peer its session and adds it to Members.peers, so that messages are forwarded to it.
 // Members.membershipMu is held.
-func (p *peer) begin() {
+func (p *peer) start() {
 	m, s := p.members, p.members.server
 	if p.session = s.registry.find(MemberPrefix + p.name); p.session == nil {
 		p.session = s.newOwnSession(MemberPrefix + p.name)
@@ -350,11 +350,11 @@ func (p *peer) begin() {
 	}
 	p.bit = 1 << bits.TrailingZeros32(^taken)
 	m.mu.Lock()
-	p.since, p.pinged = s.clock.now(), s.clock.now()
+	p.since, p.lastPingAt = s.clock.now(), s.clock.now()
 	m.mu.Unlock()
 	slices.SortFunc(all, func(a, b *peer) int { return strings.Compare(a.name, b.name) })
 	m.peers.Store(&all)
-	m.identifying.Store(true) // the peer has no link yet
+	m.assignIDs.Store(true) // the peer has no link yet
 }
 
 // retireMember removes the subscriptions of a former member's session, and deletes the session if it is
@@ -383,7 +383,7 @@ func (s *session) undelivered() int {
 func (m *Members) queued() (n int64) {
 	if m != nil {
 		for _, p := range *m.peers.Load() {
-			n += p.waiting.Load()
+			n += p.queueLen.Load()
 		}
 	}
 	return n
@@ -395,21 +395,21 @@ func (m *Members) run() {
 	began, isNew, ready := s.clock.now(), !s.retained.hasAny(), false
 	m.mu.Lock()
 	for _, p := range m.byName {
-		p.pinged = began // the previous process may have just granted a lease
+		p.lastPingAt = began // the previous process may have just granted a lease
 	}
 	m.mu.Unlock()
-	m.checkAwake()
-	m.serves.Store(true)
+	m.checkSuspension()
+	m.serving.Store(true)
 	if s.options.Store != nil {
 		tx := s.options.Store.Begin()
 		raiseFormat(tx)
 		s.commitLazily(tx)
 	}
-	s.spawn(m.closeLedgers)
+	s.spawn(m.closeDedupSets)
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
 	for {
-		if !ready && m.isReady(s.clock.now()-began >= instant(memberPatience), isNew) {
+		if !ready && m.isReady(s.clock.now()-began >= instant(peerTimeout), isNew) {
 			ready = true
 			close(m.ready)
 		}
@@ -418,15 +418,15 @@ func (m *Members) run() {
 			return
 		case <-m.wake:
 		case <-ticker.C:
-			m.checkAwake()
-			m.forgetIdle()
-			m.forgetCleared()
+			m.checkSuspension()
+			m.expireIdle()
+			m.pruneTombstones()
 		}
 	}
 }
 
 // recheckReady wakes the run goroutine so that it checks again whether the server is ready.
-func (m *Members) changed() { signal(m.wake) }
+func (m *Members) recheckReady() { signal(m.wake) }
 
 // signal fills a channel that holds one, unless it is full.
 func signal(wake chan<- struct{}) {
@@ -442,7 +442,7 @@ func (m *Members) isReady(late, isNew bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range *m.peers.Load() {
-		if !late && (!p.copied || p.lease.Load() == nil) || isNew && p.link != nil && !p.copied {
+		if !late && (!p.retainedSynced || p.lease.Load() == nil) || isNew && p.link != nil && !p.retainedSynced {
 			return false
 		}
 	}
@@ -488,13 +488,13 @@ func (m *Members) Status() []MemberStatus {
 func (p *peer) status() MemberStatus {
 	m, sess := p.members, p.session
 	st := MemberStatus{
-		Name: p.name, Known: p.lease.Load().holds(m.server.clock.now(), wallNow()),
+		Name: p.name, Known: p.lease.Load().covers(m.server.clock.now(), wallNow()),
 		Sent: p.sent.Load(), Received: p.received.Load(), Dropped: sess.losses().Total(),
 	}
 	sess.mu.Lock()
 	_ = sess.openQueueLocked() // publishers get the error
 	st.Waiting, st.WaitingBytes, st.Unanswered = sess.queued(), sess.queuedBytes(), int(sess.window.used)
-	st.Filters = sess.subscriptions.len() + int(m.theirs.count(p.bit).Load())
+	st.Filters = sess.subscriptions.len() + int(m.peerFilters.count(p.bit).Load())
 	sess.unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()

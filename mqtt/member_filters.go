@@ -14,19 +14,19 @@ import (
 // peerFilters holds the filters that peers have advertised, except for shared subscriptions. There may be
 // millions, so each is only an index entry.
 type peerFilters struct {
-	index   topics.Index[uint32, toldBy] // keyed by peer.bit
+	index   topics.Index[uint32, filterSource] // keyed by peer.bit
 	counts  [MaximumMembers]atomic.Int64
 	changes atomic.Uint64 // incremented after each change to the index
 	mu      sync.Mutex    // serializes writers; a leaf lock
 }
 
 // filterSource identifies the peer that advertised a filter, and the link on which it did.
-type toldBy struct{ bit, link uint32 }
+type filterSource struct{ bit, link uint32 }
 
 // count returns the counter of a peer's filters.
 func (x *peerFilters) count(bit uint32) *atomic.Int64 { return &x.counts[bits.TrailingZeros32(bit)] }
 
-func (x *peerFilters) put(filter string, by toldBy) {
+func (x *peerFilters) put(filter string, by filterSource) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !x.index.Put(filter, by.bit, by) {
@@ -47,7 +47,7 @@ func (x *peerFilters) remove(filter string, bit, before uint32) {
 }
 
 // removeStale removes all filters that a peer advertised on links with a number below before.
-func (x *peerFilters) forget(bit, before uint32) {
+func (x *peerFilters) removeStale(bit, before uint32) {
 	x.index.Filters(func(filter string, _ int) bool {
 		x.remove(filter, bit, before)
 		return true
@@ -56,14 +56,14 @@ func (x *peerFilters) forget(bit, before uint32) {
 
 // matchingPeers returns the set of peers that have a filter matching the route's topic. The result is cached
 // in the route.
-func (x *peerFilters) wanting(rt *route) uint32 {
+func (x *peerFilters) matchingPeers(rt *route) uint32 {
 	changes := x.changes.Load()
 	if changes == rt.wantedSince { // cheaper to check than the topic's generation
 		return rt.wanted
 	}
 	rt.wantedSince = changes
 	if generation := uint32(x.index.Generation(rt.topic)); generation != rt.wantedAt {
-		var room [MaximumMembers]toldBy
+		var room [MaximumMembers]filterSource
 		rt.wanted, rt.wantedAt = 0, generation
 		for _, by := range x.index.Match(rt.topic, room[:0]) {
 			rt.wanted |= by.bit
@@ -85,7 +85,7 @@ func (l *link) subscribe(pk *packets.Subscribe) error {
 			wanted.Filter = strings.Clone(wanted.Filter)
 			l.joinGroup(newSubscription(wanted, 2, pk.Properties.SubscriptionIDs))
 		} else {
-			l.members.theirs.put(wanted.Filter, toldBy{l.bit, l.number})
+			l.members.peerFilters.put(wanted.Filter, filterSource{l.bit, l.number})
 		}
 	}
 	return l.client.appendPacket(&packets.Suback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Subscriptions))})
@@ -97,7 +97,7 @@ func (l *link) unsubscribe(pk *packets.Unsubscribe) error {
 		if _, _, shared := topics.SplitShare(filter); shared {
 			l.members.server.unsubscribe(l.session, filter, nil)
 		} else {
-			l.members.theirs.remove(filter, l.bit, l.number+1)
+			l.members.peerFilters.remove(filter, l.bit, l.number+1)
 		}
 	}
 	return l.client.appendPacket(&packets.Unsuback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Filters))})
@@ -119,7 +119,7 @@ func wallNow() int64 {
 // covers reports whether the lease covers a message that was read at the given time. The time must be
 // strictly after the start of the lease, because the route may have been looked up at that same instant. l
 // may be nil.
-func (x *lease) holds(at instant, wall int64) bool {
+func (x *lease) covers(at instant, wall int64) bool {
 	return x != nil && x.from < at && at <= x.until && wall <= x.untilWall
 }
 
@@ -150,25 +150,25 @@ func (l *link) renewLease() error {
 	}
 	m.mu.Unlock()
 	old := l.lease.Load()
-	if next.from = now; old.holds(now, wallNow()) {
+	if next.from = now; old.covers(now, wallNow()) {
 		next.from = old.from
 	}
 	l.lease.Store(&next)
 	if old == nil {
-		l.synced()
+		l.finishFilterSync()
 	}
 	return nil
 }
 
 // finishFilterSync removes the filters and shared subscriptions that the peer has not advertised again on
 // this link.
-func (l *link) synced() {
+func (l *link) finishFilterSync() {
 	m := l.members
-	l.session.leaveGroups(l.intake.groups)
-	l.intake.groups = nil
-	l.hasTold.Store(true)
-	if l.intake.hadFilters {
-		m.server.spawn(func() { m.theirs.forget(l.bit, l.number) })
+	l.session.leaveGroups(l.recv.groups)
+	l.recv.groups = nil
+	l.filtersSynced.Store(true)
+	if l.recv.hadFilters {
+		m.server.spawn(func() { m.peerFilters.removeStale(l.bit, l.number) })
 	}
-	m.changed()
+	m.recheckReady()
 }

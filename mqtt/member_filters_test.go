@@ -6,7 +6,7 @@ import "testing"
 func TestLeaseEndsByEitherClock(t *testing.T) {
 	t.Parallel()
 	x := &lease{from: 10, until: 20, untilWall: 120}
-	if !x.holds(20, 120) || x.holds(21, 120) || x.holds(20, 121) {
-		t.Errorf("at its end %t, after it %t, after a sleep %t", x.holds(20, 120), x.holds(21, 120), x.holds(20, 121))
+	if !x.covers(20, 120) || x.covers(21, 120) || x.covers(20, 121) {
+		t.Errorf("at its end %t, after it %t, after a sleep %t", x.covers(20, 120), x.covers(21, 120), x.covers(20, 121))
 	}
 }

@@ -24,12 +24,12 @@ func (l *link) sendFlags() {
 	m := l.members
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.updateIdentifyingLocked()
+	m.updateAssignIDsLocked()
 	flags := l.sentFlags & flagResume
 	if m.hasConflicts {
 		flags |= flagWantsIDs
 	}
-	if l.doubts.len() == 0 && len(l.bequests.due) == 0 && l.bequests.idle {
+	if l.conflicts.len() == 0 && len(l.stateTransfers.due) == 0 && l.stateTransfers.idle {
 		flags |= flagSettled
 	}
 	if m.readyForBacklogsLocked() {
@@ -37,7 +37,7 @@ func (l *link) sendFlags() {
 	}
 	if l.hasFlags && flags != l.sentFlags {
 		l.sentFlags = flags
-		l.say(topicFlags, true, []byte{byte(flags)})
+		l.sendControl(topicFlags, true, []byte{byte(flags)})
 	}
 }
 
@@ -49,7 +49,7 @@ func (l *link) handleFlags(b []byte) {
 	m, flags := l.members, linkFlags(b[0])
 	m.mu.Lock()
 	l.peerFlags = flags
-	m.updateIdentifyingLocked()
+	m.updateAssignIDsLocked()
 	m.wakeLinksLocked()
 	m.mu.Unlock()
 	if flags&flagResume != 0 {
@@ -60,7 +60,7 @@ func (l *link) handleFlags(b []byte) {
 // isSettledLocked reports whether the peer has nothing more to report about clients that connected to it. Members.mu is held.
 func (l *link) isSettledLocked() bool {
 	if !l.hasFlags {
-		return l.bequests.known == nil
+		return l.stateTransfers.allKnown == nil
 	}
 	return l.peerFlags&flagSettled != 0
 }
@@ -69,7 +69,7 @@ func (l *link) isSettledLocked() bool {
 // members. A backlog that arrived earlier would fill their queues with those messages. After a restart or an
 // isolation, members that are not linked yet get peerTimeout to appear. m.mu is held.
 func (m *Members) readyForBacklogsLocked() bool {
-	late := m.server.clock.now()-m.rejoinedAt >= instant(memberPatience)
+	late := m.server.clock.now()-m.rejoinedAt >= instant(peerTimeout)
 	for _, p := range *m.peers.Load() {
 		if p.link == nil && !late || p.link != nil && !p.link.isSettledLocked() {
 			return false
@@ -93,13 +93,13 @@ func (l *link) resumeBacklog() {
 // updateAssignIDsLocked decides whether QoS 1 messages get IDs: they do while any member has session
 // conflicts, or is unreachable and may have some. Messages with IDs are not batched, so they get none
 // otherwise. m.mu is held.
-func (m *Members) updateIdentifyingLocked() {
+func (m *Members) updateAssignIDsLocked() {
 	conflicts, elsewhere := len(m.merging) > 0, false
 	for _, p := range *m.peers.Load() {
-		conflicts = conflicts || p.doubts.len() > 0
+		conflicts = conflicts || p.conflicts.len() > 0
 		elsewhere = elsewhere || p.link == nil || p.link.peerFlags&flagWantsIDs != 0
 	}
-	m.identifying.Store(conflicts || elsewhere)
+	m.assignIDs.Store(conflicts || elsewhere)
 	if conflicts != m.hasConflicts {
 		m.hasConflicts = conflicts
 		m.wakeLinksLocked()

@@ -13,7 +13,7 @@ import (
 
 // flow is a QoS 2 delivery that a provisional session started.
 type flow struct {
-	Turn     uint64 `json:"turn"`
+	Order    uint64 `json:"turn"`
 	PacketID uint16 `json:"packet_id"`
 	// Message is nil if PUBREL is due.
 	Message *flowMessage `json:"message,omitempty"`
@@ -23,7 +23,7 @@ type flow struct {
 }
 
 type flowMessage struct {
-	Identity   identity `json:"identity"`
+	Key        dedupKey `json:"identity"`
 	Topic      string   `json:"topic"`
 	Payload    []byte   `json:"payload,omitempty"`
 	Properties []byte   `json:"properties,omitempty"`
@@ -39,14 +39,14 @@ const maximumFlowBytes = 2 * maximumInflightBytes
 // provisionalIDOffset is where the packet identifiers of a provisional session start. Some clients, such as
 // Paho for Python, keep a message that awaits PUBREL even when they get a new session, and overwrite it if
 // its identifier is reused. The target's identifiers are usually low, because they start over at a restart.
-const standInsSkip = identifiers / 2
+const provisionalIDOffset = identifiers / 2
 
 // offsetPacketIDs applies provisionalIDOffset to a new session.
-func (s *session) beginAsStandIn() {
+func (s *session) offsetPacketIDs() {
 	s.mu.Lock()
 	defer s.unlock()
-	if s.window.nextID = standInsSkip; s.backlog != nil && s.backlog.next == 1 {
-		b, first := s.backlog, uint64(standInsSkip+1)
+	if s.window.nextID = provisionalIDOffset; s.backlog != nil && s.backlog.next == 1 {
+		b, first := s.backlog, uint64(provisionalIDOffset+1)
 		b.next, b.sent, b.stable, b.from = first, first, first, first
 	}
 }
@@ -62,7 +62,7 @@ func (x *flowList) add(d *delivery, packetID uint16, received bool) {
 	if x.bytes += d.msg.size(); d.qos < 2 {
 		return
 	}
-	f := &flow{Turn: uint64(len(x.all)), PacketID: packetID}
+	f := &flow{Order: uint64(len(x.all)), PacketID: packetID}
 	if !received && x.bytes <= maximumFlowBytes {
 		f.Message = x.server.flowMessageOf(d)
 	}
@@ -92,9 +92,9 @@ func (s *session) unfinishedFlows() []*flow {
 func (s *session) listFlows(x *flowList) (from, to uint64) {
 	s.mu.Lock()
 	defer s.unlock()
-	if s.ledger.hasFlows() { // a target that has not finished imported flows has started none of its own
-		for _, f := range s.ledger.flows {
-			x.all = append(x.all, &flow{Turn: f.Turn, PacketID: f.PacketID, Message: f.Message})
+	if s.dedup.hasFlows() { // a target that has not finished imported flows has started none of its own
+		for _, f := range s.dedup.flows {
+			x.all = append(x.all, &flow{Order: f.Order, PacketID: f.PacketID, Message: f.Message})
 		}
 		return 0, 0
 	}
@@ -116,9 +116,9 @@ func (s *session) listFlows(x *flowList) (from, to uint64) {
 // flowMessageOf returns nil for a message without a dedup key.
 func (s *Server) flowMessageOf(d *delivery) *flowMessage {
 	x := &flowMessage{
-		Identity: d.identity(), Topic: d.msg.Topic, Payload: d.msg.Payload, Properties: d.msg.properties, Retain: d.retain, IDs: d.subscriptionIDs,
+		Key: d.dedupKey(), Topic: d.msg.Topic, Payload: d.msg.Payload, Properties: d.msg.properties, Retain: d.retain, IDs: d.subscriptionIDs,
 	}
-	if x.Identity == 0 {
+	if x.Key == 0 {
 		return nil
 	}
 	if d.msg.expires != 0 {
@@ -141,16 +141,16 @@ func (x *flowMessage) packet(packetID uint16, clock clock) *packets.Publish {
 }
 
 // hasFlows reports whether imported flows are unfinished. The receiver may be nil.
-func (x *ledger) hasFlows() bool { return x != nil && len(x.flows) > 0 }
+func (x *dedupSet) hasFlows() bool { return x != nil && len(x.flows) > 0 }
 
 // replaceFlows replaces the imported flows, in memory and in the store. s.mu is held.
 func (s *session) replaceFlows(all []*flow) {
-	for _, f := range s.ledger.flows {
-		s.storeInLedger(flowNote, f.Turn, nil)
+	for _, f := range s.dedup.flows {
+		s.storeDedupRecord(flowRecord, f.Order, nil)
 	}
-	s.ledger.flows = all
+	s.dedup.flows = all
 	for _, f := range all {
-		s.storeInLedger(flowNote, f.Turn, asJSON(f))
+		s.storeDedupRecord(flowRecord, f.Order, asJSON(f))
 	}
 }
 
@@ -164,7 +164,7 @@ func releasesOf(all []*flow) []*flow {
 
 // sendFlows sends the next packet of each flow, as far as the client's Receive Maximum allows. s.mu is held.
 func (s *session) sendFlows(c *Client) {
-	flows := s.ledger.flows
+	flows := s.dedup.flows
 	for _, f := range flows[:min(len(flows), int(c.receiveMaximum), inflightOfAnySize)] {
 		if f.sentOn == c || f.storing || s.online.Load() != c {
 			continue
@@ -182,7 +182,7 @@ func (s *session) sendFlows(c *Client) {
 // advanceFlow handles an acknowledgment if it belongs to an imported flow, and reports whether it did. s.mu
 // is held.
 func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code packets.Code) bool {
-	x := s.ledger
+	x := s.dedup
 	i := slices.IndexFunc(x.flows, func(f *flow) bool { return f.PacketID == packetID })
 	if i < 0 || s.online.Load() != c {
 		return false
@@ -192,7 +192,7 @@ func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code p
 		return true
 	}
 	if t == packets.TypePubrec && f.Message != nil {
-		s.noteHad(f.Message.Identity)
+		s.addAcked(f.Message.Key)
 	}
 	if t == packets.TypePubrec && !code.Failed() {
 		s.releaseFlow(f)
@@ -200,7 +200,7 @@ func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code p
 	}
 	copy(x.flows[1:], x.flows[:i]) // the flow is near the front of a possibly long list
 	shift(&x.flows)
-	s.storeInLedger(flowNote, f.Turn, nil)
+	s.storeDedupRecord(flowRecord, f.Order, nil)
 	return true
 }
 
@@ -210,7 +210,7 @@ func (s *session) releaseFlow(f *flow) {
 	if s.backlog == nil {
 		return
 	}
-	s.storeInLedger(flowNote, f.Turn, asJSON(f))
+	s.storeDedupRecord(flowRecord, f.Order, asJSON(f))
 	f.storing = true
 	durability := s.client.durability()
 	s.later(func() {

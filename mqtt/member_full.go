@@ -16,8 +16,8 @@ import (
 
 // fullQueues holds the full local queues that have been reported on a link, by key.
 type fullQueues struct {
-	mu   sync.Mutex // taken before session.mu
-	told map[uint64]*fullQueue
+	mu       sync.Mutex // taken before session.mu
+	reported map[uint64]*fullQueue
 }
 
 // fullQueue is either one session's queue, or the queues of all local subscribers of a shared subscription.
@@ -49,7 +49,7 @@ func (q *fullQueue) isFull() bool {
 	return q.group.fullAmong(q.topic, 1, func(m *subscription) bool { return m.session.peer == nil })
 }
 
-func (q *fullQueue) filtersNow() []string {
+func (q *fullQueue) currentFilters() []string {
 	if q.group != nil {
 		return []string{q.group.filter}
 	}
@@ -73,7 +73,7 @@ func (s *session) queueingFiltersSince(at instant) (filters []string) {
 }
 
 // reportFull reports to the peer those receivers of its message that have no room for another.
-func (l *link) tellFull(to *route) {
+func (l *link) reportFull(to *route) {
 	rejects := l.members.server.options.Capabilities.QueuePolicy == RejectPublish
 	for i := range to.receivers {
 		rc := &to.receivers[i]
@@ -81,58 +81,58 @@ func (l *link) tellFull(to *route) {
 			continue
 		}
 		if q := (fullQueue{session: rc.session, group: rc.group, topic: to.topic}); q.isFull() {
-			l.noteFull(q)
+			l.reportQueue(q)
 		}
 	}
 }
 
-func (l *link) noteFull(q fullQueue) {
-	x := &l.fullHere
+func (l *link) reportQueue(q fullQueue) {
+	x := &l.fullQueues
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.told[q.key()] != nil {
+	if x.reported[q.key()] != nil {
 		return
 	}
-	if x.told == nil {
-		x.told = make(map[uint64]*fullQueue)
+	if x.reported == nil {
+		x.reported = make(map[uint64]*fullQueue)
 	}
-	q.filters = q.filtersNow()
-	x.told[q.key()] = &q
-	l.sayFull(&q, true)
+	q.filters = q.currentFilters()
+	x.reported[q.key()] = &q
+	l.sendQueueFull(&q, true)
 }
 
 // reportDrained withdraws the reports for queues that have room again or whose filters have changed.
-func (l *link) tellRoom() {
-	x := &l.fullHere
+func (l *link) reportDrained() {
+	x := &l.fullQueues
 	x.mu.Lock()
-	all := slices.Collect(maps.Values(x.told))
+	all := slices.Collect(maps.Values(x.reported))
 	x.mu.Unlock()
 	for _, q := range all {
-		if !q.isFull() || !slices.Equal(q.filters, q.filtersNow()) {
+		if !q.isFull() || !slices.Equal(q.filters, q.currentFilters()) {
 			x.mu.Lock()
-			delete(x.told, q.key())
-			l.sayFull(q, false)
+			delete(x.reported, q.key())
+			l.sendQueueFull(q, false)
 			x.mu.Unlock()
 		}
 	}
 }
 
-func (l *link) sayFull(q *fullQueue, full bool) {
+func (l *link) sendQueueFull(q *fullQueue, full bool) {
 	for _, filter := range q.filters {
-		l.say(topicFull, full, append(binary.BigEndian.AppendUint64(nil, q.key()), filter...))
+		l.sendControl(topicFull, full, append(binary.BigEndian.AppendUint64(nil, q.key()), filter...))
 	}
 }
 
 // handleQueueFull processes a peer's notice that the queue behind a filter has become full, or has room
 // again.
-func (l *link) fullCame(b []byte, full bool) error {
+func (l *link) handleQueueFull(b []byte, full bool) error {
 	if len(b) < 8 || topics.ValidFilter(string(b[8:])) != nil {
 		return errUnexpected("filter of a full queue")
 	}
 	if key, filter := binary.BigEndian.Uint64(b), string(b[8:]); full {
-		l.fullThere.Load().Put(filter, key, key&sharedKey == 0)
+		l.fullFilters.Load().Put(filter, key, key&sharedKey == 0)
 	} else {
-		l.fullThere.Load().Delete(filter, key)
+		l.fullFilters.Load().Delete(filter, key)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (l *link) fullCame(b []byte, full bool) error {
 // p may be nil.
 func (p *peer) isFullFor(g *shareGroup) (full bool) {
 	if p != nil {
-		_, full = p.fullThere.Load().Get(g.filter, g.id|sharedKey)
+		_, full = p.fullFilters.Load().Get(g.filter, g.id|sharedKey)
 	}
 	return full
 }
@@ -154,10 +154,10 @@ func (m *Members) anyFull(rt *route, size int64) bool {
 	}
 	var room [16]bool
 	for _, p := range *m.peers.Load() {
-		if full := p.fullThere.Load(); full.Len() > 0 && slices.Contains(full.Match(rt.topic, room[:0]), true) {
+		if full := p.fullFilters.Load(); full.Len() > 0 && slices.Contains(full.Match(rt.topic, room[:0]), true) {
 			return true
 		}
-		if p.waiting.Load() > 0 && p.mayWant(m.theirs.wanting(rt)) && p.session.refuses(size) {
+		if p.queueLen.Load() > 0 && p.mayWant(m.peerFilters.matchingPeers(rt)) && p.session.refuses(size) {
 			return true
 		}
 	}
@@ -165,18 +165,18 @@ func (m *Members) anyFull(rt *route, size int64) bool {
 }
 
 // mayWant reports whether the peer is in the set of matching peers, or has never advertised its filters.
-func (p *peer) mayWant(wanted uint32) bool { return wanted&p.bit != 0 || !p.hasTold.Load() }
+func (p *peer) mayWant(wanted uint32) bool { return wanted&p.bit != 0 || !p.filtersSynced.Load() }
 
 // shed drops a message that matches none of the peer's last known filters if the peer's queue is half full,
 // and reports whether it did. The other half is reserved for matching messages.
-func (p *peer) sheds(pub *publication) bool {
-	if p.waiting.Load() == 0 {
+func (p *peer) shed(pub *publication) bool {
+	if p.queueLen.Load() == 0 {
 		return false
 	}
 	s := p.session
 	s.mu.Lock()
 	defer s.unlockFor(pub.router)
-	if p.fillsLess(2) {
+	if p.belowFraction(2) {
 		return false
 	}
 	s.discardUncounted(delivery{msg: pub.asMessage(), qos: pub.qos}, DropQueueFull)
@@ -184,7 +184,7 @@ func (p *peer) sheds(pub *publication) bool {
 }
 
 // belowFraction reports whether the peer's queue is below 1/nth of its limits. session.mu is held.
-func (p *peer) fillsLess(nth int) bool {
+func (p *peer) belowFraction(nth int) bool {
 	s, limits := p.session, p.members.limits.Load()
 	return nth*s.queued() < limits.messages && int64(nth)*s.queuedBytes() < limits.bytes
 }

@@ -23,28 +23,28 @@ const (
 )
 
 // hello is the information that each side sends in its CONNECT or CONNACK.
-type greeting struct {
-	fresh bool   // see session.isFresh
-	seen  uint64 // sequence number of the last degraded copy that the sender received
-	flags bool   // the sender supports linkFlags; release 0.3.0 does not
+type hello struct {
+	fresh            bool   // see session.isFresh
+	degradedReceived uint64 // sequence number of the last degraded copy that the sender received
+	flags            bool   // the sender supports linkFlags; release 0.3.0 does not
 }
 
-func (g greeting) properties() []packets.UserProperty {
+func (g hello) properties() []packets.UserProperty {
 	all := []packets.UserProperty{{Key: linkFlagsKey, Value: "1"}}
-	if g.seen != 0 {
-		all = append(all, packets.UserProperty{Key: linkSeenKey, Value: strconv.FormatUint(g.seen, 10)})
+	if g.degradedReceived != 0 {
+		all = append(all, packets.UserProperty{Key: linkSeenKey, Value: strconv.FormatUint(g.degradedReceived, 10)})
 	}
 	return all
 }
 
-func greetingOf(fresh bool, properties []packets.UserProperty) greeting {
-	g := greeting{fresh: fresh}
+func helloOf(fresh bool, properties []packets.UserProperty) hello {
+	g := hello{fresh: fresh}
 	for _, p := range properties {
 		switch p.Key {
 		case linkFlagsKey:
 			g.flags = true
 		case linkSeenKey:
-			g.seen, _ = strconv.ParseUint(p.Value, 10, 48) // on an error, some messages are delivered twice
+			g.degradedReceived, _ = strconv.ParseUint(p.Value, 10, 48) // on an error, some messages are delivered twice
 		}
 	}
 	return g
@@ -55,22 +55,22 @@ func greetingOf(fresh bool, properties []packets.UserProperty) greeting {
 // underlying connection with listeners.Beneath.
 func (m *Members) ServeDialed(name string, conn net.Conn) error {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(memberPatience)) // an error surfaces at the next read
-	return m.serve(name, conn, true, func(ours greeting) (theirs greeting, err error) {
+	_ = conn.SetDeadline(time.Now().Add(peerTimeout)) // an error surfaces at the next read
+	return m.serve(name, conn, true, func(ours hello) (theirs hello, err error) {
 		pk := &packets.Connect{Version: packets.V5, ClientID: MemberPrefix + m.name, CleanStart: ours.fresh}
 		pk.Properties.User = append(ours.properties(),
 			packets.UserProperty{Key: linkVersionKey, Value: linkVersion}, packets.UserProperty{Key: linkToKey, Value: name})
-		if err := writeGreeting(conn, pk); err != nil {
+		if err := writeHello(conn, pk); err != nil {
 			return theirs, err
 		}
-		ack, err := readGreeting[*packets.Connack](conn)
+		ack, err := readHello[*packets.Connack](conn)
 		if err != nil {
 			return theirs, err
 		}
 		if ack.Code.Failed() {
 			return theirs, fmt.Errorf("it refuses the link: %s", clipped(ack.Properties.ReasonString))
 		}
-		return greetingOf(!ack.SessionPresent, ack.Properties.User), nil
+		return helloOf(!ack.SessionPresent, ack.Properties.User), nil
 	})
 }
 
@@ -79,27 +79,27 @@ func (m *Members) ServeDialed(name string, conn net.Conn) error {
 // If admit is nil, any name is accepted. A new link replaces an existing one.
 func (m *Members) ServeAccepted(conn net.Conn, admit func(name string) error) error {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(memberPatience)) // an error surfaces at the next read
-	pk, err := readGreeting[*packets.Connect](conn)
+	_ = conn.SetDeadline(time.Now().Add(peerTimeout)) // an error surfaces at the next read
+	pk, err := readHello[*packets.Connect](conn)
 	if err != nil {
 		return fmt.Errorf("link from %s: %w", conn.RemoteAddr(), err)
 	}
-	name, err := m.checkGreeting(pk, admit)
+	name, err := m.checkHello(pk, admit)
 	if err != nil {
 		ack := &packets.Connack{Code: packets.ErrNotAuthorized}
 		ack.Properties.ReasonString = clipped(plainText(err.Error(), maximumText))
-		_ = writeGreeting(conn, ack) // the rejection is the error to return
+		_ = writeHello(conn, ack) // the rejection is the error to return
 		return fmt.Errorf("link from %s: %w", conn.RemoteAddr(), err)
 	}
-	return m.serve(name, conn, false, func(ours greeting) (greeting, error) {
+	return m.serve(name, conn, false, func(ours hello) (hello, error) {
 		ack := &packets.Connack{SessionPresent: !ours.fresh}
 		ack.Properties.User = ours.properties()
-		return greetingOf(pk.CleanStart, pk.Properties.User), writeGreeting(conn, ack)
+		return helloOf(pk.CleanStart, pk.Properties.User), writeHello(conn, ack)
 	})
 }
 
 // checkHello returns the name of the member that sent a CONNECT, or the reason for rejecting it.
-func (m *Members) checkGreeting(pk *packets.Connect, admit func(name string) error) (string, error) {
+func (m *Members) checkHello(pk *packets.Connect, admit func(name string) error) (string, error) {
 	has := func(key, value string) bool {
 		return slices.Contains(pk.Properties.User, packets.UserProperty{Key: key, Value: value})
 	}
@@ -117,13 +117,13 @@ func (m *Members) checkGreeting(pk *packets.Connect, admit func(name string) err
 		return "", fmt.Errorf("member %s needs version %s of the link: upgrade the older of the two", m.name, linkVersion)
 	case !has(linkToKey, m.name):
 		return "", fmt.Errorf("this is member %s, not the one that was dialed: check the addresses", m.name)
-	case m.wantedPeer(name) == nil:
+	case m.configuredPeer(name) == nil:
 		return "", fmt.Errorf("%s is %w for %s: add it there", name, ErrNoMember, m.name)
 	}
 	return name, nil
 }
 
-func writeGreeting(conn net.Conn, pk packets.Packet) error {
+func writeHello(conn net.Conn, pk packets.Packet) error {
 	b, err := pk.Append(nil, packets.V5)
 	if err == nil {
 		_, err = conn.Write(b)
@@ -132,10 +132,10 @@ func writeGreeting(conn net.Conn, pk packets.Packet) error {
 }
 
 // maximumHello limits the size of a link's CONNECT and CONNACK, in bytes.
-const maximumGreeting = 4 << 10
+const maximumHello = 4 << 10
 
 // readHello reads the first packet of a link without reading past its end.
-func readGreeting[P packets.Packet](conn net.Conn) (pk P, err error) {
+func readHello[P packets.Packet](conn net.Conn) (pk P, err error) {
 	var head [5]byte
 	first, n, size := byte(0), 0, 0
 	for read := 0; n == 0 && read < len(head); read++ {
@@ -143,11 +143,11 @@ func readGreeting[P packets.Packet](conn net.Conn) (pk P, err error) {
 			return pk, fmt.Errorf("no greeting: %w", err)
 		}
 		if first, n, size, err = packets.ScanHeader(head[:read+1]); err != nil {
-			return pk, fmt.Errorf("%w: %w", errNoGreeting, err)
+			return pk, fmt.Errorf("%w: %w", errNoHello, err)
 		}
 	}
-	if packets.Type(first>>4) != pk.Type() || size > maximumGreeting {
-		return pk, errNoGreeting
+	if packets.Type(first>>4) != pk.Type() || size > maximumHello {
+		return pk, errNoHello
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(conn, body); err != nil {
@@ -155,16 +155,16 @@ func readGreeting[P packets.Packet](conn net.Conn) (pk P, err error) {
 	}
 	decoded, err := packets.Decode(first, body, packets.V5)
 	if err != nil {
-		return pk, fmt.Errorf("%w: %w", errNoGreeting, err)
+		return pk, fmt.Errorf("%w: %w", errNoHello, err)
 	}
 	pk, _ = decoded.(P) // the type was checked above
 	return pk, nil
 }
 
-var errNoGreeting = errors.New("the other end does not greet as a member")
+var errNoHello = errors.New("the other end does not greet as a member")
 
 // serve runs a link until it ends. handshake exchanges CONNECT and CONNACK.
-func (m *Members) serve(name string, conn net.Conn, dialed bool, greet func(greeting) (greeting, error)) error {
+func (m *Members) serve(name string, conn net.Conn, dialed bool, handshake func(hello) (hello, error)) error {
 	select {
 	case <-m.server.stopping:
 		return ErrServerClosed
@@ -175,16 +175,16 @@ func (m *Members) serve(name string, conn net.Conn, dialed bool, greet func(gree
 	if i < 0 {
 		return fmt.Errorf("link to %s: %w", name, ErrNoMember)
 	}
-	return fmt.Errorf("link to %s: %w", name, peers[i].serve(conn, dialed, greet))
+	return fmt.Errorf("link to %s: %w", name, peers[i].serve(conn, dialed, handshake))
 }
 
-func (p *peer) serve(conn net.Conn, dialed bool, greet func(greeting) (greeting, error)) error {
+func (p *peer) serve(conn net.Conn, dialed bool, handshake func(hello) (hello, error)) error {
 	s := p.members.server
-	if err := p.takeTurn(errors.New("a new link replaces it")); err != nil {
+	if err := p.acquireLinkSlot(errors.New("a new link replaces it")); err != nil {
 		return err
 	}
-	ours := greeting{fresh: p.session.isFresh(), seen: p.seen.Load()}
-	theirs, err := greet(ours)
+	ours := hello{fresh: p.session.isFresh(), degradedReceived: p.degradedReceived.Load()}
+	theirs, err := handshake(ours)
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
 	}
@@ -196,7 +196,7 @@ func (p *peer) serve(conn net.Conn, dialed bool, greet func(greeting) (greeting,
 		p.members.mu.Lock()
 		p.err = err
 		p.members.mu.Unlock()
-		<-p.turn
+		<-p.linkSlot
 		return err
 	}
 	ended := make(chan struct{})
@@ -205,7 +205,7 @@ func (p *peer) serve(conn net.Conn, dialed bool, greet func(greeting) (greeting,
 		l.serve(dialed, ours, theirs)
 	}) {
 		s.untrack(l.client)
-		<-p.turn
+		<-p.linkSlot
 		return ErrServerClosed
 	}
 	<-ended
@@ -213,8 +213,8 @@ func (p *peer) serve(conn net.Conn, dialed bool, greet func(greeting) (greeting,
 }
 
 // acquireLinkSlot closes the current link, if any, and acquires p.linkSlot once that link has ended.
-func (p *peer) takeTurn(reason error) error {
-	timer := time.NewTimer(memberPatience)
+func (p *peer) acquireLinkSlot(reason error) error {
+	timer := time.NewTimer(peerTimeout)
 	defer timer.Stop()
 	p.members.mu.Lock()
 	old := p.link
@@ -223,7 +223,7 @@ func (p *peer) takeTurn(reason error) error {
 		old.client.kill(reason)
 	}
 	select {
-	case p.turn <- struct{}{}:
+	case p.linkSlot <- struct{}{}:
 		return nil
 	case <-timer.C:
 		return errors.New("the link before it has not ended: the store or a hook hangs")

@@ -17,7 +17,7 @@ const (
 	// published during it may arrive out of order.
 	leaveBatch = 256
 	// leaveRetryInterval is the pause before the remaining sessions are offered to the next peer.
-	leaveRound = time.Second
+	leaveRetryInterval = time.Second
 )
 
 // Leave starts moving all durable sessions to the other members, with their subscriptions and their QoS 1 and
@@ -28,16 +28,16 @@ const (
 // messages, and no other member is Copying. A restart cancels leaving, but moves that have started continue.
 // Calling Leave twice has no effect.
 func (m *Members) Leave() error {
-	if m.handOn == nil {
+	if m.proxy == nil {
 		return errors.New("leave: without MembersOptions.HandOn no client would find its session")
 	}
 	if len(*m.peers.Load()) == 0 {
 		return fmt.Errorf("leave: %w: there is no other one", ErrMemberAway)
 	}
-	if name := m.anyUnlinked(); name != "" && !m.leaves.Load() {
+	if name := m.anyUnlinked(); name != "" && !m.leaving.Load() {
 		return fmt.Errorf("leave: %w: wait until %s is linked, or remove it", ErrMemberAway, name)
 	}
-	if !m.leaves.Swap(true) {
+	if !m.leaving.Swap(true) {
 		m.server.log.Info("leaving: the durable sessions move to the other members")
 		m.server.spawn(m.moveSessions)
 	}
@@ -47,7 +47,7 @@ func (m *Members) Leave() error {
 // Leaving reports whether Leave was called and, if so, how many durable client sessions remain. It scans all
 // sessions.
 func (m *Members) Leaving() (leaving bool, sessions int) {
-	if !m.leaves.Load() {
+	if !m.leaving.Load() {
 		return false, 0
 	}
 	return true, len(m.durableSessions())
@@ -59,7 +59,7 @@ func (m *Members) Copying() bool {
 	behind := m.server.histories.links.isBehind()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return behind || slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.link != nil && !p.copied })
+	return behind || slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.link != nil && !p.retainedSynced })
 }
 
 func (m *Members) durableSessions() (all []*session) {
@@ -77,13 +77,13 @@ func (m *Members) moveSessions() {
 	for round := uint64(0); ; round++ {
 		for batch := range slices.Chunk(m.durableSessions(), leaveBatch) {
 			offered := m.offer(batch, round)
-			for slices.ContainsFunc(offered, func(d *doubt) bool { return m.isInDoubt(d.ClientID) }) {
-				if !m.server.wait(mergePause) {
+			for slices.ContainsFunc(offered, func(d *conflict) bool { return m.isInConflict(d.ClientID) }) {
+				if !m.server.wait(mergePollInterval) {
 					return
 				}
 			}
 		}
-		if !m.server.wait(leaveRound) {
+		if !m.server.wait(leaveRetryInterval) {
 			return
 		}
 	}
@@ -92,16 +92,16 @@ func (m *Members) moveSessions() {
 // offer creates the conflict records that start moving sessions, skipping sessions that are already part of a
 // merge. The records are stored before they are sent. Otherwise a crash could leave a target session that no
 // record refers to, which would remain a duplicate forever.
-func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
+func (m *Members) offer(batch []*session, round uint64) (offered []*conflict) {
 	peers, changes := *m.peers.Load(), new(storeChanges)
 	for _, sess := range batch {
-		if len(peers) == 0 || m.liveSession(sess.clientID) != sess || m.isInDoubt(sess.clientID) || sess.mayInherit() {
+		if len(peers) == 0 || m.liveSession(sess.clientID) != sess || m.isInConflict(sess.clientID) || sess.awaitsMerge() {
 			continue
 		}
-		to := peers[(commonHash(sess.clientID)+round)%uint64(len(peers))]
-		d := &doubt{Member: to.name, ClientID: sess.clientID, Leaves: true, deeds: deeds{Owner: sess.owner()}, stored: sess.backlog != nil}
+		to := peers[(stableHash(sess.clientID)+round)%uint64(len(peers))]
+		d := &conflict{Member: to.name, ClientID: sess.clientID, Leaves: true, pendingChanges: pendingChanges{Owner: sess.owner()}, stored: sess.backlog != nil}
 		m.mu.Lock()
-		m.storeDoubt(d, changes)
+		m.storeConflict(d, changes)
 		m.mu.Unlock()
 		offered = append(offered, d)
 	}
@@ -111,9 +111,9 @@ func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
 	for _, d := range offered {
 		p := m.byName[d.Member]
 		if p == nil || !stored {
-			m.unstoreDoubt(d)
-		} else if p.doubts.get(d.ClientID) == nil {
-			if p.doubts.untold[d.ClientID] = d; p.link != nil {
+			m.unstoreConflict(d)
+		} else if p.conflicts.get(d.ClientID) == nil {
+			if p.conflicts.unsent[d.ClientID] = d; p.link != nil {
 				signal(p.link.wake)
 			}
 		}
@@ -124,11 +124,11 @@ func (m *Members) offer(batch []*session, round uint64) (offered []*doubt) {
 // acceptOffer creates and stores a target session for a leaving peer, and then answers its conflict record.
 // If no target can be created, the resolution says that there is no session here, and the peer tries another
 // member.
-func (l *link) takeOn(theirs *sessionFacts) {
+func (l *link) acceptOffer(theirs *sessionInfo) {
 	m, s, changes := l.members, l.members.server, new(storeChanges)
 	sess, made := m.liveSession(theirs.ClientID), false
-	if sess == nil && !m.leaves.Load() && !s.memoryTight.Load() && !s.storeRefuses() {
-		sess, made = l.makeHeir(theirs, changes), true
+	if sess == nil && !m.leaving.Load() && !s.memoryTight.Load() && !s.storeRefuses() {
+		sess, made = l.createTarget(theirs, changes), true
 	}
 	s.spawn(func() {
 		if sess != nil && sess.backlog != nil {
@@ -139,13 +139,13 @@ func (l *link) takeOn(theirs *sessionFacts) {
 				s.deleteSession(sess, errSessionElsewhere)
 			}
 		}
-		l.judge(theirs, false)
+		l.answerConflict(theirs, false)
 		l.client.flush()
 	})
 }
 
 // createTarget creates an empty target session. It returns nil if the ClientID already has a session.
-func (l *link) makeHeir(theirs *sessionFacts, changes *storeChanges) *session {
+func (l *link) createTarget(theirs *sessionInfo, changes *storeChanges) *session {
 	m, s := l.members, l.members.server
 	var b *backlog
 	if s.options.Store != nil {
@@ -154,15 +154,15 @@ func (l *link) makeHeir(theirs *sessionFacts, changes *storeChanges) *session {
 		b.disconnectedAt = s.lastSeen()
 	}
 	m.mu.Lock()
-	l.bequests.expect(theirs.ClientID) // before a client can find the session
+	l.stateTransfers.expect(theirs.ClientID) // before a client can find the session
 	m.mu.Unlock()
 	from := &StoredClient{ClientID: theirs.ClientID, Username: theirs.Owner, Version: theirs.Version, SessionExpiryInterval: theirs.Expiry}
 	sess := s.restoreOffline(from, b, false)
 	if sess != nil {
 		sess.mu.Lock()
 		sess.connectedAt = cmp.Or(theirs.ConnectedAt, sess.connectedAt)
-		sess.openLedger(true).heardAt = math.MinInt64
-		sess.storeInLedger(headNote, 0, asJSON(&sess.ledger.ledgerHead))
+		sess.openDedupSet(true).lastPacketAt = math.MinInt64
+		sess.storeDedupRecord(headerRecord, 0, asJSON(&sess.dedup.dedupHeader))
 		sess.unlock()
 	}
 	return sess

@@ -40,7 +40,7 @@ const (
 	// was sent.
 	leaseTime = 2 * time.Second
 	// peerTimeout is the longest wait for a peer that does not respond. It must be longer than leaseTime.
-	memberPatience = 3 * time.Second
+	peerTimeout = 3 * time.Second
 	// linkWindow is the maximum number of unacknowledged messages on a link.
 	linkWindow = 1 << 15
 	// linkListener is the listener name that a link's Client reports.
@@ -52,29 +52,29 @@ const (
 // each in its own goroutine.
 type link struct {
 	*peer
-	client *Client
-	began  instant
-	number uint32        // increases with each new link
-	wake   chan struct{} // capacity 1; wakes controlLoop
-	over   chan struct{} // closed when the reader has ended
+	client    *Client
+	startedAt instant
+	number    uint32        // increases with each new link
+	wake      chan struct{} // capacity 1; wakes controlLoop
+	done      chan struct{} // closed when the reader has ended
 
 	hasFlags bool // see hello.flags; set before the link is up
 
-	stalled  atomic.Bool
-	digests  chan digestRequest // capacity 1
-	merges   chan struct{}      // capacity 1; wakes mergeSessions
-	fullHere fullQueues
-	history  historyTalk
-	intake   intake // owned by the reader
+	stalled    atomic.Bool
+	digests    chan digestRequest // capacity 1
+	merges     chan struct{}      // capacity 1; wakes mergeSessions
+	fullQueues fullQueues
+	history    historyRequests
+	recv       receiveState // owned by the reader
 
 	// Guarded by Members.mu.
-	teller
-	bequests  bequests
-	pings     []lease // the leases that unanswered PINGREQs will grant, oldest first
-	roundTrip time.Duration
-	asks      []*claim // unanswered claims, oldest first
-	sentFlags linkFlags
-	peerFlags linkFlags
+	advertiser
+	stateTransfers stateTransfers
+	pings          []lease // the leases that unanswered PINGREQs will grant, oldest first
+	roundTrip      time.Duration
+	claims         []*claim // unanswered claims, oldest first
+	sentFlags      linkFlags
+	peerFlags      linkFlags
 }
 
 func (p *peer) newLink(conn net.Conn) (*link, error) {
@@ -94,9 +94,9 @@ func (p *peer) newLink(conn net.Conn) (*link, error) {
 		return nil, errors.Join(err, c.conn.Close())
 	}
 	return &link{
-		peer: p, client: c, began: s.clock.now(),
-		wake: make(chan struct{}, 1), over: make(chan struct{}), digests: make(chan digestRequest, 1), merges: make(chan struct{}, 1),
-		bequests: bequests{wake: make(chan struct{}, 1), known: make(chan struct{})},
+		peer: p, client: c, startedAt: s.clock.now(),
+		wake: make(chan struct{}, 1), done: make(chan struct{}), digests: make(chan digestRequest, 1), merges: make(chan struct{}, 1),
+		stateTransfers: stateTransfers{wake: make(chan struct{}, 1), allKnown: make(chan struct{})},
 	}, nil
 }
 
@@ -126,23 +126,23 @@ const fewMessages = 8
 
 // offloadsWrites reports whether the router lets other cores write to its many receivers. A link's reader
 // does, because all messages from the peer pass through that one goroutine.
-func (r *router) leavesWrites() bool {
+func (r *router) offloadsWrites() bool {
 	return r.self != nil && r.self.peer != nil && int(r.traffic.matched) <= fewMessages*len(r.touched)
 }
 
 // forLinks returns the hooks that run for a link. Hooks that authorize, modify or count a message have
 // already run at the member where it was published.
-func (set *hookSet) ofLinks() *hookSet {
+func (set *hookSet) forLinks() *hookSet {
 	return &hookSet{generation: set.generation, onSelectSubscribers: set.onSelectSubscribers, onRetainMessage: set.onRetainMessage}
 }
 
 var errLinkPanic = errors.New("a hook, the logger or the store panicked")
 
 // serve reads the link until it ends. It releases the peer's linkSlot, even after a panic.
-func (l *link) serve(dialed bool, ours, theirs greeting) {
+func (l *link) serve(dialed bool, ours, theirs hello) {
 	c, s := l.client, l.members.server
 	defer func() {
-		<-l.turn
+		<-l.linkSlot
 		c.closeAndDrain(lingerTime)
 		_ = c.conn.Close() // all output has been flushed
 		s.untrack(c)
@@ -154,19 +154,19 @@ func (l *link) serve(dialed bool, ours, theirs greeting) {
 	in.link, in.handle, in.maximum = l, l.handle, maxPacketSize
 	if theirs.fresh {
 		in.endReceived()
-		l.seen.Store(0)
+		l.degradedReceived.Store(0)
 	}
 	l.session.mu.Lock()
-	if l.previewed = 0; !ours.fresh && l.session.backlog != nil {
-		l.previewed = theirs.seen
+	if l.degradedSent = 0; !ours.fresh && l.session.backlog != nil {
+		l.degradedSent = theirs.degradedReceived
 	}
 	l.paused = l.hasFlags && (l.session.hasQueued() || l.session.window.used > 0)
 	l.session.mu.Unlock()
 	l.session.attach(c, expiryNever)
 	l.up()
-	s.spawn(l.talk)
-	s.spawn(func() { l.copyRetained(dialed) })
-	s.spawn(l.sendBequests)
+	s.spawn(l.controlLoop)
+	s.spawn(func() { l.syncRetained(dialed) })
+	s.spawn(l.sendInflightStates)
 	s.spawn(l.mergeSessions)
 	l.startCatchingUp()
 	l.session.startSending(c)
@@ -181,43 +181,43 @@ func (l *link) serve(dialed bool, ours, theirs greeting) {
 func (l *link) up() {
 	m := l.members
 	m.mu.Lock()
-	m.links++
-	l.number = m.links
+	m.linkCount++
+	l.number = m.linkCount
 	if !slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.link != nil }) {
 		m.rejoinedAt = m.server.clock.now()
 	}
 	l.link, l.since, l.err = l, m.server.clock.now(), nil
-	l.tellAll()
-	wanted := l.wanted
+	l.startFullSync()
+	wanted := l.configured
 	m.mu.Unlock()
 	if !wanted {
 		l.client.kill(errMemberRemoved)
 		return
 	}
-	l.intake.hadFilters = m.theirs.count(l.bit).Load() > 0
+	l.recv.hadFilters = m.peerFilters.count(l.bit).Load() > 0
 	m.server.log.Info("member linked", "member", l.name, "remote", l.client.conn.RemoteAddr().String())
 }
 
 func (l *link) down() {
 	m, c, sess := l.members, l.client, l.session
-	close(l.over)
+	close(l.done)
 	l.lease.Store(nil)
-	l.fullThere.Store(new(fullFilters))
+	l.fullFilters.Store(new(fullFilters))
 	sess.leaving(c)
 	sess.mu.Lock()
-	sess.storeRiders()
-	l.riders.ignored = false
+	sess.storePassThrough()
+	l.passThrough.degraded = false
 	sess.unlock()
 	sess.detach(c, nil)
 	reason := c.endingReason()
 	m.mu.Lock()
 	l.link, l.since, l.err = nil, m.server.clock.now(), reason
-	l.abandonAsks()
-	l.bequests.giveUp()
-	m.updateIdentifyingLocked()
+	l.abandonClaims()
+	l.stateTransfers.releaseWaiters()
+	m.updateAssignIDsLocked()
 	m.mu.Unlock()
-	m.compareWithAll(l.peer) // the peer may have sent retained messages to only some members
-	m.changed()
+	m.requestResync(l.peer) // the peer may have sent retained messages to only some members
+	m.recheckReady()
 	select {
 	case <-m.server.stopping:
 	default:
@@ -227,12 +227,12 @@ func (l *link) down() {
 
 // consumeUndecoded handles the packets at the start of b that need not be decoded one by one, and returns the
 // number of bytes consumed.
-func (l *link) takeRow(in *inbound, b []byte) (used int) {
+func (l *link) consumeUndecoded(in *inbound, b []byte) (used int) {
 	switch t := packets.Type(b[0] >> 4); {
 	case t == packets.TypePuback && len(in.steps) == 0:
-		return l.takePubacks(in, b)
-	case t == packets.TypePublish && len(l.intake.run.list) > 0:
-		used = l.intake.run.extend(b)
+		return l.consumePubacks(in, b)
+	case t == packets.TypePublish && len(l.recv.batch.list) > 0:
+		used = l.recv.batch.extend(b)
 		in.traffic.in[t].bytes += int32(used)
 	}
 	return used
@@ -242,7 +242,7 @@ func (l *link) takeRow(in *inbound, b []byte) (used int) {
 func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 	t := packets.Type(first >> 4)
 	if t != packets.TypePublish {
-		l.endRow(in)
+		l.finishMessages(in)
 	}
 	switch t {
 	case packets.TypePuback, packets.TypePubrec, packets.TypePubrel, packets.TypePubcomp:
@@ -254,7 +254,7 @@ func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 			return err
 		}
 		if in.publish.QoS == 0 && isOwnTopic(in.publish.Topic) {
-			l.endRow(in)
+			l.finishMessages(in)
 			return l.control(&in.publish)
 		}
 		return l.receive(in, &in.publish, frame)
@@ -274,9 +274,9 @@ func (l *link) dispatch(in *inbound, pk packets.Packet) error {
 	case *packets.Unsubscribe:
 		return l.unsubscribe(pk)
 	case *packets.Suback, *packets.Unsuback:
-		return l.confirm()
+		return l.handleFilterAck()
 	case *packets.Pingreq:
-		l.owePingresp(in.now)
+		l.queuePingresp(in.now)
 		return nil
 	case *packets.Pingresp:
 		return l.renewLease()
@@ -293,14 +293,14 @@ func errUnexpected(what string) error {
 
 // Control messages are QoS 0 PUBLISH packets under $SYS, where no ordinary message crosses a link.
 const (
-	topicAsk     = "$SYS/member/ask"
-	topicAnswer  = "$SYS/member/answer"
-	topicDoubt   = "$SYS/member/doubt"
-	topicRuling  = "$SYS/member/ruling"
-	topicDigest  = "$SYS/member/digest"
-	topicCopied  = "$SYS/member/copied"
-	topicFull    = "$SYS/member/full"
-	topicIgnores = "$SYS/member/ignores"
+	topicClaim          = "$SYS/member/ask"
+	topicClaimAnswer    = "$SYS/member/answer"
+	topicConflict       = "$SYS/member/doubt"
+	topicResolution     = "$SYS/member/ruling"
+	topicDigest         = "$SYS/member/digest"
+	topicRetainedSynced = "$SYS/member/copied"
+	topicFull           = "$SYS/member/full"
+	topicDegraded       = "$SYS/member/ignores"
 )
 
 // control handles a control message. The first byte of its payload is a Boolean whose meaning depends on the
@@ -311,37 +311,37 @@ func (l *link) control(pk *packets.Publish) error {
 	}
 	yes, rest := pk.Payload[0] == 1, pk.Payload[1:]
 	switch pk.Topic {
-	case topicAsk:
-		l.answer(string(rest))
-	case topicAnswer:
-		return l.answered(yes, rest)
+	case topicClaim:
+		l.answerClaim(string(rest))
+	case topicClaimAnswer:
+		return l.handleClaimAnswer(yes, rest)
 	case topicFlags:
 		l.handleFlags(rest)
-	case topicDoubt:
-		factsCame(rest, yes, l.doubtCame)
-	case topicRuling:
-		factsCame(rest, yes, l.ruled)
-	case topicBequest:
-		l.bequestCame(rest, yes)
+	case topicConflict:
+		decodeSessionInfo(rest, yes, l.handleConflict)
+	case topicResolution:
+		decodeSessionInfo(rest, yes, l.handleResolution)
+	case topicInflightState:
+		l.handleInflightState(rest, yes)
 	case topicDigest:
-		return l.digestCame(rest, yes)
-	case topicCopied:
-		l.copyCame()
+		return l.handleDigest(rest, yes)
+	case topicRetainedSynced:
+		l.handleRetainedSynced()
 	case topicFull:
-		return l.fullCame(rest, yes)
-	case topicIgnores:
+		return l.handleQueueFull(rest, yes)
+	case topicDegraded:
 		if yes {
-			return l.ignoresCame(rest)
+			return l.handleDegraded(rest)
 		}
-		l.seen.Store(0)
+		l.degradedReceived.Store(0)
 	case topicHistory:
-		l.historyCame(rest, yes)
+		l.handleHistory(rest, yes)
 	}
 	return nil
 }
 
 // sendControl queues a control message. The caller flushes.
-func (l *link) say(topic string, yes bool, rest []byte) {
+func (l *link) sendControl(topic string, yes bool, rest []byte) {
 	payload := append(make([]byte, 1, 1+len(rest)), rest...)
 	if yes {
 		payload[0] = 1
@@ -350,24 +350,24 @@ func (l *link) say(topic string, yes bool, rest []byte) {
 }
 
 // controlLoop sends filters, conflict records, flags and pings until the link ends.
-func (l *link) talk() {
+func (l *link) controlLoop() {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
-	all, stop := iter.Pull(l.members.own.subscribes)
+	all, stop := iter.Pull(l.members.localFilters.subscribes)
 	defer stop()
 	l.ping()
 	for {
-		l.tellDoubts()
+		l.sendConflicts()
 		l.sendFlags()
-		l.tell(all) // last, so that a PINGRESP follows everything that was known when its PINGREQ arrived
+		l.advertise(all) // last, so that a PINGRESP follows everything that was known when its PINGREQ arrived
 		l.client.flush()
 		select {
-		case <-l.over:
+		case <-l.done:
 			return
 		case <-l.wake:
 		case <-ticker.C:
-			l.watch()
-			l.tellRoom()
+			l.checkHealth()
+			l.reportDrained()
 			l.ping()
 		}
 	}
@@ -375,29 +375,29 @@ func (l *link) talk() {
 
 // checkHealth closes a link that is silent or must be restarted, and keeps publishers from waiting for a slow
 // peer.
-func (l *link) watch() {
+func (l *link) checkHealth() {
 	c, s := l.client, l.members.server
 	now := s.clock.now()
 	switch {
-	case now-instant(c.lastReceived.Load()) >= instant(memberPatience):
-		c.kill(fmt.Errorf("nothing came for %s", memberPatience))
-	case !l.intake.ignores.Load():
+	case now-instant(c.lastReceived.Load()) >= instant(peerTimeout):
+		c.kill(fmt.Errorf("nothing came for %s", peerTimeout))
+	case !l.recv.degraded.Load():
 	case s.storeRefuses():
 		s.storeTotals() // only a write reveals that there is space again
 	default:
 		c.kill(errors.New("the store works again: a new link brings what could not be stored"))
 	}
-	if now-l.began >= instant(mergePatience) {
+	if now-l.startedAt >= instant(mergeTimeout) {
 		l.resumeBacklog()
 	}
-	l.watchAnswers(now)
-	l.forgetHeirs(now)
+	l.checkAcks(now)
+	l.expireTargets(now)
 }
 
 // delaysShutdown reports whether a stopping server should keep the link open, for the Will Messages of its
 // clients and for messages in flight.
-func (c *Client) holdsShutdown(since instant) bool {
+func (c *Client) delaysShutdown(since instant) bool {
 	s := c.server
-	return !c.Ending() && s.clock.now()-since < instant(memberPatience) &&
+	return !c.Ending() && s.clock.now()-since < instant(peerTimeout) &&
 		(s.stats.connected.Load() > 0 || c.hasUndelivered())
 }

@@ -32,19 +32,19 @@ import (
 
 const (
 	// mergePollInterval is how often a merge checks the condition that it is waiting for.
-	mergePause = 20 * time.Millisecond
+	mergePollInterval = 20 * time.Millisecond
 	// mergeRetryInterval is how often unfinished merges are retried.
-	mergeRound = time.Second
+	mergeRetryInterval = time.Second
 	// mergeTimeout is how long after a link comes up its merges wait for an unreachable third member, before
 	// they start draining.
-	mergePatience = 10 * time.Second
+	mergeTimeout = 10 * time.Second
 	// barrierRetryInterval is the time after which an unanswered barrier is sent again.
-	echoInterval = 5 * time.Second
+	barrierRetryInterval = 5 * time.Second
 )
 
 // merge is the state of one attempt to merge a session into its target.
 type merger struct {
-	*doubt
+	*conflict
 	session *session
 	added   []addedSubscription // the subscriptions that the target may lack
 	lacking []string            // the queueingFilters that are not among the target's
@@ -56,11 +56,11 @@ type merger struct {
 func (l *link) mergeSessions() {
 	for {
 		var again <-chan time.Time
-		if fresh, lingering := l.mergers(); !l.merge(fresh) || !l.linger(lingering) || l.hasMergers() {
-			again = time.After(mergeRound)
+		if fresh, draining := l.readyMerges(); !l.runMerges(fresh) || !l.drain(draining) || l.hasMerges() {
+			again = time.After(mergeRetryInterval)
 		}
 		select {
-		case <-l.over:
+		case <-l.done:
 			return
 		case <-l.merges:
 		case <-again:
@@ -70,28 +70,28 @@ func (l *link) mergeSessions() {
 
 // readyMerges returns the merges that can proceed. It leaves out a session whose in-flight state has not been
 // sent, and one that is itself the target of an unfinished merge, whose remainder would be lost.
-func (l *link) mergers() (fresh, lingering []*merger) {
+func (l *link) readyMerges() (fresh, draining []*merger) {
 	m := l.members
 	m.mu.Lock()
 	for _, d := range m.merging {
 		switch {
-		case d.bequeathedOn != l || m.isHeir(d.ClientID):
+		case d.stateSentOn != l || m.isMergeTarget(d.ClientID):
 		case len(d.Awaits) > 0:
-			lingering = append(lingering, &merger{doubt: d, awaits: d.Awaits})
+			draining = append(draining, &merger{conflict: d, awaits: d.Awaits})
 		default:
-			fresh = append(fresh, &merger{doubt: d})
+			fresh = append(fresh, &merger{conflict: d})
 		}
 	}
 	m.mu.Unlock()
-	for _, x := range slices.Concat(fresh, lingering) {
+	for _, x := range slices.Concat(fresh, draining) {
 		if x.session = m.server.registry.find(x.ClientID); x.session != nil {
-			x.lacking = slices.DeleteFunc(x.session.queueingFilters(), x.Heir.has)
+			x.lacking = slices.DeleteFunc(x.session.queueingFilters(), x.Target.has)
 		}
 	}
-	return fresh, lingering
+	return fresh, draining
 }
 
-func (l *link) hasMergers() bool {
+func (l *link) hasMerges() bool {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
 	for _, d := range l.members.merging {
@@ -104,20 +104,20 @@ func (l *link) hasMergers() bool {
 
 // runMerges performs steps 3 and 4, and reports whether it finished. Messages that were already on their way
 // to the sessions are moved before the subscriptions, so that newer messages do not overtake them.
-func (l *link) merge(all []*merger) bool {
+func (l *link) runMerges(all []*merger) bool {
 	echoed := func(peers ...*peer) bool {
-		_, ok := l.echo(peers)
+		_, ok := l.barrier(peers)
 		return ok
 	}
 	if len(all) > 0 && !echoed(l.peer) { // proves that the peer has stored the in-flight states
 		return false
 	}
 	var waiting []*merger
-	var subscriptions []*parcel
+	var subscriptions []*transferRecord
 	for _, x := range all {
 		if x.findAdded(); len(x.added) > 0 {
 			waiting = append(waiting, x)
-			subscriptions = append(subscriptions, &parcel{address: x.Heir.addressFor(x.session.owner()), Subscriptions: x.added})
+			subscriptions = append(subscriptions, &transferRecord{targetAddress: x.Target.addressFor(x.session.owner()), Subscriptions: x.added})
 		} else if !l.finish(x, nil) {
 			return false
 		}
@@ -126,15 +126,15 @@ func (l *link) merge(all []*merger) bool {
 		return true
 	}
 	return echoed(*l.members.peers.Load()...) && every(waiting, l.moveQueue) &&
-		l.post(subscriptions...) == nil && echoed(l.peer) && l.finishAfterEcho(waiting)
+		l.enqueue(subscriptions...) == nil && echoed(l.peer) && l.finishAfterBarrier(waiting)
 }
 
 // drain finishes the merges whose third members are back or removed, and moves what the other sessions have
 // queued.
-func (l *link) linger(all []*merger) bool {
+func (l *link) drain(all []*merger) bool {
 	isAway := func(name string) bool {
-		p := l.members.wantedPeer(name)
-		return p != nil && p.isAway()
+		p := l.members.configuredPeer(name)
+		return p != nil && p.isUnreachable()
 	}
 	var due []*merger
 	for _, x := range all {
@@ -144,12 +144,12 @@ func (l *link) linger(all []*merger) bool {
 			return false
 		}
 	}
-	return len(due) == 0 || l.finishAfterEcho(due)
+	return len(due) == 0 || l.finishAfterBarrier(due)
 }
 
 // finishAfterBarrier finishes merges once everything that peers routed by the old filters has arrived.
-func (l *link) finishAfterEcho(all []*merger) bool {
-	away, ok := l.echo(*l.members.peers.Load())
+func (l *link) finishAfterBarrier(all []*merger) bool {
+	away, ok := l.barrier(*l.members.peers.Load())
 	return ok && every(all, func(x *merger) bool {
 		return l.finish(x, slices.DeleteFunc(slices.Clone(away), func(name string) bool { return !x.takesFrom(name) }))
 	})
@@ -168,7 +168,7 @@ func (x *merger) moves(d *delivery) bool {
 	matches := func(filter string) bool { return topics.Match(filter, d.msg.Topic) }
 	member, crossed := strings.CutPrefix(d.msg.Origin, MemberPrefix)
 	due := len(x.awaits) == 0 || crossed && x.takesFrom(member)
-	return d.group != nil || due && (slices.ContainsFunc(x.lacking, matches) || !slices.ContainsFunc(x.Heir.Filters, matches))
+	return d.group != nil || due && (slices.ContainsFunc(x.lacking, matches) || !slices.ContainsFunc(x.Target.Filters, matches))
 }
 
 func every(all []*merger, step func(*merger) bool) bool {
@@ -178,7 +178,7 @@ func every(all []*merger, step func(*merger) bool) bool {
 // await polls until done returns true, and reports whether the link is still up.
 func (l *link) await(done func() bool) bool {
 	for !done() {
-		if !l.pause(mergePause) {
+		if !l.pause(mergePollInterval) {
 			return false
 		}
 	}
@@ -187,10 +187,10 @@ func (l *link) await(done func() bool) bool {
 
 // isActive reports whether a merge is still wanted. It is canceled if the peer becomes unreachable again and
 // the client resumes the provisional session.
-func (l *link) goesOn(x *merger) bool {
+func (l *link) isActive(x *merger) bool {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	return l.members.merging[x.ClientID] == x.doubt
+	return l.members.merging[x.ClientID] == x.conflict
 }
 
 func (x *merger) findAdded() {
@@ -200,7 +200,7 @@ func (x *merger) findAdded() {
 	x.session.mu.Lock()
 	defer x.session.mu.Unlock()
 	x.session.subscriptions.all(func(sub *subscription) {
-		if !x.Heir.has(sub.filter) {
+		if !x.Target.has(sub.filter) {
 			x.added = append(x.added, addedSubscription{sub.filter, sub.qos, sub.noLocal, sub.retainAsPublished, sub.id})
 		}
 	})
@@ -213,9 +213,9 @@ func (l *link) finish(x *merger, awaits []string) bool {
 	if !l.moveQueue(x) {
 		return false
 	}
-	if x.session != nil && l.goesOn(x) && !x.session.isOver() {
+	if x.session != nil && l.isActive(x) && !x.session.isOver() {
 		if len(awaits) > 0 {
-			l.beginLingering(x, awaits)
+			l.startDraining(x, awaits)
 			return true
 		}
 		if s.limited.allows() {
@@ -223,40 +223,40 @@ func (l *link) finish(x *merger, awaits []string) bool {
 		}
 		s.deleteSession(x.session, errSessionElsewhere)
 	}
-	m.forgetMerge(x.doubt)
+	m.removeMerge(x.conflict)
 	return true
 }
 
-func (m *Members) forgetMerge(d *doubt) {
+func (m *Members) removeMerge(d *conflict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.merging[d.ClientID] == d {
 		delete(m.merging, d.ClientID)
-		m.unstoreDoubt(d)
+		m.unstoreConflict(d)
 	}
 }
 
 // endDraining ends a draining session if the target's member has answered a claim by saying that it has no
 // session. The target has ended, so no client may resume what is left of it here.
-func (m *Members) endLingering(x *claim) {
+func (m *Members) endDraining(x *claim) {
 	sess := m.server.registry.find(x.clientID)
 	if sess == nil {
 		return
 	}
 	m.mu.Lock()
 	d := m.merging[x.clientID]
-	lingers := d != nil && len(d.Awaits) > 0
+	draining := d != nil && len(d.Awaits) > 0
 	m.mu.Unlock()
-	if !lingers {
+	if !draining {
 		return
 	}
-	if p := m.wantedPeer(d.Member); p != nil && x.unanswered&p.bit == 0 {
+	if p := m.configuredPeer(d.Member); p != nil && x.unanswered&p.bit == 0 {
 		m.server.deleteSession(sess, errSessionElsewhere)
-		m.forgetMerge(d)
+		m.removeMerge(d)
 	}
 }
 
-func (l *link) beginLingering(x *merger, awaits []string) {
+func (l *link) startDraining(x *merger, awaits []string) {
 	m := l.members
 	if m.server.limited.allows() {
 		m.server.log.Info("session merged into that of another member, but for messages that wait at members which are away",
@@ -264,9 +264,9 @@ func (l *link) beginLingering(x *merger, awaits []string) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.merging[x.ClientID] == x.doubt {
+	if m.merging[x.ClientID] == x.conflict {
 		x.Awaits = awaits
-		m.storeDoubt(x.doubt, nil)
+		m.storeConflict(x.conflict, nil)
 	}
 }
 
@@ -274,22 +274,22 @@ func (l *link) beginLingering(x *merger, awaits []string) {
 // has stored it.
 func (l *link) moveQueue(x *merger) bool {
 	until := uint64(math.MaxUint64)
-	for x.session != nil && l.goesOn(x) {
+	for x.session != nil && l.isActive(x) {
 		list, more := x.session.oldestBefore(&until)
 		owner := x.session.owner()
-		var parcels []*parcel
+		var records []*transferRecord
 		for _, d := range list {
 			if x.moves(&d) {
-				parcels = append(parcels, parcelOf(x.Heir, owner, &d))
+				records = append(records, transferRecordOf(x.Target, owner, &d))
 			}
 		}
-		if !l.postWithRoom(parcels) {
+		if !l.enqueueWithRoom(records) {
 			return false
 		}
-		if x.session.moved(list); !more {
+		if x.session.removeMoved(list); !more {
 			break
 		}
-		if len(list) == 0 && !l.pause(mergePause) {
+		if len(list) == 0 && !l.pause(mergePollInterval) {
 			return false
 		}
 	}
@@ -298,23 +298,23 @@ func (l *link) moveQueue(x *merger) bool {
 
 // enqueueWithRoom enqueues transfer records as the peer's queue has room for them, staying well below the
 // level at which it sheds or drops. It reports whether all were stored.
-func (l *link) postWithRoom(parcels []*parcel) bool {
+func (l *link) enqueueWithRoom(records []*transferRecord) bool {
 	hasRoom := func() bool {
 		l.session.mu.Lock()
 		defer l.session.mu.Unlock()
-		return l.fillsLess(4)
+		return l.belowFraction(4)
 	}
-	for len(parcels) > 0 {
+	for len(records) > 0 {
 		limits, n := l.members.limits.Load(), 1
-		for bytes := parcels[0].size(); n < min(len(parcels), limits.messages/4); n++ {
-			if bytes += parcels[n].size(); bytes > limits.bytes/4 {
+		for bytes := records[0].size(); n < min(len(records), limits.messages/4); n++ {
+			if bytes += records[n].size(); bytes > limits.bytes/4 {
 				break
 			}
 		}
-		if !l.await(hasRoom) || l.post(parcels[:n]...) != nil {
+		if !l.await(hasRoom) || l.enqueue(records[:n]...) != nil {
 			return false
 		}
-		parcels = parcels[n:]
+		records = records[n:]
 	}
 	return true
 }
@@ -347,7 +347,7 @@ func (s *session) oldestBefore(until *uint64) (list []delivery, more bool) {
 }
 
 // removeMoved removes deliveries that oldestBefore returned.
-func (s *session) moved(list []delivery) {
+func (s *session) removeMoved(list []delivery) {
 	gone := make(map[*Message]struct{}, len(list))
 	for _, d := range list {
 		gone[d.msg] = struct{}{}
@@ -385,22 +385,22 @@ func (s *session) moved(list []delivery) {
 // barrier waits until the peers have processed everything that was enqueued for them, and everything that
 // they had queued for this member by then has arrived. It returns the unreachable third members that it
 // stopped waiting for, and whether the link is still up.
-func (l *link) echo(peers []*peer) (missing []string, ok bool) {
-	number, clock := l.members.nextEcho(), l.members.server.clock
+func (l *link) barrier(peers []*peer) (missing []string, ok bool) {
+	number, clock := l.members.nextBarrier(), l.members.server.clock
 	var again [MaximumMembers]instant
 	ok = l.await(func() bool {
 		done, now := true, clock.now()
 		missing = missing[:0]
 		for i, p := range peers {
-			switch away := p.isAway(); {
-			case p.hasEchoed(number):
-			case away && p != l.peer && now-l.began >= instant(mergePatience):
+			switch away := p.isUnreachable(); {
+			case p.hasAckedBarrier(number):
+			case away && p != l.peer && now-l.startedAt >= instant(mergeTimeout):
 				missing = append(missing, p.name)
 			case away || now < again[i]:
 				done = false
 			default:
-				done, again[i] = false, now+instant(echoInterval)
-				_ = p.post(&parcel{Echo: number}) // retried after barrierRetryInterval
+				done, again[i] = false, now+instant(barrierRetryInterval)
+				_ = p.enqueue(&transferRecord{Barrier: number}) // retried after barrierRetryInterval
 			}
 		}
 		return done
@@ -409,21 +409,21 @@ func (l *link) echo(peers []*peer) (missing []string, ok bool) {
 }
 
 // nextBarrier returns a number higher than all previous ones, including those of earlier runs.
-func (m *Members) nextEcho() uint64 {
+func (m *Members) nextBarrier() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.echoes = max(m.echoes+1, uint64(m.stampNow()))
-	return m.echoes
+	m.lastBarrier = max(m.lastBarrier+1, uint64(m.versionNow()))
+	return m.lastBarrier
 }
 
-func (p *peer) hasEchoed(number uint64) bool {
+func (p *peer) hasAckedBarrier(number uint64) bool {
 	p.members.mu.Lock()
 	defer p.members.mu.Unlock()
-	return p.echoed >= number
+	return p.ackedBarrier >= number
 }
 
 // isUnreachable reports whether the peer cannot answer a barrier, because its link is down or stalled.
-func (p *peer) isAway() bool {
+func (p *peer) isUnreachable() bool {
 	p.members.mu.Lock()
 	defer p.members.mu.Unlock()
 	return p.link == nil || p.link.stalled.Load()

@@ -16,9 +16,9 @@ const (
 	// digestParts is the number of partitions into which topics are hashed.
 	digestParts = 1 << 12
 	// resyncInterval is the minimum time between two comparisons on one link.
-	compareInterval = 5 * time.Second
+	resyncInterval = 5 * time.Second
 	// maximumUnqueuedBytes is the number of pending bytes on a link above which sendUnqueued waits.
-	copyBacklog = 4 * buffer.Large
+	maximumUnqueuedBytes = 4 * buffer.Large
 )
 
 // digest holds, for each partition, the sum of the hashes of its retained messages.
@@ -32,7 +32,7 @@ type digestRequest struct {
 
 // retain makes a message from the peer the retained message of its topic, unless a later version is present
 // or memory is short. The results are those of retained.set.
-func (l *link) retain(pub *publication, pk *packets.Publish, st stamp, changes *storeChanges) (result int64, seq uint64) {
+func (l *link) retain(pub *publication, pk *packets.Publish, st versionID, changes *storeChanges) (result int64, seq uint64) {
 	s, msg := l.members.server, pub.asMessage()
 	if s.options.Capabilities.RetainAvailable == Unavailable {
 		return 0, 0
@@ -44,7 +44,7 @@ func (l *link) retain(pub *publication, pk *packets.Publish, st stamp, changes *
 		}
 		return 0, 0
 	}
-	msg.setStamp(st)
+	msg.setVersionID(st)
 	if result, seq = l.members.retainIfLater(msg, changes); result != 0 {
 		for _, tell := range l.client.hooks().onRetainMessage {
 			tell(l.client, pk.Clone(), result)
@@ -54,24 +54,24 @@ func (l *link) retain(pub *publication, pk *packets.Publish, st stamp, changes *
 }
 
 // handleRetainedCopy handles a copy of a retained message or of a tombstone.
-func (l *link) takeCopy(pub *publication, pk *packets.Publish, n note) {
+func (l *link) handleRetainedCopy(pub *publication, pk *packets.Publish, n metadata) {
 	pub.qos = n.qos()
-	if result, _ := l.retain(pub, pk, stamp(n.value()), nil); result != 0 {
-		l.members.compareWithAll(l.peer)
+	if result, _ := l.retain(pub, pk, versionID(n.value()), nil); result != 0 {
+		l.members.requestResync(l.peer)
 	}
 }
 
 // requestResync schedules a comparison of retained messages with all peers but one.
-func (m *Members) compareWithAll(except *peer) {
+func (m *Members) requestResync(except *peer) {
 	for _, p := range *m.peers.Load() {
 		if p != except {
-			p.compare.Store(true)
+			p.needsResync.Store(true)
 		}
 	}
 }
 
 // handleDigest queues the peer's digest, replacing one that has not been answered yet.
-func (l *link) digestCame(b []byte, mutual bool) error {
+func (l *link) handleDigest(b []byte, mutual bool) error {
 	theirs := new(digest)
 	if n, err := binary.Decode(b, binary.BigEndian, theirs[:]); err != nil || n != len(b) {
 		return errUnexpected("digest")
@@ -86,42 +86,42 @@ func (l *link) digestCame(b []byte, mutual bool) error {
 }
 
 // handleRetainedSynced records that the peer has finished answering a digest.
-func (l *link) copyCame() {
+func (l *link) handleRetainedSynced() {
 	l.members.mu.Lock()
-	l.copied = true
+	l.retainedSynced = true
 	l.members.mu.Unlock()
-	l.members.changed()
+	l.members.recheckReady()
 }
 
 // syncRetained sends digests and answers the peer's until the link ends. The member that dialed sends the
 // first.
-func (l *link) copyRetained(dialed bool) {
+func (l *link) syncRetained(dialed bool) {
 	s := l.members.server
-	l.compare.Store(false)
+	l.needsResync.Store(false)
 	if dialed {
 		l.sendDigest(s.retained.digest(), true)
 	}
-	timer := time.NewTimer(compareInterval)
+	timer := time.NewTimer(resyncInterval)
 	defer timer.Stop()
 	for {
 		select {
-		case <-l.over:
+		case <-l.done:
 			return
 		case theirs := <-l.digests:
 			l.answerDigest(theirs)
 		case <-timer.C:
 			began := s.clock.now()
-			if l.compare.Swap(false) {
+			if l.needsResync.Swap(false) {
 				l.sendDigest(s.retained.digest(), true)
 			}
-			timer.Reset(pauseAfter(compareInterval, time.Duration(s.clock.now()-began)))
+			timer.Reset(pauseAfter(resyncInterval, time.Duration(s.clock.now()-began)))
 		}
 	}
 }
 
 func (l *link) sendDigest(d *digest, mutual bool) {
 	b, _ := binary.Append(nil, binary.BigEndian, d[:]) // cannot fail for a fixed size
-	l.say(topicDigest, mutual, b)
+	l.sendControl(topicDigest, mutual, b)
 	l.client.flush()
 }
 
@@ -134,25 +134,25 @@ func (l *link) answerDigest(theirs digestRequest) {
 	}
 	if *own != *theirs.digest {
 		send := func(msg *Message) bool {
-			part := commonHash(msg.Topic) % digestParts
+			part := stableHash(msg.Topic) % digestParts
 			return own[part] == theirs.digest[part] || l.sendCopy(msg)
 		}
-		m.eachCleared(send)
+		m.eachTombstone(send)
 		m.server.retained.eachShared(send)
 	}
-	l.say(topicCopied, true, nil)
+	l.sendControl(topicRetainedSynced, true, nil)
 	l.client.flush()
 }
 
 func (l *link) sendCopy(msg *Message) bool {
-	return l.sendBeside(&delivery{msg: msg, retain: true, subscriptionIDs: newNote(noteCopy|uint32(msg.QoS)<<noteQoSShift, uint64(msg.stamp()))})
+	return l.sendUnqueued(&delivery{msg: msg, retain: true, subscriptionIDs: newMetadata(metaCopy|uint32(msg.QoS)<<metaQoSShift, uint64(msg.versionID()))})
 }
 
 // sendUnqueued sends a QoS 0 delivery directly on the link, bypassing the session's queue. It waits for room,
 // and reports whether the link is still up.
-func (l *link) sendBeside(d *delivery) bool {
+func (l *link) sendUnqueued(d *delivery) bool {
 	c, s := l.client, l.members.server
-	for c.out.pendingHint.Load() > copyBacklog {
+	for c.out.pendingHint.Load() > maximumUnqueuedBytes {
 		if c.flush(); c.Ending() || !s.wait(time.Millisecond) {
 			return false
 		}
@@ -162,20 +162,20 @@ func (l *link) sendBeside(d *delivery) bool {
 }
 
 // eachTombstone calls f with an empty message for each tombstone, until f returns false.
-func (m *Members) eachCleared(f func(*Message) bool) {
+func (m *Members) eachTombstone(f func(*Message) bool) {
 	type cleared struct {
 		topic string
-		stamp stamp
+		stamp versionID
 	}
-	m.stamps.mu.Lock()
-	all := make([]cleared, 0, len(m.stamps.cleared))
-	for topic, st := range m.stamps.cleared {
+	m.tombstones.mu.Lock()
+	all := make([]cleared, 0, len(m.tombstones.byTopic))
+	for topic, st := range m.tombstones.byTopic {
 		all = append(all, cleared{topic, st})
 	}
-	m.stamps.mu.Unlock()
+	m.tombstones.mu.Unlock()
 	for _, c := range all {
 		msg := Message{Topic: c.topic}
-		if msg.setStamp(c.stamp); !f(&msg) {
+		if msg.setVersionID(c.stamp); !f(&msg) {
 			return
 		}
 	}
@@ -212,8 +212,8 @@ func (x *retained) hasAny() (found bool) {
 func (x *retained) digest() *digest {
 	d := new(digest)
 	x.eachShared(func(m *Message) bool {
-		h := commonHash(m.Topic)
-		d[h%digestParts] += mixBits(mixBits(h+uint64(m.stamp())) + uint64(m.fingerprint()))
+		h := stableHash(m.Topic)
+		d[h%digestParts] += mixBits(mixBits(h+uint64(m.versionID())) + uint64(m.fingerprint()))
 		return true
 	})
 	return d

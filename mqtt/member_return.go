@@ -21,7 +21,7 @@ const (
 )
 
 // suspensionDetector detects that the process was suspended. It is guarded by Members.mu.
-type wakefulness struct {
+type suspensionDetector struct {
 	checkedAt   instant
 	checkedWall int64   // the monotonic clock stops while a machine sleeps
 	wokeAt      instant // the start, or the end of the last suspension
@@ -32,15 +32,15 @@ type wakefulness struct {
 
 // checkSuspension is called twice a second, and returns the current state. A gap of claimTimeout is long
 // enough for another member to accept a client without this one's answer.
-func (m *Members) checkAwake() wakefulness {
+func (m *Members) checkSuspension() suspensionDetector {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	x, now, wall := &m.awake, m.server.clock.now(), wallNow()
+	x, now, wall := &m.suspension, m.server.clock.now(), wallNow()
 	switch {
 	case x.checkedWall == 0:
 		x.wokeAt, x.staleUntil = now, now
-	case now-x.checkedAt >= instant(askTime) || wall-x.checkedWall >= int64(askTime):
-		x.wokeAt, x.staleUntil = now, now+instant(askTime)
+	case now-x.checkedAt >= instant(claimTimeout) || wall-x.checkedWall >= int64(claimTimeout):
+		x.wokeAt, x.staleUntil = now, now+instant(claimTimeout)
 	}
 	x.checkedAt, x.checkedWall = now, wall
 	return *x
@@ -49,17 +49,17 @@ func (m *Members) checkAwake() wakefulness {
 // awaitsReports reports whether a member has yet to report the clients that returned while this one was down
 // or suspended. It returns false once WillRestartDelay has passed. m may be nil.
 func (m *Members) awaitsReports() bool {
-	if m == nil || m.handOn == nil {
+	if m == nil || m.proxy == nil {
 		return false
 	}
-	wokeAt := m.checkAwake().wokeAt
+	wokeAt := m.checkSuspension().wokeAt
 	if m.server.clock.now()-wokeAt >= instant(m.server.options.WillRestartDelay) {
 		return false
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.byName {
-		if p.wanted && p.reportedUntil <= wokeAt {
+		if p.configured && p.reportedUntil <= wokeAt {
 			return true
 		}
 	}
@@ -68,7 +68,7 @@ func (m *Members) awaitsReports() bool {
 
 // mayHaveMissedReturn reports whether the client of a connection may have returned at another member unnoticed. m may be nil.
 func (m *Members) mayHaveMissedReturn(c *Client) bool {
-	return m.awaitsReports() && m.server.clock.at(c.connectedAt) < m.checkAwake().staleUntil
+	return m.awaitsReports() && m.server.clock.at(c.connectedAt) < m.checkSuspension().staleUntil
 }
 
 // errAbandoned refuses a CONNECT whose client has stopped waiting for the answer.
@@ -78,7 +78,7 @@ var errAbandoned = protocolErrorf(packets.ErrServerUnavailable, "the client stop
 // it would take over the connection that the client has made at another member in the meantime. A client that still waits
 // has sent nothing more, so any further input is treated as the end of the connection.
 func (m *Members) isAbandoned(c *Client) bool {
-	if staleUntil := m.checkAwake().staleUntil; m.server.clock.now() >= staleUntil {
+	if staleUntil := m.checkSuspension().staleUntil; m.server.clock.now() >= staleUntil {
 		return false
 	}
 	more, known := c.transport.Unread()
@@ -89,7 +89,7 @@ type suspendedKey struct{}
 
 // markIfSuspended treats a connection that was lost during a suspension like one that a restart has
 // interrupted.
-func (c *Client) noteSuspended() {
+func (c *Client) markIfSuspended() {
 	if c.server.members == nil || c.will.Load() == nil {
 		return
 	}
@@ -136,12 +136,12 @@ func (s *Server) expectReturn(clientID string) bool {
 // cancelReturned asks the linked members about clients whose pending Wills are due, and cancels the Wills of those that have
 // a session there. That finds the returns which went unreported because either member ran release 0.3.0. m may be nil.
 func (m *Members) cancelReturned(clients []*Client) {
-	if m == nil || m.handOn == nil {
+	if m == nil || m.proxy == nil {
 		return
 	}
 	claims := make([]*claim, len(clients))
 	for i, c := range clients {
-		claims[i] = m.ask(c.clientID)
+		claims[i] = m.startClaim(c.clientID)
 	}
 	m.awaitAnswers(claims...)
 	for i, c := range clients {
@@ -154,7 +154,7 @@ func (m *Members) cancelReturned(clients []*Client) {
 
 // cancelWills cancels the Will Messages of the connections that a client had here before it connected to the peer. It reports
 // whether it removed a pending one from the store. It waits for no hook.
-func (l *link) cancelWills(theirs *sessionFacts) (removed bool) {
+func (l *link) cancelWills(theirs *sessionInfo) (removed bool) {
 	m, s := l.members, l.members.server
 	returnedAt := cmp.Or(theirs.ConnectedAt, theirs.Since)
 	if theirs.Leaves || returnedAt == 0 {
@@ -193,6 +193,6 @@ func (s *session) cancelWill(isEarlier func(*Client) bool) {
 func (s *session) supersede() {
 	if s.client != nil {
 		s.client.will.Store(nil)
-		s.dismiss()
+		s.disconnectForPeer()
 	}
 }

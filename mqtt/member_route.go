@@ -16,12 +16,12 @@ func (pub *publication) forward(local *route) (receivers int) {
 	if r.wallAt != r.now {
 		r.wall, r.wallAt = wallNow(), r.now
 	}
-	wanted := m.theirs.wanting(pub.toMembers)
-	var plain, except note
+	wanted := m.peerFilters.matchingPeers(pub.toMembers)
+	var plain, except metadata
 	if pub.retained != 0 {
-		plain = newNote(noteRetain, uint64(pub.retained))
-	} else if pub.message != nil && pub.message.stamp() != 0 {
-		plain = newNote(0, uint64(pub.message.stamp()))
+		plain = newMetadata(metaRetain, uint64(pub.retained))
+	} else if pub.message != nil && pub.message.versionID() != 0 {
+		plain = newMetadata(0, uint64(pub.message.versionID()))
 	}
 	plain = plain.timed(pub.mark)
 	rc := receiver{qos: 2, retainAsPublished: true}
@@ -30,7 +30,7 @@ func (pub *publication) forward(local *route) (receivers int) {
 		switch {
 		case pub.qos == 0 && p.session.online.Load() == nil && !r.server.options.Capabilities.QueueQoS0Messages:
 			continue
-		case !p.lease.Load().holds(r.now, r.wall):
+		case !p.lease.Load().covers(r.now, r.wall):
 			if except == nil {
 				except = plain.exceptGroupsOf(local)
 			}
@@ -38,16 +38,16 @@ func (pub *publication) forward(local *route) (receivers int) {
 			receivers++
 		case wanted&p.bit != 0:
 			receivers++
-		case !plain.has(noteRetain):
+		case !plain.has(metaRetain):
 			continue
 		}
 		if pub.hadEarlierCopy(&rc) {
 			continue
 		}
-		if r.traffic.matched++; len(rc.subscriptionIDs) == 0 && !pub.retain && pub.gather(p) {
+		if r.traffic.matched++; len(rc.subscriptionIDs) == 0 && !pub.retain && pub.addToBatch(p) {
 			continue
 		}
-		if r.turnTo(p); pub.qos == 0 || p.mayWant(wanted) || !p.sheds(pub) {
+		if r.beforeUnbatched(p); pub.qos == 0 || p.mayWant(wanted) || !p.shed(pub) {
 			pub.deliver(&rc)
 		}
 	}
@@ -56,9 +56,9 @@ func (pub *publication) forward(local *route) (receivers int) {
 
 // assignVersionIDs records the retained version of a locally published message and gives it its ID, for
 // forward.
-func (pub *publication) takeStamps() {
-	if pub.retained = pub.asMessage().stamp(); pub.qos > 0 {
-		pub.identify(queuedStamp(pub.router.server.members.name, pub.retained))
+func (pub *publication) assignVersionIDs() {
+	if pub.retained = pub.asMessage().versionID(); pub.qos > 0 {
+		pub.assignID(queuedID(pub.router.server.members.name, pub.retained))
 	}
 }
 
@@ -75,8 +75,8 @@ func (t *traffic) countOut(c *Client, qos byte, size int) {
 
 // exceptGroupsOf returns the metadata for a peer that may have shared subscriptions unknown to us. It lists
 // the groups that are served from here.
-func (n note) exceptGroupsOf(rt *route) note {
-	n = n.flagged(noteExcept)
+func (n metadata) exceptGroupsOf(rt *route) metadata {
+	n = n.withFlags(metaExcept)
 	for i := range rt.receivers {
 		if g := rt.receivers[i].group; g != nil {
 			n = n.with(g.id)
@@ -86,35 +86,35 @@ func (n note) exceptGroupsOf(rt *route) note {
 }
 
 // receiveState is the state of a link's reader.
-type intake struct {
+type receiveState struct {
 	// degraded is set when a message needed the store and the store rejected writes. Later QoS 1 and 2
 	// messages must not overtake that message, so none is acknowledged from then on, and the next link
 	// resends them all. See member_degraded.go.
-	ignores atomic.Bool
+	degraded atomic.Bool
 
-	hadFilters bool                // we have filters from earlier links
-	groups     map[string]struct{} // the shared subscriptions advertised before the first PINGRESP
-	to         route               // reused for each message
-	storeTakes bool                // the store was found writable during this read
-	uncounted  int64               // messages not yet added to peer.received
-	run        run
+	hadFilters    bool                // we have filters from earlier links
+	groups        map[string]struct{} // the shared subscriptions advertised before the first PINGRESP
+	to            route               // reused for each message
+	storeWritable bool                // the store was found writable during this read
+	uncounted     int64               // messages not yet added to peer.received
+	batch         inboundBatch
 
 	// Consecutive QoS 1 messages share a transaction.
-	owed       int        // PUBACKs that wait for the router's transaction
-	durability Durability // the strictest among those messages
+	deferredAcks int        // PUBACKs that wait for the router's transaction
+	durability   Durability // the strictest among those messages
 }
 
 // receive handles a message from the peer, which goes to local clients only. No limit or policy may end the
 // link here, because the peer would resend the message forever.
 func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
-	if !note(pk.Properties.SubscriptionIDs).isValid() || pk.Topic == "" {
+	if !metadata(pk.Properties.SubscriptionIDs).isValid() || pk.Topic == "" {
 		return errUnexpected("PUBLISH")
 	}
-	rt := l.intake.run.lastRoute(pk.Topic)
+	rt := l.recv.batch.lastRoute(pk.Topic)
 	if rt == nil {
 		rt = in.lookup(pk.Topic)
 	}
-	if l.joinRun(in, rt, pk) {
+	if l.addToInboundBatch(in, rt, pk) {
 		return nil
 	}
 	return l.receiveSingle(in, rt, pk, frame)
@@ -123,10 +123,10 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 // receiveSingle handles a message that is not part of an inbound batch.
 func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame []byte) error {
 	pk.Topic = rt.topic
-	n := note(pk.Properties.SubscriptionIDs)
+	n := metadata(pk.Properties.SubscriptionIDs)
 	shares := pk.QoS == 1 && n.isPlain() && !isOwnTopic(pk.Topic)
 	if !shares {
-		l.intake.commit(in)
+		l.recv.commit(in)
 	}
 	var pub publication // a composite literal would be built elsewhere and copied
 	pub.router, pub.from, pub.packetID, pub.sentQoS = &in.router, in.client, pk.PacketID, pk.QoS
@@ -135,17 +135,17 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 	if err := in.describe(&pub, pk, frame); err != nil {
 		return err
 	}
-	if n.has(noteCopy) {
-		l.takeCopy(&pub, pk, n)
+	if n.has(metaCopy) {
+		l.handleRetainedCopy(&pub, pk, n)
 		return nil
 	}
-	if n.has(notePreview) {
-		if pk.QoS == 0 && l.takePreview(&pub, pk) {
+	if n.has(metaDegraded) {
+		if pk.QoS == 0 && l.acceptDegradedCopy(&pub, pk) {
 			l.distribute(in, &pub, rt, pk)
 		}
 		return nil
 	}
-	if pk.QoS > 0 && l.ignore(rt, pk) {
+	if pk.QoS > 0 && l.deferToNextLink(rt, pk) {
 		return nil
 	}
 	if pk.QoS == 2 {
@@ -155,13 +155,13 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 		}
 	}
 	if isOwnTopic(pk.Topic) {
-		l.unpack(in, &pub)
+		l.handleTransfer(in, &pub)
 	} else {
 		l.distribute(in, &pub, rt, pk)
 	}
-	l.intake.uncounted++
-	if shares && in.stores() && (l.intake.owed > 0 || pub.durability != DurabilityNone) {
-		l.intake.owe(in, &pub)
+	l.recv.uncounted++
+	if shares && in.stores() && (l.recv.deferredAcks > 0 || pub.durability != DurabilityNone) {
+		l.recv.deferCommit(in, &pub)
 	} else {
 		in.accept(&pub, 1)
 	}
@@ -171,57 +171,57 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 // deferCommit defers a message's PUBACK and leaves the router's transaction open for the next message. A
 // message that is recorded in a history is committed at once, because history readers wait for that commit,
 // including handlers of later messages on this goroutine.
-func (x *intake) owe(in *inbound, pub *publication) {
-	if x.owed++; x.owed == 1 || pub.durability < x.durability {
+func (x *receiveState) deferCommit(in *inbound, pub *publication) {
+	if x.deferredAcks++; x.deferredAcks == 1 || pub.durability < x.durability {
 		x.durability = pub.durability
 	}
 	in.deferAck(pendingAck{t: packets.TypePuback, id: pub.packetID})
-	if x.owed == rideSize || len(in.storing.notes) > 0 {
+	if x.deferredAcks == ackGroupSize || len(in.storing.notes) > 0 {
 		x.commit(in)
 	}
 }
 
 // commit commits the shared transaction, if there is one.
-func (x *intake) commit(in *inbound) {
-	if x.owed > 0 {
-		in.commit(x.durability.level(), in.acks, x.owed)
-		x.owed = 0
+func (x *receiveState) commit(in *inbound) {
+	if x.deferredAcks > 0 {
+		in.commit(x.durability.level(), in.acks, x.deferredAcks)
+		x.deferredAcks = 0
 	}
 }
 
 // finishMessages sends the inbound batch and commits the shared transaction, before the reader handles
 // another kind of packet.
-func (l *link) endRow(in *inbound) {
-	l.endRun(in)
-	l.intake.commit(in)
+func (l *link) finishMessages(in *inbound) {
+	l.sendInboundBatch(in)
+	l.recv.commit(in)
 }
 
 // finishRead does the work that is needed once for all packets of one read.
-func (l *link) endBatch(in *inbound) {
-	l.endRow(in)
-	l.received.Add(l.intake.uncounted)
-	l.intake.uncounted, l.intake.storeTakes = 0, false
+func (l *link) finishRead(in *inbound) {
+	l.finishMessages(in)
+	l.received.Add(l.recv.uncounted)
+	l.recv.uncounted, l.recv.storeWritable = 0, false
 }
 
 // distribute delivers a message from the peer to its local receivers, and retains it if the peer did.
 func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.Publish) {
-	set, n, watched, found := in.client.hooks(), note(pk.Properties.SubscriptionIDs), rt.watched, rt
+	set, n, watched, found := in.client.hooks(), metadata(pk.Properties.SubscriptionIDs), rt.watched, rt
 	if set.seesMessages() {
 		copyStrings(&pk.Properties)
 	}
-	if n.has(noteRetain) {
+	if n.has(metaRetain) {
 		var changes *storeChanges
-		if !n.has(notePreview) {
+		if !n.has(metaDegraded) {
 			changes = in.changes(rt.topic)
 		}
-		_, seq := l.retain(pub, pk, stamp(n.value()), changes)
+		_, seq := l.retain(pub, pk, versionID(n.value()), changes)
 		rt = in.lookupBefore(rt.topic, seq)
 	}
-	if pub.isSparkplug() && !n.has(noteOnly) && !n.has(notePreview) {
+	if pub.isSparkplug() && !n.has(metaOnly) && !n.has(metaDegraded) {
 		pub.recordBirth(l.provenanceOf(n))
 	}
-	to := in.selected(set, l.intake.receivers(rt, n), pk)
-	if n.has(noteOnly) {
+	to := in.selected(set, l.recv.receivers(rt, n), pk)
+	if n.has(metaOnly) {
 		if n.value() != 0 {
 			pub.originID += ":" + strconv.FormatUint(n.value(), 36)
 		}
@@ -229,12 +229,12 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 			in.traffic.matched++
 			pub.countDropped(DropNoMember, nil)
 		}
-	} else if in.server.histories.active != nil && !n.has(notePreview) {
+	} else if in.server.histories.active != nil && !n.has(metaDegraded) {
 		to = in.keepInHistory(pub, found, to, l.provenanceOf(n))
 	}
 	in.noted = 0
-	if st := n.queuedStamp(l.name); pub.qos == 2 || pub.qos == 1 && st != 0 {
-		pub.identify(st)
+	if st := n.queuedID(l.name); pub.qos == 2 || pub.qos == 1 && st != 0 {
+		pub.assignID(st)
 	}
 	if watched == nil {
 		pub.route(to)
@@ -242,21 +242,21 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 		pub.routeWatched(watched, to)
 	}
 	if pub.qos > 0 {
-		l.tellFull(to)
+		l.reportFull(to)
 	}
 }
 
 // receivers returns the part of a route that a message with the given metadata goes to. The result is valid
 // until the next call.
-func (x *intake) receivers(rt *route, n note) *route {
+func (x *receiveState) receivers(rt *route, n metadata) *route {
 	if len(n) == 0 && !rt.shared && rt.collectors == nil {
 		return rt
 	}
 	return x.someReceivers(rt, n)
 }
 
-func (x *intake) someReceivers(rt *route, n note) *route {
-	all := rt.collectors == nil && !n.has(noteOnly)
+func (x *receiveState) someReceivers(rt *route, n metadata) *route {
+	all := rt.collectors == nil && !n.has(metaOnly)
 	for i := 0; all && i < len(rt.receivers); i++ {
 		all = n.isFor(&rt.receivers[i])
 	}
@@ -265,7 +265,7 @@ func (x *intake) someReceivers(rt *route, n note) *route {
 	}
 	other := func(rc receiver) bool { return !n.isFor(&rc) }
 	x.to = route{topic: rt.topic, receivers: slices.DeleteFunc(append(x.to.receivers[:0], rt.receivers...), other)}
-	if !n.has(noteOnly | notePreview) {
+	if !n.has(metaOnly | metaDegraded) {
 		x.to.denied = rt.denied
 	}
 	return &x.to

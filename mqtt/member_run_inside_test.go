@@ -20,7 +20,7 @@ func TestRunIsExtendedOnlyByItsLike(t *testing.T) {
 		"not all there":     like[:len(like)-1],
 		"an endless length": {0x32, 0xff, 0xff, 0xff, 0xff, 0xff},
 	} {
-		x := new(run)
+		x := new(inboundBatch)
 		x.add(&route{topic: "t"}, nil, 1, 1)
 		used := x.extend(slices.Concat(like, like, other))
 		if m := x.list[len(x.list)-1]; used != 2*len(like) || len(x.list) != 3 || m.id != 258 || m.qos != 1 || string(m.payload) != "p" {

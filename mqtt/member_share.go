@@ -20,7 +20,7 @@ func (l *link) joinGroup(sub *subscription) {
 		sess.unlock()
 	}
 	if l.lease.Load() == nil {
-		l.intake.groups = with(l.intake.groups, sub.filter)
+		l.recv.groups = with(l.recv.groups, sub.filter)
 	}
 	if sub.weight() > 0 && sub.group != nil {
 		s.redistributor.addGroups([]*shareGroup{sub.group})
@@ -58,38 +58,38 @@ func (sub *subscription) idsFor(origin string) []uint32 {
 	}
 	var publisher uint64
 	if sub.session.server.options.SharedStrategy == HashClient {
-		publisher = commonHash(origin)
+		publisher = stableHash(origin)
 	}
-	return newNote(noteOnly, publisher).with(sub.group.id)
+	return newMetadata(metaOnly, publisher).with(sub.group.id)
 }
 
 // hasLocalSubscriber reports whether a client of this member has the shared subscription.
-func (g *shareGroup) isHere() bool { return g.members.len.Load() > g.peers.Load() }
+func (g *shareGroup) hasLocalSubscriber() bool { return g.members.len.Load() > g.peers.Load() }
 
 // placement caches which subscribers of a shared subscription are connected locally and which are on peers.
 // It is valid until the connection epoch or the group's version changes.
-type spread struct {
-	comings, changes uint64
-	here             []atomic.Pointer[subscription] // connected clients
-	there            []*subscription                // the peers' subscriptions
+type placement struct {
+	epoch, changes uint64
+	local          []atomic.Pointer[subscription] // connected clients
+	remote         []*subscription                // the peers' subscriptions
 }
 
-func (g *shareGroup) spreadNow(x *shares) *spread {
+func (g *shareGroup) currentPlacement(x *shares) *placement {
 	comings, changes := x.comings.Load(), g.members.changes.Load()
-	if sp := g.spread.Load(); sp != nil && sp.comings == comings && sp.changes == changes {
+	if sp := g.placement.Load(); sp != nil && sp.epoch == comings && sp.changes == changes {
 		return sp
 	}
 	all := g.members.all()
-	sp := &spread{comings: comings, changes: changes, here: make([]atomic.Pointer[subscription], 0, len(all))}
+	sp := &placement{epoch: comings, changes: changes, local: make([]atomic.Pointer[subscription], 0, len(all))}
 	for _, m := range all {
-		if n := len(sp.here); m.session.peer != nil {
-			sp.there = append(sp.there, m)
+		if n := len(sp.local); m.session.peer != nil {
+			sp.remote = append(sp.remote, m)
 		} else if m.isConnected() {
-			sp.here = sp.here[:n+1]
-			sp.here[n].Store(m)
+			sp.local = sp.local[:n+1]
+			sp.local[n].Store(m)
 		}
 	}
-	g.spread.Store(sp)
+	g.placement.Store(sp)
 	return sp
 }
 
@@ -97,26 +97,26 @@ func (g *shareGroup) spreadNow(x *shares) *spread {
 // have equal chances wherever they are. Local subscribers are preferred for a message that came from a peer,
 // for a message that must be queued, and with the Sticky strategy.
 func (g *shareGroup) chooseAnywhere(c *choice, able func(*subscription) bool) *subscription {
-	sp, strategy := g.spreadNow(&c.server.shares), c.server.options.SharedStrategy
+	sp, strategy := g.currentPlacement(&c.server.shares), c.server.options.SharedStrategy
 	inTurns, turn := c.connected && (strategy == RoundRobin || strategy == Random), c.start
 	var m *subscription
 	switch {
 	case !c.connected || c.arrived || strategy == Sticky:
 	case inTurns:
-		m, turn = sp.inTurn(turn, able)
+		m, turn = sp.weightedRoundRobin(turn, able)
 	case strategy == HashTopic:
 		m = sp.rendezvous(c.server.members.name, c.topic, able)
 	default:
 		m = sp.rendezvous(c.server.members.name, c.origin, able)
 	}
 	if m == nil && inTurns {
-		m = inTurn(sp.here, turn, len(sp.here), able)
+		m = inTurn(sp.local, turn, len(sp.local), able)
 	}
 	if m == nil {
 		m = g.chooseHere(c, func(m *subscription) bool { return m.session.peer == nil && able(m) })
 	}
-	for i := 0; m == nil && i < len(sp.there); i++ {
-		if other := sp.there[(c.start+uint64(i))%uint64(len(sp.there))]; able(other) {
+	for i := 0; m == nil && i < len(sp.remote); i++ {
+		if other := sp.remote[(c.start+uint64(i))%uint64(len(sp.remote))]; able(other) {
 			m = other
 		}
 	}
@@ -125,10 +125,10 @@ func (g *shareGroup) chooseAnywhere(c *choice, able func(*subscription) bool) *s
 
 // weightedRoundRobin returns the peer that is next in the rotation. If a local client is next, it returns nil
 // and that client's index.
-func (sp *spread) inTurn(start uint64, able func(*subscription) bool) (there *subscription, here uint64) {
+func (sp *placement) weightedRoundRobin(start uint64, able func(*subscription) bool) (there *subscription, here uint64) {
 	var room [MaximumMembers]*subscription
-	ready, total := room[:0], uint64(len(sp.here))
-	for _, m := range sp.there {
+	ready, total := room[:0], uint64(len(sp.local))
+	for _, m := range sp.remote {
 		if able(m) {
 			ready, total = append(ready, m), total+m.weight()
 		}
@@ -145,13 +145,13 @@ func (sp *spread) inTurn(start uint64, able func(*subscription) bool) (there *su
 
 // rendezvous picks the member for a key by weighted rendezvous hashing, and returns nil for this member. All
 // members compute the same result.
-func (sp *spread) rendezvous(self, key string, able func(*subscription) bool) (best *subscription) {
-	h := commonHash(key)
+func (sp *placement) rendezvous(self, key string, able func(*subscription) bool) (best *subscription) {
+	h := stableHash(key)
 	score := func(name string, weight uint64) float64 {
-		return float64(weight) / -math.Log((float64(mixBits(h^commonHash(name))>>12)+0.5)/(1<<52))
+		return float64(weight) / -math.Log((float64(mixBits(h^stableHash(name))>>12)+0.5)/(1<<52))
 	}
-	top := score(self, uint64(len(sp.here)))
-	for _, m := range sp.there {
+	top := score(self, uint64(len(sp.local)))
+	for _, m := range sp.remote {
 		if s := score(m.session.peer.name, m.weight()); s > top && able(m) {
 			best, top = m, s
 		}

@@ -8,7 +8,7 @@ import (
 
 // transferredWill is the delayed Will Message of a provisional session. It moves to the target session, where
 // the client's return cancels it.
-type bequeathedWill struct {
+type transferredWill struct {
 	Connect  []byte `json:"connect"` // a CONNECT that carries the Will, without its fixed header
 	Listener string `json:"listener,omitempty"`
 	Remote   string `json:"remote,omitempty"`
@@ -19,24 +19,24 @@ type bequeathedWill struct {
 
 // exportWill moves the session's delayed Will to its conflict record, which keeps it in case it must be sent
 // again. It returns nil if there is none. s.mu is held.
-func (s *session) bequeathWill(d *doubt) *bequeathedWill {
-	m, will := s.server.members, s.giveUpWill()
+func (s *session) exportWill(d *conflict) *transferredWill {
+	m, will := s.server.members, s.detachWill()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if will != nil && m.merging[d.ClientID] == d {
 		d.Will = will
-		m.storeDoubt(d, nil)
+		m.storeConflict(d, nil)
 		s.save(nil)
 	}
 	return d.Will
 }
 
 // detachWill removes the delayed Will from the session and returns it, or nil. s.mu is held.
-func (s *session) giveUpWill() *bequeathedWill {
+func (s *session) detachWill() *transferredWill {
 	if s.will == nil {
 		return nil
 	}
-	x := s.will.giveUp()
+	x := s.will.detach()
 	if x != nil {
 		s.will = nil
 		s.scheduleLocked()
@@ -46,7 +46,7 @@ func (s *session) giveUpWill() *bequeathedWill {
 
 // detach removes the Will Message from its client and encodes it. It returns nil if the Will can no longer be
 // published.
-func (w *delayedWill) giveUp() *bequeathedWill {
+func (w *delayedWill) detach() *transferredWill {
 	c := w.client
 	if c.storableWill(w.will) == nil {
 		return nil
@@ -56,12 +56,12 @@ func (w *delayedWill) giveUp() *bequeathedWill {
 		return nil
 	}
 	_, head, _, _ := packets.ScanHeader(b) // we encoded it ourselves
-	return &bequeathedWill{b[head:], c.listener, c.Remote().String(), microsecondsOf(c.server.clock.wall(w.due)), c.mayReturn()}
+	return &transferredWill{b[head:], c.listener, c.Remote().String(), microsecondsOf(c.server.clock.wall(w.due)), c.mayReturn()}
 }
 
 // forwardWill gives the Will Message of a connected client to the durable session that it will resume at the peer. It is for
 // a provisional session that is not durable, and therefore not merged.
-func (l *link) forwardWill(sess *session, to *sessionFacts) {
+func (l *link) forwardWill(sess *session, to *sessionInfo) {
 	s, c := l.members.server, sess.current()
 	if c == nil {
 		return
@@ -70,20 +70,20 @@ func (l *link) forwardWill(sess *session, to *sessionFacts) {
 	if will == nil {
 		return
 	}
-	x := (&delayedWill{client: c, will: will, due: s.clock.after(s.willDelay(will, true))}).giveUp()
+	x := (&delayedWill{client: c, will: will, due: s.clock.after(s.willDelay(will, true))}).detach()
 	if x == nil {
 		return
 	}
 	x.Interrupted = true
 	heardAt := microsecondsOf(s.clock.wall(instant(c.lastReceived.Load())))
-	l.say(topicBequest, true, asJSON(&bequest{
-		address: to.addressFor(c.username), Bequest: rand.Uint64() | 1, HeardAt: heardAt, ConnectedAt: microsecondsOf(c.connectedAt), Will: x,
+	l.sendControl(topicInflightState, true, asJSON(&bequest{
+		targetAddress: to.addressFor(c.username), TransferID: rand.Uint64() | 1, LastPacketAt: heardAt, ConnectedAt: microsecondsOf(c.connectedAt), Will: x,
 	}))
 }
 
 // importWill replaces the Will of a session whose client is gone or being disconnected. It does nothing for
 // nil. s.mu is held.
-func (s *session) takeWill(x *bequeathedWill, connectedAt int64) {
+func (s *session) importWill(x *transferredWill, connectedAt int64) {
 	pk := new(packets.Connect)
 	if x == nil || pk.Decode(0, x.Connect, 0) != nil || !pk.WillFlag {
 		return

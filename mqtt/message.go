@@ -18,8 +18,8 @@ type Message struct {
 	QoS byte
 	// Retain reports whether the publisher set the RETAIN flag.
 	Retain bool
-	// stamped is the stamp that it has among members; it takes no more than the padding.
-	stamped [6]byte
+	// version is the stamp that it has among members; it takes no more than the padding.
+	version [6]byte
 	// Origin is the ClientID of the publisher, "inline" for the program itself.
 	Origin string
 

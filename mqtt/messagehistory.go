@@ -224,7 +224,7 @@ func (h *messageHistory) place(size int64, from provenance) (seg, at mark) {
 	now := markOf(x.server.clock.lasting())
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.last = max(x.last+1, now, from.followed(now))
+	x.last = max(x.last+1, now, from.lowerBound(now))
 	x.pending = append(x.pending, pendingMark{at: x.last})
 	published := from.timeOf(x.last)
 	open := h.segmentLocked(x.last, published)

@@ -13,9 +13,9 @@ const (
 	// catchUpInterval is the time between two rounds of a catchUp.
 	catchUpInterval = 10 * time.Second
 	// catchUpTimeout is how long a round may run without progress.
-	catchUpPatience = 30 * time.Second
+	catchUpTimeout = 30 * time.Second
 	// queuePollInterval is how often a peer is asked whether it has sent its queue.
-	queuePause = 20 * time.Millisecond
+	queuePollInterval = 20 * time.Millisecond
 )
 
 // catchUp fetches from a peer's history the messages that the link did not deliver: QoS 0 messages from while
@@ -39,19 +39,19 @@ type catchUp struct {
 }
 
 // peerHistoryState is a peer's report on its history, and on its queue for the requesting member.
-type memberState struct {
+type peerHistoryState struct {
 	latest       mark
 	unsent, next int64 // sequence numbers in the queue
 	dropped      int64
 }
 
-func (st memberState) append(dst []byte) []byte {
+func (st peerHistoryState) append(dst []byte) []byte {
 	return appendNumbers(dst, int64(st.latest), st.unsent, st.next, st.dropped)
 }
 
-func (l *link) state() memberState {
+func (l *link) state() peerHistoryState {
 	s := l.session
-	st := memberState{latest: s.server.histories.latest(), dropped: s.losses().Total()}
+	st := peerHistoryState{latest: s.server.histories.latest(), dropped: s.losses().Total()}
 	s.mu.Lock()
 	defer s.unlock()
 	b := s.backlog
@@ -102,7 +102,7 @@ func (c *catchUp) round(ctx context.Context) error {
 	}
 	defer func() { <-x.links.fetching }()
 	c.advance()
-	q, err := c.firstQuestion(st.latest)
+	q, err := c.firstPageRequest(st.latest)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (c *catchUp) round(ctx context.Context) error {
 		has = st.latest
 	}
 	if has > q.after {
-		if err := c.noteHas(ctx, has, false); err != nil {
+		if err := c.storeCheckpoint(ctx, has, false); err != nil {
 			return err
 		}
 	}
@@ -124,12 +124,12 @@ func (c *catchUp) round(ctx context.Context) error {
 
 // storeCheckpoint stores the time up to which we have the peer's messages, and whether this member is still
 // new.
-func (c *catchUp) noteHas(ctx context.Context, until mark, stillNew bool) error {
+func (c *catchUp) storeCheckpoint(ctx context.Context, until mark, stillNew bool) error {
 	value := appendNumbers(nil, int64(until))
 	if stillNew {
 		value = append(value, 1)
 	}
-	return c.histories.links.book.Write(ctx, Note{Key: c.name, Value: value})
+	return c.histories.links.checkpoints.Write(ctx, Note{Key: c.name, Value: value})
 }
 
 // advance reports progress, so that readers keep waiting.
@@ -142,9 +142,9 @@ func (c *catchUp) advance() {
 // firstPageRequest returns the request for the messages that may be missing. A new member requests the
 // messages of all members until one peer has supplied them, because some members may be unreachable or
 // removed.
-func (c *catchUp) firstQuestion(until mark) (q pageQuestion, err error) {
+func (c *catchUp) firstPageRequest(until mark) (q pageRequest, err error) {
 	q.until = until
-	err = c.histories.links.book.Range("", "", func(member string, value []byte) bool {
+	err = c.histories.links.checkpoints.Range("", "", func(member string, value []byte) bool {
 		fields := fieldReader{rest: value}
 		if has := mark(fields.number()); member == c.name {
 			q.after = has
@@ -158,34 +158,34 @@ func (c *catchUp) firstQuestion(until mark) (q pageQuestion, err error) {
 }
 
 // request sends a history request with a timeout. It fails while the store rejects writes.
-func (c *catchUp) ask(ctx context.Context, question []byte) (*fieldReader, error) {
+func (c *catchUp) request(ctx context.Context, question []byte) (*fieldReader, error) {
 	if c.histories.server.storeRefuses() {
 		return nil, errors.New("the store takes no messages")
 	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpPatience)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	return c.askHistory(ctx, question)
+	return c.requestHistory(ctx, question)
 }
 
-func (c *catchUp) askState(ctx context.Context) (memberState, error) {
-	fields, err := c.ask(ctx, []byte{askState})
+func (c *catchUp) requestState(ctx context.Context) (peerHistoryState, error) {
+	fields, err := c.request(ctx, []byte{stateRequestKind})
 	if err != nil {
-		return memberState{}, err
+		return peerHistoryState{}, err
 	}
-	return memberState{mark(fields.number()), fields.number(), fields.number(), fields.number()}, nil
+	return peerHistoryState{mark(fields.number()), fields.number(), fields.number(), fields.number()}, nil
 }
 
 // awaitQueue returns the peer's state once everything that it had queued at that time has arrived.
-func (c *catchUp) awaitQueue(ctx context.Context) (memberState, error) {
+func (c *catchUp) awaitQueue(ctx context.Context) (peerHistoryState, error) {
 	clock := c.histories.server.clock
-	first, err := c.askState(ctx)
-	for st, deadline := first, clock.after(catchUpPatience); err == nil && st.unsent < first.next; {
-		if clock.now() > deadline || !c.pause(queuePause) {
+	first, err := c.requestState(ctx)
+	for st, deadline := first, clock.after(catchUpTimeout); err == nil && st.unsent < first.next; {
+		if clock.now() > deadline || !c.pause(queuePollInterval) {
 			return first, errors.New("its queue for this member does not advance")
 		}
 		before := st.unsent
-		if st, err = c.askState(ctx); st.unsent > before {
-			deadline = clock.after(catchUpPatience)
+		if st, err = c.requestState(ctx); st.unsent > before {
+			deadline = clock.after(catchUpTimeout)
 			c.advance()
 		}
 	}
@@ -194,22 +194,22 @@ func (c *catchUp) awaitQueue(ctx context.Context) (memberState, error) {
 
 // pageRequest asks for the first messages with after < time <= until. The response is the time up to which
 // the page is complete, followed by the messages.
-type pageQuestion struct {
+type pageRequest struct {
 	after, until mark
 	member       string // the member where they were published, or "" for any
 }
 
-func (q pageQuestion) encode() []byte {
-	return append(appendNumbers(nil, askPage, int64(q.after), int64(q.until)), q.member...)
+func (q pageRequest) encode() []byte {
+	return append(appendNumbers(nil, pageRequestKind, int64(q.after), int64(q.until)), q.member...)
 }
 
-func readPageQuestion(fields *fieldReader) pageQuestion {
-	q := pageQuestion{after: mark(fields.number()), until: mark(fields.number())}
+func readPageRequest(fields *fieldReader) pageRequest {
+	q := pageRequest{after: mark(fields.number()), until: mark(fields.number())}
 	q.member = string(fields.rest)
 	return q
 }
 
-func (l *link) appendPage(dst []byte, q pageQuestion) ([]byte, error) {
+func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 	s := l.members.server
 	if q.after < 0 || q.after >= q.until || q.until > s.histories.latest() {
 		return nil, errUnexpected("question about a history")
@@ -257,7 +257,7 @@ func readCopy(fields *fieldReader, pub *publication) (from provenance, err error
 
 // fetch records the requested messages that are missing here. It stores a checkpoint after each page, so that
 // an interrupted fetch continues from there.
-func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
+func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 	x := c.histories
 	own := x.reader("", x.latest())
 	own.member = q.member
@@ -267,7 +267,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
 	known := knownMessages{sweep: own.newSweep(q.after, own.began, bareInOrder)}
 	began, fetched := x.server.clock.now(), 0
 	for q.after < q.until {
-		fields, err := c.ask(ctx, q.encode())
+		fields, err := c.request(ctx, q.encode())
 		if err != nil {
 			return err
 		}
@@ -275,9 +275,9 @@ func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
 		if reached <= q.after {
 			return errUnexpected("page of a history")
 		}
-		n, err := c.keepCopies(ctx, fields, &known)
+		n, err := c.recordMissing(ctx, fields, &known)
 		if err == nil && reached < q.until {
-			err = c.noteHas(ctx, reached, q.member == "")
+			err = c.storeCheckpoint(ctx, reached, q.member == "")
 		}
 		if q.after, fetched = reached, fetched+n; err != nil {
 			return err
@@ -292,7 +292,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageQuestion) error {
 }
 
 // recordMissing stores the messages of a page that are not yet known, and returns their number.
-func (c *catchUp) keepCopies(ctx context.Context, page *fieldReader, known *knownMessages) (kept int, err error) {
+func (c *catchUp) recordMissing(ctx context.Context, page *fieldReader, known *knownMessages) (kept int, err error) {
 	s := c.histories.server
 	in := &inbound{router: router{server: s, now: s.clock.now()}}
 	var pubs []publication

@@ -54,7 +54,7 @@ func (p provenance) timeOf(at mark) mark {
 const clockLead = mark(time.Minute / time.Microsecond)
 
 // lowerBound returns the minimum sequence timestamp for the message.
-func (p provenance) followed(now mark) mark {
+func (p provenance) lowerBound(now mark) mark {
 	if p.time > now+clockLead {
 		return 0
 	}
@@ -63,16 +63,16 @@ func (p provenance) followed(now mark) mark {
 
 // timed returns the metadata with a message's timestamp added, unless that is 0. It must be called before
 // shared subscriptions are added.
-func (n note) timed(at mark) note {
+func (n metadata) timed(at mark) metadata {
 	if at == 0 {
 		return n
 	}
-	return n.flagged(noteTimed).with(uint64(at) >> (2 * halfBits)).with(uint64(at))
+	return n.withFlags(metaTimed).with(uint64(at) >> (2 * halfBits)).with(uint64(at))
 }
 
 // provenanceOf returns the provenance of a message that arrived with the given metadata.
-func (l *link) provenanceOf(n note) provenance {
-	if !n.has(noteTimed) || len(n) < 7 {
+func (l *link) provenanceOf(n metadata) provenance {
+	if !n.has(metaTimed) || len(n) < 7 {
 		return provenance{member: l.name, time: lastMark}
 	}
 	return provenance{member: l.name, time: mark(n.numberAt(3)<<(2*halfBits)|n.numberAt(5)) & (1<<62 - 1)}
@@ -80,7 +80,7 @@ func (l *link) provenanceOf(n note) provenance {
 
 // advertiseFilters advertises the histories' filters to all peers, as if a client had subscribed to them
 // permanently.
-func (x *messageHistories) askMembers() {
+func (x *messageHistories) advertiseFilters() {
 	for _, h := range x.active {
 		for _, filter := range h.Filters {
 			x.server.members.countFilter(filter, 1, 0)
@@ -92,11 +92,11 @@ const fetchedNotebook = "messages-from"
 
 // historyLinks is the catch-up state that all links share.
 type historyLinks struct {
-	server   *Server
-	name     string        // this member's name, or "" without members
-	book     *Notebook     // checkpoints: for each peer, the time up to which we have its messages
-	fetching chan struct{} // semaphore, held during a catchUp round, because two peers may have the same messages
-	advanced atomic.Int64  // when a catchUp that readers wait for last made progress
+	server      *Server
+	name        string        // this member's name, or "" without members
+	checkpoints *Notebook     // checkpoints: for each peer, the time up to which we have its messages
+	fetching    chan struct{} // semaphore, held during a catchUp round, because two peers may have the same messages
+	advanced    atomic.Int64  // when a catchUp that readers wait for last made progress
 
 	mu       sync.Mutex
 	behind   int           // new links whose first round has not finished
@@ -104,7 +104,7 @@ type historyLinks struct {
 }
 
 func (x *historyLinks) init(s *Server) {
-	x.server, x.book, x.fetching = s, s.ownNotebook(fetchedNotebook), make(chan struct{}, 1)
+	x.server, x.checkpoints, x.fetching = s, s.ownNotebook(fetchedNotebook), make(chan struct{}, 1)
 	if o := s.options.Members; o != nil {
 		x.name = o.Name
 	}
@@ -143,7 +143,7 @@ func (x *historyLinks) isBehind() bool { return x.awaited() != nil }
 // has been no progress for the given timeout.
 func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration) error {
 	m := x.server.members
-	if m == nil || !m.serves.Load() {
+	if m == nil || !m.serving.Load() {
 		return nil
 	}
 	err := x.await(ctx, m.Ready(), nil)
@@ -159,7 +159,7 @@ func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration
 
 // awaitFetched is like awaitCaughtUp, but also waits for a later round that is in progress.
 func (x *historyLinks) awaitFetched(ctx context.Context) error {
-	if err := x.awaitCaughtUp(ctx, catchUpPatience); err != nil {
+	if err := x.awaitCaughtUp(ctx, catchUpTimeout); err != nil {
 		return err
 	}
 	if err := x.server.histories.take(ctx, x.fetching); err != nil {
@@ -210,7 +210,7 @@ func (p *peer) deleteHistory(ctx context.Context, filter string) (unlinked strin
 	if l == nil {
 		return "", ErrMemberAway
 	}
-	fields, err := l.askHistory(ctx, append([]byte{askDeletion}, filter...))
+	fields, err := l.requestHistory(ctx, append([]byte{deleteRequestKind}, filter...))
 	if err != nil {
 		return "", err
 	}
@@ -236,13 +236,13 @@ const topicHistory = "$SYS/member/history"
 
 // The kinds of requests.
 const (
-	askState    = iota // see peerHistoryState
-	askPage            // see pageRequest
-	askDeletion        // followed by the filter
+	stateRequestKind  = iota // see peerHistoryState
+	pageRequestKind          // see pageRequest
+	deleteRequestKind        // followed by the filter
 )
 
 // historyRequests is the state of history requests on one link.
-type historyTalk struct {
+type historyRequests struct {
 	reader atomic.Pointer[historyReader] // continues after the last page that the peer requested
 
 	mu      sync.Mutex
@@ -251,7 +251,7 @@ type historyTalk struct {
 }
 
 // requestHistory sends a request, and returns the fields of the peer's response.
-func (l *link) askHistory(ctx context.Context, question []byte) (*fieldReader, error) {
+func (l *link) requestHistory(ctx context.Context, question []byte) (*fieldReader, error) {
 	t, answer := &l.history, make(chan []byte, 1)
 	t.mu.Lock()
 	if t.asked++; t.waiting == nil {
@@ -261,7 +261,7 @@ func (l *link) askHistory(ctx context.Context, question []byte) (*fieldReader, e
 	t.waiting[number] = answer
 	t.mu.Unlock()
 	defer t.take(number)
-	l.say(topicHistory, true, append(appendNumbers(nil, number), question...))
+	l.sendControl(topicHistory, true, append(appendNumbers(nil, number), question...))
 	l.client.flush()
 	select {
 	case b := <-answer:
@@ -270,7 +270,7 @@ func (l *link) askHistory(ctx context.Context, question []byte) (*fieldReader, e
 			return nil, errors.New(string(failure))
 		}
 		return fields, nil
-	case <-l.over:
+	case <-l.done:
 		return nil, ErrMemberAway
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -279,7 +279,7 @@ func (l *link) askHistory(ctx context.Context, question []byte) (*fieldReader, e
 
 // take removes and returns the channel for a request's response. It returns nil if the caller has stopped
 // waiting.
-func (t *historyTalk) take(number int64) chan<- []byte {
+func (t *historyRequests) take(number int64) chan<- []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer delete(t.waiting, number)
@@ -287,7 +287,7 @@ func (t *historyTalk) take(number int64) chan<- []byte {
 }
 
 // handleHistory handles a request or a response, without blocking the link's reader.
-func (l *link) historyCame(b []byte, isQuestion bool) {
+func (l *link) handleHistory(b []byte, isQuestion bool) {
 	fields := &fieldReader{rest: bytes.Clone(b)}
 	number := fields.number()
 	if !isQuestion {
@@ -302,7 +302,7 @@ func (l *link) historyCame(b []byte, isQuestion bool) {
 		if err != nil {
 			answer = appendField(head, err.Error())
 		}
-		l.say(topicHistory, false, answer)
+		l.sendControl(topicHistory, false, answer)
 		l.client.flush()
 	})
 }
@@ -311,11 +311,11 @@ func (l *link) historyCame(b []byte, isQuestion bool) {
 func (l *link) answerHistory(dst []byte, question *fieldReader) ([]byte, error) {
 	switch kind := question.number(); {
 	case question.short:
-	case kind == askState:
+	case kind == stateRequestKind:
 		return l.state().append(dst), nil
-	case kind == askPage:
-		return l.appendPage(dst, readPageQuestion(question))
-	case kind == askDeletion && validPlainFilter(string(question.rest)) == nil:
+	case kind == pageRequestKind:
+		return l.appendPage(dst, readPageRequest(question))
+	case kind == deleteRequestKind && validPlainFilter(string(question.rest)) == nil:
 		s, filter := l.members.server, string(question.rest)
 		unlinked := l.members.anyUnlinked() // checked first, because delete waits only for links that are up
 		deleted, err := s.histories.delete(l.client.Context(), filter)

@@ -77,7 +77,7 @@ func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(
 	}
 	err := s.prepare()
 	if err == nil {
-		err = s.histories.links.awaitCaughtUp(ctx, memberPatience)
+		err = s.histories.links.awaitCaughtUp(ctx, peerTimeout)
 	}
 	if err != nil {
 		return fmt.Errorf("read the history of %q: %w", q.Filter, err)

@@ -260,7 +260,7 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 func (s *session) beginReplay(c *Client, r *replay) {
 	x := &s.server.histories
 	s.inBackground(r, func() (func(), error) {
-		switch err := x.links.awaitCaughtUp(c.Context(), memberPatience); {
+		switch err := x.links.awaitCaughtUp(c.Context(), peerTimeout); {
 		case c.Ending():
 			return func() {}, nil
 		case err != nil:

@@ -38,10 +38,10 @@ func (r *router) flushIfLarge(c *Client) {
 // flush writes what the touched receivers have queued, without blocking, and
 // commits the counters.
 func (r *router) flush() {
-	r.sendAllGathered()
-	r.endBoarding()
+	r.sendAllBatches()
+	r.closeAckGroup()
 	if len(r.touched) >= jointReceivers && !r.lent { // a goroutine that writes for others copies lent payloads
-		r.server.joint.flush(r.server, r.touched, r.leavesWrites())
+		r.server.joint.flush(r.server, r.touched, r.offloadsWrites())
 	} else {
 		flushEach(r.touched, r)
 	}

@@ -14,7 +14,7 @@ func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 	in.traffic.qosIn[pk.QoS&3]++
 	pub := publication{router: &in.router, from: in.client, packetID: pk.PacketID, sentQoS: pk.QoS}
 	pub.unaltered = frame != nil // else it may be a hook's own
-	pub.mayRide = pk.QoS == 1
+	pub.mayPassThrough = pk.QoS == 1
 	again, err := in.check(&pub, pk)
 	if again || err != nil {
 		in.traffic.unasked++
@@ -159,8 +159,8 @@ func (in *inbound) spread(set *hookSet, pub *publication, rt *route, pk *packets
 	}
 	in.noted, pub.mayShortcut = 0, pub.sentQoS < 2 && !in.client.collects
 	if in.server.members != nil && !isOwnTopic(pub.topic) {
-		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && in.server.members.identifying.Load() {
-			pub.takeStamps()
+		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && in.server.members.assignIDs.Load() {
+			pub.assignVersionIDs()
 		}
 	}
 	if rt.watched == nil {
@@ -305,7 +305,7 @@ func (rt *route) anyFull(size int64) bool {
 // tellPublished calls the hooks that watch what was published.
 func (in *inbound) tellPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
 	if set.onPublished != nil {
-		in.sendAllGathered() // what the hooks publish must not overtake it on the way to a member
+		in.sendAllBatches() // what the hooks publish must not overtake it on the way to a member
 		began := in.beginHooks(sampled)
 		for _, tell := range set.onPublished {
 			tell(in.client, pk)

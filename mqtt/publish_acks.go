@@ -18,7 +18,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 		in.commitRest()
 		return
 	}
-	a := pendingAck{t: pub.answerType(), id: pub.packetID, ride: pub.seat.ride, seat: pub.seat.number}
+	a := pendingAck{t: pub.answerType(), id: pub.packetID, ackGroup: pub.ackSlot.group, ackSlot: pub.ackSlot.number}
 	if receivers == 0 {
 		a.code = packets.CodeNoMatchingSubscribers
 	}
@@ -29,7 +29,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 	if in.stores() {
 		if pub.durability != DurabilityNone {
 			in.deferAck(a)
-			in.awaitRide(a.ride)
+			in.awaitAckGroup(a.ackGroup)
 			in.commit(pub.durability.level(), in.acks, 1)
 			in.awaitRoom()
 			return
@@ -39,10 +39,10 @@ func (in *inbound) accept(pub *publication, receivers int) {
 			sess.storedReceived(pub.packetID)
 		}
 	}
-	if a.ride == nil {
+	if a.ackGroup == nil {
 		in.acknowledge(a)
 	} else {
-		in.acknowledgeAfterRide(a)
+		in.acknowledgeAfterGroup(a)
 	}
 }
 
@@ -113,8 +113,8 @@ func refusalReason(err error) DropReason {
 // [MQTT-4.6.0-3]. The answers to one batch are queued in one piece.
 func (in *inbound) acknowledge(a pendingAck) {
 	c := in.client
-	if in.riding.ride != nil {
-		in.queueRiding()
+	if in.groupedAcks.ackGroup != nil {
+		in.queueGroupedAcks()
 	}
 	if in.queueBehind(a) {
 		return
@@ -136,11 +136,11 @@ func (in *inbound) acknowledge(a pendingAck) {
 
 // queueAnswers queues the acknowledgements gathered.
 func (in *inbound) queueAnswers() {
-	if in.gathering != nil {
+	if in.builders != nil {
 		in.sendUnawaited()
 	}
-	if in.riding.ride != nil {
-		in.queueRiding()
+	if in.groupedAcks.ackGroup != nil {
+		in.queueGroupedAcks()
 	}
 	if len(in.answers) == 0 {
 		return
@@ -228,16 +228,16 @@ type ackQueue struct {
 
 // pendingAck is a PUBACK, PUBREC or PUBCOMP.
 type pendingAck struct {
-	t       packets.Type
-	ready   bool // it waits only for its ride and those before it
-	again   bool // of a PUBREC: for a PUBLISH whose first copy may wait for the store still
-	code    packets.Code
-	id      uint16
-	seat    uint8  // in its ride
-	more    uint8  // so many PUBACKs like it follow, each with the next identifier and seat
-	reason  string // the Reason String of a refused PUBLISH, or empty
-	failure error  // why it could not be stored, nil if it was
-	ride    *ride  // nil if it waits for no member
+	t        packets.Type
+	ready    bool // it waits only for its ride and those before it
+	again    bool // of a PUBREC: for a PUBLISH whose first copy may wait for the store still
+	code     packets.Code
+	id       uint16
+	ackSlot  uint8     // in its ride
+	more     uint8     // so many PUBACKs like it follow, each with the next identifier and seat
+	reason   string    // the Reason String of a refused PUBLISH, or empty
+	failure  error     // why it could not be stored, nil if it was
+	ackGroup *ackGroup // nil if it waits for no member
 }
 
 // maximumPendingAcks bounds what one publisher has waiting for the store: its
@@ -252,7 +252,7 @@ func (q *ackQueue) push(a pendingAck) (ok bool) {
 	if a.ready && q.over {
 		return true // it will be sent again, behind what was refused
 	}
-	if a.ready && a.ride == nil && q.head == len(q.list) && !q.leaving {
+	if a.ready && a.ackGroup == nil && q.head == len(q.list) && !q.leaving {
 		return false
 	}
 	q.list, q.more = append(q.list, a), q.more+int(a.more)
@@ -322,11 +322,11 @@ func (q *ackQueue) takeMore() (taken []pendingAck, over bool) {
 func (q *ackQueue) takeLocked() []pendingAck {
 	for q.taken = q.taken[:0]; q.head < len(q.list); q.head++ {
 		a := &q.list[q.head]
-		if !a.ready || !a.ride.isOver() {
+		if !a.ready || !a.ackGroup.isComplete() {
 			break
 		}
-		q.taken, q.more = a.ride.appendOutcome(q.taken, *a), q.more-int(a.more)
-		a.ride = nil
+		q.taken, q.more = a.ackGroup.appendOutcome(q.taken, *a), q.more-int(a.more)
+		a.ackGroup = nil
 	}
 	q.leaving = len(q.taken) > 0
 	if q.head == len(q.list) {

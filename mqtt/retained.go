@@ -156,8 +156,8 @@ func (s *Server) storeRetained(m *Message, seq uint64, changes *storeChanges) {
 	}
 	tx, body := s.options.Store.Begin(), s.storedBody(m)
 	body.Seq = seq
-	if m.stamp() != 0 {
-		body.Properties = m.stampedProperties()
+	if m.versionID() != 0 {
+		body.Properties = m.propertiesWithVersion()
 		raiseFormat(tx)
 	}
 	tx.Retain(&body)

@@ -32,10 +32,10 @@ type router struct {
 	lent    bool             // the queues of receivers refer to what was read: flush before it changes
 	copies  map[*byte][]byte // of large payloads that were lent, by their first byte
 
-	gathering *gathering // the first of its convoys, nil if it has none
-	ride      *ride      // that still takes riders, nil if none does
-	wall      int64      // wallNow, for leases
-	wallAt    instant    // the value of now for which that was read
+	builders *batchBuilder // the first of its convoys, nil if it has none
+	ackGroup *ackGroup     // that still takes riders, nil if none does
+	wall     int64         // wallNow, for leases
+	wallAt   instant       // the value of now for which that was read
 
 	// Until the next commit.
 	storing *storing
@@ -86,11 +86,11 @@ type publication struct {
 	mayShortcut, hasShortcuts bool // see takeShortcuts
 
 	// Among members.
-	arrived   bool   // it came by a link
-	mayRide   bool   // its acknowledgement can wait for a ride
-	seat      seat   // in that ride
-	toMembers *route // of its topic, if it is forwarded to them
-	retained  stamp  // with which it was, else 0
+	arrived        bool      // it came by a link
+	mayPassThrough bool      // its acknowledgement can wait for a ride
+	ackSlot        ackSlot   // in that ride
+	toMembers      *route    // of its topic, if it is forwarded to them
+	retained       versionID // with which it was, else 0
 }
 
 // route sends the publication to everyone who subscribes to its topic and
@@ -159,7 +159,7 @@ func (pub *publication) deliver(rc *receiver) {
 	}
 	if rc.group != nil {
 		pub.noteMember(rc.group, rc.session, qos)
-		r.turnTo(rc.session.peer)
+		r.beforeUnbatched(rc.session.peer)
 	}
 	if qos > 0 {
 		if rc.group == nil && rc.session.sendUncopied(pub, rc, qos, retain) {
@@ -354,7 +354,7 @@ func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) 
 	}
 	qos := min(d.msg.QoS, m.qos)
 	pub.noteMember(g, m.session, qos)
-	r.turnTo(m.session.peer)
+	r.beforeUnbatched(m.session.peer)
 	waits := (qos == 2 || d.storeFirst) && s.options.Durability != DurabilityNone
 	m.session.deliver(pub, delivery{msg: d.msg, subscriptionIDs: m.idsFor(d.msg.Origin), qos: qos, retain: d.msg.Retain && m.retainAsPublished, group: g, storeFirst: waits, came: d.arrived()})
 	m.noteOverflow(qos, d.msg.Topic)

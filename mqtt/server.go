@@ -157,7 +157,7 @@ func New(opts *Options) *Server {
 	if s.members, err = newMembers(s, s.options.Members); err != nil {
 		s.invalid = errors.Join(s.invalid, err)
 	}
-	s.histories.askMembers()
+	s.histories.advertiseFilters()
 	s.takeGiven()
 	return s
 }
@@ -235,7 +235,7 @@ func (s *Server) restoreOnce() error {
 	}
 	if err == nil {
 		s.beginCollectors()
-		s.members.begin()
+		s.members.start()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -319,7 +319,7 @@ func (s *Server) prepare() error {
 			c.begin()
 		}
 	}
-	s.members.begin()
+	s.members.start()
 	return nil
 }
 

@@ -113,7 +113,7 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 	disconnect := func(last bool) {
 		left = slices.DeleteFunc(left, func(c *Client) bool {
 			if c.isLink() {
-				holds := !last && c.holdsShutdown(began)
+				holds := !last && c.delaysShutdown(began)
 				if !holds {
 					c.stop(packets.ErrServerShuttingDown)
 				}

@@ -55,7 +55,7 @@ type session struct {
 	backlog *backlog                // of a durable session in the store, else nil; never changes
 
 	collector *Collector // the collector that owns the session, nil for a client's; never changes
-	ledger    *ledger    // nil unless its client may have a second session at another member
+	dedup     *dedupSet  // nil unless its client may have a second session at another member
 	peer      *peer      // the other member that it is for, nil for a client's; never changes
 
 	deadline deadline               // session expiry or will delay, whichever is first

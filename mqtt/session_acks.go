@@ -43,18 +43,18 @@ func (s *session) acknowledged(c *Client, r *router, t packets.Type, id uint16, 
 // advanceLocked advances the delivery with a packet identifier according to the
 // client's packet, and reports whether that packet was expected.
 func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packets.Code) (known bool) {
-	if s.peer != nil && s.answerConvoy(t, id, code) {
+	if s.peer != nil && s.ackBatched(t, id, code) {
 		return true
 	}
-	if s.ledger.hasFlows() && s.advanceFlow(c, t, id, code) {
+	if s.dedup.hasFlows() && s.advanceFlow(c, t, id, code) {
 		return true
 	}
 	d := s.window.find(id)
 	if d == nil {
 		return false
 	}
-	if s.ledger != nil && (t == packets.TypePuback && d.qos == 1 || t == packets.TypePubrec && d.qos == 2) {
-		s.noteAcked(d)
+	if s.dedup != nil && (t == packets.TypePuback && d.qos == 1 || t == packets.TypePubrec && d.qos == 2) {
+		s.recordAck(d)
 	}
 	switch {
 	case t == packets.TypePuback && d.qos == 1:

@@ -101,8 +101,8 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	s.offlineCounted = true
 	s.server.stats.offline.Add(1)
 	now := s.server.clock.now()
-	if s.leftAt = now; s.ledger != nil {
-		s.ledger.heardAt = instant(c.lastReceived.Load())
+	if s.leftAt = now; s.dedup != nil {
+		s.dedup.lastPacketAt = instant(c.lastReceived.Load())
 	}
 	s.endsAt = s.expiryFrom(now)
 	s.keepWill(cmp.Or(will, s.will)) // a merge may have brought one meanwhile

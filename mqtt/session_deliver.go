@@ -44,7 +44,7 @@ func (s *session) deliver(pub *publication, d delivery) {
 		s.unlockFor(pub.router)
 		return
 	}
-	if s.ledger != nil && s.skipsAcked(&d) {
+	if s.dedup != nil && s.skipAcked(&d) {
 		s.unlockFor(pub.router)
 		return
 	}
@@ -77,7 +77,7 @@ func (s *session) sendUncopied(pub *publication, rc *receiver, qos byte, retain 
 		return false
 	}
 	s.mu.Lock()
-	c := s.online.Load() // sendRun asks the same: a function for both slows one broker
+	c := s.online.Load() // sendInbound asks the same: a function for both slows one broker
 	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
 		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) && s.transmitUncopied(c, pub, rc, qos, retain)
 	s.unlock()

@@ -14,7 +14,7 @@ func (s *Server) disconnected(c *Client, reason error) {
 	sess := c.session.Load()
 	held, ends := c.leave(sess)
 	if held && ends {
-		s.members.noteEnded(c)
+		s.members.recordSessionEnd(c)
 	}
 	if ends {
 		s.registry.remove(sess)
@@ -150,7 +150,7 @@ func (s *session) dropSome() (more bool) {
 		return true
 	}
 	if s.peer != nil {
-		s.dissolveConvoys()
+		s.splitBatches()
 	}
 	for _, d := range s.window.ordered() {
 		if d.qos == 2 {

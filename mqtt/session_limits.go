@@ -8,8 +8,8 @@ import (
 // another session's queue, so the total does not grow.
 func (s *session) limits(moves bool) queueLimits {
 	limits := s.ownLimits()
-	if s.ledger != nil {
-		limits = s.ledger.Extra.raise(limits)
+	if s.dedup != nil {
+		limits = s.dedup.Extra.raise(limits)
 	}
 	if moves || s.peer != nil && s.backlog != nil {
 		return limits
@@ -132,7 +132,7 @@ const (
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
 	switch {
-	case s.ledger.hasFlows() || s.peer != nil && s.peer.paused:
+	case s.dedup.hasFlows() || s.peer != nil && s.peer.paused:
 		return false
 	case n == 0:
 		return true
@@ -258,7 +258,7 @@ func (s *session) mirrorWaiting() {
 		level = waitsSome
 	}
 	if s.peer != nil && (level != waitsNothing || s.waiting.Load() != level) {
-		s.peer.waiting.Store(int64(s.queued()))
+		s.peer.queueLen.Store(int64(s.queued()))
 	}
 	if s.waiting.Load() != level {
 		s.waiting.Store(level)

@@ -24,7 +24,7 @@ func (s *session) pump(c *Client) {
 // retained messages for new subscriptions, alternately. It returns true if its
 // budget ran out with work left.
 func (s *session) pumpLocked(c *Client) (more bool) {
-	if s.ledger.hasFlows() {
+	if s.dedup.hasFlows() {
 		s.sendFlows(c)
 		return false
 	}
@@ -174,7 +174,7 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	set, sample := s.hooks(), d.sample()
 	out := d.outgoing(s.stampSending(d))
 	if s.peer != nil {
-		out.subscriptionIDs = s.peer.noteFor(d)
+		out.subscriptionIDs = s.peer.metadataFor(d)
 	}
 	if !dup {
 		out.sample = sample
@@ -186,7 +186,7 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 		s.tooLarge(d)
 		return
 	}
-	if s.ledger != nil && s.skipsCopy(c, d, dup) {
+	if s.dedup != nil && s.skipDuplicate(c, d, dup) {
 		return
 	}
 	if set.onQosPublish != nil && d.qos > 0 {

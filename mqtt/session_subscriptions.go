@@ -126,7 +126,7 @@ func (s *Server) enter(sess *session, sub *subscription, fresh bool) *retainedCu
 
 func (s *Server) joinShare(share, filter string, sub, old *subscription) {
 	g, first := s.shares.join(sub.filter, sub, old, func() *shareGroup {
-		g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: commonHash(sub.filter) >> 16}
+		g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: stableHash(sub.filter) >> 16}
 		g.entry = &subscription{group: g, filter: sub.filter}
 		return g
 	})

@@ -34,9 +34,9 @@ type shareGroup struct {
 	entry  *subscription // its entry in the topic index
 	id     uint64        // the same at all members; 48 bits
 
-	peers    atomic.Int64 // how many of its subscriptions are those of other members
-	spread   atomic.Pointer[spread]
-	nextHere atomic.Uint64 // like next, for messages from other members
+	peers     atomic.Int64 // how many of its subscriptions are those of other members
+	placement atomic.Pointer[placement]
+	nextHere  atomic.Uint64 // like next, for messages from other members
 
 	members members // changed under shares.mu
 	present atomic.Pointer[presentMembers]

@@ -83,7 +83,7 @@ func (pub *publication) recordBirth(from provenance) {
 	if x := &s.histories; x.active != nil {
 		now := markOf(s.clock.lasting())
 		x.mu.Lock()
-		x.last = max(x.last+1, now, from.followed(now))
+		x.last = max(x.last+1, now, from.lowerBound(now))
 		at := from.timeOf(x.last)
 		x.mu.Unlock()
 		pub.report(sparkplugArrival{At: at.time(), InHistory: true, Member: from.member, Late: from.member != "" && from.time != lastMark})

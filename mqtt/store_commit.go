@@ -41,7 +41,7 @@ type followUp struct {
 	move       *move             // the message leaves one session for another with it
 	notes      ownNotes          // of histories and delayed messages
 	noted      *noted            // it is that of a Batch
-	seats      []seat            // of the riders that it stores
+	ackSlots   []ackSlot         // of the riders that it stores
 
 	publisher *session // whose packet identifier of a QoS 2 PUBLISH it notes, nil if none
 	id        uint16
@@ -84,8 +84,8 @@ func (s *Server) storedBody(m *Message) StoredBody {
 	if m.expires != 0 {
 		body.ExpiresAt = s.clock.stored(m.expires)
 	}
-	if m.QoS > 0 && m.stamp() != 0 {
-		body.Properties = m.stampedProperties()
+	if m.QoS > 0 && m.versionID() != 0 {
+		body.Properties = m.propertiesWithVersion()
 	}
 	return body
 }
@@ -251,7 +251,7 @@ func (s *Server) complete(list []*commit) {
 			done.session.sendPubrels(done.client, done.pubrels, done.err)
 			pump[done.session] = struct{}{}
 		}
-		for _, x := range done.seats {
+		for _, x := range done.ackSlots {
 			x.stored(done.err)
 		}
 		if done.pokes {

@@ -33,7 +33,7 @@ func (s *session) offlineWill(will *packets.Will, listener string, remote Remote
 func (c *Client) leave(sess *session) (held, ends bool) {
 	c.handling.Lock()
 	defer c.handling.Unlock()
-	c.noteSuspended()
+	c.markIfSuspended()
 	ends = sess.leaving(c)
 	if ends && c.mayReturn() {
 		c.server.awaitReturn(c)

@@ -16,90 +16,90 @@ import (
 const (
 	// maximumDedupEntries limits the keys in all dedup sets of a member. QoS 1 messages are added only up to
 	// half of it, to leave room for QoS 2.
-	maximumInLedgers = 8_000_000
+	maximumDedupEntries = 8_000_000
 	// dedupNotebook stores the dedup sets of stored sessions. A record's key is the session's number, the
 	// record's kind, and a number that distinguishes records of that kind.
-	ledgersNotebook = "members/ledgers"
+	dedupNotebook = "members/ledgers"
 )
 
 // The kinds of records in dedupNotebook.
 const (
-	headNote = iota // a dedupHeader as JSON
-	hadNote         // dedup keys; the record's key ends with the first
-	flowNote        // a flow as JSON; the record's key ends with its Order
+	headerRecord = iota // a dedupHeader as JSON
+	ackedRecord         // dedup keys; the record's key ends with the first
+	flowRecord          // a flow as JSON; the record's key ends with its Order
 )
 
 // dedupKey is the same for all copies of a message, at all members. It is 0 for a message without an ID: QoS
 // 0, or QoS 1 published while there was no session conflict.
-type identity uint64
+type dedupKey uint64
 
 // assignID sets the ID that the message has in queues. If id is 0, it picks a random one.
-func (pub *publication) identify(st stamp) {
-	if retained := pub.asMessage(); retained.stamp() != 0 {
+func (pub *publication) assignID(st versionID) {
+	if retained := pub.asMessage(); retained.versionID() != 0 {
 		queued := *retained
 		pub.message = &queued
 	}
 	if st == 0 {
-		st = stamp(rand.Uint64N(1<<(2*halfBits)-1) + 1)
+		st = versionID(rand.Uint64N(1<<(2*halfBits)-1) + 1)
 	}
-	pub.message.setStamp(st)
+	pub.message.setVersionID(st)
 }
 
 // queuedID derives the ID of a message from the version with which a member retained it, or returns 0 if it
 // was not retained. The member's name is mixed in because two members may assign the same version to
 // different messages.
-func queuedStamp(member string, retained stamp) stamp {
+func queuedID(member string, retained versionID) versionID {
 	if retained == 0 {
 		return 0
 	}
-	return retained ^ stamp(commonHash(member)>>16)
+	return retained ^ versionID(stableHash(member)>>16)
 }
 
 // messageID returns the ID of the delivery's message. A session may legitimately receive a message again
 // through a shared subscription or as a retained message, so those deliveries get a different ID or none.
-func (d *delivery) stamp() stamp {
-	st := d.msg.stamp()
+func (d *delivery) messageID() versionID {
+	st := d.msg.versionID()
 	switch {
 	case d.qos == 0 || d.fromRetained || st == 0:
 		return 0
 	case d.group != nil:
-		return st ^ stamp(d.group.id)
+		return st ^ versionID(d.group.id)
 	}
 	return st
 }
 
 // dedupKey combines the ID with the topic, because the retained messages of two topics may have the same
 // version.
-func (d *delivery) identity() identity {
-	st := d.stamp()
+func (d *delivery) dedupKey() dedupKey {
+	st := d.messageID()
 	if st == 0 {
 		return 0
 	}
-	return identity(mixBits(commonHash(d.msg.Topic)+uint64(st)) | 1)
+	return dedupKey(mixBits(stableHash(d.msg.Topic)+uint64(st)) | 1)
 }
 
 // dedupSet is the deduplication state of a session that is provisional or the target of a merge. It is
 // guarded by session.mu.
-type ledger struct {
-	ledgerHead
-	had     map[identity]struct{} // messages for which PUBACK or PUBREC has arrived
-	sending map[identity]uint16   // packet identifiers of the messages that await one
-	flows   []*flow               // imported from the provisional session, in order
-	heardAt instant               // time of the client's last packet on an earlier connection
-	stored  bool                  // the header is in the store
-	unnoted extraRoom             // acknowledged messages that are not in acked, and may arrive again
+type dedupSet struct {
+	dedupHeader
+	acked        map[dedupKey]struct{} // messages for which PUBACK or PUBREC has arrived
+	sending      map[dedupKey]uint16   // packet identifiers of the messages that await one
+	flows        []*flow               // imported from the provisional session, in order
+	lastPacketAt instant               // time of the client's last packet on an earlier connection
+	stored       bool                  // the header is in the store
+	unrecorded   extraRoom             // acknowledged messages that are not in acked, and may arrive again
 
 	// Only for a target session; see closeDedupSetIfDone.
-	echoes uint64 // Members.lastBarrier when a provisional session was last reported
-	calm   bool   // everything that the provisional sessions held has arrived
-	until  uint64 // no duplicate has this sequence number or a later one; 0 if unknown
+	barrier   uint64 // Members.lastBarrier when a provisional session was last reported
+	quiescent bool   // everything that the provisional sessions held has arrived
+	until     uint64 // no duplicate has this sequence number or a later one; 0 if unknown
 }
 
-type ledgerHead struct {
-	ClientID string `json:"client_id"`
-	Owner    string `json:"owner,omitempty"`
-	Heir     bool   `json:"heir,omitempty"`
-	Bequest  uint64 `json:"bequest,omitempty"` // the last in-flight state that was imported
+type dedupHeader struct {
+	ClientID   string `json:"client_id"`
+	Owner      string `json:"owner,omitempty"`
+	IsTarget   bool   `json:"heir,omitempty"`
+	TransferID uint64 `json:"bequest,omitempty"` // the last in-flight state that was imported
 
 	Extra extraRoom `json:"extra,omitzero"`
 }
@@ -125,62 +125,62 @@ func (x *extraRoom) raise(limits queueLimits) queueLimits {
 }
 
 // enableDedup gives the session a dedup set, if the session is durable.
-func (s *session) keepLedger(asHeir bool) {
+func (s *session) enableDedup(asTarget bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.durable() && !s.ended {
-		s.openLedger(asHeir)
+		s.openDedupSet(asTarget)
 	}
 }
 
 // openDedupSet returns the session's dedup set, creating it if necessary. As with pendingChanges, entries
 // from before the session had an owner are discarded. s.mu is held.
-func (s *session) openLedger(asHeir bool) *ledger {
-	m, x := s.server.members, s.ledger
+func (s *session) openDedupSet(asTarget bool) *dedupSet {
+	m, x := s.server.members, s.dedup
 	if x == nil {
-		x = &ledger{ledgerHead: ledgerHead{ClientID: s.clientID, Owner: s.username}, heardAt: s.leftAt}
-		s.ledger = x
-		s.window.all(x.noteSending)
+		x = &dedupSet{dedupHeader: dedupHeader{ClientID: s.clientID, Owner: s.username}, lastPacketAt: s.leftAt}
+		s.dedup = x
+		s.window.all(x.trackSending)
 	}
 	if x.Owner != s.username {
-		s.emptyLedger()
+		s.clearDedupSet()
 		x.Owner = s.username
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.ledgers[s] = struct{}{}
-	if asHeir {
-		x.Heir, x.echoes, x.calm, x.until = true, m.echoes, false, 0
+	m.dedupSessions[s] = struct{}{}
+	if asTarget {
+		x.IsTarget, x.barrier, x.quiescent, x.until = true, m.lastBarrier, false, 0
 	}
 	return x
 }
 
 // clearDedupSet removes all keys and flows, in memory and in the store. s.mu is held.
-func (s *session) emptyLedger() {
-	x := s.ledger
+func (s *session) clearDedupSet() {
+	x := s.dedup
 	if x.stored {
 		if tx, ok := s.changing().(NoteTx); ok {
-			deleteLedger(tx, s.backlog.number, len(x.had)+len(x.flows) > 0)
+			deleteDedupRecords(tx, s.backlog.number, len(x.acked)+len(x.flows) > 0)
 		}
 	}
-	s.server.members.inLedgers.Add(-int64(len(x.had)))
-	x.had, x.flows, x.stored = nil, nil, false
+	s.server.members.dedupEntries.Add(-int64(len(x.acked)))
+	x.acked, x.flows, x.stored = nil, nil, false
 }
 
 // deleteDedupRecords deletes a session's records. It avoids a range deletion if there is only the header,
 // which is the case for every client that acknowledged nothing.
-func deleteLedger(tx NoteTx, session uint64, hasMore bool) {
+func deleteDedupRecords(tx NoteTx, session uint64, hasMore bool) {
 	if hasMore {
-		tx.DeleteNotes(ledgersNotebook, ledgerKey(session, headNote, 0), ledgerKey(session+1, headNote, 0))
+		tx.DeleteNotes(dedupNotebook, dedupRecordKey(session, headerRecord, 0), dedupRecordKey(session+1, headerRecord, 0))
 	} else {
-		tx.PutNote(ledgersNotebook, Note{Key: ledgerKey(session, headNote, 0)})
+		tx.PutNote(dedupNotebook, Note{Key: dedupRecordKey(session, headerRecord, 0)})
 	}
 }
 
-func (x *ledger) noteSending(d *delivery) {
-	if id := d.identity(); id != 0 && (d.state == awaitAck || d.state == unsent) {
+func (x *dedupSet) trackSending(d *delivery) {
+	if id := d.dedupKey(); id != 0 && (d.state == awaitAck || d.state == unsent) {
 		if x.sending == nil {
-			x.sending = make(map[identity]uint16)
+			x.sending = make(map[dedupKey]uint16)
 		}
 		x.sending[id] = d.packetID
 	}
@@ -188,14 +188,14 @@ func (x *ledger) noteSending(d *delivery) {
 
 // skipDuplicate completes a delivery that is about to be sent if the client has its message or is receiving
 // it, and reports whether it did. s.mu is held.
-func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
-	x, id := s.ledger, d.identity()
+func (s *session) skipDuplicate(c *Client, d *delivery, dup bool) bool {
+	x, id := s.dedup, d.dedupKey()
 	if id == 0 {
 		return false
 	}
-	if _, had := x.had[id]; !had {
-		if first := s.window.find(x.sending[id]); first == nil || first == d || first.identity() != id {
-			x.noteSending(d)
+	if _, had := x.acked[id]; !had {
+		if first := s.window.find(x.sending[id]); first == nil || first == d || first.dedupKey() != id {
+			x.trackSending(d)
 			return false
 		}
 	}
@@ -210,8 +210,8 @@ func (s *session) skipsCopy(c *Client, d *delivery, dup bool) bool {
 
 // skipAcked completes a new delivery without queuing it if the client has acknowledged its message, and
 // reports whether it did. s.mu is held.
-func (s *session) skipsAcked(d *delivery) bool {
-	if _, had := s.ledger.had[d.identity()]; !had || d.group != nil { // a shared subscription's message may be moving between queues
+func (s *session) skipAcked(d *delivery) bool {
+	if _, had := s.dedup.acked[d.dedupKey()]; !had || d.group != nil { // a shared subscription's message may be moving between queues
 		return false
 	}
 	s.tally.completed++
@@ -219,48 +219,48 @@ func (s *session) skipsAcked(d *delivery) bool {
 }
 
 // recordAck records the PUBACK or PUBREC for a delivery. s.mu is held.
-func (s *session) noteAcked(d *delivery) {
-	x, id := s.ledger, d.identity()
-	if delete(x.sending, id); id != 0 && (d.qos == 2 || s.ledgerHasRoom(maximumInLedgers/2)) {
-		s.noteHad(id)
+func (s *session) recordAck(d *delivery) {
+	x, id := s.dedup, d.dedupKey()
+	if delete(x.sending, id); id != 0 && (d.qos == 2 || s.dedupHasRoom(maximumDedupEntries/2)) {
+		s.addAcked(id)
 	}
-	if _, had := x.had[id]; !had && !d.fromRetained {
-		x.unnoted.add(1, d.msg.size())
+	if _, had := x.acked[id]; !had && !d.fromRetained {
+		x.unrecorded.add(1, d.msg.size())
 	}
 }
 
 // addAcked adds keys to the dedup set, and stores them in the same transaction as the acknowledgment. s.mu is
 // held.
-func (s *session) noteHad(all ...identity) {
+func (s *session) addAcked(all ...dedupKey) {
 	var added []byte
 	for _, id := range all {
-		if delete(s.ledger.sending, id); s.enterHad(id) {
+		if delete(s.dedup.sending, id); s.insertAcked(id) {
 			added = binary.BigEndian.AppendUint64(added, uint64(id))
 		}
 	}
 	if added != nil {
-		s.storeInLedger(hadNote, binary.BigEndian.Uint64(added), added)
+		s.storeDedupRecord(ackedRecord, binary.BigEndian.Uint64(added), added)
 	}
 }
 
 // insertAcked adds a key in memory, and reports whether it was new and there was room for it. s.mu is held.
-func (s *session) enterHad(id identity) bool {
-	x, server := s.ledger, s.server
-	if _, known := x.had[id]; known || id == 0 || !s.ledgerHasRoom(maximumInLedgers) {
+func (s *session) insertAcked(id dedupKey) bool {
+	x, server := s.dedup, s.server
+	if _, known := x.acked[id]; known || id == 0 || !s.dedupHasRoom(maximumDedupEntries) {
 		return false
 	}
-	if x.had == nil {
-		x.had = make(map[identity]struct{})
+	if x.acked == nil {
+		x.acked = make(map[dedupKey]struct{})
 	}
-	x.had[id] = struct{}{}
-	server.members.inLedgers.Add(1)
+	x.acked[id] = struct{}{}
+	server.members.dedupEntries.Add(1)
 	return true
 }
 
 // dedupHasRoom reports whether all dedup sets together are below a limit, and logs a warning if they are not.
-func (s *session) ledgerHasRoom(limit int64) bool {
+func (s *session) dedupHasRoom(limit int64) bool {
 	server := s.server
-	noted := server.members.inLedgers.Load()
+	noted := server.members.dedupEntries.Load()
 	if noted < limit && !server.memoryTight.Load() {
 		return true
 	}
@@ -271,13 +271,13 @@ func (s *session) ledgerHasRoom(limit int64) bool {
 	return false
 }
 
-func ledgerKey(session uint64, kind byte, number uint64) string {
+func dedupRecordKey(session uint64, kind byte, number uint64) string {
 	return string(binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, session), kind), number))
 }
 
 // storeDedupRecord writes a record, or deletes it if value is nil. Nothing is written to a full store,
 // because that would hold up the PUBREL. s.mu is held.
-func (s *session) storeInLedger(kind byte, number uint64, value []byte) {
+func (s *session) storeDedupRecord(kind byte, number uint64, value []byte) {
 	if s.backlog == nil || s.ended || value != nil && s.server.storeRefuses() {
 		return
 	}
@@ -285,36 +285,36 @@ func (s *session) storeInLedger(kind byte, number uint64, value []byte) {
 	if !ok {
 		return
 	}
-	if x := s.ledger; !x.stored && kind != headNote {
-		s.storeInLedger(headNote, 0, asJSON(&x.ledgerHead))
+	if x := s.dedup; !x.stored && kind != headerRecord {
+		s.storeDedupRecord(headerRecord, 0, asJSON(&x.dedupHeader))
 	}
-	s.ledger.stored = true
-	tx.PutNote(ledgersNotebook, Note{Key: ledgerKey(s.backlog.number, kind, number), Value: value})
+	s.dedup.stored = true
+	tx.PutNote(dedupNotebook, Note{Key: dedupRecordKey(s.backlog.number, kind, number), Value: value})
 }
 
 // decodeDedupKeys decodes the keys that addAcked stores.
-func identitiesIn(b []byte) []identity {
-	all := make([]identity, len(b)/8)
+func decodeDedupKeys(b []byte) []dedupKey {
+	all := make([]dedupKey, len(b)/8)
 	for i := range all {
-		all[i] = identity(binary.BigEndian.Uint64(b[8*i:]))
+		all[i] = dedupKey(binary.BigEndian.Uint64(b[8*i:]))
 	}
 	return all
 }
 
 // loadDedupSets reads the dedup sets of an earlier run, and deletes those whose sessions have ended.
-func (m *Members) loadLedgers() {
+func (m *Members) loadDedupSets() {
 	var sess *session
 	ended := make(map[uint64]struct{})
-	err := m.server.Notebook(ledgersNotebook).Range("", "", func(key string, value []byte) bool {
-		if len(key) != len(ledgerKey(0, 0, 0)) {
+	err := m.server.Notebook(dedupNotebook).Range("", "", func(key string, value []byte) bool {
+		if len(key) != len(dedupRecordKey(0, 0, 0)) {
 			return true
 		}
 		number, kind := binary.BigEndian.Uint64([]byte(key)), key[8]
-		if head := new(ledgerHead); kind == headNote && json.Unmarshal(value, head) == nil {
+		if head := new(dedupHeader); kind == headerRecord && json.Unmarshal(value, head) == nil {
 			sess = m.server.registry.find(head.ClientID)
 		}
 		if sess != nil && sess.backlog != nil && sess.backlog.number == number {
-			sess.loadLedgerNote(kind, value)
+			sess.loadDedupRecord(kind, value)
 		} else {
 			ended[number] = struct{}{}
 		}
@@ -326,27 +326,27 @@ func (m *Members) loadLedgers() {
 	for number := range ended {
 		tx := m.server.options.Store.Begin()
 		if notes, ok := tx.(NoteTx); ok {
-			deleteLedger(notes, number, true)
+			deleteDedupRecords(notes, number, true)
 		}
 		m.server.commitLazily(tx)
 	}
 }
 
-func (s *session) loadLedgerNote(kind byte, value []byte) {
+func (s *session) loadDedupRecord(kind byte, value []byte) {
 	s.mu.Lock()
 	defer s.unlock()
-	x := s.ledger
+	x := s.dedup
 	if x == nil {
-		x = s.openLedger(false)
+		x = s.openDedupSet(false)
 	}
 	switch x.stored = true; kind {
-	case headNote:
-		_ = json.Unmarshal(value, &x.ledgerHead) // the caller has already decoded it once
-	case hadNote:
-		for _, id := range identitiesIn(value) {
-			s.enterHad(id)
+	case headerRecord:
+		_ = json.Unmarshal(value, &x.dedupHeader) // the caller has already decoded it once
+	case ackedRecord:
+		for _, id := range decodeDedupKeys(value) {
+			s.insertAcked(id)
 		}
-	case flowNote:
+	case flowRecord:
 		if f := new(flow); json.Unmarshal(value, f) == nil {
 			x.flows = append(x.flows, f)
 		}

@@ -16,7 +16,7 @@ import (
 // originals up to that one go only to the remaining receivers.
 
 // degradedPollInterval is how often the end of the queue is checked for new messages to copy.
-const previewPause = 10 * time.Millisecond
+const degradedPollInterval = 10 * time.Millisecond
 
 // needsStore reports whether a QoS 1 or 2 message must be stored before the receiver gets it.
 func (rc *receiver) needsStore() bool {
@@ -25,22 +25,22 @@ func (rc *receiver) needsStore() bool {
 
 // deferToNextLink reports whether a QoS 1 or 2 message is left unacknowledged for the next link. See
 // receiveState.degraded.
-func (l *link) ignore(rt *route, pk *packets.Publish) bool {
+func (l *link) deferToNextLink(rt *route, pk *packets.Publish) bool {
 	s := l.members.server
-	if l.intake.ignores.Load() {
+	if l.recv.degraded.Load() {
 		return true
 	}
-	if l.intake.storeTakes = l.intake.storeTakes || !s.storeRefuses(); l.intake.storeTakes {
+	if l.recv.storeWritable = l.recv.storeWritable || !s.storeRefuses(); l.recv.storeWritable {
 		return false
 	}
-	to := l.intake.receivers(rt, pk.Properties.SubscriptionIDs)
+	to := l.recv.receivers(rt, pk.Properties.SubscriptionIDs)
 	stores := pk.QoS == 2 || pk.Retain || s.histories.keeperOf(to.topic) != nil
 	for i := range to.receivers {
 		stores = stores || to.receivers[i].needsStore()
 	}
 	if stores {
-		l.intake.ignores.Store(true)
-		l.say(topicIgnores, true, binary.BigEndian.AppendUint16(nil, pk.PacketID))
+		l.recv.degraded.Store(true)
+		l.sendControl(topicDegraded, true, binary.BigEndian.AppendUint16(nil, pk.PacketID))
 		s.log.Warn("the store takes no messages: those for durable sessions wait at the other member", "member", l.name)
 	}
 	return stores
@@ -54,34 +54,34 @@ func (s *Server) storeRefuses() bool {
 
 // handleDegraded starts sending degraded copies, beginning with the message that has the given packet
 // identifier.
-func (l *link) ignoresCame(id []byte) error {
+func (l *link) handleDegraded(id []byte) error {
 	if len(id) != 2 {
 		return errUnexpected("packet identifier")
 	}
 	s := l.session
 	s.mu.Lock()
 	defer s.unlock()
-	s.dissolveConvoys() // the message may be in a batch
+	s.splitBatches() // the message may be in a batch
 	d := s.window.find(binary.BigEndian.Uint16(id))
-	if d == nil || s.backlog == nil || l.riders.ignored {
+	if d == nil || s.backlog == nil || l.passThrough.degraded {
 		return nil
 	}
-	from := max(d.place, l.previewed+1)
-	l.riders.ignored = true
-	s.storeRiders()
-	s.server.spawn(func() { l.preview(from) })
+	from := max(d.place, l.degradedSent+1)
+	l.passThrough.degraded = true
+	s.storePassThrough()
+	s.server.spawn(func() { l.sendDegradedCopies(from) })
 	return nil
 }
 
 // sendDegradedCopies sends copies of the stored messages, starting at a sequence number, until the link ends.
-func (l *link) preview(from uint64) {
+func (l *link) sendDegradedCopies(from uint64) {
 	for {
-		next, err := l.previewSome(from)
+		next, err := l.sendDegradedPage(from)
 		pause := time.Duration(0)
 		if err != nil { // the regular reader of the queue logs the error
 			pause = unreadablePause
 		} else if next == from {
-			pause = previewPause
+			pause = degradedPollInterval
 		}
 		if from = next; !l.pause(pause) {
 			return
@@ -94,7 +94,7 @@ func (l *link) pause(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
-	case <-l.over:
+	case <-l.done:
 		return false
 	case <-timer.C:
 		return !l.client.Ending()
@@ -103,7 +103,7 @@ func (l *link) pause(d time.Duration) bool {
 
 // sendDegradedPage sends the copies for one page of the queue, and returns the sequence number at which to
 // continue.
-func (l *link) previewSome(from uint64) (next uint64, err error) {
+func (l *link) sendDegradedPage(from uint64) (next uint64, err error) {
 	s, b := l.session, l.session.backlog
 	s.mu.Lock()
 	next, sent := b.stable, b.sent
@@ -129,12 +129,12 @@ func (l *link) previewSome(from uint64) (next uint64, err error) {
 		return from, err
 	}
 	for _, d := range list {
-		flags := notePreview | uint32(d.qos)<<noteQoSShift
+		flags := metaDegraded | uint32(d.qos)<<metaQoSShift
 		if d.place < sent {
-			flags |= noteSent
+			flags |= metaSent
 		}
-		d.subscriptionIDs, d.qos = note(d.subscriptionIDs).flagged(flags).with(d.place), 0
-		if !d.msg.expired(s.server.clock.now()) && !l.sendBeside(&d) {
+		d.subscriptionIDs, d.qos = metadata(d.subscriptionIDs).withFlags(flags).with(d.place), 0
+		if !d.msg.expired(s.server.clock.now()) && !l.sendUnqueued(&d) {
 			break
 		}
 	}
@@ -144,12 +144,12 @@ func (l *link) previewSome(from uint64) (next uint64, err error) {
 
 // acceptDegradedCopy converts a degraded copy back into the original message. It returns false if the
 // receivers that do not need the store already have that message.
-func (l *link) takePreview(pub *publication, pk *packets.Publish) bool {
-	n := note(pk.Properties.SubscriptionIDs)
+func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
+	n := metadata(pk.Properties.SubscriptionIDs)
 	place := n.numberAt(len(n) - 2)
-	l.seen.Store(place)
+	l.degradedReceived.Store(place)
 	pk.Properties.SubscriptionIDs, pk.QoS, pub.qos = n[:len(n)-2], n.qos(), n.qos()
-	if pk.QoS < 2 || !n.has(noteSent) {
+	if pk.QoS < 2 || !n.has(metaSent) {
 		return true
 	}
 	s := l.session
@@ -161,18 +161,18 @@ func (l *link) takePreview(pub *publication, pk *packets.Publish) bool {
 }
 
 // metadataFor returns the metadata to send to the peer with a delivery. session.mu is held.
-func (p *peer) noteFor(d *delivery) note {
-	if d.qos > 0 && d.place <= p.previewed {
-		return note(d.subscriptionIDs).flagged(noteRest)
+func (p *peer) metadataFor(d *delivery) metadata {
+	if d.qos > 0 && d.place <= p.degradedSent {
+		return metadata(d.subscriptionIDs).withFlags(metaRest)
 	}
 	return d.subscriptionIDs
 }
 
 // resetDegraded makes both sides forget the position of the last degraded copy once the queue is empty,
 // because the sequence numbers of an empty queue start over after a restart. session.mu is held.
-func (l *link) endPreviews() {
-	if s := l.session; l.previewed > 0 && s.window.used == 0 && !s.hasQueued() {
-		l.previewed = 0
-		l.say(topicIgnores, false, nil)
+func (l *link) resetDegraded() {
+	if s := l.session; l.degradedSent > 0 && s.window.used == 0 && !s.hasQueued() {
+		l.degradedSent = 0
+		l.sendControl(topicDegraded, false, nil)
 	}
 }

@@ -15,13 +15,13 @@ import (
 // session; member_merge.go describes how that is resolved.
 
 // claimTimeout is how long a CONNECT waits for the peers' answers.
-const askTime = 2 * time.Second
+const claimTimeout = 2 * time.Second
 
 // claim is the lookup of one ClientID at all peers, shared by concurrent CONNECTs. It is guarded by
 // Members.mu until it is decided.
 type claim struct {
 	clientID string
-	users    int
+	refs     int
 	done     chan struct{} // closed when the claim is decided
 	decided  bool
 	waiting  uint32 // the peers whose answers are outstanding
@@ -32,9 +32,9 @@ type claim struct {
 
 // claimAnswers summarizes the answers of the peers that have no session for a ClientID.
 type claimAnswers struct {
-	unanswered uint32 // the peers that have not answered
-	haveWills  uint32 // the peers with a pending Will, which must be notified if the client is accepted
-	discard    deeds  // the latest discard that any of them knows of
+	unanswered uint32         // the peers that have not answered
+	haveWills  uint32         // the peers with a pending Will, which must be notified if the client is accepted
+	discard    pendingChanges // the latest discard that any of them knows of
 }
 
 // answerDetails is the JSON payload of an answer. It is omitted if empty.
@@ -46,7 +46,7 @@ type answerDetails struct {
 
 	// In a negative answer.
 	HasWill bool `json:"has_will,omitempty"`
-	deeds
+	pendingChanges
 }
 
 // decide records the result and wakes the waiting CONNECTs. Members.mu is held.
@@ -58,13 +58,13 @@ func (x *claim) decide(owner *peer) {
 }
 
 // proxyError is returned for a CONNECT whose session is at another member.
-type elsewhere struct {
+type proxyError struct {
 	member string
 	read   []byte
 }
 
 // Error names the member.
-func (e *elsewhere) Error() string { return "member " + e.member + " has the session" }
+func (e *proxyError) Error() string { return "member " + e.member + " has the session" }
 
 // claimSession waits until the server is ready, and returns a *proxyError if another member has the session.
 // The returned claim may be nil; it holds until it is released.
@@ -83,7 +83,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 			return nil, protocolErrorf(packets.ErrServerUnavailable, "the server is still copying from other members")
 		}
 	}
-	if m.handOn == nil || pk.ClientID == "" {
+	if m.proxy == nil || pk.ClientID == "" {
 		return nil, nil
 	}
 	if m.isAbandoned(c) {
@@ -91,28 +91,28 @@ func (in *inbound) claimSession(pk *packets.Connect) (*claim, error) {
 	}
 	if m.liveSession(c.clientID) != nil {
 		if !pk.CleanStart {
-			m.awaitBequests(c.clientID)
+			m.awaitInflightState(c.clientID)
 		}
 		if m.liveSession(c.clientID) != nil { // otherwise it lost a conflict in the meantime
 			return nil, nil
 		}
 	}
-	x := m.ask(c.clientID)
+	x := m.startClaim(c.clientID)
 	m.awaitAnswers(x)
 	in.claimed = x.claimAnswers
 	if x.owner != nil {
-		return x, &elsewhere{x.owner.name, bytes.Clone(in.buf)}
+		return x, &proxyError{x.owner.name, bytes.Clone(in.buf)}
 	}
-	m.endLingering(x)
-	return x, m.mayMake(x, !pk.CleanStart, in.server.sessionExpiry(c, pk) > 0)
+	m.endDraining(x)
+	return x, m.checkMayCreate(x, !pk.CleanStart, in.server.sessionExpiry(c, pk) > 0)
 }
 
 // checkMayCreate returns an error if a client whose claim found no session must not get a new one.
-func (m *Members) mayMake(x *claim, resumes, durable bool) error {
+func (m *Members) checkMayCreate(x *claim, resumes, durable bool) error {
 	switch {
-	case durable && m.leaves.Load():
+	case durable && m.leaving.Load():
 		return protocolErrorf(packets.ErrServerUnavailable, "this member is leaving: connect to another one")
-	case (durable || resumes) && x.unanswered != 0 && m.refuses.Load():
+	case (durable || resumes) && x.unanswered != 0 && m.refuseWhileDown.Load():
 		return protocolErrorf(packets.ErrServerUnavailable, "a member that may have the session of this client identifier is away")
 	}
 	return nil
@@ -133,7 +133,7 @@ func (m *Members) liveSession(clientID string) *session {
 }
 
 // startClaim claims a ClientID, or joins the existing claim.
-func (m *Members) ask(clientID string) *claim {
+func (m *Members) startClaim(clientID string) *claim {
 	var room [MaximumMembers]*Client
 	asked := room[:0]
 	m.mu.Lock()
@@ -145,15 +145,15 @@ func (m *Members) ask(clientID string) *claim {
 			x.unanswered |= p.bit
 			if l := p.link; l != nil {
 				x.waiting |= p.bit
-				l.asks, asked = append(l.asks, x), append(asked, l.client)
-				l.say(topicAsk, true, []byte(clientID))
+				l.claims, asked = append(l.claims, x), append(asked, l.client)
+				l.sendControl(topicClaim, true, []byte(clientID))
 			}
 		}
 		if x.waiting == 0 {
 			x.decide(nil)
 		}
 	}
-	x.users++
+	x.refs++
 	m.mu.Unlock()
 	for _, c := range asked {
 		c.flush()
@@ -164,7 +164,7 @@ func (m *Members) ask(clientID string) *claim {
 // awaitAnswers waits until the claims are decided. After claimTimeout, it decides the remaining ones as
 // having no owner.
 func (m *Members) awaitAnswers(claims ...*claim) {
-	timer := time.NewTimer(askTime)
+	timer := time.NewTimer(claimTimeout)
 	defer timer.Stop()
 	for _, x := range claims {
 		select {
@@ -190,19 +190,19 @@ func (in *inbound) releaseClaim(x *claim) {
 func (m *Members) release(x *claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if x.users--; x.users == 0 {
+	if x.refs--; x.refs == 0 {
 		delete(m.claims, x.clientID)
 	}
 }
 
 // answerClaim answers the peer's claim of a ClientID.
-func (l *link) answer(clientID string) {
+func (l *link) answerClaim(clientID string) {
 	var x answerDetails
 	m, has := l.members, l.hasSession(clientID)
 	if !has {
 		x.HasWill = m.server.expectReturn(clientID)
 		m.mu.Lock()
-		x.deeds = m.lastDiscardLocked(clientID)
+		x.pendingChanges = m.lastDiscardLocked(clientID)
 		m.mu.Unlock()
 	} else if sess := m.liveSession(clientID); sess != nil {
 		x.Exists, x.User = true, sess.owner()
@@ -211,7 +211,7 @@ func (l *link) answer(clientID string) {
 	if x.Exists || x.HasWill || x.DiscardedAt != 0 {
 		details = asJSON(x)
 	}
-	l.say(topicAnswer, has, details)
+	l.sendControl(topicClaimAnswer, has, details)
 }
 
 // hasSession reports whether this member has or is creating the session of a ClientID. Claims are checked
@@ -230,17 +230,17 @@ func (l *link) hasSession(clientID string) bool {
 }
 
 // handleClaimAnswer handles the answer to the oldest outstanding claim.
-func (l *link) answered(has bool, b []byte) error {
+func (l *link) handleClaimAnswer(has bool, b []byte) error {
 	var details answerDetails
 	if len(b) > 0 && json.Unmarshal(b, &details) != nil {
 		return errUnexpected("answer")
 	}
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	if len(l.asks) == 0 {
+	if len(l.claims) == 0 {
 		return errUnexpected("answer")
 	}
-	x := shift(&l.asks)
+	x := shift(&l.claims)
 	if x.decided {
 		return nil
 	}
@@ -254,7 +254,7 @@ func (l *link) answered(has bool, b []byte) error {
 		x.haveWills |= l.bit
 	}
 	if details.DiscardedAt > x.discard.DiscardedAt {
-		x.discard = details.deeds
+		x.discard = details.pendingChanges
 	}
 	if x.waiting &^= l.bit; x.waiting == 0 {
 		x.decide(nil)
@@ -264,19 +264,19 @@ func (l *link) answered(has bool, b []byte) error {
 
 // abandonClaims stops waiting for answers on a link that has ended, and marks its conflict records as unsent.
 // Members.mu is held.
-func (l *link) abandonAsks() {
-	for _, x := range l.asks {
+func (l *link) abandonClaims() {
+	for _, x := range l.claims {
 		if x.waiting &^= l.bit; x.waiting == 0 {
 			x.decide(nil)
 		}
 	}
-	l.asks = nil
-	l.doubts.tellAgain()
+	l.claims = nil
+	l.conflicts.markUnsent()
 }
 
 // proxy passes the connection to MembersOptions.HandOn, and returns when it has ended. The server stops
 // tracking the connection.
-func (in *inbound) handOn(to *elsewhere) {
+func (in *inbound) proxy(to *proxyError) {
 	c, s := in.client, in.server
 	s.deadlines.retire(&c.deadline)
 	buffer.GiveBack(in.buf)
@@ -303,7 +303,7 @@ func (in *inbound) handOn(to *elsewhere) {
 		return
 	}
 	var err error
-	if s.guard(func() { err = s.members.handOn(to.member, c, to.read) }); err == nil {
+	if s.guard(func() { err = s.members.proxy(to.member, c, to.read) }); err == nil {
 		return
 	}
 	if s.limitedWarnings.allows() {

@@ -17,18 +17,18 @@ const (
 	maximumIdle = 100_000
 	// advertiseBatchBytes limits the filters in one SUBSCRIBE, and advertiseWindowBytes the unacknowledged
 	// filters.
-	tellBatch  = 32 << 10
-	tellWindow = 8 * tellBatch
+	advertiseBatchBytes  = 32 << 10
+	advertiseWindowBytes = 8 * advertiseBatchBytes
 )
 
 // localFilters holds the filters that local clients have. It is guarded by Members.mu.
-type ownFilters struct {
-	byName  map[string]ownFilter
+type localFilters struct {
+	byName  map[string]localFilter
 	changes uint64       // the number of the last change
 	idle    []idleFilter // oldest first
 }
 
-type ownFilter struct {
+type localFilter struct {
 	subscriptions int32
 	connected     int32   // for a shared subscription, the subscribers that are connected
 	idleSince     instant // when the last subscription ended
@@ -40,24 +40,24 @@ type idleFilter struct {
 }
 
 // advertiser is the state of advertising filters on one link.
-type teller struct {
-	walks       bool     // the initial transfer of all filters is still running; changes follow it
-	walkFrom    uint64   // the number of the last change before the link came up
-	untold      []change // oldest first
-	unconfirmed []batch  // oldest first
-	bytes       int      // total size of unacked
-	packetID    uint16
+type advertiser struct {
+	syncing  bool           // the initial transfer of all filters is still running; changes follow it
+	syncFrom uint64         // the number of the last change before the link came up
+	unsent   []filterChange // oldest first
+	unacked  []filterBatch  // oldest first
+	bytes    int            // total size of unacked
+	packetID uint16
 }
 
 // filterChange means that a filter's state, as of the time of sending, must be advertised. An empty filter
 // represents a PINGRESP, which must follow all earlier changes.
-type change struct {
+type filterChange struct {
 	filter string
 	number uint64
 }
 
 // filterBatch is an unacknowledged SUBSCRIBE or UNSUBSCRIBE.
-type batch struct {
+type filterBatch struct {
 	number uint64 // the number of its last change
 	bytes  int
 }
@@ -97,42 +97,42 @@ func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	f, known := m.own.byName[filter]
+	f, known := m.localFilters.byName[filter]
 	f.subscriptions += subscriptions
 	f.connected += connected
 	switch {
 	case f.subscriptions > 0:
-		m.own.byName[filter] = f
+		m.localFilters.byName[filter] = f
 	case shared: // no idle period: peers would keep sending us the group's messages
-		delete(m.own.byName, filter)
+		delete(m.localFilters.byName, filter)
 	default:
 		f.idleSince = m.server.clock.now()
-		m.own.byName[filter] = f
-		if m.own.idle = append(m.own.idle, idleFilter{filter, f.idleSince}); len(m.own.idle) > maximumIdle {
-			m.forgetOldest()
+		m.localFilters.byName[filter] = f
+		if m.localFilters.idle = append(m.localFilters.idle, idleFilter{filter, f.idleSince}); len(m.localFilters.idle) > maximumIdle {
+			m.expireOldest()
 		}
 	}
 	if shared || !known {
-		m.noteChange(filter)
+		m.queueChange(filter)
 	}
 }
 
 // expireIdle removes the filters that have had no subscription for idleTime.
-func (m *Members) forgetIdle() {
+func (m *Members) expireIdle() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.server.clock.now() - instant(idleTime)
-	for len(m.own.idle) > 0 && m.own.idle[0].since <= before {
-		m.forgetOldest()
+	for len(m.localFilters.idle) > 0 && m.localFilters.idle[0].since <= before {
+		m.expireOldest()
 	}
 }
 
 // expireOldest removes the filter that became idle first, unless it has been used since. m.mu is held.
-func (m *Members) forgetOldest() {
-	oldest := shift(&m.own.idle)
-	if f, known := m.own.byName[oldest.filter]; known && f.subscriptions == 0 && f.idleSince == oldest.since {
-		delete(m.own.byName, oldest.filter)
-		m.noteChange(oldest.filter)
+func (m *Members) expireOldest() {
+	oldest := shift(&m.localFilters.idle)
+	if f, known := m.localFilters.byName[oldest.filter]; known && f.subscriptions == 0 && f.idleSince == oldest.since {
+		delete(m.localFilters.byName, oldest.filter)
+		m.queueChange(oldest.filter)
 	}
 }
 
@@ -147,42 +147,42 @@ func shift[T any](list *[]T) T {
 }
 
 // queueChange queues a filter to be advertised on all links. m.mu is held.
-func (m *Members) noteChange(filter string) {
-	m.own.changes++
+func (m *Members) queueChange(filter string) {
+	m.localFilters.changes++
 	for _, p := range *m.peers.Load() {
 		if l := p.link; l != nil {
-			l.untold = append(l.untold, change{filter, m.own.changes})
+			l.unsent = append(l.unsent, filterChange{filter, m.localFilters.changes})
 			signal(l.wake)
 		}
 	}
 }
 
 // startFullSync makes a new link advertise all filters. Members.mu is held.
-func (l *link) tellAll() {
-	own := &l.members.own
-	if l.walks, l.walkFrom = len(own.byName) > 0, own.changes; !l.walks {
-		l.confirmUpTo(own.changes)
+func (l *link) startFullSync() {
+	own := &l.members.localFilters
+	if l.syncing, l.syncFrom = len(own.byName) > 0, own.changes; !l.syncing {
+		l.ackChangesUpTo(own.changes)
 	}
 }
 
 // filterIterator returns the next packet of localFilters.subscribes. Members.mu is held.
-type walk func() (pk *packets.Subscribe, more bool)
+type filterIterator func() (pk *packets.Subscribe, more bool)
 
 // subscribes yields all filters. It reuses one packet, because the garbage would trigger a collection of a
 // heap that holds all the filters' sessions. Members.mu is held only during each step, so it may miss filters
 // that are added meanwhile; those are advertised as changes.
-func (x *ownFilters) subscribes(yield func(*packets.Subscribe) bool) {
+func (x *localFilters) subscribes(yield func(*packets.Subscribe) bool) {
 	pk, bytes := subscribeWith(0), 0
 	for filter, f := range x.byName {
 		weight := &pk.Properties.SubscriptionIDs[0]
-		if bytes >= tellBatch || bytes > 0 && *weight != uint32(f.connected)+1 {
+		if bytes >= advertiseBatchBytes || bytes > 0 && *weight != uint32(f.connected)+1 {
 			if !yield(pk) {
 				return
 			}
 			pk.Subscriptions, bytes = pk.Subscriptions[:0], 0
 		}
 		*weight = uint32(f.connected) + 1
-		pk.Subscriptions, bytes = append(pk.Subscriptions, linkSubscription(filter)), bytes+toldSize(filter)
+		pk.Subscriptions, bytes = append(pk.Subscriptions, linkSubscription(filter)), bytes+advertisedSize(filter)
 	}
 	if bytes > 0 {
 		yield(pk)
@@ -190,22 +190,22 @@ func (x *ownFilters) subscribes(yield func(*packets.Subscribe) bool) {
 }
 
 // advertisedSize is the size of a filter for the purposes of advertiseBatchBytes and advertiseWindowBytes.
-func toldSize(filter string) int { return len(filter) + 8 }
+func advertisedSize(filter string) int { return len(filter) + 8 }
 
 // queuePingresp handles a PINGREQ that arrived at the given time.
-func (l *link) owePingresp(at instant) {
+func (l *link) queuePingresp(at instant) {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	l.pinged = at
-	l.untold = append(l.untold, change{})
+	l.lastPingAt = at
+	l.unsent = append(l.unsent, filterChange{})
 	signal(l.wake)
 }
 
 // advertise queues pending filter changes and PINGRESPs, as far as the window allows.
-func (l *link) tell(all walk) {
+func (l *link) advertise(all filterIterator) {
 	scratch := buffer.Borrow(buffer.Large) // appendPacket would grow a small buffer for each batch
 	defer buffer.GiveBack(scratch)
-	for pk := l.next(all); pk != nil; pk = l.next(all) {
+	for pk := l.nextAdvertisement(all); pk != nil; pk = l.nextAdvertisement(all) {
 		if pk.Type() == packets.TypePingresp { // a server that was replaced as leader must not renew the lease on its filters
 			if err := l.members.server.options.confirmed(); err != nil {
 				l.client.kill(err)
@@ -224,40 +224,40 @@ func (l *link) tell(all walk) {
 }
 
 // nextAdvertisement returns the packet for the next changes, or nil if there is nothing to send now.
-func (l *link) next(all walk) packets.Packet {
+func (l *link) nextAdvertisement(all filterIterator) packets.Packet {
 	m := l.members
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if l.walks && l.bytes < tellWindow {
-		if pk := l.nextOfAll(all); pk != nil {
+	if l.syncing && l.bytes < advertiseWindowBytes {
+		if pk := l.nextOfFullSync(all); pk != nil {
 			return pk
 		}
 	}
 	switch {
-	case l.walks, len(l.untold) == 0:
+	case l.syncing, len(l.unsent) == 0:
 		return nil
-	case l.untold[0].filter == "":
-		shift(&l.untold)
+	case l.unsent[0].filter == "":
+		shift(&l.unsent)
 		return new(packets.Pingresp)
-	case l.bytes >= tellWindow:
+	case l.bytes >= advertiseWindowBytes:
 		return nil
 	}
-	first, exists := m.own.byName[l.untold[0].filter]
+	first, exists := m.localFilters.byName[l.unsent[0].filter]
 	var filters []string
-	var b batch
-	for len(l.untold) > 0 && l.untold[0].filter != "" && b.bytes < tellBatch {
-		if f, is := m.own.byName[l.untold[0].filter]; is != exists || f.connected != first.connected {
+	var b filterBatch
+	for len(l.unsent) > 0 && l.unsent[0].filter != "" && b.bytes < advertiseBatchBytes {
+		if f, is := m.localFilters.byName[l.unsent[0].filter]; is != exists || f.connected != first.connected {
 			break
 		}
-		c := shift(&l.untold)
+		c := shift(&l.unsent)
 		filters = append(filters, c.filter)
-		b = batch{max(b.number, c.number), b.bytes + toldSize(c.filter)}
+		b = filterBatch{max(b.number, c.number), b.bytes + advertisedSize(c.filter)}
 	}
 	if !exists {
-		return &packets.Unsubscribe{PacketID: l.sending(b), Filters: filters}
+		return &packets.Unsubscribe{PacketID: l.track(b), Filters: filters}
 	}
 	pk := subscribeWith(first.connected)
-	pk.PacketID, pk.Subscriptions = l.sending(b), make([]packets.Subscription, len(filters))
+	pk.PacketID, pk.Subscriptions = l.track(b), make([]packets.Subscription, len(filters))
 	for i, filter := range filters {
 		pk.Subscriptions[i] = linkSubscription(filter)
 	}
@@ -265,28 +265,28 @@ func (l *link) next(all walk) packets.Packet {
 }
 
 // nextOfFullSync returns the next packet of the initial transfer, or nil at its end. Members.mu is held.
-func (l *link) nextOfAll(all walk) *packets.Subscribe {
+func (l *link) nextOfFullSync(all filterIterator) *packets.Subscribe {
 	pk, more := all()
 	switch {
 	case more:
-		var b batch
+		var b filterBatch
 		for i := range pk.Subscriptions {
-			b.bytes += toldSize(pk.Subscriptions[i].Filter)
+			b.bytes += advertisedSize(pk.Subscriptions[i].Filter)
 		}
-		pk.PacketID = l.sending(b)
+		pk.PacketID = l.track(b)
 		return pk
-	case len(l.unconfirmed) > 0:
-		l.unconfirmed[len(l.unconfirmed)-1].number = l.walkFrom
+	case len(l.unacked) > 0:
+		l.unacked[len(l.unacked)-1].number = l.syncFrom
 	default:
-		l.confirmUpTo(l.walkFrom)
+		l.ackChangesUpTo(l.syncFrom)
 	}
-	l.walks = false
+	l.syncing = false
 	return nil
 }
 
 // track records that a batch is being sent, and returns its packet identifier.
-func (t *teller) sending(b batch) uint16 {
-	t.unconfirmed, t.bytes = append(t.unconfirmed, b), t.bytes+b.bytes
+func (t *advertiser) track(b filterBatch) uint16 {
+	t.unacked, t.bytes = append(t.unacked, b), t.bytes+b.bytes
 	t.packetID = t.packetID%identifiers + 1
 	return t.packetID
 }
@@ -302,50 +302,50 @@ func linkSubscription(filter string) packets.Subscription {
 }
 
 // handleFilterAck handles a SUBACK or UNSUBACK. They arrive in the order of the requests.
-func (l *link) confirm() error {
+func (l *link) handleFilterAck() error {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	if len(l.unconfirmed) == 0 {
+	if len(l.unacked) == 0 {
 		return errUnexpected("SUBACK or UNSUBACK")
 	}
-	b := shift(&l.unconfirmed)
+	b := shift(&l.unacked)
 	l.bytes -= b.bytes
-	l.confirmUpTo(b.number)
+	l.ackChangesUpTo(b.number)
 	signal(l.wake)
 	return nil
 }
 
 // ackChangesUpTo records that the peer has the filter changes up to the given number. Members.mu is held.
-func (p *peer) confirmUpTo(number uint64) {
-	if m := p.members; number > p.confirmed {
-		p.confirmed = number
-		close(m.progress)
-		m.progress = make(chan struct{})
+func (p *peer) ackChangesUpTo(number uint64) {
+	if m := p.members; number > p.ackedChange {
+		p.ackedChange = number
+		close(m.filtersAcked)
+		m.filtersAcked = make(chan struct{})
 	}
 }
 
 // awaitAdvertised waits until every peer either has all current filters, or has lost its lease and therefore
 // forwards everything. It returns false if interrupted returns true or the server stops. m and interrupted
 // may be nil.
-func (m *Members) awaitTold(interrupted func() bool) bool {
-	if m == nil || !m.serves.Load() { // there are no links before Serve
+func (m *Members) awaitAdvertised(interrupted func() bool) bool {
+	if m == nil || !m.serving.Load() { // there are no links before Serve
 		return true
 	}
 	s, peers := m.server, *m.peers.Load()
 	var until [MaximumMembers]instant
 	m.mu.Lock()
-	number := m.own.changes
+	number := m.localFilters.changes
 	for i, p := range peers {
-		until[i] = p.pinged + instant(memberPatience) // the PINGRESPs for later PINGREQs follow the filters
+		until[i] = p.lastPingAt + instant(peerTimeout) // the PINGRESPs for later PINGREQs follow the filters
 	}
 	for {
 		var last instant
 		for i, p := range peers {
-			if p.confirmed < number {
+			if p.ackedChange < number {
 				last = max(last, until[i])
 			}
 		}
-		progress := m.progress
+		progress := m.filtersAcked
 		m.mu.Unlock()
 		left := time.Duration(last - s.clock.now())
 		if left <= 0 {
@@ -376,11 +376,11 @@ func (in *inbound) awaitMembers(answer *packets.Suback) bool {
 	in.changed()
 	in.flush()
 	c.flush()
-	if s.members.awaitTold(func() bool { return c.stopReason() != nil || c.inputWait.Load() != nil }) {
+	if s.members.awaitAdvertised(func() bool { return c.stopReason() != nil || c.inputWait.Load() != nil }) {
 		return true
 	}
 	s.spawn(func() {
-		if s.members.awaitTold(c.Ending) && s.options.confirmed() == nil && c.send(answer) == nil {
+		if s.members.awaitAdvertised(c.Ending) && s.options.confirmed() == nil && c.send(answer) == nil {
 			c.resume()
 			c.session.Load().requestShared()
 		}

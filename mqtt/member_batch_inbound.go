@@ -13,13 +13,13 @@ import (
 //
 // The payloads point into the read buffer, so a batch is sent before the reader handles anything else, and at
 // the end of each read.
-type run struct {
-	list   []runner
+type inboundBatch struct {
+	list   []inboundMessage
 	single packets.Publish // reused for the messages that the session cannot accept at once
 }
 
 // inboundMessage is a message in an inboundBatch.
-type runner struct {
+type inboundMessage struct {
 	route   *route
 	payload []byte
 	id      uint16
@@ -27,11 +27,11 @@ type runner struct {
 }
 
 // inboundBatchSize limits the number of messages that are sent under one lock.
-const runSize = 64
+const inboundBatchSize = 64
 
 // lastRoute returns the route of the last message if it has the given topic, and nil otherwise. That route is
 // still valid for messages from the same read.
-func (x *run) lastRoute(topic string) *route {
+func (x *inboundBatch) lastRoute(topic string) *route {
 	if n := len(x.list); n > 0 && x.list[n-1].route.topic == topic {
 		return x.list[n-1].route
 	}
@@ -40,23 +40,23 @@ func (x *run) lastRoute(topic string) *route {
 
 // addToInboundBatch adds a message to the current batch or starts a new batch with it. If the message cannot
 // be batched, it sends the current batch and returns false.
-func (l *link) joinRun(in *inbound, rt *route, pk *packets.Publish) (joined bool) {
-	x := &l.intake.run
+func (l *link) addToInboundBatch(in *inbound, rt *route, pk *packets.Publish) (joined bool) {
+	x := &l.recv.batch
 	n := len(x.list)
 	known := n > 0 && x.list[n-1].route == rt
-	if !known && !l.mayRun(in, rt) || pk.QoS == 2 || pk.Retain || len(pk.Payload) >= minimumLent || !pk.Properties.Empty(packets.TypePublish) {
-		l.endRun(in)
+	if !known && !l.mayBatchInbound(in, rt) || pk.QoS == 2 || pk.Retain || len(pk.Payload) >= minimumLent || !pk.Properties.Empty(packets.TypePublish) {
+		l.sendInboundBatch(in)
 		return false
 	}
-	if n == runSize || n > 0 && x.list[0].route.receivers[0].session != rt.receivers[0].session {
-		l.endRun(in)
+	if n == inboundBatchSize || n > 0 && x.list[0].route.receivers[0].session != rt.receivers[0].session {
+		l.sendInboundBatch(in)
 	}
 	x.add(rt, pk.Payload, pk.PacketID, pk.QoS)
 	return true
 }
 
-func (x *run) add(rt *route, payload []byte, id uint16, qos byte) {
-	x.list = append(x.list, runner{})
+func (x *inboundBatch) add(rt *route, payload []byte, id uint16, qos byte) {
+	x.list = append(x.list, inboundMessage{})
 	m := &x.list[len(x.list)-1] // a composite literal would be built elsewhere and copied
 	m.route, m.payload, m.id, m.qos = rt, payload, id, qos
 }
@@ -64,11 +64,11 @@ func (x *run) add(rt *route, payload []byte, id uint16, qos byte) {
 // extend adds the PUBLISH packets at the start of b for as long as they differ from the last message only in
 // packet identifier and payload, and returns the number of bytes consumed. That is the common case in a
 // peer's outbound batch, and such packets need no further checks.
-func (x *run) extend(b []byte) (used int) {
+func (x *inboundBatch) extend(b []byte) (used int) {
 	rt, qos := x.list[len(x.list)-1].route, x.list[len(x.list)-1].qos
 	topicEnd := 2 + len(rt.topic)
 	head := topicEnd + 2*int(qos) + 1
-	for len(x.list) < runSize {
+	for len(x.list) < inboundBatchSize {
 		first, n, size, _ := packets.ScanHeader(b[used:]) // n is 0 on an error
 		if n == 0 || first != byte(packets.TypePublish)<<4|qos<<1 || size < head || size-head >= minimumLent || used+n+size > len(b) {
 			break
@@ -88,8 +88,8 @@ func (x *run) extend(b []byte) (used int) {
 
 // mayBatchInbound reports whether plain messages on a route need nothing but delivery to one session. Batched
 // messages bypass link.distribute and publication.route, so any feature added there must be excluded here.
-func (l *link) mayRun(in *inbound, rt *route) bool {
-	if len(rt.receivers) != 1 || rt.denied != nil || rt.watched != nil || l.intake.ignores.Load() {
+func (l *link) mayBatchInbound(in *inbound, rt *route) bool {
+	if len(rt.receivers) != 1 || rt.denied != nil || rt.watched != nil || l.recv.degraded.Load() {
 		return false
 	}
 	s, rc := in.server, &rt.receivers[0]
@@ -99,16 +99,16 @@ func (l *link) mayRun(in *inbound, rt *route) bool {
 }
 
 // sendInboundBatch delivers and acknowledges the current batch, if there is one.
-func (l *link) endRun(in *inbound) {
-	x := &l.intake.run
+func (l *link) sendInboundBatch(in *inbound) {
+	x := &l.recv.batch
 	list := x.list
 	if len(list) == 0 {
 		return
 	}
 	x.list = list[:0]
-	sent := list[0].route.receivers[0].session.sendRun(&in.router, list)
+	sent := list[0].route.receivers[0].session.sendInbound(&in.router, list)
 	in.traffic.matched += int32(sent)
-	l.intake.uncounted += int64(sent)
+	l.recv.uncounted += int64(sent)
 	for i := range list[:sent] {
 		if list[i].qos > 0 {
 			in.acknowledge(pendingAck{t: packets.TypePuback, id: list[i].id})
@@ -124,13 +124,13 @@ func (l *link) endRun(in *inbound) {
 
 // sendInbound sends as many messages of a batch as there is room for, without keeping copies, and returns
 // their number.
-func (s *session) sendRun(r *router, list []runner) (sent int) {
+func (s *session) sendInbound(r *router, list []inboundMessage) (sent int) {
 	s.mu.Lock()
 	c := s.online.Load()
 	if c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
 		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) {
 		c.out.mu.Lock()
-		sent = s.appendRunLocked(c, r, list)
+		sent = s.appendInboundLocked(c, r, list)
 		c.out.mu.Unlock()
 	}
 	s.unlock()
@@ -141,7 +141,7 @@ func (s *session) sendRun(r *router, list []runner) (sent int) {
 }
 
 // appendInboundLocked is the part of sendInbound that runs under s.mu and c.out.mu.
-func (s *session) appendRunLocked(c *Client, r *router, list []runner) (sent int) {
+func (s *session) appendInboundLocked(c *Client, r *router, list []inboundMessage) (sent int) {
 	o, most := &c.out, s.server.mayPend()/2
 	var pub publication
 	pub.router = r

@@ -16,12 +16,12 @@ const (
 	maximumUnsubscribed = 32 << 10
 	// mergeIdleTimeout is how long a linked peer must send nothing about merges before they are considered
 	// complete. It must be longer than mergeTimeout.
-	heirTime = 15 * time.Second
+	mergeIdleTimeout = 15 * time.Second
 )
 
 // pendingChanges records a Clean Start or UNSUBSCRIBE made on the provisional session. They are applied to
 // the original session when the conflict is resolved.
-type deeds struct {
+type pendingChanges struct {
 	Owner        string       `json:"owner,omitempty"` // the owner of the provisional session at that time
 	Clean        bool         `json:"clean,omitempty"` // Clean Start
 	Unsubscribed unsubscribed `json:"unsubscribed,omitempty"`
@@ -33,9 +33,9 @@ type deeds struct {
 // forOwner returns the changes that apply while the given user owns the provisional session. Changes from
 // before it had an owner do not apply: the original session may belong to that user, and would have rejected
 // the anonymous client.
-func (x deeds) of(owner string) deeds {
+func (x pendingChanges) forOwner(owner string) pendingChanges {
 	if x.Owner != owner {
-		return deeds{Owner: owner}
+		return pendingChanges{Owner: owner}
 	}
 	return x
 }
@@ -48,16 +48,16 @@ type unsubscribed map[string]int64
 func (x unsubscribed) with(filters []string, at time.Time) unsubscribed {
 	size := 0
 	for filter := range x {
-		size += toldSize(filter)
+		size += advertisedSize(filter)
 	}
 	more := make(unsubscribed, len(x)+1)
 	maps.Copy(more, x)
 	for _, filter := range filters {
 		if _, known := more[filter]; !known {
-			if size+toldSize(filter) > maximumUnsubscribed || topics.ValidFilter(filter) != nil {
+			if size+advertisedSize(filter) > maximumUnsubscribed || topics.ValidFilter(filter) != nil {
 				continue
 			}
-			size += toldSize(filter)
+			size += advertisedSize(filter)
 		}
 		more[filter] = microsecondsOf(at)
 	}
@@ -66,13 +66,13 @@ func (x unsubscribed) with(filters []string, at time.Time) unsubscribed {
 
 // mergeTargets holds the local sessions into which a peer may be merging its own. It is guarded by
 // Members.mu.
-type heirs struct {
-	byID    map[string]unsubscribed
-	heardAt instant // when the last conflict record or transfer record arrived
+type mergeTargets struct {
+	byID         map[string]unsubscribed
+	lastActivity instant // when the last conflict record or transfer record arrived
 }
 
 // recordUnsubscribe records an UNSUBSCRIBE from a client that may have a second session. m may be nil.
-func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *storeChanges) {
+func (m *Members) recordUnsubscribe(clientID string, filters []string, changes *storeChanges) {
 	if m == nil {
 		return
 	}
@@ -80,33 +80,33 @@ func (m *Members) noteUnsubscribed(clientID string, filters []string, changes *s
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range *m.peers.Load() {
-		if before, is := p.heirs.byID[clientID]; is {
-			p.heirs.byID[clientID] = before.with(filters, now)
+		if before, is := p.mergeTargets.byID[clientID]; is {
+			p.mergeTargets.byID[clientID] = before.with(filters, now)
 		}
-		if old := p.doubts.get(clientID); old != nil {
+		if old := p.conflicts.get(clientID); old != nil {
 			d := *old // a resolution of the old record no longer applies
-			d.Unsubscribed, d.said = old.Unsubscribed.with(filters, now), false
-			p.doubts.untold[clientID] = &d
-			m.storeDoubt(&d, changes)
+			d.Unsubscribed, d.sent = old.Unsubscribed.with(filters, now), false
+			p.conflicts.unsent[clientID] = &d
+			m.storeConflict(&d, changes)
 		}
 	}
 }
 
 // infoFor returns the description of the session to send with a conflict record.
-func (s *session) factsFor(d *doubt) *sessionFacts {
-	facts := s.facts()
-	facts.Since, facts.Leaves, facts.Unsubscribed = d.Since, d.Leaves, maps.Clone(d.of(facts.Owner).Unsubscribed)
-	facts.DiscardedAt = d.of(facts.Owner).DiscardedAt
+func (s *session) infoFor(d *conflict) *sessionInfo {
+	info := s.facts()
+	info.Since, info.Leaves, info.Unsubscribed = d.Since, d.Leaves, maps.Clone(d.forOwner(info.Owner).Unsubscribed)
+	info.DiscardedAt = d.forOwner(info.Owner).DiscardedAt
 	s.mu.Lock()
-	facts.Version, facts.ConnectedAt = s.version, s.connectedAt
+	info.Version, info.ConnectedAt = s.version, s.connectedAt
 	s.mu.Unlock()
-	maps.DeleteFunc(facts.Unsubscribed, func(filter string, _ int64) bool { return s.subscriptionTo(filter) != nil })
-	return facts
+	maps.DeleteFunc(info.Unsubscribed, func(filter string, _ int64) bool { return s.subscriptionTo(filter) != nil })
+	return info
 }
 
 // prepareTarget prepares a session to receive a merge from the peer. It removes the subscriptions that the
 // client ended there, unless the client has since made them again here.
-func (l *link) inherit(sess *session, from *sessionFacts) {
+func (l *link) prepareTarget(sess *session, from *sessionInfo) {
 	m, s := l.members, l.members.server
 	for filter, at := range from.Unsubscribed {
 		if sub := sess.subscriptionTo(filter); sub != nil && sub.at <= s.clock.atMicroseconds(at) {
@@ -118,15 +118,15 @@ func (l *link) inherit(sess *session, from *sessionFacts) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if l.heirs.byID == nil {
-		l.heirs.byID = make(map[string]unsubscribed)
+	if l.mergeTargets.byID == nil {
+		l.mergeTargets.byID = make(map[string]unsubscribed)
 	}
-	if _, is := l.heirs.byID[sess.clientID]; !is {
-		l.heirs.byID[sess.clientID] = nil
+	if _, is := l.mergeTargets.byID[sess.clientID]; !is {
+		l.mergeTargets.byID[sess.clientID] = nil
 	}
-	l.heirs.heardAt = s.clock.now()
+	l.mergeTargets.lastActivity = s.clock.now()
 	if sess.durable() {
-		l.bequests.expect(sess.clientID)
+		l.stateTransfers.expect(sess.clientID)
 	}
 }
 
@@ -140,27 +140,27 @@ func (s *session) hasOverflowed() bool {
 
 // recordTransfer records that the peer is still merging, and returns the filters from which the client has
 // unsubscribed in the meantime.
-func (l *link) parcelCame(clientID string, now instant) unsubscribed {
+func (l *link) recordTransfer(clientID string, now instant) unsubscribed {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	l.heirs.heardAt = now
-	return l.heirs.byID[clientID]
+	l.mergeTargets.lastActivity = now
+	return l.mergeTargets.byID[clientID]
 }
 
 // expireTargets forgets the merge targets after mergeIdleTimeout.
-func (l *link) forgetHeirs(now instant) {
+func (l *link) expireTargets(now instant) {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	if now-max(l.heirs.heardAt, l.began) >= instant(heirTime) {
-		l.heirs.byID = nil
-		l.bequests.giveUp()
+	if now-max(l.mergeTargets.lastActivity, l.startedAt) >= instant(mergeIdleTimeout) {
+		l.mergeTargets.byID = nil
+		l.stateTransfers.releaseWaiters()
 	}
 }
 
 // isMergeTarget reports whether a linked peer may be merging a session into the local one. m.mu is held.
-func (m *Members) isHeir(clientID string) bool {
+func (m *Members) isMergeTarget(clientID string) bool {
 	for _, p := range *m.peers.Load() {
-		if _, is := p.heirs.byID[clientID]; is && p.link != nil {
+		if _, is := p.mergeTargets.byID[clientID]; is && p.link != nil {
 			return true
 		}
 	}

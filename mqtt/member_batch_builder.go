@@ -14,37 +14,37 @@ import (
 // batchBuilder is an outboundBatch that a router is still filling, without any lock. It is sent at the end of
 // the router's own batch, and before the router sends the same peer anything else. bench/members measures the
 // gain.
-type gathering struct {
-	convoy
+type batchBuilder struct {
+	outboundBatch
 	to     *peer
 	link   *Client
 	qos    byte
-	ids    [rideSize]uint16 // offsets of the packet identifiers in frames
-	sample instant          // see outgoing
-	number uint64           // its entry in passThroughState.building
-	next   *gathering       // the router's builder for another peer
+	ids    [ackGroupSize]uint16 // offsets of the packet identifiers in frames
+	sample instant              // see outgoing
+	number uint64               // its entry in passThroughState.building
+	next   *batchBuilder        // the router's builder for another peer
 }
 
-var gatherings = sync.Pool{New: func() any { return new(gathering) }}
+var builderPool = sync.Pool{New: func() any { return new(batchBuilder) }}
 
 // addToBatch adds a publication that has no metadata to the batch for a peer, and reports whether it did.
-func (pub *publication) gather(p *peer) bool {
+func (pub *publication) addToBatch(p *peer) bool {
 	r, size := pub.router, pub.size() // an upper bound for the encoded PUBLISH
-	if size >= minimumLent || !pub.mayGather(p.session) {
+	if size >= minimumLent || !pub.mayBatch(p.session) {
 		return false
 	}
-	var awaited seat
+	var awaited ackSlot
 	if pub.qos > 0 && pub.durability != DurabilityNone {
-		awaited = pub.takeSeat()
+		awaited = pub.reserveAckSlot()
 	}
-	x := *r.gatheringFor(p)
-	if x == nil || x.qos != pub.qos || x.ride != awaited.ride || x.n == rideSize || len(x.frames)+int(size) > cap(x.frames) {
-		r.sendGathered(p)
-		if x = pub.beginGathering(p, awaited.ride); x == nil {
+	x := *r.builderFor(p)
+	if x == nil || x.qos != pub.qos || x.ackGroup != awaited.group || x.n == ackGroupSize || len(x.frames)+int(size) > cap(x.frames) {
+		r.sendBatch(p)
+		if x = pub.newBuilder(p, awaited.group); x == nil {
 			return false
 		}
 	}
-	x.seats |= 1 << awaited.number
+	x.ackSlots |= 1 << awaited.number
 	x.size += size
 	x.add(pub)
 	return true
@@ -52,17 +52,17 @@ func (pub *publication) gather(p *peer) bool {
 
 // mayBatch reports whether the publication may be sent to a peer's session in a batch, as far as that can be
 // determined without a lock.
-func (pub *publication) mayGather(s *session) bool {
+func (pub *publication) mayBatch(s *session) bool {
 	if pub.qos == 0 {
 		return pub.tally == nil && !s.qos0Waits.Load()
 	}
-	return pub.qos == 1 && pub.mayRide && s.backlog != nil && s.waiting.Load() == waitsNothing
+	return pub.qos == 1 && pub.mayPassThrough && s.backlog != nil && s.waiting.Load() == waitsNothing
 }
 
 // builderFor returns the list link that points to the router's builder for a peer. The link is nil if there
 // is none.
-func (r *router) gatheringFor(p *peer) **gathering {
-	at := &r.gathering
+func (r *router) builderFor(p *peer) **batchBuilder {
+	at := &r.builders
 	for *at != nil && (*at).to != p {
 		at = &(*at).next
 	}
@@ -70,26 +70,26 @@ func (r *router) gatheringFor(p *peer) **gathering {
 }
 
 // newBuilder starts a batch for a peer. It returns nil if the peer cannot accept a batch now.
-func (pub *publication) beginGathering(p *peer, awaited *ride) *gathering {
+func (pub *publication) newBuilder(p *peer, awaited *ackGroup) *batchBuilder {
 	r, c, number := pub.router, p.session.online.Load(), uint64(0)
 	if pub.qos > 0 {
-		c, number = p.expectConvoy()
+		c, number = p.registerBuilder()
 	}
 	if c == nil {
 		return nil
 	}
-	x, _ := gatherings.Get().(*gathering) // the pool holds nothing else
-	x.convoy = convoy{frames: buffer.Borrow(buffer.Large), ride: awaited, origin: pub.originID, came: r.now}
+	x, _ := builderPool.Get().(*batchBuilder) // the pool holds nothing else
+	x.outboundBatch = outboundBatch{frames: buffer.Borrow(buffer.Large), ackGroup: awaited, origin: pub.originID, receivedAt: r.now}
 	x.to, x.link, x.qos, x.number = p, c, pub.qos, number
-	x.next, r.gathering = r.gathering, x
+	x.next, r.builders = r.builders, x
 	if awaited != nil {
-		awaited.waits.Add(1)
+		awaited.refs.Add(1)
 	}
 	return x
 }
 
 // add encodes a publication, leaving its packet identifier to be filled in.
-func (x *gathering) add(pub *publication) {
+func (x *batchBuilder) add(pub *publication) {
 	if pub.sampled {
 		x.sample = pub.sample()
 	}
@@ -112,27 +112,27 @@ func (x *gathering) add(pub *publication) {
 
 // beforeUnbatched prepares for a message that is sent to a peer outside a batch: it sends the open batch
 // first, to preserve order, and counts the message. p may be nil.
-func (r *router) turnTo(p *peer) {
+func (r *router) beforeUnbatched(p *peer) {
 	if p != nil {
-		r.sendGathered(p)
+		r.sendBatch(p)
 		p.sent.Add(1)
 	}
 }
 
 // sendAllBatches sends all of the router's open batches.
-func (r *router) sendAllGathered() {
-	for r.gathering != nil {
-		r.sendGathered(r.gathering.to)
+func (r *router) sendAllBatches() {
+	for r.builders != nil {
+		r.sendBatch(r.builders.to)
 	}
 }
 
 // sendUnawaited sends the open batches that no acknowledgment waits for. It is called before an
 // acknowledgment is sent, so that a message published in response cannot overtake them.
 func (r *router) sendUnawaited() {
-	for x := r.gathering; x != nil; {
+	for x := r.builders; x != nil; {
 		next := x.next
-		if x.qos > 0 && x.ride == nil {
-			r.sendGathered(x.to)
+		if x.qos > 0 && x.ackGroup == nil {
+			r.sendBatch(x.to)
 		}
 		x = next
 	}
@@ -143,8 +143,8 @@ func (r *router) sendUnawaited() {
 const linkWriteSize = buffer.Large / 2
 
 // sendBatch sends the router's open batch for a peer, if there is one. The caller holds no lock.
-func (r *router) sendGathered(p *peer) {
-	at := r.gatheringFor(p)
+func (r *router) sendBatch(p *peer) {
+	at := r.builderFor(p)
 	x := *at
 	if x == nil {
 		return
@@ -153,19 +153,19 @@ func (r *router) sendGathered(p *peer) {
 	p.sent.Add(int64(x.n))
 	if x.qos == 0 {
 		x.sendQoS0(r)
-	} else if !x.sendRiding(r) {
+	} else if !x.sendPassThrough(r) {
 		x.sendStored()
 	}
 	buffer.GiveBack(x.frames)
 	if x.link.out.pendingHint.Load() >= linkWriteSize {
 		x.link.flushFor(r)
 	}
-	*x = gathering{}
-	gatherings.Put(x)
+	*x = batchBuilder{}
+	builderPool.Put(x)
 }
 
 // sendQoS0 queues the batch on the link, or drops it if the link is closed or too far behind.
-func (x *gathering) sendQoS0(r *router) {
+func (x *batchBuilder) sendQoS0(r *router) {
 	o, reason := &x.link.out, DropSlowConnection
 	o.mu.Lock()
 	if !o.closed && o.pending <= r.server.mayPend() {
@@ -182,15 +182,15 @@ func (x *gathering) sendQoS0(r *router) {
 }
 
 // sendPassThrough sends the batch without storing it, if that is still allowed, and reports whether it did.
-func (x *gathering) sendRiding(r *router) bool {
-	s, c, riding := x.to.session, x.link, x.convoy
+func (x *batchBuilder) sendPassThrough(r *router) bool {
+	s, c, riding := x.to.session, x.link, x.outboundBatch
 	small := len(x.frames) < cap(x.frames)/8
 	if small { // copy before locking, since all publishers share the lock; the copy's packet identifiers are never read
 		riding.frames = bytes.Clone(x.frames)
 	}
 	s.mu.Lock()
 	defer s.unlockFor(r)
-	if s.linkToRide() != c || !s.takesConvoy(x.n) {
+	if s.passThroughLink() != c || !s.acceptsBatch(x.n) {
 		return false
 	}
 	for i, at := range x.ids[:x.n] {
@@ -204,25 +204,25 @@ func (x *gathering) sendRiding(r *router) bool {
 	if !small {
 		x.frames = nil
 	}
-	s.rideConvoy(riding)
-	x.to.riders.departed(x.number)
+	s.trackBatch(riding)
+	x.to.passThrough.unregister(x.number)
 	return true
 }
 
 // sendStored queues the batch in the peer's session. The batch is marked as sent even if the store panics,
 // because barriers wait for that.
-func (x *gathering) sendStored() {
+func (x *batchBuilder) sendStored() {
 	s := x.to.session
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		x.to.riders.departed(x.number)
+		x.to.passThrough.unregister(x.number)
 	}()
 	x.store(s)
 }
 
 // appendLocked appends the batch to the link's outbound queue, which is open and locked.
-func (x *gathering) appendLocked(r *router) {
+func (x *batchBuilder) appendLocked(r *router) {
 	o := &x.link.out
 	o.setBufferLocked(append(o.roomLocked(len(x.frames)), x.frames...))
 	o.messages += int64(x.n)
@@ -233,35 +233,35 @@ func (x *gathering) appendLocked(r *router) {
 
 // registerBuilder registers a QoS 1 batch that is about to be built, and returns the link's connection and
 // the batch's number. The connection is nil if pass-through is not possible.
-func (p *peer) expectConvoy() (c *Client, number uint64) {
-	s, x := p.session, &p.riders
+func (p *peer) registerBuilder() (c *Client, number uint64) {
+	s, x := p.session, &p.passThrough
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c = s.linkToRide(); c != nil {
-		x.begun++
-		x.gathered = append(x.gathered, x.begun)
+	if c = s.passThroughLink(); c != nil {
+		x.lastBuilder++
+		x.building = append(x.building, x.lastBuilder)
 	}
-	return c, x.begun
+	return c, x.lastBuilder
 }
 
 // unregister records that the session has received the messages of a batch.
-func (x *riders) departed(number uint64) {
-	i := slices.Index(x.gathered, number)
-	x.gathered = slices.Delete(x.gathered, i, i+1)
+func (x *passThroughState) unregister(number uint64) {
+	i := slices.Index(x.building, number)
+	x.building = slices.Delete(x.building, i, i+1)
 }
 
 // builderPollInterval is how often awaitBuilders checks.
-const gatherPause = 10 * time.Millisecond
+const builderPollInterval = 10 * time.Millisecond
 
 // awaitBuilders waits until the peer's session has all QoS 1 messages that have been routed to the peer so
 // far. It returns false if the link ends first.
-func (l *link) awaitGathered() bool {
-	s, x := l.session, &l.riders
+func (l *link) awaitBuilders() bool {
+	s, x := l.session, &l.passThrough
 	s.mu.Lock()
-	last := x.begun
-	for len(x.gathered) > 0 && x.gathered[0] <= last {
+	last := x.lastBuilder
+	for len(x.building) > 0 && x.building[0] <= last {
 		s.mu.Unlock()
-		if !l.pause(gatherPause) {
+		if !l.pause(builderPollInterval) {
 			return false
 		}
 		s.mu.Lock()

@@ -15,13 +15,13 @@ import (
 
 const (
 	// conflictWindow is the maximum number of conflict records that await a resolution on one link.
-	doubtWindow = 1024
+	conflictWindow = 1024
 	// conflictsNotebook stores the conflict records as JSON.
-	doubtsNotebook = "members/doubts"
+	conflictsNotebook = "members/doubts"
 )
 
 // conflict records that a local session may have a counterpart at one peer.
-type doubt struct {
+type conflict struct {
 	Member   string `json:"member"`
 	ClientID string `json:"client_id"`
 	Since    int64  `json:"since,omitempty"`  // when the session was created, in microseconds since 1970; 0 if unknown
@@ -30,24 +30,24 @@ type doubt struct {
 	// release 0.3.0 wrote it.
 	ConnectedAt int64 `json:"connected_at,omitempty"`
 	// Target describes the peer's session. It is nil before the resolution.
-	Heir    *sessionFacts   `json:"heir,omitempty"`
-	Merges  bool            `json:"merges,omitempty"`  // the session is being merged into Target
-	Bequest uint64          `json:"bequest,omitempty"` // identifies the transfer of in-flight state
-	Will    *bequeathedWill `json:"will,omitempty"`
+	Target     *sessionInfo     `json:"heir,omitempty"`
+	Merges     bool             `json:"merges,omitempty"`  // the session is being merged into Target
+	TransferID uint64           `json:"bequest,omitempty"` // identifies the transfer of in-flight state
+	Will       *transferredWill `json:"will,omitempty"`
 	// Awaits lists the third members whose messages are all that the merge still has to move.
 	Awaits []string `json:"awaits,omitempty"`
 
-	deeds
+	pendingChanges
 
 	stored bool
-	said   bool // sent on the current link
+	sent   bool // sent on the current link
 
-	owedSince    instant // when the transfer of in-flight state was scheduled
-	bequeathedOn *link   // the link on which the in-flight state was sent; nil while it is pending
+	stateDueSince instant // when the transfer of in-flight state was scheduled
+	stateSentOn   *link   // the link on which the in-flight state was sent; nil while it is pending
 }
 
 // sessionInfo describes a session in a conflict record or a resolution that is sent to a peer.
-type sessionFacts struct {
+type sessionInfo struct {
 	ClientID string   `json:"client_id"`
 	Number   uint64   `json:"number,omitempty"` // distinguishes it from later sessions with the same ClientID
 	Owner    string   `json:"owner,omitempty"`
@@ -64,8 +64,8 @@ type sessionFacts struct {
 	Ended        bool            `json:"ended,omitempty"`        // the session no longer exists
 }
 
-func (s *session) facts() *sessionFacts {
-	return &sessionFacts{ClientID: s.clientID, Number: s.number(), Owner: s.owner(), Expiry: s.expiry.Load()}
+func (s *session) facts() *sessionInfo {
+	return &sessionInfo{ClientID: s.clientID, Number: s.number(), Owner: s.owner(), Expiry: s.expiry.Load()}
 }
 
 func (s *session) number() uint64 {
@@ -82,43 +82,43 @@ func asJSON(v any) []byte {
 }
 
 // conflictSet holds the conflict records for one peer, by ClientID. It is guarded by Members.mu.
-type doubts struct {
-	untold, told map[string]*doubt
-	pruned       int // the number of records left after the last pruning
+type conflictSet struct {
+	unsent, awaiting map[string]*conflict
+	pruned           int // the number of records left after the last pruning
 }
 
 // get returns the latest record for a ClientID, or nil.
-func (x *doubts) get(clientID string) *doubt {
-	if d := x.untold[clientID]; d != nil {
+func (x *conflictSet) get(clientID string) *conflict {
+	if d := x.unsent[clientID]; d != nil {
 		return d
 	}
-	return x.told[clientID]
+	return x.awaiting[clientID]
 }
 
-func (x *doubts) len() int { return len(x.untold) + len(x.told) }
+func (x *conflictSet) len() int { return len(x.unsent) + len(x.awaiting) }
 
-func (x *doubts) tellAgain() {
-	for clientID := range x.told {
-		x.untold[clientID] = x.get(clientID)
-		x.untold[clientID].said = false
+func (x *conflictSet) markUnsent() {
+	for clientID := range x.awaiting {
+		x.unsent[clientID] = x.get(clientID)
+		x.unsent[clientID].sent = false
 	}
-	clear(x.told)
+	clear(x.awaiting)
 }
 
 // recordConflicts creates the conflict records for the session that a client has just been given, before that
 // session is stored. m may be nil.
-func (m *Members) noteDoubts(c *Client, a *attachment, answers claimAnswers, changes *storeChanges) {
+func (m *Members) recordConflicts(c *Client, a *attachment, answers claimAnswers, changes *storeChanges) {
 	if m == nil {
 		return
 	}
 	unasked := answers.unanswered | answers.haveWills
 	var crowded []*peer
-	owner, doubted := a.session.owner(), false
+	owner, conflicted := a.session.owner(), false
 	m.mu.Lock()
 	resumed := m.merging[c.clientID]
 	delete(m.merging, c.clientID)
 	for _, p := range *m.peers.Load() {
-		x := &p.doubts
+		x := &p.conflicts
 		old := x.get(c.clientID)
 		switch {
 		case resumed != nil && resumed.Member == p.name:
@@ -126,77 +126,77 @@ func (m *Members) noteDoubts(c *Client, a *attachment, answers claimAnswers, cha
 		case unasked&p.bit == 0 && (old == nil || a.present && old.Owner == owner):
 			continue
 		}
-		d := &doubt{
+		d := &conflict{
 			Member: p.name, ClientID: c.clientID, ConnectedAt: microsecondsOf(c.connectedAt),
-			deeds: deeds{Owner: owner, Clean: c.cleanStart}, stored: m.server.options.Store != nil,
+			pendingChanges: pendingChanges{Owner: owner, Clean: c.cleanStart}, stored: m.server.options.Store != nil,
 		}
 		switch {
 		case !a.present:
-			d.Since, d.DiscardedAt = microsecondsOf(m.server.clock.lasting()), answers.discard.of(owner).DiscardedAt
+			d.Since, d.DiscardedAt = microsecondsOf(m.server.clock.lasting()), answers.discard.forOwner(owner).DiscardedAt
 			if c.cleanStart {
 				d.DiscardedAt = d.ConnectedAt
 			} else if old != nil {
-				d.DiscardedAt = max(d.DiscardedAt, old.of(owner).DiscardedAt)
+				d.DiscardedAt = max(d.DiscardedAt, old.forOwner(owner).DiscardedAt)
 			}
 		case old != nil:
-			d.Since, d.deeds = old.Since, old.of(owner)
+			d.Since, d.pendingChanges = old.Since, old.forOwner(owner)
 		}
-		doubted = true
-		m.storeDoubt(d, changes)
-		if x.untold[c.clientID] = d; len(x.untold) > 2*x.pruned+doubtWindow {
-			x.pruned, crowded = len(x.untold), append(crowded, p)
+		conflicted = true
+		m.storeConflict(d, changes)
+		if x.unsent[c.clientID] = d; len(x.unsent) > 2*x.pruned+conflictWindow {
+			x.pruned, crowded = len(x.unsent), append(crowded, p)
 		}
 	}
-	if doubted {
-		m.updateIdentifyingLocked()
+	if conflicted {
+		m.updateAssignIDsLocked()
 		m.wakeLinksLocked()
 	}
 	m.mu.Unlock()
-	if doubted {
-		a.session.keepLedger(false)
+	if conflicted {
+		a.session.enableDedup(false)
 		if !a.present {
-			a.session.beginAsStandIn()
+			a.session.offsetPacketIDs()
 		}
 	}
 	for _, p := range crowded {
-		p.pruneDoubts()
+		p.pruneConflicts()
 	}
 }
 
 // dropConflicts drops the conflict records and unfinished merges of a member that was removed. Their sessions
 // stay here.
-func (p *peer) forgetDoubts() {
+func (p *peer) dropConflicts() {
 	m := p.members
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, all := range []map[string]*doubt{m.merging, p.doubts.untold, p.doubts.told} {
+	for _, all := range []map[string]*conflict{m.merging, p.conflicts.unsent, p.conflicts.awaiting} {
 		for clientID, d := range all {
 			if d.Member == p.name {
 				delete(all, clientID)
-				m.unstoreDoubt(d)
+				m.unstoreConflict(d)
 			}
 		}
 	}
-	m.updateIdentifyingLocked()
+	m.updateAssignIDsLocked()
 }
 
 // storeConflict writes a conflict record, if there is a store. Members.mu is held.
-func (m *Members) storeDoubt(d *doubt, changes *storeChanges) {
+func (m *Members) storeConflict(d *conflict, changes *storeChanges) {
 	if d.stored {
-		m.putNote(doubtsNotebook, d.Member+"/"+d.ClientID, asJSON(d), changes)
+		m.putHashedRecord(conflictsNotebook, d.Member+"/"+d.ClientID, asJSON(d), changes)
 	}
 }
 
 // unstoreConflict deletes a stored conflict record. d may be nil. Members.mu is held.
-func (m *Members) unstoreDoubt(d *doubt) {
+func (m *Members) unstoreConflict(d *conflict) {
 	if d != nil && d.stored {
-		m.putNote(doubtsNotebook, d.Member+"/"+d.ClientID, nil, nil)
+		m.putHashedRecord(conflictsNotebook, d.Member+"/"+d.ClientID, nil, nil)
 	}
 }
 
 // putHashedRecord commits a record under the hash of its name, because a name may exceed the maximum key
 // length.
-func (m *Members) putNote(notebook, name string, value []byte, changes *storeChanges) {
+func (m *Members) putHashedRecord(notebook, name string, value []byte, changes *storeChanges) {
 	tx := m.server.options.Store.Begin()
 	if notes, ok := tx.(NoteTx); ok {
 		key := sha256.Sum256([]byte(name))
@@ -206,10 +206,10 @@ func (m *Members) putNote(notebook, name string, value []byte, changes *storeCha
 }
 
 // loadConflicts reads the conflict records of an earlier run, and deletes those for former members.
-func (m *Members) loadDoubts() {
-	var all []*doubt
-	err := m.server.Notebook(doubtsNotebook).Range("", "", func(_ string, value []byte) bool {
-		if d := (&doubt{stored: true}); json.Unmarshal(value, d) == nil {
+func (m *Members) loadConflicts() {
+	var all []*conflict
+	err := m.server.Notebook(conflictsNotebook).Range("", "", func(_ string, value []byte) bool {
+		if d := (&conflict{stored: true}); json.Unmarshal(value, d) == nil {
 			all = append(all, d)
 		}
 		return true
@@ -219,109 +219,109 @@ func (m *Members) loadDoubts() {
 	}
 	for _, d := range all {
 		if sess := m.server.registry.find(d.ClientID); sess != nil {
-			sess.keepLedger(false)
+			sess.enableDedup(false)
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, d := range all {
 		switch p := m.byName[d.Member]; {
-		case p == nil || !p.wanted:
-			m.unstoreDoubt(d)
-		case d.Merges && d.Heir != nil:
+		case p == nil || !p.configured:
+			m.unstoreConflict(d)
+		case d.Merges && d.Target != nil:
 			m.merging[d.ClientID] = d
 		default:
-			p.doubts.untold[d.ClientID] = d
+			p.conflicts.unsent[d.ClientID] = d
 		}
 	}
 }
 
 // sendConflicts sends unsent conflict records to the peer, as far as conflictWindow allows.
-func (l *link) tellDoubts() {
-	m, x := l.members, &l.doubts
-	var next []*doubt
+func (l *link) sendConflicts() {
+	m, x := l.members, &l.conflicts
+	var next []*conflict
 	m.mu.Lock()
-	for clientID, d := range x.untold {
-		if len(x.told) >= doubtWindow || l.link != l {
+	for clientID, d := range x.unsent {
+		if len(x.awaiting) >= conflictWindow || l.link != l {
 			break
 		}
-		if x.told[clientID] == nil {
-			x.told[clientID], next = d, append(next, d)
-			delete(x.untold, clientID)
+		if x.awaiting[clientID] == nil {
+			x.awaiting[clientID], next = d, append(next, d)
+			delete(x.unsent, clientID)
 		}
 	}
 	m.mu.Unlock()
 	for _, d := range next {
 		if sess := m.liveSession(d.ClientID); sess != nil {
-			l.sayDoubt(d, sess.factsFor(d))
+			l.sendConflict(d, sess.infoFor(d))
 		} else if l.hasFlags && !d.Leaves { // release 0.3.0 would treat it as an existing session
-			l.sayDoubt(d, &sessionFacts{
+			l.sendConflict(d, &sessionInfo{
 				ClientID: d.ClientID, Owner: d.Owner, Since: d.Since, ConnectedAt: d.ConnectedAt, DiscardedAt: d.DiscardedAt, Ended: true,
 			})
 		} else {
-			l.ruled(&sessionFacts{ClientID: d.ClientID}, false)
+			l.handleResolution(&sessionInfo{ClientID: d.ClientID}, false)
 		}
 	}
 }
 
 // sendConflict queues a conflict record, unless it was already sent or must wait for the resolution of an
 // earlier one.
-func (l *link) sayDoubt(d *doubt, facts *sessionFacts) {
-	x, b := &l.doubts, asJSON(facts)
+func (l *link) sendConflict(d *conflict, info *sessionInfo) {
+	x, b := &l.conflicts, asJSON(info)
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	if x.told[d.ClientID] == nil && x.untold[d.ClientID] == d && l.link == l {
-		x.told[d.ClientID] = d
-		delete(x.untold, d.ClientID)
+	if x.awaiting[d.ClientID] == nil && x.unsent[d.ClientID] == d && l.link == l {
+		x.awaiting[d.ClientID] = d
+		delete(x.unsent, d.ClientID)
 	}
-	if x.told[d.ClientID] == d && !d.said && l.link == l {
-		d.said = true
-		l.say(topicDoubt, d.of(facts.Owner).Clean, b)
+	if x.awaiting[d.ClientID] == d && !d.sent && l.link == l {
+		d.sent = true
+		l.sendControl(topicConflict, d.forOwner(info.Owner).Clean, b)
 	}
 }
 
 // decodeSessionInfo passes a conflict record or a resolution to its handler. Malformed ones are ignored.
-func factsCame(b []byte, yes bool, handle func(*sessionFacts, bool)) {
-	if facts := new(sessionFacts); json.Unmarshal(b, facts) == nil {
-		handle(facts, yes)
+func decodeSessionInfo(b []byte, yes bool, handle func(*sessionInfo, bool)) {
+	if info := new(sessionInfo); json.Unmarshal(b, info) == nil {
+		handle(info, yes)
 	}
 }
 
-func (l *link) doubtCame(theirs *sessionFacts, clean bool) {
+func (l *link) handleConflict(theirs *sessionInfo, clean bool) {
 	if theirs.Leaves && theirs.Expiry > 0 {
-		l.takeOn(theirs)
+		l.acceptOffer(theirs)
 	} else {
-		l.judge(theirs, clean)
+		l.answerConflict(theirs, clean)
 	}
 }
 
 // answerConflict applies a client's connection at the peer to its local Will and session, and replies with a
 // resolution.
-func (l *link) judge(theirs *sessionFacts, clean bool) {
+func (l *link) answerConflict(theirs *sessionInfo, clean bool) {
 	m := l.members
 	sess := m.liveSession(theirs.ClientID)
 	m.mu.Lock()
-	own := l.doubts.get(theirs.ClientID)
+	own := l.conflicts.get(theirs.ClientID)
 	m.mu.Unlock()
 	if own != nil && sess != nil {
-		l.sayDoubt(own, sess.factsFor(own)) // before the resolution removes the peer's record, so that both sides apply the same rule
+		l.sendConflict(own, sess.infoFor(own)) // before the resolution removes the peer's record, so that both sides apply the same rule
 	}
 	switch canceled := l.cancelWills(theirs); {
 	case sess != nil && sess.isDiscardedBy(theirs, own != nil):
-		l.ruleWhenStored(theirs.ClientID, l.evict(sess))
+		l.resolveWhenStored(theirs.ClientID, l.evict(sess))
 	case sess != nil && !theirs.Ended:
 		l.resolve(sess, own, theirs, clean)
 	case canceled:
-		l.ruleWhenStored(theirs.ClientID, func() {})
+		l.resolveWhenStored(theirs.ClientID, func() {})
 	default:
-		l.say(topicRuling, false, asJSON(&sessionFacts{ClientID: theirs.ClientID}))
+		l.sendControl(topicResolution, false, asJSON(&sessionInfo{ClientID: theirs.ClientID}))
 	}
 }
 
 // resolve decides between the peer's provisional session and a local one. The local session is older, and
 // survives if the client can resume it. If both are provisional, a durable session wins, and otherwise the
 // member whose name sorts first.
-func (l *link) resolve(sess *session, own *doubt, theirs *sessionFacts, clean bool) {
+func (l *link) resolve(sess *session, own *conflict, theirs *sessionInfo, clean bool) {
 	m, ours := l.members, sess.facts()
 	open := m.isOpenTo(ours.Owner, theirs.Owner)
 	stays := !clean && ours.Expiry > 0 || !open
@@ -332,28 +332,28 @@ func (l *link) resolve(sess *session, own *doubt, theirs *sessionFacts, clean bo
 	}
 	switch {
 	case stays && open:
-		sess.keepLedger(true) // now, while the session still has the time at which its client left
+		sess.enableDedup(true) // now, while the session still has the time at which its client left
 		sess.renew(theirs)
-		l.inherit(sess, theirs)
+		l.prepareTarget(sess, theirs)
 		if !sess.hasOverflowed() { // otherwise it lacks some messages that its filters match, so the merge must move everything
 			ours.Filters = sess.queueingFiltersSince(m.server.clock.atMicroseconds(theirs.Since))
 		}
 	case !stays && own == nil: // otherwise the resolution of our own record ends the session
 		l.yield(sess)
 	}
-	l.say(topicRuling, stays, asJSON(ours))
+	l.sendControl(topicResolution, stays, asJSON(ours))
 }
 
 // resolveWhenStored makes a change and, once it is stored, replies that there is no conflicting session. The
 // peer then drops its record, so a crash must not bring back a discarded session or a canceled Will.
-func (l *link) ruleWhenStored(clientID string, change func()) {
+func (l *link) resolveWhenStored(clientID string, change func()) {
 	s := l.members.server
 	s.spawn(func() {
 		s.guard(change)
 		if s.options.Store != nil {
 			_ = s.await(new(storeChanges), DurabilityFsync) // the store repair retries failed deletions
 		}
-		l.say(topicRuling, false, asJSON(&sessionFacts{ClientID: clientID}))
+		l.sendControl(topicResolution, false, asJSON(&sessionInfo{ClientID: clientID}))
 		l.client.flush()
 	})
 }
@@ -366,7 +366,7 @@ func (m *Members) isOpenTo(owner, user string) bool {
 // assignOwner makes a user the owner of a session that has none, as the user's CONNECT would. A client that
 // is connected without a user name gets no more messages and is disconnected. It reports whether the session
 // may receive that user's subscriptions and messages. Those of an anonymous client may go to any session.
-func (s *session) giveTo(user string) bool {
+func (s *session) assignOwner(user string) bool {
 	if user == "" {
 		return true
 	}
@@ -381,14 +381,14 @@ func (s *session) giveTo(user string) bool {
 	s.username = user
 	s.chosen.Store(nil)
 	sh.mu.Unlock()
-	s.dismiss()
+	s.disconnectForPeer()
 	s.save(nil)
 	return true
 }
 
 // disconnectForPeer disconnects the session's client, if any, as if a connection at another member had taken
 // over. s.mu is held.
-func (s *session) dismiss() {
+func (s *session) disconnectForPeer() {
 	if c := s.client; c != nil {
 		s.setOnline(nil)
 		s.later(func() { s.server.spawn(func() { c.stop(errSessionElsewhere) }) })
@@ -397,8 +397,8 @@ func (s *session) dismiss() {
 
 // renew applies the effects of a connection at another member to the session: it gets an owner, and its
 // expiry interval restarts.
-func (s *session) renew(by *sessionFacts) {
-	if !s.giveTo(by.Owner) {
+func (s *session) renew(by *sessionInfo) {
+	if !s.assignOwner(by.Owner) {
 		return
 	}
 	s.mu.Lock()
@@ -423,25 +423,25 @@ func (s *session) renew(by *sessionFacts) {
 
 // handleResolution handles the peer's answer to a conflict record. peerWins means that the peer keeps its own
 // session.
-func (l *link) ruled(theirs *sessionFacts, stays bool) {
-	m, x := l.members, &l.doubts
+func (l *link) handleResolution(theirs *sessionInfo, stays bool) {
+	m, x := l.members, &l.conflicts
 	sess := m.liveSession(theirs.ClientID)
 	stays = stays && sess != nil
 	resumable := stays && theirs.Expiry > 0 && m.isOpenTo(theirs.Owner, sess.owner())
 	merges := resumable && sess.durable()
 	m.mu.Lock()
-	d := x.told[theirs.ClientID]
-	delete(x.told, theirs.ClientID)
+	d := x.awaiting[theirs.ClientID]
+	delete(x.awaiting, theirs.ClientID)
 	switch {
-	case d == nil || x.untold[theirs.ClientID] != nil: // the client has connected since, so the next resolution applies
+	case d == nil || x.unsent[theirs.ClientID] != nil: // the client has connected since, so the next resolution applies
 		stays = false
 	case merges && m.merging[d.ClientID] == nil:
-		d.Merges, d.Heir, d.Bequest = true, theirs, rand.Uint64()|1
+		d.Merges, d.Target, d.TransferID = true, theirs, rand.Uint64()|1
 		m.merging[d.ClientID] = d
-		m.storeDoubt(d, nil)
-		l.oweBequest(d)
+		m.storeConflict(d, nil)
+		l.scheduleInflightState(d)
 	default:
-		m.unstoreDoubt(d)
+		m.unstoreConflict(d)
 	}
 	m.mu.Unlock()
 	signal(l.wake)
@@ -459,7 +459,7 @@ func (l *link) ruled(theirs *sessionFacts, stays bool) {
 	}
 }
 
-func (x *sessionFacts) has(filter string) bool {
+func (x *sessionInfo) has(filter string) bool {
 	_, has := slices.BinarySearch(x.Filters, filter)
 	return has
 }

@@ -10,37 +10,37 @@ import (
 
 // topicTransfer is the topic of a transfer record. Its payload is one line of JSON, followed by the payload
 // of the message being moved.
-const topicParcel = "$SYS/member/parcel"
+const topicTransfer = "$SYS/member/parcel"
 
 // transferRecord carries a message, a list of subscriptions or a barrier in a merge. It goes through the
 // peer's queue at QoS 2, so it keeps its order relative to forwarded messages and is as durable as they are.
-type parcel struct {
-	address // the session that receives the subscriptions or the message
+type transferRecord struct {
+	targetAddress // the session that receives the subscriptions or the message
 
 	Subscriptions []addedSubscription `json:"subscriptions,omitempty"`
 
-	Topic      string   `json:"topic,omitempty"`
-	Origin     string   `json:"origin,omitempty"`
-	Properties []byte   `json:"properties,omitempty"`
-	QoS        byte     `json:"qos,omitempty"`
-	Retain     bool     `json:"retain,omitempty"`
-	IDs        []uint32 `json:"ids,omitempty"`
-	Stamp      stamp    `json:"stamp,omitempty"`
+	Topic      string    `json:"topic,omitempty"`
+	Origin     string    `json:"origin,omitempty"`
+	Properties []byte    `json:"properties,omitempty"`
+	QoS        byte      `json:"qos,omitempty"`
+	Retain     bool      `json:"retain,omitempty"`
+	IDs        []uint32  `json:"ids,omitempty"`
+	MessageID  versionID `json:"stamp,omitempty"`
 	payload    []byte
 	expires    instant
 
 	// Barrier asks the peer to reply with the same number in BarrierAck, once all members know its current
 	// filters.
-	Echo   uint64 `json:"echo,omitempty"`
-	Echoed uint64 `json:"echoed,omitempty"`
+	Barrier    uint64 `json:"echo,omitempty"`
+	BarrierAck uint64 `json:"echoed,omitempty"`
 	// Quiescence marks a Barrier that is not part of a merge. HasProvisional accompanies BarrierAck; see
 	// hasProvisionalSessions.
-	Census   bool `json:"census,omitempty"`
-	StandIns bool `json:"stand_ins,omitempty"`
+	Quiescence     bool `json:"census,omitempty"`
+	HasProvisional bool `json:"stand_ins,omitempty"`
 }
 
 // targetAddress identifies a target session.
-type address struct {
+type targetAddress struct {
 	ClientID string `json:"client_id,omitempty"`
 	Number   uint64 `json:"number,omitempty"`
 	// Owner is the user of the provisional session. Number alone is not enough, because a member without a
@@ -48,12 +48,14 @@ type address struct {
 	Owner string `json:"owner,omitempty"`
 }
 
-func (x *sessionFacts) addressFor(owner string) address { return address{x.ClientID, x.Number, owner} }
+func (x *sessionInfo) addressFor(owner string) targetAddress {
+	return targetAddress{x.ClientID, x.Number, owner}
+}
 
 // findTarget returns the session with the given address, or nil.
-func (m *Members) heirAt(a address) *session {
+func (m *Members) findTarget(a targetAddress) *session {
 	sess := m.server.registry.find(a.ClientID)
-	if sess == nil || sess.peer != nil || sess.collector != nil || sess.number() != a.Number || !sess.giveTo(a.Owner) {
+	if sess == nil || sess.peer != nil || sess.collector != nil || sess.number() != a.Number || !sess.assignOwner(a.Owner) {
 		return nil
 	}
 	return sess
@@ -67,28 +69,30 @@ type addedSubscription struct {
 	ID                uint32 `json:"id,omitempty"`
 }
 
-func parcelOf(to *sessionFacts, owner string, d *delivery) *parcel {
-	return &parcel{
-		address: to.addressFor(owner), Stamp: d.stamp(),
+func transferRecordOf(to *sessionInfo, owner string, d *delivery) *transferRecord {
+	return &transferRecord{
+		targetAddress: to.addressFor(owner), MessageID: d.messageID(),
 		Topic: d.msg.Topic, Origin: d.msg.Origin, Properties: d.msg.properties,
 		QoS: d.qos, Retain: d.retain, IDs: d.subscriptionIDs, payload: d.msg.Payload, expires: d.msg.expires,
 	}
 }
 
 // size estimates the record's size in the peer's queue.
-func (x *parcel) size() int64 { return messageSize(x.Topic, x.payload, x.Properties) + messageOverhead }
+func (x *transferRecord) size() int64 {
+	return messageSize(x.Topic, x.payload, x.Properties) + messageOverhead
+}
 
 // enqueue adds transfer records to the peer's queue, and waits until they are stored.
-func (p *peer) post(parcels ...*parcel) error {
+func (p *peer) enqueue(records ...*transferRecord) error {
 	s := p.members.server
 	r := router{server: s, now: s.clock.now()}
-	for _, x := range parcels {
+	for _, x := range records {
 		pub := publication{
-			router: &r, topic: topicParcel, payload: append(append(asJSON(x), '\n'), x.payload...), expires: x.expires,
+			router: &r, topic: topicTransfer, payload: append(append(asJSON(x), '\n'), x.payload...), expires: x.expires,
 			qos: 2, durability: DurabilityFsync, admitted: true,
 		}
-		r.turnTo(p)
-		pub.route(&route{topic: topicParcel, receivers: []receiver{{session: p.session, qos: 2}}})
+		r.beforeUnbatched(p)
+		pub.route(&route{topic: topicTransfer, receivers: []receiver{{session: p.session, qos: 2}}})
 	}
 	if !r.stores() {
 		r.flush()
@@ -101,35 +105,35 @@ func (p *peer) post(parcels ...*parcel) error {
 
 // handleTransfer handles a transfer record. A malformed one is dropped, because the peer would otherwise
 // resend it forever.
-func (l *link) unpack(in *inbound, pub *publication) {
-	m, x := l.members, new(parcel)
+func (l *link) handleTransfer(in *inbound, pub *publication) {
+	m, x := l.members, new(transferRecord)
 	head, payload, _ := bytes.Cut(pub.payload, []byte{'\n'})
-	if in.noted = 0; pub.topic != topicParcel || json.Unmarshal(head, x) != nil {
+	if in.noted = 0; pub.topic != topicTransfer || json.Unmarshal(head, x) != nil {
 		return
 	}
 	var ended unsubscribed
-	if x.Echoed == 0 && !x.Census {
-		ended = l.parcelCame(x.ClientID, in.now)
+	if x.BarrierAck == 0 && !x.Quiescence {
+		ended = l.recordTransfer(x.ClientID, in.now)
 	}
-	switch sess := m.heirAt(x.address); {
-	case x.Echo != 0:
+	switch sess := m.findTarget(x.targetAddress); {
+	case x.Barrier != 0:
 		m.server.spawn(func() {
-			if m.awaitTold(nil) && l.awaitGathered() {
-				_ = l.post(&parcel{Echoed: x.Echo, StandIns: l.hasStandIns()}) // the peer repeats an unanswered barrier
+			if m.awaitAdvertised(nil) && l.awaitBuilders() {
+				_ = l.enqueue(&transferRecord{BarrierAck: x.Barrier, HasProvisional: l.hasProvisionalSessions()}) // the peer repeats an unanswered barrier
 			}
 		})
-	case x.Echoed != 0:
+	case x.BarrierAck != 0:
 		m.mu.Lock()
-		if x.Echoed > l.echoed {
-			l.echoed, l.hadStandIns = x.Echoed, x.StandIns
+		if x.BarrierAck > l.ackedBarrier {
+			l.ackedBarrier, l.hadProvisional = x.BarrierAck, x.HasProvisional
 		}
 		m.mu.Unlock()
 	case topics.ValidName(x.Topic) != nil:
 		if sess != nil {
-			sess.adopt(x.Subscriptions, ended, in.changes(""))
+			sess.importSubscriptions(x.Subscriptions, ended, in.changes(""))
 		}
 		m.mu.Lock()
-		l.bequests.noteCame(x.ClientID)
+		l.stateTransfers.markArrived(x.ClientID)
 		m.mu.Unlock()
 	case sess == nil:
 		in.traffic.matched++
@@ -139,8 +143,8 @@ func (l *link) unpack(in *inbound, pub *publication) {
 		pub.countDropped(DropNotAuthorized, sess)
 	default:
 		pub.topic, pub.originID, pub.payload, pub.properties, pub.qos, pub.retain = x.Topic, x.Origin, payload, x.Properties, min(2, x.QoS), x.Retain
-		if pub.qos == 2 || pub.qos == 1 && x.Stamp != 0 {
-			pub.identify(x.Stamp)
+		if pub.qos == 2 || pub.qos == 1 && x.MessageID != 0 {
+			pub.assignID(x.MessageID)
 		}
 		pub.route(&route{topic: x.Topic, receivers: []receiver{{session: sess, qos: 2, retainAsPublished: true, subscriptionIDs: x.IDs}}})
 	}
@@ -159,7 +163,7 @@ func (s *session) clientMayGet(topic string) bool {
 
 // importSubscriptions adds the subscriptions that another member granted to the session's client, except
 // those that the client has ended since or that exceed its limit.
-func (s *session) adopt(all []addedSubscription, ended unsubscribed, changes *storeChanges) {
+func (s *session) importSubscriptions(all []addedSubscription, ended unsubscribed, changes *storeChanges) {
 	server, c, quota := s.server, s.current(), s.subscriptionQuota(len(all))
 	for _, x := range all {
 		old := s.subscriptionTo(x.Filter)

@@ -15,25 +15,25 @@ const (
 	// topicInflightState is the control topic for in-flight state. With true, the payload is one part as
 	// JSON. With false, sent once per link, it means that all conflicts known at the start of the link have
 	// been resolved.
-	topicBequest = "$SYS/member/bequest"
+	topicInflightState = "$SYS/member/bequest"
 	// inflightStatePartBytes limits the dedup keys in one part.
-	bequestPart = 8 << 10
+	inflightStatePartBytes = 8 << 10
 	// inflightStateTimeout is how long a transfer waits for the store to commit what the client has
 	// published.
-	bequestPatience = time.Second
+	inflightStateTimeout = time.Second
 )
 
 type bequest struct {
-	address
-	Had []byte `json:"had,omitempty"` // dedup keys, 8 bytes each
+	targetAddress
+	Acked []byte `json:"had,omitempty"` // dedup keys, 8 bytes each
 
 	// Only in the last part.
-	Bequest  uint64          `json:"bequest,omitempty"`  // identifies the transfer, which is repeated on each new link
-	HeardAt  int64           `json:"heard_at,omitempty"` // time of the client's last packet, in microseconds since 1970
-	Received []uint16        `json:"received,omitempty"` // packet identifiers of the client's PUBLISHes that await PUBREL
-	Flows    []*flow         `json:"flows,omitempty"`
-	Will     *bequeathedWill `json:"will,omitempty"`
-	Extra    extraRoom       `json:"extra,omitzero"` // how much the merge may add to the target session's queue
+	TransferID   uint64           `json:"bequest,omitempty"`  // identifies the transfer, which is repeated on each new link
+	LastPacketAt int64            `json:"heard_at,omitempty"` // time of the client's last packet, in microseconds since 1970
+	Received     []uint16         `json:"received,omitempty"` // packet identifiers of the client's PUBLISHes that await PUBREL
+	Flows        []*flow          `json:"flows,omitempty"`
+	Will         *transferredWill `json:"will,omitempty"`
+	Extra        extraRoom        `json:"extra,omitzero"` // how much the merge may add to the target session's queue
 	// ConnectedAt is the time of the client's last CONNECT, in microseconds since 1970. Release 0.3.0 sends
 	// 0.
 	ConnectedAt int64 `json:"connected_at,omitempty"`
@@ -47,101 +47,101 @@ func (x *bequest) isBefore(at int64) bool { return x.ConnectedAt != 0 && x.Conne
 
 // stateTransfers tracks the transfers of in-flight state on one link, in both directions. It is guarded by
 // Members.mu.
-type bequests struct {
-	due  []*doubt      // the merges whose state has yet to be sent on this link
+type stateTransfers struct {
+	due  []*conflict   // the merges whose state has yet to be sent on this link
 	wake chan struct{} // capacity 1; wakes sendInflightStates
 	idle bool          // sendInflightStates has sent everything that it took from due
 
-	awaited map[string]chan struct{} // by ClientID; closed when the state has arrived
-	known   chan struct{}            // closed, then set to nil, when the peer has reported all its provisional sessions
+	awaited  map[string]chan struct{} // by ClientID; closed when the state has arrived
+	allKnown chan struct{}            // closed, then set to nil, when the peer has reported all its provisional sessions
 }
 
 // scheduleInflightState blocks a merge until its in-flight state has been sent, or sent again. Members.mu is
 // held.
-func (l *link) oweBequest(d *doubt) {
-	d.bequeathedOn, d.owedSince = nil, l.members.server.clock.now()
-	l.bequests.due = append(l.bequests.due, d)
-	signal(l.bequests.wake)
+func (l *link) scheduleInflightState(d *conflict) {
+	d.stateSentOn, d.stateDueSince = nil, l.members.server.clock.now()
+	l.stateTransfers.due = append(l.stateTransfers.due, d)
+	signal(l.stateTransfers.wake)
 }
 
 // sendInflightStates sends the scheduled in-flight states until the link ends.
-func (l *link) sendBequests() {
+func (l *link) sendInflightStates() {
 	m := l.members
 	m.mu.Lock()
 	for _, d := range m.merging {
 		if d.Member == l.name {
-			l.oweBequest(d)
+			l.scheduleInflightState(d)
 		}
 	}
 	m.mu.Unlock()
-	var due []*doubt
+	var due []*conflict
 	for known := false; ; {
 		m.mu.Lock()
-		due, l.bequests.due, l.bequests.idle = append(due, l.bequests.due...), nil, false
+		due, l.stateTransfers.due, l.stateTransfers.idle = append(due, l.stateTransfers.due...), nil, false
 		m.mu.Unlock()
-		due = slices.DeleteFunc(due, l.bequeath)
+		due = slices.DeleteFunc(due, l.transferInflightState)
 		m.mu.Lock()
-		l.bequests.idle = len(due) == 0
+		l.stateTransfers.idle = len(due) == 0
 		m.mu.Unlock()
 		signal(l.wake) // for flagSettled
-		if !known && l.allRuled() {
+		if !known && l.allResolved() {
 			known = true
-			l.say(topicBequest, false, nil)
+			l.sendControl(topicInflightState, false, nil)
 		}
 		l.client.flush()
 		var again <-chan time.Time
 		if len(due) > 0 || !known {
-			again = time.After(mergePause)
+			again = time.After(mergePollInterval)
 		}
 		select {
-		case <-l.over:
+		case <-l.done:
 			return
-		case <-l.bequests.wake:
+		case <-l.stateTransfers.wake:
 		case <-again:
 		}
 	}
 }
 
 // allResolved reports whether there are no unresolved conflicts with the peer.
-func (l *link) allRuled() bool {
+func (l *link) allResolved() bool {
 	l.members.mu.Lock()
 	defer l.members.mu.Unlock()
-	return l.doubts.len() == 0
+	return l.conflicts.len() == 0
 }
 
 // transferInflightState sends the state for one merge. It returns false if the state is not available yet.
-func (l *link) bequeath(d *doubt) bool {
+func (l *link) transferInflightState(d *conflict) bool {
 	m := l.members
 	m.mu.Lock()
-	goesOn, owedSince, number := m.merging[d.ClientID] == d, d.owedSince, d.Bequest
+	goesOn, owedSince, number := m.merging[d.ClientID] == d, d.stateDueSince, d.TransferID
 	m.mu.Unlock()
 	if sess := m.server.registry.find(d.ClientID); sess != nil && goesOn {
-		x := sess.bequest(d, m.server.clock.now()-owedSince >= instant(bequestPatience))
+		x := sess.exportInflightState(d, m.server.clock.now()-owedSince >= instant(inflightStateTimeout))
 		if x == nil {
 			return false
 		}
-		for x.Bequest = number; len(x.Had) > bequestPart; x.Had = x.Had[bequestPart:] {
-			l.sendBequest(&bequest{address: x.address, Had: x.Had[:bequestPart]})
+		for x.TransferID = number; len(x.Acked) > inflightStatePartBytes; x.Acked = x.Acked[inflightStatePartBytes:] {
+			l.sendStatePart(&bequest{targetAddress: x.targetAddress, Acked: x.Acked[:inflightStatePartBytes]})
 		}
-		l.sendBequest(x)
+		l.sendStatePart(x)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if d.Bequest == number {
-		d.bequeathedOn = l
+	if d.TransferID == number {
+		d.stateSentOn = l
 		signal(l.merges)
 	}
 	return true
 }
 
-func (l *link) sendBequest(x *bequest) {
-	l.sendBeside(&delivery{msg: &Message{Topic: topicBequest, Payload: append([]byte{1}, asJSON(x)...)}})
+func (l *link) sendStatePart(x *bequest) {
+	l.sendUnqueued(&delivery{msg: &Message{Topic: topicInflightState, Payload: append([]byte{1}, asJSON(x)...)}})
 }
 
 // exportInflightState returns nil while the session has a client, or while the commit of a message from that
 // client is pending. If late is set, such a message is left out instead, so that the target does not treat it
 // as received.
-func (s *session) bequest(d *doubt, late bool) *bequest {
+func (s *session) exportInflightState(d *conflict, late bool) *bequest {
 	if s.current() != nil {
 		return nil
 	}
@@ -157,94 +157,94 @@ func (s *session) bequest(d *doubt, late bool) *bequest {
 			return nil
 		}
 	}
-	x.Will, x.Subscribes = s.bequeathWill(d), d.Leaves && s.subscriptions.len() > 0
-	own := s.openLedger(false)
-	x.address, x.HeardAt = d.Heir.addressFor(s.username), microsecondsOf(s.server.clock.wall(own.heardAt))
-	x.Extra, x.ConnectedAt = own.unnoted, s.connectedAt
+	x.Will, x.Subscribes = s.exportWill(d), d.Leaves && s.subscriptions.len() > 0
+	own := s.openDedupSet(false)
+	x.targetAddress, x.LastPacketAt = d.Target.addressFor(s.username), microsecondsOf(s.server.clock.wall(own.lastPacketAt))
+	x.Extra, x.ConnectedAt = own.unrecorded, s.connectedAt
 	x.Extra.add(int(s.window.used), s.inflightBytes)
 	if !d.Leaves { // otherwise the target session is new, and has as much room as this one
 		x.Extra.add(s.queued(), s.queuedBytes())
 	}
-	for id := range own.had {
-		x.Had = binary.BigEndian.AppendUint64(x.Had, uint64(id))
+	for id := range own.acked {
+		x.Acked = binary.BigEndian.AppendUint64(x.Acked, uint64(id))
 	}
 	return x
 }
 
 // handleInflightState handles one part of an in-flight state. Malformed parts are ignored.
-func (l *link) bequestCame(b []byte, isPart bool) {
+func (l *link) handleInflightState(b []byte, isPart bool) {
 	m, x := l.members, new(bequest)
 	if !isPart {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		l.bequests.noteKnown()
+		l.stateTransfers.markAllKnown()
 		m.wakeLinksLocked()
 		return
 	}
 	if json.Unmarshal(b, x) != nil || slices.Contains(x.Flows, nil) {
 		return
 	}
-	if sess := m.heirAt(x.address); sess != nil {
-		sess.accept(x)
+	if sess := m.findTarget(x.targetAddress); sess != nil {
+		sess.importInflightState(x)
 	}
-	if x.Bequest == 0 {
+	if x.TransferID == 0 {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !x.Subscribes {
-		l.bequests.noteCame(x.ClientID)
+		l.stateTransfers.markArrived(x.ClientID)
 	}
 	if d := m.merging[x.ClientID]; d != nil { // the target is being merged itself, so pass the state on
-		d.Bequest = x.Bequest
+		d.TransferID = x.TransferID
 		if p := m.byName[d.Member]; p != nil && p.link != nil {
-			p.link.oweBequest(d)
+			p.link.scheduleInflightState(d)
 		}
 	}
 }
 
 // importInflightState applies one part of an in-flight state. The flows of the session that the client used
 // last are continued. The client may still hold the packet identifiers of the other session's flows.
-func (s *session) accept(x *bequest) {
+func (s *session) importInflightState(x *bequest) {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.ended {
 		return
 	}
-	own, clock := s.openLedger(true), s.server.clock
-	isNew := x.Bequest != 0 && x.Bequest != own.Bequest
+	own, clock := s.openDedupSet(true), s.server.clock
+	isNew := x.TransferID != 0 && x.TransferID != own.TransferID
 	if isNew {
-		own.Bequest = x.Bequest
+		own.TransferID = x.TransferID
 		own.Extra.add(x.Extra.Messages, x.Extra.Bytes)
-		if had := len(own.had) + len(x.Had)/8; had > 0 && s.openQueueLocked() == nil { // some of those messages may already be queued here
+		if had := len(own.acked) + len(x.Acked)/8; had > 0 && s.openQueueLocked() == nil { // some of those messages may already be queued here
 			own.Extra.add(min(had, s.queued()), s.queuedBytes())
 		}
 	}
-	s.storeInLedger(headNote, 0, asJSON(&own.ledgerHead))
-	s.noteHad(identitiesIn(x.Had)...)
+	s.storeDedupRecord(headerRecord, 0, asJSON(&own.dedupHeader))
+	s.addAcked(decodeDedupKeys(x.Acked)...)
 	if x.isBefore(s.connectedAt) && s.client == nil {
 		x.Will = nil // the client has connected since, here or at a third member
 	}
-	switch c, heardAt := s.client, clock.atMicroseconds(x.HeardAt); {
+	switch c, heardAt := s.client, clock.atMicroseconds(x.LastPacketAt); {
 	case !isNew:
 	case c != nil && (clock.at(c.connectedAt) >= heardAt || x.isBefore(microsecondsOf(c.connectedAt))):
 		s.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *flow) bool { return s.window.find(f.PacketID) != nil })))
 		s.later(s.sendWaiting)
-	case c == nil && own.heardAt > heardAt:
+	case c == nil && own.lastPacketAt > heardAt:
 		// The last packet here may have been the end of a connection that the client abandoned long before.
 		// So all packet identifiers are released: an identifier that only one side holds would cause a
 		// message to be discarded as a duplicate.
 		s.replaceFlows(releasesOf(x.Flows))
 		s.replaceReceived(nil)
 		if s.will == nil {
-			s.takeWill(x.Will, x.ConnectedAt)
+			s.importWill(x.Will, x.ConnectedAt)
 		}
 	default:
-		own.heardAt = max(own.heardAt, heardAt)
+		own.lastPacketAt = max(own.lastPacketAt, heardAt)
 		s.supersede()
 		s.replaceFlows(x.Flows)
 		s.replaceReceived(x.Received)
-		s.takeWill(x.Will, x.ConnectedAt)
+		s.importWill(x.Will, x.ConnectedAt)
 	}
 }
 
@@ -262,7 +262,7 @@ func (s *session) replaceReceived(all []uint16) {
 	}
 }
 
-func (x *bequests) expect(clientID string) {
+func (x *stateTransfers) expect(clientID string) {
 	if x.awaited == nil {
 		x.awaited = make(map[string]chan struct{})
 	}
@@ -271,35 +271,35 @@ func (x *bequests) expect(clientID string) {
 	}
 }
 
-func (x *bequests) noteCame(clientID string) {
+func (x *stateTransfers) markArrived(clientID string) {
 	if came := x.awaited[clientID]; came != nil {
 		close(came)
 		delete(x.awaited, clientID)
 	}
 }
 
-func (x *bequests) noteKnown() {
-	if x.known != nil {
-		close(x.known)
-		x.known = nil
+func (x *stateTransfers) markAllKnown() {
+	if x.allKnown != nil {
+		close(x.allKnown)
+		x.allKnown = nil
 	}
 }
 
 // releaseWaiters unblocks all waiting CONNECTs.
-func (x *bequests) giveUp() {
-	x.noteKnown()
+func (x *stateTransfers) releaseWaiters() {
+	x.markAllKnown()
 	for clientID := range x.awaited {
-		x.noteCame(clientID)
+		x.markArrived(clientID)
 	}
 }
 
 // awaitInflightState blocks a CONNECT, for at most claimTimeout, while a linked peer may have in-flight state
 // for its session.
-func (m *Members) awaitBequests(clientID string) {
+func (m *Members) awaitInflightState(clientID string) {
 	var late <-chan time.Time
-	for next := m.awaitedFor(clientID); next != nil; next = m.awaitedFor(clientID) {
+	for next := m.pendingTransfer(clientID); next != nil; next = m.pendingTransfer(clientID) {
 		if late == nil {
-			late = time.After(askTime)
+			late = time.After(claimTimeout)
 		}
 		select {
 		case <-next:
@@ -310,16 +310,16 @@ func (m *Members) awaitBequests(clientID string) {
 }
 
 // pendingTransfer returns the channel that a CONNECT must wait for next, or nil.
-func (m *Members) awaitedFor(clientID string) <-chan struct{} {
+func (m *Members) pendingTransfer(clientID string) <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range *m.peers.Load() {
 		switch l := p.link; {
 		case l == nil:
-		case l.bequests.awaited[clientID] != nil:
-			return l.bequests.awaited[clientID]
-		case l.bequests.known != nil:
-			return l.bequests.known
+		case l.stateTransfers.awaited[clientID] != nil:
+			return l.stateTransfers.awaited[clientID]
+		case l.stateTransfers.allKnown != nil:
+			return l.stateTransfers.allKnown
 		}
 	}
 	return nil

@@ -17,60 +17,60 @@ import (
 
 // passThroughTimeout is how long a publisher waits for a peer's acknowledgment before the message is stored
 // instead. It is checked once per pingInterval.
-const rideTime = time.Second
+const passThroughTimeout = time.Second
 
 // ackGroupSize is the maximum number of messages in an ackGroup. It is limited because the first PUBACK waits
 // for the last message.
-const rideSize = 64
+const ackGroupSize = 64
 
 // ackGroup tracks up to 64 QoS 1 messages from one read that were forwarded without being stored. Their
 // PUBACKs are sent once every peer has acknowledged them, or they have been stored instead.
-type ride struct {
-	waits   atomic.Int32 // one for each batch and single delivery, and one while the group is open
-	seats   uint8        // slots in use; owned by the router while the group is open
-	failure atomic.Pointer[error]
-	refused atomic.Uint64            // one bit for each slot that the failure applies to
-	acks    atomic.Pointer[ackQueue] // nil while no acknowledgment waits for the group
+type ackGroup struct {
+	refs        atomic.Int32 // one for each batch and single delivery, and one while the group is open
+	slots       uint8        // slots in use; owned by the router while the group is open
+	failure     atomic.Pointer[error]
+	failedSlots atomic.Uint64            // one bit for each slot that the failure applies to
+	acks        atomic.Pointer[ackQueue] // nil while no acknowledgment waits for the group
 }
 
 // ackSlot is the position of one PUBLISH in an ackGroup. A nil group means that the publisher does not wait
 // for any peer.
-type seat struct {
-	ride   *ride
+type ackSlot struct {
+	group  *ackGroup
 	number uint8
 }
 
 // reserveAckSlot returns the publication's slot, which its deliveries to all peers share.
-func (pub *publication) takeSeat() seat {
-	if r := pub.router; pub.seat.ride == nil {
-		if r.ride == nil || r.ride.seats == rideSize {
-			r.endBoarding()
-			r.ride = new(ride)
-			r.ride.waits.Store(1)
+func (pub *publication) reserveAckSlot() ackSlot {
+	if r := pub.router; pub.ackSlot.group == nil {
+		if r.ackGroup == nil || r.ackGroup.slots == ackGroupSize {
+			r.closeAckGroup()
+			r.ackGroup = new(ackGroup)
+			r.ackGroup.refs.Store(1)
 		}
-		pub.seat = seat{r.ride, r.ride.seats}
-		r.ride.seats++
+		pub.ackSlot = ackSlot{r.ackGroup, r.ackGroup.slots}
+		r.ackGroup.slots++
 	}
-	return pub.seat
+	return pub.ackSlot
 }
 
 // closeAckGroup drops the router's reference to its open group, so that the group can complete.
-func (r *router) endBoarding() {
-	r.ride.arrive()
-	r.ride = nil
+func (r *router) closeAckGroup() {
+	r.ackGroup.release()
+	r.ackGroup = nil
 }
 
 // release drops one reference, and wakes the completer if it was the last. g may be nil.
-func (x *ride) arrive() {
-	if acks := x.endWait(); acks != nil {
+func (x *ackGroup) release() {
+	if acks := x.unref(); acks != nil {
 		acks.poke()
 	}
 }
 
 // unref drops one reference. If it was the last, it returns the queue whose acknowledgments the caller must
 // now send.
-func (x *ride) endWait() *ackQueue {
-	if x == nil || x.waits.Add(-1) > 0 {
+func (x *ackGroup) unref() *ackQueue {
+	if x == nil || x.refs.Add(-1) > 0 {
 		return nil
 	}
 	return x.acks.Load()
@@ -79,12 +79,12 @@ func (x *ride) endWait() *ackQueue {
 // releaseGroups drops one reference from each ack group and sends the PUBACKs of those that are complete.
 // Groups of up to fewMessages, and all groups when a hook observes sent packets, go to the completer instead,
 // so that the link reader is not delayed. The caller must hold no lock.
-func arriveAll(rides []*ride) {
+func releaseGroups(groups []*ackGroup) {
 	clients := make([]*Client, 0, jointWriteSize)
-	for _, x := range rides {
-		switch acks := x.endWait(); {
+	for _, x := range groups {
+		switch acks := x.unref(); {
 		case acks == nil:
-		case x.seats <= fewMessages || acks.client.server.hooks.Load().wantsSent():
+		case x.slots <= fewMessages || acks.client.server.hooks.Load().wantsSent():
 			acks.poke()
 		default:
 			acks.resolve(0, nil)
@@ -95,69 +95,69 @@ func arriveAll(rides []*ride) {
 }
 
 // stored drops the reference of a delivery that was stored instead, and records the result of its commit.
-func (s seat) stored(err error) {
-	if s.ride != nil && err != nil {
+func (s ackSlot) stored(err error) {
+	if s.group != nil && err != nil {
 		failure := err // the copy keeps err off the heap
-		s.ride.failure.Store(&failure)
-		s.ride.refused.Or(1 << s.number)
+		s.group.failure.Store(&failure)
+		s.group.failedSlots.Or(1 << s.number)
 	}
-	s.ride.arrive()
+	s.group.release()
 }
 
 // acknowledgeAfterGroup defers an acknowledgment that waits only for its ack group. After the first of a
 // group, consecutive acknowledgments are merged into one entry.
-func (in *inbound) acknowledgeAfterRide(a pendingAck) {
+func (in *inbound) acknowledgeAfterGroup(a pendingAck) {
 	a.ready = true
-	switch x, next := &in.riding, in.riding.more+1; {
-	case x.ride == a.ride && x.seat+next == a.seat && x.id+uint16(next) == a.id && x.code == a.code:
+	switch x, next := &in.groupedAcks, in.groupedAcks.more+1; {
+	case x.ackGroup == a.ackGroup && x.ackSlot+next == a.ackSlot && x.id+uint16(next) == a.id && x.code == a.code:
 		x.more++
-	case a.ride.acks.Load() != nil:
+	case a.ackGroup.acks.Load() != nil:
 		in.queueAnswers()
 		*x = a
 	case in.confirmOrStop():
 		in.deferAck(a)
-		in.awaitRide(a.ride)
+		in.awaitAckGroup(a.ackGroup)
 		in.awaitRoom()
 	}
-	if a.seat == rideSize-1 {
+	if a.ackSlot == ackGroupSize-1 {
 		in.queueAnswers() // before the group can complete
 	}
 }
 
 // queueGroupedAcks appends the merged entry to the queue of pending acknowledgments.
-func (in *inbound) queueRiding() {
+func (in *inbound) queueGroupedAcks() {
 	if in.confirmOrStop() {
-		in.acks.push(in.riding)
-		in.awaitRide(in.riding.ride)
+		in.acks.push(in.groupedAcks)
+		in.awaitAckGroup(in.groupedAcks.ackGroup)
 	}
-	in.riding = pendingAck{}
+	in.groupedAcks = pendingAck{}
 }
 
 // awaitAckGroup records that the most recently deferred acknowledgment waits for an ack group. g may be nil.
-func (in *inbound) awaitRide(x *ride) {
+func (in *inbound) awaitAckGroup(x *ackGroup) {
 	if x == nil {
 		return
 	}
 	if x.acks.Load() == nil {
 		x.acks.Store(in.acks)
 	}
-	if x != in.ride { // a flush has closed the group, so it may already be complete
+	if x != in.ackGroup { // a flush has closed the group, so it may already be complete
 		in.acks.poke()
 	}
 }
 
 // isComplete reports whether the group's acknowledgments may be sent. g may be nil.
-func (x *ride) isOver() bool { return x == nil || x.waits.Load() == 0 }
+func (x *ackGroup) isComplete() bool { return x == nil || x.refs.Load() == 0 }
 
 // appendOutcome appends a to acks. If any slot failed, a merged entry is expanded, so that each
 // acknowledgment carries its own result. g is complete or nil.
-func (x *ride) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
-	if a.ride = nil; x == nil || x.refused.Load() == 0 {
+func (x *ackGroup) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
+	if a.ackGroup = nil; x == nil || x.failedSlots.Load() == 0 {
 		return append(acks, a)
 	}
 	for i := range a.more + 1 {
 		one := a
-		if one.id, one.more = a.id+uint16(i), 0; x.refused.Load()>>(a.seat+i)&1 != 0 {
+		if one.id, one.more = a.id+uint16(i), 0; x.failedSlots.Load()>>(a.ackSlot+i)&1 != 0 {
 			one.failure = worse(a.failure, *x.failure.Load())
 		}
 		acks = append(acks, one)
@@ -173,48 +173,48 @@ func (q *ackQueue) poke() {
 }
 
 // passThroughState tracks the pass-through deliveries to one peer.
-type riders struct {
-	singles   line[rider]  // ordered by sequence number; the first is unacknowledged
-	convoys   line[convoy] // ordered by sequence number
-	inConvoys int          // unacknowledged messages in batches
-	gathered  []uint64     // the numbers of the batches that routers are still building, in order
-	begun     uint64       // the highest batch number so far
-	slow      bool         // deliveries timed out and the peer has acknowledged nothing since: pass-through is off
-	ignored   bool         // the peer acknowledges nothing on this link: pass-through is off
+type passThroughState struct {
+	singles     fifo[passThrough]   // ordered by sequence number; the first is unacknowledged
+	batches     fifo[outboundBatch] // ordered by sequence number
+	batched     int                 // unacknowledged messages in batches
+	building    []uint64            // the numbers of the batches that routers are still building, in order
+	lastBuilder uint64              // the highest batch number so far
+	slow        bool                // deliveries timed out and the peer has acknowledged nothing since: pass-through is off
+	degraded    bool                // the peer acknowledges nothing on this link: pass-through is off
 
-	answered  bool    // an acknowledgment has arrived since the last checkAcks
+	acked     bool    // an acknowledgment has arrived since the last checkAcks
 	keptUpAt  instant // when checkAcks last saw an acknowledgment, or that none was due
 	lostSoFar int64   // the session's losses at the last checkAcks
 }
 
 // passThrough is a pass-through delivery that is in the window rather than in a batch.
-type rider struct {
-	place    uint64
-	seat     seat
-	total    uint64 // see StoredReference
-	came     instant
-	answered bool
+type passThrough struct {
+	seq        uint64
+	ackSlot    ackSlot
+	total      uint64 // see StoredReference
+	receivedAt instant
+	acked      bool
 }
 
 // fifo is a first-in, first-out queue that reuses its memory.
-type line[T any] struct {
+type fifo[T any] struct {
 	list []T
 	head int
 }
 
-func (l *line[T]) all() []T { return l.list[l.head:] }
+func (l *fifo[T]) all() []T { return l.list[l.head:] }
 
-func (l *line[T]) push(v T) { l.list = append(l.list, v) }
+func (l *fifo[T]) push(v T) { l.list = append(l.list, v) }
 
 // first returns the oldest element, or nil if the queue is empty.
-func (l *line[T]) first() *T {
+func (l *fifo[T]) first() *T {
 	if l.head == len(l.list) {
 		return nil
 	}
 	return &l.list[l.head]
 }
 
-func (l *line[T]) pop() {
+func (l *fifo[T]) pop() {
 	clear(l.list[l.head : l.head+1])
 	if l.head++; l.head > len(l.list)/2 {
 		l.list, l.head = slices.Delete(l.list, 0, l.head), 0
@@ -222,54 +222,54 @@ func (l *line[T]) pop() {
 }
 
 // single returns the unbatched delivery with a sequence number, or nil.
-func (x *riders) single(place uint64) *rider {
-	if r := x.singles.first(); r == nil || r.place == place {
+func (x *passThroughState) single(place uint64) *passThrough {
+	if r := x.singles.first(); r == nil || r.seq == place {
 		return r
 	}
 	all := x.singles.all()
-	if i, found := slices.BinarySearchFunc(all, place, func(r rider, place uint64) int { return cmp.Compare(r.place, place) }); found {
+	if i, found := slices.BinarySearchFunc(all, place, func(r passThrough, place uint64) int { return cmp.Compare(r.seq, place) }); found {
 		return &all[i]
 	}
 	return nil
 }
 
 // hasOlderThan reports whether any pass-through delivery was received at or before the given time.
-func (x *riders) cameBy(at instant) bool {
-	r, v := x.singles.first(), x.convoys.first()
-	return r != nil && r.came <= at || v != nil && v.came <= at
+func (x *passThroughState) hasOlderThan(at instant) bool {
+	r, v := x.singles.first(), x.batches.first()
+	return r != nil && r.receivedAt <= at || v != nil && v.receivedAt <= at
 }
 
 // sendPassThrough sends a delivery without storing it, if that is allowed, and reports whether it did. s.mu
 // is held.
-func (s *session) sendRider(pub *publication, d *delivery) bool {
-	if !pub.mayRide || d.qos != 1 {
+func (s *session) sendPassThrough(pub *publication, d *delivery) bool {
+	if !pub.mayPassThrough || d.qos != 1 {
 		return false
 	}
-	c, b := s.linkToRide(), s.backlog
+	c, b := s.passThroughLink(), s.backlog
 	if c == nil {
 		return false
 	}
-	var awaited seat
+	var awaited ackSlot
 	if pub.durability != DurabilityNone {
-		awaited = pub.takeSeat()
-		awaited.ride.waits.Add(1)
+		awaited = pub.reserveAckSlot()
+		awaited.group.refs.Add(1)
 	}
 	b.place(d)
 	b.advanceFrom()
-	s.peer.riders.singles.push(rider{place: d.place, seat: awaited, total: b.total, came: pub.router.now})
+	s.peer.passThrough.singles.push(passThrough{seq: d.place, ackSlot: awaited, total: b.total, receivedAt: pub.router.now})
 	s.sendLocked(c, *d, pub)
 	return true
 }
 
 // passThroughLink returns the peer's connection if the next delivery may pass through, and nil otherwise.
 // s.mu is held.
-func (s *session) linkToRide() *Client {
-	c, b, x := s.online.Load(), s.backlog, &s.peer.riders
-	if c == nil || !b.opened.Load() || x.slow || x.ignored || !b.idle() || len(b.uncertain) > 0 || len(s.resend) > 0 ||
+func (s *session) passThroughLink() *Client {
+	c, b, x := s.online.Load(), s.backlog, &s.peer.passThrough
+	if c == nil || !b.opened.Load() || x.slow || x.degraded || !b.idle() || len(b.uncertain) > 0 || len(s.resend) > 0 ||
 		!s.hasRoom(c) || !s.window.hasFree(identifier(b.next)) {
 		return nil
 	}
-	if v := x.convoys.first(); v != nil && b.next-v.place >= linkWindow { // the window does not track the packet identifiers of batches
+	if v := x.batches.first(); v != nil && b.next-v.seq >= linkWindow { // the window does not track the packet identifiers of batches
 		return nil
 	}
 	return c
@@ -277,16 +277,16 @@ func (s *session) linkToRide() *Client {
 
 // ackPassThrough completes the delivery with a sequence number, and reports whether it was a pass-through
 // delivery. s.mu is held.
-func (s *session) answerRider(place uint64) bool {
-	x := &s.peer.riders
+func (s *session) ackPassThrough(place uint64) bool {
+	x := &s.peer.passThrough
 	r := x.single(place)
-	if x.slow, x.answered = false, true; r == nil {
+	if x.slow, x.acked = false, true; r == nil {
 		return false
 	}
 	s.backlog.settle(place)
-	r.seat.ride.arrive()
-	r.seat, r.answered = seat{}, true
-	for r = x.singles.first(); r != nil && r.answered; r = x.singles.first() {
+	r.ackSlot.group.release()
+	r.ackSlot, r.acked = ackSlot{}, true
+	for r = x.singles.first(); r != nil && r.acked; r = x.singles.first() {
 		x.singles.pop()
 	}
 	return true
@@ -294,45 +294,45 @@ func (s *session) answerRider(place uint64) bool {
 
 // storePassThrough stores all pass-through deliveries in one transaction. Their publishers then wait for that
 // commit instead of the peer. s.mu is held.
-func (s *session) storeRiders() {
-	x := &s.peer.riders
-	if s.dissolveConvoys(); x.singles.first() == nil {
+func (s *session) storePassThrough() {
+	x := &s.peer.passThrough
+	if s.splitBatches(); x.singles.first() == nil {
 		return
 	}
 	tx, c := s.server.options.Store.Begin(), &commit{server: s.server}
 	for _, r := range x.singles.all() {
-		if r.answered {
+		if r.acked {
 			continue
 		}
-		d := s.window.find(identifier(r.place))
+		d := s.window.find(identifier(r.seq))
 		if d == nil { // the member was removed
-			r.seat.ride.arrive()
+			r.ackSlot.group.release()
 			continue
 		}
 		body, ref := s.server.storedBody(d.msg), s.backlog.reference(d, r.total)
 		tx.Enqueue(&body, []StoredReference{ref})
-		c.deliveries, c.seats = append(c.deliveries, durableDelivery{s, d.place}), append(c.seats, r.seat)
+		c.deliveries, c.ackSlots = append(c.deliveries, durableDelivery{s, d.place}), append(c.ackSlots, r.ackSlot)
 	}
-	x.singles = line[rider]{}
+	x.singles = fifo[passThrough]{}
 	tx.Commit(StoreSynced, c.done)
 }
 
 // checkAcks stores pass-through deliveries that have timed out, and records whether the peer is keeping up.
-func (l *link) watchAnswers(now instant) {
-	s, x := l.session, &l.riders
+func (l *link) checkAcks(now instant) {
+	s, x := l.session, &l.passThrough
 	s.mu.Lock()
 	defer s.unlock()
-	if x.cameBy(now - instant(rideTime)) {
-		s.storeRiders()
+	if x.hasOlderThan(now - instant(passThroughTimeout)) {
+		s.storePassThrough()
 		x.slow = true
 	}
-	if x.answered || s.window.used == 0 || l.paused {
-		x.answered, x.keptUpAt = false, now
+	if x.acked || s.window.used == 0 || l.paused {
+		x.acked, x.keptUpAt = false, now
 	}
-	l.endPreviews()
-	l.stalled.Store(now-max(x.keptUpAt, l.began) >= instant(memberPatience))
+	l.resetDegraded()
+	l.stalled.Store(now-max(x.keptUpAt, l.startedAt) >= instant(peerTimeout))
 	if lost := s.losses().Total(); lost != x.lostSoFar { // the dropped messages may include retained ones
 		x.lostSoFar = lost
-		l.compare.Store(true)
+		l.needsResync.Store(true)
 	}
 }

@@ -9,35 +9,35 @@ import "slices"
 //
 // The value and each shared subscription ID have 48 bits, in two identifiers. The value is the message's
 // versionID, if it has one. Most messages have no metadata, and go to all non-shared subscriptions.
-type note []uint32
+type metadata []uint32
 
 // The metadata flags.
 const (
 	// metaPresent keeps the first identifier greater than 0.
-	noteBegins = 1 << iota
+	metaPresent = 1 << iota
 	// metaRetain means that the message is to be retained.
-	noteRetain
+	metaRetain
 	// metaCopy means that the message is to be retained but not delivered. Its QoS is in the flags.
-	noteCopy
+	metaCopy
 	// metaOnly means that the message goes only to the listed shared subscription. The value identifies the
 	// publisher.
-	noteOnly
+	metaOnly
 	// metaExcept means that the sender did not know the receiver's filters. The message also goes to the
 	// shared subscriptions that are not listed.
-	noteExcept
+	metaExcept
 	// metaDegraded marks a degraded copy, which goes to the receivers that do not need the store. Its QoS is
 	// in the flags, and the metadata ends with its sequence number.
-	notePreview
+	metaDegraded
 	// metaSent means that the original of a degraded copy may have been sent already.
-	noteSent
+	metaSent
 	// metaRest means that a degraded copy of the message was received, so it goes only to the remaining
 	// receivers.
-	noteRest
+	metaRest
 	// metaTimed means that the sender recorded the message in a history. The two numbers after the value are
 	// its timestamp.
-	noteTimed
+	metaTimed
 
-	noteQoSShift = iota
+	metaQoSShift = iota
 )
 
 const (
@@ -45,68 +45,68 @@ const (
 	halfMask = 1<<halfBits - 1
 )
 
-func newNote(flags uint32, value uint64) note {
-	return append(make(note, 0, 5), flags|noteBegins).with(value)
+func newMetadata(flags uint32, value uint64) metadata {
+	return append(make(metadata, 0, 5), flags|metaPresent).with(value)
 }
 
 // with appends the low 48 bits of a number.
-func (n note) with(number uint64) note {
+func (n metadata) with(number uint64) metadata {
 	return append(n, uint32(number>>halfBits&halfMask)+1, uint32(number&halfMask)+1)
 }
 
-func (n note) isValid() bool {
-	return len(n) == 0 || len(n)%2 == 1 && (len(n) >= 5 || len(n) == 3 && !n.has(notePreview))
+func (n metadata) isValid() bool {
+	return len(n) == 0 || len(n)%2 == 1 && (len(n) >= 5 || len(n) == 3 && !n.has(metaDegraded))
 }
 
 // isPlain reports whether the metadata is empty or holds only the message's ID.
-func (n note) isPlain() bool { return len(n) == 0 || n[0] == noteBegins }
+func (n metadata) isPlain() bool { return len(n) == 0 || n[0] == metaPresent }
 
 // qos returns the original QoS of a retained copy or a degraded copy.
-func (n note) qos() byte { return min(2, byte(n[0]>>noteQoSShift&3)) }
+func (n metadata) qos() byte { return min(2, byte(n[0]>>metaQoSShift&3)) }
 
-func (n note) has(flag uint32) bool { return len(n) > 0 && n[0]&flag != 0 }
+func (n metadata) has(flag uint32) bool { return len(n) > 0 && n[0]&flag != 0 }
 
 // withFlags returns a copy with additional flags.
-func (n note) flagged(flags uint32) note {
+func (n metadata) withFlags(flags uint32) metadata {
 	if len(n) == 0 {
-		return newNote(flags, 0)
+		return newMetadata(flags, 0)
 	}
 	n = slices.Clone(n)
 	n[0] |= flags
 	return n
 }
 
-func (n note) value() uint64 { return n.numberAt(1) }
+func (n metadata) value() uint64 { return n.numberAt(1) }
 
 // queuedID returns the ID of a QoS 1 or 2 message from the given member, or 0 if it has none.
-func (n note) queuedStamp(member string) stamp {
+func (n metadata) queuedID(member string) versionID {
 	switch {
-	case len(n) == 0 || n.has(noteOnly):
+	case len(n) == 0 || n.has(metaOnly):
 		return 0
-	case n.has(noteRetain):
-		return queuedStamp(member, stamp(n.value()))
+	case n.has(metaRetain):
+		return queuedID(member, versionID(n.value()))
 	}
-	return stamp(n.value())
+	return versionID(n.value())
 }
 
-func (n note) numberAt(i int) uint64 {
+func (n metadata) numberAt(i int) uint64 {
 	return uint64((n[i]-1)&halfMask)<<halfBits | uint64((n[i+1]-1)&halfMask)
 }
 
 // isFor reports whether a message with this metadata goes to a receiver.
-func (n note) isFor(rc *receiver) bool {
+func (n metadata) isFor(rc *receiver) bool {
 	switch {
-	case n.has(notePreview|noteRest) && n.has(notePreview) == rc.needsStore():
+	case n.has(metaDegraded|metaRest) && n.has(metaDegraded) == rc.needsStore():
 		return false
 	case rc.group == nil:
-		return !n.has(noteOnly)
-	case n.has(noteOnly):
-		return n.names(rc.group)
+		return !n.has(metaOnly)
+	case n.has(metaOnly):
+		return n.listsGroup(rc.group)
 	}
-	return n.has(noteExcept) && !n.names(rc.group) && rc.group.isHere()
+	return n.has(metaExcept) && !n.listsGroup(rc.group) && rc.group.hasLocalSubscriber()
 }
 
-func (n note) names(g *shareGroup) bool {
+func (n metadata) listsGroup(g *shareGroup) bool {
 	for i := 3; i < len(n); i += 2 {
 		if n.numberAt(i) == g.id {
 			return true
@@ -116,7 +116,7 @@ func (n note) names(g *shareGroup) bool {
 }
 
 // stableHash returns a hash that is the same at all members: FNV-1a, followed by mixBits.
-func commonHash(s string) uint64 {
+func stableHash(s string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(s) {
 		h = (h ^ uint64(s[i])) * 1099511628211
