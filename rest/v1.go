@@ -98,8 +98,29 @@ func (h *Handler) v1() {
 	h.traceOperations(a)
 }
 
-// schemaName is the name of a type in the document.
+// releasedSchemaNames holds the schema names that differ from the name of their Go type.
+// Generated clients use these names, so they must not change.
+var releasedSchemaNames = map[reflect.Type]string{
+	reflect.TypeFor[endedView]():          "Ended",
+	reflect.TypeFor[endedList]():          "EndedList",
+	reflect.TypeFor[omission]():           "Omission",
+	reflect.TypeFor[published]():          "Published",
+	reflect.TypeFor[strangerView]():       "Stranger",
+	reflect.TypeFor[strangerList]():       "StrangerList",
+	reflect.TypeFor[visitorView]():        "Visitor",
+	reflect.TypeFor[visitorList]():        "VisitorList",
+	reflect.TypeFor[wantedSubscription](): "WantedSubscription",
+}
+
+// schemaName returns the name of a type in the OpenAPI document. By default it is the name of the
+// Go type without the suffix View, so a renamed type needs an entry in releasedSchemaNames.
 func schemaName(t reflect.Type, hint string) string {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if name, ok := releasedSchemaNames[t]; ok {
+		return name
+	}
 	return strings.TrimSuffix(huma.DefaultSchemaNamer(t, hint), "View")
 }
 
