@@ -14,25 +14,25 @@ import (
 
 // Options configure a Handler. API must be set.
 type Options struct {
-	// API serves the page's requests and decides who may log in.
+	// API serves the dashboard's requests and authenticates users.
 	API *rest.Handler
-	// Name distinguishes this broker from others on the same host, whose cookies a
-	// browser would confuse since it shares them between ports. It may be any text
-	// that stays the same over restarts, and is not shown.
+	// Name distinguishes this broker from others on the same host. Browsers share cookies between ports, so
+	// each broker needs its own cookie name. It can be any string that is stable across restarts, and is not
+	// displayed.
 	Name string
-	// Notebook keeps logins over a restart, such as Server.Notebook("logins"); nil: they
-	// end with the handler.
+	// Notebook persists logins across restarts, for example Server.Notebook("logins"). If it is nil, logins
+	// last only as long as the handler.
 	Notebook *mqtt.Notebook
 }
 
-// Handler serves the page and the API.
+// Handler serves the dashboard and the management API.
 type Handler struct {
 	api      *rest.Handler
-	cookie   string // its name
+	cookie   string // name of the session cookie
 	sessions *sessions
 }
 
-// New makes a handler.
+// New returns a Handler.
 func New(o Options) (*Handler, error) {
 	if o.API == nil {
 		return nil, errors.New("dashboard: options: API is nil")
@@ -41,8 +41,8 @@ func New(o Options) (*Handler, error) {
 	return &Handler{api: o.API, cookie: "linnet_" + hex.EncodeToString(sum[:4]), sessions: newSessions(o.API, o.Notebook)}, nil
 }
 
-// ServeHTTP answers one request. All paths of the page are relative, so that it
-// works below any path of a proxy.
+// ServeHTTP handles one request. The dashboard uses only relative paths, so it works under any path prefix
+// behind a reverse proxy.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch path := r.URL.Path; {
 	case path == "/" || strings.HasPrefix(path, filesPath) || strings.HasPrefix(path+"/", manualPath):
@@ -54,9 +54,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveAPI forwards a request. If it has the cookie, it counts as the logged-in
-// user's even if it also has a password: a proxy passes on the password that it asks
-// for itself.
+// serveAPI forwards a request to the management API. The session cookie takes precedence over basic auth,
+// because a reverse proxy may forward the credentials of its own login prompt.
 func (h *Handler) serveAPI(w http.ResponseWriter, r *http.Request) {
 	token, err := r.Cookie(h.cookie)
 	if err != nil || strings.HasPrefix(strings.ToLower(r.Header.Get("Authorization")), "bearer ") {
@@ -66,30 +65,30 @@ func (h *Handler) serveAPI(w http.ResponseWriter, r *http.Request) {
 	s := h.sessions.find(token.Value)
 	switch {
 	case s == nil:
-		h.api.ServeHTTP(&quietWriter{w}, r)
+		h.api.ServeHTTP(&noChallengeWriter{w}, r)
 		return
-	case !safe(r) && !ownOrigin(r):
-		refuse(w, http.StatusForbidden, "a request that does not come from the dashboard's own page is refused; a proxy must pass on the Host header")
+	case !isReadOnly(r) && !isSameOrigin(r):
+		writeProblem(w, http.StatusForbidden, "a request that does not come from the dashboard's own page is refused; a proxy must pass on the Host header")
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)() // streams end with the login
+	defer context.AfterFunc(s.ctx, cancel)() // logging out closes open streams
 	h.api.ServeHTTP(w, s.login.As(r.WithContext(ctx)))
 }
 
-// quietWriter leaves out the challenge of basic auth, for which a browser would open
-// a dialog of its own in front of the page.
-type quietWriter struct{ http.ResponseWriter }
+// noChallengeWriter removes the basic auth challenge from a response. A browser would react to it by opening
+// its own login dialog over the dashboard.
+type noChallengeWriter struct{ http.ResponseWriter }
 
-// WriteHeader sends the header without it.
-func (w *quietWriter) WriteHeader(status int) {
+// WriteHeader sends the header without WWW-Authenticate.
+func (w *noChallengeWriter) WriteHeader(status int) {
 	w.Header().Del("WWW-Authenticate")
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// Unwrap lets http.ResponseController find what the writer can do.
-func (w *quietWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+// Unwrap gives http.ResponseController access to the underlying writer.
+func (w *noChallengeWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// Close ends all logins. Those in Options.Notebook remain valid for the next handler.
+// Close closes all sessions. Sessions stored in Options.Notebook remain valid for the next handler.
 func (h *Handler) Close() { h.sessions.close() }

@@ -1,8 +1,7 @@
-// Package dashboard is a broker's web page: it shows what is going on, and why a
-// message did not arrive. Its Handler serves the page at /, the manual at /docs/,
-// and everything else is the management API of package rest, which the page calls.
+// Package dashboard is the broker's web UI. It shows what the broker is doing and why a message did not
+// arrive. Its Handler serves the UI at / and the manual at /docs/, and forwards all other requests to the
+// management API of package rest.
 //
-// It knows nothing that the API does not. What it adds is a login for browsers: a
-// cookie in place of a password. The page is a folder of files, static/, written
-// as ES modules that browsers run as they are; there is nothing to build.
+// The UI gets all its data from that API. This package only adds cookie-based login for browsers. The files
+// in static/ are ES modules that browsers run directly, so there is no build step.
 package dashboard

@@ -20,29 +20,30 @@ import (
 //go:embed static
 var static embed.FS
 
-// filesPath is where the files of static/ are; its index.html is at /.
+// filesPath is the URL prefix of the files in static/. Its index.html is served at /.
 const filesPath = "/dashboard/"
 
-// policy is the Content-Security-Policy of the page: its own scripts and styles,
-// images of payloads, nothing from elsewhere, and no text ever becomes markup (trusted types).
+// policy is the dashboard's Content-Security-Policy. It allows only the dashboard's own scripts and styles,
+// and payloads displayed as images. Trusted Types prevent strings from being parsed as markup.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
 	"form-action 'none'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// manualPath is where the manual is, public like the page itself: neither knows
-// anything about the broker.
+// manualPath is the URL prefix of the manual. Like the static files, it needs no login, because it contains
+// no data about the broker.
 const manualPath = "/docs/"
 
-// manualFiles are made when somebody reads the manual for the first time.
+// manualFiles renders the manual on first use.
 var manualFiles = sync.OnceValues(func() (map[string][]byte, error) {
-	look, err := fs.Sub(static, "static")
+	assets, err := fs.Sub(static, "static")
 	if err != nil {
 		return nil, err
 	}
-	return manual.Files(look)
+	return manual.Files(assets)
 })
 
-// find returns the file at a path, nil if there is none.
-func find(path string) (name string, text []byte, err error) {
+// lookupFile returns the name and content of the file for a URL path. The content is nil if there is no such
+// file.
+func lookupFile(path string) (name string, text []byte, err error) {
 	if rest, is := strings.CutPrefix(path, manualPath); is {
 		files, err := manualFiles()
 		name = cmp.Or(rest, "index.html")
@@ -59,27 +60,27 @@ func find(path string) (name string, text []byte, err error) {
 	return name, text, err
 }
 
-// serveFile answers with a file of the page or the manual, compressed where the browser takes that.
+// serveFile serves a file of the dashboard or the manual, compressed if the browser accepts that.
 var serveFile = gzhttp.GzipHandler(http.HandlerFunc(servePlainFile))
 
 func servePlainFile(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
-		refuse(w, http.StatusMethodNotAllowed, "this path has the methods GET and HEAD")
+		writeProblem(w, http.StatusMethodNotAllowed, "this path has the methods GET and HEAD")
 		return
 	}
-	if to := shortcut(r.URL.Path); to != "" {
-		w.Header().Set("Location", to) // relative, as all paths of the page
+	if to := manualRedirect(r.URL.Path); to != "" {
+		w.Header().Set("Location", to) // relative, like all paths of the dashboard
 		w.WriteHeader(http.StatusFound)
 		return
 	}
-	name, text, err := find(r.URL.Path)
+	name, text, err := lookupFile(r.URL.Path)
 	switch {
 	case err != nil:
-		refuse(w, http.StatusInternalServerError, err.Error())
+		writeProblem(w, http.StatusInternalServerError, err.Error())
 		return
 	case text == nil:
-		refuse(w, http.StatusNotFound, "the dashboard has no such file")
+		writeProblem(w, http.StatusNotFound, "the dashboard has no such file")
 		return
 	}
 	sum := sha256.Sum256(text)
@@ -89,14 +90,14 @@ func servePlainFile(w http.ResponseWriter, r *http.Request) {
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("Cross-Origin-Opener-Policy", "same-origin")
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")
-	header.Set("Cache-Control", "no-cache")                   // asks whether it changed, every time
-	header.Set("ETag", `W/"`+hex.EncodeToString(sum[:8])+`"`) // weak: the same for every coding
+	header.Set("Cache-Control", "no-cache")                   // revalidate on every request
+	header.Set("ETag", `W/"`+hex.EncodeToString(sum[:8])+`"`) // weak, because it is the same for every content encoding
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(text))
 }
 
-// shortcut returns the destination for a path as messages cite it, such as
-// docs/cluster.md, and "" for other paths.
-func shortcut(path string) string {
+// manualRedirect returns the redirect target for a path in the form that messages cite, such as
+// docs/cluster.md. It returns "" for other paths.
+func manualRedirect(path string) string {
 	if path+"/" == manualPath {
 		return "docs/"
 	}

@@ -12,44 +12,44 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// loginPath is directly below the page, so that the cookie, which names no path,
-// applies to the whole broker and to nothing else on the same host.
+// loginPath is directly under the dashboard's root. The cookie has no Path attribute, so it then applies to
+// the whole broker and to nothing else on the same host.
 const loginPath = "/login"
 
-// maximumLogin is the size of a user name and password in JSON.
+// maximumLogin is the size limit of a login request body, in bytes.
 const maximumLogin = 64 << 10
 
-// whoView is who has logged in.
-type whoView struct {
+// userView describes the logged-in user.
+type userView struct {
 	Name   string   `json:"name"`
 	Scopes []string `json:"scopes"`
 }
 
-// serveLogin says who has logged in (GET), logs in (POST) and out (DELETE, with
-// ?everybody=true all browsers).
+// serveLogin returns the current user (GET), logs in (POST) or logs out (DELETE). DELETE with ?everybody=true
+// logs out all browsers.
 func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request) {
-	if !safe(r) && !ownOrigin(r) {
-		refuse(w, http.StatusForbidden, "logging in works from the dashboard's own page only; a proxy must pass on the Host header")
+	if !isReadOnly(r) && !isSameOrigin(r) {
+		writeProblem(w, http.StatusForbidden, "logging in works from the dashboard's own page only; a proxy must pass on the Host header")
 		return
 	}
 	switch r.Method {
 	case http.MethodGet:
 		if s := h.session(r); s != nil {
-			answer(w, http.StatusOK, view(s.login))
+			writeJSON(w, http.StatusOK, viewUser(s.login))
 			return
 		}
-		w.WriteHeader(http.StatusNoContent) // nobody has
+		w.WriteHeader(http.StatusNoContent) // not logged in
 	case http.MethodPost:
 		h.logIn(w, r)
 	case http.MethodDelete:
 		h.logOut(w, r)
 	default:
 		w.Header().Set("Allow", "GET, POST, DELETE")
-		refuse(w, http.StatusMethodNotAllowed, "this path has the methods GET, POST and DELETE")
+		writeProblem(w, http.StatusMethodNotAllowed, "this path has the methods GET, POST and DELETE")
 	}
 }
 
-// session returns the cookie's session, nil if there is none.
+// session returns the session for the request's cookie, or nil if there is none.
 func (h *Handler) session(r *http.Request) *session {
 	token, err := r.Cookie(h.cookie)
 	if err != nil {
@@ -59,41 +59,41 @@ func (h *Handler) session(r *http.Request) *session {
 }
 
 func (h *Handler) logIn(w http.ResponseWriter, r *http.Request) {
-	var asked struct{ Username, Password string }
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maximumLogin)).Decode(&asked); err != nil {
-		refuse(w, http.StatusBadRequest, "a login is JSON with username and password: "+err.Error())
+	var credentials struct{ Username, Password string }
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maximumLogin)).Decode(&credentials); err != nil {
+		writeProblem(w, http.StatusBadRequest, "a login is JSON with username and password: "+err.Error())
 		return
 	}
-	login, err := h.api.LogIn(r, asked.Username, asked.Password)
+	login, err := h.api.LogIn(r, credentials.Username, credentials.Password)
 	if throttled, ok := errors.AsType[*rest.ThrottledError](err); ok {
 		w.Header().Set("Retry-After", strconv.Itoa(int(throttled.Wait/time.Second)+1))
-		refuse(w, http.StatusTooManyRequests, err.Error())
+		writeProblem(w, http.StatusTooManyRequests, err.Error())
 		return
 	}
 	if err != nil {
-		refuse(w, http.StatusUnauthorized, err.Error())
+		writeProblem(w, http.StatusUnauthorized, err.Error())
 		return
 	}
-	h.setCookie(w, r, h.sessions.begin(login))
-	answer(w, http.StatusOK, view(login))
+	h.setCookie(w, r, h.sessions.create(login))
+	writeJSON(w, http.StatusOK, viewUser(login))
 }
 
 func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	s := h.session(r)
 	var err error
 	switch everybody := r.URL.Query().Get("everybody") == "true"; {
-	case s == nil: // it has ended already
+	case s == nil: // already logged out
 	case everybody && !s.login.May(rest.ScopeAdmin):
-		refuse(w, http.StatusForbidden, "this needs the scope admin")
+		writeProblem(w, http.StatusForbidden, "this needs the scope admin")
 		return
 	case everybody:
-		err = h.sessions.end(nil)
+		err = h.sessions.revoke(nil)
 	default:
-		err = h.sessions.end(s)
+		err = h.sessions.revoke(s)
 	}
-	h.setCookie(w, r, "ended") // and not none: see serveAPI
+	h.setCookie(w, r, "ended") // replaced, not deleted, so that serveAPI still suppresses the challenge
 	if err != nil {
-		refuse(w, http.StatusServiceUnavailable, "logged out, but the store has not taken that yet, so a restart may undo it: "+err.Error())
+		writeProblem(w, http.StatusServiceUnavailable, "logged out, but the store has not taken that yet, so a restart may undo it: "+err.Error())
 		return
 	}
 	w.WriteHeader(http.StatusNoContent)
@@ -106,8 +106,8 @@ func (h *Handler) setCookie(w http.ResponseWriter, r *http.Request, value string
 	})
 }
 
-func view(l *rest.Login) whoView {
-	v := whoView{Name: l.Name(), Scopes: []string{}}
+func viewUser(l *rest.Login) userView {
+	v := userView{Name: l.Name(), Scopes: []string{}}
 	for _, scope := range rest.Scopes() {
 		if l.May(scope) {
 			v.Scopes = append(v.Scopes, string(scope))
@@ -116,15 +116,14 @@ func view(l *rest.Login) whoView {
 	return v
 }
 
-// safe reports whether a request is read-only. A WebSocket can do everything,
-// and browsers let pages of other sites open one.
-func safe(r *http.Request) bool {
+// isReadOnly reports whether a request cannot change anything. A WebSocket upgrade is not read-only, and
+// browsers allow it across sites.
+func isReadOnly(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.Header.Get("Upgrade") == ""
 }
 
-// ownOrigin reports whether a browser says that the request comes from a page of
-// the host that it is sent to.
-func ownOrigin(r *http.Request) bool {
+// isSameOrigin reports whether the browser marks the request as coming from a page on the same host.
+func isSameOrigin(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
 		return site == "same-origin"
 	}
@@ -132,8 +131,8 @@ func ownOrigin(r *http.Request) bool {
 	return err == nil && origin.Host != "" && strings.EqualFold(origin.Host, r.Host)
 }
 
-// answer answers with JSON.
-func answer(w http.ResponseWriter, status int, v any) {
+// writeJSON sends a JSON response.
+func writeJSON(w http.ResponseWriter, status int, v any) {
 	header := w.Header()
 	if header.Get("Content-Type") == "" {
 		header.Set("Content-Type", "application/json")
@@ -144,8 +143,8 @@ func answer(w http.ResponseWriter, status int, v any) {
 	_ = json.NewEncoder(w).Encode(v) // the client is gone, so there is nobody to report the error to
 }
 
-// refuse answers with an error as the API does (RFC 9457).
-func refuse(w http.ResponseWriter, status int, detail string) {
+// writeProblem sends an error in the same format as the API (RFC 9457).
+func writeProblem(w http.ResponseWriter, status int, detail string) {
 	w.Header().Set("Content-Type", "application/problem+json")
-	answer(w, status, map[string]any{"title": http.StatusText(status), "status": status, "detail": detail})
+	writeJSON(w, status, map[string]any{"title": http.StatusText(status), "status": status, "detail": detail})
 }

@@ -12,30 +12,30 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// How long a login lasts without a request, and at most; and how many there may be.
+// Limits on login sessions.
 const (
-	idleTime        = 12 * time.Hour
-	longestTime     = 7 * 24 * time.Hour
+	idleTimeout     = 12 * time.Hour
+	maximumLifetime = 7 * 24 * time.Hour
 	maximumSessions = 1000
 )
 
 const (
-	useInterval  = 30 * time.Minute // how old the stored time of a login's last request may be
-	savePatience = 3 * time.Second  // for the store
+	useInterval = 30 * time.Minute // how stale the stored time of last use may become
+	saveTimeout = 3 * time.Second  // for a write to the store
 )
 
-// session is a browser that has logged in.
+// session is the login of one browser.
 type session struct {
 	storedSession
-	login *rest.Login // nil after a restart, until the browser is back
-	key   tokenHash
-	ctx   context.Context // ends with the session
-	end   context.CancelFunc
-	used  time.Time // guarded by sessions.mu, like Used
+	login  *rest.Login // nil after a restart, until the browser's next request
+	key    tokenHash
+	ctx    context.Context // canceled when the session is closed
+	cancel context.CancelFunc
+	used   time.Time // guarded by sessions.mu, like Used
 }
 
-// storedSession is a session as the notebook has it, by the hash of its token. It lets nobody in
-// who lacks the token.
+// storedSession is the persisted form of a session, keyed by the hash of its token. It cannot be used to log
+// in without the token.
 type storedSession struct {
 	Sealed []byte    `json:"sealed"`
 	Began  time.Time `json:"began"`
@@ -44,178 +44,178 @@ type storedSession struct {
 
 type tokenHash [sha256.Size]byte
 
-// sessions are the logins of browsers.
+// sessions holds the login sessions of all browsers.
 type sessions struct {
 	api  *rest.Handler
-	book *mqtt.Notebook // nil: a restart ends them
+	book *mqtt.Notebook // nil if sessions are not persisted
 
-	saving sync.Mutex // held while the notebook is written, and taken before mu
+	saving sync.Mutex // held while writing to the notebook; lock it before mu
 
-	mu      sync.Mutex
-	list    map[tokenHash]*session // by the hash of what the cookie says
-	changed map[tokenHash]struct{} // to be written, or deleted if list lacks them
+	mu    sync.Mutex
+	list  map[tokenHash]*session // keyed by the hash of the cookie value
+	dirty map[tokenHash]struct{} // sessions to write, or to delete if they are not in list
 }
 
-// newSessions returns those that the notebook has. If that cannot be read, people log in again.
+// newSessions loads the stored sessions. If they cannot be read, users have to log in again.
 func newSessions(api *rest.Handler, book *mqtt.Notebook) *sessions {
-	x := &sessions{api: api, book: book, list: make(map[tokenHash]*session), changed: make(map[tokenHash]struct{})}
+	ss := &sessions{api: api, book: book, list: make(map[tokenHash]*session), dirty: make(map[tokenHash]struct{})}
 	if book != nil {
 		_ = book.Range("", "", func(key string, value []byte) bool { // the store logs its own failures
 			var stored storedSession
 			if len(key) == len(tokenHash{}) && json.Unmarshal(value, &stored) == nil {
-				x.add(tokenHash([]byte(key)), stored)
+				ss.add(tokenHash([]byte(key)), stored)
 			}
 			return true
 		})
 	}
-	return x
+	return ss
 }
 
-// add puts a session into the list. x.mu is held, or x is new.
-func (x *sessions) add(key tokenHash, stored storedSession) *session {
+// add inserts a session. The caller must hold ss.mu unless ss is not shared yet.
+func (ss *sessions) add(key tokenHash, stored storedSession) *session {
 	s := &session{storedSession: stored, key: key, used: stored.Used}
-	s.ctx, s.end = context.WithDeadline(context.Background(), stored.Began.Add(longestTime))
-	x.list[key] = s
+	s.ctx, s.cancel = context.WithDeadline(context.Background(), stored.Began.Add(maximumLifetime))
+	ss.list[key] = s
 	return s
 }
 
-// begin makes a session and returns its token.
-func (x *sessions) begin(login *rest.Login) (token string) {
+// create starts a session and returns its token.
+func (ss *sessions) create(login *rest.Login) (token string) {
 	token = rand.Text()
 	now := time.Now()
-	x.mu.Lock()
-	x.makeRoom(now)
-	s := x.add(sha256.Sum256([]byte(token)), storedSession{Sealed: login.Seal(token), Began: now, Used: now})
+	ss.mu.Lock()
+	ss.evict(now)
+	s := ss.add(sha256.Sum256([]byte(token)), storedSession{Sealed: login.Seal(token), Began: now, Used: now})
 	s.login = login
-	x.note(s)
-	x.mu.Unlock()
-	_ = x.save() // people must be able to log in to see why the store refuses writes
+	ss.markDirty(s)
+	ss.mu.Unlock()
+	_ = ss.save() // people must be able to log in to see why the store refuses writes
 	return token
 }
 
-// makeRoom forgets expired sessions and, if there are too many, the least
-// recently used. x.mu is held.
-func (x *sessions) makeRoom(now time.Time) {
+// evict removes expired sessions and, at the limit, the least recently used one. The caller must hold ss.mu.
+func (ss *sessions) evict(now time.Time) {
 	var oldest *session
-	for _, s := range x.list {
-		if s.over(now) {
-			x.forget(s)
+	for _, s := range ss.list {
+		if s.expired(now) {
+			ss.remove(s)
 		} else if oldest == nil || s.used.Before(oldest.used) {
 			oldest = s
 		}
 	}
-	if len(x.list) >= maximumSessions {
-		x.forget(oldest)
+	if len(ss.list) >= maximumSessions {
+		ss.remove(oldest)
 	}
 }
 
-func (s *session) over(now time.Time) bool {
-	return now.Sub(s.used) >= idleTime || now.Sub(s.Began) >= longestTime || s.login != nil && !s.login.Valid()
+func (s *session) expired(now time.Time) bool {
+	return now.Sub(s.used) >= idleTimeout || now.Sub(s.Began) >= maximumLifetime || s.login != nil && !s.login.Valid()
 }
 
-// find returns the session of a token, nil if there is none any more.
-func (x *sessions) find(token string) *session {
-	s, changed := x.use(token, time.Now())
+// find returns the session for a token, or nil if it does not exist or has expired.
+func (ss *sessions) find(token string) *session {
+	s, changed := ss.use(token, time.Now())
 	if changed {
-		_ = x.save() // the next time, then
+		_ = ss.save() // retried by the next save
 	}
 	return s
 }
 
-func (x *sessions) use(token string, now time.Time) (s *session, changed bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if s = x.list[sha256.Sum256([]byte(token))]; s == nil {
+func (ss *sessions) use(token string, now time.Time) (s *session, changed bool) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	if s = ss.list[sha256.Sum256([]byte(token))]; s == nil {
 		return nil, false
 	}
 	if s.login == nil {
-		s.login = x.api.Unseal(token, s.Sealed)
+		s.login = ss.api.Unseal(token, s.Sealed)
 	}
-	if s.login == nil || s.over(now) {
-		x.forget(s)
+	if s.login == nil || s.expired(now) {
+		ss.remove(s)
 		return nil, true
 	}
 	if s.used = now; now.Sub(s.Used) < useInterval {
 		return s, false
 	}
 	s.Used = now
-	x.note(s)
+	ss.markDirty(s)
 	return s, true
 }
 
-// forget ends a session. x.mu is held.
-func (x *sessions) forget(s *session) {
-	delete(x.list, s.key)
-	x.note(s)
-	s.end()
+// remove closes a session. The caller must hold ss.mu.
+func (ss *sessions) remove(s *session) {
+	delete(ss.list, s.key)
+	ss.markDirty(s)
+	s.cancel()
 }
 
-// note marks a session for the next save. x.mu is held.
-func (x *sessions) note(s *session) {
-	if x.book != nil {
-		x.changed[s.key] = struct{}{}
+// markDirty marks a session for the next save. The caller must hold ss.mu.
+func (ss *sessions) markDirty(s *session) {
+	if ss.book != nil {
+		ss.dirty[s.key] = struct{}{}
 	}
 }
 
-// end ends a session, or all of them if s is nil. After an error they may be back after a restart.
-func (x *sessions) end(s *session) error {
-	x.mu.Lock()
-	for _, each := range x.list {
+// revoke closes a session, or all sessions if s is nil. If it returns an error, a restart may bring them
+// back.
+func (ss *sessions) revoke(s *session) error {
+	ss.mu.Lock()
+	for _, each := range ss.list {
 		if s == nil || each == s {
-			x.forget(each)
+			ss.remove(each)
 		}
 	}
-	x.mu.Unlock()
-	return x.save()
+	ss.mu.Unlock()
+	return ss.save()
 }
 
-// save writes what has changed, and returns an error if a session that has ended is still stored.
-// Deletions are written first and separately, since a full store still accepts them.
-func (x *sessions) save() error {
-	x.saving.Lock()
-	defer x.saving.Unlock()
-	var ended, lasting []mqtt.Note
-	x.mu.Lock()
-	for key := range x.changed {
-		if s := x.list[key]; s == nil {
+// save persists the changed sessions, and returns an error if a closed session is still stored. Deletions are
+// written first and separately, because a full store still accepts them.
+func (ss *sessions) save() error {
+	ss.saving.Lock()
+	defer ss.saving.Unlock()
+	var ended, active []mqtt.Note
+	ss.mu.Lock()
+	for key := range ss.dirty {
+		if s := ss.list[key]; s == nil {
 			ended = append(ended, mqtt.Note{Key: string(key[:])})
 		} else if value, err := json.Marshal(s.storedSession); err == nil {
-			lasting = append(lasting, mqtt.Note{Key: string(key[:]), Value: value})
+			active = append(active, mqtt.Note{Key: string(key[:]), Value: value})
 		}
 	}
-	clear(x.changed)
-	x.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), savePatience)
+	clear(ss.dirty)
+	ss.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), saveTimeout)
 	defer cancel()
-	err := x.write(ctx, ended)
-	_ = x.write(ctx, lasting) // they work until a restart
+	err := ss.write(ctx, ended)
+	_ = ss.write(ctx, active) // on failure, these sessions still work until a restart
 	return err
 }
 
-// write leaves what the store does not take to the next save.
-func (x *sessions) write(ctx context.Context, notes []mqtt.Note) error {
+// write stores records. If that fails, they are left for the next save.
+func (ss *sessions) write(ctx context.Context, notes []mqtt.Note) error {
 	if len(notes) == 0 {
 		return nil
 	}
-	err := x.book.Write(ctx, notes...)
+	err := ss.book.Write(ctx, notes...)
 	if err != nil {
-		x.mu.Lock()
-		defer x.mu.Unlock()
+		ss.mu.Lock()
+		defer ss.mu.Unlock()
 		for _, note := range notes {
-			x.changed[tokenHash([]byte(note.Key))] = struct{}{}
+			ss.dirty[tokenHash([]byte(note.Key))] = struct{}{}
 		}
 	}
 	return err
 }
 
-// close ends the sessions in this process, and leaves them to the next.
-func (x *sessions) close() {
-	_ = x.save() // what failed before gets a last try
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, s := range x.list {
-		s.end()
+// close closes the sessions in this process. They stay in the store for the next one.
+func (ss *sessions) close() {
+	_ = ss.save() // last retry of failed writes
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	for _, s := range ss.list {
+		s.cancel()
 	}
-	clear(x.list)
-	clear(x.changed)
+	clear(ss.list)
+	clear(ss.dirty)
 }

@@ -34,27 +34,27 @@ func TestSessionsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newSessions(nil, nil)
 		began := time.Now()
-		idle, busy := x.begin(login), x.begin(login)
+		idle, busy := x.create(login), x.create(login)
 		stream := x.list[sha256.Sum256([]byte(busy))].ctx
 		for x.find(busy) != nil {
-			if time.Since(began) > longestTime {
-				t.Fatalf("a login lasts longer than %v", longestTime)
+			if time.Since(began) > maximumLifetime {
+				t.Fatalf("a login lasts longer than %v", maximumLifetime)
 			}
 			<-time.After(time.Hour)
 		}
-		if lasted := time.Since(began); lasted < longestTime {
+		if lasted := time.Since(began); lasted < maximumLifetime {
 			t.Errorf("a login that was used every hour ended after %v", lasted)
 		}
 		if stream.Err() == nil {
 			t.Error("a stream outlives its login")
 		}
-		again := x.begin(login) // which forgets those that are over
+		again := x.create(login) // which forgets those that are over
 		if len(x.list) != 1 || x.find(idle) != nil {
 			t.Errorf("%d logins are left, want the newest", len(x.list))
 		}
-		<-time.After(idleTime)
+		<-time.After(idleTimeout)
 		if x.find(again) != nil {
-			t.Errorf("a login lasts %v without a request", idleTime)
+			t.Errorf("a login lasts %v without a request", idleTimeout)
 		}
 	})
 }
@@ -63,10 +63,10 @@ func TestSessionsAreBounded(t *testing.T) {
 	login := someLogin(t)
 	synctest.Test(t, func(t *testing.T) {
 		x := newSessions(nil, nil)
-		first := x.begin(login)
+		first := x.create(login)
 		for range maximumSessions {
 			<-time.After(time.Millisecond)
-			x.begin(login)
+			x.create(login)
 		}
 		if len(x.list) != maximumSessions || x.find(first) != nil {
 			t.Errorf("%d logins, want %d without the oldest", len(x.list), maximumSessions)
@@ -103,15 +103,15 @@ func TestSessionsSurvive(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			tokens[name] = x.begin(login)
+			tokens[name] = x.create(login)
 		}
-		<-time.After(idleTime - time.Hour)
+		<-time.After(idleTimeout - time.Hour)
 		for name, token := range tokens {
 			if name != "idle" && x.find(token) == nil {
 				t.Fatalf("%s has ended", name)
 			}
 		}
-		if err := errors.Join(x.end(x.find(tokens["out"])), keys.Revoke(last.ID)); err != nil {
+		if err := errors.Join(x.revoke(x.find(tokens["out"])), keys.Revoke(last.ID)); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(2 * time.Hour)
@@ -127,7 +127,7 @@ func TestSessionsSurvive(t *testing.T) {
 		if x = start(users); x.find(tokens["same"]) == nil {
 			t.Error("closing has logged out")
 		}
-		if err := x.end(nil); err != nil || len(start(users).list) > 0 {
+		if err := x.revoke(nil); err != nil || len(start(users).list) > 0 {
 			t.Errorf("some are left after everybody was logged out: %v", err)
 		}
 	})

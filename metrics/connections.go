@@ -9,9 +9,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// connections counts connections by listener, protocol version and state. It is a
-// hook that is called when they get a session and when they end, never per message;
-// the server counts those that have no session yet.
+// connections is a hook that counts connections by listener, protocol version and state. It runs when a
+// session is established and on disconnect, never per message. The server itself counts the connections that
+// have no session yet.
 type connections struct {
 	open   *prometheus.GaugeVec
 	opened *prometheus.CounterVec
@@ -36,15 +36,15 @@ func newConnections() *connections {
 func (*connections) ID() string { return "metrics" }
 
 // OnSessionEstablished counts a connection.
-func (x *connections) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
-	x.open.WithLabelValues(cl.Listener(), version(cl), "connected").Inc()
-	x.opened.WithLabelValues(cl.Listener(), version(cl)).Inc()
+func (c *connections) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
+	c.open.WithLabelValues(cl.Listener(), version(cl), "connected").Inc()
+	c.opened.WithLabelValues(cl.Listener(), version(cl)).Inc()
 }
 
-// OnDisconnect counts its end.
-func (x *connections) OnDisconnect(cl *mqtt.Client, err error, _ bool) {
-	x.open.WithLabelValues(cl.Listener(), version(cl), "connected").Dec()
-	x.closed.WithLabelValues(cl.Listener(), reason(err)).Inc()
+// OnDisconnect counts a closed connection.
+func (c *connections) OnDisconnect(cl *mqtt.Client, err error, _ bool) {
+	c.open.WithLabelValues(cl.Listener(), version(cl), "connected").Dec()
+	c.closed.WithLabelValues(cl.Listener(), reason(err)).Inc()
 }
 
 func version(cl *mqtt.Client) string {
@@ -58,7 +58,8 @@ func version(cl *mqtt.Client) string {
 	}
 }
 
-// reason has few values: those of Reason Codes and two more.
+// reason returns the label for a closed connection. Its cardinality is low: the Reason Codes and two other
+// values.
 func reason(err error) string {
 	if err == nil {
 		return "disconnected by client"
@@ -69,21 +70,21 @@ func reason(err error) string {
 	return "connection lost"
 }
 
-// describe sends what collect may send.
-func (x *connections) describe(ch chan<- *prometheus.Desc) {
-	x.open.Describe(ch)
-	x.opened.Describe(ch)
-	x.closed.Describe(ch)
+// describe sends the descriptors of the metrics that collect sends.
+func (c *connections) describe(ch chan<- *prometheus.Desc) {
+	c.open.Describe(ch)
+	c.opened.Describe(ch)
+	c.closed.Describe(ch)
 }
 
-// collect sends the counts.
-func (x *connections) collect(ch chan<- prometheus.Metric, connecting map[string]int64) {
+// collect sends the current values.
+func (c *connections) collect(ch chan<- prometheus.Metric, connecting map[string]int64) {
 	for listener, n := range connecting {
-		x.open.WithLabelValues(listener, "", "connecting").Set(float64(n))
+		c.open.WithLabelValues(listener, "", "connecting").Set(float64(n))
 	}
-	x.open.Collect(ch)
-	x.opened.Collect(ch)
-	x.closed.Collect(ch)
+	c.open.Collect(ch)
+	c.opened.Collect(ch)
+	c.closed.Collect(ch)
 }
 
 var (

@@ -6,11 +6,11 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Metrics of the messages that are kept for later: in histories, and delayed ones.
+// Metrics for message histories and delayed messages.
 var (
 	historyMessages  = describe("history_messages", "Messages that a history holds.", "history")
 	historyBytes     = describe("history_bytes", "What they take before the store compresses them.", "history")
-	historyKept      = describe("history_messages_kept_total", "Messages that a history has taken.", "history")
+	historyAppended  = describe("history_messages_kept_total", "Messages that a history has taken.", "history")
 	historyRefused   = describe("history_requests_refused_total", "Requests for the last messages of each topic that were refused for too many topics.")
 	delayedPostponed = describe("delayed_postponed_messages", "Delayed messages that are due but cannot be published yet.")
 	delayedMessages  = describe("delayed_messages", "Delayed messages that wait.")
@@ -18,20 +18,20 @@ var (
 	delayedOutcomes  = describe("delayed_outcomes_total", "Delayed messages that were published, dropped when they were due, or refused for lack of room.", "outcome")
 )
 
-func describeKept(ch chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{historyMessages, historyBytes, historyKept, historyRefused, delayedPostponed, delayedMessages, delayedBytes, delayedOutcomes} {
+func describeHistory(ch chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{historyMessages, historyBytes, historyAppended, historyRefused, delayedPostponed, delayedMessages, delayedBytes, delayedOutcomes} {
 		ch <- desc
 	}
 }
 
-func collectKept(ch chan<- prometheus.Metric, s *mqtt.Server) {
+func collectHistory(ch chan<- prometheus.Metric, s *mqtt.Server) {
 	send := func(desc *prometheus.Desc, kind prometheus.ValueType, n int64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(desc, kind, float64(n), labels...)
 	}
 	for _, h := range s.MessageHistories() {
 		send(historyMessages, prometheus.GaugeValue, h.Messages, h.Name)
 		send(historyBytes, prometheus.GaugeValue, h.Bytes, h.Name)
-		send(historyKept, prometheus.CounterValue, h.Kept, h.Name)
+		send(historyAppended, prometheus.CounterValue, h.Kept, h.Name)
 	}
 	send(historyRefused, prometheus.CounterValue, s.MessageHistoryStats().Refused)
 	delayed := s.DelayedStats()

@@ -68,22 +68,22 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("linnet_"+name, help, labels, nil)
 }
 
-// figure is a number of mqtt.Stats with its name.
-type figure struct {
+// scalarMetric is a metric without labels that is read from mqtt.Stats.
+type scalarMetric struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
 	read func(*mqtt.Stats) int64
 }
 
-func gauge(name, help string, read func(*mqtt.Stats) int64) figure {
-	return figure{describe(name, help), prometheus.GaugeValue, read}
+func gauge(name, help string, read func(*mqtt.Stats) int64) scalarMetric {
+	return scalarMetric{describe(name, help), prometheus.GaugeValue, read}
 }
 
-func counter(name, help string, read func(*mqtt.Stats) int64) figure {
-	return figure{describe(name, help), prometheus.CounterValue, read}
+func counter(name, help string, read func(*mqtt.Stats) int64) scalarMetric {
+	return scalarMetric{describe(name, help), prometheus.CounterValue, read}
 }
 
-var figures = []figure{
+var scalarMetrics = []scalarMetric{
 	gauge("clients_connected", "Clients with a connection.", func(s *mqtt.Stats) int64 { return s.ClientsConnected }),
 	gauge("clients_connected_maximum", "The most clients that were connected at once.", func(s *mqtt.Stats) int64 { return s.ClientsMaximum }),
 	gauge("sessions_offline", "Sessions without a connection.", func(s *mqtt.Stats) int64 { return s.ClientsDisconnected }),
@@ -106,7 +106,7 @@ var figures = []figure{
 	counter("panics_total", "Panics in hooks or in the server.", func(s *mqtt.Stats) int64 { return s.Panics }),
 }
 
-// family is a map of mqtt.Stats whose keys are values of a label.
+// family is a counter with one label, read from a map in mqtt.Stats whose keys are the label values.
 type family struct {
 	desc *prometheus.Desc
 	read func(*mqtt.Stats) map[string]int64
@@ -133,11 +133,11 @@ func byQoS(n [3]int64) map[string]int64 {
 	return map[string]int64{"0": n[0], "1": n[1], "2": n[2]}
 }
 
-// Describe sends what Collect may send.
+// Describe sends the descriptors of the metrics that Collect sends.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.build.Desc()
-	for i := range figures {
-		ch <- figures[i].desc
+	for i := range scalarMetrics {
+		ch <- scalarMetrics[i].desc
 	}
 	for i := range families {
 		ch <- families[i].desc
@@ -145,7 +145,7 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- durability
 	describeTimings(ch)
 	describeWatched(ch)
-	describeKept(ch)
+	describeHistory(ch)
 	c.connections.describe(ch)
 }
 
@@ -153,8 +153,8 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	st := c.server.Stats()
 	ch <- c.build
-	for i := range figures {
-		f := &figures[i]
+	for i := range scalarMetrics {
+		f := &scalarMetrics[i]
 		ch <- prometheus.MustNewConstMetric(f.desc, f.kind, float64(f.read(st)))
 	}
 	for i := range families {
@@ -168,6 +168,6 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	collectDecisions(ch, st)
 	collectTimings(ch, c.server.Timings())
 	collectWatched(ch, c.server.Watched())
-	collectKept(ch, c.server)
+	collectHistory(ch, c.server)
 	c.connections.collect(ch, st.ClientsConnecting)
 }

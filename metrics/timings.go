@@ -38,8 +38,8 @@ func collectDecisions(ch chan<- prometheus.Metric, st *mqtt.Stats) {
 	}
 }
 
-// histogram has all buckets but the last, which also counts longer times and so
-// becomes +Inf.
+// histogram converts h to a Prometheus histogram. The last bucket of h also counts all longer durations, so
+// it becomes +Inf.
 func histogram(desc *prometheus.Desc, h *mqtt.Histogram, labels ...string) prometheus.Metric {
 	buckets, total := make(map[float64]uint64, len(h.Counts)), uint64(0)
 	for i, n := range h.Counts {
