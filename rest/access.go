@@ -7,7 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// AccessQuestion is who wants to do what.
+// AccessQuestion describes a client and an action to check against the ACL.
 type AccessQuestion struct {
 	Action   string `query:"action" required:"true" enum:"connect,publish,subscribe,receive"`
 	Topic    string `query:"topic" maxLength:"65535" doc:"A topic, or a filter for subscribe; missing for connect."`
@@ -17,7 +17,7 @@ type AccessQuestion struct {
 	Listener string `query:"listener" maxLength:"1000" doc:"ID of the listener; missing: the first one for clients."`
 }
 
-// AccessAnswer is what rules decide.
+// AccessAnswer is the ACL's decision on an AccessQuestion.
 type AccessAnswer struct {
 	Decision string       `json:"decision" enum:"allow,deny,pass" doc:"pass: the password decides."`
 	Rule     string       `json:"rule" doc:"Which rule decides."`
@@ -27,7 +27,7 @@ type AccessAnswer struct {
 	UnlikeMembers []string `json:"unlike_members,omitempty" nullable:"false" doc:"Other members that may decide otherwise for their clients: their access settings differ from these, or cannot be compared."`
 }
 
-// AccessStep is one rule that was asked.
+// AccessStep is one ACL rule that was evaluated.
 type AccessStep struct {
 	Rule     string `json:"rule" doc:"Where it is." example:"acl.conf:12"`
 	Text     string `json:"text" doc:"What it says."`
@@ -35,15 +35,15 @@ type AccessStep struct {
 	Why      string `json:"why"`
 }
 
-// explainer is Options.Explain.
+// explainer is the type of Options.Explain.
 type explainer func(context.Context, AccessQuestion) (AccessAnswer, error)
 
-// rule names the rule that decides, "" if the rules cannot say.
-func (x explainer) rule(q AccessQuestion) string {
-	if x == nil {
+// rule returns the name of the deciding ACL rule, or "" if it cannot be determined.
+func (explain explainer) rule(q AccessQuestion) string {
+	if explain == nil {
 		return ""
 	}
-	a, err := x(context.Background(), q)
+	a, err := explain(context.Background(), q)
 	if err != nil {
 		return ""
 	}
@@ -53,7 +53,7 @@ func (x explainer) rule(q AccessQuestion) string {
 func (h *Handler) accessOperations(a huma.API) {
 	register(a, operation{
 		id: "explainAccess", method: http.MethodGet, path: "/access/explain", scope: ScopeAdmin, tag: "access",
-		summary: "Show which access rule decides what a client may do, and why", about: "The client need not exist.",
+		summary: "Show which access rule decides what a client may do, and why", description: "The client need not exist.",
 		errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *AccessQuestion) (*body[AccessAnswer], error) {
 		if h.options.Explain == nil {
@@ -63,7 +63,7 @@ func (h *Handler) accessOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		v.Steps, v.UnlikeMembers = append([]AccessStep{}, v.Steps...), h.unlikeMembers()
-		return answer(v), nil
+		v.Steps, v.UnlikeMembers = append([]AccessStep{}, v.Steps...), h.peersWithOtherAccess()
+		return respond(v), nil
 	})
 }

@@ -8,10 +8,10 @@ import (
 
 func TestExplainAccess(t *testing.T) {
 	t.Parallel()
-	var asked AccessQuestion
+	var request AccessQuestion
 	a := newTestAPI(t, func(o *Options) {
 		o.Explain = func(_ context.Context, q AccessQuestion) (AccessAnswer, error) {
-			asked = q
+			request = q
 			if q.Topic == "#/x" {
 				return AccessAnswer{}, errors.New("no filter")
 			}
@@ -22,8 +22,8 @@ func TestExplainAccess(t *testing.T) {
 	if got.Decision != "deny" || got.Rule != "no rule fits" || got.Steps == nil {
 		t.Errorf("%+v", got)
 	}
-	if asked != (AccessQuestion{"subscribe", "a/#", "c", "u", "::1", "l"}) {
-		t.Errorf("asked %+v", asked)
+	if request != (AccessQuestion{"subscribe", "a/#", "c", "u", "::1", "l"}) {
+		t.Errorf("asked %+v", request)
 	}
 	for path, status := range map[string]int{
 		"/api/v1/access/explain":                                422,

@@ -9,7 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// Alarm is something that is wrong, or soon will be.
+// Alarm is a current or imminent problem.
 type Alarm struct {
 	Name     string    `json:"name" doc:"The kind of problem." example:"disk_space"`
 	Subject  string    `json:"subject,omitzero" doc:"What is affected, if there can be several of a kind: a client, a bridge, a listener, a machine."`
@@ -20,11 +20,11 @@ type Alarm struct {
 	Ended    time.Time `json:"ended,omitzero" doc:"Missing while the alarm is active."`
 }
 
-// Alarms are a broker's alarms. It is safe for concurrent use.
+// Alarms gives access to a broker's alarms. It is safe for concurrent use.
 type Alarms interface {
-	// Active returns what is wrong now, the worst first, then what began first.
+	// Active returns the active alarms, ordered by severity and then oldest first.
 	Active() []Alarm
-	// Past returns what was wrong before, the latest first.
+	// Past returns the cleared alarms, newest first.
 	Past() []Alarm
 }
 
@@ -43,7 +43,7 @@ func (h *Handler) alarmOperations(a huma.API) {
 			list.Alarms = append(list.Alarms, h.options.Alarms.Active()...)
 			list.Past = append(list.Past, h.options.Alarms.Past()...)
 		}
-		return answer(list), nil
+		return respond(list), nil
 	})
 }
 

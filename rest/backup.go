@@ -10,7 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// Backup is a copy of the store that was made, read back and found intact.
+// Backup describes a copy of the store that was written and verified.
 type Backup struct {
 	Directory string `json:"directory" doc:"Where it is, on the server's machine."`
 	Records   int64  `json:"records"`
@@ -26,18 +26,18 @@ type backupInput struct {
 func (h *Handler) backupOperations(a huma.API) {
 	register(a, operation{
 		id: "backup", method: http.MethodPost, path: "/backup", scope: ScopeAdmin, tag: "node",
-		summary: "Copy the store while the server runs, and verify the copy",
-		about:   "Everything that was acknowledged before the call is in it.",
-		errors:  []int{http.StatusConflict, http.StatusNotImplemented, http.StatusServiceUnavailable},
+		summary:     "Copy the store while the server runs, and verify the copy",
+		description: "Everything that was acknowledged before the call is in it.",
+		errors:      []int{http.StatusConflict, http.StatusNotImplemented, http.StatusServiceUnavailable},
 	}, h.backup)
 }
 
 func (h *Handler) backup(ctx context.Context, in *backupInput) (*body[Backup], error) {
-	audited(ctx, slog.String("name", in.Body.Name))
+	addAudit(ctx, slog.String("name", in.Body.Name))
 	if h.options.Backup == nil {
 		return nil, huma.Error501NotImplemented("this server keeps nothing that could be copied")
 	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // it goes on if the caller leaves
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the backup continues if the caller disconnects
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
@@ -53,7 +53,7 @@ func (h *Handler) backup(ctx context.Context, in *backupInput) (*body[Backup], e
 	case errors.Is(err, context.Canceled):
 		return nil, huma.Error503ServiceUnavailable("the server is shutting down: no backup was made")
 	case err != nil:
-		return nil, huma.Error409Conflict(err.Error()) // such as one with this name
+		return nil, huma.Error409Conflict(err.Error()) // for example, the name is taken
 	}
-	return answer(made), nil
+	return respond(made), nil
 }

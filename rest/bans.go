@@ -24,11 +24,11 @@ type Ban struct {
 
 // Bans is the list of bans of a broker. It is safe for concurrent use.
 type Bans interface {
-	// List returns those in force, the newest first.
+	// List returns the active bans, newest first.
 	List() []Ban
 	// Add applies a ban, replacing any with the same criteria.
 	Add(Ban) error
-	// Remove ends the one with the criteria given; found is false if there is none.
+	// Remove deletes the ban with the given criteria; found is false if there is none.
 	Remove(Ban) (found bool, err error)
 }
 
@@ -51,7 +51,7 @@ func (h *Handler) banOperations(a huma.API) {
 		if h.options.Bans == nil {
 			return "", nil
 		}
-		// Bans that the broker creates are nobody's edit, and appear all the time.
+		// Automatic bans appear all the time and are not edits, so they do not change the ETag.
 		return versionOf(slices.DeleteFunc(slices.Clone(h.options.Bans.List()), func(b Ban) bool { return b.Automatic }))
 	}}
 	register(a, operation{
@@ -61,11 +61,11 @@ func (h *Handler) banOperations(a huma.API) {
 		if h.options.Bans != nil {
 			list.Bans = append(list.Bans, h.options.Bans.List()...)
 		}
-		return answer(list), nil
+		return respond(list), nil
 	})
 	register(a, operation{
 		id: "addBan", method: http.MethodPost, path: "/bans", scope: ScopeAdmin, tag: "bans", edits: bans,
-		summary: "Ban clients, and disconnect those that are connected", about: "Replaces a ban with the same criteria.",
+		summary: "Ban clients, and disconnect those that are connected", description: "Replaces a ban with the same criteria.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented},
 	}, h.addBan)
 	register(a, operation{
@@ -77,7 +77,7 @@ func (h *Handler) banOperations(a huma.API) {
 
 func (h *Handler) addBan(ctx context.Context, in *addBanInput) (*struct{}, error) {
 	b := in.Body
-	auditedBan(ctx, &b)
+	auditBan(ctx, &b)
 	if h.options.Bans == nil {
 		return nil, huma.Error501NotImplemented(noBans)
 	}
@@ -90,7 +90,7 @@ func (h *Handler) addBan(ctx context.Context, in *addBanInput) (*struct{}, error
 
 func (h *Handler) removeBan(ctx context.Context, in *removeBanInput) (*struct{}, error) {
 	b := Ban{ClientID: in.ClientID, Username: in.Username, Network: in.Network}
-	auditedBan(ctx, &b)
+	auditBan(ctx, &b)
 	if h.options.Bans == nil {
 		return nil, huma.Error501NotImplemented(noBans)
 	}
@@ -101,7 +101,7 @@ func (h *Handler) removeBan(ctx context.Context, in *removeBanInput) (*struct{},
 	return nil, problemOf(err)
 }
 
-func auditedBan(ctx context.Context, b *Ban) {
-	audited(ctx, slog.String("client_id", b.ClientID), slog.String("username", b.Username), slog.String("network", b.Network),
+func auditBan(ctx context.Context, b *Ban) {
+	addAudit(ctx, slog.String("client_id", b.ClientID), slog.String("username", b.Username), slog.String("network", b.Network),
 		slog.Time("until", b.Until), slog.String("ban_reason", b.Reason))
 }

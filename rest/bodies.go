@@ -7,12 +7,12 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// maximumValues is how many values a body may have: texts, numbers, objects and lists. Each
+// maximumValues limits the JSON values in a request body: strings, numbers, objects and arrays. Each one
 // takes a few hundred bytes of memory before it is even validated.
 const maximumValues = 200_000
 
-// checkBody refuses a body that is not valid text, which encoding/json would silently
-// replace, and one with too many values. The text it returns has no byte order mark.
+// checkBody rejects a body with invalid characters, which encoding/json would silently replace, or with too
+// many values. It returns the body without a byte order mark.
 func checkBody(body []byte) ([]byte, error) {
 	text, err := textfile.Decode("request", body)
 	if err == nil && tooManyValues(text) {
@@ -21,7 +21,8 @@ func checkBody(body []byte) ([]byte, error) {
 	return text, err
 }
 
-// tooManyValues counts the values of a JSON text by the character that precedes each.
+// tooManyValues reports whether a JSON document exceeds maximumValues. It counts the characters that precede
+// a value.
 func tooManyValues(text []byte) bool {
 	n := 1
 	for i := 0; i < len(text) && n <= maximumValues; i++ {
@@ -35,8 +36,7 @@ func tooManyValues(text []byte) bool {
 	return n > maximumValues
 }
 
-// stringSize is how many bytes of b belong to the JSON string that has begun before it, its
-// closing quote included.
+// stringSize returns the length of the JSON string that starts just before b, including its closing quote.
 func stringSize(b []byte) int {
 	size := 0
 	for {

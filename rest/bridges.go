@@ -52,10 +52,10 @@ var ErrNoBridge = errors.New("there is no bridge with this name")
 type Bridges interface {
 	// List returns all bridges, in configuration order.
 	List() []Bridge
-	// Pause holds messages back until Resume.
+	// Pause stops forwarding until Resume is called. Messages are queued in the meantime.
 	Pause(name string) error
 	Resume(name string) error
-	// Try reconnects to the target, unless it already answers, and returns the result before ctx ends.
+	// Try reconnects to the target unless it is already connected, and returns the result before ctx is done.
 	Try(ctx context.Context, name string) (BridgeAttempt, error)
 }
 
@@ -67,8 +67,8 @@ type bridgeInput struct {
 	Name string `path:"name" maxLength:"1000"`
 }
 
-// tryTime is how long an attempt to connect may take.
-const tryTime = 20 * time.Second
+// bridgeTryTimeout limits a connection attempt.
+const bridgeTryTimeout = 20 * time.Second
 
 func (h *Handler) bridgeOperations(a huma.API) {
 	register(a, operation{
@@ -83,41 +83,41 @@ func (h *Handler) bridgeOperations(a huma.API) {
 				list.Bridges[i].LastError = quote.Omit(list.Bridges[i].LastError)
 			}
 		}
-		return answer(list), nil
+		return respond(list), nil
 	})
 	register(a, operation{
 		id: "pauseBridge", method: http.MethodPost, path: "/bridges/{name}/pause", scope: ScopeAdmin, tag: "bridges",
-		summary: "Pause forwarding until the bridge is resumed", about: "Messages wait meanwhile. The pause ends when the broker stops.",
+		summary: "Pause forwarding until the bridge is resumed", description: "Messages wait meanwhile. The pause ends when the broker stops.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*struct{}, error) {
-		return nil, h.onBridge(ctx, in, Bridges.Pause)
+		return nil, h.withBridge(ctx, in, Bridges.Pause)
 	})
 	register(a, operation{
 		id: "resumeBridge", method: http.MethodPost, path: "/bridges/{name}/resume", scope: ScopeAdmin, tag: "bridges",
 		summary: "Resume forwarding", status: http.StatusNoContent, errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*struct{}, error) {
-		return nil, h.onBridge(ctx, in, Bridges.Resume)
+		return nil, h.withBridge(ctx, in, Bridges.Resume)
 	})
 	register(a, operation{
 		id: "tryBridge", method: http.MethodPost, path: "/bridges/{name}/try", scope: ScopeAdmin, tag: "bridges",
-		summary: "Connect to the target now, and report the result",
-		about:   "A bridge whose target answers stays connected.",
-		errors:  []int{http.StatusNotFound},
+		summary:     "Connect to the target now, and report the result",
+		description: "A bridge whose target answers stays connected.",
+		errors:      []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*body[BridgeAttempt], error) {
-		var came BridgeAttempt
-		err := h.onBridge(ctx, in, func(all Bridges, name string) (err error) {
-			ctx, cancel := context.WithTimeout(ctx, tryTime)
+		var result BridgeAttempt
+		err := h.withBridge(ctx, in, func(all Bridges, name string) (err error) {
+			ctx, cancel := context.WithTimeout(ctx, bridgeTryTimeout)
 			defer cancel()
-			came, err = all.Try(ctx, name)
+			result, err = all.Try(ctx, name)
 			return err
 		})
-		return answer(came), err
+		return respond(result), err
 	})
 }
 
-// onBridge does something with a bridge.
-func (h *Handler) onBridge(ctx context.Context, in *bridgeInput, f func(Bridges, string) error) error {
-	audited(ctx, slog.String("bridge", in.Name))
+// withBridge calls f for the bridge that a request names.
+func (h *Handler) withBridge(ctx context.Context, in *bridgeInput, f func(Bridges, string) error) error {
+	addAudit(ctx, slog.String("bridge", in.Name))
 	if h.options.Bridges == nil {
 		return problemOf(ErrNoBridge)
 	}

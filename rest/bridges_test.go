@@ -64,8 +64,8 @@ func TestBridges(t *testing.T) {
 	if state().Paused {
 		t.Error("it is paused still")
 	}
-	if came := want[BridgeAttempt](a, 200, "POST", "/api/v1/bridges/factory/try", ""); came.Connected || came.Error == "" {
-		t.Errorf("%+v", came)
+	if result := want[BridgeAttempt](a, 200, "POST", "/api/v1/bridges/factory/try", ""); result.Connected || result.Error == "" {
+		t.Errorf("%+v", result)
 	}
 	for _, action := range []string{"pause", "resume", "try"} {
 		if status, text := a.text("POST", "/api/v1/bridges/other/"+action, ""); status != 404 || !strings.Contains(text, "no bridge with this name") {

@@ -45,7 +45,7 @@ func TestBusiestTopics(t *testing.T) {
 		publish("unheard", 20, 1)
 		publish("often", 10, 2)
 		publish("big/1", 1, 1000)
-		publish(strings.Repeat("l", longestCounted+1), 3, 1)
+		publish(strings.Repeat("l", maximumTopicLength+1), 3, 1)
 		<-time.After(400 * time.Millisecond) // before the next sample
 		got, text := ask("")
 		if text != "unheard 50 0 50; often 25 25 50; big/1 2.5 2.5 2500; " || got.Seconds != 0.4 {
@@ -71,11 +71,11 @@ func TestBusiestTopics(t *testing.T) {
 			t.Errorf("long ago: %s", text)
 		}
 		counting := func() bool {
-			h.series.census.mu.Lock()
-			defer h.series.census.mu.Unlock()
-			return h.series.census.count != nil
+			h.series.topicSampler.mu.Lock()
+			defer h.series.topicSampler.mu.Unlock()
+			return h.series.topicSampler.counter != nil
 		}
-		<-time.After(censusPatience - 2*time.Second)
+		<-time.After(samplerIdleTimeout - 2*time.Second)
 		if !counting() {
 			t.Error("it ended while it was asked for")
 		}
@@ -93,7 +93,7 @@ func TestBusiestTopics(t *testing.T) {
 func TestBusiestTopicsOfVeryMany(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	c := &topicCount{at: now}
+	c := &topicCounter{at: now}
 	second := func(messages int) {
 		for i := range messages {
 			topic := "often"
@@ -111,7 +111,7 @@ func TestBusiestTopicsOfVeryMany(t *testing.T) {
 	if n := c.mask.Load() + 1; n != 32 {
 		t.Errorf("one of %d, want 32", n)
 	}
-	got := c.busiest(now, 2, weights["received"])
+	got := c.busiest(now, 2, topicSortKeys["received"])
 	for i, want := range []float64{150_000, 50_000} {
 		topic := got.Topics[i]
 		if r := topic.ReceivedRate; r < 0.9*want || r > 1.1*want || topic.RoutedRate < 1.99*r || topic.RoutedRate > 2.01*r {

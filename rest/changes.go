@@ -21,7 +21,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// changeView is a request that was meant to change something.
+// changeView is a request that asked for a change.
 type changeView struct {
 	At        time.Time         `json:"at"`
 	Who       string            `json:"who"`
@@ -33,7 +33,7 @@ type changeView struct {
 	Details   map[string]string `json:"details,omitempty" doc:"What else the audit log says, such as the user name or the topic."`
 }
 
-// changeList is changes by the management API.
+// changeList lists changes made through the management API.
 type changeList struct {
 	Changes []changeView `json:"changes" nullable:"false" doc:"The newest first."`
 }
@@ -48,38 +48,38 @@ type changesInput struct {
 func (h *Handler) changeOperations(a huma.API) {
 	register(a, operation{
 		id: "listChanges", method: http.MethodGet, path: "/changes", scope: ScopeAdmin, tag: "node",
-		summary: "List recent changes made through this API, and who made them",
-		about:   "The last 1000, including those from before a restart, and separately the last 1000 that published messages or lacked the scope. The audit log has all of them.",
+		summary:     "List recent changes made through this API, and who made them",
+		description: "The last 1000, including those from before a restart, and separately the last 1000 that published messages or lacked the scope. The audit log has all of them.",
 	}, func(_ context.Context, in *changesInput) (*body[changeList], error) {
-		h.history.await()
+		h.persister.awaitLoaded()
 		search := newSearch(in.Search)
-		list := h.changed.list(func(c *changeView) bool {
+		list := h.changes.list(func(c *changeView) bool {
 			found := search.in(c.Who, c.From, c.Operation, c.Path)
 			for _, detail := range c.Details {
 				found = found || search.in(detail)
 			}
-			return found && c.At.After(in.Since) && chosen(in.Published, c.publishes())
+			return found && c.At.After(in.Since) && matchesBool(in.Published, c.publishes())
 		})
-		return answer(changeList{list[:min(in.Limit, len(list))]}), nil
+		return respond(changeList{list[:min(in.Limit, len(list))]}), nil
 	})
 }
 
-// changeOf builds a change from the fields of its audit log line, and consumes them.
-func changeOf(at time.Time, facts map[string]string) changeView {
+// changeOf builds a change from the fields of its audit log line. It modifies fields and keeps it as Details.
+func changeOf(at time.Time, fields map[string]string) changeView {
 	take := func(key string) string {
-		defer delete(facts, key)
-		return facts[key]
+		defer delete(fields, key)
+		return fields[key]
 	}
-	c := changeView{At: at, Who: take("who"), From: take("from"), Operation: take("operation"), Method: take("method"), Path: clipped(take("path"))}
-	c.Status, _ = strconv.Atoi(take("status")) // 0 for a line that has none
-	delete(facts, "took")
-	for key, text := range facts {
-		if facts[key] = textfile.Excerpt(text, 200); text == "" || strings.HasPrefix(text, "0001-01-01T") { // the zero time
-			delete(facts, key)
+	c := changeView{At: at, Who: take("who"), From: take("from"), Operation: take("operation"), Method: take("method"), Path: truncate(take("path"))}
+	c.Status, _ = strconv.Atoi(take("status")) // 0 if the line has no status
+	delete(fields, "took")
+	for key, text := range fields {
+		if fields[key] = textfile.Excerpt(text, 200); text == "" || strings.HasPrefix(text, "0001-01-01T") { // the zero time
+			delete(fields, key)
 		}
 	}
-	if len(facts) > 0 {
-		c.Details = facts
+	if len(fields) > 0 {
+		c.Details = fields
 	}
 	return c
 }
@@ -88,61 +88,62 @@ func (c *changeView) publishes() bool {
 	return slices.Contains([]string{"/api/v1/publish", "/api/v1/publish/bulk", "/publish", "/api/v1/mqtt/message"}, c.Path)
 }
 
-// changeLog is the last changes, and a chapter of the history.
+// changeLog holds the most recent changes. It is a dataset.
 type changeLog struct {
-	file  string    // Options.AuditFile
-	began time.Time // lines from then on are added as they are written
-	// Routine requests by programs, and what any low-scope key can do, never evict the other entries.
-	made, routine *journal[changeView]
+	file    string    // Options.AuditFile
+	started time.Time // later lines of the file are also passed to add, so load skips them
+	// Publishing and forbidden requests are kept apart from other changes. Otherwise a busy application, or
+	// any key with a narrow scope, could evict those.
+	changes, routine *journal[changeView]
 }
 
 func newChangeLog(file string) *changeLog {
 	return &changeLog{
-		file: file, began: time.Now(),
-		made: newJournal[changeView]("change", recentKept), routine: newJournal[changeView]("request", recentKept),
+		file: file, started: time.Now(),
+		changes: newJournal[changeView]("change", recentLimit), routine: newJournal[changeView]("request", recentLimit),
 	}
 }
 
-func (x *changeLog) add(c changeView) {
+func (l *changeLog) add(c changeView) {
 	if c.publishes() || c.Status == http.StatusForbidden {
-		x.routine.add(c)
+		l.routine.add(c)
 	} else {
-		x.made.add(c)
+		l.changes.add(c)
 	}
 }
 
 // list returns the matching changes, the newest first.
-func (x *changeLog) list(fits func(*changeView) bool) []changeView {
-	list := append(x.made.list(fits), x.routine.list(fits)...)
+func (l *changeLog) list(match func(*changeView) bool) []changeView {
+	list := append(l.changes.list(match), l.routine.list(match)...)
 	slices.Reverse(list)
 	slices.SortStableFunc(list, func(a, b changeView) int { return b.At.Compare(a.At) })
 	return list
 }
 
-func (x *changeLog) unsaved() []mqtt.Note { return append(x.made.unsaved(), x.routine.unsaved()...) }
+func (l *changeLog) unsaved() []mqtt.Note { return append(l.changes.unsaved(), l.routine.unsaved()...) }
 
-// load reads the notebook, and then the audit log for what came later: in the last seconds before
-// a crash, with an earlier release, or without a store.
-func (x *changeLog) load(book *mqtt.Notebook) error {
-	err := errors.Join(x.made.load(book), x.routine.load(book))
+// load reads the stored changes, and then any newer ones from the audit log. The store lacks the changes made
+// in the last seconds before a crash, by an earlier release, or while there was no store.
+func (l *changeLog) load(book *mqtt.Notebook) error {
+	err := errors.Join(l.changes.load(book), l.routine.load(book))
 	var known time.Time
-	if list := x.list(func(c *changeView) bool { return c.At.Before(x.began) }); len(list) > 0 {
+	if list := l.list(func(c *changeView) bool { return c.At.Before(l.started) }); len(list) > 0 {
 		known = list[0].At
 	}
-	text, unread := tail(x.file, auditTail)
+	text, unread := tail(l.file, auditTail)
 	for line := range bytes.Lines(text) {
-		if c, ok := parseChange(line); ok && c.At.After(known) && c.At.Before(x.began) {
-			x.add(c)
+		if c, ok := parseChange(line); ok && c.At.After(known) && c.At.Before(l.started) {
+			l.add(c)
 		}
 	}
 	return errors.Join(err, unread)
 }
 
-// auditTail is how much of the audit log is read at the start: some 4000 changes.
+// auditTail is the number of bytes read from the end of the audit log at startup, about 4000 changes.
 const auditTail = 1 << 20
 
-// tail returns the end of a file; nothing if there is none.
-func tail(path string, most int64) ([]byte, error) {
+// tail returns up to limit bytes from the end of a file, or nothing if the file does not exist.
+func tail(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -150,12 +151,12 @@ func tail(path string, most int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // opened for reading only
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-most), most))
+	return io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-limit), limit))
 }
 
 // parseChange reads a line that slog's JSON handler wrote; ok is false if it
@@ -167,15 +168,15 @@ func parseChange(line []byte) (c changeView, ok bool) {
 	if d.Decode(&values) != nil || values["msg"] != changeMessage || values["who"] == "nobody" {
 		return c, false
 	}
-	facts := make(map[string]string, len(values))
+	fields := make(map[string]string, len(values))
 	for key, v := range values {
-		facts[key] = fmt.Sprint(v)
+		fields[key] = fmt.Sprint(v)
 	}
-	at, err := time.Parse(time.RFC3339Nano, facts["time"])
-	delete(facts, "time")
-	delete(facts, "msg")
-	if level := facts["level"]; level == strings.ToUpper(level) { // of the line; else it is the one that was set
-		delete(facts, "level")
+	at, err := time.Parse(time.RFC3339Nano, fields["time"])
+	delete(fields, "time")
+	delete(fields, "msg")
+	if level := fields["level"]; level == strings.ToUpper(level) { // the line's own level; a lowercase value is the argument of setLogLevel
+		delete(fields, "level")
 	}
-	return changeOf(at, facts), err == nil
+	return changeOf(at, fields), err == nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// clientView is a session, and the connection it has.
+// clientView describes a session and its connection, if any.
 type clientView struct {
 	ClientID  string `json:"client_id"`
 	Username  string `json:"username"`
@@ -59,9 +59,9 @@ type clientView struct {
 
 func (h *Handler) viewClient(s *mqtt.SessionInfo) clientView {
 	v := clientView{
-		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: protocol(s.Version), Member: h.ownName(),
+		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: protocol(s.Version), Member: h.memberName(),
 		Remote: s.Remote, Listener: s.Listener, CleanStart: s.CleanStart, KeepAlive: int(s.KeepAlive / time.Second),
-		ConnectedAt: instant(s.ConnectedAt), DisconnectedAt: instant(s.DisconnectedAt), ExpiresAt: instant(s.ExpiresAt),
+		ConnectedAt: optionalTime(s.ConnectedAt), DisconnectedAt: optionalTime(s.DisconnectedAt), ExpiresAt: optionalTime(s.ExpiresAt),
 		Subscriptions: s.Subscriptions, Queued: s.Queued, QueuedMaximum: s.QueuedMaximum,
 		QueuedBytes: s.QueuedBytes, QueuedBytesMaximum: s.QueuedBytesMaximum,
 		Durability: s.Durability,
@@ -88,8 +88,8 @@ func protocol(v packets.Version) string {
 	return ""
 }
 
-// instant is a time, nil if it is none.
-func instant(t time.Time) *time.Time {
+// optionalTime returns a pointer to t, or nil if t is zero.
+func optionalTime(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}
@@ -98,10 +98,10 @@ func instant(t time.Time) *time.Time {
 
 // clientPage is a page of clients.
 type clientPage struct {
-	Clients []clientView `json:"clients" nullable:"false"`
-	Next    string       `json:"next,omitzero" doc:"The cursor of the next page; missing at the end. A page may be short, and even empty, with more to come."`
-	Total   *int         `json:"total,omitempty" doc:"The total number; only with a sort, which scans all of them."`
-	Partial []omission   `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Clients []clientView    `json:"clients" nullable:"false"`
+	Next    string          `json:"next,omitzero" doc:"The cursor of the next page; missing at the end. A page may be short, and even empty, with more to come."`
+	Total   *int            `json:"total,omitempty" doc:"The total number; only with a sort, which scans all of them."`
+	Partial []memberFailure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
 }
 
 // ClientSelection selects sessions. It is exported for the same reason as PageInput.
@@ -113,7 +113,7 @@ type ClientSelection struct {
 	Connected string `query:"connected" enum:"true,false" doc:"Only those with, or without, a connection."`
 }
 
-// query is the selection as the server takes it.
+// query converts the selection to a server query.
 func (s *ClientSelection) query(page PageInput) (mqtt.SessionQuery, error) {
 	q := mqtt.SessionQuery{After: page.Cursor, Limit: page.Limit, Search: s.Search, Username: s.Username, Listener: s.Listener}
 	if s.Connected != "" {
@@ -136,7 +136,7 @@ type deleteClientsInput struct {
 	ClientSelection
 }
 
-// deletedPage says how much of a selection was deleted.
+// deletedPage reports how many entries one request deleted.
 type deletedPage struct {
 	Deleted int    `json:"deleted" doc:"How many were deleted by this request."`
 	Next    string `json:"next,omitzero" doc:"The cursor to continue with; missing at the end."`
@@ -150,13 +150,13 @@ type listClientsInput struct {
 	AllMembers bool `query:"all_members" doc:"List the clients of all members that share the load; without a sort, one member after another. Only the first page has a total."`
 }
 
-// orders are the values of sort.
-var orders = map[string]mqtt.SessionOrder{
+// sessionOrders maps the values of the sort parameter to session orders.
+var sessionOrders = map[string]mqtt.SessionOrder{
 	"": mqtt.SessionsAnyOrder, "client_id": mqtt.SessionsByClientID, "connected_at": mqtt.SessionsByConnectedAt,
 	"queued": mqtt.SessionsByQueued, "dropped": mqtt.SessionsByDropped, "delivery_time": mqtt.SessionsByDeliveryTime,
 }
 
-// ClientInput names a client. It is exported for the same reason as PageInput.
+// ClientInput identifies a client. It is exported for the same reason as PageInput.
 type ClientInput struct {
 	ClientID string `path:"client_id" maxLength:"65535" doc:"Slashes in it are written %2F."`
 }
@@ -172,44 +172,44 @@ type disconnectInput struct {
 func (h *Handler) clientOperations(a huma.API) {
 	register(a, operation{
 		id: "listClients", method: http.MethodGet, path: "/clients", scope: ScopeInspect, tag: "clients",
-		summary: "List clients",
-		about:   "Lists sessions, each with its connection, if any. A session that exists throughout the listing appears exactly once.",
-		errors:  []int{http.StatusServiceUnavailable},
+		summary:     "List clients",
+		description: "Lists sessions, each with its connection, if any. A session that exists throughout the listing appears exactly once.",
+		errors:      []int{http.StatusServiceUnavailable},
 	}, h.listClients)
 	register(a, operation{
 		id: "getClient", method: http.MethodGet, path: "/clients/{client_id}", scope: ScopeInspect, tag: "clients",
 		summary: "Describe one client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
-		about: "It is found at whichever member has its session. 503: it was not found, but a member has not answered.",
+		description: "It is found at whichever member has its session. 503: it was not found, but a member has not answered.",
 	}, func(ctx context.Context, in *ClientInput) (*body[clientView], error) {
 		info, ok := h.server.Session(in.ClientID)
 		if !ok {
-			return h.findElsewhere(ctx, in.ClientID)
+			return h.findOnPeers(ctx, in.ClientID)
 		}
-		return answer(h.viewClient(&info)), nil
+		return respond(h.viewClient(&info)), nil
 	})
 	register(a, operation{
 		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: ScopeAdmin, tag: "clients",
-		summary: "End a client's connection",
-		about:   "Its session stays as it would after a lost connection, and its Will is published.",
-		status:  http.StatusAccepted, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
+		summary:     "End a client's connection",
+		description: "Its session stays as it would after a lost connection, and its Will is published.",
+		status:      http.StatusAccepted, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *disconnectInput) (*struct{}, error) {
-		audited(ctx, slog.String("client_id", in.ClientID), slog.Int("reason_code", in.Body.ReasonCode))
+		addAudit(ctx, slog.String("client_id", in.ClientID), slog.Int("reason_code", in.Body.ReasonCode))
 		code := packets.Code(in.Body.ReasonCode)
 		return nil, h.problemOfClient(ctx, in.ClientID, h.server.Disconnect(in.ClientID, code, in.Body.Reason))
 	})
 	register(a, operation{
 		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: ScopeAdmin, tag: "clients",
-		summary: "Delete a session",
-		about:   "Ends the session for good: its connection, subscriptions and queued messages.",
-		errors:  []int{http.StatusNotFound, http.StatusServiceUnavailable},
+		summary:     "Delete a session",
+		description: "Ends the session for good: its connection, subscriptions and queued messages.",
+		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
-		audited(ctx, slog.String("client_id", in.ClientID))
+		addAudit(ctx, slog.String("client_id", in.ClientID))
 		return nil, h.problemOfClient(ctx, in.ClientID, h.server.DeleteSession(in.ClientID))
 	})
 	register(a, operation{
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
-		summary: "Delete the sessions that match a selection",
-		about:   "Like deleteClient, page by page: repeat the request with the cursor until there is none. At least one of search, username, listener, address and connected is required.",
+		summary:     "Delete the sessions that match a selection",
+		description: "Like deleteClient, page by page: repeat the request with the cursor until there is none. At least one of search, username, listener, address and connected is required.",
 	}, h.deleteClients)
 }
 
@@ -227,13 +227,13 @@ func (h *Handler) deleteClients(ctx context.Context, in *deleteClientsInput) (*b
 	}
 	out := deletedPage{Next: page.Next}
 	for i := range page.Sessions {
-		if h.server.DeleteSession(page.Sessions[i].ClientID) == nil { // else it has ended by itself
+		if h.server.DeleteSession(page.Sessions[i].ClientID) == nil { // an error means that the session is already gone
 			out.Deleted++
 		}
 	}
-	audited(ctx, slog.String("search", in.Search), slog.String("username", in.Username), slog.String("listener", in.Listener),
+	addAudit(ctx, slog.String("search", in.Search), slog.String("username", in.Username), slog.String("listener", in.Listener),
 		slog.String("address", in.Address), slog.String("connected", in.Connected), slog.Int("deleted", out.Deleted))
-	return answer(out), nil
+	return respond(out), nil
 }
 
 func (h *Handler) listClients(ctx context.Context, in *listClientsInput) (*body[clientPage], error) {
@@ -242,11 +242,11 @@ func (h *Handler) listClients(ctx context.Context, in *listClientsInput) (*body[
 		return nil, problemOf(err)
 	}
 	if in.AllMembers {
-		if others := h.otherMembers(ctx); len(others) > 0 {
-			return h.listClientsOfAll(ctx, in, others)
+		if peers := h.peerNames(ctx); len(peers) > 0 {
+			return h.listClientsOfAll(ctx, in, peers)
 		}
 	}
-	q.Order = orders[in.Sort]
+	q.Order = sessionOrders[in.Sort]
 	page, err := h.sessions(ctx, q)
 	if err != nil {
 		return nil, problemOf(err)
@@ -258,5 +258,5 @@ func (h *Handler) listClients(ctx context.Context, in *listClientsInput) (*body[
 	for i := range page.Sessions {
 		out.Clients[i] = h.viewClient(&page.Sessions[i])
 	}
-	return answer(out), nil
+	return respond(out), nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// ClusterState is what the machine that answers knows of its cluster.
+// ClusterState is the state of the cluster as seen by the responding node.
 type ClusterState struct {
 	Clustered bool             `json:"clustered" doc:"Whether the broker is in a cluster. If not, the other fields do not apply."`
 	Machine   string           `json:"machine,omitzero" doc:"Address of the machine that answers: the leader, if there is one."`
@@ -21,7 +21,7 @@ type ClusterState struct {
 	Problems  []string         `json:"problems" nullable:"false" doc:"What is wrong with the cluster as a whole, and how to fix it."`
 }
 
-// ClusterMachine is one machine of a cluster.
+// ClusterMachine is one node of a cluster.
 type ClusterMachine struct {
 	Address string    `json:"address"`
 	State   string    `json:"state" enum:"leads,follows,joining,silent,outside" doc:"joining: it is catching up with the others, and does not count yet. outside: it is not in the cluster."`
@@ -34,23 +34,23 @@ type ClusterMachine struct {
 	Problems []string `json:"problems" nullable:"false" doc:"What is wrong with it, and how to fix it."`
 }
 
-// ErrNoMachine is returned for the address of a machine that is not in the cluster.
+// ErrNoMachine is returned for the address of a node that is not in the cluster.
 var ErrNoMachine = errors.New("there is no machine with this address in the cluster")
 
-// Cluster is the cluster that the broker belongs to. It is safe for concurrent use. Methods
-// that take an address return ErrNoMachine if no machine has it.
+// Cluster is the high-availability cluster that the broker belongs to. It is safe for concurrent use. Methods
+// that take an address return ErrNoMachine if no node has it.
 type Cluster interface {
 	State() ClusterState
-	// Add adds a machine, which must be running with an empty data directory.
+	// Add adds a node, which must be running with an empty data directory.
 	Add(ctx context.Context, address string) error
-	// Remove removes a machine permanently.
+	// Remove removes a node permanently.
 	Remove(ctx context.Context, address string) error
-	// Transfer hands leadership to another machine, any if address is empty, and
-	// returns the new leader. It returns before the server ends.
+	// Transfer transfers leadership to the given node, or to any node if address is empty, and returns the
+	// new leader. It returns before the server shuts down.
 	Transfer(ctx context.Context, address string) (successor string, err error)
 }
 
-// ClusterSuccessor is the machine that leads next.
+// ClusterSuccessor identifies the next leader.
 type ClusterSuccessor struct {
 	Machine string `json:"machine" doc:"It leads when getCluster says so."`
 }
@@ -75,46 +75,46 @@ func (h *Handler) clusterOperations(a huma.API) {
 		summary: "Describe the machines of the cluster, and what is wrong with them",
 	}, func(context.Context, *struct{}) (*body[ClusterState], error) {
 		if h.options.Cluster == nil {
-			return answer(ClusterState{Machines: []ClusterMachine{}, Problems: []string{}}), nil
+			return respond(ClusterState{Machines: []ClusterMachine{}, Problems: []string{}}), nil
 		}
-		return answer(h.options.Cluster.State()), nil
+		return respond(h.options.Cluster.State()), nil
 	})
 	register(a, operation{
 		id: "addMachine", method: http.MethodPost, path: "/cluster/machines", scope: ScopeAdmin, tag: "cluster",
-		summary: "Add a machine to the cluster", about: "It must be running with an empty data directory. It counts once it has caught up.",
+		summary: "Add a machine to the cluster", description: "It must be running with an empty data directory. It counts once it has caught up.",
 		status: http.StatusNoContent, errors: []int{http.StatusConflict},
 	}, func(ctx context.Context, in *addMachineInput) (*struct{}, error) {
 		if _, _, err := net.SplitHostPort(in.Body.Address); err != nil {
 			return nil, huma.Error422UnprocessableEntity("the address must be host:port: " + err.Error())
 		}
-		return nil, h.onCluster(ctx, in.Body.Address, Cluster.Add)
+		return nil, h.withCluster(ctx, in.Body.Address, Cluster.Add)
 	})
 	register(a, operation{
 		id: "removeMachine", method: http.MethodDelete, path: "/cluster/machines/{address}", scope: ScopeAdmin, tag: "cluster",
-		summary: "Remove a machine from the cluster permanently", about: "It can rejoin only with an empty data directory.",
+		summary: "Remove a machine from the cluster permanently", description: "It can rejoin only with an empty data directory.",
 		status: http.StatusNoContent, errors: []int{http.StatusConflict, http.StatusNotFound},
 	}, func(ctx context.Context, in *machineInput) (*struct{}, error) {
-		return nil, h.onCluster(ctx, in.Address, Cluster.Remove)
+		return nil, h.withCluster(ctx, in.Address, Cluster.Remove)
 	})
 	register(a, operation{
 		id: "transferCluster", method: http.MethodPost, path: "/cluster/transfer", scope: ScopeAdmin, tag: "cluster",
-		summary: "Have another machine lead", about: "Clients are disconnected, and those that connect wait meanwhile, for well under a second.",
+		summary: "Have another machine lead", description: "Clients are disconnected, and those that connect wait meanwhile, for well under a second.",
 		errors: []int{http.StatusConflict, http.StatusNotFound},
 	}, func(ctx context.Context, in *transferInput) (*body[ClusterSuccessor], error) {
 		var next ClusterSuccessor
-		err := h.onCluster(ctx, in.Machine, func(c Cluster, ctx context.Context, address string) (err error) {
+		err := h.withCluster(ctx, in.Machine, func(c Cluster, ctx context.Context, address string) (err error) {
 			next.Machine, err = c.Transfer(ctx, address)
 			return err
 		})
-		return answer(next), err
+		return respond(next), err
 	})
 }
 
 var errNoCluster = errors.New("this broker is in no cluster: its configuration has no cluster.address")
 
-// onCluster changes something about the machines.
-func (h *Handler) onCluster(ctx context.Context, machine string, f func(Cluster, context.Context, string) error) error {
-	audited(ctx, slog.String("machine", machine))
+// withCluster calls f for a node, and converts its error to a response.
+func (h *Handler) withCluster(ctx context.Context, machine string, f func(Cluster, context.Context, string) error) error {
+	addAudit(ctx, slog.String("machine", machine))
 	err := errNoCluster
 	if h.options.Cluster != nil {
 		err = f(h.options.Cluster, ctx, machine)
@@ -125,5 +125,5 @@ func (h *Handler) onCluster(ctx context.Context, machine string, f func(Cluster,
 	case errors.Is(err, ErrNoMachine):
 		return huma.Error404NotFound(err.Error())
 	}
-	return huma.Error409Conflict(err.Error()) // nothing is wrong with the request
+	return huma.Error409Conflict(err.Error()) // the request itself is valid
 }

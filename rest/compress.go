@@ -7,9 +7,9 @@ import (
 	"github.com/klauspost/compress/gzhttp"
 )
 
-// compressed gzips the responses of next for clients that accept it. It skips event streams,
-// whose compressors would each hold a megabyte for as long as they last, and responses to
-// changes, one of which contains a new API key.
+// compressed gzips the responses of next for clients that accept it. It skips event streams, because each
+// compressor would hold a megabyte for the life of its stream. It also skips responses to changes, because
+// one of them contains a new API key.
 func compressed(next http.Handler) (http.Handler, error) {
 	wrap, err := gzhttp.NewWrapper(gzhttp.EnableZstd(false), gzhttp.ContentTypeFilter(func(kind string) bool {
 		return strings.Contains(kind, "json") || strings.Contains(kind, "yaml")
@@ -19,7 +19,7 @@ func compressed(next http.Handler) (http.Handler, error) {
 	}
 	gzipped := wrap(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet && v1Path(r.URL.Path) && r.Header.Get("Upgrade") == "" {
+		if r.Method == http.MethodGet && isV1Path(r.URL.Path) && r.Header.Get("Upgrade") == "" {
 			gzipped(w, r)
 			return
 		}

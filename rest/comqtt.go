@@ -11,20 +11,20 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// comqttRoutes adds the routes of comqtt whose meaning we share. Errors are
-// JSON strings there.
+// comqttRoutes registers the comqtt routes that have an equivalent here. As in comqtt, errors are JSON
+// strings.
 func (h *Handler) comqttRoutes() {
 	const at = "/api/v1/mqtt"
-	h.mux.HandleFunc("GET "+at+"/config", h.needs(ScopeAdmin, h.comqttConfig))
-	h.mux.HandleFunc("GET "+at+"/stat/overall", h.needs(ScopeInspect, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, h.server.Stats()) }))
-	h.mux.HandleFunc("GET "+at+"/stat/online", h.needs(ScopeInspect, func(w http.ResponseWriter, _ *http.Request) {
+	h.mux.HandleFunc("GET "+at+"/config", h.requireScope(ScopeAdmin, h.comqttConfig))
+	h.mux.HandleFunc("GET "+at+"/stat/overall", h.requireScope(ScopeInspect, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, h.server.Stats()) }))
+	h.mux.HandleFunc("GET "+at+"/stat/online", h.requireScope(ScopeInspect, func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, h.server.Stats().ClientsConnected)
 	}))
-	h.mux.HandleFunc("GET "+at+"/clients", h.needs(ScopeInspect, h.comqttClients))
-	h.mux.HandleFunc("GET "+at+"/clients/{id}", h.needs(ScopeInspect, h.comqttClient))
-	h.mux.HandleFunc("POST "+at+"/clients/{id}/disconnect", h.needs(ScopeAdmin, h.comqttDisconnect))
-	h.mux.HandleFunc("DELETE "+at+"/retained/{topic...}", h.needs(ScopeAdmin, h.comqttDeleteRetained))
-	h.mux.HandleFunc("POST "+at+"/message", h.needs(ScopePublish, h.comqttMessage))
+	h.mux.HandleFunc("GET "+at+"/clients", h.requireScope(ScopeInspect, h.comqttClients))
+	h.mux.HandleFunc("GET "+at+"/clients/{id}", h.requireScope(ScopeInspect, h.comqttClient))
+	h.mux.HandleFunc("POST "+at+"/clients/{id}/disconnect", h.requireScope(ScopeAdmin, h.comqttDisconnect))
+	h.mux.HandleFunc("DELETE "+at+"/retained/{topic...}", h.requireScope(ScopeAdmin, h.comqttDeleteRetained))
+	h.mux.HandleFunc("POST "+at+"/message", h.requireScope(ScopePublish, h.comqttMessage))
 	h.comqttLists(at)
 	h.comqttBlacklist(at)
 }
@@ -55,7 +55,7 @@ func (h *Handler) comqttItem(s *mqtt.SessionInfo) comqttClientItem {
 	}
 	page, err := h.server.Subscriptions(mqtt.SubscriptionQuery{ClientID: s.ClientID, Limit: 1000})
 	if err != nil {
-		return v // its client identifier is empty, which no session has
+		return v // fails only for an empty client identifier, which no session has
 	}
 	for i := range page.Subscriptions {
 		v.TopicFilters = append(v.TopicFilters, page.Subscriptions[i].Filter)
@@ -100,7 +100,7 @@ type comqttPage[T any] struct {
 
 func comqttPages(r *http.Request) gmqttPages {
 	p := readPages(r)
-	if size := readPagesAs(r, "page_size"); size > 0 {
+	if size := queryInt(r, "page_size"); size > 0 {
 		p.size = min(size, 100)
 	}
 	return p
@@ -117,7 +117,7 @@ func (h *Handler) comqttClient(w http.ResponseWriter, r *http.Request) {
 
 func (h *Handler) comqttDisconnect(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
-	audited(r.Context(), slog.String("client_id", id))
+	addAudit(r.Context(), slog.String("client_id", id))
 	err := h.server.Disconnect(id, packets.ErrAdministrativeAction, "")
 	if errors.Is(err, mqtt.ErrNoSession) || errors.Is(err, mqtt.ErrNotConnected) {
 		comqttError(w, http.StatusNotFound, err.Error())
@@ -132,7 +132,7 @@ func (h *Handler) comqttDisconnect(w http.ResponseWriter, r *http.Request) {
 
 func (h *Handler) comqttDeleteRetained(w http.ResponseWriter, r *http.Request) {
 	topic := r.PathValue("topic")
-	audited(r.Context(), slog.String("topic", topic))
+	addAudit(r.Context(), slog.String("topic", topic))
 	cleared, err := h.server.ClearRetained(topic)
 	switch {
 	case err != nil:
@@ -159,7 +159,7 @@ func (h *Handler) comqttMessage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err == nil {
-		audited(r.Context(), slog.String("topic", m.TopicName))
+		addAudit(r.Context(), slog.String("topic", m.TopicName))
 		err = h.server.PublishExternal(&packets.Publish{Topic: m.TopicName, Payload: []byte(m.Payload), Retain: m.Retain, QoS: m.QoS})
 	}
 	if err != nil {
@@ -172,7 +172,7 @@ func (h *Handler) comqttMessage(w http.ResponseWriter, r *http.Request) {
 func comqttError(w http.ResponseWriter, status int, text string) {
 	b, err := json.Marshal(text)
 	if err != nil {
-		b = []byte(`""`) // a string always has an encoding
+		b = []byte(`""`) // cannot happen: strings always encode
 	}
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(status)

@@ -104,7 +104,7 @@ func TestComqttTreeIsBounded(t *testing.T) {
 	if err := a.server.Publish(strings.Repeat("/", 20_000), []byte("x"), true, 0); err != nil {
 		t.Fatal(err)
 	}
-	if text := want[string](a, 400, "GET", "/api/v1/mqtt/topics", ""); text != errComqttMany.Error() {
+	if text := want[string](a, 400, "GET", "/api/v1/mqtt/topics", ""); text != errComqttTooMany.Error() {
 		t.Error(text)
 	}
 }

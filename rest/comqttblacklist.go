@@ -2,12 +2,12 @@ package rest
 
 import "net/http"
 
-// comqttBlacklist adds comqtt's routes for blocked client identifiers: bans by
-// client identifier alone, permanent or temporary.
+// comqttBlacklist registers comqtt's blacklist routes. They map to bans, permanent or temporary, whose only
+// criterion is the client identifier.
 func (h *Handler) comqttBlacklist(at string) {
-	h.mux.HandleFunc("GET "+at+"/blacklist", h.needs(ScopeInspect, h.comqttBlacklisted))
-	h.mux.HandleFunc("POST "+at+"/blacklist/{id}", h.needs(ScopeAdmin, h.comqttBan))
-	h.mux.HandleFunc("DELETE "+at+"/blacklist/{id}", h.needs(ScopeAdmin, h.comqttUnban))
+	h.mux.HandleFunc("GET "+at+"/blacklist", h.requireScope(ScopeInspect, h.comqttBlacklisted))
+	h.mux.HandleFunc("POST "+at+"/blacklist/{id}", h.requireScope(ScopeAdmin, h.comqttBan))
+	h.mux.HandleFunc("DELETE "+at+"/blacklist/{id}", h.requireScope(ScopeAdmin, h.comqttUnban))
 }
 
 func (h *Handler) comqttBlacklisted(w http.ResponseWriter, _ *http.Request) {
@@ -24,7 +24,7 @@ func (h *Handler) comqttBlacklisted(w http.ResponseWriter, _ *http.Request) {
 
 func (h *Handler) comqttBan(w http.ResponseWriter, r *http.Request) {
 	b := Ban{ClientID: r.PathValue("id")}
-	auditedBan(r.Context(), &b)
+	auditBan(r.Context(), &b)
 	if h.options.Bans == nil {
 		comqttError(w, http.StatusNotImplemented, noBans)
 		return
@@ -36,10 +36,10 @@ func (h *Handler) comqttBan(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, b.ClientID)
 }
 
-// comqttUnban answers with nothing where there was no such ban, as comqtt does.
+// comqttUnban removes a ban. As in comqtt, the response is empty if there was none.
 func (h *Handler) comqttUnban(w http.ResponseWriter, r *http.Request) {
 	b := Ban{ClientID: r.PathValue("id")}
-	auditedBan(r.Context(), &b)
+	auditBan(r.Context(), &b)
 	if h.options.Bans == nil {
 		comqttError(w, http.StatusNotImplemented, noBans)
 		return

@@ -9,27 +9,27 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// comqttLists adds the routes of comqtt that list filters, topics and retained
-// messages. The first two are answered in one piece there, so they have bounds here.
+// comqttLists registers the comqtt routes that list filters, topics and retained messages. The first two are
+// not paginated in comqtt, so their size is limited here.
 func (h *Handler) comqttLists(at string) {
-	h.mux.HandleFunc("GET "+at+"/subscriptions", h.needs(ScopeInspect, comqttAnswer(h, "subscriptions", h.comqttSubscriptions)))
-	h.mux.HandleFunc("GET "+at+"/topics", h.needs(ScopeInspect, comqttAnswer(h, "topics", h.comqttTopics)))
-	h.mux.HandleFunc("GET "+at+"/retained", h.needs(ScopeRead, h.comqttRetained))
+	h.mux.HandleFunc("GET "+at+"/subscriptions", h.requireScope(ScopeInspect, comqttScan(h, "subscriptions", h.comqttSubscriptions)))
+	h.mux.HandleFunc("GET "+at+"/topics", h.requireScope(ScopeInspect, comqttScan(h, "topics", h.comqttTopics)))
+	h.mux.HandleFunc("GET "+at+"/retained", h.requireScope(ScopeRead, h.comqttRetained))
 }
 
 const (
-	// comqttMost bounds how many filters or levels are listed.
-	comqttMost = 100_000
-	// comqttMostBytes bounds their texts.
-	comqttMostBytes = 16 << 20
+	// comqttMaximumItems limits the number of filters or levels in a response.
+	comqttMaximumItems = 100_000
+	// comqttMaximumBytes limits their total length.
+	comqttMaximumBytes = 16 << 20
 )
 
-var errComqttMany = errors.New("there are too many to list at once: ask /api/v1 page by page")
+var errComqttTooMany = errors.New("there are too many to list at once: ask /api/v1 page by page")
 
-// comqttAnswer waits for its turn to list, since it looks at everything.
-func comqttAnswer[T any](h *Handler, key string, list func() (T, error)) http.HandlerFunc {
+// comqttScan returns a handler that runs list under the scan limiter, since it visits every subscription.
+func comqttScan[T any](h *Handler, key string, list func() (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		all, err := find(r.Context(), h.scans, "comqtt "+key, h.server.SessionCount() >= manySessions, list)
+		all, err := runScan(r.Context(), h.scans, "comqtt "+key, h.server.SessionCount() >= manySessions, list)
 		if err != nil {
 			comqttError(w, listingStatus(err), err.Error())
 			return
@@ -57,8 +57,8 @@ func (h *Handler) comqttSubscriptions() ([]comqttFilter, error) {
 				bytes += len(filter)
 			}
 		}
-		if len(counts) > comqttMost || bytes > comqttMostBytes {
-			return nil, errComqttMany
+		if len(counts) > comqttMaximumItems || bytes > comqttMaximumBytes {
+			return nil, errComqttTooMany
 		}
 		if q.After = page.Next; q.After == "" {
 			break
@@ -71,8 +71,7 @@ func (h *Handler) comqttSubscriptions() ([]comqttFilter, error) {
 	return list, nil
 }
 
-// comqttLevel is a level of the tree of topics and filters. Its subscribers are
-// those of everything below, too.
+// comqttLevel is a node in the tree of topics and filters. Its subscriber count includes all its descendants.
 type comqttLevel struct {
 	Name            string         `json:"name"`
 	FullPath        string         `json:"full_path"`
@@ -87,13 +86,13 @@ func (h *Handler) comqttTopics() (*comqttLevel, error) {
 	return root, t.fill(root, "")
 }
 
-// comqttTree gathers the whole tree.
+// comqttTree builds the whole tree and enforces the size limits.
 type comqttTree struct {
 	server        *mqtt.Server
 	levels, bytes int
 }
 
-// fill adds what follows a prefix.
+// fill adds the levels under prefix to n.
 func (t *comqttTree) fill(n *comqttLevel, prefix string) error {
 	n.Children = []*comqttLevel{}
 	for q := (mqtt.TopicQuery{Prefix: prefix, Limit: 1000}); ; {
@@ -114,8 +113,8 @@ func (t *comqttTree) fill(n *comqttLevel, prefix string) error {
 
 func (t *comqttTree) add(n *comqttLevel, l *mqtt.TopicLevel) error {
 	t.levels++
-	if t.bytes += len(l.Path); t.levels > comqttMost || t.bytes > comqttMostBytes {
-		return errComqttMany
+	if t.bytes += len(l.Path); t.levels > comqttMaximumItems || t.bytes > comqttMaximumBytes {
+		return errComqttTooMany
 	}
 	child := &comqttLevel{Name: l.Name, FullPath: l.Path, SubscriberCount: l.Subscriptions, HasRetained: l.Retained, Children: []*comqttLevel{}}
 	if l.More {
@@ -128,7 +127,8 @@ func (t *comqttTree) add(n *comqttLevel, l *mqtt.TopicLevel) error {
 	return nil
 }
 
-// comqttRetainedItem has no creation time, which this server does not keep.
+// comqttRetainedItem is a retained message. It lacks comqtt's creation time, which this server does not
+// record.
 type comqttRetainedItem struct {
 	Topic    string `json:"topic"`
 	Payload  string `json:"payload"`
@@ -136,12 +136,12 @@ type comqttRetainedItem struct {
 	ClientID string `json:"client_id"`
 }
 
-// comqttRetainedKey is what makes two lists of retained messages the same.
+// comqttRetainedKey identifies a listing of retained messages, so that identical requests can share a result.
 type comqttRetainedKey struct{ page, size int }
 
 func (h *Handler) comqttRetained(w http.ResponseWriter, r *http.Request) {
 	p := comqttPages(r)
-	got, err := find(r.Context(), h.scans, comqttRetainedKey{p.page, p.size}, h.server.Stats().Retained >= manySessions,
+	got, err := runScan(r.Context(), h.scans, comqttRetainedKey{p.page, p.size}, h.server.Stats().Retained >= manySessions,
 		func() (comqttPage[comqttRetainedItem], error) {
 			page := comqttPage[comqttRetainedItem]{Items: []comqttRetainedItem{}, Page: p.page, PageSize: p.size}
 			err := h.server.EachRetained("#", func(m mqtt.RetainedMessage) bool {

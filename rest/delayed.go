@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// delayedView is a message to $delayed/ that waits.
+// delayedView is a pending message that was published to $delayed/.
 type delayedView struct {
 	ID  int64     `json:"id"`
 	Due time.Time `json:"due" doc:"When it will be published."`
@@ -22,7 +22,7 @@ type delayedView struct {
 	Username  string `json:"username,omitempty"`
 }
 
-// delayedPage is a page of them, those that are due first.
+// delayedPage is a page of delayed messages, ordered by due time.
 type delayedPage struct {
 	Messages []delayedView `json:"messages" nullable:"false"`
 	Total    int64         `json:"total" doc:"All that wait, whatever their topic."`
@@ -49,7 +49,7 @@ type delayedInput struct {
 	ID int64 `path:"id"`
 }
 
-// delayedPageBytes bounds the payloads of a page.
+// delayedPageBytes limits the total payload size of a page.
 const delayedPageBytes = 4 << 20
 
 func (h *Handler) delayedOperations(a huma.API) {
@@ -58,13 +58,13 @@ func (h *Handler) delayedOperations(a huma.API) {
 		summary: "List delayed messages that wait",
 	}, func(_ context.Context, in *listDelayedInput) (*body[delayedPage], error) {
 		page, err := h.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
-		return answer(page), problemOf(err)
+		return respond(page), problemOf(err)
 	})
 	register(a, operation{
 		id: "deleteDelayed", method: http.MethodDelete, path: "/delayed/{id}", scope: ScopeAdmin, tag: "delayed",
 		summary: "Delete a delayed message", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *delayedInput) (*struct{}, error) {
-		audited(ctx, slog.Int64("id", in.ID))
+		addAudit(ctx, slog.Int64("id", in.ID))
 		deleted, err := h.server.DeleteDelayed(ctx, in.ID)
 		if err == nil && deleted == 0 {
 			return nil, huma.Error404NotFound("no delayed message has this ID: it may have been published already")
@@ -73,13 +73,13 @@ func (h *Handler) delayedOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: ScopeAdmin, tag: "delayed",
-		summary: "Delete delayed messages by topic or publisher",
-		about:   "At least one of filter, publisher and username is required. Page by page: repeat the request with the cursor until there is none.", errors: []int{http.StatusServiceUnavailable},
+		summary:     "Delete delayed messages by topic or publisher",
+		description: "At least one of filter, publisher and username is required. Page by page: repeat the request with the cursor until there is none.", errors: []int{http.StatusServiceUnavailable},
 	}, h.clearDelayed)
 }
 
 func (h *Handler) delayedPage(filter string, from *DelayedPublisherInput, in PageInput) (page delayedPage, err error) {
-	if err := plainFilter(filter); filter != "" && err != nil {
+	if err := validatePlainFilter(filter); filter != "" && err != nil {
 		return page, err
 	}
 	var due time.Time
@@ -120,6 +120,6 @@ func (h *Handler) clearDelayed(ctx context.Context, in *listDelayedInput) (*body
 		ids[i] = page.Messages[i].ID
 	}
 	deleted, err := h.server.DeleteDelayed(ctx, ids...)
-	audited(ctx, slog.String("filter", in.Filter), slog.String("publisher", in.Publisher), slog.String("username", in.Username), slog.Int("deleted", deleted))
-	return answer(deletedPage{Deleted: deleted, Next: page.Next}), problemOf(err)
+	addAudit(ctx, slog.String("filter", in.Filter), slog.String("publisher", in.Publisher), slog.String("username", in.Username), slog.Int("deleted", deleted))
+	return respond(deletedPage{Deleted: deleted, Next: page.Next}), problemOf(err)
 }

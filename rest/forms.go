@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// readPagesAs reads a page size under another parameter name; 0 if it is invalid.
-func readPagesAs(r *http.Request, name string) int {
+// queryInt returns an integer query parameter, or 0 if it is missing or invalid.
+func queryInt(r *http.Request, name string) int {
 	n, err := strconv.Atoi(r.URL.Query().Get(name))
 	if err != nil {
 		return 0

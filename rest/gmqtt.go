@@ -15,20 +15,20 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// gmqttRoutes adds the routes of gmqtt's restapi, as its users know them.
+// gmqttRoutes registers the routes of gmqtt's restapi plugin.
 func (h *Handler) gmqttRoutes() {
-	h.mux.HandleFunc("GET /clients", h.needs(ScopeInspect, h.gmqttClients))
-	h.mux.HandleFunc("GET /client/{id}", h.needs(ScopeInspect, h.gmqttClient))
-	h.mux.HandleFunc("GET /sessions", h.needs(ScopeInspect, h.gmqttSessions))
-	h.mux.HandleFunc("GET /session/{id}", h.needs(ScopeInspect, h.gmqttSession))
-	h.mux.HandleFunc("GET /subscriptions", h.needs(ScopeInspect, h.gmqttSubscriptions))
-	h.mux.HandleFunc("GET /subscriptions/{id}", h.needs(ScopeInspect, h.gmqttSubscriptions))
-	h.mux.HandleFunc("POST /publish", h.needs(ScopePublish, h.gmqttPublish))
-	h.mux.HandleFunc("POST /subscribe", h.needs(ScopeAdmin, h.gmqttSubscribe))
-	h.mux.HandleFunc("POST /unsubscribe", h.needs(ScopeAdmin, h.gmqttUnsubscribe))
+	h.mux.HandleFunc("GET /clients", h.requireScope(ScopeInspect, h.gmqttClients))
+	h.mux.HandleFunc("GET /client/{id}", h.requireScope(ScopeInspect, h.gmqttClient))
+	h.mux.HandleFunc("GET /sessions", h.requireScope(ScopeInspect, h.gmqttSessions))
+	h.mux.HandleFunc("GET /session/{id}", h.requireScope(ScopeInspect, h.gmqttSession))
+	h.mux.HandleFunc("GET /subscriptions", h.requireScope(ScopeInspect, h.gmqttSubscriptions))
+	h.mux.HandleFunc("GET /subscriptions/{id}", h.requireScope(ScopeInspect, h.gmqttSubscriptions))
+	h.mux.HandleFunc("POST /publish", h.requireScope(ScopePublish, h.gmqttPublish))
+	h.mux.HandleFunc("POST /subscribe", h.requireScope(ScopeAdmin, h.gmqttSubscribe))
+	h.mux.HandleFunc("POST /unsubscribe", h.requireScope(ScopeAdmin, h.gmqttUnsubscribe))
 }
 
-// The texts of gmqtt's refusals.
+// The error messages of gmqtt.
 const (
 	textQoS      = "invalid Qos,only support qos0 | qos1 | qos2"
 	textTopic    = "invalid topic name"
@@ -113,7 +113,7 @@ func (h *Handler) gmqttSessions(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// gmqttSessionList lists sessions by the time of their connection.
+// gmqttSessionList lists sessions in order of connection time.
 func (h *Handler) gmqttSessionList(w http.ResponseWriter, r *http.Request, q mqtt.SessionQuery, page func([]mqtt.SessionInfo, gmqttPages) any) {
 	p := readPages(r)
 	q.Order, q.Limit = mqtt.SessionsByConnectedAt, p.size
@@ -121,10 +121,10 @@ func (h *Handler) gmqttSessionList(w http.ResponseWriter, r *http.Request, q mqt
 		q.Offset = p.offset()
 		got, err := h.sessions(r.Context(), q)
 		if err != nil {
-			plain(w, listingStatus(err), err.Error())
+			writeText(w, listingStatus(err), err.Error())
 			return
 		}
-		if p.total = got.Total; !p.pastEnd() {
+		if p.total = got.Total; !p.clampPage() {
 			writeJSON(w, page(got.Sessions, p))
 			return
 		}
@@ -134,7 +134,7 @@ func (h *Handler) gmqttSessionList(w http.ResponseWriter, r *http.Request, q mqt
 func (h *Handler) gmqttClient(w http.ResponseWriter, r *http.Request) {
 	info, ok := h.server.Session(r.PathValue("id"))
 	if !ok || !info.Connected {
-		plain(w, http.StatusNotFound, "Client Not Found")
+		writeText(w, http.StatusNotFound, "Client Not Found")
 		return
 	}
 	writeJSON(w, asGmqttClient(&info))
@@ -143,7 +143,7 @@ func (h *Handler) gmqttClient(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) gmqttSession(w http.ResponseWriter, r *http.Request) {
 	info, ok := h.server.Session(r.PathValue("id"))
 	if !ok {
-		plain(w, http.StatusNotFound, "Session Not Found")
+		writeText(w, http.StatusNotFound, "Session Not Found")
 		return
 	}
 	writeJSON(w, asGmqttSession(&info))
@@ -156,17 +156,17 @@ func (h *Handler) gmqttSubscriptions(w http.ResponseWriter, r *http.Request) {
 		q.Offset = p.offset()
 		got, err := h.subscriptions(r.Context(), q)
 		if err != nil {
-			plain(w, listingStatus(err), err.Error())
+			writeText(w, listingStatus(err), err.Error())
 			return
 		}
-		if p.total = got.Total; !p.pastEnd() {
+		if p.total = got.Total; !p.clampPage() {
 			writeJSON(w, gmqttPage(p, got.Subscriptions, asGmqttSubscription))
 			return
 		}
 	}
 }
 
-// gmqttPages is what page and per-page ask for.
+// gmqttPages holds the page and per-page parameters, and the total number of entries.
 type gmqttPages struct{ page, size, total int }
 
 const (
@@ -175,7 +175,7 @@ const (
 	gmqttMaximumPage = 1 << 30
 )
 
-// readPages reads page and per-page; invalid values give the default.
+// readPages parses page and per-page, and uses the defaults for invalid values.
 func readPages(r *http.Request) gmqttPages {
 	p := gmqttPages{page: 1, size: gmqttPageSize}
 	query := r.URL.Query()
@@ -188,16 +188,17 @@ func readPages(r *http.Request) gmqttPages {
 	return p
 }
 
-func (p *gmqttPages) offset() int { return min((p.page-1)*p.size, mostSkipped) }
+func (p *gmqttPages) offset() int { return min((p.page-1)*p.size, maximumOffset) }
 
-// mostSkipped bounds how far a page number leads into a list: what is skipped
-// has to be sorted.
-const mostSkipped = 10_000_000
+// maximumOffset limits how many entries a page number may skip, because the skipped entries have to be sorted
+// too.
+const maximumOffset = 10_000_000
 
 func (p *gmqttPages) pages() int { return (p.total + p.size - 1) / p.size }
 
-// pastEnd goes back to the last page if there are fewer than asked for.
-func (p *gmqttPages) pastEnd() bool {
+// clampPage moves to the last page if the requested page is past the end. It reports whether the query must
+// be repeated.
+func (p *gmqttPages) clampPage() bool {
 	if last := max(1, p.pages()); p.page > last {
 		p.page = last
 		return p.total > 0
@@ -213,7 +214,7 @@ func gmqttPage[In, Out any](p gmqttPages, list []In, as func(*In) Out) gmqttPage
 	return out
 }
 
-// gmqttForm bounds and reads the form of a POST.
+// gmqttForm parses the form of a POST, with a size limit. If that fails, it sends an error and returns false.
 func gmqttForm(w http.ResponseWriter, r *http.Request) bool {
 	r.Body = http.MaxBytesReader(w, r.Body, maximumMessageBody)
 	if r.Form != nil {
@@ -224,11 +225,11 @@ func gmqttForm(w http.ResponseWriter, r *http.Request) bool {
 		err = nil
 	}
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		plain(w, http.StatusRequestEntityTooLarge, "the form is too large")
+		writeText(w, http.StatusRequestEntityTooLarge, "the form is too large")
 		return false
 	}
 	if err != nil {
-		plain(w, http.StatusBadRequest, textForm)
+		writeText(w, http.StatusBadRequest, textForm)
 		return false
 	}
 	return true
@@ -240,7 +241,7 @@ func formQoS(r *http.Request) (byte, bool) {
 	return byte(n), err == nil && n >= 0 && n <= 2
 }
 
-// formClientID accepts the spellings of both years of gmqtt, and ours.
+// formClientID reads the client identifier. It accepts the field names of both gmqtt versions, and ours.
 func formClientID(r *http.Request) (string, bool) {
 	for _, name := range []string{"clientId", "clientID", "client_id"} {
 		if id := r.PostFormValue(name); id != "" {
@@ -256,23 +257,23 @@ func (h *Handler) gmqttPublish(w http.ResponseWriter, r *http.Request) {
 	}
 	qos, ok := formQoS(r)
 	if !ok {
-		plain(w, http.StatusBadRequest, textQoS)
+		writeText(w, http.StatusBadRequest, textQoS)
 		return
 	}
 	topic := r.PostFormValue("topic")
 	if topics.ValidName(topic) != nil {
-		plain(w, http.StatusBadRequest, textTopic)
+		writeText(w, http.StatusBadRequest, textTopic)
 		return
 	}
 	retain, err := strconv.ParseBool(cmp.Or(r.PostFormValue("retain"), "false"))
 	if err != nil {
-		plain(w, http.StatusBadRequest, textRetain)
+		writeText(w, http.StatusBadRequest, textRetain)
 		return
 	}
-	audited(r.Context(), slog.String("topic", topic))
+	addAudit(r.Context(), slog.String("topic", topic))
 	pk := &packets.Publish{Topic: topic, Payload: []byte(r.PostFormValue("payload")), Retain: retain, QoS: qos}
 	if err := h.server.PublishExternal(pk); err != nil {
-		plain(w, http.StatusBadRequest, err.Error())
+		writeText(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	gmqttDone(w)
@@ -284,7 +285,7 @@ func (h *Handler) gmqttSubscribe(w http.ResponseWriter, r *http.Request) {
 	}
 	qos, ok := formQoS(r)
 	if !ok {
-		plain(w, http.StatusBadRequest, textQoS)
+		writeText(w, http.StatusBadRequest, textQoS)
 		return
 	}
 	filter, clientID, ok := formFilter(w, r)
@@ -293,12 +294,12 @@ func (h *Handler) gmqttSubscribe(w http.ResponseWriter, r *http.Request) {
 	}
 	codes, err := h.server.SubscribeClient(clientID, []packets.Subscription{{Filter: filter, QoS: qos}}, 0)
 	switch {
-	case errors.Is(err, mqtt.ErrNoSession): // success and no effect, as ever
+	case errors.Is(err, mqtt.ErrNoSession): // succeeds without effect, as in gmqtt
 	case err != nil:
-		plain(w, http.StatusBadRequest, err.Error())
+		writeText(w, http.StatusBadRequest, err.Error())
 		return
 	case codes[0].Failed():
-		plain(w, http.StatusForbidden, codes[0].Error())
+		writeText(w, http.StatusForbidden, codes[0].Error())
 		return
 	}
 	gmqttDone(w)
@@ -314,32 +315,33 @@ func (h *Handler) gmqttUnsubscribe(w http.ResponseWriter, r *http.Request) {
 	}
 	_, err := h.server.UnsubscribeClient(clientID, []string{filter})
 	if err != nil && !errors.Is(err, mqtt.ErrNoSession) {
-		plain(w, http.StatusBadRequest, err.Error())
+		writeText(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	gmqttDone(w)
 }
 
-// formFilter reads topic and client identifier, or answers what is wrong.
+// formFilter reads the topic filter and the client identifier. If either is invalid, it sends an error and ok
+// is false.
 func formFilter(w http.ResponseWriter, r *http.Request) (filter, clientID string, ok bool) {
 	filter = r.PostFormValue("topic")
 	if !utf8.ValidString(filter) {
-		plain(w, http.StatusBadRequest, textUTF8)
+		writeText(w, http.StatusBadRequest, textUTF8)
 		return "", "", false
 	}
 	if topics.ValidFilter(filter) != nil {
-		plain(w, http.StatusBadRequest, textFilter)
+		writeText(w, http.StatusBadRequest, textFilter)
 		return "", "", false
 	}
 	if clientID, ok = formClientID(r); !ok {
-		plain(w, http.StatusBadRequest, textClientID)
+		writeText(w, http.StatusBadRequest, textClientID)
 		return "", "", false
 	}
-	audited(r.Context(), slog.String("client_id", clientID), slog.String("filter", filter))
+	addAudit(r.Context(), slog.String("client_id", clientID), slog.String("filter", filter))
 	return filter, clientID, true
 }
 
-// gmqttDone is gmqtt's word for success.
+// gmqttDone sends gmqtt's success response.
 func gmqttDone(w http.ResponseWriter) {
 	writeJSON(w, struct {
 		Code   int   `json:"code"`
@@ -350,7 +352,7 @@ func gmqttDone(w http.ResponseWriter) {
 func writeJSON(w http.ResponseWriter, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		plain(w, http.StatusInternalServerError, "the answer has no encoding")
+		writeText(w, http.StatusInternalServerError, "the answer has no encoding")
 		return
 	}
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")

@@ -245,7 +245,7 @@ func TestCostlyListingsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
 		h := newGmqtt(t, s)
-		done, ok := h.scans.take(t.Context())
+		done, ok := h.scans.acquire(t.Context())
 		if !ok {
 			t.Fatal("the first has to wait")
 		}
@@ -254,7 +254,7 @@ func TestCostlyListingsTakeTurns(t *testing.T) {
 			"/api/v1/subscriptions": 503, "/api/v1/mqtt/clients": 503, "/api/v1/clients": 200, "/api/v1/subscriptions?client_id=c": 200,
 		} {
 			began := time.Now()
-			if w := ask(t, h, http.MethodGet, path, nil); w.Code != status || (status == 503) != (time.Since(began) == scanPatience) {
+			if w := ask(t, h, http.MethodGet, path, nil); w.Code != status || (status == 503) != (time.Since(began) == scanTimeout) {
 				t.Errorf("%s: %d after %v", path, w.Code, time.Since(began))
 			}
 		}

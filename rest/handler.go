@@ -25,51 +25,51 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Handler serves the API. Make one with New and end it with Close.
+// Handler serves the API. Create one with New, and call Close when done.
 type Handler struct {
-	server   *mqtt.Server
-	options  Options
-	log      *slog.Logger
-	auditLog *slog.Logger
-	login    *login
-	throttle *ratelimit.Counter[throttled] // failed logins
-	origins  *http.CrossOriginProtection
-	mux      *http.ServeMux
-	routed   http.Handler // mux, with compression
-	api      huma.API
-	life     *lifeEvents
-	series   *series
-	changed  *changeLog
-	history  *history
+	server      *mqtt.Server
+	options     Options
+	log         *slog.Logger
+	auditLog    *slog.Logger
+	credentials *credentials
+	throttle    *ratelimit.Counter[throttleKey] // failed logins
+	origins     *http.CrossOriginProtection
+	mux         *http.ServeMux
+	routed      http.Handler // mux, with compression
+	api         huma.API
+	events      *clientEvents
+	series      *series
+	changes     *changeLog
+	persister   *persister
 
-	strangers strangers
+	failedLogins failedLogins
 
-	scans     *scans
-	streams   atomic.Int64 // open now
-	traces    atomic.Int64 // among them
+	scans     *scanLimiter
+	streams   atomic.Int64 // open streams
+	traces    atomic.Int64 // open streams that are traces
 	streamIDs atomic.Uint32
 
-	done  <-chan struct{}    // closed by Close: streams end
-	end   context.CancelFunc // closes it
-	once  sync.Once
-	tasks sync.WaitGroup
+	done   <-chan struct{}    // closed by Close; terminates the streams
+	cancel context.CancelFunc // closes done
+	once   sync.Once
+	tasks  sync.WaitGroup
 }
 
-// New returns a Handler. It observes the server through a hook, which Close removes. The
-// statistics, changes and connections it remembers are also kept in the server's Notebook
-// "history", so a server should have one handler at a time.
+// New returns a Handler. It observes the server through a hook, which Close removes. It persists recorded
+// statistics, changes and connections in the server's Notebook "history", so a server should have only one
+// handler at a time.
 func New(o Options) (*Handler, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
 	h := &Handler{
-		server: o.Server, options: o, log: o.Logger, auditLog: o.Audit, login: newLogin(&o), throttle: newThrottle(),
+		server: o.Server, options: o, log: o.Logger, auditLog: o.Audit, credentials: newCredentials(&o), throttle: newThrottle(),
 		origins: http.NewCrossOriginProtection(), mux: http.NewServeMux(),
-		life: newLifeEvents(), series: newSeries(o.Server), scans: newScans(), changed: newChangeLog(o.AuditFile),
-		strangers: strangers{list: newJournal[strangerView]("login", recentKept)},
+		events: newClientEvents(), series: newSeries(o.Server), scans: newScanLimiter(), changes: newChangeLog(o.AuditFile),
+		failedLogins: failedLogins{list: newJournal[failedLoginView]("login", recentLimit)},
 	}
-	h.history = newHistory(o.Server, o.Logger,
-		h.series.minutes, h.series.hours, h.changed, h.strangers.list, h.life.ended, h.life.refused, h.life.present, &h.life.visits)
+	h.persister = newPersister(o.Server, o.Logger,
+		h.series.minutes, h.series.hours, h.changes, h.failedLogins.list, h.events.ended, h.events.refused, h.events.open, &h.events.clients)
 	if h.auditLog == nil {
 		h.auditLog = o.Logger
 	}
@@ -78,26 +78,26 @@ func New(o Options) (*Handler, error) {
 	if h.routed, err = compressed(h.mux); err != nil {
 		return nil, fmt.Errorf("rest: %w", err)
 	}
-	if err := h.server.AddHook(h.life, nil); err != nil {
+	if err := h.server.AddHook(h.events, nil); err != nil {
 		return nil, fmt.Errorf("rest: %w", err)
 	}
 	ctx, end := context.WithCancel(context.Background())
-	h.done, h.end = ctx.Done(), end
-	h.tasks.Go(func() { h.series.run(h.done, h.history.saveSoon) })
-	h.tasks.Go(func() { h.history.run(ctx) })
+	h.done, h.cancel = ctx.Done(), end
+	h.tasks.Go(func() { h.series.run(h.done, h.persister.saveSoon) })
+	h.tasks.Go(func() { h.persister.run(ctx) })
 	return h, nil
 }
 
-// Close ends all streams and backups, stops observing the server, and stores the history: call it
-// before the server ends. Requests that come later are answered, but streams end at once.
+// Close terminates all streams and backups, stops observing the server, and persists the recorded data. Call
+// it before the server shuts down. Later requests are still served, but their streams close immediately.
 func (h *Handler) Close() {
 	h.once.Do(func() {
-		h.end()
+		h.cancel()
 		h.tasks.Wait()
-		_ = h.server.RemoveHook(h.life) // a closed server has already removed it
+		_ = h.server.RemoveHook(h.events) // a closed server has already removed it
 		h.series.close()
-		h.life.present.stop()
-		h.history.close()
+		h.events.open.stop()
+		h.persister.close()
 	})
 }
 
@@ -105,28 +105,28 @@ func (h *Handler) routes() {
 	h.mux.HandleFunc("GET /healthz", h.healthz)
 	h.mux.HandleFunc("GET /readyz", h.readyz)
 	if h.options.Metrics != nil {
-		h.mux.Handle("GET /metrics", h.needs(ScopeMetrics, h.options.Metrics.ServeHTTP))
+		h.mux.Handle("GET /metrics", h.requireScope(ScopeMetrics, h.options.Metrics.ServeHTTP))
 	}
 	if h.options.Profiles != nil {
-		h.mux.Handle(profilePath, h.needs(ScopeAdmin, h.options.Profiles.ServeHTTP))
+		h.mux.Handle(profilePath, h.requireScope(ScopeAdmin, h.options.Profiles.ServeHTTP))
 	}
 	h.mux.HandleFunc("GET /api/v1/try", h.serveTry)
 	h.gmqttRoutes()
 	h.comqttRoutes()
-	h.v1()
+	h.registerV1()
 }
 
-// profilePath is where Options.Profiles are.
+// profilePath is the URL prefix of Options.Profiles.
 const profilePath = "/debug/pprof/"
 
-// open are the paths that need no login.
-func open(path string) bool { return path == "/healthz" || path == "/readyz" }
+// isPublicPath reports whether a path needs no login.
+func isPublicPath(path string) bool { return path == "/healthz" || path == "/readyz" }
 
-// pathsAway are served even while Options.Away reports that the broker is not here.
-var pathsAway = []string{"/api/v1/health", "/api/v1/cluster"}
+// standbyPaths are served even while Options.Away is set.
+var standbyPaths = []string{"/api/v1/health", "/api/v1/cluster"}
 
-// v1Path identifies the routes whose errors are problem documents.
-func v1Path(path string) bool { return strings.HasPrefix(path, "/api/") }
+// isV1Path reports whether errors on a path are sent as problem documents.
+func isV1Path(path string) bool { return strings.HasPrefix(path, "/api/") }
 
 // ServeHTTP answers one request: it authenticates the caller, refuses
 // cross-site requests, handles the request and records changes in the audit
@@ -139,146 +139,147 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("Cache-Control", "no-store")
 	header.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	who, rec := &identity{}, &auditRecord{}
-	defer h.guard(out, r)
-	defer func() { h.note(r, rec, who, out.code(), began) }()
-	if refusal := h.admit(out, r, &who); refusal != nil {
-		h.refuse(out, r, refusal)
+	defer h.recoverPanic(out, r)
+	defer func() { h.logRequest(r, rec, who, out.code(), began) }()
+	if refusal := h.authenticate(out, r, &who); refusal != nil {
+		h.writeError(out, r, refusal)
 		return
 	}
-	out.unlimited = changes(r) || strings.HasPrefix(r.URL.Path, profilePath)
-	if h.options.Away != "" && !open(r.URL.Path) && !slices.Contains(pathsAway, r.URL.Path) {
+	out.unlimited = isChange(r) || strings.HasPrefix(r.URL.Path, profilePath)
+	if h.options.Away != "" && !isPublicPath(r.URL.Path) && !slices.Contains(standbyPaths, r.URL.Path) {
 		header.Set("Retry-After", "1")
-		h.refuse(out, r, &refusal{http.StatusServiceUnavailable, h.options.Away + `: "linnet cluster status" and /api/v1/cluster say more`})
+		h.writeError(out, r, &httpError{http.StatusServiceUnavailable, h.options.Away + `: "linnet cluster status" and /api/v1/cluster say more`})
 		return
 	}
 	ctx := context.WithValue(withIdentity(r.Context(), who), auditKey, rec)
 	r = r.WithContext(ctx)
-	if _, pattern := h.mux.Handler(r); pattern == "" && v1Path(r.URL.Path) {
-		h.refuse(out, r, h.noRoute(out, r))
+	if _, pattern := h.mux.Handler(r); pattern == "" && isV1Path(r.URL.Path) {
+		h.writeError(out, r, h.noRoute(out, r))
 		return
 	}
-	if h.isForOther(r) {
-		h.askMember(out, r, who)
+	if h.isForPeer(r) {
+		h.proxyToPeer(out, r, who)
 		return
 	}
 	h.markLocalChange(header, r)
 	h.routed.ServeHTTP(out, r)
 }
 
-// refusal is an answer other than what was asked for.
-type refusal struct {
+// httpError is an error response.
+type httpError struct {
 	status int
 	text   string
 }
 
-// admit says why a request is not carried out, nil if it is.
-func (h *Handler) admit(w http.ResponseWriter, r *http.Request, who **identity) *refusal {
-	if open(r.URL.Path) && r.Header.Get(MemberHeader) == "" { // strangers get no names or addresses of members
+// authenticate checks a request's credentials, origin and content type. It returns nil if the request may
+// proceed.
+func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, who **identity) *httpError {
+	if isPublicPath(r.URL.Path) && r.Header.Get(MemberHeader) == "" { // unauthenticated callers must not learn the names or addresses of members
 		return nil
 	}
 	found, wait := h.identify(r)
 	if wait > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(retryAfter(wait)))
-		return &refusal{http.StatusTooManyRequests, "too many attempts to log in with this name from this address; an API key is still accepted"}
+		return &httpError{http.StatusTooManyRequests, "too many attempts to log in with this name from this address; an API key is still accepted"}
 	}
 	if found == nil {
-		if !fromPage(r) {
+		if !fromScript(r) {
 			w.Header().Add("WWW-Authenticate", `Basic realm="Authorization Required"`)
 		}
-		return &refusal{http.StatusUnauthorized, ""}
+		return &httpError{http.StatusUnauthorized, ""}
 	}
 	*who = found
 	if err := h.origins.Check(r); err != nil {
-		return &refusal{http.StatusForbidden, "cross-site requests may not make changes"}
+		return &httpError{http.StatusForbidden, "cross-site requests may not make changes"}
 	}
-	if v1Path(r.URL.Path) && changes(r) && r.ContentLength != 0 && !knownContent(r) {
-		return &refusal{http.StatusUnsupportedMediaType, "the body must have Content-Type application/json or application/x-ndjson"}
+	if isV1Path(r.URL.Path) && isChange(r) && r.ContentLength != 0 && !allowedContentType(r) {
+		return &httpError{http.StatusUnsupportedMediaType, "the body must have Content-Type application/json or application/x-ndjson"}
 	}
 	return nil
 }
 
-// fromPage reports whether the request comes from a page's script, such as the
-// dashboard's. A challenge would make the browser open its own login dialog over
-// that page.
-func fromPage(r *http.Request) bool {
+// fromScript reports whether the request comes from a page's script, such as the dashboard's. A challenge
+// would make the browser open its own login dialog over that page.
+func fromScript(r *http.Request) bool {
 	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" {
 		return mode != "navigate"
 	}
-	// Browsers leave that out where the page is not encrypted.
+	// Browsers omit Sec-Fetch-Mode on unencrypted pages.
 	return strings.Contains(r.Header.Get("Cookie"), "linnet_") && !strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
-// identify authenticates a request; it returns nil if that fails. A wait above
-// 0 means that the caller has failed too often.
+// identify returns the identity behind a request's credentials, or nil if they are invalid. A positive wait
+// means that the caller is throttled after too many failures.
 func (h *Handler) identify(r *http.Request) (who *identity, wait time.Duration) {
-	if l := rememberedLogin(r); l != nil {
+	if l := attachedLogin(r); l != nil {
 		if !l.Valid() {
 			return nil, 0
 		}
 		return l.who, 0
 	}
 	name, _, _ := r.BasicAuth() // "" with a token
-	from := throttledOf(addrOf(h.from(r)), name)
-	who = h.login.who(r)
-	if who == nil || who.guessable { // otherwise it was not guessed, whatever others try from this address
+	from := throttleKeyOf(addrOf(h.remoteAddr(r)), name)
+	who = h.credentials.verify(r)
+	if who == nil || who.guessable { // random secrets cannot be guessed, so they work even from a throttled address
 		if wait := h.throttle.Wait(from, time.Now()); wait > 0 {
 			return nil, wait
 		}
 	}
-	if who == nil && sentLogin(r) {
+	if who == nil && hasCredentials(r) {
 		h.throttle.Add(from, 1, time.Now())
 	}
 	return who, 0
 }
 
-// retryAfter is a wait in whole seconds.
+// retryAfter rounds a wait up to whole seconds.
 func retryAfter(wait time.Duration) int { return int(wait/time.Second) + 1 }
 
-// knownContent reports whether the body has a type which no form of a web page sends.
-func knownContent(r *http.Request) bool {
+// allowedContentType reports whether the body has a type that the API accepts. An HTML form cannot send any
+// of these.
+func allowedContentType(r *http.Request) bool {
 	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	return err == nil && (kind == "application/json" || kind == ndjson || kind == octets && r.URL.Path == "/api/v1/retained/import")
 }
 
-// from returns the address of a request's client.
-func (h *Handler) from(r *http.Request) string {
+// remoteAddr returns the address of a request's client.
+func (h *Handler) remoteAddr(r *http.Request) string {
 	if h.options.From != nil {
 		return h.options.From(r)
 	}
 	return r.RemoteAddr
 }
 
-// addrOf reads an address with or without a port; it is not valid where there is none.
+// addrOf parses an address with or without a port. It returns the zero Addr if that fails.
 func addrOf(text string) netip.Addr {
 	if ap, err := netip.ParseAddrPort(text); err == nil {
 		return ap.Addr()
 	}
-	addr, _ := netip.ParseAddr(text) // the zero Addr otherwise
+	addr, _ := netip.ParseAddr(text) // the zero Addr on error
 	return addr
 }
 
-// needs wraps a handler that needs a scope.
-func (h *Handler) needs(scope Scope, next http.HandlerFunc) http.HandlerFunc {
+// requireScope wraps a handler so that it rejects callers without the given scope.
+func (h *Handler) requireScope(scope Scope, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !identityOf(r.Context()).may(scope) {
-			h.refuse(w, r, &refusal{http.StatusForbidden, needsScope(scope)})
+			h.writeError(w, r, &httpError{http.StatusForbidden, missingScope(scope)})
 			return
 		}
 		next(w, r)
 	}
 }
 
-func needsScope(scope Scope) string { return "this needs the scope " + string(scope) }
+func missingScope(scope Scope) string { return "this needs the scope " + string(scope) }
 
-// noRoute asks the mux why no route fits, for a problem document.
-func (h *Handler) noRoute(w http.ResponseWriter, r *http.Request) *refusal {
-	probe := &discard{header: make(http.Header)}
+// noRoute asks the mux why no route matches, and returns the error for a problem document.
+func (h *Handler) noRoute(w http.ResponseWriter, r *http.Request) *httpError {
+	probe := &headerRecorder{header: make(http.Header)}
 	h.mux.ServeHTTP(probe, r)
 	if allow := probe.header.Get("Allow"); allow != "" {
 		w.Header().Set("Allow", allow)
-		return &refusal{http.StatusMethodNotAllowed, "this path has the methods " + allow}
+		return &httpError{http.StatusMethodNotAllowed, "this path has the methods " + allow}
 	}
-	return &refusal{http.StatusNotFound, "there is no such path; /api/v1/openapi.json lists them"}
+	return &httpError{http.StatusNotFound, "there is no such path; /api/v1/openapi.json lists them"}
 }
 
 // problem is an error in the format of RFC 9457.
@@ -288,17 +289,17 @@ type problem struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-// refuse answers with a problem document, or with plain text on old routes.
-func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, why *refusal) {
-	if !v1Path(r.URL.Path) {
-		plain(w, why.status, why.text)
+// writeError sends a problem document, or plain text on routes outside /api/.
+func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, why *httpError) {
+	if !isV1Path(r.URL.Path) {
+		writeText(w, why.status, why.text)
 		return
 	}
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(problem{http.StatusText(why.status), why.status, why.text}); err != nil {
-		plain(w, why.status, why.text) // it always has an encoding
+		writeText(w, why.status, why.text) // cannot happen: a problem always encodes
 		return
 	}
 	w.Header().Set("Content-Type", "application/problem+json")
@@ -306,15 +307,15 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, why *refusal) {
 	_, _ = w.Write(b.Bytes()) // the client is gone, so there is nobody to report the error to
 }
 
-// plain answers with text, as gmqtt does.
-func plain(w http.ResponseWriter, status int, text string) {
+// writeText sends a plain text response, as gmqtt does.
+func writeText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write([]byte(textfile.Excerpt(text, mostErrorBytes))) // the client is gone, so there is nobody to report the error to
+	_, _ = w.Write([]byte(textfile.Excerpt(text, maximumErrorBytes))) // the client is gone, so there is nobody to report the error to
 }
 
-// guard answers after a panic, without revealing the stack.
-func (h *Handler) guard(w *response, r *http.Request) {
+// recoverPanic turns a panic into an error response that does not reveal the stack.
+func (h *Handler) recoverPanic(w *response, r *http.Request) {
 	p := recover()
 	if p == nil {
 		return
@@ -322,34 +323,33 @@ func (h *Handler) guard(w *response, r *http.Request) {
 	if p == http.ErrAbortHandler { //nolint:errorlint,err113 // recover returns the very value
 		panic(p)
 	}
-	err := h.panicked(r, p)
+	err := h.logPanic(r, p)
 	if w.status == 0 {
-		h.refuse(w, r, &refusal{http.StatusInternalServerError, err.Error()})
+		h.writeError(w, r, &httpError{http.StatusInternalServerError, err.Error()})
 	}
 }
 
-// errFault is what strangers are told of a panic.
-var errFault = errors.New("internal server error; see the server's log")
+// errInternal is the error that callers see after a panic.
+var errInternal = errors.New("internal server error; see the server's log")
 
-// panicked logs what recover returned, with the stack, and returns errFault.
-func (h *Handler) panicked(r *http.Request, p any) error {
+// logPanic logs a recovered panic with its stack, and returns errInternal.
+func (h *Handler) logPanic(r *http.Request, p any) error {
 	h.log.Error("panic in the management api", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
-	return errFault
+	return errInternal
 }
 
-// answerPatience is how long a reader may take for an answer, or for a piece of one of
-// unknown length.
-const answerPatience = 30 * time.Second
+// responseTimeout is how long a client may take to read a response, or one chunk of a streamed response.
+const responseTimeout = 30 * time.Second
 
-// response remembers the status it was given. The time for an answer starts when writing
-// begins, however long the work took, so the caller learns the outcome.
+// response is a ResponseWriter that records the status. Its write deadline starts with the first write, so
+// the caller gets the result however long the work took.
 type response struct {
 	http.ResponseWriter
 	status    int
-	unlimited bool // after a change: a program that gets no answer would repeat it; and for profiles, which say how long they take
+	unlimited bool // no write deadline; set for changes, which a client would repeat without a response, and for profiles, which have their own duration
 }
 
-// WriteHeader notes and sends the status.
+// WriteHeader records and sends the status.
 func (w *response) WriteHeader(status int) {
 	w.begin(status)
 	w.ResponseWriter.WriteHeader(status)
@@ -366,13 +366,13 @@ func (w *response) begin(status int) {
 		w.status = status
 		var end time.Time
 		if !w.unlimited {
-			end = time.Now().Add(answerPatience)
+			end = time.Now().Add(responseTimeout)
 		}
-		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(end) // an error means a writer without deadlines
+		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(end) // fails only if the writer has no deadlines
 	}
 }
 
-// Unwrap lets http.ResponseController find what the writer can do.
+// Unwrap gives http.ResponseController access to the underlying writer.
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 func (w *response) code() int {
@@ -382,14 +382,14 @@ func (w *response) code() int {
 	return w.status
 }
 
-// discard is a response writer that keeps only the header.
-type discard struct{ header http.Header }
+// headerRecorder is a ResponseWriter that keeps only the header.
+type headerRecorder struct{ header http.Header }
 
 // Header returns the header.
-func (d *discard) Header() http.Header { return d.header }
+func (d *headerRecorder) Header() http.Header { return d.header }
 
-// Write takes the body.
-func (d *discard) Write(b []byte) (int, error) { return len(b), nil }
+// Write discards the body.
+func (d *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
 
-// WriteHeader takes the status.
-func (d *discard) WriteHeader(int) {}
+// WriteHeader discards the status.
+func (d *headerRecorder) WriteHeader(int) {}

@@ -10,50 +10,51 @@ import (
 )
 
 const (
-	historyName  = "history" // of the notebook
+	notebookName = "history" // name of the notebook
 	saveInterval = 30 * time.Second
-	// savePatience is how long Close waits for the store, and a request for the history to be read.
-	savePatience = 3 * time.Second
-	// saveBatch is about how many bytes one commit holds: clients' commits wait behind it.
+	// storeTimeout is how long Close waits for the last save, and how long a request waits for the initial
+	// load.
+	storeTimeout = 3 * time.Second
+	// saveBatch is the approximate size limit of one commit, in bytes. Clients' commits queue behind it.
 	saveBatch = 64 << 10
 )
 
-// chapter is a part of the history.
-type chapter interface {
-	// load reads it. It is called once, while new entries are already being added.
+// dataset is one kind of recorded data that the persister loads and saves.
+type dataset interface {
+	// load reads the stored entries. It is called once, while new entries are already being added.
 	load(*mqtt.Notebook) error
-	// unsaved returns what has changed since it was last called.
+	// unsaved returns the records that have changed since the last call.
 	unsaved() []mqtt.Note
 }
 
-// history lets what the API remembers outlive the process. All of it is in memory, with a copy
-// in a notebook, which one goroutine reads at the start and writes from time to time: neither
-// clients nor the start wait for it.
-type history struct {
+// persister saves the recorded data across restarts. The data lives in memory, with a copy in a notebook. One
+// goroutine reads that copy at startup and updates it periodically, so neither clients nor startup wait for
+// the store.
+type persister struct {
 	book     *mqtt.Notebook
 	log      *slog.Logger
-	chapters []chapter
-	loaded   chan struct{} // closed when the notebook is read
-	wake     chan struct{} // holds one request to save now
+	datasets []dataset
+	loaded   chan struct{} // closed when the notebook has been read
+	wake     chan struct{} // requests an early save; capacity 1
 
-	pending []mqtt.Note // what the store has not taken yet
+	pending []mqtt.Note // records that have not been written yet
 	failing bool
 }
 
-func newHistory(s *mqtt.Server, log *slog.Logger, chapters ...chapter) *history {
-	return &history{book: s.Notebook(historyName), log: log, chapters: chapters, loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
+func newPersister(s *mqtt.Server, log *slog.Logger, datasets ...dataset) *persister {
+	return &persister{book: s.Notebook(notebookName), log: log, datasets: datasets, loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
 }
 
-// run is started by New, and ends with ctx.
-func (x *history) run(ctx context.Context) {
+// run loads the datasets, and then saves them periodically until ctx is done.
+func (p *persister) run(ctx context.Context) {
 	var err error
-	for _, c := range x.chapters {
-		err = errors.Join(err, c.load(x.book))
+	for _, c := range p.datasets {
+		err = errors.Join(err, c.load(p.book))
 	}
 	if err != nil {
-		x.log.Warn("statistics, changes and connections from before this start could not be loaded", "err", err)
+		p.log.Warn("statistics, changes and connections from before this start could not be loaded", "err", err)
 	}
-	close(x.loaded)
+	close(p.loaded)
 	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
 	for {
@@ -61,68 +62,68 @@ func (x *history) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		case <-x.wake:
+		case <-p.wake:
 			tick.Reset(saveInterval)
 		}
-		x.save(ctx)
+		p.save(ctx)
 	}
 }
 
-// await returns when the history is read, or when that takes too long.
-func (x *history) await() {
+// awaitLoaded waits until the datasets are loaded, for at most storeTimeout.
+func (p *persister) awaitLoaded() {
 	select {
-	case <-x.loaded:
-	case <-time.After(savePatience):
+	case <-p.loaded:
+	case <-time.After(storeTimeout):
 	}
 }
 
-func (x *history) saveSoon() {
+func (p *persister) saveSoon() {
 	select {
-	case x.wake <- struct{}{}:
+	case p.wake <- struct{}{}:
 	default:
 	}
 }
 
-// close saves a last time, after run has ended.
-func (x *history) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), savePatience)
+// close saves one last time. It must be called after run has returned.
+func (p *persister) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
-	x.save(ctx)
+	p.save(ctx)
 }
 
-// save writes what has changed. While the store refuses writes, new entries stay in their
-// chapters, which are bounded.
-func (x *history) save(ctx context.Context) {
-	if !x.book.Durable() { // a second copy in memory would serve nobody
+// save writes what has changed. While the store rejects writes, new entries stay in their datasets, which are
+// bounded.
+func (p *persister) save(ctx context.Context) {
+	if !p.book.Durable() { // a second copy in memory would be useless
 		return
 	}
-	err := x.write(ctx)
+	err := p.write(ctx)
 	if err == nil {
-		for _, c := range x.chapters {
-			x.pending = append(x.pending, c.unsaved()...)
+		for _, c := range p.datasets {
+			p.pending = append(p.pending, c.unsaved()...)
 		}
-		err = x.write(ctx)
+		err = p.write(ctx)
 	}
-	if errors.Is(err, context.Canceled) { // close goes on with it
+	if errors.Is(err, context.Canceled) { // close writes the rest
 		return
 	}
-	if err != nil && !x.failing {
-		x.log.Warn("figures, changes and connections are in memory only until the store takes them", "err", err)
+	if err != nil && !p.failing {
+		p.log.Warn("figures, changes and connections are in memory only until the store takes them", "err", err)
 	}
-	x.failing = err != nil
+	p.failing = err != nil
 }
 
-func (x *history) write(ctx context.Context) error {
-	for len(x.pending) > 0 {
+func (p *persister) write(ctx context.Context) error {
+	for len(p.pending) > 0 {
 		n := 0
-		for size := 0; n < len(x.pending) && size < saveBatch; n++ {
-			size += len(x.pending[n].Key) + len(x.pending[n].Value)
+		for size := 0; n < len(p.pending) && size < saveBatch; n++ {
+			size += len(p.pending[n].Key) + len(p.pending[n].Value)
 		}
-		if err := x.book.Write(ctx, x.pending[:n]...); err != nil {
+		if err := p.book.Write(ctx, p.pending[:n]...); err != nil {
 			return err
 		}
-		x.pending = x.pending[n:]
+		p.pending = p.pending[n:]
 	}
-	x.pending = nil
+	p.pending = nil
 	return nil
 }

@@ -117,7 +117,7 @@ func (m *host) refuse(clientID string) {
 func (m *host) visitors(query string) string {
 	m.t.Helper()
 	var all []string
-	for _, c := range askJSON[visitorList](m.t, m.api, "/api/v1/connections/clients"+query).Clients {
+	for _, c := range askJSON[clientSummaryList](m.t, m.api, "/api/v1/connections/clients"+query).Clients {
 		for _, r := range c.Reasons {
 			all = append(all, strings.TrimSpace(fmt.Sprintf("%s %d %s", c.ClientID, r.Count, r.Reason)))
 		}
@@ -127,7 +127,7 @@ func (m *host) visitors(query string) string {
 
 func (m *host) notes(prefix string) (n int) {
 	m.t.Helper()
-	if err := readNotes(m.server.Notebook(historyName), prefix, func(*any) { n++ }); err != nil {
+	if err := readNotes(m.server.Notebook(notebookName), prefix, func(*any) { n++ }); err != nil {
 		m.t.Fatal(err)
 	}
 	return n
@@ -169,7 +169,7 @@ func TestHistorySurvives(t *testing.T) {
 					if got, want := m.visitors(""), "stays 1 "+tt.end+"; door 2 bad user name or password; door 1"; got != want {
 						t.Errorf("got %s\nwant %s", got, want)
 					}
-					if ends := askJSON[endedList](t, m.api, "/api/v1/connections/ended").Connections; len(ends) != 4 || ends[0].At.Sub(*ends[0].ConnectedAt) < 2*time.Minute {
+					if ends := askJSON[connectionList](t, m.api, "/api/v1/connections/ended").Connections; len(ends) != 4 || ends[0].At.Sub(*ends[0].ConnectedAt) < 2*time.Minute {
 						t.Errorf("ends: %+v", ends)
 					}
 					changes := askJSON[changeList](t, m.api, "/api/v1/changes").Changes
@@ -196,7 +196,7 @@ func TestStrangersPushOutNobody(t *testing.T) {
 		flood := func(round int, refused bool) {
 			for i := range 1200 {
 				<-time.After(time.Millisecond)
-				m.api.life.remember(&visit{endedView: endedView{At: time.Now(), ClientID: fmt.Sprint(round, "-", i), Refused: refused, Ended: true}})
+				m.api.events.record(&connectionEnd{connectionView: connectionView{At: time.Now(), ClientID: fmt.Sprint(round, "-", i), Refused: refused, Ended: true}})
 			}
 			<-time.After(time.Minute)
 		}
@@ -222,10 +222,10 @@ func TestStrangersPushOutNobody(t *testing.T) {
 				t.Errorf("%s: %q, want %q", query, got, want)
 			}
 		}
-		if ends := askJSON[endedList](t, m.api, "/api/v1/connections/ended?client_id=boiler").Connections; len(ends) != 3 || !ends[0].Refused {
+		if ends := askJSON[connectionList](t, m.api, "/api/v1/connections/ended?client_id=boiler").Connections; len(ends) != 3 || !ends[0].Refused {
 			t.Errorf("ends: %+v", ends)
 		}
-		if clients, refused := m.notes(recordPrefix), m.notes("refused/"); clients != 2001 || refused != recentKept {
+		if clients, refused := m.notes(recordPrefix), m.notes("refused/"); clients != 2001 || refused != recentLimit {
 			t.Errorf("the store has %d clients and %d refusals", clients, refused)
 		}
 	})
@@ -240,8 +240,8 @@ func TestNotesOfConnections(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			var got []string
-			for _, n := range m.api.life.present.unsaved() {
-				if id, ok := strings.CutPrefix(n.Key, presentPrefix); ok {
+			for _, n := range m.api.events.open.unsaved() {
+				if id, ok := strings.CutPrefix(n.Key, openPrefix); ok {
 					got = append(got, fmt.Sprint(id, " ", n.Value != nil))
 				}
 			}
@@ -263,8 +263,8 @@ func TestNotesOfConnections(t *testing.T) {
 
 // Once the lists are full, a client that comes once takes little new memory, and inherits nothing.
 func TestPassingClientsAreCheap(t *testing.T) { // not parallel: it counts what the process allocates
-	x := newLifeEvents()
-	if err := x.visits.load(mqtt.New(nil).Notebook(historyName)); err != nil {
+	x := newClientEvents()
+	if err := x.clients.load(mqtt.New(nil).Notebook(notebookName)); err != nil {
 		t.Fatal(err)
 	}
 	const warm, counted = 2000, 10_000
@@ -274,14 +274,14 @@ func TestPassingClientsAreCheap(t *testing.T) { // not parallel: it counts what 
 			runtime.ReadMemStats(&before)
 		}
 		id := strconv.Itoa(i)
-		x.remember(&visit{endedView{ClientID: id, Username: id, Ended: true}, id})
+		x.record(&connectionEnd{connectionView{ClientID: id, Username: id, Ended: true}, id})
 	}
 	runtime.ReadMemStats(&after)
 	each := (after.TotalAlloc - before.TotalAlloc) / counted
 	if t.Logf("%d bytes for each", each); each > 400 {
 		t.Error("want at most 400")
 	}
-	for id, r := range x.visits.records {
+	for id, r := range x.clients.records {
 		if len(r.Reasons) != 1 || len(r.Ends) != 1 || r.Reasons[0].Username != id || r.Ends[0].Username != id {
 			t.Fatalf("%+v", r)
 		}
@@ -298,7 +298,7 @@ func TestRefusedLoginsAreFitToKeep(t *testing.T) {
 			r := httptest.NewRequestWithContext(t.Context(), strings.Repeat("X", 8000), "/api/v1/stats", nil)
 			r.SetBasicAuth(name, "")
 			m.api.ServeHTTP(httptest.NewRecorder(), r)
-			if got := m.api.strangers.list.newest(1)[0]; got.Name != want || len(got.Method) > 100 {
+			if got := m.api.failedLogins.list.newest(1)[0]; got.Name != want || len(got.Method) > 100 {
 				t.Errorf("name %q, want %q; a method of %d bytes", got.Name, want, len(got.Method))
 			}
 		}
@@ -312,8 +312,8 @@ func TestRefusedLoginsAreFitToKeep(t *testing.T) {
 func TestSealedLoginEndsWhenLocal(t *testing.T) {
 	t.Parallel()
 	users := map[string]string{"ops": "password"}
-	before, after := &Handler{login: newLogin(&Options{Users: users})}, &Handler{login: newLogin(&Options{LocalUsers: users})}
-	sealed := (&Login{who: before.login.all("ops", "")[0]}).Seal("token")
+	before, after := &Handler{credentials: newCredentials(&Options{Users: users})}, &Handler{credentials: newCredentials(&Options{LocalUsers: users})}
+	sealed := (&Login{who: before.credentials.all("ops", "")[0]}).Seal("token")
 	if before.Unseal("token", sealed) == nil {
 		t.Error("it ends though nothing has changed")
 	}
@@ -326,13 +326,13 @@ func TestRecordIsBounded(t *testing.T) {
 	t.Parallel()
 	var r clientRecord
 	for i := range 30 {
-		r.count(&endedView{Refused: i >= 10}, causeOf(fmt.Errorf("read tcp 127.0.0.1:%d: cause %d", i, i/2)))
+		r.count(&connectionView{Refused: i >= 10}, causeOf(fmt.Errorf("read tcp 127.0.0.1:%d: cause %d", i, i/2)))
 	}
 	var causes []string
 	for _, t := range r.Reasons {
 		causes = append(causes, fmt.Sprint(t.Cause, "x", t.Count))
 	}
-	if got := strings.ReplaceAll(strings.Join(causes, " "), "cause ", ""); got != "14x2 13x2 12x2 11x2 4x2 3x2 2x2 1x2" || len(r.Ends) != endsKept {
+	if got := strings.ReplaceAll(strings.Join(causes, " "), "cause ", ""); got != "14x2 13x2 12x2 11x2 4x2 3x2 2x2 1x2" || len(r.Ends) != maximumEnds {
 		t.Errorf("%s, and %d ends", got, len(r.Ends))
 	}
 }
@@ -365,13 +365,13 @@ func TestChangesOfAuditLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newHost(t)
-		line := func(second int, facts string) string {
-			return fmt.Sprintf(`{"time":"1999-12-31T10:00:00.%06dZ","level":"INFO","msg":%q,"who":"ann","status":204,"took":7,%s}`+"\n", second, changeMessage, facts)
+		line := func(second int, fields string) string {
+			return fmt.Sprintf(`{"time":"1999-12-31T10:00:00.%06dZ","level":"INFO","msg":%q,"who":"ann","status":204,"took":7,%s}`+"\n", second, changeMessage, fields)
 		}
 		text := `o":"cut"}` + "\n" + line(1, `"operation":"setLogLevel","path":"/api/v1/log-level","level":"debug"`) +
 			line(2, `"operation":"addBan","path":"/api/v1/bans","client_id":"Noisy","username":"","until":"0001-01-01T00:00:00Z"`) +
 			`{"time":"1999-12-31T10:00:01Z","level":"INFO","msg":"login","who":"ann"}` + "\n"
-		for i := range recentKept + 1 {
+		for i := range recentLimit + 1 {
 			text += line(3+i, `"operation":"publish","path":"/api/v1/publish"`)
 		}
 		if err := os.WriteFile(m.audit, []byte(text), 0o600); err != nil {

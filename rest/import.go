@@ -12,60 +12,60 @@ import (
 type importer struct {
 	publish func(*packets.Publish) error
 	tasks   sync.WaitGroup
-	// What may be under way: topics, and the bytes of their lines.
-	topics map[string]bool
-	bytes  int
-	begun  int // messages in all
+	// The topics of the messages in flight, and the total size of their lines.
+	topics  map[string]bool
+	bytes   int
+	started int // number of messages so far
 
 	mu     sync.Mutex
 	stored int
-	before int   // messages before the first that failed
-	err    error // why that one did
+	before int   // number of messages before the first failure
+	err    error // the first failure
 }
 
-// importsAtOnce bounds how many messages of an import are under way; all of their
-// lines together have at most maximumLine.
+// importsAtOnce limits the messages of an import that are in flight. Their lines together are limited to
+// maximumLine bytes.
 const importsAtOnce = 64
 
 func newImporter(publish func(*packets.Publish) error) *importer {
 	return &importer{publish: publish, topics: make(map[string]bool)}
 }
 
-// add begins to publish the message of line n. After a failure it does nothing.
-func (x *importer) add(n int, line []byte) {
-	number := x.begun
-	x.begun++
+// add starts publishing the message on line n. After a failure it does nothing.
+func (im *importer) add(n int, line []byte) {
+	number := im.started
+	im.started++
 	pk, err := parseImport(line)
 	if err != nil {
-		x.done(n, number, err)
+		im.done(n, number, err)
 		return
 	}
-	if x.topics[pk.Topic] || len(x.topics) == importsAtOnce || x.bytes+len(line) > maximumLine {
-		x.tasks.Wait()
-		clear(x.topics)
-		x.bytes = 0
+	if im.topics[pk.Topic] || len(im.topics) == importsAtOnce || im.bytes+len(line) > maximumLine {
+		im.tasks.Wait()
+		clear(im.topics)
+		im.bytes = 0
 	}
-	if x.failed() {
+	if im.failed() {
 		return
 	}
-	x.topics[pk.Topic] = true
-	x.bytes += len(line)
-	x.tasks.Go(func() { x.done(n, number, x.publish(pk)) })
+	im.topics[pk.Topic] = true
+	im.bytes += len(line)
+	im.tasks.Go(func() { im.done(n, number, im.publish(pk)) })
 }
 
-func (x *importer) done(n, number int, err error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (im *importer) done(n, number int, err error) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
 	switch {
 	case err == nil:
-		x.stored++
-	case x.err == nil || number < x.before:
-		x.before, x.err = number, fmt.Errorf("line %d: %w", n, err)
+		im.stored++
+	case im.err == nil || number < im.before:
+		im.before, im.err = number, fmt.Errorf("line %d: %w", n, err)
 	}
 }
 
-func (x *importer) failed() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.err != nil
+func (im *importer) failed() bool {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	return im.err != nil
 }

@@ -10,24 +10,24 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// recentKept is how many entries the lists of recent events hold.
-const recentKept = 1000
+// recentLimit is the capacity of each list of recent events.
+const recentLimit = 1000
 
-// journal remembers the latest entries of one kind, and is a chapter of the history. Its entries are
-// numbered, and rotate through size keys of the notebook, so that nothing ever needs deleting.
+// journal is a ring buffer of the latest entries of one kind. It is a dataset. Entries are numbered and
+// rotate through a fixed set of notebook keys, so nothing ever needs to be deleted.
 type journal[T any] struct {
-	prefix string // of its keys
+	prefix string // key prefix in the notebook
 	size   int
 
-	mu     sync.Mutex
-	kept   []T   // a ring, once it is full
-	oldest int   // its place in kept
-	next   int64 // the number of the next entry
-	saved  int64 // entries below this number have been handed to the notebook
+	mu      sync.Mutex
+	entries []T   // a ring, once it is full
+	oldest  int   // index of the oldest entry
+	next    int64 // the number of the next entry
+	saved   int64 // entries below this number have been handed to the notebook
 }
 
-// numbered is an entry as the notebook has it.
-type numbered[T any] struct {
+// storedEntry is the persisted form of an entry.
+type storedEntry[T any] struct {
 	Number int64 `json:"number"`
 	Entry  T     `json:"entry"`
 }
@@ -36,93 +36,93 @@ func newJournal[T any](name string, size int) *journal[T] {
 	return &journal[T]{prefix: name + "/", size: size}
 }
 
-func (x *journal[T]) add(v T) { x.put(v, nil) }
+func (j *journal[T]) add(v T) { j.put(v, nil) }
 
 // put adds an entry, or overwrites the last one if replaces returns true for it.
-func (x *journal[T]) put(v T, replaces func(last *T) bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if n := len(x.kept); n > 0 && replaces != nil && replaces(x.atLocked(n-1)) {
-		*x.atLocked(n - 1), x.saved = v, min(x.saved, x.next-1)
+func (j *journal[T]) put(v T, replaces func(last *T) bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if n := len(j.entries); n > 0 && replaces != nil && replaces(j.atLocked(n-1)) {
+		*j.atLocked(n - 1), j.saved = v, min(j.saved, j.next-1)
 		return
 	}
-	x.next++
-	if len(x.kept) < x.size {
-		x.kept = append(x.kept, v)
+	j.next++
+	if len(j.entries) < j.size {
+		j.entries = append(j.entries, v)
 		return
 	}
-	x.kept[x.oldest], x.oldest = v, (x.oldest+1)%x.size
+	j.entries[j.oldest], j.oldest = v, (j.oldest+1)%j.size
 }
 
 // atLocked returns an entry; 0 is the oldest.
-func (x *journal[T]) atLocked(i int) *T { return &x.kept[(x.oldest+i)%len(x.kept)] }
+func (j *journal[T]) atLocked(i int) *T { return &j.entries[(j.oldest+i)%len(j.entries)] }
 
-// list returns the entries that fit, oldest first; all if fits is nil.
-func (x *journal[T]) list(fits func(*T) bool) []T {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+// list returns the matching entries, oldest first. A nil match selects all.
+func (j *journal[T]) list(match func(*T) bool) []T {
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	list := []T{} // not nil, which would be null in JSON
-	for i := range x.kept {
-		if v := x.atLocked(i); fits == nil || fits(v) {
+	for i := range j.entries {
+		if v := j.atLocked(i); match == nil || match(v) {
 			list = append(list, *v)
 		}
 	}
 	return list
 }
 
-// newest returns up to most of the latest entries, newest first.
-func (x *journal[T]) newest(most int) []T {
-	list := x.list(nil)
+// newest returns the latest entries up to limit, newest first.
+func (j *journal[T]) newest(limit int) []T {
+	list := j.list(nil)
 	slices.Reverse(list)
-	return list[:min(most, len(list))]
+	return list[:min(limit, len(list))]
 }
 
 // load inserts the notebook's entries before those added so far.
-func (x *journal[T]) load(book *mqtt.Notebook) error {
-	var stored []numbered[T]
-	err := readNotes(book, x.prefix, func(n *numbered[T]) { stored = append(stored, *n) })
+func (j *journal[T]) load(book *mqtt.Notebook) error {
+	var stored []storedEntry[T]
+	err := readNotes(book, j.prefix, func(n *storedEntry[T]) { stored = append(stored, *n) })
 	if len(stored) == 0 {
 		return err
 	}
-	slices.SortFunc(stored, func(a, b numbered[T]) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(stored, func(a, b storedEntry[T]) int { return cmp.Compare(a.Number, b.Number) })
 	old := make([]T, len(stored))
 	for i := range stored {
 		old[i] = stored[i].Entry
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.saved = stored[len(stored)-1].Number + 1
-	x.next = x.saved + int64(len(x.kept))
-	all := slices.Concat(old, x.kept[x.oldest:], x.kept[:x.oldest])
-	x.kept, x.oldest = all[max(0, len(all)-x.size):], 0
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.saved = stored[len(stored)-1].Number + 1
+	j.next = j.saved + int64(len(j.entries))
+	all := slices.Concat(old, j.entries[j.oldest:], j.entries[:j.oldest])
+	j.entries, j.oldest = all[max(0, len(all)-j.size):], 0
 	return err
 }
 
-func (x *journal[T]) unsaved() []mqtt.Note {
-	x.mu.Lock()
-	news := make([]T, min(x.next-x.saved, int64(len(x.kept))))
+func (j *journal[T]) unsaved() []mqtt.Note {
+	j.mu.Lock()
+	news := make([]T, min(j.next-j.saved, int64(len(j.entries))))
 	for i := range news {
-		news[i] = *x.atLocked(len(x.kept) - len(news) + i)
+		news[i] = *j.atLocked(len(j.entries) - len(news) + i)
 	}
-	first := x.next - int64(len(news))
-	x.saved = x.next
-	x.mu.Unlock()
+	first := j.next - int64(len(news))
+	j.saved = j.next
+	j.mu.Unlock()
 	notes := make([]mqtt.Note, len(news))
 	for i := range news {
 		n := first + int64(i)
-		notes[i] = noteOf(x.prefix+strconv.FormatInt(n%int64(x.size), 10), numbered[T]{n, news[i]})
+		notes[i] = jsonNote(j.prefix+strconv.FormatInt(n%int64(j.size), 10), storedEntry[T]{n, news[i]})
 	}
 	return notes
 }
 
-// noteOf returns a note with v as JSON. If v cannot be encoded, as with a time beyond the year 9999, the
-// note deletes the key.
-func noteOf(key string, v any) mqtt.Note {
+// jsonNote returns a record with v as JSON. If v cannot be encoded, as with a time after the year 9999, the
+// record deletes the key.
+func jsonNote(key string, v any) mqtt.Note {
 	value, _ := json.Marshal(v) // nil after an error
 	return mqtt.Note{Key: key, Value: value}
 }
 
-// readNotes calls f with the notes whose keys begin with prefix, skipping unreadable ones.
+// readNotes calls f for each record whose key begins with prefix. It skips records that cannot be decoded.
 func readNotes[T any](book *mqtt.Notebook, prefix string, f func(*T)) error {
 	return book.Range(prefix, prefix+"\xff", func(_ string, value []byte) bool {
 		if v := new(T); json.Unmarshal(value, v) == nil {

@@ -9,12 +9,12 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// keyList is all API keys.
+// keyList lists all API keys.
 type keyList struct {
 	Keys []Key `json:"keys" nullable:"false"`
 }
 
-// newKey is a key that was just made.
+// newKey is a newly created key with its token.
 type newKey struct {
 	Key
 	Token string `json:"token" doc:"What to log in with. It is shown this once and stored nowhere."`
@@ -40,7 +40,7 @@ func (h *Handler) keyOperations(a huma.API) {
 		if h.options.Keys != nil {
 			list.Keys = h.options.Keys.List()
 		}
-		return answer(list), nil
+		return respond(list), nil
 	})
 	register(a, operation{
 		id: "createKey", method: http.MethodPost, path: "/keys", scope: ScopeAdmin, tag: "keys", summary: "Create an API key",
@@ -50,7 +50,7 @@ func (h *Handler) keyOperations(a huma.API) {
 		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: ScopeAdmin, tag: "keys",
 		summary: "Revoke an API key at once", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *keyInput) (*struct{}, error) {
-		audited(ctx, slog.String("key", in.ID))
+		addAudit(ctx, slog.String("key", in.ID))
 		if h.options.Keys == nil {
 			return nil, problemOf(ErrNoSuchKey)
 		}
@@ -66,6 +66,6 @@ func (h *Handler) createKey(ctx context.Context, in *createKeyInput) (*body[newK
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	audited(ctx, slog.String("key", key.ID), slog.String("name", key.Name), slog.Any("scopes", key.Scopes))
-	return answer(newKey{key, token}), nil
+	addAudit(ctx, slog.String("key", key.ID), slog.String("name", key.Name), slog.Any("scopes", key.Scopes))
+	return respond(newKey{key, token}), nil
 }

@@ -21,19 +21,19 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// Scope is what a login may do.
+// Scope is a set of permissions of a login.
 type Scope string
 
 const (
-	// ScopeMetrics may ask for metrics and health.
+	// ScopeMetrics allows reading metrics and health.
 	ScopeMetrics Scope = "metrics"
-	// ScopeInspect may look at everything but payloads and secrets.
+	// ScopeInspect allows reading everything except payloads and secrets.
 	ScopeInspect Scope = "inspect"
-	// ScopeRead may look at everything but secrets.
+	// ScopeRead allows reading everything except secrets.
 	ScopeRead Scope = "read"
-	// ScopePublish may publish messages.
+	// ScopePublish allows publishing messages.
 	ScopePublish Scope = "publish"
-	// ScopeAdmin may do everything.
+	// ScopeAdmin allows everything.
 	ScopeAdmin Scope = "admin"
 )
 
@@ -61,15 +61,15 @@ type Key struct {
 	Used    time.Time `json:"used,omitzero" doc:"When it was last used since the broker started, to the minute."`
 }
 
-// storedKey is a line of the file: the token's hash, never the token. Tokens
-// are 256 random bits, so a plain hash cannot be reversed by guessing.
+// storedKey is an entry of the key file. It holds the token's hash, never the token. Tokens are 256 random
+// bits, so an unsalted hash cannot be reversed by guessing.
 type storedKey struct {
 	Key
 	Hash string `json:"sha256"`
 	used atomic.Int64
 }
 
-// Keys are the API keys, kept in a file that only its owner may read.
+// Keys holds the API keys, stored in a file that only its owner can read.
 type Keys struct {
 	path  string
 	share func() error
@@ -87,8 +87,8 @@ const (
 
 var keyText = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
-// OpenKeys reads the keys from a file. A file that does not exist holds none;
-// it is made by the first Create.
+// OpenKeys reads the keys from a file. A missing file means that there are no keys; the first Create writes
+// it.
 func OpenKeys(path string) (*Keys, error) {
 	k := &Keys{path: path, list: make(map[string]*storedKey)}
 	text, err := os.ReadFile(path)
@@ -111,12 +111,12 @@ func OpenKeys(path string) (*Keys, error) {
 	return k, nil
 }
 
-// Share registers f to be called after every change of the file, before the keys are used. An
-// error from f undoes the change.
+// Share registers f to be called after every change to the file, before the change takes effect. An error
+// from f undoes the change.
 func (k *Keys) Share(f func() error) { k.share = f }
 
-// Create makes a key and returns its token, which is stored nowhere. A zero
-// expires means never.
+// Create generates a key and returns its token, which is not stored anywhere. If expires is zero, the key
+// never expires.
 func (k *Keys) Create(name string, scopes []Scope, expires time.Time) (Key, string, error) {
 	if err := validKey(name, scopes, expires); err != nil {
 		return Key{}, "", err
@@ -193,7 +193,7 @@ func (k *Keys) List() []Key {
 	return list
 }
 
-// check returns the key of a token; ok is false if there is none.
+// check returns the key for a token; ok is false if the token is invalid or expired.
 func (k *Keys) check(token string) (key Key, ok bool) {
 	id, secret, ok := strings.Cut(strings.TrimPrefix(token, tokenPrefix), "_")
 	if k == nil || !ok || !strings.HasPrefix(token, tokenPrefix) {
@@ -213,9 +213,9 @@ func (k *Keys) check(token string) (key Key, ok bool) {
 	return stored.Key, true
 }
 
-// holds reports whether a login is still valid: a key's login ends when the key
-// is revoked or expires.
-func (k *Keys) holds(who *identity) bool {
+// stillValid reports whether an identity is still valid. The identity of an API key becomes invalid when the
+// key is revoked or expires.
+func (k *Keys) stillValid(who *identity) bool {
 	if who.key == "" {
 		return true
 	}
@@ -225,7 +225,7 @@ func (k *Keys) holds(who *identity) bool {
 	return stored != nil && (stored.Expires.IsZero() || time.Now().Before(stored.Expires))
 }
 
-// changeLocked writes what has changed, or undoes it. k.mu is held.
+// changeLocked saves and shares a change, and calls undo if that fails. The caller must hold k.mu.
 func (k *Keys) changeLocked(undo func()) error {
 	err := k.saveLocked()
 	saved := err == nil
@@ -242,7 +242,7 @@ func (k *Keys) changeLocked(undo func()) error {
 	return err
 }
 
-// saveLocked writes the file anew. k.mu is held.
+// saveLocked rewrites the key file. The caller must hold k.mu.
 func (k *Keys) saveLocked() error {
 	list := make([]*storedKey, 0, len(k.list))
 	for _, key := range k.list {

@@ -159,7 +159,7 @@ func listings(t *testing.T, web *httptest.Server, window time.Duration) []time.D
 	t.Helper()
 	var mu sync.Mutex
 	var times []time.Duration
-	var asked sync.WaitGroup
+	var request sync.WaitGroup
 	paths := []string{
 		"/clients?limit=100", "/clients?sort=queued&limit=20", "/clients?limit=100&cursor=", "/subscriptions?client_id=subscriber",
 		"/clients/client-0000001", "/clients?limit=1000", "/topics", "/clients?limit=20&search=", "/stats", "/retained",
@@ -172,7 +172,7 @@ func listings(t *testing.T, web *httptest.Server, window time.Duration) []time.D
 		if strings.HasSuffix(path, "search=") { // not the same search again and again
 			path += fmt.Sprintf("client-%05d", n%977)
 		}
-		asked.Go(func() {
+		request.Go(func() {
 			began := time.Now()
 			if err := get(web, path); err != nil {
 				t.Error(err)
@@ -182,7 +182,7 @@ func listings(t *testing.T, web *httptest.Server, window time.Duration) []time.D
 			times = append(times, time.Since(began))
 		})
 	}
-	asked.Wait()
+	request.Wait()
 	return times
 }
 

@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// identity is who makes a request.
+// identity is an authenticated caller.
 type identity struct {
-	name      string // in the audit log
+	name      string // for the audit log
 	scopes    []Scope
 	key       string // ID of the API key; "" for a user
-	guessable bool   // proved by a password that somebody chose
+	guessable bool   // authenticated by a human-chosen password
 	proof     string // the hash of the password or key
 	alone     bool   // see MemberQuestion.Alone
 }
@@ -25,8 +25,8 @@ func (i *identity) may(scope Scope) bool {
 	return slices.ContainsFunc(i.scopes, func(has Scope) bool { return has.includes(scope) })
 }
 
-// login finds out who makes a request: a user with a password, or a key.
-type login struct {
+// credentials authenticates requests by password or by API key.
+type credentials struct {
 	users map[string][]password
 	keys  *Keys
 	local func(r *http.Request) bool
@@ -35,11 +35,11 @@ type login struct {
 type password struct {
 	hash   [sha256.Size]byte
 	random bool
-	local  bool // valid only for requests from this machine
+	local  bool // valid only for requests from localhost
 }
 
-func newLogin(o *Options) *login {
-	l := &login{users: make(map[string][]password), keys: o.Keys, local: o.Local}
+func newCredentials(o *Options) *credentials {
+	l := &credentials{users: make(map[string][]password), keys: o.Keys, local: o.Local}
 	add := func(name, text string, local bool) {
 		p := newPassword(text)
 		p.local = local
@@ -57,15 +57,15 @@ func newLogin(o *Options) *login {
 	return l
 }
 
-// newPassword records a password, and whether it looks like the output of crypto/rand.Text, with 128
+// newPassword hashes a password, and notes whether it looks like the output of crypto/rand.Text, with 128
 // random bits or more.
 func newPassword(text string) password {
 	const base32Alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 	return password{hash: sha256.Sum256([]byte(text)), random: len(text) >= 26 && strings.Trim(text, base32Alphabet) == ""}
 }
 
-// who returns nil if the request has no valid credentials.
-func (l *login) who(r *http.Request) *identity {
+// verify returns the caller's identity, or nil if the request has no valid credentials.
+func (l *credentials) verify(r *http.Request) *identity {
 	if token, ok := bearer(r); ok {
 		return l.key(token)
 	}
@@ -73,7 +73,7 @@ func (l *login) who(r *http.Request) *identity {
 	if !ok {
 		return nil
 	}
-	if strings.HasPrefix(text, tokenPrefix) { // for clients that only know passwords
+	if strings.HasPrefix(text, tokenPrefix) { // for clients that support only basic auth
 		return l.key(text)
 	}
 	have := sha256.Sum256([]byte(text))
@@ -86,11 +86,11 @@ func (l *login) who(r *http.Request) *identity {
 }
 
 func (p *password) identity(name string) *identity {
-	proof := string(p.hash[:]) + strconv.FormatBool(p.local) // logins from elsewhere end when it becomes local
+	proof := string(p.hash[:]) + strconv.FormatBool(p.local) // making a password local invalidates remote logins
 	return &identity{name: name, scopes: []Scope{ScopeAdmin}, guessable: !p.random, proof: proof}
 }
 
-func (l *login) key(token string) *identity {
+func (l *credentials) key(token string) *identity {
 	key, ok := l.keys.check(token)
 	if !ok {
 		return nil
@@ -113,7 +113,7 @@ func (k *Keys) identity(id string) *identity {
 }
 
 // all returns the identities of a user, one for each password, or the identity of a key.
-func (l *login) all(user, keyID string) (all []*identity) {
+func (l *credentials) all(user, keyID string) (all []*identity) {
 	if who := l.keys.identity(keyID); who != nil {
 		return []*identity{who}
 	}
@@ -128,8 +128,8 @@ func bearer(r *http.Request) (token string, ok bool) {
 	return strings.TrimSpace(token), ok && strings.EqualFold(scheme, "Bearer")
 }
 
-// sentLogin reports whether the request tries to log in at all.
-func sentLogin(r *http.Request) bool { return r.Header.Get("Authorization") != "" }
+// hasCredentials reports whether the request attempts to log in.
+func hasCredentials(r *http.Request) bool { return r.Header.Get("Authorization") != "" }
 
 type contextKey int
 

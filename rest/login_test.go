@@ -259,14 +259,14 @@ func TestThrottleForgives(t *testing.T) {
 	t.Parallel()
 	x := newThrottle()
 	now := time.Now()
-	from := func(addr string) throttled { return throttledOf(netip.MustParseAddr(addr), "ann") }
+	from := func(addr string) throttleKey { return throttleKeyOf(netip.MustParseAddr(addr), "ann") }
 	one, two := from("2001:db8::1"), from("2001:db8::2") // of one /64
 	other := from("::ffff:10.0.0.1")
-	another := throttled{one.visitor, one.name + 1} // of the same address
+	another := throttleKey{one.source, one.name + 1} // of the same address
 	for range freeFailures {
 		x.Add(one, 1, now)
 	}
-	if x.Wait(two, now) == 0 || x.Wait(other, now) != 0 || x.Wait(another, now) != 0 || x.Wait(throttled{}, now) != 0 {
+	if x.Wait(two, now) == 0 || x.Wait(other, now) != 0 || x.Wait(another, now) != 0 || x.Wait(throttleKey{}, now) != 0 {
 		t.Error("the wrong ones are blocked")
 	}
 	if x.Wait(one, now.Add(2*time.Second)) != 0 {
@@ -350,7 +350,7 @@ func TestStrangersAreNotedApart(t *testing.T) {
 			return w.Body.String()
 		}
 		ask("DELETE", "/api/v1/retained/message?topic=a", AdminUser, testSecret)
-		for range recentKept {
+		for range recentLimit {
 			ask("DELETE", "/api/v1/clients/c", "", "")
 		}
 		ask("GET", "/api/v1/clients", "mallory", "guess")
@@ -362,7 +362,7 @@ func TestStrangersAreNotedApart(t *testing.T) {
 			t.Error("a wrong password is right")
 		}
 		var changes changeList
-		var refused strangerList
+		var refused failedLoginList
 		for path, v := range map[string]any{"/api/v1/changes": &changes, "/api/v1/logins/refused?limit=4": &refused} {
 			if err := json.Unmarshal([]byte(ask("GET", path, AdminUser, testSecret)), v); err != nil {
 				t.Fatal(err)
@@ -381,7 +381,7 @@ func TestStrangersAreNotedApart(t *testing.T) {
 		}
 		lines := func() int { return strings.Count(audit.String(), "\n") }
 		if n := lines(); n != 21 || strings.Contains(audit.String(), "hush") {
-			t.Errorf("%d lines about one change and %d strangers", n, recentKept+3)
+			t.Errorf("%d lines about one change and %d strangers", n, recentLimit+3)
 		}
 		<-time.After(time.Minute)
 		ask("GET", "/api/v1/clients", "mallory", "guess")
@@ -496,8 +496,8 @@ func TestWhoIsAskedForAPassword(t *testing.T) {
 		{"an address without TLS", header("Accept", "text/html,*/*"), true},
 	} {
 		resp := a.do("GET", "/api/v1/stats", "", cookie, nobody, tt.change)
-		if asked := resp.Header.Get("WWW-Authenticate") != ""; resp.StatusCode != 401 || asked != tt.asked {
-			t.Errorf("%s: %d, asked: %t, want %t", tt.name, resp.StatusCode, asked, tt.asked)
+		if request := resp.Header.Get("WWW-Authenticate") != ""; resp.StatusCode != 401 || request != tt.asked {
+			t.Errorf("%s: %d, asked: %t, want %t", tt.name, resp.StatusCode, request, tt.asked)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// MembersState is what the member that answers knows of all brokers that share the load.
+// MembersState describes all members, the brokers that share the load, as seen by the responding member.
 type MembersState struct {
 	Member  string        `json:"member,omitzero" doc:"Name of the member that answers; missing: this broker is no member."`
 	Members []Member      `json:"members" nullable:"false" doc:"All members, by name."`
@@ -53,7 +53,7 @@ type MemberFigures struct {
 	Memory        int64 `json:"memory_bytes"`
 }
 
-// Add adds the figures of another member.
+// Add adds the statistics of another member.
 func (f *MemberFigures) Add(other *MemberFigures) {
 	f.Connected += other.Connected
 	f.Disconnected += other.Disconnected
@@ -65,7 +65,7 @@ func (f *MemberFigures) Add(other *MemberFigures) {
 	f.Memory += other.Memory
 }
 
-// MemberLink is the link with another member.
+// MemberLink describes the link to another member.
 type MemberLink struct {
 	Since        time.Time `json:"since,omitzero" doc:"Since when the member is linked, or away."`
 	Filters      int       `json:"filters" doc:"Filters that its clients have."`
@@ -84,14 +84,14 @@ func (h *Handler) memberOperations(a huma.API) {
 		summary: "Describe the members that share the load, their figures, and what is wrong with them",
 	}, func(context.Context, *struct{}) (*body[MembersState], error) {
 		if h.options.Members == nil {
-			return answer(MembersState{Members: []Member{}}), nil
+			return respond(MembersState{Members: []Member{}}), nil
 		}
-		return answer(h.options.Members()), nil
+		return respond(h.options.Members()), nil
 	})
 	register(a, operation{
 		id: "leaveMembers", method: http.MethodPost, path: "/members/leave", scope: ScopeAdmin, tag: "cluster",
 		summary: "Begin to move this member's durable sessions to the other members",
-		about: "Their clients are disconnected once. Until it restarts, the member makes no new durable session. It may be removed when /members " +
+		description: "Their clients are disconnected once. Until it restarts, the member makes no new durable session. It may be removed when /members " +
 			"shows it as leaving, with no sessions left, no link has waiting or unanswered messages, and no other member is joining. All members must be linked.",
 		status: http.StatusAccepted, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(context.Context, *struct{}) (*struct{}, error) {

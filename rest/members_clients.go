@@ -14,12 +14,12 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// findElsewhere returns a client whose session is not at this member.
-func (h *Handler) findElsewhere(ctx context.Context, clientID string) (*body[clientView], error) {
-	path := "/clients/" + strings.ReplaceAll(url.PathEscape(clientID), ".", "%2E") // plain dots may lead elsewhere
-	found, missing := gather[clientView](ctx, h, h.otherMembers(ctx), path)
+// findOnPeers looks up a client whose session is not on this member.
+func (h *Handler) findOnPeers(ctx context.Context, clientID string) (*body[clientView], error) {
+	path := "/clients/" + strings.ReplaceAll(url.PathEscape(clientID), ".", "%2E") // unescaped dots could be resolved as path segments
+	found, missing := gather[clientView](ctx, h, h.peerNames(ctx), path)
 	if len(found) > 0 {
-		return answer(found[0].body), nil
+		return respond(found[0].body), nil
 	}
 	if len(missing) == 0 {
 		return nil, problemOf(mqtt.ErrNoSession)
@@ -31,12 +31,13 @@ func (h *Handler) findElsewhere(ctx context.Context, clientID string) (*body[cli
 	return nil, huma.Error503ServiceUnavailable(strings.Join(parts, "; "))
 }
 
-// problemOfClient is problemOf for a change to a client: it names the member that has the session.
+// problemOfClient is like problemOf, for a change to a client. If the session is on a peer, the error names
+// that peer.
 func (h *Handler) problemOfClient(ctx context.Context, clientID string, err error) error {
 	if !errors.Is(err, mqtt.ErrNoSession) {
 		return problemOf(err)
 	}
-	found, err := h.findElsewhere(ctx, clientID)
+	found, err := h.findOnPeers(ctx, clientID)
 	if err != nil {
 		return err
 	}
@@ -47,20 +48,20 @@ func (p clientPage) list() listPage[clientView] {
 	return listPage[clientView]{entries: p.Clients, next: p.Next, total: p.Total}
 }
 
-func (h *Handler) listClientsOfAll(ctx context.Context, in *listClientsInput, others []string) (*body[clientPage], error) {
+func (h *Handler) listClientsOfAll(ctx context.Context, in *listClientsInput, peers []string) (*body[clientPage], error) {
 	l := listing[clientPage, clientView]{PageInput: in.PageInput, path: "/clients", query: url.Values{
 		"sort": {in.Sort}, "search": {in.Search}, "username": {in.Username}, "listener": {in.Listener}, "address": {in.Address}, "connected": {in.Connected},
 	}}
 	if in.Sort != "" {
 		l.compare = func(a, b clientView) int {
-			return cmp.Or(cmp.Compare(a.rank(orders[in.Sort]), b.rank(orders[in.Sort])), strings.Compare(a.ClientID, b.ClientID))
+			return cmp.Or(cmp.Compare(a.rank(sessionOrders[in.Sort]), b.rank(sessionOrders[in.Sort])), strings.Compare(a.ClientID, b.ClientID))
 		}
 	}
-	p, err := l.ofAll(ctx, h, others)
-	return answer(clientPage{Clients: p.entries, Next: p.next, Total: p.total, Partial: p.partial}), err
+	p, err := l.fetchAll(ctx, h, peers)
+	return respond(clientPage{Clients: p.entries, Next: p.next, Total: p.total, Partial: p.partial}), err
 }
 
-// rank is the place of a client in an order, as its own member finds it.
+// rank returns a client's sort key, matching the order that its own member uses.
 func (c *clientView) rank(order mqtt.SessionOrder) int64 {
 	switch {
 	case order == mqtt.SessionsByConnectedAt && c.ConnectedAt == nil:

@@ -11,31 +11,31 @@ import (
 	"time"
 )
 
-// memberPatience is how long an answer about all members waits for one of them.
-const memberPatience = 3 * time.Second
+// memberTimeout is how long a query to all members waits for each one.
+const memberTimeout = 3 * time.Second
 
-var errMemberSilent = errors.New("it does not answer")
+var errMemberTimeout = errors.New("it does not answer")
 
-// omission is what an answer about all members lacks.
-type omission struct {
+// memberFailure names a member that is missing from a combined response, and the reason.
+type memberFailure struct {
 	Member string `json:"member"`
 	Reason string `json:"reason"`
-	status int    // of its answer; 0: there is none
+	status int    // HTTP status of its response; 0 if there was none
 }
 
-func (o omission) text() string { return "member " + o.Member + ": " + o.Reason }
+func (o memberFailure) text() string { return "member " + o.Member + ": " + o.Reason }
 
-// ownName returns the name of this member, "" if the broker is none.
-func (h *Handler) ownName() string {
+// memberName returns the name of this member, or "" if the broker is not a member.
+func (h *Handler) memberName() string {
 	if m := h.server.Members(); m != nil {
 		return m.Name()
 	}
 	return ""
 }
 
-// otherMembers returns the names of those that a request is also about, in order.
-func (h *Handler) otherMembers(ctx context.Context) (names []string) {
-	if h.ownName() == "" || h.options.AskMember == nil || identityOf(ctx).alone {
+// peerNames returns the other members that a request also covers, in order.
+func (h *Handler) peerNames(ctx context.Context) (names []string) {
+	if h.memberName() == "" || h.options.AskMember == nil || identityOf(ctx).alone {
 		return nil
 	}
 	for _, m := range h.server.Members().Status() {
@@ -44,15 +44,16 @@ func (h *Handler) otherMembers(ctx context.Context) (names []string) {
 	return names
 }
 
-// askAlone has a member, which may be this one, answer for itself, with the rights of whoever asks here.
-func (h *Handler) askAlone(ctx context.Context, member, uri string, w *memberReply) error {
+// queryMember sends a request to one member, possibly this one, with the caller's permissions. The member
+// responds only for itself.
+func (h *Handler) queryMember(ctx context.Context, member, uri string, w *memberReply) error {
 	q := h.questionOf(identityOf(ctx), "/api/v1"+uri)
 	q.Alone = true
-	if member == h.ownName() {
+	if member == h.memberName() {
 		h.AnswerMember(ctx, q, w)
 	} else if err := h.options.AskMember(ctx, member, q, w); err != nil {
 		if ctx.Err() != nil {
-			return errMemberSilent
+			return errMemberTimeout
 		}
 		return err
 	}
@@ -60,60 +61,60 @@ func (h *Handler) askAlone(ctx context.Context, member, uri string, w *memberRep
 		return nil
 	}
 	var p problem
-	_ = json.Unmarshal(w.body.Bytes(), &p) // else the status says enough
+	_ = json.Unmarshal(w.body.Bytes(), &p) // on error, the status text is used
 	return errors.New(cmp.Or(p.Detail, http.StatusText(w.status)))
 }
 
-// part is the answer of one member.
-type part[T any] struct {
+// memberResult is the response of one member.
+type memberResult[T any] struct {
 	member string
 	body   T
 }
 
-// gather asks members at once, and returns their answers in the same order. One that says 404 has no part,
-// and is not missing.
-func gather[T any](ctx context.Context, h *Handler, members []string, uri string) (parts []part[T], missing []omission) {
+// gather queries members concurrently, and returns their responses in the same order. A member that responds
+// with 404 is in neither result.
+func gather[T any](ctx context.Context, h *Handler, members []string, uri string) (parts []memberResult[T], missing []memberFailure) {
 	return gatherEach[T](ctx, h, members, func(string) string { return uri })
 }
 
-// gatherEach is gather with a question for each member.
-func gatherEach[T any](ctx context.Context, h *Handler, members []string, uriFor func(member string) string) (parts []part[T], missing []omission) {
-	ctx, cancel := context.WithTimeout(ctx, memberPatience)
+// gatherEach is like gather, with a separate URI for each member.
+func gatherEach[T any](ctx context.Context, h *Handler, members []string, uriFor func(member string) string) (parts []memberResult[T], missing []memberFailure) {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	replies, errs := make([]memberReply, len(members)), make([]error, len(members))
 	var asking sync.WaitGroup
 	for i, member := range members {
-		asking.Go(func() { errs[i] = h.askAlone(ctx, member, uriFor(member), &replies[i]) })
+		asking.Go(func() { errs[i] = h.queryMember(ctx, member, uriFor(member), &replies[i]) })
 	}
 	asking.Wait()
 	for i, err := range errs {
-		p := part[T]{member: members[i]}
+		p := memberResult[T]{member: members[i]}
 		if err == nil {
 			err = json.Unmarshal(replies[i].body.Bytes(), &p.body)
 		}
 		if err == nil {
 			parts = append(parts, p)
 		} else if replies[i].status != http.StatusNotFound {
-			missing = append(missing, omission{Member: p.member, Reason: err.Error(), status: replies[i].status})
+			missing = append(missing, memberFailure{Member: p.member, Reason: err.Error(), status: replies[i].status})
 		}
 	}
 	return parts, missing
 }
 
-// memberReply takes the answer of a member.
+// memberReply is a ResponseWriter that collects a member's response.
 type memberReply struct {
 	status int
 	body   bytes.Buffer
-	event  func(name string, data []byte) // gets the events of a stream as they come; nil: it is none
+	event  func(name string, data []byte) // receives the events of a stream as they arrive; nil for other responses
 }
 
-// Header returns a header that nobody reads.
+// Header returns a header that is discarded.
 func (*memberReply) Header() http.Header { return http.Header{} }
 
-// WriteHeader takes the status.
+// WriteHeader records the status.
 func (w *memberReply) WriteHeader(status int) { w.status = status }
 
-// Write takes a part of the body. Events are as eventWriter writes them.
+// Write appends to the body. It expects events in the format that eventWriter writes.
 func (w *memberReply) Write(b []byte) (int, error) {
 	w.body.Write(b)
 	for w.event != nil {

@@ -17,47 +17,47 @@ type listPage[E any] struct {
 	entries []E
 	next    string
 	total   *int
-	partial []omission
+	partial []memberFailure
 }
 
-// pageOf is the answer to a request for a listing.
+// pageOf is implemented by the response types of listings.
 type pageOf[E any] interface{ list() listPage[E] }
 
-// listing is a request for a page of what all members have. Each of them answers with a P.
+// listing is a request for one page of a listing across all members. Each member responds with a P.
 type listing[P pageOf[E], E any] struct {
 	PageInput
 	path    string
 	query   url.Values       // without cursor and limit
-	compare func(a, b E) int // the order that query asks for; nil: none
+	compare func(a, b E) int // the sort order that query requests; nil if unsorted
 }
 
-// listPatience is how long a page may take for which members are asked twice.
-const listPatience = memberPatience + 900*time.Millisecond
+// mergeTimeout limits a merged page, for which members may be queried twice.
+const mergeTimeout = memberTimeout + 900*time.Millisecond
 
-// place is where a listing goes on at one member, and how many entries are wanted from there.
-type place struct {
+// position is a cursor into one member's listing, and the number of entries to fetch from there.
+type position struct {
 	member, cursor string
 	limit          int
 }
 
-func (p place) String() string { return p.member + "/" + p.cursor }
+func (p position) String() string { return p.member + "/" + p.cursor }
 
-func placeOf(text string, limit int) place {
+func parsePosition(text string, limit int) position {
 	member, cursor, _ := strings.Cut(text, "/") //arch:ok a cursor
-	return place{member, cursor, limit}
+	return position{member, cursor, limit}
 }
 
-// ofAll returns the page. Only the first has a total.
-func (l *listing[P, E]) ofAll(ctx context.Context, h *Handler, others []string) (listPage[E], error) {
-	members := append(slices.Clone(others), h.ownName())
+// fetchAll returns the requested page. Only the first page has a total.
+func (l *listing[P, E]) fetchAll(ctx context.Context, h *Handler, peers []string) (listPage[E], error) {
+	members := append(slices.Clone(peers), h.memberName())
 	slices.Sort(members)
-	list := l.oneAfterAnother
+	list := l.concatenated
 	if l.compare != nil {
 		list = l.merged
 	}
 	out := list(ctx, h, members)
 	for _, o := range out.partial {
-		if o.Member == h.ownName() && o.status == http.StatusUnprocessableEntity {
+		if o.Member == h.memberName() && o.status == http.StatusUnprocessableEntity {
 			return out, huma.Error422UnprocessableEntity(o.Reason)
 		}
 	}
@@ -70,135 +70,136 @@ func (l *listing[P, E]) ofAll(ctx context.Context, h *Handler, others []string) 
 	return out, nil
 }
 
-// ask returns the pages of those that answer, in the order of places.
-func (l *listing[P, E]) ask(ctx context.Context, h *Handler, places []place) (pages []part[listPage[E]], missing []omission) {
-	members, uris := make([]string, len(places)), map[string]string{}
-	for i, p := range places {
+// fetch returns the pages of the members that respond, in the order of positions.
+func (l *listing[P, E]) fetch(ctx context.Context, h *Handler, positions []position) (pages []memberResult[listPage[E]], missing []memberFailure) {
+	members, uris := make([]string, len(positions)), map[string]string{}
+	for i, p := range positions {
 		l.query.Set("cursor", p.cursor)
 		l.query.Set("limit", strconv.Itoa(p.limit))
 		members[i], uris[p.member] = p.member, l.path+"?"+l.query.Encode()
 	}
 	parts, missing := gatherEach[P](ctx, h, members, func(member string) string { return uris[member] })
 	for _, p := range parts {
-		pages = append(pages, part[listPage[E]]{p.member, p.body.list()})
+		pages = append(pages, memberResult[listPage[E]]{p.member, p.body.list()})
 	}
 	return pages, missing
 }
 
-// oneAfterAnother lists member by member. Its cursor is a place.
-func (l *listing[P, E]) oneAfterAnother(ctx context.Context, h *Handler, members []string) (out listPage[E]) {
-	first := placeOf(l.Cursor, l.Limit)
-	var places []place
+// concatenated lists one member after another. Its cursor is a single position.
+func (l *listing[P, E]) concatenated(ctx context.Context, h *Handler, members []string) (out listPage[E]) {
+	first := parsePosition(l.Cursor, l.Limit)
+	var positions []position
 	for _, name := range members {
 		if name == first.member {
-			places = append(places, first)
+			positions = append(positions, first)
 		} else if name > first.member {
-			places = append(places, place{member: name, limit: l.Limit})
+			positions = append(positions, position{member: name, limit: l.Limit})
 		}
 	}
-	if first.cursor != "" && len(places) > 1 { // the others are not asked for each page of this one
-		places, out.next = places[:1], places[1].String()
+	if first.cursor != "" && len(positions) > 1 { // in the middle of one member's listing, query only that member
+		positions, out.next = positions[:1], positions[1].String()
 	}
-	pages, missing := l.ask(ctx, h, places)
+	pages, missing := l.fetch(ctx, h, positions)
 	out.total, out.partial = totalOf(pages), missing
 	for _, p := range pages {
 		if len(out.entries)+len(p.body.entries) > l.Limit {
-			out.next = place{member: p.member}.String()
+			out.next = position{member: p.member}.String()
 			break
 		}
 		out.entries = append(out.entries, p.body.entries...)
 		if p.body.next != "" {
-			out.next = place{member: p.member, cursor: p.body.next}.String()
+			out.next = position{member: p.member, cursor: p.body.next}.String()
 			break
 		}
 	}
 	return out
 }
 
-// merged lists in one order. Its cursor has the place of each member that has more, separated by commas.
+// merged merges the members' sorted listings. Its cursor is a comma-separated list with the position of each
+// member that has more entries.
 //
-// A member has a cursor only for the end of its page. So one whose page belongs to this one only in part is
-// asked again, for just that part.
+// A member returns a cursor only for the end of its page. If only part of its page is used, the member is
+// therefore queried again for exactly that part.
 func (l *listing[P, E]) merged(ctx context.Context, h *Handler, members []string) (out listPage[E]) {
-	ctx, cancel := context.WithTimeout(ctx, listPatience)
+	ctx, cancel := context.WithTimeout(ctx, mergeTimeout)
 	defer cancel()
-	places := l.placesOf(members)
-	pages, missing := l.ask(ctx, h, places)
+	positions := l.positionsOf(members)
+	pages, missing := l.fetch(ctx, h, positions)
 	out.total = totalOf(pages)
 
-	shares := l.sharesOf(pages)
-	var taken []part[listPage[E]]
-	var again []place
+	counts := l.countsOf(pages)
+	var taken []memberResult[listPage[E]]
+	var again []position
 	for _, p := range pages {
-		if n := shares[p.member]; n == len(p.body.entries) {
+		if n := counts[p.member]; n == len(p.body.entries) {
 			taken = append(taken, p)
 		} else if n > 0 {
-			again = append(again, place{p.member, places[indexOfPlace(places, p.member)].cursor, n})
+			again = append(again, position{p.member, positions[indexOfMember(positions, p.member)].cursor, n})
 		}
 	}
-	pages, late := l.ask(ctx, h, again)
+	pages, late := l.fetch(ctx, h, again)
 	taken, out.partial = append(taken, pages...), append(missing, late...)
 
-	slices.SortFunc(taken, func(a, b part[listPage[E]]) int { return strings.Compare(a.member, b.member) })
+	slices.SortFunc(taken, func(a, b memberResult[listPage[E]]) int { return strings.Compare(a.member, b.member) })
 	for _, p := range taken {
 		out.entries = append(out.entries, p.body.entries...)
-		i := indexOfPlace(places, p.member)
-		if places[i].cursor = p.body.next; p.body.next == "" {
-			places = slices.Delete(places, i, i+1)
+		i := indexOfMember(positions, p.member)
+		if positions[i].cursor = p.body.next; p.body.next == "" {
+			positions = slices.Delete(positions, i, i+1)
 		}
 	}
 	slices.SortStableFunc(out.entries, l.compare)
-	if len(places) > len(out.partial) { // else only those are left that do not answer
-		out.next = cursorOf(places)
+	if len(positions) > len(out.partial) { // otherwise only unresponsive members are left
+		out.next = cursorOf(positions)
 	}
 	return out
 }
 
-// placesOf returns where a merged listing goes on.
-func (l *listing[P, E]) placesOf(members []string) (places []place) {
+// positionsOf parses the cursor of a merged listing.
+func (l *listing[P, E]) positionsOf(members []string) (positions []position) {
 	for _, name := range members {
 		if l.Cursor == "" {
-			places = append(places, place{member: name, limit: l.Limit})
+			positions = append(positions, position{member: name, limit: l.Limit})
 		}
 	}
 	for text := range strings.SplitSeq(l.Cursor, ",") {
-		if p := placeOf(text, l.Limit); slices.Contains(members, p.member) && indexOfPlace(places, p.member) < 0 {
-			places = append(places, p)
+		if p := parsePosition(text, l.Limit); slices.Contains(members, p.member) && indexOfMember(positions, p.member) < 0 {
+			positions = append(positions, p)
 		}
 	}
-	return places
+	return positions
 }
 
-// sharesOf returns how many entries of each member's page are among the first of all.
-func (l *listing[P, E]) sharesOf(pages []part[listPage[E]]) map[string]int {
-	var all []part[E]
+// countsOf returns how many entries each member contributes to the merged page.
+func (l *listing[P, E]) countsOf(pages []memberResult[listPage[E]]) map[string]int {
+	var all []memberResult[E]
 	for _, p := range pages {
 		for _, e := range p.body.entries {
-			all = append(all, part[E]{p.member, e})
+			all = append(all, memberResult[E]{p.member, e})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b part[E]) int { return l.compare(a.body, b.body) })
-	shares := map[string]int{}
+	slices.SortStableFunc(all, func(a, b memberResult[E]) int { return l.compare(a.body, b.body) })
+	counts := map[string]int{}
 	for _, e := range all[:min(len(all), l.Limit)] {
-		shares[e.member]++
+		counts[e.member]++
 	}
-	return shares
+	return counts
 }
 
-func indexOfPlace(places []place, member string) int {
-	return slices.IndexFunc(places, func(p place) bool { return p.member == member })
+func indexOfMember(positions []position, member string) int {
+	return slices.IndexFunc(positions, func(p position) bool { return p.member == member })
 }
 
-func cursorOf(places []place) string {
-	texts := make([]string, len(places))
-	for i, p := range places {
+func cursorOf(positions []position) string {
+	texts := make([]string, len(positions))
+	for i, p := range positions {
 		texts[i] = p.String()
 	}
 	return strings.Join(texts, ",")
 }
 
-// totalOf returns nil unless each page has one.
-func totalOf[E any](pages []part[listPage[E]]) *int {
+// totalOf returns the sum of the pages' totals, or nil if a page has none.
+func totalOf[E any](pages []memberResult[listPage[E]]) *int {
 	total := 0
 	for _, p := range pages {
 		if p.body.total == nil {

@@ -5,27 +5,28 @@ import (
 	"reflect"
 )
 
-// addStatsOfOthers makes this member's figures the sums over all members.
-func (h *Handler) addStatsOfOthers(ctx context.Context, sum *statsView, others []string) {
+// addPeerStats adds the statistics of the peers to those of this member.
+func (h *Handler) addPeerStats(ctx context.Context, sum *statsView, peers []string) {
 	own := *sum
-	parts, missing := gather[statsView](ctx, h, others, "/stats")
-	sum.Members, sum.Partial = []string{h.ownName()}, missing
+	parts, missing := gather[statsView](ctx, h, peers, "/stats")
+	sum.Members, sum.Partial = []string{h.memberName()}, missing
 	for i := range parts {
-		addFigures(reflect.ValueOf(sum).Elem(), reflect.ValueOf(&parts[i].body).Elem())
+		addStats(reflect.ValueOf(sum).Elem(), reflect.ValueOf(&parts[i].body).Elem())
 		sum.Members = append(sum.Members, parts[i].member)
 	}
-	// Each member has all retained messages.
+	// Uptime is not additive, and every member has all retained messages.
 	sum.UptimeSeconds, sum.Retained, sum.RetainedBytes = own.UptimeSeconds, own.Retained, own.RetainedBytes
 }
 
-// addFigures adds each number in more to the same one in sum, so that no new figure is forgotten here.
-func addFigures(sum, more reflect.Value) {
+// addStats adds each number in more to the same field in sum. It uses reflection so that new fields are
+// included automatically.
+func addStats(sum, more reflect.Value) {
 	switch v := sum.Interface().(type) {
 	case int64:
 		sum.SetInt(v + more.Int())
 	case [3]int64:
 		for i := range v {
-			addFigures(sum.Index(i), more.Index(i))
+			addStats(sum.Index(i), more.Index(i))
 		}
 	case map[string]int64:
 		all := map[string]int64{}
@@ -37,7 +38,7 @@ func addFigures(sum, more reflect.Value) {
 		sum.Set(reflect.ValueOf(all))
 	case statsView, deliveriesView:
 		for i := range sum.NumField() {
-			addFigures(sum.Field(i), more.Field(i))
+			addStats(sum.Field(i), more.Field(i))
 		}
 	}
 }

@@ -11,22 +11,22 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// addMember adds to an answer what this member knows, and the others do not.
-func (x *inquiry) addMember(v *whyView) {
-	if receiver, ok := x.server.Session(x.in.ClientID); ok {
-		v.Member, v.Durable = x.member, receiver.SessionExpiryInterval > 0
+// addMember adds the facts that only this member knows to a diagnosis.
+func (d *diagnosis) addMember(v *whyView) {
+	if receiver, ok := d.server.Session(d.in.ClientID); ok {
+		v.Member, v.Durable = d.member, receiver.SessionExpiryInterval > 0
 	}
-	if _, ok := x.server.Session(x.in.Publisher); ok {
-		v.PublisherMember = x.member
+	if _, ok := d.server.Session(d.in.Publisher); ok {
+		v.PublisherMember = d.member
 	}
-	v.Findings = append(v.Findings, x.askLinks()...)
+	v.Findings = append(v.Findings, d.checkLinks()...)
 }
 
-// askLinks returns what is in the way from this member to each other one. Only the member that puts the
-// answers together knows which of these matter.
-func (x *inquiry) askLinks() (all []finding) {
-	members := x.server.Members()
-	dropped := x.in.QoS == 0 && !x.server.Options().Capabilities.QueueQoS0Messages
+// checkLinks returns the problems with this member's links to its peers. The member that combines the
+// diagnoses decides which of them matter.
+func (d *diagnosis) checkLinks() (all []finding) {
+	members := d.server.Members()
+	dropped := d.in.QoS == 0 && !d.server.Options().Capabilities.QueueQoS0Messages
 	for _, l := range members.Status() {
 		f := finding{Check: "link", OK: true, Member: l.Name}
 		switch {
@@ -34,7 +34,7 @@ func (x *inquiry) askLinks() (all []finding) {
 			f.OK, f.Text = false, fmt.Sprintf("member %s has no link with member %s, and keeps no messages of QoS 0 for it", members.Name(), l.Name)
 		case !l.Linked:
 			f.Text = fmt.Sprintf("member %s has no link with member %s: what is published there waits, behind %d messages", members.Name(), l.Name, l.Waiting)
-		case l.Stalled && x.in.QoS > 0:
+		case l.Stalled && d.in.QoS > 0:
 			f.Check, f.Text = "stalled", fmt.Sprintf("member %s stores no messages: those for durable sessions wait at member %s, which has %d so far", l.Name, members.Name(), l.Waiting)
 		default:
 			continue
@@ -44,88 +44,90 @@ func (x *inquiry) askLinks() (all []finding) {
 	return all
 }
 
-func (f *finding) isOfLink() bool { return f.Check == "link" || f.Check == "stalled" }
+func (f *finding) isAboutLink() bool { return f.Check == "link" || f.Check == "stalled" }
 
-// whyAmongMembers puts one answer together: the publisher's member knows its rights and the link, the
-// receiver's member all the rest.
-func (h *Handler) whyAmongMembers(ctx context.Context, in *whyInput, own *whyView, others []string) whyView {
-	parts, missing := gather[whyView](ctx, h, others, "/why?"+url.Values{
+// combineDiagnoses merges the diagnoses of all members. The publisher's member provides the publisher's
+// permissions and the state of the link, and the receiver's member everything else.
+func (h *Handler) combineDiagnoses(ctx context.Context, in *whyInput, own *whyView, peers []string) whyView {
+	parts, missing := gather[whyView](ctx, h, peers, "/why?"+url.Values{
 		"client_id": {in.ClientID}, "topic": {in.Topic}, "publisher": {in.Publisher}, "qos": {strconv.Itoa(int(in.QoS))}, "size": {strconv.Itoa(in.Size)},
 	}.Encode())
-	parts = slices.Insert(parts, 0, part[whyView]{h.ownName(), *own})
-	to := firstPart(parts, func(v *whyView) bool { return v.Member != "" })
-	from := firstPart(parts, func(v *whyView) bool { return v.PublisherMember != "" })
+	parts = slices.Insert(parts, 0, memberResult[whyView]{h.memberName(), *own})
+	to := firstMatch(parts, func(v *whyView) bool { return v.Member != "" })
+	from := firstMatch(parts, func(v *whyView) bool { return v.PublisherMember != "" })
 	if from.Member != "" {
 		to = from // each member has its own session for a bridge or a rule
 	}
 	out := whyView{Member: to.Member, Durable: to.Durable, PublisherMember: from.PublisherMember, Partial: missing}
 
-	x := inquiry{in: in}
+	d := diagnosis{in: in}
 	for _, f := range from.Findings {
 		if f.Check == "publisher" {
-			x.note(f.Check, f.OK, "%s", f.Text)
+			d.addFinding(f.Check, f.OK, "%s", f.Text)
 		}
 	}
-	x.takeLinks(parts, &out)
+	d.mergeLinks(parts, &out)
 	if to.Member == "" && len(missing) > 0 {
-		x.uncertain = true
-		x.findings = append(x.findings, finding{Check: "session", Text: "the members that answer have no session with this client identifier"})
+		d.uncertain = true
+		d.findings = append(d.findings, finding{Check: "session", Text: "the members that answer have no session with this client identifier"})
 	} else {
-		x.takeReceiver(parts, to)
+		d.mergeReceiver(parts, to)
 	}
 	for _, o := range missing {
-		x.findings = append(x.findings, finding{Check: "member", Member: o.Member, Text: "this answer lacks " + o.text()})
+		d.findings = append(d.findings, finding{Check: "member", Member: o.Member, Text: "this answer lacks " + o.text()})
 	}
-	out.Verdict, out.Findings = x.verdict(), x.findings
+	out.Verdict, out.Findings = d.verdict(), d.findings
 	return out
 }
 
-// firstPart returns the first answer that fits, and that of this member if none does.
-func firstPart(parts []part[whyView], fits func(*whyView) bool) *whyView {
-	return &parts[max(0, slices.IndexFunc(parts, func(p part[whyView]) bool { return fits(&p.body) }))].body
+// firstMatch returns the first diagnosis that matches, or this member's if none does.
+func firstMatch(parts []memberResult[whyView], match func(*whyView) bool) *whyView {
+	return &parts[max(0, slices.IndexFunc(parts, func(p memberResult[whyView]) bool { return match(&p.body) }))].body
 }
 
-// takeLinks adds what is in the way to the receiver's member. That decides only if the publisher's is known.
-func (x *inquiry) takeLinks(parts []part[whyView], v *whyView) {
+// mergeLinks adds the problems on the links to the receiver's member. They affect the verdict only if the
+// publisher's member is known.
+func (d *diagnosis) mergeLinks(parts []memberResult[whyView], v *whyView) {
 	mayLeadThere := func(f finding) bool {
-		return f.Member == v.Member || v.Member == "" && slices.ContainsFunc(v.Partial, func(o omission) bool { return o.Member == f.Member })
+		return f.Member == v.Member || v.Member == "" && slices.ContainsFunc(v.Partial, func(o memberFailure) bool { return o.Member == f.Member })
 	}
 	crosses, free := v.Member != "" && v.PublisherMember != "" && v.Member != v.PublisherMember, true
 	for _, p := range parts {
 		for _, f := range p.body.Findings {
-			if !f.isOfLink() || !mayLeadThere(f) || v.PublisherMember != "" && v.PublisherMember != p.member {
+			if !f.isAboutLink() || !mayLeadThere(f) || v.PublisherMember != "" && v.PublisherMember != p.member {
 				continue
 			}
-			x.findings, free = append(x.findings, f), false
+			d.findings, free = append(d.findings, f), false
 			if crosses && (f.Check == "link" || v.Durable) {
-				x.waits, x.blocked = true, x.blocked || !f.OK
+				d.queued, d.blocked = true, d.blocked || !f.OK
 			}
 		}
 	}
 	if crosses && free {
-		x.note("link", true, "the publisher is at member %s, which is linked with member %s", v.PublisherMember, v.Member)
+		d.addFinding("link", true, "the publisher is at member %s, which is linked with member %s", v.PublisherMember, v.Member)
 	}
 }
 
-// takeReceiver adds what the receiver's member has found.
-func (x *inquiry) takeReceiver(parts []part[whyView], to *whyView) {
+// mergeReceiver adds the findings of the receiver's member.
+func (d *diagnosis) mergeReceiver(parts []memberResult[whyView], to *whyView) {
 	for _, f := range to.Findings {
-		if f.Check != "publisher" && !f.isOfLink() {
-			x.findings = append(x.findings, f)
+		if f.Check != "publisher" && !f.isAboutLink() {
+			d.findings = append(d.findings, f)
 		}
 	}
-	x.blocked = x.blocked || to.Verdict == "not_delivered"
-	x.uncertain = to.Verdict == "perhaps"
-	x.waits = x.waits || to.Verdict == "queued"
+	d.blocked = d.blocked || to.Verdict == "not_delivered"
+	d.uncertain = to.Verdict == "perhaps"
+	d.queued = d.queued || to.Verdict == "queued"
 	for _, p := range parts {
-		if p.body.Member != "" && p.member != to.Member && !strings.HasPrefix(x.in.ClientID, mqtt.CollectorPrefix) {
-			x.findings = append(x.findings, finding{Check: "member", Member: p.member, Text: "member " + p.member + " has a session with this client identifier, too: if both stay, delete one"})
+		if p.body.Member != "" && p.member != to.Member && !strings.HasPrefix(d.in.ClientID, mqtt.CollectorPrefix) {
+			d.findings = append(d.findings, finding{Check: "member", Member: p.member, Text: "member " + p.member + " has a session with this client identifier, too: if both stay, delete one"})
 		}
 	}
 }
 
-// unlikeMembers returns the other members that are not known to have the access settings of this one.
-func (h *Handler) unlikeMembers() (names []string) {
+// peersWithOtherAccess returns the peers whose access settings differ from this member's, or cannot be
+// compared.
+func (h *Handler) peersWithOtherAccess() (names []string) {
 	if h.options.Members == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// messageHistoryView is a history of messages, with its bounds.
+// messageHistoryView describes a message history and its retention limits.
 type messageHistoryView struct {
 	Name            string     `json:"name"`
 	Filters         []string   `json:"filters" nullable:"false" doc:"Empty: it is not configured any more, and its messages stay until they are deleted."`
@@ -39,13 +39,13 @@ type messageHistoryList struct {
 	Histories []messageHistoryView `json:"histories" nullable:"false"`
 }
 
-// keptView is a line of the answer to readHistory.
-type keptView struct {
+// historyLine is one line of the response to readHistory.
+type historyLine struct {
 	At string `json:"at"`
 	receivedView
 }
 
-// PeriodInput is a stretch of the past. It is exported for the same reason as PageInput.
+// PeriodInput selects a time range. It is exported for the same reason as PageInput.
 type PeriodInput struct {
 	From string `query:"from" maxLength:"100" doc:"The earliest time: like 1h or 7d before now, or a date by RFC 3339. Missing: from the beginning." example:"1h"`
 	To   string `query:"to" maxLength:"100" doc:"The time before which it ends, written as from is. Missing: now."`
@@ -75,7 +75,7 @@ func (h *Handler) messageHistoryOperations(a huma.API) {
 	read := operation{
 		id: "readHistory", method: http.MethodGet, path: "/history", scope: ScopeRead, tag: "history",
 		summary: "Read the messages that were kept",
-		about: "A stream of messages, the oldest first: one JSON document on each line, with its time in \"at\", or CSV. " +
+		description: "A stream of messages, the oldest first: one JSON document on each line, with its time in \"at\", or CSV. " +
 			"The times are in UTC and sort as texts, so that the answers of several brokers can be merged.",
 	}
 	op, lines := read.describe(a), &huma.Schema{Type: huma.TypeString, Format: "binary"}
@@ -83,12 +83,12 @@ func (h *Handler) messageHistoryOperations(a huma.API) {
 	huma.Register(a, op, h.readHistory)
 	register(a, operation{
 		id: "deleteHistory", method: http.MethodDelete, path: "/history", scope: ScopeAdmin, tag: "history",
-		summary: "Delete the past of the topics that a filter matches",
-		about:   "Retained messages stay, as do those that are queued for a session.", errors: []int{http.StatusServiceUnavailable},
+		summary:     "Delete the past of the topics that a filter matches",
+		description: "Retained messages stay, as do those that are queued for a session.", errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *deleteHistoryInput) (*body[deletedHistory], error) {
 		deleted, err := h.server.DeleteMessageHistory(ctx, in.Filter)
-		audited(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
-		return answer(deletedHistory{deleted}), problemOf(err)
+		addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
+		return respond(deletedHistory{deleted}), problemOf(err)
 	})
 	register(a, operation{
 		id: "getHistoryCurve", method: http.MethodGet, path: "/history/curve", scope: ScopeRead, tag: "history",
@@ -100,33 +100,33 @@ func (h *Handler) listHistories(context.Context, *struct{}) (*body[messageHistor
 	out := messageHistoryList{Histories: []messageHistoryView{}}
 	for _, info := range h.server.MessageHistories() {
 		out.Histories = append(out.Histories, messageHistoryView{
-			Name: info.Name, Filters: append([]string{}, info.Filters...), Messages: info.Messages, Bytes: info.Bytes, Oldest: instant(info.Oldest),
+			Name: info.Name, Filters: append([]string{}, info.Filters...), Messages: info.Messages, Bytes: info.Bytes, Oldest: optionalTime(info.Oldest),
 			MaximumAge: info.MaximumAge.Seconds(), MaximumBytes: info.MaximumBytes, MaximumMessages: info.MaximumMessages,
 		})
 	}
-	return answer(out), nil
+	return respond(out), nil
 }
 
-// query asks for the messages of a filter in the period.
+// query returns the history query for a filter in the time range.
 func (p *PeriodInput) query(filter string) (q mqtt.HistoryQuery, err error) {
 	now := time.Now()
 	parse := func(name, text string) (time.Time, error) {
 		if text == "" {
 			return time.Time{}, nil
 		}
-		asked, err := mqtt.ParseHistoryQuery(strings.Replace(text, " ", "+", 1), now) // the sign of a time zone is seldom escaped
-		if err != nil || asked.Last > 0 {
+		request, err := mqtt.ParseHistoryQuery(strings.Replace(text, " ", "+", 1), now) // callers often forget to escape the + of a time zone
+		if err != nil || request.Last > 0 {
 			return time.Time{}, fmt.Errorf("%s: %q is neither a time like 1h or 7d nor a date like 2026-12-21T10:00:00Z", name, text)
 		}
-		return asked.From, nil
+		return request.From, nil
 	}
 	from, wrongFrom := parse("from", p.From)
 	to, wrongTo := parse("to", p.To)
-	return mqtt.HistoryQuery{Filter: filter, From: from, To: to}, problemOf(errors.Join(wrongFrom, wrongTo, plainFilter(filter)))
+	return mqtt.HistoryQuery{Filter: filter, From: from, To: to}, problemOf(errors.Join(wrongFrom, wrongTo, validatePlainFilter(filter)))
 }
 
-// plainFilter refuses invalid filters, and those of shared subscriptions.
-func plainFilter(filter string) error {
+// validatePlainFilter rejects invalid filters and shared subscription filters.
+func validatePlainFilter(filter string) error {
 	err := topics.ValidFilter(filter)
 	if _, _, shared := topics.SplitShare(filter); shared {
 		err = errors.New("write it without $share")
@@ -144,21 +144,21 @@ func (h *Handler) readHistory(_ context.Context, in *readHistoryInput) (*huma.St
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		r, w := humago.Unwrap(ctx)
-		out := &patientWriter{w: w, control: http.NewResponseController(w), patience: answerPatience}
+		out := &deadlineWriter{w: w, control: http.NewResponseController(w), timeout: responseTimeout}
 		b := bufio.NewWriterSize(out, 64<<10)
-		kind, write := keptWriter(in.Format, b)
+		kind, write := historyWriter(in.Format, b)
 		w.Header().Set("Content-Type", kind)
 		written := 0
 		err := h.server.ReadMessageHistory(ctx.Context(), q, func(m *mqtt.HistoryMessage) bool {
 			written++
-			return write(viewKept(m)) == nil && written != in.Limit
+			return write(viewHistoryLine(m)) == nil && written != in.Limit
 		})
-		if err != nil && written == 0 { // nothing has been sent, so the status can still say why
-			refused := &refusal{http.StatusServiceUnavailable, err.Error()}
+		if err != nil && written == 0 { // nothing has been sent yet, so the status can still report the error
+			refused := &httpError{http.StatusServiceUnavailable, err.Error()}
 			if errors.Is(err, mqtt.ErrHistoryTopics) {
 				refused.status = http.StatusUnprocessableEntity
 			}
-			h.refuse(w, r, refused)
+			h.writeError(w, r, refused)
 			return
 		}
 		if err = errors.Join(err, b.Flush(), out.err); err != nil {
@@ -167,36 +167,37 @@ func (h *Handler) readHistory(_ context.Context, in *readHistoryInput) (*huma.St
 	}}, nil
 }
 
-func viewKept(m *mqtt.HistoryMessage) *keptView {
+func viewHistoryLine(m *mqtt.HistoryMessage) *historyLine {
 	pk := &packets.Publish{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain}
 	pk.Properties, _ = m.Properties()
-	return &keptView{m.At.Format(mqtt.HistoryTimeLayout), receivedView{MessageView: viewMessage(pk), Publisher: m.Origin}}
+	return &historyLine{m.At.Format(mqtt.HistoryTimeLayout), receivedView{MessageView: viewMessage(pk), Publisher: m.Origin}}
 }
 
-// keptWriter returns the Content-Type of a format, and what writes a message in it. w keeps its first error.
-func keptWriter(format string, w io.Writer) (kind string, write func(*keptView) error) {
+// historyWriter returns the Content-Type of a format and a function that writes one message in it. w must
+// remember its first error, as a bufio.Writer does.
+func historyWriter(format string, w io.Writer) (kind string, write func(*historyLine) error) {
 	if format != "csv" {
 		enc := json.NewEncoder(w)
 		enc.SetEscapeHTML(false)
-		return ndjson, func(m *keptView) error { return enc.Encode(m) }
+		return ndjson, func(m *historyLine) error { return enc.Encode(m) }
 	}
-	rows := csv.NewWriter(w) // which uses a bufio.Writer as it is
+	rows := csv.NewWriter(w) // reuses w if it is a bufio.Writer
 	_ = rows.Write([]string{"at", "topic", "qos", "retain", "publisher", "payload", "payload_base64"})
-	return "text/csv", func(m *keptView) error {
+	return "text/csv", func(m *historyLine) error {
 		var text string
 		if m.Payload != nil {
 			text = *m.Payload
 		}
 		return rows.Write([]string{
-			m.At, noFormula(m.Topic), strconv.Itoa(int(m.QoS)), strconv.FormatBool(m.Retain), noFormula(m.Publisher), noFormula(text),
+			m.At, escapeFormula(m.Topic), strconv.Itoa(int(m.QoS)), strconv.FormatBool(m.Retain), escapeFormula(m.Publisher), escapeFormula(text),
 			base64.StdEncoding.EncodeToString(m.PayloadBase64),
 		})
 	}
 }
 
-// noFormula puts an apostrophe before a text that a spreadsheet would take for a formula, as
-// owasp.org/www-community/attacks/CSV_Injection advises. Numbers stay as they are.
-func noFormula(text string) string {
+// escapeFormula puts an apostrophe before a string that a spreadsheet would interpret as a formula, as
+// owasp.org/www-community/attacks/CSV_Injection advises. Numbers are not changed.
+func escapeFormula(text string) string {
 	if text == "" || !strings.Contains("=+-@\t\r\n", text[:1]) {
 		return text
 	}

@@ -22,7 +22,7 @@ type curveInput struct {
 	Points int    `query:"points" minimum:"2" maximum:"5000" default:"500" doc:"Into how many parts the time from the first message on is divided."`
 }
 
-// curveView is the course of a number.
+// curveView is the time series of one numeric field.
 type curveView struct {
 	Field    string       `json:"field" doc:"The number that the points are of."`
 	Fields   []string     `json:"fields" nullable:"false" doc:"The numbers in the payloads, 100 at most: paths in JSON like engine.temp, or \".\" for a payload that is one."`
@@ -38,7 +38,7 @@ type curvePoint struct {
 	Messages int       `json:"messages"`
 }
 
-// The bounds of looking for numbers in payloads.
+// Limits on the search for numbers in payloads.
 const (
 	curveFields      = 100
 	curveFieldLength = 1000
@@ -59,10 +59,10 @@ func (h *Handler) getHistoryCurve(ctx context.Context, in *curveInput) (*body[cu
 		eachNumber(h.valueOf(m), "", func(field string, n float64) { c.add(m.At, field, n) })
 		return true
 	})
-	return answer(c.curveView), problemOf(err)
+	return respond(c.curveView), problemOf(err)
 }
 
-// valueOf returns what a payload says, in JSON or in the binary format of its topic; nil if it is neither.
+// valueOf decodes a payload as JSON or in the binary format of its topic. It returns nil if neither works.
 func (h *Handler) valueOf(m *mqtt.HistoryMessage) (value any) {
 	text := m.Payload
 	if len(text) > curvePayload {
@@ -81,7 +81,7 @@ func (h *Handler) valueOf(m *mqtt.HistoryMessage) (value any) {
 	return value
 }
 
-// eachNumber calls f for the numbers in a value of JSON, in the order of their paths.
+// eachNumber calls f for each number in a decoded JSON value, in the order of their paths.
 func eachNumber(value any, path string, f func(field string, n float64)) {
 	if len(path) > curveFieldLength {
 		return
@@ -104,7 +104,7 @@ func eachNumber(value any, path string, f func(field string, n float64)) {
 	}
 }
 
-// curve gathers the points of a curveView.
+// curve accumulates the points of a curveView.
 type curve struct {
 	curveView
 	parts int
@@ -127,6 +127,6 @@ func (c *curve) add(at time.Time, field string, n float64) {
 	}
 	p := &c.Points[len(c.Points)-1]
 	p.Messages++
-	p.Mean += n/float64(p.Messages) - p.Mean/float64(p.Messages) // no sum, which could overflow
+	p.Mean += n/float64(p.Messages) - p.Mean/float64(p.Messages) // a running mean, because a sum could overflow
 	p.Minimum, p.Maximum = min(p.Minimum, n), max(p.Maximum, n)
 }

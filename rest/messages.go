@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// userProperty is a name-value pair of an application.
+// userProperty is an MQTT 5.0 User Property.
 type userProperty struct {
 	Key   string `json:"key" maxLength:"65535"`
 	Value string `json:"value" maxLength:"65535"`
@@ -32,7 +32,7 @@ type MessageView struct {
 	UserProperties         []userProperty `json:"user_properties,omitempty" nullable:"false" maxItems:"100"`
 }
 
-// receivedView is a message with what is known about where it came from.
+// receivedView is a message with information about its origin.
 type receivedView struct {
 	MessageView
 	Publisher string     `json:"publisher,omitempty" doc:"Client identifier of the publisher."`
@@ -41,7 +41,7 @@ type receivedView struct {
 	DecodeAt  time.Time  `json:"decode_at,omitzero" doc:"In a stream, for Sparkplug: pass it as at to /payloads/decode, which then uses the birth certificate that preceded the message."`
 }
 
-// packet makes the PUBLISH of a message.
+// packet converts the message to a PUBLISH.
 func (m *MessageView) packet() (*packets.Publish, error) {
 	if m.Payload != nil && m.PayloadBase64 != nil {
 		return nil, fmt.Errorf("message on %q: give payload or payload_base64, not both", m.Topic)
@@ -63,8 +63,8 @@ func (m *MessageView) packet() (*packets.Publish, error) {
 	return pk, nil
 }
 
-// viewMessage shows a PUBLISH. The view shares no memory with it if its slices
-// were cloned before.
+// viewMessage converts a PUBLISH to its JSON form. The result shares the packet's slices, so the caller must
+// clone a packet that will be reused.
 func viewMessage(pk *packets.Publish) MessageView {
 	p := &pk.Properties
 	m := MessageView{

@@ -13,7 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// nodeView is what runs where.
+// nodeView describes the running process and its host.
 type nodeView struct {
 	Version   string         `json:"version"`
 	Revision  string         `json:"revision,omitzero" doc:"The commit it was built from."`
@@ -35,29 +35,29 @@ type listenerView struct {
 	CertificateExpires time.Time `json:"certificate_expires,omitzero" doc:"When the first of its certificates expires; missing without TLS."`
 }
 
-// healthView says whether clients should be sent here.
+// healthView reports whether the broker is ready for clients.
 type healthView struct {
 	Ready   bool     `json:"ready"`
 	Reasons []string `json:"reasons" nullable:"false" doc:"Why not."`
-	// Warnings do not keep clients from being sent here.
+	// Warnings do not affect readiness.
 	Warnings []string `json:"warnings" nullable:"false" doc:"What is degraded, such as an unreachable user database."`
 	Alarms   []string `json:"alarms" nullable:"false" doc:"The names of the active alarms, worst first; listAlarms has the details."`
 }
 
-// levelSetting is the level of the log.
+// levelSetting is the log level.
 type levelSetting struct {
 	Level string `json:"level" enum:"debug,info,warn,error"`
 }
 
 type levelInput struct{ Body levelSetting }
 
-// Reloaded says what a reload of the configuration has done.
+// Reloaded is the result of reloading the configuration.
 type Reloaded struct {
 	Changed           []string `json:"changed" nullable:"false" doc:"Keys whose new value is in effect now."`
 	WaitingForRestart []string `json:"waiting_for_restart" nullable:"false" doc:"Keys whose new value takes effect after a restart."`
 }
 
-// configView is the configuration in force, without secrets.
+// configView is the active configuration, without secrets.
 type configView struct {
 	Config any `json:"config"`
 }
@@ -65,25 +65,25 @@ type configView struct {
 func (h *Handler) nodeOperations(a huma.API) {
 	register(a, operation{
 		id: "getNode", method: http.MethodGet, path: "/node", scope: ScopeInspect, tag: "node", summary: "Describe this node",
-	}, func(context.Context, *struct{}) (*body[nodeView], error) { return answer(h.node()), nil })
+	}, func(context.Context, *struct{}) (*body[nodeView], error) { return respond(h.node()), nil })
 	register(a, operation{
 		id: "getHealth", method: http.MethodGet, path: "/health", scope: ScopeMetrics, tag: "node",
 		summary: "Check whether the node is ready, and if not, why",
 	}, func(context.Context, *struct{}) (*body[healthView], error) {
-		return answer(h.health()), nil
+		return respond(h.health()), nil
 	})
 	register(a, operation{
 		id: "getConfig", method: http.MethodGet, path: "/config", scope: ScopeAdmin, tag: "node",
-		summary: "Get the configuration in force", about: "Secrets are left out.",
+		summary: "Get the configuration in force", description: "Secrets are left out.",
 	}, func(context.Context, *struct{}) (*body[configView], error) {
 		if h.options.Config != nil {
-			return answer(configView{h.options.Config()}), nil
+			return respond(configView{h.options.Config()}), nil
 		}
-		return answer(configView{h.server.Options()}), nil
+		return respond(configView{h.server.Options()}), nil
 	})
 	register(a, operation{
 		id: "reload", method: http.MethodPost, path: "/reload", scope: ScopeAdmin, tag: "node",
-		summary: "Reload the configuration", about: "On an error nothing changes.", errors: []int{http.StatusConflict, http.StatusNotImplemented},
+		summary: "Reload the configuration", description: "On an error nothing changes.", errors: []int{http.StatusConflict, http.StatusNotImplemented},
 	}, h.reload)
 	h.alarmOperations(a)
 	h.restartOperations(a)
@@ -106,7 +106,7 @@ func (h *Handler) levelOperations(a huma.API) {
 		if h.options.LogLevel == nil {
 			return nil, huma.Error501NotImplemented("the level of this log cannot be changed")
 		}
-		return answer(levelSetting{strings.ToLower(h.options.LogLevel.Level().String())}), nil
+		return respond(levelSetting{strings.ToLower(h.options.LogLevel.Level().String())}), nil
 	})
 	register(a, operation{
 		id: "setLogLevel", method: http.MethodPut, path: "/log-level", scope: ScopeAdmin, tag: "node",
@@ -115,13 +115,13 @@ func (h *Handler) levelOperations(a huma.API) {
 		if h.options.LogLevel == nil {
 			return nil, huma.Error501NotImplemented("the level of this log cannot be changed")
 		}
-		audited(ctx, slog.String("level", in.Body.Level))
+		addAudit(ctx, slog.String("level", in.Body.Level))
 		var level slog.Level
 		if err := level.UnmarshalText([]byte(in.Body.Level)); err != nil {
 			return nil, huma.Error422UnprocessableEntity(err.Error())
 		}
 		h.options.LogLevel.Set(level)
-		return answer(in.Body), nil
+		return respond(in.Body), nil
 	})
 }
 
@@ -131,9 +131,9 @@ func (h *Handler) reload(ctx context.Context, _ *struct{}) (*body[Reloaded], err
 	}
 	done, err := h.options.Reload(ctx)
 	if err != nil {
-		return nil, huma.Error409Conflict(err.Error()) // nothing is wrong with the request
+		return nil, huma.Error409Conflict(err.Error()) // the request itself is valid
 	}
-	return answer(done), nil
+	return respond(done), nil
 }
 
 func (h *Handler) node() nodeView {
@@ -141,7 +141,7 @@ func (h *Handler) node() nodeView {
 		Version: h.options.Version, GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 		PID: os.Getpid(), CPUs: runtime.GOMAXPROCS(0), Started: h.server.Stats().Started, Listeners: []listenerView{},
 	}
-	v.Hostname, _ = os.Hostname() // "" if the system does not know
+	v.Hostname, _ = os.Hostname() // "" on error
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			if s.Key == "vcs.revision" {
@@ -159,7 +159,7 @@ func (h *Handler) node() nodeView {
 	return v
 }
 
-// notReady says why clients should not be sent here.
+// notReady returns the reasons why the broker is not ready for clients.
 func (h *Handler) notReady() []string {
 	reasons := []string{}
 	select {
@@ -179,15 +179,16 @@ func (h *Handler) notReady() []string {
 	return reasons
 }
 
-// healthz says that the process is alive.
-func (h *Handler) healthz(w http.ResponseWriter, _ *http.Request) { plain(w, http.StatusOK, "ok\n") }
+// healthz is the liveness probe.
+func (h *Handler) healthz(w http.ResponseWriter, _ *http.Request) {
+	writeText(w, http.StatusOK, "ok\n")
+}
 
-// readyz says whether clients should be sent here. The reasons require a login:
-// see getHealth.
+// readyz is the readiness probe. It needs no login, so it gives no reasons; getHealth does.
 func (h *Handler) readyz(w http.ResponseWriter, _ *http.Request) {
 	if len(h.notReady()) > 0 {
-		plain(w, http.StatusServiceUnavailable, "not ready\n")
+		writeText(w, http.StatusServiceUnavailable, "not ready\n")
 		return
 	}
-	plain(w, http.StatusOK, "ready\n")
+	writeText(w, http.StatusOK, "ready\n")
 }

@@ -24,8 +24,8 @@ func BenchmarkObservers(b *testing.B) {
 		{"another topic watched", watching("other/#")},
 		{"its topic watched", watching("bench/#")},
 		{"busiest topics", func(b *testing.B, s *mqtttest.Server) {
-			x := &census{server: s.Server}
-			c, err := x.ask(time.Now())
+			x := &topicSampler{server: s.Server}
+			c, err := x.poll(time.Now())
 			if err != nil {
 				b.Fatal(err)
 			}

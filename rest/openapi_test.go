@@ -487,7 +487,7 @@ func TestPublishedAsWritten(t *testing.T) {
 	a := newTestAPI(t)
 	c := a.lasting("c")
 	c.Subscribe("t", 2)
-	got := want[published](a, 200, "POST", "/api/v1/publish", `{"topic":"t","payload_base64":"AAH/","qos":2,"content_type":"x/y",
+	got := want[publishResult](a, 200, "POST", "/api/v1/publish", `{"topic":"t","payload_base64":"AAH/","qos":2,"content_type":"x/y",
 		"response_topic":"r","correlation_data":"Ag==","payload_format_indicator":0,"message_expiry_interval":60,
 		"user_properties":[{"key":"k","value":"v"}]}`)
 	if !got.OK || got.Subscriptions != 1 {

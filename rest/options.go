@@ -14,105 +14,104 @@ import (
 // AdminUser is the user name that belongs to Options.Secret.
 const AdminUser = "admin"
 
-// Options configure a Handler. Server and Logger must be set, and one of
-// Secret, Users and Keys, or nobody can log in.
+// Options configure a Handler. Server and Logger are required, and so is at least one of Secret, Users and
+// Keys.
 type Options struct {
 	Server *mqtt.Server
 	Logger *slog.Logger
 
-	// Secret is the password of the user "admin", who may do everything.
+	// Secret is the password of the user "admin", who has all permissions.
 	Secret string
-	// Users are further users who may do everything, by name, with passwords.
+	// Users maps the names of additional administrators to their passwords.
 	Users map[string]string
-	// LocalUsers are further users who may do everything, in requests that Local reports
-	// to come from this machine, as listeners.LocalRequest does. A name may also be in
-	// Users, or be "admin".
+	// LocalUsers are administrators who can log in only if Local reports that the request comes from
+	// localhost, as listeners.LocalRequest does. A name may also be in Users, or be "admin".
 	LocalUsers map[string]string
 	Local      func(r *http.Request) bool
-	// From returns the address of a request's client, with or without a port, for the audit log
-	// and to count failed logins; nil: its RemoteAddr, which may be a proxy's. ClientOf in
-	// package listeners is more accurate.
+	// From returns the address of a request's client, with or without a port, for the audit log and for
+	// counting failed logins. If it is nil, RemoteAddr is used, which may be the address of a proxy. ClientOf
+	// in package listeners is more accurate.
 	From func(r *http.Request) string
-	// Keys are the API keys; nil switches them off.
+	// Keys holds the API keys; nil disables them.
 	Keys *Keys
 
-	// Explain says what access rules decide about a client, and why; an error means
-	// that the question is invalid. nil: the rules cannot say.
+	// Explain returns the ACL's decision about a client, and the reason. An error means that the question is
+	// invalid. If it is nil, decisions cannot be explained.
 	Explain func(ctx context.Context, q AccessQuestion) (AccessAnswer, error)
-	// UserFile is the file of users who may connect by password; nil: there is none.
+	// UserFile is the password file for MQTT clients, or nil if there is none.
 	UserFile UserFile
-	// Bans is the list of bans; nil: there is none.
+	// Bans is the ban list, or nil if there is none.
 	Bans Bans
-	// Bridges are the bridges to other systems; nil: there are none.
+	// Bridges are the bridges to other systems, or nil if there are none.
 	Bridges Bridges
-	// Refused are the messages that bridges have put aside; nil: there are none.
+	// Refused gives access to the dead-letter queues of the bridges, or is nil if there are none.
 	Refused Refused
-	// Rules are the rules that decide about messages; nil: there are none.
+	// Rules are the rules of the rule engine, or nil if there are none.
 	Rules Rules
-	// Sources turn data from other systems into messages; nil: there are none.
+	// Sources turn data from other systems into messages. It is nil if there are none.
 	Sources Sources
-	// RuleFile is the file that holds the rules; nil: they cannot be changed.
+	// RuleFile is the file that holds the rules. If it is nil, rules cannot be edited.
 	RuleFile RuleFile
-	// Payloads reads binary payloads; nil: they are shown as bytes.
+	// Payloads decodes binary payloads. If it is nil, they are shown as bytes.
 	Payloads Payloads
-	// Cluster is the cluster that the broker belongs to; nil: none.
+	// Cluster is the high-availability cluster that the broker belongs to, or nil.
 	Cluster Cluster
-	// Members returns what is known of the brokers that share the load; nil: this one is no member.
+	// Members returns the state of the brokers that share the load. It is nil if this broker is not a member.
 	Members func() MembersState
-	// AskMember has another member answer a question with Handler.AnswerMember, and writes the answer to w. It
-	// returns ErrNoMember for an unknown name. nil: requests for other members are refused.
+	// AskMember forwards a request to Handler.AnswerMember on another member, and writes the response to w.
+	// It returns ErrNoMember for an unknown name. If it is nil, requests for other members are rejected.
 	AskMember func(ctx context.Context, member string, q MemberQuestion, w http.ResponseWriter) error
-	// Leave begins to move this member's sessions to the others, as mqtt.Members.Leave does; nil: that is not possible.
+	// Leave starts moving this member's sessions to its peers, as mqtt.Members.Leave does. It is nil if that
+	// is not supported.
 	Leave func() error
 
-	// Away says why the broker is not here, though this API is; "": it is here. While it
-	// is away, only requests about health and the cluster are answered.
+	// Away is the reason why no broker is serving behind this API, for example on a cluster node that is not
+	// the leader. While it is not empty, only requests about health and the cluster are served.
 	Away string
 
 	// Audit receives a line for every change; nil means Logger.
 	Audit *slog.Logger
-	// AuditFile is the file that Audit writes with slog's JSON handler, if there is one.
-	// /api/v1/changes also lists the changes at its end that the store lacks.
+	// AuditFile is the file, if any, to which Audit writes with slog's JSON handler. Changes at the end of
+	// this file that are missing from the store are also listed by /api/v1/changes.
 	AuditFile string
 	// Version is shown by /api/v1/node.
 	Version string
 	// Metrics, if not nil, is served at /metrics.
 	Metrics http.Handler
-	// Profiles, such as those of net/http/pprof, are served under /debug/pprof/ to
-	// logins that may do everything, unless nil.
+	// Profiles, if not nil, is served to administrators under /debug/pprof/. It is usually the handler of
+	// net/http/pprof.
 	Profiles http.Handler
-	// Config returns the configuration in force, without secrets; nil: the
-	// server's options.
+	// Config returns the active configuration, without secrets. If it is nil, the server's options are shown.
 	Config func() any
-	// Reload reads the configuration again; nil: that is not possible.
+	// Reload reloads the configuration. It is nil if that is not supported.
 	Reload func(ctx context.Context) (Reloaded, error)
-	// Restart restarts the server in the same process, with the current configuration;
-	// nil: that is not possible. It returns before the server ends.
+	// Restart restarts the server in the same process with the current configuration, and returns before the
+	// server shuts down. It is nil if that is not supported.
 	Restart func(ctx context.Context) error
-	// Upgrade hands over to the binary that was installed in place of this one, and
-	// returns its version; nil: that is not possible. It returns before the server ends.
+	// Upgrade hands over to the newly installed binary, and returns its version before the server shuts down.
+	// It is nil if that is not supported.
 	Upgrade func(ctx context.Context) (version string, err error)
-	// LogLevel controls the log level of the process; nil: it cannot be changed.
+	// LogLevel controls the log level of the process. If it is nil, the level cannot be changed.
 	LogLevel *slog.LevelVar
-	// Backup copies the store under a name that was not used yet; nil if there is
-	// nothing to copy. ctx is canceled when the Handler is closed.
+	// Backup copies the store under a name that is not in use yet. ctx is canceled when the Handler is
+	// closed. It is nil if there is no store.
 	Backup func(ctx context.Context, name string) (Backup, error)
 
-	// Connect returns a connection to the server for the clients of /api/v1/try, which
-	// may do everything; nil: that is not possible.
+	// Connect returns a connection to the server, with all permissions, for the test clients of /api/v1/try.
+	// It is nil if that is not supported.
 	Connect func(ctx context.Context) (net.Conn, error)
-	// Store returns the state of the store; nil: there is none.
+	// Store returns the state of the store. It is nil if there is no store.
 	Store func() StoreState
-	// Expires returns when the first certificate of a listener expires, the zero time
-	// if it has none; nil: unknown.
+	// Expires returns the earliest expiry of a listener's certificates, or the zero time if it has none. It
+	// may be nil.
 	Expires func(listener string) time.Time
-	// NotReady returns why the server should get no clients now; nil or an empty
-	// list: it should.
+	// NotReady returns the reasons why the server is not ready for clients. If it is nil or returns none, the
+	// server is ready.
 	NotReady func() []string
-	// Warnings returns problems that do not keep the server from taking clients,
-	// such as a database of users that is unreachable; nil: unknown.
+	// Warnings returns problems that do not affect readiness, such as an unreachable user database. It may be
+	// nil.
 	Warnings func() []string
-	// Alarms are what is wrong or soon will be; nil: nothing is monitored.
+	// Alarms reports current and imminent problems. It is nil if nothing is monitored.
 	Alarms Alarms
 }
 

@@ -10,17 +10,18 @@ import (
 
 // Payloads decodes binary payloads for display. It is safe for concurrent use.
 type Payloads interface {
-	// Preview returns a payload as JSON, and the format in which it was read. Where none is
-	// given it goes by topic and Content Type, and returns nothing if they name none.
+	// Preview returns a payload as JSON, and the format in which it was decoded. If format is empty, it is
+	// derived from the topic and the Content Type. If they imply no format, Preview returns nothing.
 	Preview(format, topic, contentType string, payload []byte) (used string, json []byte, err error)
-	// Witness is shown the messages of streams, since some are needed to read later ones.
-	// It is called by publishers, and must not keep the payload.
+	// Witness is called with every message of a stream, because some messages are needed to decode later
+	// ones. It runs on the publisher's goroutine, and must not retain the payload.
 	Witness(topic string, payload []byte)
 }
 
 // timedPayloads are Payloads that know which Sparkplug birth certificate preceded a message.
 type timedPayloads interface {
-	// PreviewAt is Preview for a message that the broker received at a time, or that has this time in a history.
+	// PreviewAt is like Preview, for a message that the broker received at the given time, or that has this
+	// timestamp in a history.
 	PreviewAt(at time.Time, inHistory bool, format, topic, contentType string, payload []byte) (used string, json []byte, err error)
 	// DecodeTime returns the time to give to PreviewAt for a message that is published now, zero if it makes no difference.
 	DecodeTime(topic string) time.Time
@@ -42,7 +43,7 @@ func (h *Handler) decodeTime(topic string) time.Time {
 	return time.Time{}
 }
 
-// encodedPayload is one that somebody wants to read.
+// encodedPayload is a payload to decode.
 type encodedPayload struct {
 	Topic         string `json:"topic,omitempty" maxLength:"65535"`
 	ContentType   string `json:"content_type,omitempty" maxLength:"65535"`
@@ -53,7 +54,7 @@ type encodedPayload struct {
 	FromHistory bool      `json:"from_history,omitempty" doc:"Whether at is the time of a message in a history."`
 }
 
-// decodedPayload is what it says.
+// decodedPayload is the result of decoding one payload.
 type decodedPayload struct {
 	Format string `json:"format,omitempty" doc:"Missing: none is known for this message."`
 	JSON   string `json:"json,omitempty" doc:"Its values, as a string so that no parser rounds large numbers."`
@@ -70,25 +71,26 @@ type decodedPayloads struct {
 	Payloads []decodedPayload `json:"payloads" nullable:"false" doc:"One for each, in order."`
 }
 
-// mostDecoded bounds the JSON of one answer, in bytes: it may be many times as long as its payload.
-const mostDecoded = 8 << 20
+// maximumDecoded limits the JSON in one response, in bytes. The JSON can be many times larger than its
+// payload.
+const maximumDecoded = 8 << 20
 
 func (h *Handler) payloadOperations(a huma.API) {
-	turn := make(chan struct{}, 1) // values take much memory, so one request decodes at a time
+	slot := make(chan struct{}, 1) // decoding uses a lot of memory, so only one request decodes at a time
 	register(a, operation{
-		id: "decodePayloads", method: http.MethodPost, path: "/payloads/decode", scope: ScopeRead, tag: "topics", asks: true,
+		id: "decodePayloads", method: http.MethodPost, path: "/payloads/decode", scope: ScopeRead, tag: "topics", readOnly: true,
 		summary: "Read CBOR, MessagePack, Protobuf or Sparkplug B as JSON", maxBody: 2 << 20, errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *decodeInput) (*body[decodedPayloads], error) {
 		if h.options.Payloads == nil {
 			return nil, huma.Error501NotImplemented("this server decodes no payloads")
 		}
 		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
+		case slot <- struct{}{}:
+			defer func() { <-slot }()
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		return answer(decodedPayloads{decode(h.options.Payloads, in.Body.Payloads)}), nil
+		return respond(decodedPayloads{decode(h.options.Payloads, in.Body.Payloads)}), nil
 	})
 }
 
@@ -99,8 +101,8 @@ func decode(by Payloads, list []encodedPayload) []decodedPayload {
 		all[i].Format = format
 		switch {
 		case err != nil:
-			all[i].Error = clipped(err.Error())
-		case size+len(json) > mostDecoded:
+			all[i].Error = truncate(err.Error())
+		case size+len(json) > maximumDecoded:
 			all[i].Error = "the answer would be longer than 8 MiB"
 		default:
 			all[i].JSON = string(json)

@@ -8,40 +8,40 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// The most that an answer says of an error.
+// Limits on the size of an error response.
 const (
-	mostDetails    = 20  // mistakes that are named one by one
-	mostErrorBytes = 500 // of each text
+	maximumDetails    = 20  // validation errors that are listed individually
+	maximumErrorBytes = 500 // per string
 )
 
-// shortenProblems keeps an answer about an error short: it names what was wrong, and does
-// not repeat a large request. It is a huma.Transformer.
+// shortenProblems is a huma.Transformer that limits the size of error responses, so that they do not echo a
+// large request.
 func shortenProblems(_ huma.Context, _ string, v any) (any, error) {
 	p, ok := v.(*huma.ErrorModel)
 	if !ok {
 		return v, nil
 	}
 	short := *p
-	short.Detail = textfile.Excerpt(p.Detail, mostErrorBytes)
+	short.Detail = textfile.Excerpt(p.Detail, maximumErrorBytes)
 	short.Errors = nil
-	for _, e := range p.Errors[:min(len(p.Errors), mostDetails)] {
+	for _, e := range p.Errors[:min(len(p.Errors), maximumDetails)] {
 		short.Errors = append(short.Errors, &huma.ErrorDetail{
-			Message: textfile.Excerpt(e.Message, mostErrorBytes), Location: textfile.Excerpt(e.Location, mostErrorBytes), Value: shortValue(e.Value),
+			Message: textfile.Excerpt(e.Message, maximumErrorBytes), Location: textfile.Excerpt(e.Location, maximumErrorBytes), Value: shortValue(e.Value),
 		})
 	}
-	if more := len(p.Errors) - mostDetails; more > 0 {
+	if more := len(p.Errors) - maximumDetails; more > 0 {
 		short.Errors = append(short.Errors, &huma.ErrorDetail{Message: fmt.Sprintf("and %d more mistakes", more)})
 	}
 	return &short, nil
 }
 
-// shortValue is a value of a request as an error names it.
+// shortValue abbreviates a request value for an error response.
 func shortValue(v any) any {
-	left := mostErrorBytes
+	left := maximumErrorBytes
 	if text, ok := v.(string); ok {
 		return textfile.Excerpt(text, left)
 	}
-	if fits(v, &left) {
+	if fitsIn(v, &left) {
 		return v
 	}
 	switch v := v.(type) {
@@ -53,21 +53,21 @@ func shortValue(v any) any {
 	return nil
 }
 
-// fits subtracts a value's approximate JSON size from left, and reports whether it fit.
-func fits(v any, left *int) bool {
+// fitsIn subtracts a value's approximate JSON size from left, and reports whether left was enough.
+func fitsIn(v any, left *int) bool {
 	*left--
 	switch v := v.(type) {
 	case string:
 		*left -= len(v)
 	case []any:
 		for _, e := range v {
-			if !fits(e, left) {
+			if !fitsIn(e, left) {
 				return false
 			}
 		}
 	case map[string]any:
 		for name, e := range v {
-			if *left -= len(name); !fits(e, left) {
+			if *left -= len(name); !fitsIn(e, left) {
 				return false
 			}
 		}

@@ -16,19 +16,19 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// published says what became of a message.
-type published struct {
+// publishResult is the outcome of publishing one message.
+type publishResult struct {
 	Topic string `json:"topic"`
 	OK    bool   `json:"ok"`
 	Error string `json:"error,omitzero"`
-	// Subscriptions are counted a moment before.
+	// Subscriptions is counted just before the message is published.
 	Subscriptions int `json:"subscriptions" doc:"Matching subscriptions; every member of a shared subscription is counted."`
 }
 
 // bulkResult has one result for each message, in order.
 type bulkResult struct {
-	Failed  int         `json:"failed" doc:"How many were not published."`
-	Results []published `json:"results" nullable:"false"`
+	Failed  int             `json:"failed" doc:"How many were not published."`
+	Results []publishResult `json:"results" nullable:"false"`
 }
 
 type publishInput struct{ Body MessageView }
@@ -39,8 +39,7 @@ type bulkInput struct {
 	}
 }
 
-// The largest bodies: a message of the largest size an operator usually allows,
-// in Base64.
+// Size limits of request bodies. They hold the largest message that an operator usually allows, in Base64.
 const (
 	maximumMessageBody = 32 << 20
 	maximumBulkBody    = 64 << 20
@@ -51,22 +50,22 @@ const publishRules = "Access rules do not apply, hooks do. As for clients, topic
 func (h *Handler) publishOperations(a huma.API) {
 	register(a, operation{
 		id: "publish", method: http.MethodPost, path: "/publish", scope: ScopePublish, tag: "publish",
-		summary: "Publish a message", about: publishRules,
+		summary: "Publish a message", description: publishRules,
 		errors: []int{http.StatusRequestEntityTooLarge}, maxBody: maximumMessageBody,
-	}, func(ctx context.Context, in *publishInput) (*body[published], error) {
-		audited(ctx, slog.String("topic", in.Body.Topic))
+	}, func(ctx context.Context, in *publishInput) (*body[publishResult], error) {
+		addAudit(ctx, slog.String("topic", in.Body.Topic))
 		p, err := h.publish(&in.Body)
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		return answer(p), nil
+		return respond(p), nil
 	})
 	register(a, operation{
 		id: "publishBulk", method: http.MethodPost, path: "/publish/bulk", scope: ScopePublish, tag: "publish",
-		summary: "Publish many messages", about: "In order. One that cannot be published does not stop those behind it.",
+		summary: "Publish many messages", description: "In order. One that cannot be published does not stop those behind it.",
 		errors: []int{http.StatusRequestEntityTooLarge}, maxBody: maximumBulkBody,
 	}, func(ctx context.Context, in *bulkInput) (*body[bulkResult], error) {
-		out := bulkResult{Results: make([]published, len(in.Body.Messages))}
+		out := bulkResult{Results: make([]publishResult, len(in.Body.Messages))}
 		for i := range in.Body.Messages {
 			var err error
 			if out.Results[i], err = h.publish(&in.Body.Messages[i]); err != nil {
@@ -74,13 +73,13 @@ func (h *Handler) publishOperations(a huma.API) {
 				out.Failed++
 			}
 		}
-		audited(ctx, slog.Int("messages", len(out.Results)), slog.Int("failed", out.Failed))
-		return answer(out), nil
+		addAudit(ctx, slog.Int("messages", len(out.Results)), slog.Int("failed", out.Failed))
+		return respond(out), nil
 	})
 }
 
-func (h *Handler) publish(m *MessageView) (published, error) {
-	p := published{Topic: m.Topic}
+func (h *Handler) publish(m *MessageView) (publishResult, error) {
+	p := publishResult{Topic: m.Topic}
 	pk, err := m.packet()
 	if err == nil {
 		if page, err := h.server.Subscriptions(mqtt.SubscriptionQuery{Topic: m.Topic, Limit: 1}); err == nil {

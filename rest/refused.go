@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// RefusedCount says how many messages a bridge has put aside.
+// RefusedCount describes the size of a bridge's dead-letter queue.
 type RefusedCount struct {
 	Name      string `json:"name" doc:"Name of the bridge. For a rule it is rule:NAME; for a webhook it begins with webhook-."`
 	Messages  int    `json:"messages" doc:"Refused messages that are kept."`
@@ -23,7 +23,7 @@ type RefusedCount struct {
 	Discarded int64  `json:"discarded" doc:"Refused messages discarded for lack of room since the broker started."`
 }
 
-// RefusedMessage is a message, or an event of a client, that a bridge has put aside.
+// RefusedMessage is a message or client event in a bridge's dead-letter queue.
 type RefusedMessage struct {
 	ID        uint64
 	RefusedAt time.Time
@@ -38,16 +38,16 @@ type RefusedMessage struct {
 // ErrNotRefused is returned for an ID that no refused message has.
 var ErrNotRefused = errors.New("no refused message has this ID")
 
-// Refused gives access to the messages that bridges have put aside. It is safe for concurrent
-// use. Methods that take a name return ErrNoBridge if there is no such bridge. Methods that take
-// IDs act on all messages if given none, change nothing if an ID is unknown, and return how many
-// they processed, even with an error.
+// Refused gives access to the dead-letter queues of the bridges. It is safe for concurrent use. Methods that
+// take a name return ErrNoBridge if there is no such bridge. Methods that take IDs act on all messages if
+// given none, change nothing if an ID is unknown, and return how many messages they processed, even with an
+// error.
 type Refused interface {
-	// Counts has an entry for each bridge.
+	// Counts returns one entry for each bridge.
 	Counts() []RefusedCount
 	// Each calls f for the messages with an ID of at least from, in order, until f returns false.
 	Each(name string, from uint64, f func(*RefusedMessage) bool) error
-	// Resend puts messages behind those that wait for the target.
+	// Resend appends messages to the bridge's queue.
 	Resend(ctx context.Context, name string, ids []uint64) (int, error)
 	Delete(ctx context.Context, name string, ids []uint64) (int, error)
 }
@@ -97,7 +97,7 @@ type refusedDone struct {
 
 const (
 	previewBytes     = 1 << 10
-	refusedPageBytes = 4 << 20 // of payloads, after which a page ends
+	refusedPageBytes = 4 << 20 // payload bytes after which a page is cut off
 )
 
 func (h *Handler) refusedOperations(a huma.API) {
@@ -117,29 +117,29 @@ func (h *Handler) refusedOperations(a huma.API) {
 	register(a, operation{
 		id: "resendRefused", method: http.MethodPost, path: "/bridges/{name}/refused/resend", scope: ScopeAdmin, tag: "bridges",
 		summary: "Send refused messages again", errors: notFound,
-		about: "They join the bridge's queue, behind those that wait. One that is refused again gets a new ID.",
+		description: "They join the bridge's queue, behind those that wait. One that is refused again gets a new ID.",
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[refusedDone], error) {
-		return h.onRefused(ctx, in, Refused.Resend)
+		return h.withRefused(ctx, in, Refused.Resend)
 	})
 	register(a, operation{
 		id: "deleteRefused", method: http.MethodDelete, path: "/bridges/{name}/refused", scope: ScopeAdmin, tag: "bridges",
 		summary: "Delete refused messages", errors: notFound,
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[refusedDone], error) {
-		return h.onRefused(ctx, in, Refused.Delete)
+		return h.withRefused(ctx, in, Refused.Delete)
 	})
 }
 
 func (h *Handler) countRefused(context.Context, *struct{}) (*body[refusedCounts], error) {
 	counts := refusedCounts{Bridges: []RefusedCount{}}
 	if h.options.Refused == nil {
-		return answer(counts), nil
+		return respond(counts), nil
 	}
 	for _, c := range h.options.Refused.Counts() {
 		if c.Messages > 0 || c.Discarded > 0 {
 			counts.Bridges = append(counts.Bridges, c)
 		}
 	}
-	return answer(counts), nil
+	return respond(counts), nil
 }
 
 func (h *Handler) eachRefused(name string, from uint64, f func(*RefusedMessage) bool) error {
@@ -166,7 +166,7 @@ func (h *Handler) listRefused(_ context.Context, in *listRefusedInput) (*body[re
 		}
 		return true
 	})
-	return answer(page), err
+	return respond(page), err
 }
 
 func (h *Handler) getRefused(_ context.Context, in *getRefusedInput) (*body[refusedView], error) {
@@ -177,7 +177,7 @@ func (h *Handler) getRefused(_ context.Context, in *getRefusedInput) (*body[refu
 	if found == nil || found.ID != in.ID {
 		return nil, problemOf(ErrNotRefused)
 	}
-	return answer(viewRefused(found, false)), nil
+	return respond(viewRefused(found, false)), nil
 }
 
 func viewRefused(m *RefusedMessage, preview bool) refusedView {
@@ -188,17 +188,17 @@ func viewRefused(m *RefusedMessage, preview bool) refusedView {
 	pk := *m.Message
 	if v.Size = len(pk.Payload); preview && v.Size > previewBytes {
 		end := previewBytes
-		for end > previewBytes-utf8.UTFMax && !utf8.RuneStart(pk.Payload[end]) { // text stays text
+		for end > previewBytes-utf8.UTFMax && !utf8.RuneStart(pk.Payload[end]) { // do not split a UTF-8 character
 			end--
 		}
-		pk.Payload = append([]byte(nil), pk.Payload[:end]...) // the page does not hold on to the rest
+		pk.Payload = append([]byte(nil), pk.Payload[:end]...) // a copy, so that the page does not retain the whole payload
 	}
 	v.Message = new(viewMessage(&pk))
 	return v
 }
 
-// onRefused does something with the refused messages that a request chooses.
-func (h *Handler) onRefused(ctx context.Context, in *chooseRefusedInput, f func(Refused, context.Context, string, []uint64) (int, error)) (*body[refusedDone], error) {
+// withRefused calls f for the dead letters that a request selects.
+func (h *Handler) withRefused(ctx context.Context, in *chooseRefusedInput, f func(Refused, context.Context, string, []uint64) (int, error)) (*body[refusedDone], error) {
 	switch {
 	case in.All == (len(in.IDs) > 0):
 		return nil, huma.Error422UnprocessableEntity("choose messages by either id or all=true")
@@ -206,9 +206,9 @@ func (h *Handler) onRefused(ctx context.Context, in *chooseRefusedInput, f func(
 		return nil, problemOf(ErrNoBridge)
 	}
 	n, err := f(h.options.Refused, ctx, in.Name, in.IDs)
-	audited(ctx, slog.String("bridge", in.Name), slog.Int("messages", n))
+	addAudit(ctx, slog.String("bridge", in.Name), slog.Int("messages", n))
 	if err != nil && n > 0 {
 		err = fmt.Errorf("after %d messages: %w", n, err)
 	}
-	return answer(refusedDone{n}), problemOf(err)
+	return respond(refusedDone{n}), problemOf(err)
 }

@@ -7,41 +7,41 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// Successor says who will serve next.
+// Successor describes the server that runs after a restart or upgrade.
 type Successor struct {
 	Version string `json:"version"`
 }
 
-// restartOperations are those that end this server and start another. The new one is
-// up when /node reports a different start time.
+// restartOperations registers the operations that replace this server with a new one. The new server is up
+// when /node reports a different start time.
 func (h *Handler) restartOperations(a huma.API) {
 	register(a, operation{
 		id: "restart", method: http.MethodPost, path: "/restart", scope: ScopeAdmin, tag: "node",
-		summary: "Restart with the current configuration",
-		about:   "Clients are disconnected, and those that connect wait meanwhile. If the configuration has a mistake, nothing changes.",
-		errors:  []int{http.StatusConflict, http.StatusNotImplemented},
+		summary:     "Restart with the current configuration",
+		description: "Clients are disconnected, and those that connect wait meanwhile. If the configuration has a mistake, nothing changes.",
+		errors:      []int{http.StatusConflict, http.StatusNotImplemented},
 	}, func(ctx context.Context, _ *struct{}) (*body[Successor], error) {
 		if h.options.Restart == nil {
 			return nil, huma.Error501NotImplemented("this server cannot restart itself: restart the process")
 		}
 		if err := h.options.Restart(ctx); err != nil {
-			return nil, huma.Error409Conflict(err.Error()) // nothing is wrong with the request
+			return nil, huma.Error409Conflict(err.Error()) // the request itself is valid
 		}
-		return answer(Successor{h.options.Version}), nil
+		return respond(Successor{h.options.Version}), nil
 	})
 	register(a, operation{
 		id: "upgrade", method: http.MethodPost, path: "/upgrade", scope: ScopeAdmin, tag: "node",
-		summary: "Hand over to the program that was installed in place of this one",
-		about:   "Clients are disconnected, and those that connect wait meanwhile. If the new program fails to serve, this one continues.",
-		errors:  []int{http.StatusConflict, http.StatusNotImplemented},
+		summary:     "Hand over to the program that was installed in place of this one",
+		description: "Clients are disconnected, and those that connect wait meanwhile. If the new program fails to serve, this one continues.",
+		errors:      []int{http.StatusConflict, http.StatusNotImplemented},
 	}, func(ctx context.Context, _ *struct{}) (*body[Successor], error) {
 		if h.options.Upgrade == nil {
 			return nil, huma.Error501NotImplemented("this server cannot hand over: restart its program")
 		}
 		version, err := h.options.Upgrade(ctx)
 		if err != nil {
-			return nil, huma.Error409Conflict(err.Error()) // nothing is wrong with the request
+			return nil, huma.Error409Conflict(err.Error()) // the request itself is valid
 		}
-		return answer(Successor{version}), nil
+		return respond(Successor{version}), nil
 	})
 }

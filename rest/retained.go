@@ -19,10 +19,11 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// ndjson is the type of a stream of JSON documents, one on each line.
+// ndjson is the media type for newline-delimited JSON.
 const ndjson = "application/x-ndjson"
 
-// octets is another type for an import: generated clients re-encode a body if its type has "json" in it.
+// octets is an alternative media type for imports. Generated clients re-encode a body whose type contains
+// "json".
 const octets = "application/octet-stream"
 
 // retainedPage is a page of retained messages.
@@ -49,7 +50,7 @@ type exportInput struct {
 	Filter string `query:"filter" maxLength:"65535" default:"#"`
 }
 
-// importResult says what became of an import.
+// importResult is the outcome of an import.
 type importResult struct {
 	Stored int `json:"stored" doc:"Messages stored."`
 }
@@ -67,18 +68,18 @@ func (h *Handler) retainedOperations(a huma.API) {
 		if !ok {
 			return nil, huma.Error404NotFound("this topic has no retained message")
 		}
-		return answer(viewRetained(m)), nil
+		return respond(viewRetained(m)), nil
 	})
 	register(a, operation{
 		id: "deleteRetained", method: http.MethodDelete, path: "/retained/message", scope: ScopeAdmin, tag: "retained",
-		summary: "Clear the retained message of a topic",
-		about:   "Publishes an empty retained message, as a client would. Subscribers of the topic receive it.",
-		errors:  []int{http.StatusNotFound},
+		summary:     "Clear the retained message of a topic",
+		description: "Publishes an empty retained message, as a client would. Subscribers of the topic receive it.",
+		errors:      []int{http.StatusNotFound},
 	}, h.deleteRetained)
 	register(a, operation{
 		id: "clearRetained", method: http.MethodDelete, path: "/retained", scope: ScopeAdmin, tag: "retained",
-		summary: "Clear the retained messages that a filter matches",
-		about:   "Like deleteRetained, page by page: repeat the request with the cursor until there is none.",
+		summary:     "Clear the retained messages that a filter matches",
+		description: "Like deleteRetained, page by page: repeat the request with the cursor until there is none.",
 	}, h.clearRetained)
 	h.retainedStreams(a)
 }
@@ -87,7 +88,7 @@ func (h *Handler) retainedStreams(a huma.API) {
 	lines := &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	export := operation{
 		id: "exportRetained", method: http.MethodGet, path: "/retained/export", scope: ScopeRead, tag: "retained",
-		summary: "Export retained messages", about: "A stream of messages, one JSON document on each line. importRetained takes it.",
+		summary: "Export retained messages", description: "A stream of messages, one JSON document on each line. importRetained takes it.",
 	}
 	op := export.describe(a)
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}}}}
@@ -95,9 +96,9 @@ func (h *Handler) retainedStreams(a huma.API) {
 
 	imports := operation{
 		id: "importRetained", method: http.MethodPost, path: "/retained/import", scope: ScopeAdmin, tag: "retained",
-		summary: "Import retained messages",
-		about:   "Publishes and retains a stream of messages, one JSON document per line of at most 16 MiB. Subscribers get them, in order for each topic. If a line is invalid, the messages before it are stored, and perhaps a few after it.",
-		errors:  []int{http.StatusBadRequest, http.StatusUnsupportedMediaType},
+		summary:     "Import retained messages",
+		description: "Publishes and retains a stream of messages, one JSON document per line of at most 16 MiB. Subscribers get them, in order for each topic. If a line is invalid, the messages before it are stored, and perhaps a few after it.",
+		errors:      []int{http.StatusBadRequest, http.StatusUnsupportedMediaType},
 	}
 	op = imports.describe(a)
 	op.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{ndjson: {Schema: lines}, octets: {Schema: lines}}}
@@ -112,7 +113,7 @@ func (h *Handler) retainedStreams(a huma.API) {
 
 func viewRetained(m mqtt.RetainedMessage) receivedView {
 	pk := m.Packet()
-	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, ExpiresAt: instant(m.ExpiresAt)}
+	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, ExpiresAt: optionalTime(m.ExpiresAt)}
 }
 
 func (h *Handler) listRetained(_ context.Context, in *listRetainedInput) (*body[retainedPage], error) {
@@ -124,11 +125,11 @@ func (h *Handler) listRetained(_ context.Context, in *listRetainedInput) (*body[
 	for i, m := range page.Messages {
 		out.Messages[i] = viewRetained(m)
 	}
-	return answer(out), nil
+	return respond(out), nil
 }
 
 func (h *Handler) deleteRetained(ctx context.Context, in *retainedInput) (*struct{}, error) {
-	audited(ctx, slog.String("topic", in.Topic))
+	addAudit(ctx, slog.String("topic", in.Topic))
 	cleared, err := h.server.ClearRetained(in.Topic)
 	if err == nil && !cleared {
 		err = huma.Error404NotFound("this topic has no retained message")
@@ -152,8 +153,8 @@ func (h *Handler) clearRetained(ctx context.Context, in *deleteRetainedInput) (*
 			out.Deleted++
 		}
 	}
-	audited(ctx, slog.String("filter", in.Filter), slog.Int("deleted", out.Deleted))
-	return answer(out), nil
+	addAudit(ctx, slog.String("filter", in.Filter), slog.Int("deleted", out.Deleted))
+	return respond(out), nil
 }
 
 func (h *Handler) exportRetained(_ context.Context, in *exportInput) (*huma.StreamResponse, error) {
@@ -163,7 +164,7 @@ func (h *Handler) exportRetained(_ context.Context, in *exportInput) (*huma.Stre
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		_, w := humago.Unwrap(ctx)
 		w.Header().Set("Content-Type", ndjson)
-		out := &patientWriter{w: w, control: http.NewResponseController(w), patience: answerPatience}
+		out := &deadlineWriter{w: w, control: http.NewResponseController(w), timeout: responseTimeout}
 		b := bufio.NewWriterSize(out, 64<<10)
 		enc := json.NewEncoder(b)
 		enc.SetEscapeHTML(false)
@@ -176,21 +177,21 @@ func (h *Handler) exportRetained(_ context.Context, in *exportInput) (*huma.Stre
 	}}, nil
 }
 
-// patientWriter gives every write a deadline of its own.
-type patientWriter struct {
-	w        http.ResponseWriter
-	control  *http.ResponseController
-	patience time.Duration
-	err      error
+// deadlineWriter sets a new deadline for every write.
+type deadlineWriter struct {
+	w       http.ResponseWriter
+	control *http.ResponseController
+	timeout time.Duration
+	err     error
 }
 
-// Write writes or fails in time; after an error it fails always.
-func (p *patientWriter) Write(b []byte) (int, error) {
+// Write writes within the timeout. After one error, all further writes fail.
+func (p *deadlineWriter) Write(b []byte) (int, error) {
 	if p.err != nil {
 		return 0, p.err
 	}
-	// An error means a writer without deadlines, as in tests.
-	_ = p.control.SetWriteDeadline(time.Now().Add(p.patience))
+	// This fails only if the writer has no deadlines, as in tests.
+	_ = p.control.SetWriteDeadline(time.Now().Add(p.timeout))
 	n, err := p.w.Write(b)
 	p.err = err
 	return n, err
@@ -201,12 +202,12 @@ const maximumLine = 16 << 20
 func (h *Handler) importRetained(a huma.API, ctx huma.Context) {
 	r, w := humago.Unwrap(ctx)
 	control := http.NewResponseController(w)
-	lines := bufio.NewScanner(&patientReader{r.Body, control})
+	lines := bufio.NewScanner(&deadlineReader{r.Body, control})
 	lines.Buffer(nil, maximumLine)
 	x := newImporter(func(pk *packets.Publish) (err error) {
-		defer func() { // guard does not see the goroutines of an import
+		defer func() { // recoverPanic does not cover the goroutines of an import
 			if p := recover(); p != nil {
-				err = h.panicked(r, p)
+				err = h.logPanic(r, p)
 			}
 		}()
 		return h.server.PublishExternal(pk)
@@ -222,7 +223,7 @@ func (h *Handler) importRetained(a huma.API, ctx huma.Context) {
 		x.add(n, line)
 	}
 	x.tasks.Wait()
-	audited(ctx.Context(), slog.Int("stored", x.stored))
+	addAudit(ctx.Context(), slog.Int("stored", x.stored))
 	if err := errors.Join(x.err, lines.Err()); err != nil {
 		before := x.stored
 		if x.err != nil {
@@ -250,14 +251,14 @@ func importStatus(err error) int {
 	return http.StatusInternalServerError
 }
 
-// patientReader gives every read a deadline of its own.
-type patientReader struct {
+// deadlineReader sets a new deadline for every read.
+type deadlineReader struct {
 	io.Reader
 	control *http.ResponseController
 }
 
-// Read reads or fails in time.
-func (p *patientReader) Read(b []byte) (int, error) {
-	_ = p.control.SetReadDeadline(time.Now().Add(answerPatience)) // an error means a reader without deadlines
+// Read reads within responseTimeout.
+func (p *deadlineReader) Read(b []byte) (int, error) {
+	_ = p.control.SetReadDeadline(time.Now().Add(responseTimeout)) // fails only if the reader has no deadlines
 	return p.Reader.Read(b)
 }

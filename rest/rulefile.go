@@ -9,7 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// WrittenRule is a rule as the configuration file has it.
+// WrittenRule is a rule as written in the configuration file.
 type WrittenRule struct {
 	Name    string `json:"name"`
 	Enabled bool   `json:"enabled"`
@@ -25,20 +25,20 @@ type WrittenRules struct {
 	Rules    []WrittenRule `json:"rules" nullable:"false" doc:"In the order of the file."`
 }
 
-// RuleChange is a change of one rule.
+// RuleChange is a change to one rule.
 type RuleChange struct {
-	Name    string // "": a new one
-	Text    string // its keys in YAML; "": as they are
-	Enabled *bool  // nil: as the text says
+	Name    string // "" adds a rule
+	Text    string // the rule in YAML; "" leaves it unchanged
+	Enabled *bool  // nil uses the setting in Text
 	Delete  bool
 }
 
-// RuleFile is the file that has the rules. It is safe for concurrent use.
+// RuleFile is the file that contains the rules. It is safe for concurrent use.
 type RuleFile interface {
-	// Read returns what it has now. ETag need not be set.
+	// Read returns the rules currently in the file. ETag need not be set.
 	Read() WrittenRules
-	// Change writes a change and applies it, and returns the rule's resulting name. An error
-	// is ErrNoRule, ErrBadRule, or says what is in the way.
+	// Change writes and applies a change, and returns the rule's resulting name. The error is ErrNoRule,
+	// ErrBadRule, or an explanation of why the file cannot be changed.
 	Change(RuleChange) (name string, err error)
 }
 
@@ -79,10 +79,10 @@ func (h *Handler) ruleFileOperations(a huma.API) {
 	register(a, operation{
 		id: "listWrittenRules", method: http.MethodGet, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
 		summary: "List the rules as the configuration file has them",
-	}, func(context.Context, *struct{}) (*body[WrittenRules], error) { return answer(h.writtenRules()), nil })
+	}, func(context.Context, *struct{}) (*body[WrittenRules], error) { return respond(h.writtenRules()), nil })
 	register(a, operation{
 		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
-		summary: "Add a rule", about: about, status: http.StatusCreated, errors: []int{http.StatusConflict},
+		summary: "Add a rule", description: about, status: http.StatusCreated, errors: []int{http.StatusConflict},
 	}, func(ctx context.Context, in *addRuleInput) (*body[WrittenRule], error) {
 		rule.mu.Lock()
 		defer rule.mu.Unlock()
@@ -90,13 +90,13 @@ func (h *Handler) ruleFileOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
-		summary: "Change a rule, or switch it on or off", about: about, errors: []int{http.StatusNotFound, http.StatusConflict},
+		summary: "Change a rule, or switch it on or off", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
 	}, func(ctx context.Context, in *changeRuleInput) (*body[WrittenRule], error) {
 		return h.changeRule(ctx, RuleChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
 		id: "deleteRule", method: http.MethodDelete, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
-		summary: "Delete a rule", about: about, errors: []int{http.StatusNotFound, http.StatusConflict},
+		summary: "Delete a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
 	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
 		_, err := h.changeRule(ctx, RuleChange{Name: in.Name, Delete: true})
 		return nil, err
@@ -112,13 +112,13 @@ func (h *Handler) writtenRules() WrittenRules {
 	all := h.options.RuleFile.Read()
 	all.Rules = append([]WrittenRule{}, all.Rules...)
 	for i := range all.Rules {
-		version, _ := versionOf(all.Rules[i].Text) // a text has an encoding
+		version, _ := versionOf(all.Rules[i].Text) // strings always encode
 		all.Rules[i].ETag = `"` + version + `"`
 	}
 	return all
 }
 
-// writtenRule returns nil if there is none of that name.
+// writtenRule returns the rule with the given name, or nil.
 func (h *Handler) writtenRule(name string) *WrittenRule {
 	for _, r := range h.writtenRules().Rules {
 		if r.Name == name {
@@ -128,13 +128,13 @@ func (h *Handler) writtenRule(name string) *WrittenRule {
 	return nil
 }
 
-// changeRule carries out a change. The audit log gets the old and the new text.
+// changeRule applies a change, and adds the old and the new text to the audit log.
 func (h *Handler) changeRule(ctx context.Context, c RuleChange) (*body[WrittenRule], error) {
 	if h.options.RuleFile == nil {
 		return nil, huma.Error409Conflict(noRuleFile)
 	}
 	if before := h.writtenRule(c.Name); before != nil {
-		audited(ctx, slog.String("before", before.Text))
+		addAudit(ctx, slog.String("before", before.Text))
 	}
 	name, err := h.options.RuleFile.Change(c)
 	switch {
@@ -151,6 +151,6 @@ func (h *Handler) changeRule(ctx context.Context, c RuleChange) (*body[WrittenRu
 	if after == nil {
 		return nil, huma.Error409Conflict("somebody has changed the file at the same moment: read it again")
 	}
-	audited(ctx, slog.String("after", after.Text))
-	return answer(*after), nil
+	addAudit(ctx, slog.String("after", after.Text))
+	return respond(*after), nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// Rule is what a rule does, what it has decided, and what became of that.
+// Rule is the configuration and the statistics of a rule.
 type Rule struct {
 	Name    string       `json:"name"`
 	Filters []string     `json:"filters" nullable:"false" doc:"Topics whose messages it looks at."`
@@ -45,7 +45,7 @@ type Rule struct {
 	Recent []RuleOutcome `json:"recent" nullable:"false" doc:"Some of the messages that it evaluated most recently, newest last."`
 }
 
-// RuleFailure is a kind of error with which messages fail.
+// RuleFailure groups the messages on which a rule failed with one kind of error.
 type RuleFailure struct {
 	Error   string      `json:"error" doc:"What is wrong, and what helps."`
 	Count   int64       `json:"count"`
@@ -53,7 +53,7 @@ type RuleFailure struct {
 	Message RuleMessage `json:"message" doc:"That message, with at most 16 KiB of its payload."`
 }
 
-// RuleTarget is where messages of a rule go. Its texts may have placeholders, like
+// RuleTarget is a destination for the output of a rule. Its strings may contain placeholders, like
 // alarms/${topic[1]}.
 type RuleTarget struct {
 	Publish string `json:"publish,omitempty" doc:"A topic of this broker."`
@@ -85,7 +85,7 @@ type RuleProperty struct {
 	Value string `json:"value" maxLength:"65535"`
 }
 
-// RuleOutput is a message that a rule makes.
+// RuleOutput is a message that a rule produces.
 type RuleOutput struct {
 	Bridge  string `json:"bridge,omitempty" doc:"Where it goes; missing: it is published in this broker."`
 	Topic   string `json:"topic"`
@@ -94,7 +94,7 @@ type RuleOutput struct {
 	Retain  bool   `json:"retain,omitempty"`
 }
 
-// RuleOutcome is what a rule makes of a message.
+// RuleOutcome is the result of evaluating a rule on a message.
 type RuleOutcome struct {
 	Rule    string       `json:"rule"`
 	Message RuleMessage  `json:"message"`
@@ -114,7 +114,7 @@ type RuleStep struct {
 	Error      string `json:"error,omitempty" doc:"Why it has no value."`
 }
 
-// RuleTrial says which rules to try, and with what.
+// RuleTrial specifies the rules and the messages for a dry run.
 type RuleTrial struct {
 	Rule     map[string]any `json:"rule,omitempty" doc:"An entry of rules in the configuration. It needs no name, and no to."`
 	YAML     string         `json:"yaml,omitempty" maxLength:"262144" doc:"Instead of rule: one entry, a list of them, or a text with the key rules."`
@@ -123,7 +123,7 @@ type RuleTrial struct {
 	Listen   int            `json:"listen_seconds,omitempty" minimum:"0" maximum:"8" doc:"If no messages are given: how long to wait for new ones as well."`
 }
 
-// RuleMistake is why a rule cannot be tried.
+// RuleMistake is a validation error that prevents a dry run.
 type RuleMistake struct {
 	Key     string `json:"key" doc:"Like when or to[0].publish; of several rules, like rules[1].when. It may be empty."`
 	Message string `json:"message"`
@@ -137,17 +137,17 @@ type RuleTrialResult struct {
 
 // RuleTrier is an optional interface that Rules may implement.
 type RuleTrier interface {
-	// Trial runs rules with fresh state, and forwards nothing they produce. It stops listening when
-	// ctx ends.
+	// Trial runs rules with fresh state, and forwards nothing that they produce. It stops waiting for
+	// messages when ctx is done.
 	Trial(ctx context.Context, t RuleTrial) RuleTrialResult
 }
 
-// Rules are a broker's rules. It is safe for concurrent use.
+// Rules gives access to a broker's rule engine. It is safe for concurrent use.
 type Rules interface {
-	// List returns all, in the order of the configuration.
+	// List returns all rules, in configuration order.
 	List() []Rule
-	// Try returns what each of them makes of a message, without forwarding anything. What
-	// a rule remembers of earlier messages is ignored.
+	// Try evaluates each rule on a message without forwarding anything. State from earlier messages is
+	// ignored.
 	Try(m RuleMessage) []RuleOutcome
 }
 
@@ -169,23 +169,23 @@ func (h *Handler) ruleOperations(a huma.API) {
 		if h.options.Rules != nil {
 			list.Rules = append(list.Rules, h.options.Rules.List()...)
 		}
-		return answer(list), nil
+		return respond(list), nil
 	})
 	register(a, operation{
-		id: "tryRules", method: http.MethodPost, path: "/rules/try", scope: ScopeAdmin, tag: "rules", asks: true,
-		summary: "Show what each rule does with a message, and why",
-		about:   "Nothing is published. State that a rule keeps from earlier messages is ignored.",
+		id: "tryRules", method: http.MethodPost, path: "/rules/try", scope: ScopeAdmin, tag: "rules", readOnly: true,
+		summary:     "Show what each rule does with a message, and why",
+		description: "Nothing is published. State that a rule keeps from earlier messages is ignored.",
 	}, func(_ context.Context, in *ruleTrial) (*body[ruleOutcomes], error) {
 		all := ruleOutcomes{Outcomes: []RuleOutcome{}}
 		if h.options.Rules != nil {
 			all.Outcomes = append(all.Outcomes, h.options.Rules.Try(in.Body)...)
 		}
-		return answer(all), nil
+		return respond(all), nil
 	})
 	register(a, operation{
-		id: "trialRules", method: http.MethodPost, path: "/rules/trial", scope: ScopeAdmin, tag: "rules", asks: true,
-		summary: "Try a rule, configured or not, step by step against recent messages on its topics",
-		about:   "Nothing is published. Mistakes in the rule are part of the answer.",
+		id: "trialRules", method: http.MethodPost, path: "/rules/trial", scope: ScopeAdmin, tag: "rules", readOnly: true,
+		summary:     "Try a rule, configured or not, step by step against recent messages on its topics",
+		description: "Nothing is published. Mistakes in the rule are part of the answer.",
 	}, func(ctx context.Context, in *struct{ Body RuleTrial }) (*body[RuleTrialResult], error) {
 		result := RuleTrialResult{Mistakes: []RuleMistake{}, Outcomes: []RuleOutcome{}}
 		if rules, ok := h.options.Rules.(RuleTrier); ok {
@@ -194,6 +194,6 @@ func (h *Handler) ruleOperations(a huma.API) {
 		} else {
 			result.Mistakes = append(result.Mistakes, RuleMistake{Message: "this broker cannot try rules"})
 		}
-		return answer(result), nil
+		return respond(result), nil
 	})
 }

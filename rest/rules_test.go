@@ -19,16 +19,16 @@ func TestRules(t *testing.T) {
 	if list := want[ruleList](a, 200, "GET", "/api/v1/rules", "").Rules; len(list) != 1 || list[0].Matched != 3 {
 		t.Errorf("%+v", list)
 	}
-	came := want[ruleOutcomes](a, 200, "POST", "/api/v1/rules/try", `{"topic":"a","payload":"1"}`).Outcomes
-	if len(came) != 1 || came[0].Makes[0].Payload != "1" || came[0].Message.Topic != "a" {
-		t.Errorf("%+v", came)
+	result := want[ruleOutcomes](a, 200, "POST", "/api/v1/rules/try", `{"topic":"a","payload":"1"}`).Outcomes
+	if len(result) != 1 || result[0].Makes[0].Payload != "1" || result[0].Message.Topic != "a" {
+		t.Errorf("%+v", result)
 	}
 	want[any](a, 422, "POST", "/api/v1/rules/try", `{"payload":"1"}`)
 	none := newTestAPI(t)
 	if list := want[ruleList](none, 200, "GET", "/api/v1/rules", "").Rules; len(list) != 0 {
 		t.Errorf("%+v", list)
 	}
-	if came := want[ruleOutcomes](none, 200, "POST", "/api/v1/rules/try", `{"topic":"a"}`).Outcomes; len(came) != 0 {
-		t.Errorf("%+v", came)
+	if result := want[ruleOutcomes](none, 200, "POST", "/api/v1/rules/try", `{"topic":"a"}`).Outcomes; len(result) != 0 {
+		t.Errorf("%+v", result)
 	}
 }

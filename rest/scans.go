@@ -11,48 +11,47 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// scans serializes listings that look at every session, so that many of them
-// cost one processor at most, and the broker keeps the others. Where there are
-// many sessions, identical queries share one answer for a while.
-type scans struct {
-	turn chan struct{} // has room for the one that is under way
+// scanLimiter serializes listings that visit every session, so that together they use at most one CPU. On a
+// broker with many sessions, identical queries also share one result for a short time.
+type scanLimiter struct {
+	slot chan struct{} // semaphore with one slot
 
 	mu     sync.Mutex
-	shared map[any]*scan // by question
+	shared map[any]*scanResult // keyed by query
 }
 
-// scan is an answer that others share, once it is there; until then it is errBusy.
-type scan struct {
-	done   chan struct{}
-	answer any
-	err    error
+// scanResult is a result that several requests share. Until the scan has finished, err is errBusy.
+type scanResult struct {
+	done  chan struct{}
+	value any
+	err   error
 }
 
 const (
-	// scanPatience is how long a listing waits for its turn.
-	scanPatience = 5 * time.Second
-	// manySessions is the session count from which answers are shared, and
-	// sharedFor is their maximum age. With fewer sessions, every answer is fresh.
+	// scanTimeout is how long a listing waits for the semaphore.
+	scanTimeout = 5 * time.Second
+	// manySessions is the session count from which results are shared, and sharedFor is their maximum age.
+	// With fewer sessions, every result is fresh.
 	manySessions = 10_000
 	sharedFor    = time.Second
-	// mostShared bounds the answers, which are pages of a thousand entries at most.
-	mostShared = 32
+	// maximumShared limits the cached results. Each is a page of at most 1000 entries.
+	maximumShared = 32
 )
 
 var errBusy = errors.New("too many listings that look at every session are under way")
 
-func newScans() *scans {
-	return &scans{turn: make(chan struct{}, 1), shared: make(map[any]*scan)}
+func newScanLimiter() *scanLimiter {
+	return &scanLimiter{slot: make(chan struct{}, 1), shared: make(map[any]*scanResult)}
 }
 
-// take waits for the turn; the caller calls done when it has finished. ok is
-// false if there are too many before it.
-func (x *scans) take(ctx context.Context) (done func(), ok bool) {
-	done = func() { <-x.turn }
-	timer := time.NewTimer(scanPatience)
+// acquire waits for the semaphore, and returns the function that releases it. ok is false if the wait timed
+// out or ctx is done.
+func (l *scanLimiter) acquire(ctx context.Context) (done func(), ok bool) {
+	done = func() { <-l.slot }
+	timer := time.NewTimer(scanTimeout)
 	defer timer.Stop()
 	select {
-	case x.turn <- struct{}{}:
+	case l.slot <- struct{}{}:
 		return done, true
 	case <-ctx.Done():
 	case <-timer.C:
@@ -60,70 +59,69 @@ func (x *scans) take(ctx context.Context) (done func(), ok bool) {
 	return nil, false
 }
 
-// find returns the answer to a query; queries with the same key are identical.
-// The caller must not change it.
-func find[T any](ctx context.Context, x *scans, key any, share bool, look func() (T, error)) (T, error) {
+// runScan runs a query under the limiter. If share is true, queries with the same key share a result, so the
+// caller must not modify it.
+func runScan[T any](ctx context.Context, l *scanLimiter, key any, share bool, query func() (T, error)) (T, error) {
 	if !share {
-		return inTurn(ctx, x, look)
+		return runExclusive(ctx, l, query)
 	}
-	found, first := x.join(key)
+	result, first := l.join(key)
 	if first {
 		func() {
-			defer x.finish(key, found)
-			// Others wait for it as well, so it does not end with the request.
-			found.answer, found.err = inTurn(context.WithoutCancel(ctx), x, look)
+			defer l.finish(key, result)
+			// Other requests wait for this scan too, so it is not canceled with this request.
+			result.value, result.err = runExclusive(context.WithoutCancel(ctx), l, query)
 		}()
 	}
 	select {
-	case <-found.done:
+	case <-result.done:
 	case <-ctx.Done():
 		var none T
 		return none, errBusy
 	}
-	answer, _ := found.answer.(T) // all answers for a key have the same type
-	return answer, found.err
+	answer, _ := result.value.(T) // all results for a key have the same type
+	return answer, result.err
 }
 
-func inTurn[T any](ctx context.Context, x *scans, look func() (T, error)) (T, error) {
-	done, ok := x.take(ctx)
+func runExclusive[T any](ctx context.Context, l *scanLimiter, query func() (T, error)) (T, error) {
+	done, ok := l.acquire(ctx)
 	if !ok {
 		var none T
 		return none, errBusy
 	}
 	defer done()
-	return look()
+	return query()
 }
 
-// join returns the answer to share; first reports whether the caller has to find it.
-func (x *scans) join(key any) (found *scan, first bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if found = x.shared[key]; found != nil {
-		return found, false
+// join returns the shared result for a key; first reports whether the caller must run the scan.
+func (l *scanLimiter) join(key any) (result *scanResult, first bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if result = l.shared[key]; result != nil {
+		return result, false
 	}
-	found = &scan{done: make(chan struct{}), err: errBusy}
-	if len(x.shared) < mostShared {
-		x.shared[key] = found
+	result = &scanResult{done: make(chan struct{}), err: errBusy}
+	if len(l.shared) < maximumShared {
+		l.shared[key] = result
 	}
-	return found, true
+	return result, true
 }
 
-// finish gives an answer to the waiters and forgets it after a while, or at
-// once if it is an error.
-func (x *scans) finish(key any, found *scan) {
-	close(found.done)
-	if found.err != nil {
-		x.forget(key, found)
+// finish wakes the waiters. It drops the result after sharedFor, or immediately if it is an error.
+func (l *scanLimiter) finish(key any, result *scanResult) {
+	close(result.done)
+	if result.err != nil {
+		l.forget(key, result)
 		return
 	}
-	time.AfterFunc(sharedFor, func() { x.forget(key, found) })
+	time.AfterFunc(sharedFor, func() { l.forget(key, result) })
 }
 
-func (x *scans) forget(key any, found *scan) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.shared[key] == found {
-		delete(x.shared, key)
+func (l *scanLimiter) forget(key any, result *scanResult) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.shared[key] == result {
+		delete(l.shared, key)
 	}
 }
 
@@ -133,29 +131,29 @@ type sessionKey struct {
 	connected string
 }
 
-// sessions lists sessions, waiting for its turn if that looks at all of them.
+// sessions lists sessions, under the limiter if the query visits all of them.
 func (h *Handler) sessions(ctx context.Context, q mqtt.SessionQuery) (mqtt.SessionPage, error) {
-	look := func() (mqtt.SessionPage, error) { return h.server.Sessions(q) }
+	query := func() (mqtt.SessionPage, error) { return h.server.Sessions(q) }
 	if q.Order == mqtt.SessionsAnyOrder && q.Search == "" && q.Username == "" && q.Listener == "" && q.Connected == nil && !q.Network.IsValid() {
-		return look()
+		return query()
 	}
 	key := sessionKey{query: q}
 	if q.Connected != nil {
 		key.query.Connected, key.connected = nil, strconv.FormatBool(*q.Connected)
 	}
-	return find(ctx, h.scans, key, h.server.SessionCount() >= manySessions, look)
+	return runScan(ctx, h.scans, key, h.server.SessionCount() >= manySessions, query)
 }
 
-// subscriptions lists subscriptions, waiting for its turn unless they belong to one client.
+// subscriptions lists subscriptions, under the limiter unless they belong to one client.
 func (h *Handler) subscriptions(ctx context.Context, q mqtt.SubscriptionQuery) (mqtt.SubscriptionPage, error) {
-	look := func() (mqtt.SubscriptionPage, error) { return h.server.Subscriptions(q) }
+	query := func() (mqtt.SubscriptionPage, error) { return h.server.Subscriptions(q) }
 	if q.ClientID != "" {
-		return look()
+		return query()
 	}
-	return find(ctx, h.scans, q, h.server.SessionCount() >= manySessions, look)
+	return runScan(ctx, h.scans, q, h.server.SessionCount() >= manySessions, query)
 }
 
-// listingStatus is the status of a failed listing on the old routes.
+// listingStatus returns the HTTP status for a failed listing on the compatibility routes.
 func listingStatus(err error) int {
 	if errors.Is(err, errBusy) {
 		return http.StatusServiceUnavailable

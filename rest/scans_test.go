@@ -53,7 +53,7 @@ func TestListingsWaitForTheSame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(manySessions))
 		h := newGmqtt(t, s)
-		done, _ := h.scans.take(t.Context())
+		done, _ := h.scans.acquire(t.Context())
 		const path = "/api/v1/subscriptions?sort=at"
 		codes := make(chan int, 3)
 		for range cap(codes) {
@@ -88,12 +88,12 @@ func TestSharedAnswersAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(manySessions))
 		h := newGmqtt(t, s)
-		for i := range 2 * mostShared {
+		for i := range 2 * maximumShared {
 			if w := ask(t, h, http.MethodGet, fmt.Sprintf("/api/v1/clients?search=%d", i), nil); w.Code != http.StatusOK {
 				t.Fatal(w.Code)
 			}
 		}
-		if n := kept(h); n != mostShared {
+		if n := kept(h); n != maximumShared {
 			t.Errorf("%d answers are kept", n)
 		}
 		<-time.After(sharedFor)

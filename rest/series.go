@@ -8,52 +8,51 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// series keeps figures of the last hour by the second, of the last day by the minute, and of
-// the last month by the hour. Minutes and hours are chapters of the history.
+// series records statistics for the last hour by the second, for the last day by the minute, and for the last
+// month by the hour. The minutes and hours are datasets.
 type series struct {
-	server *mqtt.Server
-	topics topicRates
-	census census
+	server       *mqtt.Server
+	topics       topicRates
+	topicSampler topicSampler
 
-	rollCall rollCall
+	clientSampler clientSampler
 
 	minutes, hours *journal[pointView]
 
 	mu      sync.Mutex
 	seconds ring
-	minute  ring // its beginning and its end
+	minute  ring // the samples at the start and end of the last full minute
 }
 
 const (
-	secondsKept = 3600 + 1 // one more, for the rate of the first
-	minutesKept = 24 * 60
-	hoursKept   = 31 * 24
+	secondsLimit = 3600 + 1 // one extra, to compute the rates of the first point
+	minutesLimit = 24 * 60
+	hoursLimit   = 31 * 24
 )
 
-// sample is the figures at one moment; counters count since the start.
+// sample is a snapshot of the statistics. Its counters are totals since startup.
 type sample struct {
 	at                                                             time.Time
 	connected, offline, subscriptions, retained                    int64
 	inflight, queued, queuedBytes, memory                          int64
 	messagesIn, messagesOut, dropped, packetsIn, bytesIn, bytesOut int64
-	handOver, acknowledgement                                      latency // since the sample before
+	handOver, acknowledgement                                      latency // since the previous sample
 }
 
 func newSeries(s *mqtt.Server) *series {
 	return &series{
-		server: s, census: census{server: s}, rollCall: rollCall{server: s},
-		seconds: ring{kept: secondsKept}, minute: ring{kept: 2},
-		minutes: newJournal[pointView]("minute", minutesKept), hours: newJournal[pointView]("hour", hoursKept),
+		server: s, topicSampler: topicSampler{server: s}, clientSampler: clientSampler{server: s},
+		seconds: ring{capacity: secondsLimit}, minute: ring{capacity: 2},
+		minutes: newJournal[pointView]("minute", minutesLimit), hours: newJournal[pointView]("hour", hoursLimit),
 	}
 }
 
-// run takes a sample every second, and signals each full minute. It is started by New and ends
-// with done.
-func (x *series) run(done <-chan struct{}, full func()) {
+// run takes a sample every second until done is closed, and calls full after each full minute.
+func (ts *series) run(done <-chan struct{}, full func()) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
-		if x.take(time.Minute - time.Second/2) {
+		if ts.takeSample(time.Minute - time.Second/2) {
 			full()
 		}
 		select {
@@ -64,59 +63,59 @@ func (x *series) run(done <-chan struct{}, full func()) {
 	}
 }
 
-// close ends the minute that has begun.
-func (x *series) close() { x.take(time.Second) }
+// close records the current partial minute.
+func (ts *series) close() { ts.takeSample(time.Second) }
 
-// take takes a sample, and reports whether that has ended a minute, which happens once the
-// minute has lasted for least.
-func (x *series) take(least time.Duration) bool {
-	st := x.server.Stats()
+// takeSample takes a sample. If the current minute has lasted at least the given time, it also records that
+// minute and returns true.
+func (ts *series) takeSample(least time.Duration) bool {
+	st := ts.server.Stats()
 	s := sample{
 		at: st.Time, connected: st.ClientsConnected, offline: st.ClientsDisconnected, subscriptions: st.Subscriptions,
 		retained: st.Retained, inflight: st.Inflight, queued: st.Queued, queuedBytes: st.QueuedBytes, memory: st.MemoryAlloc,
 		messagesIn: st.MessagesReceived, messagesOut: st.MessagesSent, dropped: st.MessagesDropped,
 		packetsIn: st.PacketsReceived, bytesIn: st.BytesReceived, bytesOut: st.BytesSent,
 	}
-	x.topics.take(st.Time, x.server.Watched())
-	x.census.tick(st.Time)
-	x.rollCall.tick(st.Time)
-	timings := x.server.Timings()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.seconds.put(s, timings)
-	last := x.minute.last()
+	ts.topics.takeSample(st.Time, ts.server.Watched())
+	ts.topicSampler.tick(st.Time)
+	ts.clientSampler.tick(st.Time)
+	timings := ts.server.Timings()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.seconds.put(s, timings)
+	last := ts.minute.last()
 	if last != nil && s.at.Sub(last.at) < least {
 		return false
 	}
-	x.minute.put(s, timings)
+	ts.minute.put(s, timings)
 	if last == nil {
 		return false
 	}
-	x.minutes.add(x.minute.at(1).point(x.minute.at(0)))
+	ts.minutes.add(ts.minute.at(1).point(ts.minute.at(0)))
 	hour := s.at.Truncate(time.Hour)
 	within := func(p *pointView) bool { return p.At.Truncate(time.Hour).Equal(hour) }
-	x.hours.put(summary(x.minutes.list(within)), within)
+	ts.hours.put(summary(ts.minutes.list(within)), within)
 	return true
 }
 
-// ring holds the last samples. It grows up to its size and no further.
+// ring holds the latest samples. It grows on demand up to its capacity.
 type ring struct {
-	kept    int
-	samples []sample
-	next    int
-	timings mqtt.Timings // as they were at the last sample
+	capacity int
+	samples  []sample
+	next     int
+	timings  mqtt.Timings // at the last sample
 }
 
 func (r *ring) put(s sample, t *mqtt.Timings) {
 	s.handOver = latencySince(&t.HandOver, &r.timings.HandOver)
 	s.acknowledgement = latencySince(&t.Acknowledgement, &r.timings.Acknowledgement)
 	r.timings = *t
-	if len(r.samples) < r.kept {
+	if len(r.samples) < r.capacity {
 		r.samples = append(r.samples, s)
 		return
 	}
 	r.samples[r.next] = s
-	r.next = (r.next + 1) % r.kept
+	r.next = (r.next + 1) % r.capacity
 }
 
 // at returns the i-th sample, the oldest first.
@@ -129,7 +128,7 @@ func (r *ring) last() *sample {
 	return r.at(len(r.samples) - 1)
 }
 
-// points returns what happened between the samples after a time.
+// points returns a point for each sample after since.
 func (r *ring) points(since time.Time) []pointView {
 	list := []pointView{}
 	for i := 1; i < len(r.samples); i++ {
@@ -140,7 +139,7 @@ func (r *ring) points(since time.Time) []pointView {
 	return list
 }
 
-// pointView is the figures at one moment, with rates since the one before.
+// pointView holds the statistics at one moment, and the rates since the previous point.
 type pointView struct {
 	At               time.Time `json:"at"`
 	Seconds          float64   `json:"seconds" doc:"The period that it covers, ending with at. There are no points for times when the broker was not running."`
@@ -164,7 +163,7 @@ type pointView struct {
 	Acknowledgement latency `json:"acknowledgement" doc:"From the arrival of a PUBLISH until a receiver has acknowledged it."`
 }
 
-// latency says how long messages took between two points.
+// latency summarizes the message latencies between two points.
 type latency struct {
 	Samples uint64  `json:"samples" doc:"How many were measured: one in 64 of the PUBLISH packets of each connection, and of the deliveries of each session."`
 	P50     float64 `json:"p50_seconds" doc:"The median, estimated from power-of-two buckets; 0 without samples."`
@@ -189,8 +188,7 @@ func (s *sample) point(before *sample) pointView {
 	}
 }
 
-// summary is one point for several, of which there is at least one: the means of their figures,
-// weighted by their times, and the worst p99.
+// summary combines one or more points into one, with their time-weighted means and the worst p99.
 func summary(points []pointView) pointView {
 	sum := pointView{At: points[len(points)-1].At}
 	for i := range points {
@@ -200,11 +198,11 @@ func summary(points []pointView) pointView {
 		sum.HandOver.add(p.HandOver)
 		sum.Acknowledgement.add(p.Acknowledgement)
 	}
-	levels, rates := sum.figures()
+	levels, rates := sum.averagedFields()
 	means := make([]float64, len(levels))
 	for i := range points {
 		share := points[i].Seconds / max(sum.Seconds, 1e-3)
-		l, r := points[i].figures()
+		l, r := points[i].averagedFields()
 		for j := range l {
 			means[j] += share * float64(*l[j])
 		}
@@ -222,8 +220,8 @@ func summary(points []pointView) pointView {
 	return sum
 }
 
-// figures are the values that a summary averages.
-func (p *pointView) figures() (levels []*int64, rates []*float64) {
+// averagedFields returns pointers to the fields that summary averages.
+func (p *pointView) averagedFields() (levels []*int64, rates []*float64) {
 	return []*int64{&p.ClientsConnected, &p.SessionsOffline, &p.Subscriptions, &p.Retained, &p.Inflight, &p.Queued, &p.QueuedBytes, &p.MemoryBytes},
 		[]*float64{&p.MessagesReceived, &p.MessagesSent, &p.MessagesDropped, &p.PacketsReceived, &p.BytesReceived, &p.BytesSent}
 }
@@ -236,16 +234,16 @@ func (l *latency) add(more latency) {
 	}
 }
 
-// since returns the points of a resolution after a time.
-func (x *series) since(every time.Duration, at time.Time) []pointView {
+// since returns the points after a time, at the given resolution.
+func (ts *series) since(every time.Duration, at time.Time) []pointView {
 	after := func(p *pointView) bool { return p.At.After(at) }
 	switch {
 	case every >= time.Hour:
-		return x.hours.list(after)
+		return ts.hours.list(after)
 	case every >= time.Minute:
-		return x.minutes.list(after)
+		return ts.minutes.list(after)
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.seconds.points(at)
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.seconds.points(at)
 }

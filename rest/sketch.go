@@ -7,111 +7,110 @@ import (
 	"strings"
 )
 
-// sketchSize is how many topics a sketch remembers.
+// sketchSize is the number of topics that a sketch tracks.
 const sketchSize = 1024
 
-// sketch finds the topics with the most messages among very many, using memory for
-// only a few (the space-saving algorithm of Metwally, Agrawal and El Abbadi): a
-// new topic takes the place of the one with the least, and inherits its count as
-// an error.
+// sketch finds the topics with the most messages in bounded memory. It uses the Space-Saving algorithm of
+// Metwally, Agrawal and El Abbadi: a new topic replaces the one with the lowest count, and inherits that
+// count as its error.
 type sketch struct {
-	byTopic map[string]*heavy
-	least   heaviness
+	byTopic map[string]*sketchEntry
+	heap    sketchHeap
 }
 
-// heavy is a topic that the sketch remembers.
-type heavy struct {
+// sketchEntry is a topic that the sketch tracks.
+type sketchEntry struct {
 	topic        string
-	count, error float64 // count is too large by error at most
-	routed       float64 // since it has its place, as bytes
+	count, error float64 // count is too high by at most error
+	routed       float64 // routed and bytes are counted since the topic entered the sketch
 	bytes        float64
-	place        int // in the heap
+	index        int // position in the heap
 }
 
 // messages is the guaranteed lower bound of the topic's messages.
-func (h *heavy) messages() float64 { return h.count - h.error }
+func (h *sketchEntry) messages() float64 { return h.count - h.error }
 
 // add counts messages of a topic.
-func (x *sketch) add(topic string, messages, routed, bytes float64) {
-	h := x.byTopic[topic]
+func (s *sketch) add(topic string, messages, routed, bytes float64) {
+	h := s.byTopic[topic]
 	switch {
 	case h != nil:
-	case len(x.least) < sketchSize:
-		h = &heavy{topic: strings.Clone(topic)}
-		heap.Push(&x.least, h)
+	case len(s.heap) < sketchSize:
+		h = &sketchEntry{topic: strings.Clone(topic)}
+		heap.Push(&s.heap, h)
 	default:
-		h = x.least[0]
-		delete(x.byTopic, h.topic)
+		h = s.heap[0]
+		delete(s.byTopic, h.topic)
 		h.topic, h.error, h.routed, h.bytes = strings.Clone(topic), h.count, 0, 0
 	}
-	if x.byTopic == nil {
-		x.byTopic = make(map[string]*heavy)
+	if s.byTopic == nil {
+		s.byTopic = make(map[string]*sketchEntry)
 	}
-	x.byTopic[h.topic] = h
+	s.byTopic[h.topic] = h
 	h.count += messages
 	h.routed += routed
 	h.bytes += bytes
-	heap.Fix(&x.least, h.place)
+	heap.Fix(&s.heap, h.index)
 }
 
-// forgotten is the count below which a topic had its last message long ago.
-const forgotten = 0.1
+// evictBelow is the decayed count below which a topic is dropped.
+const evictBelow = 0.1
 
-// fade makes everything count less, and forgets what counts for nothing any more.
-func (x *sketch) fade(part float64) {
-	x.least = slices.DeleteFunc(x.least, func(h *heavy) bool {
-		h.count *= part
-		h.error *= part
-		h.routed *= part
-		h.bytes *= part
-		if h.count < forgotten {
-			delete(x.byTopic, h.topic)
+// decay multiplies all counts by a factor, and drops the topics that fall below evictBelow.
+func (s *sketch) decay(factor float64) {
+	s.heap = slices.DeleteFunc(s.heap, func(h *sketchEntry) bool {
+		h.count *= factor
+		h.error *= factor
+		h.routed *= factor
+		h.bytes *= factor
+		if h.count < evictBelow {
+			delete(s.byTopic, h.topic)
 		}
-		return h.count < forgotten
+		return h.count < evictBelow
 	})
-	for i, h := range x.least {
-		h.place = i
+	for i, h := range s.heap {
+		h.index = i
 	}
-	heap.Init(&x.least)
+	heap.Init(&s.heap)
 }
 
-// most returns the n topics that rank highest according to by.
-func (x *sketch) most(n int, by func(*heavy) float64) []*heavy {
-	list := slices.Clone(x.least)
-	slices.SortFunc(list, func(a, b *heavy) int { return cmp.Or(cmp.Compare(by(b), by(a)), cmp.Compare(a.topic, b.topic)) })
+// top returns the n topics that rank highest according to by.
+func (s *sketch) top(n int, by func(*sketchEntry) float64) []*sketchEntry {
+	list := slices.Clone(s.heap)
+	slices.SortFunc(list, func(a, b *sketchEntry) int { return cmp.Or(cmp.Compare(by(b), by(a)), cmp.Compare(a.topic, b.topic)) })
 	return list[:min(n, len(list))]
 }
 
-// heaviness is a heap whose first topic is the one with the least messages.
-type heaviness []*heavy
+// sketchHeap is a min-heap of topics, ordered by count.
+type sketchHeap []*sketchEntry
 
-// Len and the others are those of heap.Interface.
-func (x heaviness) Len() int { return len(x) }
+// Len returns the number of topics.
+func (s sketchHeap) Len() int { return len(s) }
 
 // Less compares counts.
-func (x heaviness) Less(i, j int) bool { return x[i].count < x[j].count }
+func (s sketchHeap) Less(i, j int) bool { return s[i].count < s[j].count }
 
-// Swap changes two places.
-func (x heaviness) Swap(i, j int) {
-	x[i], x[j] = x[j], x[i]
-	x[i].place, x[j].place = i, j
+// Swap exchanges two topics.
+func (s sketchHeap) Swap(i, j int) {
+	s[i], s[j] = s[j], s[i]
+	s[i].index, s[j].index = i, j
 }
 
 // Push adds a topic.
-func (x *heaviness) Push(h any) {
-	added, ok := h.(*heavy)
+func (s *sketchHeap) Push(h any) {
+	added, ok := h.(*sketchEntry)
 	if !ok {
 		return // nothing else is pushed
 	}
-	added.place = len(*x)
-	*x = append(*x, added)
+	added.index = len(*s)
+	*s = append(*s, added)
 }
 
-// Pop takes the last topic.
-func (x *heaviness) Pop() any {
-	last := (*x)[len(*x)-1]
-	*x = (*x)[:len(*x)-1]
+// Pop removes the last topic.
+func (s *sketchHeap) Pop() any {
+	last := (*s)[len(*s)-1]
+	*s = (*s)[:len(*s)-1]
 	return last
 }
 
-var _ heap.Interface = (*heaviness)(nil)
+var _ heap.Interface = (*sketchHeap)(nil)

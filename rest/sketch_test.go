@@ -16,15 +16,15 @@ func TestSketchOfFewTopics(t *testing.T) {
 		}
 	}
 	x.add("t/5", 100, 0, 0)
-	list := x.most(sketchSize+1, (*heavy).messages)
+	list := x.top(sketchSize+1, (*sketchEntry).messages)
 	if len(list) != sketchSize || list[0].topic != "t/5" || list[0].messages() != 106 || list[0].routed != 12 || list[0].bytes != 60 {
 		t.Fatalf("%d topics, the first %+v", len(list), list[0])
 	}
 	if second := list[1]; second.messages() != 7 || second.topic != "t/1000" {
 		t.Errorf("the second is %+v", second)
 	}
-	if most := x.most(1, weights["routed"]); most[0].routed != 14 {
-		t.Errorf("most routed: %+v", most[0])
+	if limit := x.top(1, topicSortKeys["routed"]); limit[0].routed != 14 {
+		t.Errorf("most routed: %+v", limit[0])
 	}
 }
 
@@ -42,10 +42,10 @@ func TestSketchOfManyTopics(t *testing.T) {
 		truth[topic]++
 		x.add(topic, 1, 1, 1)
 	}
-	if len(x.byTopic) != sketchSize || len(x.least) != sketchSize {
-		t.Fatalf("%d and %d topics are remembered", len(x.byTopic), len(x.least))
+	if len(x.byTopic) != sketchSize || len(x.heap) != sketchSize {
+		t.Fatalf("%d and %d topics are remembered", len(x.byTopic), len(x.heap))
 	}
-	for i, h := range x.most(sketchSize, (*heavy).messages) {
+	for i, h := range x.top(sketchSize, (*sketchEntry).messages) {
 		if h.messages() > truth[h.topic] || h.count < truth[h.topic] {
 			t.Errorf("%s: between %v and %v, and there were %v", h.topic, h.messages(), h.count, truth[h.topic])
 		}
@@ -60,17 +60,17 @@ func TestSketchFades(t *testing.T) {
 	t.Parallel()
 	var x sketch
 	x.add("old", 8, 8, 8)
-	x.fade(0.5)
+	x.decay(0.5)
 	x.add("new", 3, 3, 3)
-	list := x.most(2, (*heavy).messages)
+	list := x.top(2, (*sketchEntry).messages)
 	if list[0].topic != "old" || list[0].messages() != 4 || list[1].messages() != 3 {
 		t.Errorf("%+v %+v", list[0], list[1])
 	}
 	for range 6 {
-		x.fade(0.5)
+		x.decay(0.5)
 		x.add("new", 1, 1, 1)
 	}
-	if list := x.most(2, (*heavy).messages); len(list) != 1 || list[0].topic != "new" || len(x.byTopic) != 1 {
+	if list := x.top(2, (*sketchEntry).messages); len(list) != 1 || list[0].topic != "new" || len(x.byTopic) != 1 {
 		t.Errorf("%d topics are remembered", len(list))
 	}
 }

@@ -30,9 +30,9 @@ type Source struct {
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`
 }
 
-// Sources are a broker's sources. It is safe for concurrent use.
+// Sources gives access to a broker's sources. It is safe for concurrent use.
 type Sources interface {
-	// List returns all, in the order of the configuration.
+	// List returns all sources, in configuration order.
 	List() []Source
 }
 
@@ -53,6 +53,6 @@ func (h *Handler) sourceOperations(a huma.API) {
 				list.Sources[i].LastError = quote.Omit(list.Sources[i].LastError)
 			}
 		}
-		return answer(list), nil
+		return respond(list), nil
 	})
 }

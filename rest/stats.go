@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// statsView is the server's figures. Counters count since the start.
+// statsView holds the server's statistics. Its counters are totals since startup.
 type statsView struct {
 	Version       string    `json:"version"`
 	Started       time.Time `json:"started"`
@@ -55,16 +55,16 @@ type statsView struct {
 	Goroutines  int64 `json:"goroutines"`
 	Panics      int64 `json:"panics"`
 
-	Members []string   `json:"members,omitempty" nullable:"false" doc:"With all_members: those whose figures are summed, beginning with the one that answers."`
-	Partial []omission `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Members []string        `json:"members,omitempty" nullable:"false" doc:"With all_members: those whose figures are summed, beginning with the one that answers."`
+	Partial []memberFailure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
 }
 
 type statsInput struct {
 	AllMembers bool `query:"all_members" doc:"Sum the figures of all members that share the load. The version, the times and the retained messages are those of the member that answers."`
 }
 
-// deliveriesView says what became of deliveries: matched + restored = completed +
-// inflight + queued + expired + dropped, once nothing is on its way.
+// deliveriesView accounts for all deliveries. When the broker is idle, matched + restored = completed +
+// inflight + queued + expired + dropped.
 type deliveriesView struct {
 	Matched     int64            `json:"matched" doc:"Deliveries that began: one message for one receiver."`
 	Restored    int64            `json:"restored" doc:"Left by an earlier run; an estimate until they are read from the store."`
@@ -103,7 +103,7 @@ func viewStats(s *mqtt.Stats) statsView {
 	}
 }
 
-// seriesView is figures over time, the oldest first.
+// seriesView is a time series of statistics, oldest first.
 type seriesView struct {
 	ResolutionSeconds int         `json:"resolution_seconds"`
 	Points            []pointView `json:"points" nullable:"false"`
@@ -121,11 +121,11 @@ func (h *Handler) statsOperations(a huma.API) {
 		v := viewStats(h.server.Stats())
 		v.BudgetBytes = h.server.Options().MemoryBudget
 		if in.AllMembers {
-			if others := h.otherMembers(ctx); len(others) > 0 {
-				h.addStatsOfOthers(ctx, &v, others)
+			if peers := h.peerNames(ctx); len(peers) > 0 {
+				h.addPeerStats(ctx, &v, peers)
 			}
 		}
-		return answer(v), nil
+		return respond(v), nil
 	})
 	register(a, operation{
 		id: "getSeries", method: http.MethodGet, path: "/stats/series", scope: ScopeInspect, tag: "stats", summary: "Get statistics over time",
@@ -135,8 +135,8 @@ func (h *Handler) statsOperations(a huma.API) {
 			return nil, problemOf(err)
 		}
 		if every > time.Second {
-			h.history.await()
+			h.persister.awaitLoaded()
 		}
-		return answer(seriesView{ResolutionSeconds: int(every / time.Second), Points: h.series.since(every, in.Since)}), nil
+		return respond(seriesView{ResolutionSeconds: int(every / time.Second), Points: h.series.since(every, in.Since)}), nil
 	})
 }

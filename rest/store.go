@@ -36,8 +36,8 @@ func (h *Handler) storeOperations(a huma.API) {
 		id: "getStore", method: http.MethodGet, path: "/store", scope: ScopeInspect, tag: "node", summary: "Get the state of the store",
 	}, func(context.Context, *struct{}) (*body[StoreState], error) {
 		if h.options.Store == nil {
-			return answer(StoreState{Engine: "none"}), nil
+			return respond(StoreState{Engine: "none"}), nil
 		}
-		return answer(h.options.Store()), nil
+		return respond(h.options.Store()), nil
 	})
 }

@@ -19,25 +19,25 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// The bounds of a stream. A reader that is behind by more is cut off.
+// Limits on streams. A reader that falls further behind is disconnected.
 const (
-	feedEvents     = 4096
-	feedBytes      = 8 << 20
-	streamPatience = 10 * time.Second // for one write
-	heartbeat      = 15 * time.Second
-	maximumStreams = 64
+	feedEvents         = 4096
+	feedBytes          = 8 << 20
+	streamWriteTimeout = 10 * time.Second // for one write
+	heartbeat          = 15 * time.Second
+	maximumStreams     = 64
 )
 
-// errKeyEnded ends a request that outlives its login.
-var errKeyEnded = errors.New("the API key was revoked or has expired")
+// errKeyInvalid terminates a request whose API key is no longer valid.
+var errKeyInvalid = errors.New("the API key was revoked or has expired")
 
-// feed buffers events for the reader of a stream. Offering never blocks.
+// feed buffers events for the reader of a stream. Adding an event never blocks.
 type feed struct {
-	events chan feedEvent
-	bytes  atomic.Int64
-	over   chan struct{} // closed once the stream must end
-	cut    atomic.Bool
-	reason string // why; written before over is closed
+	events  chan feedEvent
+	bytes   atomic.Int64
+	done    chan struct{} // closed when the stream must stop
+	stopped atomic.Bool
+	reason  string // why it stops; written before done is closed
 }
 
 type feedEvent struct {
@@ -47,13 +47,13 @@ type feedEvent struct {
 }
 
 func newFeed() *feed {
-	return &feed{events: make(chan feedEvent, feedEvents), over: make(chan struct{})}
+	return &feed{events: make(chan feedEvent, feedEvents), done: make(chan struct{})}
 }
 
-// offer adds an event of about size bytes, which must not be changed any more. A single
-// one may be of any size.
+// offer queues an event of about size bytes, or stops the stream if the buffer is full. An empty buffer
+// accepts an event of any size. The caller must not modify data afterward.
 func (f *feed) offer(name string, data any, size int) {
-	if f.cut.Load() {
+	if f.stopped.Load() {
 		return
 	}
 	if waiting := f.bytes.Add(int64(size)); waiting <= feedBytes || waiting == int64(size) {
@@ -63,14 +63,14 @@ func (f *feed) offer(name string, data any, size int) {
 		default:
 		}
 	}
-	f.end("the reader is too slow")
+	f.stop("the reader is too slow")
 }
 
-// end ends the stream for a reason; the first one counts.
-func (f *feed) end(reason string) {
-	if f.cut.CompareAndSwap(false, true) {
+// stop terminates the stream. The reader gets the reason from the first call.
+func (f *feed) stop(reason string) {
+	if f.stopped.CompareAndSwap(false, true) {
 		f.reason = reason
-		close(f.over)
+		close(f.done)
 	}
 }
 
@@ -88,23 +88,23 @@ type eventsInput struct {
 func (h *Handler) streamOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "streamEvents", method: http.MethodGet, path: "/events", scope: ScopeInspect, tag: "streams",
-		summary: "Watch clients come and go",
-		about:   streamAbout + " It covers all members that share the load; an event \"partial\" names a member whose events are missing until it is back, and the reason.",
-	}, typeSchema[lifeEvent](a), h.streamEvents)
+		summary:     "Watch clients come and go",
+		description: streamDescription + " It covers all members that share the load; an event \"partial\" names a member whose events are missing until it is back, and the reason.",
+	}, typeSchema[clientEvent](a), h.streamEvents)
 	registerStream(a, operation{
 		id: "streamMessages", method: http.MethodGet, path: "/messages", scope: ScopeRead, tag: "streams",
-		summary: "Watch messages", about: streamAbout + " Where several members share the load it has the messages of all, but only its own $SYS topics.",
+		summary: "Watch messages", description: streamDescription + " Where several members share the load it has the messages of all, but only its own $SYS topics.",
 	}, typeSchema[receivedView](a), h.streamMessages)
 }
 
-const streamAbout = "A stream of Server-Sent Events whose data is JSON. It begins with an event \"ready\", from which on nothing is " +
+const streamDescription = "A stream of Server-Sent Events whose data is JSON. It begins with an event \"ready\", from which on nothing is " +
 	"left out. A reader that is too slow gets an event \"cut\" with the reason as its last, if it can still take it."
 
 func typeSchema[T any](a huma.API) *huma.Schema {
 	return huma.SchemaFromType(a.OpenAPI().Components.Schemas, typeOf[T]())
 }
 
-// registerStream adds an operation that answers with Server-Sent Events.
+// registerStream registers an operation that responds with Server-Sent Events.
 func registerStream[I any](a huma.API, op operation, data *huma.Schema, f func(context.Context, *I) (*huma.StreamResponse, error)) {
 	described := op.describe(a)
 	described.Errors = append(described.Errors, http.StatusServiceUnavailable)
@@ -116,16 +116,16 @@ func registerStream[I any](a huma.API, op operation, data *huma.Schema, f func(c
 }
 
 func (h *Handler) streamEvents(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
-	own := h.ownName()
+	own := h.memberName()
 	return h.stream(func(f *feed) (stop func(), err error) {
-		h.life.join(f)
-		stopOthers := h.eventsOfOthers(ctx, in, f)
+		h.events.join(f)
+		stopPeers := h.relayPeerEvents(ctx, in, f)
 		return func() {
-			stopOthers()
-			h.life.leave(f)
+			stopPeers()
+			h.events.leave(f)
 		}, nil
 	}, nil, func(e *feedEvent) bool {
-		life, ok := e.data.(lifeEvent)
+		life, ok := e.data.(clientEvent)
 		if ok && life.Member == "" {
 			life.Member = own
 			e.data = life
@@ -138,17 +138,17 @@ func (h *Handler) streamMessages(_ context.Context, in *messagesInput) (*huma.St
 	if _, err := h.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, Limit: 1}); err != nil {
 		return nil, huma.Error422UnprocessableEntity(fmt.Sprintf("filter %q: %v", in.Filter, err))
 	}
-	limit := &sampler{most: in.Most}
+	limit := &messageLimiter{perSecond: in.Most}
 	begin := func(f *feed) (stop func(), err error) {
-		id := int(h.streamIDs.Add(1)) + 1<<30 // apart from those of an embedding program
+		id := int(h.streamIDs.Add(1)) + 1<<30 // above the IDs that an embedding application uses
 		err = h.server.Subscribe(in.Filter, id, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
-			if pk.Retain || f.cut.Load() { // retained ones are read below, as fast as the reader takes them
+			if pk.Retain || f.stopped.Load() { // retained messages are sent below, at the reader's pace
 				return
 			}
 			if h.options.Payloads != nil {
 				h.options.Payloads.Witness(pk.Topic, pk.Payload)
 			}
-			if skipped, wanted := limit.take(time.Now()); wanted {
+			if skipped, wanted := limit.allow(time.Now()); wanted {
 				f.offer("message", receivedView{MessageView: viewMessage(pk.Clone()), Skipped: skipped, DecodeAt: h.decodeTime(pk.Topic)}, 256+len(pk.Topic)+2*len(pk.Payload))
 			}
 		})
@@ -161,32 +161,32 @@ func (h *Handler) streamMessages(_ context.Context, in *messagesInput) (*huma.St
 	return h.stream(begin, first, nil)
 }
 
-// sampler lets through a number of messages in each second.
-type sampler struct {
-	most int // 0: all
+// messageLimiter allows a fixed number of messages per second.
+type messageLimiter struct {
+	perSecond int // 0 means unlimited
 
 	mu      sync.Mutex
-	began   time.Time // the second
-	taken   int       // in it
+	began   time.Time // start of the current second
+	allowed int       // messages allowed in that second
 	skipped int
 }
 
-// take reports whether a message is wanted, and how many before it were not.
-func (x *sampler) take(now time.Time) (skipped int, wanted bool) {
-	if x.most == 0 {
+// allow reports whether a message may be sent, and how many were skipped before it.
+func (l *messageLimiter) allow(now time.Time) (skipped int, wanted bool) {
+	if l.perSecond == 0 {
 		return 0, true
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if now.Sub(x.began) >= time.Second {
-		x.began, x.taken = now, 0
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now.Sub(l.began) >= time.Second {
+		l.began, l.allowed = now, 0
 	}
-	if x.taken == x.most {
-		x.skipped++
+	if l.allowed == l.perSecond {
+		l.skipped++
 		return 0, false
 	}
-	skipped, x.skipped = x.skipped, 0
-	x.taken++
+	skipped, l.skipped = l.skipped, 0
+	l.allowed++
 	return skipped, true
 }
 
@@ -204,9 +204,9 @@ func (h *Handler) sendRetained(w *eventWriter, filter string) error {
 	return failed
 }
 
-// stream answers with what begin puts into a feed, until the reader leaves, is
-// cut off, or the handler closes. first, if any, writes before the feed is read;
-// wanted, if any, selects events.
+// stream responds with the events that begin routes into a feed, until the reader disconnects or falls
+// behind, or the handler closes. If first is not nil, it writes before the feed is read. If wanted is not
+// nil, it filters the events.
 func (h *Handler) stream(begin func(*feed) (stop func(), err error), first func(*eventWriter) error, wanted func(*feedEvent) bool) (*huma.StreamResponse, error) {
 	if h.streams.Add(1) > maximumStreams {
 		h.streams.Add(-1)
@@ -223,7 +223,7 @@ func (h *Handler) stream(begin func(*feed) (stop func(), err error), first func(
 		defer stop()
 		_, rw := humago.Unwrap(ctx)
 		rw.Header().Set("Content-Type", "text/event-stream")
-		rw.Header().Set("X-Accel-Buffering", "no") // nginx would hold it back: ngx_http_proxy_module, proxy_buffering
+		rw.Header().Set("X-Accel-Buffering", "no") // nginx would buffer the stream: ngx_http_proxy_module, proxy_buffering
 		w := &eventWriter{w: rw, control: http.NewResponseController(rw)}
 		h.serveFeed(ctx.Context(), w, f, first, wanted)
 	}}, nil
@@ -245,12 +245,12 @@ func (h *Handler) serveFeed(ctx context.Context, w *eventWriter, f *feed, first 
 		case <-h.done:
 			w.cut("the server is shutting down")
 			return
-		case <-f.over:
+		case <-f.done:
 			w.cut(f.reason)
 			return
 		case <-beat.C:
-			if !h.options.Keys.holds(identityOf(ctx)) {
-				w.cut(errKeyEnded.Error())
+			if !h.options.Keys.stillValid(identityOf(ctx)) {
+				w.cut(errKeyInvalid.Error())
 				return
 			}
 			w.buf.WriteString(": still here\n\n")
@@ -276,7 +276,7 @@ type eventWriter struct {
 	buf     bytes.Buffer
 }
 
-// event gathers an event for the next flush.
+// event buffers an event for the next flush.
 func (w *eventWriter) event(name string, data any) error {
 	w.buf.WriteString("event: " + name + "\ndata: ")
 	enc := json.NewEncoder(&w.buf)
@@ -288,10 +288,10 @@ func (w *eventWriter) event(name string, data any) error {
 	return nil
 }
 
-// flush sends what was gathered; a reader that takes too long is an error.
+// flush sends the buffered events, and fails if the reader is too slow.
 func (w *eventWriter) flush() error {
-	// An error means a writer without deadlines, as in tests.
-	_ = w.control.SetWriteDeadline(time.Now().Add(streamPatience))
+	// This fails only if the writer has no deadlines, as in tests.
+	_ = w.control.SetWriteDeadline(time.Now().Add(streamWriteTimeout))
 	_, err := w.w.Write(w.buf.Bytes())
 	w.buf.Reset()
 	if err != nil {
@@ -300,8 +300,8 @@ func (w *eventWriter) flush() error {
 	return w.control.Flush()
 }
 
-// cut tells the reader why the stream ends, if it can.
+// cut sends the final event, with the reason why the stream closes.
 func (w *eventWriter) cut(reason string) {
-	_ = w.event("cut", map[string]string{"reason": reason}) // it has an encoding
-	_ = w.flush()                                           // the stream ends in any case
+	_ = w.event("cut", map[string]string{"reason": reason}) // a map of strings always encodes
+	_ = w.flush()                                           // the stream closes either way
 }

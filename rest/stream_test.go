@@ -88,7 +88,7 @@ func TestLifeEvents(t *testing.T) {
 		`disconnected user of a 5.0 "administrative action: enough" [] false`,
 	} {
 		name, _, _ := strings.Cut(want, " ")
-		got := nextAs[lifeEvent](all, name)
+		got := nextAs[clientEvent](all, name)
 		if text := fmt.Sprintf("%s %s %s %q %v %t", got.Event, got.Username, got.Protocol, got.Reason, got.Filters, got.Ended); text != want || got.ClientID != "a" || got.At.IsZero() {
 			t.Errorf("%s, want %s", text, want)
 		}
@@ -96,9 +96,9 @@ func TestLifeEvents(t *testing.T) {
 	if err := a.server.DeleteSession("a"); err != nil {
 		t.Fatal(err)
 	}
-	nextAs[lifeEvent](all, "session_expired")
+	nextAs[clientEvent](all, "session_expired")
 	a.lasting("b")
-	if got := nextAs[lifeEvent](one, "connected"); got.ClientID != "b" {
+	if got := nextAs[clientEvent](one, "connected"); got.ClientID != "b" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -171,20 +171,20 @@ func TestSlowReadersAreCutOff(t *testing.T) {
 		f.offer("message", i, 1)
 	}
 	select {
-	case <-f.over:
+	case <-f.done:
 		t.Fatal("cut off too soon")
 	default:
 	}
 	f.offer("message", 0, 1)
 	f.offer("message", 0, 1)
-	<-f.over
+	<-f.done
 	f = newFeed()
 	f.offer("message", 0, 2*feedBytes) // is taken, since nothing else waits
-	if f.cut.Load() {
+	if f.stopped.Load() {
 		t.Error("a large message ends the stream")
 	}
 	f.offer("message", 0, 1)
-	<-f.over
+	<-f.done
 }
 
 func TestSlowReaderOverTheNetwork(t *testing.T) {
@@ -242,7 +242,7 @@ func TestSeries(t *testing.T) {
 			t.Errorf("%d points by %d s, the first %+v", len(got.Points), got.ResolutionSeconds, got.Points[:1])
 		}
 		h.series.mu.Lock()
-		if n := len(h.series.seconds.samples); n != secondsKept {
+		if n := len(h.series.seconds.samples); n != secondsLimit {
 			t.Errorf("%d seconds are kept", n)
 		}
 		h.series.mu.Unlock()

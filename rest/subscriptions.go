@@ -43,7 +43,7 @@ type subscriptionPage struct {
 	Subscriptions []subscriptionView `json:"subscriptions" nullable:"false"`
 	Next          string             `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
 	Total         *int               `json:"total,omitempty" doc:"How many there are in all, if that is known."`
-	Partial       []omission         `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Partial       []memberFailure    `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
 }
 
 type listSubscriptionsInput struct {
@@ -57,8 +57,8 @@ type listSubscriptionsInput struct {
 	AllMembers bool `query:"all_members" doc:"List the subscriptions at all members that share the load; without a sort, one member after another. Only the first page has a total."`
 }
 
-// wantedSubscription is one filter to subscribe to.
-type wantedSubscription struct {
+// subscriptionRequest is one filter to subscribe to, with its options.
+type subscriptionRequest struct {
 	Filter            string `json:"filter" minLength:"1" maxLength:"65535"`
 	QoS               byte   `json:"qos,omitempty" minimum:"0" maximum:"2"`
 	NoLocal           bool   `json:"no_local,omitempty"`
@@ -69,8 +69,8 @@ type wantedSubscription struct {
 type subscribeInput struct {
 	ClientInput
 	Body struct {
-		Subscriptions  []wantedSubscription `json:"subscriptions" minItems:"1" maxItems:"1000" nullable:"false"`
-		SubscriptionID uint32               `json:"subscription_id,omitempty" maximum:"268435455"`
+		Subscriptions  []subscriptionRequest `json:"subscriptions" minItems:"1" maxItems:"1000" nullable:"false"`
+		SubscriptionID uint32                `json:"subscription_id,omitempty" maximum:"268435455"`
 	}
 }
 
@@ -81,7 +81,7 @@ type unsubscribeInput struct {
 	}
 }
 
-// filterResult is what became of one filter.
+// filterResult is the outcome for one filter.
 type filterResult struct {
 	Filter     string `json:"filter"`
 	ReasonCode int    `json:"reason_code" doc:"As in SUBACK and UNSUBACK; 128 and above are failures."`
@@ -97,14 +97,14 @@ type filterResults struct {
 func (h *Handler) subscriptionOperations(a huma.API) {
 	register(a, operation{
 		id: "listSubscriptions", method: http.MethodGet, path: "/subscriptions", scope: ScopeInspect, tag: "subscriptions",
-		summary: "List subscriptions", about: "Select by client_id, by topic, by both, or by filter.",
+		summary: "List subscriptions", description: "Select by client_id, by topic, by both, or by filter.",
 		errors: []int{http.StatusServiceUnavailable},
 	}, h.listSubscriptions)
 	register(a, operation{
 		id: "subscribeClient", method: http.MethodPost, path: "/clients/{client_id}/subscribe", scope: ScopeAdmin, tag: "subscriptions",
-		summary: "Subscribe on behalf of a client",
-		about:   "The client need not be connected. Access rules apply as if it had subscribed itself.",
-		errors:  []int{http.StatusNotFound, http.StatusServiceUnavailable},
+		summary:     "Subscribe on behalf of a client",
+		description: "The client need not be connected. Access rules apply as if it had subscribed itself.",
+		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, h.subscribeClient)
 	register(a, operation{
 		id: "unsubscribeClient", method: http.MethodPost, path: "/clients/{client_id}/unsubscribe", scope: ScopeAdmin, tag: "subscriptions",
@@ -114,8 +114,8 @@ func (h *Handler) subscriptionOperations(a huma.API) {
 
 func (h *Handler) listSubscriptions(ctx context.Context, in *listSubscriptionsInput) (*body[subscriptionPage], error) {
 	if in.AllMembers {
-		if others := h.otherMembers(ctx); len(others) > 0 {
-			return h.listSubscriptionsOfAll(ctx, in, others)
+		if peers := h.peerNames(ctx); len(peers) > 0 {
+			return h.listSubscriptionsOfAll(ctx, in, peers)
 		}
 	}
 	q := mqtt.SubscriptionQuery{After: in.Cursor, Limit: in.Limit, ClientID: in.ClientID, Filter: in.Filter, Topic: in.Topic, Search: in.Search}
@@ -132,9 +132,9 @@ func (h *Handler) listSubscriptions(ctx context.Context, in *listSubscriptionsIn
 	}
 	for i := range page.Subscriptions {
 		out.Subscriptions[i] = viewSubscription(&page.Subscriptions[i])
-		out.Subscriptions[i].Member = h.ownName()
+		out.Subscriptions[i].Member = h.memberName()
 	}
-	return answer(out), nil
+	return respond(out), nil
 }
 
 func (h *Handler) subscribeClient(ctx context.Context, in *subscribeInput) (*body[filterResults], error) {
@@ -147,24 +147,24 @@ func (h *Handler) subscribeClient(ctx context.Context, in *subscribeInput) (*bod
 			RetainAsPublished: w.RetainAsPublished, RetainHandling: w.RetainHandling,
 		}
 	}
-	audited(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", filters))
+	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", filters))
 	codes, err := h.server.SubscribeClient(in.ClientID, subs, in.Body.SubscriptionID)
 	if err != nil {
 		return nil, h.problemOfClient(ctx, in.ClientID, err)
 	}
-	return answer(results(filters, codes, grantedText)), nil
+	return respond(results(filters, codes, grantedText)), nil
 }
 
 func (h *Handler) unsubscribeClient(ctx context.Context, in *unsubscribeInput) (*body[filterResults], error) {
-	audited(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", in.Body.Filters))
+	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", in.Body.Filters))
 	codes, err := h.server.UnsubscribeClient(in.ClientID, in.Body.Filters)
 	if err != nil {
 		return nil, h.problemOfClient(ctx, in.ClientID, err)
 	}
-	return answer(results(in.Body.Filters, codes, packets.Code.String)), nil
+	return respond(results(in.Body.Filters, codes, packets.Code.String)), nil
 }
 
-// grantedText is the text of a Reason Code in SUBACK, where 0 is a QoS.
+// grantedText describes a Reason Code in a SUBACK, where 0 means QoS 0.
 func grantedText(code packets.Code) string {
 	if code == packets.CodeGrantedQoS0 {
 		return "granted qos 0"

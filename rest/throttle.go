@@ -7,28 +7,28 @@ import (
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
 
-// throttled is the key that failed logins are counted under. Many people may share a proxy's
-// address, so only the name being guessed is locked. The name is hashed to one byte: an address
-// has few counters whatever names it tries, and they do not reveal which names exist.
-type throttled struct {
-	visitor netip.Prefix
-	name    byte
+// throttleKey is the key under which failed logins are counted. Many users may share a proxy's address, so
+// only the name being guessed is locked. The name is hashed to one byte, so an address has few counters
+// whatever names it tries, and they do not reveal which names exist.
+type throttleKey struct {
+	source netip.Prefix
+	name   byte
 }
 
 var nameSeed = maphash.MakeSeed()
 
-func throttledOf(addr netip.Addr, name string) throttled {
-	return throttled{ratelimit.Visitor(addr), byte(maphash.String(nameSeed, name))}
+func throttleKeyOf(addr netip.Addr, name string) throttleKey {
+	return throttleKey{ratelimit.Visitor(addr), byte(maphash.String(nameSeed, name))}
 }
 
 const (
-	freeFailures     = 20
-	forgivenEach     = 1      // second
-	rememberedFailed = 10_000 // of type throttled
+	freeFailures        = 20
+	forgivenPerSecond   = 1      // failures forgiven per second
+	maximumThrottleKeys = 10_000 // maximum number of keys
 )
 
-// newThrottle returns a count of failed logins: guessing becomes hopeless, and a mistyped password
-// does not lock anybody out for long.
-func newThrottle() *ratelimit.Counter[throttled] {
-	return ratelimit.NewCounter[throttled](ratelimit.Rate{PerSecond: forgivenEach, Burst: freeFailures}, rememberedFailed)
+// newThrottle returns the counter of failed logins. Its rate makes guessing impractical, while a mistyped
+// password does not lock a user out for long.
+func newThrottle() *ratelimit.Counter[throttleKey] {
+	return ratelimit.NewCounter[throttleKey](ratelimit.Rate{PerSecond: forgivenPerSecond, Burst: freeFailures}, maximumThrottleKeys)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// levelView is one level of the tree of topics.
+// levelView is one level of the topic tree.
 type levelView struct {
 	Name          string `json:"name" doc:"May be empty, + or #."`
 	Path          string `json:"path" doc:"The topic or filter that ends with this level."`
@@ -21,7 +21,7 @@ type levelView struct {
 	RoutedRate   *float64 `json:"routed_rate,omitempty" doc:"Deliveries per second started by those messages."`
 }
 
-// levelPage is a page of the levels that follow a prefix.
+// levelPage is a page of the levels under a prefix.
 type levelPage struct {
 	Levels []levelView `json:"levels" nullable:"false"`
 	Next   string      `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
@@ -35,8 +35,8 @@ type listTopicsInput struct {
 func (h *Handler) topicOperations(a huma.API) {
 	register(a, operation{
 		id: "listTopics", method: http.MethodGet, path: "/topics", scope: ScopeInspect, tag: "topics",
-		summary: "List one level of topics",
-		about:   "The tree formed by the filters of subscriptions and the topics of retained messages, one level at a time.",
+		summary:     "List one level of topics",
+		description: "The tree formed by the filters of subscriptions and the topics of retained messages, one level at a time.",
 	}, func(_ context.Context, in *listTopicsInput) (*body[levelPage], error) {
 		page, err := h.server.TopicLevels(mqtt.TopicQuery{Prefix: in.Prefix, After: in.Cursor, Limit: in.Limit})
 		if err != nil {
@@ -46,7 +46,7 @@ func (h *Handler) topicOperations(a huma.API) {
 		for i, l := range page.Levels {
 			out.Levels[i] = h.viewLevel(&l)
 		}
-		return answer(out), nil
+		return respond(out), nil
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// The bounds of a trace.
+// Limits on traces.
 const (
 	maximumTraces     = 4
 	maximumTraceSteps = 100_000
@@ -35,7 +35,7 @@ type traceInput struct {
 	Payload  bool   `query:"payload" doc:"Show payloads; this needs the scope admin."`
 }
 
-// traceStep is something that happened to a packet or a message.
+// traceStep is one event in the handling of a packet or a message.
 type traceStep struct {
 	Step     string    `json:"step" enum:"received,authorized,denied,routed,queued,sent,acknowledged,expired,dropped,connected,disconnected" doc:"received from and sent to the client; authorized or denied by access rules; routed: given to its receivers; queued: it waits for one of them."`
 	At       time.Time `json:"at"`
@@ -57,12 +57,11 @@ type traceStep struct {
 	Payload  []byte    `json:"payload_base64,omitempty" nullable:"false"`
 }
 
-// trace is a hook that exists while somebody watches, so it costs nothing
-// otherwise.
+// trace is a hook that is installed only while a trace is running, so it costs nothing otherwise.
 type trace struct {
 	server  *mqtt.Server
 	explain explainer
-	member  string // this one; "": the broker is none
+	member  string // name of this member; "" if the broker is not a member
 	in      *traceInput
 	feed    *feed
 	steps   atomic.Int64
@@ -75,12 +74,12 @@ func (h *Handler) traceOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "trace", method: http.MethodGet, path: "/trace", scope: ScopeInspect, tag: "why",
 		summary: "Watch every packet and decision about a client or topic",
-		about: streamAbout + " Select by client, user, address or topic; all that are given must fit. A trace by topic alone looks at every message and slows the broker while it runs; there are four at most." +
+		description: streamDescription + " Select by client, user, address or topic; all that are given must fit. A trace by topic alone looks at every message and slows the broker while it runs; there are four at most." +
 			" It covers all members that share the load; an event \"partial\" names a member whose steps are missing, and the reason.",
 	}, typeSchema[traceStep](a), h.streamTrace)
 }
 
-var errManyTraces = fmt.Errorf("there are %d traces already", maximumTraces)
+var errTooManyTraces = fmt.Errorf("there are %d traces already", maximumTraces)
 
 func (h *Handler) streamTrace(ctx context.Context, in *traceInput) (*huma.StreamResponse, error) {
 	switch {
@@ -89,25 +88,25 @@ func (h *Handler) streamTrace(ctx context.Context, in *traceInput) (*huma.Stream
 	case in.Topic != "" && topics.ValidFilter(in.Topic) != nil:
 		return nil, huma.Error422UnprocessableEntity(fmt.Sprintf("topic %q is no filter", in.Topic))
 	case in.Payload && !identityOf(ctx).may(ScopeAdmin):
-		return nil, huma.Error403Forbidden("payloads: " + needsScope(ScopeAdmin))
+		return nil, huma.Error403Forbidden("payloads: " + missingScope(ScopeAdmin))
 	}
 	h.log.Info("trace", "who", identityOf(ctx).name, "client_id", in.ClientID, "username", in.Username, "ip", in.IP, "topic", in.Topic, "payload", in.Payload)
-	audited(ctx, slog.String("client_id", in.ClientID))
+	addAudit(ctx, slog.String("client_id", in.ClientID))
 	begin := func(f *feed) (stop func(), err error) {
 		if h.traces.Add(1) > maximumTraces {
 			h.traces.Add(-1)
-			return nil, errManyTraces
+			return nil, errTooManyTraces
 		}
-		t := &trace{server: h.server, explain: h.options.Explain, member: h.ownName(), in: in, feed: f}
+		t := &trace{server: h.server, explain: h.options.Explain, member: h.memberName(), in: in, feed: f}
 		if err := h.server.AddHook(t, nil); err != nil {
 			h.traces.Add(-1)
 			return nil, err
 		}
-		stopOthers := h.traceOthers(ctx, t)
-		timer := time.AfterFunc(time.Duration(in.Seconds)*time.Second, func() { f.end(traceIsOver) })
+		stopPeers := h.tracePeers(ctx, t)
+		timer := time.AfterFunc(time.Duration(in.Seconds)*time.Second, func() { f.stop(traceIsOver) })
 		return func() {
 			timer.Stop()
-			stopOthers()
+			stopPeers()
 			_ = h.server.RemoveHook(t) // a closed server has already removed it
 			h.traces.Add(-1)
 		}, nil
@@ -115,7 +114,7 @@ func (h *Handler) streamTrace(ctx context.Context, in *traceInput) (*huma.Stream
 	return h.stream(begin, nil, nil)
 }
 
-// OnlyFor reports whether the trace is about a client.
+// OnlyFor reports whether the trace covers a client.
 func (t *trace) OnlyFor(cl *mqtt.Client) bool {
 	if t.in.ClientID != "" && cl.ID() != t.in.ClientID || t.in.Username != "" && cl.Username() != t.in.Username {
 		return false
@@ -127,13 +126,12 @@ func (t *trace) OnlyFor(cl *mqtt.Client) bool {
 	return err == nil && host == t.in.IP
 }
 
-// wantsTopic reports whether the trace is about a topic.
+// wantsTopic reports whether the trace covers a topic.
 func (t *trace) wantsTopic(topic string) bool {
 	return t.in.Topic == "" || topics.Match(t.in.Topic, topic)
 }
 
-// wantsPacket reports whether the trace is about a packet: in a trace by topic,
-// only PUBLISH can match.
+// wantsPacket reports whether the trace covers a packet. In a trace by topic, only a PUBLISH can match.
 func (t *trace) wantsPacket(pk packets.Packet) bool {
 	if t.in.Topic == "" {
 		return true
@@ -142,7 +140,7 @@ func (t *trace) wantsPacket(pk packets.Packet) bool {
 	return ok && t.wantsTopic(p.Topic)
 }
 
-// step reports a packet of a client, if the trace is about its topic.
+// step reports a client's packet, if the trace covers it.
 func (t *trace) step(name string, cl *mqtt.Client, pk packets.Packet, reason string) {
 	if !t.wantsPacket(pk) {
 		return
@@ -152,7 +150,7 @@ func (t *trace) step(name string, cl *mqtt.Client, pk packets.Packet, reason str
 		s.Packet = pk.Type().String()
 		s.describe(t, pk)
 	}
-	t.tell(s)
+	t.emit(s)
 }
 
 func newStep(name string, cl *mqtt.Client, reason string) traceStep {
@@ -163,17 +161,17 @@ func newStep(name string, cl *mqtt.Client, reason string) traceStep {
 	return s
 }
 
-// tell offers a step, until there were too many.
-func (t *trace) tell(s traceStep) {
+// emit queues a step, and stops the trace at the step limit.
+func (t *trace) emit(s traceStep) {
 	if n := t.steps.Add(1); n > maximumTraceSteps {
-		t.feed.end("the trace has reached its step limit")
+		t.feed.stop("the trace has reached its step limit")
 		return
 	}
 	s.Member = cmp.Or(s.Member, t.member)
 	t.feed.offer("step", s, 512+len(s.Topic)+len(s.Payload)+len(s.Reason))
 }
 
-// describe fills in what the packet says.
+// describe copies the packet's fields into the step.
 func (s *traceStep) describe(t *trace, pk packets.Packet) {
 	switch pk := pk.(type) {
 	case *packets.Publish:
@@ -232,18 +230,18 @@ func (t *trace) OnPacketRead(cl *mqtt.Client, pk packets.Packet) (packets.Packet
 	return pk, nil
 }
 
-// OnPacketSent reports what a client is sent.
+// OnPacketSent reports a packet that is sent to a client.
 func (t *trace) OnPacketSent(cl *mqtt.Client, pk packets.Packet, _ []byte) {
 	t.step("sent", cl, pk, "")
 }
 
-// OnPublished reports that a message went to its receivers.
+// OnPublished reports that a message was routed to its receivers.
 func (t *trace) OnPublished(cl *mqtt.Client, pk *packets.Publish) { t.step("routed", cl, pk, "") }
 
-// OnPublishQueued reports that a message waits for a receiver.
+// OnPublishQueued reports that a message was queued for a receiver.
 func (t *trace) OnPublishQueued(cl *mqtt.Client, pk *packets.Publish) { t.step("queued", cl, pk, "") }
 
-// OnPublishDropped reports that a receiver does not get a message.
+// OnPublishDropped reports that a message was dropped for a receiver.
 func (t *trace) OnPublishDropped(cl *mqtt.Client, pk *packets.Publish, reason mqtt.DropReason) {
 	if reason == mqtt.DropExpired {
 		t.step("expired", cl, pk, "")
@@ -252,7 +250,7 @@ func (t *trace) OnPublishDropped(cl *mqtt.Client, pk *packets.Publish, reason mq
 	t.step("dropped", cl, pk, reason.String())
 }
 
-// OnAccessDecided reports what access rules decided, and which of them did.
+// OnAccessDecided reports an ACL decision and the rule that made it.
 func (t *trace) OnAccessDecided(cl *mqtt.Client, topic string, write bool, err error) {
 	if write && !t.wantsTopic(topic) || !write && t.in.Topic != "" {
 		return
@@ -269,10 +267,10 @@ func (t *trace) OnAccessDecided(cl *mqtt.Client, topic string, write bool, err e
 	if !write {
 		s.Topic, s.Filters = "", []string{s.Topic}
 	}
-	t.tell(s)
+	t.emit(s)
 }
 
-// rule names the rule that decides, "" if the rules cannot say.
+// rule returns the name of the deciding ACL rule, or "" if it cannot be determined.
 func (t *trace) rule(cl *mqtt.Client, topic string, write bool) string {
 	q := AccessQuestion{Action: "subscribe", ClientID: cl.ID(), Username: cl.Username(), Listener: cl.Listener(), Topic: topic}
 	if write {
@@ -284,7 +282,7 @@ func (t *trace) rule(cl *mqtt.Client, topic string, write bool) string {
 	return t.explain.rule(q)
 }
 
-// OnQosComplete reports that a receiver has a message.
+// OnQosComplete reports that a receiver has acknowledged a message.
 func (t *trace) OnQosComplete(cl *mqtt.Client, pk *packets.Publish) {
 	t.step("acknowledged", cl, pk, "")
 }
@@ -294,7 +292,7 @@ func (t *trace) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
 	t.step("connected", cl, nil, "")
 }
 
-// OnDisconnect reports its end.
+// OnDisconnect reports a closed connection.
 func (t *trace) OnDisconnect(cl *mqtt.Client, err error, _ bool) {
 	reason := ""
 	if err != nil {

@@ -22,88 +22,89 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// TryPrefix is the prefix of the client identifiers of /api/v1/try.
-// Options.Connect must ensure that nobody else gets one.
+// TryPrefix is the prefix of the client identifiers of the test clients at /api/v1/try. Options.Connect must
+// ensure that no other client can use it.
 const TryPrefix = "linnet-dashboard-"
 
-// The bounds of a WebSocket at /api/v1/try.
+// Limits on a test client.
 const (
-	maximumTry      = 1 << 20 // bytes of a request
-	tryPatience     = 10 * time.Second
-	triedMostSecond = 100 // messages that are shown
+	maximumTryRequest    = 1 << 20 // bytes per request
+	tryTimeout           = 10 * time.Second
+	tryMessagesPerSecond = 100 // messages forwarded to the browser
 )
 
-// tryRequest is what somebody wants to try: one of publish, subscribe and unsubscribe.
+// tryRequest is a command from the browser. One of Publish, Subscribe and Unsubscribe is set.
 type tryRequest struct {
-	ID          int                 `json:"id"`
-	Publish     *MessageView        `json:"publish"`
-	Subscribe   *wantedSubscription `json:"subscribe"`
-	Unsubscribe string              `json:"unsubscribe"`
+	ID          int                  `json:"id"`
+	Publish     *MessageView         `json:"publish"`
+	Subscribe   *subscriptionRequest `json:"subscribe"`
+	Unsubscribe string               `json:"unsubscribe"`
 }
 
-// tryAnswer says what came of the request with the same ID.
-type tryAnswer struct {
+// tryResponse is the result of the request with the same ID.
+type tryResponse struct {
 	ID         int    `json:"id"`
 	OK         bool   `json:"ok"`
 	ReasonCode int    `json:"reason_code"`
 	Reason     string `json:"reason"`
 }
 
-// tryMessage is a message that came.
+// tryMessage is a message that the test client received.
 type tryMessage struct {
 	Message receivedView `json:"message"`
 }
 
-// trial is a WebSocket with an MQTT client behind it.
-type trial struct {
+// testClient is an MQTT client that a browser controls through a WebSocket.
+type testClient struct {
 	handler *Handler
 	request *http.Request
 	who     *identity
 	conn    net.Conn
 	client  *client.Client
-	guard   tryGuard // not added for an administrator
-	limit   sampler
+	guard   tryGuard // not installed for an administrator
+	limit   messageLimiter
 
-	mu sync.Mutex // one frame at a time is written
+	mu sync.Mutex // serializes writes of frames
 }
 
-// serveTry speaks JSON over a WebSocket for an MQTT 5.0 client that lives as long as the socket.
+// serveTry runs an MQTT 5.0 test client for as long as its WebSocket is open. The browser controls it with
+// JSON messages.
 func (h *Handler) serveTry(w http.ResponseWriter, r *http.Request) {
 	who := identityOf(r.Context())
 	switch {
 	case h.options.Connect == nil:
-		h.refuse(w, r, &refusal{http.StatusNotImplemented, "this server has no connection for it"})
+		h.writeError(w, r, &httpError{http.StatusNotImplemented, "this server has no connection for it"})
 		return
 	case !who.may(ScopeRead) && !who.may(ScopePublish):
-		h.refuse(w, r, &refusal{http.StatusForbidden, needsScope(ScopeRead) + " or " + string(ScopePublish)})
+		h.writeError(w, r, &httpError{http.StatusForbidden, missingScope(ScopeRead) + " or " + string(ScopePublish)})
 		return
-	case !fromOwnPage(r):
-		h.refuse(w, r, &refusal{http.StatusForbidden, "a WebSocket that a page of another site opens is refused; a proxy must pass on the Host header"})
+	case !isSameOrigin(r):
+		h.writeError(w, r, &httpError{http.StatusForbidden, "a WebSocket that a page of another site opens is refused; a proxy must pass on the Host header"})
 		return
 	case !strings.EqualFold(r.Header.Get("Upgrade"), "websocket"):
 		w.Header().Set("Upgrade", "websocket")
-		h.refuse(w, r, &refusal{http.StatusUpgradeRequired, "this is a WebSocket"})
+		h.writeError(w, r, &httpError{http.StatusUpgradeRequired, "this is a WebSocket"})
 		return
 	}
 	defer h.streams.Add(-1)
 	if h.streams.Add(1) > maximumStreams {
-		h.refuse(w, r, &refusal{http.StatusServiceUnavailable, fmt.Sprintf("there are %d streams already", maximumStreams)})
+		h.writeError(w, r, &httpError{http.StatusServiceUnavailable, fmt.Sprintf("there are %d streams already", maximumStreams)})
 		return
 	}
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
 	if err != nil {
-		return // it has been answered
+		return // UpgradeHTTP has sent the error
 	}
 	defer conn.Close()
-	t := &trial{handler: h, request: r, who: who, conn: conn, limit: sampler{most: triedMostSecond}}
+	t := &testClient{handler: h, request: r, who: who, conn: conn, limit: messageLimiter{perSecond: tryMessagesPerSecond}}
 	if err := t.run(r.Context()); err != nil && !errors.Is(err, io.EOF) {
 		h.log.Debug("a try ended", "who", who.name, "err", err)
 	}
 }
 
-// fromOwnPage reports whether a WebSocket was not opened by another site's page:
-// browsers allow that, and send the login along.
-func fromOwnPage(r *http.Request) bool {
+// isSameOrigin reports whether a WebSocket was not opened by a page of another site. Browsers allow that, and
+// send the user's credentials along.
+func isSameOrigin(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
 		return site == "same-origin" || site == "none"
 	}
@@ -112,8 +113,8 @@ func fromOwnPage(r *http.Request) bool {
 	return text == "" || err == nil && strings.EqualFold(origin.Host, r.Host)
 }
 
-// run answers requests until the browser, the broker or ctx ends it.
-func (t *trial) run(ctx context.Context) error {
+// run handles requests until the browser or the broker disconnects, or ctx is done.
+func (t *testClient) run(ctx context.Context) error {
 	server := t.handler.server
 	t.guard.clientID, t.guard.prefixes = TryPrefix+rand.Text()[:12], server.Prefixes()
 	if !t.who.may(ScopeAdmin) {
@@ -126,38 +127,38 @@ func (t *trial) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.client, err = client.Connect(ctx, conn, client.Options{ClientID: t.guard.clientID, OnMessage: t.show})
+	t.client, err = client.Connect(ctx, conn, client.Options{ClientID: t.guard.clientID, OnMessage: t.forward})
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
-	watcher.Go(func() { t.watch(ctx) }) // ends with ctx
+	watcher.Go(func() { t.watch(ctx) }) // returns when ctx is done
 	defer watcher.Wait()
 	defer cancel()
-	defer func() { _ = t.client.Close() }() // it may have ended already
+	defer func() { _ = t.client.Close() }() // it may be closed already
 	for {
 		text, err := t.read()
 		if err != nil {
 			return err
 		}
-		var asked tryRequest
-		if err := json.Unmarshal(text, &asked); err != nil {
+		var request tryRequest
+		if err := json.Unmarshal(text, &request); err != nil {
 			return fmt.Errorf("request: %w", err)
 		}
-		if !t.handler.options.Keys.holds(t.who) {
-			return errKeyEnded
+		if !t.handler.options.Keys.stillValid(t.who) {
+			return errKeyInvalid
 		}
-		if err := t.send(t.answer(ctx, &asked)); err != nil {
+		if err := t.send(t.handle(ctx, &request)); err != nil {
 			return err
 		}
 	}
 }
 
-// watch closes the connection as soon as ctx, the broker, the client or the login
-// ends. Until then it pings the browser, since proxies end a connection that is quiet
-// (nginx after 60 s: ngx_http_proxy_module, proxy_read_timeout).
-func (t *trial) watch(ctx context.Context) {
+// watch closes the WebSocket when ctx is done, the handler or the MQTT client closes, or the login becomes
+// invalid. Until then it pings the browser, because proxies close idle connections (nginx after 60 s:
+// ngx_http_proxy_module, proxy_read_timeout).
+func (t *testClient) watch(ctx context.Context) {
 	defer t.conn.Close()
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
@@ -170,17 +171,17 @@ func (t *trial) watch(ctx context.Context) {
 		case <-t.client.Done():
 			return
 		case <-beat.C:
-			if _, err := t.Write(ws.CompiledPing); err != nil || !t.handler.options.Keys.holds(t.who) {
+			if _, err := t.Write(ws.CompiledPing); err != nil || !t.handler.options.Keys.stillValid(t.who) {
 				return
 			}
 		}
 	}
 }
 
-// read returns the next text of the browser.
-func (t *trial) read() ([]byte, error) {
+// read returns the next message from the browser.
+func (t *testClient) read() ([]byte, error) {
 	control := wsutil.ControlFrameHandler(t, ws.StateServerSide)
-	frames := wsutil.Reader{Source: t.conn, State: ws.StateServerSide, CheckUTF8: true, MaxFrameSize: maximumTry, OnIntermediate: control}
+	frames := wsutil.Reader{Source: t.conn, State: ws.StateServerSide, CheckUTF8: true, MaxFrameSize: maximumTryRequest, OnIntermediate: control}
 	for {
 		header, err := frames.NextFrame()
 		switch {
@@ -192,23 +193,23 @@ func (t *trial) read() ([]byte, error) {
 			}
 			continue
 		}
-		text, err := io.ReadAll(io.LimitReader(&frames, maximumTry+1))
-		if len(text) > maximumTry {
-			err = fmt.Errorf("a request has more than %d bytes", maximumTry)
+		text, err := io.ReadAll(io.LimitReader(&frames, maximumTryRequest+1))
+		if len(text) > maximumTryRequest {
+			err = fmt.Errorf("a request has more than %d bytes", maximumTryRequest)
 		}
 		return text, err
 	}
 }
 
-// Write writes one frame, or gives up.
-func (t *trial) Write(frame []byte) (int, error) {
+// Write writes one frame, with a timeout.
+func (t *testClient) Write(frame []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_ = t.conn.SetWriteDeadline(time.Now().Add(tryPatience)) // an error shows at the write
+	_ = t.conn.SetWriteDeadline(time.Now().Add(tryTimeout)) // the write reports any error
 	return t.conn.Write(frame)
 }
 
-func (t *trial) send(v any) error {
+func (t *testClient) send(v any) error {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -221,54 +222,54 @@ func (t *trial) send(v any) error {
 	return err
 }
 
-// show sends the browser a message, unless there are too many.
-func (t *trial) show(pk *packets.Publish) {
-	if skipped, wanted := t.limit.take(time.Now()); wanted {
-		_ = t.send(tryMessage{receivedView{MessageView: viewMessage(pk), Skipped: skipped}}) // the reader notices the end
+// forward sends a message to the browser, subject to the rate limit.
+func (t *testClient) forward(pk *packets.Publish) {
+	if skipped, wanted := t.limit.allow(time.Now()); wanted {
+		_ = t.send(tryMessage{receivedView{MessageView: viewMessage(pk), Skipped: skipped}}) // the read loop notices a broken connection
 	}
 }
 
-// answer carries out a request.
-func (t *trial) answer(ctx context.Context, asked *tryRequest) tryAnswer {
-	ctx, cancel := context.WithTimeout(ctx, tryPatience)
+// handle executes a request.
+func (t *testClient) handle(ctx context.Context, request *tryRequest) tryResponse {
+	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	code, err := packets.CodeSuccess, error(nil)
 	switch {
-	case asked.Publish != nil:
-		err = t.publish(ctx, asked.Publish)
+	case request.Publish != nil:
+		err = t.publish(ctx, request.Publish)
 	case !t.who.may(ScopeRead):
-		err = errors.New(needsScope(ScopeRead))
-	case asked.Subscribe != nil:
-		code, err = t.subscribe(ctx, asked.Subscribe)
+		err = errors.New(missingScope(ScopeRead))
+	case request.Subscribe != nil:
+		code, err = t.subscribe(ctx, request.Subscribe)
 	default:
-		code, err = first(t.client.Unsubscribe(ctx, packets.Properties{}, asked.Unsubscribe))
+		code, err = firstCode(t.client.Unsubscribe(ctx, packets.Properties{}, request.Unsubscribe))
 	}
 	if err != nil {
-		refused, _ := errors.AsType[packets.Code](err) // 0 without one
-		return tryAnswer{ID: asked.ID, ReasonCode: int(refused), Reason: err.Error()}
+		refused, _ := errors.AsType[packets.Code](err) // 0 if the error has no Reason Code
+		return tryResponse{ID: request.ID, ReasonCode: int(refused), Reason: err.Error()}
 	}
-	return tryAnswer{ID: asked.ID, OK: !code.Failed(), ReasonCode: int(code), Reason: grantedText(code)}
+	return tryResponse{ID: request.ID, OK: !code.Failed(), ReasonCode: int(code), Reason: grantedText(code)}
 }
 
-func first(codes []packets.Code, err error) (packets.Code, error) {
+func firstCode(codes []packets.Code, err error) (packets.Code, error) {
 	if err != nil || len(codes) == 0 {
 		return packets.CodeSuccess, err
 	}
 	return codes[0], nil
 }
 
-func (t *trial) subscribe(ctx context.Context, w *wantedSubscription) (packets.Code, error) {
-	code, err := first(t.client.Subscribe(ctx, packets.Properties{}, packets.Subscription{
+func (t *testClient) subscribe(ctx context.Context, w *subscriptionRequest) (packets.Code, error) {
+	code, err := firstCode(t.client.Subscribe(ctx, packets.Properties{}, packets.Subscription{
 		Filter: w.Filter, QoS: w.QoS, NoLocal: w.NoLocal, RetainAsPublished: w.RetainAsPublished, RetainHandling: w.RetainHandling,
 	}))
 	if t.guard.refused.Swap(false) {
-		return 0, errTakesMessages
+		return 0, errSharedNeedsAdmin
 	}
 	return code, err
 }
 
-// publish publishes as a client does, and writes a line to the audit log.
-func (t *trial) publish(ctx context.Context, m *MessageView) (err error) {
+// publish publishes a message through the MQTT client, and writes a line to the audit log.
+func (t *testClient) publish(ctx context.Context, m *MessageView) (err error) {
 	began, status := time.Now(), http.StatusOK
 	defer func() {
 		if err != nil {
@@ -278,7 +279,7 @@ func (t *trial) publish(ctx context.Context, m *MessageView) (err error) {
 		t.handler.audit(t.request, rec, t.who, status, began)
 	}()
 	if !t.who.may(ScopePublish) {
-		return errors.New(needsScope(ScopePublish))
+		return errors.New(missingScope(ScopePublish))
 	}
 	pk, err := m.packet()
 	if err != nil {

@@ -9,20 +9,21 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-var errTakesMessages = errors.New("a shared or exclusive subscription takes messages away from other clients: " + needsScope(ScopeAdmin))
+var errSharedNeedsAdmin = errors.New("a shared or exclusive subscription takes messages away from other clients: " + missingScope(ScopeAdmin))
 
-// tryGuard is a hook that keeps one test client from subscriptions that affect other clients. It is added
-// last, so it sees each filter as the server will: after $queue/ and topic rewriting.
+// tryGuard is a hook that prevents one test client from making shared or exclusive subscriptions, which
+// affect other clients. It is added last, so it sees each filter as the server will: after $queue/ and topic
+// rewriting.
 type tryGuard struct {
 	clientID string
 	prefixes topics.Prefixes
-	refused  atomic.Bool // it has refused the last SUBSCRIBE
+	refused  atomic.Bool // set if it rejected the last SUBSCRIBE
 }
 
 // ID names the hook.
 func (*tryGuard) ID() string { return "try" }
 
-// OnSubscribe replaces such a filter with an invalid one.
+// OnSubscribe replaces a shared or exclusive filter with an invalid one.
 func (g *tryGuard) OnSubscribe(c *mqtt.Client, pk *packets.Subscribe) *packets.Subscribe {
 	if c.ID() != g.clientID {
 		return pk

@@ -21,14 +21,13 @@ type User struct {
 	ETag     string `json:"etag,omitempty" doc:"The value for If-Match when changing the user, including the quotes. It changes with the password, and with a restart."`
 }
 
-// UserFile is the file of the users who may connect by password. It is safe for
-// concurrent use.
+// UserFile is the password file for MQTT clients. It is safe for concurrent use.
 type UserFile interface {
 	// List returns all users in the order of the file.
 	List() ([]User, error)
 	// Set adds a user or changes a user's password, effective immediately.
 	Set(username, password string) (replaced bool, err error)
-	// Delete removes a user, whose connections end; found is false if there is none.
+	// Delete removes a user and closes the user's connections; found is false if there is no such user.
 	Delete(username string) (found bool, err error)
 }
 
@@ -36,7 +35,7 @@ type userList struct {
 	Users []User `json:"users" nullable:"false"`
 }
 
-// UserInput names a user. It is exported for the same reason as PageInput.
+// UserInput identifies a user. It is exported for the same reason as PageInput.
 type UserInput struct {
 	Username string `path:"username" maxLength:"65535" doc:"Slashes in it are written %2F."`
 }
@@ -66,7 +65,7 @@ const (
 	noUsers    = "this server has no password file: name one in access.password_file"
 	noSuchUser = "the password file has no such user"
 
-	shortestPassword = 8
+	minimumPasswordLength = 8
 )
 
 func (h *Handler) userOperations(a huma.API) {
@@ -84,7 +83,7 @@ func (h *Handler) userOperations(a huma.API) {
 		summary: "List the users of the password file", errors: failures,
 	}, func(context.Context, *struct{}) (*body[userList], error) {
 		users, err := h.users()
-		return answer(userList{append([]User{}, users...)}), err
+		return respond(userList{append([]User{}, users...)}), err
 	})
 	register(a, operation{
 		id: "getUser", method: http.MethodGet, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
@@ -100,20 +99,20 @@ func (h *Handler) userOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: ScopeAdmin, tag: "users",
-		summary: "Change the password of a user", about: "Connections that logged in with the old password are closed.",
+		summary: "Change the password of a user", description: "Connections that logged in with the old password are closed.",
 		status: http.StatusNoContent, errors: missing, edits: user,
 	}, func(ctx context.Context, in *setPasswordInput) (*struct{}, error) {
 		return nil, h.setPassword(ctx, in.Username, in.Body.Password, true)
 	})
 	register(a, operation{
 		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
-		summary: "Add a user, or change the password of an existing one",
-		about:   "Connections that logged in with the old password are closed. Accepts a password of any length: for passwords that people type, use addUser and setPassword.",
-		status:  http.StatusNoContent, errors: failures, edits: user,
+		summary:     "Add a user, or change the password of an existing one",
+		description: "Connections that logged in with the old password are closed. Accepts a password of any length: for passwords that people type, use addUser and setPassword.",
+		status:      http.StatusNoContent, errors: failures, edits: user,
 	}, h.setUser)
 	register(a, operation{
 		id: "deleteUser", method: http.MethodDelete, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
-		summary: "Delete a user", about: "The user's connections end. Sessions stay, for whoever gets the user name next: deleteClients with username ends them.",
+		summary: "Delete a user", description: "The user's connections end. Sessions stay, for whoever gets the user name next: deleteClients with username ends them.",
 		errors: missing, edits: user,
 	}, h.deleteUser)
 }
@@ -126,7 +125,7 @@ func (h *Handler) users() ([]User, error) {
 	return users, problemOf(err)
 }
 
-// user returns nil if there is none of that name.
+// user returns the user with the given name, or nil.
 func (h *Handler) user(name string) (*User, error) {
 	users, err := h.users()
 	if i := slices.IndexFunc(users, func(u User) bool { return u.Username == name }); i >= 0 && err == nil {
@@ -140,13 +139,13 @@ func (h *Handler) getUser(_ context.Context, in *UserInput) (*body[User], error)
 	if found == nil {
 		return nil, cmp.Or[error](err, huma.Error404NotFound(noSuchUser))
 	}
-	return answer(*found), nil
+	return respond(*found), nil
 }
 
-// setPassword sets the password of a user who is required either to exist or not to. The length
-// is checked here and not by the schema, whose error would repeat the password.
+// setPassword sets a user's password; exists specifies whether the user must already exist or must be new.
+// The length is checked here and not by the schema, whose error would echo the password.
 func (h *Handler) setPassword(ctx context.Context, name, password string, exists bool) error {
-	audited(ctx, slog.String("username", name))
+	addAudit(ctx, slog.String("username", name))
 	found, err := h.user(name)
 	switch {
 	case err != nil:
@@ -155,25 +154,25 @@ func (h *Handler) setPassword(ctx context.Context, name, password string, exists
 		return huma.Error404NotFound(noSuchUser)
 	case !exists && found != nil:
 		return huma.Error409Conflict("this user exists already: choose another name, or change the user's password")
-	case utf8.RuneCountInString(password) < shortestPassword:
-		return huma.Error422UnprocessableEntity(fmt.Sprintf("the password is too short: it needs %d characters or more", shortestPassword))
+	case utf8.RuneCountInString(password) < minimumPasswordLength:
+		return huma.Error422UnprocessableEntity(fmt.Sprintf("the password is too short: it needs %d characters or more", minimumPasswordLength))
 	}
 	_, err = h.options.UserFile.Set(name, password)
 	return problemOf(err)
 }
 
 func (h *Handler) setUser(ctx context.Context, in *setUserInput) (*struct{}, error) {
-	audited(ctx, slog.String("username", in.Username))
+	addAudit(ctx, slog.String("username", in.Username))
 	if h.options.UserFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
 	replaced, err := h.options.UserFile.Set(in.Username, in.Body.Password)
-	audited(ctx, slog.Bool("replaced", replaced))
+	addAudit(ctx, slog.Bool("replaced", replaced))
 	return nil, problemOf(err)
 }
 
 func (h *Handler) deleteUser(ctx context.Context, in *UserInput) (*struct{}, error) {
-	audited(ctx, slog.String("username", in.Username))
+	addAudit(ctx, slog.String("username", in.Username))
 	if h.options.UserFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}

@@ -23,25 +23,25 @@ const apiVersion = "1.0.0"
 
 // operation is what an operation of /api/v1 is registered with.
 type operation struct {
-	id      string
-	method  string
-	path    string // below /api/v1
-	scope   Scope
-	tag     string
-	summary string
-	about   string
-	status  int // of success; 0: 200, or 204 without a body
-	errors  []int
+	id          string
+	method      string
+	path        string // below /api/v1
+	scope       Scope
+	tag         string
+	summary     string
+	description string
+	status      int // of success; 0: 200, or 204 without a body
+	errors      []int
 	// maxBody is in bytes; 0 means 1 MiB.
 	maxBody int64
 	// edits is what it reads or changes, if two people may change that at once.
 	edits *editable
-	// asks says that it changes nothing though it is a POST, so that it is not audited.
-	asks bool
+	// readOnly says that it changes nothing though it is a POST, so that it is not audited.
+	readOnly bool
 }
 
-// v1 registers the operations of /api/v1 and the document that describes them.
-func (h *Handler) v1() {
+// registerV1 registers the operations of /api/v1 and the document that describes them.
+func (h *Handler) registerV1() {
 	c := huma.DefaultConfig("Linnet management API", apiVersion)
 	c.Info.Description = "See and steer a running Linnet broker. Log in by basic auth, or by an API key as bearer token."
 	c.Info.License = &huma.License{Name: "Apache-2.0", URL: "https://www.apache.org/licenses/LICENSE-2.0"}
@@ -66,7 +66,7 @@ func (h *Handler) v1() {
 	a := humago.New(h.mux, c)
 	h.api = a
 	h.clientOperations(a)
-	h.endedOperations(a)
+	h.connectionLogOperations(a)
 	h.subscriptionOperations(a)
 	h.topicOperations(a)
 	h.watchOperations(a)
@@ -78,11 +78,11 @@ func (h *Handler) v1() {
 	h.delayedOperations(a)
 	h.publishOperations(a)
 	h.statsOperations(a)
-	h.rollCallOperations(a)
+	h.busiestClientOperations(a)
 	h.nodeOperations(a)
 	h.keyOperations(a)
 	h.changeOperations(a)
-	h.strangerOperations(a)
+	h.failedLoginOperations(a)
 	h.banOperations(a)
 	h.bridgeOperations(a)
 	h.refusedOperations(a)
@@ -101,15 +101,15 @@ func (h *Handler) v1() {
 // releasedSchemaNames holds the schema names that differ from the name of their Go type.
 // Generated clients use these names, so they must not change.
 var releasedSchemaNames = map[reflect.Type]string{
-	reflect.TypeFor[endedView]():          "Ended",
-	reflect.TypeFor[endedList]():          "EndedList",
-	reflect.TypeFor[omission]():           "Omission",
-	reflect.TypeFor[published]():          "Published",
-	reflect.TypeFor[strangerView]():       "Stranger",
-	reflect.TypeFor[strangerList]():       "StrangerList",
-	reflect.TypeFor[visitorView]():        "Visitor",
-	reflect.TypeFor[visitorList]():        "VisitorList",
-	reflect.TypeFor[wantedSubscription](): "WantedSubscription",
+	reflect.TypeFor[connectionView]():      "Ended",
+	reflect.TypeFor[connectionList]():      "EndedList",
+	reflect.TypeFor[memberFailure]():       "Omission",
+	reflect.TypeFor[publishResult]():       "Published",
+	reflect.TypeFor[failedLoginView]():     "Stranger",
+	reflect.TypeFor[failedLoginList]():     "StrangerList",
+	reflect.TypeFor[clientSummaryView]():   "Visitor",
+	reflect.TypeFor[clientSummaryList]():   "VisitorList",
+	reflect.TypeFor[subscriptionRequest](): "WantedSubscription",
 }
 
 // schemaName returns the name of a type in the OpenAPI document. By default it is the name of the
@@ -143,7 +143,7 @@ func (op *operation) describe(a huma.API) huma.Operation {
 	}
 	described := huma.Operation{
 		OperationID: op.id, Method: op.method, Path: "/api/v1" + op.path, Tags: []string{op.tag},
-		Summary: op.summary, Description: op.about, DefaultStatus: op.status,
+		Summary: op.summary, Description: op.description, DefaultStatus: op.status,
 		MaxBodyBytes: op.maxBody, BodyReadTimeout: reading,
 		Errors: append([]int{
 			http.StatusUnauthorized, http.StatusForbidden, http.StatusUnprocessableEntity, http.StatusTooManyRequests,
@@ -151,12 +151,12 @@ func (op *operation) describe(a huma.API) huma.Operation {
 		Security: []map[string][]string{{"basic": {}}, {"key": {string(scope)}}},
 		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) {
 			if !identityOf(ctx.Context()).may(scope) {
-				_ = huma.WriteErr(a, ctx, http.StatusForbidden, needsScope(scope)) // the client is gone, so there is nobody to report the error to
+				_ = huma.WriteErr(a, ctx, http.StatusForbidden, missingScope(scope)) // the client is gone, so there is nobody to report the error to
 				return
 			}
-			audited(ctx.Context(), slog.String("operation", op.id))
-			if op.asks {
-				unaudited(ctx.Context())
+			addAudit(ctx.Context(), slog.String("operation", op.id))
+			if op.readOnly {
+				skipAudit(ctx.Context())
 			}
 			next(ctx)
 		}},
@@ -187,14 +187,14 @@ func problemOf(err error) error {
 		return huma.Error404NotFound(err.Error())
 	case errors.Is(err, mqtt.ErrNotConnected), errors.Is(err, mqtt.ErrManyWatches):
 		return huma.Error409Conflict(err.Error())
-	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, errManyTraces), errors.Is(err, errBusy),
+	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, errTooManyTraces), errors.Is(err, errBusy),
 		errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown), errors.Is(err, mqtt.ErrMemberAway):
 		return huma.Error503ServiceUnavailable(err.Error())
 	}
 	if errors.Is(err, packets.ErrPacketTooLarge) {
 		return huma.NewError(http.StatusRequestEntityTooLarge, err.Error())
 	}
-	if _, failed := errors.AsType[*fs.PathError](err); failed || errors.Is(err, errFault) {
+	if _, failed := errors.AsType[*fs.PathError](err); failed || errors.Is(err, errInternal) {
 		return huma.Error500InternalServerError(err.Error())
 	}
 	return huma.Error422UnprocessableEntity(err.Error())
@@ -210,4 +210,4 @@ type PageInput struct {
 // body is an answer with a JSON body.
 type body[T any] struct{ Body T }
 
-func answer[T any](v T) *body[T] { return &body[T]{Body: v} }
+func respond[T any](v T) *body[T] { return &body[T]{Body: v} }

@@ -25,7 +25,7 @@ type valueView struct {
 	Retain        bool      `json:"retain,omitzero"`
 }
 
-// busyLevelView is one level of the topics on which messages come.
+// busyLevelView is one level in the tree of active topics.
 type busyLevelView struct {
 	Name         string     `json:"name"`
 	Path         string     `json:"path" doc:"The topic that ends with this level."`
@@ -34,7 +34,7 @@ type busyLevelView struct {
 	Value        *valueView `json:"value,omitempty" doc:"The last message on the topic itself, if one came."`
 }
 
-// busyLevels is a part of the tree of topics on which messages come.
+// busyLevels lists the levels of active topics under one prefix.
 type busyLevels struct {
 	Seconds   float64         `json:"seconds" doc:"The period that the rates cover, as in listBusiestTopics. The first response has no levels: messages are recorded from then on, until 30 s after the last request."`
 	SampledOf int             `json:"sampled_of" doc:"One in this many messages is currently recorded, chosen at random; up to 10,000 per second, all are."`
@@ -51,29 +51,29 @@ type valuesInput struct {
 func (h *Handler) valueOperations(a huma.API) {
 	register(a, operation{
 		id: "listTopicValues", method: http.MethodGet, path: "/topics/values", scope: ScopeRead, tag: "topics",
-		summary: "List the last messages of topics, one level at a time",
-		about:   "Messages are recorded only while this list is being polled, so ask again after a second. listTopics has the levels of subscriptions and retained messages; getRetained returns a retained message.",
-		errors:  []int{http.StatusServiceUnavailable},
+		summary:     "List the last messages of topics, one level at a time",
+		description: "Messages are recorded only while this list is being polled, so ask again after a second. listTopics has the levels of subscriptions and retained messages; getRetained returns a retained message.",
+		errors:      []int{http.StatusServiceUnavailable},
 	}, func(_ context.Context, in *valuesInput) (*body[busyLevels], error) {
 		if in.Prefix != "" && !strings.HasSuffix(in.Prefix, "/") {
 			return nil, huma.Error422UnprocessableEntity("the prefix must end with a slash")
 		}
-		c, err := h.series.census.ask(time.Now())
+		c, err := h.series.topicSampler.poll(time.Now())
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		return answer(c.values(time.Now(), in.Prefix, in.Limit)), nil
+		return respond(c.values(time.Now(), in.Prefix, in.Limit)), nil
 	})
 }
 
-// The bounds of what is remembered of topics.
+// Limits on the last-value cache.
 const (
-	valuesKept     = 20_000
-	valueBytesKept = 16 << 20
-	valueBytes     = 256 // of a payload
+	maximumValueTopics = 20_000
+	maximumValueBytes  = 16 << 20
+	valueBytes         = 256 // per payload
 )
 
-// lastValues are the last messages of topics.
+// lastValues caches the last message of each topic.
 type lastValues struct {
 	byTopic map[string]*lastValue
 	bytes   int
@@ -82,59 +82,58 @@ type lastValues struct {
 
 type lastValue struct {
 	at       time.Time
-	count    float64 // faded
-	payload  []byte  // its beginning, in memory of its own
+	count    float64 // decayed message count
+	payload  []byte  // a copy of the start of the payload
 	size     int
 	qos      byte
 	retained bool
 }
 
-// note remembers a message that stands for n.
-func (x *lastValues) note(pk *packets.Publish, n float64) {
-	v := x.byTopic[pk.Topic]
+// record caches a message. Because of sampling, it represents n messages.
+func (lv *lastValues) record(pk *packets.Publish, n float64) {
+	v := lv.byTopic[pk.Topic]
 	if v == nil {
 		size := len(pk.Topic) + valueBytes
-		if x.full = len(x.byTopic) >= valuesKept || x.bytes+size > valueBytesKept; x.full {
+		if lv.full = len(lv.byTopic) >= maximumValueTopics || lv.bytes+size > maximumValueBytes; lv.full {
 			return
 		}
 		v = new(lastValue)
-		x.byTopic[strings.Clone(pk.Topic)] = v
-		x.bytes += size
+		lv.byTopic[strings.Clone(pk.Topic)] = v
+		lv.bytes += size
 	}
 	v.at, v.size, v.qos, v.retained = time.Now(), len(pk.Payload), pk.QoS, pk.Retain
 	v.payload = append(v.payload[:0], pk.Payload[:min(len(pk.Payload), valueBytes)]...)
 	v.count += n
 }
 
-func (x *lastValues) fade(by float64) {
-	for _, v := range x.byTopic {
+func (lv *lastValues) decay(by float64) {
+	for _, v := range lv.byTopic {
 		v.count *= by
 	}
 }
 
 func (v *lastValue) view() *valueView {
 	var m MessageView
-	m.setPayload(wholeText(v.payload, v.size))
+	m.setPayload(trimPartialRune(v.payload, v.size))
 	return &valueView{At: v.at, Payload: m.Payload, PayloadBase64: slices.Clone(m.PayloadBase64), Bytes: v.size, QoS: v.qos, Retain: v.retained}
 }
 
-// wholeText leaves out a character that was cut in two at the end of the
-// beginning of a payload.
-func wholeText(begin []byte, size int) []byte {
-	if len(begin) == size {
-		return begin
+// trimPartialRune removes an incomplete UTF-8 character from the end of a truncated payload. size is the
+// length of the whole payload.
+func trimPartialRune(head []byte, size int) []byte {
+	if len(head) == size {
+		return head
 	}
 	for n := range utf8.UTFMax {
-		if shorter := begin[:max(0, len(begin)-n)]; utf8.Valid(shorter) {
+		if shorter := head[:max(0, len(head)-n)]; utf8.Valid(shorter) {
 			return shorter
 		}
 	}
-	return begin
+	return head
 }
 
-// values returns the levels that follow a prefix. The first call begins to note
-// messages.
-func (c *topicCount) values(now time.Time, prefix string, limit int) busyLevels {
+// values returns the levels under a prefix. The first call starts caching messages.
+func (c *topicCounter) values(now time.Time, prefix string, limit int) busyLevels {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := busyLevels{SampledOf: int(c.mask.Load()) + 1, Levels: []busyLevelView{}}

@@ -56,7 +56,7 @@ func TestTopicValues(t *testing.T) {
 		if got, text := ask("?limit=1"); got.LeftOut != 2 || !strings.HasPrefix(text, "home ") {
 			t.Errorf("one level: %d left out, %s", got.LeftOut, text)
 		}
-		<-time.After(censusPatience + 2*time.Second)
+		<-time.After(samplerIdleTimeout + 2*time.Second)
 		if got, text := ask(""); got.Seconds != 0 || text != "" {
 			t.Errorf("after nobody has asked for long: %s", text)
 		}
@@ -66,17 +66,17 @@ func TestTopicValues(t *testing.T) {
 func TestTopicValuesAreBounded(t *testing.T) {
 	t.Parallel()
 	x := lastValues{byTopic: make(map[string]*lastValue)}
-	for i := range valuesKept + 1 {
-		x.note(&packets.Publish{Topic: fmt.Sprint("t/", i)}, 1)
+	for i := range maximumValueTopics + 1 {
+		x.record(&packets.Publish{Topic: fmt.Sprint("t/", i)}, 1)
 	}
-	if len(x.byTopic) != valuesKept || !x.full {
+	if len(x.byTopic) != maximumValueTopics || !x.full {
 		t.Errorf("%d topics, full %t", len(x.byTopic), x.full)
 	}
 	x = lastValues{byTopic: make(map[string]*lastValue)}
-	for i := range valuesKept {
-		x.note(&packets.Publish{Topic: fmt.Sprint(strings.Repeat("l", longestCounted), i)}, 1)
+	for i := range maximumValueTopics {
+		x.record(&packets.Publish{Topic: fmt.Sprint(strings.Repeat("l", maximumTopicLength), i)}, 1)
 	}
-	if x.bytes > valueBytesKept || !x.full {
+	if x.bytes > maximumValueBytes || !x.full {
 		t.Errorf("%d bytes, full %t", x.bytes, x.full)
 	}
 }
@@ -84,10 +84,10 @@ func TestTopicValuesAreBounded(t *testing.T) {
 func TestSampler(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		x := sampler{most: 2}
+		x := messageLimiter{perSecond: 2}
 		var got []string
 		for range 7 {
-			skipped, wanted := x.take(time.Now())
+			skipped, wanted := x.allow(time.Now())
 			got = append(got, fmt.Sprint(wanted, skipped))
 			<-time.After(250 * time.Millisecond)
 		}

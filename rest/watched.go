@@ -31,7 +31,7 @@ type watchedView struct {
 	RoutedMinRate   float64   `json:"routed_rate_1m"`
 }
 
-// watchedList are the watched filters.
+// watchedList lists the watched filters.
 type watchedList struct {
 	Watched []watchedView `json:"watched" nullable:"false" doc:"In the order of the filters."`
 }
@@ -62,22 +62,22 @@ func (h *Handler) watchOperations(a huma.API) {
 			v.ReceivedRate, v.RoutedRate, v.ReceivedMinRate, v.RoutedMinRate = r.received, r.routed, r.receivedMinute, r.routedMinute
 			out.Watched = append(out.Watched, v)
 		}
-		return answer(out), nil
+		return respond(out), nil
 	})
 	register(a, operation{
 		id: "watchTopics", method: http.MethodPost, path: "/topics/watched", scope: ScopeAdmin, tag: "topics",
-		summary: "Watch a filter",
-		about:   "Counts the messages whose topic it matches, until you stop watching or the broker stops. At most 100 filters are watched. A filter that is already watched keeps counting.",
-		status:  http.StatusNoContent, errors: []int{http.StatusConflict},
+		summary:     "Watch a filter",
+		description: "Counts the messages whose topic it matches, until you stop watching or the broker stops. At most 100 filters are watched. A filter that is already watched keeps counting.",
+		status:      http.StatusNoContent, errors: []int{http.StatusConflict},
 	}, func(ctx context.Context, in *watchInput) (*struct{}, error) {
-		audited(ctx, slog.String("filter", in.Body.Filter))
+		addAudit(ctx, slog.String("filter", in.Body.Filter))
 		return nil, problemOf(h.server.Watch(in.Body.Filter))
 	})
 	register(a, operation{
 		id: "unwatchTopics", method: http.MethodDelete, path: "/topics/watched", scope: ScopeAdmin, tag: "topics",
 		summary: "Stop watching a filter", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *unwatchInput) (*struct{}, error) {
-		audited(ctx, slog.String("filter", in.Filter))
+		addAudit(ctx, slog.String("filter", in.Filter))
 		if err := mqtt.ValidWatch(in.Filter); err != nil {
 			return nil, problemOf(err)
 		}
@@ -88,7 +88,7 @@ func (h *Handler) watchOperations(a huma.API) {
 	})
 }
 
-// topicRates knows the traffic of watched filters of the last minute.
+// topicRates computes the message rates of watched filters over the last minute.
 type topicRates struct {
 	mu       sync.Mutex
 	byFilter map[string]*topicRing
@@ -105,17 +105,17 @@ type topicSample struct {
 	received, routed int64
 }
 
-// minuteSamples are those of a minute and the one before.
+// minuteSamples is the number of samples that span one minute.
 const minuteSamples = 61
 
-// take adds a sample of each filter that is watched, and forgets others.
-func (x *topicRates) take(at time.Time, list []mqtt.TopicTraffic) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+// takeSample adds a sample for each watched filter, and drops the filters that are no longer watched.
+func (tr *topicRates) takeSample(at time.Time, list []mqtt.TopicTraffic) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
 	next := make(map[string]*topicRing, len(list))
 	for i := range list {
 		t := &list[i]
-		r := x.byFilter[t.Filter]
+		r := tr.byFilter[t.Filter]
 		if r == nil || !r.since.Equal(t.Since) {
 			r = &topicRing{since: t.Since, samples: []topicSample{{at: t.Since}}}
 		}
@@ -125,7 +125,7 @@ func (x *topicRates) take(at time.Time, list []mqtt.TopicTraffic) {
 		r.samples = append(r.samples, topicSample{at, sum(t.Received), sum(t.Routed)})
 		next[t.Filter] = r
 	}
-	x.byFilter = next
+	tr.byFilter = next
 }
 
 func sum(byQoS [3]int64) int64 { return byQoS[0] + byQoS[1] + byQoS[2] }
@@ -133,12 +133,11 @@ func sum(byQoS [3]int64) int64 { return byQoS[0] + byQoS[1] + byQoS[2] }
 // rates are messages per second.
 type rates struct{ received, routed, receivedMinute, routedMinute float64 }
 
-// of returns the rates of a filter; known is false if it is not watched, or was
-// not yet when the last sample was taken.
-func (x *topicRates) of(filter string) (r rates, known bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	ring := x.byFilter[filter]
+// of returns the rates of a filter; known is false if it was not being watched at the last sample.
+func (tr *topicRates) of(filter string) (r rates, known bool) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	ring := tr.byFilter[filter]
 	if ring == nil {
 		return r, false
 	}
@@ -146,7 +145,7 @@ func (x *topicRates) of(filter string) (r rates, known bool) {
 }
 
 func (r *topicRing) rates() rates {
-	n := len(r.samples) // at least two, since the first is that of the beginning
+	n := len(r.samples) // at least two, because a zero sample marks the start
 	last, before, oldest := &r.samples[n-1], &r.samples[n-2], &r.samples[0]
 	second, minute := last.at.Sub(before.at), last.at.Sub(oldest.at)
 	return rates{
@@ -155,7 +154,7 @@ func (r *topicRing) rates() rates {
 	}
 }
 
-// perSecond is a rate with one decimal place.
+// perSecond returns a rate, rounded to one decimal place.
 func perSecond(took time.Duration, n int64) float64 {
 	return oneDecimal(float64(n) / max(took.Seconds(), 1e-3))
 }

@@ -161,10 +161,10 @@ func TestWhyOfLargePackets(t *testing.T) {
 // The answer is about the client, however many others the topic has.
 func TestWhyAmongManySubscribers(t *testing.T) {
 	t.Parallel()
-	const others = 10_000 // as many as a page may have
-	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{}, offline(others+1)))
+	const peers = 10_000 // as many as a page may have
+	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{}, offline(peers+1)))
 	last := ""
-	for i := range others + 1 {
+	for i := range peers + 1 {
 		last = fmt.Sprintf("client-%07d", i)
 		if _, err := a.server.SubscribeClient(last, []packets.Subscription{{Filter: "all", QoS: 1}, {Filter: "$share/" + last + "/own", QoS: 1}}, 0); err != nil {
 			t.Fatal(err)

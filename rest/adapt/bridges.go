@@ -10,15 +10,15 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Bridges lets the API show, pause and resume a server's bridges. When asked to try one, it
-// reports the last attempt, since targets retry on their own.
+// Bridges lets the API list, pause and resume a server's bridges. Its Try method reports the last connection
+// attempt, since targets retry on their own.
 func Bridges(all ...*bridge.Bridge) rest.Bridges { return bridges(slices.Clone(all)) }
 
 type bridges []*bridge.Bridge
 
-// kinds are the names that the API has for the targets of this module, by their types. Importing
-// them would bring all their clients into a program.
-var kinds = map[string]string{
+// targetKinds maps the target types of this module to their names in the API. It uses type names, because
+// importing the packages would link all their client libraries into a program.
+var targetKinds = map[string]string{
 	"*broker.Target": "mqtt", "*kafka.Target": "kafka", "*rabbitmq.Target": "rabbitmq", "*rocketmq.Target": "rocketmq",
 	"*webhook.Target": "http", "*sql.Target": "sql", "*file.Target": "file",
 }
@@ -28,7 +28,7 @@ func (all bridges) List() []rest.Bridge {
 	for _, b := range all {
 		s, o := b.Status(), b.Options()
 		list = append(list, rest.Bridge{
-			Name: s.Name, Target: cmp.Or(kinds[fmt.Sprintf("%T", o.Target)], "custom"), Connected: s.Connected, Since: s.Since, Paused: s.Paused,
+			Name: s.Name, Target: cmp.Or(targetKinds[fmt.Sprintf("%T", o.Target)], "custom"), Connected: s.Connected, Since: s.Since, Paused: s.Paused,
 			Waiting: s.Waiting, WaitingMaximum: o.Queue.MaximumMessages, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: o.Queue.MaximumBytes,
 			Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.Dropped, Refused: s.Refused,
 			Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt,

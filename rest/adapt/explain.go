@@ -10,8 +10,8 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Explain lets the API say what access rules decide, and why. explain is the method Explain of
-// an auth.Hook, or a function around it.
+// Explain lets the API explain ACL decisions. explain is the Explain method of an auth.Hook, or a wrapper
+// around it.
 func Explain(explain func(*auth.Request) (auth.Explanation, error)) func(context.Context, rest.AccessQuestion) (rest.AccessAnswer, error) {
 	return func(_ context.Context, q rest.AccessQuestion) (rest.AccessAnswer, error) {
 		r, err := AccessRequest(q)

@@ -10,14 +10,14 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Refused lets the API show, resend and delete what bridges have put aside. For a rules.Hook,
-// pass its Bridge field.
+// Refused lets the API list, resend and delete the messages in the dead-letter queues of bridges. For a
+// rules.Hook, pass its Bridge field.
 func Refused(all ...*bridge.Bridge) rest.Refused { return refused{slices.Clone(all)} }
 
 type refused struct{ all bridges }
 
-func (x refused) Counts() (counts []rest.RefusedCount) {
-	for _, b := range x.all {
+func (q refused) Counts() (counts []rest.RefusedCount) {
+	for _, b := range q.all {
 		s := b.Status()
 		counts = append(counts, rest.RefusedCount{Name: s.Name, Messages: s.Refused, Bytes: s.RefusedBytes, Discarded: s.Discarded})
 	}
@@ -25,8 +25,8 @@ func (x refused) Counts() (counts []rest.RefusedCount) {
 }
 
 // Each calls f for the refused messages of a bridge.
-func (x refused) Each(name string, from uint64, f func(*rest.RefusedMessage) bool) error {
-	b, err := x.all.find(name)
+func (q refused) Each(name string, from uint64, f func(*rest.RefusedMessage) bool) error {
+	b, err := q.all.find(name)
 	if err != nil {
 		return err
 	}
@@ -41,17 +41,17 @@ func (x refused) Each(name string, from uint64, f func(*rest.RefusedMessage) boo
 }
 
 // Resend sends refused messages again.
-func (x refused) Resend(ctx context.Context, name string, ids []uint64) (int, error) {
-	return x.change(ctx, name, ids, (*bridge.Bridge).SendAgain)
+func (q refused) Resend(ctx context.Context, name string, ids []uint64) (int, error) {
+	return q.change(ctx, name, ids, (*bridge.Bridge).SendAgain)
 }
 
 // Delete deletes refused messages.
-func (x refused) Delete(ctx context.Context, name string, ids []uint64) (int, error) {
-	return x.change(ctx, name, ids, (*bridge.Bridge).DeleteRefused)
+func (q refused) Delete(ctx context.Context, name string, ids []uint64) (int, error) {
+	return q.change(ctx, name, ids, (*bridge.Bridge).DeleteRefused)
 }
 
-func (x refused) change(ctx context.Context, name string, ids []uint64, f func(*bridge.Bridge, context.Context, ...uint64) (int, error)) (int, error) {
-	b, err := x.all.find(name)
+func (q refused) change(ctx context.Context, name string, ids []uint64, f func(*bridge.Bridge, context.Context, ...uint64) (int, error)) (int, error) {
+	b, err := q.all.find(name)
 	if err != nil {
 		return 0, err
 	}
@@ -62,7 +62,7 @@ func (x refused) change(ctx context.Context, name string, ids []uint64, f func(*
 	return n, err
 }
 
-// notRefused is an error of the bridge that the management API knows by its own name.
+// notRefused wraps a bridge's error so that it matches rest.ErrNotRefused.
 type notRefused struct{ error }
 
 func (notRefused) Unwrap() error { return rest.ErrNotRefused }

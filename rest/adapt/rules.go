@@ -10,8 +10,8 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Rules lets the API show what rules have decided, and try a message with them. It shows the
-// payloads that a rule makes, but not its targets, and cannot edit rules.
+// Rules lets the API show the statistics of rules and evaluate them on a test message. It shows the payloads
+// that a rule produces, but not its targets, and cannot edit rules.
 func Rules(all ...*rules.Hook) rest.Rules { return ruleHooks(slices.Clone(all)) }
 
 type ruleHooks []*rules.Hook
@@ -41,7 +41,7 @@ func (all ruleHooks) Try(written rest.RuleMessage) (outcomes []rest.RuleOutcome)
 	return outcomes
 }
 
-// try asks a rule that remembers nothing.
+// try evaluates a rule on one message, with fresh state.
 func try(o *rules.HookOptions, written *rest.RuleMessage) (rest.RuleOutcome, error) {
 	m, err := ruleview.Message(written, time.Now())
 	if err != nil {

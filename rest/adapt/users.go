@@ -18,7 +18,7 @@ type userFile struct {
 	path string
 	file *passwd.File
 
-	mu sync.Mutex // one change at a time: each writes the file anew
+	mu sync.Mutex // serializes changes, each of which rewrites the file
 }
 
 // tagSeed keeps the ETag of a user from revealing anything about the password.

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Login is an authenticated user or API key. A program that remembers it, as the dashboard does for a
-// browser, does not need to keep a password.
+// Login is an authenticated user or API key. An application can keep it instead of the password, as the
+// dashboard does for a browser.
 type Login struct {
 	who  *identity
 	keys *Keys
@@ -25,18 +25,19 @@ func (l *Login) Name() string { return l.who.name }
 // May reports whether the login has a scope.
 func (l *Login) May(scope Scope) bool { return l.who.may(scope) }
 
-// Valid reports whether the login is still valid: an API key's login ends with the key.
-func (l *Login) Valid() bool { return l.keys.holds(l.who) }
+// Valid reports whether the login is still valid. The login of an API key becomes invalid when the key is
+// revoked or expires.
+func (l *Login) Valid() bool { return l.keys.stillValid(l.who) }
 
 // ErrWrongLogin is returned by LogIn for a wrong user name, password or API key.
 var ErrWrongLogin = errors.New("user name or password is wrong")
 
 // ThrottledError is the error of LogIn after too many failures.
 type ThrottledError struct {
-	Wait time.Duration // until the next attempt counts
+	Wait time.Duration // until the next attempt is allowed
 }
 
-// Error returns the text.
+// Error returns the error message.
 func (e *ThrottledError) Error() string {
 	return fmt.Sprintf("too many attempts to log in with this name from this address: wait %d seconds", retryAfter(e.Wait))
 }
@@ -45,43 +46,43 @@ func (e *ThrottledError) Error() string {
 // the address that r comes from, as in requests with basic auth, and the outcome is written to the audit
 // log.
 func (h *Handler) LogIn(r *http.Request, username, password string) (*Login, error) {
-	asked := (&http.Request{Header: r.Header.Clone(), Host: r.Host, RemoteAddr: r.RemoteAddr}).WithContext(r.Context())
-	asked.SetBasicAuth(username, password)
-	who, wait := h.identify(asked)
+	request := (&http.Request{Header: r.Header.Clone(), Host: r.Host, RemoteAddr: r.RemoteAddr}).WithContext(r.Context())
+	request.SetBasicAuth(username, password)
+	who, wait := h.identify(request)
 	switch {
 	case wait > 0:
-		h.noteStranger(r, username, http.StatusTooManyRequests)
+		h.recordFailedLogin(r, username, http.StatusTooManyRequests)
 		return nil, &ThrottledError{wait}
 	case who == nil:
-		h.noteStranger(r, username, http.StatusUnauthorized)
+		h.recordFailedLogin(r, username, http.StatusUnauthorized)
 		return nil, ErrWrongLogin
 	}
-	h.auditLog.LogAttrs(r.Context(), slog.LevelInfo, "login", slog.String("who", who.name), slog.String("from", h.from(r)), slog.Bool("ok", true))
+	h.auditLog.LogAttrs(r.Context(), slog.LevelInfo, "login", slog.String("who", who.name), slog.String("from", h.remoteAddr(r)), slog.Bool("ok", true))
 	return &Login{who: who, keys: h.options.Keys}, nil
 }
 
-// As returns the request authenticated with this earlier login. The caller must ensure that no page of
-// another site made the browser send it.
+// As returns a copy of the request that is authenticated with this login. The caller must protect against
+// cross-site request forgery.
 func (l *Login) As(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), loginKey, l))
 }
 
-// rememberedLogin returns the login that As added, nil if there is none.
-func rememberedLogin(r *http.Request) *Login {
-	l, _ := r.Context().Value(loginKey).(*Login) // nil if it was not added
+// attachedLogin returns the login that As attached to a request, or nil.
+func attachedLogin(r *http.Request) *Login {
+	l, _ := r.Context().Value(loginKey).(*Login) // nil if there is none
 	return l
 }
 
 // sealedLogin is a login as Seal writes it.
 type sealedLogin struct {
 	User string `json:"user,omitzero"`
-	Key  string `json:"key,omitzero"` // ID
+	Key  string `json:"key,omitzero"` // the key's ID
 	MAC  []byte `json:"mac"`
 }
 
-// Seal returns the login in a form that may be stored, for Unseal. The token is a random secret
-// that is not stored with it, such as a browser's cookie: without that, the result says nothing
-// about the password.
+// Seal returns the login in a form that can be stored and passed to Unseal. The token is a random secret that
+// is not stored with it, such as a browser's cookie. Without the token, the result reveals nothing about the
+// password.
 func (l *Login) Seal(token string) []byte {
 	sealed := sealedLogin{Key: l.who.key, MAC: l.who.mac(token)}
 	if sealed.Key == "" {
@@ -91,14 +92,14 @@ func (l *Login) Seal(token string) []byte {
 	return text
 }
 
-// Unseal returns the login that was sealed with a token, even by an earlier handler. It returns nil if
-// the password, or where it may be used from, has changed since, or the user or API key is gone.
+// Unseal returns the login that was sealed with a token, even by an earlier handler. It returns nil if the
+// user or API key no longer exists, or if the password or its restriction to localhost has changed.
 func (h *Handler) Unseal(token string, sealed []byte) *Login {
 	var s sealedLogin
 	if json.Unmarshal(sealed, &s) != nil {
 		return nil
 	}
-	for _, who := range h.login.all(s.User, s.Key) {
+	for _, who := range h.credentials.all(s.User, s.Key) {
 		if l := (&Login{who: who, keys: h.options.Keys}); hmac.Equal(who.mac(token), s.MAC) && l.Valid() {
 			return l
 		}
@@ -106,7 +107,7 @@ func (h *Handler) Unseal(token string, sealed []byte) *Login {
 	return nil
 }
 
-// mac binds a token to a name and to what proved it.
+// mac binds a token to the identity's name and credential.
 func (i *identity) mac(token string) []byte {
 	m := hmac.New(sha256.New, []byte(token))
 	m.Write([]byte(i.proof + i.name))

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// MemberHeader names, in a request, the member that is to answer it.
+// MemberHeader is the request header that names the member that should handle the request.
 const MemberHeader = "Linnet-Member"
 
-// MemberOnlyHeader names, in the response to a change, the member that it applies to. Members do not share users, bans,
-// API keys and other settings, and each acts only on its own sessions.
+// MemberOnlyHeader is the response header that names the only member that a change applies to. Members do not
+// share users, bans, API keys and other settings, and each acts only on its own sessions.
 const MemberOnlyHeader = "Linnet-Member-Only"
 
 // memberOnlyPaths are the paths under which a change applies to one member only. Calls that obviously address one process,
@@ -26,86 +26,88 @@ var memberOnlyPaths = []string{
 	"/subscribe", "/unsubscribe", // gmqtt's routes
 }
 
-// markLocalChange sets MemberOnlyHeader if this broker is a member and the request changes nothing at the others.
+// markLocalChange sets MemberOnlyHeader if this broker is a member and the request's change does not reach
+// its peers.
 func (h *Handler) markLocalChange(header http.Header, r *http.Request) {
 	under := func(path string) bool { return r.URL.Path == path || strings.HasPrefix(r.URL.Path, path+"/") }
-	if name := h.ownName(); name != "" && changes(r) && slices.ContainsFunc(memberOnlyPaths, under) {
+	if name := h.memberName(); name != "" && isChange(r) && slices.ContainsFunc(memberOnlyPaths, under) {
 		header.Set(MemberOnlyHeader, name)
 	}
 }
 
-// MemberQuestion is a GET request that one member passes on to another.
+// MemberQuestion is a GET request that one member forwards to another.
 type MemberQuestion struct {
 	URI    string `json:"uri"`
 	Accept string `json:"accept,omitempty"`
-	Scope  Scope  `json:"scope"` // of whoever asks; more than ScopeRead is never granted
-	// Who says for the log who asks, and at which member.
+	Scope  Scope  `json:"scope"` // the caller's scope; more than ScopeRead is never granted
+	// Who identifies the caller and the forwarding member, for the log.
 	Who string `json:"who,omitempty"`
-	// Alone has the member answer for itself, where it would else ask all the others.
+	// Alone makes the member respond only for itself, without querying its peers.
 	Alone bool `json:"alone,omitempty"`
 }
 
 // ErrNoMember is returned for a name that is not that of another member.
 var ErrNoMember = errors.New("there is no member with this name: /api/v1/members lists them")
 
-// isForOther reports whether a request names a member other than this one.
-func (h *Handler) isForOther(r *http.Request) bool {
+// isForPeer reports whether a request is addressed to another member.
+func (h *Handler) isForPeer(r *http.Request) bool {
 	name := r.Header.Get(MemberHeader)
 	return name != "" && (h.options.Members == nil || h.options.Members().Member != name)
 }
 
-// askMember has another member answer a request. Changes are not passed on: they belong in the audit log
-// of the member that makes them, under a login that it knows.
-func (h *Handler) askMember(w *response, r *http.Request, who *identity) {
+// proxyToPeer forwards a request to another member. Changes are not forwarded, because they belong in the
+// audit log of the member that makes them, under a login that it knows.
+func (h *Handler) proxyToPeer(w *response, r *http.Request, who *identity) {
 	q := h.questionOf(who, r.URL.RequestURI())
 	q.Accept = r.Header.Get("Accept")
 	if r.Method != http.MethodGet {
-		h.refuse(w, r, &refusal{http.StatusForbidden, "only questions are passed on to another member: make changes at its own management API"})
+		h.writeError(w, r, &httpError{http.StatusForbidden, "only questions are passed on to another member: make changes at its own management API"})
 		return
 	}
 	member, err := r.Header.Get(MemberHeader), ErrNoMember
 	if h.options.AskMember != nil {
-		err = h.options.AskMember(r.Context(), member, q, &passedAnswer{w, func() bool { return h.options.Keys.holds(who) }})
+		err = h.options.AskMember(r.Context(), member, q, &proxyWriter{w, func() bool { return h.options.Keys.stillValid(who) }})
 	}
 	switch {
 	case err == nil:
 	case w.status != 0:
-		panic(http.ErrAbortHandler) // so that the client does not take a part for the whole
+		panic(http.ErrAbortHandler) // so that the client does not mistake a partial response for a complete one
 	case errors.Is(err, ErrNoMember):
-		h.refuse(w, r, &refusal{http.StatusNotFound, err.Error()})
+		h.writeError(w, r, &httpError{http.StatusNotFound, err.Error()})
 	default:
-		h.refuse(w, r, &refusal{http.StatusBadGateway, omission{Member: member, Reason: err.Error()}.text()})
+		h.writeError(w, r, &httpError{http.StatusBadGateway, memberFailure{Member: member, Reason: err.Error()}.text()})
 	}
 }
 
-// questionOf returns a question as it is passed on.
+// questionOf builds the request that is forwarded to a peer.
 func (h *Handler) questionOf(who *identity, uri string) MemberQuestion {
-	return MemberQuestion{URI: uri, Scope: passedScope(who), Who: who.name + " at member " + h.ownName()}
+	return MemberQuestion{URI: uri, Scope: forwardedScope(who), Who: who.name + " at member " + h.memberName()}
 }
 
-// passedScope is what a login may read at other members; "": nothing.
-func passedScope(who *identity) (most Scope) {
+// forwardedScope returns the widest read scope of an identity, or "" if it has none.
+func forwardedScope(who *identity) (limit Scope) {
 	for _, scope := range []Scope{ScopeMetrics, ScopeInspect, ScopeRead} {
 		if who.may(scope) {
-			most = scope
+			limit = scope
 		}
 	}
-	return most
+	return limit
 }
 
-// passedAnswer sends each piece at once, as long as the login is valid: it may be a stream.
-type passedAnswer struct {
+// proxyWriter relays a peer's response, which may be a stream. It flushes every write, and fails once the
+// login is no longer valid.
+type proxyWriter struct {
 	*response
 	valid func() bool
 }
 
 // Write sends a part of the body.
-func (w *passedAnswer) Write(b []byte) (int, error) {
+func (w *proxyWriter) Write(b []byte) (int, error) {
 	if !w.valid() {
 		return 0, ErrNoSuchKey
 	}
 	control := http.NewResponseController(w.response)
-	_ = control.SetWriteDeadline(time.Now().Add(answerPatience)) // an error means a writer without deadlines
+	_ = control.SetWriteDeadline(time.Now().Add(responseTimeout)) // fails only if the writer has no deadlines
 	n, err := w.response.Write(b)
 	if err == nil {
 		err = control.Flush()
@@ -113,7 +115,8 @@ func (w *passedAnswer) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// AnswerMember answers a question that another member has passed on. The caller knows that it is a member.
+// AnswerMember handles a request that another member has forwarded. The caller must have authenticated that
+// member.
 func (h *Handler) AnswerMember(ctx context.Context, q MemberQuestion, w http.ResponseWriter) {
 	who := &identity{name: cmp.Or(q.Who, "another member"), alone: q.Alone}
 	if ScopeRead.includes(q.Scope) {
@@ -121,11 +124,11 @@ func (h *Handler) AnswerMember(ctx context.Context, q MemberQuestion, w http.Res
 	}
 	r, err := http.NewRequestWithContext(context.WithValue(withIdentity(ctx, who), auditKey, &auditRecord{}), http.MethodGet, q.URI, http.NoBody)
 	if err != nil {
-		plain(w, http.StatusBadRequest, err.Error())
+		writeText(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	r.Header.Set("Accept", q.Accept)
 	out := &response{ResponseWriter: w}
-	defer h.guard(out, r)
+	defer h.recoverPanic(out, r)
 	h.mux.ServeHTTP(out, r)
 }

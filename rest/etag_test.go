@@ -53,7 +53,7 @@ func TestIfMatch(t *testing.T) {
 func TestMatches(t *testing.T) {
 	t.Parallel()
 	for tags, want := range map[string]bool{`"a"`: true, `W/"a"`: true, `"b" , "a"`: true, `*`: true, `"b"`: false, `"aa"`: false, `""`: false} {
-		if matches(tags, "a") != want {
+		if etagMatches(tags, "a") != want {
 			t.Errorf("%s: want %t", tags, want)
 		}
 	}

@@ -44,7 +44,7 @@ func TestEndedConnections(t *testing.T) {
 			"?client_id=stranger": "stranger true not authorized; ",
 		} {
 			text := ""
-			for _, e := range askJSON[endedList](t, h, "/api/v1/connections/ended"+query).Connections {
+			for _, e := range askJSON[connectionList](t, h, "/api/v1/connections/ended"+query).Connections {
 				text += fmt.Sprintf("%s %t %s; ", e.ClientID, e.Refused, e.Reason)
 				if e.Refused != (e.ConnectedAt == nil) {
 					t.Errorf("%s: connected at %v", e.ClientID, e.ConnectedAt)
@@ -66,7 +66,7 @@ func TestEndedAreShort(t *testing.T) {
 	pk := mqtttest.Connect(long)
 	pk.Username, pk.UsernameFlag, pk.Properties.AuthenticationMethod = long, true, long
 	mqtttest.DialRefused(t, s, pk)
-	list := askJSON[endedList](t, h, "/api/v1/connections/ended?client_id="+long).Connections
+	list := askJSON[connectionList](t, h, "/api/v1/connections/ended?client_id="+long).Connections
 	if len(list) != 1 {
 		t.Fatalf("%d connections of that name", len(list))
 	}
@@ -77,14 +77,14 @@ func TestEndedAreShort(t *testing.T) {
 
 func TestRecentIsBounded(t *testing.T) {
 	t.Parallel()
-	x := newJournal[int]("n", recentKept)
-	for i := range recentKept + 5 {
+	x := newJournal[int]("n", recentLimit)
+	for i := range recentLimit + 5 {
 		x.add(i)
 	}
-	if list := x.list(nil); len(list) != recentKept || list[0] != 5 || list[recentKept-1] != recentKept+4 {
+	if list := x.list(nil); len(list) != recentLimit || list[0] != 5 || list[recentLimit-1] != recentLimit+4 {
 		t.Errorf("%d are kept, from %d to %d", len(list), list[0], list[len(list)-1])
 	}
-	if got := clipped(strings.Repeat("n", 70_000)); len(got) > 1100 {
+	if got := truncate(strings.Repeat("n", 70_000)); len(got) > 1100 {
 		t.Errorf("a name of %d bytes is kept", len(got))
 	}
 }

@@ -11,25 +11,25 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// editable is something that two people may change at once. Reading it yields an ETag, and a
-// change with If-Match is refused if that is no longer its ETag (RFC 9110, 13.1.1).
+// editable provides optimistic concurrency control for a resource. A read returns an ETag, and a change with
+// If-Match is rejected if the ETag is out of date (RFC 9110, 13.1.1).
 type editable struct {
-	// version differs whenever the content does; "" if the thing does not exist. It has no
-	// quotes, commas or blanks. An error that is not a huma.StatusError goes through
+	// version returns a string that changes whenever the resource does, or "" if the resource does not exist.
+	// It must not contain quotes, commas or spaces. An error that is not a huma.StatusError is converted by
 	// problemOf.
 	version func(huma.Context) (string, error)
 
 	mu sync.Mutex // held from the comparison until the change is made
 }
 
-// versionOf is a version for a value that can be written as JSON.
+// versionOf derives a version from the JSON encoding of v.
 func versionOf(v any) (string, error) {
 	text, err := json.Marshal(v)
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:8]), err
 }
 
-// describe adds the headers to an operation, and makes it honor them.
+// describe documents the ETag or If-Match header of an operation, and adds the middleware that implements it.
 func (e *editable) describe(a huma.API, op *huma.Operation) {
 	text := &huma.Schema{Type: huma.TypeString}
 	serve := e.read
@@ -52,9 +52,9 @@ func (e *editable) describe(a huma.API, op *huma.Operation) {
 	})
 }
 
-// read asks for the version before the content, so that an ETag is never newer than its answer.
+// read gets the version before the content, so that an ETag is never newer than its response.
 func (e *editable) read(ctx huma.Context, next func(huma.Context)) error {
-	if version, err := e.version(ctx); err == nil && version != "" { // else the operation says what is wrong
+	if version, err := e.version(ctx); err == nil && version != "" { // otherwise the operation reports the error
 		ctx.SetHeader("ETag", `"`+version+`"`)
 	}
 	next(ctx)
@@ -71,7 +71,7 @@ func (e *editable) change(ctx huma.Context, next func(huma.Context)) error {
 			return err
 		case version == "":
 			return huma.Error412PreconditionFailed("this does not exist, or somebody has deleted it since you read it")
-		case !matches(tags, version):
+		case !etagMatches(tags, version):
 			return huma.Error412PreconditionFailed("somebody has changed this since you read it: read it again, and repeat your change")
 		}
 	}
@@ -79,9 +79,9 @@ func (e *editable) change(ctx huma.Context, next func(huma.Context)) error {
 	return nil
 }
 
-// matches reports whether If-Match names a version. Weak tags count, too: proxies that compress
-// make ours weak.
-func matches(tags, version string) bool {
+// etagMatches reports whether an If-Match header contains a version. Weak tags match too, because compressing
+// proxies turn ours into weak ones.
+func etagMatches(tags, version string) bool {
 	for tag := range strings.SplitSeq(tags, ",") {
 		tag = strings.TrimSpace(tag)
 		if tag == "*" || strings.Trim(strings.TrimPrefix(tag, "W/"), `"`) == version {

@@ -14,21 +14,21 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// strangers are callers whose login was refused. Their records are bounded separately from the changes
-// made by admins, so that a flood of requests cannot push those out of a list or a file.
-type strangers struct {
-	list *journal[strangerView]
+// failedLogins records requests with invalid credentials. They have their own limits, so that a flood of them
+// cannot push the changes made by administrators out of a list or a file.
+type failedLogins struct {
+	list *journal[failedLoginView]
 
 	mu       sync.Mutex
 	logged   ratelimit.Bucket
 	unlogged int
 }
 
-// strangerLines limits audit log lines about strangers to about 10 MB a day.
-var strangerLines = ratelimit.Rate{PerSecond: 1.0 / 3, Burst: 20}
+// failedLoginLogRate limits the audit log lines about failed logins to about 10 MB a day.
+var failedLoginLogRate = ratelimit.Rate{PerSecond: 1.0 / 3, Burst: 20}
 
-// strangerView is a request without a valid login.
-type strangerView struct {
+// failedLoginView is a request without valid credentials.
+type failedLoginView struct {
 	At     time.Time `json:"at"`
 	Name   string    `json:"name,omitzero" doc:"Who the caller claimed to be: a user name, or the readable part of an API key; missing without a login."`
 	From   string    `json:"from" doc:"Address of the caller."`
@@ -37,34 +37,34 @@ type strangerView struct {
 	Status int       `json:"status" doc:"401, or 429 after too many failures."`
 }
 
-// strangerList lists requests without a valid login.
-type strangerList struct {
-	Refused []strangerView `json:"refused" nullable:"false" doc:"The newest first."`
+// failedLoginList lists requests without valid credentials.
+type failedLoginList struct {
+	Refused []failedLoginView `json:"refused" nullable:"false" doc:"The newest first."`
 }
 
-type strangersInput struct {
+type failedLoginsInput struct {
 	Limit int `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
 }
 
-func (h *Handler) strangerOperations(a huma.API) {
+func (h *Handler) failedLoginOperations(a huma.API) {
 	register(a, operation{
 		id: "listRefusedLogins", method: http.MethodGet, path: "/logins/refused", scope: ScopeAdmin, tag: "node",
-		summary: "List recent failed logins to this API",
-		about:   "The last 1000, including changes requested without a login. The audit log records 20 a minute.",
-	}, func(_ context.Context, in *strangersInput) (*body[strangerList], error) {
-		h.history.await()
-		return answer(strangerList{h.strangers.list.newest(in.Limit)}), nil
+		summary:     "List recent failed logins to this API",
+		description: "The last 1000, including changes requested without a login. The audit log records 20 a minute.",
+	}, func(_ context.Context, in *failedLoginsInput) (*body[failedLoginList], error) {
+		h.persister.awaitLoaded()
+		return respond(failedLoginList{h.failedLogins.list.newest(in.Limit)}), nil
 	})
 }
 
-// noteStranger notes a request that was refused for its login.
-func (h *Handler) noteStranger(r *http.Request, name string, status int) {
-	v := strangerView{
-		At: time.Now(), Name: clipped(withoutSecret(name)), From: h.from(r),
-		Method: textfile.Excerpt(r.Method, 20), Path: clipped(r.URL.EscapedPath()), Status: status,
+// recordFailedLogin records a request that was rejected for its credentials.
+func (h *Handler) recordFailedLogin(r *http.Request, name string, status int) {
+	v := failedLoginView{
+		At: time.Now(), Name: truncate(redactSecret(name)), From: h.remoteAddr(r),
+		Method: textfile.Excerpt(r.Method, 20), Path: truncate(r.URL.EscapedPath()), Status: status,
 	}
-	h.strangers.list.add(v)
-	if unlogged, log := h.strangers.mayLog(v.At); log {
+	h.failedLogins.list.add(v)
+	if unlogged, log := h.failedLogins.mayLog(v.At); log {
 		h.auditLog.LogAttrs(context.WithoutCancel(r.Context()), slog.LevelWarn, "login refused by the management api",
 			slog.String("who", "nobody"), slog.String("name", v.Name), slog.String("from", v.From),
 			slog.String("method", v.Method), slog.String("path", v.Path), slog.Int("status", status), slog.Int("suppressed", unlogged))
@@ -72,10 +72,10 @@ func (h *Handler) noteStranger(r *http.Request, name string, status int) {
 }
 
 // mayLog reports whether another line may be written, and how many were skipped since the last.
-func (s *strangers) mayLog(now time.Time) (unlogged int, log bool) {
+func (s *failedLogins) mayLog(now time.Time) (unlogged int, log bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.logged.Take(strangerLines, 1, now) {
+	if !s.logged.Take(failedLoginLogRate, 1, now) {
 		s.unlogged++
 		return 0, false
 	}
@@ -98,15 +98,15 @@ func claimedName(r *http.Request) string {
 	return ""
 }
 
-// keyName is the readable part of an API key.
+// keyName returns the public part of an API key.
 func keyName(token string) string {
 	id, _, _ := strings.Cut(strings.TrimPrefix(token, tokenPrefix), "_")
 	return "key " + id[:min(len(id), 2*keyIDBytes)]
 }
 
-// withoutSecret keeps a key or a secret that was given as the user name, as by "curl -u KEY:", out
+// redactSecret hides a key or secret that was sent as the user name, as by "curl -u KEY:". This keeps it out
 // of the audit log, the store and its backups.
-func withoutSecret(name string) string {
+func redactSecret(name string) string {
 	switch text := strings.TrimSpace(name); {
 	case strings.HasPrefix(text, tokenPrefix) && strings.Count(text, "_") > 1:
 		return keyName(text)
