@@ -15,15 +15,15 @@ type deliveryCheck func(topic string) bool
 // authorize refuses what the client may not publish to. sampled reports whether the check is timed.
 func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) error {
 	c, topic := in.client, pk.Topic
-	if c.inline && (!c.collects || !isOwnTopic(topic)) {
+	if c.inline && (!c.isCollector || !isSystemTopic(topic)) {
 		return nil
 	}
-	if isOwnTopic(topic) {
-		if c.isOwnState(pk) {
+	if isSystemTopic(topic) {
+		if c.isBridgeStateTopic(pk) {
 			return nil
 		}
 		in.traffic.denied++
-		return errOwnTopic(topic)
+		return errSystemTopic(topic)
 	}
 	if err := in.server.refuseReserved(topic); err != nil {
 		in.traffic.denied++
@@ -32,7 +32,7 @@ func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) er
 	if sampled || set.onAccessDecided != nil {
 		return in.authorizeObserved(set, topic, sampled)
 	}
-	err := set.askACL(c, topic, true)
+	err := set.checkACL(c, topic, true)
 	if err != nil {
 		in.traffic.denied++
 	}
@@ -42,39 +42,39 @@ func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) er
 // authorizeObserved is authorize for a PUBLISH that is measured, or that hooks
 // observe.
 func (in *inbound) authorizeObserved(set *hookSet, topic string, sampled bool) error {
-	began := in.beginHooks(sampled)
+	start := in.startHookTimer(sampled)
 	err := set.decideAccess(in.client, topic, true)
-	in.server.tookHooks(hookACL, began)
+	in.server.observeHooks(hookACL, start)
 	if err != nil {
 		in.traffic.denied++
 	}
 	return err
 }
 
-func errOwnTopic(topic string) error {
+func errSystemTopic(topic string) error {
 	return protocolErrorf(packets.ErrNotAuthorized, "topics under %s are the server's own", topic[:strings.IndexByte(topic+"/", '/')])
 }
 
-// isOwnTopic reports whether only the server publishes to a topic.
-func isOwnTopic(topic string) bool {
+// isSystemTopic reports whether only the server publishes to a topic.
+func isSystemTopic(topic string) bool {
 	return strings.HasPrefix(topic, "$SYS/") || strings.HasPrefix(topic, "$share/") || topic == "$SYS" || topic == "$share"
 }
 
-// decideAccess calls askACL and tells the OnAccessDecided hooks the result.
+// decideAccess calls checkACL and tells the OnAccessDecided hooks the result.
 func (set *hookSet) decideAccess(c *Client, topic string, write bool) error {
-	err := set.askACL(c, topic, write)
-	for _, tell := range set.onAccessDecided {
-		tell(c, topic, write, err)
+	err := set.checkACL(c, topic, write)
+	for _, notify := range set.onAccessDecided {
+		notify(c, topic, write, err)
 	}
 	return err
 }
 
-// askACL asks the ACL checkers in order: the first Allow or Deny wins. An error
+// checkACL asks the ACL checkers in order: the first Allow or Deny wins. An error
 // refuses, with its Reason Code if it has one. If no checker decides, access is
 // refused, unless HookFuncs have opened the topics.
-func (set *hookSet) askACL(c *Client, topic string, write bool) error {
-	for _, ask := range set.aclCheckers {
-		decision, err := ask(c, topic, write)
+func (set *hookSet) checkACL(c *Client, topic string, write bool) error {
+	for _, hook := range set.aclCheckers {
+		decision, err := hook(c, topic, write)
 		switch {
 		case err != nil:
 			if _, ok := errors.AsType[packets.Code](err); ok {
@@ -88,7 +88,7 @@ func (set *hookSet) askACL(c *Client, topic string, write bool) error {
 			return errNotAuthorized
 		}
 	}
-	if set.allowsRest || set.logins != nil && !set.listsTopics {
+	if set.allowsByDefault || set.logins != nil && !set.hasAllowList {
 		return nil
 	}
 	return errNotAuthorized
@@ -101,8 +101,8 @@ var errNotAuthorized = protocolErrorf(packets.ErrNotAuthorized, "no access rule 
 // $share; nil if there are none.
 func (set *hookSet) deliveryCheck(c *Client, filter string) *deliveryCheck {
 	var all deliveryCheck
-	for _, ask := range set.deliveryCheckers {
-		next := deliveryCheck(ask(c, filter))
+	for _, hook := range set.deliveryCheckers {
+		next := deliveryCheck(hook(c, filter))
 		switch before := all; {
 		case next == nil:
 		case before == nil:
@@ -149,8 +149,8 @@ func (s *Server) recheckSince(c *Client, epoch uint64) {
 // delivered to it.
 func (s *Server) recheck(c *Client) {
 	set := c.hooks()
-	for _, ask := range set.onReadmit {
-		if err := ask(c); err != nil {
+	for _, hook := range set.onReadmit {
+		if err := hook(c); err != nil {
 			s.log.Info("client no longer admitted", "client_id", c.clientID, "remote", c.RemoteAddr(), "err", err)
 			c.stop(withCode(err))
 			return
@@ -174,12 +174,12 @@ func (s *Server) recheckDeliveries(set *hookSet, c *Client) {
 		_, filter, shared := topics.SplitShare(sub.plain())
 		check := set.deliveryCheck(c, filter)
 		if old := sub.check.Swap(check); !shared && (old != nil || check != nil) {
-			sess.outdate(sub)
+			sess.invalidateRoutes(sub)
 		}
 		c.renewExclusive(sess, sub.filter)
 	}
 	queued := queueCheck(subs)
-	sess.checkStored(queued)
+	sess.setBacklogCheck(queued)
 	if queued != nil {
 		sess.dropDenied(*queued)
 	}
@@ -223,9 +223,9 @@ func queueCheck(subs []*subscription) *deliveryCheck {
 	return &combined
 }
 
-// outdate makes publishers look up their routes again, which cache the result
+// invalidateRoutes makes publishers look up their routes again, which cache the result
 // of the subscription's check.
-func (s *session) outdate(sub *subscription) {
+func (s *session) invalidateRoutes(sub *subscription) {
 	s.mu.Lock()
 	defer s.unlock()
 	if !s.ended && s.subscriptions.get(sub.filter) == sub {
@@ -251,8 +251,8 @@ func (s *session) dropDenied(check deliveryCheck) {
 	}
 }
 
-// checkStored sets the check of what comes from the store; nil removes it.
-func (s *session) checkStored(check *deliveryCheck) {
+// setBacklogCheck sets the check of what comes from the store; nil removes it.
+func (s *session) setBacklogCheck(check *deliveryCheck) {
 	if s.backlog == nil {
 		return
 	}
@@ -269,7 +269,7 @@ func (s *session) dropDeniedDurable(d delivery) {
 		s.dropDurable(d, DropNotAuthorized)
 	case s.isStored(&d): // the store must have it with another member before it is removed here
 		s.countQueued(-1, d)
-		s.handOver(d)
+		s.reassign(d)
 	default:
 		s.dropDurable(d, DropSessionEnded)
 	}

@@ -64,7 +64,7 @@ func (s *Server) deleteSession(sess *session, reason error) {
 	s.registry.remove(sess)
 	s.endSession(sess, nil)
 	if c == nil { // otherwise OnDisconnect reports it
-		sess.tellExpired()
+		sess.notifyExpired()
 	}
 }
 
@@ -80,18 +80,18 @@ func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, i
 	if _, err := pk.Append(nil, packets.V5); err != nil {
 		return nil, fmt.Errorf("subscribe client %q: %w", clientID, err)
 	}
-	in, err := s.actFor(clientID)
+	in, err := s.inboundFor(clientID)
 	if err != nil {
 		return nil, err
 	}
 	defer in.client.flush()
 	defer in.flush()
-	answer, err := in.carryOutSubscribe(pk)
+	answer, err := in.applySubscribe(pk)
 	if err != nil {
 		return nil, fmt.Errorf("subscribe client %q: %w", clientID, err)
 	}
 	in.client.resume()
-	in.joined()
+	in.requestSharedIfJoined()
 	s.members.awaitAdvertised(nil)
 	return answer.Codes, nil
 }
@@ -103,21 +103,21 @@ func (s *Server) UnsubscribeClient(clientID string, filters []string) ([]packets
 	if _, err := pk.Append(nil, packets.V5); err != nil {
 		return nil, fmt.Errorf("unsubscribe client %q: %w", clientID, err)
 	}
-	in, err := s.actFor(clientID)
+	in, err := s.inboundFor(clientID)
 	if err != nil {
 		return nil, err
 	}
 	defer in.flush()
-	answer, err := in.carryOutUnsubscribe(pk)
+	answer, err := in.applyUnsubscribe(pk)
 	if err != nil {
 		return nil, fmt.Errorf("unsubscribe client %q: %w", clientID, err)
 	}
 	return answer.Codes, nil
 }
 
-// actFor creates a reader that handles packets on behalf of a session's client,
+// inboundFor creates a reader that handles packets on behalf of a session's client,
 // on a goroutine other than the client's own.
-func (s *Server) actFor(clientID string) (*inbound, error) {
+func (s *Server) inboundFor(clientID string) (*inbound, error) {
 	if s.isClosed() {
 		return nil, ErrServerClosed
 	}
@@ -143,7 +143,7 @@ func (s *Server) MayPublish(clientID, topic string) (bool, error) {
 	if err := topics.ValidName(topic); err != nil {
 		return false, fmt.Errorf("topic %q: %w", topic, err)
 	}
-	in, err := s.actFor(clientID)
+	in, err := s.inboundFor(clientID)
 	if err != nil {
 		return false, err
 	}

@@ -39,15 +39,15 @@ func (a rank) compare(b rank) int {
 	return cmp.Or(cmp.Compare(a.N, b.N), strings.Compare(a.ID, b.ID), strings.Compare(a.Filter, b.Filter))
 }
 
-// cursorText is the content of a cursor.
-type cursorText struct {
+// cursorPayload is the content of a cursor.
+type cursorPayload struct {
 	Run   int64 `json:"r"` // identifies the run of the server
 	Order int   `json:"o"`
 	After rank  `json:"a"`
 }
 
 func (s *Server) cursor(order int, after rank) string {
-	b, err := json.Marshal(cursorText{s.started.UnixNano(), order, after}) //arch:ok it names the run
+	b, err := json.Marshal(cursorPayload{s.started.UnixNano(), order, after}) //arch:ok it names the run
 	if err != nil {
 		return "" // numbers and strings always have an encoding
 	}
@@ -63,7 +63,7 @@ func (s *Server) parseCursor(text string, order int) (*rank, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBadCursor, err)
 	}
-	var c cursorText
+	var c cursorPayload
 	if err := json.Unmarshal(b, &c); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBadCursor, err)
 	}
@@ -83,39 +83,39 @@ type ranked[T any] struct {
 // many, so that one page out of a million items does not need a list of a
 // million.
 type selection[T any] struct {
-	keep  int
+	limit int
 	after *rank // nothing up to here is wanted; nil: everything
 	list  []ranked[T]
 	bound *rank // nothing from here on can be among the first; nil: unknown
 }
 
-func (x *selection[T]) offer(at rank, value T) {
-	if x.after != nil && at.compare(*x.after) <= 0 || x.bound != nil && at.compare(*x.bound) >= 0 {
+func (sel *selection[T]) offer(at rank, value T) {
+	if sel.after != nil && at.compare(*sel.after) <= 0 || sel.bound != nil && at.compare(*sel.bound) >= 0 {
 		return
 	}
-	x.list = append(x.list, ranked[T]{at, value})
-	if len(x.list) >= 2*x.keep+64 {
-		x.trim()
+	sel.list = append(sel.list, ranked[T]{at, value})
+	if len(sel.list) >= 2*sel.limit+64 {
+		sel.trim()
 	}
 }
 
-func (x *selection[T]) trim() {
-	slices.SortFunc(x.list, func(a, b ranked[T]) int { return a.at.compare(b.at) })
-	if len(x.list) > x.keep {
-		clear(x.list[x.keep:])
-		x.list = x.list[:x.keep]
+func (sel *selection[T]) trim() {
+	slices.SortFunc(sel.list, func(a, b ranked[T]) int { return a.at.compare(b.at) })
+	if len(sel.list) > sel.limit {
+		clear(sel.list[sel.limit:])
+		sel.list = sel.list[:sel.limit]
 	}
-	if len(x.list) == x.keep && x.keep > 0 {
-		last := x.list[x.keep-1].at
-		x.bound = &last
+	if len(sel.list) == sel.limit && sel.limit > 0 {
+		last := sel.list[sel.limit-1].at
+		sel.bound = &last
 	}
 }
 
 // full reports whether the selection holds as many items as it keeps.
-func (x *selection[T]) full() bool { return len(x.list) >= x.keep }
+func (sel *selection[T]) full() bool { return len(sel.list) >= sel.limit }
 
 // sorted returns the first items, in order.
-func (x *selection[T]) sorted() []ranked[T] {
-	x.trim()
-	return x.list
+func (sel *selection[T]) sorted() []ranked[T] {
+	sel.trim()
+	return sel.list
 }

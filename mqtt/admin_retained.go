@@ -51,8 +51,8 @@ const (
 	// scanRounds bounds the work for a page: this many times scanBudget messages.
 	scanRounds = 256
 
-	// fullPage is the number of payload bytes at which a page ends.
-	fullPage = 4 << 20
+	// maximumPageBytes is the number of payload bytes at which a page ends.
+	maximumPageBytes = 4 << 20
 )
 
 // Retained lists retained messages page by page.
@@ -82,7 +82,7 @@ func (s *Server) Retained(q RetainedQuery) (RetainedPage, error) {
 		}
 		page.Messages = append(page.Messages, s.retainedMessage(m))
 		last = m.Topic
-		if bytes += len(m.Payload); len(page.Messages) == limit || bytes >= fullPage {
+		if bytes += len(m.Payload); len(page.Messages) == limit || bytes >= maximumPageBytes {
 			break
 		}
 	}

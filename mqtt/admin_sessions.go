@@ -136,8 +136,8 @@ type SessionPage struct {
 	Total int
 }
 
-// lookBudget bounds the sessions looked at for a page in SessionsAnyOrder.
-const lookBudget = 100_000
+// sessionScanBudget bounds the sessions looked at for a page in SessionsAnyOrder.
+const sessionScanBudget = 100_000
 
 // Sessions lists sessions page by page. No lock is held for longer than it
 // takes to copy the list of one shard.
@@ -151,7 +151,7 @@ func (s *Server) Sessions(q SessionQuery) (SessionPage, error) {
 		offset = 0
 	}
 	q.Search = strings.ToLower(q.Search)
-	sel := selection[*session]{keep: offset + limit + 1, after: after}
+	sel := selection[*session]{limit: offset + limit + 1, after: after}
 	page := SessionPage{Total: -1}
 	first, looked := 0, 0
 	if q.Order == SessionsAnyOrder {
@@ -165,7 +165,7 @@ func (s *Server) Sessions(q SessionQuery) (SessionPage, error) {
 	for i := first; i < registryShards; i++ {
 		shard = s.registry.appendShard(shard[:0], i)
 		for _, sess := range shard {
-			if !q.wants(sess) {
+			if !q.matches(sess) {
 				continue
 			}
 			if page.Total >= 0 {
@@ -176,7 +176,7 @@ func (s *Server) Sessions(q SessionQuery) (SessionPage, error) {
 		if q.Order == SessionsAnyOrder && sel.full() {
 			break
 		}
-		if looked += len(shard); q.Order == SessionsAnyOrder && looked >= lookBudget && i+1 < registryShards {
+		if looked += len(shard); q.Order == SessionsAnyOrder && looked >= sessionScanBudget && i+1 < registryShards {
 			page.Next = s.cursor(int(q.Order), rank{N: int64(i + 1)})
 			break
 		}
@@ -234,9 +234,9 @@ func (s *Server) Session(clientID string) (info SessionInfo, ok bool) {
 	return sess.info(), true
 }
 
-// wants reports whether the query selects the session. It takes the session's
+// matches reports whether the query selects the session. It takes the session's
 // lock only if the query requires it.
-func (q *SessionQuery) wants(s *session) bool {
+func (q *SessionQuery) matches(s *session) bool {
 	if q.Username != "" && s.owner() != q.Username {
 		return false
 	}
@@ -327,12 +327,12 @@ func (s *session) info() SessionInfo {
 	clock := s.server.clock
 	info.Dropped = info.Lost.Total()
 	info.DeliveryTime, info.Silence = s.slowness(clock.now()), s.silence(clock.now())
-	if c == nil && s.leftAt != 0 {
-		info.DisconnectedAt = clock.wall(s.leftAt)
+	if c == nil && s.disconnectedAt != 0 {
+		info.DisconnectedAt = clock.wall(s.disconnectedAt)
 	}
 	info.Durability = s.durability()
-	if c == nil && s.endsAt != 0 {
-		info.ExpiresAt = clock.wall(s.endsAt)
+	if c == nil && s.expiresAt != 0 {
+		info.ExpiresAt = clock.wall(s.expiresAt)
 	}
 	s.mu.Unlock()
 	if c != nil {

@@ -93,7 +93,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 		offset = max(0, q.Offset)
 	}
 	list := subscriptionList{
-		selection: selection[*subscription]{keep: offset + limit + 1, after: after}, order: q.Order, search: strings.ToLower(q.Search),
+		selection: selection[*subscription]{limit: offset + limit + 1, after: after}, order: q.Order, search: strings.ToLower(q.Search),
 	}
 	switch {
 	case q.ClientID != "":
@@ -149,11 +149,11 @@ func (s *Server) allSubscriptions(list *subscriptionList) {
 			list.session(sess, i, "")
 		}
 		if !ordered && list.full() {
-			list.unknown = true
+			list.partial = true
 			return
 		}
 	}
-	list.unknown = !ordered
+	list.partial = !ordered
 }
 
 // subscriptionList gathers subscriptions in their order.
@@ -162,53 +162,53 @@ type subscriptionList struct {
 	order   SubscriptionOrder
 	search  string // in lower case
 	total   int
-	unknown bool // total is incomplete
+	partial bool // total is incomplete
 }
 
 // session offers the subscriptions of a session that match a topic; "": all.
-func (x *subscriptionList) session(s *session, shard int, topic string) {
+func (l *subscriptionList) session(s *session, shard int, topic string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.subscriptions.all(func(sub *subscription) {
 		if _, filter, _ := topics.SplitShare(sub.plain()); topic == "" || topics.Match(filter, topic) {
-			x.add(sub, shard)
+			l.add(sub, shard)
 		}
 	})
 }
 
 // entry offers an entry of the topic index: for a shared subscription, its members.
-func (x *subscriptionList) entry(sub *subscription) {
+func (l *subscriptionList) entry(sub *subscription) {
 	if sub.group == nil {
-		x.add(sub, 0)
+		l.add(sub, 0)
 		return
 	}
-	for _, m := range sub.group.members.all() {
-		x.add(m, 0)
+	for _, m := range sub.group.subscribers.all() {
+		l.add(m, 0)
 	}
 }
 
-func (x *subscriptionList) add(sub *subscription, shard int) {
+func (l *subscriptionList) add(sub *subscription, shard int) {
 	at := rank{N: int64(shard), Filter: sub.filter}
 	if sub.session != nil {
 		at.ID = sub.session.clientID
 	} else if sub.inline != nil {
 		at.N = -int64(sub.inline.key)
 	}
-	if x.search != "" && !strings.Contains(strings.ToLower(at.Filter), x.search) && !strings.Contains(strings.ToLower(at.ID), x.search) {
+	if l.search != "" && !strings.Contains(strings.ToLower(at.Filter), l.search) && !strings.Contains(strings.ToLower(at.ID), l.search) {
 		return
 	}
-	x.total++
-	if x.order == SubscriptionsByTime {
+	l.total++
+	if l.order == SubscriptionsByTime {
 		at.N = int64(sub.at)
 	}
-	x.offer(at, sub)
+	l.offer(at, sub)
 }
 
-func (x *subscriptionList) page(s *Server, q *SubscriptionQuery, limit, offset int) SubscriptionPage {
-	list := x.sorted()
+func (l *subscriptionList) page(s *Server, q *SubscriptionQuery, limit, offset int) SubscriptionPage {
+	list := l.sorted()
 	list = list[min(offset, len(list)):]
-	page := SubscriptionPage{Total: x.total}
-	if x.unknown {
+	page := SubscriptionPage{Total: l.total}
+	if l.partial {
 		page.Total = -1
 	}
 	if len(list) > limit {

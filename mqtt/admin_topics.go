@@ -52,7 +52,7 @@ func (s *Server) TopicLevels(q TopicQuery) (TopicPage, error) {
 		return TopicPage{}, err
 	}
 	limit := pageSize(q.Limit)
-	sel := selection[TopicLevel]{keep: 2*limit + 2, after: after} // a level may have two entries
+	sel := selection[TopicLevel]{limit: 2*limit + 2, after: after} // a level may have two entries
 	s.index.Children(q.Prefix, func(level string, subscriptions int, more bool) bool {
 		sel.offer(rank{ID: level}, TopicLevel{Name: level, Subscriptions: subscriptions, More: more})
 		return true
@@ -65,7 +65,7 @@ func (s *Server) TopicLevels(q TopicQuery) (TopicPage, error) {
 }
 
 // beyond reports whether nothing from here on is among the first.
-func (x *selection[T]) beyond(at rank) bool { return x.bound != nil && at.compare(*x.bound) > 0 }
+func (r *selection[T]) beyond(at rank) bool { return r.bound != nil && at.compare(*r.bound) > 0 }
 
 // topicPage joins the two entries that one level may have.
 func (s *Server) topicPage(prefix string, list []ranked[TopicLevel], limit int) TopicPage {
@@ -92,13 +92,13 @@ func (s *Server) topicPage(prefix string, list []ranked[TopicLevel], limit int) 
 
 // levels yields the levels that follow a prefix in the topics of retained
 // messages, in the order of the tree, beginning after the level of a cursor.
-func (x *retained) levels(prefix string, yield func(level string, stored, more bool) bool, after *rank) {
+func (r *retained) levels(prefix string, yield func(level string, stored, more bool) bool, after *rank) {
 	from, skip := prefix, false
 	if after != nil {
-		from, skip = belowAll(prefix+after.ID), true
+		from, skip = afterSubtree(prefix+after.ID), true
 	}
 	for {
-		topic, below := x.level(from, skip)
+		topic, below := r.level(from, skip)
 		level, ok := strings.CutPrefix(topic, prefix)
 		if topic == "" || !ok {
 			return
@@ -111,23 +111,23 @@ func (x *retained) levels(prefix string, yield func(level string, stored, more b
 		} else if !yield(level, true, below) {
 			return
 		}
-		from, skip = belowAll(prefix+level), true
+		from, skip = afterSubtree(prefix+level), true
 	}
 }
 
-// belowAll comes after everything below a topic, and before its next sibling.
-func belowAll(topic string) string { return topic + "/\xff" }
+// afterSubtree comes after everything below a topic, and before its next sibling.
+func afterSubtree(topic string) string { return topic + "/\xff" }
 
 // level returns the first topic from a position on, "" if there is none, and
 // whether another is directly below it.
-func (x *retained) level(from string, after bool) (topic string, below bool) {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
+func (r *retained) level(from string, after bool) (topic string, below bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
 	var found [1]*retainedMessage
-	if len(x.tree.collect(from, after, found[:0])) == 0 {
+	if len(r.tree.collect(from, after, found[:0])) == 0 {
 		return "", false
 	}
 	topic = found[0].message.Topic
-	below = len(x.tree.collect(topic, true, found[:0])) > 0 && strings.HasPrefix(found[0].message.Topic, topic+"/")
+	below = len(r.tree.collect(topic, true, found[:0])) > 0 && strings.HasPrefix(found[0].message.Topic, topic+"/")
 	return topic, below
 }

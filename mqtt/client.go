@@ -38,11 +38,11 @@ type Client struct {
 	sessionExpiry      uint32
 	problemInformation bool
 	responseInfo       bool
-	collects           bool    // it is the connection of a Collector
+	isCollector        bool    // it is the connection of a Collector
 	peerClosed         bool    // the peer has closed it; earlier input may still be read; guarded by mu
 	authMethod         *string // nil: none
 
-	chosen atomic.Pointer[hookSet] // what hooks returned last, if some hooks choose their clients
+	hookCache atomic.Pointer[hookSet] // what hooks returned last, if some hooks choose their clients
 
 	session atomic.Pointer[session]
 	will    atomic.Pointer[packets.Will]
@@ -65,7 +65,7 @@ type Client struct {
 
 	values         atomic.Pointer[[]clientValue]
 	handling       sync.Mutex  // held while a batch is handled, or the Will Message published, see awaitHandled
-	over           atomic.Bool // ending is set; the reader asks after every packet
+	endingFlag     atomic.Bool // ending is set; the reader asks after every packet
 	disconnectSent sync.Once   // why it ends
 
 	mu       sync.Mutex

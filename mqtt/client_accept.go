@@ -19,13 +19,13 @@ func (s *Server) EstablishConnection(listener string, conn net.Conn) error {
 // establish serves one connection until it is over. It is called by the
 // listener on the connection's own goroutine.
 func (s *Server) establish(listener string, conn net.Conn) error {
-	if !s.admits(conn) {
+	if !s.runAcceptHooks(conn) {
 		return conn.Close()
 	}
 	c := s.newClient(conn, listener)
 	if !s.arriving.Enter(c.RemoteIP(), 1) {
 		s.arriving.Leave(c.RemoteIP(), 1)
-		c.logEnd(errCrowded, false)
+		c.logEnd(errTooManyConnecting, false)
 		return c.conn.Close()
 	}
 	if err := s.track(c); err != nil {
@@ -34,15 +34,15 @@ func (s *Server) establish(listener string, conn net.Conn) error {
 		return err
 	}
 	if c.parkable {
-		s.parker.Load().note(c)
+		s.parker.Load().markAwake(c)
 	}
 	s.deadlines.set(&c.deadline, s.clock.after(s.options.ConnectTimeout))
 	s.newInbound(c).serve()
 	return nil
 }
 
-// admits asks the OnAccept hooks, in order.
-func (s *Server) admits(conn net.Conn) (yes bool) {
+// runAcceptHooks asks the OnAccept hooks, in order.
+func (s *Server) runAcceptHooks(conn net.Conn) (yes bool) {
 	s.guard(func() {
 		for _, accept := range s.hooks.Load().onAccept {
 			if !accept(conn) {
@@ -66,7 +66,7 @@ func (s *Server) newClient(conn net.Conn, listener string) *Client {
 			c.parkable = s.startParker() != nil
 		}
 		if t, layered := c.transport.(interface{ OnOwing(f func()) }); layered {
-			t.OnOwing(c.flushOwed)
+			t.OnOwing(c.flushTransport)
 		}
 	}
 	c.shard = uint32(s.nextKey())
@@ -87,8 +87,8 @@ func (s *Server) track(c *Client) error {
 	return nil
 }
 
-// accepted notes that a connection has its session.
-func (s *Server) accepted(c *Client) {
+// markAccepted notes that a connection has its session.
+func (s *Server) markAccepted(c *Client) {
 	s.arriving.Leave(c.RemoteIP(), 1)
 	s.mu.Lock()
 	defer s.mu.Unlock()

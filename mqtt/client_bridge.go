@@ -20,13 +20,13 @@ func (c *Client) asBridge(wanted packets.Subscription) packets.Subscription {
 	return wanted
 }
 
-// isOwnState reports whether a bridge is publishing its connection state on the topic that
+// isBridgeStateTopic reports whether a bridge is publishing its connection state on the topic that
 // Mosquitto's bridges use. A ClientID that is part of another topic must not forge the
 // notice of another client.
-func (c *Client) isOwnState(pk *packets.Publish) bool {
+func (c *Client) isBridgeStateTopic(pk *packets.Publish) bool {
 	name := c.clientID
 	switch {
-	case c.collects: // this program's bridges have the same name at both ends
+	case c.isCollector: // this program's bridges have the same name at both ends
 		name = strings.TrimSuffix(strings.TrimPrefix(pk.Topic, "$SYS/broker/connection/"), "/state")
 	case !c.bridge && c.version < packets.V5: // which has no bridge flag
 		return false

@@ -28,14 +28,14 @@ func (c *Client) Context() context.Context {
 		own = new(clientContext)
 		own.Context, own.cancel = context.WithCancelCause(context.Background())
 		c.setValueLocked(contextKey{}, own)
-		c.endContextLocked()
+		c.cancelContextLocked()
 	}
 	return own.Context
 }
 
-// endContextLocked cancels the client's context, if it has one and nothing more is read
+// cancelContextLocked cancels the client's context, if it has one and nothing more is read
 // from its connection. c.mu is held.
-func (c *Client) endContextLocked() {
+func (c *Client) cancelContextLocked() {
 	if own, ok := c.Value(contextKey{}).(*clientContext); ok && c.ending != nil && !c.peerClosed {
 		own.cancel(c.ending)
 	}

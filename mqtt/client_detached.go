@@ -47,8 +47,8 @@ func (set *hookSet) checkRevocation(c *Client) error {
 	if c.inline {
 		return nil
 	}
-	for _, ask := range set.revocationCheckers {
-		if err := ask(c); err != nil {
+	for _, hook := range set.revocationCheckers {
+		if err := hook(c); err != nil {
 			return err
 		}
 	}

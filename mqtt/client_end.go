@@ -67,8 +67,8 @@ func (c *Client) setEnding(reason error) (first bool) {
 		return false
 	}
 	c.ending, c.peerClosed = reason, false
-	c.over.Store(true)
-	c.endContextLocked()
+	c.endingFlag.Store(true)
+	c.cancelContextLocked()
 	return true
 }
 
@@ -79,7 +79,7 @@ func (c *Client) setPeerClosed(reason error) {
 	defer c.mu.Unlock()
 	if c.ending == nil {
 		c.ending, c.peerClosed = reason, true
-		c.over.Store(true)
+		c.endingFlag.Store(true)
 	}
 }
 
@@ -105,7 +105,7 @@ func (c *Client) endingReason() error {
 
 // Ending reports whether the connection has ended, or is about to. It takes no lock, so
 // that it may be called from any hook.
-func (c *Client) Ending() bool { return c.over.Load() }
+func (c *Client) Ending() bool { return c.endingFlag.Load() }
 
 // expire is called when the CONNECT timeout expires, or when 1.5 times the Keep
 // Alive may have passed [MQTT-3.1.2-22].
@@ -147,7 +147,7 @@ func (c *Client) HoldBack(reason error) {
 	reason = withCode(reason)
 	first := c.setEnding(reason)
 	if c.session.Load() != nil { // else the CONNACK tells it
-		c.endOutbound()
+		c.closeOutbound()
 	}
 	if first {
 		c.server.spawn(func() { // waking it takes other locks
@@ -157,9 +157,9 @@ func (c *Client) HoldBack(reason error) {
 	}
 }
 
-// endOutbound closes the queue to everything except the DISCONNECT that tells a v5 client
+// closeOutbound closes the queue to everything except the DISCONNECT that tells a v5 client
 // why its connection ends. Hooks do not see it, as locks may be held.
-func (c *Client) endOutbound() {
+func (c *Client) closeOutbound() {
 	if code, has := errors.AsType[packets.Code](c.endingReason()); has && c.version == packets.V5 {
 		if b, err := (&packets.Disconnect{Code: code}).Append(nil, c.version); err == nil {
 			_ = c.appendBytes(packets.TypeDisconnect, b) // it may have been told already
@@ -170,9 +170,9 @@ func (c *Client) endOutbound() {
 	c.out.closed = true
 }
 
-// finish ends the connection: its session is detached, its Will Message sent,
+// teardown ends the connection: its session is detached, its Will Message sent,
 // the client told, the hooks told.
-func (in *inbound) finish(err error) {
+func (in *inbound) teardown(err error) {
 	c, s := in.client, in.server
 	reason := err
 	if ending := c.stopReason(); ending != nil {
@@ -182,7 +182,7 @@ func (in *inbound) finish(err error) {
 	s.deadlines.retire(&c.deadline)
 	buffer.GiveBack(in.buf)
 	in.buf = nil
-	in.release()
+	in.releaseMemory()
 	connected := c.session.Load() != nil
 	if connected {
 		c.sendDisconnect()
@@ -233,15 +233,15 @@ const lingerBytes = 256 << 10
 // linger lets the peer read the last packet before the connection goes away: a
 // close with unread input would reset the connection and destroy it.
 func linger(conn net.Conn, passive bool) {
-	patience := lingerTime
+	timeout := lingerTime
 	if passive {
-		patience *= 2
+		timeout *= 2
 	} else if half, ok := conn.(interface{ CloseWrite() error }); ok {
 		if half.CloseWrite() != nil {
 			return
 		}
 	}
-	if conn.SetReadDeadline(time.Now().Add(patience)) != nil {
+	if conn.SetReadDeadline(time.Now().Add(timeout)) != nil {
 		return
 	}
 	buf := buffer.Borrow(buffer.Small)

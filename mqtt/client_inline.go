@@ -80,17 +80,17 @@ func (s *Server) PublishFrom(hook any, pk *packets.Publish) error {
 // larger than Capabilities.MaximumPayloadSize. The errors carry the Reason Codes
 // ErrNotAuthorized and ErrPacketTooLarge.
 func (s *Server) PublishExternal(pk *packets.Publish) error {
-	if err := s.refuseExternal(pk); err != nil {
+	if err := s.validateExternal(pk); err != nil {
 		return err
 	}
 	return s.PublishPacket(pk)
 }
 
-// refuseExternal returns an error for a message that no client may send.
-func (s *Server) refuseExternal(pk *packets.Publish) error {
+// validateExternal returns an error for a message that no client may send.
+func (s *Server) validateExternal(pk *packets.Publish) error {
 	topic := s.Prefixes().ParseName(pk.Topic).Topic
-	if isOwnTopic(topic) {
-		return fmt.Errorf("publish to %q: %w", pk.Topic, errOwnTopic(topic))
+	if isSystemTopic(topic) {
+		return fmt.Errorf("publish to %q: %w", pk.Topic, errSystemTopic(topic))
 	}
 	if err := s.refuseReserved(topic); err != nil {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
@@ -103,10 +103,10 @@ func (s *Server) refuseExternal(pk *packets.Publish) error {
 	if err != nil {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
-	if most := s.options.Capabilities.MaximumPacketSize; len(b) > int(most) {
-		return fmt.Errorf("publish to %q: %w", pk.Topic, errPacketSize(len(b), int(most)))
+	if limit := s.options.Capabilities.MaximumPacketSize; len(b) > int(limit) {
+		return fmt.Errorf("publish to %q: %w", pk.Topic, errPacketSize(len(b), int(limit)))
 	}
-	if err := s.options.Capabilities.refusePayload(pk.Payload); err != nil {
+	if err := s.options.Capabilities.checkPayloadSize(pk.Payload); err != nil {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	return nil
@@ -143,9 +143,9 @@ func (s *Server) PublishTo(clientID string, pk *packets.Publish) error {
 func (s *Server) publishToSession(sess *session, pk *packets.Publish) (wait func() error, err error) {
 	in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
 	defer in.flush()
-	defer in.commitRest()
+	defer in.commitRemaining()
 	pub := publication{router: &in.router, from: s.inline, sentQoS: pk.QoS, qos: pk.QoS, topic: strings.Clone(pk.Topic), payload: pk.Payload}
-	if err := in.describe(&pub, pk, nil); err != nil {
+	if err := in.applyProperties(&pub, pk, nil); err != nil {
 		return nil, err
 	}
 	to := &route{topic: pub.topic, receivers: []receiver{{session: sess, qos: 2}}}
@@ -260,7 +260,7 @@ func (s *Server) InjectPacket(c *Client, pk packets.Packet) error {
 	in := &inbound{router: router{server: s, self: c.session.Load()}, client: c}
 	defer c.flush()
 	defer in.flush()
-	defer in.queueAnswers()
+	defer in.queueAcks()
 	if c.session.Load() == nil {
 		switch pk.(type) {
 		case *packets.Publish, *packets.Pingreq:
@@ -272,12 +272,12 @@ func (s *Server) InjectPacket(c *Client, pk packets.Packet) error {
 	case *packets.Publish:
 		return s.injectPublish(c, c.hooks(), pk)
 	case *packets.Subscribe:
-		_, err := in.carryOutSubscribe(pk)
+		_, err := in.applySubscribe(pk)
 		c.resume()
-		in.joined()
+		in.requestSharedIfJoined()
 		return err
 	case *packets.Unsubscribe:
-		_, err := in.carryOutUnsubscribe(pk)
+		_, err := in.applyUnsubscribe(pk)
 		return err
 	case *packets.Pingreq:
 		return nil
@@ -293,15 +293,15 @@ func (s *Server) checkInjected(pk packets.Packet) error {
 	if err := s.prepare(); err != nil {
 		return err
 	}
-	if _, err := pk.Append(nil, packets.V5); err != nil && !needsNoID(pk) {
+	if _, err := pk.Append(nil, packets.V5); err != nil && !lacksPacketID(pk) {
 		return fmt.Errorf("inject %s: %w", pk.Type(), err)
 	}
 	return nil
 }
 
-// needsNoID exempts QoS 1 and 2 messages published from Go from needing a packet
+// lacksPacketID exempts QoS 1 and 2 messages published from Go from needing a packet
 // identifier.
-func needsNoID(pk packets.Packet) bool {
+func lacksPacketID(pk packets.Packet) bool {
 	p, ok := pk.(*packets.Publish)
 	return ok && p.QoS > 0 && p.PacketID == 0
 }

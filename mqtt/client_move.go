@@ -1,9 +1,9 @@
 package mqtt
 
-// followMoves has a client checked again whenever its connection has another IP address, as one of
+// watchAddressChanges has a client checked again whenever its connection has another IP address, as one of
 // QUIC may. Such a connection reports its first address until its reader has called this and reads
 // on, so what was counted for that address on arrival is given back for the same.
-func (c *Client) followMoves() {
+func (c *Client) watchAddressChanges() {
 	conn, moves := c.conn.(interface{ OnMove(moved func()) })
 	if !moves {
 		return

@@ -42,9 +42,9 @@ const maximumShortParks = 3
 // their goroutines to be given back to the system.
 const waveSize = 1000
 
-// crowdSize is how many connections must be awake for one that parks to count towards a wave.
+// minimumAwakeForWave is how many connections must be awake for one that parks to count towards a wave.
 // What a few give up one after another is used by the next, and not worth a collection.
-const crowdSize = 100
+const minimumAwakeForWave = 100
 
 // firstParks is how many times a new connection counts towards a wave, even if it gave up
 // no memory: it waits for its CONNECT, its SUBSCRIBE, and what comes then.
@@ -58,7 +58,7 @@ type parkable interface {
 	// Park gives up what a parked socket does not need and has the poller wait for its
 	// descriptor, with the generation that note returns; again says whether the poller has
 	// waited for it before. It fails without calling note if the connection is closed.
-	Park(poller *socket.Poller, note func(fd int32, again bool) (generation uint32)) error
+	Park(poller *socket.Poller, register func(fd int32, again bool) (generation uint32)) error
 	// Unpark takes again what Park gave up, so that Serve waits. Without it, Serve
 	// returns socket.ErrDry when there is nothing to read.
 	Unpark() error
@@ -70,11 +70,11 @@ type parker struct {
 	poller *socket.Poller
 	failed atomic.Bool // the poller no longer watches parked connections
 
-	mu    sync.Mutex
-	slots []parkSlot // by descriptor
-	awake map[*Client]struct{}
-	wave  int // parked since memory was last given back
-	swept int // wave at the last sweep
+	mu             sync.Mutex
+	slots          []parkSlot // by descriptor
+	awake          map[*Client]struct{}
+	wave           int // parked since memory was last given back
+	waveAtLastScan int // wave at the last sweep
 }
 
 // parkSlot remembers who waits on a descriptor. The generation comes back with
@@ -97,7 +97,7 @@ func (s *Server) startParker() *parker {
 			return // no poller on this system
 		}
 		p := &parker{server: s, poller: poller, awake: make(map[*Client]struct{})}
-		if s.spawn(p.wait) && s.spawn(p.sweep) {
+		if s.spawn(p.pollLoop) && s.spawn(p.scanLoop) {
 			s.parker.Store(p)
 		} else {
 			poller.Close()
@@ -106,27 +106,27 @@ func (s *Server) startParker() *parker {
 	return s.parker.Load()
 }
 
-// wait is the goroutine that wakes parked connections. It ends when the poller
+// pollLoop is the goroutine that wakes parked connections. It ends when the poller
 // is closed, which sweep does last, or fails.
-func (p *parker) wait() {
-	var last *wakeTurn
+func (p *parker) pollLoop() {
+	var last *wakeTicket
 	err := p.poller.Wait(func(fd int32, generation uint32) {
-		if c := p.leaveSlot(fd, generation); c != nil {
-			mine := &wakeTurn{before: last}
-			last = mine
-			c.wake(mine)
+		if c := p.releaseSlot(fd, generation); c != nil {
+			ticket := &wakeTicket{previous: last}
+			last = ticket
+			c.wake(ticket)
 			// The runtime starts the newest goroutine first, so without this the first
 			// sender would be served last.
 			runtime.Gosched()
 		}
 	})
 	if err != nil {
-		p.giveUp(err)
+		p.disable(err)
 	}
 }
 
-// leaveSlot takes the client that waits on a descriptor, nil if it is gone.
-func (p *parker) leaveSlot(fd int32, generation uint32) (c *Client) {
+// releaseSlot takes the client that waits on a descriptor, nil if it is gone.
+func (p *parker) releaseSlot(fd int32, generation uint32) (c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if int(fd) < len(p.slots) && p.slots[fd].generation == generation {
@@ -136,19 +136,19 @@ func (p *parker) leaveSlot(fd int32, generation uint32) (c *Client) {
 	return c
 }
 
-// giveUp wakes all connections, since the poller no longer will, and keeps them
+// disable wakes all connections, since the poller no longer will, and keeps them
 // awake. With the poller closed, any attempt to park fails.
-func (p *parker) giveUp(err error) {
+func (p *parker) disable(err error) {
 	p.server.log.Error("cannot poll: from now on idle connections keep their goroutines and use more memory", "err", err)
 	p.failed.Store(true)
 	p.poller.Close()
-	for _, c := range p.leaveAllSlots() {
+	for _, c := range p.releaseAllSlots() {
 		c.wake(nil)
 	}
 }
 
-// leaveAllSlots takes all clients that wait.
-func (p *parker) leaveAllSlots() (all []*Client) {
+// releaseAllSlots takes all clients that wait.
+func (p *parker) releaseAllSlots() (all []*Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range p.slots {
@@ -160,9 +160,9 @@ func (p *parker) leaveAllSlots() (all []*Client) {
 	return all
 }
 
-// sweep asks silent connections to park, many times a second if there are few.
+// scanLoop asks silent connections to park, many times a second if there are few.
 // It ends with the server, or when nobody can be parked any more.
-func (p *parker) sweep() {
+func (p *parker) scanLoop() {
 	defer p.poller.Close()
 	timer := time.NewTimer(parkInterval)
 	defer timer.Stop()
@@ -175,20 +175,20 @@ func (p *parker) sweep() {
 		}
 		begin := p.server.clock.now()
 		asked := 0
-		awake, asked = p.askAll(awake, begin)
-		if p.giveMemoryBack(asked) {
+		awake, asked = p.requestParkAll(awake, begin)
+		if p.releaseMemory(asked) {
 			awake = nil
 		}
 		timer.Reset(pauseAfter(parkInterval, time.Duration(p.server.clock.now()-begin)))
 	}
 }
 
-// askAll asks all awake, silent connections to park. It collects the awake ones
+// requestParkAll asks all awake, silent connections to park. It collects the awake ones
 // in a list, which it returns for reuse.
-func (p *parker) askAll(list []*Client, now instant) (_ []*Client, asked int) {
+func (p *parker) requestParkAll(list []*Client, now instant) (_ []*Client, asked int) {
 	list = p.appendAwake(list[:0])
 	for _, c := range list {
-		if c.askToPark(now - c.parkDelay()) {
+		if c.requestPark(now - c.parkDelay()) {
 			asked++
 		}
 	}
@@ -207,22 +207,22 @@ func (p *parker) appendAwake(list []*Client) []*Client {
 	return list
 }
 
-// note remembers a connection that has a goroutine.
-func (p *parker) note(c *Client) {
+// markAwake remembers a connection that has a goroutine.
+func (p *parker) markAwake(c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.awake[c] = struct{}{}
 }
 
-// giveMemoryBack returns the memory of ended goroutines once a wave of parking
+// releaseMemory returns the memory of ended goroutines once a wave of parking
 // is over.
-func (p *parker) giveMemoryBack(asked int) (over bool) {
+func (p *parker) releaseMemory(asked int) (over bool) {
 	p.mu.Lock()
-	over = asked == 0 && p.wave >= waveSize && p.wave == p.swept
+	over = asked == 0 && p.wave >= waveSize && p.wave == p.waveAtLastScan
 	if over {
 		p.wave = 0
 	}
-	p.swept = p.wave
+	p.waveAtLastScan = p.wave
 	p.mu.Unlock()
 	if over {
 		freeOSMemory()
@@ -245,9 +245,9 @@ func (c *Client) parkDelay() instant {
 	return instant(parkAfter)
 }
 
-// notePark notes that the connection is about to be parked. Waiting for its CONNECT
+// recordPark notes that the connection is about to be parked. Waiting for its CONNECT
 // does not count.
-func (c *Client) notePark(now instant) {
+func (c *Client) recordPark(now instant) {
 	if c.session.Load() == nil {
 		return
 	}
@@ -264,10 +264,10 @@ func (c *Client) parksTooOften(now instant) bool {
 	return c.shortParks >= maximumShortParks && now-instant(c.parkedAt.Load()) < instant(parkAfter)
 }
 
-// askToPark wakes the reader of a connection that has been silent since the
+// requestPark wakes the reader of a connection that has been silent since the
 // given time, so that it parks. One that could not park is given the same time
 // again.
-func (c *Client) askToPark(before instant) (asked bool) {
+func (c *Client) requestPark(before instant) (asked bool) {
 	if c.parked.Load() || !c.parkable || c.session.Load() == nil || c.stopReason() != nil || // a cut connection must read to find its end
 		instant(max(c.lastReceived.Load(), c.parkedAt.Load())) > before {
 		return false
@@ -279,10 +279,10 @@ func (c *Client) askToPark(before instant) (asked bool) {
 // returns true another goroutine may already read.
 func (in *inbound) park() bool {
 	c, sess := in.client, in.session()
-	c.notePark(in.server.clock.now())
+	c.recordPark(in.server.clock.now())
 	p := in.server.parker.Load()
 	t, ok := c.transport.(parkable)
-	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil || in.acks != nil && !in.acks.isDone() {
+	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil || in.acks != nil && !in.acks.isIdle() {
 		return false
 	}
 	buffer.GiveBack(in.buf)
@@ -301,7 +301,7 @@ func (in *inbound) park() bool {
 	if !c.parked.CompareAndSwap(true, false) {
 		return true // another goroutine woke it and now owns it
 	}
-	p.note(c)
+	p.markAwake(c)
 	return false
 }
 
@@ -317,15 +317,15 @@ func (p *parker) arm(c *Client, t parkable) (tried, armed bool) {
 	err := t.Park(p.poller, func(fd int32, again bool) (generation uint32) {
 		tried = true
 		c.fd = fd
-		generation = p.takeSlot(fd, c, !again)
+		generation = p.claimSlot(fd, c, !again)
 		c.parked.Store(true)
 		return generation
 	})
 	return tried, err == nil
 }
 
-// forget forgets a connection that is over.
-func (p *parker) forget(c *Client) {
+// remove forgets a connection that is over.
+func (p *parker) remove(c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.awake, c)
@@ -334,9 +334,9 @@ func (p *parker) forget(c *Client) {
 	}
 }
 
-// takeSlot notes which client waits on a descriptor. fresh says whether parking freed memory:
+// claimSlot notes which client waits on a descriptor. fresh says whether parking freed memory:
 // that of a connection that was woken for a moment did not.
-func (p *parker) takeSlot(fd int32, c *Client, fresh bool) (generation uint32) {
+func (p *parker) claimSlot(fd int32, c *Client, fresh bool) (generation uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for int(fd) >= len(p.slots) {
@@ -346,7 +346,7 @@ func (p *parker) takeSlot(fd int32, c *Client, fresh bool) (generation uint32) {
 	slot := &p.slots[fd]
 	slot.client = c
 	slot.generation++
-	if fresh && len(p.awake) >= crowdSize || c.parks < firstParks {
+	if fresh && len(p.awake) >= minimumAwakeForWave || c.parks < firstParks {
 		p.wave++
 	}
 	c.parks = min(c.parks+1, firstParks)
@@ -355,22 +355,22 @@ func (p *parker) takeSlot(fd int32, c *Client, fresh bool) (generation uint32) {
 
 // wake starts a goroutine again for a parked connection. Its turn is its position among
 // those that the parker woke, or nil.
-func (c *Client) wake(mine *wakeTurn) {
+func (c *Client) wake(ticket *wakeTicket) {
 	if !c.parked.CompareAndSwap(true, false) {
-		mine.take() // somebody else has woken it
+		ticket.markStarted() // somebody else has woken it
 		return
 	}
-	c.server.parker.Load().note(c)
-	if !c.server.spawn(func() { c.server.resumeReading(c, mine).serve() }) {
-		mine.take()
+	c.server.parker.Load().markAwake(c)
+	if !c.server.spawn(func() { c.server.resumeReading(c, ticket).serve() }) {
+		ticket.markStarted()
 		_ = c.conn.Close() // the server has stopped and waits for nobody
 	}
 }
 
 // resumeReading makes the reader of a connection that was parked.
-func (s *Server) resumeReading(c *Client, mine *wakeTurn) *inbound {
+func (s *Server) resumeReading(c *Client, ticket *wakeTicket) *inbound {
 	in := s.newInbound(c)
-	in.turn = mine
+	in.ticket = ticket
 	in.aliases, c.inbound = c.inbound, inboundAliases{}
 	return in
 }
@@ -380,7 +380,7 @@ func (s *session) trim() {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.window.used == 0 {
-		s.window.slots, s.window.aside = nil, nil
+		s.window.slots, s.window.overflow = nil, nil
 	}
 	if s.queue.len == 0 {
 		s.queue.ring = nil

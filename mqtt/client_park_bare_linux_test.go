@@ -194,7 +194,7 @@ func TestMemoryIsGivenBackAfterAWave(t *testing.T) {
 		over        bool
 	}{{0, 0, false}, {1, 0, false}, {0, 1, false}, {0, 0, true}, {0, 0, false}} {
 		p.wave += tc.more
-		if over := p.giveMemoryBack(tc.asked); over != tc.over {
+		if over := p.releaseMemory(tc.asked); over != tc.over {
 			t.Errorf("look %d: over %v, want %v", i, over, tc.over)
 		}
 	}
@@ -211,11 +211,11 @@ func TestWhichParkingGivesMemoryBack(t *testing.T) {
 		fresh bool
 		awake int
 		wave  int
-	}{{true, 0, 1}, {false, 0, 2}, {false, 0, 3}, {false, 0, 3}, {true, crowdSize - 1, 3}, {true, crowdSize, 4}, {false, crowdSize, 4}} {
+	}{{true, 0, 1}, {false, 0, 2}, {false, 0, 3}, {false, 0, 3}, {true, minimumAwakeForWave - 1, 3}, {true, minimumAwakeForWave, 4}, {false, minimumAwakeForWave, 4}} {
 		for len(p.awake) < tc.awake {
-			p.note(new(Client))
+			p.markAwake(new(Client))
 		}
-		p.takeSlot(3, c, tc.fresh)
+		p.claimSlot(3, c, tc.fresh)
 		if p.wave != tc.wave {
 			t.Errorf("after rest %d the wave is %d, want %d", i+1, p.wave, tc.wave)
 		}

@@ -103,7 +103,7 @@ func park(t *testing.T, s *Server, clientID string) *Client {
 		t.Fatalf("%s is not connected", clientID)
 	}
 	eventually(t, clientID+" parks", func() bool {
-		c.askToPark(s.clock.now() + 1)
+		c.requestPark(s.clock.now() + 1)
 		return c.parked.Load()
 	})
 	return c
@@ -118,7 +118,7 @@ func Park(t *testing.T, s *Server, clientID string) {
 // AskToPark asks every connection to park.
 func AskToPark(s *Server) {
 	for _, c := range s.connections() {
-		c.askToPark(s.clock.now() + 1)
+		c.requestPark(s.clock.now() + 1)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestParkedConnectionGoesOn(t *testing.T) {
 	c, _ := s.Client("p")
 	eventually(t, "half a packet wakes", func() bool { return !c.parked.Load() })
 	before := s.clock.now()
-	c.askToPark(before + 1)
+	c.requestPark(before + 1)
 	eventually(t, "the attempt is noted", func() bool { return instant(c.parkedAt.Load()) > before })
 	if _, err := p.Write([]byte{0}); err != nil {
 		t.Fatal(err)
@@ -343,12 +343,12 @@ func TestParkedConnectionsCannotBeWaitedFor(t *testing.T) {
 		p.expect(packets.TypePingresp)
 	}
 	before := s.clock.now()
-	b.askToPark(before + 1)
+	b.requestPark(before + 1)
 	peers["b"].send(&packets.Pingreq{}) // answered by the goroutine that did not park
 	peers["b"].expect(packets.TypePingresp)
 	late := dialPeer(t, addr, packets.Connect{ClientID: "late", CleanStart: true})
 	c, _ := s.Client("late")
-	c.askToPark(s.clock.now() + 1)
+	c.requestPark(s.clock.now() + 1)
 	late.send(&packets.Pingreq{})
 	late.expect(packets.TypePingresp)
 	if a.parked.Load() || b.parked.Load() || c.parked.Load() {
@@ -367,7 +367,7 @@ func awakeParker(n int) *parker {
 		c := &Client{parkable: true}
 		c.session.Store(new(session))
 		c.lastReceived.Store(int64(time.Hour))
-		p.note(c)
+		p.markAwake(c)
 	}
 	return p
 }
@@ -375,8 +375,8 @@ func awakeParker(n int) *parker {
 // Looking for who is silent allocates nothing, and keeps nobody.
 func TestSweepAllocatesNothing(t *testing.T) {
 	p := awakeParker(1000)
-	list, asked := p.askAll(nil, instant(time.Hour))
-	if allocated := testing.AllocsPerRun(20, func() { list, asked = p.askAll(list, instant(time.Hour)) }); allocated != 0 || asked != 0 || len(list) != 1000 {
+	list, asked := p.requestParkAll(nil, instant(time.Hour))
+	if allocated := testing.AllocsPerRun(20, func() { list, asked = p.requestParkAll(list, instant(time.Hour)) }); allocated != 0 || asked != 0 || len(list) != 1000 {
 		t.Errorf("%v allocations to look at %d connections, of which %d are silent; want 0, 1000, 0", allocated, len(list), asked)
 	}
 	if slices.ContainsFunc(list, func(c *Client) bool { return c != nil }) {
@@ -402,10 +402,10 @@ func BenchmarkSweep(b *testing.B) {
 	for _, n := range []int{100, 10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			p := awakeParker(n)
-			list, _ := p.askAll(nil, instant(time.Hour))
+			list, _ := p.requestParkAll(nil, instant(time.Hour))
 			b.ReportAllocs()
 			for b.Loop() {
-				list, _ = p.askAll(list, instant(time.Hour))
+				list, _ = p.requestParkAll(list, instant(time.Hour))
 			}
 		})
 	}
@@ -435,7 +435,7 @@ func TestParkingIsNotTriedAgainAtOnce(t *testing.T) {
 		if tc.tried > 0 {
 			c.parkedAt.Store(int64(now - instant(tc.tried)))
 		}
-		if asked := c.askToPark(now - c.parkDelay()); asked != tc.want {
+		if asked := c.requestPark(now - c.parkDelay()); asked != tc.want {
 			t.Errorf("heard %v ago, tried %v ago: asked %v, want %v", tc.heard, tc.tried, asked, tc.want)
 		}
 	}

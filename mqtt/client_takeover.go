@@ -82,14 +82,14 @@ func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment
 func (s *Server) takeOver(c *Client, a *attachment, until time.Time, changes *storeChanges) {
 	switch {
 	case a.ended != nil:
-		a.ended.welcomeBack()
+		a.ended.cancelRestartWill()
 		if last := s.endSession(a.ended, changes); last != nil {
-			c.noteTakeover(last)
+			c.recordTakeover(last)
 			last.awaitHandled(true)
 			last.awaitInput(until)
 		}
 	case a.old != nil:
-		c.noteTakeover(a.old)
+		c.recordTakeover(a.old)
 		a.old.stop(protocolErrorf(packets.ErrSessionTakenOver, "another connection uses this client identifier"))
 		a.will = a.old.awaitHandled(false)
 		a.old.awaitInput(until)
@@ -165,9 +165,9 @@ func (c *Client) endInputWait() {
 	}
 }
 
-// answerInputWait is called by the reader when it has handled some bytes, or found none. It releases
+// releaseInputWait is called by the reader when it has handled some bytes, or found none. It releases
 // the CONNECTs that wait, unless there is more to read: then it returns false.
-func (in *inbound) answerInputWait(fresh int) bool {
+func (in *inbound) releaseInputWait(fresh int) bool {
 	c := in.client
 	wait := c.inputWait.Load()
 	if wait == nil || c.stopReason() != nil { // its end is the answer
@@ -196,9 +196,9 @@ const takeoverLoopTime = time.Minute
 
 type tookOverKey struct{}
 
-// noteTakeover notes that c replaces a connection of its client identifier. Two clients that
+// recordTakeover notes that c replaces a connection of its client identifier. Two clients that
 // have the same one do that to each other forever, and neither knows why.
-func (c *Client) noteTakeover(old *Client) {
+func (c *Client) recordTakeover(old *Client) {
 	now := c.server.clock.now()
 	c.SetValue(tookOverKey{}, now)
 	before, ok := old.Value(tookOverKey{}).(instant)

@@ -108,8 +108,8 @@ type collectorState struct {
 
 	subscribing sync.Mutex // held while subscriptions change; taken before all others
 
-	dating sync.Mutex // a leaf
-	dated  time.Time  // of the last message that it has published
+	timestampMu   sync.Mutex // a leaf
+	lastTimestamp time.Time  // of the last message that it has published
 }
 
 // collectors holds the collectors that have a session or will have one, by ClientID.
@@ -134,14 +134,14 @@ func (s *Server) collectorOf(clientID string) *Collector {
 
 // collectorOfLocked needs collectors.mu.
 func (s *Server) collectorOfLocked(clientID string) *Collector {
-	x := &s.collectors
-	c := x.byID[clientID]
+	cs := &s.collectors
+	c := cs.byID[clientID]
 	if c == nil {
 		c = &Collector{&collectorState{server: s, clientID: clientID}}
-		if x.byID == nil {
-			x.byID = make(map[string]*Collector)
+		if cs.byID == nil {
+			cs.byID = make(map[string]*Collector)
 		}
-		x.byID[clientID] = c
+		cs.byID[clientID] = c
 	}
 	return c
 }
@@ -163,14 +163,14 @@ func (c *Collector) isRemoved() bool { return c.owner.Load() != c || c.options.L
 
 // replaceOptions installs options, or none, unless the handle was removed.
 func (c *Collector) replaceOptions(o *CollectorOptions) bool {
-	x := &c.server.collectors
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	cs := &c.server.collectors
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	if c.isRemoved() {
 		return false
 	}
 	c.options.Store(o)
-	x.epoch.Add(1)
+	cs.epoch.Add(1)
 	return true
 }
 
@@ -197,33 +197,33 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 	s.mu.Lock()
 	if now := s.hooks.Load(); !now.selective { // from now on, some hooks do not apply to everybody
 		next := *now
-		s.publishHooks(&next)
+		s.installHooks(&next)
 	}
 	serves := s.state == stateServing
 	s.mu.Unlock()
 	if serves {
-		c.begin()
+		c.start()
 	}
 	return c, nil
 }
 
-// begin makes the session, if there is none, and its subscriptions.
-func (c *Collector) begin() {
+// start makes the session, if there is none, and its subscriptions.
+func (c *Collector) start() {
 	s := c.server
 	sess := s.registry.find(c.clientID)
 	if sess == nil {
-		sess = s.newOwnSession(c.clientID)
+		sess = s.newInternalSession(c.clientID)
 	}
 	if sess != nil {
 		c.subscribe(sess)
 	}
 }
 
-// newOwnSession makes a session that never expires, unless somebody else has just made it.
-func (s *Server) newOwnSession(clientID string) *session {
+// newInternalSession makes a session that never expires, unless somebody else has just made it.
+func (s *Server) newInternalSession(clientID string) *session {
 	var b *backlog
 	if s.options.Store != nil {
-		b = newBacklog(s.sessions.Add(1))
+		b = newBacklog(s.lastSessionID.Add(1))
 	}
 	sess := s.restoreOffline(&StoredClient{ClientID: clientID, Version: packets.V5, SessionExpiryInterval: expiryNever}, b, false)
 	if sess == nil {
@@ -288,29 +288,29 @@ func (c *Collector) SetOptions(o CollectorOptions) error {
 }
 
 // any reports whether there is one, or has been.
-func (x *collectors) any() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.byID != nil
+func (cs *collectors) any() bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.byID != nil
 }
 
 // find is like Server.collectorOf, but creates nothing.
-func (x *collectors) find(clientID string) *Collector {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.byID[clientID]
+func (cs *collectors) find(clientID string) *Collector {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.byID[clientID]
 }
 
-// isWanted reports whether the program has a collector with a ClientID.
-func (x *collectors) isWanted(clientID string) bool {
-	c := x.find(clientID)
+// isRegistered reports whether the program has a collector with a ClientID.
+func (cs *collectors) isRegistered(clientID string) bool {
+	c := cs.find(clientID)
 	return c != nil && c.options.Load() != nil
 }
 
-func (x *collectors) all() []*Collector {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return slices.Collect(maps.Values(x.byID))
+func (cs *collectors) all() []*Collector {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return slices.Collect(maps.Values(cs.byID))
 }
 
 // countDropped counts a message that was lost; c may be nil.
@@ -366,7 +366,7 @@ func (c *Collector) Connect(ctx context.Context) (net.Conn, error) {
 	}
 	ours, theirs := net.Pipe()
 	cl := s.newClient(theirs, localRemote)
-	cl.clientID, cl.collects, cl.inline = c.clientID, true, true
+	cl.clientID, cl.isCollector, cl.inline = c.clientID, true, true
 	c.latest.Store(cl)
 	err := s.track(cl)
 	if err == nil && !s.spawn(func() { s.newInbound(cl).serve() }) {
@@ -385,36 +385,36 @@ func (in *inbound) connectCollector(pk *packets.Connect) error {
 	if pk.Version != packets.V5 || pk.WillFlag {
 		return protocolErrorf(packets.ErrProtocolError, "a collector speaks MQTT 5.0 and has no Will")
 	}
-	if x := in.server.collectors.find(c.clientID); x != nil && x.latest.Load() != c { // its CONNECT is late
+	if cs := in.server.collectors.find(c.clientID); cs != nil && cs.latest.Load() != c { // its CONNECT is late
 		return protocolErrorf(packets.ErrSessionTakenOver, "a later connection of the collector has taken its place")
 	}
 	fresh := pk.CleanStart
 	pk.CleanStart, c.cleanStart, c.keepAlive = false, false, 0
 	if c.receiveMaximum = pk.Properties.ReceiveMaximum; c.receiveMaximum == 0 {
-		c.receiveMaximum = identifiers
+		c.receiveMaximum = packetIDCount
 	}
 	if err := in.establishSession(pk, nil); err != nil {
 		return err
 	}
 	in.self.collector.subscribe(in.self) // the session may be new: somebody deleted the one before
 	if fresh {
-		in.endReceived()
+		in.discardReceived()
 	}
 	return nil
 }
 
-// endReceived ends the QoS 2 flows that wait for PUBREL. Otherwise a new message with one of
+// discardReceived ends the QoS 2 flows that wait for PUBREL. Otherwise a new message with one of
 // their packet identifiers would count as a duplicate.
-func (in *inbound) endReceived() {
+func (in *inbound) discardReceived() {
 	sess := in.session()
 	sess.mu.Lock()
 	left := slices.Collect(maps.Keys(sess.received))
 	sess.unlock()
 	for _, id := range left {
-		sess.forgetReceived(id)
-		in.unreceive(id)
+		sess.removeReceived(id)
+		in.deleteReceived(id)
 	}
-	in.commitRest()
+	in.commitRemaining()
 }
 
 // Stopping is closed when the server begins to stop. With a Store the program has half a second
@@ -430,22 +430,22 @@ func (c *Collector) Remove() {
 	}
 	c.retire()
 	hasSession := c.server.registry.find(c.clientID) != nil
-	x := &c.server.collectors
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	cs := &c.server.collectors
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	if c.owner.Load() == c { // otherwise its ClientID is in use again
 		if c.latest.Store(nil); !hasSession {
-			delete(x.byID, c.clientID)
+			delete(cs.byID, c.clientID)
 		}
 	}
 }
 
-// beginCollectors ensures that collectors get everything from the first message on, and
+// startCollectors ensures that collectors get everything from the first message on, and
 // that those left over from an earlier run get nothing.
-func (s *Server) beginCollectors() {
+func (s *Server) startCollectors() {
 	for _, c := range s.collectors.all() {
 		if c.options.Load() != nil {
-			c.begin()
+			c.start()
 		} else {
 			c.retire()
 		}
@@ -469,12 +469,12 @@ func (c *Collector) retire() {
 	}
 	sess.mu.Lock()
 	err := sess.openQueueLocked()
-	waits, bytes := sess.queued()+int(sess.window.used), sess.queuedBytes()
+	pending, bytes := sess.queued()+int(sess.window.used), sess.queuedBytes()
 	sess.unlock()
-	if waits == 0 && err == nil {
+	if pending == 0 && err == nil {
 		_ = s.DeleteSession(c.clientID) // it is gone if somebody else was faster
 		return
 	}
 	s.log.Warn("messages wait for a bridge that is not configured any more: configure it again, or delete them with its session",
-		"client_id", c.clientID, "messages", waits, "bytes", bytes)
+		"client_id", c.clientID, "messages", pending, "bytes", bytes)
 }

@@ -41,7 +41,7 @@ type Collected struct {
 //	user name
 //
 // So a queue in memory, the store and the connection need to know nothing of it.
-const collectedHead = 3 + 16
+const collectedHeaderSize = 3 + 16
 
 // appendCollected appends that property to those of a PUBLISH.
 func appendCollected(dst []byte, about *Collected) []byte {
@@ -49,7 +49,7 @@ func appendCollected(dst []byte, about *Collected) []byte {
 	if !about.At.IsZero() {
 		at = about.At.UnixNano() //arch:ok it is told
 	}
-	head := [collectedHead]byte{'p', '0' + about.QoS&3, '0'}
+	head := [collectedHeaderSize]byte{'p', '0' + about.QoS&3, '0'}
 	if about.Inside {
 		head[0] = 'i'
 	}
@@ -59,23 +59,23 @@ func appendCollected(dst []byte, about *Collected) []byte {
 	var ns [8]byte
 	binary.BigEndian.PutUint64(ns[:], uint64(at))
 	hex.Encode(head[3:], ns[:])
-	name, value := plainText(about.ClientID, maximumText), plainText(about.Username, maximumText-collectedHead)
+	name, value := sanitizeString(about.ClientID, maximumStringSize), sanitizeString(about.Username, maximumStringSize-collectedHeaderSize)
 	dst = append(dst, byte(packets.PropUser), byte(len(name)>>8), byte(len(name)))
 	dst = append(dst, name...)
-	size := collectedHead + len(value)
+	size := collectedHeaderSize + len(value)
 	dst = append(dst, byte(size>>8), byte(size))
 	return append(append(dst, head[:]...), value...)
 }
 
-// maximumText is the length of the longest text in MQTT, in bytes.
-const maximumText = 1<<16 - 1
+// maximumStringSize is the length of the longest text in MQTT, in bytes.
+const maximumStringSize = 1<<16 - 1
 
-// plainText is s reduced to what a packet can carry: hooks may have named the client.
-func plainText(s string, most int) string {
+// sanitizeString is s reduced to what a packet can carry: hooks may have named the client.
+func sanitizeString(s string, limit int) string {
 	if strings.IndexByte(s, 0) >= 0 {
 		s = strings.ReplaceAll(s, "\x00", "")
 	}
-	return strings.ToValidUTF8(s[:min(len(s), most)], "")
+	return strings.ToValidUTF8(s[:min(len(s), limit)], "")
 }
 
 var errNotCollected = errors.New("mqtt: the message does not say where it comes from: it was not sent to a collector")
@@ -84,16 +84,16 @@ var errNotCollected = errors.New("mqtt: the message does not say where it comes 
 // removes it from the packet, which is then as it was published.
 func TakeCollected(pk *packets.Publish) (about Collected, err error) {
 	user := pk.Properties.User
-	if len(user) == 0 || len(user[0].Value) < collectedHead {
+	if len(user) == 0 || len(user[0].Value) < collectedHeaderSize {
 		return about, errNotCollected
 	}
 	head := user[0].Value
 	var ns [8]byte
-	if _, err := hex.Decode(ns[:], []byte(head[3:collectedHead])); err != nil {
+	if _, err := hex.Decode(ns[:], []byte(head[3:collectedHeaderSize])); err != nil {
 		return about, errNotCollected
 	}
 	about = Collected{
-		ClientID: user[0].Key, Username: head[collectedHead:],
+		ClientID: user[0].Key, Username: head[collectedHeaderSize:],
 		QoS: head[1] - '0', Retain: head[2] == '1', Inside: head[0] == 'i',
 	}
 	if at := int64(binary.BigEndian.Uint64(ns[:])); at != 0 {
@@ -109,16 +109,16 @@ func TakeCollected(pk *packets.Publish) (about Collected, err error) {
 // returns how many got something.
 func (pub *publication) collect(rt *route) int {
 	r, to := pub.router, rt.collectors
-	about := r.collecting.begin(pub)
-	n, all := 0, r.collecting.all[:0]
-	var shown *packets.Publish // made if one of them asks
-	for i, choose := range rt.planned(r.server).choose {
+	about := r.collectorScratch.begin(pub)
+	n, all := 0, r.collectorScratch.all[:0]
+	var view *packets.Publish // made if one of them asks
+	for i, choose := range rt.collectorPlan(r.server).choose {
 		if choose == nil {
 			o := to[i].session.collector.options.Load()
-			if o != nil && shown == nil && o.Skip != nil {
-				shown = r.collecting.show(pub)
+			if o != nil && view == nil && o.Skip != nil {
+				view = r.collectorScratch.asPacket(pub)
 			}
-			if o == nil || o.Skip != nil && o.Skip(shown, about) { // nil: it is being removed
+			if o == nil || o.Skip != nil && o.Skip(view, about) { // nil: it is being removed
 				continue
 			}
 			if choose = o.Choose; choose == nil {
@@ -129,11 +129,11 @@ func (pub *publication) collect(rt *route) int {
 		if pub.repeated && pub.hadEarlierCopy(&to[i]) {
 			continue
 		}
-		if shown == nil {
-			shown = r.collecting.show(pub)
+		if view == nil {
+			view = r.collectorScratch.asPacket(pub)
 		}
-		if payloads := choose(shown, about); len(payloads) > 0 {
-			pub.collectOf(payloads, &to[i])
+		if payloads := choose(view, about); len(payloads) > 0 {
+			pub.collectPayloads(payloads, &to[i])
 			n++
 		}
 	}
@@ -142,23 +142,23 @@ func (pub *publication) collect(rt *route) int {
 		about.Shared = nil
 	}
 	if len(all) > 0 {
-		n += pub.collectAbout(all, about)
+		n += pub.collectWithMetadata(all, about)
 	}
 	clear(all)
-	r.collecting.all = all[:0]
+	r.collectorScratch.all = all[:0]
 	return n
 }
 
-// collectAbout gives a publication to collectors, with its metadata.
-func (pub *publication) collectAbout(to []receiver, about *Collected) int {
-	r, told := pub.router, *pub
-	properties := append(appendCollected(r.collecting.properties[:0], about), pub.properties...)
-	r.collecting.properties = properties
-	told.properties, told.frame, told.message, told.queued = properties, nil, nil, nil
+// collectWithMetadata gives a publication to collectors, with its metadata.
+func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int {
+	r, annotated := pub.router, *pub
+	properties := append(appendCollected(r.collectorScratch.properties[:0], about), pub.properties...)
+	r.collectorScratch.properties = properties
+	annotated.properties, annotated.frame, annotated.message, annotated.queued = properties, nil, nil, nil
 	if pub.message != nil { // which has a copy of the payload
 		m := *pub.message
 		m.properties = slices.Clone(properties)
-		told.message = &m
+		annotated.message = &m
 	}
 	for i := range to {
 		rc := &to[i]
@@ -166,13 +166,13 @@ func (pub *publication) collectAbout(to []receiver, about *Collected) int {
 			continue
 		}
 		r.traffic.matched++
-		if told.qos, told.durability = pub.qos, pub.durability; pub.qos == 0 && rc.session.collector.keepsQoS0() {
-			told.qos, told.durability = 1, DurabilityNone // nobody waits for it
+		if annotated.qos, annotated.durability = pub.qos, pub.durability; pub.qos == 0 && rc.session.collector.keepsQoS0() {
+			annotated.qos, annotated.durability = 1, DurabilityNone // nobody waits for it
 		}
-		told.deliver(rc)
+		annotated.deliver(rc)
 	}
-	if r.storing != nil && len(r.storing.refs) > 0 {
-		r.storing.enqueue(r.server, told.stored())
+	if r.txn != nil && len(r.txn.refs) > 0 {
+		r.txn.enqueue(r.server, annotated.stored())
 	}
 	return len(to)
 }
@@ -193,7 +193,7 @@ func (c *Collector) wantsRetained(m *Message) bool {
 	if m.Origin == c.clientID || o == nil || o.Skip == nil {
 		return m.Origin != c.clientID
 	}
-	about := c.aboutRetained(m)
+	about := c.retainedMetadata(m)
 	pk := packets.Publish{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: true}
 	if len(m.properties) > 0 {
 		pk.Properties = decodeForwarded(m.properties)
@@ -201,8 +201,8 @@ func (c *Collector) wantsRetained(m *Message) bool {
 	return !o.Skip(&pk, &about)
 }
 
-// aboutRetained is what is known of a retained message.
-func (c *Collector) aboutRetained(m *Message) Collected {
+// retainedMetadata is what is known of a retained message.
+func (c *Collector) retainedMetadata(m *Message) Collected {
 	about := Collected{ClientID: m.Origin, QoS: m.QoS, Retain: true}
 	if about.ClientID == c.server.inline.clientID {
 		about.ClientID = ""
@@ -210,11 +210,11 @@ func (c *Collector) aboutRetained(m *Message) Collected {
 	return about
 }
 
-// tellRetained turns the delivery of a retained message for a new subscription into one
+// annotateRetained turns the delivery of a retained message for a new subscription into one
 // for a collector.
-func (c *Collector) tellRetained(d *delivery) {
+func (c *Collector) annotateRetained(d *delivery) {
 	m := *d.msg
-	about := c.aboutRetained(&m)
+	about := c.retainedMetadata(&m)
 	m.properties = append(appendCollected(nil, &about), m.properties...)
 	d.msg, d.qos = &m, max(1, d.qos)
 }
@@ -230,7 +230,7 @@ func (c *Collector) Add(pk *packets.Publish, about Collected) error {
 	}
 	in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
 	defer in.flush()
-	defer in.commitRest()
+	defer in.commitRemaining()
 	pub := publication{router: &in.router, qos: 1, durability: DurabilityNone, topic: strings.Clone(pk.Topic), payload: pk.Payload}
 	if !pk.Properties.Empty(packets.TypePublish) {
 		var err error
@@ -239,7 +239,7 @@ func (c *Collector) Add(pk *packets.Publish, about Collected) error {
 		}
 	}
 	about.Inside = true
-	pub.collectAbout([]receiver{{session: sess, qos: 1}}, &about)
+	pub.collectWithMetadata([]receiver{{session: sess, qos: 1}}, &about)
 	return nil
 }
 
@@ -257,88 +257,88 @@ func splitCollectors(all []receiver) (others, collectors []receiver) {
 	return slices.DeleteFunc(all, collects), collectors
 }
 
-// ofCollectors are the hooks that concern a collector: those that see or change what it
+// forCollectors are the hooks that concern a collector: those that see or change what it
 // publishes, and none that decides about access.
-func (set *hookSet) ofCollectors() *hookSet {
+func (set *hookSet) forCollectors() *hookSet {
 	return &hookSet{
 		generation: set.generation, onSelectSubscribers: set.onSelectSubscribers, onPublish: set.onPublish,
 		onPublished: set.onPublished, onRouted: set.onRouted, onRetainMessage: set.onRetainMessage,
 	}
 }
 
-// collecting is the memory that a router uses again for each publication to collectors.
-type collecting struct {
-	properties []byte     // as collectors get them
-	all        []receiver // the collectors that do not choose
-	*choosing             // nil until there is a publication
+// collectorScratch is the memory that a router uses again for each publication to collectors.
+type collectorScratch struct {
+	properties     []byte     // as collectors get them
+	all            []receiver // the collectors that do not choose
+	*chooseScratch            // nil until there is a publication
 }
 
-// choosing is what collectors that choose see, and what they have chosen.
-type choosing struct {
-	packet    packets.Publish
-	about     Collected
-	came      instant    // router.now of the last publication
-	shortcuts *shortcuts // nil until there is one
+// chooseScratch is what collectors that choose see, and what they have chosen.
+type chooseScratch struct {
+	packet      packets.Publish
+	about       Collected
+	receivedAt  instant         // router.now of the last publication
+	republishes *republishState // nil until there is one
 }
 
 // begin returns a publication's metadata for collectors, valid until the next call.
-func (x *collecting) begin(pub *publication) *Collected {
-	if x.choosing == nil {
-		x.choosing = new(choosing)
+func (cs *collectorScratch) begin(pub *publication) *Collected {
+	if cs.chooseScratch == nil {
+		cs.chooseScratch = new(chooseScratch)
 	}
-	x.about = Collected{At: x.date(pub), QoS: pub.qos, Retain: pub.retain}
+	cs.about = Collected{At: cs.nextTimestamp(pub), QoS: pub.qos, Retain: pub.retain}
 	if pub.from != pub.router.server.inline {
-		x.about.ClientID, x.about.Username, x.about.Bridge = pub.from.clientID, pub.from.username, pub.from.bridge
+		cs.about.ClientID, cs.about.Username, cs.about.Bridge = pub.from.clientID, pub.from.username, pub.from.bridge
 	}
-	return &x.about
+	return &cs.about
 }
 
-// date returns a time that no other message of the publisher's connection has.
-func (x *collecting) date(pub *publication) time.Time {
+// nextTimestamp returns a time that no other message of the publisher's connection has.
+func (cs *collectorScratch) nextTimestamp(pub *publication) time.Time {
 	r := pub.router
 	switch sess := pub.from.session.Load(); {
 	case pub.isSparkplug():
 		return pub.recordCollected()
 	case sess != nil && sess.collector != nil:
-		return sess.collector.date()
-	case r.now != 0 && r.now == x.came: // it was read with the previous one, so no need to read the clock
-		r.dated = r.dated.Add(time.Microsecond)
+		return sess.collector.nextTimestamp()
+	case r.now != 0 && r.now == cs.receivedAt: // it was read with the previous one, so no need to read the clock
+		r.lastTimestamp = r.lastTimestamp.Add(time.Microsecond)
 	default:
-		r.dated, x.came = r.server.clock.dateAfter(r.dated), r.now
+		r.lastTimestamp, cs.receivedAt = r.server.clock.timestampAfter(r.lastTimestamp), r.now
 	}
-	return r.dated
+	return r.lastTimestamp
 }
 
-// date does the same for what a collector publishes: with shortcuts, many routers carry its messages.
-func (c *Collector) date() time.Time {
-	c.dating.Lock()
-	defer c.dating.Unlock()
-	c.dated = c.server.clock.dateAfter(c.dated)
-	return c.dated
+// nextTimestamp does the same for what a collector publishes: with shortcuts, many routers carry its messages.
+func (c *Collector) nextTimestamp() time.Time {
+	c.timestampMu.Lock()
+	defer c.timestampMu.Unlock()
+	c.lastTimestamp = c.server.clock.timestampAfter(c.lastTimestamp)
+	return c.lastTimestamp
 }
 
-// show returns a publication as a packet, valid until the next call.
-func (x *collecting) show(pub *publication) *packets.Publish {
-	x.packet = packets.Publish{Topic: pub.topic, Payload: pub.payload, QoS: pub.qos, Retain: pub.retain}
+// asPacket returns a publication as a packet, valid until the next call.
+func (cs *collectorScratch) asPacket(pub *publication) *packets.Publish {
+	cs.packet = packets.Publish{Topic: pub.topic, Payload: pub.payload, QoS: pub.qos, Retain: pub.retain}
 	if len(pub.properties) > 0 {
-		x.packet.Properties = decodeForwarded(pub.properties)
+		cs.packet.Properties = decodeForwarded(pub.properties)
 	}
 	if pub.retain && pub.expires != 0 { // for those that mirror retained messages
 		left := time.Duration(pub.expires - pub.router.server.clock.now())
-		x.packet.Properties.MessageExpiryInterval = uint32(min(max(1, (left+time.Second-1)/time.Second), 1<<32-1))
+		cs.packet.Properties.MessageExpiryInterval = uint32(min(max(1, (left+time.Second-1)/time.Second), 1<<32-1))
 	}
-	return &x.packet
+	return &cs.packet
 }
 
-// collectOf gives a collector a message for each payload, or notes them for its shortcut.
-func (pub *publication) collectOf(payloads [][]byte, to *receiver) {
-	x, o := &pub.router.collecting, to.session.collector.options.Load()
+// collectPayloads gives a collector a message for each payload, or notes them for its shortcut.
+func (pub *publication) collectPayloads(payloads [][]byte, to *receiver) {
+	cs, o := &pub.router.collectorScratch, to.session.collector.options.Load()
 	for _, payload := range payloads {
-		if pub.mayShortcut && o != nil && o.Shortcut != nil && !o.TransientQoS0 {
-			x.noteShortcut(shortcut{*to, o, payload})
-			pub.hasShortcuts = true
+		if pub.mayRepublish && o != nil && o.Shortcut != nil && !o.TransientQoS0 {
+			cs.addRepublish(republish{*to, o, payload})
+			pub.hasRepublishes = true
 		} else {
-			pub.collectOne(payload, *to, &x.about)
+			pub.collectOne(payload, *to, &cs.about)
 		}
 	}
 }
@@ -347,5 +347,5 @@ func (pub *publication) collectOf(payloads [][]byte, to *receiver) {
 func (pub *publication) collectOne(payload []byte, to receiver, about *Collected) {
 	chosen := *pub
 	chosen.payload, chosen.frame, chosen.message, chosen.queued = payload, nil, nil, nil
-	chosen.collectAbout([]receiver{to}, about)
+	chosen.collectWithMetadata([]receiver{to}, about)
 }

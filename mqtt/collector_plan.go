@@ -12,8 +12,8 @@ type collectorPlan struct {
 	choose []func(*packets.Publish, *Collected) [][]byte
 }
 
-// planned returns the plan of a route that has collectors, made anew if options have changed.
-func (rt *route) planned(s *Server) *collectorPlan {
+// collectorPlan returns the plan of a route that has collectors, made anew if options have changed.
+func (rt *route) collectorPlan(s *Server) *collectorPlan {
 	epoch := s.collectors.epoch.Load()
 	if rt.plan != nil && rt.plan.epoch == epoch {
 		return rt.plan
@@ -33,7 +33,7 @@ func (rt *route) planned(s *Server) *collectorPlan {
 // admitCollectors is admit for the collectors of a route: their queues must be open, and one that
 // is full may refuse publishers.
 func (rt *route) admitCollectors(s *Server, pub *publication) error {
-	p := rt.planned(s)
+	p := rt.collectorPlan(s)
 	for i := 0; i < len(rt.collectors) && !p.opened; i++ {
 		if rt.collectors[i].session.openQueue() != nil {
 			return errQueueClosed

@@ -21,7 +21,7 @@ const MaximumDelay = 4_294_967 * time.Second
 // the outcome of the first is unknown and it is undone. Memory has only when each is due.
 type delayedMessages struct {
 	server *Server
-	book   *Notebook
+	bucket *Notebook
 	wake   chan struct{} // holds one: the earliest has changed
 
 	postponed map[delayedStream]instant // when its messages are tried again. Only run uses it.
@@ -66,9 +66,9 @@ type delayedEntry struct {
 // removal are the notes that remove the entry's records.
 func (e *delayedEntry) removal() []Note { return []Note{{Key: e.key}, {Key: e.key + publishedSuffix}} }
 
-func (x *delayedMessages) init(s *Server) {
-	x.server, x.book, x.wake = s, s.ownNotebook(delayedNotebook), make(chan struct{}, 1)
-	x.byID, x.byOwner, x.postponed = make(map[int64]*delayedEntry), make(map[delayedOwner]delayedUsage), make(map[delayedStream]instant)
+func (dm *delayedMessages) init(s *Server) {
+	dm.server, dm.bucket, dm.wake = s, s.internalNotebook(delayedNotebook), make(chan struct{}, 1)
+	dm.byID, dm.byOwner, dm.postponed = make(map[int64]*delayedEntry), make(map[delayedOwner]delayedUsage), make(map[delayedStream]instant)
 }
 
 func (s *Server) isDelayed(topic string) bool {
@@ -90,20 +90,20 @@ func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, se
 	switch {
 	case err != nil:
 		if sentTo == "" {
-			in.traffic.unasked++
+			in.traffic.unchecked++
 		}
 		return protocolErrorf(packets.ErrTopicNameInvalid, "delayed message: %v", err)
 	case sentTo == "":
 		if err := in.authorize(set, &later, pub.sampled); err != nil {
 			return err
 		}
-		for _, ask := range set.onDelay {
-			if err := ask(c, &later); err != nil {
+		for _, hook := range set.onDelay {
+			if err := hook(c, &later); err != nil {
 				return err
 			}
 		}
-	case isOwnTopic(topic):
-		return errOwnTopic(topic)
+	case isSystemTopic(topic):
+		return errSystemTopic(topic)
 	}
 	if pub.storeFull {
 		return errDueNeedsStore
@@ -120,14 +120,14 @@ func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, se
 		}
 		return err
 	}
-	note := ownNote{notebook: delayedNotebook, key: entry.key, owner: &s.delayed}
-	if memory := s.delayed.book.memory; memory != nil {
+	note := internalRecord{notebook: delayedNotebook, key: entry.key, owner: &s.delayed}
+	if memory := s.delayed.bucket.memory; memory != nil {
 		memory.write([]Note{{Key: note.key, Value: value}})
-		s.delayed.settle(&note, true)
+		s.delayed.committed(&note, true)
 		return nil
 	}
 	pub.durability = s.durabilityOf(c, topic)
-	in.putOwnNote(note, value)
+	in.putInternalRecord(note, value)
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	if err != nil || len(when) > 10 {
 		return 0, date, fmt.Errorf("%.20q is neither a number of seconds nor a Unix time of ten digits", when)
 	}
-	now := s.clock.lasting()
+	now := s.clock.wallNow()
 	if date = dateOf(int64(seconds), 0); len(when) < 10 {
 		date = now.Add(time.Duration(seconds) * time.Second)
 	}
@@ -150,49 +150,49 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	return s.clock.restored(nanosecondsOf(date)), date, nil // the same for all messages of that date, which keeps their order
 }
 
-// settle schedules a message whose commit is over, or gives its room back.
-func (x *delayedMessages) settle(note *ownNote, stored bool) {
-	if !stored && x.server.limitedWarnings.allows() { // a Will has no publisher who could be told
-		x.server.log.Warn("delayed message refused: it could not be stored")
+// committed schedules a message whose commit is over, or gives its room back.
+func (dm *delayedMessages) committed(note *internalRecord, stored bool) {
+	if !stored && dm.server.limitedWarnings.allows() { // a Will has no publisher who could be told
+		dm.server.log.Warn("delayed message refused: it could not be stored")
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if entry := x.byID[orderedIn(note.key[orderedSize:])]; stored {
-		x.scheduleLocked(entry)
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
+	if entry := dm.byID[orderedIn(note.key[orderedSize:])]; stored {
+		dm.scheduleLocked(entry)
 	} else {
-		x.stats.Refused++
-		x.forgetLocked(entry)
+		dm.stats.Refused++
+		dm.removeLocked(entry)
 	}
 }
 
-func (x *delayedMessages) scheduleLocked(entry *delayedEntry) {
-	if heap.Push(&x.schedule, entry); entry.index > 0 {
+func (dm *delayedMessages) scheduleLocked(entry *delayedEntry) {
+	if heap.Push(&dm.schedule, entry); entry.index > 0 {
 		return
 	}
 	select {
-	case x.wake <- struct{}{}:
+	case dm.wake <- struct{}{}:
 	default:
 	}
 }
 
 // load schedules what an earlier run has left, even if $delayed/ is switched off now.
-func (x *delayedMessages) load() error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.book.Range("", "", func(key string, value []byte) bool {
+func (dm *delayedMessages) load() error {
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
+	return dm.bucket.Range("", "", func(key string, value []byte) bool {
 		if len(key) < delayedKeySize {
 			return true
 		}
 		switch id := orderedIn(key[orderedSize:]); {
-		case len(key) == delayedKeySize && x.byID[id] == nil: // Serve may be tried again
-			entry := &delayedEntry{id: id, key: key, size: int64(len(key) + len(value)), due: x.server.clock.restored(orderedIn(key))}
+		case len(key) == delayedKeySize && dm.byID[id] == nil: // Serve may be tried again
+			entry := &delayedEntry{id: id, key: key, size: int64(len(key) + len(value)), due: dm.server.clock.restored(orderedIn(key))}
 			if m, ok := parseDelayed(key, value); ok {
 				entry.owner, entry.stream = delayedOwnerOf(m.ClientID, m.Username, m.inline), streamOf(m.ClientID, m.Publish.Topic)
 			}
-			x.addLocked(entry)
-			x.scheduleLocked(entry)
-		case len(key) > delayedKeySize && x.byID[id] != nil:
-			x.byID[id].published = true
+			dm.addLocked(entry)
+			dm.scheduleLocked(entry)
+		case len(key) > delayedKeySize && dm.byID[id] != nil:
+			dm.byID[id].published = true
 		}
 		return true
 	})
@@ -212,7 +212,7 @@ func (s *Server) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage
 	if !due.IsZero() {
 		from = string(appendOrdered(appendOrdered(nil, nanosecondsOf(due)), id+1))
 	}
-	return s.delayed.book.Range(from, "", func(key string, value []byte) bool {
+	return s.delayed.bucket.Range(from, "", func(key string, value []byte) bool {
 		m, ok := parseDelayed(key, value)
 		return !ok || f(m)
 	})
@@ -221,25 +221,25 @@ func (s *Server) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage
 // DeleteDelayed removes delayed messages by their IDs, and returns how many of them were still waiting. After an
 // error they go on waiting.
 func (s *Server) DeleteDelayed(ctx context.Context, ids ...int64) (deleted int, err error) {
-	x := &s.delayed
+	dm := &s.delayed
 	var entries []*delayedEntry
 	var notes []Note
-	x.mu.Lock()
+	dm.mu.Lock()
 	for _, id := range ids {
-		if entry := x.byID[id]; entry != nil && entry.index >= 0 {
-			heap.Remove(&x.schedule, entry.index)
+		if entry := dm.byID[id]; entry != nil && entry.index >= 0 {
+			heap.Remove(&dm.schedule, entry.index)
 			entries, notes = append(entries, entry), append(notes, entry.removal()...)
 		}
 	}
-	x.mu.Unlock()
-	err = x.book.Write(ctx, notes...)
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	dm.mu.Unlock()
+	err = dm.bucket.Write(ctx, notes...)
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
 	for _, entry := range entries {
 		if err != nil {
-			x.scheduleLocked(entry)
+			dm.scheduleLocked(entry)
 		} else {
-			x.forgetLocked(entry)
+			dm.removeLocked(entry)
 			deleted++
 		}
 	}

@@ -27,7 +27,7 @@ const dueRetry = 10 * time.Second
 type delayedStream struct{ client, topic uint64 }
 
 func streamOf(clientID, topic string) delayedStream {
-	return delayedStream{maphash.String(contentSeed, clientID), maphash.String(contentSeed, topic) | 1}
+	return delayedStream{maphash.String(hashSeed, clientID), maphash.String(hashSeed, topic) | 1}
 }
 
 // Why a message that is due waits, and later ones to its topic with it. A client would be refused and try again.
@@ -37,17 +37,17 @@ var (
 )
 
 // run is started by Serve and ends when the server begins to stop. It publishes what is due.
-func (x *delayedMessages) run() {
-	if m := x.server.members; m != nil { // QoS 0 would not wait for their links
+func (dm *delayedMessages) run() {
+	if m := dm.server.members; m != nil { // QoS 0 would not wait for their links
 		select {
 		case <-m.ready:
-		case <-x.server.stopping:
+		case <-dm.server.stopping:
 			return
 		}
 	}
 	for {
-		due, wait := x.takeDue()
-		if len(due) > 0 && !x.publishAll(due) {
+		due, wait := dm.takeDue()
+		if len(due) > 0 && !dm.publishAll(due) {
 			return
 		}
 		var timeout <-chan time.Time
@@ -55,41 +55,41 @@ func (x *delayedMessages) run() {
 			timeout = time.After(wait)
 		}
 		select {
-		case <-x.server.stopping:
+		case <-dm.server.stopping:
 			return
-		case <-x.wake:
+		case <-dm.wake:
 		case <-timeout:
 		}
 	}
 }
 
 // takeDue takes what is due from the schedule. If nothing is, wait is the time until something will be, 0 if nothing waits.
-func (x *delayedMessages) takeDue() (due []*delayedEntry, wait time.Duration) {
-	now := x.server.clock.now()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for bytes := int64(0); len(x.schedule) > 0 && x.schedule[0].due <= now && len(due) < dueMessages && bytes < dueBytes; {
-		due, bytes = append(due, x.schedule[0]), bytes+x.schedule[0].size
-		heap.Pop(&x.schedule)
+func (dm *delayedMessages) takeDue() (due []*delayedEntry, wait time.Duration) {
+	now := dm.server.clock.now()
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
+	for bytes := int64(0); len(dm.schedule) > 0 && dm.schedule[0].due <= now && len(due) < dueMessages && bytes < dueBytes; {
+		due, bytes = append(due, dm.schedule[0]), bytes+dm.schedule[0].size
+		heap.Pop(&dm.schedule)
 	}
-	if len(due) == 0 && len(x.schedule) > 0 {
-		wait = time.Duration(x.schedule[0].due - now)
+	if len(due) == 0 && len(dm.schedule) > 0 {
+		wait = time.Duration(dm.schedule[0].due - now)
 	}
 	return due, wait
 }
 
 // publishAll publishes messages and removes their records. It returns false if the server stops first.
-func (x *delayedMessages) publishAll(due []*delayedEntry) bool {
+func (dm *delayedMessages) publishAll(due []*delayedEntry) bool {
 	var done []*delayedEntry
-	return x.persist(len(due), func() (err error) {
-		done, err = x.publish(due)
+	return dm.retry(len(due), func() (err error) {
+		done, err = dm.publish(due)
 		return err
-	}) && x.persist(len(done), func() error { return x.remove(done) })
+	}) && dm.retry(len(done), func() error { return dm.remove(done) })
 }
 
-// persist calls step until it succeeds, and returns false if the server stops first.
-func (x *delayedMessages) persist(messages int, step func() error) bool {
-	for s, pause := x.server, time.Second; ; pause = min(2*pause, time.Minute) {
+// retry calls step until it succeeds, and returns false if the server stops first.
+func (dm *delayedMessages) retry(messages int, step func() error) bool {
+	for s, pause := dm.server, time.Second; ; pause = min(2*pause, time.Minute) {
 		err := step()
 		if err == nil || errors.Is(err, ErrServerClosed) {
 			return err == nil
@@ -102,13 +102,13 @@ func (x *delayedMessages) persist(messages int, step func() error) bool {
 }
 
 // read returns the messages of entries; nil for one that is published, was deleted, or has to wait.
-func (x *delayedMessages) read(due []*delayedEntry) ([]*DelayedMessage, error) {
+func (dm *delayedMessages) read(due []*delayedEntry) ([]*DelayedMessage, error) {
 	messages := make([]*DelayedMessage, len(due))
 	for i, entry := range due {
-		if entry.published || x.waitsUntil(entry) != 0 {
+		if entry.published || dm.blockedUntil(entry) != 0 {
 			continue
 		}
-		value, err := x.book.Get(entry.key)
+		value, err := dm.bucket.Get(entry.key)
 		if err != nil {
 			return nil, err
 		}
@@ -119,9 +119,9 @@ func (x *delayedMessages) read(due []*delayedEntry) ([]*DelayedMessage, error) {
 	return messages, nil
 }
 
-// waitsUntil returns when the earlier messages that an entry must not overtake are tried again, 0 if there are none.
-func (x *delayedMessages) waitsUntil(entry *delayedEntry) instant {
-	if until := max(x.postponed[entry.stream], x.postponed[delayedStream{client: entry.stream.client}]); entry.due < until {
+// blockedUntil returns when the earlier messages that an entry must not overtake are tried again, 0 if there are none.
+func (dm *delayedMessages) blockedUntil(entry *delayedEntry) instant {
+	if until := max(dm.postponed[entry.stream], dm.postponed[delayedStream{client: entry.stream.client}]); entry.due < until {
 		return until
 	}
 	return 0
@@ -130,18 +130,18 @@ func (x *delayedMessages) waitsUntil(entry *delayedEntry) instant {
 // publish publishes messages and notes that, in one commit. Those that are postponed go back into the schedule,
 // and it returns the others. A full store takes no such notes, so only messages that need no store are
 // published then.
-func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, err error) {
-	s := x.server
+func (dm *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, err error) {
+	s := dm.server
 	err = s.Ready(context.Background())
-	storeFull := errors.Is(err, ErrStoreFull) && !s.repair.undoing.Load()
+	storeFull := errors.Is(err, ErrStoreFull) && !s.repair.rollingBack.Load()
 	if storeFull {
 		err = nil
 	}
-	if err := errors.Join(err, s.options.confirmed()); err != nil {
+	if err := errors.Join(err, s.options.checkLease()); err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(x.postponed, func(_ delayedStream, until instant) bool { return until <= due[0].due })
-	messages, err := x.read(due)
+	maps.DeleteFunc(dm.postponed, func(_ delayedStream, until instant) bool { return until <= due[0].due })
+	messages, err := dm.read(due)
 	if err != nil {
 		return nil, err
 	}
@@ -149,11 +149,11 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 	again := make([]instant, len(due)) // 0: it is done with
 	fill := func(b *Batch) (notes []Note) {
 		for i, m := range messages {
-			if again[i] = x.waitsUntil(due[i]); again[i] != 0 || m == nil {
+			if again[i] = dm.blockedUntil(due[i]); again[i] != 0 || m == nil {
 				continue
 			}
-			err := x.try(b, due[i], m, storeFull)
-			switch again[i] = x.waitsUntil(due[i]); {
+			err := dm.try(b, due[i], m, storeFull)
+			switch again[i] = dm.blockedUntil(due[i]); {
 			case again[i] != 0:
 				continue
 			case err != nil:
@@ -161,7 +161,7 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 			default:
 				published++
 			}
-			if x.book.Durable() {
+			if dm.bucket.Durable() {
 				notes = append(notes, Note{Key: due[i].key + publishedSuffix, Value: []byte{}})
 			}
 		}
@@ -170,45 +170,45 @@ func (x *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, er
 	if storeFull || !slices.ContainsFunc(messages, func(m *DelayedMessage) bool { return m != nil }) {
 		in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
 		fill(&Batch{in})
-		in.commitRest()
+		in.commitRemaining()
 		in.flush()
-	} else if err := x.book.Publish(s.inline, fill); err != nil {
-		x.keepDelivered(due)
+	} else if err := dm.bucket.Publish(s.inline, fill); err != nil {
+		dm.markDelivered(due)
 		return nil, err
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
 	for i, entry := range due {
 		if again[i] == 0 {
 			done = append(done, entry)
 			continue
 		}
 		if entry.postponements == 0 {
-			x.stats.Postponed++
+			dm.stats.Postponed++
 		}
 		entry.due, entry.postponements = again[i], min(entry.postponements, math.MaxUint8-1)+1
-		x.scheduleLocked(entry)
+		dm.scheduleLocked(entry)
 	}
-	x.stats.Published += published
-	x.stats.Dropped += dropped
+	dm.stats.Published += published
+	dm.stats.Dropped += dropped
 	return done, nil
 }
 
-// keepDelivered follows a failed commit. Messages that needed no store have reached all their receivers,
+// markDelivered follows a failed commit. Messages that needed no store have reached all their receivers,
 // and must not be published again.
-func (x *delayedMessages) keepDelivered(due []*delayedEntry) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (dm *delayedMessages) markDelivered(due []*delayedEntry) {
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
 	for _, entry := range due {
 		if entry.delivered && !entry.published {
 			entry.published = true
-			x.stats.Published++
+			dm.stats.Published++
 		}
 	}
 }
 
 // remove removes messages that are done with.
-func (x *delayedMessages) remove(done []*delayedEntry) error {
+func (dm *delayedMessages) remove(done []*delayedEntry) error {
 	if len(done) == 0 {
 		return nil
 	}
@@ -216,32 +216,32 @@ func (x *delayedMessages) remove(done []*delayedEntry) error {
 	for _, entry := range done {
 		notes = append(notes, entry.removal()...)
 	}
-	if err := x.book.Write(context.Background(), notes...); err != nil {
+	if err := dm.bucket.Write(context.Background(), notes...); err != nil {
 		return err
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
 	for _, entry := range done {
-		x.forgetLocked(entry)
+		dm.removeLocked(entry)
 	}
 	return nil
 }
 
 // try publishes a message that is due. One that may pass later is postponed, and so are those that must not overtake it.
-func (x *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage, storeFull bool) error {
-	s, topic := x.server, m.Publish.Topic
+func (dm *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage, storeFull bool) error {
+	s, topic := dm.server, m.Publish.Topic
 	err := b.publishDelayed(m, entry, storeFull)
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, errDueNeedsRoom), errors.Is(err, errDueNeedsStore):
-		x.postponed[entry.stream] = s.clock.after(min(time.Second*time.Duration(1+int(entry.postponements)/4), dueRetry))
+		dm.postponed[entry.stream] = s.clock.after(min(time.Second*time.Duration(1+int(entry.postponements)/4), dueRetry))
 	case errors.Is(err, packets.ErrServerUnavailable), errors.Is(err, errQueueClosed): // such as an access source that is down
-		x.postponed[delayedStream{client: entry.stream.client}] = s.clock.after(dueRetry)
+		dm.postponed[delayedStream{client: entry.stream.client}] = s.clock.after(dueRetry)
 	default:
-		b.in.refuseWatched(b.in.lookup(topic).watched)
+		b.in.countRefused(b.in.lookup(topic).watched)
 		s.stats.drop(refusalReason(err), nil)
-		if s.limited.allows() {
+		if s.limitedInfo.allows() {
 			s.log.Info("delayed message refused when it was due", "client_id", m.ClientID, "username", m.Username, "topic", topic, "err", err)
 		}
 		return err
@@ -278,16 +278,16 @@ func (b *Batch) publishDelayed(m *DelayedMessage, entry *delayedEntry, storeFull
 			err = denied
 			return
 		}
-		_, err = in.spread(set, &pub, rt, &m.Publish, nil)
+		_, err = in.fanOut(set, &pub, rt, &m.Publish, nil)
 	})
-	entry.delivered = err == nil && pub.unstored
+	entry.delivered = err == nil && pub.needsNoStore
 	return err
 }
 
 // admitDue is admit for a delayed message. What would refuse a client's message makes this one wait.
 func (in *inbound) admitDue(to *route, pub *publication) error {
 	s := in.server
-	if pub.unstored = !s.needsStore(to, pub); pub.storeFull && !pub.unstored {
+	if pub.needsNoStore = !s.needsStore(to, pub); pub.storeFull && !pub.needsNoStore {
 		return errDueNeedsStore
 	}
 	if pub.qos == 0 {
@@ -305,7 +305,7 @@ func (in *inbound) admitDue(to *route, pub *publication) error {
 
 // needsStore reports whether publishing a message may write to the store.
 func (s *Server) needsStore(to *route, pub *publication) bool {
-	if pub.retain || to.collectors != nil || s.histories.keeperOf(pub.topic) != nil {
+	if pub.retain || to.collectors != nil || s.histories.match(pub.topic) != nil {
 		return true
 	}
 	return pub.qos > 0 && (s.members != nil || slices.ContainsFunc(to.receivers, func(rc receiver) bool {

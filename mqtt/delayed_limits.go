@@ -27,29 +27,29 @@ type delayedUsage struct{ messages, bytes int64 }
 // publisher's detached values.
 const delayedOverhead = 1 << 10
 
-// heldMemory is what waiting messages count against the memory budget.
-func (x *delayedMessages) heldMemory() int64 {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	held := x.stats.Messages * delayedOverhead
-	if !x.book.Durable() {
-		held += x.stats.Bytes
+// memoryUsage is what waiting messages count against the memory budget.
+func (dm *delayedMessages) memoryUsage() int64 {
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
+	held := dm.stats.Messages * delayedOverhead
+	if !dm.bucket.Durable() {
+		held += dm.stats.Bytes
 	}
 	return held
 }
 
-// refusalLocked returns why there is no room for an entry, or nil.
-func (x *delayedMessages) refusalLocked(entry *delayedEntry) error {
-	limits, own := &x.server.options.Capabilities, x.byOwner[entry.owner]
-	memory := (x.stats.Messages + 1) * delayedOverhead
-	if !x.book.Durable() {
-		memory += x.stats.Bytes + entry.size
+// checkLimitsLocked returns why there is no room for an entry, or nil.
+func (dm *delayedMessages) checkLimitsLocked(entry *delayedEntry) error {
+	limits, own := &dm.server.options.Capabilities, dm.byOwner[entry.owner]
+	memory := (dm.stats.Messages + 1) * delayedOverhead
+	if !dm.bucket.Durable() {
+		memory += dm.stats.Bytes + entry.size
 	}
-	switch budget := x.server.options.MemoryBudget; {
-	case x.stats.Messages >= int64(limits.MaximumDelayedMessages) || x.stats.Bytes+entry.size > limits.MaximumDelayedBytes:
+	switch budget := dm.server.options.MemoryBudget; {
+	case dm.stats.Messages >= int64(limits.MaximumDelayedMessages) || dm.stats.Bytes+entry.size > limits.MaximumDelayedBytes:
 		return protocolErrorf(packets.ErrQuotaExceeded, "no room for another delayed message: the limits are %d messages and %d bytes",
 			limits.MaximumDelayedMessages, limits.MaximumDelayedBytes)
-	case budget > 0 && (memory > budget/2 || x.server.memoryTight.Load()): // they alone must not shut clients out
+	case budget > 0 && (memory > budget/2 || dm.server.memoryTight.Load()): // they alone must not shut clients out
 		return protocolErrorf(packets.ErrQuotaExceeded, "no room for another delayed message in the memory budget")
 	case entry.owner == delayedOwner{}:
 	case limits.MaximumDelayedMessagesPerPublisher > 0 && own.messages >= int64(limits.MaximumDelayedMessagesPerPublisher):
@@ -61,39 +61,39 @@ func (x *delayedMessages) refusalLocked(entry *delayedEntry) error {
 }
 
 // admit gives an entry its ID and its key, or refuses it.
-func (x *delayedMessages) admit(entry *delayedEntry, date time.Time) error {
-	now := x.server.clock.lasting()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if err := x.refusalLocked(entry); err != nil {
-		x.stats.Refused++
+func (dm *delayedMessages) admit(entry *delayedEntry, date time.Time) error {
+	now := dm.server.clock.wallNow()
+	dm.mu.Lock()
+	defer dm.mu.Unlock()
+	if err := dm.checkLimitsLocked(entry); err != nil {
+		dm.stats.Refused++
 		return err
 	}
-	entry.id = max(x.lastID+1, microsecondsOf(now)) // so that no ID of an earlier run comes again
+	entry.id = max(dm.lastID+1, microsecondsOf(now)) // so that no ID of an earlier run comes again
 	entry.key = string(appendOrdered(appendOrdered(nil, nanosecondsOf(date)), entry.id))
-	x.addLocked(entry)
+	dm.addLocked(entry)
 	return nil
 }
 
-func (x *delayedMessages) addLocked(entry *delayedEntry) {
-	x.byID[entry.id], x.lastID = entry, max(x.lastID, entry.id)
-	x.countLocked(entry, 1)
+func (dm *delayedMessages) addLocked(entry *delayedEntry) {
+	dm.byID[entry.id], dm.lastID = entry, max(dm.lastID, entry.id)
+	dm.countLocked(entry, 1)
 }
 
-func (x *delayedMessages) forgetLocked(entry *delayedEntry) {
-	delete(x.byID, entry.id)
-	x.countLocked(entry, -1)
+func (dm *delayedMessages) removeLocked(entry *delayedEntry) {
+	delete(dm.byID, entry.id)
+	dm.countLocked(entry, -1)
 	if entry.postponements > 0 {
-		x.stats.Postponed--
+		dm.stats.Postponed--
 	}
 }
 
-func (x *delayedMessages) countLocked(entry *delayedEntry, sign int64) {
-	x.stats.Messages += sign
-	x.stats.Bytes += sign * entry.size
-	own := x.byOwner[entry.owner]
+func (dm *delayedMessages) countLocked(entry *delayedEntry, sign int64) {
+	dm.stats.Messages += sign
+	dm.stats.Bytes += sign * entry.size
+	own := dm.byOwner[entry.owner]
 	own.messages, own.bytes = own.messages+sign, own.bytes+sign*entry.size
-	if x.byOwner[entry.owner] = own; own.messages == 0 {
-		delete(x.byOwner, entry.owner)
+	if dm.byOwner[entry.owner] = own; own.messages == 0 {
+		delete(dm.byOwner, entry.owner)
 	}
 }

@@ -55,7 +55,7 @@ func parseDelayed(key string, value []byte) (m *DelayedMessage, ok bool) {
 	m = &DelayedMessage{Due: dateOf(0, orderedIn(key)), ID: orderedIn(key[orderedSize:])}
 	fields, pk := fieldReader{rest: bytes.Clone(value)}, &m.Publish
 	flags := byte(fields.number())
-	pk.QoS, pk.Retain, m.inline = min(flags&keptQoS, 2), flags&keptRetain != 0, flags&delayedInline != 0
+	pk.QoS, pk.Retain, m.inline = min(flags&flagQoSMask, 2), flags&flagRetain != 0, flags&delayedInline != 0
 	m.version = packets.Version(fields.number())
 	var remote string
 	for _, text := range []*string{&pk.Topic, &m.sentTo, &m.ClientID, &m.Username, &m.Listener, &remote} {

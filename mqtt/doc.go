@@ -60,7 +60,7 @@ package mqtt
 // two sessions at once, and no leaf lock under another, with two exceptions: that of
 // the topic index is taken under retained.mu when a subscription begins, and
 // outbound.mu, socket.mu and parker.mu are taken one after the other when a connection
-// is parked. Leaf locks are those of outbound, jointFlush, shares, retained, watches,
+// is parked. Leaf locks are those of outbound, flushCoalescer, shares, retained, watches,
 // ackQueue, completer, storeRepair, deadlines and topics.Index.
 //
 // What changes under a lock is committed under it, since StoreTx.Commit returns at

@@ -13,9 +13,9 @@ import "github.com/linnetmq/linnet/packets"
 func (s *session) deliverDurable(pub *publication, d delivery) {
 	r := pub.router
 	s.mu.Lock()
-	if s.over || s.ended {
+	if s.ending || s.ended {
 		s.unlockFor(r)
-		s.passOn(pub, d)
+		s.redirectOrDrop(pub, d)
 		return
 	}
 	if err := s.openQueueLocked(); err != nil {
@@ -39,7 +39,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 	}
 	r.addReference(s, &d)
 	c := s.online.Load()
-	if c != nil && s.backlog.idle() && !s.held(&d) && len(s.resend) == 0 && s.hasRoom(c) && s.window.hasFree(identifier(d.place)) {
+	if c != nil && s.backlog.idle() && !s.mustWait(&d) && len(s.resend) == 0 && s.hasRoom(c) && s.window.hasFree(packetIDFor(d.seq)) {
 		s.backlog.advanceFrom()
 		s.sendLocked(c, d, pub)
 	} else {
@@ -51,20 +51,20 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 // addReference gives d its place in the session's backlog and adds it to what r stores. s.mu
 // is held.
 func (r *router) addReference(s *session, d *delivery) {
-	if s.server.repair.undoing.Load() {
-		s.server.undo() // else a crash could bring back what is older than d, or d at a place that it had before
+	if s.server.repair.rollingBack.Load() {
+		s.server.runRollbacks() // else a crash could bring back what is older than d, or d at a place that it had before
 	}
 	if s.peer != nil {
 		s.storePassThrough()
 	}
 	st := r.begin()
 	st.refs = append(st.refs, s.backlog.assign(d))
-	st.deliveries = append(st.deliveries, durableDelivery{s, d.place})
+	st.deliveries = append(st.deliveries, durableDelivery{s, d.seq})
 }
 
-// passOn gives a message that comes too late to another member, in the caller's
+// redirectOrDrop gives a message that comes too late to another member, in the caller's
 // commit, or drops it.
-func (s *session) passOn(pub *publication, d delivery) {
+func (s *session) redirectOrDrop(pub *publication, d delivery) {
 	if d.group != nil && pub.redispatch(d.group, d, candidates{except: s}) {
 		return
 	}
@@ -74,21 +74,21 @@ func (s *session) passOn(pub *publication, d delivery) {
 	s.unlockFor(pub.router)
 }
 
-// held reports whether a delivery must not be sent yet: it has to be in the store first,
+// mustWait reports whether a delivery must not be sent yet: it has to be in the store first,
 // or an earlier one, which a crash would bring back behind it, has to be removed there.
 // While the store is down, one that need not be stored does not wait for that. s.mu is
 // held.
-func (s *session) held(d *delivery) bool {
+func (s *session) mustWait(d *delivery) bool {
 	b := s.backlog
-	if (d.storeFirst || d.place < b.holdUntilStored) && !b.settled(d.place) {
+	if (d.storeFirst || d.seq < b.holdUntilStored) && !b.commitDone(d.seq) {
 		return true
 	}
-	return b.mayReturn(d.place) && (b.settled(d.place) || !s.server.repair.down.Load())
+	return b.hasUncertainBefore(d.seq) && (b.commitDone(d.seq) || !s.server.repair.down.Load())
 }
 
 // pushDurable queues a delivery that has its place. s.mu is held.
 func (s *session) pushDurable(d delivery) {
-	s.endFull()
+	s.resetFullWarning()
 	s.notify(d, s.hooks().onPublishQueued)
 	if s.backlog.push(d, s.client != nil && s.server.stats.queuedBytes.Load() < maximumQueueMemory) {
 		s.countQueued(1, d)
@@ -110,7 +110,7 @@ func (s *session) makeRoom(d *delivery, limits queueLimits) bool {
 		s.discardLocked(s.queue.takeQoS0(), DropQueueFull)
 	}
 	if limits.policy == DropOldest {
-		for !fits() && s.oldestLoaded() {
+		for !fits() && s.loadOldest() {
 			s.dropDurable(s.backlog.loaded.pop(), DropQueueFull)
 		}
 	}
@@ -123,27 +123,27 @@ func (s *session) makeRoom(d *delivery, limits queueLimits) bool {
 func (s *session) expireDurable(fits func() bool) {
 	b, now := s.backlog, s.server.clock.now()
 	b.loaded.dropExpired(now, s.dropDurable)
-	if b.expires != 0 && b.expires <= now && !fits() && s.oldestLoaded() {
+	if b.expires != 0 && b.expires <= now && !fits() && s.loadOldest() {
 		b.loaded.dropExpired(now, s.dropDurable)
 	}
 }
 
 // dropDurable drops a delivery that waited in memory.
 func (s *session) dropDurable(d delivery, reason DropReason) {
-	s.dequeue(d.place)
+	s.dequeue(d.seq)
 	s.discardLocked(d, reason)
 }
 
 // dequeue removes a delivery from the store, now or when it is there. s.mu is held.
-func (s *session) dequeue(place uint64) {
-	if s.backlog.leave(place) {
-		s.changing().Dequeue(s.backlog.number, place)
+func (s *session) dequeue(seq uint64) {
+	if s.backlog.remove(seq) {
+		s.lockedTx().Dequeue(s.backlog.sessionID, seq)
 	}
 }
 
-// changing returns the lock holder's transaction; unlock commits it. s.mu is
+// lockedTx returns the lock holder's transaction; unlock commits it. s.mu is
 // held.
-func (s *session) changing() StoreTx {
+func (s *session) lockedTx() StoreTx {
 	if s.backlog.tx == nil {
 		s.backlog.tx = s.server.options.Store.Begin()
 	}
@@ -161,69 +161,69 @@ func (s *session) commitLocked() {
 		return
 	}
 	c := &commit{server: s.server, session: s, client: s.client, pubrels: pubrels}
-	tx.Commit(s.level(), c.done)
+	tx.Commit(s.storeLevel(), c.done)
 }
 
-// settleDelivery notes the end of the commit that was to store the reference at a place. It
+// completeDelivery notes the end of the commit that was to store the reference at a place. It
 // reports whether the session may have something to send now.
-func (s *session) settleDelivery(place uint64, done *commit) (pump bool) {
+func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	b := s.backlog
-	gone := b.settle(place)
+	removed := b.finishCommit(seq)
 	switch {
 	case done.err != nil:
-		s.dropUnstored(place, done, gone)
-	case gone || b.erased:
-		s.dequeue(place)
+		s.dropUnstored(seq, done, removed)
+	case removed || b.erased:
+		s.dequeue(seq)
 	default:
-		s.handOverSettled(place)
+		s.reassignCommitted(seq)
 	}
-	s.conclude()
-	if d := s.window.find(identifier(place)); d != nil && d.place == place && d.qos == 2 {
-		s.storeReleaseSettled(d)
+	s.eraseIfDrained()
+	if d := s.window.find(packetIDFor(seq)); d != nil && d.seq == seq && d.qos == 2 {
+		s.storeDeferredRelease(d)
 	}
 	next := b.loaded.peek()
-	return s.online.Load() != nil && (next != nil && (next.storeFirst || next.place < b.holdUntilStored) || b.wantsMore())
+	return s.online.Load() != nil && (next != nil && (next.storeFirst || next.seq < b.holdUntilStored) || b.needsRefill())
 }
 
 // dropUnstored drops a delivery whose commit has failed, if it was not sent and has not left, or
 // leaves it to the move that brought it. If the outcome is unknown, the store may still have it.
 // s.mu is held.
-func (s *session) dropUnstored(place uint64, done *commit, gone bool) {
+func (s *session) dropUnstored(seq uint64, done *commit, removed bool) {
 	b, m, unknown := s.backlog, done.move, unknownOutcome(done.err)
 	b.holdUntilStored = b.next
-	lost := !gone && s.withdraw(place, done)
+	lost := !removed && s.withdrawUnstored(seq, done)
 	switch {
 	case m != nil && lost:
 		m.lost = true
 		if unknown {
-			b.moving.add(place)
-			m.had = append(m.had, durableDelivery{s, place})
+			b.moving.add(seq)
+			m.sources = append(m.sources, durableDelivery{s, seq})
 		}
 	case unknown:
-		b.uncertain.add(place)
-		done.uncertain = append(done.uncertain, durableDelivery{s, place})
+		b.uncertain.add(seq)
+		done.uncertain = append(done.uncertain, durableDelivery{s, seq})
 	}
 }
 
-// withdraw takes a delivery that could not be stored out of what waits, and reports
+// withdrawUnstored takes a delivery that could not be stored out of what waits, and reports
 // whether it was there. It is dropped, unless the commit was to move it. s.mu is held.
-func (s *session) withdraw(place uint64, done *commit) (found bool) {
+func (s *session) withdrawUnstored(seq uint64, done *commit) (found bool) {
 	b, moved := s.backlog, done.move != nil
-	_, waited := b.undecidedShared[place]
-	delete(b.undecidedShared, place)
-	if s.inFlight(place) {
+	_, waited := b.pendingShared[seq]
+	delete(b.pendingShared, seq)
+	if s.inFlight(seq) {
 		if !moved && done.isAwaited() { // its publisher sends it again, and that copy is routed anew: this one must go to nobody else
-			s.window.find(identifier(place)).group = nil
+			s.window.find(packetIDFor(seq)).group = nil
 		}
 		return false
 	}
 	switch {
 	case waited:
 		s.unspill()
-	case place < b.from:
-		b.loaded.dropWhere(func(d *delivery) bool { return d.place == place }, func(d delivery) {
+	case seq < b.from:
+		b.loaded.dropWhere(func(d *delivery) bool { return d.seq == seq }, func(d delivery) {
 			found = true
 			if moved {
 				s.countQueued(-1, d)
@@ -256,12 +256,12 @@ func (s *session) sendPubrels(c *Client, ids []uint16, err error) {
 		}
 		switch {
 		case err != nil:
-			s.server.storeMissed()
+			s.server.markStoreDirty()
 		case c != nil && s.online.Load() == c:
 			d.state = awaitCmp
 			s.appendPubrel(c, id, packets.CodeSuccess)
 		default:
-			d.state, s.releases = awaitRel, false
+			d.state, s.pubrelsSentEarly = awaitRel, false
 		}
 	}
 }
@@ -270,7 +270,7 @@ func (s *session) sendPubrels(c *Client, ids []uint16, err error) {
 // worth trying the next. s.mu is held.
 func (s *session) sendDurable(c *Client) bool {
 	b := s.backlog
-	if b.wantsMore() && (!s.server.queuesFillMemory() || s.hasRoom(c)) {
+	if b.needsRefill() && (!s.server.queuesFillMemory() || s.hasRoom(c)) {
 		s.startRefill()
 	}
 	next := b.loaded.peek()
@@ -285,7 +285,7 @@ func (s *session) sendDurable(c *Client) bool {
 		s.dropDeniedDurable(b.loaded.pop())
 		return true
 	}
-	if c.Ending() || s.held(next) || !s.windowHasRoom(c) || !s.window.hasFree(identifier(next.place)) { // the check may have held it back
+	if c.Ending() || s.mustWait(next) || !s.windowHasRoom(c) || !s.window.hasFree(packetIDFor(next.seq)) { // the check may have held it back
 		return false
 	}
 	d := b.loaded.pop()
@@ -293,13 +293,13 @@ func (s *session) sendDurable(c *Client) bool {
 	return s.sendLocked(c, d, nil)
 }
 
-// forget removes a delivery that is not in flight any more from the store. s.mu is held.
-func (s *session) forget(d *delivery) {
-	if s.peer != nil && s.ackPassThrough(d.place) {
+// deleteStored removes a delivery that is not in flight any more from the store. s.mu is held.
+func (s *session) deleteStored(d *delivery) {
+	if s.peer != nil && s.ackPassThrough(d.seq) {
 		return
 	}
 	if s.backlog != nil && d.qos > 0 {
-		s.dequeue(d.place)
+		s.dequeue(d.seq)
 	}
 }
 
@@ -308,30 +308,30 @@ func (s *session) storeRelease(d *delivery) {
 	if d.state == awaitStore {
 		return
 	}
-	settled := s.backlog.settled(d.place)
-	if settled {
-		s.changing().Release(s.backlog.number, d.place, s.backlog.total)
+	committed := s.backlog.commitDone(d.seq)
+	if committed {
+		s.lockedTx().Release(s.backlog.sessionID, d.seq, s.backlog.total)
 	}
-	if c := s.online.Load(); c != nil && s.level() == StoreLazy { // nobody waits
+	if c := s.online.Load(); c != nil && s.storeLevel() == StoreLazy { // nobody waits
 		d.state = awaitCmp
 		s.appendPubrel(c, d.packetID, packets.CodeSuccess)
 		return
 	}
 	d.state = awaitStore
-	if settled {
+	if committed {
 		s.backlog.pubrels = append(s.backlog.pubrels, d.packetID)
 	}
 }
 
-// storeReleaseSettled does what storeRelease put off for a message that was sent
+// storeDeferredRelease does what storeRelease put off for a message that was sent
 // before it was stored: stored after its PUBREC it would be sent again. s.mu is held.
-func (s *session) storeReleaseSettled(d *delivery) {
+func (s *session) storeDeferredRelease(d *delivery) {
 	switch d.state {
 	case awaitStore:
 		d.state = awaitAck
 		s.storeRelease(d)
 	case awaitRel, awaitCmp:
-		s.changing().Release(s.backlog.number, d.place, s.backlog.total)
+		s.lockedTx().Release(s.backlog.sessionID, d.seq, s.backlog.total)
 	case unused, unsent, awaitAck:
 	}
 }

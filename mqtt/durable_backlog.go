@@ -19,29 +19,29 @@ import (
 //	state      begins with          ends with                  in the store
 //	undecided  assign               settle                     perhaps
 //	settled    settle               leave, handOver            yes
-//	left       leave                see leftUntil              not for long
-//	moving     handOver             leftBehind, keepBack       until another session has it
+//	left       leave                see removalState              not for long
+//	moving     handOver             finishMoveOut, cancelMove       until another session has it
 //	uncertain  a commit of unknown  undone                     perhaps, and a crash could
 //	           outcome                                         bring it back
 //
 // A delivery may be sent, acknowledged and gone while it is undecided or uncertain. The methods
-// are below, except handOver, leftBehind and keepBack (share_move.go), and undone
+// are below, except handOver, finishMoveOut and cancelMove (share_move.go), and undone
 // (store_undo.go). Where a delivery waits is a separate question: in loaded, or in the store
 // alone (spilled); what is in flight is in the session's window.
 type backlog struct {
-	number uint64      // of the session
-	opened atomic.Bool // next and what follows are known; changes under the session's lock
+	sessionID uint64      // of the session
+	opened    atomic.Bool // next and what follows are known; changes under the session's lock
 
 	next       uint64 // place of the next delivery
 	total      uint64 // size of all deliveries before next, in bytes
 	sent       uint64 // deliveries before this place may have been sent
 	sentBefore uint64 // those before this one by an earlier run
 
-	placeStates
-	undos map[uint16]*undo // by the packet identifiers that the store may have and must not
-	// undecidedShared are undecided deliveries of shared subscriptions that may go to another
+	seqStates
+	rollbacks map[uint16]*rollback // by the packet identifiers that the store may have and must not
+	// pendingShared are undecided deliveries of shared subscriptions that may go to another
 	// session when they are settled.
-	undecidedShared map[uint64]delivery
+	pendingShared map[uint64]delivery
 
 	loaded     queue   // the oldest deliveries, those before from
 	fromTotal  uint64  // size of all deliveries before from
@@ -49,13 +49,13 @@ type backlog struct {
 	shared     int     // lower bound on how many of them are for shared subscriptions
 	expires    instant // when the first of them expires, or earlier; 0 never
 	generation int     // of what is read for loaded: changes when it is emptied
-	lowered    bool    // from was lowered: removed deliveries past it may briefly remain stored
+	rewound    bool    // from was lowered: removed deliveries past it may briefly remain stored
 
 	endedInStore bool // the session has ended, and others are still to get some of this
 	unread       bool // what they are to get could not be read
 	erased       bool // the store has nothing of the session any more
 
-	erasures int // attempts to record the end in the store; guarded by storeRepair.mu
+	eraseAttempts int // attempts to record the end in the store; guarded by storeRepair.mu
 
 	check *deliveryCheck // of what comes from the store, nil if all may be delivered
 
@@ -68,7 +68,7 @@ type backlog struct {
 }
 
 func newBacklog(number uint64) *backlog {
-	b := &backlog{number: number, next: 1, sent: 1, placeStates: placeStates{stable: 1, from: 1}}
+	b := &backlog{sessionID: number, next: 1, sent: 1, seqStates: seqStates{stable: 1, from: 1}}
 	b.opened.Store(true)
 	return b
 }
@@ -81,8 +81,8 @@ const (
 	minimumLoadedBytes = maximumLoadedBytes / 4
 )
 
-// identifier is the packet identifier of the delivery at a place.
-func identifier(place uint64) uint16 { return uint16((place-1)%identifiers) + 1 }
+// packetIDFor is the packet identifier of the delivery at a place.
+func packetIDFor(seq uint64) uint16 { return uint16((seq-1)%packetIDCount) + 1 }
 
 // idle reports whether nothing waits.
 func (b *backlog) idle() bool { return b.loaded.len == 0 && b.spilled == 0 }
@@ -99,13 +99,13 @@ func (b *backlog) bytes() int64 {
 
 // assign gives d its place and returns what the store keeps of it.
 func (b *backlog) assign(d *delivery) StoredReference {
-	b.place(d)
+	b.assignSeq(d)
 	return b.reference(d, b.total)
 }
 
-// place gives d its place.
-func (b *backlog) place(d *delivery) {
-	d.place = b.next
+// assignSeq gives d its place.
+func (b *backlog) assignSeq(d *delivery) {
+	d.seq = b.next
 	b.next++
 	b.total += uint64(d.msg.size())
 }
@@ -113,7 +113,7 @@ func (b *backlog) place(d *delivery) {
 // reference is what the store keeps of a delivery that has its place.
 func (b *backlog) reference(d *delivery, total uint64) StoredReference {
 	ref := StoredReference{
-		Session: b.number, Place: d.place, Total: total, QoS: d.qos, Retain: d.retain, IDs: d.subscriptionIDs,
+		Session: b.sessionID, Place: d.seq, Total: total, QoS: d.qos, Retain: d.retain, IDs: d.subscriptionIDs,
 	}
 	if d.group != nil {
 		ref.Share = d.group.entry.filter
@@ -136,9 +136,9 @@ func (b *backlog) push(d delivery, online bool) (inMemory bool) {
 		b.spilled++
 		if d.group != nil {
 			b.shared++
-			b.holdUndecided(d)
+			b.holdPending(d)
 		}
-		b.expire(&d)
+		b.trackExpiry(&d)
 		return false
 	}
 	b.loaded.append(d)
@@ -146,8 +146,8 @@ func (b *backlog) push(d delivery, online bool) (inMemory bool) {
 	return true
 }
 
-// expire notes when a delivery that the store alone has expires.
-func (b *backlog) expire(d *delivery) {
+// trackExpiry notes when a delivery that the store alone has expires.
+func (b *backlog) trackExpiry(d *delivery) {
 	if at := d.msg.expires; at != 0 && (b.expires == 0 || at < b.expires) {
 		b.expires = at
 	}
@@ -168,178 +168,178 @@ func (b *backlog) spill() {
 		}
 		if d.group != nil {
 			b.shared++
-			b.holdUndecided(*d)
+			b.holdPending(*d)
 		}
-		b.expire(d)
+		b.trackExpiry(d)
 	}
-	b.from = first.place
+	b.from = first.seq
 	b.fromTotal -= uint64(b.loaded.bytes)
 	b.spilled += b.loaded.len
 	b.loaded = queue{}
 }
 
-// wantsMore reports whether more should be loaded, and can be.
-func (b *backlog) wantsMore() bool {
+// needsRefill reports whether more should be loaded, and can be.
+func (b *backlog) needsRefill() bool {
 	return b.spilled > 0 && !b.refilling && b.from < b.stable &&
 		b.loaded.len <= minimumLoaded && b.loaded.bytes <= minimumLoadedBytes
 }
 
-// undecided returns the places of deliveries that are meant for the store only and
+// pendingSeqs returns the places of deliveries that are meant for the store only and
 // whose commit outcome is not yet known.
-func (b *backlog) undecided() map[uint64]struct{} {
-	undecided := make(map[uint64]struct{})
-	for place := max(b.from, b.stable); place < b.next; place++ {
-		if !b.settled(place) {
-			undecided[place] = struct{}{}
+func (b *backlog) pendingSeqs() map[uint64]struct{} {
+	pending := make(map[uint64]struct{})
+	for seq := max(b.from, b.stable); seq < b.next; seq++ {
+		if !b.commitDone(seq) {
+			pending[seq] = struct{}{}
 		}
 	}
-	return undecided
+	return pending
 }
 
-// holdUndecided notes a delivery of a shared subscription until it is settled.
-func (b *backlog) holdUndecided(d delivery) {
-	if b.settled(d.place) {
+// holdPending notes a delivery of a shared subscription until it is settled.
+func (b *backlog) holdPending(d delivery) {
+	if b.commitDone(d.seq) {
 		return
 	}
-	if b.undecidedShared == nil {
-		b.undecidedShared = make(map[uint64]delivery)
+	if b.pendingShared == nil {
+		b.pendingShared = make(map[uint64]delivery)
 	}
-	b.undecidedShared[d.place] = d
+	b.pendingShared[d.seq] = d
 }
 
-// owesOthers reports whether an ended session still has messages for other members.
-func (b *backlog) owesOthers() bool {
-	return b.unread || len(b.undecidedShared) > 0 || len(b.moving) > 0
+// hasSharedMessages reports whether an ended session still has messages for other members.
+func (b *backlog) hasSharedMessages() bool {
+	return b.unread || len(b.pendingShared) > 0 || len(b.moving) > 0
 }
 
-// placeStates say what the store has at the places of a backlog, which describes the states.
-type placeStates struct {
+// seqStates say what the store has at the places of a backlog, which describes the states.
+type seqStates struct {
 	// Every delivery before stable is settled, or gone. Publishers store concurrently,
 	// so the deliveries at the places in ahead are settled too.
 	stable uint64
-	ahead  placeSet
+	ahead  seqSet
 	// uncertain are places that the store may or may not have.
-	uncertain placeSet
+	uncertain seqSet
 	// holdUntilStored is set when a delivery was lost: those before this place wait until
 	// they are settled, else a later one could be sent before that one comes again.
 	holdUntilStored uint64
 	// moving are places whose delivery is on its way to another session.
-	moving placeSet
-	// left are places whose delivery has left and may still be found in the store.
-	left map[uint64]leftUntil
+	moving seqSet
+	// removed are places whose delivery has left and may still be found in the store.
+	removed map[uint64]removalState
 
 	from      uint64 // the deliveries from this place on are in the store only
 	refilling bool   // the store is being read for what is to be sent
 	readers   int    // of the store for anything else
 }
 
-// leftUntil says when a delivery that has left cannot be found any more.
-type leftUntil byte
+// removalState says when a delivery that has left cannot be found any more.
+type removalState byte
 
 const (
-	// untilSettled: its commit is under way; the one that removes it follows.
-	untilSettled leftUntil = iota
+	// untilCommitDone: its commit is under way; the one that removes it follows.
+	untilCommitDone removalState = iota
 	// untilRefilled: it is being removed, and the queue will be read from a place before it.
 	untilRefilled
 	// untilRead: it is removed, and somebody who is reading may have found it.
 	untilRead
 )
 
-// placeSet is a set of places. The zero value is an empty one.
-type placeSet map[uint64]struct{}
+// seqSet is a set of places. The zero value is an empty one.
+type seqSet map[uint64]struct{}
 
-func (x *placeSet) add(place uint64) {
-	if *x == nil {
-		*x = make(placeSet)
+func (s *seqSet) add(seq uint64) {
+	if *s == nil {
+		*s = make(seqSet)
 	}
-	(*x)[place] = struct{}{}
+	(*s)[seq] = struct{}{}
 }
 
-func (x placeSet) has(place uint64) bool {
-	_, ok := x[place]
+func (s seqSet) has(seq uint64) bool {
+	_, ok := s[seq]
 	return ok
 }
 
-// settle notes that the commit of the delivery at a place is over. It reports whether
+// finishCommit notes that the commit of the delivery at a place is over. It reports whether
 // the delivery has left in the meantime.
-func (x *placeStates) settle(place uint64) (gone bool) {
-	if place == x.stable {
-		x.stable++
-		for len(x.ahead) > 0 && x.ahead.has(x.stable) {
-			delete(x.ahead, x.stable)
-			x.stable++
+func (s *seqStates) finishCommit(seq uint64) (removed bool) {
+	if seq == s.stable {
+		s.stable++
+		for len(s.ahead) > 0 && s.ahead.has(s.stable) {
+			delete(s.ahead, s.stable)
+			s.stable++
 		}
 	} else {
-		x.ahead.add(place)
+		s.ahead.add(seq)
 	}
-	if len(x.left) == 0 {
+	if len(s.removed) == 0 {
 		return false
 	}
-	if until, left := x.left[place]; !left || until != untilSettled {
+	if until, left := s.removed[seq]; !left || until != untilCommitDone {
 		return false
 	}
-	delete(x.left, place)
+	delete(s.removed, seq)
 	return true
 }
 
-// settled reports whether the commit of the delivery at a place is over.
-func (x *placeStates) settled(place uint64) bool { return place < x.stable || x.ahead.has(place) }
+// commitDone reports whether the commit of the delivery at a place is over.
+func (s *seqStates) commitDone(seq uint64) bool { return seq < s.stable || s.ahead.has(seq) }
 
-// leave notes that the delivery at a place has left. It reports whether it must be
+// remove notes that the delivery at a place has left. It reports whether it must be
 // removed from the store now; else that is done when it is settled.
-func (x *placeStates) leave(place uint64) (now bool) {
-	if !x.settled(place) {
-		x.markLeft(place, untilSettled)
+func (s *seqStates) remove(seq uint64) (now bool) {
+	if !s.commitDone(seq) {
+		s.markRemoved(seq, untilCommitDone)
 		return false
 	}
-	if place >= x.from {
-		x.markLeft(place, untilRefilled)
+	if seq >= s.from {
+		s.markRemoved(seq, untilRefilled)
 	}
 	return true
 }
 
-func (x *placeStates) markLeft(place uint64, until leftUntil) {
-	if x.left == nil {
-		x.left = make(map[uint64]leftUntil)
+func (s *seqStates) markRemoved(seq uint64, until removalState) {
+	if s.removed == nil {
+		s.removed = make(map[uint64]removalState)
 	}
-	x.left[place] = until
+	s.removed[seq] = until
 }
 
-// emptied notes that the store has nothing at a place any more.
-func (x *placeStates) emptied(place uint64) {
-	if x.refilling || x.readers > 0 {
-		x.markLeft(place, untilRead)
+// markDeleted notes that the store has nothing at a place any more.
+func (s *seqStates) markDeleted(seq uint64) {
+	if s.refilling || s.readers > 0 {
+		s.markRemoved(seq, untilRead)
 	}
 }
 
-// refilled notes that the results of a refill have been consumed.
-func (x *placeStates) refilled() {
-	x.refilling = false
-	x.forgetLeft()
+// finishRefill notes that the results of a refill have been consumed.
+func (s *seqStates) finishRefill() {
+	s.refilling = false
+	s.pruneRemoved()
 }
 
-// forgetLeft forgets what nobody can find any more.
-func (x *placeStates) forgetLeft() {
-	if x.refilling {
+// pruneRemoved forgets what nobody can find any more.
+func (s *seqStates) pruneRemoved() {
+	if s.refilling {
 		return
 	}
-	maps.DeleteFunc(x.left, func(place uint64, until leftUntil) bool {
-		return until == untilRefilled && place < x.from || until == untilRead && x.readers == 0
+	maps.DeleteFunc(s.removed, func(seq uint64, until removalState) bool {
+		return until == untilRefilled && seq < s.from || until == untilRead && s.readers == 0
 	})
 }
 
-// isNotForSession reports whether what the store has at a place, if anything, is not for the
+// isExcluded reports whether what the store has at a place, if anything, is not for the
 // session to send.
-func (x *placeStates) isNotForSession(place uint64) bool {
-	_, left := x.left[place]
-	return left || x.moving.has(place) || x.uncertain.has(place)
+func (s *seqStates) isExcluded(seq uint64) bool {
+	_, left := s.removed[seq]
+	return left || s.moving.has(seq) || s.uncertain.has(seq)
 }
 
-// mayReturn reports whether a crash could bring back a delivery that no longer
+// hasUncertainBefore reports whether a crash could bring back a delivery that no longer
 // belongs to anyone, from before the given place.
-func (x *placeStates) mayReturn(before uint64) bool {
-	for place := range x.uncertain {
-		if place < before {
+func (s *seqStates) hasUncertainBefore(before uint64) bool {
+	for seq := range s.uncertain {
+		if seq < before {
 			return true
 		}
 	}

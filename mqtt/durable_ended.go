@@ -7,9 +7,9 @@ package mqtt
 // dropEnded drops what an ended session had in memory. What is on its way to the store
 // for a shared subscription waits until it is there. s.mu is held.
 func (s *session) dropEnded(d delivery) {
-	if d.group != nil && s.undecided(&d) {
+	if d.group != nil && s.commitPending(&d) {
 		s.countSpilled(1)
-		s.backlog.holdUndecided(d)
+		s.backlog.holdPending(d)
 		return
 	}
 	s.discardUncounted(d, DropSessionEnded)
@@ -27,17 +27,17 @@ func (s *session) dropSpilled() {
 	if err == nil && b.shared == 0 && s.hooks().onPublishDropped == nil && s.server.watches.index.Len() == 0 {
 		s.dropUnread(b.spilled)
 		b.unread = false
-		s.conclude()
+		s.eraseIfDrained()
 		s.unlock()
 		return
 	}
-	from, to, undecided := b.from, b.next, b.undecided()
-	s.dropUnread(max(0, len(undecided)-len(b.undecidedShared))) // those of no shared subscription
+	from, to, pending := b.from, b.next, b.pendingSeqs()
+	s.dropUnread(max(0, len(pending)-len(b.pendingShared))) // those of no shared subscription
 	s.unlock()
 	complete := err == nil && s.eachSpilled(from, to, func(d delivery) bool {
 		s.mu.Lock()
 		defer s.unlock()
-		if _, later := undecided[d.place]; !later && !b.isNotForSession(d.place) {
+		if _, later := pending[d.seq]; !later && !b.isExcluded(d.seq) {
 			s.unspill()
 			s.discardUncounted(d, DropSessionEnded)
 		}
@@ -45,17 +45,17 @@ func (s *session) dropSpilled() {
 	})
 	s.mu.Lock()
 	defer s.unlock()
-	left := b.spilled - len(b.undecidedShared)
+	left := b.spilled - len(b.pendingShared)
 	switch b.unread = !complete && s.server.options.Store.Err() != nil; {
 	case b.unread:
-		s.server.repair.noteUnread(s)
+		s.server.repair.addUnread(s)
 	case complete: // it was a guess
 		s.countSpilled(-left)
 		s.server.stats.restored.Add(int64(-left))
 	default: // what cannot be read is erased all the same
 		s.dropUnread(left)
 	}
-	s.conclude()
+	s.eraseIfDrained()
 }
 
 // dropUnread drops messages of an ended session without notifying anyone. s.mu is held.
@@ -77,30 +77,30 @@ func (s *session) erase(changes *storeChanges) {
 
 func (s *session) eraseLocked(changes *storeChanges) {
 	b, tx := s.backlog, s.server.options.Store.Begin()
-	s.server.members.putConnectTime(tx, b.number, 0)
-	if b.endedInStore = b.owesOthers(); b.endedInStore {
-		tx.ResetSession(b.number)
-		tx.PutSession(&StoredSession{Session: b.number, SentBefore: b.sent, DisconnectedAt: s.server.clock.lasting()})
+	s.server.members.putConnectTime(tx, b.sessionID, 0)
+	if b.endedInStore = b.hasSharedMessages(); b.endedInStore {
+		tx.ResetSession(b.sessionID)
+		tx.PutSession(&StoredSession{Session: b.sessionID, SentBefore: b.sent, DisconnectedAt: s.server.clock.wallNow()})
 	} else {
 		b.erased = true
-		tx.DeleteSession(b.number)
+		tx.DeleteSession(b.sessionID)
 	}
-	n := s.server.repair.noteEnded(s)
+	n := s.server.repair.addEnded(s)
 	tx.Commit(StoreLazy, func(err error) {
 		if err == nil {
-			s.server.repair.noteErased(s, n)
+			s.server.repair.markErased(s, n)
 		}
-		s.server.noteStore(err)
+		s.server.recordStoreResult(err)
 		if changes != nil {
 			changes.done(err)
 		}
 	})
 }
 
-// conclude removes an ended session from the store when others have what they are to
+// eraseIfDrained removes an ended session from the store when others have what they are to
 // get. s.mu is held.
-func (s *session) conclude() {
-	if s.backlog.endedInStore && !s.backlog.owesOthers() {
+func (s *session) eraseIfDrained() {
+	if s.backlog.endedInStore && !s.backlog.hasSharedMessages() {
 		s.eraseLocked(nil)
 	}
 }

@@ -9,9 +9,9 @@ import (
 // Reading the queue of a durable session again: what an earlier run left, and what
 // memory had no room for.
 
-// oldestLoaded reports whether the oldest delivery is in memory, reading it if it
+// loadOldest reports whether the oldest delivery is in memory, reading it if it
 // is not.
-func (s *session) oldestLoaded() bool {
+func (s *session) loadOldest() bool {
 	b := s.backlog
 	if b.loaded.len == 0 && b.spilled > 0 && b.from < b.stable && !b.refilling {
 		b.refilling = true
@@ -33,7 +33,7 @@ func (s *session) startRefill() {
 	from, to, generation := b.from, b.stable, b.generation
 	b.refilling = s.server.spawn(func() {
 		if !s.refill(from, to, generation) {
-			s.server.wait(unreadablePause)
+			s.server.wait(readBackoff)
 			s.mu.Lock()
 			b.endRefill(generation)
 			s.unlock()
@@ -42,9 +42,9 @@ func (s *session) startRefill() {
 	})
 }
 
-// unreadablePause is the backoff after a failed read: the store is not read for the session
+// readBackoff is the backoff after a failed read: the store is not read for the session
 // until it has passed.
-const unreadablePause = time.Second
+const readBackoff = time.Second
 
 // refill loads deliveries with from <= place < to, as many as there is room for. It
 // reports false if they could not be read; then endRefill must be called.
@@ -55,8 +55,8 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 		maximum = minimumLoadedBytes
 	}
 	more := false
-	s.awaitLowered()
-	err := s.server.options.Store.Queue(s.backlog.number, from, to, func(d *StoredDelivery) bool {
+	s.awaitDeletes()
+	err := s.server.options.Store.Queue(s.backlog.sessionID, from, to, func(d *StoredDelivery) bool {
 		list = append(list, d)
 		bytes += len(d.Body.Payload) + len(d.Body.Topic) + len(d.Body.Properties)
 		more = len(list) >= maximumLoaded || bytes >= maximum
@@ -94,25 +94,25 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 		b.shared, b.expires = 0, 0
 		b.advanceFrom()
 	}
-	b.refilled()
+	b.finishRefill()
 	return true
 }
 
 // endRefill ends a refill that has read nothing, if the backlog is still as it was.
 func (b *backlog) endRefill(generation int) {
 	if b.generation == generation {
-		b.refilled()
+		b.finishRefill()
 	}
 }
 
-// awaitLowered waits until what left the session is not in the store any more, if that
+// awaitDeletes waits until what left the session is not in the store any more, if that
 // is read again.
-func (s *session) awaitLowered() {
+func (s *session) awaitDeletes() {
 	s.mu.Lock()
-	lowered := s.backlog.lowered
-	s.backlog.lowered = false
+	rewound := s.backlog.rewound
+	s.backlog.rewound = false
 	s.unlock()
-	if lowered {
+	if rewound {
 		_ = s.server.await(new(storeChanges), DurabilityOS) // reading will say what is wrong
 	}
 }
@@ -123,13 +123,13 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	b := s.backlog
 	ref := &sd.Reference
 	b.from, b.fromTotal = ref.Place+1, ref.Total
-	if b.isNotForSession(ref.Place) || s.inFlight(ref.Place) {
+	if b.isExcluded(ref.Place) || s.inFlight(ref.Place) {
 		return false
 	}
 	if sd.Released {
-		return s.resume(ref.Place)
+		return s.resumeRelease(ref.Place)
 	}
-	d := s.restored(sd)
+	d := s.restoreDelivery(sd)
 	b.loaded.append(d)
 	s.countQueued(1, d)
 	return true
@@ -137,21 +137,21 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 
 // inFlight reports whether the delivery at a place is in flight. It may be beyond from: a
 // move that gives a delivery back lowers that. s.mu is held.
-func (s *session) inFlight(place uint64) bool {
-	d := s.window.find(identifier(place))
-	return d != nil && d.place == place
+func (s *session) inFlight(seq uint64) bool {
+	d := s.window.find(packetIDFor(seq))
+	return d != nil && d.seq == seq
 }
 
-// resume continues a QoS 2 flow of an earlier run: PUBREL is due. It reports
+// resumeRelease continues a QoS 2 flow of an earlier run: PUBREL is due. It reports
 // false if that is known. s.mu is held.
-func (s *session) resume(place uint64) (found bool) {
-	id := identifier(place)
+func (s *session) resumeRelease(seq uint64) (found bool) {
+	id := packetIDFor(seq)
 	if s.window.find(id) != nil {
 		return false
 	}
-	d := delivery{msg: new(Message), place: place, qos: 2, state: awaitRel}
+	d := delivery{msg: new(Message), seq: seq, qos: 2, state: awaitRel}
 	s.window.makeFree(id)
-	s.window.keep(d)
+	s.window.addDurable(d)
 	s.countInflight(1, d)
 	s.outstanding++
 	if s.client != nil {
@@ -185,7 +185,7 @@ func (s *session) openQueueLocked() error {
 	if b == nil || b.opened.Load() {
 		return nil
 	}
-	first, last, err := s.server.options.Store.QueueEnds(b.number)
+	first, last, err := s.server.options.Store.QueueEnds(b.sessionID)
 	if err != nil {
 		return err
 	}
@@ -231,13 +231,13 @@ func (s *session) eachSpilled(from, to uint64, f func(delivery) bool) (complete 
 	// Deliveries that have just left must not be seen.
 	err := s.server.await(new(storeChanges), DurabilityOS)
 	if err == nil {
-		s.reads(1)
-		defer s.reads(-1)
-		err = s.server.options.Store.Queue(s.backlog.number, from, to, func(d *StoredDelivery) bool {
+		s.addReaders(1)
+		defer s.addReaders(-1)
+		err = s.server.options.Store.Queue(s.backlog.sessionID, from, to, func(d *StoredDelivery) bool {
 			s.mu.Lock()
-			waits := !d.Released && !s.inFlight(d.Reference.Place) && !s.backlog.isNotForSession(d.Reference.Place)
+			waits := !d.Released && !s.inFlight(d.Reference.Place) && !s.backlog.isExcluded(d.Reference.Place)
 			s.unlock()
-			return !waits || f(s.restored(d))
+			return !waits || f(s.restoreDelivery(d))
 		})
 	}
 	if err != nil && s.server.limitedErrors.allows() {
@@ -246,18 +246,18 @@ func (s *session) eachSpilled(from, to uint64, f func(delivery) bool) (complete 
 	return err == nil
 }
 
-// reads adjusts the count of store readers.
-func (s *session) reads(n int) {
+// addReaders adjusts the count of store readers.
+func (s *session) addReaders(n int) {
 	s.mu.Lock()
 	defer s.unlock()
 	s.backlog.readers += n
-	s.backlog.forgetLeft()
+	s.backlog.pruneRemoved()
 }
 
-// restored is a delivery that the store kept.
-func (s *session) restored(sd *StoredDelivery) delivery {
+// restoreDelivery is a delivery that the store kept.
+func (s *session) restoreDelivery(sd *StoredDelivery) delivery {
 	ref := &sd.Reference
-	d := delivery{subscriptionIDs: ref.IDs, qos: ref.QoS, retain: ref.Retain, place: ref.Place, msg: s.server.storedMessage(&sd.Body)}
+	d := delivery{subscriptionIDs: ref.IDs, qos: ref.QoS, retain: ref.Retain, seq: ref.Place, msg: s.server.storedMessage(&sd.Body)}
 	if ref.Share != "" {
 		d.group = s.server.shares.find(ref.Share)
 	}

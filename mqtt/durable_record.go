@@ -8,13 +8,13 @@ func (s *session) durability() string {
 	case s.backlog == nil:
 		return "memory"
 	case s.client != nil:
-		return s.server.weakened(s.client.durability()).String()
+		return s.server.effectiveDurability(s.client.durability()).String()
 	}
-	return s.server.weakened(s.server.options.Durability).String()
+	return s.server.effectiveDurability(s.server.options.Durability).String()
 }
 
-// level is how durable the session's own changes are. s.mu is held.
-func (s *session) level() StoreLevel {
+// storeLevel is how durable the session's own changes are. s.mu is held.
+func (s *session) storeLevel() StoreLevel {
 	if s.client != nil {
 		return s.client.durability().level()
 	}
@@ -24,7 +24,7 @@ func (s *session) level() StoreLevel {
 // record is what the store keeps of the session itself. s.mu is held.
 func (s *session) record() *StoredSession {
 	r := &StoredSession{
-		Session: s.backlog.number, ClientID: s.clientID, Username: s.username, Version: s.version,
+		Session: s.backlog.sessionID, ClientID: s.clientID, Username: s.username, Version: s.version,
 		SessionExpiryInterval: s.expiry.Load(), SentBefore: s.backlog.sent,
 	}
 	from := s.client

@@ -64,8 +64,8 @@ func (set *hookSet) checkExclusive(c *Client, filter string) error {
 		return nil
 	}
 	plain := topics.ExclusivePrefix.ParseFilter(filter).Topic
-	for _, ask := range set.exclusiveCheckers {
-		if err := ask(c, plain); err != nil {
+	for _, hook := range set.exclusiveCheckers {
+		if err := hook(c, plain); err != nil {
 			return err
 		}
 	}
@@ -74,16 +74,16 @@ func (set *hookSet) checkExclusive(c *Client, filter string) error {
 
 // claimExclusive makes or renews a claim. If another session has the filter, it returns that session's claim.
 func (s *Server) claimExclusive(filter string, claim *exclusiveClaim) (other *exclusiveClaim) {
-	x := &s.exclusives
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if old := x.claims[filter]; old != nil && old.session != claim.session {
+	ex := &s.exclusives
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	if old := ex.claims[filter]; old != nil && old.session != claim.session {
 		return old
 	}
-	if x.claims == nil {
-		x.claims = make(map[string]*exclusiveClaim)
+	if ex.claims == nil {
+		ex.claims = make(map[string]*exclusiveClaim)
 	}
-	x.claims[strings.Clone(filter)] = claim
+	ex.claims[strings.Clone(filter)] = claim
 	if claim.listener != "" {
 		claim.session.storeExclusiveOrigin(filter, appendField(appendField(appendField(nil, claim.session.clientID), claim.listener), claim.remote.String()))
 	}
@@ -156,11 +156,11 @@ func (s *session) releaseExclusive(filter string) {
 	if !s.server.isExclusive(filter) {
 		return
 	}
-	x := &s.server.exclusives
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if claim := x.claims[filter]; claim != nil && claim.session == s {
-		delete(x.claims, filter)
+	ex := &s.server.exclusives
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	if claim := ex.claims[filter]; claim != nil && claim.session == s {
+		delete(ex.claims, filter)
 		s.storeExclusiveOrigin(filter, nil)
 	}
 }

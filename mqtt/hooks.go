@@ -33,7 +33,7 @@ func (s *Server) AddHook(hook, config any) error {
 	}
 	name := hookName(hook)
 	var alone hookSet
-	if err := joinEvents(&alone, hook, name); err != nil {
+	if err := addEvents(&alone, hook, name); err != nil {
 		return err
 	}
 	if h, ok := hook.(interface{ Init(config any) error }); ok {
@@ -43,19 +43,19 @@ func (s *Server) AddHook(hook, config any) error {
 	} else if config != nil {
 		return fmt.Errorf("add hook %s: it takes no configuration (it has no Init method)", name)
 	}
-	if err := s.attachTo(hook); err != nil {
+	if err := s.attachHook(hook); err != nil {
 		s.stopHook(hook)
 		return fmt.Errorf("add hook %s: %w", name, err)
 	}
-	if err := s.joinHook(hook); err != nil {
+	if err := s.registerHook(hook); err != nil {
 		s.stopHook(hook)
 		return err
 	}
 	return nil
 }
 
-// attachTo tells a hook its server, if it wants to know.
-func (s *Server) attachTo(hook any) error {
+// attachHook tells a hook its server, if it wants to know.
+func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
 	switch h := hook.(type) {
 	case interface{ Attach(s *Server) }:
@@ -66,26 +66,26 @@ func (s *Server) attachTo(hook any) error {
 	return nil
 }
 
-// joinHook publishes the set of hooks with one more.
-func (s *Server) joinHook(hook any) error {
+// registerHook publishes the set of hooks with one more.
+func (s *Server) registerHook(hook any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state == stateClosed {
 		return ErrServerClosed
 	}
 	next := *s.hooks.Load()
-	if err := next.join(hook); err != nil {
+	if err := next.add(hook); err != nil {
 		return err
 	}
-	s.publishHooks(&next)
+	s.installHooks(&next)
 	return nil
 }
 
-// publishHooks replaces the set of hooks. s.mu is held.
-func (s *Server) publishHooks(next *hookSet) {
+// installHooks replaces the set of hooks. s.mu is held.
+func (s *Server) installHooks(next *hookSet) {
 	next.generation = s.hooks.Load().generation + 1
 	next.selective = next.onlyFor != nil || s.collectors.any() || s.members != nil
-	next.choices = new(sync.Map)
+	next.subsets = new(sync.Map)
 	s.hooks.Store(next)
 }
 
@@ -104,26 +104,26 @@ func hookName(hook any) string {
 	return fmt.Sprintf("%T", hook)
 }
 
-// joinHooks makes the set of hooks, in their order.
-func joinHooks(hooks []any) (*hookSet, error) {
+// newHookSet makes the set of hooks, in their order.
+func newHookSet(hooks []any) (*hookSet, error) {
 	set := new(hookSet)
 	for _, hook := range hooks {
-		if err := set.join(hook); err != nil {
+		if err := set.add(hook); err != nil {
 			return nil, err
 		}
 	}
 	return set, nil
 }
 
-// join adds a hook behind the others.
-func (set *hookSet) join(hook any) error {
+// add adds a hook behind the others.
+func (set *hookSet) add(hook any) error {
 	set.hooks = append(set.hooks, hook)
-	return joinEvents(set, hook, hookName(hook))
+	return addEvents(set, hook, hookName(hook))
 }
 
-// joinEvents adds the hook's methods to the set, or names the method that fits
+// addEvents adds the hook's methods to the set, or names the method that fits
 // no event.
-func joinEvents(set *hookSet, hook any, name string) error {
+func addEvents(set *hookSet, hook any, name string) error {
 	if hook == nil {
 		return errors.New("add hook: it is nil")
 	}
@@ -134,7 +134,7 @@ func joinEvents(set *hookSet, hook any, name string) error {
 		if f == nil {
 			return errors.New("add hook: it is a nil *HookFuncs")
 		}
-		f.join(set)
+		f.addTo(set)
 		return nil
 	}
 	found := false
@@ -142,13 +142,13 @@ func joinEvents(set *hookSet, hook any, name string) error {
 		if !isEvent(m.Name) {
 			continue
 		}
-		if err := joinMethod(set, hook, name, m.Name); err != nil {
+		if err := addMethod(set, hook, name, m.Name); err != nil {
 			return err
 		}
 		found = true
 	}
 	if _, lists := hook.(boolACLChecker); lists {
-		set.listsTopics = true
+		set.hasAllowList = true
 	}
 	if found {
 		return nil
@@ -175,13 +175,13 @@ func pointerMethod(hook any) string {
 	return ""
 }
 
-func joinMethod(set *hookSet, hook any, name, method string) error {
+func addMethod(set *hookSet, hook any, name, method string) error {
 	var want []string
 	for _, e := range events {
 		if e.name != method {
 			continue
 		}
-		if e.join(set, hook) {
+		if e.add(set, hook) {
 			return nil
 		}
 		want = append(want, e.want)
@@ -219,8 +219,8 @@ func (set *hookSet) authenticate(c *Client, pk *packets.Connect) error {
 			return packets.ErrBadUsernameOrPassword
 		}
 	}
-	for _, ask := range set.authenticators {
-		decision, err := ask(c, pk)
+	for _, hook := range set.authenticators {
+		decision, err := hook(c, pk)
 		switch {
 		case err != nil:
 			return err
@@ -294,7 +294,7 @@ func (s *Server) RemoveHooks(hooks ...any) error {
 	if len(hooks) == 0 {
 		return nil
 	}
-	if err := s.takeHooks(hooks); err != nil {
+	if err := s.unregisterHooks(hooks); err != nil {
 		return err
 	}
 	for _, hook := range hooks {
@@ -303,8 +303,8 @@ func (s *Server) RemoveHooks(hooks ...any) error {
 	return nil
 }
 
-// takeHooks publishes the set of hooks without some.
-func (s *Server) takeHooks(hooks []any) error {
+// unregisterHooks publishes the set of hooks without some.
+func (s *Server) unregisterHooks(hooks []any) error {
 	unwanted := make(map[any]int)
 	for _, hook := range hooks {
 		if !canCompare(hook) {
@@ -324,11 +324,11 @@ func (s *Server) takeHooks(hooks []any) error {
 	if len(left)+len(hooks) != len(s.hooks.Load().hooks) || s.state == stateClosed {
 		return ErrNoSuchHook
 	}
-	next, err := joinHooks(left)
+	next, err := newHookSet(left)
 	if err != nil {
 		return err
 	}
-	s.publishHooks(next)
+	s.installHooks(next)
 	return nil
 }
 

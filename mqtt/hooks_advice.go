@@ -7,20 +7,20 @@ import (
 	"slices"
 )
 
-// adviceLog is where the server warns that its hooks do not work as they appear to. The
+// hookWarningLog is where the server warns that its hooks do not work as they appear to. The
 // warning must be seen even if no Logger is set.
-func adviceLog(opts *Options) *slog.Logger {
+func hookWarningLog(opts *Options) *slog.Logger {
 	if opts != nil && opts.Logger != nil {
 		return opts.Logger
 	}
 	return slog.New(slog.NewTextHandler(os.Stderr, nil))
 }
 
-// adviseOnHooks warns about sets of hooks that are valid but probably not what their
+// warnAboutHooks warns about sets of hooks that are valid but probably not what their
 // author meant.
-func (s *Server) adviseOnHooks() {
-	set, log := s.hooks.Load(), s.adviceLog
-	if set.authenticators != nil && set.aclCheckers == nil && set.logins == nil && !set.allowsRest {
+func (s *Server) warnAboutHooks() {
+	set, log := s.hooks.Load(), s.hookWarningLog
+	if set.authenticators != nil && set.aclCheckers == nil && set.logins == nil && !set.allowsByDefault {
 		log.Warn("a hook decides logins and none decides topics, so clients can neither publish nor subscribe",
 			"cure", "check passwords in mqtt.HookFuncs.OnLogin, or add a hook with OnACLCheck; auth.AllowHook would admit wrong passwords")
 	}
@@ -38,7 +38,7 @@ func (s *Server) adviseOnHooks() {
 		case allowsAll >= 0 && allowsAll < i && decidesInOrder(hook):
 			log.Warn("the hook that allows everything overrules the refusals of another", "hook", hookName(hook),
 				"cure", "leave out auth.AllowHook, or add it last: hooks behind it are not asked")
-		case set.allowsRest && listsTopics:
+		case set.allowsByDefault && listsTopics:
 			log.Warn("topics that a hook refuses are open to everybody who may connect", "hook", hookName(hook),
 				"cure", "use OnLogin in place of OnConnect in mqtt.HookFuncs, or return mqtt.Deny from OnACLCheck: false only leaves the decision to others")
 		}

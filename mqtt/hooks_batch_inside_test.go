@@ -73,7 +73,7 @@ func TestObservedPacketsLeaveTogether(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := in.packets(text); err != nil {
+		if _, err := in.handlePackets(text); err != nil {
 			t.Fatal(err)
 		}
 		in.flush()
@@ -89,7 +89,7 @@ func TestObservedPacketsLeaveTogether(t *testing.T) {
 		}
 		sent := w.sent
 		reader := s.newInbound(receiver)
-		if _, err := reader.packets(acks); err != nil {
+		if _, err := reader.handlePackets(acks); err != nil {
 			t.Fatal(err)
 		}
 		reader.flush()

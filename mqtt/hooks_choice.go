@@ -21,42 +21,42 @@ type OnlyFor interface {
 // hooks returns the hooks that concern the client.
 func (c *Client) hooks() (set *hookSet) {
 	if set = c.server.hooks.Load(); set.selective {
-		set = c.choose(set)
+		set = c.selectHooks(set)
 	}
 	return
 }
 
-// choose returns those of a set that concern the client.
-func (c *Client) choose(set *hookSet) *hookSet {
-	if mine := c.chosen.Load(); mine != nil && mine.generation == set.generation {
+// selectHooks returns those of a set that concern the client.
+func (c *Client) selectHooks(set *hookSet) *hookSet {
+	if mine := c.hookCache.Load(); mine != nil && mine.generation == set.generation {
 		return mine
 	}
-	return set.choose(c, &c.chosen)
+	return set.selectFor(c, &c.hookCache)
 }
 
 // hooks returns the hooks that concern the session's client. s.mu is held.
 func (s *session) hooks() (set *hookSet) {
 	if set = s.server.hooks.Load(); set.selective {
-		set = s.choose(set)
+		set = s.selectHooks(set)
 	}
 	return
 }
 
-func (s *session) choose(set *hookSet) *hookSet {
+func (s *session) selectHooks(set *hookSet) *hookSet {
 	if s.client != nil {
-		return s.client.choose(set)
+		return s.client.selectHooks(set)
 	}
-	if mine := s.chosen.Load(); mine != nil && mine.generation == set.generation {
+	if mine := s.hookCache.Load(); mine != nil && mine.generation == set.generation {
 		return mine
 	}
-	return set.choose(s.offlineClient(), &s.chosen)
+	return set.selectFor(s.offlineClient(), &s.hookCache)
 }
 
-// choose asks the selective hooks whether they want the client, and caches the
+// selectFor asks the selective hooks whether they want the client, and caches the
 // result.
-func (set *hookSet) choose(c *Client, chosen *atomic.Pointer[hookSet]) *hookSet {
+func (set *hookSet) selectFor(c *Client, chosen *atomic.Pointer[hookSet]) *hookSet {
 	found := make([]byte, 1+len(set.onlyFor))
-	if c.collects {
+	if c.isCollector {
 		found[0] = 1
 	} else if c.isLink() {
 		found[0] = 2
@@ -67,18 +67,18 @@ func (set *hookSet) choose(c *Client, chosen *atomic.Pointer[hookSet]) *hookSet 
 			wanted[i] = 1
 		}
 	}
-	mine, known := set.choices.Load(string(found))
+	mine, known := set.subsets.Load(string(found))
 	if !known {
 		some := set
 		if slices.Contains(wanted, 0) {
 			some = set.without(func(chooser int) bool { return wanted[chooser] == 0 })
 		}
-		if c.collects {
-			some = some.ofCollectors()
+		if c.isCollector {
+			some = some.forCollectors()
 		} else if c.isLink() {
 			some = some.forLinks()
 		}
-		mine, _ = set.choices.LoadOrStore(string(found), some)
+		mine, _ = set.subsets.LoadOrStore(string(found), some)
 	}
 	some, _ := mine.(*hookSet) // choices holds nothing else
 	chosen.Store(some)
@@ -91,20 +91,20 @@ type skipped struct{ hook any }
 // hooksWithout returns the hooks that concern the server's own client, except one.
 func (s *Server) hooksWithout(hook any) (*hookSet, error) {
 	all := s.hooks.Load()
-	if !canCompare(hook) || all.choices == nil {
+	if !canCompare(hook) || all.subsets == nil {
 		return nil, errUnknownHook(hook)
 	}
-	rest, known := all.choices.Load(skipped{hook})
+	rest, known := all.subsets.Load(skipped{hook})
 	if !known {
 		isIt := func(other any) bool { return other == hook }
 		if !slices.ContainsFunc(all.hooks, isIt) {
 			return nil, errUnknownHook(hook)
 		}
-		joined, err := joinHooks(slices.DeleteFunc(slices.Clone(s.inline.choose(all).hooks), isIt))
+		joined, err := newHookSet(slices.DeleteFunc(slices.Clone(s.inline.selectHooks(all).hooks), isIt))
 		if err != nil {
 			return nil, err
 		}
-		rest, _ = all.choices.LoadOrStore(skipped{hook}, joined)
+		rest, _ = all.subsets.LoadOrStore(skipped{hook}, joined)
 	}
 	set, _ := rest.(*hookSet) // choices holds nothing else
 	return set, nil
@@ -124,7 +124,7 @@ func (set *hookSet) without(unwanted func(chooser int) bool) *hookSet {
 		chooser++
 		return unwanted(chooser)
 	})
-	some, err := joinHooks(hooks)
+	some, err := newHookSet(hooks)
 	if err != nil {
 		return set // they joined once, so they do again
 	}

@@ -40,8 +40,8 @@ type HookFuncs struct {
 	OnLogin func(c *Client, username string, password []byte) bool
 }
 
-// join adds the functions that are set.
-func (f *HookFuncs) join(set *hookSet) {
+// addTo adds the functions that are set.
+func (f *HookFuncs) addTo(set *hookSet) {
 	if f.OnAccept != nil {
 		set.onAccept = append(set.onAccept, f.OnAccept)
 	}
@@ -52,7 +52,7 @@ func (f *HookFuncs) join(set *hookSet) {
 		set.authenticators = append(set.authenticators, f.authenticate)
 	}
 	if f.OnConnect != nil && f.OnLogin == nil {
-		set.allowsRest = true
+		set.allowsByDefault = true
 	}
 	if f.OnSubscribe != nil {
 		set.grants = append(set.grants, f.OnSubscribe)

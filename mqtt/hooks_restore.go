@@ -76,8 +76,8 @@ type StoredMessage struct {
 	Released bool
 }
 
-// stored is everything hooks bring back from an earlier run.
-type stored struct {
+// restoredState is everything hooks bring back from an earlier run.
+type restoredState struct {
 	clients       []StoredClient
 	subscriptions []StoredSubscription
 	inflight      []StoredMessage
@@ -89,7 +89,7 @@ type stored struct {
 // hooks are asked before anything is changed, so that an error changes nothing.
 func (s *Server) restore() error {
 	set := s.hooks.Load()
-	var all stored
+	var all restoredState
 	var err error
 	if all.clients, err = firstStored("StoredClients", set.storedClients); err != nil {
 		return err
@@ -103,8 +103,8 @@ func (s *Server) restore() error {
 	if all.retained, err = firstStored("StoredRetainedMessages", set.storedRetained); err != nil {
 		return err
 	}
-	for _, ask := range set.storedSysInfo {
-		if all.sysInfo, err = ask(); err != nil {
+	for _, hook := range set.storedSysInfo {
+		if all.sysInfo, err = hook(); err != nil {
 			return fmt.Errorf("restore: StoredSysInfo: %w", err)
 		}
 		if all.sysInfo != nil {
@@ -117,8 +117,8 @@ func (s *Server) restore() error {
 
 // firstStored asks hooks in order; the first that has anything wins.
 func firstStored[T any](event string, hooks []func() ([]T, error)) ([]T, error) {
-	for _, ask := range hooks {
-		list, err := ask()
+	for _, hook := range hooks {
+		list, err := hook()
 		if err != nil {
 			return nil, fmt.Errorf("restore: %s: %w", event, err)
 		}
@@ -129,7 +129,7 @@ func firstStored[T any](event string, hooks []func() ([]T, error)) ([]T, error) 
 	return nil, nil
 }
 
-func (s *Server) restoreAll(all *stored) {
+func (s *Server) restoreAll(all *restoredState) {
 	if all.sysInfo != nil && s.options.Capabilities.Compatibilities.RestoreSysInfoOnRestart {
 		s.stats.base = *all.sysInfo
 	}
@@ -139,7 +139,7 @@ func (s *Server) restoreAll(all *stored) {
 		sess := s.restoreClient(&all.clients[i])
 		if sess == nil {
 			lost++
-		} else if sess.over {
+		} else if sess.ending {
 			over = append(over, sess)
 		}
 	}
@@ -186,7 +186,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 		sess.version = packets.V311
 	}
 	for _, id := range from.Received {
-		sess.noteReceived(id, receipt{stored: true})
+		sess.addReceived(id, receipt{stored: true})
 	}
 	sess.mu.Lock() // the server may serve, and a client find it
 	defer sess.mu.Unlock()
@@ -197,7 +197,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	if !from.DisconnectedAt.IsZero() {
 		since = min(since, s.clock.at(from.DisconnectedAt))
 	}
-	sess.leftAt, sess.connectedAt = since, microsecondsOf(s.clock.wall(since))
+	sess.disconnectedAt, sess.connectedAt = since, microsecondsOf(s.clock.wall(since))
 	var will *delayedWill
 	if from.Will != nil {
 		delay := s.willDelay(from.Will, false)
@@ -209,10 +209,10 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	}
 	s.stats.offline.Add(1)
 	sess.offlineCounted = true
-	sess.endsAt = sess.expiryFrom(since)
-	sess.over = sess.endsAt != 0 && sess.endsAt <= s.clock.now()
-	sess.keepWill(will)
-	if !sess.over {
+	sess.expiresAt = sess.expiryFrom(since)
+	sess.ending = sess.expiresAt != 0 && sess.expiresAt <= s.clock.now()
+	sess.setWill(will)
+	if !sess.ending {
 		sess.scheduleLocked()
 	}
 	return sess
@@ -223,12 +223,12 @@ func (s *Server) restoreSubscription(from *StoredSubscription) bool {
 	if sess == nil || from.QoS > 2 || topics.ValidFilter(from.Filter) != nil {
 		return false
 	}
-	s.reenter(sess, from)
+	s.loadSubscription(sess, from)
 	return true
 }
 
-// reenter re-creates a subscription from an earlier run.
-func (s *Server) reenter(sess *session, from *StoredSubscription) {
+// loadSubscription re-creates a subscription from an earlier run.
+func (s *Server) loadSubscription(sess *session, from *StoredSubscription) {
 	sub := newSubscription(from.Subscription, from.QoS, nil)
 	sub.id = from.SubscriptionID
 	sub.newest = from.RetainedUntil
@@ -236,8 +236,8 @@ func (s *Server) reenter(sess *session, from *StoredSubscription) {
 	_ = sess.claimExclusive(sub.filter) // those that an older release has granted to several stay
 	sess.mu.Lock()
 	defer sess.unlock()
-	sub.at = sess.leftAt // its own time is not stored
-	s.enter(sess, sub, false)
+	sub.at = sess.disconnectedAt // its own time is not stored
+	s.addSubscription(sess, sub, false)
 	if from.RetainedUntil > 0 {
 		sess.addCursor(s.retained.resume(sub, from.RetainedAfter))
 	}

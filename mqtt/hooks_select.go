@@ -42,7 +42,7 @@ func (in *inbound) selectSubscribers(set *hookSet, rt *route, pk *packets.Publis
 		case rc.session != nil:
 			subs.Subscriptions[rc.session.clientID] = packets.Subscription{QoS: rc.qos, RetainAsPublished: rc.retainAsPublished}
 		case rc.group != nil:
-			for _, m := range rc.group.members.all() {
+			for _, m := range rc.group.subscribers.all() {
 				subs.Shared[rc.group.entry.filter] = append(subs.Shared[rc.group.entry.filter], m.session.clientID)
 			}
 		}
@@ -61,7 +61,7 @@ func (in *inbound) selectSubscribers(set *hookSet, rt *route, pk *packets.Publis
 			}
 		case rc.group != nil:
 			if _, stays := subs.Shared[rc.group.entry.filter]; stays {
-				selected.receivers = append(selected.receivers, rc.selectMember(subs, rt.topic))
+				selected.receivers = append(selected.receivers, rc.selectSubscriber(subs, rt.topic))
 			}
 		default:
 			selected.receivers = append(selected.receivers, rc)
@@ -70,13 +70,13 @@ func (in *inbound) selectSubscribers(set *hookSet, rt *route, pk *packets.Publis
 	return selected
 }
 
-// selectMember turns a shared subscription into the one member a hook chose.
-func (rc receiver) selectMember(subs *Subscribers, topic string) receiver {
+// selectSubscriber turns a shared subscription into the one member a hook chose.
+func (rc receiver) selectSubscriber(subs *Subscribers, topic string) receiver {
 	chosen, ok := subs.SharedSelected[rc.group.entry.filter]
 	if !ok {
 		return rc
 	}
-	members := rc.group.members.all()
+	members := rc.group.subscribers.all()
 	i := slices.IndexFunc(members, func(m *subscription) bool { return m.session.clientID == chosen })
 	if i < 0 {
 		return rc

@@ -41,7 +41,7 @@ func publishBatch(tb testing.TB, properties packets.Properties, told bool) func(
 	}
 	text := bytes.Repeat(one, stringsBatch)
 	return func() {
-		if _, err := in.packets(text); err != nil {
+		if _, err := in.handlePackets(text); err != nil {
 			tb.Fatal(err)
 		}
 		in.flush()

@@ -16,7 +16,7 @@ type hookSet struct {
 	generation uint64 // of the server's hooks
 	selective  bool   // some choose their clients, by onlyFor
 	onlyFor    []func(*Client) bool
-	choices    *sync.Map // sets of those that concern a client, by what choose finds
+	subsets    *sync.Map // sets of those that concern a client, by what choose finds
 
 	onAccept             []func(net.Conn) bool
 	onStarting           []func()
@@ -26,8 +26,8 @@ type hookSet struct {
 	logins               []func(*Client, string, []byte) bool
 	authenticators       []func(*Client, *packets.Connect) (Decision, error)
 	aclCheckers          []func(*Client, string, bool) (Decision, error)
-	allowsRest           bool // what they leave undecided, see HookFuncs.OnConnect
-	listsTopics          bool // one of them returns a bool: it can only name what is allowed
+	allowsByDefault      bool // what they leave undecided, see HookFuncs.OnConnect
+	hasAllowList         bool // one of them returns a bool: it can only name what is allowed
 	deliveryCheckers     []func(*Client, string) func(string) bool
 	onAccessDecided      []func(*Client, string, bool, error)
 	onReadmit            []func(*Client) error
@@ -79,7 +79,7 @@ type hookSet struct {
 type event struct {
 	name string
 	want string
-	join func(set *hookSet, hook any) bool
+	add  func(set *hookSet, hook any) bool
 }
 
 // on makes a row for interface I whose method becomes a function of type F.

@@ -21,50 +21,52 @@ type arrivals struct {
 const (
 	// quietAfter is the silence after which a PUBLISH yields.
 	quietAfter = 100 * time.Microsecond
-	// mostYields bounds its waiting: a hook may hold up a SUBSCRIBE for long.
-	mostYields = 100
+	// maximumYields bounds its waiting: a hook may hold up a SUBSCRIBE for long.
+	maximumYields = 100
 	// yieldsPerPause is how often a yield is replaced by a pause of quietAfter.
 	yieldsPerPause = 20
 )
 
-// wakeTurn is the place of a connection among those that the parker woke.
-type wakeTurn struct {
-	before *wakeTurn // nil once this one is taken
-	taken  atomic.Bool
+// wakeTicket is the place of a connection among those that the parker woke.
+type wakeTicket struct {
+	previous *wakeTicket // nil once this one is taken
+	started  atomic.Bool
 }
 
-// take says that the connection has begun to handle what it was woken for, or
+// markStarted says that the connection has begun to handle what it was woken for, or
 // will not. Its reader calls it; nil is nobody's turn.
-func (t *wakeTurn) take() {
+func (t *wakeTicket) markStarted() {
 	if t != nil {
-		t.before = nil
-		t.taken.Store(true)
+		t.previous = nil
+		t.started.Store(true)
 	}
 }
 
-// mayGo reports whether the one woken just before has taken its turn, as it does only
+// previousStarted reports whether the one woken just before has taken its turn, as it does only
 // after those before it unless they are slow.
-func (t *wakeTurn) mayGo() bool { return t == nil || t.before == nil || t.before.taken.Load() }
+func (t *wakeTicket) previousStarted() bool {
+	return t == nil || t.previous == nil || t.previous.started.Load()
+}
 
 // enter is called before a batch that begins with a packet of type t, with the caller's turn,
 // if any. If it returns true the caller must call leave, after the batch or sooner.
-func (a *arrivals) enter(t packets.Type, silence time.Duration, mine *wakeTurn) (changes bool) {
-	defer mine.take()
+func (a *arrivals) enter(t packets.Type, silence time.Duration, ticket *wakeTicket) (changes bool) {
+	defer ticket.markStarted()
 	switch {
 	case t == packets.TypeSubscribe || t == packets.TypeUnsubscribe:
 		a.changing.Add(1)
 		return true
 	case t == packets.TypePublish && silence > quietAfter:
-		a.giveWay(mine)
+		a.yield(ticket)
 	}
 	return false
 }
 
-func (a *arrivals) giveWay(mine *wakeTurn) {
+func (a *arrivals) yield(ticket *wakeTicket) {
 	runtime.Gosched()
-	for i := range mostYields {
+	for i := range maximumYields {
 		switch {
-		case mine.mayGo() && a.changing.Load() == 0:
+		case ticket.previousStarted() && a.changing.Load() == 0:
 			return
 		case i%yieldsPerPause == yieldsPerPause-1:
 			time.Sleep(quietAfter) //nolint:forbidigo // no event says that the other thread waits for the processor of this one

@@ -92,21 +92,21 @@ func TestArrivalsAreBounded(t *testing.T) {
 func TestTurns(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	var a arrivals
-	first := new(wakeTurn)
-	second := &wakeTurn{before: first}
+	first := new(wakeTicket)
+	second := &wakeTicket{previous: first}
 	go func() {
-		for range mostYields / 2 { // it is slow
+		for range maximumYields / 2 { // it is slow
 			runtime.Gosched()
 		}
-		first.take()
+		first.markStarted()
 	}()
-	if a.enter(packets.TypePublish, 2*quietAfter, second) || !first.taken.Load() || !second.taken.Load() {
+	if a.enter(packets.TypePublish, 2*quietAfter, second) || !first.started.Load() || !second.started.Load() {
 		t.Error("the second turn was taken before the first")
 	}
-	never := new(wakeTurn)
-	third := &wakeTurn{before: never}
+	never := new(wakeTicket)
+	third := &wakeTicket{previous: never}
 	a.enter(packets.TypePublish, 2*quietAfter, third)
-	if !third.taken.Load() || third.before != nil {
+	if !third.started.Load() || third.previous != nil {
 		t.Error("the third turn was not taken, or holds the one before")
 	}
 }

@@ -28,9 +28,9 @@ func (in *inbound) continueAuth(data []byte) error {
 	case AuthAllow:
 		return in.authenticated(reply)
 	case AuthContinue:
-		in.handle = (*inbound).authenticating
+		in.handle = (*inbound).handleAuthenticating
 		if in.auth.connect == nil {
-			in.handle = (*inbound).connected
+			in.handle = (*inbound).handleConnected
 		}
 		return c.appendPacket(authPacket(packets.CodeContinueAuthentication, *c.authMethod, reply)) // [MQTT-4.12.0-2]
 	case AuthDeny:
@@ -42,18 +42,18 @@ func (in *inbound) continueAuth(data []byte) error {
 
 func (in *inbound) askAuthenticators(data []byte) ([]byte, AuthDecision, error) {
 	c := in.client
-	for _, ask := range in.client.hooks().enhanced {
-		reply, decision, err := ask(c, *c.authMethod, data)
+	for _, hook := range in.client.hooks().enhanced {
+		reply, decision, err := hook(c, *c.authMethod, data)
 		if err != nil || decision != AuthPass {
-			in.decided(decision, err)
+			in.countAuthDecision(decision, err)
 			return reply, decision, err
 		}
 	}
 	return nil, AuthPass, nil
 }
 
-// decided counts the outcome of an exchange; one still in progress has none.
-func (in *inbound) decided(decision AuthDecision, err error) {
+// countAuthDecision counts the outcome of an exchange; one still in progress has none.
+func (in *inbound) countAuthDecision(decision AuthDecision, err error) {
 	switch {
 	case err != nil || decision == AuthDeny:
 		in.server.stats.decide(decideConnect, errNotAuthorized)
@@ -77,9 +77,9 @@ func authPacket(code packets.Code, method string, data []byte) *packets.Auth {
 	return &packets.Auth{Code: code, Properties: packets.Properties{AuthenticationMethod: method, AuthenticationData: data}}
 }
 
-// authenticating handles packets between CONNECT and CONNACK: AUTH, or the
+// handleAuthenticating handles packets between CONNECT and CONNACK: AUTH, or the
 // client's DISCONNECT [MQTT-3.1.2-30].
-func (in *inbound) authenticating(first byte, body, _ []byte) error {
+func (in *inbound) handleAuthenticating(first byte, body, _ []byte) error {
 	pk, err := decodeForHooks(first, body, in.client.version)
 	if err != nil {
 		return in.refuseConnect(err)
@@ -92,8 +92,8 @@ func (in *inbound) authenticating(first byte, body, _ []byte) error {
 		return in.refuseConnect(err)
 	}
 	err = in.authStep(pk)
-	for _, tell := range set.onPacketProcessed {
-		tell(in.client, pk, err)
+	for _, notify := range set.onPacketProcessed {
+		notify(in.client, pk, err)
 	}
 	return err
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// first handles the first packet of a connection, which must be a CONNECT
+// handleFirst handles the first packet of a connection, which must be a CONNECT
 // [MQTT-3.1.0-1].
-func (in *inbound) first(first byte, body, _ []byte) error {
+func (in *inbound) handleFirst(first byte, body, _ []byte) error {
 	if t := packets.Type(first >> 4); t != packets.TypeConnect {
 		return protocolErrorf(packets.ErrProtocolError, "the first packet is %s, not CONNECT", t)
 	}
@@ -30,17 +30,17 @@ func (in *inbound) first(first byte, body, _ []byte) error {
 	if err != nil {
 		err = in.refuseConnect(err)
 	}
-	for _, tell := range in.client.hooks().onPacketProcessed {
-		tell(in.client, pk, err)
+	for _, notify := range in.client.hooks().onPacketProcessed {
+		notify(in.client, pk, err)
 	}
 	return err
 }
 
-// refuseOtherSpeech answers a client that sends HTTP or TLS to an MQTT port, and names the
+// refuseOtherProtocol answers a client that sends HTTP or TLS to an MQTT port, and names the
 // right port.
-func (in *inbound) refuseOtherSpeech() error {
-	speech := wrongport.Of(in.buf)
-	if speech != wrongport.HTTP && speech != wrongport.TLS {
+func (in *inbound) refuseOtherProtocol() error {
+	detected := wrongport.Of(in.buf)
+	if detected != wrongport.HTTP && detected != wrongport.TLS {
 		return nil
 	}
 	c, s := in.client, in.server
@@ -48,10 +48,10 @@ func (in *inbound) refuseOtherSpeech() error {
 	if l == nil || l.Protocol() != "tcp" && l.Protocol() != "tls" {
 		return nil
 	}
-	text := wrongport.Explain(speech, l.Protocol(), func(protocol string) string { return s.portBeside(l, protocol) })
-	c.out.answerRaw(wrongport.Answer(in.buf, text))
+	text := wrongport.Explain(detected, l.Protocol(), func(protocol string) string { return s.siblingPort(l, protocol) })
+	c.out.appendFinalRaw(wrongport.Answer(in.buf, text))
 	c.flush()
-	return protocolErrorf(packets.ErrProtocolError, "%s came, not MQTT: %s", speech, text)
+	return protocolErrorf(packets.ErrProtocolError, "%s came, not MQTT: %s", detected, text)
 }
 
 // identify copies the client's details from the CONNECT.
@@ -60,10 +60,10 @@ func (c *Client) identify(pk *packets.Connect) {
 	if pk.Version == packets.V31 {
 		c.frameVersion = packets.V311
 	}
-	if !c.collects {
+	if !c.isCollector {
 		c.clientID, c.username = pk.ClientID, pk.Username
 	}
-	c.chosen.Store(nil)
+	c.hookCache.Store(nil)
 	c.cleanStart, c.keepAlive, c.bridge = pk.CleanStart, pk.KeepAlive, pk.Bridge
 	c.connectedAt = time.Now()
 	c.authMethod = nil
@@ -89,7 +89,7 @@ func (c *Client) identify(pk *packets.Connect) {
 // connect checks a CONNECT, has it authenticated and establishes the session.
 func (in *inbound) connect(pk *packets.Connect) error {
 	c, s := in.client, in.server
-	if c.collects {
+	if c.isCollector {
 		return in.connectCollector(pk)
 	}
 	if err := c.checkConnect(pk); err != nil {
@@ -119,15 +119,15 @@ func (in *inbound) connect(pk *packets.Connect) error {
 	}
 	if c.username != pk.Username { // a hook may name the client, by its certificate for example
 		c.username = pk.Username
-		c.chosen.Store(nil)
+		c.hookCache.Store(nil)
 		set = c.hooks()
 	}
 	if c.authMethod != nil {
 		return in.beginAuth(pk)
 	}
-	began := s.clock.now()
+	start := s.clock.now()
 	err = set.authenticate(c, pk)
-	s.tookHooks(hookAuthenticate, began)
+	s.observeHooks(hookAuthenticate, start)
 	s.stats.decide(decideConnect, err)
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an empty client identifier needs Clean Session")
 	case pk.ClientID == "" && capabilities.Compatibilities.RefuseEmptyClientIDs:
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an empty client identifier: this server requires clients to provide one")
-	case capabilities.Compatibilities.RefuseLongKeepAlive && pk.Version < packets.V5 && c.server.keepsTooLong(pk.KeepAlive):
+	case capabilities.Compatibilities.RefuseLongKeepAlive && pk.Version < packets.V5 && c.server.exceedsKeepAlive(pk.KeepAlive):
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "a Keep Alive of %d s; at most %d s are accepted, and 0 is not", pk.KeepAlive, c.server.options.ServerKeepAlive)
 	case pk.WillFlag && pk.Will.QoS > maximumQoS: // [MQTT-3.2.2-12]
 		return protocolErrorf(packets.ErrQoSNotSupported, "a Will of QoS %d; the maximum is %d", pk.Will.QoS, maximumQoS)
@@ -159,12 +159,12 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory")
 	}
 	if pk.WillFlag {
-		if err := capabilities.refusePayload(pk.Will.Payload); err != nil {
+		if err := capabilities.checkPayloadSize(pk.Will.Payload); err != nil {
 			return err
 		}
 	}
-	if most, full := c.server.full(); full && !c.server.replaces(pk.ClientID) {
-		return protocolErrorf(packets.ErrServerBusy, "all %d connections are taken", most)
+	if limit, full := c.server.atClientLimit(); full && !c.server.replaces(pk.ClientID) {
+		return protocolErrorf(packets.ErrServerBusy, "all %d connections are taken", limit)
 	}
 	if pk.ClientID == "" {
 		c.clientID = capabilities.AssignedClientIDPrefix + newClientID()
@@ -189,8 +189,8 @@ func newClientID() string {
 func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error {
 	c, s := in.client, in.server
 	set := c.hooks()
-	for _, tell := range set.onSessionEstablish {
-		tell(c, pk)
+	for _, notify := range set.onSessionEstablish {
+		notify(c, pk)
 	}
 	if reason := c.endingReason(); reason != nil {
 		return reason // a hook closed the connection, or the time for the CONNECT is over
@@ -203,7 +203,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 	}
 	s.limitKeepAlive(c)
 	ack := s.connack(c, pk, authData)
-	if err := c.canTake(ack); err != nil {
+	if err := c.checkConnackSize(ack); err != nil {
 		return err
 	}
 	if will := c.will.Load(); will != nil {
@@ -211,7 +211,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		c.will.Store(&own)
 	}
 	if will := c.will.Load(); will != nil && s.options.Store != nil {
-		c.willDenied = set.askACL(c, s.Prefixes().ParseName(will.Topic).Topic, true) != nil
+		c.willDenied = set.checkACL(c, s.Prefixes().ParseName(will.Topic).Topic, true) != nil
 	}
 	var changes storeChanges
 	until := time.Now().Add(inputWaitTime)
@@ -224,24 +224,24 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 	if err := s.storeSession(c, &a, &changes); err != nil {
 		return err
 	}
-	s.settlePendingWill(c)
+	s.resolvePendingWill(c)
 	ack.SessionPresent = a.present && pk.Version != packets.V31
 	err = c.appendPacket(ack)
 	c.session.Store(a.session)
 	s.storeWill(c)
 	in.self = a.session
-	s.accepted(c)
+	s.markAccepted(c)
 	s.stats.connect()
 	c.logStart()
 	if err != nil {
-		set.established(c, pk)
+		set.notifyEstablished(c, pk)
 		return err
 	}
-	in.handle, in.maximum = (*inbound).connected, int(s.options.packetSize(c.listener))
+	in.handle, in.maximumPacketSize = (*inbound).handleConnected, int(s.options.packetSize(c.listener))
 	s.watchKeepAlive(c)
 	if c.Ending() { // another connection took over in the meantime, maybe before c had a session
 		c.sendDisconnect()
-		set.established(c, pk)
+		set.notifyEstablished(c, pk)
 		return nil
 	}
 	if a.present { // the rules or its address may have changed since it subscribed
@@ -249,22 +249,22 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 	}
 	s.recheckSince(c, in.epoch)
 	a.session.startSending(c)
-	c.followMoves()
-	set.established(c, pk)
+	c.watchAddressChanges()
+	set.notifyEstablished(c, pk)
 	return nil
 }
 
-// established notifies hooks of a connection that has a session, as it does for
+// notifyEstablished notifies hooks of a connection that has a session, as it does for
 // every connection whose end they will see.
-func (set *hookSet) established(c *Client, pk *packets.Connect) {
-	for _, tell := range set.onSessionEstablished {
-		tell(c, pk)
+func (set *hookSet) notifyEstablished(c *Client, pk *packets.Connect) {
+	for _, notify := range set.onSessionEstablished {
+		notify(c, pk)
 	}
 }
 
-// canTake refuses, before a session is touched, a client whose Maximum Packet
+// checkConnackSize refuses, before a session is touched, a client whose Maximum Packet
 // Size leaves no room for what it must be told [MQTT-3.1.2-24].
-func (c *Client) canTake(ack *packets.Connack) error {
+func (c *Client) checkConnackSize(ack *packets.Connack) error {
 	if c.maximumPacketSize == 0 {
 		return nil
 	}
@@ -278,7 +278,7 @@ func (c *Client) canTake(ack *packets.Connack) error {
 // sessionExpiry is the Session Expiry Interval in force. A persistent session
 // of 3.x lives as long as the server allows.
 func (s *Server) sessionExpiry(c *Client, pk *packets.Connect) uint32 {
-	if c.collects {
+	if c.isCollector {
 		return expiryNever
 	}
 	maximum := s.maximumSessionExpiry.Load()
@@ -294,15 +294,15 @@ func (s *Server) sessionExpiry(c *Client, pk *packets.Connect) uint32 {
 // limitKeepAlive applies the server's Keep Alive to v5 clients, which are told
 // [MQTT-3.2.2-21].
 func (s *Server) limitKeepAlive(c *Client) {
-	if c.version == packets.V5 && !c.collects && s.keepsTooLong(c.keepAlive) {
+	if c.version == packets.V5 && !c.isCollector && s.exceedsKeepAlive(c.keepAlive) {
 		c.keepAlive = s.options.ServerKeepAlive
 	}
 }
 
-// keepsTooLong reports whether a Keep Alive is longer than the server's.
-func (s *Server) keepsTooLong(keepAlive uint16) bool {
-	most := s.options.ServerKeepAlive
-	return most > 0 && (keepAlive == 0 || keepAlive > most)
+// exceedsKeepAlive reports whether a Keep Alive is longer than the server's.
+func (s *Server) exceedsKeepAlive(keepAlive uint16) bool {
+	limit := s.options.ServerKeepAlive
+	return limit > 0 && (keepAlive == 0 || keepAlive > limit)
 }
 
 // watchKeepAlive replaces the CONNECT time-out by the Keep Alive.
@@ -334,7 +334,7 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 	}
 	p.ReceiveMaximum = capabilities.ReceiveMaximum
 	if size := s.options.packetSize(c.listener); size < maxPacketSize { // else there is no limit but the protocol's
-		p.MaximumPacketSize = min(size, mostAnnounced) // [MQTT-3.2.2-15]
+		p.MaximumPacketSize = min(size, maximumAnnouncedSize) // [MQTT-3.2.2-15]
 	}
 	p.TopicAliasMaximum = capabilities.TopicAliasMaximum
 	if q := s.options.maximumQoS(c.listener); q < 2 {
@@ -358,7 +358,7 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 		p.ResponseInformation = info // [MQTT-3.1.2-28]
 	}
 	if s.options.AnnounceDurability && s.options.Store != nil && c.sessionExpiry > 0 {
-		p.User = append(p.User, packets.UserProperty{Key: "durability", Value: s.weakened(c.durability()).String()})
+		p.User = append(p.User, packets.UserProperty{Key: "durability", Value: s.effectiveDurability(c.durability()).String()})
 	}
 	if c.authMethod != nil {
 		p.AuthenticationMethod, p.AuthenticationData = *c.authMethod, authData
@@ -370,8 +370,8 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 // for the reason, and returns the reason [MQTT-3.1.4-2].
 func (in *inbound) refuseConnect(err error) error {
 	c := in.client
-	for _, tell := range c.hooks().onConnectRefused {
-		tell(c, err)
+	for _, notify := range c.hooks().onConnectRefused {
+		notify(c, err)
 	}
 	code := codeFor(err)
 	ack := &packets.Connack{Code: code}

@@ -7,38 +7,38 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// earlyBytes is the total input that connections without a session may hold: a CONNECT that is
+// preConnectLimit is the total input that connections without a session may hold: a CONNECT that is
 // not complete, or one whose password is being verified and what came behind it. If Go has a
 // memory limit, it is at most a sixteenth of that. What fits a small buffer does not count: each
 // connection may have one.
-func earlyBytes(largest uint32) int {
+func preConnectLimit(largest uint32) int {
 	const most = 32 << 20
 	limit := debug.SetMemoryLimit(-1) // changes nothing
 	return max(int(min(limit/16, most)), 4*int(largest))
 }
 
 var (
-	errCrowded = protocolErrorf(packets.ErrQuotaExceeded, "its address has too many connections without a CONNECT that was accepted")
-	errEarly   = protocolErrorf(packets.ErrServerBusy, "too many connections have a large, incomplete CONNECT pending")
+	errTooManyConnecting = protocolErrorf(packets.ErrQuotaExceeded, "its address has too many connections without a CONNECT that was accepted")
+	errPreConnectLimit   = protocolErrorf(packets.ErrServerBusy, "too many connections have a large, incomplete CONNECT pending")
 )
 
-// holdEarly counts what a connection without a session holds now.
-func (in *inbound) holdEarly(bytes int) error {
-	more := bytes - in.early
+// reservePreConnect counts what a connection without a session holds now.
+func (in *inbound) reservePreConnect(bytes int) error {
+	more := bytes - in.preConnectBytes
 	if bytes <= buffer.Small || more <= 0 {
 		return nil
 	}
-	in.early = bytes
-	if !in.server.early.Enter(in.client.RemoteIP(), more) {
-		return errEarly
+	in.preConnectBytes = bytes
+	if !in.server.preConnectBytes.Enter(in.client.RemoteIP(), more) {
+		return errPreConnectLimit
 	}
 	return nil
 }
 
-// releaseEarly undoes holdEarly.
-func (in *inbound) releaseEarly() {
-	if in.early > 0 {
-		in.server.early.Leave(in.client.RemoteIP(), in.early)
-		in.early = 0
+// releasePreConnect undoes reservePreConnect.
+func (in *inbound) releasePreConnect() {
+	if in.preConnectBytes > 0 {
+		in.server.preConnectBytes.Leave(in.client.RemoteIP(), in.preConnectBytes)
+		in.preConnectBytes = 0
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// packets handles the complete packets at the start of b and returns how many
+// handlePackets handles the complete packets at the start of b and returns how many
 // bytes they had.
-func (in *inbound) packets(b []byte) (used int, err error) {
+func (in *inbound) handlePackets(b []byte) (used int, err error) {
 	if in.session() == nil {
-		if err := otherProtocol(b); err != nil {
+		if err := detectOtherProtocol(b); err != nil {
 			return 0, err
 		}
 	}
@@ -33,18 +33,18 @@ func (in *inbound) packets(b []byte) (used int, err error) {
 		if err := packets.CheckFlags(first); err != nil { // [MQTT-2.1.3-1]
 			return used, err
 		}
-		if n+size > in.maximum {
-			return used, errPacketSize(n+size, in.maximum)
+		if n+size > in.maximumPacketSize {
+			return used, errPacketSize(n+size, in.maximumPacketSize)
 		}
 		if used+n+size > len(b) {
-			return used, in.partial(n + size)
+			return used, in.reservePartial(n + size)
 		}
 		frame := b[used : used+n+size]
 		used += n + size
 		in.traffic.in[first>>4].add(len(frame))
 		handle := in.handle
 		if len(frame) > buffer.Large {
-			handle = (*inbound).large
+			handle = (*inbound).handleLarge
 		}
 		if err := handle(in, first, frame[n:], frame); err != nil && !errors.Is(err, errOutboundClosed) { // nobody reads an answer then
 			return used, withCode(err)
@@ -56,21 +56,21 @@ func (in *inbound) packets(b []byte) (used int, err error) {
 	return used, nil
 }
 
-func errPacketSize(size, most int) error {
-	return protocolErrorf(packets.ErrPacketTooLarge, "a packet of %d bytes; at most %d are allowed", size, most)
+func errPacketSize(size, limit int) error {
+	return protocolErrorf(packets.ErrPacketTooLarge, "a packet of %d bytes; at most %d are allowed", size, limit)
 }
 
-// connected handles every packet after the CONNECT was accepted.
-func (in *inbound) connected(first byte, body, frame []byte) error {
+// handleConnected handles every packet after the CONNECT was accepted.
+func (in *inbound) handleConnected(first byte, body, frame []byte) error {
 	t := packets.Type(first >> 4)
 	set := in.client.hooks()
 	if set.onPacketRead != nil || set.onPacketProcessed != nil {
-		return in.observed(set, first, body)
+		return in.handleObserved(set, first, body)
 	}
-	if in.step(first, body) {
+	if in.batchAck(first, body) {
 		return nil
 	}
-	in.handleSteps()
+	in.handleAckBatch()
 	c := in.client
 	if t == packets.TypePublish {
 		if err := in.publish.Decode(first&15, body, c.version); err != nil {
@@ -79,7 +79,7 @@ func (in *inbound) connected(first byte, body, frame []byte) error {
 		return in.handlePublish(&in.publish, frame)
 	}
 	if t != packets.TypePubrel {
-		in.queueAnswers() // answers leave in the order of what they answer
+		in.queueAcks() // answers leave in the order of what they answer
 	}
 	pk, err := packets.Decode(first, body, c.version)
 	if err != nil {
@@ -88,8 +88,8 @@ func (in *inbound) connected(first byte, body, frame []byte) error {
 	return in.dispatch(pk)
 }
 
-// observed handles a packet that hooks want to see.
-func (in *inbound) observed(set *hookSet, first byte, body []byte) error {
+// handleObserved handles a packet that hooks want to see.
+func (in *inbound) handleObserved(set *hookSet, first byte, body []byte) error {
 	pk, err := decodeForHooks(first, body, in.client.version)
 	if err != nil {
 		return err
@@ -101,8 +101,8 @@ func (in *inbound) observed(set *hookSet, first byte, body []byte) error {
 	if err == nil {
 		err = in.dispatch(pk)
 	}
-	for _, tell := range set.onPacketProcessed {
-		tell(in.client, pk, err)
+	for _, notify := range set.onPacketProcessed {
+		notify(in.client, pk, err)
 	}
 	return err
 }
@@ -145,7 +145,7 @@ func (in *inbound) disconnect(pk *packets.Disconnect) error {
 		if c.sessionExpiry == 0 && wanted != 0 {
 			return protocolErrorf(packets.ErrProtocolError, "a Session Expiry Interval at DISCONNECT, after 0 at CONNECT")
 		}
-		in.session().expireAs(c, min(wanted, in.server.maximumSessionExpiry.Load()))
+		in.session().setExpiry(c, min(wanted, in.server.maximumSessionExpiry.Load()))
 	}
 	if pk.Code == packets.CodeSuccess {
 		c.will.Store(nil)
@@ -163,9 +163,9 @@ var otherProtocols = []struct{ start, says string }{
 	{"GET ", "an HTTP request: MQTT over WebSocket has a port of its own"},
 }
 
-// otherProtocol immediately refuses a peer that does not speak MQTT. If parsed as
+// detectOtherProtocol immediately refuses a peer that does not speak MQTT. If parsed as
 // packets, some of that input would be waited on until the CONNECT timeout.
-func otherProtocol(b []byte) error {
+func detectOtherProtocol(b []byte) error {
 	for _, p := range otherProtocols {
 		if bytes.HasPrefix(b, []byte(p.start)) {
 			return protocolErrorf(packets.ErrMalformedPacket, "%s", p.says)

@@ -19,7 +19,7 @@ func (sub *subscription) indexKey() uint64 {
 		session uint64
 		prefix  string
 	}
-	return maphash.Comparable(contentSeed, identity{sub.session.key, sub.filter[:sub.prefix]}) | 1<<63 // which no session's key has
+	return maphash.Comparable(hashSeed, identity{sub.session.key, sub.filter[:sub.prefix]}) | 1<<63 // which no session's key has
 }
 
 // prefixOf returns the length of what a filter has before its plain one.
@@ -31,25 +31,25 @@ func (s *Server) prefixOf(filter string) uint16 {
 	return uint16(len(p.Prefix))
 }
 
-// wish is what a client asks of one filter beyond the specification.
-type wish struct {
+// filterRequest is what a client asks of one filter beyond the specification.
+type filterRequest struct {
 	plain     packets.Subscription
 	prefix    uint16
 	exclusive bool
 	replay    *replay // nil: no history
 }
 
-// readWish reads the prefix of a filter, and the User Property that asks for history.
-func (c *Client) readWish(wanted packets.Subscription, properties *packets.Properties) (w wish, err error) {
+// parseFilterRequest reads the prefix of a filter, and the User Property that asks for history.
+func (c *Client) parseFilterRequest(wanted packets.Subscription, properties *packets.Properties) (w filterRequest, err error) {
 	s := c.server
-	if w.plain = wanted; c.collects || topics.ValidFilter(wanted.Filter) != nil { // grant refuses it
+	if w.plain = wanted; c.isCollector || topics.ValidFilter(wanted.Filter) != nil { // grant refuses it
 		return w, nil
 	}
 	prefixes := s.Prefixes()
 	parsed := prefixes.ParseFilter(wanted.Filter)
 	w.prefix = s.prefixOf(wanted.Filter)
 	w.plain.Filter, w.exclusive = wanted.Filter[w.prefix:], w.prefix > 0 && parsed.Kind == topics.ExclusivePrefix
-	since, asked := historyAskedFor(parsed, properties)
+	since, asked := requestedHistory(parsed, properties)
 	asked = asked && prefixes&topics.HistoryPrefix != 0
 	switch rest := prefixes.ParseFilter(w.plain.Filter); {
 	case rest.Shared() && (asked || w.prefix > 0):
@@ -60,14 +60,14 @@ func (c *Client) readWish(wanted packets.Subscription, properties *packets.Prope
 		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "$exclusive/ and $history/ cannot be combined: ask for history with the User Property")
 	}
 	if asked {
-		if w.replay, err = s.askedReplay(since); err != nil {
+		if w.replay, err = s.newRequestedReplay(since); err != nil {
 			return w, protocolErrorf(packets.ErrTopicFilterInvalid, "history: %v", err)
 		}
 	}
 	return w, nil
 }
 
-func historyAskedFor(filter topics.Parsed, properties *packets.Properties) (since string, asked bool) {
+func requestedHistory(filter topics.Parsed, properties *packets.Properties) (since string, asked bool) {
 	if filter.Kind == topics.HistoryPrefix {
 		return filter.Argument, true
 	}

@@ -13,50 +13,50 @@ import (
 // [MQTT-3.8.4-5] [MQTT-3.8.4-6], and retained messages follow the SUBACK.
 func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	c := in.client
-	defer in.release()
-	if err := in.largeSubscribe(len(pk.Subscriptions)); err != nil {
+	defer in.releaseMemory()
+	if err := in.reserveSubscriptions(len(pk.Subscriptions)); err != nil {
 		return err
 	}
-	answer, err := in.carryOutSubscribe(pk)
+	ack, err := in.applySubscribe(pk)
 	if err != nil {
 		return err
 	}
 	if c.version == packets.V31 {
-		acceptAll(answer, pk)
+		acceptAll(ack, pk)
 	}
-	if !in.awaitMembers(answer) || !in.confirmOrStop() { // retained messages follow, which another server may have replaced
+	if !in.awaitMembers(ack) || !in.checkLeaseOrStop() { // retained messages follow, which another server may have replaced
 		return nil
 	}
-	if err := c.appendPacket(answer); err != nil {
+	if err := c.appendPacket(ack); err != nil {
 		return err
 	}
 	in.session().pump(c)
-	in.joined()
+	in.requestSharedIfJoined()
 	return nil
 }
 
-// joined requests the messages queued for other members of the shared subscriptions just
+// requestSharedIfJoined requests the messages queued for other members of the shared subscriptions just
 // made. They follow the SUBACK.
-func (in *inbound) joined() {
-	if in.joins {
-		in.joins = false
+func (in *inbound) requestSharedIfJoined() {
+	if in.joinedShare {
+		in.joinedShare = false
 		in.session().requestShared()
 	}
 }
 
 // acceptAll hides refusals in a SUBACK, for which MQTT 3.1 has no code: a filter
 // that is refused is answered as if it were granted.
-func acceptAll(answer *packets.Suback, pk *packets.Subscribe) {
-	for i, code := range answer.Codes {
+func acceptAll(ack *packets.Suback, pk *packets.Subscribe) {
+	for i, code := range ack.Codes {
 		if code.Failed() {
-			answer.Codes[i] = packets.Code(pk.Subscriptions[i].QoS)
+			ack.Codes[i] = packets.Code(pk.Subscriptions[i].QoS)
 		}
 	}
 }
 
-// carryOutSubscribe makes the subscriptions that are granted and returns the
+// applySubscribe makes the subscriptions that are granted and returns the
 // answer to the client.
-func (in *inbound) carryOutSubscribe(pk *packets.Subscribe) (*packets.Suback, error) {
+func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error) {
 	c, s := in.client, in.server
 	if err := c.checkSubscribe(pk); err != nil {
 		return nil, err
@@ -64,66 +64,66 @@ func (in *inbound) carryOutSubscribe(pk *packets.Subscribe) (*packets.Suback, er
 	epoch := s.accessEpoch.Load()
 	set := c.hooks()
 	if set.onSubscribe != nil {
-		began := s.clock.now()
+		start := s.clock.now()
 		pk = set.changeSubscribe(c, pk)
-		s.tookHooks(hookSubscribe, began)
+		s.observeHooks(hookSubscribe, start)
 	}
-	answer := &packets.Suback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Subscriptions))}
+	ack := &packets.Suback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Subscriptions))}
 	var granted []*subscription
 	var reasons reasonList
 	defer in.session().releaseUnused(pk.Subscriptions)
 	quota := in.session().subscriptionQuota(len(pk.Subscriptions))
 	for i, wanted := range pk.Subscriptions {
 		var qos byte
-		wish, err := c.readWish(wanted, &pk.Properties)
+		request, err := c.parseFilterRequest(wanted, &pk.Properties)
 		if err == nil {
-			qos, err = c.grant(set, wish.plain)
+			qos, err = c.grant(set, request.plain)
 		}
 		if err == nil {
 			err = quota.take(wanted.Filter)
 		}
-		if err == nil && wish.exclusive {
+		if err == nil && request.exclusive {
 			err = c.subscribeExclusive(set, in.session(), wanted.Filter)
 		}
 		if err != nil {
-			answer.Codes[i] = c.subackCode(err)
+			ack.Codes[i] = c.subackCode(err)
 			reasons.add(wanted.Filter, err)
-			s.stats.refuse(answer.Codes[i])
+			s.stats.refuse(ack.Codes[i])
 			c.logRefused("subscription refused", wanted.Filter, err)
 			continue
 		}
-		answer.Codes[i] = packets.Code(qos) // [MQTT-3.9.3-1]
+		ack.Codes[i] = packets.Code(qos) // [MQTT-3.9.3-1]
 		sub := newSubscription(c.asBridge(wanted), qos, pk.Properties.SubscriptionIDs)
-		sub.prefix, sub.replay = wish.prefix, wish.replay
+		sub.prefix, sub.replay = request.prefix, request.replay
 		if set.deliveryCheckers != nil && !c.inline {
 			_, filter, _ := topics.SplitShare(sub.plain())
 			sub.check.Store(set.deliveryCheck(c, filter))
 		}
 		granted = append(granted, sub)
 		_, _, shared := topics.SplitShare(wanted.Filter)
-		in.joins = in.joins || shared
+		in.joinedShare = in.joinedShare || shared
 	}
-	switch err := in.makeSubscriptions(granted); {
+	switch err := in.addSubscriptions(granted); {
 	case unknownOutcome(err), err != nil && c.version == packets.V31: // which could not be told, and is right to try again
 		return nil, storeRefusal(err)
 	case err != nil:
 		err = storeRefusal(err)
-		for i := range answer.Codes {
-			if !answer.Codes[i].Failed() {
-				answer.Codes[i] = codeFor(err)
+		for i := range ack.Codes {
+			if !ack.Codes[i].Failed() {
+				ack.Codes[i] = codeFor(err)
 				reasons.add(pk.Subscriptions[i].Filter, err)
 				c.logRefused("subscription refused", pk.Subscriptions[i].Filter, err)
 			}
 		}
 	}
 	if c.problemInformation {
-		answer.Properties.ReasonString = clipped(reasons.text)
+		ack.Properties.ReasonString = truncateReason(reasons.text)
 	}
 	s.recheckSince(c, epoch)
-	for _, tell := range set.onSubscribed {
-		tell(c, pk, answer.Codes)
+	for _, notify := range set.onSubscribed {
+		notify(c, pk, ack.Codes)
 	}
-	return answer, nil
+	return ack, nil
 }
 
 // reasonList gathers why filters are refused, as far as a client is told.
@@ -216,26 +216,26 @@ func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) 
 	}
 	_, filter, shared := topics.SplitShare(wanted.Filter)
 	switch {
-	case c.collects && shared: // members of a group get one message, not what collectors are told
+	case c.isCollector && shared: // members of a group get one message, not what collectors are told
 		return 0, packets.ErrSharedSubscriptionsNotSupported
-	case c.collects:
+	case c.isCollector:
 		return wanted.QoS, nil
 	case shared && capabilities.SharedSubAvailable == Unavailable:
 		return 0, packets.ErrSharedSubscriptionsNotSupported
 	case capabilities.WildcardSubAvailable == Unavailable && strings.ContainsAny(filter, "+#"):
 		return 0, packets.ErrWildcardSubscriptionsNotSupported
 	case !c.inline:
-		began := c.server.clock.now()
+		start := c.server.clock.now()
 		err := set.decideAccess(c, filter, false)
-		c.server.tookHooks(hookACL, began)
+		c.server.observeHooks(hookACL, start)
 		c.server.stats.decide(decideSubscribe, err)
 		if err != nil {
 			return 0, err
 		}
 	}
 	qos := min(wanted.QoS, c.server.options.maximumQoS(c.listener))
-	for _, ask := range set.grants {
-		code := ask(c, wanted)
+	for _, hook := range set.grants {
+		code := hook(c, wanted)
 		if code.Failed() {
 			return 0, code
 		}
@@ -255,17 +255,17 @@ func (c *Client) subackCode(err error) packets.Code {
 
 // unsubscribe handles UNSUBSCRIBE.
 func (in *inbound) unsubscribe(pk *packets.Unsubscribe) error {
-	answer, err := in.carryOutUnsubscribe(pk)
+	ack, err := in.applyUnsubscribe(pk)
 	if err != nil {
 		return err
 	}
-	return in.client.appendPacket(answer)
+	return in.client.appendPacket(ack)
 }
 
-// makeSubscriptions makes those granted, and returns when they are stored if
+// addSubscriptions makes those granted, and returns when they are stored if
 // the session is durable. With an error none of them stays; if its outcome is
 // unknown, some may be there after a crash.
-func (in *inbound) makeSubscriptions(granted []*subscription) error {
+func (in *inbound) addSubscriptions(granted []*subscription) error {
 	s, sess := in.server, in.session()
 	if sess.backlog == nil || len(granted) == 0 {
 		for _, sub := range granted {
@@ -280,7 +280,7 @@ func (in *inbound) makeSubscriptions(granted []*subscription) error {
 		s.subscribe(sess, sub, &changes)
 	}
 	err := in.awaitStore(&changes)
-	if err == nil || errors.Is(err, ErrStoreFull) && alreadyMade(before, granted) {
+	if err == nil || errors.Is(err, ErrStoreFull) && sameSubscriptions(before, granted) {
 		return nil
 	}
 	var undone storeChanges
@@ -299,9 +299,9 @@ func (in *inbound) makeSubscriptions(granted []*subscription) error {
 	return err
 }
 
-// alreadyMade reports whether the session had the same subscriptions before, as when
+// sameSubscriptions reports whether the session had the same subscriptions before, as when
 // its client resubscribes on every reconnect. The store has them.
-func alreadyMade(before, granted []*subscription) bool {
+func sameSubscriptions(before, granted []*subscription) bool {
 	for i, sub := range granted {
 		old := before[i]
 		if old == nil || old.id != sub.id || old.stored().Subscription != sub.stored().Subscription {
@@ -320,44 +320,44 @@ func (s *session) subscriptionTo(filter string) *subscription {
 // awaitStore makes the reader wait until changes are stored; its output for
 // others is flushed first.
 func (in *inbound) awaitStore(changes *storeChanges) error {
-	in.changed()
+	in.endSubscriptionChange()
 	in.flush()
 	in.client.flush()
 	return in.server.await(changes, in.client.durability())
 }
 
-// carryOutUnsubscribe ends subscriptions and returns the answer to the client, or
+// applyUnsubscribe ends subscriptions and returns the answer to the client, or
 // an error if there is none for it.
-func (in *inbound) carryOutUnsubscribe(pk *packets.Unsubscribe) (answer *packets.Unsuback, err error) {
+func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe) (ack *packets.Unsuback, err error) {
 	c, s := in.client, in.server
 	set := c.hooks()
 	pk = set.changeUnsubscribe(c, pk)
-	answer = &packets.Unsuback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Filters))}
+	ack = &packets.Unsuback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Filters))}
 	var changes storeChanges
 	for i, filter := range pk.Filters {
 		switch err := topics.ValidFilter(filter); {
 		case err != nil:
-			answer.Codes[i] = packets.ErrTopicFilterInvalid
+			ack.Codes[i] = packets.ErrTopicFilterInvalid
 			c.logRefused("unsubscribe refused", filter, err)
 		case !s.unsubscribe(in.session(), filter, &changes):
-			answer.Codes[i] = packets.CodeNoSubscriptionExisted
+			ack.Codes[i] = packets.CodeNoSubscriptionExisted
 		}
 	}
 	s.members.recordUnsubscribe(c.clientID, pk.Filters, &changes)
 	if in.session().backlog != nil {
-		err = in.unsubscribed(pk, answer, in.awaitStore(&changes))
+		err = in.finishUnsubscribe(pk, ack, in.awaitStore(&changes))
 	}
-	for _, tell := range set.onUnsubscribed {
-		tell(c, pk)
+	for _, notify := range set.onUnsubscribed {
+		notify(c, pk)
 	}
-	return answer, err
+	return ack, err
 }
 
-// unsubscribed ends an UNSUBSCRIBE whose removals could not be stored: they hold
+// finishUnsubscribe ends an UNSUBSCRIBE whose removals could not be stored: they hold
 // for now, but not for sure after a restart. 3.x has no code for that, and no
 // version has one for an unknown outcome, so the connection ends without an
 // UNSUBACK.
-func (in *inbound) unsubscribed(pk *packets.Unsubscribe, answer *packets.Unsuback, err error) error {
+func (in *inbound) finishUnsubscribe(pk *packets.Unsubscribe, ack *packets.Unsuback, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -365,9 +365,9 @@ func (in *inbound) unsubscribed(pk *packets.Unsubscribe, answer *packets.Unsubac
 	if in.client.version != packets.V5 || unknownOutcome(err) {
 		return refusal
 	}
-	for i := range answer.Codes {
-		if !answer.Codes[i].Failed() {
-			answer.Codes[i] = codeFor(refusal)
+	for i := range ack.Codes {
+		if !ack.Codes[i].Failed() {
+			ack.Codes[i] = codeFor(refusal)
 			in.client.logRefused("unsubscribe refused", pk.Filters[i], err)
 		}
 	}

@@ -341,7 +341,7 @@ func (m *Members) start() {
 func (p *peer) start() {
 	m, s := p.members, p.members.server
 	if p.session = s.registry.find(MemberPrefix + p.name); p.session == nil {
-		p.session = s.newOwnSession(MemberPrefix + p.name)
+		p.session = s.newInternalSession(MemberPrefix + p.name)
 	}
 	all := append(slices.Clone(*m.peers.Load()), p)
 	var taken uint32

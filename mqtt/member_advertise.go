@@ -92,7 +92,7 @@ func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 		return
 	}
 	_, rest, shared := topics.SplitShare(filter)
-	if isOwnTopic(rest) {
+	if isSystemTopic(rest) {
 		return
 	}
 	m.mu.Lock()
@@ -207,7 +207,7 @@ func (l *link) advertise(all filterIterator) {
 	defer buffer.GiveBack(scratch)
 	for pk := l.nextAdvertisement(all); pk != nil; pk = l.nextAdvertisement(all) {
 		if pk.Type() == packets.TypePingresp { // a server that was replaced as leader must not renew the lease on its filters
-			if err := l.members.server.options.confirmed(); err != nil {
+			if err := l.members.server.options.checkLease(); err != nil {
 				l.client.kill(err)
 				return
 			}
@@ -287,7 +287,7 @@ func (l *link) nextOfFullSync(all filterIterator) *packets.Subscribe {
 // track records that a batch is being sent, and returns its packet identifier.
 func (t *advertiser) track(b filterBatch) uint16 {
 	t.unacked, t.bytes = append(t.unacked, b), t.bytes+b.bytes
-	t.packetID = t.packetID%identifiers + 1
+	t.packetID = t.packetID%packetIDCount + 1
 	return t.packetID
 }
 
@@ -370,17 +370,17 @@ func (m *Members) awaitAdvertised(interrupted func() bool) bool {
 // connection has ended, or a CONNECT is waiting for this reader and another goroutine sends the SUBACK.
 func (in *inbound) awaitMembers(answer *packets.Suback) bool {
 	c, s := in.client, in.server
-	if s.members == nil || c.collects {
+	if s.members == nil || c.isCollector {
 		return true
 	}
-	in.changed()
+	in.endSubscriptionChange()
 	in.flush()
 	c.flush()
 	if s.members.awaitAdvertised(func() bool { return c.stopReason() != nil || c.inputWait.Load() != nil }) {
 		return true
 	}
 	s.spawn(func() {
-		if s.members.awaitAdvertised(c.Ending) && s.options.confirmed() == nil && c.send(answer) == nil {
+		if s.members.awaitAdvertised(c.Ending) && s.options.checkLease() == nil && c.send(answer) == nil {
 			c.resume()
 			c.session.Load().requestShared()
 		}

@@ -34,14 +34,14 @@ type outboundBatch struct {
 // returned. s.mu is held.
 func (s *session) acceptsBatch(n int) bool {
 	next := s.backlog.next
-	if next <= s.peer.degradedSent || s.calling || len(s.after) > 0 {
+	if next <= s.peer.degradedSent || s.runningCallbacks || len(s.callbacks) > 0 {
 		return false
 	}
 	if int(s.window.used) == s.peer.passThrough.batched {
 		return true
 	}
 	for i := range uint64(n) {
-		if s.window.find(identifier(next+i)) != nil {
+		if s.window.find(packetIDFor(next+i)) != nil {
 			return false
 		}
 	}
@@ -76,7 +76,7 @@ func (l *link) consumePubacks(in *inbound, b []byte) (used int) {
 	l.recv.commit(in)
 	s := l.session
 	s.mu.Lock()
-	used, groups := s.ackBatches(b, make([]*ackGroup, 0, jointWriteSize))
+	used, groups := s.ackBatches(b, make([]*ackGroup, 0, batchedWriteSize))
 	more := used > 0 && s.pumpLocked(l.client)
 	s.unlock()
 	releaseGroups(groups)
@@ -97,7 +97,7 @@ func (s *session) ackBatches(b []byte, groups []*ackGroup) (used int, _ []*ackGr
 	batches := &s.peer.passThrough.batches
 	for v := batches.first(); v != nil; v = batches.first() {
 		n, left := 0, v.n-v.acked
-		for ; n < left && len(b)-used >= pubackSize && binary.BigEndian.Uint32(b[used:]) == pubackHead|uint32(identifier(v.expected(n))); n++ {
+		for ; n < left && len(b)-used >= pubackSize && binary.BigEndian.Uint32(b[used:]) == pubackHead|uint32(packetIDFor(v.expected(n))); n++ {
 			used += pubackSize
 		}
 		if n == left {
@@ -120,7 +120,7 @@ func (s *session) ackBatched(t packets.Type, id uint16, code packets.Code) (hand
 	v := s.peer.passThrough.batches.first()
 	switch {
 	case v == nil:
-	case t == packets.TypePuback && !code.Failed() && id == identifier(v.expected(0)):
+	case t == packets.TypePuback && !code.Failed() && id == packetIDFor(v.expected(0)):
 		s.advanceBatch(v, 1)
 		return true
 	case s.window.find(id) == nil:
@@ -133,11 +133,11 @@ func (s *session) ackBatched(t packets.Type, id uint16, code packets.Code) (hand
 func (s *session) advanceBatch(v *outboundBatch, n int) {
 	for i := range n {
 		place := v.expected(i)
-		s.backlog.settle(place)
+		s.backlog.finishCommit(place)
 		v.ackSlots &= v.ackSlots - 1
-		if id := identifier(place); i == 0 || isSampled(id) {
+		if id := packetIDFor(place); i == 0 || isSampled(id) {
 			s.peer.passThrough.slow, s.peer.passThrough.acked = false, true
-			s.noteAcknowledged(v.receivedAt, id)
+			s.observeAck(v.receivedAt, id)
 		}
 	}
 	s.outstanding -= n
@@ -170,11 +170,11 @@ func (s *session) splitBatches() {
 			if v.total += uint64(m.size()); i < v.acked {
 				continue
 			}
-			d := delivery{msg: m, place: v.seq + uint64(i), came: v.receivedAt, qos: 1, state: awaitAck}
-			s.window.hasFree(identifier(d.place)) // always true; called because it frees the slot
-			s.window.keep(d)
+			d := delivery{msg: m, seq: v.seq + uint64(i), receivedAt: v.receivedAt, qos: 1, state: awaitAck}
+			s.window.hasFree(packetIDFor(d.seq)) // always true; called because it frees the slot
+			s.window.addDurable(d)
 			s.countInflight(1, d)
-			x.singles.push(passThrough{seq: d.place, ackSlot: v.nextSlot(), total: v.total, receivedAt: v.receivedAt})
+			x.singles.push(passThrough{seq: d.seq, ackSlot: v.nextSlot(), total: v.total, receivedAt: v.receivedAt})
 		}
 		s.removeBatch()
 	}
@@ -187,11 +187,11 @@ func (s *session) splitBatches() {
 func (v *outboundBatch) store(s *session) {
 	r := router{server: s.server, now: v.receivedAt}
 	defer r.flush()
-	defer r.commitRest() // in case of a panic
+	defer r.commitRemaining() // in case of a panic
 	st := r.begin()
 	for _, m := range v.messages() {
 		pub := publication{router: &r, durability: DurabilityFsync, admitted: true}
-		s.deliver(&pub, delivery{msg: m, qos: 1, storeFirst: v.ackGroup != nil && pub.storeFirst(s.server, 1), came: v.receivedAt})
+		s.deliver(&pub, delivery{msg: m, qos: 1, storeFirst: v.ackGroup != nil && pub.storeFirst(s.server, 1), receivedAt: v.receivedAt})
 		if len(st.refs) > 0 {
 			st.enqueue(s.server, m)
 		}

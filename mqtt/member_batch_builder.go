@@ -30,7 +30,7 @@ var builderPool = sync.Pool{New: func() any { return new(batchBuilder) }}
 // addToBatch adds a publication that has no metadata to the batch for a peer, and reports whether it did.
 func (pub *publication) addToBatch(p *peer) bool {
 	r, size := pub.router, pub.size() // an upper bound for the encoded PUBLISH
-	if size >= minimumLent || !pub.mayBatch(p.session) {
+	if size >= minimumBorrowed || !pub.mayBatch(p.session) {
 		return false
 	}
 	var awaited ackSlot
@@ -56,7 +56,7 @@ func (pub *publication) mayBatch(s *session) bool {
 	if pub.qos == 0 {
 		return pub.tally == nil && !s.qos0Waits.Load()
 	}
-	return pub.qos == 1 && pub.mayPassThrough && s.backlog != nil && s.waiting.Load() == waitsNothing
+	return pub.qos == 1 && pub.mayPassThrough && s.backlog != nil && s.queueLevel.Load() == levelEmpty
 }
 
 // builderFor returns the list link that points to the router's builder for a peer. The link is nil if there
@@ -168,7 +168,7 @@ func (r *router) sendBatch(p *peer) {
 func (x *batchBuilder) sendQoS0(r *router) {
 	o, reason := &x.link.out, DropSlowConnection
 	o.mu.Lock()
-	if !o.closed && o.pending <= r.server.mayPend() {
+	if !o.closed && o.pending <= r.server.pendingLimit() {
 		x.appendLocked(r)
 		r.traffic.completed += int32(x.n)
 		o.mu.Unlock()
@@ -194,7 +194,7 @@ func (x *batchBuilder) sendPassThrough(r *router) bool {
 		return false
 	}
 	for i, at := range x.ids[:x.n] {
-		binary.BigEndian.PutUint16(x.frames[at:], identifier(s.backlog.next+uint64(i)))
+		binary.BigEndian.PutUint16(x.frames[at:], packetIDFor(s.backlog.next+uint64(i)))
 	}
 	c.out.mu.Lock()
 	if !c.out.closed {
@@ -224,9 +224,9 @@ func (x *batchBuilder) sendStored() {
 // appendLocked appends the batch to the link's outbound queue, which is open and locked.
 func (x *batchBuilder) appendLocked(r *router) {
 	o := &x.link.out
-	o.setBufferLocked(append(o.roomLocked(len(x.frames)), x.frames...))
+	o.setBufferLocked(append(o.growLocked(len(x.frames)), x.frames...))
 	o.messages += int64(x.n)
-	o.noteSampleLocked(x.sample)
+	o.recordSampleLocked(x.sample)
 	r.touchLocked(x.link)
 	r.traffic.bytesOut += int64(len(x.frames))
 }

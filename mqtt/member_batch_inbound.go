@@ -44,7 +44,7 @@ func (l *link) addToInboundBatch(in *inbound, rt *route, pk *packets.Publish) (j
 	x := &l.recv.batch
 	n := len(x.list)
 	known := n > 0 && x.list[n-1].route == rt
-	if !known && !l.mayBatchInbound(in, rt) || pk.QoS == 2 || pk.Retain || len(pk.Payload) >= minimumLent || !pk.Properties.Empty(packets.TypePublish) {
+	if !known && !l.mayBatchInbound(in, rt) || pk.QoS == 2 || pk.Retain || len(pk.Payload) >= minimumBorrowed || !pk.Properties.Empty(packets.TypePublish) {
 		l.sendInboundBatch(in)
 		return false
 	}
@@ -70,7 +70,7 @@ func (x *inboundBatch) extend(b []byte) (used int) {
 	head := topicEnd + 2*int(qos) + 1
 	for len(x.list) < inboundBatchSize {
 		first, n, size, _ := packets.ScanHeader(b[used:]) // n is 0 on an error
-		if n == 0 || first != byte(packets.TypePublish)<<4|qos<<1 || size < head || size-head >= minimumLent || used+n+size > len(b) {
+		if n == 0 || first != byte(packets.TypePublish)<<4|qos<<1 || size < head || size-head >= minimumBorrowed || used+n+size > len(b) {
 			break
 		}
 		body, id := b[used+n:used+n+size], uint16(0)
@@ -94,7 +94,7 @@ func (l *link) mayBatchInbound(in *inbound, rt *route) bool {
 	}
 	s, rc := in.server, &rt.receivers[0]
 	return rc.session != nil && !rc.session.durable() && rc.session.backlog == nil && rc.replay == nil && len(rc.subscriptionIDs) == 0 &&
-		!isOwnTopic(rt.topic) && !s.isRecordedBirth(rt.topic) && s.histories.keeperOf(rt.topic) == nil && in.client.hooks().onSelectSubscribers == nil &&
+		!isSystemTopic(rt.topic) && !s.isRecordedBirth(rt.topic) && s.histories.match(rt.topic) == nil && in.client.hooks().onSelectSubscribers == nil &&
 		s.options.Capabilities.MaximumMessageExpiryInterval == 0 && s.options.RetryInterval == 0
 }
 
@@ -127,7 +127,7 @@ func (l *link) sendInboundBatch(in *inbound) {
 func (s *session) sendInbound(r *router, list []inboundMessage) (sent int) {
 	s.mu.Lock()
 	c := s.online.Load()
-	if c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
+	if c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.runningCallbacks && len(s.callbacks) == 0 &&
 		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) {
 		c.out.mu.Lock()
 		sent = s.appendInboundLocked(c, r, list)
@@ -142,10 +142,10 @@ func (s *session) sendInbound(r *router, list []inboundMessage) (sent int) {
 
 // appendInboundLocked is the part of sendInbound that runs under s.mu and c.out.mu.
 func (s *session) appendInboundLocked(c *Client, r *router, list []inboundMessage) (sent int) {
-	o, most := &c.out, s.server.mayPend()/2
+	o, most := &c.out, s.server.pendingLimit()/2
 	var pub publication
 	pub.router = r
-	d := delivery{msg: uncopied, qos: 1, state: awaitAck, came: r.now}
+	d := delivery{msg: zeroCopyPlaceholder, qos: 1, state: awaitAck, receivedAt: r.now}
 	for i := range list {
 		m := &list[i]
 		pub.topic, pub.payload = m.route.topic, m.payload
@@ -163,7 +163,7 @@ func (s *session) appendInboundLocked(c *Client, r *router, list []inboundMessag
 		s.countInflight(1, d)
 		s.outstanding++
 		pub.appendPlainLocked(c, 1, false, slot.packetID)
-		o.noteSampleLocked(slot.sample())
+		o.recordSampleLocked(slot.sample())
 	}
 	return len(list)
 }

@@ -121,7 +121,7 @@ func (m *Members) checkMayCreate(x *claim, resumes, durable bool) error {
 // liveSession returns the session of a ClientID, or nil if there is none or it is about to end or be merged.
 func (m *Members) liveSession(clientID string) *session {
 	sess := m.server.registry.find(clientID)
-	if sess == nil || sess.peer != nil || sess.collector != nil || sess.isOver() {
+	if sess == nil || sess.peer != nil || sess.collector != nil || sess.isEnding() {
 		return nil
 	}
 	m.mu.Lock()
@@ -280,10 +280,10 @@ func (in *inbound) proxy(to *proxyError) {
 	c, s := in.client, in.server
 	s.deadlines.retire(&c.deadline)
 	buffer.GiveBack(in.buf)
-	in.releaseEarly()
-	in.done()
+	in.releasePreConnect()
+	in.recycle()
 	if c.parkable {
-		s.parker.Load().forget(c)
+		s.parker.Load().remove(c)
 	}
 	s.untrack(c)
 	if t, layered := c.transport.(interface{ Block() }); layered {

@@ -70,7 +70,7 @@ func (s *session) facts() *sessionInfo {
 
 func (s *session) number() uint64 {
 	if s.backlog != nil {
-		return s.backlog.number
+		return s.backlog.sessionID
 	}
 	return s.key
 }
@@ -132,7 +132,7 @@ func (m *Members) recordConflicts(c *Client, a *attachment, answers claimAnswers
 		}
 		switch {
 		case !a.present:
-			d.Since, d.DiscardedAt = microsecondsOf(m.server.clock.lasting()), answers.discard.forOwner(owner).DiscardedAt
+			d.Since, d.DiscardedAt = microsecondsOf(m.server.clock.wallNow()), answers.discard.forOwner(owner).DiscardedAt
 			if c.cleanStart {
 				d.DiscardedAt = d.ConnectedAt
 			} else if old != nil {
@@ -379,7 +379,7 @@ func (s *session) assignOwner(user string) bool {
 		return s.username == user || s.server.options.SessionsOpenToAnyUser
 	}
 	s.username = user
-	s.chosen.Store(nil)
+	s.hookCache.Store(nil)
 	sh.mu.Unlock()
 	s.disconnectForPeer()
 	s.save(nil)
@@ -408,10 +408,10 @@ func (s *session) renew(by *sessionInfo) {
 	if c := s.client; c != nil && c.username == "" && by.Owner != "" { // the client is being disconnected
 		s.expiry.Store(max(s.expiry.Load(), by.Expiry))
 	}
-	if s.client == nil && !s.ended && !s.over {
+	if s.client == nil && !s.ended && !s.ending {
 		s.expiry.Store(max(s.expiry.Load(), by.Expiry))
-		s.leftAt = s.server.clock.now()
-		s.endsAt = s.expiryFrom(s.leftAt)
+		s.disconnectedAt = s.server.clock.now()
+		s.expiresAt = s.expiryFrom(s.disconnectedAt)
 		s.scheduleLocked()
 		if s.backlog != nil {
 			s.backlog.disconnectedAt = s.server.lastSeen()
@@ -479,7 +479,7 @@ func (l *link) yield(sess *session) { l.members.server.spawn(l.evict(sess)) }
 // hooks, so it may block.
 func (l *link) evict(sess *session) (end func()) {
 	s := l.members.server
-	if s.limited.allows() {
+	if s.limitedInfo.allows() {
 		s.log.Info("session ended: another member has one with this client identifier", "client_id", sess.clientID, "member", l.name)
 	}
 	s.registry.remove(sess)

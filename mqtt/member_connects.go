@@ -27,7 +27,7 @@ func (m *Members) putConnectTime(tx StoreTx, number uint64, at int64) {
 func (s *session) saveConnectTime() {
 	if server := s.server; server.members != nil && s.backlog != nil && !s.ended && !server.storeRefuses() {
 		tx := server.options.Store.Begin()
-		server.members.putConnectTime(tx, s.backlog.number, s.connectedAt)
+		server.members.putConnectTime(tx, s.backlog.sessionID, s.connectedAt)
 		server.commitLazily(tx)
 	}
 }
@@ -41,7 +41,7 @@ func (m *Members) loadConnectTimes() (connectTimes, error) {
 		return nil, nil
 	}
 	all := make(connectTimes)
-	err := m.server.ownNotebook(connectsNotebook).Range("", "", func(key string, value []byte) bool {
+	err := m.server.internalNotebook(connectsNotebook).Range("", "", func(key string, value []byte) bool {
 		if len(key) == 8 && len(value) == 8 {
 			all[binary.BigEndian.Uint64([]byte(key))] = int64(binary.BigEndian.Uint64(value))
 		}

@@ -138,7 +138,7 @@ func (s *session) enableDedup(asTarget bool) {
 func (s *session) openDedupSet(asTarget bool) *dedupSet {
 	m, x := s.server.members, s.dedup
 	if x == nil {
-		x = &dedupSet{dedupHeader: dedupHeader{ClientID: s.clientID, Owner: s.username}, lastPacketAt: s.leftAt}
+		x = &dedupSet{dedupHeader: dedupHeader{ClientID: s.clientID, Owner: s.username}, lastPacketAt: s.disconnectedAt}
 		s.dedup = x
 		s.window.all(x.trackSending)
 	}
@@ -159,8 +159,8 @@ func (s *session) openDedupSet(asTarget bool) *dedupSet {
 func (s *session) clearDedupSet() {
 	x := s.dedup
 	if x.stored {
-		if tx, ok := s.changing().(NoteTx); ok {
-			deleteDedupRecords(tx, s.backlog.number, len(x.acked)+len(x.flows) > 0)
+		if tx, ok := s.lockedTx().(NoteTx); ok {
+			deleteDedupRecords(tx, s.backlog.sessionID, len(x.acked)+len(x.flows) > 0)
 		}
 	}
 	s.server.members.dedupEntries.Add(-int64(len(x.acked)))
@@ -281,7 +281,7 @@ func (s *session) storeDedupRecord(kind byte, number uint64, value []byte) {
 	if s.backlog == nil || s.ended || value != nil && s.server.storeRefuses() {
 		return
 	}
-	tx, ok := s.changing().(NoteTx)
+	tx, ok := s.lockedTx().(NoteTx)
 	if !ok {
 		return
 	}
@@ -289,7 +289,7 @@ func (s *session) storeDedupRecord(kind byte, number uint64, value []byte) {
 		s.storeDedupRecord(headerRecord, 0, asJSON(&x.dedupHeader))
 	}
 	s.dedup.stored = true
-	tx.PutNote(dedupNotebook, Note{Key: dedupRecordKey(s.backlog.number, kind, number), Value: value})
+	tx.PutNote(dedupNotebook, Note{Key: dedupRecordKey(s.backlog.sessionID, kind, number), Value: value})
 }
 
 // decodeDedupKeys decodes the keys that addAcked stores.
@@ -313,7 +313,7 @@ func (m *Members) loadDedupSets() {
 		if head := new(dedupHeader); kind == headerRecord && json.Unmarshal(value, head) == nil {
 			sess = m.server.registry.find(head.ClientID)
 		}
-		if sess != nil && sess.backlog != nil && sess.backlog.number == number {
+		if sess != nil && sess.backlog != nil && sess.backlog.sessionID == number {
 			sess.loadDedupRecord(kind, value)
 		} else {
 			ended[number] = struct{}{}

@@ -34,7 +34,7 @@ func (l *link) deferToNextLink(rt *route, pk *packets.Publish) bool {
 		return false
 	}
 	to := l.recv.receivers(rt, pk.Properties.SubscriptionIDs)
-	stores := pk.QoS == 2 || pk.Retain || s.histories.keeperOf(to.topic) != nil
+	stores := pk.QoS == 2 || pk.Retain || s.histories.match(to.topic) != nil
 	for i := range to.receivers {
 		stores = stores || to.receivers[i].needsStore()
 	}
@@ -66,7 +66,7 @@ func (l *link) handleDegraded(id []byte) error {
 	if d == nil || s.backlog == nil || l.passThrough.degraded {
 		return nil
 	}
-	from := max(d.place, l.degradedSent+1)
+	from := max(d.seq, l.degradedSent+1)
 	l.passThrough.degraded = true
 	s.storePassThrough()
 	s.server.spawn(func() { l.sendDegradedCopies(from) })
@@ -79,7 +79,7 @@ func (l *link) sendDegradedCopies(from uint64) {
 		next, err := l.sendDegradedPage(from)
 		pause := time.Duration(0)
 		if err != nil { // the regular reader of the queue logs the error
-			pause = unreadablePause
+			pause = readBackoff
 		} else if next == from {
 			pause = degradedPollInterval
 		}
@@ -113,16 +113,16 @@ func (l *link) sendDegradedPage(from uint64) (next uint64, err error) {
 	}
 	var list []delivery
 	var bytes int64
-	err = s.server.options.Store.Queue(b.number, from, next, func(sd *StoredDelivery) bool {
-		if sd.Released || sd.Reference.Share != "" || isOwnTopic(sd.Body.Topic) {
+	err = s.server.options.Store.Queue(b.sessionID, from, next, func(sd *StoredDelivery) bool {
+		if sd.Released || sd.Reference.Share != "" || isSystemTopic(sd.Body.Topic) {
 			return true
 		}
-		d := s.restored(sd)
+		d := s.restoreDelivery(sd)
 		list, bytes = append(list, d), bytes+d.msg.size()
 		if len(list) < maximumLoaded && bytes < maximumLoadedBytes {
 			return true
 		}
-		next = d.place + 1
+		next = d.seq + 1
 		return false
 	})
 	if err != nil {
@@ -130,10 +130,10 @@ func (l *link) sendDegradedPage(from uint64) (next uint64, err error) {
 	}
 	for _, d := range list {
 		flags := metaDegraded | uint32(d.qos)<<metaQoSShift
-		if d.place < sent {
+		if d.seq < sent {
 			flags |= metaSent
 		}
-		d.subscriptionIDs, d.qos = metadata(d.subscriptionIDs).withFlags(flags).with(d.place), 0
+		d.subscriptionIDs, d.qos = metadata(d.subscriptionIDs).withFlags(flags).with(d.seq), 0
 		if !d.msg.expired(s.server.clock.now()) && !l.sendUnqueued(&d) {
 			break
 		}
@@ -155,14 +155,14 @@ func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
 	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, received := s.received[identifier(place)]
-	first, given := s.firstCopies[identifier(place)]
-	return !received && (!given || first.content != contentOf(pk))
+	_, received := s.received[packetIDFor(place)]
+	first, given := s.failedAttempts[packetIDFor(place)]
+	return !received && (!given || first.contentHash != hashContent(pk))
 }
 
 // metadataFor returns the metadata to send to the peer with a delivery. session.mu is held.
 func (p *peer) metadataFor(d *delivery) metadata {
-	if d.qos > 0 && d.place <= p.degradedSent {
+	if d.qos > 0 && d.seq <= p.degradedSent {
 		return metadata(d.subscriptionIDs).withFlags(metaRest)
 	}
 	return d.subscriptionIDs

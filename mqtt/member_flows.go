@@ -39,7 +39,7 @@ const maximumFlowBytes = 2 * maximumInflightBytes
 // provisionalIDOffset is where the packet identifiers of a provisional session start. Some clients, such as
 // Paho for Python, keep a message that awaits PUBREL even when they get a new session, and overwrite it if
 // its identifier is reused. The target's identifiers are usually low, because they start over at a restart.
-const provisionalIDOffset = identifiers / 2
+const provisionalIDOffset = packetIDCount / 2
 
 // offsetPacketIDs applies provisionalIDOffset to a new session.
 func (s *session) offsetPacketIDs() {
@@ -75,13 +75,13 @@ func (s *session) unfinishedFlows() []*flow {
 	x := flowList{server: s.server}
 	from, to := s.listFlows(&x)
 	if from < to {
-		_ = s.server.options.Store.Queue(s.backlog.number, from, to, func(sd *StoredDelivery) bool { // the merge reports the error
+		_ = s.server.options.Store.Queue(s.backlog.sessionID, from, to, func(sd *StoredDelivery) bool { // the merge reports the error
 			d := delivery{msg: new(Message), qos: 2}
 			if !sd.Released {
-				d = s.restored(sd)
+				d = s.restoreDelivery(sd)
 			}
-			x.add(&d, identifier(sd.Reference.Place), sd.Released)
-			return x.bytes < maximumFlowBytes && len(x.all) < identifiers
+			x.add(&d, packetIDFor(sd.Reference.Place), sd.Released)
+			return x.bytes < maximumFlowBytes && len(x.all) < packetIDCount
 		})
 	}
 	return x.all
@@ -106,8 +106,8 @@ func (s *session) listFlows(x *flowList) (from, to uint64) {
 		return 0, 0
 	}
 	for p := b.loaded.first; p < b.loaded.next; p++ {
-		if d := b.loaded.at(p); d.msg != nil && d.place < b.sentBefore {
-			x.add(d, identifier(d.place), false)
+		if d := b.loaded.at(p); d.msg != nil && d.seq < b.sentBefore {
+			x.add(d, packetIDFor(d.seq), false)
 		}
 	}
 	return b.from, b.sentBefore

@@ -44,7 +44,7 @@ func (q *fullQueue) key() uint64 {
 
 func (q *fullQueue) isFull() bool {
 	if q.group == nil {
-		return q.session.waiting.Load() != waitsNothing && q.session.full(1, false)
+		return q.session.queueLevel.Load() != levelEmpty && q.session.full(1, false)
 	}
 	return q.group.fullAmong(q.topic, 1, func(m *subscription) bool { return m.session.peer == nil })
 }
@@ -149,7 +149,7 @@ func (p *peer) isFullFor(g *shareGroup) (full bool) {
 // anyFull reports whether a message would go to a full queue at a peer, or to a full local queue for a peer.
 // m may be nil.
 func (m *Members) anyFull(rt *route, size int64) bool {
-	if m == nil || isOwnTopic(rt.topic) {
+	if m == nil || isSystemTopic(rt.topic) {
 		return false
 	}
 	var room [16]bool

@@ -68,7 +68,7 @@ func (m *Members) ServeDialed(name string, conn net.Conn) error {
 			return theirs, err
 		}
 		if ack.Code.Failed() {
-			return theirs, fmt.Errorf("it refuses the link: %s", clipped(ack.Properties.ReasonString))
+			return theirs, fmt.Errorf("it refuses the link: %s", truncateReason(ack.Properties.ReasonString))
 		}
 		return helloOf(!ack.SessionPresent, ack.Properties.User), nil
 	})
@@ -87,7 +87,7 @@ func (m *Members) ServeAccepted(conn net.Conn, admit func(name string) error) er
 	name, err := m.checkHello(pk, admit)
 	if err != nil {
 		ack := &packets.Connack{Code: packets.ErrNotAuthorized}
-		ack.Properties.ReasonString = clipped(plainText(err.Error(), maximumText))
+		ack.Properties.ReasonString = truncateReason(sanitizeString(err.Error(), maximumStringSize))
 		_ = writeHello(conn, ack) // the rejection is the error to return
 		return fmt.Errorf("link from %s: %w", conn.RemoteAddr(), err)
 	}
@@ -243,7 +243,7 @@ func (s *session) isFresh() bool {
 	case b == nil || b.idle():
 		return true
 	case b.loaded.len > 0:
-		return b.loaded.peek().place >= b.sentBefore
+		return b.loaded.peek().seq >= b.sentBefore
 	}
 	return b.from >= b.sentBefore
 }

@@ -150,7 +150,7 @@ func (s *session) exportInflightState(d *conflict, late bool) *bequest {
 	defer s.unlock()
 	for packetID, r := range s.received {
 		switch {
-		case r.over:
+		case r.released:
 		case r.stored || s.backlog == nil:
 			x.Received = append(x.Received, packetID)
 		case !late:
@@ -252,12 +252,12 @@ func (s *session) importInflightState(x *bequest) {
 func (s *session) replaceReceived(all []uint16) {
 	for packetID := range s.received {
 		if delete(s.received, packetID); s.backlog != nil {
-			s.changing().DeleteReceived(s.backlog.number, packetID)
+			s.lockedTx().DeleteReceived(s.backlog.sessionID, packetID)
 		}
 	}
 	for _, packetID := range all {
-		if s.noteReceived(packetID, receipt{stored: true}); s.backlog != nil {
-			s.changing().PutReceived(s.backlog.number, packetID)
+		if s.addReceived(packetID, receipt{stored: true}); s.backlog != nil {
+			s.lockedTx().PutReceived(s.backlog.sessionID, packetID)
 		}
 	}
 }

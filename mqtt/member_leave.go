@@ -149,8 +149,8 @@ func (l *link) createTarget(theirs *sessionInfo, changes *storeChanges) *session
 	m, s := l.members, l.members.server
 	var b *backlog
 	if s.options.Store != nil {
-		s.eraseAgain(theirs.ClientID, changes)
-		b = newBacklog(s.sessions.Add(1))
+		s.retryErase(theirs.ClientID, changes)
+		b = newBacklog(s.lastSessionID.Add(1))
 		b.disconnectedAt = s.lastSeen()
 	}
 	m.mu.Lock()

@@ -151,9 +151,9 @@ func (l *link) serve(dialed bool, ours, theirs hello) {
 	defer c.setEnding(errLinkPanic) // only the first reason is kept
 	l.hasFlags = theirs.flags
 	in := s.newInbound(c)
-	in.link, in.handle, in.maximum = l, l.handle, maxPacketSize
+	in.link, in.handle, in.maximumPacketSize = l, l.handle, maxPacketSize
 	if theirs.fresh {
-		in.endReceived()
+		in.discardReceived()
 		l.degradedReceived.Store(0)
 	}
 	l.session.mu.Lock()
@@ -175,7 +175,7 @@ func (l *link) serve(dialed bool, ours, theirs hello) {
 	c.setEnding(in.run())
 	in.flush()
 	buffer.GiveBack(in.buf)
-	in.done()
+	in.recycle()
 }
 
 func (l *link) up() {
@@ -203,7 +203,7 @@ func (l *link) down() {
 	close(l.done)
 	l.lease.Store(nil)
 	l.fullFilters.Store(new(fullFilters))
-	sess.leaving(c)
+	sess.beginDetach(c)
 	sess.mu.Lock()
 	sess.storePassThrough()
 	l.passThrough.degraded = false
@@ -229,7 +229,7 @@ func (l *link) down() {
 // number of bytes consumed.
 func (l *link) consumeUndecoded(in *inbound, b []byte) (used int) {
 	switch t := packets.Type(b[0] >> 4); {
-	case t == packets.TypePuback && len(in.steps) == 0:
+	case t == packets.TypePuback && len(in.ackBatch) == 0:
 		return l.consumePubacks(in, b)
 	case t == packets.TypePublish && len(l.recv.batch.list) > 0:
 		used = l.recv.batch.extend(b)
@@ -246,14 +246,14 @@ func (l *link) handle(in *inbound, first byte, body, frame []byte) error {
 	}
 	switch t {
 	case packets.TypePuback, packets.TypePubrec, packets.TypePubrel, packets.TypePubcomp:
-		return in.connected(first, body, frame)
+		return in.handleConnected(first, body, frame)
 	case packets.TypePublish:
-		in.handleSteps()
+		in.handleAckBatch()
 		in.traffic.in[t].packets-- // counted where it was published, so that the members' statistics add up
 		if err := in.publish.Decode(first&15, body, packets.V5); err != nil {
 			return err
 		}
-		if in.publish.QoS == 0 && isOwnTopic(in.publish.Topic) {
+		if in.publish.QoS == 0 && isSystemTopic(in.publish.Topic) {
 			l.finishMessages(in)
 			return l.control(&in.publish)
 		}

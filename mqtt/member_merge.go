@@ -213,12 +213,12 @@ func (l *link) finish(x *merger, awaits []string) bool {
 	if !l.moveQueue(x) {
 		return false
 	}
-	if x.session != nil && l.isActive(x) && !x.session.isOver() {
+	if x.session != nil && l.isActive(x) && !x.session.isEnding() {
 		if len(awaits) > 0 {
 			l.startDraining(x, awaits)
 			return true
 		}
-		if s.limited.allows() {
+		if s.limitedInfo.allows() {
 			s.log.Info("session merged into that of another member", "client_id", x.ClientID, "member", l.name)
 		}
 		s.deleteSession(x.session, errSessionElsewhere)
@@ -258,7 +258,7 @@ func (m *Members) endDraining(x *claim) {
 
 func (l *link) startDraining(x *merger, awaits []string) {
 	m := l.members
-	if m.server.limited.allows() {
+	if m.server.limitedInfo.allows() {
 		m.server.log.Info("session merged into that of another member, but for messages that wait at members which are away",
 			"client_id", x.ClientID, "member", l.name, "away", awaits)
 	}
@@ -330,7 +330,7 @@ func (s *session) oldestBefore(until *uint64) (list []delivery, more bool) {
 	q := &s.queue
 	if b := s.backlog; b != nil {
 		*until = min(*until, b.next)
-		s.oldestLoaded()
+		s.loadOldest()
 		q, more = &b.loaded, b.spilled > 0 && b.from < *until
 	}
 	for _, d := range s.window.ordered() {
@@ -362,7 +362,7 @@ func (s *session) removeMoved(list []delivery) {
 		return
 	}
 	left := func(d delivery) {
-		s.forget(&d)
+		s.deleteStored(&d)
 		s.tally.completed++
 	}
 	for _, d := range s.window.ordered() {

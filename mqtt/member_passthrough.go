@@ -80,7 +80,7 @@ func (x *ackGroup) unref() *ackQueue {
 // Groups of up to fewMessages, and all groups when a hook observes sent packets, go to the completer instead,
 // so that the link reader is not delayed. The caller must hold no lock.
 func releaseGroups(groups []*ackGroup) {
-	clients := make([]*Client, 0, jointWriteSize)
+	clients := make([]*Client, 0, batchedWriteSize)
 	for _, x := range groups {
 		switch acks := x.unref(); {
 		case acks == nil:
@@ -112,21 +112,21 @@ func (in *inbound) acknowledgeAfterGroup(a pendingAck) {
 	case x.ackGroup == a.ackGroup && x.ackSlot+next == a.ackSlot && x.id+uint16(next) == a.id && x.code == a.code:
 		x.more++
 	case a.ackGroup.acks.Load() != nil:
-		in.queueAnswers()
+		in.queueAcks()
 		*x = a
-	case in.confirmOrStop():
+	case in.checkLeaseOrStop():
 		in.deferAck(a)
 		in.awaitAckGroup(a.ackGroup)
 		in.awaitRoom()
 	}
 	if a.ackSlot == ackGroupSize-1 {
-		in.queueAnswers() // before the group can complete
+		in.queueAcks() // before the group can complete
 	}
 }
 
 // queueGroupedAcks appends the merged entry to the queue of pending acknowledgments.
 func (in *inbound) queueGroupedAcks() {
-	if in.confirmOrStop() {
+	if in.checkLeaseOrStop() {
 		in.acks.push(in.groupedAcks)
 		in.awaitAckGroup(in.groupedAcks.ackGroup)
 	}
@@ -158,7 +158,7 @@ func (x *ackGroup) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
 	for i := range a.more + 1 {
 		one := a
 		if one.id, one.more = a.id+uint16(i), 0; x.failedSlots.Load()>>(a.ackSlot+i)&1 != 0 {
-			one.failure = worse(a.failure, *x.failure.Load())
+			one.failure = worstError(a.failure, *x.failure.Load())
 		}
 		acks = append(acks, one)
 	}
@@ -167,8 +167,8 @@ func (x *ackGroup) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
 
 // poke makes the completer send the acknowledgments whose ack groups are complete.
 func (q *ackQueue) poke() {
-	if !q.poked.Load() && !q.poked.Swap(true) {
-		q.client.server.completer.add(&commit{acks: q, pokes: true})
+	if !q.scheduled.Load() && !q.scheduled.Swap(true) {
+		q.client.server.completer.add(&commit{acks: q, resolveOnly: true})
 	}
 }
 
@@ -254,9 +254,9 @@ func (s *session) sendPassThrough(pub *publication, d *delivery) bool {
 		awaited = pub.reserveAckSlot()
 		awaited.group.refs.Add(1)
 	}
-	b.place(d)
+	b.assignSeq(d)
 	b.advanceFrom()
-	s.peer.passThrough.singles.push(passThrough{seq: d.place, ackSlot: awaited, total: b.total, receivedAt: pub.router.now})
+	s.peer.passThrough.singles.push(passThrough{seq: d.seq, ackSlot: awaited, total: b.total, receivedAt: pub.router.now})
 	s.sendLocked(c, *d, pub)
 	return true
 }
@@ -266,7 +266,7 @@ func (s *session) sendPassThrough(pub *publication, d *delivery) bool {
 func (s *session) passThroughLink() *Client {
 	c, b, x := s.online.Load(), s.backlog, &s.peer.passThrough
 	if c == nil || !b.opened.Load() || x.slow || x.degraded || !b.idle() || len(b.uncertain) > 0 || len(s.resend) > 0 ||
-		!s.hasRoom(c) || !s.window.hasFree(identifier(b.next)) {
+		!s.hasRoom(c) || !s.window.hasFree(packetIDFor(b.next)) {
 		return nil
 	}
 	if v := x.batches.first(); v != nil && b.next-v.seq >= linkWindow { // the window does not track the packet identifiers of batches
@@ -283,7 +283,7 @@ func (s *session) ackPassThrough(place uint64) bool {
 	if x.slow, x.acked = false, true; r == nil {
 		return false
 	}
-	s.backlog.settle(place)
+	s.backlog.finishCommit(place)
 	r.ackSlot.group.release()
 	r.ackSlot, r.acked = ackSlot{}, true
 	for r = x.singles.first(); r != nil && r.acked; r = x.singles.first() {
@@ -304,14 +304,14 @@ func (s *session) storePassThrough() {
 		if r.acked {
 			continue
 		}
-		d := s.window.find(identifier(r.seq))
+		d := s.window.find(packetIDFor(r.seq))
 		if d == nil { // the member was removed
 			r.ackSlot.group.release()
 			continue
 		}
 		body, ref := s.server.storedBody(d.msg), s.backlog.reference(d, r.total)
 		tx.Enqueue(&body, []StoredReference{ref})
-		c.deliveries, c.ackSlots = append(c.deliveries, durableDelivery{s, d.place}), append(c.ackSlots, r.ackSlot)
+		c.deliveries, c.ackSlots = append(c.deliveries, durableDelivery{s, d.seq}), append(c.ackSlots, r.ackSlot)
 	}
 	x.singles = fifo[passThrough]{}
 	tx.Commit(StoreSynced, c.done)

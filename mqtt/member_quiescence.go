@@ -128,7 +128,7 @@ func (s *session) hasDrainedDuplicates() bool {
 		x.until = b.next
 	}
 	if next := b.loaded.peek(); next != nil {
-		return next.place >= x.until
+		return next.seq >= x.until
 	}
 	return b.from >= x.until
 }

@@ -193,7 +193,7 @@ func (x *retained) eachShared(f func(*Message) bool) {
 			return
 		}
 		for _, e := range found {
-			if !isOwnTopic(e.message.Topic) && !f(e.message) {
+			if !isSystemTopic(e.message.Topic) && !f(e.message) {
 				return
 			}
 		}

@@ -169,7 +169,7 @@ func (l *link) cancelWills(theirs *sessionInfo) (removed bool) {
 	c := s.pendingWills.take(theirs.ClientID, isEarlier) // second, because a connection that ends moves its Will there
 	if c != nil {
 		c.will.Store(nil)
-		s.unstoreWill(c)
+		s.deleteWill(c)
 	}
 	return c != nil
 }

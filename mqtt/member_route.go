@@ -23,7 +23,7 @@ func (pub *publication) forward(local *route) (receivers int) {
 	} else if pub.message != nil && pub.message.versionID() != 0 {
 		plain = newMetadata(0, uint64(pub.message.versionID()))
 	}
-	plain = plain.timed(pub.mark)
+	plain = plain.timed(pub.historyTime)
 	rc := receiver{qos: 2, retainAsPublished: true}
 	for _, p := range *m.peers.Load() {
 		rc.session, rc.subscriptionIDs = p.session, plain
@@ -124,15 +124,15 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame []byte) error {
 	pk.Topic = rt.topic
 	n := metadata(pk.Properties.SubscriptionIDs)
-	shares := pk.QoS == 1 && n.isPlain() && !isOwnTopic(pk.Topic)
+	shares := pk.QoS == 1 && n.isPlain() && !isSystemTopic(pk.Topic)
 	if !shares {
 		l.recv.commit(in)
 	}
 	var pub publication // a composite literal would be built elsewhere and copied
 	pub.router, pub.from, pub.packetID, pub.sentQoS = &in.router, in.client, pk.PacketID, pk.QoS
-	pub.unaltered, pub.admitted, pub.arrived = true, true, true
+	pub.inReadBuffer, pub.admitted, pub.arrived = true, true, true
 	pub.topic, pub.payload, pub.qos, pub.retain, pub.originID = rt.topic, pk.Payload, pk.QoS, pk.Retain, in.client.clientID
-	if err := in.describe(&pub, pk, frame); err != nil {
+	if err := in.applyProperties(&pub, pk, frame); err != nil {
 		return err
 	}
 	if n.has(metaCopy) {
@@ -150,17 +150,17 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 	}
 	if pk.QoS == 2 {
 		if again, _ := in.receive(&pub, pk); again { // a link has no Receive Maximum
-			in.acceptAgain(pk.PacketID)
+			in.acceptDuplicate(pk.PacketID)
 			return nil
 		}
 	}
-	if isOwnTopic(pk.Topic) {
+	if isSystemTopic(pk.Topic) {
 		l.handleTransfer(in, &pub)
 	} else {
 		l.distribute(in, &pub, rt, pk)
 	}
 	l.recv.uncounted++
-	if shares && in.stores() && (l.recv.deferredAcks > 0 || pub.durability != DurabilityNone) {
+	if shares && in.hasChanges() && (l.recv.deferredAcks > 0 || pub.durability != DurabilityNone) {
 		l.recv.deferCommit(in, &pub)
 	} else {
 		in.accept(&pub, 1)
@@ -176,7 +176,7 @@ func (x *receiveState) deferCommit(in *inbound, pub *publication) {
 		x.durability = pub.durability
 	}
 	in.deferAck(pendingAck{t: packets.TypePuback, id: pub.packetID})
-	if x.deferredAcks == ackGroupSize || len(in.storing.notes) > 0 {
+	if x.deferredAcks == ackGroupSize || len(in.txn.records) > 0 {
 		x.commit(in)
 	}
 }
@@ -230,9 +230,9 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 			pub.countDropped(DropNoMember, nil)
 		}
 	} else if in.server.histories.active != nil && !n.has(metaDegraded) {
-		to = in.keepInHistory(pub, found, to, l.provenanceOf(n))
+		to = in.appendToHistory(pub, found, to, l.provenanceOf(n))
 	}
-	in.noted = 0
+	in.unroutedID = 0
 	if st := n.queuedID(l.name); pub.qos == 2 || pub.qos == 1 && st != 0 {
 		pub.assignID(st)
 	}

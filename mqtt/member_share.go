@@ -16,7 +16,7 @@ func (l *link) joinGroup(sub *subscription) {
 		s.subscribe(sess, sub, nil)
 	} else {
 		sess.mu.Lock()
-		s.enter(sess, sub, false)
+		s.addSubscription(sess, sub, false)
 		sess.unlock()
 	}
 	if l.lease.Load() == nil {
@@ -64,7 +64,7 @@ func (sub *subscription) idsFor(origin string) []uint32 {
 }
 
 // hasLocalSubscriber reports whether a client of this member has the shared subscription.
-func (g *shareGroup) hasLocalSubscriber() bool { return g.members.len.Load() > g.peers.Load() }
+func (g *shareGroup) hasLocalSubscriber() bool { return g.subscribers.len.Load() > g.peers.Load() }
 
 // placement caches which subscribers of a shared subscription are connected locally and which are on peers.
 // It is valid until the connection epoch or the group's version changes.
@@ -75,11 +75,11 @@ type placement struct {
 }
 
 func (g *shareGroup) currentPlacement(x *shares) *placement {
-	comings, changes := x.comings.Load(), g.members.changes.Load()
+	comings, changes := x.connectionEpoch.Load(), g.subscribers.changes.Load()
 	if sp := g.placement.Load(); sp != nil && sp.epoch == comings && sp.changes == changes {
 		return sp
 	}
-	all := g.members.all()
+	all := g.subscribers.all()
 	sp := &placement{epoch: comings, changes: changes, local: make([]atomic.Pointer[subscription], 0, len(all))}
 	for _, m := range all {
 		if n := len(sp.local); m.session.peer != nil {
@@ -110,10 +110,10 @@ func (g *shareGroup) chooseAnywhere(c *choice, able func(*subscription) bool) *s
 		m = sp.rendezvous(c.server.members.name, c.origin, able)
 	}
 	if m == nil && inTurns {
-		m = inTurn(sp.local, turn, len(sp.local), able)
+		m = roundRobin(sp.local, turn, len(sp.local), able)
 	}
 	if m == nil {
-		m = g.chooseHere(c, func(m *subscription) bool { return m.session.peer == nil && able(m) })
+		m = g.chooseLocal(c, func(m *subscription) bool { return m.session.peer == nil && able(m) })
 	}
 	for i := 0; m == nil && i < len(sp.remote); i++ {
 		if other := sp.remote[(c.start+uint64(i))%uint64(len(sp.remote))]; able(other) {

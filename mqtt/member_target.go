@@ -76,7 +76,7 @@ func (m *Members) recordUnsubscribe(clientID string, filters []string, changes *
 	if m == nil {
 		return
 	}
-	now := m.server.clock.lasting()
+	now := m.server.clock.wallNow()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range *m.peers.Load() {

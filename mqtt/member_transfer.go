@@ -94,7 +94,7 @@ func (p *peer) enqueue(records ...*transferRecord) error {
 		r.beforeUnbatched(p)
 		pub.route(&route{topic: topicTransfer, receivers: []receiver{{session: p.session, qos: 2}}})
 	}
-	if !r.stores() {
+	if !r.hasChanges() {
 		r.flush()
 		return nil
 	}
@@ -108,7 +108,7 @@ func (p *peer) enqueue(records ...*transferRecord) error {
 func (l *link) handleTransfer(in *inbound, pub *publication) {
 	m, x := l.members, new(transferRecord)
 	head, payload, _ := bytes.Cut(pub.payload, []byte{'\n'})
-	if in.noted = 0; pub.topic != topicTransfer || json.Unmarshal(head, x) != nil {
+	if in.unroutedID = 0; pub.topic != topicTransfer || json.Unmarshal(head, x) != nil {
 		return
 	}
 	var ended unsubscribed

@@ -50,7 +50,7 @@ func (m *Message) fingerprint() uint32 {
 }
 
 func (m *Members) versionNow() versionID {
-	return versionID(max(0, m.server.clock.lasting().UnixNano()) / int64(versionUnit)) //arch:ok members compare it
+	return versionID(max(0, m.server.clock.wallNow().UnixNano()) / int64(versionUnit)) //arch:ok members compare it
 }
 
 // latest returns a topic's retained message and its version, or nil and the version of its tombstone.

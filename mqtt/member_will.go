@@ -97,7 +97,7 @@ func (s *session) importWill(x *transferredWill, connectedAt int64) {
 	if x.Interrupted {
 		will.client.ending = ErrInterrupted
 	}
-	s.keepWill(will)
+	s.setWill(will)
 	s.scheduleLocked()
 	s.save(nil)
 }

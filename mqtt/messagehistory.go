@@ -91,42 +91,42 @@ func validPlainFilter(filter string) error {
 	return topics.ValidFilter(filter)
 }
 
-// mark is when a message was kept, in microseconds since 1970, and its place in the order of all that are:
+// seqTime is when a message was kept, in microseconds since 1970, and its place in the order of all that are:
 // each is later than the one before, even if the clock was set back. The time of a message is the mark that
 // it got at the member where it was published.
-type mark int64
+type seqTime int64
 
-const lastMark mark = math.MaxInt64 - 1
+const maxSeqTime seqTime = math.MaxInt64 - 1
 
-func markOf(t time.Time) mark { return mark(max(0, microsecondsOf(t))) }
+func seqTimeOf(t time.Time) seqTime { return seqTime(max(0, microsecondsOf(t))) }
 
-func (at mark) time() time.Time { return dateOf(int64(at/1e6), int64(at%1e6)*1e3) }
+func (at seqTime) time() time.Time { return dateOf(int64(at/1e6), int64(at%1e6)*1e3) }
 
 // messageHistories are all those of a server.
 type messageHistories struct {
 	server *Server
-	book   *Notebook
+	bucket *Notebook
 	active []*messageHistory // those of the options
 	links  historyLinks
 
-	reading   chan struct{} // has one for each scan under way, so that half of the processors are left to others
-	changing  chan struct{} // has one while segments are summed up, trimmed or deleted
+	readSlots chan struct{} // has one for each scan under way, so that half of the processors are left to others
+	writeSlot chan struct{} // has one while segments are summed up, trimmed or deleted
 	wake      chan struct{} // holds one: a segment was closed
-	erasures  atomic.Int64  // counts deletions: what was read before one is read again
+	deletions atomic.Int64  // counts deletions: what was read before one is read again
 	unstored  atomic.Int64  // counts the messages whose commit has failed
 	refused   atomic.Int64  // see MessageHistoryStats
 	tailBytes atomic.Int64  // of all tailMemory
 
 	mu        sync.Mutex
 	all       []*messageHistory // the active ones, and those that only the store knows
-	last      mark              // the latest that was given
-	corrected mark              // the latest time that correctTime gave; 0 while marks are the time
-	pending   []pendingMark     // in order; the first one's commit is not over
+	last      seqTime           // the latest that was given
+	corrected seqTime           // the latest time that correctTime gave; 0 while marks are the time
+	pending   []pendingAppend   // in order; the first one's commit is not over
 }
 
-type pendingMark struct {
-	at      mark
-	settled bool
+type pendingAppend struct {
+	at   seqTime
+	done bool
 }
 
 // messageHistory is one of them. The lock of its owner guards what changes.
@@ -136,34 +136,34 @@ type messageHistory struct {
 	prefix   string      // of its keys
 	segments []*segment  // by their first marks
 	open     [2]*segment // those of them that take messages, or nil: one for those in time, one for late ones
-	kept     int64
+	appended int64
 
 	// Of the goroutine that trims.
-	thinnedAt int64   // kept, when topics were last cut to MaximumMessages; -1 before
-	thinAfter instant // not again before
-	thinParts uint64  // how many passes it takes to stay within MaximumHistoryTopics
+	compactedAt  int64   // kept, when topics were last cut to MaximumMessages; -1 before
+	compactAfter instant // not again before
+	compactParts uint64  // how many passes it takes to stay within MaximumHistoryTopics
 }
 
-func (x *messageHistories) init(s *Server) {
-	x.server, x.book = s, s.ownNotebook(messagesNotebook)
-	x.reading = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
-	x.changing, x.wake = make(chan struct{}, 1), make(chan struct{}, 1)
+func (hs *messageHistories) init(s *Server) {
+	hs.server, hs.bucket = s, s.internalNotebook(messagesNotebook)
+	hs.readSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+	hs.writeSlot, hs.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	for _, options := range s.options.MessageHistories {
 		options.Filters = slices.Clone(options.Filters)
 		setDefault(&options.MaximumBytes, 1<<30)
-		x.active = append(x.active, x.newHistory(options))
+		hs.active = append(hs.active, hs.newHistory(options))
 	}
-	x.all = slices.Clone(x.active)
-	x.links.init(s)
+	hs.all = slices.Clone(hs.active)
+	hs.links.init(s)
 }
 
-func (x *messageHistories) newHistory(options MessageHistory) *messageHistory {
-	return &messageHistory{MessageHistory: options, owner: x, prefix: options.Name + "\x00", thinnedAt: -1, thinParts: 1}
+func (hs *messageHistories) newHistory(options MessageHistory) *messageHistory {
+	return &messageHistory{MessageHistory: options, owner: hs, prefix: options.Name + "\x00", compactedAt: -1, compactParts: 1}
 }
 
-// keeperOf returns the history that keeps a topic, nil if none does.
-func (x *messageHistories) keeperOf(topic string) *messageHistory {
-	for _, h := range x.active {
+// match returns the history that keeps a topic, nil if none does.
+func (hs *messageHistories) match(topic string) *messageHistory {
+	for _, h := range hs.active {
 		for _, filter := range h.Filters {
 			if topics.Match(filter, topic) {
 				return h
@@ -173,39 +173,39 @@ func (x *messageHistories) keeperOf(topic string) *messageHistory {
 	return nil
 }
 
-// keepInHistory adds the publication to its commit if a history keeps its topic, and returns its receivers.
+// appendToHistory adds the publication to its commit if a history keeps its topic, and returns its receivers.
 // Nothing refuses it after this. A subscription that was made before the mark expects the message from its
 // publisher, so to may lack some.
-func (in *inbound) keepInHistory(pub *publication, rt, to *route, from provenance) *route {
-	if !in.keep(rt.history, pub, from) || rt.generation == in.server.index.Generation(rt.topic) {
+func (in *inbound) appendToHistory(pub *publication, rt, to *route, from provenance) *route {
+	if !in.appendRecord(rt.history, pub, from) || rt.generation == in.server.index.Generation(rt.topic) {
 		return to
 	}
 	return to.withReplays(in.lookup(rt.topic))
 }
 
-// keep is keepInHistory without receivers. h is the history of the topic, and it reports whether there is one.
-func (in *inbound) keep(h *messageHistory, pub *publication, from provenance) bool {
+// appendRecord is appendToHistory without receivers. h is the history of the topic, and it reports whether there is one.
+func (in *inbound) appendRecord(h *messageHistory, pub *publication, from provenance) bool {
 	if h == nil {
 		return false
 	}
 	if from.member == "" {
 		from = h.owner.correctTime()
 	}
-	value := in.server.appendKept(buffer.Borrow(len(pub.payload)+len(pub.properties)+keptHead), pub, from)
-	note := ownNote{notebook: messagesNotebook, owner: h, size: int64(h.keySize(pub.topic) + len(value))}
-	var seg mark
-	seg, pub.mark = h.place(note.size, from)
-	note.key = h.messageKey(seg, pub.topic, pub.mark)
-	in.putOwnNote(note, value)
+	value := in.server.encodeHistoryRecord(buffer.Borrow(len(pub.payload)+len(pub.properties)+recordOverhead), pub, from)
+	note := internalRecord{notebook: messagesNotebook, owner: h, size: int64(h.keySize(pub.topic) + len(value))}
+	var seg seqTime
+	seg, pub.historyTime = h.allocate(note.size, from)
+	note.key = h.messageKey(seg, pub.topic, pub.historyTime)
+	in.putInternalRecord(note, value)
 	buffer.GiveBack(value)
 	if pub.isSparkplug() {
-		pub.recordKept(from)
+		pub.recordAppended(from)
 	}
 	return true
 }
 
-// keptHead is what a record seldom exceeds beside its payload and properties.
-const keptHead = 128
+// recordOverhead is what a record seldom exceeds beside its payload and properties.
+const recordOverhead = 128
 
 // withReplays returns the route with those receivers of a newer one that asked for history and are not in it.
 func (rt *route) withReplays(newer *route) *route {
@@ -218,69 +218,69 @@ func (rt *route) withReplays(newer *route) *route {
 	return joined
 }
 
-// place gives a message of some size its segment and its mark, which is pending until settle.
-func (h *messageHistory) place(size int64, from provenance) (seg, at mark) {
-	x := h.owner
-	now := markOf(x.server.clock.lasting())
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.last = max(x.last+1, now, from.lowerBound(now))
-	x.pending = append(x.pending, pendingMark{at: x.last})
-	published := from.timeOf(x.last)
-	open := h.segmentLocked(x.last, published)
-	open.count(x.last, published, size)
-	return open.first, x.last
+// allocate gives a message of some size its segment and its mark, which is pending until settle.
+func (h *messageHistory) allocate(size int64, from provenance) (seg, at seqTime) {
+	hs := h.owner
+	now := seqTimeOf(hs.server.clock.wallNow())
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	hs.last = max(hs.last+1, now, from.lowerBound(now))
+	hs.pending = append(hs.pending, pendingAppend{at: hs.last})
+	published := from.timeOf(hs.last)
+	open := h.segmentLocked(hs.last, published)
+	open.count(hs.last, published, size)
+	return open.first, hs.last
 }
 
-// settle notes that the commit of a message is over.
-func (h *messageHistory) settle(note *ownNote, stored bool) {
-	x := h.owner
+// committed notes that the commit of a message is over.
+func (h *messageHistory) committed(note *internalRecord, stored bool) {
+	hs := h.owner
 	seg, _, at, _ := h.parseKey(note.key)
 	if !stored {
-		x.unstored.Add(1)
+		hs.unstored.Add(1)
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
 	if stored {
-		h.kept++
+		h.appended++
 	} else if i := h.indexLocked(seg); i < len(h.segments) && h.segments[i].first == seg {
 		h.segments[i].messages--
 		h.segments[i].bytes -= note.size
 	}
-	if i, found := slices.BinarySearchFunc(x.pending, at, func(p pendingMark, at mark) int { return cmp.Compare(p.at, at) }); found {
-		x.pending[i].settled = true
+	if i, found := slices.BinarySearchFunc(hs.pending, at, func(p pendingAppend, at seqTime) int { return cmp.Compare(p.at, at) }); found {
+		hs.pending[i].done = true
 	}
-	for len(x.pending) > 0 && x.pending[0].settled {
-		x.pending = x.pending[1:]
+	for len(hs.pending) > 0 && hs.pending[0].done {
+		hs.pending = hs.pending[1:]
 	}
 }
 
 // latest returns the last mark that was given.
-func (x *messageHistories) latest() mark {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.last
+func (hs *messageHistories) latest() seqTime {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	return hs.last
 }
 
-// continueAfter makes sure that no mark up to at is given from now on.
-func (x *messageHistories) continueAfter(at mark) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.last = max(x.last, at)
+// advanceTo makes sure that no mark up to at is given from now on.
+func (hs *messageHistories) advanceTo(at seqTime) {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	hs.last = max(hs.last, at)
 }
 
-// isSettled reports whether all messages up to a mark that was given have been routed, and are in the store or never will be.
-func (x *messageHistories) isSettled(until mark) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return len(x.pending) == 0 || x.pending[0].at > until
+// isCommitted reports whether all messages up to a mark that was given have been routed, and are in the store or never will be.
+func (hs *messageHistories) isCommitted(until seqTime) bool {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	return len(hs.pending) == 0 || hs.pending[0].at > until
 }
 
-// awaitSettled waits until isSettled is true. Its empty commit hurries those that nobody waits for.
-func (x *messageHistories) awaitSettled(ctx context.Context, until mark) error {
-	for s := x.server; !x.isSettled(until); {
+// awaitCommitted waits until isCommitted is true. Its empty commit hurries those that nobody waits for.
+func (hs *messageHistories) awaitCommitted(ctx context.Context, until seqTime) error {
+	for s := hs.server; !hs.isCommitted(until); {
 		_ = s.await(new(storeChanges), DurabilityOS) // failed commits are over, too
-		if !x.isSettled(until) && !s.wait(time.Millisecond) {
+		if !hs.isCommitted(until) && !s.wait(time.Millisecond) {
 			return ErrServerClosed
 		}
 		if err := ctx.Err(); err != nil {
@@ -290,31 +290,31 @@ func (x *messageHistories) awaitSettled(ctx context.Context, until mark) error {
 	return nil
 }
 
-// take waits for a place in one of the channels that limit who works; the caller gives it back.
-func (x *messageHistories) take(ctx context.Context, places chan struct{}) error {
+// acquire waits for a place in one of the channels that limit who works; the caller gives it back.
+func (hs *messageHistories) acquire(ctx context.Context, slots chan struct{}) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	select {
-	case places <- struct{}{}:
+	case slots <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-x.server.done:
+	case <-hs.server.done:
 		return ErrServerClosed
 	}
 }
 
 // MessageHistories describes those of the options, and then those that only the Store knows.
 func (s *Server) MessageHistories() []MessageHistoryInfo {
-	x := &s.histories
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	hs := &s.histories
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
 	var list []MessageHistoryInfo
-	for _, h := range x.all {
-		info := MessageHistoryInfo{MessageHistory: h.MessageHistory, Kept: h.kept}
+	for _, h := range hs.all {
+		info := MessageHistoryInfo{MessageHistory: h.MessageHistory, Kept: h.appended}
 		info.Filters = slices.Clone(h.Filters)
-		oldest := lastMark
+		oldest := maxSeqTime
 		for _, seg := range h.segments {
 			info.Messages += seg.messages
 			info.Bytes += seg.bytes
@@ -339,7 +339,7 @@ const (
 const HistoryTimeLayout = "2006-01-02T15:04:05.000000Z07:00"
 
 // withTime returns forwarded properties with HistoryTimeProperty before them.
-func withTime(properties []byte, at mark) []byte {
+func withTime(properties []byte, at seqTime) []byte {
 	text := at.time().Format(HistoryTimeLayout)
 	b := make([]byte, 0, 5+len(HistoryTimeProperty)+len(text)+len(properties))
 	b = append(append(b, byte(packets.PropUser), 0, byte(len(HistoryTimeProperty))), HistoryTimeProperty...)

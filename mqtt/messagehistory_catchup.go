@@ -34,13 +34,13 @@ type catchUp struct {
 
 	awaited  bool // readers are waiting for this round
 	hasBegun bool
-	previous mark  // the peer's latest timestamp in the previous round
-	losses   int64 // the peer's and our losses in the previous round
+	previous seqTime // the peer's latest timestamp in the previous round
+	losses   int64   // the peer's and our losses in the previous round
 }
 
 // peerHistoryState is a peer's report on its history, and on its queue for the requesting member.
 type peerHistoryState struct {
-	latest       mark
+	latest       seqTime
 	unsent, next int64 // sequence numbers in the queue
 	dropped      int64
 }
@@ -63,7 +63,7 @@ func (l *link) state() peerHistoryState {
 	case b.idle():
 		st.unsent = st.next
 	case b.loaded.len > 0:
-		st.unsent = int64(b.loaded.peek().place)
+		st.unsent = int64(b.loaded.peek().seq)
 	default:
 		st.unsent = int64(b.from)
 	}
@@ -97,7 +97,7 @@ func (c *catchUp) round(ctx context.Context) error {
 		return err
 	}
 	x := c.histories
-	if err := x.take(ctx, x.links.fetching); err != nil {
+	if err := x.acquire(ctx, x.links.fetching); err != nil {
 		return err
 	}
 	defer func() { <-x.links.fetching }()
@@ -124,7 +124,7 @@ func (c *catchUp) round(ctx context.Context) error {
 
 // storeCheckpoint stores the time up to which we have the peer's messages, and whether this member is still
 // new.
-func (c *catchUp) storeCheckpoint(ctx context.Context, until mark, stillNew bool) error {
+func (c *catchUp) storeCheckpoint(ctx context.Context, until seqTime, stillNew bool) error {
 	value := appendNumbers(nil, int64(until))
 	if stillNew {
 		value = append(value, 1)
@@ -142,11 +142,11 @@ func (c *catchUp) advance() {
 // firstPageRequest returns the request for the messages that may be missing. A new member requests the
 // messages of all members until one peer has supplied them, because some members may be unreachable or
 // removed.
-func (c *catchUp) firstPageRequest(until mark) (q pageRequest, err error) {
+func (c *catchUp) firstPageRequest(until seqTime) (q pageRequest, err error) {
 	q.until = until
 	err = c.histories.links.checkpoints.Range("", "", func(member string, value []byte) bool {
 		fields := fieldReader{rest: value}
-		if has := mark(fields.number()); member == c.name {
+		if has := seqTime(fields.number()); member == c.name {
 			q.after = has
 		}
 		if stillNew := fields.number() != 0; !stillNew {
@@ -172,7 +172,7 @@ func (c *catchUp) requestState(ctx context.Context) (peerHistoryState, error) {
 	if err != nil {
 		return peerHistoryState{}, err
 	}
-	return peerHistoryState{mark(fields.number()), fields.number(), fields.number(), fields.number()}, nil
+	return peerHistoryState{seqTime(fields.number()), fields.number(), fields.number(), fields.number()}, nil
 }
 
 // awaitQueue returns the peer's state once everything that it had queued at that time has arrived.
@@ -195,7 +195,7 @@ func (c *catchUp) awaitQueue(ctx context.Context) (peerHistoryState, error) {
 // pageRequest asks for the first messages with after < time <= until. The response is the time up to which
 // the page is complete, followed by the messages.
 type pageRequest struct {
-	after, until mark
+	after, until seqTime
 	member       string // the member where they were published, or "" for any
 }
 
@@ -204,7 +204,7 @@ func (q pageRequest) encode() []byte {
 }
 
 func readPageRequest(fields *fieldReader) pageRequest {
-	q := pageRequest{after: mark(fields.number()), until: mark(fields.number())}
+	q := pageRequest{after: seqTime(fields.number()), until: seqTime(fields.number())}
 	q.member = string(fields.rest)
 	return q
 }
@@ -226,7 +226,7 @@ func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 	dst, now := appendNumbers(dst, int64(reached)), s.clock.now()
 	for _, found := range page {
 		m, left := found.message, int64(0)
-		if isOwnTopic(m.Topic) { // each member has its own $SYS
+		if isSystemTopic(m.Topic) { // each member has its own $SYS
 			continue
 		}
 		if m.expires != 0 {
@@ -241,12 +241,12 @@ func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 
 // readCopy decodes one message that appendPage wrote.
 func readCopy(fields *fieldReader, pub *publication) (from provenance, err error) {
-	from = provenance{time: mark(fields.number()), copied: true}
+	from = provenance{time: seqTime(fields.number()), copied: true}
 	flags := byte(fields.number())
 	if left := fields.number(); left > 0 {
 		pub.expires = pub.router.now + instant(left)
 	}
-	pub.qos, pub.retain = min(flags&keptQoS, 2), flags&keptRetain != 0
+	pub.qos, pub.retain = min(flags&flagQoSMask, 2), flags&flagRetain != 0
 	from.member, pub.topic, pub.originID = string(fields.field()), string(fields.field()), string(fields.field())
 	pub.properties, pub.payload = fields.field(), fields.field()
 	if fields.short || from.time <= 0 || from.member == "" || topics.ValidName(pub.topic) != nil {
@@ -261,17 +261,17 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 	x := c.histories
 	own := x.reader("", x.latest())
 	own.member = q.member
-	if err := x.awaitSettled(ctx, own.began); err != nil {
+	if err := x.awaitCommitted(ctx, own.began); err != nil {
 		return err
 	}
-	known := knownMessages{sweep: own.newSweep(q.after, own.began, bareInOrder)}
+	known := knownMessages{sweep: own.newIterator(q.after, own.began, keysInOrder)}
 	began, fetched := x.server.clock.now(), 0
 	for q.after < q.until {
 		fields, err := c.request(ctx, q.encode())
 		if err != nil {
 			return err
 		}
-		reached := mark(fields.number())
+		reached := seqTime(fields.number())
 		if reached <= q.after {
 			return errUnexpected("page of a history")
 		}
@@ -310,7 +310,7 @@ func (c *catchUp) recordMissing(ctx context.Context, page *fieldReader, known *k
 		}
 	}
 	for i := range pubs {
-		if in.keep(in.server.histories.keeperOf(pubs[i].topic), &pubs[i], from[i]) {
+		if in.appendRecord(in.server.histories.match(pubs[i].topic), &pubs[i], from[i]) {
 			kept++
 		}
 	}
@@ -323,17 +323,17 @@ func (c *catchUp) recordMissing(ctx context.Context, page *fieldReader, known *k
 // knownMessages answers whether a message was already present when a fetch started. It must be queried in
 // time order.
 type knownMessages struct {
-	sweep *sweep
+	sweep *mergeIterator
 	page  []foundMessage
 }
 
 func (k *knownMessages) has(ctx context.Context, p provenance) (has bool, err error) {
-	for k.sweep.reached < p.time && !k.sweep.isOver() {
+	for k.sweep.reached < p.time && !k.sweep.exhausted() {
 		if k.page, err = k.sweep.page(ctx); err != nil {
 			return false, err
 		}
 	}
-	sought := &foundMessage{keptMessage: keptMessage{at: p.time}, member: p.member}
+	sought := &foundMessage{positionedMessage: positionedMessage{at: p.time}, member: p.member}
 	_, has = slices.BinarySearchFunc(k.page, sought, func(m foundMessage, sought *foundMessage) int { return m.compare(sought) })
 	return has, nil
 }

@@ -27,12 +27,12 @@ type MessageHistoryStats struct {
 
 // MessageHistoryStats returns the current counters.
 func (s *Server) MessageHistoryStats() MessageHistoryStats {
-	x, now := &s.histories, markOf(s.clock.lasting())
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	stats := MessageHistoryStats{Refused: x.refused.Load()}
-	if x.last > now && !x.wasFarAheadLocked(now) {
-		stats.ClockLead = time.Duration(x.last-now) * time.Microsecond
+	hs, now := &s.histories, seqTimeOf(s.clock.wallNow())
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	stats := MessageHistoryStats{Refused: hs.refused.Load()}
+	if hs.last > now && !hs.wasFarAheadLocked(now) {
+		stats.ClockLead = time.Duration(hs.last-now) * time.Microsecond
 	}
 	return stats
 }
@@ -48,8 +48,8 @@ type tailMemory struct {
 }
 
 // newTailMemory returns an empty reservation that ends with ctx at the latest.
-func (x *messageHistories) newTailMemory(ctx context.Context) *tailMemory {
-	m := &tailMemory{owner: x}
+func (hs *messageHistories) newTailMemory(ctx context.Context) *tailMemory {
+	m := &tailMemory{owner: hs}
 	m.stop = context.AfterFunc(ctx, m.reset)
 	return m
 }
@@ -93,34 +93,34 @@ func (s *session) refuseReplay(c *Client, filter string, err error) {
 // maximumClockLead that would take too long: messages then get a time of their own, as those of other members
 // do. A clock before earliestDate is itself wrong, as on a device that starts in 1970.
 const (
-	maximumClockLead = mark(24 * time.Hour / time.Microsecond)
-	earliestDate     = mark(1_767_225_600 * 1e6) // 2026-01-01
+	maximumClockLead = seqTime(24 * time.Hour / time.Microsecond)
+	earliestDate     = seqTime(1_767_225_600 * 1e6) // 2026-01-01
 )
 
 // wasFarAheadLocked reports whether messages get a time apart from their marks. Members cannot do that: they fetch
 // from each other by time. x.mu is held.
-func (x *messageHistories) wasFarAheadLocked(now mark) bool {
-	return x.server.members == nil && now >= earliestDate && (x.last-now > maximumClockLead || x.corrected > 0 && x.last > now)
+func (hs *messageHistories) wasFarAheadLocked(now seqTime) bool {
+	return hs.server.members == nil && now >= earliestDate && (hs.last-now > maximumClockLead || hs.corrected > 0 && hs.last > now)
 }
 
 // correctTime returns the provenance of a message that is published here.
-func (x *messageHistories) correctTime() provenance {
-	now := markOf(x.server.clock.lasting())
-	x.mu.Lock()
-	if !x.wasFarAheadLocked(now) {
-		x.corrected = 0
-		x.mu.Unlock()
+func (hs *messageHistories) correctTime() provenance {
+	now := seqTimeOf(hs.server.clock.wallNow())
+	hs.mu.Lock()
+	if !hs.wasFarAheadLocked(now) {
+		hs.corrected = 0
+		hs.mu.Unlock()
 		return provenance{}
 	}
-	first := x.corrected == 0 || x.corrected-now > maximumClockLead
+	first := hs.corrected == 0 || hs.corrected-now > maximumClockLead
 	if first {
-		x.corrected = 0
+		hs.corrected = 0
 	}
-	x.corrected = max(x.corrected+1, now)
-	from, last := provenance{time: x.corrected, corrected: true}, x.last
-	x.mu.Unlock()
+	hs.corrected = max(hs.corrected+1, now)
+	from, last := provenance{time: hs.corrected, corrected: true}, hs.last
+	hs.mu.Unlock()
 	if first {
-		x.server.log.Warn("the history has messages with a future date: the clock was ahead when they were published", "latest", last.time())
+		hs.server.log.Warn("the history has messages with a future date: the clock was ahead when they were published", "latest", last.time())
 	}
 	return from
 }

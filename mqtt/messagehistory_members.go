@@ -22,9 +22,9 @@ var ErrMemberAway = errors.New("a member is away")
 // provenance says where and when a message was published. It is zero for a message of this member.
 type provenance struct {
 	member    string
-	time      mark // the maximum value if that member has no history for the topic
-	copied    bool // the message was fetched, and goes to no subscriber
-	corrected bool // the message is local, but its time is before its sequence timestamp; see correctTime
+	time      seqTime // the maximum value if that member has no history for the topic
+	copied    bool    // the message was fetched, and goes to no subscriber
+	corrected bool    // the message is local, but its time is before its sequence timestamp; see correctTime
 }
 
 // hasTime reports whether the message's time differs from its sequence timestamp.
@@ -33,15 +33,15 @@ func (p provenance) hasTime() bool { return p.member != "" || p.corrected }
 func (p provenance) flags() byte {
 	switch {
 	case p.copied:
-		return keptForeign | keptCopied
+		return flagForeign | flagCopied
 	case p.hasTime():
-		return keptForeign
+		return flagForeign
 	}
 	return 0
 }
 
 // timeOf returns the time of a message that was given the sequence timestamp at.
-func (p provenance) timeOf(at mark) mark {
+func (p provenance) timeOf(at seqTime) seqTime {
 	if !p.hasTime() {
 		return at
 	}
@@ -51,10 +51,10 @@ func (p provenance) timeOf(at mark) mark {
 // maximumClockLead is how far a peer's clock may be ahead of ours. Our sequence timestamps follow it up to
 // that limit, so that a response is later than its request at all members. A clock that is off by years must
 // not affect them.
-const clockLead = mark(time.Minute / time.Microsecond)
+const clockLead = seqTime(time.Minute / time.Microsecond)
 
 // lowerBound returns the minimum sequence timestamp for the message.
-func (p provenance) lowerBound(now mark) mark {
+func (p provenance) lowerBound(now seqTime) seqTime {
 	if p.time > now+clockLead {
 		return 0
 	}
@@ -63,7 +63,7 @@ func (p provenance) lowerBound(now mark) mark {
 
 // timed returns the metadata with a message's timestamp added, unless that is 0. It must be called before
 // shared subscriptions are added.
-func (n metadata) timed(at mark) metadata {
+func (n metadata) timed(at seqTime) metadata {
 	if at == 0 {
 		return n
 	}
@@ -73,9 +73,9 @@ func (n metadata) timed(at mark) metadata {
 // provenanceOf returns the provenance of a message that arrived with the given metadata.
 func (l *link) provenanceOf(n metadata) provenance {
 	if !n.has(metaTimed) || len(n) < 7 {
-		return provenance{member: l.name, time: lastMark}
+		return provenance{member: l.name, time: maxSeqTime}
 	}
-	return provenance{member: l.name, time: mark(n.numberAt(3)<<(2*halfBits)|n.numberAt(5)) & (1<<62 - 1)}
+	return provenance{member: l.name, time: seqTime(n.numberAt(3)<<(2*halfBits)|n.numberAt(5)) & (1<<62 - 1)}
 }
 
 // advertiseFilters advertises the histories' filters to all peers, as if a client had subscribed to them
@@ -104,7 +104,7 @@ type historyLinks struct {
 }
 
 func (x *historyLinks) init(s *Server) {
-	x.server, x.checkpoints, x.fetching = s, s.ownNotebook(fetchedNotebook), make(chan struct{}, 1)
+	x.server, x.checkpoints, x.fetching = s, s.internalNotebook(fetchedNotebook), make(chan struct{}, 1)
 	if o := s.options.Members; o != nil {
 		x.name = o.Name
 	}
@@ -162,7 +162,7 @@ func (x *historyLinks) awaitFetched(ctx context.Context) error {
 	if err := x.awaitCaughtUp(ctx, catchUpTimeout); err != nil {
 		return err
 	}
-	if err := x.server.histories.take(ctx, x.fetching); err != nil {
+	if err := x.server.histories.acquire(ctx, x.fetching); err != nil {
 		return err
 	}
 	<-x.fetching

@@ -82,12 +82,12 @@ func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(
 	if err != nil {
 		return fmt.Errorf("read the history of %q: %w", q.Filter, err)
 	}
-	began := s.histories.latest()
-	after, until := max(0, markOf(q.From)-1), began
+	start := s.histories.latest()
+	after, until := max(0, seqTimeOf(q.From)-1), start
 	if !q.To.IsZero() {
-		until = min(until, markOf(q.To)-1)
+		until = min(until, seqTimeOf(q.To)-1)
 	}
-	reader := s.histories.reader(q.Filter, began)
+	reader := s.histories.reader(q.Filter, start)
 	reader.last, reader.lastUntil = q.Last, until
 	defer reader.release()
 	for after < until {
@@ -117,14 +117,14 @@ type historyReader struct {
 	sources []*messageHistory
 	filter  string // "" for all topics
 	member  string // where the messages were published, "" for anywhere
-	began   mark
-	sweep   *sweep // of the last page
+	began   seqTime
+	iter    *mergeIterator // of the last page
 
 	// Of the messages up to lastUntil only the last so many of each topic are wanted, if last is not 0.
 	last      int
-	lastUntil mark
+	lastUntil seqTime
 	tails     map[string]topicTail       // nil until they are found
-	earliest  mark                       // of the tails
+	earliest  seqTime                    // of the tails
 	surplus   bool                       // there are messages before the tails
 	memory    atomic.Pointer[tailMemory] // of the tails
 
@@ -140,24 +140,24 @@ func (r *historyReader) release() {
 }
 
 func (r *historyReader) isInPart(topic string) bool {
-	return r.parts == 0 || maphash.String(contentSeed, topic)%r.parts == r.part
+	return r.parts == 0 || maphash.String(hashSeed, topic)%r.parts == r.part
 }
 
 // topicTail are the last messages of a topic.
 type topicTail struct {
-	from     mark
+	from     seqTime
 	messages int
 }
 
-// keptMessage is a message with its place.
-type keptMessage struct {
-	at      mark
+// positionedMessage is a message with its place.
+type positionedMessage struct {
+	at      seqTime
 	message *Message
 }
 
-func (x *messageHistories) reader(filter string, began mark) *historyReader {
-	r := &historyReader{owner: x, filter: filter, began: began}
-	for _, h := range x.active {
+func (hs *messageHistories) reader(filter string, start seqTime) *historyReader {
+	r := &historyReader{owner: hs, filter: filter, began: start}
+	for _, h := range hs.active {
 		if filter == "" || slices.ContainsFunc(h.Filters, func(own string) bool { return topics.Overlaps(own, filter) }) {
 			r.sources = append(r.sources, h)
 		}
@@ -165,7 +165,7 @@ func (x *messageHistories) reader(filter string, began mark) *historyReader {
 	return r
 }
 
-func (r *historyReader) placeOf(record *keptRecord) mark {
+func (r *historyReader) positionOf(record *historyRecord) seqTime {
 	if record.at <= r.began {
 		return record.time
 	}
@@ -174,8 +174,8 @@ func (r *historyReader) placeOf(record *keptRecord) mark {
 
 // page returns the first messages with after < place <= until, and the place up to which that is all of them.
 // It reads little more than a segment of each history, so it may find none and yet not reach until.
-func (r *historyReader) page(ctx context.Context, after, until mark) (messages []foundMessage, reached mark, err error) {
-	if err := r.owner.awaitSettled(ctx, max(until, r.began)); err != nil {
+func (r *historyReader) page(ctx context.Context, after, until seqTime) (messages []foundMessage, reached seqTime, err error) {
+	if err := r.owner.awaitCommitted(ctx, max(until, r.began)); err != nil {
 		return nil, after, err
 	}
 	if after < r.began {
@@ -187,35 +187,35 @@ func (r *historyReader) page(ctx context.Context, after, until mark) (messages [
 		}
 		after = max(after, r.earliest-1)
 	}
-	if r.sweep == nil || r.sweep.reached != after || r.sweep.until != until {
-		r.sweep = r.newSweep(after, until, inOrder)
+	if r.iter == nil || r.iter.reached != after || r.iter.until != until {
+		r.iter = r.newIterator(after, until, inOrder)
 	}
-	if messages, err = r.sweep.page(ctx); err != nil {
-		r.sweep = nil
+	if messages, err = r.iter.page(ctx); err != nil {
+		r.iter = nil
 		return nil, after, err
 	}
-	return messages, r.sweep.reached, nil
+	return messages, r.iter.reached, nil
 }
 
 // expiredUntil returns the latest time that is too old.
-func (h *messageHistory) expiredUntil() mark {
+func (h *messageHistory) expiredUntil() seqTime {
 	if h.MaximumAge == 0 {
 		return 0
 	}
-	return markOf(h.owner.server.clock.lasting().Add(-h.MaximumAge))
+	return seqTimeOf(h.owner.server.clock.wallNow().Add(-h.MaximumAge))
 }
 
 // scan calls f for the messages of a segment that are for the reader and have not expired. It may leave out those
 // with a place up to after.
-func (r *historyReader) scan(ctx context.Context, h *messageHistory, seg, after mark, f func(*keptRecord)) error {
-	x := r.owner
-	if err := x.take(ctx, x.reading); err != nil {
+func (r *historyReader) scan(ctx context.Context, h *messageHistory, seg, after seqTime, f func(*historyRecord)) error {
+	hs := r.owner
+	if err := hs.acquire(ctx, hs.readSlots); err != nil {
 		return err
 	}
-	defer func() { <-x.reading }()
-	clock, expired := x.server.clock, h.expiredUntil()
+	defer func() { <-hs.readSlots }()
+	clock, expired := hs.server.clock, h.expiredUntil()
 	now := clock.now()
-	return h.each(seg, r.filter, max(after, expired), func(record *keptRecord) {
+	return h.each(seg, r.filter, max(after, expired), func(record *historyRecord) {
 		if record.time > expired && (record.expires == 0 || clock.restored(record.expires) > now) && r.matches(record) {
 			f(record)
 		}
@@ -223,28 +223,28 @@ func (r *historyReader) scan(ctx context.Context, h *messageHistory, seg, after 
 }
 
 // matches reports whether a message is for the reader. A copy is no live message.
-func (r *historyReader) matches(record *keptRecord) bool {
-	return (record.at <= r.began || record.flags&keptCopied == 0) && (r.member == "" || r.member == record.member) &&
+func (r *historyReader) matches(record *historyRecord) bool {
+	return (record.at <= r.began || record.flags&flagCopied == 0) && (r.member == "" || r.member == record.member) &&
 		(r.filter == "" || topics.Match(r.filter, record.topic)) && r.isInPart(record.topic) && r.isInTail(record)
 }
 
 // isInTail reports whether a message is among the last of its topic, if these have been found.
-func (r *historyReader) isInTail(record *keptRecord) bool {
-	place := r.placeOf(record)
-	if r.tails == nil || place > r.lastUntil {
+func (r *historyReader) isInTail(record *historyRecord) bool {
+	pos := r.positionOf(record)
+	if r.tails == nil || pos > r.lastUntil {
 		return true
 	}
 	tail, found := r.tails[record.topic]
-	return found && place >= tail.from
+	return found && pos >= tail.from
 }
 
 // findTails finds, once, where the last messages after a place begin. It goes back through all
 // segments, unless the filter has no wildcard.
-func (r *historyReader) findTails(ctx context.Context, after mark) (err error) {
+func (r *historyReader) findTails(ctx context.Context, after seqTime) (err error) {
 	if r.tails != nil {
 		return nil
 	}
-	memory, most := r.owner.newTailMemory(ctx), r.owner.server.options.Capabilities.MaximumHistoryTopics
+	memory, limit := r.owner.newTailMemory(ctx), r.owner.server.options.Capabilities.MaximumHistoryTopics
 	defer func() {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			r.tails = nil
@@ -252,7 +252,7 @@ func (r *historyReader) findTails(ctx context.Context, after mark) (err error) {
 		}
 	}()
 	tails, earliest := make(map[string]topicTail), r.lastUntil+1
-	for w := r.newSweep(after, r.lastUntil, bareBackward); !w.isOver() && tails[r.filter].messages < r.last; {
+	for w := r.newIterator(after, r.lastUntil, keysBackward); !w.exhausted() && tails[r.filter].messages < r.last; {
 		page, err := w.page(ctx)
 		if err != nil {
 			return err
@@ -264,8 +264,8 @@ func (r *historyReader) findTails(ctx context.Context, after mark) (err error) {
 				r.surplus = true
 				continue
 			case known:
-			case len(tails) == most:
-				return fmt.Errorf("%w: more than %d match; use a narrower filter, or raise the limit on history topics", ErrHistoryTopics, most)
+			case len(tails) == limit:
+				return fmt.Errorf("%w: more than %d match; use a narrower filter, or raise the limit on history topics", ErrHistoryTopics, limit)
 			default:
 				if err := memory.grow(m.topic); err != nil {
 					return err

@@ -21,18 +21,18 @@ const messagesNotebook = "messages"
 
 // segment is named by the mark with which it began.
 type segment struct {
-	first, last      mark
-	earliest, latest mark // of the times of its messages
-	began            mark // the time of the first of them, while it is open
+	first, last      seqTime
+	earliest, latest seqTime // of the times of its messages
+	began            seqTime // the time of the first of them, while it is open
 	messages, bytes  int64
-	summed           bool // the store has its figures
+	sealed           bool // the store has its figures
 }
 
 // A segment is closed at this size, or when it has its share of the history's bytes or age.
 const (
 	segmentMessages = 32 << 10
 	segmentBytes    = 4 << 20
-	leastSegments   = 16
+	minimumSegments = 16
 )
 
 // A message is late if it comes from a member this long after its time. Late ones have segments of their own, so that
@@ -43,13 +43,13 @@ const (
 )
 
 // isFull reports whether a message of some time needs a new segment.
-func (h *messageHistory) isFull(seg *segment, time mark) bool {
-	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, h.MaximumBytes/leastSegments) ||
-		h.MaximumAge > 0 && int64(time-seg.began) >= h.MaximumAge.Microseconds()/leastSegments
+func (h *messageHistory) isFull(seg *segment, time seqTime) bool {
+	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, h.MaximumBytes/minimumSegments) ||
+		h.MaximumAge > 0 && int64(time-seg.began) >= h.MaximumAge.Microseconds()/minimumSegments
 }
 
 // segmentLocked returns the open segment for a message with a mark and a time. The owner's lock is held.
-func (h *messageHistory) segmentLocked(at, time mark) *segment {
+func (h *messageHistory) segmentLocked(at, time seqTime) *segment {
 	open := &h.open[0]
 	if at-time > lateness {
 		open = &h.open[1]
@@ -79,14 +79,14 @@ func (h *messageHistory) closeLocked(chosen func(*segment) bool) {
 }
 
 // count adds a message to the figures.
-func (seg *segment) count(at, time mark, size int64) {
+func (seg *segment) count(at, time seqTime, size int64) {
 	seg.last, seg.earliest, seg.latest = max(seg.last, at), min(seg.earliest, time), max(seg.latest, time)
 	seg.messages++
 	seg.bytes += size
 }
 
 // indexLocked returns the place of the first segment that begins at a mark or later. The owner's lock is held.
-func (h *messageHistory) indexLocked(at mark) int {
+func (h *messageHistory) indexLocked(at seqTime) int {
 	return sort.Search(len(h.segments), func(i int) bool { return h.segments[i].first >= at })
 }
 
@@ -99,49 +99,49 @@ func (h *messageHistory) keySize(topic string) int {
 	return len(h.prefix) + 1 + orderedSize + len(keyPart(topic)) + 1 + orderedSize
 }
 
-func (h *messageHistory) messageKey(seg mark, topic string, at mark) string {
+func (h *messageHistory) messageKey(seg seqTime, topic string, at seqTime) string {
 	key := append(append(make([]byte, 0, 128), h.prefix...), 'm')
 	key = append(append(appendOrdered(key, int64(seg)), keyPart(topic)...), 0)
 	return string(appendOrdered(key, int64(at)))
 }
 
 // segmentKey is the key before all messages of a segment.
-func (h *messageHistory) segmentKey(seg mark) string {
+func (h *messageHistory) segmentKey(seg seqTime) string {
 	return string(appendOrdered([]byte(h.prefix+"m"), int64(seg)))
 }
 
-func (h *messageHistory) figuresKey(seg mark) string {
+func (h *messageHistory) totalsKey(seg seqTime) string {
 	return string(appendOrdered([]byte(h.prefix+"s"), int64(seg)))
 }
 
 // parseKey takes the key of a message apart.
-func (h *messageHistory) parseKey(key string) (seg mark, topic string, at mark, ok bool) {
+func (h *messageHistory) parseKey(key string) (seg seqTime, topic string, at seqTime, ok bool) {
 	if len(key) <= h.keySize("") {
 		return 0, "", 0, false
 	}
 	key = key[len(h.prefix)+1:]
 	end := len(key) - orderedSize
-	return mark(orderedIn(key)), key[orderedSize : end-1], mark(orderedIn(key[end:])), true
+	return seqTime(orderedIn(key)), key[orderedSize : end-1], seqTime(orderedIn(key[end:])), true
 }
 
 // The bits of a message's first byte.
 const (
-	keptQoS    = 3
-	keptRetain = 4
+	flagQoSMask = 3
+	flagRetain  = 4
 	// A message of a history may have these, too: see provenance.
-	keptForeign = 8
-	keptCopied  = 16
+	flagForeign = 8
+	flagCopied  = 16
 )
 
 func flagsOf(qos byte, retain bool) byte {
 	if retain {
-		return qos | keptRetain
+		return qos | flagRetain
 	}
 	return qos
 }
 
-// appendKept appends the value of a message's record.
-func (s *Server) appendKept(dst []byte, pub *publication, from provenance) []byte {
+// encodeHistoryRecord appends the value of a message's record.
+func (s *Server) encodeHistoryRecord(dst []byte, pub *publication, from provenance) []byte {
 	var expires int64
 	if pub.expires != 0 {
 		expires = s.clock.stored(pub.expires)
@@ -154,11 +154,11 @@ func (s *Server) appendKept(dst []byte, pub *publication, from provenance) []byt
 	return append(dst, pub.payload...)
 }
 
-// keptRecord is a message as it is found in the store. Its slices are views.
-type keptRecord struct {
+// historyRecord is a message as it is found in the store. Its slices are views.
+type historyRecord struct {
 	key                         string
 	size                        int64
-	at, time                    mark
+	at, time                    seqTime
 	topic                       string
 	member                      string // where it was published
 	flags                       byte
@@ -167,7 +167,7 @@ type keptRecord struct {
 }
 
 // parse reads a record, and reports whether it is one of a message.
-func (r *keptRecord) parse(h *messageHistory, key string, value []byte) (ok bool) {
+func (r *historyRecord) parse(h *messageHistory, key string, value []byte) (ok bool) {
 	if _, r.topic, r.at, ok = h.parseKey(key); !ok {
 		return false
 	}
@@ -177,10 +177,10 @@ func (r *keptRecord) parse(h *messageHistory, key string, value []byte) (ok bool
 		r.topic += string(rest)
 	}
 	r.expires, r.origin, r.properties = fields.number(), fields.field(), fields.field()
-	if r.flags&keptForeign == 0 {
+	if r.flags&flagForeign == 0 {
 		r.time, r.member = r.at, h.owner.links.name
 	} else {
-		r.time = min(r.at, mark(fields.number()))
+		r.time = min(r.at, seqTime(fields.number()))
 		if member := fields.field(); r.member != string(member) {
 			r.member = string(member)
 		}
@@ -191,10 +191,10 @@ func (r *keptRecord) parse(h *messageHistory, key string, value []byte) (ok bool
 
 // each calls f for the messages of a segment that may match a filter, by topic and then by time; with ""
 // for all. For a single topic it may leave out those up to the mark after.
-func (h *messageHistory) each(seg mark, filter string, after mark, f func(*keptRecord)) error {
+func (h *messageHistory) each(seg seqTime, filter string, after seqTime, f func(*historyRecord)) error {
 	from, to := h.keysOf(seg, filter, after)
-	var r keptRecord
-	return h.owner.book.Range(from, to, func(key string, value []byte) bool {
+	var r historyRecord
+	return h.owner.bucket.Range(from, to, func(key string, value []byte) bool {
 		if r.parse(h, key, value) {
 			f(&r)
 		}
@@ -203,7 +203,7 @@ func (h *messageHistory) each(seg mark, filter string, after mark, f func(*keptR
 }
 
 // keysOf returns the range that each reads.
-func (h *messageHistory) keysOf(seg mark, filter string, after mark) (from, to string) {
+func (h *messageHistory) keysOf(seg seqTime, filter string, after seqTime) (from, to string) {
 	stem, exact := topics.Stem(filter)
 	from = h.segmentKey(seg) + keyPart(stem)
 	switch {
@@ -215,13 +215,13 @@ func (h *messageHistory) keysOf(seg mark, filter string, after mark) (from, to s
 	return from, from + "\xff" // which is in no topic
 }
 
-func (h *messageHistory) figuresNote(seg segment) Note {
+func (h *messageHistory) totalsRecord(seg segment) Note {
 	value := appendNumbers(nil, int64(seg.last), int64(seg.earliest), max(0, seg.messages), max(0, seg.bytes), int64(seg.last-seg.latest))
-	return Note{Key: h.figuresKey(seg.first), Value: value}
+	return Note{Key: h.totalsKey(seg.first), Value: value}
 }
 
 // lastOf returns the latest mark in some segments.
-func lastOf(segments []*segment) (last mark) {
+func lastOf(segments []*segment) (last seqTime) {
 	for _, seg := range segments {
 		last = max(last, seg.last)
 	}
@@ -229,14 +229,14 @@ func lastOf(segments []*segment) (last mark) {
 }
 
 // load finds the histories in the store, and their segments.
-func (x *messageHistories) load() error {
+func (hs *messageHistories) load() error {
 	for from := ""; ; {
-		key, err := x.book.firstKey(from, "")
+		key, err := hs.bucket.firstKey(from, "")
 		if err != nil || key == "" {
 			return err
 		}
 		name, _, _ := strings.Cut(key, "\x00")
-		if err := x.loadHistory(name); err != nil {
+		if err := hs.loadHistory(name); err != nil {
 			return fmt.Errorf("history %s: %w", name, err)
 		}
 		from = name + "\x01"
@@ -252,47 +252,47 @@ func (n *Notebook) firstKey(from, to string) (first string, err error) {
 	return first, err
 }
 
-func (x *messageHistories) loadHistory(name string) error {
-	segments, err := x.newHistory(MessageHistory{Name: name}).loadSegments()
+func (hs *messageHistories) loadHistory(name string) error {
+	segments, err := hs.newHistory(MessageHistory{Name: name}).loadSegments()
 	if err != nil || len(segments) == 0 {
 		return err
 	}
-	x.mu.Lock()
-	i := slices.IndexFunc(x.all, func(h *messageHistory) bool { return h.Name == name })
+	hs.mu.Lock()
+	i := slices.IndexFunc(hs.all, func(h *messageHistory) bool { return h.Name == name })
 	if i < 0 {
-		i, x.all = len(x.all), append(x.all, x.newHistory(MessageHistory{Name: name}))
+		i, hs.all = len(hs.all), append(hs.all, hs.newHistory(MessageHistory{Name: name}))
 	}
-	x.all[i].segments = segments
-	x.last = max(x.last, lastOf(segments))
-	x.mu.Unlock()
-	if i >= len(x.active) {
-		x.server.log.Warn("the store has a message history that is not configured: its messages take space until they are deleted", "name", name)
+	hs.all[i].segments = segments
+	hs.last = max(hs.last, lastOf(segments))
+	hs.mu.Unlock()
+	if i >= len(hs.active) {
+		hs.server.log.Warn("the store has a message history that is not configured: its messages take space until they are deleted", "name", name)
 	}
 	return nil
 }
 
 // loadSegments reads the figures of closed segments, and counts the messages of those that follow.
 func (h *messageHistory) loadSegments() (segments []*segment, err error) {
-	var next mark
-	err = h.owner.book.Range(h.figuresKey(0), h.figuresKey(lastMark), func(key string, value []byte) bool {
+	var next seqTime
+	err = h.owner.bucket.Range(h.totalsKey(0), h.totalsKey(maxSeqTime), func(key string, value []byte) bool {
 		fields := fieldReader{rest: value}
-		seg := &segment{last: mark(fields.number()), earliest: mark(fields.number()), messages: fields.number(), bytes: fields.number(), summed: true}
+		seg := &segment{last: seqTime(fields.number()), earliest: seqTime(fields.number()), messages: fields.number(), bytes: fields.number(), sealed: true}
 		if len(key) == len(h.prefix)+1+orderedSize && !fields.short {
-			seg.first = mark(orderedIn(key[len(h.prefix)+1:]))
-			seg.latest = seg.last - mark(fields.number()) // which may be missing
+			seg.first = seqTime(orderedIn(key[len(h.prefix)+1:]))
+			seg.latest = seg.last - seqTime(fields.number()) // which may be missing
 			segments, next = append(segments, seg), seg.first+1
 		}
 		return true
 	})
 	for err == nil {
 		var key string
-		key, err = h.owner.book.firstKey(h.segmentKey(next), h.segmentKey(lastMark))
+		key, err = h.owner.bucket.firstKey(h.segmentKey(next), h.segmentKey(maxSeqTime))
 		first, _, _, ok := h.parseKey(key)
 		if !ok {
 			break
 		}
 		seg := &segment{first: first, last: first, earliest: first}
-		err = h.each(first, "", 0, func(r *keptRecord) { seg.count(r.at, r.time, r.size) })
+		err = h.each(first, "", 0, func(r *historyRecord) { seg.count(r.at, r.time, r.size) })
 		segments, next = append(segments, seg), first+1
 	}
 	return segments, err

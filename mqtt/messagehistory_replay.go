@@ -27,15 +27,15 @@ type replay struct {
 	last  int
 	began atomic.Int64
 
-	until     mark // it must read up to here
-	held      []keptMessage
+	until     seqTime // it must read up to here
+	held      []positionedMessage
 	heldBytes int64
 
-	reader   *historyReader
-	busy     bool          // a goroutine reads for it, or waits for its commit
-	page     []keptMessage // with their times among the properties
-	reached  mark          // of the page
-	erasures int64         // before the page was read
+	reader    *historyReader
+	busy      bool                // a goroutine reads for it, or waits for its commit
+	page      []positionedMessage // with their times among the properties
+	reached   seqTime             // of the page
+	deletions int64               // before the page was read
 }
 
 const notBegun = -1
@@ -73,23 +73,23 @@ func newReplay(from StoredReplay) *replay {
 	return r
 }
 
-// askedReplay begins where a subscriber says.
-func (s *Server) askedReplay(since string) (*replay, error) {
-	q, err := ParseHistoryQuery(since, s.clock.lasting())
+// newRequestedReplay begins where a subscriber says.
+func (s *Server) newRequestedReplay(since string) (*replay, error) {
+	q, err := ParseHistoryQuery(since, s.clock.wallNow())
 	if err != nil {
 		return nil, err
 	}
-	x := &s.histories
-	behind := x.links.isBehind()
+	hs := &s.histories
+	behind := hs.links.isBehind()
 	if behind {
-		x.continueAfter(markOf(s.clock.lasting())) // older messages are still to come
+		hs.advanceTo(seqTimeOf(s.clock.wallNow())) // older messages are still to come
 	}
-	began := x.latest()
-	after := min(max(0, markOf(q.From)-1), began)
+	start := hs.latest()
+	after := min(max(0, seqTimeOf(q.From)-1), start)
 	if behind {
-		began = notBegun
+		start = notBegun
 	}
-	return newReplay(StoredReplay{Asked: true, Running: true, After: int64(after), Last: q.Last, LastUntil: int64(began)}), nil
+	return newReplay(StoredReplay{Asked: true, Running: true, After: int64(after), Last: q.Last, LastUntil: int64(start)}), nil
 }
 
 // inheritReplay sees to it that a subscription which replaces old gets only what that has not had. s.mu is held.
@@ -105,14 +105,14 @@ func (sub *subscription) inheritReplay(old *subscription) {
 
 // startReplay is called once publishers can find the subscription: those with a later mark will. s.mu is held.
 func (s *session) startReplay(sub *subscription) {
-	r, x := sub.replay, &s.server.histories
+	r, hs := sub.replay, &s.server.histories
 	isNew := r.sub == nil
 	if r.sub = sub; !isNew || !r.running.Load() {
 		return
 	}
-	x.continueAfter(mark(max(r.after.Load(), r.began.Load()))) // those of an earlier run
-	r.until = x.latest()
-	s.listReplay(r)
+	hs.advanceTo(seqTime(max(r.after.Load(), r.began.Load()))) // those of an earlier run
+	r.until = hs.latest()
+	s.enqueueReplay(r)
 }
 
 // replayQueue holds the replays of a session, which run one after the other.
@@ -126,9 +126,9 @@ func (q *replayQueue) first() *replay {
 	return q.list[0]
 }
 
-// listReplay puts r at the end of the session's queue. It takes out those that were unsubscribed only when they
+// enqueueReplay puts r at the end of the session's queue. It takes out those that were unsubscribed only when they
 // are the majority, so that many filters take linear time. s.mu is held.
-func (s *session) listReplay(r *replay) {
+func (s *session) enqueueReplay(r *replay) {
 	if s.replays == nil {
 		s.replays = new(replayQueue)
 	}
@@ -147,8 +147,8 @@ func (s *session) hasReplay(r *replay) bool { return s.subscriptions.get(r.sub.f
 // no gap when a connection is lost, and keeps its order with the rest.
 func replayQoS(published, granted byte) byte { return min(max(published, 1), granted) }
 
-// takes is given a kept message by its publisher, and reports whether the replay will deliver it.
-func (r *replay) takes(s *session, pub *publication) bool {
+// intercept is given a kept message by its publisher, and reports whether the replay will deliver it.
+func (r *replay) intercept(s *session, pub *publication) bool {
 	if !r.running.Load() {
 		return false
 	}
@@ -160,27 +160,27 @@ func (r *replay) takes(s *session, pub *publication) bool {
 	pub.router.traffic.matched-- // it counts when it is queued
 	mustBeStored := pub.sentQoS == 2 && s.backlog != nil
 	if s.replays.first() != r || s.client == nil || mustBeStored || len(r.held) >= s.replayBatch() || r.heldBytes >= pageBytes {
-		r.until = max(r.until, pub.mark)
-		r.letGo()
+		r.until = max(r.until, pub.historyTime)
+		r.releaseHeld()
 		return true
 	}
-	r.held = append(r.held, keptMessage{pub.mark, pub.asMessage()})
+	r.held = append(r.held, positionedMessage{pub.historyTime, pub.asMessage()})
 	r.heldBytes += pub.size()
 	return true
 }
 
-// letGo leaves the messages that are held to the history.
-func (r *replay) letGo() {
+// releaseHeld leaves the messages that are held to the history.
+func (r *replay) releaseHeld() {
 	for _, m := range r.held {
 		r.until = max(r.until, m.at)
 	}
 	r.held, r.heldBytes = nil, 0
 }
 
-// shelveReplay frees the memory of a replay whose connection is gone. s.mu is held.
-func (s *session) shelveReplay() {
+// suspendReplay frees the memory of a replay whose connection is gone. s.mu is held.
+func (s *session) suspendReplay() {
 	if r := s.replays.first(); r != nil {
-		r.letGo()
+		r.releaseHeld()
 		r.reader.release()
 		r.reader, r.page, r.reached = nil, nil, 0
 	}
@@ -196,10 +196,10 @@ func (s *session) advanceReplay(c *Client) bool {
 	if r == nil || r.busy || s.hasQueued() || c.Ending() {
 		return false
 	}
-	if r.erasures != s.server.histories.erasures.Load() {
+	if r.deletions != s.server.histories.deletions.Load() {
 		r.page, r.reached = nil, 0
 	}
-	after := mark(r.after.Load())
+	after := seqTime(r.after.Load())
 	switch {
 	case !r.running.Load() || !s.hasReplay(r):
 		r.reader.release()
@@ -216,7 +216,7 @@ func (s *session) advanceReplay(c *Client) bool {
 	case after < r.until:
 		s.readReplay(c, r, after)
 	default:
-		held := slices.DeleteFunc(r.held, func(m keptMessage) bool { return m.at <= after })
+		held := slices.DeleteFunc(r.held, func(m positionedMessage) bool { return m.at <= after })
 		r.reader.release()
 		r.held, r.reader = nil, nil
 		s.qos0Waits.Store(true) // until all that is queued has left
@@ -227,7 +227,7 @@ func (s *session) advanceReplay(c *Client) bool {
 }
 
 // firstOf returns about n messages: those with the same place, from several members, are not parted.
-func firstOf(page []keptMessage, n int) []keptMessage {
+func firstOf(page []positionedMessage, n int) []positionedMessage {
 	for n < len(page) && page[n].at == page[n-1].at {
 		n++
 	}
@@ -258,30 +258,30 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 
 // beginReplay waits until this member has caught up. s.mu is held.
 func (s *session) beginReplay(c *Client, r *replay) {
-	x := &s.server.histories
+	hs := &s.server.histories
 	s.inBackground(r, func() (func(), error) {
-		switch err := x.links.awaitCaughtUp(c.Context(), peerTimeout); {
+		switch err := hs.links.awaitCaughtUp(c.Context(), peerTimeout); {
 		case c.Ending():
 			return func() {}, nil
 		case err != nil:
 			return func() {}, err
 		}
 		return func() {
-			r.until = x.latest()
+			r.until = hs.latest()
 			r.began.Store(int64(r.until))
 		}, nil
 	})
 }
 
 // readReplay fetches the next page that has something. s.mu is held.
-func (s *session) readReplay(c *Client, r *replay, after mark) {
-	x := &s.server.histories
+func (s *session) readReplay(c *Client, r *replay, after seqTime) {
+	hs := &s.server.histories
 	if r.reader == nil {
-		r.reader = x.reader(r.sub.plain(), mark(r.began.Load()))
+		r.reader = hs.reader(r.sub.plain(), seqTime(r.began.Load()))
 		r.reader.last, r.reader.lastUntil = r.last, r.reader.began
 	}
 	reader, until, filter := r.reader, r.until, r.sub.filter
-	r.erasures = x.erasures.Load()
+	r.deletions = hs.deletions.Load()
 	s.inBackground(r, func() (func(), error) {
 		var found []foundMessage
 		var err error
@@ -291,10 +291,10 @@ func (s *session) readReplay(c *Client, r *replay, after mark) {
 		if errors.Is(err, ErrHistoryTopics) {
 			s.refuseReplay(c, filter, err)
 		}
-		page := make([]keptMessage, len(found))
+		page := make([]positionedMessage, len(found))
 		for i, m := range found {
 			m.message.properties = withTime(m.message.properties, m.time)
-			page[i] = m.keptMessage
+			page[i] = m.positionedMessage
 		}
 		if c.Ending() {
 			return func() {}, nil
@@ -305,34 +305,34 @@ func (s *session) readReplay(c *Client, r *replay, after mark) {
 
 // queueReplayed queues those of the messages that the subscription may have. before is how far the replay was
 // without them. s.mu is held.
-func (s *session) queueReplayed(r *replay, messages []keptMessage, before mark) {
+func (s *session) queueReplayed(r *replay, messages []positionedMessage, before seqTime) {
 	sub, ids := r.sub, r.sub.ids()
-	carrier := &router{server: s.server, now: s.server.clock.now()}
+	rt := &router{server: s.server, now: s.server.clock.now()}
 	if s.backlog != nil {
 		if err := s.openQueueLocked(); err != nil {
 			s.awaitReplayStored(r, messages, before, func() error { return err })
 			return
 		}
 	}
-	for _, kept := range messages {
-		m := kept.message
+	for _, pm := range messages {
+		m := pm.message
 		if sub.noLocal && m.Origin == s.clientID || !sub.delivers(m.Topic) {
 			continue
 		}
 		s.tally.matched++
-		d := delivery{msg: m, subscriptionIDs: ids, qos: replayQoS(m.QoS, sub.qos), retain: m.Retain && sub.retainAsPublished, came: carrier.now}
+		d := delivery{msg: m, subscriptionIDs: ids, qos: replayQoS(m.QoS, sub.qos), retain: m.Retain && sub.retainAsPublished, receivedAt: rt.now}
 		if s.backlog == nil || d.qos == 0 {
 			s.enqueueLocked(d, queueLimits{messages: maximumLoaded + MaximumMembers, bytes: 1 << 40})
 			continue
 		}
 		d.storeFirst = true // so that all of them or none are sent
-		carrier.addReference(s, &d)
-		carrier.storing.enqueue(s.server, m)
+		rt.addReference(s, &d)
+		rt.txn.enqueue(s.server, m)
 		s.pushDurable(d)
 	}
 	if s.backlog != nil {
-		carrier.begin().tx.PutSubscription(s.backlog.number, s.storedWithCursor(sub))
-		stored := carrier.commitAwaited(min(s.level(), StoreWritten))
+		rt.begin().tx.PutSubscription(s.backlog.sessionID, s.storedWithCursor(sub))
+		stored := rt.commitAwaited(min(s.storeLevel(), StoreWritten))
 		s.awaitReplayStored(r, messages, before, func() error { return <-stored })
 	}
 }
@@ -349,14 +349,14 @@ func (s *session) storedWithCursor(sub *subscription) *StoredSubscription {
 
 // awaitReplayStored has the replay rest until messages are in the session's backlog. If that fails it goes back to
 // before them. s.mu is held.
-func (s *session) awaitReplayStored(r *replay, messages []keptMessage, before mark, result func() error) {
+func (s *session) awaitReplayStored(r *replay, messages []positionedMessage, before seqTime, result func() error) {
 	s.inBackground(r, func() (func(), error) {
 		err := result()
 		return func() {
 			if err == nil || len(messages) == 0 || r.sub.qos == 0 && s.backlog.opened.Load() {
 				return
 			}
-			r.until = max(r.until, slices.MaxFunc(messages, func(a, b keptMessage) int { return cmp.Compare(a.at, b.at) }).at)
+			r.until = max(r.until, slices.MaxFunc(messages, func(a, b positionedMessage) int { return cmp.Compare(a.at, b.at) }).at)
 			r.page, r.reached = nil, 0
 			r.after.Store(int64(before))
 			r.running.Store(true)

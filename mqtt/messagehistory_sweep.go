@@ -8,40 +8,40 @@ import (
 	"sync"
 )
 
-// sweep merges segments into pages, in the order of a reader's places. Segments overlap in time where they are of
+// mergeIterator merges segments into pages, in the order of a reader's places. Segments overlap in time where they are of
 // several histories, or have messages that came late from a member. So it remembers the next place in each, and
 // scans a segment again only if that is on the page.
-type sweep struct {
+type mergeIterator struct {
 	reader       *historyReader
-	way          sweepWay
-	after, until mark    // it finds the places with after < place <= until
-	reached      mark    // the step up to which it has returned everything
+	mode         iterMode
+	after, until seqTime // it finds the places with after < place <= until
+	reached      seqTime // the step up to which it has returned everything
 	spans        []*span // by next
 	ahead        int     // how many of them were last preloaded
 }
 
-type sweepWay byte
+type iterMode byte
 
 const (
-	inOrder      sweepWay = iota
-	bareInOrder           // in order, without the messages themselves
-	bareBackward          // the latest first
+	inOrder      iterMode = iota
+	keysInOrder           // in order, without the messages themselves
+	keysBackward          // the latest first
 )
 
 // span is the part of a segment that a sweep has yet to return. next and last are steps.
 type span struct {
 	history    *messageHistory
-	segment    mark
-	next, last mark
+	segment    seqTime
+	next, last seqTime
 	preloaded  bool
 }
 
 // foundMessage is a message on a page. Its time and its member identify it.
 type foundMessage struct {
-	keptMessage   // at is its step
-	time          mark
-	topic, member string
-	span          *span
+	positionedMessage // at is its step
+	time              seqTime
+	topic, member     string
+	span              *span
 }
 
 func (m *foundMessage) compare(other *foundMessage) int {
@@ -51,71 +51,71 @@ func (m *foundMessage) compare(other *foundMessage) int {
 	return strings.Compare(m.member, other.member)
 }
 
-func (r *historyReader) newSweep(after, until mark, way sweepWay) *sweep {
-	w := &sweep{reader: r, way: way, after: after, until: until, reached: after}
+func (r *historyReader) newIterator(after, until seqTime, mode iterMode) *mergeIterator {
+	it := &mergeIterator{reader: r, mode: mode, after: after, until: until, reached: after}
 	for _, h := range r.sources {
-		w.addSpans(h)
+		it.addSpans(h)
 	}
-	slices.SortFunc(w.spans, compareSpans)
-	return w
+	slices.SortFunc(it.spans, compareSpans)
+	return it
 }
 
 func compareSpans(a, b *span) int { return cmp.Compare(a.next, b.next) }
 
-func (w *sweep) addSpans(h *messageHistory) {
-	after := max(w.after, h.expiredUntil())
+func (it *mergeIterator) addSpans(h *messageHistory) {
+	after := max(it.after, h.expiredUntil())
 	h.owner.mu.Lock()
 	defer h.owner.mu.Unlock()
 	for _, seg := range h.segments[max(0, h.indexLocked(after+1)-openSegments):] {
-		first, last := seg.first, min(seg.last, w.until)
-		if first <= w.reader.began {
+		first, last := seg.first, min(seg.last, it.until)
+		if first <= it.reader.began {
 			first = seg.earliest
 		}
-		if seg.last <= w.reader.began {
+		if seg.last <= it.reader.began {
 			last = min(last, seg.latest)
 		}
 		if first = max(first, after+1); first <= last {
-			a, b := w.step(first), w.step(last)
-			w.spans = append(w.spans, &span{history: h, segment: seg.first, next: min(a, b), last: max(a, b)})
+			a, b := it.step(first), it.step(last)
+			it.spans = append(it.spans, &span{history: h, segment: seg.first, next: min(a, b), last: max(a, b)})
 		}
 	}
 }
 
 // step is a place, or backward its mirror image between after and until: steps rise either way.
-func (w *sweep) step(place mark) mark {
-	if w.way == bareBackward {
-		return w.after + 1 + (w.until - place)
+func (it *mergeIterator) step(pos seqTime) seqTime {
+	if it.mode == keysBackward {
+		return it.after + 1 + (it.until - pos)
 	}
-	return place
+	return pos
 }
 
-func (w *sweep) isOver() bool { return w.reached >= w.until }
+func (it *mergeIterator) exhausted() bool { return it.reached >= it.until }
 
 // page returns the next messages, which may be none. After an error the sweep is of no use.
-func (w *sweep) page(ctx context.Context) ([]foundMessage, error) {
+func (it *mergeIterator) page(ctx context.Context) ([]foundMessage, error) {
 	var page historyPage
 	var scanned []*span
-	if len(w.spans) > 0 {
-		page.until = w.spans[0].last
+	if len(it.spans) > 0 {
+		page.until = it.spans[0].last
 	}
-	for len(w.spans) > 0 && w.spans[0].next <= page.until {
-		if err := w.preload(ctx); err != nil {
+	for len(it.spans) > 0 && it.spans[0].next <= page.until {
+		if err := it.preload(ctx); err != nil {
 			return nil, err
 		}
-		if err := w.scan(ctx, w.spans[0], &page); err != nil {
+		if err := it.scan(ctx, it.spans[0], &page); err != nil {
 			return nil, err
 		}
-		scanned, w.spans = append(scanned, w.spans[0]), w.spans[1:]
+		scanned, it.spans = append(scanned, it.spans[0]), it.spans[1:]
 	}
-	page.cut()
+	page.truncate()
 	for _, s := range scanned {
 		if s.next <= s.last {
-			i, _ := slices.BinarySearchFunc(w.spans, s, compareSpans)
-			w.spans = slices.Insert(w.spans, i, s)
+			i, _ := slices.BinarySearchFunc(it.spans, s, compareSpans)
+			it.spans = slices.Insert(it.spans, i, s)
 		}
 	}
-	if w.reached = page.until; len(w.spans) == 0 {
-		w.reached = w.until
+	if it.reached = page.until; len(it.spans) == 0 {
+		it.reached = it.until
 	}
 	return page.messages, nil
 }
@@ -129,22 +129,22 @@ const (
 )
 
 // preload does that if the next span needs it. It begins with few, since the sweep may not get far.
-func (w *sweep) preload(ctx context.Context) error {
-	if w.spans[0].preloaded || len(w.spans) == 1 {
+func (it *mergeIterator) preload(ctx context.Context) error {
+	if it.spans[0].preloaded || len(it.spans) == 1 {
 		return nil
 	}
-	x := w.reader.owner
-	if err := x.take(ctx, x.reading); err != nil {
+	hs := it.reader.owner
+	if err := hs.acquire(ctx, hs.readSlots); err != nil {
 		return err
 	}
-	defer func() { <-x.reading }()
-	w.ahead = min(max(2, 2*w.ahead), preloadSpans)
-	spans := w.spans[:min(w.ahead, len(w.spans))]
+	defer func() { <-hs.readSlots }()
+	it.ahead = min(max(2, 2*it.ahead), preloadSpans)
+	spans := it.spans[:min(it.ahead, len(it.spans))]
 	var wg sync.WaitGroup
 	for part := range slices.Chunk(spans, (len(spans)+preloaders-1)/preloaders) { // neighbors share a table
 		wg.Go(func() {
 			for _, s := range part {
-				s.preload(w.reader.filter)
+				s.preload(it.reader.filter)
 			}
 		})
 	}
@@ -159,43 +159,43 @@ func (s *span) preload(filter string) {
 	s.preloaded = true
 	from, to := s.history.keysOf(s.segment, filter, 0)
 	left := preloadBytes
-	_ = s.history.owner.book.Range(from, to, func(key string, value []byte) bool { // the scan meets the error again
+	_ = s.history.owner.bucket.Range(from, to, func(key string, value []byte) bool { // the scan meets the error again
 		left -= len(key) + len(value)
 		return left > 0
 	})
 }
 
 // scan adds to a page what a span has for it.
-func (w *sweep) scan(ctx context.Context, s *span, page *historyPage) error {
-	r, after := w.reader, w.reached
-	if w.way == bareBackward {
-		after = w.after
+func (it *mergeIterator) scan(ctx context.Context, s *span, page *historyPage) error {
+	r, after := it.reader, it.reached
+	if it.mode == keysBackward {
+		after = it.after
 	}
-	s.next = lastMark
-	err := r.scan(ctx, s.history, s.segment, after, func(record *keptRecord) {
-		switch step := w.step(r.placeOf(record)); {
-		case step <= w.reached:
+	s.next = maxSeqTime
+	err := r.scan(ctx, s.history, s.segment, after, func(record *historyRecord) {
+		switch step := it.step(r.positionOf(record)); {
+		case step <= it.reached:
 		case step > page.until:
 			s.next = min(s.next, step)
-		case w.way == inOrder:
-			page.add(foundMessage{keptMessage{step, record.message(r.owner.server.clock)}, record.time, record.topic, record.member, s})
+		case it.mode == inOrder:
+			page.add(foundMessage{positionedMessage{step, record.message(r.owner.server.clock)}, record.time, record.topic, record.member, s})
 		default:
-			page.add(foundMessage{keptMessage{at: step}, record.time, record.topic, record.member, s})
+			page.add(foundMessage{positionedMessage{at: step}, record.time, record.topic, record.member, s})
 		}
 	})
 	if page.bytes >= pageBytes {
-		page.cut()
+		page.truncate()
 	}
 	return err
 }
 
 // message returns a copy.
-func (r *keptRecord) message(clock clock) *Message {
+func (r *historyRecord) message(clock clock) *Message {
 	m, b := newMessage(len(r.payload) + len(r.properties))
 	b = append(append(b, r.payload...), r.properties...)
 	n := len(r.payload)
 	*m = Message{
-		Topic: r.topic, Payload: b[:n:n], QoS: min(r.flags&keptQoS, 2), Retain: r.flags&keptRetain != 0, Origin: string(r.origin),
+		Topic: r.topic, Payload: b[:n:n], QoS: min(r.flags&flagQoSMask, 2), Retain: r.flags&flagRetain != 0, Origin: string(r.origin),
 		properties: b[n:],
 	}
 	if r.expires != 0 {
@@ -211,7 +211,7 @@ const pageBytes = 1 << 20
 type historyPage struct {
 	messages []foundMessage
 	bytes    int64
-	until    mark // later ones are left to the next page
+	until    seqTime // later ones are left to the next page
 }
 
 // size is what it counts on a page, which holds a whole segment of bare ones.
@@ -225,13 +225,13 @@ func (m *foundMessage) size() int64 {
 func (p *historyPage) add(m foundMessage) {
 	p.messages = append(p.messages, m)
 	if p.bytes += m.size(); p.bytes > 2*pageBytes {
-		p.cut()
+		p.truncate()
 	}
 }
 
-// cut sorts the messages and keeps those that fit, one at least. A message that a member has sent twice is kept
+// truncate sorts the messages and keeps those that fit, one at least. A message that a member has sent twice is kept
 // once. Those with the same step stay together.
-func (p *historyPage) cut() {
+func (p *historyPage) truncate() {
 	slices.SortFunc(p.messages, func(a, b foundMessage) int { return a.compare(&b) })
 	p.messages = slices.CompactFunc(p.messages, func(a, b foundMessage) bool { return a.member != "" && a.compare(&b) == 0 })
 	p.bytes = 0

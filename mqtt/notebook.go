@@ -53,7 +53,7 @@ type NoteTx interface {
 // Notebook returns the notebook with a name, which is empty until something is written to it. The server's own
 // can only be read: "delayed", "exclusive", "messages", "messages-from", and those that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
-	n := s.ownNotebook(name)
+	n := s.internalNotebook(name)
 	n.readOnly = strings.HasPrefix(name, "members/") ||
 		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, fetchedNotebook}, name)
 	return n
@@ -72,7 +72,7 @@ func (n *Notebook) checkWrite(notes []Note) error {
 	return nil
 }
 
-func (s *Server) ownNotebook(name string) *Notebook {
+func (s *Server) internalNotebook(name string) *Notebook {
 	if store, ok := s.options.Store.(NoteStore); ok {
 		return &Notebook{name: name, stored: store}
 	}

@@ -13,8 +13,8 @@ import (
 // Batch publishes messages that are stored in one commit with notes, see Notebook.Publish.
 type Batch struct{ in *inbound }
 
-// errUndoing is why nothing can be published with notes for a moment.
-var errUndoing = fmt.Errorf("%w: what a failed commit has left is being removed", ErrStoreDown)
+// errRollingBack is why nothing can be published with notes for a moment.
+var errRollingBack = fmt.Errorf("%w: what a failed commit has left is being removed", ErrStoreDown)
 
 // Ready waits until the server serves. It returns nil if Notebook.Publish can be tried, and no notebook
 // has anything of one that failed. Otherwise the store is in trouble, or the error is ErrServerClosed
@@ -36,8 +36,8 @@ func (s *Server) Ready(ctx context.Context) error {
 		return nil
 	case ok && limited.Full(): // receivers in memory would get the messages at each attempt
 		return ErrStoreFull
-	case s.repair.undoing.Load():
-		return errUndoing
+	case s.repair.rollingBack.Load():
+		return errRollingBack
 	}
 	return s.options.Store.Err()
 }
@@ -56,22 +56,22 @@ func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 		return err
 	}
 	s := c.server
-	s.slowDown()
+	s.throttle()
 	in := &inbound{router: router{server: s, now: s.clock.now()}, client: c}
 	defer in.flush()
-	defer in.commitRest()
+	defer in.commitRemaining()
 	notes := fill(&Batch{in})
 	if err := n.checkWrite(notes); err != nil {
 		return err
 	}
 	if n.stored == nil {
-		return n.publishBeside(in, notes)
+		return n.publishInMemory(in, notes)
 	}
 	tx, ok := in.begin().tx.(NoteTx)
 	if !ok {
-		return fmt.Errorf("write notebook %s: the store's transaction, a %T, is no NoteTx", n.name, in.storing.tx)
+		return fmt.Errorf("write notebook %s: the store's transaction, a %T, is no NoteTx", n.name, in.txn.tx)
 	}
-	written := &noted{notebook: n.name}
+	written := &batchRecords{notebook: n.name}
 	for _, note := range notes {
 		if tx.PutNote(n.name, note); note.Value != nil {
 			written.keys = append(written.keys, note.Key)
@@ -80,10 +80,10 @@ func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 	return written.commit(in)
 }
 
-// publishBeside ends Publish for a notebook in memory.
-func (n *Notebook) publishBeside(in *inbound, notes []Note) error {
-	if in.stores() {
-		if err := new(noted).commit(in); err != nil {
+// publishInMemory ends Publish for a notebook in memory.
+func (n *Notebook) publishInMemory(in *inbound, notes []Note) error {
+	if in.hasChanges() {
+		if err := new(batchRecords).commit(in); err != nil {
 			return err
 		}
 	}
@@ -95,17 +95,17 @@ func (n *Notebook) publishBeside(in *inbound, notes []Note) error {
 // reused after the call.
 func (b *Batch) Publish(pk *packets.Publish) error {
 	in, copied := b.in, *pk
-	if err := errors.Join(topics.ValidName(pk.Topic), in.acceptable(pk)); err != nil {
+	if err := errors.Join(topics.ValidName(pk.Topic), in.checkCapabilities(pk)); err != nil {
 		return fmt.Errorf("publish to %.200q: %w", pk.Topic, err)
 	}
-	if err := in.server.refuseExternal(pk); err != nil {
+	if err := in.server.validateExternal(pk); err != nil {
 		return err
 	}
 	rt := in.lookup(pk.Topic)
 	copied.Topic = rt.topic
 	pub := publication{router: &in.router, from: in.client, sentQoS: pk.QoS}
 	if _, err := in.distribute(in.client.hooks(), &pub, rt, &copied, nil); err != nil && !errors.Is(err, ErrIgnorePacket) {
-		in.refuseWatched(rt.watched)
+		in.countRefused(rt.watched)
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	return nil
@@ -126,40 +126,40 @@ func (b *Batch) Crowded(pk *packets.Publish) bool {
 	})
 }
 
-// noted are the notes that a commit writes beside messages. If its outcome is unknown they are removed
+// batchRecords are the notes that a commit writes beside messages. If its outcome is unknown they are removed
 // with these, see undo: alone they would say that the messages are there.
-type noted struct {
+type batchRecords struct {
 	notebook string
 	keys     []string
-	settled  chan struct{} // closed when the commit is over, and what it has left is noted to be undone
+	done     chan struct{} // closed when the commit is over, and what it has left is noted to be undone
 }
 
 // commit commits what in has gathered, and waits for the result.
-func (x *noted) commit(in *inbound) error {
-	x.settled = make(chan struct{})
-	in.storing.noted = x
+func (b *batchRecords) commit(in *inbound) error {
+	b.done = make(chan struct{})
+	in.txn.batch = b
 	result := in.commitAwaited(StoreSynced)
 	in.flush()
 	select {
-	case <-x.settled:
+	case <-b.done:
 		return <-result
 	case <-in.server.done:
 		return ErrServerClosed
 	}
 }
 
-// settle lets commit return; x may be nil.
-func (x *noted) settle() {
-	if x != nil {
-		close(x.settled)
+// finish lets commit return; x may be nil.
+func (b *batchRecords) finish() {
+	if b != nil {
+		close(b.done)
 	}
 }
 
 // remove adds their removal to a transaction; x may be nil.
-func (x *noted) remove(tx StoreTx) {
-	if notes, ok := tx.(NoteTx); ok && x != nil {
-		for _, key := range x.keys {
-			notes.PutNote(x.notebook, Note{Key: key})
+func (b *batchRecords) remove(tx StoreTx) {
+	if notes, ok := tx.(NoteTx); ok && b != nil {
+		for _, key := range b.keys {
+			notes.PutNote(b.notebook, Note{Key: key})
 		}
 	}
 }

@@ -52,38 +52,38 @@ func (r *fieldReader) field() []byte {
 	return field
 }
 
-// ownNote is a note that the server writes in the commit of a publisher.
-type ownNote struct {
+// internalRecord is a note that the server writes in the commit of a publisher.
+type internalRecord struct {
 	notebook string
 	key      string
 	size     int64
 	owner    interface {
-		// settle is called by the store when the commit is over. It must not block.
-		settle(note *ownNote, stored bool)
+		// committed is called by the store when the commit is over. It must not block.
+		committed(note *internalRecord, stored bool)
 	}
 }
 
-// putOwnNote adds a note to what the publication changes in the store, which is a NoteStore.
-func (r *router) putOwnNote(note ownNote, value []byte) {
+// putInternalRecord adds a note to what the publication changes in the store, which is a NoteStore.
+func (r *router) putInternalRecord(note internalRecord, value []byte) {
 	st := r.begin()
 	if tx, ok := st.tx.(NoteTx); ok {
 		raiseFormat(tx)
 		tx.PutNote(note.notebook, Note{Key: note.key, Value: value})
 	}
-	st.notes = append(st.notes, note)
+	st.records = append(st.records, note)
 }
 
-// ownNotes are those of one commit.
-type ownNotes []ownNote
+// internalRecords are those of one commit.
+type internalRecords []internalRecord
 
-func (notes ownNotes) settle(err error) {
+func (notes internalRecords) committed(err error) {
 	for i := range notes {
-		notes[i].owner.settle(&notes[i], err == nil)
+		notes[i].owner.committed(&notes[i], err == nil)
 	}
 }
 
 // remove adds their removal to a transaction: their publisher was not acknowledged, and will send them again.
-func (notes ownNotes) remove(tx StoreTx) {
+func (notes internalRecords) remove(tx StoreTx) {
 	if noteTx, ok := tx.(NoteTx); ok {
 		for _, note := range notes {
 			noteTx.PutNote(note.notebook, Note{Key: note.key})

@@ -21,20 +21,20 @@ type outbound struct {
 	output      // appended, not yet handed to the transport
 	pending int // bytes in load and of the write under way
 	// pendingHint mirrors pending for readers without the lock; it may lag by hintStep.
-	pendingHint atomic.Int64
-	writing     bool
-	closed      bool // nothing is accepted any more: DISCONNECT or the end
-	starved     bool // the session waits for room
-	owes        bool // the transport has bytes of its own to write
-	listed      bool // for the next joint flush
-	drained     chan struct{}
+	pendingHint      atomic.Int64
+	writing          bool
+	closed           bool // nothing is accepted any more: DISCONNECT or the end
+	starved          bool // the session waits for room
+	transportPending bool // the transport has bytes of its own to write
+	listed           bool // for the next joint flush
+	drained          chan struct{}
 
 	// lastRouter appended last: it will flush, so it need not note this
 	// receiver again.
 	lastRouter *router
 
-	sampled instant // arrival time of the oldest sampled PUBLISH in buf, 0 if none
-	leaving instant // the same for the data being written
+	sampledAt        instant // arrival time of the oldest sampled PUBLISH in buf, 0 if none
+	writingSampledAt instant // the same for the data being written
 
 	aliases aliasTable
 
@@ -53,8 +53,8 @@ const hintStep = 1024
 // that keep appending; then a writer goroutine takes over.
 const maximumRounds = 4
 
-// roomLocked returns the buffer with room for n bytes. o.mu is held.
-func (o *outbound) roomLocked(n int) []byte {
+// growLocked returns the buffer with room for n bytes. o.mu is held.
+func (o *outbound) growLocked(n int) []byte {
 	if o.buf == nil {
 		o.buf = buffer.Borrow(max(n, 1))
 	}
@@ -95,8 +95,8 @@ func (o *outbound) begin(r *router) (l output, some bool) {
 	defer o.mu.Unlock()
 	o.lastRouter = nil
 	if o.writing || o.emptyLocked() {
-		if o.apart != nil && o.apart.lender == r {
-			o.copyLent(r)
+		if o.external != nil && o.external.owner == r {
+			o.copyBorrowed(r)
 		}
 		return output{}, false
 	}
@@ -109,9 +109,9 @@ func (c *Client) writeOut(l output, r *router) {
 	for round := 1; ; round++ {
 		n, all, err := c.tryWrite(l)
 		if !all && err == nil {
-			l.copyLent(r)
+			l.copyBorrowed(r)
 		}
-		if !c.wrote(l, n, all, err) {
+		if !c.afterWrite(l, n, all, err) {
 			return
 		}
 		if round == maximumRounds {
@@ -130,7 +130,7 @@ type partsWriter interface {
 
 // tryWrite writes as much as it can without blocking.
 func (c *Client) tryWrite(l output) (n int, all bool, err error) {
-	if l.apart == nil {
+	if l.external == nil {
 		return c.transport.TryWrite(l.buf)
 	}
 	if t, able := c.transport.(partsWriter); able {
@@ -147,11 +147,11 @@ func (c *Client) tryWrite(l output) (n int, all bool, err error) {
 	return n, true, nil
 }
 
-// wrote is told that n bytes of l were written, and whether those were all. It
+// afterWrite is told that n bytes of l were written, and whether those were all. It
 // returns true if there are more in the queue, which the caller has to write.
-func (c *Client) wrote(l output, n int, all bool, err error) (more bool) {
+func (c *Client) afterWrite(l output, n int, all bool, err error) (more bool) {
 	if err != nil {
-		l.end()
+		l.release()
 		c.writeFailed(err)
 		return false
 	}
@@ -159,10 +159,10 @@ func (c *Client) wrote(l output, n int, all bool, err error) (more bool) {
 		c.startWriter(l, n)
 		return false
 	}
-	l.end()
+	l.release()
 	o := &c.out
 	o.mu.Lock()
-	c.wroteLocked()
+	c.observeWriteLocked()
 	o.pending -= n
 	o.pendingHint.Store(int64(o.pending))
 	if !o.emptyLocked() {
@@ -185,22 +185,24 @@ func (o *outbound) takeFor(r *router) output {
 // takeLocked takes the queued bytes out; what r has lent stays lent. o.mu and o.writing
 // are held.
 func (o *outbound) takeLocked(r *router) output {
-	if o.apart != nil && o.apart.lender != r {
-		o.copyLent(nil)
+	if o.external != nil && o.external.owner != r {
+		o.copyBorrowed(nil)
 	}
 	l := o.output
-	o.output, o.owes = output{}, false
-	o.leaving, o.sampled = o.sampled, 0
+	o.output, o.transportPending = output{}, false
+	o.writingSampledAt, o.sampledAt = o.sampledAt, 0
 	return l
 }
 
 // emptyLocked reports whether there is nothing to write. o.mu is held.
-func (o *outbound) emptyLocked() bool { return len(o.buf) == 0 && o.apart == nil && !o.owes }
+func (o *outbound) emptyLocked() bool {
+	return len(o.buf) == 0 && o.external == nil && !o.transportPending
+}
 
-// flushOwed writes what the transport has of its own.
-func (c *Client) flushOwed() {
+// flushTransport writes what the transport has of its own.
+func (c *Client) flushTransport() {
 	c.out.mu.Lock()
-	c.out.owes = true
+	c.out.transportPending = true
 	c.out.mu.Unlock()
 	c.flush()
 }
@@ -233,13 +235,13 @@ func (c *Client) writeRest(l output, written int) {
 	o := &c.out
 	for {
 		size, err := l.size(), c.writeAll(l, written)
-		l.end()
+		l.release()
 		if err != nil {
 			c.writeFailed(err)
 			return
 		}
 		o.mu.Lock()
-		c.wroteLocked()
+		c.observeWriteLocked()
 		o.pending -= size
 		o.pendingHint.Store(int64(o.pending))
 		if o.emptyLocked() {
@@ -255,7 +257,7 @@ func (c *Client) writeRest(l output, written int) {
 
 // writeAll writes what follows the first written bytes of l.
 func (c *Client) writeAll(l output, written int) error {
-	if l.apart == nil {
+	if l.external == nil {
 		return c.transport.WriteAll(l.buf[written:])
 	}
 	for _, part := range l.parts() {
@@ -282,7 +284,7 @@ func (c *Client) writeFailed(err error) {
 	}
 	o.mu.Lock()
 	o.closed = true
-	o.output.end()
+	o.output.release()
 	o.output = output{}
 	o.pending = 0
 	o.pendingHint.Store(0)
@@ -329,13 +331,13 @@ func (c *Client) closeAndDrain(d time.Duration) {
 	}
 }
 
-// readsAnswers detects a client that sends requests but does not read the
+// checkUnreadReplies detects a client that sends requests but does not read the
 // replies: MaximumClientWritesPending limits messages from others, but not
 // replies.
-func (c *Client) readsAnswers() error {
+func (c *Client) checkUnreadReplies() error {
 	capabilities := &c.server.options.Capabilities
-	most := 2*int64(capabilities.MaximumClientWritesPending) + int64(capabilities.MaximumPacketSize)
-	if pending := c.out.pendingHint.Load(); pending > most && !c.isLink() {
+	limit := 2*int64(capabilities.MaximumClientWritesPending) + int64(capabilities.MaximumPacketSize)
+	if pending := c.out.pendingHint.Load(); pending > limit && !c.isLink() {
 		return protocolErrorf(packets.ErrQuotaExceeded, "%d bytes wait for a client that does not read them", pending)
 	}
 	return nil

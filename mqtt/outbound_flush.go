@@ -17,9 +17,9 @@ func (r *router) touchLocked(c *Client) {
 	}
 }
 
-// noteAndUnlock notes a receiver for the flush and unlocks its queue; one that
+// touchAndUnlock notes a receiver for the flush and unlocks its queue; one that
 // has a lot queued is flushed at once.
-func (r *router) noteAndUnlock(c *Client) {
+func (r *router) touchAndUnlock(c *Client) {
 	o := &c.out
 	r.touchLocked(c)
 	much := o.pending >= r.server.options.ClientNetWriteBufferSize-buffer.Small && !o.writing
@@ -32,7 +32,7 @@ func (r *router) noteAndUnlock(c *Client) {
 // flushIfLarge flushes a receiver that has a lot queued.
 func (r *router) flushIfLarge(c *Client) {
 	c.out.mu.Lock()
-	r.noteAndUnlock(c)
+	r.touchAndUnlock(c)
 }
 
 // flush writes what the touched receivers have queued, without blocking, and
@@ -40,12 +40,12 @@ func (r *router) flushIfLarge(c *Client) {
 func (r *router) flush() {
 	r.sendAllBatches()
 	r.closeAckGroup()
-	if len(r.touched) >= jointReceivers && !r.lent { // a goroutine that writes for others copies lent payloads
-		r.server.joint.flush(r.server, r.touched, r.offloadsWrites())
+	if len(r.touched) >= coalesceMinimum && !r.hasBorrowers { // a goroutine that writes for others copies lent payloads
+		r.server.coalescer.flush(r.server, r.touched, r.offloadsWrites())
 	} else {
 		flushEach(r.touched, r)
 	}
-	r.lent = false
+	r.hasBorrowers = false
 	clear(r.copies)
 	clear(r.touched)
 	r.touched = r.touched[:0]
@@ -53,21 +53,21 @@ func (r *router) flush() {
 	r.flushWatchTally()
 }
 
-// jointWrite writes to several sockets with one system call.
-type jointWrite struct {
+// batchedWrite writes to several sockets with one system call.
+type batchedWrite struct {
 	clients []*Client
 	batch   socket.Batch // one write for each client
 }
 
-var jointWrites = sync.Pool{New: func() any { return new(jointWrite) }}
+var batchedWritePool = sync.Pool{New: func() any { return new(batchedWrite) }}
 
 const (
-	// jointWriteSize is the number of clients per joint write. The first waits for
+	// batchedWriteSize is the number of clients per joint write. The first waits for
 	// the last.
-	jointWriteSize = 32
-	// jointWriteBytes is the most bytes a client may have queued for a joint write
+	batchedWriteSize = 32
+	// batchedWriteBytes is the most bytes a client may have queued for a joint write
 	// to pay off.
-	jointWriteBytes = 4 << 10
+	batchedWriteBytes = 4 << 10
 )
 
 // flushEach flushes clients, to some of whom r may have lent something.
@@ -78,22 +78,22 @@ func flushEach(clients []*Client, r *router) {
 		}
 		return
 	}
-	w, _ := jointWrites.Get().(*jointWrite) // the pool holds nothing else
+	w, _ := batchedWritePool.Get().(*batchedWrite) // the pool holds nothing else
 	for _, c := range clients {
 		if l, some := c.out.begin(r); some && !w.add(c, l) {
 			c.writeOut(l, r)
 		}
-		if len(w.clients) == jointWriteSize {
+		if len(w.clients) == batchedWriteSize {
 			w.write(r)
 		}
 	}
 	w.write(r)
-	jointWrites.Put(w)
+	batchedWritePool.Put(w)
 }
 
 // add reports false if c must be written to separately.
-func (w *jointWrite) add(c *Client, l output) bool {
-	if l.apart != nil || len(l.buf) > jointWriteBytes || !w.batch.Add(c.transport, l.buf) {
+func (w *batchedWrite) add(c *Client, l output) bool {
+	if l.external != nil || len(l.buf) > batchedWriteBytes || !w.batch.Add(c.transport, l.buf) {
 		return false
 	}
 	w.clients = append(w.clients, c)
@@ -102,10 +102,10 @@ func (w *jointWrite) add(c *Client, l output) bool {
 
 // write performs the writes that were added. What a socket does not take is
 // left to a writer.
-func (w *jointWrite) write(r *router) {
+func (w *batchedWrite) write(r *router) {
 	w.batch.Write(func(i int, buf []byte, n int, err error) {
 		c := w.clients[i]
-		if c.wrote(output{buf: buf}, n, n == len(buf), err) {
+		if c.afterWrite(output{buf: buf}, n, n == len(buf), err) {
 			c.writeOut(c.out.takeFor(r), r)
 		}
 	})
@@ -113,11 +113,11 @@ func (w *jointWrite) write(r *router) {
 	w.clients = w.clients[:0]
 }
 
-// jointFlush writes for publishers whose batch touched many receivers. They
+// flushCoalescer writes for publishers whose batch touched many receivers. They
 // list those receivers, each once, and one of them writes for all: what others
 // append meanwhile to a receiver that is still on the list leaves in the same
 // write. Without it a receiver of ten publishers gets ten small writes.
-type jointFlush struct {
+type flushCoalescer struct {
 	mu      sync.Mutex
 	list    []*Client
 	next    int // of list: whose turn it is
@@ -125,19 +125,19 @@ type jointFlush struct {
 }
 
 const (
-	// jointReceivers is how many receivers a batch must have touched for them to
+	// coalesceMinimum is how many receivers a batch must have touched for them to
 	// be listed. Fewer are written to at once.
-	jointReceivers = 8
-	// jointList bounds how many may be listed before a batch adds its own. A
+	coalesceMinimum = 8
+	// coalesceMaximum bounds how many may be listed before a batch adds its own. A
 	// publisher that finds more writes to its receivers itself, which holds it up.
-	jointList = 4096
-	// jointTurn is how many receivers a writer takes from the list at a time.
-	jointTurn = 16
+	coalesceMaximum = 4096
+	// coalesceChunk is how many receivers a writer takes from the list at a time.
+	coalesceChunk = 16
 )
 
 // flush gets the clients' queues written, by the caller or by an active writer.
 // It uses the slice. A caller that is urgent starts a writer instead of being one.
-func (j *jointFlush) flush(s *Server, clients []*Client, urgent bool) {
+func (j *flushCoalescer) flush(s *Server, clients []*Client, urgent bool) {
 	if j.full() {
 		flushEach(clients, nil)
 		return
@@ -154,15 +154,15 @@ func (j *jointFlush) flush(s *Server, clients []*Client, urgent bool) {
 	}
 }
 
-func (j *jointFlush) full() bool {
+func (j *flushCoalescer) full() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return len(j.list)-j.next >= jointList
+	return len(j.list)-j.next >= coalesceMaximum
 }
 
 // add lists the clients. If the budget it returns is above 0, the caller must
 // write to that many listed clients.
-func (j *jointFlush) add(clients []*Client) (budget int) {
+func (j *flushCoalescer) add(clients []*Client) (budget int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.list)+len(clients) > cap(j.list) && j.next >= len(j.list)/2 { // a busy list is never empty
@@ -180,8 +180,8 @@ func (j *jointFlush) add(clients []*Client) (budget int) {
 
 // write writes to listed clients: to about budget of them, then it returns true
 // and the caller must see to the rest; false when the list is empty.
-func (j *jointFlush) write(budget int) (more bool) {
-	var turn [jointTurn]*Client
+func (j *flushCoalescer) write(budget int) (more bool) {
+	var turn [coalesceChunk]*Client
 	for {
 		n, empty := j.take(&turn, budget)
 		if n == 0 {
@@ -197,15 +197,15 @@ func (j *jointFlush) write(budget int) (more bool) {
 
 // writeAll writes until the list is empty. It runs as a goroutine once a
 // publisher has done its share.
-func (j *jointFlush) writeAll() {
+func (j *flushCoalescer) writeAll() {
 	for more := true; more; {
-		more = j.write(jointList)
+		more = j.write(coalesceMaximum)
 	}
 }
 
 // take moves the clients whose turn it is to turn, at most budget of them, and
 // returns how many they are. If the list is empty the caller writes no more.
-func (j *jointFlush) take(turn *[jointTurn]*Client, budget int) (n int, empty bool) {
+func (j *flushCoalescer) take(turn *[coalesceChunk]*Client, budget int) (n int, empty bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	waiting := j.list[j.next:]
@@ -237,14 +237,14 @@ func (o *outbound) unlist() {
 	o.mu.Unlock()
 }
 
-// sharedFlush is the number of clients at which two goroutines share the writing.
-const sharedFlush = 8
+// parallelFlushMinimum is the number of clients at which two goroutines share the writing.
+const parallelFlushMinimum = 8
 
 // flushAll gets the clients' queues written. If there are many, the last ones do not
 // wait for all the others: they are likely to wait for nothing else.
 func (s *Server) flushAll(clients []*Client) {
 	mine, others := clients, clients[:len(clients)/2]
-	if len(clients) >= sharedFlush && s.spawn(func() { flushEach(others, nil) }) {
+	if len(clients) >= parallelFlushMinimum && s.spawn(func() { flushEach(others, nil) }) {
 		mine = clients[len(others):]
 	}
 	flushEach(mine, nil)

@@ -57,9 +57,9 @@ func TestJointFlush(t *testing.T) {
 					t.Error(err)
 				}
 			}()
-			j := &s.joint
+			j := &s.coalescer
 			if tc.full {
-				j.list = make([]*Client, jointList)
+				j.list = make([]*Client, coalesceMaximum)
 			}
 			if tc.busy {
 				j.writers = manyWriters
@@ -69,10 +69,10 @@ func TestJointFlush(t *testing.T) {
 				c.out.enlist()
 			}
 			j.list = append(j.list, others...)
-			clients, ends := listedClients(t, s, jointReceivers)
+			clients, ends := listedClients(t, s, coalesceMinimum)
 			j.flush(s, append(clients, others...), false)
 			if tc.busy && !tc.full {
-				if len(j.list) != jointReceivers {
+				if len(j.list) != coalesceMinimum {
 					t.Fatalf("%d are listed", len(j.list))
 				}
 				j.writeAll()
@@ -87,17 +87,17 @@ func TestJointFlush(t *testing.T) {
 func TestJointFlushHandsOver(t *testing.T) {
 	t.Parallel()
 	s := New(nil)
-	j := &s.joint
-	clients, ends := listedClients(t, s, 5*jointTurn)
+	j := &s.coalescer
+	clients, ends := listedClients(t, s, 5*coalesceChunk)
 	for _, c := range clients {
 		c.out.enlist()
 	}
-	if budget := j.add(clients[:jointTurn]); budget != jointTurn {
+	if budget := j.add(clients[:coalesceChunk]); budget != coalesceChunk {
 		t.Fatalf("the budget of the first is %d", budget)
 	}
 	j.writers = manyWriters
-	j.add(clients[jointTurn:])
-	if !j.write(jointTurn) {
+	j.add(clients[coalesceChunk:])
+	if !j.write(coalesceChunk) {
 		t.Fatal("the writer did not find what came meanwhile")
 	}
 	j.writers = 1

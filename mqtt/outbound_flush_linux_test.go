@@ -27,7 +27,7 @@ func TestFlushEach(t *testing.T) {
 	var clients []*Client
 	var ends []net.Conn
 	var before int64 // bytes that the full one has
-	for i := range 3 * jointWriteSize {
+	for i := range 3 * batchedWriteSize {
 		near, far := net.Pipe()
 		if i != stream {
 			if far, err = net.Dial("tcp", l.Addr().String()); err != nil {
@@ -85,7 +85,7 @@ func TestFlushEach(t *testing.T) {
 // flushed is what is queued for client i.
 func flushed(i int, large bool) []byte {
 	if large {
-		return bytes.Repeat([]byte{byte(i)}, jointWriteBytes+1)
+		return bytes.Repeat([]byte{byte(i)}, batchedWriteBytes+1)
 	}
 	return []byte{byte(i), 1}
 }

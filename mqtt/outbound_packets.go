@@ -23,8 +23,8 @@ func (c *Client) appendPacket(pk packets.Packet) (err error) {
 		err = c.appendBytes(pk.Type(), b)
 	}
 	if err == nil {
-		for _, tell := range set.onPacketSent {
-			tell(c, pk, b)
+		for _, notify := range set.onPacketSent {
+			notify(c, pk, b)
 		}
 	}
 	if cap(b) != cap(scratch) {
@@ -43,7 +43,7 @@ func (c *Client) appendPacket(pk packets.Packet) (err error) {
 // [MQTT-3.15.2-2] [MQTT-3.15.2-3].
 func (c *Client) encode(dst []byte, pk packets.Packet) ([]byte, error) {
 	b, err := pk.Append(dst, c.version)
-	p := explanation(pk)
+	p := optionalProperties(pk)
 	if err != nil || p == nil || !c.exceeds(b) {
 		return b, err
 	}
@@ -65,9 +65,9 @@ func (c *Client) exceeds(b []byte) bool {
 	return c.maximumPacketSize > 0 && len(b) > int(c.maximumPacketSize)
 }
 
-// explanation returns the properties of a packet whose Reason String and User
+// optionalProperties returns the properties of a packet whose Reason String and User
 // Properties are for information only; nil for one that has no such properties.
-func explanation(pk packets.Packet) *packets.Properties {
+func optionalProperties(pk packets.Packet) *packets.Properties {
 	switch pk := pk.(type) {
 	case *packets.Connack:
 		return &pk.Properties
@@ -102,7 +102,7 @@ func (c *Client) appendBytes(t packets.Type, b []byte) error {
 	if o.closed {
 		return errOutboundClosed
 	}
-	o.setBufferLocked(append(o.roomLocked(len(b)), b...))
+	o.setBufferLocked(append(o.growLocked(len(b)), b...))
 	if t == packets.TypePublish {
 		o.messages++
 		c.server.stats.sentPublish(c.shard, b[0]>>1, len(b))
@@ -113,12 +113,12 @@ func (c *Client) appendBytes(t packets.Type, b []byte) error {
 	return nil
 }
 
-// answerRaw queues the last bytes for a client that speaks no MQTT.
-func (o *outbound) answerRaw(b []byte) {
+// appendFinalRaw queues the last bytes for a client that speaks no MQTT.
+func (o *outbound) appendFinalRaw(b []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.closed {
-		o.setBufferLocked(append(o.roomLocked(len(b)), b...))
+		o.setBufferLocked(append(o.growLocked(len(b)), b...))
 		o.closed = true
 	}
 }

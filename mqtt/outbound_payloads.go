@@ -13,30 +13,30 @@ import (
 // take then is copied, once for all receivers if it is large.
 
 const (
-	// minimumLent is the size at which lending a payload costs less than copying it. Copies
+	// minimumBorrowed is the size at which lending a payload costs less than copying it. Copies
 	// for many receivers do not fit into the processor's cache, and cost more.
-	minimumLent       = 8 << 10
-	minimumLentToMany = 512
-	manyReceivers     = 100
+	minimumBorrowed       = 8 << 10
+	minimumBorrowedByMany = 512
+	manyReceivers         = 100
 	// minimumShared is the size at which receivers that read slowly share one copy.
 	minimumShared = 16 << 10
 )
 
-// lendTo sets the size at which the payload is lent, by the number of receivers.
-func (pub *publication) lendTo(receivers int) {
+// setBorrowThreshold sets the size at which the payload is lent, by the number of receivers.
+func (pub *publication) setBorrowThreshold(receivers int) {
 	switch {
-	case !pub.unaltered:
-		pub.lendFrom = 0
+	case !pub.inReadBuffer:
+		pub.borrowThreshold = 0
 	case receivers >= manyReceivers:
-		pub.lendFrom = minimumLentToMany
+		pub.borrowThreshold = minimumBorrowedByMany
 	default:
-		pub.lendFrom = minimumLent
+		pub.borrowThreshold = minimumBorrowed
 	}
 }
 
-// lends reports whether n bytes of the publication, which may be nil, are to be lent.
-func (pub *publication) lends(n int) bool {
-	return pub != nil && pub.lendFrom > 0 && n >= pub.lendFrom
+// mayBorrow reports whether n bytes of the publication, which may be nil, are to be lent.
+func (pub *publication) mayBorrow(n int) bool {
+	return pub != nil && pub.borrowThreshold > 0 && n >= pub.borrowThreshold
 }
 
 // copyOf returns a copy of what r has lent, the same one until the flush.
@@ -54,13 +54,13 @@ func (r *router) copyOf(b []byte) []byte {
 
 // output is what is to be written: a buffer, and payloads to insert between its bytes.
 type output struct {
-	buf   []byte
-	apart *payloads // nil if there are none
+	buf      []byte
+	external *payloads // nil if there are none
 }
 
 // payloads are the payloads of a load, in order.
 type payloads struct {
-	lender  *router // of those that are lent, nil if none is
+	owner   *router // of those that are lent, nil if none is
 	list    []payload
 	size    int      // bytes of all
 	scratch [][]byte // for parts
@@ -70,104 +70,104 @@ var payloadsPool = sync.Pool{New: func() any { return new(payloads) }}
 
 // payload is inserted at offset at in the buffer.
 type payload struct {
-	at   int
-	b    []byte
-	lent bool // b changes after the lender's flush
+	at       int
+	b        []byte
+	borrowed bool // b changes after the lender's flush
 }
 
 func (l *output) size() int {
-	if l.apart == nil {
+	if l.external == nil {
 		return len(l.buf)
 	}
-	return len(l.buf) + l.apart.size
+	return len(l.buf) + l.external.size
 }
 
 // put adds a payload behind buf, which becomes the buffer.
 func (l *output) put(buf []byte, p payload) {
-	if l.apart == nil {
-		l.apart, _ = payloadsPool.Get().(*payloads) // the pool holds nothing else
+	if l.external == nil {
+		l.external, _ = payloadsPool.Get().(*payloads) // the pool holds nothing else
 	}
 	p.at = len(buf)
-	l.apart.list = append(l.apart.list, p)
-	l.apart.size += len(p.b)
+	l.external.list = append(l.external.list, p)
+	l.external.size += len(p.b)
 }
 
-// end gives back what the load has borrowed.
-func (l *output) end() {
+// release gives back what the load has borrowed.
+func (l *output) release() {
 	buffer.GiveBack(l.buf)
-	if l.apart != nil {
-		l.apart.end()
+	if l.external != nil {
+		l.external.release()
 	}
 }
 
-func (p *payloads) end() {
+func (p *payloads) release() {
 	clear(p.list)
 	clear(p.scratch)
 	*p = payloads{list: p.list[:0], scratch: p.scratch[:0]}
 	payloadsPool.Put(p)
 }
 
-// copyLent copies what is lent: large payloads to memory that all receivers share, if the
+// copyBorrowed copies what is lent: large payloads to memory that all receivers share, if the
 // caller r is the lender, and everything else into the buffer.
-func (l *output) copyLent(r *router) {
-	p := l.apart
-	if p == nil || p.lender == nil {
+func (l *output) copyBorrowed(r *router) {
+	p := l.external
+	if p == nil || p.owner == nil {
 		return
 	}
-	shares := func(x *payload) bool { return r == p.lender && len(x.b) >= minimumShared }
+	shares := func(item *payload) bool { return r == p.owner && len(item.b) >= minimumShared }
 	size := len(l.buf)
 	for i := range p.list {
-		if x := &p.list[i]; x.lent && !shares(x) {
-			size += len(x.b)
+		if item := &p.list[i]; item.borrowed && !shares(item) {
+			size += len(item.b)
 		}
 	}
 	whole, from, stay := buffer.Borrow(size), 0, p.list[:0]
 	p.size = 0
-	for _, x := range p.list {
-		whole, from = append(whole, l.buf[from:x.at]...), x.at
+	for _, item := range p.list {
+		whole, from = append(whole, l.buf[from:item.at]...), item.at
 		switch {
-		case !x.lent:
-		case shares(&x):
-			x.b, x.lent = r.copyOf(x.b), false
+		case !item.borrowed:
+		case shares(&item):
+			item.b, item.borrowed = r.copyOf(item.b), false
 		default:
-			whole = append(whole, x.b...)
+			whole = append(whole, item.b...)
 			continue
 		}
-		x.at = len(whole)
-		stay = append(stay, x)
-		p.size += len(x.b)
+		item.at = len(whole)
+		stay = append(stay, item)
+		p.size += len(item.b)
 	}
 	whole = append(whole, l.buf[from:]...)
 	buffer.GiveBack(l.buf)
 	clear(p.list[len(stay):])
-	p.list, p.lender, l.buf = stay, nil, whole
+	p.list, p.owner, l.buf = stay, nil, whole
 	if len(stay) == 0 {
-		p.end()
-		l.apart = nil
+		p.release()
+		l.external = nil
 	}
 }
 
 // parts returns everything in order, without copying. The slice is valid until the next call.
 func (l *output) parts() [][]byte {
-	parts, from := l.apart.scratch[:0], 0
-	for _, x := range l.apart.list {
-		if x.at > from {
-			parts = append(parts, l.buf[from:x.at])
+	parts, from := l.external.scratch[:0], 0
+	for _, item := range l.external.list {
+		if item.at > from {
+			parts = append(parts, l.buf[from:item.at])
 		}
-		parts, from = append(parts, x.b), x.at
+		parts, from = append(parts, item.b), item.at
 	}
 	if from < len(l.buf) {
 		parts = append(parts, l.buf[from:])
 	}
-	l.apart.scratch = parts
+	l.external.scratch = parts
 	return parts
 }
 
-// lendLocked queues buf (the queue's content plus what was appended so far) followed by b,
+// borrowLocked queues buf (the queue's content plus what was appended so far) followed by b,
 // which r lends. It reports false, and does nothing, if b must be copied. o.mu is held.
-func (c *Client) lendLocked(r *router, buf, b []byte) bool {
+func (c *Client) borrowLocked(r *router, buf, b []byte) bool {
 	o := &c.out
-	if o.apart != nil && o.apart.lender != nil && o.apart.lender != r {
+	if o.external != nil && o.external.owner != nil && o.external.owner != r {
 		return false
 	}
 	if len(b) < minimumShared { // it will be copied for this receiver alone if not written at once
@@ -175,8 +175,8 @@ func (c *Client) lendLocked(r *router, buf, b []byte) bool {
 			return false
 		}
 	}
-	o.putLocked(buf, payload{b: b, lent: true})
-	o.apart.lender, r.lent = r, true
+	o.putLocked(buf, payload{b: b, borrowed: true})
+	o.external.owner, r.hasBorrowers = r, true
 	return true
 }
 

@@ -49,7 +49,7 @@ func (t *scattered) contains(b []byte) bool {
 func TestLoans(t *testing.T) {
 	t.Parallel()
 	const everything = 1 << 30
-	small, large := bytes.Repeat([]byte("s"), minimumLent-1), bytes.Repeat([]byte("l"), minimumLent)
+	small, large := bytes.Repeat([]byte("s"), minimumBorrowed-1), bytes.Repeat([]byte("l"), minimumBorrowed)
 	for _, tc := range []struct {
 		name     string
 		payloads [][]byte
@@ -61,7 +61,7 @@ func TestLoans(t *testing.T) {
 		{name: "a large payload", payloads: [][]byte{large}, most: everything, lent: true},
 		{name: "a small one", payloads: [][]byte{small}, most: everything},
 		{name: "between small ones", payloads: [][]byte{small, large, large, small}, most: everything, lent: true},
-		{name: "written in part", payloads: [][]byte{small, large, large}, most: 3 * minimumLent / 2, lent: true},
+		{name: "written in part", payloads: [][]byte{small, large, large}, most: 3 * minimumBorrowed / 2, lent: true},
 		{name: "written not at all", payloads: [][]byte{large}, lent: true},
 		{name: "somebody else writes it", payloads: [][]byte{large}, most: everything, before: (*Client).flush},
 		{name: "somebody else writes already", payloads: [][]byte{large}, most: everything, before: func(c *Client) {
@@ -77,8 +77,8 @@ func TestLoans(t *testing.T) {
 			out := &scattered{most: tc.most}
 			c.transport = out
 			r := &router{server: s}
-			pub := publication{router: r, unaltered: true}
-			pub.lendTo(1)
+			pub := publication{router: r, inReadBuffer: true}
+			pub.setBorrowThreshold(1)
 			var want []byte
 			var payloads [][]byte
 			for _, payload := range tc.payloads {
@@ -94,7 +94,7 @@ func TestLoans(t *testing.T) {
 			}
 			r.flush()
 			for _, payload := range payloads {
-				if lent := tc.lent && len(payload) >= minimumLent; out.contains(payload) != lent {
+				if lent := tc.lent && len(payload) >= minimumBorrowed; out.contains(payload) != lent {
 					t.Errorf("a payload of %d bytes left from its place: %v", len(payload), !lent)
 				}
 				clear(payload) // its place is used again
@@ -108,7 +108,7 @@ func TestLoans(t *testing.T) {
 			if !bytes.Equal(out.got, want) {
 				t.Errorf("%d bytes were written, not the %d expected", len(out.got), len(want))
 			}
-			if c.out.pending != 0 || c.out.apart != nil {
+			if c.out.pending != 0 || c.out.external != nil {
 				t.Errorf("%d bytes are left", c.out.pending)
 			}
 		})

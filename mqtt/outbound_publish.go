@@ -173,7 +173,7 @@ func (c *Client) appendPublish(out *outgoing, pub *publication) (ok bool) {
 	size := out.size(c.version)
 	c.encodeLocked(out, pub, size)
 	o.messages++
-	o.noteSampleLocked(out.sample)
+	o.recordSampleLocked(out.sample)
 	if pub == nil {
 		o.mu.Unlock()
 		if !c.isLink() {
@@ -202,7 +202,7 @@ func (c *Client) useAliasLocked(out *outgoing) {
 	}
 	out.topic, out.alias = topic, 0
 	if !known {
-		c.out.aliases.forgetNewest(topic)
+		c.out.aliases.removeNewest(topic)
 	}
 }
 
@@ -211,15 +211,15 @@ func (c *Client) useAliasLocked(out *outgoing) {
 func (c *Client) encodeLocked(out *outgoing, pub *publication, size int) {
 	o, n := &c.out, len(out.payload)
 	if out.immutable && n >= minimumShared {
-		o.putLocked(out.appendHead(o.roomLocked(size-n), c.version), payload{b: out.payload})
+		o.putLocked(out.appendHead(o.growLocked(size-n), c.version), payload{b: out.payload})
 		return
 	}
-	if !pub.lends(n) {
-		o.setBufferLocked(out.append(o.roomLocked(size), c.version))
+	if !pub.mayBorrow(n) {
+		o.setBufferLocked(out.append(o.growLocked(size), c.version))
 		return
 	}
-	buf := out.appendHead(o.roomLocked(size-n), c.version)
-	if !c.lendLocked(pub.router, buf, out.payload) {
+	buf := out.appendHead(o.growLocked(size-n), c.version)
+	if !c.borrowLocked(pub.router, buf, out.payload) {
 		o.setBufferLocked(append(buffer.Grow(buf, n), out.payload...))
 	}
 }
@@ -260,8 +260,8 @@ const maximumAliasBytes = 256 << 10
 
 func aliasBytes(topic string) uint32 { return uint32(len(topic)) + 48 }
 
-// forgetNewest takes back the alias given last, which the receiver was not told.
-func (t *aliasTable) forgetNewest(topic string) {
+// removeNewest takes back the alias given last, which the receiver was not told.
+func (t *aliasTable) removeNewest(topic string) {
 	delete(t.byTopic, topic)
 	t.bytes -= aliasBytes(topic)
 }

@@ -13,13 +13,13 @@ import (
 func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 	in.traffic.qosIn[pk.QoS&3]++
 	pub := publication{router: &in.router, from: in.client, packetID: pk.PacketID, sentQoS: pk.QoS}
-	pub.unaltered = frame != nil // else it may be a hook's own
+	pub.inReadBuffer = frame != nil // else it may be a hook's own
 	pub.mayPassThrough = pk.QoS == 1
-	again, err := in.check(&pub, pk)
-	if again || err != nil {
-		in.traffic.unasked++
-		if again {
-			in.acceptAgain(pk.PacketID)
+	duplicate, err := in.validate(&pub, pk)
+	if duplicate || err != nil {
+		in.traffic.unchecked++
+		if duplicate {
+			in.acceptDuplicate(pk.PacketID)
 		}
 		return err
 	}
@@ -27,22 +27,22 @@ func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 	pk.Topic = rt.topic
 	receivers, err := in.distribute(in.client.hooks(), &pub, rt, pk, frame)
 	if err != nil {
-		in.refuseWatched(rt.watched)
+		in.countRefused(rt.watched)
 		return in.refuse(&pub, rt.topic, err)
 	}
 	in.accept(&pub, receivers)
 	return nil
 }
 
-// check gives a PUBLISH its Topic Name and finds what the client must not send;
+// validate gives a PUBLISH its Topic Name and finds what the client must not send;
 // again reports that it is a duplicate.
-func (in *inbound) check(pub *publication, pk *packets.Publish) (again bool, err error) {
+func (in *inbound) validate(pub *publication, pk *packets.Publish) (duplicate bool, err error) {
 	if pk.Properties.TopicAlias != 0 {
 		if err := in.aliases.resolve(pk, in.server.options.Capabilities.TopicAliasMaximum, in.intern); err != nil {
 			return false, err
 		}
 	}
-	if err := in.acceptable(pk); err != nil || pk.QoS != 2 {
+	if err := in.checkCapabilities(pk); err != nil || pk.QoS != 2 {
 		return false, err
 	}
 	return in.receive(pub, pk)
@@ -78,12 +78,12 @@ func (a *inboundAliases) resolve(pk *packets.Publish, maximum uint16, intern fun
 	return nil
 }
 
-// acceptable finds what the server told the client not to send.
-func (in *inbound) acceptable(pk *packets.Publish) error {
+// checkCapabilities finds what the server told the client not to send.
+func (in *inbound) checkCapabilities(pk *packets.Publish) error {
 	capabilities := &in.server.options.Capabilities
 	if pk.QoS > 0 && !in.client.inline {
-		if most := in.server.options.maximumQoS(in.client.listener); pk.QoS > most { // [MQTT-3.2.2-11]
-			return protocolErrorf(packets.ErrQoSNotSupported, "PUBLISH to %q with QoS %d; the maximum is %d", pk.Topic, pk.QoS, most)
+		if limit := in.server.options.maximumQoS(in.client.listener); pk.QoS > limit { // [MQTT-3.2.2-11]
+			return protocolErrorf(packets.ErrQoSNotSupported, "PUBLISH to %q with QoS %d; the maximum is %d", pk.Topic, pk.QoS, limit)
 		}
 	}
 	if pk.Retain && capabilities.RetainAvailable == Unavailable { // [MQTT-3.2.2-14]
@@ -95,11 +95,11 @@ func (in *inbound) acceptable(pk *packets.Publish) error {
 	return nil
 }
 
-// refusePayload returns an error for a payload that is larger than clients may publish. The
+// checkPayloadSize returns an error for a payload that is larger than clients may publish. The
 // connection stays: no client was told of this limit.
-func (c *Capabilities) refusePayload(payload []byte) error {
-	if most := c.MaximumPayloadSize; most > 0 && uint64(len(payload)) > uint64(most) {
-		return protocolErrorf(packets.ErrPacketTooLarge, "a payload of %d bytes; at most %d are allowed", len(payload), most)
+func (c *Capabilities) checkPayloadSize(payload []byte) error {
+	if limit := c.MaximumPayloadSize; limit > 0 && uint64(len(payload)) > uint64(limit) {
+		return protocolErrorf(packets.ErrPacketTooLarge, "a payload of %d bytes; at most %d are allowed", len(payload), limit)
 	}
 	return nil
 }
@@ -111,9 +111,9 @@ func (in *inbound) distribute(set *hookSet, pub *publication, rt *route, pk *pac
 		copyStrings(&pk.Properties) // the topic is the route's
 	}
 	pub.sampled = in.sampleNext()
-	if !in.client.inline || in.client.collects {
-		if err := in.server.options.Capabilities.refusePayload(pk.Payload); err != nil {
-			in.traffic.unasked++
+	if !in.client.inline || in.client.isCollector {
+		if err := in.server.options.Capabilities.checkPayloadSize(pk.Payload); err != nil {
+			in.traffic.unchecked++
 			return 0, err
 		}
 	}
@@ -124,22 +124,22 @@ func (in *inbound) distribute(set *hookSet, pub *publication, rt *route, pk *pac
 		return 0, err
 	}
 	if set.onPublish != nil {
-		frame, pub.unaltered = nil, false
+		frame, pub.inReadBuffer = nil, false
 		sentTo := rt.topic
-		if rt, pk, err = in.change(set, rt, pk, pub.sampled); err != nil {
+		if rt, pk, err = in.runPublishHooks(set, rt, pk, pub.sampled); err != nil {
 			return 0, err
 		}
 		if in.server.isDelayed(pk.Topic) {
 			return 1, in.delay(set, pub, pk, sentTo)
 		}
 	}
-	return in.spread(set, pub, rt, pk, frame)
+	return in.fanOut(set, pub, rt, pk, frame)
 }
 
-// spread is the part of distribute that follows access rules and OnPublish hooks.
-func (in *inbound) spread(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
+// fanOut is the part of distribute that follows access rules and OnPublish hooks.
+func (in *inbound) fanOut(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
 	pub.topic, pub.payload, pub.qos, pub.retain, pub.originID = pk.Topic, pk.Payload, pk.QoS, pk.Retain, in.client.clientID
-	if err := in.describe(pub, pk, frame); err != nil {
+	if err := in.applyProperties(pub, pk, frame); err != nil {
 		return 0, err
 	}
 	to := in.selected(set, rt, pk)
@@ -155,10 +155,10 @@ func (in *inbound) spread(set *hookSet, pub *publication, rt *route, pk *packets
 		pub.recordBirth(provenance{})
 	}
 	if in.server.histories.active != nil {
-		to = in.keepInHistory(pub, rt, to, provenance{})
+		to = in.appendToHistory(pub, rt, to, provenance{})
 	}
-	in.noted, pub.mayShortcut = 0, pub.sentQoS < 2 && !in.client.collects
-	if in.server.members != nil && !isOwnTopic(pub.topic) {
+	in.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !in.client.isCollector
+	if in.server.members != nil && !isSystemTopic(pub.topic) {
 		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && in.server.members.assignIDs.Load() {
 			pub.assignVersionIDs()
 		}
@@ -169,20 +169,20 @@ func (in *inbound) spread(set *hookSet, pub *publication, rt *route, pk *packets
 		receivers = pub.routeWatched(rt.watched, to)
 	}
 	if set.onPublished != nil || set.onRouted != nil {
-		in.tellPublished(set, pk, receivers, pub.sampled)
+		in.notifyPublished(set, pk, receivers, pub.sampled)
 	}
-	if pub.hasShortcuts {
-		in.takeShortcuts(pub, pk)
+	if pub.hasRepublishes {
+		in.republishInline(pub, pk)
 	}
 	return receivers, nil
 }
 
-// change lets OnPublish hooks change the message, and returns the route of the
+// runPublishHooks lets OnPublish hooks change the message, and returns the route of the
 // topic that it has then.
-func (in *inbound) change(set *hookSet, rt *route, pk *packets.Publish, sampled bool) (*route, *packets.Publish, error) {
-	began := in.beginHooks(sampled)
+func (in *inbound) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish, sampled bool) (*route, *packets.Publish, error) {
+	start := in.startHookTimer(sampled)
 	pk, err := set.publish(in.client, pk)
-	in.server.tookHooks(hookPublish, began)
+	in.server.observeHooks(hookPublish, start)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -202,9 +202,9 @@ func (in *inbound) change(set *hookSet, rt *route, pk *packets.Publish, sampled 
 	return rt, pk, nil
 }
 
-// describe fills in what the packet's topic, properties and encoding mean for the
+// applyProperties fills in what the packet's topic, properties and encoding mean for the
 // receivers.
-func (in *inbound) describe(pub *publication, pk *packets.Publish, frame []byte) error {
+func (in *inbound) applyProperties(pub *publication, pk *packets.Publish, frame []byte) error {
 	if max(pk.QoS, pub.sentQoS) > 0 && in.server.options.Store != nil {
 		pub.durability = in.server.durabilityOf(in.client, pk.Topic)
 	}
@@ -226,8 +226,8 @@ func (in *inbound) describe(pub *publication, pk *packets.Publish, frame []byte)
 	} else if maximum > 0 {
 		pub.expires = in.server.clock.after(time.Duration(maximum) * time.Second)
 	}
-	forward, err := appendForwarded(in.forward[:0], pk.Properties)
-	in.forward = forward
+	forward, err := appendForwarded(in.propertyBuf[:0], pk.Properties)
+	in.propertyBuf = forward
 	pub.properties = forward
 	return err
 }
@@ -302,18 +302,18 @@ func (rt *route) anyFull(size int64) bool {
 	return false
 }
 
-// tellPublished calls the hooks that watch what was published.
-func (in *inbound) tellPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
+// notifyPublished calls the hooks that watch what was published.
+func (in *inbound) notifyPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
 	if set.onPublished != nil {
 		in.sendAllBatches() // what the hooks publish must not overtake it on the way to a member
-		began := in.beginHooks(sampled)
-		for _, tell := range set.onPublished {
-			tell(in.client, pk)
+		start := in.startHookTimer(sampled)
+		for _, notify := range set.onPublished {
+			notify(in.client, pk)
 		}
-		in.server.tookHooks(hookPublished, began)
+		in.server.observeHooks(hookPublished, start)
 	}
-	for _, tell := range set.onRouted {
-		tell(in.client, pk, receivers)
+	for _, notify := range set.onRouted {
+		notify(in.client, pk, receivers)
 	}
 }
 
@@ -336,15 +336,15 @@ func (set *hookSet) publish(c *Client, pk *packets.Publish) (*packets.Publish, e
 func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish) (wait func() error, err error) {
 	in := &inbound{router: router{server: s, self: c.session.Load(), now: s.clock.now()}, client: c}
 	defer in.flush()
-	defer in.commitRest()
-	if err := in.acceptable(pk); err != nil {
+	defer in.commitRemaining()
+	if err := in.checkCapabilities(pk); err != nil {
 		return nil, err
 	}
 	rt := in.lookup(pk.Topic)
 	pk.Topic = rt.topic
 	pub := publication{router: &in.router, from: c, sentQoS: pk.QoS}
 	if _, err := in.distribute(set, &pub, rt, pk, nil); err != nil {
-		in.refuseWatched(rt.watched)
+		in.countRefused(rt.watched)
 		return nil, err
 	}
 	return in.commitPublished(&pub), nil
@@ -356,8 +356,8 @@ func (in *inbound) commitPublished(pub *publication) (wait func() error) {
 	if pub.sentQoS == 0 {
 		return nil
 	}
-	if !in.stores() || pub.durability == DurabilityNone {
-		return in.server.options.confirmed
+	if !in.hasChanges() || pub.durability == DurabilityNone {
+		return in.server.options.checkLease
 	}
 	stored := in.commitAwaited(pub.durability.level())
 	return func() error { return <-stored }

@@ -15,10 +15,10 @@ import (
 // the publisher's own session is durable.
 func (in *inbound) accept(pub *publication, receivers int) {
 	if pub.sentQoS == 0 {
-		in.commitRest()
+		in.commitRemaining()
 		return
 	}
-	a := pendingAck{t: pub.answerType(), id: pub.packetID, ackGroup: pub.ackSlot.group, ackSlot: pub.ackSlot.number}
+	a := pendingAck{t: pub.ackType(), id: pub.packetID, ackGroup: pub.ackSlot.group, ackSlot: pub.ackSlot.number}
 	if receivers == 0 {
 		a.code = packets.CodeNoMatchingSubscribers
 	}
@@ -26,7 +26,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 	if pub.sentQoS == 2 && sess != nil && sess.backlog != nil {
 		in.storeReceived(sess, pub)
 	}
-	if in.stores() {
+	if in.hasChanges() {
 		if pub.durability != DurabilityNone {
 			in.deferAck(a)
 			in.awaitAckGroup(a.ackGroup)
@@ -36,7 +36,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 		}
 		in.commit(StoreLazy, nil, 0)
 		if pub.sentQoS == 2 {
-			sess.storedReceived(pub.packetID)
+			sess.markReceivedStored(pub.packetID)
 		}
 	}
 	if a.ackGroup == nil {
@@ -46,8 +46,8 @@ func (in *inbound) accept(pub *publication, receivers int) {
 	}
 }
 
-// answerType is the type of the packet that answers a PUBLISH of QoS 1 or 2.
-func (pub *publication) answerType() packets.Type {
+// ackType is the type of the packet that answers a PUBLISH of QoS 1 or 2.
+func (pub *publication) ackType() packets.Type {
 	if pub.sentQoS == 2 {
 		return packets.TypePubrec // [MQTT-4.3.3-8]
 	}
@@ -60,7 +60,7 @@ func (pub *publication) answerType() packets.Type {
 // opened, or a hook had nobody to ask.
 func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	c := in.client
-	in.noted = 0
+	in.unroutedID = 0
 	code := codeFor(err)
 	isSilent := errors.Is(err, ErrRejectPacket) || errors.Is(err, ErrIgnorePacket)
 	if sess := c.session.Load(); isSilent || pub.sentQoS == 0 || !sess.retries(code) {
@@ -70,7 +70,7 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 		code = packets.CodeSuccess
 	} else {
 		in.server.stats.refuse(code)
-		if in.server.limited.allows() {
+		if in.server.limitedInfo.allows() {
 			in.server.log.Info("publish refused", "client_id", c.clientID, "topic", topic, "qos", pub.sentQoS, "err", err)
 		}
 	}
@@ -80,9 +80,9 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	if pub.sentQoS == 0 {
 		return nil
 	}
-	a := pendingAck{t: pub.answerType(), id: pub.packetID, code: code}
+	a := pendingAck{t: pub.ackType(), id: pub.packetID, code: code}
 	if code.Failed() {
-		if free := in.forget(pub); !free || c.version != packets.V5 { // [MQTT-4.3.3-9]
+		if free := in.releasePacketID(pub); !free || c.version != packets.V5 { // [MQTT-4.3.3-9]
 			return err
 		}
 		a.reason = c.reasonFor(err)
@@ -120,51 +120,51 @@ func (in *inbound) acknowledge(a pendingAck) {
 		return
 	}
 	if a.reason != "" || c.hooks().wantsSent() {
-		in.queueAnswers() // a hook may have been added in the middle of a batch
-		if in.confirmOrStop() {
-			c.explainAck(a.t, a.id, a.code, a.reason)
+		in.queueAcks() // a hook may have been added in the middle of a batch
+		if in.checkLeaseOrStop() {
+			c.appendFullAck(a.t, a.id, a.code, a.reason)
 		}
 		return
 	}
-	before := len(in.answers)
-	in.answers = packets.AppendAck(in.answers, a.t, c.version, a.id, a.code)
-	in.traffic.out[a.t].add(len(in.answers) - before)
-	if len(in.answers) >= buffer.Small {
-		in.queueAnswers()
+	before := len(in.ackBuf)
+	in.ackBuf = packets.AppendAck(in.ackBuf, a.t, c.version, a.id, a.code)
+	in.traffic.out[a.t].add(len(in.ackBuf) - before)
+	if len(in.ackBuf) >= buffer.Small {
+		in.queueAcks()
 	}
 }
 
-// queueAnswers queues the acknowledgements gathered.
-func (in *inbound) queueAnswers() {
+// queueAcks queues the acknowledgements gathered.
+func (in *inbound) queueAcks() {
 	if in.builders != nil {
 		in.sendUnawaited()
 	}
 	if in.groupedAcks.ackGroup != nil {
 		in.queueGroupedAcks()
 	}
-	if len(in.answers) == 0 {
+	if len(in.ackBuf) == 0 {
 		return
 	}
-	if !in.confirmOrStop() {
-		in.answers = in.answers[:0]
+	if !in.checkLeaseOrStop() {
+		in.ackBuf = in.ackBuf[:0]
 		return
 	}
 	o := &in.client.out
 	o.mu.Lock()
 	if !o.closed {
-		o.setBufferLocked(append(o.roomLocked(len(in.answers)), in.answers...))
+		o.setBufferLocked(append(o.growLocked(len(in.ackBuf)), in.ackBuf...))
 	}
 	o.mu.Unlock()
-	in.answers = in.answers[:0]
+	in.ackBuf = in.ackBuf[:0]
 }
 
 // errServerReplaced is the end reason of connections to a server that another has replaced.
 var errServerReplaced = protocolErrorf(packets.ErrServerShuttingDown, "another server has taken over")
 
-// confirmOrStop reports whether what was done so far may be acknowledged without the store. If
+// checkLeaseOrStop reports whether what was done so far may be acknowledged without the store. If
 // not, it ends the connection: the client sends it again, to the active server.
-func (in *inbound) confirmOrStop() bool {
-	err := in.server.options.confirmed()
+func (in *inbound) checkLeaseOrStop() bool {
+	err := in.server.options.checkLease()
 	if err != nil {
 		in.client.stop(err)
 	}
@@ -173,7 +173,7 @@ func (in *inbound) confirmOrStop() bool {
 
 // deferAck has an acknowledgement wait for the commit that follows.
 func (in *inbound) deferAck(a pendingAck) {
-	in.queueAnswers() // what is gathered comes first
+	in.queueAcks() // what is gathered comes first
 	if in.acks == nil {
 		in.acks = &ackQueue{client: in.client, room: make(chan struct{}, 1)}
 	}
@@ -183,12 +183,12 @@ func (in *inbound) deferAck(a pendingAck) {
 // queueBehind puts an acknowledgement behind those that wait; false if none does. In that case
 // it may be sent at once, so this is when to check that the server is still active.
 func (in *inbound) queueBehind(a pendingAck) bool {
-	if in.acks == nil || in.acks.isDone() {
+	if in.acks == nil || in.acks.isIdle() {
 		return false
 	}
 	in.sendUnawaited()
 	a.ready = true
-	return !in.confirmOrStop() || in.acks.push(a)
+	return !in.checkLeaseOrStop() || in.acks.push(a)
 }
 
 // awaitRoom blocks the reader while too many acknowledgements are pending.
@@ -211,33 +211,33 @@ func (in *inbound) awaitRoom() {
 // and those that are queued behind them: they are sent in the order of what
 // they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 type ackQueue struct {
-	client *Client
-	room   chan struct{} // holds one: there may be room again
-	poked  atomic.Bool   // the completer is to look at it, see poke
+	client    *Client
+	room      chan struct{} // holds one: there may be room again
+	scheduled atomic.Bool   // the completer is to look at it, see poke
 
 	mu      sync.Mutex
 	list    []pendingAck
 	head    int
 	more    int  // the sum of pendingAck.more
 	marked  int  // those before it are ready
-	leaving bool // resolve sends some at this moment
-	over    bool // a refusal ends the connection: nothing more is acknowledged on it
+	sending bool // resolve sends some at this moment
+	closed  bool // a refusal ends the connection: nothing more is acknowledged on it
 
 	taken []pendingAck // of the resolve that has set leaving
 }
 
 // pendingAck is a PUBACK, PUBREC or PUBCOMP.
 type pendingAck struct {
-	t        packets.Type
-	ready    bool // it waits only for its ride and those before it
-	again    bool // of a PUBREC: for a PUBLISH whose first copy may wait for the store still
-	code     packets.Code
-	id       uint16
-	ackSlot  uint8     // in its ride
-	more     uint8     // so many PUBACKs like it follow, each with the next identifier and seat
-	reason   string    // the Reason String of a refused PUBLISH, or empty
-	failure  error     // why it could not be stored, nil if it was
-	ackGroup *ackGroup // nil if it waits for no member
+	t         packets.Type
+	ready     bool // it waits only for its ride and those before it
+	duplicate bool // of a PUBREC: for a PUBLISH whose first copy may wait for the store still
+	code      packets.Code
+	id        uint16
+	ackSlot   uint8     // in its ride
+	more      uint8     // so many PUBACKs like it follow, each with the next identifier and seat
+	reason    string    // the Reason String of a refused PUBLISH, or empty
+	failure   error     // why it could not be stored, nil if it was
+	ackGroup  *ackGroup // nil if it waits for no member
 }
 
 // maximumPendingAcks bounds what one publisher has waiting for the store: its
@@ -249,10 +249,10 @@ const maximumPendingAcks = 4096
 func (q *ackQueue) push(a pendingAck) (ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if a.ready && q.over {
+	if a.ready && q.closed {
 		return true // it will be sent again, behind what was refused
 	}
-	if a.ready && a.ackGroup == nil && q.head == len(q.list) && !q.leaving {
+	if a.ready && a.ackGroup == nil && q.head == len(q.list) && !q.sending {
 		return false
 	}
 	q.list, q.more = append(q.list, a), q.more+int(a.more)
@@ -265,12 +265,12 @@ func (q *ackQueue) len() int {
 	return len(q.list) - q.head + q.more
 }
 
-// isDone reports whether the queue can be ignored: nothing waits in it, nothing is
+// isIdle reports whether the queue can be ignored: nothing waits in it, nothing is
 // being sent, and no refusal ends the connection.
-func (q *ackQueue) isDone() bool {
+func (q *ackQueue) isIdle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.head == len(q.list) && !q.leaving && !q.over
+	return q.head == len(q.list) && !q.sending && !q.closed
 }
 
 // resolve answers the next n that are not ready, and the ready ones behind
@@ -282,9 +282,9 @@ func (q *ackQueue) isDone() bool {
 func (q *ackQueue) resolve(n int, err error) {
 	for taken, over := q.take(n, err); len(taken) > 0; taken, over = q.takeMore() {
 		for i := range taken {
-			if q.client.settleAck(&taken[i], over) {
+			if q.client.sendDeferredAck(&taken[i], over) {
 				over = true
-				q.end()
+				q.close()
 			}
 		}
 	}
@@ -305,17 +305,17 @@ func (q *ackQueue) take(n int, err error) (taken []pendingAck, over bool) {
 			n--
 		}
 	}
-	if q.leaving {
-		return nil, q.over
+	if q.sending {
+		return nil, q.closed
 	}
-	return q.takeLocked(), q.over
+	return q.takeLocked(), q.closed
 }
 
 // takeMore is for the caller that has sent what it was given.
 func (q *ackQueue) takeMore() (taken []pendingAck, over bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.takeLocked(), q.over
+	return q.takeLocked(), q.closed
 }
 
 // takeLocked removes those that may go. q.mu is held.
@@ -328,7 +328,7 @@ func (q *ackQueue) takeLocked() []pendingAck {
 		q.taken, q.more = a.ackGroup.appendOutcome(q.taken, *a), q.more-int(a.more)
 		a.ackGroup = nil
 	}
-	q.leaving = len(q.taken) > 0
+	q.sending = len(q.taken) > 0
 	if q.head == len(q.list) {
 		q.list, q.head, q.marked = q.list[:0], 0, 0
 	} else if q.head > maximumPendingAcks {
@@ -338,13 +338,13 @@ func (q *ackQueue) takeLocked() []pendingAck {
 	return q.taken
 }
 
-func (q *ackQueue) end() {
+func (q *ackQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.over = true
+	q.closed = true
 }
 
-// settleAck sends an acknowledgement that waited, unless the connection is over
+// sendDeferredAck sends an acknowledgement that waited, unless the connection is over
 // for it.
 //
 // One whose message was not stored is a refusal: a v5 client gets the Reason
@@ -353,7 +353,7 @@ func (q *ackQueue) end() {
 // unknown: its resend, with DUP, is matched against the store by packet
 // identifier, and after a refusal that identifier could be reused for another
 // message. Then ends is true, and later packets must not be acknowledged.
-func (c *Client) settleAck(a *pendingAck, over bool) (ends bool) {
+func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 	reason := c.updateReceipt(a)
 	if over {
 		return false
@@ -371,7 +371,7 @@ func (c *Client) settleAck(a *pendingAck, over bool) (ends bool) {
 		c.server.log.Warn("not acknowledged, because it could not be stored",
 			"client_id", c.clientID, "packet", a.t, "err", cmp.Or(a.failure, reason))
 	}
-	if c.version != packets.V5 || c.isLink() || a.t == packets.TypePubcomp || a.again || a.t == packets.TypePubrec && unknownOutcome(a.failure) {
+	if c.version != packets.V5 || c.isLink() || a.t == packets.TypePubcomp || a.duplicate || a.t == packets.TypePubrec && unknownOutcome(a.failure) {
 		c.server.spawn(func() { c.stop(reason) })
 		return true
 	}
@@ -389,14 +389,14 @@ func (c *Client) appendAck(t packets.Type, id uint16, code packets.Code, reason 
 func (c *Client) appendAcks(t packets.Type, id uint16, n int, code packets.Code, reason string) {
 	if reason != "" || c.hooks().wantsSent() {
 		for i := range uint16(n) {
-			c.explainAck(t, id+i, code, reason)
+			c.appendFullAck(t, id+i, code, reason)
 		}
 		return
 	}
 	o := &c.out
 	o.mu.Lock()
 	if !o.closed {
-		buf := o.roomLocked(8 * n)
+		buf := o.growLocked(8 * n)
 		for i := range uint16(n) {
 			buf = packets.AppendAck(buf, t, c.version, id+i, code)
 		}
@@ -406,10 +406,10 @@ func (c *Client) appendAcks(t packets.Type, id uint16, n int, code packets.Code,
 	o.mu.Unlock()
 }
 
-// explainAck is appendAck for an acknowledgement with a Reason String, or that hooks see.
-func (c *Client) explainAck(t packets.Type, id uint16, code packets.Code, reason string) {
+// appendFullAck is appendAck for an acknowledgement with a Reason String, or that hooks see.
+func (c *Client) appendFullAck(t packets.Type, id uint16, code packets.Code, reason string) {
 	pk := ackPacket(t, id, code)
-	explanation(pk).ReasonString = reason
+	optionalProperties(pk).ReasonString = reason
 	_ = c.appendPacket(pk) // a closed queue needs no acknowledgement
 }
 

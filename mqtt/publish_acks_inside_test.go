@@ -40,7 +40,7 @@ func TestNothingIsAcknowledgedBehindARefusalThatEnds(t *testing.T) {
 			if n := q.len(); n != 0 {
 				t.Errorf("%d acknowledgements are left", n)
 			}
-			if done := q.isDone(); done != (tt.version == packets.V5) {
+			if done := q.isIdle(); done != (tt.version == packets.V5) {
 				t.Errorf("the connection may be parked: %t", done)
 			}
 			if taken := q.push(pendingAck{t: packets.TypePuback, id: 5, ready: true}); taken != (tt.version != packets.V5) {
@@ -68,7 +68,7 @@ func TestQueueOfWhatIsLeavingIsKept(t *testing.T) {
 	q := &ackQueue{client: c, room: make(chan struct{}, 1)}
 	sent := 0
 	if err := s.AddHook(duringSent(func() {
-		if sent++; q.isDone() {
+		if sent++; q.isIdle() {
 			t.Error("the connection may be parked")
 		}
 	}), nil); err != nil {
@@ -76,8 +76,8 @@ func TestQueueOfWhatIsLeavingIsKept(t *testing.T) {
 	}
 	q.push(pendingAck{t: packets.TypePuback, id: 1})
 	q.resolve(1, nil)
-	if sent != 1 || !q.isDone() {
-		t.Errorf("%d packets were sent; done: %t", sent, q.isDone())
+	if sent != 1 || !q.isIdle() {
+		t.Errorf("%d packets were sent; done: %t", sent, q.isIdle())
 	}
 }
 
@@ -127,7 +127,7 @@ func TestSecondResolveLeavesTheSendingToTheFirst(t *testing.T) {
 		q.push(pendingAck{t: packets.TypePuback, id: id})
 	}
 	q.resolve(2, nil)
-	if want := []byte{0x40, 2, 0, 1, 0x40, 2, 0, 2, 0x40, 2, 0, 3}; !bytes.Equal(c.out.buf, want) || !q.isDone() {
+	if want := []byte{0x40, 2, 0, 1, 0x40, 2, 0, 2, 0x40, 2, 0, 3}; !bytes.Equal(c.out.buf, want) || !q.isIdle() {
 		t.Errorf("sent % x, want % x", c.out.buf, want)
 	}
 }

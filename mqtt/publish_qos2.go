@@ -9,101 +9,101 @@ import (
 
 // receipt is what a session knows of a QoS 2 PUBLISH until its PUBREL comes.
 type receipt struct {
-	content uint64 // of the message, 0 if that was not needed
-	stored  bool   // the store has the packet identifier, if the session is durable
-	over    bool   // PUBREL came, but could not be stored
+	contentHash uint64 // of the message, 0 if that was not needed
+	stored      bool   // the store has the packet identifier, if the session is durable
+	released    bool   // PUBREL came, but could not be stored
 	// earlier is what became of the copy before this one, which could not be stored; nil if
 	// there was none.
-	earlier *firstCopy
+	earlier *failedAttempt
 }
 
 // receive notes the packet identifier of a QoS 2 PUBLISH; again reports whether it
 // was noted before, so that the message is not delivered a second time
 // [MQTT-4.3.3-10].
-func (in *inbound) receive(pub *publication, pk *packets.Publish) (again bool, err error) {
+func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate bool, err error) {
 	sess := in.session()
 	if sess == nil {
 		return false, nil // an inline client has no flow
 	}
 	var content uint64
 	if sess.backlog != nil {
-		content = contentOf(pk)
+		content = hashContent(pk)
 	}
 	sess.mu.Lock()
-	_, again = sess.received[pk.PacketID]
-	again = again && (pk.Dup || sess.peer == nil) // a member has dropped the one that had the identifier
-	full := !again && sess.peer == nil && in.client.version == packets.V5 && len(sess.received) >= int(in.server.options.Capabilities.ReceiveMaximum)
-	if !again && !full {
-		in.noted = pk.PacketID
-		noted := receipt{content: content}
-		earlier, given := sess.firstCopies[pk.PacketID]
-		delete(sess.firstCopies, pk.PacketID)
-		if given && pk.Dup && earlier.content == content {
+	_, duplicate = sess.received[pk.PacketID]
+	duplicate = duplicate && (pk.Dup || sess.peer == nil) // a member has dropped the one that had the identifier
+	full := !duplicate && sess.peer == nil && in.client.version == packets.V5 && len(sess.received) >= int(in.server.options.Capabilities.ReceiveMaximum)
+	if !duplicate && !full {
+		in.unroutedID = pk.PacketID
+		entry := receipt{contentHash: content}
+		earlier, given := sess.failedAttempts[pk.PacketID]
+		delete(sess.failedAttempts, pk.PacketID)
+		if given && pk.Dup && earlier.contentHash == content {
 			pub.repeated, pub.groups = true, earlier.groups
-			noted.earlier = &firstCopy{content, earlier.groups}
+			entry.earlier = &failedAttempt{content, earlier.groups}
 		}
-		sess.noteReceived(pk.PacketID, noted)
+		sess.addReceived(pk.PacketID, entry)
 	}
 	sess.unlock()
 	if full { // [MQTT-3.3.4-7]
 		return false, protocolErrorf(packets.ErrReceiveMaximumExceeded, "more than %d unfinished QoS 2 messages", in.server.options.Capabilities.ReceiveMaximum)
 	}
-	return again, nil
+	return duplicate, nil
 }
 
 // storeReceived stores the packet identifier of a QoS 2 PUBLISH together with
 // the effects of its message, and removes what an earlier copy may have left.
 func (in *inbound) storeReceived(sess *session, pub *publication) {
 	st, id := in.begin(), pub.packetID
-	st.tx.PutReceived(sess.backlog.number, id)
+	st.tx.PutReceived(sess.backlog.sessionID, id)
 	st.publisher, st.id = sess, id
-	if st.undo = sess.undoing(id); st.undo != nil {
-		in.server.repair.merge(st.undo, st.tx)
+	if st.rollback = sess.pendingRollback(id); st.rollback != nil {
+		in.server.repair.merge(st.rollback, st.tx)
 	}
 	if len(pub.groups) > 0 {
-		sess.noteFirstCopy(id, pub.groups)
+		sess.recordAttempt(id, pub.groups)
 	}
 }
 
-// forget frees the packet identifier of a QoS 2 PUBLISH that was not accepted, which may
+// releasePacketID frees the packet identifier of a QoS 2 PUBLISH that was not accepted, which may
 // come again if its publisher did not learn that. free is false if the store may have an
 // earlier copy.
-func (in *inbound) forget(pub *publication) (free bool) {
+func (in *inbound) releasePacketID(pub *publication) (free bool) {
 	sess := in.session()
 	if sess == nil || pub.sentQoS != 2 {
 		return true
 	}
 	sess.withdrawReceived(pub.packetID)
-	return sess.undoing(pub.packetID) == nil
+	return sess.pendingRollback(pub.packetID) == nil
 }
 
 // pubrel handles PUBREL: the client will not send this message again
 // [MQTT-4.3.3-11].
 func (in *inbound) pubrel(pk *packets.Pubrel) error {
-	known := in.session().forgetReceived(pk.PacketID)
-	in.unreceive(pk.PacketID)
-	in.commitReleases(in.answerPubrel(pk.PacketID, known))
+	known := in.session().removeReceived(pk.PacketID)
+	in.deleteReceived(pk.PacketID)
+	in.commitReleases(in.sendPubcomp(pk.PacketID, known))
 	return nil
 }
 
-// unreceive removes a packet identifier from the store: PUBCOMP waits for that, else
+// deleteReceived removes a packet identifier from the store: PUBCOMP waits for that, else
 // a message that uses it again could be swallowed after a crash. One that is not known
 // may be there still, if the first PUBREL came on an earlier connection.
-func (in *inbound) unreceive(id uint16) {
+func (in *inbound) deleteReceived(id uint16) {
 	if b := in.session().backlog; b != nil {
-		in.begin().tx.DeleteReceived(b.number, id)
+		in.begin().tx.DeleteReceived(b.sessionID, id)
 	}
 }
 
-// answerPubrel answers a PUBREL [MQTT-4.3.3-11], and returns how many answers wait for
+// sendPubcomp answers a PUBREL [MQTT-4.3.3-11], and returns how many answers wait for
 // the commit that follows.
-func (in *inbound) answerPubrel(id uint16, known bool) (waiting int) {
+func (in *inbound) sendPubcomp(id uint16, known bool) (waiting int) {
 	code := packets.CodeSuccess
 	if !known {
 		code = packets.ErrPacketIDNotFound
 	}
 	a := pendingAck{t: packets.TypePubcomp, id: id, code: code}
-	if in.stores() && in.client.durability() != DurabilityNone {
+	if in.hasChanges() && in.client.durability() != DurabilityNone {
 		in.deferAck(a)
 		return 1
 	}
@@ -114,88 +114,88 @@ func (in *inbound) answerPubrel(id uint16, known bool) (waiting int) {
 // commitReleases commits the removals of the PUBRELs just handled, for which the
 // given number of answers wait.
 func (in *inbound) commitReleases(waiting int) {
-	if !in.stores() {
+	if !in.hasChanges() {
 		return
 	}
 	in.commit(in.client.durability().level(), in.acks, waiting)
 	in.awaitRoom()
 }
 
-// firstCopy is what became of a QoS 2 PUBLISH that could not be stored. Those whose
+// failedAttempt is what became of a QoS 2 PUBLISH that could not be stored. Those whose
 // sessions are not durable have the message already: they get no other copy of it.
-type firstCopy struct {
-	content uint64        // after a refusal, its packet identifier may come to mean another message
-	groups  []*shareGroup // members that were sent it from memory already have it
+type failedAttempt struct {
+	contentHash uint64        // after a refusal, its packet identifier may come to mean another message
+	groups      []*shareGroup // members that were sent it from memory already have it
 }
 
-var contentSeed = maphash.MakeSeed()
+var hashSeed = maphash.MakeSeed()
 
-// contentOf tells messages apart that come under the same packet identifier.
-func contentOf(pk *packets.Publish) uint64 {
-	return maphash.String(contentSeed, pk.Topic) ^ bits.RotateLeft64(maphash.Bytes(contentSeed, pk.Payload), 1)
+// hashContent tells messages apart that come under the same packet identifier.
+func hashContent(pk *packets.Publish) uint64 {
+	return maphash.String(hashSeed, pk.Topic) ^ bits.RotateLeft64(maphash.Bytes(hashSeed, pk.Payload), 1)
 }
 
-// noteReceived notes a packet identifier until PUBREL comes. s.mu is held, or nobody
+// addReceived notes a packet identifier until PUBREL comes. s.mu is held, or nobody
 // else knows the session yet.
-func (s *session) noteReceived(id uint16, r receipt) {
+func (s *session) addReceived(id uint16, r receipt) {
 	if s.received == nil {
 		s.received = make(map[uint16]receipt)
 	}
 	s.received[id] = r
 }
 
-// storedReceived notes that the store has a packet identifier, if PUBREL has not
+// markReceivedStored notes that the store has a packet identifier, if PUBREL has not
 // come yet.
-func (s *session) storedReceived(id uint16) {
+func (s *session) markReceivedStored(id uint16) {
 	if s.backlog == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.unlock()
-	if _, noted := s.received[id]; noted {
+	if _, entry := s.received[id]; entry {
 		s.received[id] = receipt{stored: true}
 	}
-	delete(s.firstCopies, id)
+	delete(s.failedAttempts, id)
 }
 
-// unstored forgets the packet identifier of a QoS 2 PUBLISH that could not be stored.
-func (s *session) unstored(id uint16) {
+// markReceivedFailed forgets the packet identifier of a QoS 2 PUBLISH that could not be stored.
+func (s *session) markReceivedFailed(id uint16) {
 	s.mu.Lock()
 	defer s.unlock()
 	if !s.ended {
-		s.noteFirstCopyLocked(id, s.firstCopies[id].groups)
+		s.recordAttemptLocked(id, s.failedAttempts[id].groups)
 	}
 	delete(s.received, id)
 }
 
-// noteFirstCopy notes the shared subscriptions that have a QoS 2 PUBLISH already, should it
+// recordAttempt notes the shared subscriptions that have a QoS 2 PUBLISH already, should it
 // not be stored.
-func (s *session) noteFirstCopy(id uint16, groups []*shareGroup) {
+func (s *session) recordAttempt(id uint16, groups []*shareGroup) {
 	s.mu.Lock()
 	defer s.unlock()
-	s.noteFirstCopyLocked(id, groups)
+	s.recordAttemptLocked(id, groups)
 }
 
-// noteFirstCopyLocked notes who has received the current PUBLISH with a packet identifier. s.mu
+// recordAttemptLocked notes who has received the current PUBLISH with a packet identifier. s.mu
 // is held.
-func (s *session) noteFirstCopyLocked(id uint16, groups []*shareGroup) {
-	if s.firstCopies == nil {
-		s.firstCopies = make(map[uint16]firstCopy)
+func (s *session) recordAttemptLocked(id uint16, groups []*shareGroup) {
+	if s.failedAttempts == nil {
+		s.failedAttempts = make(map[uint16]failedAttempt)
 	}
-	s.firstCopies[id] = firstCopy{s.received[id].content, groups}
+	s.failedAttempts[id] = failedAttempt{s.received[id].contentHash, groups}
 }
 
-// isUnstored reports whether the last PUBLISH with a packet identifier could not be stored.
-func (s *session) isUnstored(id uint16) bool {
+// hasFailedAttempt reports whether the last PUBLISH with a packet identifier could not be stored.
+func (s *session) hasFailedAttempt(id uint16) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, noted := s.received[id]
-	_, given := s.firstCopies[id]
-	return given && !noted
+	_, entry := s.received[id]
+	_, given := s.failedAttempts[id]
+	return given && !entry
 }
 
-// forgetReceived forgets the packet identifier and reports whether it was noted.
-func (s *session) forgetReceived(id uint16) bool {
+// removeReceived forgets the packet identifier and reports whether it was noted.
+func (s *session) removeReceived(id uint16) bool {
 	s.mu.Lock()
 	defer s.unlock()
 	_, known := s.received[id]
@@ -209,40 +209,40 @@ func (s *session) withdrawReceived(id uint16) {
 	s.mu.Lock()
 	defer s.unlock()
 	if earlier := s.received[id].earlier; earlier != nil {
-		s.firstCopies[id] = *earlier
+		s.failedAttempts[id] = *earlier
 	}
 	delete(s.received, id)
 }
 
-// forgetIfReleased forgets a packet identifier that an earlier PUBREL has left noted, since
+// removeIfReleased forgets a packet identifier that an earlier PUBREL has left noted, since
 // it failed just before. Any other already belongs to the next message.
-func (s *session) forgetIfReleased(id uint16) {
+func (s *session) removeIfReleased(id uint16) {
 	s.mu.Lock()
 	defer s.unlock()
-	if s.received[id].over {
+	if s.received[id].released {
 		delete(s.received, id)
 	}
 }
 
-// undoing returns what is to be undone of a packet identifier, nil if nothing.
-func (s *session) undoing(id uint16) *undo {
+// pendingRollback returns what is to be undone of a packet identifier, nil if nothing.
+func (s *session) pendingRollback(id uint16) *rollback {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.backlog == nil {
 		return nil
 	}
-	return s.backlog.undos[id]
+	return s.backlog.rollbacks[id]
 }
 
-// acceptAgain acknowledges a QoS 2 PUBLISH that came before, whose first PUBREC may still
+// acceptDuplicate acknowledges a QoS 2 PUBLISH that came before, whose first PUBREC may still
 // wait for the store.
-func (in *inbound) acceptAgain(id uint16) {
+func (in *inbound) acceptDuplicate(id uint16) {
 	a := pendingAck{t: packets.TypePubrec, id: id}
 	if in.session().backlog == nil {
 		in.acknowledge(a)
 		return
 	}
-	a.again = true
+	a.duplicate = true
 	in.begin()
 	in.deferAck(a)
 	in.commit(in.client.durability().level(), in.acks, 1)
@@ -256,22 +256,22 @@ func (c *Client) updateReceipt(a *pendingAck) error {
 	sess := c.session.Load()
 	switch {
 	case sess == nil || a.t == packets.TypePuback:
-	case a.again:
-		if a.failure == nil && sess.isUnstored(a.id) { // the first copy was not stored
+	case a.duplicate:
+		if a.failure == nil && sess.hasFailedAttempt(a.id) { // the first copy was not stored
 			return storeRefusal(ErrStoreDown)
 		}
 	case a.failure == nil:
 		switch {
 		case a.t == packets.TypePubrec && !a.code.Failed():
-			sess.storedReceived(a.id)
+			sess.markReceivedStored(a.id)
 		case a.t == packets.TypePubcomp && a.code == packets.ErrPacketIDNotFound:
-			sess.forgetIfReleased(a.id)
+			sess.removeIfReleased(a.id)
 		}
 	case a.t == packets.TypePubrec:
-		sess.unstored(a.id) // [MQTT-4.3.3-9]
+		sess.markReceivedFailed(a.id) // [MQTT-4.3.3-9]
 	case a.t == packets.TypePubcomp && a.code == packets.CodeSuccess:
 		sess.mu.Lock()
-		sess.noteReceived(a.id, receipt{stored: true, over: true}) // until the next PUBREL
+		sess.addReceived(a.id, receipt{stored: true, released: true}) // until the next PUBREL
 		sess.unlock()
 	}
 	if a.failure == nil {

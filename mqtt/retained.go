@@ -27,8 +27,8 @@ type retainedMessage struct {
 	server   *Server
 }
 
-// gone is the seq of a message that is no longer retained: later than any cursor.
-const gone = math.MaxUint64
+// seqRemoved is the seq of a message that is no longer retained: later than any cursor.
+const seqRemoved = math.MaxUint64
 
 // retain makes the message its topic's retained message, if there is memory for it,
 // and returns who gets it now: the receivers in rt, the topic's route, that hooks
@@ -40,14 +40,14 @@ func (in *inbound) retain(set *hookSet, rt, to *route, pub *publication, pk *pac
 			return nil, errNoRoomRetained
 		}
 		s.stats.drop(DropNotRetained, c.session.Load())
-		if s.limited.allows() {
+		if s.limitedInfo.allows() {
 			s.log.Info("message not retained: there is no memory for another", "client_id", c.clientID, "topic", pk.Topic)
 		}
 		return to, nil
 	}
 	result, seq := s.retained.set(pub.asMessage(), in.changes(pk.Topic))
-	for _, tell := range set.onRetainMessage {
-		tell(c, pk, result)
+	for _, notify := range set.onRetainMessage {
+		notify(c, pk, result)
 	}
 	// Subscriptions made before it was stored expect it from here.
 	if now := in.lookupBefore(pk.Topic, seq); now != rt {
@@ -68,90 +68,90 @@ func (pub *publication) getsReasonCode() bool {
 // sequence number, 0 if it is not stored: cursors begun later send it.
 //
 // The store is told; changes, if not nil, gets the result.
-func (x *retained) set(m *Message, changes *storeChanges) (result int64, seq uint64) {
-	if members := x.server.members; members != nil && !isOwnTopic(m.Topic) {
+func (r *retained) set(m *Message, changes *storeChanges) (result int64, seq uint64) {
+	if members := r.server.members; members != nil && !isSystemTopic(m.Topic) {
 		return members.retainNew(m, changes)
 	}
-	return x.replace(m, changes)
+	return r.replace(m, changes)
 }
 
 // replace is set without regard to other members.
-func (x *retained) replace(m *Message, changes *storeChanges) (result int64, seq uint64) {
+func (r *retained) replace(m *Message, changes *storeChanges) (result int64, seq uint64) {
 	if len(m.Payload) == 0 {
-		return x.clear(m.Topic, changes), 0
+		return r.clear(m.Topic, changes), 0
 	}
-	return x.put(m, func(seq uint64) { x.server.storeRetained(m, seq, changes) })
+	return r.put(m, func(seq uint64) { r.server.storeRetained(m, seq, changes) })
 }
 
 // put is set for a message with a payload; store is called in the order of the
 // changes.
-func (x *retained) put(m *Message, store func(seq uint64)) (result int64, seq uint64) {
-	entry := &retainedMessage{message: m, server: x.server}
+func (r *retained) put(m *Message, store func(seq uint64)) (result int64, seq uint64) {
+	entry := &retainedMessage{message: m, server: r.server}
 	if m.expires != 0 {
 		entry.deadline = &deadline{owner: entry}
 	}
-	x.mu.Lock()
-	x.seq++
-	seq = x.seq
+	r.mu.Lock()
+	r.seq++
+	seq = r.seq
 	entry.seq.Store(seq)
-	old := x.tree.put(entry)
-	x.bytes.Add(m.size() - old.size())
+	old := r.tree.put(entry)
+	r.bytes.Add(m.size() - old.size())
 	store(seq)
-	x.mu.Unlock()
-	old.forget()
+	r.mu.Unlock()
+	old.invalidate()
 	if entry.deadline != nil {
-		x.server.deadlines.set(entry.deadline, m.expires)
+		r.server.deadlines.set(entry.deadline, m.expires)
 	}
 	return 1, seq
 }
 
 // load puts in a message from the store, which has them nearly in order, unless it has
 // expired.
-func (x *retained) load(from *StoredBody) (expired bool) {
+func (r *retained) load(from *StoredBody) (expired bool) {
 	both := new(struct { // in one piece, since there may be millions
 		entry   retainedMessage
 		message Message
 	})
 	entry, m := &both.entry, &both.message
-	x.server.readStored(m, from)
-	entry.message, entry.server = m, x.server
+	r.server.readStored(m, from)
+	entry.message, entry.server = m, r.server
 	if m.expires != 0 {
-		if m.expired(x.server.clock.now()) {
+		if m.expired(r.server.clock.now()) {
 			return true
 		}
 		entry.deadline = &deadline{owner: entry}
 	}
 	seq := max(1, from.Seq) // one without a place was there before all subscriptions
 	entry.seq.Store(seq)
-	x.mu.Lock()
-	x.seq = max(x.seq, seq)
-	old := x.tree.append(entry)
-	x.bytes.Add(m.size() - old.size())
-	x.mu.Unlock()
-	old.forget()
+	r.mu.Lock()
+	r.seq = max(r.seq, seq)
+	old := r.tree.append(entry)
+	r.bytes.Add(m.size() - old.size())
+	r.mu.Unlock()
+	old.invalidate()
 	if entry.deadline != nil {
-		x.server.deadlines.set(entry.deadline, m.expires)
+		r.server.deadlines.set(entry.deadline, m.expires)
 	}
 	return false
 }
 
-func (x *retained) clear(topic string, changes *storeChanges) int64 {
-	x.mu.Lock()
-	old := x.tree.delete(topic)
-	x.bytes.Add(-old.size())
-	x.server.unstoreRetained(topic, changes) // which may have one that could not be removed before
-	x.mu.Unlock()
+func (r *retained) clear(topic string, changes *storeChanges) int64 {
+	r.mu.Lock()
+	old := r.tree.delete(topic)
+	r.bytes.Add(-old.size())
+	r.server.deleteRetained(topic, changes) // which may have one that could not be removed before
+	r.mu.Unlock()
 	if old == nil {
 		return 0
 	}
-	old.forget()
+	old.invalidate()
 	return -1
 }
 
 // storeRetained stores a retained message with its sequence number. The
 // retained tree is locked.
 func (s *Server) storeRetained(m *Message, seq uint64, changes *storeChanges) {
-	if s.options.Store == nil || isOwnTopic(m.Topic) {
+	if s.options.Store == nil || isSystemTopic(m.Topic) {
 		return
 	}
 	tx, body := s.options.Store.Begin(), s.storedBody(m)
@@ -164,9 +164,9 @@ func (s *Server) storeRetained(m *Message, seq uint64, changes *storeChanges) {
 	s.commitRetained(tx, m.Topic, changes)
 }
 
-// unstoreRetained removes one from the store. The retained tree is locked.
-func (s *Server) unstoreRetained(topic string, changes *storeChanges) {
-	if s.options.Store == nil || isOwnTopic(topic) {
+// deleteRetained removes one from the store. The retained tree is locked.
+func (s *Server) deleteRetained(topic string, changes *storeChanges) {
+	if s.options.Store == nil || isSystemTopic(topic) {
 		return
 	}
 	tx := s.options.Store.Begin()
@@ -175,16 +175,16 @@ func (s *Server) unstoreRetained(topic string, changes *storeChanges) {
 }
 
 func (s *Server) commitRetained(tx StoreTx, topic string, changes *storeChanges) {
-	s.commitChange(tx, changes, func() { s.repair.noteTopic(topic) })
+	s.commitChange(tx, changes, func() { s.repair.addTopic(topic) })
 }
 
-// forget hides a message from cursors that found it before it was replaced or
+// invalidate hides a message from cursors that found it before it was replaced or
 // cleared; e may be nil.
-func (e *retainedMessage) forget() {
+func (e *retainedMessage) invalidate() {
 	if e == nil {
 		return
 	}
-	e.seq.Store(gone)
+	e.seq.Store(seqRemoved)
 	if e.deadline != nil {
 		e.server.deadlines.retire(e.deadline)
 	}
@@ -192,20 +192,20 @@ func (e *retainedMessage) forget() {
 
 // expire removes the message if it is still its topic's retained message.
 func (e *retainedMessage) expire(instant) {
-	x := &e.server.retained
+	r := &e.server.retained
 	topic := e.message.Topic
 	e.server.members.expired(e.message)
-	x.mu.Lock()
-	gone := x.tree.get(topic) == e
+	r.mu.Lock()
+	gone := r.tree.get(topic) == e
 	if gone {
-		x.tree.delete(topic)
-		x.bytes.Add(-e.size())
-		x.server.unstoreRetained(topic, nil)
+		r.tree.delete(topic)
+		r.bytes.Add(-e.size())
+		r.server.deleteRetained(topic, nil)
 	}
-	x.mu.Unlock()
-	if tell := e.server.hooks.Load().onRetainedExpired; gone && tell != nil {
+	r.mu.Unlock()
+	if notify := e.server.hooks.Load().onRetainedExpired; gone && notify != nil {
 		e.server.spawn(func() { // hooks may block; deadlines must not
-			for _, f := range tell {
+			for _, f := range notify {
 				f(topic)
 			}
 		})
@@ -221,23 +221,23 @@ func (e *retainedMessage) size() int64 {
 }
 
 // sizeOf is the size of a topic's message, 0 if there is none.
-func (x *retained) sizeOf(topic string) int64 {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	return x.tree.get(topic).size()
+func (r *retained) sizeOf(topic string) int64 {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.tree.get(topic).size()
 }
 
-func (x *retained) count() int {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	return x.tree.len
+func (r *retained) count() int {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.tree.len
 }
 
 // each calls f for what a cursor finds, in order, until f returns false. No
 // lock is held during a call.
-func (x *retained) each(cur *retainedCursor, f func(*Message) bool) {
+func (r *retained) each(cur *retainedCursor, f func(*Message) bool) {
 	for {
-		m, done := cur.take(x, x.server.clock.now())
+		m, done := cur.take(r, r.server.clock.now())
 		if done || (m != nil && !f(m)) {
 			return
 		}

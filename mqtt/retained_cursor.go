@@ -27,12 +27,12 @@ type retainedCursor struct {
 // cursor starts a walk for a subscription that put makes known to publishers,
 // atomically: the cursor delivers what was stored before, and what is stored
 // later is routed to the subscription.
-func (x *retained) cursor(sub *subscription, filter string, put func()) *retainedCursor {
+func (r *retained) cursor(sub *subscription, filter string, put func()) *retainedCursor {
 	cur := newCursor(sub, filter)
-	x.mu.RLock()
-	cur.newest, sub.newest = x.seq, x.seq
+	r.mu.RLock()
+	cur.newest, sub.newest = r.seq, r.seq
 	put()
-	x.mu.RUnlock()
+	r.mu.RUnlock()
 	return cur
 }
 
@@ -59,9 +59,9 @@ const (
 
 // take returns the next match; nil if it must be called again to look further,
 // or, with done, if there is none.
-func (cur *retainedCursor) take(x *retained, now instant) (m *Message, done bool) {
+func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool) {
 	if cur.next == len(cur.found) && !cur.ended {
-		cur.look(x, now)
+		cur.advance(r, now)
 	}
 	for cur.next < len(cur.found) {
 		e := cur.found[cur.next]
@@ -73,8 +73,8 @@ func (cur *retainedCursor) take(x *retained, now instant) (m *Message, done bool
 	return nil, cur.ended
 }
 
-// look finds the next matches.
-func (cur *retainedCursor) look(x *retained, now instant) {
+// advance finds the next matches.
+func (cur *retainedCursor) advance(r *retained, now instant) {
 	if cur.found == nil {
 		n := lookahead
 		if cur.exact {
@@ -84,20 +84,20 @@ func (cur *retainedCursor) look(x *retained, now instant) {
 	}
 	cur.found, cur.next = cur.found[:0], 0
 	for seen := 0; len(cur.found) == 0 && !cur.ended && seen < scanBudget; seen += lookahead {
-		cur.collect(x)
+		cur.collect(r)
 		cur.keepMatches(now)
 	}
 }
 
 // collect takes the next messages from the tree, whether they match or not.
-func (cur *retainedCursor) collect(x *retained) {
+func (cur *retainedCursor) collect(r *retained) {
 	from, after := cur.last, cur.begun
 	if !after {
 		from = cur.parent
 	}
-	x.mu.RLock()
-	cur.found = x.tree.collect(from, after, cur.found)
-	x.mu.RUnlock()
+	r.mu.RLock()
+	cur.found = r.tree.collect(from, after, cur.found)
+	r.mu.RUnlock()
 	cur.begun, cur.ended = true, len(cur.found) < lookahead
 }
 
@@ -146,10 +146,10 @@ func (cur *retainedCursor) stored() *StoredSubscription {
 
 // resume continues a subscription's cursor from an earlier run: after a topic, ""
 // if it had not begun. sub.newest is as it was.
-func (x *retained) resume(sub *subscription, after string) *retainedCursor {
-	x.mu.Lock()
-	x.seq = max(x.seq, sub.newest)
-	x.mu.Unlock()
+func (r *retained) resume(sub *subscription, after string) *retainedCursor {
+	r.mu.Lock()
+	r.seq = max(r.seq, sub.newest)
+	r.mu.Unlock()
 	cur := newCursor(sub, sub.plain())
 	cur.newest, cur.last, cur.queued, cur.begun = sub.newest, after, after, after != ""
 	return cur

@@ -30,8 +30,8 @@ func TestPumpLooksForAWhileOnly(t *testing.T) {
 	rounds := 0
 	for more := true; more; rounds++ {
 		sess.mu.Lock()
-		more = sess.pumpLocked(c) || sess.streamPauses
-		sess.pace, sess.streamPauses = retainedPace{}, false
+		more = sess.pumpLocked(c) || sess.streamPaused
+		sess.pace, sess.streamPaused = retainedPace{}, false
 		sess.unlock()
 	}
 	if c.out.pending == 0 || len(sess.cursors) > 0 {
@@ -131,8 +131,8 @@ func TestStreamingPausesAfterABurst(t *testing.T) {
 		sess.pace.spent = burstTime // time stands still in here
 		sess.pump(c)
 		sent := func() int64 { return s.Stats().SentByQoS[0] }
-		if got := sent(); got != pumpBudget || !sess.streamPauses || s.pausing.Load() != 1 {
-			t.Fatalf("%d messages are sent, pausing is %v, %d sessions pause", got, sess.streamPauses, s.pausing.Load())
+		if got := sent(); got != pumpBudget || !sess.streamPaused || s.pausing.Load() != 1 {
+			t.Fatalf("%d messages are sent, pausing is %v, %d sessions pause", got, sess.streamPaused, s.pausing.Load())
 		}
 		sess.deliver(&publication{router: &router{server: s}}, delivery{msg: &Message{Topic: "live"}, qos: 1})
 		if sess.window.used != 1 {

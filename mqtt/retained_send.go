@@ -36,7 +36,7 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 	replaced := s.subscriptions.get(sub.filter) != sub
 	if done || replaced {
 		if !replaced && s.backlog != nil && cur.isStored() {
-			s.changing().PutSubscription(s.backlog.number, sub.stored())
+			s.lockedTx().PutSubscription(s.backlog.sessionID, sub.stored())
 		}
 		s.cursors[0] = nil
 		if s.cursors = s.cursors[1:]; len(s.cursors) == 0 {
@@ -44,7 +44,7 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 		}
 		return false, true
 	}
-	if m != nil && sub.replay != nil && s.server.histories.keeperOf(m.Topic) != nil { // it comes with the history
+	if m != nil && sub.replay != nil && s.server.histories.match(m.Topic) != nil { // it comes with the history
 		return false, true
 	}
 	if m == nil || s.collector != nil && !s.collector.wantsRetained(m) {
@@ -55,9 +55,9 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 		return false, false
 	}
 	s.tally.matched++
-	d := delivery{msg: m, subscriptionIDs: sub.ids(), qos: min(m.QoS, sub.qos), retain: true, fromRetained: true, came: now} // [MQTT-3.3.1-8]
+	d := delivery{msg: m, subscriptionIDs: sub.ids(), qos: min(m.QoS, sub.qos), retain: true, fromRetained: true, receivedAt: now} // [MQTT-3.3.1-8]
 	if s.collector != nil {
-		s.collector.tellRetained(&d)
+		s.collector.annotateRetained(&d)
 	}
 	if s.backlog != nil && d.qos > 0 {
 		return true, s.sendRetainedDurable(c, d, cur)
@@ -85,12 +85,14 @@ const burstTime = 100 * time.Microsecond
 // streams without pauses.
 const aloneAfter = 50 * time.Millisecond
 
-// streams reports whether retained messages are to be sent now. s.mu is held.
-func (s *session) streams() bool { return len(s.cursors) > 0 && !s.streamPauses && !s.cursorsWait() }
+// isStreaming reports whether retained messages are to be sent now. s.mu is held.
+func (s *session) isStreaming() bool {
+	return len(s.cursors) > 0 && !s.streamPaused && !s.cursorsWait()
+}
 
-// streamed counts the time spent sending since the given moment, and starts a
+// recordStreaming counts the time spent sending since the given moment, and starts a
 // pause after a full burst. s.mu is held.
-func (s *session) streamed(since instant) {
+func (s *session) recordStreaming(since instant) {
 	now := s.server.clock.now()
 	s.pace.spent += time.Duration(now - since)
 	if s.pace.spent < burstTime || len(s.cursors) == 0 {
@@ -103,8 +105,8 @@ func (s *session) streamed(since instant) {
 	}
 	pausing := s.server.pausing.Add(1)
 	pause := spent * time.Duration(max(1, 2*int(pausing)/runtime.GOMAXPROCS(0)))
-	s.streamPauses = s.server.spawn(func() { s.pause(pause) })
-	if !s.streamPauses { // the server has stopped
+	s.streamPaused = s.server.spawn(func() { s.pause(pause) })
+	if !s.streamPaused { // the server has stopped
 		s.server.pausing.Add(-1)
 	}
 }
@@ -127,7 +129,7 @@ func (s *session) pause(d time.Duration) {
 	s.server.wait(d)
 	s.server.pausing.Add(-1)
 	s.mu.Lock()
-	s.streamPauses = false
+	s.streamPaused = false
 	s.unlock()
 	s.sendWaiting()
 }
@@ -142,7 +144,7 @@ func (s *session) cursorsWait() bool {
 func (s *session) storeCursors(tx StoreTx) {
 	for _, cur := range s.cursors {
 		if cur.isStored() && s.subscriptions.get(cur.sub.filter) == cur.sub {
-			tx.PutSubscription(s.backlog.number, cur.stored())
+			tx.PutSubscription(s.backlog.sessionID, cur.stored())
 		}
 	}
 }
@@ -156,19 +158,19 @@ func (s *session) sendRetainedDurable(c *Client, d delivery, cur *retainedCursor
 		s.discardUncounted(d, DropNotStored)
 		return false
 	}
-	level := s.level()
+	level := s.storeLevel()
 	ref, body := b.assign(&d), s.server.storedBody(d.msg)
 	body.Properties = d.msg.properties // without a stamp: this is no second copy of the message
 	tx := s.server.options.Store.Begin()
 	tx.Enqueue(&body, []StoredReference{ref})
 	cur.queued = d.msg.Topic
-	tx.PutSubscription(b.number, cur.stored())
+	tx.PutSubscription(b.sessionID, cur.stored())
 	d.storeFirst = d.qos == 2 && level != StoreLazy
 	if !d.storeFirst {
 		level = StoreLazy // nobody waits for it
 	}
-	tx.Commit(level, (&commit{server: s.server, followUp: followUp{deliveries: []durableDelivery{{s, d.place}}}}).done)
-	if b.idle() && !s.held(&d) && s.window.hasFree(identifier(d.place)) {
+	tx.Commit(level, (&commit{server: s.server, commitEffects: commitEffects{deliveries: []durableDelivery{{s, d.seq}}}}).done)
+	if b.idle() && !s.mustWait(&d) && s.window.hasFree(packetIDFor(d.seq)) {
 		b.advanceFrom()
 		return s.sendLocked(c, d, nil)
 	}

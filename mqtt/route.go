@@ -11,26 +11,26 @@ import (
 // per-publication state.
 type router struct {
 	// For as long as the goroutine publishes.
-	server *Server
-	self   *session  // the publisher, for No Local; nil if none
-	shard  uint32    // of the counters
-	count  uint32    // PUBLISHes
-	dated  time.Time // arrival time of the last publication, as reported to collectors
+	server        *Server
+	self          *session  // the publisher, for No Local; nil if none
+	shard         uint32    // of the counters
+	count         uint32    // PUBLISHes
+	lastTimestamp time.Time // arrival time of the last publication, as reported to collectors
 
-	last    *route // routes of the topics it saw, see lookup
-	routes  map[string]*route
-	held    int // bytes of routes
-	matched []*subscription
+	last       *route // routes of the topics it saw, see lookup
+	routes     map[string]*route
+	routeBytes int // bytes of routes
+	matched    []*subscription
 
-	collecting collecting // used again for each publication
+	collectorScratch collectorScratch // used again for each publication
 
 	// Until the next flush.
-	now     instant // arrival time of the last read, 0 if unknown
-	touched []*Client
-	traffic traffic
-	tally   watchTally
-	lent    bool             // the queues of receivers refer to what was read: flush before it changes
-	copies  map[*byte][]byte // of large payloads that were lent, by their first byte
+	now          instant // arrival time of the last read, 0 if unknown
+	touched      []*Client
+	traffic      traffic
+	tally        watchTally
+	hasBorrowers bool             // the queues of receivers refer to what was read: flush before it changes
+	copies       map[*byte][]byte // of large payloads that were lent, by their first byte
 
 	builders *batchBuilder // the first of its convoys, nil if it has none
 	ackGroup *ackGroup     // that still takes riders, nil if none does
@@ -38,7 +38,7 @@ type router struct {
 	wallAt   instant       // the value of now for which that was read
 
 	// Until the next commit.
-	storing *storing
+	txn *txBuilder
 }
 
 // publication is one PUBLISH on its way through the router: the per-publication state, created
@@ -55,17 +55,17 @@ type publication struct {
 	groups   []*shareGroup // shared subscriptions that already have it: a member got it from memory
 
 	// What the receivers get.
-	qos        byte
-	retain     bool
-	durability Durability // of QoS 1 and 2, which may have to be stored before they are sent
-	topic      string     // may be kept
-	payload    []byte
-	properties []byte // forwarded, encoded
-	originID   string
-	expires    instant
-	mark       mark // 0 if no history keeps it
-	message    *Message
-	queued     *Message // the queued copy, if that must expire sooner
+	qos         byte
+	retain      bool
+	durability  Durability // of QoS 1 and 2, which may have to be stored before they are sent
+	topic       string     // may be kept
+	payload     []byte
+	properties  []byte // forwarded, encoded
+	originID    string
+	expires     instant
+	historyTime seqTime // 0 if no history keeps it
+	message     *Message
+	queued      *Message // the queued copy, if that must expire sooner
 
 	// frame is the packet's own encoding if a QoS 0 receiver of frameOf gets the
 	// very same bytes; otherwise nil.
@@ -73,17 +73,17 @@ type publication struct {
 	frameOf packets.Version
 
 	// How it is carried.
-	sampled   bool        // it is measured
-	admitted  bool        // it found room, so its publisher is not refused any more
-	due       bool        // it was delayed, and can wait longer
-	unstored  bool        // it is due, and needs no store
-	storeFull bool        // it is due while nothing can be stored
-	moves     bool        // it leaves the queue of a session
-	unaltered bool        // the payload is where it was read, and stays there until the next flush
-	lendFrom  int         // the size at which it is lent, 0 if it is not
-	tally     *watchTally // nil if its topic is not watched
+	sampled         bool        // it is measured
+	admitted        bool        // it found room, so its publisher is not refused any more
+	due             bool        // it was delayed, and can wait longer
+	needsNoStore    bool        // it is due, and needs no store
+	storeFull       bool        // it is due while nothing can be stored
+	isMove          bool        // it leaves the queue of a session
+	inReadBuffer    bool        // the payload is where it was read, and stays there until the next flush
+	borrowThreshold int         // the size at which it is lent, 0 if it is not
+	tally           *watchTally // nil if its topic is not watched
 
-	mayShortcut, hasShortcuts bool // see takeShortcuts
+	mayRepublish, hasRepublishes bool // see republishInline
 
 	// Among members.
 	arrived        bool      // it came by a link
@@ -97,7 +97,7 @@ type publication struct {
 // returns their number. The caller flushes.
 func (pub *publication) route(rt *route) int {
 	r, n := pub.router, 0
-	pub.lendTo(len(rt.receivers))
+	pub.setBorrowThreshold(len(rt.receivers))
 	for i := range rt.receivers {
 		rc := &rt.receivers[i]
 		if pub.hadEarlierCopy(rc) {
@@ -121,13 +121,13 @@ func (pub *publication) route(rt *route) int {
 	}
 	for _, s := range rt.denied {
 		r.traffic.matched++
-		pub.withhold(s, DropNotAuthorized)
+		pub.dropFor(s, DropNotAuthorized)
 	}
 	if pub.toMembers != nil {
 		n += pub.forward(rt)
 	}
-	if r.storing != nil && len(r.storing.refs) > 0 {
-		r.storing.enqueue(r.server, pub.stored())
+	if r.txn != nil && len(r.txn.refs) > 0 {
+		r.txn.enqueue(r.server, pub.stored())
 	}
 	if rt.collectors != nil {
 		n += pub.collect(rt)
@@ -151,21 +151,21 @@ func (pub *publication) deliver(rc *receiver) {
 	r := pub.router
 	qos := min(pub.qos, rc.qos) // [MQTT-3.8.4-8]
 	retain := pub.retain && rc.retainAsPublished
-	if rc.replay != nil && pub.mark != 0 {
-		if rc.replay.takes(rc.session, pub) {
+	if rc.replay != nil && pub.historyTime != 0 {
+		if rc.replay.intercept(rc.session, pub) {
 			return
 		}
 		qos = replayQoS(pub.qos, rc.qos)
 	}
 	if rc.group != nil {
-		pub.noteMember(rc.group, rc.session, qos)
+		pub.recordGroupDelivery(rc.group, rc.session, qos)
 		r.beforeUnbatched(rc.session.peer)
 	}
 	if qos > 0 {
-		if rc.group == nil && rc.session.sendUncopied(pub, rc, qos, retain) {
+		if rc.group == nil && rc.session.sendZeroCopy(pub, rc, qos, retain) {
 			return
 		}
-		rc.session.deliver(pub, delivery{msg: pub.asMessageFor(rc.session), subscriptionIDs: rc.subscriptionIDs, qos: qos, retain: retain, group: rc.group, storeFirst: pub.storeFirst(r.server, qos), came: r.now})
+		rc.session.deliver(pub, delivery{msg: pub.asMessageFor(rc.session), subscriptionIDs: rc.subscriptionIDs, qos: qos, retain: retain, group: rc.group, storeFirst: pub.storeFirst(r.server, qos), receivedAt: r.now})
 		return
 	}
 	c := rc.session.online.Load()
@@ -174,10 +174,10 @@ func (pub *publication) deliver(rc *receiver) {
 		return
 	}
 	if c != nil || r.server.options.Capabilities.QueueQoS0Messages { // [MQTT-4.6.0-5]
-		rc.session.deliver(pub, delivery{msg: pub.asMessage(), subscriptionIDs: rc.subscriptionIDs, retain: retain, came: r.now})
+		rc.session.deliver(pub, delivery{msg: pub.asMessage(), subscriptionIDs: rc.subscriptionIDs, retain: retain, receivedAt: r.now})
 		return
 	}
-	pub.withhold(rc.session, DropNotConnected)
+	pub.dropFor(rc.session, DropNotConnected)
 }
 
 // size is that of the Message that keeps it.
@@ -242,26 +242,26 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 		pub.countDropped(DropNotConnected, rc.session)
 		return
 	}
-	if o.pending > r.server.mayPend() {
+	if o.pending > r.server.pendingLimit() {
 		o.mu.Unlock()
 		pub.countDropped(DropSlowConnection, rc.session)
 		return
 	}
 	if pub.frame != nil && pub.frameOf == c.frameVersion && !retain && len(rc.subscriptionIDs) == 0 &&
 		o.aliases.maximum == 0 && (c.maximumPacketSize == 0 || len(pub.frame) <= int(c.maximumPacketSize)) {
-		if !pub.lends(len(pub.frame)) || !c.lendLocked(r, o.buf, pub.frame) {
-			o.setBufferLocked(append(o.roomLocked(len(pub.frame)), pub.frame...))
+		if !pub.mayBorrow(len(pub.frame)) || !c.borrowLocked(r, o.buf, pub.frame) {
+			o.setBufferLocked(append(o.growLocked(len(pub.frame)), pub.frame...))
 		}
 		o.messages++
-		o.noteSampleLocked(pub.sample())
+		o.recordSampleLocked(pub.sample())
 		r.traffic.countOut(c, 0, len(pub.frame))
-		r.noteAndUnlock(c)
+		r.touchAndUnlock(c)
 		return
 	}
 	if pub.isPlainFor(c, rc.subscriptionIDs) {
 		pub.appendPlainLocked(c, 0, retain, 0)
-		o.noteSampleLocked(pub.sample())
-		r.noteAndUnlock(c)
+		o.recordSampleLocked(pub.sample())
+		r.touchAndUnlock(c)
 		return
 	}
 	o.mu.Unlock()
@@ -283,7 +283,7 @@ func (pub *publication) sendQoS0Observed(c *Client, rc *receiver, retain bool) {
 	out := pub.outgoing(rc.subscriptionIDs, retain, r.server.clock)
 	if reason, dropped := c.wouldDrop(&out); dropped {
 		pub.countDropped(reason, rc.session)
-		c.tellDropped(set, out.packet(), reason)
+		c.notifyDropped(set, out.packet(), reason)
 		return
 	}
 	var err error
@@ -292,18 +292,18 @@ func (pub *publication) sendQoS0Observed(c *Client, rc *receiver, retain bool) {
 	} else if !c.appendPublish(&out, nil) {
 		err = errOutboundClosed
 	}
-	if rc.session.settleQoS0(err); err != nil {
-		pub.tally.noteDropped()
-		c.tellDropped(set, out.packet(), unsentReason(err))
+	if rc.session.countQoS0(err); err != nil {
+		pub.tally.countDropped()
+		c.notifyDropped(set, out.packet(), unsentReason(err))
 	}
 	r.flushIfLarge(c)
 }
 
-func (c *Client) tellDropped(set *hookSet, pk *packets.Publish, reason DropReason) {
+func (c *Client) notifyDropped(set *hookSet, pk *packets.Publish, reason DropReason) {
 	var err error
 	defer c.closeOnPanic(&err)
-	for _, tell := range set.onPublishDropped {
-		tell(c, pk, reason)
+	for _, notify := range set.onPublishDropped {
+		notify(c, pk, reason)
 	}
 }
 
@@ -312,7 +312,7 @@ func (c *Client) wouldDrop(out *outgoing) (DropReason, bool) {
 	pending := c.out.pending
 	c.out.mu.Unlock()
 	switch {
-	case pending > c.server.mayPend():
+	case pending > c.server.pendingLimit():
 		return DropSlowConnection, true
 	case c.refusesSize(out):
 		return DropTooLarge, true
@@ -327,15 +327,15 @@ func (pub *publication) deliverShared(g *shareGroup) bool {
 		pub.countDropped(DropNoMember, nil)
 		return false
 	}
-	pub.tally.noteRouted(pub, m.qos)
+	pub.tally.countRouted(pub, m.qos)
 	pub.deliver(&receiver{session: m.session, group: g, qos: m.qos, retainAsPublished: m.retainAsPublished, subscriptionIDs: m.idsFor(pub.originID)})
-	m.noteOverflow(pub.qos, pub.topic)
+	m.scheduleRedistribution(pub.qos, pub.topic)
 	return true
 }
 
-// noteMember notes a shared subscription whose member gets a QoS 2 message from memory,
+// recordGroupDelivery notes a shared subscription whose member gets a QoS 2 message from memory,
 // in case the publisher sends it again. qos is that of the delivery.
-func (pub *publication) noteMember(g *shareGroup, member *session, qos byte) {
+func (pub *publication) recordGroupDelivery(g *shareGroup, member *session, qos byte) {
 	stored := qos > 0 && member.backlog != nil
 	if self := pub.router.self; pub.sentQoS == 2 && !stored && self != nil && self.backlog != nil {
 		pub.groups = append(pub.groups, g)
@@ -353,25 +353,25 @@ func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) 
 		return false
 	}
 	qos := min(d.msg.QoS, m.qos)
-	pub.noteMember(g, m.session, qos)
+	pub.recordGroupDelivery(g, m.session, qos)
 	r.beforeUnbatched(m.session.peer)
 	waits := (qos == 2 || d.storeFirst) && s.options.Durability != DurabilityNone
-	m.session.deliver(pub, delivery{msg: d.msg, subscriptionIDs: m.idsFor(d.msg.Origin), qos: qos, retain: d.msg.Retain && m.retainAsPublished, group: g, storeFirst: waits, came: d.arrived()})
-	m.noteOverflow(qos, d.msg.Topic)
-	if r.storing != nil && len(r.storing.refs) > 0 {
-		r.storing.enqueue(s, d.msg)
+	m.session.deliver(pub, delivery{msg: d.msg, subscriptionIDs: m.idsFor(d.msg.Origin), qos: qos, retain: d.msg.Retain && m.retainAsPublished, group: g, storeFirst: waits, receivedAt: d.arrivalTime()})
+	m.scheduleRedistribution(qos, d.msg.Topic)
+	if r.txn != nil && len(r.txn.refs) > 0 {
+		r.txn.enqueue(s, d.msg)
 	}
 	return true
 }
 
 // countDropped counts a delivery to owner that is dropped immediately.
 func (pub *publication) countDropped(reason DropReason, owner *session) {
-	pub.tally.noteDropped()
+	pub.tally.countDropped()
 	pub.router.server.stats.undelivered(reason, 1, owner)
 }
 
-// withhold drops the publication for a session that does not get to see it.
-func (pub *publication) withhold(s *session, reason DropReason) {
+// dropFor drops the publication for a session that does not get to see it.
+func (pub *publication) dropFor(s *session, reason DropReason) {
 	pub.countDropped(reason, s)
 	if s.server.hooks.Load().onPublishDropped == nil {
 		return

@@ -77,7 +77,7 @@ func benchmarkRouting(b *testing.B, s *Server, topics int) {
 		}
 	}
 	for b.Loop() {
-		if _, err := in.packets(text); err != nil {
+		if _, err := in.handlePackets(text); err != nil {
 			b.Fatal(err)
 		}
 		out := &receiver.out

@@ -11,7 +11,7 @@ const plainOverhead = 5 + 2 + 2 + 1
 // isPlainFor reports whether the publication is plain for a connection, and not too large.
 func (pub *publication) isPlainFor(c *Client, subscriptionIDs []uint32) bool {
 	n := len(pub.payload)
-	return len(pub.properties) == 0 && pub.expires == 0 && len(subscriptionIDs) == 0 && c.out.aliases.maximum == 0 && !pub.lends(n) &&
+	return len(pub.properties) == 0 && pub.expires == 0 && len(subscriptionIDs) == 0 && c.out.aliases.maximum == 0 && !pub.mayBorrow(n) &&
 		(c.maximumPacketSize == 0 || uint64(len(pub.topic)+n+plainOverhead) <= uint64(c.maximumPacketSize))
 }
 
@@ -28,7 +28,7 @@ func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, pack
 		size++
 	}
 	whole := 1 + varintSize(uint32(size)) + size
-	b := packets.AppendHeader(o.roomLocked(whole), first, size)
+	b := packets.AppendHeader(o.growLocked(whole), first, size)
 	b = append(append(b, byte(len(pub.topic)>>8), byte(len(pub.topic))), pub.topic...)
 	if qos > 0 {
 		b = append(b, byte(packetID>>8), byte(packetID))
@@ -47,7 +47,7 @@ func (pub *publication) sendPlain(c *Client, d *delivery) {
 	o.mu.Lock()
 	if !o.closed {
 		pub.appendPlainLocked(c, d.qos, d.retain, d.packetID)
-		o.noteSampleLocked(d.sample())
+		o.recordSampleLocked(d.sample())
 		pub.router.touchLocked(c)
 	}
 	o.mu.Unlock()

@@ -68,24 +68,24 @@ func (r *router) find(topic string) *route {
 	}
 	rt.fill(r.matched, r.self)
 	clear(r.matched)
-	rt.watched, rt.history = r.server.watches.matching(topic), r.server.histories.keeperOf(topic)
-	r.remember(rt)
+	rt.watched, rt.history = r.server.watches.matching(topic), r.server.histories.match(topic)
+	r.cache(rt)
 	return rt
 }
 
-// remember caches a route, replacing an older one for its topic.
-func (r *router) remember(rt *route) {
+// cache caches a route, replacing an older one for its topic.
+func (r *router) cache(rt *route) {
 	r.last = rt
 	if old := r.routes[rt.topic]; old != nil {
-		r.held -= old.size()
+		r.routeBytes -= old.size()
 		delete(r.routes, rt.topic)
 	}
 	size := rt.size()
-	if r.routes == nil || len(r.routes) >= maximumRoutes || r.held+size > maximumRouteBytes {
-		r.routes, r.held = make(map[string]*route), 0
+	if r.routes == nil || len(r.routes) >= maximumRoutes || r.routeBytes+size > maximumRouteBytes {
+		r.routes, r.routeBytes = make(map[string]*route), 0
 	}
 	r.routes[rt.topic] = rt
-	r.held += size
+	r.routeBytes += size
 }
 
 // maximumRoutes and maximumRouteBytes bound the routes a connection remembers.
@@ -101,22 +101,22 @@ func (rt *route) size() int {
 
 // fill finds the receivers among the matching subscriptions.
 func (rt *route) fill(subs []*subscription, self *session) {
-	rt.receivers, rt.denied = merge(subs, self, rt.topic)
+	rt.receivers, rt.denied = mergeSubscriptions(subs, self, rt.topic)
 	rt.receivers, rt.collectors = splitCollectors(rt.receivers)
 	rt.shared = slices.ContainsFunc(subs, func(sub *subscription) bool { return sub.group != nil })
 }
 
-// merge joins the matching subscriptions of each session into one receiver with
+// mergeSubscriptions joins the matching subscriptions of each session into one receiver with
 // the highest QoS [MQTT-3.3.4-2], all Subscription Identifiers [MQTT-3.3.4-3]
 // [MQTT-3.3.4-4] and without the subscriptions that do not want their own messages
 // [MQTT-3.8.3-3] or may not receive the topic; sessions that have only such
 // subscriptions are denied it. Members of shared subscriptions are checked when
 // one is picked.
-func merge(subs []*subscription, self *session, topic string) (receivers []receiver, denied []*session) {
+func mergeSubscriptions(subs []*subscription, self *session, topic string) (receivers []receiver, denied []*session) {
 	receivers = make([]receiver, 0, len(subs))
-	var places map[*session]int
+	var indexes map[*session]int
 	if len(subs) > 16 {
-		places = make(map[*session]int, len(subs))
+		indexes = make(map[*session]int, len(subs))
 	}
 	for _, sub := range subs {
 		if sub.session != nil && sub.session == self && sub.noLocal {
@@ -129,8 +129,8 @@ func merge(subs []*subscription, self *session, topic string) (receivers []recei
 		at := -1
 		switch {
 		case sub.session == nil || sub.replay != nil:
-		case places != nil:
-			if i, ok := places[sub.session]; ok {
+		case indexes != nil:
+			if i, ok := indexes[sub.session]; ok {
 				at = i
 			}
 		default:
@@ -141,8 +141,8 @@ func merge(subs []*subscription, self *session, topic string) (receivers []recei
 			}
 		}
 		if at < 0 {
-			if places != nil && sub.session != nil && sub.replay == nil {
-				places[sub.session] = len(receivers)
+			if indexes != nil && sub.session != nil && sub.replay == nil {
+				indexes[sub.session] = len(receivers)
 			}
 			receivers = append(receivers, receiver{session: sub.session, inline: sub.inline, group: sub.group, replay: sub.replay})
 			at = len(receivers) - 1

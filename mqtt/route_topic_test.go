@@ -44,14 +44,14 @@ func TestRoutesAreBounded(t *testing.T) {
 				t.Errorf("only %d routes are remembered", len(r.routes))
 			}
 			r.lookup(tc.topic + "0")
-			before := r.held
+			before := r.routeBytes
 			for range 50 { // a route found stale again and again is counted once
 				s.index.Put("+", 0, &subscription{})
 				s.index.Delete("+", 0)
 				r.lookup(tc.topic + "0")
 			}
-			if r.held != before {
-				t.Errorf("%d bytes are held after a change, %d before", r.held, before)
+			if r.routeBytes != before {
+				t.Errorf("%d bytes are held after a change, %d before", r.routeBytes, before)
 			}
 		})
 	}

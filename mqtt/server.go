@@ -18,48 +18,48 @@ import (
 
 // Server is an MQTT broker. Make one with New.
 type Server struct {
-	options         Options
-	invalid         error // what New found wrong; Serve returns it
-	log             *slog.Logger
-	adviceLog       *slog.Logger // log, or standard error if log is the discarding default
-	limited         *limitedLog
-	limitedWarnings *limitedLog
-	limitedErrors   *limitedLog
-	connectionLog   *limitedLog // of clients that connect and disconnect
-	strangerLog     *limitedLog // of connections that end without a session
+	options            Options
+	invalid            error // what New found wrong; Serve returns it
+	log                *slog.Logger
+	hookWarningLog     *slog.Logger // log, or standard error if log is the discarding default
+	limitedInfo        *limitedLog
+	limitedWarnings    *limitedLog
+	limitedErrors      *limitedLog
+	connectionLog      *limitedLog // of clients that connect and disconnect
+	unauthenticatedLog *limitedLog // of connections that end without a session
 
 	reserved atomic.Pointer[map[string]error] // by first level, see ReserveTopics
 	clock    clock
 	started  time.Time
 
-	hooks         atomic.Pointer[hookSet]
-	registry      *registry
-	collectors    collectors
-	members       *Members // nil if there are none
-	index         topics.Index[uint64, *subscription]
-	watches       watches
-	shares        shares
-	redistributor redistributor
-	busyFrom      queueLimits // see Capabilities.much
-	retained      retained
-	notebooks     memoryNotebooks
-	histories     messageHistories
-	births        atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
-	delayed       delayedMessages
-	exclusives    exclusives
-	deadlines     *deadlines
-	stats         counters
-	timings       timings
-	completer     completer
-	sessions      atomic.Uint64 // number of the newest session in the store
-	pendingWills  pendingWills
-	repair        storeRepair
-	joint         jointFlush
-	keys          atomic.Uint64
-	pausing       atomic.Int32  // sessions that pause in sending retained messages
-	streamer      atomic.Uint64 // key of the session that sent a burst of them last
-	memoryTight   atomic.Bool   // the memory budget is nearly exhausted
-	memorySpent   atomic.Bool   // it is exhausted: nothing that is held may grow
+	hooks           atomic.Pointer[hookSet]
+	registry        *registry
+	collectors      collectors
+	members         *Members // nil if there are none
+	index           topics.Index[uint64, *subscription]
+	watches         watches
+	shares          shares
+	redistributor   redistributor
+	busyThreshold   queueLimits // see Capabilities.much
+	retained        retained
+	notebooks       memoryNotebooks
+	histories       messageHistories
+	births          atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
+	delayed         delayedMessages
+	exclusives      exclusives
+	deadlines       *deadlines
+	stats           counters
+	timings         timings
+	completer       completer
+	lastSessionID   atomic.Uint64 // number of the newest session in the store
+	pendingWills    pendingWills
+	repair          storeRepair
+	coalescer       flushCoalescer
+	keys            atomic.Uint64
+	pausing         atomic.Int32  // sessions that pause in sending retained messages
+	streamer        atomic.Uint64 // key of the session that sent a burst of them last
+	memoryTight     atomic.Bool   // the memory budget is nearly exhausted
+	memoryExhausted atomic.Bool   // it is exhausted: nothing that is held may grow
 
 	warnedFull atomic.Bool // the log has said that all queues together are full
 	inline     *Client
@@ -69,23 +69,23 @@ type Server struct {
 	maximumClients       atomic.Int64
 	maximumSessionExpiry atomic.Uint32
 
-	arrivals    arrivals
-	serving     chan struct{} // closed when the server serves
-	stoppingAt  time.Time     // set before stopping is closed
-	stopping    chan struct{} // closed when it begins to stop
-	done        chan struct{} // closed when the server stops
-	loading     sync.Mutex    // held while the store is read
-	storeLoaded atomic.Bool
-	leftover    leftover      // written before storeLoaded, then owned by Serve
-	stopped     chan struct{} // closed when it has stopped
-	goroutines  *crew.Crew    // every goroutine of the server
-	parkOnce    sync.Once
-	parker      atomic.Pointer[parker] // nil until the first raw socket
-	spawnMu     sync.RWMutex           // lets finishClose wait without a goroutine slipping in
-	noSpawn     bool
+	arrivals     arrivals
+	serving      chan struct{} // closed when the server serves
+	stoppingAt   time.Time     // set before stopping is closed
+	stopping     chan struct{} // closed when it begins to stop
+	done         chan struct{} // closed when the server stops
+	loading      sync.Mutex    // held while the store is read
+	storeLoaded  atomic.Bool
+	deferredLoad deferredLoad  // written before storeLoaded, then owned by Serve
+	stopped      chan struct{} // closed when it has stopped
+	goroutines   *crew.Crew    // every goroutine of the server
+	parkOnce     sync.Once
+	parker       atomic.Pointer[parker] // nil until the first raw socket
+	spawnMu      sync.RWMutex           // lets finishClose wait without a goroutine slipping in
+	noSpawn      bool
 
-	givenMu sync.Mutex
-	given   []Listener // those of Options.Listeners that are not added yet
+	pendingListenersMu sync.Mutex
+	pendingListeners   []Listener // those of Options.Listeners that are not added yet
 
 	mu         sync.Mutex
 	state      serverState
@@ -95,8 +95,8 @@ type Server struct {
 	connecting map[string]int64     // those without a session, by listener
 	drained    chan struct{}        // closed when the last client has gone, while stopping
 
-	arriving ratelimit.Places // connections without a session, by address
-	early    ratelimit.Places // bytes that they have sent, see inbound.holdEarly
+	arriving        ratelimit.Places // connections without a session, by address
+	preConnectBytes ratelimit.Places // bytes that they have sent, see inbound.reservePreConnect
 
 	inlineMu   sync.Mutex
 	inlineSubs map[inlineKey]*inlineSubscription
@@ -133,18 +133,18 @@ func New(opts *Options) *Server {
 	s.options, s.invalid = opts.withDefaults()
 	s.clock = newClock(s.options.WallClock)
 	s.arriving.Each = s.options.ArrivingPerAddress
-	s.early.All = earlyBytes(s.options.MaximumConnectPacketSize)
+	s.preConnectBytes.All = preConnectLimit(s.options.MaximumConnectPacketSize)
 	s.SetMaximumClients(s.options.Capabilities.MaximumClients)
 	s.maximumSessionExpiry.Store(s.options.Capabilities.MaximumSessionExpiryInterval)
 	s.log = s.options.Logger
-	s.strangerLog = &limitedLog{log: s.log, clock: s.clock, period: time.Minute, rest: "more connections ended without being admitted"}
-	s.limited = &limitedLog{log: s.log, clock: s.clock, period: time.Second, rest: "more lines of this kind were left out"}
-	s.limitedWarnings = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelWarn, period: time.Second, rest: "more warnings were left out"}
-	s.limitedErrors = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelError, period: time.Second, rest: "more errors were left out"}
-	s.connectionLog = &limitedLog{log: s.log, clock: s.clock, period: time.Second, rest: "more clients connected or disconnected"}
+	s.unauthenticatedLog = &limitedLog{log: s.log, clock: s.clock, period: time.Minute, summary: "more connections ended without being admitted"}
+	s.limitedInfo = &limitedLog{log: s.log, clock: s.clock, period: time.Second, summary: "more lines of this kind were left out"}
+	s.limitedWarnings = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelWarn, period: time.Second, summary: "more warnings were left out"}
+	s.limitedErrors = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelError, period: time.Second, summary: "more errors were left out"}
+	s.connectionLog = &limitedLog{log: s.log, clock: s.clock, period: time.Second, summary: "more clients connected or disconnected"}
 	s.shares = shares{seed: s.registry.seed, groups: make(map[string]*shareGroup)}
 	s.redistributor = redistributor{server: s, wake: make(chan struct{}, 1)}
-	s.busyFrom = s.options.Capabilities.busyFrom()
+	s.busyThreshold = s.options.Capabilities.busyThreshold()
 	s.retained.server = s
 	s.histories.init(s)
 	s.delayed.init(s)
@@ -152,20 +152,20 @@ func New(opts *Options) *Server {
 	s.completer.wake = make(chan struct{}, 1)
 	s.repair.wake = make(chan struct{}, 1)
 	s.inline = s.NewClient(nil, "local", "inline", true)
-	s.adviceLog = adviceLog(opts)
+	s.hookWarningLog = hookWarningLog(opts)
 	var err error
 	if s.members, err = newMembers(s, s.options.Members); err != nil {
 		s.invalid = errors.Join(s.invalid, err)
 	}
 	s.histories.advertiseFilters()
-	s.takeGiven()
+	s.adoptOptions()
 	return s
 }
 
-// takeGiven takes hooks and listeners out of the options: they belong to this server alone.
-func (s *Server) takeGiven() {
+// adoptOptions takes hooks and listeners out of the options: they belong to this server alone.
+func (s *Server) adoptOptions() {
 	hooks := s.options.Hooks
-	s.given = slices.Clone(s.options.Listeners)
+	s.pendingListeners = slices.Clone(s.options.Listeners)
 	s.options.Hooks, s.options.Listeners = nil, nil
 	for _, hook := range hooks {
 		if err := s.AddHook(hook, nil); err != nil {
@@ -191,15 +191,15 @@ func (s *Server) Serve() error {
 	if s.invalid != nil {
 		return s.invalid
 	}
-	if err := s.addGivenListeners(); err != nil {
+	if err := s.addPendingListeners(); err != nil {
 		return err
 	}
 	if err := s.restoreOnce(); err != nil {
 		return err
 	}
-	s.adviseOnHooks()
-	for _, tell := range s.hooks.Load().onStarting {
-		tell()
+	s.warnAboutHooks()
+	for _, notify := range s.hooks.Load().onStarting {
+		notify()
 	}
 	s.mu.Lock()
 	err := s.serveLocked()
@@ -207,8 +207,8 @@ func (s *Server) Serve() error {
 	if err != nil {
 		return err
 	}
-	for _, tell := range s.hooks.Load().onStarted {
-		tell()
+	for _, notify := range s.hooks.Load().onStarted {
+		notify()
 	}
 	return nil
 }
@@ -230,11 +230,11 @@ func (s *Server) restoreOnce() error {
 	}
 	err := s.loadStore()
 	if err == nil {
-		s.settleLeftover()
+		s.finishLoad()
 		err = s.restore()
 	}
 	if err == nil {
-		s.beginCollectors()
+		s.startCollectors()
 		s.members.start()
 	}
 	s.mu.Lock()
@@ -291,12 +291,12 @@ func (s *Server) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-s.done:
 	}
-	patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownPatience)
+	timeout, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	return errors.Join(s.Shutdown(patience), s.storeLost())
+	return errors.Join(s.Shutdown(timeout), s.storeLost())
 }
 
-const shutdownPatience = 5 * time.Second
+const shutdownTimeout = 5 * time.Second
 
 // prepare runs before the program itself publishes or subscribes. Before Serve it reads
 // the store and starts the existing collectors, so that they and the sessions of an
@@ -316,7 +316,7 @@ func (s *Server) prepare() error {
 	}
 	for _, c := range s.collectors.all() {
 		if c.options.Load() != nil {
-			c.begin()
+			c.start()
 		}
 	}
 	s.members.start()

@@ -48,21 +48,21 @@ func (c clock) wall(at instant) time.Time {
 	return wall.Add(time.Duration(at - now))
 }
 
-// lasting is the current wall clock time, for a store.
-func (c clock) lasting() time.Time {
+// wallNow is the current wall clock time, for a store.
+func (c clock) wallNow() time.Time {
 	wall, _ := c.walls.both()
 	return wall
 }
 
-// date is the timestamp reported for what happens now.
-func (c clock) date() time.Time { return time.Now() }
+// timestamp is the timestamp reported for what happens now.
+func (c clock) timestamp() time.Time { return time.Now() }
 
-// dateAfter is date to the microsecond, as in databases, but always later than last:
+// timestampAfter is date to the microsecond, as in databases, but always later than last:
 // messages sent in a burst get distinct timestamps, which tell their rows apart.
-func (c clock) dateAfter(last time.Time) time.Time {
-	date := c.date()
+func (c clock) timestampAfter(last time.Time) time.Time {
+	date := c.timestamp()
 	date = date.Add(-time.Duration(date.Nanosecond() % 1000)) // Truncate would drop the monotonic reading
-	if ahead := last.Round(0).Sub(date); ahead >= 0 && ahead < settingStep {
+	if ahead := last.Round(0).Sub(date); ahead >= 0 && ahead < clockStep {
 		return last.Add(time.Microsecond)
 	}
 	return date
@@ -92,15 +92,15 @@ func dateOf(seconds, nanoseconds int64) time.Time { return time.Unix(seconds, na
 // clock is set. The low bits of a stored time identify the setting it refers
 // to.
 type wallClock struct {
-	mu       sync.Mutex
-	read     func() (wall time.Time, now instant)
-	settings []int64 // nanoseconds from 1970 to instant 0, one for each setting
-	first    uint16  // low bits of the first setting's times; most likely unique to this run
+	mu      sync.Mutex
+	read    func() (wall time.Time, now instant)
+	offsets []int64 // nanoseconds from 1970 to instant 0, one for each setting
+	first   uint16  // low bits of the first setting's times; most likely unique to this run
 }
 
 const (
-	settingMask = 1<<16 - 1   // 66 us
-	settingStep = time.Second // the clock was set if it is off by more
+	epochMask = 1<<16 - 1   // 66 us
+	clockStep = time.Second // the clock was set if it is off by more
 )
 
 func newWallClock(start time.Time, wall func() time.Time) *wallClock {
@@ -112,8 +112,8 @@ func newWallClock(start time.Time, wall func() time.Time) *wallClock {
 		return wall().Round(0), instant(now.Sub(start))
 	}}
 	first, now := w.read()
-	w.settings = []int64{first.UnixNano() - int64(now)}
-	w.first = uint16(start.UnixNano() / (settingMask + 1) & settingMask)
+	w.offsets = []int64{first.UnixNano() - int64(now)}
+	w.first = uint16(start.UnixNano() / (epochMask + 1) & epochMask)
 	return w
 }
 
@@ -124,31 +124,31 @@ func (w *wallClock) both() (wall time.Time, now instant) {
 	return w.read()
 }
 
-// settingLocked is the number of the setting in force. w.mu is held.
-func (w *wallClock) settingLocked() int {
+// epochLocked is the number of the setting in force. w.mu is held.
+func (w *wallClock) epochLocked() int {
 	wall, now := w.read()
 	zero := wall.UnixNano() - int64(now)
-	if last := w.settings[len(w.settings)-1]; time.Duration(zero-last).Abs() > settingStep {
-		w.settings = append(w.settings, zero)
+	if last := w.offsets[len(w.offsets)-1]; time.Duration(zero-last).Abs() > clockStep {
+		w.offsets = append(w.offsets, zero)
 	}
-	return len(w.settings) - 1
+	return len(w.offsets) - 1
 }
 
 func (w *wallClock) stored(at instant) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n := w.settingLocked()
-	zero := w.settings[n]
+	n := w.epochLocked()
+	zero := w.offsets[n]
 	t, label := zero+min(int64(at), math.MaxInt64-max(0, zero)), int64(w.first+uint16(n))
-	return (t-label)&^settingMask | label // not later than t
+	return (t-label)&^epochMask | label // not later than t
 }
 
 func (w *wallClock) restored(stored int64) instant {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n := w.settingLocked()
-	if said := int(uint16(stored&settingMask) - w.first); said < n {
+	n := w.epochLocked()
+	if said := int(uint16(stored&epochMask) - w.first); said < n {
 		n = said
 	}
-	return instant(stored - w.settings[n])
+	return instant(stored - w.offsets[n])
 }

@@ -54,7 +54,7 @@ func TestStoredInstants(t *testing.T) {
 	if got, want := later.clock.restored(stored[0]), now+instant(time.Unix(0, stored[0]).Sub(wall)); time.Duration(got-want).Abs() > time.Second {
 		t.Errorf("a later run restores %d, want %d", got, want)
 	}
-	if last := s.clock.stored(math.MaxInt64); last < math.MaxInt64-settingMask {
+	if last := s.clock.stored(math.MaxInt64); last < math.MaxInt64-epochMask {
 		t.Errorf("the last instant is stored as %d", last)
 	}
 }
@@ -65,11 +65,11 @@ func TestDatesDiffer(t *testing.T) {
 		c, now := newClock(nil), time.Now()
 		var last time.Time
 		for i := range 3 {
-			if last = c.dateAfter(last); last.Sub(now) != time.Duration(i)*time.Microsecond {
+			if last = c.timestampAfter(last); last.Sub(now) != time.Duration(i)*time.Microsecond {
 				t.Errorf("message %d has the date %v, %v after it came", i, last, last.Sub(now))
 			}
 		}
-		if date := c.dateAfter(now.Add(time.Hour)); !date.Equal(now) {
+		if date := c.timestampAfter(now.Add(time.Hour)); !date.Equal(now) {
 			t.Errorf("after the clock was set back: %v, want %v", date, now)
 		}
 	})
@@ -78,7 +78,7 @@ func TestDatesDiffer(t *testing.T) {
 // TestDatesAreMonotonic is not in a bubble, where times have no monotonic reading.
 func TestDatesAreMonotonic(t *testing.T) {
 	t.Parallel()
-	date := newClock(nil).dateAfter(time.Time{})
+	date := newClock(nil).timestampAfter(time.Time{})
 	if !strings.Contains(date.String(), " m=") || date.Nanosecond()%1000 != 0 {
 		t.Errorf("%v has no monotonic reading, or parts of a microsecond", date)
 	}

@@ -8,8 +8,8 @@ func (s *Server) Crowded() error {
 	if s.memoryTight.Load() {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory")
 	}
-	if most, full := s.full(); full {
-		return protocolErrorf(packets.ErrServerBusy, "all %d connections are taken", most)
+	if limit, full := s.atClientLimit(); full {
+		return protocolErrorf(packets.ErrServerBusy, "all %d connections are taken", limit)
 	}
 	return nil
 }

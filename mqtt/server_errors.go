@@ -39,7 +39,7 @@ func withCode(err error) error {
 // error, or the text of its Reason Code. Internal errors leak nothing.
 func reasonString(err error) string {
 	if pe, ok := errors.AsType[*packets.Error](err); ok && pe.Detail != "" {
-		return clipped(pe.Detail)
+		return truncateReason(pe.Detail)
 	}
 	return codeFor(err).Error()
 }
@@ -57,8 +57,8 @@ func (c *Client) reasonFor(err error) string {
 // such as refused filters.
 const maximumReason = 1000
 
-// clipped is the beginning of a long text.
-func clipped(text string) string {
+// truncateReason is the beginning of a long text.
+func truncateReason(text string) string {
 	if len(text) <= maximumReason {
 		return text
 	}

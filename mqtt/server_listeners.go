@@ -41,39 +41,39 @@ func (s *Server) AddListener(l Listener) error {
 	if l == nil {
 		return errors.New("mqtt: add listener: it is nil")
 	}
-	if err := s.reserve(l.ID()); err != nil {
+	if err := s.reserveListenerID(l.ID()); err != nil {
 		return err
 	}
 	if asker, asks := l.(interface {
 		KnowPorts(port func(protocol string) string)
 	}); asks {
-		asker.KnowPorts(func(protocol string) string { return s.portBeside(l, protocol) })
+		asker.KnowPorts(func(protocol string) string { return s.siblingPort(l, protocol) })
 	}
 	err := l.Listen(s.log)
 	if err != nil {
 		err = fmt.Errorf("listener %q: %w", l.ID(), err)
 	}
-	if closed := s.bound(l, err); closed != nil {
+	if closed := s.finishBind(l, err); closed != nil {
 		return errors.Join(closed, l.Close(context.Background())) // it accepts nothing yet, so there is nothing to wait for
 	}
 	return err
 }
 
-// addGivenListeners adds those of the options. After an error it may be tried again.
-func (s *Server) addGivenListeners() error {
-	s.givenMu.Lock()
-	defer s.givenMu.Unlock()
-	for ; len(s.given) > 0; s.given = s.given[1:] {
-		if err := s.AddListener(s.given[0]); err != nil {
+// addPendingListeners adds those of the options. After an error it may be tried again.
+func (s *Server) addPendingListeners() error {
+	s.pendingListenersMu.Lock()
+	defer s.pendingListenersMu.Unlock()
+	for ; len(s.pendingListeners) > 0; s.pendingListeners = s.pendingListeners[1:] {
+		if err := s.AddListener(s.pendingListeners[0]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// reserve reserves a listener's ID while it binds, which can be slow, so that
+// reserveListenerID reserves a listener's ID while it binds, which can be slow, so that
 // the rest of the server need not wait.
-func (s *Server) reserve(id string) error {
+func (s *Server) reserveListenerID(id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state >= stateStopping {
@@ -87,9 +87,9 @@ func (s *Server) reserve(id string) error {
 	return nil
 }
 
-// bound records the result of binding a listener. It fails if the server has
+// finishBind records the result of binding a listener. It fails if the server has
 // stopped meanwhile.
-func (s *Server) bound(l Listener, failed error) error {
+func (s *Server) finishBind(l Listener, failed error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.binding, l.ID())
@@ -113,10 +113,10 @@ func (s *Server) Listeners() []Listener {
 	return slices.Clone(s.listeners)
 }
 
-// portBeside is the port of the first listener with the given protocol that clients of another
+// siblingPort is the port of the first listener with the given protocol that clients of another
 // listener can also reach, because it is bound to the same host or to all addresses. Without one it is
 // "".
-func (s *Server) portBeside(here Listener, protocol string) string {
+func (s *Server) siblingPort(here Listener, protocol string) string {
 	own, _, _ := net.SplitHostPort(here.Address()) // "" for a Unix socket, whose clients have no ports
 	for _, l := range s.Listeners() {
 		host, port, err := net.SplitHostPort(l.Address())

@@ -17,14 +17,14 @@ import (
 // lines per period; the rest are counted and reported later. Each level has its own, so that
 // less important lines cannot use up the budget of warnings.
 type limitedLog struct {
-	log    *slog.Logger
-	clock  clock
-	level  slog.Level
-	period time.Duration
-	rest   string // the message that reports suppressed lines
+	log     *slog.Logger
+	clock   clock
+	level   slog.Level
+	period  time.Duration
+	summary string // the message that reports suppressed lines
 
 	mu         sync.Mutex
-	now        int64 // which period it is
+	current    int64 // which period it is
 	lines      int
 	suppressed int
 }
@@ -37,8 +37,8 @@ func (l *limitedLog) allows() bool {
 	now := int64(l.clock.now()) / int64(l.period)
 	l.mu.Lock()
 	silent := 0
-	if now != l.now {
-		l.now, l.lines = now, 0
+	if now != l.current {
+		l.current, l.lines = now, 0
 		silent, l.suppressed = l.suppressed, 0
 	}
 	l.lines++
@@ -48,7 +48,7 @@ func (l *limitedLog) allows() bool {
 	}
 	l.mu.Unlock()
 	if silent > 0 {
-		l.log.Log(context.Background(), l.level, l.rest, "lines", silent) //nolint:sloglint // one of a few constants
+		l.log.Log(context.Background(), l.level, l.summary, "lines", silent) //nolint:sloglint // one of a few constants
 	}
 	return !tooMany
 }
@@ -60,14 +60,14 @@ func (c *Client) logEnd(reason error, connected bool) {
 	if bad {
 		c.server.stats.refuse(code)
 	}
-	limited := c.server.limited
+	limited := c.server.limitedInfo
 	if !connected {
-		limited = c.server.strangerLog
+		limited = c.server.unauthenticatedLog
 	}
 	switch log := c.server.log; {
 	case !bad && connected:
 		c.logDisconnected(reason)
-	case !bad && isEnd(reason):
+	case !bad && isNormalClose(reason):
 		if log.Enabled(context.Background(), slog.LevelDebug) {
 			log.Debug("connection ended", c.endAttributes(reason)...)
 		}
@@ -81,7 +81,7 @@ func (c *Client) logEnd(reason error, connected bool) {
 
 // logRefused tells the operator which filter is refused to the client, and why.
 func (c *Client) logRefused(what, filter string, err error) {
-	if c.server.limited.allows() {
+	if c.server.limitedInfo.allows() {
 		c.server.log.Info(what, "client_id", c.clientID, "username", c.username, "filter", filter, "err", err) //nolint:sloglint // one of two constants
 	}
 }
@@ -91,8 +91,8 @@ func (c *Client) endAttributes(reason error) []any {
 	return []any{"client_id", c.clientID, "username", c.username, "remote", c.RemoteAddr(), "listener", c.listener, "err", reason}
 }
 
-// isEnd reports whether the peer ended the connection normally.
-func isEnd(err error) bool {
+// isNormalClose reports whether the peer ended the connection normally.
+func isNormalClose(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
@@ -112,12 +112,12 @@ func (c *Client) logStart() {
 func (c *Client) logDisconnected(reason error) {
 	if c.server.logsConnections() {
 		c.server.log.Info("client disconnected", "client_id", c.clientID, "username", c.username, "remote", c.RemoteAddr(),
-			"listener", c.listener, "version", c.version.String(), "reason", endText(reason))
+			"listener", c.listener, "version", c.version.String(), "reason", describeEnd(reason))
 	}
 }
 
-// endText says in words how a connection ended.
-func endText(reason error) string {
+// describeEnd says in words how a connection ended.
+func describeEnd(reason error) string {
 	switch {
 	case reason == nil || errors.Is(reason, errDisconnected):
 		return "the client said DISCONNECT"

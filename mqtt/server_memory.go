@@ -38,13 +38,13 @@ const (
 // that wait for each connection, retained messages, what hooks have counted,
 // and large packets being handled.
 func (s *Server) checkMemory() {
-	held := s.queueMemory() + s.lastingMemory() + s.delayed.heldMemory() + s.histories.tailBytes.Load()
+	held := s.queueMemory() + s.longLivedMemory() + s.delayed.memoryUsage() + s.histories.tailBytes.Load()
 	for _, c := range s.connections() {
 		held += c.out.pendingHint.Load()
 	}
 	s.stats.held.Store(held)
 	held += s.stats.reading.Load()
-	s.memorySpent.Store(held >= s.options.MemoryBudget)
+	s.memoryExhausted.Store(held >= s.options.MemoryBudget)
 	tight := held >= s.options.MemoryBudget/8*7
 	if tight != s.memoryTight.Swap(tight) {
 		if tight {
@@ -79,18 +79,18 @@ func (s *Server) queueMemory() int64 {
 // half.
 func (s *Server) queuesFull() bool {
 	full := s.atMaximumQueued()
-	switch most := s.options.Capabilities.MaximumQueuedMessages; {
+	switch limit := s.options.Capabilities.MaximumQueuedMessages; {
 	case full && !s.warnedFull.Swap(true):
-		s.log.Warn("the queues of all sessions together are full", "maximum", most)
+		s.log.Warn("the queues of all sessions together are full", "maximum", limit)
 	case !full && s.warnedFull.Load():
-		s.warnedFull.Store(s.allQueued() > most/2)
+		s.warnedFull.Store(s.allQueued() > limit/2)
 	}
 	return full
 }
 
 func (s *Server) atMaximumQueued() bool {
-	most := s.options.Capabilities.MaximumQueuedMessages
-	return most > 0 && s.allQueued() >= most
+	limit := s.options.Capabilities.MaximumQueuedMessages
+	return limit > 0 && s.allQueued() >= limit
 }
 
 // allQueued leaves out what waits for other members: that has limits of its own.
@@ -109,21 +109,21 @@ func (s *Server) mayRetain(m *Message) bool {
 		return true
 	}
 	growth := m.size() - s.retained.sizeOf(m.Topic)
-	return growth <= 0 || !s.memoryTight.Load() && s.lastingMemory()+growth <= s.options.MemoryBudget/4*3
+	return growth <= 0 || !s.memoryTight.Load() && s.longLivedMemory()+growth <= s.options.MemoryBudget/4*3
 }
 
-// mayPend is how many bytes may wait for a connection before QoS 0 messages to
+// pendingLimit is how many bytes may wait for a connection before QoS 0 messages to
 // it are dropped.
-func (s *Server) mayPend() int {
-	most := int(s.options.Capabilities.MaximumClientWritesPending)
-	if s.memorySpent.Load() {
-		return min(most, buffer.Large)
+func (s *Server) pendingLimit() int {
+	limit := int(s.options.Capabilities.MaximumClientWritesPending)
+	if s.memoryExhausted.Load() {
+		return min(limit, buffer.Large)
 	}
-	return most
+	return limit
 }
 
-// slowDown makes a reader wait a little while memory is short.
-func (s *Server) slowDown() {
+// throttle makes a reader wait a little while memory is short.
+func (s *Server) throttle() {
 	s.awaitPending()
 	if !s.memoryTight.Load() {
 		return

@@ -151,8 +151,8 @@ type Options struct {
 	Version string
 }
 
-// confirmed returns an error if another server has taken this one's place.
-func (o *Options) confirmed() error {
+// checkLease returns an error if another server has taken this one's place.
+func (o *Options) checkLease() error {
 	if o.Lease == nil || o.Lease() {
 		return nil
 	}
@@ -414,9 +414,9 @@ func (o *Options) packetSize(listener string) uint32 {
 // bytes of fixed header and 268,435,455 bytes after it.
 const maxPacketSize = 268_435_455 + 5
 
-// mostAnnounced is the largest Maximum Packet Size that clients accept. Some, such as
+// maximumAnnouncedSize is the largest Maximum Packet Size that clients accept. Some, such as
 // Eclipse Paho for Python, refuse a CONNACK with more.
-const mostAnnounced = 268_435_455
+const maximumAnnouncedSize = 268_435_455
 
 // expiryNever is the Session Expiry Interval of a session that does not expire
 // [MQTT-3.1.2-23].
@@ -434,10 +434,10 @@ func setDefault[T comparable](field *T, value T) {
 // It may be called from any goroutine.
 func (s *Server) SetMaximumClients(n int64) { s.maximumClients.Store(max(n, 0)) }
 
-// full reports whether all connections are taken, and how many there are.
-func (s *Server) full() (most int64, full bool) {
-	most = s.maximumClients.Load()
-	return most, most > 0 && s.stats.connected.Load() >= most
+// atClientLimit reports whether all connections are taken, and how many there are.
+func (s *Server) atClientLimit() (limit int64, full bool) {
+	limit = s.maximumClients.Load()
+	return limit, limit > 0 && s.stats.connected.Load() >= limit
 }
 
 // SetMaximumSessionExpiry changes Capabilities.MaximumSessionExpiryInterval at run time, in

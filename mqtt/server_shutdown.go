@@ -30,7 +30,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return s.awaitStopped(ctx)
 	}
 	s.state = stateStopping
-	s.stoppingAt = s.clock.lasting()
+	s.stoppingAt = s.clock.wallNow()
 	close(s.stopping)
 	drained := make(chan struct{})
 	if len(s.clients) == 0 {
@@ -45,10 +45,10 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			s.log.Warn("close listener", "listener", l.ID(), "err", err)
 		}
 	}
-	patience, cancel := s.patience(ctx)
+	timeout, cancel := s.drainContext(ctx)
 	defer cancel()
-	s.disconnectClients(patience, drained)
-	err := wait(patience, drained)
+	s.disconnectClients(timeout, drained)
+	err := wait(timeout, drained)
 	if ctx.Err() == nil {
 		err = nil // a client that did not finish in time is not an error
 	}
@@ -84,17 +84,17 @@ func (s *Server) storeLost() error {
 	return nil
 }
 
-// patience ends when clients have had their time to receive pending messages.
-func (s *Server) patience(ctx context.Context) (context.Context, context.CancelFunc) {
+// drainContext ends when clients have had their time to receive pending messages.
+func (s *Server) drainContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.options.Store == nil {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, storedPatience)
+	return context.WithTimeout(ctx, drainTimeoutWithStore)
 }
 
 const (
-	// storedPatience is how long all clients together may delay the end of a server with a store.
-	storedPatience = 500 * time.Millisecond
+	// drainTimeoutWithStore is how long all clients together may delay the end of a server with a store.
+	drainTimeoutWithStore = 500 * time.Millisecond
 	// disconnectInterval is the time between checks for clients with nothing left
 	// to receive.
 	disconnectInterval = 50 * time.Millisecond
@@ -108,19 +108,19 @@ const (
 // pending messages: nothing may follow a DISCONNECT [MQTT-3.14.4-1]. It returns
 // when all are told, which is before ctx ends if that has a deadline.
 func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{}) {
-	began, unfinished := s.clock.now(), 0
+	start, unfinished := s.clock.now(), 0
 	left := s.connections()
 	disconnect := func(last bool) {
 		left = slices.DeleteFunc(left, func(c *Client) bool {
 			if c.isLink() {
-				holds := !last && c.delaysShutdown(began)
+				holds := !last && c.delaysShutdown(start)
 				if !holds {
 					c.stop(packets.ErrServerShuttingDown)
 				}
 				return !holds
 			}
 			waits := c.hasUndelivered()
-			if waits && !last && !c.isSilent(began) {
+			if waits && !last && !c.isSilent(start) {
 				return false
 			}
 			if waits && !c.isStored() {
@@ -164,10 +164,10 @@ func untilNotice(ctx context.Context) time.Duration {
 // hasUndelivered reports whether something waits for the client, or for its acknowledgement.
 func (c *Client) hasUndelivered() bool {
 	sess := c.session.Load()
-	if c.collects {
+	if c.isCollector {
 		return !c.Ending() // it knows that it is to leave
 	}
-	return sess != nil && !c.Ending() && (!c.out.isDrained() || sess.owesClient())
+	return sess != nil && !c.Ending() && (!c.out.isDrained() || sess.hasUndelivered())
 }
 
 // isStored reports whether the next server has what waits for the client.
@@ -176,8 +176,8 @@ func (c *Client) isStored() bool {
 	return sess != nil && sess.backlog != nil
 }
 
-// owesClient reports whether messages wait for the client, or for its acknowledgement.
-func (s *session) owesClient() bool {
+// hasUndelivered reports whether messages wait for the client, or for its acknowledgement.
+func (s *session) hasUndelivered() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.hasQueued() || s.window.used > 0 || len(s.cursors) > 0
@@ -245,8 +245,8 @@ func (s *Server) finishClose() {
 	s.state = stateClosed
 	s.mu.Unlock()
 	set := s.hooks.Load()
-	for _, tell := range set.onStopped {
-		tell()
+	for _, notify := range set.onStopped {
+		notify()
 	}
 	for _, hook := range slices.Backward(set.hooks) {
 		s.stopHook(hook)
@@ -271,7 +271,7 @@ func (s *Server) LeaveIdle() (clients int, disconnect func(over time.Duration)) 
 	bye := packets.Disconnect{Code: packets.ErrServerShuttingDown}
 	encoded, _ := bye.Append(nil, packets.V5) // it is valid
 	for _, c := range s.connections() {
-		if !c.canBeLeft() {
+		if !c.isIdle() {
 			continue
 		}
 		last := encoded
@@ -285,8 +285,8 @@ func (s *Server) LeaveIdle() (clients int, disconnect func(over time.Duration)) 
 	return left.Len(), left.End
 }
 
-// canBeLeft reports whether the client is idle and can miss nothing.
-func (c *Client) canBeLeft() bool {
+// isIdle reports whether the client is idle and can miss nothing.
+func (c *Client) isIdle() bool {
 	sess := c.session.Load()
 	if sess == nil || !c.parked.Load() || c.hasUndelivered() {
 		return false

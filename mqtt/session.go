@@ -21,47 +21,47 @@ type session struct {
 	// qos0Waits reports whether QoS 0 messages are in the queue or on their way from
 	// there: later ones must not overtake them.
 	qos0Waits atomic.Bool
-	// waiting mirrors how much waits, from unlock on.
-	waiting atomic.Uint32
+	// queueLevel mirrors how much waits, from unlock on.
+	queueLevel atomic.Uint32
 
-	mu             sync.Mutex
-	version        packets.Version // of the last connection
-	over           bool            // it ends with the connection that just left; nobody may attach
-	ended          bool
-	offlineCounted bool // it is among the offline sessions in Stats
-	calling        bool // a goroutine is running the calls in after
-	cursorTurn     bool
-	streamPauses   bool          // sending retained messages
-	releases       bool          // the PUBRELs in resend were sent before their turn
-	warnedFull     bool          // the log says that the queue is full
-	expiry         atomic.Uint32 // Session Expiry Interval in seconds; changes under mu
-	client         *Client       // the current Network Connection, nil when offline
-	subscriptions  subscriptionSet
-	queue          queue
-	window         window
-	inflightBytes  int64                // of what is in the window
-	outstanding    int                  // of the window, all that need not be sent again on this connection
-	resend         []uint16             // identifiers to send again on this connection, in order
-	received       map[uint16]receipt   // by packet identifier, of the client's QoS 2 PUBLISHes awaiting PUBREL
-	firstCopies    map[uint16]firstCopy // by packet identifier, of those that could not be stored
-	cursors        []*retainedCursor    // retained messages still to be sent
-	pace           retainedPace
-	replays        *replayQueue // nil until it asks for history
-	will           *delayedWill // waits for its Will Delay Interval
-	after          []func()     // calls of hooks, made by unlock
-	tally          tally
+	mu               sync.Mutex
+	version          packets.Version // of the last connection
+	ending           bool            // it ends with the connection that just left; nobody may attach
+	ended            bool
+	offlineCounted   bool // it is among the offline sessions in Stats
+	runningCallbacks bool // a goroutine is running the calls in after
+	retainedNext     bool
+	streamPaused     bool          // sending retained messages
+	pubrelsSentEarly bool          // the PUBRELs in resend were sent before their turn
+	warnedFull       bool          // the log says that the queue is full
+	expiry           atomic.Uint32 // Session Expiry Interval in seconds; changes under mu
+	client           *Client       // the current Network Connection, nil when offline
+	subscriptions    subscriptionSet
+	queue            queue
+	window           window
+	inflightBytes    int64                    // of what is in the window
+	outstanding      int                      // of the window, all that need not be sent again on this connection
+	resend           []uint16                 // identifiers to send again on this connection, in order
+	received         map[uint16]receipt       // by packet identifier, of the client's QoS 2 PUBLISHes awaiting PUBREL
+	failedAttempts   map[uint16]failedAttempt // by packet identifier, of those that could not be stored
+	cursors          []*retainedCursor        // retained messages still to be sent
+	pace             retainedPace
+	replays          *replayQueue // nil until it asks for history
+	will             *delayedWill // waits for its Will Delay Interval
+	callbacks        []func()     // calls of hooks, made by unlock
+	tally            tally
 
-	chosen  atomic.Pointer[hookSet] // like a Client's, for when there is none
-	backlog *backlog                // of a durable session in the store, else nil; never changes
+	hookCache atomic.Pointer[hookSet] // like a Client's, for when there is none
+	backlog   *backlog                // of a durable session in the store, else nil; never changes
 
 	collector *Collector // the collector that owns the session, nil for a client's; never changes
 	dedup     *dedupSet  // nil unless its client may have a second session at another member
 	peer      *peer      // the other member that it is for, nil for a client's; never changes
 
-	deadline deadline               // session expiry or will delay, whichever is first
-	endsAt   instant                // when the offline session expires, 0 never
-	leftAt   instant                // when its last connection ended, 0 while there was none
-	lost     atomic.Pointer[losses] // nil while it has lost nothing
+	deadline       deadline               // session expiry or will delay, whichever is first
+	expiresAt      instant                // when the offline session expires, 0 never
+	disconnectedAt instant                // when its last connection ended, 0 while there was none
+	lost           atomic.Pointer[losses] // nil while it has lost nothing
 	// connectedAt is the time of its last CONNECT, in microseconds since 1970. Only members keep it across a restart.
 	connectedAt int64
 	// deliveryTime is how long messages take to be acknowledged, a moving average.
@@ -80,7 +80,7 @@ func (s *Server) newSession(clientID, username string) *session {
 
 // later schedules f to be called by unlock, after the lock is released, in order.
 // s.mu is held.
-func (s *session) later(f func()) { s.after = append(s.after, f) }
+func (s *session) later(f func()) { s.callbacks = append(s.callbacks, f) }
 
 // unlock releases the lock and makes the calls that were put off, one caller
 // at a time, so that their order is that of the events. The connection is
@@ -94,21 +94,21 @@ func (s *session) unlockFor(r *router) {
 	if s.backlog != nil && s.backlog.tx != nil {
 		s.commitLocked()
 	}
-	s.mirrorWaiting()
+	s.updateQueueLevel()
 	s.flushTally()
-	if s.calling {
+	if s.runningCallbacks {
 		s.mu.Unlock()
 		return
 	}
-	if len(s.after) == 0 {
-		s.liftQoS0()
+	if len(s.callbacks) == 0 {
+		s.resumeDirectQoS0()
 		s.mu.Unlock()
 		return
 	}
-	s.calling = true
-	for len(s.after) > 0 {
-		calls, c := s.after, s.client
-		s.after = nil
+	s.runningCallbacks = true
+	for len(s.callbacks) > 0 {
+		calls, c := s.callbacks, s.client
+		s.callbacks = nil
 		s.mu.Unlock()
 		for _, call := range calls {
 			if !s.server.guard(call) && c != nil {
@@ -124,14 +124,14 @@ func (s *session) unlockFor(r *router) {
 		}
 		s.mu.Lock()
 	}
-	s.calling = false
-	s.liftQoS0()
+	s.runningCallbacks = false
+	s.resumeDirectQoS0()
 	s.mu.Unlock()
 }
 
-// liftQoS0 lets QoS 0 messages bypass the session again, once those that waited
+// resumeDirectQoS0 lets QoS 0 messages bypass the session again, once those that waited
 // are in the outbound queue and not only out of the session's. s.mu is held.
-func (s *session) liftQoS0() {
+func (s *session) resumeDirectQoS0() {
 	if s.queue.qos0 == 0 && s.qos0Waits.Load() {
 		s.qos0Waits.Store(false)
 	}
@@ -154,9 +154,9 @@ func (s *session) discardLocked(d delivery, reason DropReason) {
 func (s *session) discardUncounted(d delivery, reason DropReason) {
 	if d.group != nil && reason == DropSessionEnded && !s.sentEarlier(&d) {
 		if s.isStored(&d) {
-			s.handOver(d)
+			s.reassign(d)
 		} else {
-			m := &move{delivery: d, from: s, connected: !s.ended && !s.over}
+			m := &move{delivery: d, from: s, connected: !s.ended && !s.ending}
 			s.later(func() { s.server.move(m) })
 		}
 		return
@@ -171,27 +171,27 @@ func (s *session) discardUncounted(d delivery, reason DropReason) {
 }
 
 func (s *session) notifyDropped(d delivery, reason DropReason) {
-	tell := s.hooks().onPublishDropped
-	if tell == nil || d.msg == uncopied {
+	notify := s.hooks().onPublishDropped
+	if notify == nil || d.msg == zeroCopyPlaceholder {
 		return
 	}
 	c, gone := s.observedClient(), d // a copy of its own: without hooks d stays off the heap
 	s.later(func() {
-		for _, f := range tell {
+		for _, f := range notify {
 			f(c, gone.packet(s.server.clock.now()), reason)
 		}
 	})
 }
 
 // notify notifies the observers of a QoS flow.
-func (s *session) notify(d delivery, tell []func(*Client, *packets.Publish)) {
-	if tell == nil || d.msg == uncopied {
+func (s *session) notify(d delivery, notify []func(*Client, *packets.Publish)) {
+	if notify == nil || d.msg == zeroCopyPlaceholder {
 		return
 	}
-	c, told := s.observedClient(), d // a copy of its own: without hooks d stays off the heap
+	c, copied := s.observedClient(), d // a copy of its own: without hooks d stays off the heap
 	s.later(func() {
-		for _, f := range tell {
-			f(c, told.packet(s.server.clock.now()))
+		for _, f := range notify {
+			f(c, copied.packet(s.server.clock.now()))
 		}
 	})
 }
@@ -206,7 +206,7 @@ func (s *session) observedClient() *Client {
 }
 
 func (s *session) offlineClient() *Client {
-	c := &Client{server: s.server, clientID: s.clientID, username: s.username, version: s.version, collects: s.collector != nil, inline: s.collector != nil || s.peer != nil}
+	c := &Client{server: s.server, clientID: s.clientID, username: s.username, version: s.version, isCollector: s.collector != nil, inline: s.collector != nil || s.peer != nil}
 	c.session.Store(s)
 	c.out.closed = true
 	return c

@@ -84,7 +84,7 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 func (s *session) completeLocked(d *delivery, code packets.Code) {
 	gone := *d
 	s.window.remove(d)
-	s.forget(&gone)
+	s.deleteStored(&gone)
 	s.countInflight(-1, gone)
 	if gone.state != unsent {
 		s.outstanding--
@@ -96,24 +96,24 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 		return
 	}
 	s.tally.completed++
-	s.noteAcknowledged(gone.came, gone.packetID)
+	s.observeAck(gone.receivedAt, gone.packetID)
 	s.notify(gone, s.hooks().onQosComplete)
 }
 
-// flowStep is a successful PUBACK, PUBREC, PUBREL or PUBCOMP from the client in
+// shortAck is a successful PUBACK, PUBREC, PUBREL or PUBCOMP from the client in
 // its short form. Those that come in a row are handled together.
-type flowStep struct {
+type shortAck struct {
 	packet packets.Type
 	known  bool // of a PUBREL: its packet identifier was in use
 	id     uint16
 }
 
-// maximumSteps bounds the steps that one lock is held for.
-const maximumSteps = 256
+// maximumAckBatch bounds the steps that one lock is held for.
+const maximumAckBatch = 256
 
-// step takes a packet that is nothing but an acknowledgement, and reports
+// batchAck takes a packet that is nothing but an acknowledgement, and reports
 // whether it was one.
-func (in *inbound) step(first byte, body []byte) bool {
+func (in *inbound) batchAck(first byte, body []byte) bool {
 	if len(body) != 2 {
 		return false
 	}
@@ -126,47 +126,47 @@ func (in *inbound) step(first byte, body []byte) bool {
 	if id == 0 {
 		return false
 	}
-	in.steps = append(in.steps, flowStep{packet: packets.Type(first >> 4), id: id})
-	if len(in.steps) == maximumSteps {
-		in.handleSteps()
+	in.ackBatch = append(in.ackBatch, shortAck{packet: packets.Type(first >> 4), id: id})
+	if len(in.ackBatch) == maximumAckBatch {
+		in.handleAckBatch()
 	}
 	return true
 }
 
-// handleSteps handles the steps gathered, under one lock, and answers PUBRELs.
-func (in *inbound) handleSteps() {
-	if len(in.steps) == 0 {
+// handleAckBatch handles the steps gathered, under one lock, and answers PUBRELs.
+func (in *inbound) handleAckBatch() {
+	if len(in.ackBatch) == 0 {
 		return
 	}
-	current, waiting := in.session().advanceAll(in.client, in.steps), 0
-	for _, step := range in.steps {
-		if step.packet == packets.TypePubrel && current { // else it is sent again, and answered, on the new connection
-			in.unreceive(step.id)
-			waiting += in.answerPubrel(step.id, step.known)
+	current, waiting := in.session().advanceAll(in.client, in.ackBatch), 0
+	for _, ack := range in.ackBatch {
+		if ack.packet == packets.TypePubrel && current { // else it is sent again, and answered, on the new connection
+			in.deleteReceived(ack.id)
+			waiting += in.sendPubcomp(ack.id, ack.known)
 		}
 	}
 	in.commitReleases(waiting)
-	in.steps = in.steps[:0]
+	in.ackBatch = in.ackBatch[:0]
 }
 
 // advanceAll advances the flows of the steps and sends what that makes room for.
 // It returns false, and does nothing, if c was replaced.
-func (s *session) advanceAll(c *Client, steps []flowStep) (current bool) {
+func (s *session) advanceAll(c *Client, acks []shortAck) (current bool) {
 	s.mu.Lock()
 	if s.client != c { // a replaced connection is ignored
 		s.unlock()
 		return false
 	}
-	for i := range steps {
-		step := &steps[i]
-		switch step.packet {
+	for i := range acks {
+		ack := &acks[i]
+		switch ack.packet {
 		case packets.TypePubrel:
-			_, step.known = s.received[step.id]
-			delete(s.received, step.id)
+			_, ack.known = s.received[ack.id]
+			delete(s.received, ack.id)
 		default:
-			known := s.advanceLocked(c, step.packet, step.id, packets.CodeSuccess)
-			if !known && step.packet == packets.TypePubrec {
-				s.appendPubrel(c, step.id, packets.ErrPacketIDNotFound)
+			known := s.advanceLocked(c, ack.packet, ack.id, packets.CodeSuccess)
+			if !known && ack.packet == packets.TypePubrec {
+				s.appendPubrel(c, ack.id, packets.ErrPacketIDNotFound)
 			}
 		}
 	}

@@ -27,11 +27,11 @@ func TestPubrelOnReplacedConnection(t *testing.T) {
 		answers int
 	}{{"replaced", old, 0}, {"current", next, 4}} {
 		in := &inbound{router: router{server: s}, client: tt.client}
-		in.step(byte(packets.TypePubrel)<<4|2, []byte{0, 7})
-		in.handleSteps()
+		in.batchAck(byte(packets.TypePubrel)<<4|2, []byte{0, 7})
+		in.handleAckBatch()
 		_, known := sess.received[7]
-		if len(in.answers) != tt.answers || known != (tt.answers == 0) {
-			t.Errorf("%s: %d bytes of answers, identifier known: %t", tt.name, len(in.answers), known)
+		if len(in.ackBuf) != tt.answers || known != (tt.answers == 0) {
+			t.Errorf("%s: %d bytes of answers, identifier known: %t", tt.name, len(in.ackBuf), known)
 		}
 	}
 }

@@ -18,13 +18,13 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.client, s.connectedAt = c, microsecondsOf(c.connectedAt)
 	if s.username == "" {
 		s.username = c.username
-		s.chosen.Store(nil) // hooks may select by it
+		s.hookCache.Store(nil) // hooks may select by it
 	}
 	s.setOnline(nil) // new messages are queued until startSending
 	s.version = c.version
 	s.expiry.Store(expiry)
 	s.outstanding = 0
-	s.resend, s.releases = s.resend[:0], false
+	s.resend, s.pubrelsSentEarly = s.resend[:0], false
 	for _, d := range s.window.ordered() {
 		switch d.state {
 		case awaitAck, unsent:
@@ -39,7 +39,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 		case unused:
 		}
 	}
-	s.will, s.endsAt = nil, 0 // a new connection cancels a delayed Will [MQTT-3.1.3-9]
+	s.will, s.expiresAt = nil, 0 // a new connection cancels a delayed Will [MQTT-3.1.3-9]
 	s.server.deadlines.stop(&s.deadline)
 	if s.backlog != nil {
 		s.backlog.will, s.backlog.disconnectedAt = nil, time.Time{}
@@ -50,9 +50,9 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	return before
 }
 
-// expireAs sets the Session Expiry Interval, in seconds, if c is still the
+// setExpiry sets the Session Expiry Interval, in seconds, if c is still the
 // session's connection.
-func (s *session) expireAs(c *Client, expiry uint32) {
+func (s *session) setExpiry(c *Client, expiry uint32) {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.client == c {
@@ -71,9 +71,9 @@ func (s *session) startSending(c *Client) {
 	s.requestShared()
 }
 
-// leaving queues new messages from now on, if c is still the session's connection, and
+// beginDetach queues new messages from now on, if c is still the session's connection, and
 // reports whether the session ends with it, or has ended.
-func (s *session) leaving(c *Client) (ends bool) {
+func (s *session) beginDetach(c *Client) (ends bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.client != c {
@@ -93,19 +93,19 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	}
 	s.client = nil
 	s.setOnline(nil)
-	s.shelveReplay()
+	s.suspendReplay()
 	if s.expiry.Load() == 0 {
-		s.over = true
+		s.ending = true
 		return true, true
 	}
 	s.offlineCounted = true
 	s.server.stats.offline.Add(1)
 	now := s.server.clock.now()
-	if s.leftAt = now; s.dedup != nil {
+	if s.disconnectedAt = now; s.dedup != nil {
 		s.dedup.lastPacketAt = instant(c.lastReceived.Load())
 	}
-	s.endsAt = s.expiryFrom(now)
-	s.keepWill(cmp.Or(will, s.will)) // a merge may have brought one meanwhile
+	s.expiresAt = s.expiryFrom(now)
+	s.setWill(cmp.Or(will, s.will)) // a merge may have brought one meanwhile
 	s.scheduleLocked()
 	if _, more := s.redistributeLoaded(make(readinessCache)); more {
 		s.server.redistributor.add(s, true)
@@ -114,17 +114,17 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	return true, false
 }
 
-// keepWill holds a Will Message (nil if none) until its delay passes or the session
+// setWill holds a Will Message (nil if none) until its delay passes or the session
 // ends, whichever comes first [MQTT-3.1.2-8]. s.mu is held.
-func (s *session) keepWill(will *delayedWill) {
-	if will != nil && s.endsAt != 0 {
-		will.due = min(will.due, s.endsAt)
+func (s *session) setWill(will *delayedWill) {
+	if will != nil && s.expiresAt != 0 {
+		will.due = min(will.due, s.expiresAt)
 	}
 	s.will = will
 }
 
-// welcomeBack withdraws a Will Message that is pending only because a restart interrupted the client.
-func (s *session) welcomeBack() {
+// cancelRestartWill withdraws a Will Message that is pending only because a restart interrupted the client.
+func (s *session) cancelRestartWill() {
 	s.mu.Lock()
 	will := s.will
 	s.mu.Unlock()
@@ -145,7 +145,7 @@ func (s *session) expiryFrom(since instant) instant {
 
 // scheduleLocked sets the deadline to the offline session's next timed event.
 func (s *session) scheduleLocked() {
-	at := s.endsAt
+	at := s.expiresAt
 	if s.will != nil && (at == 0 || s.will.due < at) {
 		at = s.will.due
 	}
@@ -162,7 +162,7 @@ func (s *session) expire(now instant) {
 		return
 	}
 	will := s.will
-	ends := s.endsAt != 0 && now >= s.endsAt
+	ends := s.expiresAt != 0 && now >= s.expiresAt
 	if will != nil && now < will.due {
 		will = nil
 	}
@@ -175,7 +175,7 @@ func (s *session) expire(now instant) {
 	}
 	s.server.spawn(func() { // hooks may block, which deadlines may not
 		if will != nil {
-			s.publishDelayed(will)
+			s.publishDelayedWill(will)
 		}
 		if ends {
 			s.server.sessionExpired(s)
@@ -183,9 +183,9 @@ func (s *session) expire(now instant) {
 	})
 }
 
-// publishDelayed publishes a Will Message whose time has come. The session has it until
+// publishDelayedWill publishes a Will Message whose time has come. The session has it until
 // then: a client that returns meanwhile waits for it, and a crash does not lose it.
-func (s *session) publishDelayed(will *delayedWill) {
+func (s *session) publishDelayedWill(will *delayedWill) {
 	if s.holdWill() {
 		return
 	}
@@ -203,9 +203,9 @@ func (s *session) publishDelayed(will *delayedWill) {
 func (s *session) limitExpiry() {
 	s.mu.Lock()
 	defer s.unlock()
-	if s.client == nil && !s.ended && !s.over {
-		s.endsAt = s.expiryFrom(s.leftAt)
-		s.keepWill(s.will)
+	if s.client == nil && !s.ended && !s.ending {
+		s.expiresAt = s.expiryFrom(s.disconnectedAt)
+		s.setWill(s.will)
 		s.scheduleLocked()
 	}
 }

@@ -6,8 +6,8 @@ type delivery struct {
 	msg             *Message
 	subscriptionIDs []uint32    // Subscription Identifiers; shared, not changed
 	group           *shareGroup // the shared subscription it came by, nil if none
-	place           uint64      // order of sending within the session, or its place in the backlog
-	came            instant     // when it came to the server, see arrived
+	seq             uint64      // order of sending within the session, or its place in the backlog
+	receivedAt      instant     // when it came to the server, see arrived
 	packetID        uint16
 	qos             byte // granted
 	retain          bool // RETAIN flag to send
@@ -17,18 +17,18 @@ type delivery struct {
 	state           inflightState
 }
 
-// arrived is when the delivery came to the server, 0 if that is not known.
+// arrivalTime is when the delivery came to the server, 0 if that is not known.
 // While the delivery is queued, came holds it inverted, which marks the
 // delivery as queued and therefore counted. If RetryInterval is set, it becomes
 // the send time once the delivery is sent.
-func (d *delivery) arrived() instant {
+func (d *delivery) arrivalTime() instant {
 	if d.queued() {
-		return ^d.came
+		return ^d.receivedAt
 	}
-	return d.came
+	return d.receivedAt
 }
 
-func (d *delivery) queued() bool { return d.came < 0 }
+func (d *delivery) queued() bool { return d.receivedAt < 0 }
 
 // deliver takes one message for the session: it is sent now if the window and
 // the connection have room and nothing waits before it, else it is queued. The
@@ -39,7 +39,7 @@ func (s *session) deliver(pub *publication, d delivery) {
 		return
 	}
 	s.mu.Lock()
-	if s.over || s.ended {
+	if s.ending || s.ended {
 		s.discardUncounted(d, DropSessionEnded)
 		s.unlockFor(pub.router)
 		return
@@ -66,26 +66,26 @@ func (s *session) deliver(pub *publication, d delivery) {
 // connection resumes it. So what it sends at once needs no copy, only its place
 // in the window until it is acknowledged.
 
-// uncopied is the placeholder in the window for the message of such a session.
+// zeroCopyPlaceholder is the placeholder in the window for the message of such a session.
 // Hooks do not get to see it.
-var uncopied = &Message{}
+var zeroCopyPlaceholder = &Message{}
 
-// sendUncopied sends a QoS 1 or 2 publication without copying it, if it will
+// sendZeroCopy sends a QoS 1 or 2 publication without copying it, if it will
 // never be resent; ok is false if it must be delivered as a Message.
-func (s *session) sendUncopied(pub *publication, rc *receiver, qos byte, retain bool) (ok bool) {
+func (s *session) sendZeroCopy(pub *publication, rc *receiver, qos byte, retain bool) (ok bool) {
 	if s.backlog != nil || s.server.options.RetryInterval != 0 {
 		return false
 	}
 	s.mu.Lock()
 	c := s.online.Load() // sendInbound asks the same: a function for both slows one broker
-	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.over && !s.ended && !s.calling && len(s.after) == 0 &&
-		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) && s.transmitUncopied(c, pub, rc, qos, retain)
+	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.runningCallbacks && len(s.callbacks) == 0 &&
+		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) && s.transmitZeroCopy(c, pub, rc, qos, retain)
 	s.unlock()
 	return ok
 }
 
-// transmitUncopied is the part of sendUncopied for a connection that has room. s.mu is held.
-func (s *session) transmitUncopied(c *Client, pub *publication, rc *receiver, qos byte, retain bool) bool {
+// transmitZeroCopy is the part of sendZeroCopy for a connection that has room. s.mu is held.
+func (s *session) transmitZeroCopy(c *Client, pub *publication, rc *receiver, qos byte, retain bool) bool {
 	var out *outgoing
 	if !pub.isPlainFor(c, rc.subscriptionIDs) {
 		whole := pub.outgoing(rc.subscriptionIDs, retain, s.server.clock)
@@ -93,7 +93,7 @@ func (s *session) transmitUncopied(c *Client, pub *publication, rc *receiver, qo
 			return false
 		}
 	}
-	slot := s.window.add(delivery{msg: uncopied, subscriptionIDs: rc.subscriptionIDs, qos: qos, retain: retain, state: awaitAck, came: pub.router.now})
+	slot := s.window.add(delivery{msg: zeroCopyPlaceholder, subscriptionIDs: rc.subscriptionIDs, qos: qos, retain: retain, state: awaitAck, receivedAt: pub.router.now})
 	if slot == nil {
 		return false
 	}
@@ -116,10 +116,10 @@ func (h *hookSet) wantsMessages() bool {
 
 // enqueueLocked queues d within the limits, and reports whether it found no room.
 func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
-	if d.qos > 0 && s.client != nil && s.window.used == identifiers {
+	if d.qos > 0 && s.client != nil && s.window.used == packetIDCount {
 		s.notify(d, s.hooks().onPacketIDExhausted)
 	}
-	ok := s.queue.push(d, s.ofQueue(limits), s.server.clock.now(), func(gone delivery, reason DropReason) {
+	ok := s.queue.push(d, s.memoryQueueLimits(limits), s.server.clock.now(), func(gone delivery, reason DropReason) {
 		if gone.msg == d.msg && !gone.queued() {
 			s.discardUncounted(gone, reason)
 			return
@@ -127,7 +127,7 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 		s.discardLocked(gone, reason)
 	})
 	if ok {
-		s.endFull()
+		s.resetFullWarning()
 		s.countQueued(1, d)
 		s.notify(d, s.hooks().onPublishQueued)
 	}

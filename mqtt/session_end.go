@@ -8,8 +8,8 @@ import (
 
 // disconnected detaches the client from its session after the connection is over.
 func (s *Server) disconnected(c *Client, reason error) {
-	s.registry.leaves(c)
-	defer s.registry.left(c)
+	s.registry.beginLeave(c)
+	defer s.registry.endLeave(c)
 	s.stats.connected.Add(-1) // before it leaves: a client that comes back finds its old connection, or room
 	sess := c.session.Load()
 	held, ends := c.leave(sess)
@@ -21,14 +21,14 @@ func (s *Server) disconnected(c *Client, reason error) {
 		s.endSession(sess, nil)
 	}
 	if c.will.Load() == nil { // else it waits for the client's return
-		s.unstoreWill(c)
+		s.deleteWill(c)
 	}
 	ends = ends || !held && sess.hasEnded()
 	if errors.Is(reason, errDisconnected) {
 		reason = nil
 	}
-	for _, tell := range c.hooks().onDisconnect {
-		tell(c, reason, ends)
+	for _, notify := range c.hooks().onDisconnect {
+		notify(c, reason, ends)
 	}
 }
 
@@ -65,13 +65,13 @@ func (s *Server) sessionExpired(sess *session) {
 	sess.holdWill()
 	s.endSession(sess, nil)
 	s.stats.expired.Add(1)
-	sess.tellExpired()
+	sess.notifyExpired()
 }
 
-func (s *session) tellExpired() {
+func (s *session) notifyExpired() {
 	c := s.offlineClient()
-	for _, tell := range c.hooks().onClientExpired {
-		tell(c)
+	for _, notify := range c.hooks().onClientExpired {
+		notify(c)
 	}
 }
 
@@ -82,12 +82,12 @@ func (s *session) tellExpired() {
 // Publishers that still have the session among their receivers wait for its
 // lock, so a large session is emptied bit by bit.
 func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
-	c, will, subscriptions, first := s.closed()
+	c, will, subscriptions, first := s.markEnded()
 	if !first {
 		return nil, nil
 	}
 	subscriptions.all(s.server.removeSubscription) // before anything goes to other members
-	s.tellUnsubscribed(&subscriptions)
+	s.notifyUnsubscribed(&subscriptions)
 	s.dropSpilled()
 	for s.dropSome() {
 	}
@@ -95,23 +95,23 @@ func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
 	return c, will
 }
 
-// tellUnsubscribed tells hooks of the subscriptions that ended with the session.
-func (s *session) tellUnsubscribed(gone *subscriptionSet) {
+// notifyUnsubscribed tells hooks of the subscriptions that ended with the session.
+func (s *session) notifyUnsubscribed(gone *subscriptionSet) {
 	set := s.server.hooks.Load()
 	if set.onUnsubscribed == nil || gone.len() == 0 {
 		return
 	}
 	c, pk := s.offlineClient(), &packets.Unsubscribe{}
 	gone.all(func(sub *subscription) { pk.Filters = append(pk.Filters, sub.filter) })
-	for _, tell := range c.hooks().onUnsubscribed {
-		tell(c, pk)
+	for _, notify := range c.hooks().onUnsubscribed {
+		notify(c, pk)
 	}
 }
 
-// closed marks the session as ended: nothing is added to it any more. first is
+// markEnded marks the session as ended: nothing is added to it any more. first is
 // false if it was already marked. Its connection may still handle a packet, so
 // received is kept.
-func (s *session) closed() (c *Client, will *delayedWill, subs subscriptionSet, first bool) {
+func (s *session) markEnded() (c *Client, will *delayedWill, subs subscriptionSet, first bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.ended {

@@ -14,7 +14,7 @@ func (s *session) limits(moves bool) queueLimits {
 	if moves || s.peer != nil && s.backlog != nil {
 		return limits
 	}
-	if s.server.memorySpent.Load() {
+	if s.server.memoryExhausted.Load() {
 		limits.bytes = min(limits.bytes, s.queuedBytes())
 	}
 	if s.server.queuesFull() {
@@ -25,9 +25,9 @@ func (s *session) limits(moves bool) queueLimits {
 
 // limitsFor are the limits for d, a delivery of pub.
 func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
-	limits := s.limits(pub.moves)
+	limits := s.limits(pub.isMove)
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to refuse it
-	if pub.arrived && s.backlog == nil && s.server.memorySpent.Load() {           // another member may have much more
+	if pub.arrived && s.backlog == nil && s.server.memoryExhausted.Load() {       // another member may have much more
 		limits.admitted = false
 	}
 	return limits
@@ -50,9 +50,9 @@ func (s *session) ownLimits() queueLimits {
 	return queueLimits{messages: c.MaximumQueueMessages, bytes: c.MaximumQueueBytes, policy: c.QueuePolicy}
 }
 
-// ofQueue is what limits leave to the queue alone, which shares them with the
+// memoryQueueLimits is what limits leave to the queue alone, which shares them with the
 // backlog. s.mu is held.
-func (s *session) ofQueue(limits queueLimits) queueLimits {
+func (s *session) memoryQueueLimits(limits queueLimits) queueLimits {
 	if b := s.backlog; b != nil {
 		limits.messages -= b.len()
 		limits.bytes -= b.bytes()
@@ -136,7 +136,7 @@ func (s *session) windowHasRoom(c *Client) bool {
 		return false
 	case n == 0:
 		return true
-	case n >= int(c.receiveMaximum) || s.server.memorySpent.Load():
+	case n >= int(c.receiveMaximum) || s.server.memoryExhausted.Load():
 		return false
 	case s.backlog != nil && s.inflightBytes >= minimumLoadedBytes &&
 		(s.inflightBytes >= maximumInflightBytes || s.server.queuesFillMemory()):
@@ -177,7 +177,7 @@ func (c *Client) hasRoomWithin(limit int) bool {
 // policy says so; c is nil if it has none. A collector has a policy of its own, without
 // that. No lock is held.
 func (c *Client) overflowed() {
-	if c != nil && !c.collects && !c.isLink() && c.server.options.Capabilities.QueuePolicy == DisconnectSlow {
+	if c != nil && !c.isCollector && !c.isLink() && c.server.options.Capabilities.QueuePolicy == DisconnectSlow {
 		c.stop(protocolErrorf(packets.ErrQuotaExceeded, "the queue of this session is full"))
 	}
 }
@@ -193,7 +193,7 @@ func (s *session) warnFull() {
 			"key", "members.queue", "member", s.peer.name, "messages", s.queued(), "bytes", s.queuedBytes())
 		return
 	}
-	key, limit := s.fullBy()
+	key, limit := s.limitReached()
 	if s.collector != nil {
 		s.server.log.Warn("the queue of a bridge is full: messages for it are dropped or refused, as its queue.policy says",
 			"client_id", s.clientID, "key", key, "limit", limit)
@@ -203,9 +203,9 @@ func (s *session) warnFull() {
 		"client_id", s.clientID, "key", key, "limit", limit)
 }
 
-// endFull notes that a message found room; a queue that is half empty is not full any
+// resetFullWarning notes that a message found room; a queue that is half empty is not full any
 // more. s.mu is held.
-func (s *session) endFull() {
+func (s *session) resetFullWarning() {
 	if !s.warnedFull {
 		return
 	}
@@ -216,9 +216,9 @@ func (s *session) endFull() {
 	s.warnedFull = s.queued() > limits.messages/2 || s.queuedBytes() > limits.bytes/2
 }
 
-// fullBy returns the limit that the queue has reached, and the key that sets it in the
+// limitReached returns the limit that the queue has reached, and the key that sets it in the
 // configuration of linnet. s.mu is held.
-func (s *session) fullBy() (key string, limit int64) {
+func (s *session) limitReached() (key string, limit int64) {
 	limits, kind := s.ownLimits(), "queues."
 	switch {
 	case s.collector != nil:
@@ -230,7 +230,7 @@ func (s *session) fullBy() (key string, limit int64) {
 	switch {
 	case max(messages, bytes) < 1 && s.server.atMaximumQueued():
 		return "queues.total_maximum_messages", s.server.options.Capabilities.MaximumQueuedMessages
-	case max(messages, bytes) < 1 && s.server.memorySpent.Load():
+	case max(messages, bytes) < 1 && s.server.memoryExhausted.Load():
 		return "limits.memory_budget", s.server.options.MemoryBudget
 	case messages >= bytes:
 		return kind + "maximum_messages", int64(limits.messages)
@@ -240,34 +240,34 @@ func (s *session) fullBy() (key string, limit int64) {
 
 // Levels of how much waits for a session, for readers without its lock.
 const (
-	waitsNothing = uint32(iota)
-	waitsSome
-	waitsMuch // so much that others should take new messages
+	levelEmpty = uint32(iota)
+	levelSome
+	levelBusy // so much that others should take new messages
 )
 
-// mirrorWaiting updates that level; for an offline session what was in flight counts, too.
+// updateQueueLevel updates that level; for an offline session what was in flight counts, too.
 // s.mu is held.
-func (s *session) mirrorWaiting() {
-	level := waitsNothing
+func (s *session) updateQueueLevel() {
+	level := levelEmpty
 	if n := s.queued(); n > 0 {
-		level = waitsSome
-		if much := &s.server.busyFrom; n >= much.messages || s.queuedBytes() >= much.bytes {
-			level = waitsMuch
+		level = levelSome
+		if much := &s.server.busyThreshold; n >= much.messages || s.queuedBytes() >= much.bytes {
+			level = levelBusy
 		}
 	} else if s.client == nil && s.window.used > 0 {
-		level = waitsSome
+		level = levelSome
 	}
-	if s.peer != nil && (level != waitsNothing || s.waiting.Load() != level) {
+	if s.peer != nil && (level != levelEmpty || s.queueLevel.Load() != level) {
 		s.peer.queueLen.Store(int64(s.queued()))
 	}
-	if s.waiting.Load() != level {
-		s.waiting.Store(level)
+	if s.queueLevel.Load() != level {
+		s.queueLevel.Store(level)
 	}
 }
 
-// busyFrom returns the queue length and size at which a session counts as busy: as much as
+// busyThreshold returns the queue length and size at which a session counts as busy: as much as
 // memory holds of a queue, and little enough for any queue to have room left.
-func (c *Capabilities) busyFrom() queueLimits {
+func (c *Capabilities) busyThreshold() queueLimits {
 	return queueLimits{
 		messages: min(maximumLoaded, c.MaximumQueueMessages, c.MaximumDurableQueueMessages),
 		bytes:    min(maximumLoadedBytes, c.MaximumQueueBytes/2, c.MaximumDurableQueueBytes/2),

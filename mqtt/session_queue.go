@@ -56,12 +56,12 @@ func (q *queue) push(d delivery, limits queueLimits, now instant, dropped func(d
 
 func (q *queue) append(d delivery) {
 	if q.next-q.first == uint64(len(q.ring)) {
-		q.makePlaces()
+		q.makeSpace()
 	}
-	d.came = ^d.arrived()
+	d.receivedAt = ^d.arrivalTime()
 	*q.at(q.next) = d
 	if q.expiries != nil {
-		q.noteExpiry(q.next, &d)
+		q.trackExpiry(q.next, &d)
 	}
 	q.next++
 	q.len++
@@ -71,10 +71,10 @@ func (q *queue) append(d delivery) {
 	}
 }
 
-func (q *queue) at(place uint64) *delivery { return &q.ring[place&uint64(len(q.ring)-1)] }
+func (q *queue) at(pos uint64) *delivery { return &q.ring[pos&uint64(len(q.ring)-1)] }
 
-// makePlaces closes the holes of a full ring, if they are many, or doubles it.
-func (q *queue) makePlaces() {
+// makeSpace closes the holes of a full ring, if they are many, or doubles it.
+func (q *queue) makeSpace() {
 	if holes := len(q.ring) - q.len; holes*4 > len(q.ring) {
 		q.closeHoles()
 		return
@@ -115,9 +115,9 @@ func (q *queue) peek() *delivery {
 func (q *queue) pop() delivery { return q.take(q.first) }
 
 // take removes the delivery at a place. The oldest place is never a hole.
-func (q *queue) take(place uint64) delivery {
-	d := *q.at(place)
-	*q.at(place) = delivery{}
+func (q *queue) take(pos uint64) delivery {
+	d := *q.at(pos)
+	*q.at(pos) = delivery{}
 	q.len--
 	q.bytes -= d.msg.size()
 	if d.qos == 0 {
@@ -161,8 +161,8 @@ func (q *queue) dropWhere(drop func(*delivery) bool, dropped func(delivery)) {
 type expiries struct{ heap []expiry }
 
 type expiry struct {
-	at    instant
-	place uint64 // in the queue
+	at  instant
+	pos uint64 // in the queue
 }
 
 // dropExpired removes the deliveries that have expired, the earliest first.
@@ -176,14 +176,14 @@ func (q *queue) dropExpired(now instant, dropped func(delivery, DropReason)) {
 		}
 	}
 	for q.expiries != nil && len(q.expiries.heap) > 0 && q.expiries.heap[0].at <= now {
-		if p := q.expiries.pop().place; p >= q.first && q.at(p).msg != nil {
+		if p := q.expiries.pop().pos; p >= q.first && q.at(p).msg != nil {
 			dropped(q.take(p), DropExpired)
 		}
 	}
 }
 
-// noteExpiry adds a new delivery to the heap.
-func (q *queue) noteExpiry(place uint64, d *delivery) {
+// trackExpiry adds a new delivery to the heap.
+func (q *queue) trackExpiry(pos uint64, d *delivery) {
 	if d.msg.expires == 0 {
 		return
 	}
@@ -191,43 +191,43 @@ func (q *queue) noteExpiry(place uint64, d *delivery) {
 		q.expiries = nil
 		return
 	}
-	q.expiries.push(expiry{d.msg.expires, place})
+	q.expiries.push(expiry{d.msg.expires, pos})
 }
 
-func (x *expiries) push(e expiry) {
-	x.heap = append(x.heap, e)
-	i := len(x.heap) - 1
+func (h *expiries) push(e expiry) {
+	h.heap = append(h.heap, e)
+	i := len(h.heap) - 1
 	for i > 0 {
 		parent := (i - 1) / 2
-		if x.heap[parent].at <= e.at {
+		if h.heap[parent].at <= e.at {
 			break
 		}
-		x.heap[i] = x.heap[parent]
+		h.heap[i] = h.heap[parent]
 		i = parent
 	}
-	x.heap[i] = e
+	h.heap[i] = e
 }
 
 // pop removes the earliest.
-func (x *expiries) pop() expiry {
-	top, last := x.heap[0], x.heap[len(x.heap)-1]
-	x.heap = x.heap[:len(x.heap)-1]
-	n := len(x.heap)
+func (h *expiries) pop() expiry {
+	top, last := h.heap[0], h.heap[len(h.heap)-1]
+	h.heap = h.heap[:len(h.heap)-1]
+	n := len(h.heap)
 	if n == 0 {
 		return top
 	}
 	i := 0
 	for {
 		child := 2*i + 1
-		if child+1 < n && x.heap[child+1].at < x.heap[child].at {
+		if child+1 < n && h.heap[child+1].at < h.heap[child].at {
 			child++
 		}
-		if child >= n || x.heap[child].at >= last.at {
+		if child >= n || h.heap[child].at >= last.at {
 			break
 		}
-		x.heap[i] = x.heap[child]
+		h.heap[i] = h.heap[child]
 		i = child
 	}
-	x.heap[i] = last
+	h.heap[i] = last
 	return top
 }

@@ -21,8 +21,8 @@ const registryShards = 1024
 type registryShard struct {
 	mu       sync.Mutex
 	sessions map[string]*session
-	turns    map[string]*connectTurn // by ClientID, the last CONNECT in the queue
-	leaving  map[string]*Client      // by ClientID, a connection whose end is being reported to hooks
+	tickets  map[string]*connectTicket // by ClientID, the last CONNECT in the queue
+	leaving  map[string]*Client        // by ClientID, a connection whose end is being reported to hooks
 }
 
 func newRegistry() *registry { return &registry{seed: maphash.MakeSeed()} }
@@ -61,13 +61,13 @@ type replaced struct {
 // caller ends the discarded session and the replaced connection, and waits for
 // neither under a lock. The first try is made without a turn: if the attachment has no
 // session then, the caller waits for its turn and for the holder before it tries again.
-func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTurn) (attachment, error) {
+func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTicket) (attachment, error) {
 	sh := r.shard(c.clientID)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	var a attachment
 	existing := sh.sessions[c.clientID]
-	if existing != nil && existing.isOver() {
+	if existing != nil && existing.isEnding() {
 		existing = nil
 	}
 	// A session that began without a user name protects nobody: attach gives it to the first user who takes it.
@@ -75,10 +75,10 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTurn
 		a.holder = existing.current()
 		return a, protocolErrorf(packets.ErrNotAuthorized, "the session of this client identifier belongs to another user: delete it, or let any user resume it")
 	}
-	if leaving := sh.leaving[c.clientID]; leaving != nil && !at.isTimedOut() || at == nil && sh.turns[c.clientID] != nil {
+	if leaving := sh.leaving[c.clientID]; leaving != nil && !at.isTimedOut() || at == nil && sh.tickets[c.clientID] != nil {
 		return attachment{holder: leaving}, nil
 	}
-	if c.collects && !s.collectors.isWanted(c.clientID) { // Remove looks for its session after that
+	if c.isCollector && !s.collectors.isRegistered(c.clientID) { // Remove looks for its session after that
 		return a, protocolErrorf(packets.ErrClientIdentifierNotValid, "the collector was removed")
 	}
 	if existing != nil {
@@ -97,7 +97,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTurn
 	if a.session == nil {
 		a.session = s.newSession(c.clientID, c.username)
 		if c.sessionExpiry > 0 && s.options.Store != nil {
-			a.session.backlog = newBacklog(s.sessions.Add(1))
+			a.session.backlog = newBacklog(s.lastSessionID.Add(1))
 		}
 		if sh.sessions == nil {
 			sh.sessions = make(map[string]*session)
@@ -108,9 +108,9 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTurn
 	return a, nil
 }
 
-// connectTurn is the place of a CONNECT in the queue of its ClientID, which it joins if it must
+// connectTicket is the place of a CONNECT in the queue of its ClientID, which it joins if it must
 // wait for another connection. Only the first in the queue attaches.
-type connectTurn struct {
+type connectTicket struct {
 	shard    *registryShard
 	clientID string
 	done     chan struct{} // closed when the next may go
@@ -119,14 +119,14 @@ type connectTurn struct {
 }
 
 // awaitTurn joins the queue of a ClientID, and returns when those before have left it.
-func (r *registry) awaitTurn(clientID string) *connectTurn {
-	p := &connectTurn{shard: r.shard(clientID), clientID: clientID, done: make(chan struct{})}
+func (r *registry) awaitTurn(clientID string) *connectTicket {
+	p := &connectTicket{shard: r.shard(clientID), clientID: clientID, done: make(chan struct{})}
 	p.shard.mu.Lock()
-	before := p.shard.turns[clientID]
-	if p.shard.turns == nil {
-		p.shard.turns = make(map[string]*connectTurn)
+	before := p.shard.tickets[clientID]
+	if p.shard.tickets == nil {
+		p.shard.tickets = make(map[string]*connectTicket)
 	}
-	p.shard.turns[clientID] = p
+	p.shard.tickets[clientID] = p
 	p.shard.mu.Unlock()
 	if before != nil {
 		<-before.done
@@ -134,22 +134,22 @@ func (r *registry) awaitTurn(clientID string) *connectTurn {
 	return p
 }
 
-func (p *connectTurn) leave() {
+func (p *connectTicket) leave() {
 	p.shard.mu.Lock()
 	defer p.shard.mu.Unlock()
-	if p.shard.turns[p.clientID] == p {
-		delete(p.shard.turns, p.clientID)
+	if p.shard.tickets[p.clientID] == p {
+		delete(p.shard.tickets, p.clientID)
 	}
 	close(p.done)
 }
 
-func (p *connectTurn) isTimedOut() bool { return p != nil && p.timedOut }
+func (p *connectTicket) isTimedOut() bool { return p != nil && p.timedOut }
 
-func (p *connectTurn) hasAwaited(c *Client) bool { return p != nil && (p.awaited == c || p.timedOut) }
+func (p *connectTicket) hasAwaited(c *Client) bool { return p != nil && (p.awaited == c || p.timedOut) }
 
-// leaves records a connection before it is detached from its session, so that the next
+// beginLeave records a connection before it is detached from its session, so that the next
 // one with its ClientID waits until left is called, when hooks know of its end.
-func (r *registry) leaves(c *Client) {
+func (r *registry) beginLeave(c *Client) {
 	sh := r.shard(c.clientID)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -159,7 +159,7 @@ func (r *registry) leaves(c *Client) {
 	sh.leaving[c.clientID] = c
 }
 
-func (r *registry) left(c *Client) {
+func (r *registry) endLeave(c *Client) {
 	sh := r.shard(c.clientID)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -205,18 +205,18 @@ func (r *registry) removeOffline(sess *session) (gone bool) {
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	if sess.client != nil || sess.endsAt == 0 || sess.endsAt > sess.server.clock.now() {
+	if sess.client != nil || sess.expiresAt == 0 || sess.expiresAt > sess.server.clock.now() {
 		return false
 	}
 	delete(sh.sessions, sess.clientID)
 	return true
 }
 
-// isOver reports whether the session is about to end and nobody may attach to it.
-func (s *session) isOver() bool {
+// isEnding reports whether the session is about to end and nobody may attach to it.
+func (s *session) isEnding() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.over || s.ended
+	return s.ending || s.ended
 }
 
 // each calls f for every session, without a lock held, until f returns false.

@@ -34,13 +34,13 @@ func (s *session) pumpLocked(c *Client) (more bool) {
 		return false
 	}
 	var now instant
-	if s.streams() {
+	if s.isStreaming() {
 		now = s.server.clock.now()
-		defer s.streamed(now)
+		defer s.recordStreaming(now)
 	}
 	for budget := pumpBudget; budget > 0; budget-- {
-		if s.streams() && (s.cursorTurn || !s.hasQueued()) {
-			s.cursorTurn = false
+		if s.isStreaming() && (s.retainedNext || !s.hasQueued()) {
+			s.retainedNext = false
 			sent, room := s.sendRetained(c, now)
 			if !room {
 				return false
@@ -50,7 +50,7 @@ func (s *session) pumpLocked(c *Client) (more bool) {
 			}
 			continue
 		}
-		s.cursorTurn = true
+		s.retainedNext = true
 		if !s.sendQueued(c) && !s.advanceReplay(c) {
 			return false
 		}
@@ -89,10 +89,10 @@ func (s *session) resendNext(c *Client) bool {
 // resendReleases sends the PUBRELs that are queued behind a PUBLISH without
 // room: they need none, and what they finish makes room for it.
 func (s *session) resendReleases(c *Client) {
-	if s.releases {
+	if s.pubrelsSentEarly {
 		return
 	}
-	s.releases = true
+	s.pubrelsSentEarly = true
 	s.resend = slices.DeleteFunc(s.resend, func(id uint16) bool {
 		d := s.window.find(id)
 		if d == nil || d.state != awaitRel {
@@ -139,7 +139,7 @@ func (c *Client) resume() {
 // The caller has checked that there is room for it. It returns false when no packet
 // identifier was free and d went back to the queue.
 func (s *session) sendLocked(c *Client, d delivery, pub *publication) bool {
-	d.came = d.arrived()
+	d.receivedAt = d.arrivalTime()
 	if d.qos == 0 {
 		s.transmit(c, &d, false, pub)
 		return true
@@ -163,8 +163,8 @@ func (s *session) enterWindow(d delivery) (slot *delivery, dup bool) {
 	if b == nil {
 		return s.window.add(d), false
 	}
-	b.sent = max(b.sent, d.place+1)
-	return s.window.keep(d), d.place < b.sentBefore
+	b.sent = max(b.sent, d.seq+1)
+	return s.window.addDurable(d), d.seq < b.sentBefore
 }
 
 // transmit appends the PUBLISH to the connection's outbound queue. One that
@@ -172,7 +172,7 @@ func (s *session) enterWindow(d delivery) (slot *delivery, dup bool) {
 // [MQTT-3.1.2-25].
 func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	set, sample := s.hooks(), d.sample()
-	out := d.outgoing(s.stampSending(d))
+	out := d.outgoing(s.recordSendTime(d))
 	if s.peer != nil {
 		out.subscriptionIDs = s.peer.metadataFor(d)
 	}
@@ -200,11 +200,11 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	if set.onRetainPublished != nil && d.fromRetained {
 		s.notify(*d, set.onRetainPublished)
 	}
-	if set.wantsSent() || s.calling || len(s.after) > 0 {
+	if set.wantsSent() || s.runningCallbacks || len(s.callbacks) > 0 {
 		pk, qos, id := out.packet(), d.qos, d.packetID
 		s.later(func() {
 			if err := c.appendPacket(pk); qos == 0 {
-				s.settleQoS0(err)
+				s.countQoS0(err)
 			} else if err != nil {
 				s.unsendable(c, id, err)
 			}
@@ -222,16 +222,16 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	}
 }
 
-// stampSending notes when d is sent, if it may be sent again. It returns the
+// recordSendTime notes when d is sent, if it may be sent again. It returns the
 // time now if the message expires or may be sent again, else 1, which nobody reads.
-func (s *session) stampSending(d *delivery) instant {
+func (s *session) recordSendTime(d *delivery) instant {
 	retries := s.server.options.RetryInterval != 0
 	if d.msg.expires == 0 && !retries {
 		return 1
 	}
 	now := s.server.clock.now()
 	if retries {
-		d.came = now
+		d.receivedAt = now
 	}
 	return now
 }
@@ -253,7 +253,7 @@ func (s *session) tooLarge(d *delivery) {
 func (s *session) withdrawUnsent(d *delivery) {
 	gone := *d
 	s.window.remove(d)
-	s.forget(&gone)
+	s.deleteStored(&gone)
 	s.outstanding--
 	s.countInflight(-1, gone)
 }
@@ -275,7 +275,7 @@ func (s *session) unsendable(c *Client, id uint16, err error) {
 
 // appendPubrel queues a PUBREL in the order of the session's packets.
 func (s *session) appendPubrel(c *Client, id uint16, code packets.Code) {
-	if s.hooks().wantsSent() || s.calling || len(s.after) > 0 {
+	if s.hooks().wantsSent() || s.runningCallbacks || len(s.callbacks) > 0 {
 		s.later(func() { c.appendAck(packets.TypePubrel, id, code, "") })
 		return
 	}
@@ -311,7 +311,7 @@ func (s *session) retry(c *Client, before instant) {
 		return
 	}
 	for _, d := range s.window.ordered() {
-		if d.came > before || !c.hasRoom() {
+		if d.receivedAt > before || !c.hasRoom() {
 			continue
 		}
 		switch d.state {
@@ -319,7 +319,7 @@ func (s *session) retry(c *Client, before instant) {
 			d.resends++
 			s.transmit(c, d, true, nil)
 		case awaitCmp:
-			d.came = s.server.clock.now()
+			d.receivedAt = s.server.clock.now()
 			s.appendPubrel(c, d.packetID, packets.CodeSuccess)
 		case unused, unsent, awaitRel, awaitStore: // not sent on this connection
 		}

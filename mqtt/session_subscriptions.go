@@ -24,7 +24,7 @@ type subscription struct {
 	retainAsPublished bool
 	retainHandling    byte
 	id                uint32       // Subscription Identifier, 0 none
-	memberIndex       atomic.Int32 // among the members of its group
+	groupIndex        atomic.Int32 // among the members of its group
 
 	check atomic.Pointer[deliveryCheck] // nil: everything may be delivered
 	at    instant                       // of the last SUBSCRIBE
@@ -46,10 +46,10 @@ func (sub *subscription) ids() []uint32 {
 // clone is a subscription of a durable session as it was asked for, to be made once
 // more: publishers may still read sub itself.
 func (sub *subscription) clone() *subscription {
-	anew := newSubscription(sub.stored().Subscription, sub.qos, sub.ids())
-	anew.prefix, anew.replay = sub.prefix, sub.replay
-	anew.check.Store(sub.check.Load())
-	return anew
+	cloned := newSubscription(sub.stored().Subscription, sub.qos, sub.ids())
+	cloned.prefix, cloned.replay = sub.prefix, sub.replay
+	cloned.check.Store(sub.check.Load())
+	return cloned
 }
 
 // subscribe makes or replaces a subscription of the session [MQTT-3.8.4-3] and
@@ -62,15 +62,15 @@ func (s *Server) subscribe(sess *session, sub *subscription, changes *storeChang
 	if sess.ended {
 		return
 	}
-	cur := s.enter(sess, sub, true)
+	cur := s.addSubscription(sess, sub, true)
 	if sess.backlog == nil {
 		return
 	}
 	tx := s.options.Store.Begin()
 	if cur.isStored() {
-		tx.PutSubscription(sess.backlog.number, cur.stored())
+		tx.PutSubscription(sess.backlog.sessionID, cur.stored())
 	} else {
-		tx.PutSubscription(sess.backlog.number, sub.stored())
+		tx.PutSubscription(sess.backlog.sessionID, sub.stored())
 	}
 	s.commitChange(tx, changes, nil)
 }
@@ -78,7 +78,7 @@ func (s *Server) subscribe(sess *session, sub *subscription, changes *storeChang
 // stored is what the store keeps of the subscription.
 func (sub *subscription) stored() *StoredSubscription {
 	return &StoredSubscription{
-		ClientID: sub.session.clientID, Session: sub.session.backlog.number, SubscriptionID: sub.id, Replay: sub.replay.stored(),
+		ClientID: sub.session.clientID, Session: sub.session.backlog.sessionID, SubscriptionID: sub.id, Replay: sub.replay.stored(),
 		Subscription: packets.Subscription{
 			Filter: sub.filter, QoS: sub.qos, NoLocal: sub.noLocal,
 			RetainAsPublished: sub.retainAsPublished, RetainHandling: sub.retainHandling,
@@ -86,10 +86,10 @@ func (sub *subscription) stored() *StoredSubscription {
 	}
 }
 
-// enter adds a subscription to its session and to the index. fresh says whether
+// addSubscription adds a subscription to its session and to the index. fresh says whether
 // the client asks for it now, and so for retained messages, which come by the
 // cursor returned; nil if none do. sess.mu is held.
-func (s *Server) enter(sess *session, sub *subscription, fresh bool) *retainedCursor {
+func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *retainedCursor {
 	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.now())
 	share, filter, shared := topics.SplitShare(sub.plain())
 	old := sess.subscriptions.put(sub)
@@ -144,9 +144,9 @@ func (s *Server) unsubscribe(sess *session, filter string, changes *storeChanges
 	if sub != nil {
 		s.removeSubscription(sub)
 	}
-	if sess.backlog != nil && (sub != nil || s.repair.missed.Load()) { // which the store may still have
+	if sess.backlog != nil && (sub != nil || s.repair.dirty.Load()) { // which the store may still have
 		tx := s.options.Store.Begin()
-		tx.DeleteSubscription(sess.backlog.number, filter)
+		tx.DeleteSubscription(sess.backlog.sessionID, filter)
 		s.commitChange(tx, changes, nil)
 	}
 	return sub != nil
@@ -181,67 +181,67 @@ type subscriptionSet struct {
 const listMaximum = 8
 
 // get returns the subscription with a filter, nil if there is none.
-func (x *subscriptionSet) get(filter string) *subscription {
-	if x.named != nil {
-		return x.named[filter]
+func (set *subscriptionSet) get(filter string) *subscription {
+	if set.named != nil {
+		return set.named[filter]
 	}
-	if i := x.find(filter); i >= 0 {
-		return x.list[i]
+	if i := set.find(filter); i >= 0 {
+		return set.list[i]
 	}
 	return nil
 }
 
-func (x *subscriptionSet) len() int { return len(x.list) + len(x.named) }
+func (set *subscriptionSet) len() int { return len(set.list) + len(set.named) }
 
-func (x *subscriptionSet) find(filter string) int {
-	return slices.IndexFunc(x.list, func(sub *subscription) bool { return sub.filter == filter })
+func (set *subscriptionSet) find(filter string) int {
+	return slices.IndexFunc(set.list, func(sub *subscription) bool { return sub.filter == filter })
 }
 
 // put adds a subscription and returns the one with the same filter that it
 // replaces, nil if none.
-func (x *subscriptionSet) put(sub *subscription) (old *subscription) {
-	if x.named == nil {
-		if i := x.find(sub.filter); i >= 0 {
-			old, x.list[i] = x.list[i], sub
+func (set *subscriptionSet) put(sub *subscription) (old *subscription) {
+	if set.named == nil {
+		if i := set.find(sub.filter); i >= 0 {
+			old, set.list[i] = set.list[i], sub
 			return old
 		}
-		if len(x.list) < listMaximum {
-			x.list = append(x.list, sub)
+		if len(set.list) < listMaximum {
+			set.list = append(set.list, sub)
 			return nil
 		}
-		x.named = make(map[string]*subscription, 2*listMaximum)
-		for _, listed := range x.list {
-			x.named[listed.filter] = listed
+		set.named = make(map[string]*subscription, 2*listMaximum)
+		for _, listed := range set.list {
+			set.named[listed.filter] = listed
 		}
-		x.list = nil
+		set.list = nil
 	}
-	old = x.named[sub.filter]
-	x.named[sub.filter] = sub
+	old = set.named[sub.filter]
+	set.named[sub.filter] = sub
 	return old
 }
 
 // remove takes the subscription with a filter out and returns it, nil if none.
-func (x *subscriptionSet) remove(filter string) *subscription {
-	if x.named != nil {
-		sub := x.named[filter]
-		delete(x.named, filter)
+func (set *subscriptionSet) remove(filter string) *subscription {
+	if set.named != nil {
+		sub := set.named[filter]
+		delete(set.named, filter)
 		return sub
 	}
-	i := x.find(filter)
+	i := set.find(filter)
 	if i < 0 {
 		return nil
 	}
-	sub := x.list[i]
-	x.list = slices.Delete(x.list, i, i+1)
+	sub := set.list[i]
+	set.list = slices.Delete(set.list, i, i+1)
 	return sub
 }
 
 // all calls f for every subscription.
-func (x *subscriptionSet) all(f func(*subscription)) {
-	for _, sub := range x.list {
+func (set *subscriptionSet) all(f func(*subscription)) {
+	for _, sub := range set.list {
 		f(sub)
 	}
-	for _, sub := range x.named {
+	for _, sub := range set.named {
 		f(sub)
 	}
 }

@@ -21,19 +21,19 @@ const (
 // identifier. The client's own packet identifiers are a separate namespace
 // [MQTT-2.2.1-5] and are not here.
 type window struct {
-	slots  []delivery           // by packetID modulo their number, a power of two
-	used   int32                // with those in convoys, which have no slots
-	aside  map[uint16]*delivery // a few that are in flight for long, out of the way of others
-	nextID uint16
-	seq    uint64
+	slots    []delivery           // by packetID modulo their number, a power of two
+	used     int32                // with those in convoys, which have no slots
+	overflow map[uint16]*delivery // a few that are in flight for long, out of the way of others
+	nextID   uint16
+	seq      uint64
 }
 
 const (
-	firstSlots  = 4
-	allSlots    = 1 << 16
-	roomySlots  = 1 << 10 // from here on, what is in the way is set aside if little is in flight
-	mostAside   = 1 << 10
-	identifiers = 1<<16 - 1 // number of packet identifiers
+	firstSlots        = 4
+	allSlots          = 1 << 16
+	overflowThreshold = 1 << 10 // from here on, what is in the way is set aside if little is in flight
+	maximumOverflow   = 1 << 10
+	packetIDCount     = 1<<16 - 1 // number of packet identifiers
 )
 
 // add stores d under a free packet identifier and returns its place, valid
@@ -60,7 +60,7 @@ func (w *window) add(d delivery) *delivery {
 // put stores d under the identifier, whose slot is free.
 func (w *window) put(d delivery, id uint16) *delivery {
 	w.seq++
-	d.packetID, d.place = id, w.seq
+	d.packetID, d.seq = id, w.seq
 	slot := w.slot(id)
 	*slot = d
 	w.used++
@@ -77,39 +77,39 @@ func (w *window) hasFree(id uint16) bool {
 	if int(w.used)*4 >= len(w.slots)*3 && len(w.slots) < allSlots {
 		w.grow()
 	}
-	if len(w.aside) == 0 && w.slot(id).state == unused {
+	if len(w.overflow) == 0 && w.slot(id).state == unused {
 		return true
 	}
 	if w.find(id) != nil {
 		return false
 	}
 	for w.slot(id).state != unused {
-		if len(w.slots) < max(roomySlots, min(8*int(w.used), allSlots)) || !w.setAside(w.slot(id)) {
+		if len(w.slots) < max(overflowThreshold, min(8*int(w.used), allSlots)) || !w.moveToOverflow(w.slot(id)) {
 			w.grow()
 		}
 	}
 	return true
 }
 
-// setAside frees the slot of d, if there is room aside.
-func (w *window) setAside(d *delivery) bool {
-	maps.DeleteFunc(w.aside, func(_ uint16, old *delivery) bool { return old.state == unused })
-	if len(w.aside) == mostAside {
+// moveToOverflow frees the slot of d, if there is room aside.
+func (w *window) moveToOverflow(d *delivery) bool {
+	maps.DeleteFunc(w.overflow, func(_ uint16, old *delivery) bool { return old.state == unused })
+	if len(w.overflow) == maximumOverflow {
 		return false
 	}
-	if w.aside == nil {
-		w.aside = make(map[uint16]*delivery)
+	if w.overflow == nil {
+		w.overflow = make(map[uint16]*delivery)
 	}
 	moved := *d
-	w.aside[d.packetID] = &moved
+	w.overflow[d.packetID] = &moved
 	*d = delivery{}
 	return true
 }
 
-// keep stores d under the identifier of its place in the backlog, for which
+// addDurable stores d under the identifier of its place in the backlog, for which
 // hasFree has found a slot.
-func (w *window) keep(d delivery) *delivery {
-	d.packetID = identifier(d.place)
+func (w *window) addDurable(d delivery) *delivery {
+	d.packetID = packetIDFor(d.seq)
 	slot := w.slot(d.packetID)
 	*slot = d
 	w.used++
@@ -153,7 +153,7 @@ func (w *window) find(id uint16) *delivery {
 	if d := w.slot(id); d.state != unused && d.packetID == id {
 		return d
 	}
-	if d := w.aside[id]; d != nil && d.state != unused {
+	if d := w.overflow[id]; d != nil && d.state != unused {
 		return d
 	}
 	return nil
@@ -166,7 +166,7 @@ func (w *window) all(f func(*delivery)) {
 			f(&w.slots[i])
 		}
 	}
-	for _, d := range w.aside {
+	for _, d := range w.overflow {
 		if d.state != unused {
 			f(d)
 		}
@@ -187,7 +187,7 @@ func (w *window) ordered() []*delivery {
 	list := make([]*delivery, 0, int(w.used))
 	w.all(func(d *delivery) { list = append(list, d) })
 	slices.SortFunc(list, func(a, b *delivery) int {
-		if a.place < b.place {
+		if a.seq < b.seq {
 			return -1
 		}
 		return 1

@@ -85,27 +85,27 @@ func TestWindowSetsAsideWhatStays(t *testing.T) {
 	var w window
 	stays := make(map[uint16]uint64)
 	place := uint64(0)
-	for range 3 * identifiers {
+	for range 3 * packetIDCount {
 		place++
-		id := identifier(place)
+		id := packetIDFor(place)
 		if free, want := w.hasFree(id), stays[id] == 0; free != want {
 			t.Fatalf("place %d: free %v, want %v", place, free, want)
 		}
 		if stays[id] != 0 {
 			continue
 		}
-		d := w.keep(delivery{qos: 1, state: awaitAck, place: place})
+		d := w.addDurable(delivery{qos: 1, state: awaitAck, seq: place})
 		if place%5000 == 1 && len(stays) < 20 {
 			stays[id] = place
 		} else {
 			w.remove(d)
 		}
 	}
-	if len(w.slots) > roomySlots || len(w.ordered()) != len(stays) || int(w.used) != len(stays) {
+	if len(w.slots) > overflowThreshold || len(w.ordered()) != len(stays) || int(w.used) != len(stays) {
 		t.Errorf("%d slots, %d ordered, %d used, want %d", len(w.slots), len(w.ordered()), w.used, len(stays))
 	}
 	for id, place := range stays {
-		if d := w.find(id); d == nil || d.place != place {
+		if d := w.find(id); d == nil || d.seq != place {
 			t.Errorf("identifier %d has %+v, want place %d", id, d, place)
 		}
 	}

@@ -38,16 +38,16 @@ type shareGroup struct {
 	placement atomic.Pointer[placement]
 	nextHere  atomic.Uint64 // like next, for messages from other members
 
-	members members // changed under shares.mu
-	present atomic.Pointer[presentMembers]
-	next    atomic.Uint64
-	sticky  atomic.Pointer[subscription]
+	subscribers    subscriberTable // changed under shares.mu
+	connectedCache atomic.Pointer[connectedSubscribers]
+	next           atomic.Uint64
+	sticky         atomic.Pointer[subscription]
 }
 
 // shares holds the shared subscriptions by their full filter.
 type shares struct {
-	seed    maphash.Seed
-	comings atomic.Uint64 // incremented when a session's connection starts or stops getting messages
+	seed            maphash.Seed
+	connectionEpoch atomic.Uint64 // incremented when a session's connection starts or stops getting messages
 
 	mu     sync.Mutex
 	groups map[string]*shareGroup
@@ -55,16 +55,16 @@ type shares struct {
 
 // join adds a member, replacing old if its session has such a subscription
 // already; first reports whether the group is new.
-func (x *shares) join(full string, sub, old *subscription, make func() *shareGroup) (g *shareGroup, first bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	g = x.groups[full]
+func (sh *shares) join(full string, sub, old *subscription, make func() *shareGroup) (g *shareGroup, first bool) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	g = sh.groups[full]
 	if g == nil {
 		g, first = make(), true
-		x.groups[full] = g
+		sh.groups[full] = g
 	}
 	sub.group = g
-	g.members.put(sub, old)
+	g.subscribers.put(sub, old)
 	if old != nil {
 		g.sticky.CompareAndSwap(old, sub)
 	} else if sub.session.peer != nil {
@@ -74,34 +74,34 @@ func (x *shares) join(full string, sub, old *subscription, make func() *shareGro
 }
 
 // leave removes a member; empty reports whether it was the last.
-func (x *shares) leave(full string, sub *subscription) (empty bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (sh *shares) leave(full string, sub *subscription) (empty bool) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
 	sub.group.sticky.CompareAndSwap(sub, nil)
 	if sub.session.peer != nil {
 		sub.group.peers.Add(-1)
 	}
-	if sub.group.members.remove(sub) > 0 {
+	if sub.group.subscribers.remove(sub) > 0 {
 		return false
 	}
-	delete(x.groups, full)
+	delete(sh.groups, full)
 	return true
 }
 
 // find returns the shared subscription with a full filter, nil if there is none.
-func (x *shares) find(full string) *shareGroup {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.groups[full]
+func (sh *shares) find(full string) *shareGroup {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return sh.groups[full]
 }
 
 // readiness is what connected members can do for one that is offline.
 type readiness byte
 
 const (
-	nobodyTakes readiness = iota // none is connected that may have the message
-	takesLater                   // all of those are busy
-	takesNow
+	noneReady  readiness = iota // none is connected that may have the message
+	readyLater                  // all of those are busy
+	readyNow
 )
 
 // ready returns what connected members other than a session can do for a message now; their
@@ -110,7 +110,7 @@ const (
 func (g *shareGroup) ready(except *session, durable bool, topic string) (best readiness) {
 	slots := g.connected(&except.server.shares)
 	if len(slots) == 0 {
-		return nobodyTakes
+		return noneReady
 	}
 	start := rand.IntN(len(slots))
 	for i := range slots {
@@ -119,16 +119,16 @@ func (g *shareGroup) ready(except *session, durable bool, topic string) (best re
 			continue
 		}
 		if !m.busy() {
-			return takesNow
+			return readyNow
 		}
-		best = takesLater
+		best = readyLater
 	}
 	return best
 }
 
 // isChecked reports whether access rules may keep topics from a member.
 func (g *shareGroup) isChecked() bool {
-	slots := g.members.slots()
+	slots := g.subscribers.slots()
 	for i := range slots {
 		if m := slots[i].Load(); m != nil && m.check.Load() != nil {
 			return true
@@ -137,8 +137,8 @@ func (g *shareGroup) isChecked() bool {
 	return false
 }
 
-// hasOnlineMember reports whether a member other than the given session is connected.
-func (g *shareGroup) hasOnlineMember(except *session) bool {
+// hasOnlineSubscriber reports whether a member other than the given session is connected.
+func (g *shareGroup) hasOnlineSubscriber(except *session) bool {
 	slots := g.connected(&except.server.shares)
 	for i := range slots {
 		if m := slots[i].Load(); m != nil && m.session != except && m.isConnected() {
@@ -166,28 +166,28 @@ type candidates struct {
 // A member whose Maximum Packet Size is too small leaves the message to a connected one that can receive it.
 func (g *shareGroup) pick(pub *publication, origin, topic string, qos byte, among candidates) *subscription {
 	m := g.pickAmong(pub, origin, topic, qos, among)
-	if m == nil || m.receives(among.size) {
+	if m == nil || m.fitsPacketSize(among.size) {
 		return m
 	}
 	among.fitting = true
 	return cmp.Or(g.pickAmong(pub, origin, topic, qos, among), m)
 }
 
-// receives reports whether a message surely fits into the Maximum Packet Size of the member's client.
-func (sub *subscription) receives(size int64) bool {
+// fitsPacketSize reports whether a message surely fits into the Maximum Packet Size of the member's client.
+func (sub *subscription) fitsPacketSize(size int64) bool {
 	const packetOverhead = plainOverhead + 16 // with a Subscription Identifier, a Topic Alias and an expiry
 	c := sub.session.online.Load()
 	return c == nil || c.maximumPacketSize == 0 || size-messageOverhead+packetOverhead <= int64(c.maximumPacketSize)
 }
 
 func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte, among candidates) *subscription {
-	moves := pub.moves
+	moves := pub.isMove
 	again := moves || among.except != nil // another session had it
 	able := func(m *subscription) bool {
-		if m.session == among.except || again && m.session.isOver() { // two ending sessions would pass it back and forth forever
+		if m.session == among.except || again && m.session.isEnding() { // two ending sessions would pass it back and forth forever
 			return false
 		}
-		if among.fitting && (!m.isConnected() || !m.receives(among.size)) {
+		if among.fitting && (!m.isConnected() || !m.fitsPacketSize(among.size)) {
 			return false
 		}
 		return (!among.durable || m.hasBacklog()) && m.delivers(topic) &&
@@ -201,10 +201,10 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 	hasRoom := func(m *subscription) bool { return m.hasRoom(among.size, moves) }
 	c := choice{server: s, start: g.start(s.options.SharedStrategy, pub.arrived), origin: origin, topic: topic, arrived: pub.arrived}
 	for {
-		before := g.members.changes.Load()
+		before := g.subscribers.changes.Load()
 		c.connected = true
 		if qos == 0 {
-			if m := g.choose(&c, online); m != nil || g.members.changes.Load() == before {
+			if m := g.choose(&c, online); m != nil || g.subscribers.changes.Load() == before {
 				return m
 			}
 			continue
@@ -221,7 +221,7 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 				m = g.choose(&c, keeps)
 			}
 		}
-		if m != nil || g.members.changes.Load() == before {
+		if m != nil || g.subscribers.changes.Load() == before {
 			return m
 		}
 	}
@@ -237,7 +237,9 @@ func (g *shareGroup) chooseWithRoom(c *choice, able, hasRoom func(*subscription)
 }
 
 // busy reports whether so much waits for the member that others should get what can wait.
-func (sub *subscription) busy() bool { return sub.qos > 0 && sub.session.waiting.Load() == waitsMuch }
+func (sub *subscription) busy() bool {
+	return sub.qos > 0 && sub.session.queueLevel.Load() == levelBusy
+}
 
 // hasRoom reports whether the member's queue takes a message. No session's lock is held.
 func (sub *subscription) hasRoom(size int64, moves bool) bool {
@@ -245,12 +247,12 @@ func (sub *subscription) hasRoom(size int64, moves bool) bool {
 	if sess.peer.isFullFor(sub.group) {
 		return false
 	}
-	return sub.qos == 0 || sess.waiting.Load() == waitsNothing || !sess.full(size, moves)
+	return sub.qos == 0 || sess.queueLevel.Load() == levelEmpty || !sess.full(size, moves)
 }
 
 // openQueue succeeds if there is a member that can take messages.
 func (g *shareGroup) openQueue() (err error) {
-	slots := g.members.slots()
+	slots := g.subscribers.slots()
 	for i := range slots {
 		m := slots[i].Load()
 		if m == nil || m.qos == 0 {
@@ -271,11 +273,11 @@ func (g *shareGroup) full(topic string, size int64) bool {
 
 // fullAmong is full for some of the members.
 func (g *shareGroup) fullAmong(topic string, size int64, counts func(*subscription) bool) (full bool) {
-	slots := g.members.slots()
+	slots := g.subscribers.slots()
 	for i := range slots {
 		m := slots[i].Load()
 		if m == nil || !counts(m) || !m.delivers(topic) || m.qos == 0 && m.session.online.Load() == nil ||
-			m.session.isOver() || m.session.openQueue() != nil {
+			m.session.isEnding() || m.session.openQueue() != nil {
 			continue
 		}
 		if m.hasRoom(size, false) {
@@ -314,15 +316,15 @@ func (g *shareGroup) choose(c *choice, able func(*subscription) bool) *subscript
 	if g.peers.Load() > 0 {
 		return g.chooseAnywhere(c, able)
 	}
-	return g.chooseHere(c, able)
+	return g.chooseLocal(c, able)
 }
 
-func (g *shareGroup) chooseHere(c *choice, able func(*subscription) bool) *subscription {
-	slots := g.members.slots()
+func (g *shareGroup) chooseLocal(c *choice, able func(*subscription) bool) *subscription {
+	slots := g.subscribers.slots()
 	strategy := c.server.options.SharedStrategy
 	switch strategy {
 	case Sticky:
-		if m := g.sticky.Load(); m != nil && g.members.has(m) && able(m) {
+		if m := g.sticky.Load(); m != nil && g.subscribers.has(m) && able(m) {
 			return m
 		}
 	case HashClient, HashTopic:
@@ -336,12 +338,12 @@ func (g *shareGroup) chooseHere(c *choice, able func(*subscription) bool) *subsc
 		return rendezvous(c.server.shares.seed, slots, key, able)
 	case RoundRobin, Random:
 	}
-	m := inTurn(slots, c.start, fewMembers, able)
-	if m == nil && len(slots) > fewMembers {
+	m := roundRobin(slots, c.start, fewSubscribers, able)
+	if m == nil && len(slots) > fewSubscribers {
 		if c.connected {
 			slots = g.connected(&c.server.shares)
 		}
-		m = inTurn(slots, c.start, len(slots), able)
+		m = roundRobin(slots, c.start, len(slots), able)
 	}
 	if m != nil && strategy == Sticky {
 		g.sticky.Store(m)
@@ -349,9 +351,9 @@ func (g *shareGroup) chooseHere(c *choice, able func(*subscription) bool) *subsc
 	return m
 }
 
-// inTurn asks some members, beginning with the one whose turn it is.
-func inTurn(slots []atomic.Pointer[subscription], start uint64, most int, able func(*subscription) bool) *subscription {
-	for i := range uint64(min(most, len(slots))) {
+// roundRobin asks some members, beginning with the one whose turn it is.
+func roundRobin(slots []atomic.Pointer[subscription], start uint64, limit int, able func(*subscription) bool) *subscription {
+	for i := range uint64(min(limit, len(slots))) {
 		if m := slots[(start+i)%uint64(len(slots))].Load(); m != nil && able(m) {
 			return m
 		}

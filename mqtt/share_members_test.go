@@ -13,7 +13,7 @@ func TestMembersAgainstMap(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 1))
-			var x members
+			var x subscriberTable
 			model := map[*subscription]bool{}
 			gone := new(subscription)
 			grow := 80
@@ -55,7 +55,7 @@ func TestMembersAgainstMap(t *testing.T) {
 	}
 }
 
-func checkMembers(t *testing.T, x *members, model map[*subscription]bool) {
+func checkMembers(t *testing.T, x *subscriberTable, model map[*subscription]bool) {
 	t.Helper()
 	list := x.all()
 	for _, m := range list {

@@ -2,25 +2,25 @@ package mqtt
 
 import "sync/atomic"
 
-// fewMembers is the size up to which members are checked one by one for a connection.
-const fewMembers = 8
+// fewSubscribers is the size up to which members are checked one by one for a connection.
+const fewSubscribers = 8
 
-// presentMembers are the members of a shared subscription that were connected when comings and
+// connectedSubscribers are the members of a shared subscription that were connected when comings and
 // changes had these values. While those are unchanged, nobody else is connected.
-type presentMembers struct {
-	comings, changes uint64
-	slots            []atomic.Pointer[subscription]
+type connectedSubscribers struct {
+	connectionEpoch, changes uint64
+	slots                    []atomic.Pointer[subscription]
 }
 
 // connected returns the places of all members that are connected, and maybe of some that are
 // not. Thousands that are offline cost a message nothing.
-func (g *shareGroup) connected(x *shares) []atomic.Pointer[subscription] {
-	comings, changes := x.comings.Load(), g.members.changes.Load()
-	slots := g.members.slots()
-	if len(slots) <= fewMembers {
+func (g *shareGroup) connected(sh *shares) []atomic.Pointer[subscription] {
+	epoch, changes := sh.connectionEpoch.Load(), g.subscribers.changes.Load()
+	slots := g.subscribers.slots()
+	if len(slots) <= fewSubscribers {
 		return slots
 	}
-	if p := g.present.Load(); p != nil && p.comings == comings && p.changes == changes {
+	if p := g.connectedCache.Load(); p != nil && p.connectionEpoch == epoch && p.changes == changes {
 		return p.slots
 	}
 	var list []*subscription
@@ -29,11 +29,11 @@ func (g *shareGroup) connected(x *shares) []atomic.Pointer[subscription] {
 			list = append(list, m)
 		}
 	}
-	p := &presentMembers{comings, changes, make([]atomic.Pointer[subscription], len(list))}
+	p := &connectedSubscribers{epoch, changes, make([]atomic.Pointer[subscription], len(list))}
 	for i, m := range list {
 		p.slots[i].Store(m)
 	}
-	g.present.Store(p)
+	g.connectedCache.Store(p)
 	return p.slots
 }
 
@@ -41,7 +41,7 @@ func (g *shareGroup) connected(x *shares) []atomic.Pointer[subscription] {
 func (s *session) setOnline(c *Client) {
 	old := s.online.Swap(c)
 	if old != c {
-		s.server.shares.comings.Add(1)
+		s.server.shares.connectionEpoch.Add(1)
 	}
 	switch m := s.server.members; {
 	case m == nil:

@@ -29,25 +29,25 @@ const (
 
 // add schedules the messages of an offline session for redistribution, now or later. It may be
 // called under the session's lock.
-func (x *redistributor) add(sess *session, later bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (r *redistributor) add(sess *session, later bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if later {
-		x.later = with(x.later, sess)
+		r.later = with(r.later, sess)
 	} else {
-		x.now = with(x.now, sess)
+		r.now = with(r.now, sess)
 	}
-	x.startLocked(!later)
+	r.startLocked(!later)
 }
 
 // addGroups does the same for all offline members of shared subscriptions.
-func (x *redistributor) addGroups(groups []*shareGroup) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (r *redistributor) addGroups(groups []*shareGroup) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	for _, g := range groups {
-		x.groups = with(x.groups, g)
+		r.groups = with(r.groups, g)
 	}
-	x.startLocked(true)
+	r.startLocked(true)
 }
 
 func with[K comparable](set map[K]struct{}, k K) map[K]struct{} {
@@ -58,13 +58,13 @@ func with[K comparable](set map[K]struct{}, k K) map[K]struct{} {
 	return set
 }
 
-func (x *redistributor) startLocked(now bool) {
-	if !x.running {
-		x.running = x.server.spawn(x.run)
+func (r *redistributor) startLocked(now bool) {
+	if !r.running {
+		r.running = r.server.spawn(r.run)
 	}
 	if now {
 		select {
-		case x.wake <- struct{}{}:
+		case r.wake <- struct{}{}:
 		default:
 		}
 	}
@@ -72,24 +72,24 @@ func (x *redistributor) startLocked(now bool) {
 
 // run is started when there is a session to look at. It ends when there is none, or with
 // the server.
-func (x *redistributor) run() {
+func (r *redistributor) run() {
 	pause := redistributePause
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	for due := true; ; {
-		began, gave := x.server.clock.now(), false
-		for _, sess := range x.take(due) {
+		start, moved := r.server.clock.now(), false
+		for _, sess := range r.take(due) {
 			some, more := sess.redistribute()
-			gave = gave || some
+			moved = moved || some
 			if more {
-				x.add(sess, true)
+				r.add(sess, true)
 			}
 		}
-		if x.finished() {
+		if r.finished() {
 			return
 		}
-		switch took := time.Duration(x.server.clock.now() - began); {
-		case gave:
+		switch took := time.Duration(r.server.clock.now() - start); {
+		case moved:
 			pause = redistributePause
 			timer.Reset(max(pause, took))
 		case due:
@@ -97,9 +97,9 @@ func (x *redistributor) run() {
 			timer.Reset(pauseAfter(pause, took))
 		}
 		select {
-		case <-x.server.done:
+		case <-r.server.done:
 			return
-		case <-x.wake:
+		case <-r.wake:
 			due = false
 		case <-timer.C:
 			due = true
@@ -108,19 +108,19 @@ func (x *redistributor) run() {
 }
 
 // take returns the sessions to look at, with those that were to wait if their time has come.
-func (x *redistributor) take(due bool) []*session {
-	x.mu.Lock()
-	groups, sessions := x.groups, x.now
-	x.groups, x.now = nil, nil
+func (r *redistributor) take(due bool) []*session {
+	r.mu.Lock()
+	groups, sessions := r.groups, r.now
+	r.groups, r.now = nil, nil
 	if due {
-		for sess := range x.later {
+		for sess := range r.later {
 			sessions = with(sessions, sess)
 		}
-		x.later = nil
+		r.later = nil
 	}
-	x.mu.Unlock()
+	r.mu.Unlock()
 	for g := range groups {
-		for _, m := range g.members.all() {
+		for _, m := range g.subscribers.all() {
 			if m.session.mayHaveShared() {
 				sessions = with(sessions, m.session)
 			}
@@ -129,16 +129,16 @@ func (x *redistributor) take(due bool) []*session {
 	return slices.Collect(maps.Keys(sessions))
 }
 
-func (x *redistributor) finished() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.running = len(x.groups)+len(x.now)+len(x.later) > 0
-	return !x.running
+func (r *redistributor) finished() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running = len(r.groups)+len(r.now)+len(r.later) > 0
+	return !r.running
 }
 
 // mayHaveShared reports whether the session is offline and something may wait for it.
 func (s *session) mayHaveShared() bool {
-	return s.online.Load() == nil && (s.waiting.Load() != waitsNothing || s.backlog != nil && !s.backlog.opened.Load())
+	return s.online.Load() == nil && (s.queueLevel.Load() != levelEmpty || s.backlog != nil && !s.backlog.opened.Load())
 }
 
 // requestShared asks for what waits for other members of the shared subscriptions of a session,
@@ -148,7 +148,7 @@ func (s *session) requestShared() {
 	var groups []*shareGroup
 	if s.online.Load() != nil {
 		s.subscriptions.all(func(sub *subscription) {
-			if sub.group != nil && len(sub.group.members.slots()) > 1 {
+			if sub.group != nil && len(sub.group.subscribers.slots()) > 1 {
 				groups = append(groups, sub.group)
 			}
 		})
@@ -159,21 +159,21 @@ func (s *session) requestShared() {
 	}
 }
 
-// noteOverflow notes a message that waits in memory for an offline member though others
-// are connected. handOverSettled takes care of those in a store.
-func (sub *subscription) noteOverflow(qos byte, topic string) {
+// scheduleRedistribution notes a message that waits in memory for an offline member though others
+// are connected. reassignCommitted takes care of those in a store.
+func (sub *subscription) scheduleRedistribution(qos byte, topic string) {
 	sess := sub.session
 	if qos == 0 || sess.backlog != nil || sess.online.Load() != nil {
 		return
 	}
-	if ready := sub.group.ready(sess, false, topic); ready != nobodyTakes {
-		sess.server.redistributor.add(sess, ready == takesLater)
+	if ready := sub.group.ready(sess, false, topic); ready != noneReady {
+		sess.server.redistributor.add(sess, ready == readyLater)
 	}
 }
 
 // redistribute moves what waits for an offline session to connected members of its shared
 // subscriptions, as far as those are not busy. more reports whether there is more for them.
-func (s *session) redistribute() (gave, more bool) {
+func (s *session) redistribute() (moved, more bool) {
 	s.mu.Lock()
 	if s.client != nil || s.ended {
 		s.unlock()
@@ -183,12 +183,12 @@ func (s *session) redistribute() (gave, more bool) {
 		s.unlock()
 		return false, s.server.options.Store.Err() != nil
 	}
-	asked := make(readinessCache)
-	gave, more = s.redistributeLoaded(asked)
+	cache := make(readinessCache)
+	moved, more = s.redistributeLoaded(cache)
 	b := s.backlog
 	if b == nil || b.shared == 0 || b.spilled == 0 {
 		s.unlock()
-		return gave, more
+		return moved, more
 	}
 	from, to, generation := b.from, b.stable, b.generation
 	s.unlock()
@@ -196,26 +196,26 @@ func (s *session) redistribute() (gave, more bool) {
 		if d.group == nil || s.sentEarlier(&d) {
 			return true
 		}
-		switch asked.ready(s, &d) {
-		case nobodyTakes:
+		switch cache.ready(s, &d) {
+		case noneReady:
 			return true
-		case takesLater:
+		case readyLater:
 			more = true
-			return !gave // what follows may be for others, who are looked for when these take nothing
-		case takesNow:
+			return !moved // what follows may be for others, who are looked for when these take nothing
+		case readyNow:
 		}
 		s.mu.Lock()
-		away, outdated := s.client == nil && !s.ended, generation != b.generation
-		if away && !outdated && d.place >= b.from {
+		offline, outdated := s.client == nil && !s.ended, generation != b.generation
+		if offline && !outdated && d.seq >= b.from {
 			s.unspill()
-			s.handOver(d)
-			gave = true
+			s.reassign(d)
+			moved = true
 		}
 		s.unlock()
-		more = more || away && outdated // it is read anew
-		return away && !outdated
+		more = more || offline && outdated // it is read anew
+		return offline && !outdated
 	})
-	return gave, more || !complete && s.server.options.Store.Err() != nil
+	return moved, more || !complete && s.server.options.Store.Err() != nil
 }
 
 // readinessCache holds the shared subscriptions with no member that can take more for now,
@@ -228,17 +228,17 @@ type readinessKey struct {
 }
 
 // ready returns what connected members can do for a delivery of s.
-func (x readinessCache) ready(s *session, d *delivery) readiness {
+func (r readinessCache) ready(s *session, d *delivery) readiness {
 	if d.msg.expired(s.server.clock.now()) {
-		return nobodyTakes // whoever has it drops it
+		return noneReady // whoever has it drops it
 	}
 	o := readinessKey{d.group, s.needsDurable(d)}
-	if known, is := x[o]; is {
+	if known, is := r[o]; is {
 		return known
 	}
 	ready := o.group.ready(s, o.durable, d.msg.Topic)
-	if ready == takesLater && !o.group.isChecked() || ready == nobodyTakes && !o.group.hasOnlineMember(s) {
-		x[o] = ready
+	if ready == readyLater && !o.group.isChecked() || ready == noneReady && !o.group.hasOnlineSubscriber(s) {
+		r[o] = ready
 	}
 	return ready
 }
@@ -246,23 +246,23 @@ func (x readinessCache) ready(s *session, d *delivery) readiness {
 // redistributeLoaded is redistribute for what an offline session has in memory: messages not sent yet, and QoS 1
 // messages without PUBACK. QoS 2 messages that were sent stay [MQTT-4.8.2-4]. more reports
 // whether there is more for them. s.mu is held.
-func (s *session) redistributeLoaded(asked readinessCache) (gave, more bool) {
+func (s *session) redistributeLoaded(cache readinessCache) (moved, more bool) {
 	given := 0
 	elsewhere := func(d *delivery) bool {
-		if d.group == nil || s.sentEarlier(d) || s.undecided(d) {
+		if d.group == nil || s.sentEarlier(d) || s.commitPending(d) {
 			return false
 		}
 		if given == maximumLoaded {
 			more = true
 			return false
 		}
-		switch asked.ready(s, d) {
-		case takesNow:
+		switch cache.ready(s, d) {
+		case readyNow:
 			given++
 			return true
-		case takesLater:
+		case readyLater:
 			more = true
-		case nobodyTakes:
+		case noneReady:
 		}
 		return false
 	}
@@ -270,7 +270,7 @@ func (s *session) redistributeLoaded(asked readinessCache) (gave, more bool) {
 	if s.backlog != nil {
 		s.backlog.loaded.dropWhere(elsewhere, func(d delivery) {
 			s.countQueued(-1, d)
-			s.handOver(d)
+			s.reassign(d)
 		})
 	}
 	for _, d := range s.window.ordered() {
@@ -279,7 +279,7 @@ func (s *session) redistributeLoaded(asked readinessCache) (gave, more bool) {
 			s.window.remove(d)
 			s.countInflight(-1, gone)
 			if s.backlog != nil {
-				s.handOver(gone)
+				s.reassign(gone)
 				continue
 			}
 			s.discardUncounted(gone, DropSessionEnded)

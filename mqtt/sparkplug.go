@@ -35,8 +35,8 @@ type sparkplugArrival = struct {
 type birthRecording struct {
 	recorder birthRecorder
 
-	mu    sync.Mutex // a leaf
-	dated time.Time  // of the last Sparkplug message
+	mu            sync.Mutex // a leaf
+	lastTimestamp time.Time  // of the last Sparkplug message
 }
 
 const sparkplugNamespace = "spBv1.0/"
@@ -79,14 +79,14 @@ func (pub *publication) recordBirth(from provenance) {
 	if !s.isRecordedBirth(pub.topic) {
 		return
 	}
-	pub.report(sparkplugArrival{At: r.dateSparkplug(), Member: from.member})
-	if x := &s.histories; x.active != nil {
-		now := markOf(s.clock.lasting())
-		x.mu.Lock()
-		x.last = max(x.last+1, now, from.lowerBound(now))
-		at := from.timeOf(x.last)
-		x.mu.Unlock()
-		pub.report(sparkplugArrival{At: at.time(), InHistory: true, Member: from.member, Late: from.member != "" && from.time != lastMark})
+	pub.report(sparkplugArrival{At: r.sparkplugTimestamp(), Member: from.member})
+	if rec := &s.histories; rec.active != nil {
+		now := seqTimeOf(s.clock.wallNow())
+		rec.mu.Lock()
+		rec.last = max(rec.last+1, now, from.lowerBound(now))
+		at := from.timeOf(rec.last)
+		rec.mu.Unlock()
+		pub.report(sparkplugArrival{At: at.time(), InHistory: true, Member: from.member, Late: from.member != "" && from.time != maxSeqTime})
 	}
 	if pub.sentQoS > 0 && !pub.arrived && s.options.Store != nil {
 		r.begin() // commits are ordered, so the acknowledgement follows that of the recorder
@@ -95,30 +95,30 @@ func (pub *publication) recordBirth(from provenance) {
 
 // recordCollected returns Collected.At for a Sparkplug publication, and reports it unless recordBirth has done so.
 func (pub *publication) recordCollected() time.Time {
-	at := pub.router.dateSparkplug()
+	at := pub.router.sparkplugTimestamp()
 	if !pub.router.server.isRecordedBirth(pub.topic) {
 		pub.report(sparkplugArrival{At: at})
 	}
 	return at
 }
 
-// recordKept reports a Sparkplug publication that a history has stored, unless recordBirth has done so.
-func (pub *publication) recordKept(from provenance) {
+// recordAppended reports a Sparkplug publication that a history has stored, unless recordBirth has done so.
+func (pub *publication) recordAppended(from provenance) {
 	if from.copied || !pub.router.server.isRecordedBirth(pub.topic) {
-		pub.report(sparkplugArrival{At: from.timeOf(pub.mark).time(), InHistory: true, Member: from.member, Late: from.copied})
+		pub.report(sparkplugArrival{At: from.timeOf(pub.historyTime).time(), InHistory: true, Member: from.member, Late: from.copied})
 	}
 }
 
-// dateSparkplug returns a time after those of all earlier Sparkplug messages, and of the router's
+// sparkplugTimestamp returns a time after those of all earlier Sparkplug messages, and of the router's
 // own messages, unless the clock was set back.
-func (r *router) dateSparkplug() time.Time {
-	x := r.server.births.Load()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.dated = r.server.clock.dateAfter(x.dated)
-	if ahead := r.dated.Sub(x.dated); ahead >= 0 && ahead < settingStep {
-		x.dated = r.dated.Add(time.Microsecond)
+func (r *router) sparkplugTimestamp() time.Time {
+	rec := r.server.births.Load()
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.lastTimestamp = r.server.clock.timestampAfter(rec.lastTimestamp)
+	if ahead := r.lastTimestamp.Sub(rec.lastTimestamp); ahead >= 0 && ahead < clockStep {
+		rec.lastTimestamp = r.lastTimestamp.Add(time.Microsecond)
 	}
-	r.dated = x.dated
-	return x.dated
+	r.lastTimestamp = rec.lastTimestamp
+	return rec.lastTimestamp
 }

@@ -115,14 +115,14 @@ type counterShard struct {
 
 // traffic gathers what one reader counts during a batch; add applies it.
 type traffic struct {
-	bytesIn         int64
-	bytesOut        int64      // of PUBLISHes
-	in, out         [16]volume // PUBLISHes that leave are in qosOut and bytesOut
-	qosIn, qosOut   [4]int32
-	matched         int32
-	completed       int32 // without what is in qosOut for QoS 0
-	searched        int32 // routes
-	denied, unasked int32 // of the PUBLISHes in qosIn: refused, and not authorized by anybody
+	bytesIn           int64
+	bytesOut          int64      // of PUBLISHes
+	in, out           [16]volume // PUBLISHes that leave are in qosOut and bytesOut
+	qosIn, qosOut     [4]int32
+	matched           int32
+	completed         int32 // without what is in qosOut for QoS 0
+	searched          int32 // routes
+	denied, unchecked int32 // of the PUBLISHes in qosIn: refused, and not authorized by anybody
 }
 
 // volume is a number of packets and their size.
@@ -177,13 +177,13 @@ func (s *counterShard) addRoutes(t *traffic, publishes int32) {
 	if t.searched != 0 {
 		s.searched.Add(int64(t.searched))
 	}
-	if n := max(0, publishes-t.searched-t.unasked); n != 0 {
+	if n := max(0, publishes-t.searched-t.unchecked); n != 0 {
 		s.remembered.Add(int64(n))
 	}
 	if t.denied != 0 {
 		s.denied.Add(int64(t.denied))
 	}
-	if n := publishes - t.denied - t.unasked; n > 0 {
+	if n := publishes - t.denied - t.unchecked; n > 0 {
 		s.allowed.Add(int64(n))
 	}
 }

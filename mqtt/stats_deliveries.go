@@ -98,8 +98,8 @@ func (s *session) countSpilled(n int) {
 	s.server.stats.spilled.Add(int64(n))
 }
 
-// settleQoS0 counts a QoS 0 delivery that a hook has seen sent.
-func (s *session) settleQoS0(err error) {
+// countQoS0 counts a QoS 0 delivery that a hook has seen sent.
+func (s *session) countQoS0(err error) {
 	if err == nil {
 		s.server.stats.shards[s.key%counterShards].completed.Add(1)
 		return

@@ -45,16 +45,16 @@ func (l *losses) now() (now Losses) {
 // session (any more).
 func (c *counters) drop(reason DropReason, owner *session) {
 	c.dropped[reason].Add(1)
-	c.charge(owner, reason, 1)
+	c.attribute(owner, reason, 1)
 }
 
 func (c *counters) undelivered(reason DropReason, n int64, owner *session) {
 	c.lost[reason].Add(n)
-	c.charge(owner, reason, n)
+	c.attribute(owner, reason, n)
 }
 
-// charge gives every loss an owner.
-func (c *counters) charge(owner *session, reason DropReason, n int64) {
+// attribute gives every loss an owner.
+func (c *counters) attribute(owner *session, reason DropReason, n int64) {
 	if reason == DropNotConnected {
 		return
 	}

@@ -31,24 +31,24 @@ func (s *Server) runSys() {
 
 func (s *Server) publishSys(loads *sysLoads) {
 	st := s.Stats()
-	for _, tell := range s.hooks.Load().onSysInfoTick {
-		tell(st)
+	for _, notify := range s.hooks.Load().onSysInfoTick {
+		notify(st)
 	}
 	in := &inbound{router: router{server: s}, client: s.inline}
 	defer in.flush()
-	defer in.commitRest()
+	defer in.commitRemaining()
 	rows := sysTopics(st)
 	if s.options.Capabilities.Compatibilities.MosquittoSys {
 		likeMosquitto(rows, st)
 	}
 	for _, row := range append(rows, loads.topics(s, st)...) {
-		in.publishOwn(&packets.Publish{Topic: "$SYS/broker/" + row.topic, Payload: []byte(row.value), Retain: true})
+		in.publishSystem(&packets.Publish{Topic: "$SYS/broker/" + row.topic, Payload: []byte(row.value), Retain: true})
 	}
 }
 
-// publishOwn publishes a retained message of the server itself. Hooks see it
+// publishSystem publishes a retained message of the server itself. Hooks see it
 // when it goes to a client, not as a PUBLISH: none came.
-func (in *inbound) publishOwn(pk *packets.Publish) {
+func (in *inbound) publishSystem(pk *packets.Publish) {
 	pub := publication{router: &in.router, from: in.client, retain: true, topic: pk.Topic, payload: pk.Payload, originID: in.client.clientID}
 	_, seq := in.server.retained.set(pub.asMessage(), nil)
 	pub.route(in.selected(in.client.hooks(), in.lookupBefore(pk.Topic, seq), pk))
@@ -106,8 +106,8 @@ var loadPeriods = [3]struct {
 }{{"1min", time.Minute}, {"5min", 5 * time.Minute}, {"15min", 15 * time.Minute}}
 
 // topics returns the figures that Stats and the averages give.
-func (x *sysLoads) topics(s *Server, st *Stats) (rows []sysTopic) {
-	x.heap = max(x.heap, st.MemoryAlloc)
+func (l *sysLoads) topics(s *Server, st *Stats) (rows []sysTopic) {
+	l.heap = max(l.heap, st.MemoryAlloc)
 	shared, stored := s.stats.shared.Load(), st.Retained+st.Queued+st.Inflight
 	for _, f := range []struct {
 		topic string
@@ -119,7 +119,7 @@ func (x *sysLoads) topics(s *Server, st *Stats) (rows []sysTopic) {
 		{"clients/inactive", st.ClientsDisconnected},
 		{"clients/expired", s.stats.expired.Load()},
 		{"heap/current", st.MemoryAlloc},
-		{"heap/maximum", x.heap},
+		{"heap/maximum", l.heap},
 		{"messages/stored", stored},
 		{"store/messages/count", stored},
 		{"store/messages/bytes", st.RetainedBytes + st.QueuedBytes},
@@ -134,13 +134,13 @@ func (x *sysLoads) topics(s *Server, st *Stats) (rows []sysTopic) {
 	} {
 		rows = append(rows, sysTopic{f.topic, strconv.FormatInt(f.value, 10)})
 	}
-	if x.at == 0 { // an earlier run's counts are not current load
-		x.counted = loadsOf(&s.stats.base, 0)
+	if l.at == 0 { // an earlier run's counts are not current load
+		l.counted = loadsOf(&s.stats.base, 0)
 	}
-	x.update(st.Uptime, loadsOf(st, s.stats.sockets.Load()))
+	l.update(st.Uptime, loadsOf(st, s.stats.sockets.Load()))
 	for i, name := range loadNames {
 		for j, period := range loadPeriods {
-			rows = append(rows, sysTopic{"load/" + name + "/" + period.name, strconv.FormatFloat(x.averages[i][j], 'f', 2, 64)})
+			rows = append(rows, sysTopic{"load/" + name + "/" + period.name, strconv.FormatFloat(l.averages[i][j], 'f', 2, 64)})
 		}
 	}
 	return rows
@@ -154,19 +154,19 @@ func loadsOf(st *Stats, sockets int64) [loadKinds]int64 {
 }
 
 // update updates the averages, which are per minute and decay like Unix load averages.
-func (x *sysLoads) update(now time.Duration, counted [loadKinds]int64) {
-	passed := now - x.at
+func (l *sysLoads) update(now time.Duration, counted [loadKinds]int64) {
+	passed := now - l.at
 	if passed <= 0 {
 		return
 	}
 	for i := range counted {
-		rate := float64(counted[i]-x.counted[i]) / passed.Minutes()
+		rate := float64(counted[i]-l.counted[i]) / passed.Minutes()
 		for j, period := range loadPeriods {
-			average := &x.averages[i][j]
+			average := &l.averages[i][j]
 			*average = rate + math.Exp(-float64(passed)/float64(period.duration))*(*average-rate)
 		}
 	}
-	x.at, x.counted = now, counted
+	l.at, l.counted = now, counted
 }
 
 // likeMosquitto changes the values that Mosquitto defines differently under the same names.

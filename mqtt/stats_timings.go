@@ -77,17 +77,17 @@ type Timings struct {
 
 // Timings returns how long things took since the server was made.
 func (s *Server) Timings() *Timings {
-	x := &s.timings
-	t := &Timings{HandOver: x.handOver.read(), Acknowledgement: x.acknowledgement.read(), Hooks: make(map[string]Histogram)}
-	for i := range x.hooks {
-		t.Hooks[hookCall(i).String()] = x.hooks[i].read()
+	live := &s.timings
+	t := &Timings{HandOver: live.handOver.read(), Acknowledgement: live.acknowledgement.read(), Hooks: make(map[string]Histogram)}
+	for i := range live.hooks {
+		t.Hooks[hookCall(i).String()] = live.hooks[i].read()
 	}
 	return t
 }
 
-// sampledOf is the sampling interval: one in this many is measured. It is a
+// sampleInterval is the sampling interval: one in this many is measured. It is a
 // power of two.
-const sampledOf = 64
+const sampleInterval = 64
 
 // timings are the live figures.
 type timings struct {
@@ -135,7 +135,7 @@ func (h *histogram) read() (out Histogram) {
 // sampleNext reports whether the next PUBLISH is measured.
 func (r *router) sampleNext() bool {
 	r.count++
-	return r.count%sampledOf == 1
+	return r.count%sampleInterval == 1
 }
 
 // sample is when a QoS 0 PUBLISH came, if it is one to measure.
@@ -146,16 +146,16 @@ func (pub *publication) sample() instant {
 	return 0
 }
 
-// beginHooks starts the clock for hooks that are called for a PUBLISH, if that is measured.
-func (r *router) beginHooks(sampled bool) instant {
+// startHookTimer starts the clock for hooks that are called for a PUBLISH, if that is measured.
+func (r *router) startHookTimer(sampled bool) instant {
 	if !sampled {
 		return 0
 	}
 	return r.server.clock.now()
 }
 
-// tookHooks counts what hooks took since beginHooks.
-func (s *Server) tookHooks(call hookCall, since instant) {
+// observeHooks counts what hooks took since startHookTimer.
+func (s *Server) observeHooks(call hookCall, since instant) {
 	if since != 0 {
 		s.timings.hooks[call].observe(s.clock.now() - since)
 	}
@@ -164,40 +164,40 @@ func (s *Server) tookHooks(call hookCall, since instant) {
 // sample is when a delivery came, if it is one to measure.
 func (d *delivery) sample() instant {
 	if isSampled(d.packetID) {
-		return d.came
+		return d.receivedAt
 	}
 	return 0
 }
 
-func isSampled(packetID uint16) bool { return packetID%sampledOf == 1 }
+func isSampled(packetID uint16) bool { return packetID%sampleInterval == 1 }
 
-// noteSampleLocked notes that bytes to measure are in the buffer. o.mu is held.
-func (o *outbound) noteSampleLocked(since instant) {
-	if since != 0 && o.sampled == 0 {
-		o.sampled = since
+// recordSampleLocked notes that bytes to measure are in the buffer. o.mu is held.
+func (o *outbound) recordSampleLocked(since instant) {
+	if since != 0 && o.sampledAt == 0 {
+		o.sampledAt = since
 	}
 }
 
-// wroteLocked measures what was written, if there was anything to measure. o.mu
+// observeWriteLocked measures what was written, if there was anything to measure. o.mu
 // and o.writing are held.
-func (c *Client) wroteLocked() {
-	if o := &c.out; o.leaving != 0 {
-		c.server.timings.handOver.observe(c.server.clock.now() - o.leaving)
-		o.leaving = 0
+func (c *Client) observeWriteLocked() {
+	if o := &c.out; o.writingSampledAt != 0 {
+		c.server.timings.handOver.observe(c.server.clock.now() - o.writingSampledAt)
+		o.writingSampledAt = 0
 	}
 }
 
-// noteAcknowledged adds a delivery's duration to the session's moving average.
+// observeAck adds a delivery's duration to the session's moving average.
 // s.mu is held.
-func (s *session) noteAcknowledged(came instant, id uint16) {
+func (s *session) observeAck(receivedAt instant, id uint16) {
 	if s.client == nil {
 		return
 	}
 	s.ackedAt = instant(s.client.lastReceived.Load())
-	if came == 0 {
+	if receivedAt == 0 {
 		return
 	}
-	took := max(0, s.ackedAt-came)
+	took := max(0, s.ackedAt-receivedAt)
 	if s.deliveryTime == 0 {
 		s.deliveryTime = took
 	}
@@ -215,13 +215,13 @@ func (s *session) slowness(now instant) time.Duration {
 	}
 	oldest := now
 	s.window.all(func(d *delivery) {
-		if d.came > 0 {
-			oldest = min(oldest, d.came)
+		if d.receivedAt > 0 {
+			oldest = min(oldest, d.receivedAt)
 		}
 	})
 	for _, next := range []*delivery{s.queue.peek(), s.backlogNext()} {
-		if next != nil && next.arrived() > 0 {
-			oldest = min(oldest, next.arrived())
+		if next != nil && next.arrivalTime() > 0 {
+			oldest = min(oldest, next.arrivalTime())
 		}
 	}
 	return time.Duration(max(s.deliveryTime, now-oldest))
@@ -234,7 +234,7 @@ func (s *session) silence(now instant) time.Duration {
 		return 0
 	}
 	since := now
-	s.window.all(func(d *delivery) { since = min(since, d.came) })
+	s.window.all(func(d *delivery) { since = min(since, d.receivedAt) })
 	connected := now - instant(time.Since(s.client.connectedAt))
 	return time.Duration(max(0, now-max(since, s.ackedAt, connected)))
 }

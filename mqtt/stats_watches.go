@@ -86,16 +86,16 @@ func (s *Server) Watch(filter string) error {
 	if err := ValidWatch(filter); err != nil {
 		return err
 	}
-	x := &s.watches
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if _, watched := x.index.Get(filter, struct{}{}); watched {
+	ws := &s.watches
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if _, watched := ws.index.Get(filter, struct{}{}); watched {
 		return nil
 	}
-	if x.index.Len() >= MaximumWatches {
+	if ws.index.Len() >= MaximumWatches {
 		return ErrManyWatches
 	}
-	x.index.Put(filter, struct{}{}, &watch{filter: filter, since: time.Now()})
+	ws.index.Put(filter, struct{}{}, &watch{filter: filter, since: time.Now()})
 	s.index.Outdate()
 	return nil
 }
@@ -114,10 +114,10 @@ func ValidWatch(filter string) error {
 // Unwatch forgets a filter and what was counted; watched is false if it was not
 // being watched.
 func (s *Server) Unwatch(filter string) (watched bool) {
-	x := &s.watches
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if watched = x.index.Delete(filter, struct{}{}); watched {
+	ws := &s.watches
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if watched = ws.index.Delete(filter, struct{}{}); watched {
 		s.index.Outdate()
 	}
 	return watched
@@ -137,22 +137,22 @@ func (s *Server) Watched() []TopicTraffic {
 }
 
 // matching returns the watches of a topic, nil if it has none.
-func (x *watches) matching(topic string) *watchList {
-	if x.index.Len() == 0 {
+func (ws *watches) matching(topic string) *watchList {
+	if ws.index.Len() == 0 {
 		return nil
 	}
-	if list := x.index.Match(topic, nil); len(list) > 0 {
+	if list := ws.index.Match(topic, nil); len(list) > 0 {
 		return &watchList{list}
 	}
 	return nil
 }
 
 // lost counts a delivery that ends without having arrived.
-func (x *watches) lost(m *Message, reason DropReason) {
-	if x.index.Len() == 0 || m == uncopied {
+func (ws *watches) lost(m *Message, reason DropReason) {
+	if ws.index.Len() == 0 || m == zeroCopyPlaceholder {
 		return
 	}
-	for _, w := range x.index.Match(m.Topic, nil) {
+	for _, w := range ws.index.Match(m.Topic, nil) {
 		if reason == DropQueueFull {
 			w.queueFull.Add(1)
 		} else {
@@ -226,12 +226,12 @@ func (pub *publication) routeWatched(list *watchList, to *route) (receivers int)
 	t.receivedBytes += int64(len(pub.payload))
 	for i := range to.receivers {
 		if receiver := &to.receivers[i]; !pub.hadEarlierCopy(receiver) && (receiver.session != nil || receiver.group == nil) {
-			t.noteRouted(pub, receiver.qos)
+			t.countRouted(pub, receiver.qos)
 		}
 	}
 	for i := range to.collectors {
 		if receiver := &to.collectors[i]; !pub.hadEarlierCopy(receiver) {
-			t.noteRouted(pub, receiver.qos)
+			t.countRouted(pub, receiver.qos)
 		}
 	}
 	if len(to.receivers)+len(to.collectors)+len(to.denied) == 0 {
@@ -241,23 +241,23 @@ func (pub *publication) routeWatched(list *watchList, to *route) (receivers int)
 	return pub.route(to)
 }
 
-// noteRouted counts a delivery to a subscription with a maximum QoS; the tally may be nil.
-func (t *watchTally) noteRouted(pub *publication, maximum byte) {
+// countRouted counts a delivery to a subscription with a maximum QoS; the tally may be nil.
+func (t *watchTally) countRouted(pub *publication, maximum byte) {
 	if t != nil {
 		t.routed[min(pub.qos, maximum)&3]++
 		t.routedBytes += int64(len(pub.payload))
 	}
 }
 
-// noteDropped counts a delivery that is dropped immediately; the tally may be nil.
-func (t *watchTally) noteDropped() {
+// countDropped counts a delivery that is dropped immediately; the tally may be nil.
+func (t *watchTally) countDropped() {
 	if t != nil {
 		t.dropped++
 	}
 }
 
-// refuseWatched counts a PUBLISH that was refused.
-func (r *router) refuseWatched(list *watchList) {
+// countRefused counts a PUBLISH that was refused.
+func (r *router) countRefused(list *watchList) {
 	if list != nil {
 		r.tallyOf(list).refused++
 	}

@@ -25,51 +25,51 @@ import (
 // changes gathers their results in storeChanges, and commits one more, empty transaction
 // (await).
 
-// storing gathers what one publication changes in the store.
-type storing struct {
+// txBuilder gathers what one publication changes in the store.
+type txBuilder struct {
 	tx   StoreTx
 	refs []StoredReference // to the publication, in the queues of sessions
-	followUp
+	commitEffects
 }
 
-// followUp is what depends on the result of a commit.
-type followUp struct {
+// commitEffects is what depends on the result of a commit.
+type commitEffects struct {
 	deliveries []durableDelivery // whose references it has
 	changes    *storeChanges     // made on the way, under other locks
 	err        error             // why a queue could not be opened
 	waiting    chan error        // of somebody who waits for it, or nil
 	move       *move             // the message leaves one session for another with it
-	notes      ownNotes          // of histories and delayed messages
-	noted      *noted            // it is that of a Batch
+	records    internalRecords   // of histories and delayed messages
+	batch      *batchRecords     // it is that of a Batch
 	ackSlots   []ackSlot         // of the riders that it stores
 
 	publisher *session // whose packet identifier of a QoS 2 PUBLISH it notes, nil if none
 	id        uint16
-	undo      *undo // what it undoes of an earlier copy
+	rollback  *rollback // what it undoes of an earlier copy
 }
 
 // durableDelivery is a delivery whose reference is on its way to the store.
 type durableDelivery struct {
 	session *session
-	place   uint64
+	seq     uint64
 }
 
 // begin returns what gathers changes, with a transaction.
-func (r *router) begin() *storing {
-	if r.storing == nil {
-		r.storing = new(storing)
+func (r *router) begin() *txBuilder {
+	if r.txn == nil {
+		r.txn = new(txBuilder)
 	}
-	if r.storing.tx == nil {
-		r.storing.tx = r.server.options.Store.Begin()
+	if r.txn.tx == nil {
+		r.txn.tx = r.server.options.Store.Begin()
 	}
-	return r.storing
+	return r.txn
 }
 
-// stores reports whether something is to be committed.
-func (r *router) stores() bool { return r.storing != nil && r.storing.tx != nil }
+// hasChanges reports whether something is to be committed.
+func (r *router) hasChanges() bool { return r.txn != nil && r.txn.tx != nil }
 
 // enqueue adds the publication itself to the references gathered.
-func (st *storing) enqueue(s *Server, m *Message) {
+func (st *txBuilder) enqueue(s *Server, m *Message) {
 	body := s.storedBody(m)
 	st.tx.Enqueue(&body, st.refs)
 	clear(st.refs)
@@ -92,20 +92,20 @@ func (s *Server) storedBody(m *Message) StoredBody {
 
 // commit hands the changes gathered to the store. When they are done, or have
 // failed, the next answers in acks, which may be nil, are sent.
-func (r *router) commit(level StoreLevel, acks *ackQueue, answers int) {
-	st := r.storing
-	c := &commit{server: r.server, acks: acks, answers: answers, followUp: st.followUp}
+func (r *router) commit(level StoreLevel, acks *ackQueue, ackCount int) {
+	st := r.txn
+	c := &commit{server: r.server, acks: acks, ackCount: ackCount, commitEffects: st.commitEffects}
 	c.deliveries = slices.Clone(st.deliveries)
 	clear(st.deliveries)
 	tx := st.tx
-	st.tx, st.followUp = nil, followUp{deliveries: st.deliveries[:0]}
+	st.tx, st.commitEffects = nil, commitEffects{deliveries: st.deliveries[:0]}
 	tx.Commit(level, c.done)
 }
 
 // commitAwaited is commit for somebody who waits for the result on a channel.
 func (r *router) commitAwaited(level StoreLevel) <-chan error {
 	result := make(chan error, 1)
-	st := r.storing
+	st := r.txn
 	st.waiting = result
 	r.commit(level, nil, 0)
 	return result
@@ -114,7 +114,7 @@ func (r *router) commitAwaited(level StoreLevel) <-chan error {
 // changes returns what gathers the changes that one publication makes under
 // other locks; nil if they are not stored. The commit that follows waits for them.
 func (r *router) changes(topic string) *storeChanges {
-	if r.server.options.Store == nil || isOwnTopic(topic) {
+	if r.server.options.Store == nil || isSystemTopic(topic) {
 		return nil
 	}
 	st := r.begin()
@@ -124,29 +124,29 @@ func (r *router) changes(topic string) *storeChanges {
 	return st.changes
 }
 
-// commitRest commits what is left over when nobody waits for it: without it, the
+// commitRemaining commits what is left over when nobody waits for it: without it, the
 // sessions would wait for the places they gave.
-func (r *router) commitRest() {
-	if !r.stores() {
+func (r *router) commitRemaining() {
+	if !r.hasChanges() {
 		return
 	}
-	if len(r.storing.refs) > 0 { // a panic came in between
-		clear(r.storing.refs)
-		r.storing.refs = r.storing.refs[:0]
+	if len(r.txn.refs) > 0 { // a panic came in between
+		clear(r.txn.refs)
+		r.txn.refs = r.txn.refs[:0]
 	}
 	r.commit(StoreLazy, nil, 0)
 }
 
 // commitMove commits what move made.
 func (r *router) commitMove(m *move) {
-	if !r.stores() {
+	if !r.hasChanges() {
 		return
 	}
 	level := StoreLazy
-	if m.lost || len(r.storing.deliveries) > 0 {
+	if m.lost || len(r.txn.deliveries) > 0 {
 		level = r.server.options.Durability.level()
 	}
-	r.storing.move = m
+	r.txn.move = m
 	r.commit(level, nil, 0)
 }
 
@@ -154,33 +154,33 @@ func (r *router) commitMove(m *move) {
 // there.
 type commit struct {
 	server *Server
-	followUp
-	acks    *ackQueue
-	answers int  // how many in acks wait for it
-	pokes   bool // it is no commit: rides that acks waits for are over
+	commitEffects
+	acks        *ackQueue
+	ackCount    int  // how many in acks wait for it
+	resolveOnly bool // it is no commit: rides that acks waits for are over
 
 	session *session // whose PUBRELs follow on client, nil if none
 	client  *Client
 	pubrels []uint16
 
-	uncertain []durableDelivery // those of deliveries whose outcome is unknown
-	undone    []*undo           // what it has undone, if it is for that alone
+	uncertain  []durableDelivery // those of deliveries whose outcome is unknown
+	rolledBack []*rollback       // what it has undone, if it is for that alone
 }
 
 // isAwaited reports whether somebody waits for its result.
-func (c *commit) isAwaited() bool { return c.answers > 0 || c.waiting != nil }
+func (c *commit) isAwaited() bool { return c.ackCount > 0 || c.waiting != nil }
 
 // done is called by the store.
 func (c *commit) done(err error) {
-	c.err = worse(c.err, err)
+	c.err = worstError(c.err, err)
 	if c.changes != nil {
-		c.err = worse(c.err, c.changes.err)
+		c.err = worstError(c.err, c.changes.err)
 	}
-	if c.err != nil && (err == nil || c.undo != nil) && !unknownOutcome(c.err) {
+	if c.err != nil && (err == nil || c.rollback != nil) && !unknownOutcome(c.err) {
 		c.err = fmt.Errorf("some of it may be stored: %s", c.err.Error()) // which does not match ErrStoreDown any more
 	}
-	c.server.noteStore(err)
-	c.notes.settle(err)
+	c.server.recordStoreResult(err)
+	c.records.committed(err)
 	if c.waiting != nil {
 		c.waiting <- c.err
 	}
@@ -196,34 +196,34 @@ type completer struct {
 	list []*commit
 }
 
-func (x *completer) add(c *commit) {
-	x.mu.Lock()
-	x.list = append(x.list, c)
-	x.mu.Unlock()
+func (p *completer) add(c *commit) {
+	p.mu.Lock()
+	p.list = append(p.list, c)
+	p.mu.Unlock()
 	select {
-	case x.wake <- struct{}{}:
+	case p.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (x *completer) take(spare []*commit) []*commit {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	list := x.list
-	x.list = spare[:0]
+func (p *completer) take(spare []*commit) []*commit {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	list := p.list
+	p.list = spare[:0]
 	return list
 }
 
 // run is started by Serve, where there is a store, and ends with the server.
-func (x *completer) run(s *Server) {
+func (p *completer) run(s *Server) {
 	var spare []*commit
 	for {
 		select {
 		case <-s.done:
 			return
-		case <-x.wake:
+		case <-p.wake:
 		}
-		list := x.take(spare)
+		list := p.take(spare)
 		s.complete(list)
 		clear(list)
 		spare = list
@@ -237,28 +237,28 @@ func (s *Server) complete(list []*commit) {
 	flush := make(map[*Client]struct{})
 	for _, done := range list {
 		for i := range done.deliveries {
-			if k := &done.deliveries[i]; k.session.settleDelivery(k.place, done) {
+			if k := &done.deliveries[i]; k.session.completeDelivery(k.seq, done) {
 				pump[k.session] = struct{}{}
 			}
 		}
 		if done.move != nil {
-			s.moved(done.move, done.err)
+			s.finishMove(done.move, done.err)
 		}
-		s.settleUndo(done, pump)
-		s.finishUndo(done, pump)
-		done.noted.settle()
+		s.rollBackIfUnknown(done, pump)
+		s.finishRollbacks(done, pump)
+		done.batch.finish()
 		if done.session != nil {
 			done.session.sendPubrels(done.client, done.pubrels, done.err)
 			pump[done.session] = struct{}{}
 		}
-		for _, x := range done.ackSlots {
-			x.stored(done.err)
+		for _, p := range done.ackSlots {
+			p.stored(done.err)
 		}
-		if done.pokes {
-			done.acks.poked.Store(false)
+		if done.resolveOnly {
+			done.acks.scheduled.Store(false)
 		}
-		if done.answers > 0 || done.pokes {
-			done.acks.resolve(done.answers, done.err)
+		if done.ackCount > 0 || done.resolveOnly {
+			done.acks.resolve(done.ackCount, done.err)
 			flush[done.acks.client] = struct{}{}
 		}
 	}
@@ -279,14 +279,14 @@ type storeChanges struct {
 }
 
 // done is called by the store for each of them, in order.
-func (x *storeChanges) done(err error) {
-	x.err = worse(x.err, err)
-	x.stored = x.stored || err == nil
+func (p *storeChanges) done(err error) {
+	p.err = worstError(p.err, err)
+	p.stored = p.stored || err == nil
 }
 
-// worse returns the error that weighs more against an acknowledgement, nil if
+// worstError returns the error that weighs more against an acknowledgement, nil if
 // there is none.
-func worse(a, b error) error {
+func worstError(a, b error) error {
 	if a == nil || unknownOutcome(b) && !unknownOutcome(a) {
 		return b
 	}
@@ -295,12 +295,12 @@ func worse(a, b error) error {
 
 // commitChange commits one change; changes may be nil if nobody waits. missed, if
 // not nil, notes what to store again when this failed.
-func (s *Server) commitChange(tx StoreTx, changes *storeChanges, missed func()) {
+func (s *Server) commitChange(tx StoreTx, changes *storeChanges, onFailure func()) {
 	tx.Commit(StoreLazy, func(err error) {
-		if err != nil && missed != nil {
-			missed()
+		if err != nil && onFailure != nil {
+			onFailure()
 		}
-		s.noteStore(err)
+		s.recordStoreResult(err)
 		if changes != nil {
 			changes.done(err)
 		}
@@ -315,16 +315,16 @@ func (s *Server) await(changes *storeChanges, d Durability) error {
 	}
 	result := make(chan error, 1)
 	s.options.Store.Begin().Commit(d.level(), func(err error) {
-		result <- worse(changes.err, err)
+		result <- worstError(changes.err, err)
 	})
 	return <-result
 }
 
 // commitLazily commits changes whose loss costs nothing but work.
-func (s *Server) commitLazily(tx StoreTx) { tx.Commit(StoreLazy, s.noteStore) }
+func (s *Server) commitLazily(tx StoreTx) { tx.Commit(StoreLazy, s.recordStoreResult) }
 
-func (s *Server) noteStore(err error) {
+func (s *Server) recordStoreResult(err error) {
 	if err != nil {
-		s.storeMissed()
+		s.markStoreDirty()
 	}
 }

@@ -67,7 +67,7 @@ func (s *Server) DurabilityOf(listener string) string {
 	if s.options.Store == nil {
 		return "memory"
 	}
-	return s.weakened(s.listenerDurability(listener)).String()
+	return s.effectiveDurability(s.listenerDurability(listener)).String()
 }
 
 func (s *Server) listenerDurability(listener string) Durability {
@@ -95,9 +95,9 @@ func (o *Options) strictestDurability() Durability {
 	return strictest
 }
 
-// weakened is d, or DurabilityOS if the store itself promises no more: it may be
+// effectiveDurability is d, or DurabilityOS if the store itself promises no more: it may be
 // in a server that does not sync what it is given.
-func (s *Server) weakened(d Durability) Durability {
+func (s *Server) effectiveDurability(d Durability) Durability {
 	store, says := s.options.Store.(interface{ Synced() bool })
 	if d == DurabilityFsync && says && !store.Synced() {
 		return DurabilityOS

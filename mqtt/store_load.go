@@ -35,7 +35,7 @@ func storeUnavailable(err error) error {
 // later. changes has what ended already.
 func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) error {
 	waits := a.session.backlog != nil || a.ended != nil && a.ended.backlog != nil
-	if !a.present && s.eraseAgain(c.clientID, changes) { // else an earlier one may come back
+	if !a.present && s.retryErase(c.clientID, changes) { // else an earlier one may come back
 		waits = true
 	}
 	if !waits {
@@ -53,7 +53,7 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 		return nil
 	}
 	if a.present {
-		a.session.expireAs(c, a.expiry)
+		a.session.setExpiry(c, a.expiry)
 	}
 	if a.will != nil {
 		a.will.client.will.Store(a.will.will) // takeOver has withdrawn it
@@ -71,7 +71,7 @@ func (s *Server) closeStore() {
 		return
 	}
 	if s.storeLoaded.Load() { // else the store knows better
-		s.settleRest()
+		s.completeRemaining()
 		s.storeTotals()
 	}
 	if err := s.options.Store.Close(); err != nil && s.storeLost() == nil {
@@ -79,9 +79,9 @@ func (s *Server) closeStore() {
 	}
 }
 
-// settleRest removes from the store what was acknowledged before its commit was over:
+// completeRemaining removes from the store what was acknowledged before its commit was over:
 // the next run would send it again. Nothing else runs any more.
-func (s *Server) settleRest() {
+func (s *Server) completeRemaining() {
 	if s.await(new(storeChanges), DurabilityOS) == nil {
 		s.complete(s.completer.take(nil))
 	}
@@ -95,7 +95,7 @@ func (s *Server) lastSeen() time.Time {
 	case <-s.stopping:
 		return s.stoppingAt
 	default:
-		return s.clock.lasting()
+		return s.clock.wallNow()
 	}
 }
 
@@ -108,9 +108,9 @@ func (s *Server) storeTotals() {
 	s.commitLazily(tx)
 }
 
-// leftover is what an earlier run left to be done, which waits for Serve since it concerns
+// deferredLoad is what an earlier run left to be done, which waits for Serve since it concerns
 // hooks.
-type leftover struct {
+type deferredLoad struct {
 	expired []*session // their time ran out while the server was down
 	ended   []*session // others are to get some of their messages
 }
@@ -126,7 +126,7 @@ func (s *Server) loadStore() error {
 	if s.storeLoaded.Load() {
 		return nil
 	}
-	began := time.Now()
+	start := time.Now()
 	s.options.Store.Watch(s.storeChanged)
 	connects, err := s.members.loadConnectTimes()
 	if err := errors.Join(err, s.histories.load(), s.delayed.load()); err != nil {
@@ -149,35 +149,35 @@ func (s *Server) loadStore() error {
 		return fmt.Errorf("load the store: %w", err)
 	}
 	s.members.restoreConnectTimes(connects, sessions)
-	s.sessions.Store(max(state.NextSession, 1) - 1)
+	s.lastSessionID.Store(max(state.NextSession, 1) - 1)
 	if state.Totals != nil && s.options.Capabilities.Compatibilities.RestoreSysInfoOnRestart {
 		s.stats.base = *state.Totals
 	}
 	for _, topic := range expiredTopics {
-		s.unstoreRetained(topic, nil)
+		s.deleteRetained(topic, nil)
 		s.stats.drop(DropExpired, nil)
 	}
 	for _, sess := range sessions {
-		if sess.over {
-			s.leftover.expired = append(s.leftover.expired, sess)
+		if sess.ending {
+			s.deferredLoad.expired = append(s.deferredLoad.expired, sess)
 		}
 	}
 	for i := range state.Sessions {
 		if state.Sessions[i].ClientID == "" {
-			s.leftover.ended = append(s.leftover.ended, s.loadEnded(&state.Sessions[i]))
+			s.deferredLoad.ended = append(s.deferredLoad.ended, s.loadEnded(&state.Sessions[i]))
 		}
 	}
 	s.storeLoaded.Store(true)
-	s.log.Info("restored", "sessions", len(state.Sessions)-len(s.pendingWills.byID), "expired", len(s.leftover.expired),
-		"subscriptions", len(state.Subscriptions), "retained", retained, "took", time.Since(began).Round(time.Millisecond))
+	s.log.Info("restored", "sessions", len(state.Sessions)-len(s.pendingWills.byID), "expired", len(s.deferredLoad.expired),
+		"subscriptions", len(state.Subscriptions), "retained", retained, "took", time.Since(start).Round(time.Millisecond))
 	return nil
 }
 
-// settleLeftover does what loadStore left to Serve.
-func (s *Server) settleLeftover() {
+// finishLoad does what loadStore left to Serve.
+func (s *Server) finishLoad() {
 	s.startRestartDelay()
-	left := s.leftover
-	s.leftover = leftover{}
+	left := s.deferredLoad
+	s.deferredLoad = deferredLoad{}
 	for _, sess := range left.expired {
 		s.sessionExpired(sess)
 	}
@@ -218,12 +218,12 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 	}
 	for i := range state.Subscriptions {
 		if sess := sessions[state.Subscriptions[i].Session]; sess != nil {
-			s.reenter(sess, &state.Subscriptions[i])
+			s.loadSubscription(sess, &state.Subscriptions[i])
 		}
 	}
 	for _, from := range state.Received {
 		if sess := sessions[from.Session]; sess != nil {
-			sess.noteReceived(from.PacketID, receipt{stored: true})
+			sess.addReceived(from.PacketID, receipt{stored: true})
 		}
 	}
 	return sessions
@@ -233,7 +233,7 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 func (s *Server) unloadSessions(sessions map[uint64]*session) {
 	for _, sess := range sessions {
 		s.registry.remove(sess)
-		_, _, subscriptions, _ := sess.closed()
+		_, _, subscriptions, _ := sess.markEnded()
 		subscriptions.all(s.removeSubscription)
 	}
 }

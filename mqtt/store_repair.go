@@ -12,119 +12,119 @@ import (
 // storeRepair is what must be written again after the store has failed, so that it has
 // the state that the server has in memory.
 type storeRepair struct {
-	missed  atomic.Bool   // something is to be written again
-	down    atomic.Bool   // the store has failed
-	undoing atomic.Bool   // there are undos
-	wake    chan struct{} // holds one: the store has recovered
+	dirty       atomic.Bool   // something is to be written again
+	down        atomic.Bool   // the store has failed
+	rollingBack atomic.Bool   // there are undos
+	wake        chan struct{} // holds one: the store has recovered
 
-	mu     sync.Mutex
-	topics map[string]struct{}   // of retained messages
-	ended  map[string][]*session // by ClientID, those whose end the store may not know of
-	unread []*session            // that have ended, and whose queue is still to be read for others
-	moves  []*move               // to be made again
-	undos  map[*undo]struct{}    // what the store may have and must not
+	mu        sync.Mutex
+	topics    map[string]struct{}    // of retained messages
+	ended     map[string][]*session  // by ClientID, those whose end the store may not know of
+	unread    []*session             // that have ended, and whose queue is still to be read for others
+	moves     []*move                // to be made again
+	rollbacks map[*rollback]struct{} // what the store may have and must not
 	// willRecords are those that the store may have though their Will Messages are settled.
 	willRecords []uint64
 }
 
-func (m *storeRepair) noteTopic(topic string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.topics == nil {
-		m.topics = make(map[string]struct{})
+func (r *storeRepair) addTopic(topic string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.topics == nil {
+		r.topics = make(map[string]struct{})
 	}
-	m.topics[topic] = struct{}{}
+	r.topics[topic] = struct{}{}
 }
 
-// noteEnded notes a session that ended, and that the store may still have.
+// addEnded notes a session that ended, and that the store may still have.
 // It returns the number of the attempt to tell it.
-func (m *storeRepair) noteEnded(sess *session) (attempt int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.ended == nil {
-		m.ended = make(map[string][]*session)
+func (r *storeRepair) addEnded(sess *session) (attempt int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ended == nil {
+		r.ended = make(map[string][]*session)
 	}
-	if !slices.Contains(m.ended[sess.clientID], sess) {
-		m.ended[sess.clientID] = append(m.ended[sess.clientID], sess)
+	if !slices.Contains(r.ended[sess.clientID], sess) {
+		r.ended[sess.clientID] = append(r.ended[sess.clientID], sess)
 	}
-	sess.backlog.erasures++
-	return sess.backlog.erasures
+	sess.backlog.eraseAttempts++
+	return sess.backlog.eraseAttempts
 }
 
-// noteErased notes that the store knows that it has ended, unless a later attempt is
+// markErased notes that the store knows that it has ended, unless a later attempt is
 // on its way.
-func (m *storeRepair) noteErased(sess *session, attempt int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if attempt != sess.backlog.erasures {
+func (r *storeRepair) markErased(sess *session, attempt int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if attempt != sess.backlog.eraseAttempts {
 		return
 	}
-	left := slices.DeleteFunc(m.ended[sess.clientID], func(other *session) bool { return other == sess })
-	if m.ended[sess.clientID] = left; len(left) == 0 {
-		delete(m.ended, sess.clientID)
+	left := slices.DeleteFunc(r.ended[sess.clientID], func(other *session) bool { return other == sess })
+	if r.ended[sess.clientID] = left; len(left) == 0 {
+		delete(r.ended, sess.clientID)
 	}
 }
 
 // endedOf returns the sessions of a ClientID that the store may still have though
 // they ended.
-func (m *storeRepair) endedOf(clientID string) []*session {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Clone(m.ended[clientID])
+func (r *storeRepair) endedOf(clientID string) []*session {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.ended[clientID])
 }
 
-// noteUnread notes an ended session whose queue is to be read when that is possible.
-func (m *storeRepair) noteUnread(sess *session) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.unread = append(m.unread, sess)
-	m.missed.Store(true)
+// addUnread notes an ended session whose queue is to be read when that is possible.
+func (r *storeRepair) addUnread(sess *session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.unread = append(r.unread, sess)
+	r.dirty.Store(true)
 }
 
-func (m *storeRepair) takeUnread() (sessions []*session) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	sessions, m.unread = m.unread, nil
+func (r *storeRepair) takeUnread() (sessions []*session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sessions, r.unread = r.unread, nil
 	return sessions
 }
 
 // allEnded returns the ClientIDs of all such sessions.
-func (m *storeRepair) allEnded() []string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Collect(maps.Keys(m.ended))
+func (r *storeRepair) allEnded() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Keys(r.ended))
 }
 
-// noteMove notes a message that must be moved again; false means that there is no
+// addMove notes a message that must be moved again; false means that there is no
 // room for more.
-func (m *storeRepair) noteMove(again *move) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.moves) >= maximumMoves {
+func (r *storeRepair) addMove(again *move) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.moves) >= maximumMoves {
 		return false
 	}
-	m.moves = append(m.moves, again)
-	m.missed.Store(true)
+	r.moves = append(r.moves, again)
+	r.dirty.Store(true)
 	return true
 }
 
-func (m *storeRepair) takeMoves() (moves []*move) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	moves, m.moves = m.moves, nil
+func (r *storeRepair) takeMoves() (moves []*move) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	moves, r.moves = r.moves, nil
 	return moves
 }
 
 // takeTopics returns the topics whose retained message may differ in the store.
-func (m *storeRepair) takeTopics() (topics []string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	topics, m.topics = slices.Collect(maps.Keys(m.topics)), nil
+func (r *storeRepair) takeTopics() (topics []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	topics, r.topics = slices.Collect(maps.Keys(r.topics)), nil
 	return topics
 }
 
-// storeMissed notes that something was not stored that should be.
-func (s *Server) storeMissed() { s.repair.missed.Store(true) }
+// markStoreDirty notes that something was not stored that should be.
+func (s *Server) markStoreDirty() { s.repair.dirty.Store(true) }
 
 // storeChanged is called by the store when it fails, when it cannot be opened for
 // another reason, and when it has recovered.
@@ -136,7 +136,7 @@ func (s *Server) storeChanged(err error) {
 		return
 	}
 	if err != nil {
-		s.storeMissed()
+		s.markStoreDirty()
 		s.log.Error("the store has failed: nothing that needs it is acknowledged until it has recovered", "err", err)
 		return
 	}
@@ -164,11 +164,11 @@ func (s *Server) maintainStore() {
 			continue
 		}
 		s.storeTotals()
-		if s.repair.undoing.Load() {
-			s.undo()
+		if s.repair.rollingBack.Load() {
+			s.runRollbacks()
 		}
 		now := s.clock.now()
-		if !s.repair.missed.Load() {
+		if !s.repair.dirty.Load() {
 			pause = repairPause
 		} else if repaired == 0 || now-repaired >= instant(pause) {
 			repaired, pause = now, min(2*pause, maximumRepairPause)
@@ -193,12 +193,12 @@ func (s *Server) awaitMaintenance() bool {
 
 // repairStore writes everything that may be wrong in the store.
 func (s *Server) repairStore() {
-	began, n := time.Now(), 0
-	s.repair.missed.Store(false)
+	start, n := time.Now(), 0
+	s.repair.dirty.Store(false)
 	for _, clientID := range s.repair.allEnded() {
-		s.eraseAgain(clientID, nil)
+		s.retryErase(clientID, nil)
 	}
-	s.moveAgain()
+	s.retryMoves()
 	for _, sess := range s.repair.takeUnread() {
 		sess.dropSpilled()
 	}
@@ -207,11 +207,11 @@ func (s *Server) repairStore() {
 	}
 	topics := s.repair.takeTopics()
 	for _, topic := range topics {
-		s.retained.storeAgain(topic)
+		s.retained.rewrite(topic)
 	}
 	s.registry.each(func(sess *session) bool {
 		if sess.backlog != nil {
-			sess.storeAgain()
+			sess.rewrite()
 			sess.sendWaiting()
 			n++
 		} else if c := sess.online.Load(); c != nil {
@@ -220,12 +220,12 @@ func (s *Server) repairStore() {
 		return true
 	})
 	s.log.Info("wrote the state again after the store had failed",
-		"sessions", n, "retained", len(topics), "took", time.Since(began).Round(time.Millisecond))
+		"sessions", n, "retained", len(topics), "took", time.Since(start).Round(time.Millisecond))
 }
 
-// eraseAgain removes sessions of a ClientID that the store may still have though
+// retryErase removes sessions of a ClientID that the store may still have though
 // they ended, and reports whether there were any.
-func (s *Server) eraseAgain(clientID string, changes *storeChanges) bool {
+func (s *Server) retryErase(clientID string, changes *storeChanges) bool {
 	ended := s.repair.endedOf(clientID)
 	for _, sess := range ended {
 		sess.erase(changes)
@@ -233,84 +233,84 @@ func (s *Server) eraseAgain(clientID string, changes *storeChanges) bool {
 	return len(ended) > 0
 }
 
-// storeAgain writes what the store must have of a topic.
-func (x *retained) storeAgain(topic string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if e := x.tree.get(topic); e != nil {
-		x.server.storeRetained(e.message, e.seq.Load(), nil)
+// rewrite writes what the store must have of a topic.
+func (r *retained) rewrite(topic string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.tree.get(topic); e != nil {
+		r.server.storeRetained(e.message, e.seq.Load(), nil)
 	} else {
-		x.server.unstoreRetained(topic, nil)
+		r.server.deleteRetained(topic, nil)
 	}
 }
 
-// storeAgain writes what the store must have of the session, except messages:
+// rewrite writes what the store must have of the session, except messages:
 // either it has those, or they were never acknowledged. PUBRELs that wait for
 // their PUBREC to be stored wait for this.
-func (s *session) storeAgain() {
+func (s *session) rewrite() {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.ended {
 		return
 	}
-	b, tx := s.backlog, s.changing()
+	b, tx := s.backlog, s.lockedTx()
 	uncertain := s.uncertainIDs()
-	tx.ResetSession(b.number, slices.Sorted(maps.Keys(uncertain))...)
+	tx.ResetSession(b.sessionID, slices.Sorted(maps.Keys(uncertain))...)
 	tx.PutSession(s.record())
-	s.subscriptions.all(func(sub *subscription) { tx.PutSubscription(b.number, sub.stored()) })
+	s.subscriptions.all(func(sub *subscription) { tx.PutSubscription(b.sessionID, sub.stored()) })
 	s.storeCursors(tx)
 	for id := range s.received {
 		if _, is := uncertain[id]; !is {
-			tx.PutReceived(b.number, id)
+			tx.PutReceived(b.sessionID, id)
 		}
 	}
 	if b.opened.Load() {
-		s.storeQueueAgain(tx)
+		s.rewriteQueue(tx)
 	}
 }
 
-// storeQueueAgain removes from the store what the session's queue no longer has,
+// rewriteQueue removes from the store what the session's queue no longer has,
 // and records which in-flight messages got their PUBREC. s.mu is held.
-func (s *session) storeQueueAgain(tx StoreTx) {
+func (s *session) rewriteQueue(tx StoreTx) {
 	b := s.backlog
 	has := make(map[uint64]struct{}, int(s.window.used)+b.loaded.len)
 	for _, d := range s.window.ordered() {
-		has[d.place] = struct{}{}
-		if !b.settled(d.place) {
+		has[d.seq] = struct{}{}
+		if !b.commitDone(d.seq) {
 			continue
 		}
 		switch d.state {
 		case awaitStore:
 			b.pubrels = append(b.pubrels, d.packetID)
-			tx.Release(b.number, d.place, b.total)
+			tx.Release(b.sessionID, d.seq, b.total)
 		case awaitRel, awaitCmp:
-			tx.Release(b.number, d.place, b.total)
+			tx.Release(b.sessionID, d.seq, b.total)
 		case unused, unsent, awaitAck:
 		}
 	}
 	for p := b.loaded.first; p < b.loaded.next; p++ {
 		if d := b.loaded.at(p); d.msg != nil {
-			has[d.place] = struct{}{}
+			has[d.seq] = struct{}{}
 		}
 	}
-	for place := range b.moving {
-		has[place] = struct{}{}
+	for seq := range b.moving {
+		has[seq] = struct{}{}
 	}
-	for place := range b.uncertain { // undo removes it
-		has[place] = struct{}{}
+	for seq := range b.uncertain { // undo removes it
+		has[seq] = struct{}{}
 	}
-	for place := range b.left {
-		tx.Dequeue(b.number, place)
+	for seq := range b.removed {
+		tx.Dequeue(b.sessionID, seq)
 	}
 	end := min(b.from, b.stable)
 	oldest := end
-	for place := range has {
-		oldest = min(oldest, place)
+	for seq := range has {
+		oldest = min(oldest, seq)
 	}
-	tx.DequeueBefore(b.number, oldest)
-	for place := oldest; place < end; place++ { // no more than there are packet identifiers
-		if _, is := has[place]; !is {
-			tx.Dequeue(b.number, place)
+	tx.DequeueBefore(b.sessionID, oldest)
+	for seq := oldest; seq < end; seq++ { // no more than there are packet identifiers
+		if _, is := has[seq]; !is {
+			tx.Dequeue(b.sessionID, seq)
 		}
 	}
 }

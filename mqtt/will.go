@@ -34,14 +34,14 @@ func (c *Client) leave(sess *session) (held, ends bool) {
 	c.handling.Lock()
 	defer c.handling.Unlock()
 	c.markIfSuspended()
-	ends = sess.leaving(c)
+	ends = sess.beginDetach(c)
 	if ends && c.mayReturn() {
 		c.server.awaitReturn(c)
 		return sess.detach(c, nil)
 	}
-	held, ends = sess.detach(c, c.settleWill(ends))
+	held, ends = sess.detach(c, c.resolveWill(ends))
 	if !held && sess.hasEnded() { // perhaps only just now
-		c.settleWill(true)
+		c.resolveWill(true)
 	}
 	return held, ends
 }
@@ -52,15 +52,15 @@ func (c *Client) leave(sess *session) (held, ends bool) {
 func (c *Client) awaitHandled(due bool) *delayedWill {
 	c.handling.Lock()
 	defer c.handling.Unlock()
-	delayed := c.settleWill(due)
+	delayed := c.resolveWill(due)
 	c.will.Store(nil)
 	return delayed
 }
 
-// settleWill publishes the Will Message of a connection that ended without a DISCONNECT
+// resolveWill publishes the Will Message of a connection that ended without a DISCONNECT
 // that removes it [MQTT-3.1.2-8] [MQTT-3.1.2-10]. One with a Will Delay Interval is
 // returned, unless it is due already. c.handling is held.
-func (c *Client) settleWill(due bool) *delayedWill {
+func (c *Client) resolveWill(due bool) *delayedWill {
 	will := c.will.Load()
 	if will == nil || c.session.Load() == nil { // the CONNECT was refused
 		return nil
@@ -109,10 +109,10 @@ func (c *Client) storableWill(will *packets.Will) *packets.Will {
 // rules and hooks apply. A hook that panics stops the Will and nothing else,
 // since it may run on another client's goroutine.
 func (s *Server) publishWill(c *Client, will *packets.Will) {
-	s.guard(func() { s.carryOutWill(c, will) })
+	s.guard(func() { s.runWill(c, will) })
 }
 
-func (s *Server) carryOutWill(c *Client, will *packets.Will) {
+func (s *Server) runWill(c *Client, will *packets.Will) {
 	set := c.hooks()
 	for _, change := range set.onWill {
 		changed, err := change(c, will)
@@ -127,12 +127,12 @@ func (s *Server) carryOutWill(c *Client, will *packets.Will) {
 	pk := &packets.Publish{Topic: will.Topic, Payload: will.Payload, QoS: will.QoS, Retain: will.Retain, Properties: will.Properties}
 	pk.Properties.Unset(packets.PropWillDelayInterval)
 	if _, err := s.publishFor(c, set, pk); err != nil {
-		if s.limited.allows() {
+		if s.limitedInfo.allows() {
 			s.log.Info("will refused", "client_id", c.clientID, "topic", pk.Topic, "err", err)
 		}
 		return
 	}
-	for _, tell := range set.onWillSent {
-		tell(c, pk)
+	for _, notify := range set.onWillSent {
+		notify(c, pk)
 	}
 }

@@ -35,7 +35,7 @@ func (s *Server) storeWill(c *Client) {
 }
 
 func (s *Server) addWillRecord(c *Client) {
-	c.SetValue(willRecordKey{}, &willRecord{number: s.sessions.Add(1)})
+	c.SetValue(willRecordKey{}, &willRecord{number: s.lastSessionID.Add(1)})
 	s.writeWill(c)
 }
 
@@ -65,9 +65,9 @@ func isWillRecord(from *StoredSession) bool {
 	return from.ClientID != "" && from.SessionExpiryInterval == 0 && from.DisconnectedAt.IsZero() && from.Will != nil
 }
 
-// unstoreWill removes the record, if there is one, when the Will Message is published or
+// deleteWill removes the record, if there is one, when the Will Message is published or
 // withdrawn.
-func (s *Server) unstoreWill(c *Client) {
+func (s *Server) deleteWill(c *Client) {
 	r := c.willRecord()
 	if r == nil {
 		return
@@ -86,7 +86,7 @@ func (s *Server) removeWillRecord(number uint64) {
 	s.members.putConnectTime(tx, number, 0)
 	tx.Commit(StoreLazy, func(err error) {
 		if err != nil { // a Will Message that was withdrawn must not come back
-			s.repair.noteWillRecord(number)
+			s.repair.addWillRecord(number)
 		}
 	})
 }
@@ -94,9 +94,9 @@ func (s *Server) removeWillRecord(number uint64) {
 // pendingWills are clients whose sessions and connections are over, and whose Will Messages wait for
 // their return: those that were connected when an earlier run ended, or whose relay was interrupted.
 type pendingWills struct {
-	some atomic.Bool // there are any
-	mu   sync.Mutex
-	byID map[string]pendingWill // by ClientID
+	nonEmpty atomic.Bool // there are any
+	mu       sync.Mutex
+	byID     map[string]pendingWill // by ClientID
 	// watched reports whether publishPendingWills runs, or is about to.
 	watched bool
 	wake    chan struct{} // capacity 1; makes publishPendingWills check again
@@ -114,7 +114,7 @@ func (a *pendingWills) add(c *Client, due instant) {
 		a.byID = make(map[string]pendingWill)
 	}
 	a.byID[c.clientID] = pendingWill{client: c, due: due}
-	a.some.Store(true)
+	a.nonEmpty.Store(true)
 }
 
 // addPendingWill notes a client from its record.
@@ -171,11 +171,11 @@ func (s *Server) watchPendingWillsLocked() {
 	}
 }
 
-// settlePendingWill withdraws the Will Message that an earlier connection of the client has left
+// resolvePendingWill withdraws the Will Message that an earlier connection of the client has left
 // in the store, or publishes it if another user had that connection. If it is being published,
 // it waits for that to finish.
-func (s *Server) settlePendingWill(c *Client) {
-	if !s.pendingWills.some.Load() {
+func (s *Server) resolvePendingWill(c *Client) {
+	if !s.pendingWills.nonEmpty.Load() {
 		return
 	}
 	earlier := s.pendingWills.take(c.clientID, func(*Client) bool { return true })
@@ -187,7 +187,7 @@ func (s *Server) settlePendingWill(c *Client) {
 	default:
 		earlier.publishLastWill()
 	}
-	s.unstoreWill(earlier)
+	s.deleteWill(earlier)
 }
 
 // willBatch is how many clients the other members are asked about at a time.
@@ -211,7 +211,7 @@ func (s *Server) publishPendingWills() {
 					published++
 				}
 				c.publishLastWill()
-				s.unstoreWill(c)
+				s.deleteWill(c)
 				s.pendingWills.take(c.clientID, func(other *Client) bool { return other == c })
 			}
 		}
@@ -251,7 +251,7 @@ func (s *Server) awaitPendingWill() bool {
 	a.mu.Lock()
 	if len(a.byID) == 0 {
 		a.watched = false
-		a.some.Store(false)
+		a.nonEmpty.Store(false)
 		a.mu.Unlock()
 		return false
 	}
@@ -280,15 +280,15 @@ func (c *Client) withdrawWill() {
 func (c *Client) publishLastWill() {
 	c.handling.Lock()
 	defer c.handling.Unlock()
-	c.settleWill(true)
+	c.resolveWill(true)
 }
 
-// noteWillRecord notes a record that the store may still have.
-func (m *storeRepair) noteWillRecord(number uint64) {
+// addWillRecord notes a record that the store may still have.
+func (m *storeRepair) addWillRecord(number uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.willRecords = append(m.willRecords, number)
-	m.missed.Store(true)
+	m.dirty.Store(true)
 }
 
 func (m *storeRepair) takeWillRecords() (numbers []uint64) {
