@@ -10,16 +10,16 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Disk is storage that outlives a broker.
+// Disk is in-memory storage that survives a broker restart.
 type Disk struct{ kv.KV }
 
-// NewDisk returns an empty one.
+// NewDisk returns an empty Disk.
 func NewDisk() Disk { return Disk{memory.New()} }
 
-// Close leaves everything as it is.
+// Close does nothing, so that the data stays available.
 func (Disk) Close() error { return nil }
 
-// Options are those of a broker that stores on the disk.
+// Options returns options for a broker whose store is on the Disk.
 func (d Disk) Options(t *testing.T) *mqtt.Options {
 	t.Helper()
 	store, err := storage.New(func() (kv.KV, error) { return d, nil }, storage.Options{})

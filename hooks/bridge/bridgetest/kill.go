@@ -14,35 +14,35 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Broker is a process with a bridge, like that of package crash.
+// Broker is a broker process with a bridge, such as the one in package crash.
 type Broker interface {
 	Start(ctx context.Context) (dial func(context.Context) (net.Conn, error), err error)
 	Kill() error
 }
 
-// Other is the process of the bridge's target.
+// Other is the process of the remote system that the bridge forwards to.
 type Other interface {
 	Start()
 	Kill()
 }
 
-// Load is what devices publish: each sends the numbers from 1 to Messages, on the topic
-// of its ClientID, one half at QoS 1 and the other at QoS 2.
+// Load describes a workload. Each device publishes the numbers from 1 to Messages, with its ClientID as the
+// topic. Half of the devices use QoS 1, and the others QoS 2.
 type Load struct{ Devices, Messages int }
 
-// kills is how often KillBoth kills.
+// kills is how many times KillBoth kills the processes.
 const kills = 3
 
-// KillBoth has devices publish until the broker has acknowledged everything, and meanwhile
-// kills it and the bridge's target together. Either one may come back first.
+// KillBoth publishes the Load until the broker has acknowledged everything, and meanwhile repeatedly kills
+// both the broker and the remote system. They take turns restarting first.
 func (l Load) KillBoth(ctx context.Context, t *testing.T, broker Broker, other Other) {
 	t.Helper()
 	l.KillBothAmong(ctx, t, broker, other, func(*packets.Publish) *packets.Publish { return nil })
 }
 
-// KillBothAmong is KillBoth with more messages, such as some that the target refuses: before each
-// number its device publishes what extra returns for it, unless that is nil. Devices call extra
-// at the same time.
+// KillBothAmong is like KillBoth with additional messages, such as ones that the target rejects. Before each
+// number, the device publishes the packet that extra returns for it, unless that is nil. extra is called
+// concurrently.
 func (l Load) KillBothAmong(ctx context.Context, t *testing.T, broker Broker, other Other, extra func(next *packets.Publish) *packets.Publish) {
 	t.Helper()
 	p := publishers{load: l, extra: extra, due: make(chan struct{}, kills+1)}
@@ -92,11 +92,11 @@ type publishers struct {
 	extra        func(*packets.Publish) *packets.Publish
 	dial         atomic.Pointer[func(context.Context) (net.Conn, error)]
 	acknowledged atomic.Int64
-	due          chan struct{} // gets a value for each kill, and one at the end
+	due          chan struct{} // receives a value for each kill, and one at the end
 	running      sync.WaitGroup
 }
 
-// publish publishes the numbers of a device, each until it is acknowledged or ctx ends.
+// publish publishes a device's numbers, retrying each until it is acknowledged or ctx is done.
 func (p *publishers) publish(ctx context.Context, device int) {
 	name := "device" + strconv.Itoa(device)
 	pk := &packets.Publish{Topic: name, QoS: byte(1 + device%2)}
@@ -106,7 +106,7 @@ func (p *publishers) publish(ctx context.Context, device int) {
 		extra := p.extra(pk)
 		for c == nil || extra != nil && c.Publish(ctx, extra) != nil || c.Publish(ctx, pk) != nil {
 			if c != nil {
-				_ = c.Close() // it has ended
+				_ = c.Close() // the connection has already failed
 			}
 			if c = p.connect(ctx, name); c == nil {
 				return
@@ -116,10 +116,10 @@ func (p *publishers) publish(ctx context.Context, device int) {
 			p.due <- struct{}{}
 		}
 	}
-	_ = c.Close() // all is acknowledged
+	_ = c.Close() // everything is acknowledged
 }
 
-// connect tries until ctx ends.
+// connect retries until it succeeds or ctx is done.
 func (p *publishers) connect(ctx context.Context, clientID string) *client.Client {
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
@@ -137,15 +137,15 @@ func (p *publishers) connect(ctx context.Context, clientID string) *client.Clien
 	}
 }
 
-// Arrivals checks what the target received of a Load: everything, in the order of each
-// device. Messages may be duplicated.
+// Arrivals verifies that the remote system received a whole Load, in order for each device. Duplicates are
+// allowed.
 type Arrivals struct {
 	Load
 	last     map[string]int
 	complete int
 }
 
-// Add takes a message, and reports whether all are there now.
+// Add records a received message, and reports whether all messages have arrived.
 func (a *Arrivals) Add(device string, payload []byte) (complete bool, err error) {
 	n, err := strconv.Atoi(string(payload))
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package bridgetest helps to test a bridge.Target. Open and Send drive one without a broker, and
-// Link shows what it reports. A Load exercises one behind a real bridge, among refused messages
-// or while processes are killed, and Arrivals checks what the other side has received.
+// Package bridgetest provides helpers for testing a bridge.Target. Open and Send drive a target without a
+// broker, and Link records what it reports. A Load exercises a target behind a real bridge, with rejected
+// messages mixed in or while processes are killed, and Arrivals verifies what the remote system has received.
 package bridgetest
 
 import (
@@ -25,7 +25,7 @@ type Link struct {
 
 var (
 	errNotYet = errors.New("the target has not said anything yet")
-	errNoNeed = errors.New("the target has nothing to connect for")
+	errIdle   = errors.New("the target has nothing to connect for")
 )
 
 // NewLink returns a Link that is not up.
@@ -39,18 +39,18 @@ func (l *Link) change(f func()) {
 	l.changed = make(chan struct{})
 }
 
-// Up notes that the other side answers.
+// Up records that the remote system is reachable.
 func (l *Link) Up() { l.change(func() { l.state = nil }) }
 
-// Down notes why it does not.
+// Down records why the remote system is unreachable.
 func (l *Link) Down(err error) {
 	if err == nil {
-		err = errNoNeed
+		err = errIdle
 	}
 	l.change(func() { l.state = err })
 }
 
-// Publish keeps a message that came from the other side.
+// Publish records an inbound message.
 func (l *Link) Publish(pk *packets.Publish, done func(error)) {
 	l.change(func() { l.published = append(l.published, pk.Clone()) })
 	if done != nil {
@@ -58,7 +58,7 @@ func (l *Link) Publish(pk *packets.Publish, done func(error)) {
 	}
 }
 
-// Await waits until ok holds for the state, nil meaning up, and for what was published.
+// Await waits until ok returns true for the link's state (nil means up) and the messages published so far.
 func (l *Link) Await(t testing.TB, ok func(state error, published []*packets.Publish) bool) {
 	t.Helper()
 	ctx := t.Context()
@@ -77,13 +77,13 @@ func (l *Link) Await(t testing.TB, ok func(state error, published []*packets.Pub
 	}
 }
 
-// AwaitUp waits until the other side answers.
+// AwaitUp waits until the remote system is reported reachable.
 func (l *Link) AwaitUp(t testing.TB) {
 	t.Helper()
 	l.Await(t, func(state error, _ []*packets.Publish) bool { return state == nil })
 }
 
-// AwaitDown waits until the other side is down for a reason that contains these words.
+// AwaitDown waits until the remote system is reported down with an error that contains all the words.
 func (l *Link) AwaitDown(t testing.TB, words ...string) {
 	t.Helper()
 	l.Await(t, func(state error, _ []*packets.Publish) bool {
@@ -99,7 +99,7 @@ func (l *Link) AwaitDown(t testing.TB, words ...string) {
 	})
 }
 
-// Open opens a target until the test ends.
+// Open opens a target, and closes it when the test ends.
 func Open(t testing.TB, target bridge.Target) *Link {
 	t.Helper()
 	link := NewLink()
@@ -116,7 +116,7 @@ func Open(t testing.TB, target bridge.Target) *Link {
 	return link
 }
 
-// Send sends messages to a target and returns what became of each, when all are done.
+// Send sends messages to a target, waits until all are done, and returns the result of each.
 func Send(t testing.TB, target bridge.Target, messages ...*bridge.Message) []error {
 	t.Helper()
 	type result struct {

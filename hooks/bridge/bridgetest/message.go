@@ -10,15 +10,15 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// At is when Published messages came.
+// At is the arrival time of the messages that Published returns.
 var At = time.Date(2026, 1, 31, 12, 0, 0, 5e6, time.UTC)
 
-// Published is a message of user ann.
+// Published returns a QoS 1 message from the user "ann".
 func Published(clientID, topic, payload string) *bridge.Message {
 	return &bridge.Message{Event: bridge.Published, At: At, ClientID: clientID, Username: "ann", Topic: topic, Payload: []byte(payload), QoS: 1}
 }
 
-// Published are the messages of a Load, but all on one topic.
+// Published returns the messages of a Load, all on one topic.
 func (l Load) Published(topic string) (all []*bridge.Message) {
 	for i := range l.Devices * l.Messages {
 		all = append(all, Published("device"+strconv.Itoa(i%l.Devices), topic, strconv.Itoa(i/l.Devices+1)))

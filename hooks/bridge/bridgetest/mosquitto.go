@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// Mosquitto is a Mosquitto broker that keeps its sessions over a Restart.
+// Mosquitto is a Mosquitto process whose sessions survive a Restart.
 type Mosquitto struct {
 	t       *testing.T
 	program string
@@ -25,8 +25,8 @@ type Mosquitto struct {
 	process *exec.Cmd
 }
 
-// StartMosquitto starts Mosquitto with the given lines of mosquitto.conf. The test is
-// skipped where it is not installed.
+// StartMosquitto starts Mosquitto with the given lines of mosquitto.conf. The test is skipped if Mosquitto is
+// not installed.
 func StartMosquitto(t *testing.T, settings string) *Mosquitto {
 	t.Helper()
 	program, err := exec.LookPath("mosquitto")
@@ -48,10 +48,10 @@ func StartMosquitto(t *testing.T, settings string) *Mosquitto {
 	return m
 }
 
-// URL says where it is.
+// URL returns the broker's address.
 func (m *Mosquitto) URL() string { return "mqtt://" + m.address }
 
-// Start starts it again.
+// Start starts the process again after Kill.
 func (m *Mosquitto) Start() {
 	m.t.Helper()
 	m.process = exec.Command(m.program, "-c", filepath.Join(m.dir, "conf")) //nolint:gosec,noctx // Mosquitto, which Kill ends
@@ -60,26 +60,26 @@ func (m *Mosquitto) Start() {
 	}
 }
 
-// Restart ends it as a service manager does, and starts it again.
+// Restart stops the process gracefully, as a service manager would, and starts it again.
 func (m *Mosquitto) Restart() {
 	m.t.Helper()
 	if err := m.process.Process.Signal(os.Interrupt); err != nil {
 		m.t.Fatal(err)
 	}
-	_ = m.process.Wait() // the signal is its exit code
+	_ = m.process.Wait() // the error only reports the signal
 	m.Start()
 }
 
-// Kill ends it with SIGKILL. It forgets what has changed since the last Restart.
+// Kill terminates the process with SIGKILL. Changes since the last Restart are lost.
 func (m *Mosquitto) Kill() {
-	_ = m.process.Process.Kill() // it may have ended
-	_ = m.process.Wait()         // the signal is its exit code
+	_ = m.process.Process.Kill() // it may have exited already
+	_ = m.process.Wait()         // the error only reports the signal
 }
 
-// Dial connects a test client with a CONNECT packet, as soon as Mosquitto is there.
+// Dial connects a test client with a CONNECT packet, as soon as Mosquitto accepts connections.
 func (m *Mosquitto) Dial(pk *packets.Connect) *mqtttest.Client {
 	m.t.Helper()
-	conn := soon(m.t, func() (net.Conn, error) { return new(net.Dialer).DialContext(m.t.Context(), "tcp", m.address) })
+	conn := connectWithRetry(m.t, func() (net.Conn, error) { return new(net.Dialer).DialContext(m.t.Context(), "tcp", m.address) })
 	c := mqtttest.NewClient(m.t, conn, pk.Version)
 	c.Send(pk)
 	if c.Connack = mqtttest.Expect[*packets.Connack](c); c.Connack.Code.Failed() {
@@ -88,16 +88,16 @@ func (m *Mosquitto) Dial(pk *packets.Connect) *mqtttest.Client {
 	return c
 }
 
-// Connect is only for Linnet's own tests, as its types are internal; Mosquitto.Dial and package
-// mqtttest supersede it. It connects a client as soon as the broker is there.
+// Connect is only for Linnet's own tests, as its types are internal; Mosquitto.Dial and package mqtttest
+// supersede it. It connects a client as soon as the broker accepts connections.
 func Connect(t *testing.T, url string, o client.Options) *client.Client {
 	t.Helper()
 	o.URL = url
-	return soon(t, func() (*client.Client, error) { return client.Dial(t.Context(), o) })
+	return connectWithRetry(t, func() (*client.Client, error) { return client.Dial(t.Context(), o) })
 }
 
-// soon retries until it connects. The connection ends with the test.
-func soon[C io.Closer](t *testing.T, connect func() (C, error)) C {
+// connectWithRetry retries until it connects. The connection is closed when the test ends.
+func connectWithRetry[C io.Closer](t *testing.T, connect func() (C, error)) C {
 	t.Helper()
 	deadline := time.After(mqtttest.Patience)
 	for {

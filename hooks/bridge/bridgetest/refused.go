@@ -10,30 +10,30 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// refusedTime is how long a target may take for a Load with refused messages among it.
-const refusedTime = time.Minute
+// refusedTimeout is how long a target may take for a Load that includes rejected messages.
+const refusedTimeout = time.Minute
 
-// AmongRefused has a bridge forward a Load to a target that is not open yet, at QoS 1 and on the
-// topics prefix + ClientID. Among the numbers is one more message for each function in spoil,
-// which alters it so that the target refuses it. It fails the test unless the target is done
-// within a minute and exactly those are put aside, and returns them. Check what the target has
-// with Arrivals.
+// AmongRefused tests dead-lettering. It forwards a Load through a bridge to a target that is not open yet, at
+// QoS 1 and on the topics prefix + ClientID. For each function in spoil it mixes in one more message, which
+// the function must alter so that the target rejects it. The test fails unless the target finishes within a
+// minute and exactly these messages are dead-lettered. AmongRefused returns the dead letters. Use Arrivals to
+// verify what the remote system received.
 func (l Load) AmongRefused(t *testing.T, target bridge.Target, prefix string, spoil ...func(*packets.Publish)) (refused []*bridge.Refused) {
 	t.Helper()
 	b, err := bridge.New(bridge.Options{Name: "test", Filters: []string{"#"}, Target: target})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.Pause() // so that all are on their way at once
+	b.Pause() // so that all messages are in flight at once
 	l.publishAmong(t, mqtttest.NewServer(t, b), prefix, spoil)
 	b.Resume()
-	again, late := time.NewTicker(10*time.Millisecond), time.After(refusedTime)
+	again, late := time.NewTicker(10*time.Millisecond), time.After(refusedTimeout)
 	defer again.Stop()
 	for b.Status().Waiting > 0 {
 		select {
 		case <-again.C:
 		case <-late:
-			t.Fatalf("after %v the bridge says %+v", refusedTime, b.Status())
+			t.Fatalf("after %v the bridge says %+v", refusedTimeout, b.Status())
 		}
 	}
 	if err := b.Refused(0, func(r *bridge.Refused) bool { refused = append(refused, r); return true }); err != nil {

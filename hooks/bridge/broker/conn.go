@@ -15,53 +15,53 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// conn is a connection that the other broker has accepted.
+// conn is a connection that the remote broker has accepted.
 type conn struct {
 	net.Conn
-	reader    *packets.Reader
-	version   packets.Version
-	place     int // which of the addresses
-	since     time.Time
-	keepAlive time.Duration
-	present   bool // the other broker had a session
-	retain    bool // it takes retained messages
-	qos       byte // its maximum QoS
-	most      int  // maximum packet size in bytes; 0: unlimited
-	window    int  // messages that it takes unacknowledged
+	reader         *packets.Reader
+	version        packets.Version
+	addrIndex      int // index into Target.servers
+	since          time.Time
+	keepAlive      time.Duration
+	sessionPresent bool // the remote broker had a session
+	retain         bool // it accepts retained messages
+	qos            byte // its maximum QoS
+	maxPacketSize  int  // maximum packet size in bytes; 0: unlimited
+	window         int  // the maximum number of unacknowledged messages
 
-	end   context.CancelCauseFunc
-	wake  chan struct{} // signals data to write; capacity 1, since one signal covers everything
-	heard atomic.Bool   // since the last PINGREQ
-	busy  atomic.Bool   // a message waits to be stored here, so nothing is read
+	cancel context.CancelCauseFunc
+	wake   chan struct{} // signals data to write; capacity 1, since one signal covers everything
+	heard  atomic.Bool   // a packet has arrived since the last PINGREQ
+	busy   atomic.Bool   // the reader is blocked on storing a message locally
 
 	// Owned by the writer.
-	asked    bool // a PINGREQ was sent
-	underWay int  // bytes that the other side may not have yet, although they are written
+	pinged      bool // a PINGREQ was sent
+	unsentBytes int  // estimate of the bytes that are written but may not have reached the remote broker
 
 	// Guarded by Target.mu.
-	session   *session
-	out       []byte // to be written
-	marks     []mark // the QoS 0 messages in it
-	unacked   int    // messages of QoS 1 and 2
-	settled   bool   // one was acknowledged
-	carried   bool   // that, or one of QoS 0 was written
-	searching bool   // a message may have ended it; the next connection will show
-	twice     int    // those of QoS 2
-	full      bool   // the other broker takes none for the time being
-	troubled  bool   // and the bridge has been told
+	session      *session
+	out          []byte    // to be written
+	qos0Ends     []qos0End // the QoS 0 messages in out
+	unacked      int       // unacknowledged QoS 1 and 2 messages
+	acked        bool      // at least one message was acknowledged
+	progressed   bool      // a message was acknowledged, or a QoS 0 message was written
+	isolating    bool      // a message may have caused the disconnect; the next connection will show
+	unackedQoS2  int       // unacknowledged QoS 2 messages
+	full         bool      // the remote broker temporarily accepts no messages
+	fullReported bool      // that condition has been reported to the bridge
 }
 
-// mark says where in the bytes to be written a message ends.
-type mark struct {
-	f   *flight
+// qos0End records where a QoS 0 message ends in the write buffer.
+type qos0End struct {
+	f   *outbound
 	end int
 }
 
-func (t *Target) newConn(stream net.Conn, reader *packets.Reader, ack *packets.Connack, g greeting) *conn {
+func (t *Target) newConn(stream net.Conn, reader *packets.Reader, ack *packets.Connack, g connectParams) *conn {
 	p := &ack.Properties
 	c := &conn{
-		Conn: stream, reader: reader, version: g.version, since: time.Now(), keepAlive: t.o.KeepAlive, present: ack.SessionPresent,
-		retain: !t.o.NoRetain, qos: 2, most: int(t.o.MaximumPacketSize), window: t.o.Inflight, wake: make(chan struct{}, 1),
+		Conn: stream, reader: reader, version: g.version, since: time.Now(), keepAlive: t.o.KeepAlive, sessionPresent: ack.SessionPresent,
+		retain: !t.o.NoRetain, qos: 2, maxPacketSize: int(t.o.MaximumPacketSize), window: t.o.Inflight, wake: make(chan struct{}, 1),
 	}
 	if p.Has(packets.PropServerKeepAlive) {
 		c.keepAlive = time.Duration(p.ServerKeepAlive) * time.Second // [MQTT-3.2.2-21]
@@ -75,8 +75,8 @@ func (t *Target) newConn(stream net.Conn, reader *packets.Reader, ack *packets.C
 	if p.ReceiveMaximum > 0 {
 		c.window = min(c.window, int(p.ReceiveMaximum)) // [MQTT-3.3.4-7]
 	}
-	if most := int(p.MaximumPacketSize); most > 0 && (c.most == 0 || most < c.most) {
-		c.most = most // [MQTT-3.2.2-15]
+	if limit := int(p.MaximumPacketSize); limit > 0 && (c.maxPacketSize == 0 || limit < c.maxPacketSize) {
+		c.maxPacketSize = limit // [MQTT-3.2.2-15]
 	}
 	return c
 }
@@ -89,7 +89,7 @@ func (c *conn) wakeUp() {
 	}
 }
 
-// append queues a packet, which must be valid, for writing. Target.mu is held.
+// append queues a packet, which must be valid, for writing. The caller holds Target.mu.
 func (c *conn) append(pk packets.Packet) {
 	if b, err := pk.Append(c.out, c.version); err == nil {
 		c.out = b
@@ -97,69 +97,69 @@ func (c *conn) append(pk packets.Packet) {
 	}
 }
 
-// acknowledge queues an acknowledgement. Target.mu is held.
+// acknowledge queues an acknowledgment. The caller holds Target.mu.
 func (c *conn) acknowledge(by packets.Type, id uint16, code packets.Code) {
 	c.out = packets.AppendAck(c.out, by, c.version, id, code)
 	c.wakeUp()
 }
 
-// serve uses a connection until it ends, and returns why. better is a connection to the
-// first address that takes its place.
+// serve runs a connection until it closes, and returns the reason. If better is not nil, it is a connection
+// to the first address, which replaces c.
 func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	alive, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	c.end = end
-	defer context.AfterFunc(alive, func() { // the writer may wait for the other side
-		time.AfterFunc(2*patience, func() { _ = c.Close() })
+	c.cancel = end
+	defer context.AfterFunc(alive, func() { // the writer may be blocked on the remote broker
+		time.AfterFunc(2*disconnectTimeout, func() { _ = c.Close() })
 	})()
 	if t.begin(c) {
 		t.up()
 	}
 	var work sync.WaitGroup
 	work.Go(func() { end(t.read(c)) })
-	if c.place > 0 && !t.o.RoundRobin {
+	if c.addrIndex > 0 && !t.o.RoundRobin {
 		work.Go(func() {
 			if better = t.firstAddress(alive); better != nil {
-				end(errBetter)
+				end(errFailback)
 			}
 		})
 	}
 	end(t.write(alive, c))
 	err = context.Cause(alive)
-	if ctx.Err() != nil || errors.Is(err, errBetter) || errors.Is(err, errIdle) || errors.Is(err, errLoop) {
-		t.leave(c)
+	if ctx.Err() != nil || errors.Is(err, errFailback) || errors.Is(err, errIdle) || errors.Is(err, errLoop) {
+		t.disconnect(c)
 	}
 	c.Close()
 	work.Wait()
-	if t.speaks() && !c.settled && !t.served && hungUp(err) && time.Since(c.since) < t.o.Timeout {
-		err = fmt.Errorf("%w: %s", err, cureOfState)
+	if t.sendsState() && !c.acked && !t.served && hungUp(err) && time.Since(c.since) < t.o.Timeout {
+		err = fmt.Errorf("%w: %s", err, stateTopicHint)
 	}
-	t.served = t.served || c.settled
+	t.served = t.served || c.acked
 	if ctx.Err() == nil {
-		t.lost(c, err)
-		t.tellOver()
+		t.handleDisconnect(c, err)
+		t.reportResults()
 	}
 	return better, err
 }
 
-// firstAddress returns a connection to the first address as soon as there is one.
+// firstAddress retries the first address until it accepts a connection, and returns that connection.
 func (t *Target) firstAddress(ctx context.Context) *conn {
 	for retry.Wait(ctx.Done(), t.o.RestartCap) {
-		if c, err := t.greet(ctx, 0); err == nil {
+		if c, err := t.connectTo(ctx, 0); err == nil {
 			return c
 		}
 	}
 	return nil
 }
 
-// patience is how long the other side may take for the goodbye.
-const patience = time.Second
+// disconnectTimeout limits how long a clean disconnect may take.
+const disconnectTimeout = time.Second
 
-// leave disconnects cleanly. That suppresses the Will, so it publishes the
-// state itself. The writer has ended.
-func (t *Target) leave(c *conn) {
+// disconnect closes the connection cleanly. That suppresses the Will, so it publishes the connection state
+// itself. The writer must have returned.
+func (t *Target) disconnect(c *conn) {
 	t.mu.Lock()
-	if t.speaks() {
+	if t.sendsState() {
 		state := t.state(false)
 		state.Retain = c.retain
 		c.append(state)
@@ -167,11 +167,11 @@ func (t *Target) leave(c *conn) {
 	c.append(&packets.Disconnect{})
 	t.conn = nil
 	t.mu.Unlock()
-	b, marks := t.take(c, nil)
-	_ = t.writeOut(c, b, marks, patience) // the connection ends either way
+	b, ends := t.takeBuffer(c, nil)
+	_ = t.writeOut(c, b, ends, disconnectTimeout) // the connection is closed either way
 }
 
-// read handles what comes until the connection ends. Started by serve.
+// read handles incoming packets until the connection closes. It is started by serve.
 func (t *Target) read(c *conn) error {
 	for {
 		pk, err := c.reader.ReadPacket()
@@ -195,13 +195,13 @@ func (t *Target) handle(c *conn, pk packets.Packet) error {
 	case *packets.Pubrel:
 		t.release(c, pk)
 	case *packets.Puback:
-		t.acknowledged(c, packets.TypePuback, pk.PacketID, pk.Code, pk.Properties.ReasonString)
+		t.handleAck(c, packets.TypePuback, pk.PacketID, pk.Code, pk.Properties.ReasonString)
 	case *packets.Pubrec:
-		t.acknowledged(c, packets.TypePubrec, pk.PacketID, pk.Code, pk.Properties.ReasonString)
+		t.handleAck(c, packets.TypePubrec, pk.PacketID, pk.Code, pk.Properties.ReasonString)
 	case *packets.Pubcomp:
-		t.acknowledged(c, packets.TypePubcomp, pk.PacketID, packets.CodeSuccess, "") // it knows the message or did [MQTT-4.3.3-7]
+		t.handleAck(c, packets.TypePubcomp, pk.PacketID, packets.CodeSuccess, "") // any reason code completes the flow [MQTT-4.3.3-7]
 	case *packets.Suback:
-		t.subscribedTo(c, pk)
+		t.handleSuback(c, pk)
 	case *packets.Disconnect:
 		return &client.DisconnectedError{Code: pk.Code, Reason: pk.Properties.ReasonString}
 	case *packets.Unsuback, *packets.Pingresp:
@@ -211,9 +211,9 @@ func (t *Target) handle(c *conn, pk packets.Packet) error {
 	return nil
 }
 
-// write writes what there is to write, and keeps the connection alive.
+// write writes queued data and sends keep-alive pings.
 func (t *Target) write(ctx context.Context, c *conn) error {
-	ping, stop := ticks(c.pingPause())
+	ping, stop := ticks(c.pingInterval())
 	defer stop()
 	idle, stop := ticks(t.o.Idle)
 	defer stop()
@@ -222,12 +222,12 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 	var sent uint64
 	var spare []byte
 	for {
-		t.tellOver()
-		if b, marks := t.take(c, spare); len(b) > 0 {
-			if err := t.writeOut(c, b, marks, max(c.keepAlive, drainTime)); err != nil {
+		t.reportResults()
+		if b, ends := t.takeBuffer(c, spare); len(b) > 0 {
+			if err := t.writeOut(c, b, ends, max(c.keepAlive, drainTime)); err != nil {
 				return err
 			}
-			if spare = b; cap(spare) > 4*enough {
+			if spare = b; cap(spare) > 4*maxUnwrittenBytes {
 				spare = nil
 			}
 			continue
@@ -241,7 +241,7 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 		case <-c.wake:
 		case <-again:
 			again = nil
-			t.askAgain(c)
+			t.resumeSending(c)
 		case <-ping:
 			if err := t.ping(c); err != nil {
 				return err
@@ -254,7 +254,7 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 	}
 }
 
-// ticks ticks at the given interval, or never if that is 0.
+// ticks returns a channel that ticks at the given interval, or never if it is 0.
 func ticks(every time.Duration) (ticks <-chan time.Time, stop func()) {
 	if every <= 0 {
 		return nil, func() {}
@@ -263,16 +263,16 @@ func ticks(every time.Duration) (ticks <-chan time.Time, stop func()) {
 	return ticker.C, ticker.Stop
 }
 
-// pingPause is the time between two signs of life.
-func (c *conn) pingPause() time.Duration { return c.keepAlive * 3 / 4 }
+// pingInterval returns the time between two PINGREQs.
+func (c *conn) pingInterval() time.Duration { return c.keepAlive * 3 / 4 }
 
-// ping asks for a sign of life, and gives up a connection if the previous one never came.
+// ping sends a PINGREQ, or returns an error if nothing has arrived since the previous one.
 func (t *Target) ping(c *conn) error {
-	c.underWay = max(0, c.underWay-int(slowest*c.pingPause().Seconds()))
-	if c.asked && c.underWay == 0 && !c.heard.Load() && !c.busy.Load() {
+	c.unsentBytes = max(0, c.unsentBytes-int(minBytesPerSecond*c.pingInterval().Seconds()))
+	if c.pinged && c.unsentBytes == 0 && !c.heard.Load() && !c.busy.Load() {
 		return errSilent
 	}
-	c.asked = true
+	c.pinged = true
 	c.heard.Store(false)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -280,7 +280,7 @@ func (t *Target) ping(c *conn) error {
 	return nil
 }
 
-// quiet reports whether nothing was sent since the given count, and updates that count.
+// quiet reports whether the Target has been idle since the message count was *sent, and updates *sent.
 func (t *Target) quiet(sent *uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -13,16 +13,16 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// greeting is the part of a CONNECT that depends on what the other broker supports.
-type greeting struct {
+// connectParams holds the parts of a CONNECT that depend on what the remote broker supports.
+type connectParams struct {
 	version  packets.Version
 	bridge   bool // see packets.Connect.Bridge
 	stateQoS byte
-	retain   bool // the state
+	retain   bool // whether the state message is retained
 }
 
-func (t *Target) firstGreeting() greeting {
-	g := greeting{version: t.o.Version, stateQoS: 1, retain: true}
+func (t *Target) initialParams() connectParams {
+	g := connectParams{version: t.o.Version, stateQoS: 1, retain: true}
 	if g.version == 0 || t.looped.Load() {
 		g.version = packets.V5
 	}
@@ -30,8 +30,8 @@ func (t *Target) firstGreeting() greeting {
 	return g
 }
 
-// after returns the greeting to try after another one was refused.
-func (t *Target) after(g greeting, err error) (next greeting, ok bool) {
+// fallback returns the parameters to try after g was rejected with err.
+func (t *Target) fallback(g connectParams, err error) (next connectParams, ok bool) {
 	refused, _ := errors.AsType[*client.RefusedError](err)
 	malformed, _ := errors.AsType[*packets.Error](err) // the CONNACK of MQTT 3 has no properties
 	switch {
@@ -61,7 +61,7 @@ func (t *Target) connect(ctx context.Context) (*conn, error) {
 	var all error
 	for i := range t.servers {
 		t.last = (first + i) % len(t.servers)
-		c, err := t.greet(ctx, t.last)
+		c, err := t.connectTo(ctx, t.last)
 		if err == nil {
 			return c, nil
 		}
@@ -73,18 +73,18 @@ func (t *Target) connect(ctx context.Context) (*conn, error) {
 	return nil, all
 }
 
-// greet connects to one address.
-func (t *Target) greet(ctx context.Context, place int) (*conn, error) {
-	server := &t.servers[place]
-	for g := t.firstGreeting(); ; {
+// connectTo connects to one address, falling back to fewer features as necessary.
+func (t *Target) connectTo(ctx context.Context, index int) (*conn, error) {
+	server := &t.servers[index]
+	for g := t.initialParams(); ; {
 		c, err := t.try(ctx, server, g)
 		if err == nil {
-			c.place = place
+			c.addrIndex = index
 			return c, nil
 		}
-		next, ok := t.after(g, err)
+		next, ok := t.fallback(g, err)
 		if _, refused := errors.AsType[*client.RefusedError](err); refused && !ok || next.version < packets.V5 {
-			t.looped.Store(false) // Options.Version may have its reason
+			t.looped.Store(false) // Options.Version may have been set for a reason
 		}
 		if !ok {
 			return nil, t.explain(server, err)
@@ -93,7 +93,7 @@ func (t *Target) greet(ctx context.Context, place int) (*conn, error) {
 	}
 }
 
-func (t *Target) try(ctx context.Context, server *client.Target, g greeting) (*conn, error) {
+func (t *Target) try(ctx context.Context, server *client.Target, g connectParams) (*conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, t.o.Timeout, fmt.Errorf("no answer within %s", t.o.Timeout))
 	defer cancel()
 	d := new(net.Dialer)
@@ -104,17 +104,17 @@ func (t *Target) try(ctx context.Context, server *client.Target, g greeting) (*c
 	if err != nil {
 		return nil, err
 	}
-	connack, reader, err := client.Handshake(ctx, stream, t.hello(server, g))
+	connack, reader, err := client.Handshake(ctx, stream, t.connectPacket(server, g))
 	if err != nil {
-		stream.Close() // the error that matters is the one before
+		stream.Close() // the handshake error is the one to report
 		return nil, fmt.Errorf("connect to %s: %w", server.Address, err)
 	}
 	reader.AllowAnyRefusal()
 	return t.newConn(stream, reader, connack, g), nil
 }
 
-// hello is the CONNECT.
-func (t *Target) hello(server *client.Target, g greeting) *packets.Connect {
+// connectPacket builds the CONNECT packet.
+func (t *Target) connectPacket(server *client.Target, g connectParams) *packets.Connect {
 	pk := &packets.Connect{
 		Version: g.version, Bridge: g.bridge, ClientID: t.o.ClientID, CleanStart: t.o.CleanStart,
 		KeepAlive: uint16(t.o.KeepAlive / time.Second), Username: t.o.Username, Password: []byte(t.o.Password),
@@ -129,7 +129,7 @@ func (t *Target) hello(server *client.Target, g greeting) *packets.Connect {
 		}
 	}
 	pk.Properties.ReceiveMaximum = t.o.ReceiveMaximum
-	if t.speaks() {
+	if t.sendsState() {
 		state := t.state(false)
 		pk.WillFlag = true
 		pk.Will = packets.Will{Topic: state.Topic, Payload: state.Payload, QoS: g.stateQoS, Retain: g.retain}
@@ -137,5 +137,5 @@ func (t *Target) hello(server *client.Target, g greeting) *packets.Connect {
 	return pk
 }
 
-// speaks reports whether the other broker is told the state of the connection.
-func (t *Target) speaks() bool { return !t.o.NoState && !t.o.StateHere }
+// sendsState reports whether the connection state is also published on the remote broker.
+func (t *Target) sendsState() bool { return !t.o.NoState && !t.o.StateHere }

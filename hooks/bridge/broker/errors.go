@@ -11,22 +11,22 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Why a message is never sent.
+// Reasons why a message cannot be sent.
 var (
-	errNotShared = errors.New("no topic of the bridge matches it")
-	errNotTaken  = errors.New("the other broker hangs up when it gets a message, which may be too large there, or not allowed")
+	errNoMapping        = errors.New("no topic of the bridge matches it")
+	errCausesDisconnect = errors.New("the other broker hangs up when it gets a message, which may be too large there, or not allowed")
 )
 
-// Why a connection ends.
+// Reasons why a connection is closed.
 var (
-	errIdle   = errors.New("there was nothing to send")
-	errBetter = errors.New("the first address accepts connections again")
-	errLoop   = errors.New("messages are looping; switching to MQTT 5.0 stops that")
-	errSilent = errors.New("the other broker does not answer any more")
-	errHungUp = errors.New("the other broker closed the connection")
+	errIdle     = errors.New("there was nothing to send")
+	errFailback = errors.New("the first address accepts connections again")
+	errLoop     = errors.New("messages are looping; switching to MQTT 5.0 stops that")
+	errSilent   = errors.New("the other broker does not answer any more")
+	errHungUp   = errors.New("the other broker closed the connection")
 )
 
-// hungUp reports whether the other broker ended a connection because of what it received.
+// hungUp reports whether the remote broker may have closed the connection because of a packet it received.
 func hungUp(err error) bool {
 	d, ok := errors.AsType[*client.DisconnectedError](err)
 	if !ok {
@@ -42,26 +42,25 @@ func hungUp(err error) bool {
 	}
 }
 
-// explain adds to an error why an address accepts no connection, when the user can do
-// something about it.
+// explain adds a suggested fix to a connection error, if there is one.
 func (t *Target) explain(server *client.Target, err error) error {
-	cure := cure(server, err)
-	if cure == "" && t.speaks() && errors.Is(err, client.ErrNoAnswer) {
-		cure = cureOfState
+	hint := hintFor(server, err)
+	if hint == "" && t.sendsState() && errors.Is(err, client.ErrNoAnswer) {
+		hint = stateTopicHint
 	}
-	if cure != "" {
-		return fmt.Errorf("%w: %s", err, cure)
+	if hint != "" {
+		return fmt.Errorf("%w: %s", err, hint)
 	}
 	return err
 }
 
-// cureOfState is for services where nobody may publish below $SYS.
-const cureOfState = "if it does so each time, as AWS IoT Core does at topics like " +
+// stateTopicHint is for services that do not allow publishing under $SYS.
+const stateTopicHint = "if it does so each time, as AWS IoT Core does at topics like " +
 	"$SYS/broker/connection/..., set the bridge's state to here"
 
-func cure(server *client.Target, err error) string {
+func hintFor(server *client.Target, err error) string {
 	if refused, ok := errors.AsType[*client.RefusedError](err); ok {
-		return cures[refused.Code]
+		return connackHints[refused.Code]
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return "name the file of the authority that signed its certificate, as CA"
@@ -90,8 +89,8 @@ func cure(server *client.Target, err error) string {
 	return ""
 }
 
-// cures say what to do when the other broker refuses the bridge.
-var cures = map[packets.Code]string{
+// connackHints are the suggested fixes for CONNACK reason codes.
+var connackHints = map[packets.Code]string{
 	packets.ErrBadUsernameOrPassword:    "give the bridge a user name and password that the other broker knows",
 	packets.ErrNotAuthorized:            "let the bridge's user in there, or give the bridge another one",
 	packets.ErrBanned:                   "lift the ban there",

@@ -1,8 +1,8 @@
-// Package broker is the bridge target for another MQTT broker. One connection carries
-// messages both ways: outgoing ones are sent in order, several at a time, and again after
-// a lost connection; incoming ones wait in a session that the other broker keeps, and are
-// acknowledged once they are stored locally. It sees the bridge only through package
-// bridge, and knows nothing of the configuration or the broker it runs in.
+// Package broker is the bridge target for another MQTT broker. One connection carries messages in both
+// directions. Outbound messages are sent in order, pipelined, and resent after a reconnect. Inbound messages
+// are queued in a session on the remote broker, and are acknowledged once they are stored locally. The
+// package depends on the bridge only through package bridge, and knows nothing about the configuration or the
+// broker that it runs in.
 package broker
 
 import (
@@ -18,68 +18,68 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Direction says which way the messages of a Topic go.
+// Direction specifies which way the messages of a Topic are forwarded.
 type Direction byte
 
 // The directions.
 const (
-	Out  Direction = iota // to the other broker
-	In                    // from the other broker
-	Both                  // either way; what came from one side does not go back there
+	Out  Direction = iota // to the remote broker
+	In                    // from the remote broker
+	Both                  // both ways; a message is not sent back to where it came from
 )
 
-// Topic shares messages between the brokers, as a "topic" line in mosquitto.conf(5) does.
-// Local+x on this broker maps to Remote+x on the other, if Pattern matches x.
+// Topic maps topics between the two brokers, like a "topic" line in mosquitto.conf(5). Local+x on this broker
+// maps to Remote+x on the remote one, if Pattern matches x.
 type Topic struct {
 	// Pattern is a Topic Filter without the prefixes. If it is empty, the prefixes are two
 	// complete topics that map to each other. With the Direction In it may begin with
 	// $share/GROUP/: the bridge joins that Shared Subscription there, and gets its share.
 	Pattern   string
 	Direction Direction
-	// QoS is the maximum QoS for forwarded messages. With 0, what is on the wire when
-	// a connection is lost is lost too.
+	// QoS is the maximum QoS for forwarded messages. With 0, messages in transit are lost when the connection
+	// fails.
 	QoS byte
-	// Local and Remote are the prefixes of Pattern on this broker and the other one.
+	// Local and Remote are the prefixes of Pattern on this broker and the remote one.
 	Local, Remote string
 }
 
-// Options configure a Target. Zero values mean the defaults; URLs, ClientID and Topics are required.
+// Options configures a Target. Zero values mean the defaults; URLs, ClientID and Topics are required.
 type Options struct {
-	// URLs say where the other broker is, with one address for each of its machines:
-	// mqtt://host:1883, mqtts://host:8883, ws://host/mqtt, wss://host/mqtt, quic://host:14567 or
-	// unix:///path. If one does not answer, the next is tried. The first is preferred: a
-	// connection to another goes back to it as soon as it accepts one.
+	// URLs are the addresses of the remote broker, one for each of its nodes: mqtt://host:1883,
+	// mqtts://host:8883, ws://host/mqtt, wss://host/mqtt, quic://host:14567 or unix:///path. If one is
+	// unreachable, the next is tried. The first is preferred: the bridge fails back to it as soon as it
+	// accepts a connection.
 	URLs []string
-	// RoundRobin makes all URLs equal: a connection stays where it is, and the next starts
-	// with the URL after the last one used.
+	// RoundRobin treats all URLs equally: there is no failback, and each reconnect starts with the URL after
+	// the one last used.
 	RoundRobin bool
-	// TLS is used for mqtts, wss and quic; nil: the system's certificate authorities.
+	// TLS is used for mqtts, wss and quic. With nil, the system's certificate authorities are trusted.
 	TLS *tls.Config
-	// DialQUIC is needed for quic: give Dial of package listeners/quic. Programs that do not, link no QUIC.
+	// DialQUIC is required for quic URLs; set it to Dial from package listeners/quic. Programs that leave it
+	// nil do not link QUIC.
 	DialQUIC func(ctx context.Context, address string, from net.IP, config *tls.Config) (net.Conn, error)
-	// LocalAddress is the IP address of this machine to connect from; "": the system's choice.
+	// LocalAddress is the local IP address to connect from. With "", the system chooses.
 	LocalAddress string
 
-	// ClientID identifies the bridge to the other broker. No other client of that broker may have it.
+	// ClientID identifies the bridge to the remote broker, and must be unique there.
 	ClientID string
 	// Username and Password are sent if either is set. Otherwise the URL's credentials are used.
 	Username, Password string
 
-	// Version is the version of MQTT; 0: 5.0, or 3.1.1 with a broker that refuses 5.0. EndLoop
-	// overrides it.
+	// Version is the MQTT version. The default is 5.0, with a fallback to 3.1.1 if the broker rejects 5.0.
+	// EndLoop overrides it.
 	Version packets.Version
-	// Ordinary makes MQTT 3 connect as an ordinary client. By default the connection
-	// identifies itself as a bridge, as try_private does in mosquitto.conf(5), so that
-	// nothing comes back and retained messages stay retained; if that is refused, it
-	// connects as an ordinary client.
+	// Ordinary makes MQTT 3 connect as an ordinary client. By default the connection identifies itself as a
+	// bridge, as try_private does in mosquitto.conf(5), so that messages are not echoed back and retained
+	// messages stay retained; if that is refused, it connects as an ordinary client.
 	Ordinary bool
-	// CleanStart makes the other broker forget the subscriptions when the connection ends,
-	// so messages are missed until the next connection.
+	// CleanStart makes the remote broker discard the subscriptions when the connection closes, so messages
+	// are missed until the next connection.
 	CleanStart bool
-	// SessionExpiry is how long an MQTT 5.0 broker keeps them; 0: forever.
+	// SessionExpiry is how long an MQTT 5.0 broker keeps the session after a disconnect; 0 means forever.
 	SessionExpiry time.Duration
 
-	// Topics are what is shared. The first one that matches a message applies.
+	// Topics lists what is forwarded. The first entry that matches a message applies.
 	Topics []Topic
 	// NoRetain sends retained messages as ordinary ones. MQTT 5.0 brokers announce it
 	// themselves if they do not support them.
@@ -88,12 +88,13 @@ type Options struct {
 	// subscriptions left by an earlier configuration.
 	NoUnsubscribe bool
 
-	// Inflight is how many messages are sent before the first of them is acknowledged; 0:
-	// 1000. The other broker's Receive Maximum applies if it is lower.
+	// Inflight is the maximum number of unacknowledged outbound messages; default 1000. The remote broker's
+	// Receive Maximum applies if it is lower.
 	Inflight int
 	// ReceiveMaximum is how many unacknowledged messages an MQTT 5.0 broker may send; 0: 65535.
 	ReceiveMaximum uint16
-	// MaximumPacketSize is the largest packet to send, in bytes; 0: as the other broker says.
+	// MaximumPacketSize is the largest packet to send, in bytes. With 0, only the remote broker's limit
+	// applies.
 	MaximumPacketSize uint32
 
 	// StateTopic holds a retained "1" on both brokers while the connection is up, and "0"
@@ -103,13 +104,13 @@ type Options struct {
 	StateHere  bool
 	NoState    bool
 
-	// KeepAlive is how long the connection may be silent; 0: a minute. The least is 5 s.
+	// KeepAlive is the MQTT Keep Alive interval; default one minute, at least 5 s.
 	KeepAlive time.Duration
-	// Timeout bounds an attempt to connect; 0: 30 s.
+	// Timeout limits one connection attempt; default 30 s.
 	Timeout time.Duration
-	// RestartBase and RestartCap bound the pauses between attempts, which grow and are random
-	// so that many bridges do not come back at once; 0: 1 s and 30 s. If they are equal, the
-	// pause is constant.
+	// RestartBase and RestartCap are the minimum and maximum reconnect backoff; default 1 s and 30 s. The
+	// backoff has jitter, so that many bridges do not reconnect at once. If the two are equal, the delay is
+	// constant.
 	RestartBase, RestartCap time.Duration
 	// Idle, if not 0, connects only while there is something to send, and disconnects
 	// after being idle for this long. Incoming messages wait for the next connection.
@@ -118,7 +119,7 @@ type Options struct {
 	Once bool
 }
 
-// withDefaults returns a copy that is filled in and checked.
+// withDefaults returns a validated copy with the defaults applied.
 func (o *Options) withDefaults() (Options, error) {
 	out := *o
 	if out.ClientID == "" {
@@ -156,7 +157,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// parseURLs reads where the other broker is.
+// parseURLs parses the remote broker's addresses.
 func (o *Options) parseURLs() ([]client.Target, error) {
 	if len(o.URLs) == 0 {
 		return nil, errors.New("bridge: URLs: say where the other broker is: mqtt://host:1883")

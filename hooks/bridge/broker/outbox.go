@@ -8,127 +8,127 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// flight is a message on its way to the other broker.
-type flight struct {
-	message *bridge.Message
-	done    func(error)
-	topic   string // on the other broker
-	qos     byte   // at most
-	given   time.Time
+// outbound is an in-flight message to the remote broker.
+type outbound struct {
+	message  *bridge.Message
+	done     func(error)
+	topic    string // on the remote broker
+	qos      byte   // the maximum QoS
+	queuedAt time.Time
 
 	id       uint16 // its packet identifier, which it keeps when it is sent again
-	number   uint64 // its place in the order
-	on       *conn  // where it was sent last, nil if nowhere or with QoS 0
-	sent     byte   // the QoS it had there
-	received bool   // PUBREC came: PUBREL and PUBCOMP are left [MQTT-4.3.3-5]
-	parked   bool   // it was handed back, see outbox.park
-	doubtful bool   // it may end the connection: the other broker is to confirm it, and nothing follows until then
+	seq      uint64 // its position in send order
+	conn     *conn  // the connection it was last sent on; nil if unsent or QoS 0
+	sentQoS  byte   // the QoS it was sent with
+	received bool   // PUBREC has arrived; PUBREL and PUBCOMP remain [MQTT-4.3.3-5]
+	parked   bool   // it was returned to the bridge; see outbox.park
+	risky    bool   // it may cause a disconnect, so it needs an acknowledgment and is sent alone
 	outdated bool   // a later message on its topic is retained there and must not be replaced
 }
 
-// outbox holds the messages from the bridge that are not done yet. A QoS 0 message keeps
-// its place until it is written.
+// outbox holds the outbound messages that are not done yet. A QoS 0 message occupies a slot until it is
+// written.
 type outbox struct {
-	flights []*flight // by packet identifier; nil: free. There is none at 0
-	free    []uint16
-	count   uint64
-	again   []*flight // what is to be sent again before anything else, in order
-	alone   *flight   // until it is done, nothing is sent while another message is under way
-	doubted int       // how many of again are sent alone, one after the other
-	parked  map[*bridge.Message]*flight
+	slots     []*outbound // indexed by packet identifier; nil means free, and index 0 is unused
+	free      []uint16
+	count     uint64
+	resend    []*outbound // messages to resend before any new one, in order
+	alone     *outbound   // until this message is done, only one message at a time is in flight
+	toIsolate int         // how many messages of resend are still to be sent one at a time
+	parked    map[*bridge.Message]*outbound
 }
 
-func newOutbox(places int) outbox {
-	b := outbox{flights: make([]*flight, places+1), parked: make(map[*bridge.Message]*flight)}
-	for id := places; id > 0; id-- {
+func newOutbox(slots int) outbox {
+	b := outbox{slots: make([]*outbound, slots+1), parked: make(map[*bridge.Message]*outbound)}
+	for id := slots; id > 0; id-- {
 		b.free = append(b.free, uint16(id))
 	}
 	return b
 }
 
-// put gives a flight one of the places, and one must be free.
-func (b *outbox) put(f *flight) {
+// put assigns a packet identifier to a message. One must be free.
+func (b *outbox) put(f *outbound) {
 	last := len(b.free) - 1
 	f.id = b.free[last]
 	b.free = b.free[:last]
-	b.flights[f.id] = f
+	b.slots[f.id] = f
 }
 
-// find returns the flight that was sent on c with a packet identifier, nil if there is none.
-func (b *outbox) find(c *conn, id uint16) *flight {
-	if int(id) >= len(b.flights) || b.flights[id] == nil || b.flights[id].on != c {
+// find returns the message that was sent on c with the given packet identifier, or nil.
+func (b *outbox) find(c *conn, id uint16) *outbound {
+	if int(id) >= len(b.slots) || b.slots[id] == nil || b.slots[id].conn != c {
 		return nil
 	}
-	return b.flights[id]
+	return b.slots[id]
 }
 
-func (b *outbox) remove(f *flight) {
+func (b *outbox) remove(f *outbound) {
 	if b.alone == f {
 		b.alone = nil
 	}
-	b.flights[f.id] = nil
+	b.slots[f.id] = nil
 	b.free = append(b.free, f.id)
 }
 
-// taken removes a flight that the other broker has. If it is retained there, earlier ones on its
-// topic that are still to be sent must not replace it.
-func (b *outbox) taken(f *flight) {
+// delivered removes a message that the remote broker has accepted. If it is retained, earlier messages on its
+// topic that are still to be resent must not replace it.
+func (b *outbox) delivered(f *outbound) {
 	b.remove(f)
 	if !f.message.Retain {
 		return
 	}
-	for _, x := range b.again {
-		if x.number > f.number {
+	for _, x := range b.resend {
+		if x.seq > f.seq {
 			break
 		}
 		x.outdated = x.outdated || x.topic == f.topic
 	}
 }
 
-func (b *outbox) empty() bool { return len(b.free)+len(b.parked) == len(b.flights)-1 }
+func (b *outbox) empty() bool { return len(b.free)+len(b.parked) == len(b.slots)-1 }
 
-// doubt sends messages one at a time, to find the one that ended a connection.
-func (b *outbox) doubt() {
-	if b.doubted > 0 && len(b.again) > 0 {
-		b.doubted--
-		b.alone = b.again[0]
+// isolateNext marks the next message to be sent alone, to find the one that caused a disconnect.
+func (b *outbox) isolateNext() {
+	if b.toIsolate > 0 && len(b.resend) > 0 {
+		b.toIsolate--
+		b.alone = b.resend[0]
 	}
 }
 
-// park returns, in order, the flights that the other broker has not confirmed, which are handed
-// back to the bridge. Each keeps its packet identifier for when its message comes again, so that
-// one of QoS 2 still arrives once.
-func (b *outbox) park() (all []*flight) {
-	for _, f := range b.flights {
+// park returns, in order, the messages that the remote broker has not acknowledged, so that they can be
+// returned to the bridge. Each keeps its packet identifier for its redelivery, so that a QoS 2 message still
+// arrives exactly once.
+func (b *outbox) park() (all []*outbound) {
+	for _, f := range b.slots {
 		if f != nil && !f.parked && !f.received {
 			f.parked, b.parked[f.message] = true, f
 			all = append(all, f)
 		}
 	}
-	b.doubted = 0
+	b.toIsolate = 0
 	inOrder(all)
 	return all
 }
 
-// rewind marks all remaining flights for resending, except parked ones.
+// rewind marks all remaining messages for resending, except parked ones.
 func (b *outbox) rewind() {
-	b.again, b.alone = nil, nil
-	for _, f := range b.flights {
+	b.resend, b.alone = nil, nil
+	for _, f := range b.slots {
 		if f != nil && !f.parked {
-			b.again = append(b.again, f)
+			b.resend = append(b.resend, f)
 		}
 	}
-	inOrder(b.again)
-	b.doubt()
+	inOrder(b.resend)
+	b.isolateNext()
 }
 
-// retry resends a refused flight from the beginning.
-func (b *outbox) retry(f *flight) {
-	f.on, f.received = nil, false
-	b.again = append(b.again, f)
-	inOrder(b.again)
+// retry queues a rejected message to be resent from the beginning of its flow.
+func (b *outbox) retry(f *outbound) {
+	f.conn, f.received = nil, false
+	b.resend = append(b.resend, f)
+	inOrder(b.resend)
 }
 
-func inOrder(all []*flight) {
-	slices.SortFunc(all, func(x, y *flight) int { return cmp.Compare(x.number, y.number) })
+func inOrder(all []*outbound) {
+	slices.SortFunc(all, func(x, y *outbound) int { return cmp.Compare(x.seq, y.seq) })
 }

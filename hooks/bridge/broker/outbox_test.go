@@ -29,7 +29,7 @@ func newLine(t *testing.T, v packets.Version) line {
 
 // connect begins a connection to a broker that has the session.
 func (l line) connect() *conn {
-	c := l.newConn(nil, nil, &packets.Connack{SessionPresent: true}, greeting{version: max(l.o.Version, packets.V311)})
+	c := l.newConn(nil, nil, &packets.Connack{SessionPresent: true}, connectParams{version: max(l.o.Version, packets.V311)})
 	c.session = l.sessions[0]
 	c.session.known = true
 	l.begin(c)
@@ -46,7 +46,7 @@ func (l line) publish(topic string, qos byte, retain bool) <-chan error {
 // sent takes what was sent since the last call.
 func (l line) sent(c *conn) (all []packets.Packet) {
 	l.Helper()
-	b, _ := l.take(c, nil)
+	b, _ := l.takeBuffer(c, nil)
 	r := packets.NewReader(bytes.NewReader(b), 0)
 	r.SetVersion(c.version)
 	for {
@@ -69,11 +69,11 @@ func TestHalfTakenMessageWaits(t *testing.T) {
 		l := newLine(t, packets.V5)
 		c := l.connect()
 		l.publish("a", 2, false)
-		l.lost(c, errHungUp)
+		l.handleDisconnect(c, errHungUp)
 		c = l.connect()
-		l.acknowledged(c, packets.TypePubrec, 1, packets.CodeSuccess, "")
-		l.lost(c, errHungUp)
-		if got := l.sent(l.connect()); len(got) != 1 || got[0].Type() != packets.TypePubrel || len(l.over) > 0 {
+		l.handleAck(c, packets.TypePubrec, 1, packets.CodeSuccess, "")
+		l.handleDisconnect(c, errHungUp)
+		if got := l.sent(l.connect()); len(got) != 1 || got[0].Type() != packets.TypePubrel || len(l.results) > 0 {
 			t.Errorf("sent %v, want PUBREL", got)
 		}
 	})
@@ -82,9 +82,9 @@ func TestHalfTakenMessageWaits(t *testing.T) {
 		l := newLine(t, packets.V5)
 		c := l.connect()
 		l.publish("a", 2, false)
-		l.acknowledged(c, packets.TypePubrec, 1, packets.CodeSuccess, "")
-		l.acknowledged(c, packets.TypePubrec, 1, packets.ErrQuotaExceeded, "")
-		l.lost(c, errSilent)
+		l.handleAck(c, packets.TypePubrec, 1, packets.CodeSuccess, "")
+		l.handleAck(c, packets.TypePubrec, 1, packets.ErrQuotaExceeded, "")
+		l.handleDisconnect(c, errSilent)
 		if got := l.sent(l.connect()); len(got) != 1 || got[0].Type() != packets.TypePublish {
 			t.Errorf("sent %v, want PUBLISH", got)
 		}
@@ -102,13 +102,13 @@ func TestMessageThatEndsConnections(t *testing.T) {
 	for _, m := range []*bridge.Message{bad, good} {
 		l.Send(m, func(err error) { errs = append(errs, err) })
 	}
-	l.lost(c, errHungUp)
+	l.handleDisconnect(c, errHungUp)
 	c = l.connect()
 	if got := l.sent(c); len(got) != 1 {
 		t.Errorf("sent %v, want the first alone", got)
 	}
-	l.lost(c, errHungUp)
-	if l.tellOver(); len(errs) != 2 || !bridge.IsSuspect(errs[0]) || !errors.Is(errs[1], bridge.ErrRecalled) || !l.outbox.empty() {
+	l.handleDisconnect(c, errHungUp)
+	if l.reportResults(); len(errs) != 2 || !bridge.IsSuspect(errs[0]) || !errors.Is(errs[1], bridge.ErrRecalled) || !l.outbox.empty() {
 		t.Fatalf("the bridge is told %v", errs)
 	}
 	c = l.connect()
@@ -146,9 +146,9 @@ func TestOldMessageReplacesNoRetainedOne(t *testing.T) {
 			l.publish("a", 1, true)
 			l.publish(tt.topic, 1, tt.retain)
 			l.sent(c)
-			l.acknowledged(c, packets.TypePuback, 1, packets.ErrQuotaExceeded, "")
-			l.acknowledged(c, packets.TypePuback, 2, packets.CodeSuccess, "")
-			l.askAgain(c)
+			l.handleAck(c, packets.TypePuback, 1, packets.ErrQuotaExceeded, "")
+			l.handleAck(c, packets.TypePuback, 2, packets.CodeSuccess, "")
+			l.resumeSending(c)
 			if got := l.sent(c); len(got) != 1 || got[0].(*packets.Publish).Retain != tt.want {
 				t.Errorf("sent %v, want one PUBLISH with RETAIN %t", got, tt.want)
 			}

@@ -9,50 +9,50 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// enough is how many bytes may be waiting to be written before Send blocks.
-const enough = 256 << 10
+// maxUnwrittenBytes is how many bytes may be queued for writing before Send blocks.
+const maxUnwrittenBytes = 256 << 10
 
-// hasRoom reports whether another message can be sent. t.mu is held.
+// hasRoom reports whether another message can be sent. The caller holds t.mu.
 func (t *Target) hasRoom() bool {
-	return t.conn != nil && len(t.outbox.again) == 0 && len(t.outbox.free)+len(t.outbox.parked) > 0 && t.flows(t.conn)
+	return t.conn != nil && len(t.outbox.resend) == 0 && len(t.outbox.free)+len(t.outbox.parked) > 0 && t.canSend(t.conn)
 }
 
-// flows reports whether the connection takes another message. t.mu is held.
-func (t *Target) flows(c *conn) bool {
-	return !c.full && len(c.out) < enough && c.unacked < c.window && (t.outbox.alone == nil || c.unacked == 0) &&
-		(c.version == packets.V5 || c.twice < mostTwice)
+// canSend reports whether flow control allows another message on the connection. The caller holds t.mu.
+func (t *Target) canSend(c *conn) bool {
+	return !c.full && len(c.out) < maxUnwrittenBytes && c.unacked < c.window && (t.outbox.alone == nil || c.unacked == 0) &&
+		(c.version == packets.V5 || c.unackedQoS2 < maxQoS2Inflight)
 }
 
-// mostTwice is how many QoS 2 messages an MQTT 3 broker is given at a time: it cannot say how
-// many it takes, and Mosquitto silently drops the excess.
-const mostTwice = 20
+// maxQoS2Inflight limits the in-flight QoS 2 messages to an MQTT 3 broker, which cannot announce a limit.
+// Mosquitto silently drops the excess.
+const maxQoS2Inflight = 20
 
-// proceed sends what is left over, and lets Send go on. t.mu is held.
+// proceed sends the messages that are waiting to be resent, and wakes a blocked Send. The caller holds t.mu.
 func (t *Target) proceed() {
 	b := &t.outbox
-	for len(b.again) > 0 && t.conn != nil && t.flows(t.conn) {
-		f := b.again[0]
-		b.again = b.again[1:]
+	for len(b.resend) > 0 && t.conn != nil && t.canSend(t.conn) {
+		f := b.resend[0]
+		b.resend = b.resend[1:]
 		t.transmit(f)
 	}
 	t.changed.Broadcast()
 }
 
-// transmit sends the next packet of a flight. t.mu is held.
-func (t *Target) transmit(f *flight) {
+// transmit sends the next packet of a message's flow. The caller holds t.mu.
+func (t *Target) transmit(f *outbound) {
 	c := t.conn
 	if f.received {
 		c.acknowledge(packets.TypePubrel, f.id, packets.CodeSuccess)
-		c.began(f, 2)
+		c.addUnacked(f, 2)
 		return
 	}
-	if f.doubtful {
+	if f.risky {
 		t.outbox.alone = f
 	}
 	pk := t.packet(c, f)
 	b, err := pk.Append(c.out, c.version)
-	if size := len(b) - len(c.out); err == nil && c.most > 0 && size > c.most {
-		err = fmt.Errorf("the packet has %d bytes, and the other broker takes %d", size, c.most)
+	if size := len(b) - len(c.out); err == nil && c.maxPacketSize > 0 && size > c.maxPacketSize {
+		err = fmt.Errorf("the packet has %d bytes, and the other broker takes %d", size, c.maxPacketSize)
 	}
 	if f.expired() {
 		err = bridge.ErrExpired
@@ -65,38 +65,38 @@ func (t *Target) transmit(f *flight) {
 	c.out = b
 	c.wakeUp()
 	if pk.QoS == 0 {
-		c.marks = append(c.marks, mark{f, len(b)})
+		c.qos0Ends = append(c.qos0Ends, qos0End{f, len(b)})
 	} else {
-		c.began(f, pk.QoS)
+		c.addUnacked(f, pk.QoS)
 	}
 }
 
-// began counts a flight that waits for its acknowledgement.
-func (c *conn) began(f *flight, qos byte) {
-	f.on, f.sent = c, qos
+// addUnacked counts a message that is waiting for its acknowledgment.
+func (c *conn) addUnacked(f *outbound, qos byte) {
+	f.conn, f.sentQoS = c, qos
 	c.unacked++
 	if qos == 2 {
-		c.twice++
+		c.unackedQoS2++
 	}
 }
 
-// ended undoes what began counted.
-func (c *conn) ended(f *flight) {
+// removeUnacked undoes addUnacked.
+func (c *conn) removeUnacked(f *outbound) {
 	c.unacked--
-	if f.sent == 2 {
-		c.twice--
+	if f.sentQoS == 2 {
+		c.unackedQoS2--
 	}
 }
 
-// packet is the PUBLISH of a flight, as the other broker can take it.
-func (t *Target) packet(c *conn, f *flight) packets.Publish {
+// packet builds a message's PUBLISH within the remote broker's capabilities.
+func (t *Target) packet(c *conn, f *outbound) packets.Publish {
 	m := f.message
 	pk := packets.Publish{Topic: f.topic, Payload: m.Payload, QoS: min(m.QoS, f.qos, c.qos), Retain: m.Retain && c.retain && !f.outdated}
-	if f.doubtful {
+	if f.risky {
 		pk.QoS = max(pk.QoS, min(1, c.qos))
 	}
 	if pk.QoS > 0 {
-		pk.PacketID, pk.Dup = f.id, f.on != nil // [MQTT-3.3.1-1]
+		pk.PacketID, pk.Dup = f.id, f.conn != nil // [MQTT-3.3.1-1]
 	}
 	if c.version < packets.V5 {
 		return pk
@@ -107,25 +107,25 @@ func (t *Target) packet(c *conn, f *flight) packets.Publish {
 	if expiry := &pk.Properties.MessageExpiryInterval; *expiry > 0 {
 		*expiry -= min(*expiry, f.waited()) // [MQTT-3.3.2-6]
 	}
-	if pk.Properties.User = t.plain; len(m.Properties.User) > 0 {
+	if pk.Properties.User = t.markOnly; len(m.Properties.User) > 0 {
 		pk.Properties.User = bridge.Marked(m.Properties.User, t.mark)
 	}
 	return pk
 }
 
-// waited is for how many seconds the flight has been here.
-func (f *flight) waited() uint32 { return uint32(time.Since(f.given) / time.Second) }
+// waited returns how many seconds the message has spent in this Target.
+func (f *outbound) waited() uint32 { return uint32(time.Since(f.queuedAt) / time.Second) }
 
-func (f *flight) expired() bool {
+func (f *outbound) expired() bool {
 	expiry := f.message.Properties.MessageExpiryInterval
 	return expiry > 0 && f.waited() >= expiry
 }
 
-// acknowledged moves a flight on.
-func (t *Target) acknowledged(c *conn, by packets.Type, id uint16, code packets.Code, reason string) {
+// handleAck processes a PUBACK, PUBREC or PUBCOMP.
+func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Code, reason string) {
 	t.mu.Lock()
 	f := t.outbox.find(c, id)
-	if f == nil || by == packets.TypePubcomp && !f.received { // of an earlier run, see endEarlier
+	if f == nil || by == packets.TypePubcomp && !f.received { // from an earlier run; see cleanUpSession
 		t.mu.Unlock()
 		return
 	}
@@ -135,10 +135,10 @@ func (t *Target) acknowledged(c *conn, by packets.Type, id uint16, code packets.
 		t.mu.Unlock()
 		return
 	}
-	c.ended(f)
+	c.removeUnacked(f)
 	if isBusy(code) {
 		t.outbox.retry(f)
-		c.full, c.troubled = true, true
+		c.full, c.fullReported = true, true
 		c.wakeUp()
 		t.mu.Unlock()
 		t.link.Down(&client.RejectedError{Code: code, Reason: reason})
@@ -147,12 +147,12 @@ func (t *Target) acknowledged(c *conn, by packets.Type, id uint16, code packets.
 	if code.Failed() {
 		t.outbox.remove(f)
 	} else {
-		t.outbox.taken(f)
+		t.outbox.delivered(f)
 	}
-	recovered := c.troubled
-	c.troubled, c.settled, c.carried = false, true, true
+	recovered := c.fullReported
+	c.fullReported, c.acked, c.progressed = false, true, true
 	if t.outbox.alone == nil {
-		t.outbox.doubt()
+		t.outbox.isolateNext()
 	}
 	t.proceed()
 	t.mu.Unlock()
@@ -160,20 +160,20 @@ func (t *Target) acknowledged(c *conn, by packets.Type, id uint16, code packets.
 		t.link.Up()
 	}
 	if code.Failed() {
-		f.done(verdict(&client.RejectedError{Code: code, Reason: reason}))
+		f.done(classify(&client.RejectedError{Code: code, Reason: reason}))
 	} else {
 		f.done(nil)
 	}
 }
 
-// isBusy reports whether a message is refused only until the other broker has room.
+// isBusy reports whether a reason code means that the remote broker is temporarily overloaded.
 func isBusy(code packets.Code) bool {
 	return code == packets.ErrQuotaExceeded || code == packets.ErrMessageRateTooHigh || code == packets.ErrServerBusy
 }
 
-// verdict distinguishes a refusal that blames the message from one that may have any cause,
-// such as a store that fails.
-func verdict(err *client.RejectedError) error {
+// classify distinguishes a rejection that blames the message from one that may have any cause, such as a
+// failing store.
+func classify(err *client.RejectedError) error {
 	switch err.Code {
 	case packets.ErrNotAuthorized, packets.ErrTopicNameInvalid, packets.ErrPayloadFormatInvalid, packets.ErrPacketTooLarge:
 		return bridge.Refuse(err)
@@ -182,77 +182,77 @@ func verdict(err *client.RejectedError) error {
 	}
 }
 
-// askAgain sends what the other broker had no room for.
-func (t *Target) askAgain(c *conn) {
+// resumeSending resends the messages that the remote broker was too busy to accept.
+func (t *Target) resumeSending(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.full = false
 	t.proceed()
 }
 
-// piece is how many bytes the other side must accept within each timeout: a large message
-// may need more time in total.
-const piece = 64 << 10
+// writeChunk is how many bytes the remote broker must accept within each timeout. A large message may need
+// more time in total.
+const writeChunk = 64 << 10
 
-// mostBuffered is how many written bytes the system may still be buffering, and slowest is
-// the minimum number that leave per second. Once its buffer is full, it accepts more only
-// after a good part has drained; drainTime allows for that.
+// maxSocketBuffer is how many written bytes the operating system may still be buffering, and
+// minBytesPerSecond is the lowest rate at which they are assumed to be sent. A full buffer accepts more only
+// after a large part has drained; drainTime allows for that.
 const (
-	mostBuffered = 8 << 20
-	slowest      = 256 << 10
-	drainTime    = mostBuffered / slowest * time.Second
+	maxSocketBuffer   = 8 << 20
+	minBytesPerSecond = 256 << 10
+	drainTime         = maxSocketBuffer / minBytesPerSecond * time.Second
 )
 
-// writeOut writes bytes, which completes the QoS 0 messages in them.
-func (t *Target) writeOut(c *conn, b []byte, marks []mark, within time.Duration) error {
+// writeOut writes b to the connection, which completes the QoS 0 messages in it.
+func (t *Target) writeOut(c *conn, b []byte, ends []qos0End, within time.Duration) error {
 	n, err := 0, error(nil)
 	for n < len(b) && err == nil {
-		_ = c.SetWriteDeadline(time.Now().Add(within)) // a dead connection needs none
+		_ = c.SetWriteDeadline(time.Now().Add(within)) // fails only on a dead connection
 		var written int
-		written, err = c.Write(b[n:min(n+piece, len(b))])
+		written, err = c.Write(b[n:min(n+writeChunk, len(b))])
 		n += written
 	}
-	c.underWay = min(c.underWay+n, mostBuffered)
+	c.unsentBytes = min(c.unsentBytes+n, maxSocketBuffer)
 	if err != nil {
 		err = fmt.Errorf("send: %w", err)
 	}
-	for len(marks) > 0 && marks[len(marks)-1].end > n {
-		marks = marks[:len(marks)-1] // it did not leave, and is sent again
+	for len(ends) > 0 && ends[len(ends)-1].end > n {
+		ends = ends[:len(ends)-1] // it was not written, and will be resent
 	}
-	if len(marks) == 0 {
+	if len(ends) == 0 {
 		return err
 	}
 	t.mu.Lock()
-	for _, m := range marks {
-		t.outbox.taken(m.f)
+	for _, m := range ends {
+		t.outbox.delivered(m.f)
 	}
-	c.carried = true
+	c.progressed = true
 	t.proceed()
 	t.mu.Unlock()
-	for _, m := range marks {
+	for _, m := range ends {
 		m.f.done(nil)
 	}
 	return err
 }
 
-// take returns what is to be written, and leaves spare for what comes next.
-func (t *Target) take(c *conn, spare []byte) (b []byte, marks []mark) {
+// takeBuffer returns the write buffer, and replaces it with spare.
+func (t *Target) takeBuffer(c *conn, spare []byte) (b []byte, ends []qos0End) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(c.out) == 0 {
 		return nil, nil
 	}
 	b, c.out = c.out, spare[:0]
-	marks, c.marks = c.marks, nil
+	ends, c.qos0Ends = c.qos0Ends, nil
 	t.proceed()
-	return b, marks
+	return b, ends
 }
 
-// tellOver reports to the bridge the messages that ended without having been sent.
-func (t *Target) tellOver() {
+// reportResults passes the results that finish has queued to the bridge.
+func (t *Target) reportResults() {
 	t.mu.Lock()
-	over := t.over
-	t.over = nil
+	over := t.results
+	t.results = nil
 	t.mu.Unlock()
 	for _, o := range over {
 		o.done(o.err)

@@ -22,14 +22,14 @@ func TestSlowConnection(t *testing.T) {
 		here, there := net.Pipe()
 		var reading sync.WaitGroup
 		reading.Go(func() {
-			for b := make([]byte, piece); ; time.Sleep(time.Second) { //nolint:forbidigo // fake time
+			for b := make([]byte, writeChunk); ; time.Sleep(time.Second) { //nolint:forbidigo // fake time
 				if _, err := io.ReadFull(there, b); err != nil {
 					return
 				}
 			}
 		})
 		c := &conn{Conn: here, keepAlive: 4 * time.Second, wake: make(chan struct{}, 1)}
-		if err := target.writeOut(c, make([]byte, 32*piece), nil, c.keepAlive); err != nil {
+		if err := target.writeOut(c, make([]byte, 32*writeChunk), nil, c.keepAlive); err != nil {
 			t.Fatal(err)
 		}
 		for i, want := range []error{nil, nil, errSilent} {

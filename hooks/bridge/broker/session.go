@@ -19,37 +19,37 @@ const (
 	subscribeID     = 65535
 )
 
-// session is what the broker at an address keeps for the bridge, as far as it is known here.
-// Brokers at other addresses may be different brokers.
+// session is the known state of the bridge's session at one address. Different addresses may be different
+// brokers.
 type session struct {
-	known      bool // there was a connection to it since the start
+	known      bool // this Target has connected to it before
 	subscribed bool
-	arrivals   map[uint16]*arrival // by packet identifier, until PUBACK or PUBREL
+	inbound    map[uint16]*inbound // by packet identifier, until PUBACK or PUBREL
 }
 
-func newSession() *session { return &session{arrivals: make(map[uint16]*arrival)} }
+func newSession() *session { return &session{inbound: make(map[uint16]*inbound)} }
 
-// begin starts a connection with what earlier ones left over. It reports whether the
-// connection is up; otherwise it will be once SUBACK arrives.
+// begin resumes the session on a new connection. It reports whether the connection is up; otherwise it will
+// be once SUBACK arrives.
 func (t *Target) begin(c *conn) (up bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !c.present {
-		t.sessions[c.place] = newSession()
+	if !c.sessionPresent {
+		t.sessions[c.addrIndex] = newSession()
 	}
-	c.session = t.sessions[c.place]
-	for _, f := range t.outbox.flights {
-		if f != nil && f.received && (!c.present || f.on.place != c.place) {
-			f.received = false // this broker knows nothing of it
+	c.session = t.sessions[c.addrIndex]
+	for _, f := range t.outbox.slots {
+		if f != nil && f.received && (!c.sessionPresent || f.conn.addrIndex != c.addrIndex) {
+			f.received = false // this broker has no record of it
 		}
 	}
-	if c.present && !c.session.known {
-		t.endEarlier(c)
+	if c.sessionPresent && !c.session.known {
+		t.cleanUpSession(c)
 	}
 	c.session.known = true
 	t.conn = c
 	t.marking.Store(c.version == packets.V5)
-	if t.speaks() {
+	if t.sendsState() {
 		state := t.state(true)
 		state.Retain = c.retain
 		c.append(state)
@@ -61,25 +61,23 @@ func (t *Target) begin(c *conn) (up bool) {
 	return up
 }
 
-// endEarlier ends what an earlier run of this program left in the other broker's session:
-// subscriptions that are not wanted any more, and flows of QoS 2 that are half done, whose
-// packet identifiers would make new messages look like duplicates. The bridge redelivers
-// whatever was in flight then.
-func (t *Target) endEarlier(c *conn) {
-	if filters := t.unwanted(); !t.o.NoUnsubscribe && len(filters) > 0 {
+// cleanUpSession removes what an earlier run left in the remote session: obsolete subscriptions, and
+// incomplete QoS 2 flows, whose packet identifiers would make new messages look like duplicates. The bridge
+// redelivers whatever was in flight then.
+func (t *Target) cleanUpSession(c *conn) {
+	if filters := t.obsoleteFilters(); !t.o.NoUnsubscribe && len(filters) > 0 {
 		c.append(&packets.Unsubscribe{PacketID: unsubscribeID, Filters: filters})
 	}
-	if !slices.ContainsFunc(t.out, func(p passage) bool { return p.qos == 2 }) {
+	if !slices.ContainsFunc(t.out, func(p mapping) bool { return p.qos == 2 }) {
 		return
 	}
-	for id := 1; id < len(t.outbox.flights); id++ {
+	for id := 1; id < len(t.outbox.slots); id++ {
 		c.acknowledge(packets.TypePubrel, uint16(id), packets.CodeSuccess)
 	}
 }
 
-// subscribe subscribes to the incoming topics, unless the other broker's session is sure to
-// have the subscriptions. With MQTT 5.0 existing subscriptions do not resend retained
-// messages.
+// subscribe subscribes to the incoming topics, unless the remote session is sure to have the subscriptions.
+// With MQTT 5.0 existing subscriptions do not resend retained messages.
 func (t *Target) subscribe(c *conn) (subscribed bool) {
 	if c.session.subscribed || len(t.in) == 0 {
 		return true
@@ -95,22 +93,22 @@ func (t *Target) subscribe(c *conn) (subscribed bool) {
 	return false
 }
 
-// unwanted are the remote filters of topics that only go out, or that come in
-// only through a shared subscription.
-func (t *Target) unwanted() (filters []string) {
+// obsoleteFilters returns the remote filters that must not be subscribed: those of topics that are outbound
+// only, or inbound only through a shared subscription.
+func (t *Target) obsoleteFilters() (filters []string) {
 	for _, p := range t.out {
-		filters = append(filters, p.on+strings.TrimPrefix(p.filter, p.off))
+		filters = append(filters, p.toPrefix+strings.TrimPrefix(p.filter, p.fromPrefix))
 	}
 	for _, p := range t.in {
 		filters = append(filters, p.filter)
 	}
 	return slices.DeleteFunc(filters, func(filter string) bool {
-		return slices.ContainsFunc(t.in, func(in passage) bool { return in.share == "" && in.filter == filter })
+		return slices.ContainsFunc(t.in, func(in mapping) bool { return in.share == "" && in.filter == filter })
 	})
 }
 
-// subscribedTo handles SUBACK. What was not refused works, so the connection is up.
-func (t *Target) subscribedTo(c *conn, pk *packets.Suback) {
+// handleSuback processes SUBACK. The connection is up even if some subscriptions were rejected.
+func (t *Target) handleSuback(c *conn, pk *packets.Suback) {
 	var refused []string
 	var code packets.Code
 	for i, p := range t.in {
@@ -129,40 +127,40 @@ func (t *Target) subscribedTo(c *conn, pk *packets.Suback) {
 }
 
 func (t *Target) up() {
-	t.tell(true)
+	t.publishState(true)
 	t.link.Up()
 }
 
-// lost ends what belongs to a connection.
-func (t *Target) lost(c *conn, err error) {
+// handleDisconnect cleans up after a connection has closed, and checks whether a message caused that.
+func (t *Target) handleDisconnect(c *conn, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.conn = nil
 	if !hungUp(err) || c.unacked == 0 {
 		return
 	}
-	// Maybe a message was to blame: MQTT 3 brokers have no other way to refuse one. Each is then sent
-	// alone, and one that ends the connection again is a suspect.
+	// A message may be to blame: MQTT 3 brokers have no other way to reject one. Each message is then sent
+	// alone, and one that causes another disconnect is a suspect.
 	f := t.outbox.alone
-	if f == nil || f.on != c {
-		if _, told := errors.AsType[*client.DisconnectedError](err); told || !c.settled {
-			t.outbox.doubted, c.searching = mostDoubted, true
+	if f == nil || f.conn != c {
+		if _, explicit := errors.AsType[*client.DisconnectedError](err); explicit || !c.acked {
+			t.outbox.toIsolate, c.isolating = maxIsolated, true
 		}
 		return
 	}
 	if f.received {
-		return // the other broker has it
+		return // the remote broker has it
 	}
-	c.searching = true
+	c.isolating = true
 	for _, x := range t.outbox.park() {
 		if x == f {
-			t.finish(f.done, bridge.Suspect(fmt.Errorf("%w (%w)", errNotTaken, err)))
+			t.finish(f.done, bridge.Suspect(fmt.Errorf("%w (%w)", errCausesDisconnect, err)))
 		} else {
 			t.finish(x.done, bridge.ErrRecalled)
 		}
 	}
 }
 
-// mostDoubted is how many messages are sent alone at most, since that is slow when the other
-// side is far away, and usually the network was to blame.
-const mostDoubted = 100
+// maxIsolated limits how many messages are sent alone, since that is slow on a high-latency link, and the
+// network is usually to blame.
+const maxIsolated = 100

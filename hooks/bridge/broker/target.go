@@ -14,56 +14,66 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Target is another MQTT broker.
+// Target is an MQTT client with its own session state, so that QoS 1 and 2 flows survive a reconnect. The run
+// goroutine reconnects with backoff; each connection has a reader and a writer. All state is guarded by
+// Target.mu, and done callbacks are called outside of it.
+//
+//   - connect.go chooses an address and negotiates the protocol version; conn.go runs the connection.
+//   - session.go resumes the remote session and subscribes.
+//   - send.go and outbox.go handle outbound messages and flow control.
+//   - receive.go and backlog.go handle inbound messages.
+//   - mapping.go translates topics.
+
+// Target is a bridge.Target that connects to another MQTT broker. Create one with New.
 type Target struct {
-	o       Options
-	servers []client.Target
-	out, in []passage
-	mark    string                 // see bridge.Passed; new at each start, so a message in flight during a restart passes once more
-	plain   []packets.UserProperty // those of a message that had none
-	link    bridge.Link
+	o        Options
+	servers  []client.Target
+	out, in  []mapping
+	mark     string                 // see bridge.Passed; new at each start, so a message in flight during a restart passes once more
+	markOnly []packets.UserProperty // the User Properties for a message that has none
+	link     bridge.Link
 
 	last    int  // the address tried last; owned by run
-	served  bool // the other broker has acknowledged a message; owned by run
+	served  bool // the remote broker has acknowledged a message; owned by run
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	marking atomic.Bool // see KeepsMarks
 	looped  atomic.Bool // MQTT 5.0 is tried, see EndLoop
 
 	mu       sync.Mutex
-	changed  *sync.Cond // of mu: Send, Close or an idle connection may go on
+	changed  *sync.Cond // uses mu; wakes Send, Close and waitForDemand
 	closed   bool       // nothing more is accepted, in either direction
-	waiting  int        // calls of Send that wait for room
-	conn     *conn      // nil: there is none
+	waiting  int        // the number of blocked Send calls
+	conn     *conn      // nil while disconnected
 	outbox   outbox
 	storing  int                 // incoming QoS 1 and 2 messages that the bridge has not stored yet
-	arrived  uint64              // how many of them there were
+	arrived  uint64              // the total number of incoming QoS 1 and 2 messages
 	backlogs map[string]*backlog // by topic
-	over     []outcome           // to be passed to done, outside of mu
+	results  []outcome           // to be passed to done, outside of mu
 	sessions []*session          // by address
 }
 
 var _ bridge.Target = (*Target)(nil)
 
-// outcome is what became of a message.
+// outcome is a message's result and the callback to pass it to.
 type outcome struct {
 	done func(error)
 	err  error
 }
 
-// New makes a Target. The error names the option that cannot work.
+// New returns a Target, or an error naming the invalid option.
 func New(o Options) (*Target, error) {
 	o, err := o.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	t := &Target{o: o, mark: rand.Text()[:10], last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
-	t.plain = bridge.Marked(nil, t.mark)
+	t.markOnly = bridge.Marked(nil, t.mark)
 	t.changed = sync.NewCond(&t.mu)
 	if t.servers, err = o.parseURLs(); err != nil {
 		return nil, err
 	}
-	if t.out, t.in, err = passages(o.Topics); err != nil {
+	if t.out, t.in, err = mappings(o.Topics); err != nil {
 		return nil, err
 	}
 	for range t.servers {
@@ -72,7 +82,7 @@ func New(o Options) (*Target, error) {
 	return t, nil
 }
 
-// Filters returns the filters for the messages that the Target wants from this broker.
+// Filters returns the local Topic Filters of the outbound messages.
 func (t *Target) Filters() []string {
 	var all []string
 	for _, p := range t.out {
@@ -81,7 +91,7 @@ func (t *Target) Filters() []string {
 	return all
 }
 
-// Open begins to connect.
+// Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link = link
 	ctx, stop := context.WithCancel(context.Background())
@@ -90,14 +100,14 @@ func (t *Target) Open(link bridge.Link) error {
 	return nil
 }
 
-// Send sends a message when there is room for it; there is no room without a connection.
+// Send sends a message. It blocks while disconnected and while the in-flight window is full.
 func (t *Target) Send(m *bridge.Message, done func(error)) {
 	given := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.waiting++
 	if t.conn == nil && t.o.Idle > 0 {
-		t.changed.Broadcast() // there is something to connect for
+		t.changed.Broadcast() // triggers an on-demand connection
 	}
 	for !t.closed && !t.hasRoom() {
 		t.changed.Wait()
@@ -111,47 +121,48 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	case m.Recalled():
 		t.finish(done, bridge.ErrRecalled)
 	case p == nil:
-		t.finish(done, errNotShared)
+		t.finish(done, errNoMapping)
 	case bridge.Passed(m.Properties.User, t.mark):
-		t.finish(done, nil) // the other side has it from before
+		t.finish(done, nil) // it has already crossed this bridge
 	default:
-		f := t.flightOf(m)
+		f := t.outboundFor(m)
 		t.outbox.count++
-		f.done, f.given, f.topic, f.qos, f.number = done, given, topic, p.qos, t.outbox.count
-		f.doubtful = m.Alone() || isRisky(topic, &m.Properties)
+		f.done, f.queuedAt, f.topic, f.qos, f.seq = done, given, topic, p.qos, t.outbox.count
+		f.risky = m.Alone() || isRisky(topic, &m.Properties)
 		t.transmit(f)
 	}
 }
 
-// flightOf gives a message a place in the outbox: the one it had, if it is parked. t.mu is held.
-func (t *Target) flightOf(m *bridge.Message) *flight {
+// outboundFor assigns an outbox slot to a message, or returns its previous slot if it is parked. The caller
+// holds t.mu.
+func (t *Target) outboundFor(m *bridge.Message) *outbound {
 	b := &t.outbox
 	if f := b.parked[m]; f != nil {
 		delete(b.parked, m)
 		f.parked = false
 		return f
 	}
-	if len(b.parked) > 0 && (!m.Alone() || len(b.free) == 0) { // those that are left do not come again
+	if len(b.parked) > 0 && (!m.Alone() || len(b.free) == 0) { // the remaining parked messages will not be redelivered
 		for _, f := range b.parked {
-			if f.sent == 2 { // otherwise the next message with its packet identifier might be mistaken for it
+			if f.sentQoS == 2 { // otherwise the next message with its packet identifier might be mistaken for it
 				t.conn.acknowledge(packets.TypePubrel, f.id, packets.CodeSuccess)
 			}
 			b.remove(f)
 		}
 		clear(b.parked)
 	}
-	f := &flight{message: m}
+	f := &outbound{message: m}
 	b.put(f)
 	return f
 }
 
-// KeepsMarks reports whether the connection speaks MQTT 5.0, where messages carry the marks
-// of bridges.
+// KeepsMarks reports whether the connection uses MQTT 5.0, in which messages carry the marks that prevent
+// loops.
 func (t *Target) KeepsMarks() bool { return t.marking.Load() }
 
-// EndLoop is called when messages seem to be looping. An MQTT 3 connection is reopened with MQTT
-// 5.0, whatever Options.Version says, until that fails, so that messages get marks and the loop
-// ends.
+// EndLoop is called when messages appear to be looping. An MQTT 3 connection is reopened with MQTT 5.0,
+// regardless of Options.Version, so that messages carry marks and the loop stops. If the remote broker
+// rejects that, the configured version is used again.
 func (t *Target) EndLoop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,20 +171,20 @@ func (t *Target) EndLoop() {
 	}
 	t.looped.Store(true)
 	for _, s := range t.sessions {
-		s.subscribed = false // MQTT 5.0 has options for that
+		s.subscribed = false // subscribe again, with MQTT 5.0 subscription options
 	}
-	t.conn.end(errLoop)
+	t.conn.cancel(errLoop)
 }
 
-// finish has the writer, if there is one, report a message's outcome. t.mu is held.
+// finish queues a message's result for the writer to report. The caller holds t.mu.
 func (t *Target) finish(done func(error), err error) {
-	t.over = append(t.over, outcome{done, err})
+	t.results = append(t.results, outcome{done, err})
 	if t.conn != nil {
 		t.conn.wakeUp()
 	}
 }
 
-// Close waits until ctx ends for what is under way, both ways, and disconnects.
+// Close waits for in-flight messages in both directions until ctx is done, and then disconnects.
 func (t *Target) Close(ctx context.Context) error {
 	if t.stop == nil {
 		return nil // it was never opened
@@ -195,12 +206,12 @@ func (t *Target) Close(ctx context.Context) error {
 	return nil
 }
 
-// run keeps reconnecting. Started by Open, ends with Close.
+// run connects and reconnects. It is started by Open and stopped by Close.
 func (t *Target) run(ctx context.Context) {
 	pauses := t.pauses()
 	var next *conn
-	t.tell(false)
-	for ctx.Err() == nil && t.wanted(ctx) {
+	t.publishState(false)
+	for ctx.Err() == nil && t.waitForDemand(ctx) {
 		c, err := next, error(nil)
 		if next = nil; c == nil {
 			c, err = t.connect(ctx)
@@ -208,17 +219,17 @@ func (t *Target) run(ctx context.Context) {
 		searching := false
 		if err == nil {
 			next, err = t.serve(ctx, c)
-			searching = c.searching && !t.o.Once
-			if time.Since(c.since) >= t.o.RestartCap || c.carried && hungUp(err) {
+			searching = c.isolating && !t.o.Once
+			if time.Since(c.since) >= t.o.RestartCap || c.progressed && hungUp(err) {
 				pauses.Reset() // the connection was healthy, except perhaps for one message
 			}
 		}
 		if ctx.Err() != nil || next != nil || errors.Is(err, errLoop) {
 			continue
 		}
-		t.tell(false)
+		t.publishState(false)
 		if searching {
-			continue // others wait, and the bridge makes the pauses
+			continue // reconnect at once: other messages are waiting, and the bridge applies the backoff
 		}
 		if errors.Is(err, errIdle) {
 			t.link.Down(nil)
@@ -233,16 +244,18 @@ func (t *Target) run(ctx context.Context) {
 	if next != nil {
 		next.Close()
 	}
-	t.tell(false)
+	t.publishState(false)
 }
 
-// pauses are random: bridges that have lost the same broker must not come back together.
+// pauses returns a backoff with jitter, so that bridges that have lost the same broker do not reconnect
+// together.
 func (t *Target) pauses() retry.Pauses {
 	return retry.Pauses{First: t.o.RestartBase, Longest: t.o.RestartCap, Random: true}
 }
 
-// wanted waits until there is something to send, if the connection is made on demand.
-func (t *Target) wanted(ctx context.Context) bool {
+// waitForDemand blocks until there is something to send, if the Target connects on demand. It reports false
+// if ctx is done first.
+func (t *Target) waitForDemand(ctx context.Context) bool {
 	if t.o.Idle == 0 {
 		return true
 	}
@@ -259,14 +272,14 @@ func (t *Target) wanted(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// tell publishes locally whether the connection is up.
-func (t *Target) tell(up bool) {
+// publishState publishes the connection state on the local broker.
+func (t *Target) publishState(up bool) {
 	if !t.o.NoState {
 		t.link.Publish(t.state(up), nil)
 	}
 }
 
-// state is the message that says whether the connection is up.
+// state returns the connection state message.
 func (t *Target) state(up bool) *packets.Publish {
 	pk := &packets.Publish{Topic: t.o.StateTopic, Payload: []byte("0"), Retain: true}
 	if up {

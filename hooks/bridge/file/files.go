@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// files are the files of a directory, keyed by the part of their names before the time.
+// files manages the files in the directory, grouped by name: the part of the file name before the timestamp.
 type files struct {
 	options Options
 	root    *os.Root // nil while the directory is not open
@@ -21,16 +21,16 @@ type files struct {
 }
 
 const (
-	stamp          = "20060102-150405.000"
-	ending         = ".jsonl"
-	longestName    = 255 - len("-"+stamp+ending) // Linux, macOS and Windows take 255
+	timeLayout     = "20060102-150405.000"
+	extension      = ".jsonl"
+	maxNameLength  = 255 - len("-"+timeLayout+extension) // Linux, macOS and Windows take 255
 	filePermission = 0o640
 )
 
-// errName means that no file can have the name that a message asks for.
+// errName means that a message's file name cannot be used.
 var errName = errors.New("file: the name cannot be used")
 
-// open opens the directory, and makes it if it is missing.
+// open opens the directory, and creates it if necessary.
 func (f *files) open() error {
 	if f.root != nil {
 		if _, err := os.Stat(f.options.Directory); err == nil {
@@ -50,7 +50,7 @@ func (f *files) open() error {
 		return errors.Join(fmt.Errorf("file: %w", err), root.Close())
 	}
 	f.root, f.named = root, map[string][]string{}
-	for _, e := range entries { // sorted, so the files of one name by their time
+	for _, e := range entries { // sorted, so each name's files are in chronological order
 		if name, _, ok := split(e.Name()); ok {
 			f.named[name] = append(f.named[name], e.Name())
 		}
@@ -70,31 +70,31 @@ func (f *files) close() error {
 // split parses a file name. The time has a fixed length, so no other name can be mistaken
 // for it.
 func split(file string) (name string, began time.Time, ok bool) {
-	rest, ok := strings.CutSuffix(file, ending)
-	at := len(rest) - len("-"+stamp)
+	rest, ok := strings.CutSuffix(file, extension)
+	at := len(rest) - len("-"+timeLayout)
 	if !ok || at < 0 || rest[at] != '-' {
 		return "", began, false
 	}
-	began, err := time.Parse(stamp, rest[at+1:])
+	began, err := time.Parse(timeLayout, rest[at+1:])
 	return rest[:at], began, err == nil
 }
 
-// append writes lines to the last file of a name in the open directory, or to a new one, and waits
-// until they are on the disk. With an error none of them counts.
+// append writes lines to the newest file of a name, or to a new one, and syncs it. On error, none of the
+// lines counts as written.
 func (f *files) append(name string, lines []byte) error {
 	// Shell-safe: not an option, not hidden. Windows treats names like nul.x as devices.
-	if name == "" || name[0] == '-' || name[0] == '.' || !filepath.IsLocal(name+ending) {
+	if name == "" || name[0] == '-' || name[0] == '.' || !filepath.IsLocal(name+extension) {
 		name = "_" + name
 	}
-	if len(name) > longestName {
-		return fmt.Errorf("%w: it has %d characters, and %d are possible", errName, len(name), longestName)
+	if len(name) > maxNameLength {
+		return fmt.Errorf("%w: it has %d characters, and %d are possible", errName, len(name), maxNameLength)
 	}
 	if _, known := f.named[name]; !known && len(f.named) >= f.options.MaximumNames {
 		return fmt.Errorf("%w: %q would be one more than maximum_names, %d", errName, name, f.options.MaximumNames)
 	}
 	file, size, err := f.last(name, int64(len(lines)))
 	if err == nil && file == nil {
-		file, err = f.begin(name)
+		file, err = f.create(name)
 	}
 	if err != nil {
 		return fmt.Errorf("file: %w", err)
@@ -103,15 +103,15 @@ func (f *files) append(name string, lines []byte) error {
 		err = file.Sync()
 	}
 	if err != nil { // the disk is full, for instance
-		return fmt.Errorf("file: %w", errors.Join(err, f.cut(name, size), file.Close()))
+		return fmt.Errorf("file: %w", errors.Join(err, f.truncate(name, size), file.Close()))
 	}
-	f.tidy(name)
+	f.prune(name)
 	return file.Close()
 }
 
-// cut truncates the last file of a name to size. Windows does not let a file be truncated
-// through a handle opened for appending.
-func (f *files) cut(name string, size int64) error {
+// truncate truncates the newest file of a name to size. Windows does not let a file be truncated through a
+// handle opened for appending.
+func (f *files) truncate(name string, size int64) error {
 	all := f.named[name]
 	file, err := f.root.OpenFile(all[len(all)-1], os.O_WRONLY, filePermission)
 	if err != nil {
@@ -120,7 +120,7 @@ func (f *files) cut(name string, size int64) error {
 	return errors.Join(file.Truncate(size), file.Close())
 }
 
-// last opens the last file of a name, if it exists and may be appended to.
+// last opens the newest file of a name, if it exists and may be appended to.
 func (f *files) last(name string, more int64) (file *os.File, size int64, err error) {
 	all := f.named[name]
 	if len(all) == 0 {
@@ -132,7 +132,7 @@ func (f *files) last(name string, more int64) (file *os.File, size int64, err er
 	}
 	file, err = f.root.OpenFile(newest, os.O_RDWR|os.O_APPEND, filePermission)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, nil // somebody has removed it
+		return nil, 0, nil // it was removed externally
 	}
 	if err != nil {
 		return nil, 0, err
@@ -159,16 +159,16 @@ func wholeLines(file *os.File, size int64) bool {
 	return err == nil && end[0] == '\n'
 }
 
-// begin makes a new file, whose name sorts after the last one.
-func (f *files) begin(name string) (*os.File, error) {
+// create creates a new file, whose name sorts after the previous one.
+func (f *files) create(name string) (*os.File, error) {
 	at := time.Now().UTC()
 	if all := f.named[name]; len(all) > 0 {
-		if _, last, _ := split(all[len(all)-1]); !at.After(last) { // the clock was set
+		if _, last, _ := split(all[len(all)-1]); !at.After(last) { // the clock was set back
 			at = last.Add(time.Millisecond)
 		}
 	}
 	for ; ; at = at.Add(time.Millisecond) {
-		full := name + "-" + at.Format(stamp) + ending
+		full := name + "-" + at.Format(timeLayout) + extension
 		file, err := f.root.OpenFile(full, os.O_CREATE|os.O_EXCL|os.O_RDWR|os.O_APPEND, filePermission)
 		if errors.Is(err, fs.ErrExist) {
 			continue
@@ -178,15 +178,15 @@ func (f *files) begin(name string) (*os.File, error) {
 		}
 		f.named[name] = append(f.named[name], full)
 		if d, err := f.root.Open("."); err == nil {
-			_ = d.Sync() // some systems cannot, and the file itself is safe
+			_ = d.Sync() // not supported on every system, and the file itself is synced
 			_ = d.Close()
 		}
 		return file, nil
 	}
 }
 
-// tidy removes the oldest files of a name, if there are too many.
-func (f *files) tidy(name string) {
+// prune removes the oldest files of a name if there are too many.
+func (f *files) prune(name string) {
 	all := f.named[name]
 	for len(all) > f.options.MaximumFiles {
 		if err := f.root.Remove(all[0]); err == nil {

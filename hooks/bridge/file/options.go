@@ -1,8 +1,7 @@
-// Package file is a bridge target that writes messages into files of one directory, each
-// as a line of JSON. A message is acknowledged when its line is on the disk. Files are
-// limited in size and age, and old ones are removed. Unlike the files of package logfile,
-// each has its start time in its name from the outset, so client names cannot make one
-// file pass for another.
+// Package file is a bridge target that writes messages to files in one directory, as one line of JSON each. A
+// message is acknowledged when its line has been synced to disk. Files are rotated by size and age, and old
+// ones are removed. Unlike in package logfile, each file has its start time in its name from the outset, so
+// that a name chosen by a client cannot impersonate another file.
 package file
 
 import (
@@ -16,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// Options configure a Target. Zero values mean the defaults.
+// Options configures a Target. Zero values mean the defaults.
 type Options struct {
 	// Directory holds the files, and is created if it is missing.
 	Directory string
@@ -25,18 +24,17 @@ type Options struct {
 	// a letter, digit, dot, hyphen, underscore or tilde is written as %XX. Name must be
 	// set.
 	Name string
-	// Payload is a template for a line, in JSON. Without it a line is the object that
-	// webhooks post.
+	// Payload is a template for a line, in JSON. Without it a line is the object that webhooks send.
 	Payload string
 
-	// MaximumSize is about how large a file becomes; 0 means 100 MiB. MaximumAge is how
-	// long one is written to; 0 means a day.
+	// MaximumSize is the approximate size at which a file is rotated; 0 means 100 MiB. MaximumAge is the age
+	// at which it is rotated; 0 means a day.
 	MaximumSize int64
 	MaximumAge  time.Duration
 	// MaximumFiles is how many files are kept per name; 0 means 30.
 	MaximumFiles int
-	// MaximumNames is how many names there may be, since clients may choose them; 0 means
-	// 1000. A message that would add another is refused.
+	// MaximumNames limits the number of distinct names, since clients may control them; 0 means 1000. A
+	// message that would add another name is rejected.
 	MaximumNames int
 
 	// Logger logs each file that is removed; nil discards.

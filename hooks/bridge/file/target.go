@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Target writes a line for each message. Make one with New.
+// Target writes a line for each message. Create one with New.
 type Target struct {
 	name, line *bridge.Template // line may be nil
 	files      files
@@ -27,9 +27,9 @@ const (
 	batchSize  = 1000
 	batchBytes = 4 << 20 // payload bytes after which a batch is full
 
-	lookPause    = 10 * time.Second // between two looks at the directory
-	firstPause   = 100 * time.Millisecond
-	longestPause = 5 * time.Second
+	checkInterval = 10 * time.Second // between two checks of the directory
+	minBackoff    = 100 * time.Millisecond
+	maxBackoff    = 5 * time.Second
 )
 
 // New returns a Target, or an error naming the invalid option.
@@ -42,11 +42,11 @@ func New(o Options) (*Target, error) {
 	if t.name, t.line, err = o.templates(); err != nil {
 		return nil, fmt.Errorf("file: %w", err)
 	}
-	t.queue = batch.New(batch.Options{Size: batchSize, Bytes: batchBytes, Deliver: t.deliver, Look: t.look})
+	t.queue = batch.New(batch.Options{Size: batchSize, Bytes: batchBytes, Deliver: t.deliver, Look: t.check})
 	return t, nil
 }
 
-// Open begins to write.
+// Open starts writing.
 func (t *Target) Open(link bridge.Link) error {
 	t.link = link
 	t.queue.Open()
@@ -63,7 +63,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	t.queue.Send(m, done)
 }
 
-// Close writes what it was given until ctx ends.
+// Close writes the pending messages until ctx is done.
 func (t *Target) Close(ctx context.Context) error {
 	t.queue.Close(ctx)
 	return t.files.close()
@@ -72,41 +72,41 @@ func (t *Target) Close(ctx context.Context) error {
 // Removed returns how many files it has removed because a name had more than Options.MaximumFiles.
 func (t *Target) Removed() int64 { return t.files.removed.Load() }
 
-// look checks the directory, and tells the bridge whether it is there. It is reread, since files may have been moved away,
-// or the directory replaced.
-func (t *Target) look(context.Context) time.Duration {
-	_ = t.files.close() // nothing is under way
+// check reopens the directory, and reports the result to the bridge. Files may have been moved, or the
+// directory replaced, in the meantime.
+func (t *Target) check(context.Context) time.Duration {
+	_ = t.files.close() // no write is in progress
 	if err := t.files.open(); err != nil {
 		t.link.Down(err)
 	} else {
 		t.link.Up()
 	}
-	return lookPause
+	return checkInterval
 }
 
-// part is what a batch has for one name.
+// part is the portion of a batch that goes to one file name.
 type part struct {
 	name  string
 	lines bytes.Buffer
 	items []batch.Item
 }
 
-// deliver writes lines until they are on the disk.
+// deliver writes a batch to disk, with retries.
 func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 	for _, p := range t.parts(items) {
-		if ctx.Err() != nil || !t.write(ctx, p) { // many names take long on a slow disk
+		if ctx.Err() != nil || !t.write(ctx, p) { // a batch with many names can take a long time on a slow disk
 			return
 		}
 	}
 }
 
-// write writes the lines for one name, and reports whether the batch goes on.
+// write writes the lines for one name, and reports whether to continue with the batch.
 func (t *Target) write(ctx context.Context, p *part) bool {
-	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
+	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
 	for {
 		err := t.files.open()
-		isAway := err != nil
-		if !isAway {
+		isDown := err != nil
+		if !isDown {
 			err = t.files.append(p.name, p.lines.Bytes())
 		}
 		if err == nil || errors.Is(err, errName) {
@@ -114,8 +114,8 @@ func (t *Target) write(ctx context.Context, p *part) bool {
 			batch.Finish(p.items, bridge.Refuse(err))
 			return true
 		}
-		_ = t.files.close()             // the directory may have been replaced
-		if !isAway && !aboutDisk(err) { // the file system may not like the name
+		_ = t.files.close()               // the directory may have been replaced
+		if !isDown && !isDiskError(err) { // the file system may have rejected the name
 			p.items[0].Done(bridge.Suspect(err))
 			return false
 		}
@@ -126,13 +126,13 @@ func (t *Target) write(ctx context.Context, p *part) bool {
 	}
 }
 
-// aboutDisk reports whether an error is not caused by any message.
-func aboutDisk(err error) bool {
+// isDiskError reports whether an error is a problem of the disk or directory rather than of a message.
+func isDiskError(err error) bool {
 	return slices.ContainsFunc([]error{fs.ErrPermission, fs.ErrNotExist, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, syscall.EMFILE},
 		func(known error) bool { return errors.Is(err, known) })
 }
 
-// parts sorts a batch by names, which are in the order of their first message.
+// parts groups a batch by file name, in the order of each name's first message.
 func (t *Target) parts(items []batch.Item) (all []*part) {
 	named := map[string]*part{}
 	for _, item := range items {

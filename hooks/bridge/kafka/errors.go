@@ -13,79 +13,79 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// explain adds to an error of Kafka what to do about it.
+// explain adds a suggested fix to a Kafka error.
 func (t *Target) explain(topic string, err error) error {
 	if errors.Is(err, kgo.ErrRecordRetries) {
 		if dial := t.dials.last(); dial != nil {
 			return dial
 		}
 	}
-	cure := ""
+	hint := ""
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return fmt.Errorf("kafka: there is no topic %q: create it, or set create_topics and allow Kafka auto.create.topics.enable (%w)", topic, err)
 	case errors.Is(err, kerr.InvalidTopicException):
 		return fmt.Errorf("kafka: topic %q: %w", topic, err)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		rights := "Write and Describe"
+		permissions := "Write and Describe"
 		if t.createTopics { // Kafka's manual lists Create for METADATA
-			rights = "Write, Describe and Create"
+			permissions = "Write, Describe and Create"
 		}
-		return fmt.Errorf("kafka: user %q may not write to topic %q: allow it %s (%w)", t.username, topic, rights, err)
+		return fmt.Errorf("kafka: user %q may not write to topic %q: allow it %s (%w)", t.username, topic, permissions, err)
 	case errors.Is(err, kerr.UnsupportedForMessageFormat), errors.Is(err, kerr.UnsupportedCompressionType):
-		cure = "set compression to none; Azure Event Hubs takes only gzip, and only in its tiers Premium and Dedicated"
+		hint = "set compression to none; Azure Event Hubs takes only gzip, and only in its tiers Premium and Dedicated"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		cure = "allow the user IdempotentWrite on the cluster, which Kafka before 3.0 asks for"
+		hint = "allow the user IdempotentWrite on the cluster, which Kafka before 3.0 asks for"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		cure = "check username, password and mechanism"
+		hint = "check username, password and mechanism"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		cure = "set mechanism to one that Kafka offers"
+		hint = "set mechanism to one that Kafka offers"
 	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
-		cure = "fewer replicas are in sync than min.insync.replicas asks for: look after Kafka's brokers"
+		hint = "fewer replicas are in sync than min.insync.replicas asks for: look after Kafka's brokers"
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
-		cure = "raise max.message.bytes of the topic, and maximum_message_size here"
+		hint = "raise max.message.bytes of the topic, and maximum_message_size here"
 	case errors.Is(err, io.EOF):
-		cure = "Kafka ended the connection at once: check tls, username, password and mechanism"
+		hint = "Kafka ended the connection at once: check tls, username, password and mechanism"
 	}
-	if cure == "" {
+	if hint == "" {
 		return fmt.Errorf("kafka: %w", err)
 	}
-	return fmt.Errorf("kafka: %w; %s", err, cure)
+	return fmt.Errorf("kafka: %w; %s", err, hint)
 }
 
-// dials watches the connections. It is a hook of the client.
+// dials is a client hook that tracks connection failures.
 type dials struct {
-	news chan struct{} // has a value when one ended or failed; cap 1, which is enough to look once
+	changed chan struct{} // signaled when a connection has closed or failed; capacity 1, since one check covers all
 
 	mu      sync.Mutex
-	address string // of the last that failed
+	address string // of the last failed connection
 	err     error
 }
 
-// OnBrokerConnect is called after each attempt.
+// OnBrokerConnect is called after each connection attempt.
 func (d *dials) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	address := net.JoinHostPort(meta.Host, strconv.Itoa(int(meta.Port)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err != nil {
 		d.address, d.err = address, err
-		d.tell()
+		d.notify()
 	} else if d.address == address {
 		d.err = nil
 	}
 }
 
 // OnBrokerDisconnect is called when a connection has ended.
-func (d *dials) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { d.tell() }
+func (d *dials) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { d.notify() }
 
-func (d *dials) tell() {
+func (d *dials) notify() {
 	select {
-	case d.news <- struct{}{}:
+	case d.changed <- struct{}{}:
 	default:
 	}
 }
 
-// last returns the failure of a broker that Kafka names, nil if there is none.
+// last returns the last failure to connect to an advertised broker, or nil.
 func (d *dials) last() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,29 +12,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errHungUp is why records come back when a broker responds by closing the connection, as Kafka
-// and Azure Event Hubs do with a request above their limit.
+// errHungUp fails records when a broker responds by closing the connection, as Kafka and Azure Event Hubs do
+// with a request above their size limit.
 var errHungUp = errors.New("the connection is ended each time the record is sent; if it is too large for this service, lower maximum_message_size")
 
-// mostHangUps is how many connections in a row a broker may end on records. One that is merely down
-// accepts no connection, and its records wait in the client, which ensures that none is stored twice.
-const mostHangUps = 3
+// maxHangUps is how many consecutive connections a broker may close on a produce request. A broker that is
+// merely down accepts no connection, and its records wait in the client, which ensures that none is stored
+// twice.
+const maxHangUps = 3
 
-// hangUps is a client hook that counts them.
+// hangUps is a client hook that counts the connections that brokers close on produce requests.
 type hangUps struct {
-	tooMany func() // is called once
+	tooMany func() // called at most once
 
-	mu      sync.Mutex
-	brokers map[int32]hangUpsOfBroker
-	told    bool
+	mu       sync.Mutex
+	brokers  map[int32]hangUpsOfBroker
+	reported bool
 }
 
 type hangUpsOfBroker struct {
 	count   int
-	counted bool // there is no new connection since: all requests under way fail together
+	counted bool // this connection is already counted: all its in-flight requests fail together
 }
 
-// OnBrokerConnect is called after each attempt.
+// OnBrokerConnect is called after each connection attempt.
 func (h *hangUps) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -47,12 +48,12 @@ func (h *hangUps) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ 
 
 // OnBrokerE2E is called at the end of each request.
 func (h *hangUps) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, request kgo.BrokerE2E) {
-	if key == int16(kmsg.Produce) && h.note(broker.NodeID, request.Err()) {
+	if key == int16(kmsg.Produce) && h.record(broker.NodeID, request.Err()) {
 		h.tooMany()
 	}
 }
 
-func (h *hangUps) note(node int32, err error) (tooMany bool) {
+func (h *hangUps) record(node int32, err error) (tooMany bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	b := h.brokers[node]
@@ -62,8 +63,8 @@ func (h *hangUps) note(node int32, err error) (tooMany bool) {
 		b = hangUpsOfBroker{count: b.count + 1, counted: true}
 	}
 	h.brokers[node] = b
-	tooMany = b.count >= mostHangUps && !h.told
-	h.told = h.told || tooMany
+	tooMany = b.count >= maxHangUps && !h.reported
+	h.reported = h.reported || tooMany
 	return tooMany
 }
 
@@ -79,16 +80,16 @@ func (t *Target) newClient() (*kgo.Client, error) {
 	return kgo.NewClient(append(slices.Clone(t.options), kgo.WithHooks(&t.dials, h))...)
 }
 
-// replaceClient makes all records come back, with the reason. An idempotent producer never gives up on
-// one that was sent and not answered, unless the producer is closed.
+// replaceClient replaces the client, which fails all its records with reason. An idempotent producer never
+// gives up on an unanswered record unless it is closed.
 func (t *Target) replaceClient(reason error) {
 	next, err := t.newClient()
 	if err != nil {
-		return // these options have made a client before
+		return // the same options have worked before
 	}
 	t.mu.Lock()
 	t.replaced = reason
-	t.recall() // frees a Send that waits for room in the client; nothing passes the records that come back
+	t.recall() // unblocks a Send that waits for buffer space, and keeps later records from overtaking the failed ones
 	t.mu.Unlock()
 	t.producing.Lock()
 	old := t.client.Swap(next)

@@ -1,6 +1,6 @@
-// Package kafka is the target of a bridge to Apache Kafka. Messages with the same key,
-// which is the ClientID, stay in order; each is acknowledged when Kafka has stored it on
-// all in-sync replicas. What Kafka does not take at the moment is retried until it does.
+// Package kafka connects Linnet to Apache Kafka: Target is a bridge target, and Reader is a source. Messages
+// with the same key, by default the ClientID, stay in order. Each is acknowledged when Kafka has stored it on
+// all in-sync replicas. Temporary failures are retried until they succeed.
 package kafka
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// Format is what a record's value is, where no Payload is set.
+// Format selects the encoding of a record's value when no Payload template is set.
 type Format string
 
 // The formats.
@@ -27,13 +27,13 @@ const (
 	// Raw is the payload as it was published; the rest is in the record's headers.
 	// Events other than messages are JSON.
 	Raw Format = "raw"
-	// JSON is the object that webhooks post.
+	// JSON is the object that webhooks send.
 	JSON Format = "json"
-	// Comqtt is the object of comqtt's bridge.
+	// Comqtt is the JSON object that comqtt's bridge produces.
 	Comqtt Format = "comqtt"
 )
 
-// Options configure a Target. Zero values mean the defaults.
+// Options configures a Target. Zero values mean the defaults.
 type Options struct {
 	// Brokers are the bootstrap addresses, host:port; the others are discovered.
 	Brokers []string
@@ -47,15 +47,15 @@ type Options struct {
 	// CreateTopics lets Kafka create missing topics, if it is allowed to.
 	CreateTopics bool
 
-	// TLS, if not nil, protects the connections.
+	// TLS, if not nil, encrypts the connections.
 	TLS *tls.Config
 	// Username and Password authenticate using Mechanism: "scram-sha-512", "scram-sha-256",
 	// "plain", or "aws-msk-iam", for which they are an AWS access key and its secret. An empty
 	// Username disables authentication.
 	Username, Password, Mechanism string
 
-	// Compression is "none" if empty, which every service and consumer takes, else "gzip",
-	// "snappy", "lz4" or "zstd".
+	// Compression is "none" (the default, which every service and consumer supports), "gzip", "snappy", "lz4"
+	// or "zstd".
 	Compression string
 	// Linger is how long the first record of a batch waits for others; 0 means 5 ms.
 	Linger time.Duration
@@ -67,11 +67,11 @@ type Options struct {
 
 const (
 	defaultLinger    = 5 * time.Millisecond
-	largestMessage   = 64 << 20
-	maxBufferedBytes = 2 * largestMessage
+	maxMessageSize   = 64 << 20
+	maxBufferedBytes = 2 * maxMessageSize
 	defaultMaximum   = 1 << 20
-	// A request is one or more batches and an envelope. Batches of hostedMaximum make 1,046,528
-	// bytes, above which Azure Event Hubs closes the connection
+	// A request is one or more batches plus an envelope. A batch of hostedMaximum makes a request of
+	// 1,046,528 bytes, above which Azure Event Hubs closes the connection
 	// (https://learn.microsoft.com/azure/event-hubs/apache-kafka-configurations).
 	hostedMaximum = 1021 << 10
 	envelope      = 1 << 10
@@ -82,7 +82,7 @@ var compressions = map[string]kgo.CompressionCodec{
 	"": kgo.NoCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
-// connection has the options of franz-go that say how to reach Kafka and log in.
+// connection returns the franz-go options for connecting and authenticating.
 func (o *Options) connection() ([]kgo.Opt, error) {
 	if len(o.Brokers) == 0 {
 		return nil, errors.New("brokers: name at least one broker of Kafka, like kafka:9092")
@@ -99,8 +99,8 @@ func (o *Options) connection() ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
 		kgo.ClientID("linnet"),
 		kgo.SeedBrokers(o.Brokers...),
-		kgo.DisableClientMetrics(), // they are for Kafka's operator, and hold up Close
-		// The defaults pause for up to 5 s, and ask where a partition is every 5 s.
+		kgo.DisableClientMetrics(), // they are for Kafka's operator, and delay Close
+		// The defaults back off for up to 5 s, and refresh metadata at most every 5 s.
 		kgo.RetryBackoffFn(func(fails int) time.Duration { return min(100*time.Millisecond<<min(fails, 4), time.Second) }),
 		kgo.MetadataMinAge(200 * time.Millisecond),
 		// Azure Event Hubs asks for less than 4 minutes, after which it drops idle connections
@@ -130,7 +130,7 @@ func (o *Options) client() ([]kgo.Opt, error) {
 	if o.Linger < 0 || o.Linger > time.Minute {
 		return nil, fmt.Errorf("linger: %s: write a time up to 1m", o.Linger)
 	}
-	if o.MaximumMessageSize != 0 && (o.MaximumMessageSize < 1024 || o.MaximumMessageSize > largestMessage) {
+	if o.MaximumMessageSize != 0 && (o.MaximumMessageSize < 1024 || o.MaximumMessageSize > maxMessageSize) {
 		return nil, fmt.Errorf("maximum_message_size: %d: write a size between 1KiB and 64MiB", o.MaximumMessageSize)
 	}
 	opts = append(opts,
@@ -139,11 +139,11 @@ func (o *Options) client() ([]kgo.Opt, error) {
 		kgo.ProducerBatchMaxBytes(int32(cmp.Or(o.MaximumMessageSize, defaultMaximum))),
 		kgo.BrokerMaxWriteBytes(int32(max(cmp.Or(o.MaximumMessageSize, defaultMaximum), hostedMaximum)+envelope)),
 		kgo.MaxBufferedBytes(maxBufferedBytes), // the default has no limit
-		// Without a limit, the default, nobody would learn why a record is not taken. What
-		// comes back is sent again, see repair.
+		// With the default, unlimited retries, the reason for a failure would never surface. Failed records
+		// are resent; see resendFailed.
 		kgo.RecordRetries(10),
 	)
-	if o.CreateTopics { // a new topic may be there only seconds later, and is looked for every 200 ms
+	if o.CreateTopics { // a new topic may take seconds to appear, and is polled every 200 ms
 		opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(25), kgo.RecordRetries(25))
 	}
 	return opts, nil
@@ -168,7 +168,7 @@ func (o *Options) login() (kgo.Opt, error) {
 	return nil, fmt.Errorf("mechanism: %q: write scram-sha-512, scram-sha-256, plain or aws-msk-iam, by which Kafka knows the user", o.Mechanism)
 }
 
-// encoder reads the templates.
+// encoder parses the templates.
 func (o *Options) encoder() (*encoder, error) {
 	e := &encoder{format: cmp.Or(o.Format, Raw)}
 	if e.format != Raw && e.format != JSON && e.format != Comqtt {

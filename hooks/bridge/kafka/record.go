@@ -9,17 +9,16 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// encoder makes records of messages.
+// encoder converts messages to records.
 type encoder struct {
 	topic, key, payload *bridge.Template // payload may be nil
 	format              Format
 }
 
-// maxTopicLength is the longest name that Kafka takes, see
-// org.apache.kafka.common.internals.Topic.
+// maxTopicLength is the longest name that Kafka accepts, see org.apache.kafka.common.internals.Topic.
 const maxTopicLength = 249
 
-// validTopic reports whether Kafka takes a name of legal characters.
+// validTopic reports whether Kafka accepts a topic name that consists of legal characters.
 func validTopic(name string) bool {
 	return name != "" && len(name) <= maxTopicLength && name != "." && name != ".."
 }
@@ -84,9 +83,8 @@ func headers(m *bridge.Message) []kgo.RecordHeader {
 	return all
 }
 
-// comqttRecord is what comqtt's bridge writes: type Message of its
-// plugin/bridge/kafka/kafka.go. The packet identifier, which it gives for QoS 1 and 2, is
-// missing, as it is there for QoS 0.
+// comqttRecord is what comqtt's bridge writes: type Message of its plugin/bridge/kafka/kafka.go. The packet
+// identifier, which comqtt includes for QoS 1 and 2, is always omitted, as comqtt does for QoS 0.
 type comqttRecord struct {
 	Action          string   `json:"action"`
 	ClientID        string   `json:"clientid"`

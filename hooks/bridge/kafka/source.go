@@ -17,25 +17,26 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// ReaderOptions configure a Reader.
+// ReaderOptions configures a Reader.
 type ReaderOptions struct {
-	// Connection says where Kafka is: only its Brokers, TLS, Username, Password and Mechanism are used.
+	// Connection specifies how to reach Kafka. Only its Brokers, TLS, Username, Password and Mechanism are
+	// used.
 	Connection Options
 	// Topics are read with all their partitions.
 	Topics []string
 	// Earliest reads a topic from its first record when the source first sees it; otherwise
 	// reading starts with the next new record.
 	Earliest bool
-	// MaximumWait is how long in total the reader waits for connected subscribers whose queues are
-	// full; 0 means 30 s, less than 0 not at all. The budget is renewed after a minute without a full
+	// MaximumWait is how long in total the reader waits for connected subscribers whose queues are full; 0
+	// means 30 s, and a negative value disables waiting. The budget is renewed after a minute without a full
 	// queue.
 	MaximumWait time.Duration
 }
 
-// Reader is the source.Origin for topics of Kafka. It reads the committed records of each partition
-// in their order. It belongs to no consumer group: its offsets are stored with its messages.
+// Reader is the source.Origin for Kafka topics. It reads the committed records of each partition in order. It
+// does not join a consumer group: its offsets are stored in the same commit as its messages.
 //
-// Templates have ${topic}, ${key}, ${payload}, ${header.name}, ${partition}, ${offset} and ${at}.
+// Templates may use ${topic}, ${key}, ${payload}, ${header.name}, ${partition}, ${offset} and ${at}.
 type Reader struct {
 	options ReaderOptions
 	client  []kgo.Opt
@@ -43,14 +44,14 @@ type Reader struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	patience patience
+	waitBudget waitBudget
 }
 
 const (
-	readAtOnce  = 1000    // records in one commit
-	fetchBytes  = 4 << 20 // from each of Kafka's brokers at a time; a larger batch comes all the same
-	surveyPause = 5 * time.Second
-	crowdPause  = 5 * time.Millisecond
+	readAtOnce       = 1000    // records in one commit
+	fetchBytes       = 4 << 20 // per fetch and Kafka broker; a larger batch is still delivered
+	metadataInterval = 5 * time.Second
+	fullQueueDelay   = 5 * time.Millisecond
 )
 
 // NewReader returns a Reader, or an error naming the invalid option.
@@ -68,7 +69,7 @@ func NewReader(o ReaderOptions) (*Reader, error) {
 		}
 	}
 	o.Topics = slices.Compact(slices.Sorted(slices.Values(o.Topics)))
-	return &Reader{options: o, patience: patience{most: cmp.Or(o.MaximumWait, 30*time.Second)}, client: append(opts,
+	return &Reader{options: o, waitBudget: waitBudget{limit: cmp.Or(o.MaximumWait, 30*time.Second)}, client: append(opts,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // so that the offset passes the end of a transaction
 		kgo.FetchMaxBytes(fetchBytes),
@@ -76,12 +77,12 @@ func NewReader(o ReaderOptions) (*Reader, error) {
 	)}, nil
 }
 
-// Places implements source.Origin, as do the next two methods.
+// Places implements source.Origin.
 func (*Reader) Places() bridge.Places {
 	return bridge.Places{"topic", "key", "payload", "payload.name", "header.name", "partition", "offset", "at"}
 }
 
-// Open begins to read.
+// Open starts reading.
 func (r *Reader) Open(in *source.Intake) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r.in, r.cancel = in, cancel
@@ -94,10 +95,10 @@ func (r *Reader) Close() {
 	r.running.Wait()
 }
 
-// errChanged says that the topics are not what the client was told.
+// errChanged means that the topics or partitions have changed since the client was set up.
 var errChanged = errors.New("kafka: the partitions have changed")
 
-// run reads until ctx ends. After any trouble it starts over from the stored position.
+// run reads until ctx is canceled. After any error it restarts from the stored position.
 func (r *Reader) run(ctx context.Context) {
 	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: 2 * time.Second}
 	for {
@@ -116,7 +117,7 @@ func (r *Reader) run(ctx context.Context) {
 	}
 }
 
-// read reads with one client, and returns why that has ended.
+// read reads with one client until an error occurs, and returns that error.
 func (r *Reader) read(ctx context.Context) error {
 	at, err := loadPosition(ctx, r.in)
 	if err != nil {
@@ -127,7 +128,7 @@ func (r *Reader) read(ctx context.Context) error {
 		return fmt.Errorf("kafka: %w", err)
 	}
 	defer client.Close()
-	first, err := r.survey(ctx, client)
+	first, err := r.fetchMetadata(ctx, client)
 	if err != nil {
 		return err
 	}
@@ -137,13 +138,13 @@ func (r *Reader) read(ctx context.Context) error {
 	client.AddConsumePartitions(at.offsets(first))
 	for found := first; ; {
 		r.report(at, found)
-		if err := r.readUntil(ctx, client, at, time.Now().Add(surveyPause)); err != nil {
+		if err := r.readUntil(ctx, client, at, time.Now().Add(metadataInterval)); err != nil {
 			return err
 		}
-		next, err := r.survey(ctx, client)
+		next, err := r.fetchMetadata(ctx, client)
 		switch {
 		case err != nil:
-			found = &survey{topics: found.topics, trouble: err} // the client goes on trying
+			found = &metadata{topics: found.topics, err: err} // the client keeps retrying
 		case next.exceeds(first):
 			return errChanged
 		default:
@@ -152,10 +153,10 @@ func (r *Reader) read(ctx context.Context) error {
 	}
 }
 
-// report tells the source the state of Kafka.
-func (r *Reader) report(at *position, found *survey) {
-	if r.in.Behind(at.behind(found)); found.trouble != nil {
-		r.in.Down(found.trouble)
+// report passes the connection state and the consumer lag to the source.
+func (r *Reader) report(at *position, found *metadata) {
+	if r.in.Behind(at.lag(found)); found.err != nil {
+		r.in.Down(found.err)
 	} else {
 		r.in.Up()
 	}
@@ -181,17 +182,17 @@ func (r *Reader) readUntil(ctx context.Context, client *kgo.Client, at *position
 	return ctx.Err()
 }
 
-// publish returns when all records are dealt with, or the store has failed. While they wait, it keeps
-// the number of unread records up to date.
+// publish returns when all records have been handled, or the store has failed. While it waits, it keeps the
+// consumer lag up to date.
 func (r *Reader) publish(ctx context.Context, client *kgo.Client, at *position, records []*kgo.Record) error {
-	pauses, surveyed := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}, time.Now()
+	pauses, fetchedAt := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}, time.Now()
 	for b := batchOf(r.in, at, records); ; {
-		err := b.take(ctx, r.in, at, r.patience.waits)
+		err := b.publish(ctx, r.in, at, r.waitBudget.shouldWait)
 		switch {
 		case err == nil:
 			return nil
 		case errors.Is(err, source.ErrCrowded):
-			retry.Wait(ctx.Done(), crowdPause)
+			retry.Wait(ctx.Done(), fullQueueDelay)
 		case errors.Is(err, source.ErrNotNow):
 			r.in.Down(fmt.Errorf("%w; records wait in Kafka", err))
 			pauses.Wait(ctx.Done())
@@ -201,34 +202,34 @@ func (r *Reader) publish(ctx context.Context, client *kgo.Client, at *position, 
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if time.Since(surveyed) >= surveyPause {
-			if found, err := r.survey(ctx, client); err == nil { // read reports Kafka's errors once the wait is over
-				r.in.Behind(at.behind(found))
+		if time.Since(fetchedAt) >= metadataInterval {
+			if found, err := r.fetchMetadata(ctx, client); err == nil { // read reports Kafka's errors once the wait is over
+				r.in.Behind(at.lag(found))
 			}
-			surveyed = time.Now()
+			fetchedAt = time.Now()
 		}
 	}
 }
 
-// patience bounds how long subscribers without room hold up the others.
-type patience struct {
-	most, spent time.Duration
-	last        time.Time // when one had no room last
+// waitBudget limits how long subscribers with full queues may delay the others.
+type waitBudget struct {
+	limit, spent time.Duration
+	last         time.Time // when a subscriber's queue was last full
 }
 
-// waits is told that a subscriber has no room, and reports whether to wait for crowdPause.
-func (p *patience) waits() bool {
+// shouldWait is called when a subscriber's queue is full, and reports whether to wait for fullQueueDelay.
+func (p *waitBudget) shouldWait() bool {
 	if time.Since(p.last) > time.Minute {
 		p.spent = 0
 	}
-	if p.last = time.Now(); p.spent >= p.most {
+	if p.last = time.Now(); p.spent >= p.limit {
 		return false
 	}
-	p.spent += crowdPause
+	p.spent += fullQueueDelay
 	return true
 }
 
-// explain adds to an error of Kafka what to do about it.
+// explain adds a suggested fix to a Kafka error.
 func (r *Reader) explain(topic string, err error) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID):
@@ -236,7 +237,7 @@ func (r *Reader) explain(topic string, err error) error {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return fmt.Errorf("kafka: user %q may not read topic %q: allow it Read and Describe", r.options.Connection.Username, topic)
 	}
-	return new(Target).explain(topic, err) // those of connections are the same
+	return new(Target).explain(topic, err) // connection errors are the same as for a Target
 }
 
 var _ source.Origin = (*Reader)(nil)

@@ -15,12 +15,12 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// position is how far a Reader has read. It is the note kafka/SOURCE/NUMBER with the highest
-// number. Each commit writes the next one and keeps the previous one, which applies again if
-// that commit is undone.
+// position holds a Reader's offsets. It is stored as the record kafka/SOURCE/NUMBER with the highest number.
+// Each commit writes the next record and keeps the previous one, which applies again if that commit is rolled
+// back.
 type position struct {
 	Number  uint64                    `json:"number"`
-	Mark    string                    `json:"mark"`              // of its messages, see bridge.Marked
+	Mark    string                    `json:"mark"`              // the route mark of its messages; see bridge.Marked
 	Cluster string                    `json:"cluster,omitempty"` // Kafka's ID of the cluster that the offsets belong to
 	Topics  map[string]*topicPosition `json:"topics"`
 
@@ -29,7 +29,7 @@ type position struct {
 
 type topicPosition struct {
 	ID   string          `json:"id,omitempty"` // Kafka's ID, which changes if the topic is recreated
-	Next map[int32]int64 `json:"next"`         // by partition, the offset to be read
+	Next map[int32]int64 `json:"next"`         // the next offset to read, by partition
 }
 
 func loadPosition(ctx context.Context, in *source.Intake) (*position, error) {
@@ -52,31 +52,31 @@ func loadPosition(ctx context.Context, in *source.Intake) (*position, error) {
 	return at, nil
 }
 
-// notes returns those that store the position as it is now.
-func (at *position) notes() []mqtt.Note {
+// records returns the writes that store the current position.
+func (at *position) records() []mqtt.Note {
 	key := func(number uint64) string { return fmt.Sprintf("%s%016x", at.prefix, number) }
 	at.Number++
-	text, _ := json.Marshal(at) // texts and numbers always have an encoding
+	text, _ := json.Marshal(at) // strings and numbers always have an encoding
 	return []mqtt.Note{{Key: key(at.Number), Value: text}, {Key: key(at.Number - 2)}}
 }
 
-// begin gives the position an offset for each partition that was found, and stores it if that changes
-// anything: otherwise a crash would move "the next record that comes".
-func (at *position) begin(ctx context.Context, in *source.Intake, found *survey, o *ReaderOptions) error {
-	before, _ := json.Marshal(at) // as in notes
+// begin assigns an offset to each partition in found, and stores the position if it has changed. Otherwise a
+// crash would move the starting point of a source that reads only new records.
+func (at *position) begin(ctx context.Context, in *source.Intake, found *metadata, o *ReaderOptions) error {
+	before, _ := json.Marshal(at) // cannot fail; see records
 	maps.DeleteFunc(at.Topics, func(name string, _ *topicPosition) bool { return !slices.Contains(o.Topics, name) })
-	reset := at.enter(found)
+	reset := at.setCluster(found)
 	var losses []loss
 	for name, topic := range found.topics {
-		if !at.meet(name, topic, o.Earliest) {
-			return cmp.Or(found.trouble, fmt.Errorf("kafka: no offsets were returned for topic %s", name))
+		if !at.initOffsets(name, topic, o.Earliest) {
+			return cmp.Or(found.err, fmt.Errorf("kafka: no offsets were returned for topic %s", name))
 		}
-		losses = append(losses, at.Topics[name].bound(name, topic)...)
+		losses = append(losses, at.Topics[name].clamp(name, topic)...)
 	}
 	if after, _ := json.Marshal(at); !slices.Equal(before, after) {
 		notebook, err := in.Notebook(ctx)
 		if err == nil {
-			err = notebook.Write(context.WithoutCancel(ctx), at.notes()...) // it must not come after those of a successor
+			err = notebook.Write(context.WithoutCancel(ctx), at.records()...) // wait for the write, so that it cannot land after a successor's
 		}
 		if err != nil {
 			return err
@@ -91,9 +91,10 @@ func (at *position) begin(ctx context.Context, in *source.Intake, found *survey,
 	return nil
 }
 
-// enter notes the cluster. In another one than before, the source sees its topics for the first time: they
-// were not recreated, and their old records are not new. The result then says so, and is nil otherwise.
-func (at *position) enter(found *survey) (reset error) {
+// setCluster records the cluster ID. If the ID has changed, the topics are treated as seen for the first time
+// rather than as recreated, since their old records are not new. It then returns an error that describes the
+// reset.
+func (at *position) setCluster(found *metadata) (reset error) {
 	if at.Cluster != "" && found.cluster != "" && found.cluster != at.Cluster {
 		maps.DeleteFunc(at.Topics, func(name string, t *topicPosition) bool {
 			return t.ID == "" || found.topics[name] == nil || found.topics[name].id != t.ID
@@ -105,10 +106,10 @@ func (at *position) enter(found *survey) (reset error) {
 	return reset
 }
 
-// meet gives offsets to the partitions of a topic that have none. It reports false if Kafka has not
-// supplied one that is needed. Partitions created after the source first saw the topic are read from
-// its beginning.
-func (at *position) meet(name string, topic *foundTopic, earliest bool) bool {
+// initOffsets assigns offsets to the partitions of a topic that have none. It reports false if Kafka has not
+// supplied a required offset. Partitions created after the source first saw the topic are read from the
+// beginning.
+func (at *position) initOffsets(name string, topic *topicMetadata, earliest bool) bool {
 	known := at.Topics[name]
 	earliest = earliest || known != nil
 	if known == nil || known.ID != "" && topic.id != "" && known.ID != topic.id {
@@ -132,14 +133,14 @@ func (at *position) meet(name string, topic *foundTopic, earliest bool) bool {
 	return true
 }
 
-// loss is about records that Kafka does not have any more.
+// loss describes records that Kafka no longer has.
 type loss struct {
 	records int64
 	err     error
 }
 
-// bound clamps the offsets to the range that Kafka has.
-func (t *topicPosition) bound(name string, topic *foundTopic) (losses []loss) {
+// clamp limits the offsets to the range that Kafka has.
+func (t *topicPosition) clamp(name string, topic *topicMetadata) (losses []loss) {
 	for partition, b := range topic.partitions {
 		switch next := t.Next[partition]; {
 		case !b.known():
@@ -156,8 +157,8 @@ func (t *topicPosition) bound(name string, topic *foundTopic) (losses []loss) {
 	return losses
 }
 
-// offsets are where to read the partitions that were found.
-func (at *position) offsets(found *survey) map[string]map[int32]kgo.Offset {
+// offsets returns the start offset for each partition in found.
+func (at *position) offsets(found *metadata) map[string]map[int32]kgo.Offset {
 	all := map[string]map[int32]kgo.Offset{}
 	for name, topic := range found.topics {
 		for partition := range topic.partitions {
@@ -170,8 +171,8 @@ func (at *position) offsets(found *survey) map[string]map[int32]kgo.Offset {
 	return all
 }
 
-// behind counts the records that were found and are not read.
-func (at *position) behind(found *survey) (n int64) {
+// lag returns the number of records in found that have not been read.
+func (at *position) lag(found *metadata) (n int64) {
 	for name, topic := range found.topics {
 		known := cmp.Or(at.Topics[name], &topicPosition{}) // it may have appeared while records were waiting
 		for partition, b := range topic.partitions {

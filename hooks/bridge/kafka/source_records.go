@@ -18,15 +18,15 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// readBatch is what was read and is not dealt with yet.
+// readBatch holds the records that have been fetched but not yet handled.
 type readBatch struct {
 	read    []*kgo.Record
-	offered []source.Record // those of read that are to be messages
-	from    []*kgo.Record   // what each of them was
+	offered []source.Record // the records that will become messages
+	from    []*kgo.Record   // the Kafka record behind each element of offered
 }
 
-// batchOf leaves out the markers of transactions, and what this source has published itself and a
-// bridge has brought back to Kafka.
+// batchOf builds a batch. It skips transaction markers, and records that this source has published itself and
+// a bridge has sent back to Kafka.
 func batchOf(in *source.Intake, at *position, read []*kgo.Record) *readBatch {
 	b := &readBatch{read: read}
 	for _, r := range read {
@@ -81,11 +81,11 @@ func isText(text string) bool {
 	})
 }
 
-// take publishes as much as the broker takes now, and stores the position after it in the same
-// commit. After an error of the store the position is ahead of the stored one.
-func (b *readBatch) take(ctx context.Context, in *source.Intake, at *position, waits func() bool) error {
+// publish publishes as many records as the broker accepts now, and stores the new position in the same
+// commit. After a store error, the position in memory is ahead of the stored one.
+func (b *readBatch) publish(ctx context.Context, in *source.Intake, at *position, waits func() bool) error {
 	if len(b.offered) == 0 {
-		b.pass(at, 0) // it is stored with the next message; until then these are only read again
+		b.advance(at, 0) // stored with the next message; until then, a restart only rereads these records
 		return nil
 	}
 	n, err := in.Take(ctx, &source.Offer{Records: b.offered, Waits: waits, Notes: func(refusals []error) []mqtt.Note {
@@ -94,15 +94,15 @@ func (b *readBatch) take(ctx context.Context, in *source.Intake, at *position, w
 				refusals[i] = fmt.Errorf("topic %s, partition %d, offset %d: %w", r.Topic, r.Partition, r.Offset, err)
 			}
 		}
-		b.pass(at, len(refusals))
-		return at.notes()
+		b.advance(at, len(refusals))
+		return at.records()
 	}})
 	b.offered, b.from = b.offered[n:], b.from[n:]
 	return err
 }
 
-// pass moves the position past all that was read before the offered record n.
-func (b *readBatch) pass(at *position, n int) {
+// advance moves the position past everything that was fetched before offered record n.
+func (b *readBatch) advance(at *position, n int) {
 	for len(b.read) > 0 && (n == len(b.from) || b.read[0] != b.from[n]) {
 		r := b.read[0]
 		at.Topics[r.Topic].Next[r.Partition], b.read = r.Offset+1, b.read[1:]

@@ -5,26 +5,25 @@ import (
 	"time"
 )
 
-// errStalled is why records come back when the client has sat on them.
+// errStalled fails records that the client has held for too long.
 var errStalled = errors.New("records have had no answer for a minute although Kafka is reachable; they are sent again on new connections")
 
-// stallTime is how long records may wait beyond their linger. The client gives a request 20 s.
+// stallTime is how long records may wait beyond their linger. The client's request timeout is 20 s.
 const stallTime = time.Minute
 
-// cohort are the records that were under way at one moment. While other partitions go on, those of
-// a stalled one are soon all that is left of it.
+// cohort is the set of records that were in flight at one moment. While other partitions make progress, the
+// records of a stalled partition soon are its only remaining members.
 type cohort struct {
-	number uint64 // they are counted
-	left   int    // how many are still under way
+	number uint64 // increases with each cohort
+	left   int    // how many are still in flight
 }
 
-// watch replaces a client that sits on records. It is started by Open and ends with Close.
+// watch replaces a client that has stalled. It is started by Open and stopped by Close.
 //
-// franz-go 1.22.4 can lose track of a batch for good: if its request fails while the next batch of
-// the partition is being staged and the producer's epoch changes, undoStagedBatches moves
-// batchDrainIdx past it.
+// franz-go 1.22.4 can lose track of a batch permanently: if its request fails while the next batch of the
+// partition is being staged and the producer's epoch changes, undoStagedBatches moves batchDrainIdx past it.
 func (t *Target) watch() {
-	ticker := time.NewTicker(upPause)
+	ticker := time.NewTicker(upCheckInterval)
 	defer ticker.Stop()
 	var before cohort
 	since := time.Now()
@@ -38,19 +37,19 @@ func (t *Target) watch() {
 		if now.left == 0 || now != before || t.ping() != nil {
 			before, since = now, time.Now()
 		} else if time.Since(since) >= stallTime+t.linger {
-			t.tell(t.explain("", errStalled))
+			t.reportState(t.explain("", errStalled))
 			t.replaceClient(errStalled)
 			since = time.Now()
 		}
 	}
 }
 
-// oldest returns the cohort, which is a new one if the last has ended.
+// oldest returns the current cohort, starting a new one if the previous one has finished.
 func (t *Target) oldest() cohort {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cohort.left == 0 {
-		t.cohort = cohort{number: t.cohort.number + 1, left: t.underWay}
+		t.cohort = cohort{number: t.cohort.number + 1, left: t.inflight}
 	}
 	return t.cohort
 }

@@ -15,8 +15,13 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// Target forwards messages to Kafka. Make one with New. done must not call Send, which
-// may wait for it.
+// Records are produced asynchronously with an idempotent producer, and normally complete in the client's
+// callback. When one fails, order is preserved as follows: the context of all buffered records is canceled,
+// Send blocks, and the run goroutine resends the failed records in order, bisecting to find one that is at
+// fault (resend.go). A client that keeps losing its connection (hangups.go) or stops making progress
+// (stall.go) is replaced, which fails its records and leads to the same path.
+
+// Target forwards messages to Kafka. Create one with New. done must not call Send, which may wait for it.
 type Target struct {
 	options      []kgo.Opt
 	encoder      *encoder
@@ -25,42 +30,42 @@ type Target struct {
 	createTopics bool
 	linger       time.Duration
 
-	link      bridge.Link
-	client    atomic.Pointer[kgo.Client]
-	dials     dials
-	ctx       context.Context // of run and watch; ends with Close
-	cancel    context.CancelFunc
-	running   sync.WaitGroup
-	producing sync.RWMutex  // is read-locked while a record is given to the client, which forgets those that come after its end
-	trouble   chan struct{} // has a value when something came back; cap 1, as run takes all at once
+	link        bridge.Link
+	client      atomic.Pointer[kgo.Client]
+	dials       dials
+	ctx         context.Context // for run and watch; canceled by Close
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
+	producing   sync.RWMutex  // read-locked while a record is passed to the client, which drops records that arrive after it is closed
+	failureWake chan struct{} // signaled when a record has failed; capacity 1, since run takes all at once
 
-	mu       sync.Mutex
-	change   sync.Cond // signals changes to the fields below
-	sent     uint64
-	underWay int
-	finished uint64             // how many are no longer under way
-	cohort   cohort             // the oldest of those under way
-	replaced error              // why the client was last replaced
-	back     []*sending         // what Kafka did not take, to be sent again
-	lanes    map[lane]struct{}  // theirs
-	holding  bool               // Send waits until all that came back is there
-	records  context.Context    // of what is under way; ends when one comes back, so that none gets there before it
-	recall   context.CancelFunc // ends records
-	refused  map[string]bool    // topics that the client is to forget: it asks Kafka for all it knows each time
-	closed   bool               // done is no longer called
+	mu         sync.Mutex
+	change     sync.Cond // signals changes to the fields below
+	sent       uint64
+	inflight   int
+	finished   uint64                // how many records are no longer in flight
+	cohort     cohort                // the oldest in-flight records
+	replaced   error                 // why the client was last replaced
+	failed     []*outbound           // failed records, to be resent
+	failedKeys map[orderKey]struct{} // the ordering keys of the failed records
+	holding    bool                  // Send blocks until all failed records have been resent
+	records    context.Context       // for in-flight records; canceled when one fails, so that none overtakes it
+	recall     context.CancelFunc    // cancels records
+	refused    map[string]bool       // topics to purge from the client, which requests metadata for every topic it knows
+	closed     bool                  // done is no longer called
 }
 
-// sending is a message on its way.
-type sending struct {
+// outbound is an in-flight message.
+type outbound struct {
 	record *kgo.Record
-	number uint64 // they are counted
-	cohort uint64 // the number of the cohort when it got under way; it belongs to the next
+	seq    uint64 // its position in send order
+	cohort uint64 // the current cohort's number when it was sent; it belongs to the next cohort
 	done   func(error)
-	err    error // why it came back
+	err    error // why it failed
 }
 
-// lane is where Kafka keeps records in order.
-type lane struct{ topic, key string }
+// orderKey identifies a sequence of records that Kafka keeps in order.
+type orderKey struct{ topic, key string }
 
 // New returns a Target, or an error naming the invalid option.
 func New(o Options) (*Target, error) {
@@ -74,13 +79,13 @@ func New(o Options) (*Target, error) {
 	}
 	t := &Target{
 		options: options, encoder: e, maxMessage: cmp.Or(o.MaximumMessageSize, defaultMaximum), username: o.Username, createTopics: o.CreateTopics,
-		linger: o.Linger, dials: dials{news: make(chan struct{}, 1)}, trouble: make(chan struct{}, 1), lanes: map[lane]struct{}{}, refused: map[string]bool{},
+		linger: o.Linger, dials: dials{changed: make(chan struct{}, 1)}, failureWake: make(chan struct{}, 1), failedKeys: map[orderKey]struct{}{}, refused: map[string]bool{},
 	}
 	t.change.L = &t.mu
 	return t, nil
 }
 
-// Open begins to connect.
+// Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	client, err := t.newClient()
 	if err != nil {
@@ -95,15 +100,15 @@ func (t *Target) Open(link bridge.Link) error {
 	return nil
 }
 
-// Send sends a message. It blocks while many are in flight and, to preserve order,
-// while those that Kafka did not take are being resent.
+// Send sends a message. It blocks while many are in flight and, to preserve order, while failed records are
+// being resent.
 func (t *Target) Send(m *bridge.Message, done func(error)) {
 	record, err := t.record(m)
 	if err != nil {
 		done(bridge.Malformed(fmt.Errorf("kafka: %w", err)))
 		return
 	}
-	s := &sending{record: record, done: done}
+	s := &outbound{record: record, done: done}
 	t.mu.Lock()
 	for t.holding && !t.closed {
 		t.change.Wait()
@@ -111,9 +116,9 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	closed, recalled, ctx := t.closed, m.Recalled(), t.records
 	if !closed && !recalled {
 		t.sent++
-		s.number = t.sent
+		s.seq = t.sent
 		t.beginLocked(s)
-		delete(t.refused, s.record.Topic) // not while a record waits for it
+		delete(t.refused, s.record.Topic) // do not purge a topic that has a record in flight
 	}
 	t.mu.Unlock()
 	switch {
@@ -125,7 +130,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	}
 }
 
-// record builds the record for a message, or says why Kafka would never take it.
+// record builds the record for a message, or returns why Kafka would never accept it.
 func (t *Target) record(m *bridge.Message) (*kgo.Record, error) {
 	e := t.encoder
 	if err := bridge.CheckPayload(m, e.topic, e.key, e.payload); err != nil {
@@ -141,7 +146,7 @@ func (t *Target) record(m *bridge.Message) (*kgo.Record, error) {
 	return r, nil
 }
 
-// recordSize is about what a record takes in a batch of its own.
+// recordSize estimates the size of a batch that contains only r.
 func recordSize(r *kgo.Record) int {
 	size := 70 + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
@@ -150,7 +155,7 @@ func recordSize(r *kgo.Record) int {
 	return size
 }
 
-func (t *Target) produce(ctx context.Context, s *sending) {
+func (t *Target) produce(ctx context.Context, s *outbound) {
 	t.producing.RLock()
 	defer t.producing.RUnlock()
 	if t.ctx.Err() != nil {
@@ -162,9 +167,9 @@ func (t *Target) produce(ctx context.Context, s *sending) {
 
 // outcome is called by the client for one record at a time, in order within a
 // partition.
-func (t *Target) outcome(s *sending, err error) {
-	err = t.judge(s, err)
-	if t.keep(s, err) {
+func (t *Target) outcome(s *outbound, err error) {
+	err = t.classify(s, err)
+	if t.holdForResend(s, err) {
 		return
 	}
 	s.done(bridge.Refuse(err))
@@ -176,62 +181,63 @@ func (t *Target) outcome(s *sending, err error) {
 	}
 }
 
-func (t *Target) beginLocked(s *sending) {
-	t.underWay++
+func (t *Target) beginLocked(s *outbound) {
+	t.inflight++
 	s.cohort = t.cohort.number
 }
 
-func (t *Target) finishLocked(s *sending) {
+func (t *Target) finishLocked(s *outbound) {
 	if s.cohort < t.cohort.number {
 		t.cohort.left--
 	}
-	t.underWay--
+	t.inflight--
 	t.finished++
-	if t.underWay == 0 {
+	if t.inflight == 0 {
 		t.change.Broadcast()
 	}
 }
 
-// keep puts a record aside that is to be sent again: one that Kafka did not take, and
-// those of the same key which it took meanwhile, so that they do not end before it.
-func (t *Target) keep(s *sending, err error) bool {
+// holdForResend queues a record for resending, and reports whether it did. This applies to a failed record,
+// and to later records with the same key that Kafka has accepted meanwhile, so that they do not end up before
+// it.
+func (t *Target) holdForResend(s *outbound, err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
 		t.finishLocked(s)
 		return true
 	}
-	if _, final := errors.AsType[*refusal](err); final || err == nil && len(t.lanes) == 0 {
+	if _, final := errors.AsType[*permanentError](err); final || err == nil && len(t.failedKeys) == 0 {
 		return false
 	}
-	at := lane{s.record.Topic, string(s.record.Key)}
+	at := orderKey{s.record.Topic, string(s.record.Key)}
 	if err == nil {
-		if _, behind := t.lanes[at]; !behind {
+		if _, behind := t.failedKeys[at]; !behind {
 			return false
 		}
 	} else if s.record.Key != nil { // without a key there is no order
-		t.lanes[at] = struct{}{}
+		t.failedKeys[at] = struct{}{}
 	}
 	s.err = err
-	t.back = append(t.back, s)
+	t.failed = append(t.failed, s)
 	t.holding = true
 	t.recall()
 	t.finishLocked(s)
 	select {
-	case t.trouble <- struct{}{}:
+	case t.failureWake <- struct{}{}:
 	default:
 	}
 	return true
 }
 
-// refusal is the error for a record that will never be taken.
-type refusal struct{ error }
+// permanentError is the error for a record that Kafka will never accept.
+type permanentError struct{ error }
 
-func (r *refusal) Unwrap() error { return r.error }
+func (r *permanentError) Unwrap() error { return r.error }
 
-// judge turns a permanent error into a refusal. A missing topic counts as one only if its
-// name comes from the message: otherwise any client could hold up all others.
-func (t *Target) judge(s *sending, err error) error {
+// classify wraps an error in permanentError if it is permanent. A missing topic is permanent only if its name
+// comes from the message: otherwise any client could block all others.
+func (t *Target) classify(s *outbound, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -242,12 +248,12 @@ func (t *Target) judge(s *sending, err error) error {
 	}
 	missing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed)
 	if errors.Is(err, kerr.InvalidTopicException) || missing && !t.encoder.fixedTopic() {
-		return &refusal{t.explain(s.record.Topic, err)}
+		return &permanentError{t.explain(s.record.Topic, err)}
 	}
 	return err
 }
 
-// Close sends what is under way until ctx ends.
+// Close flushes the in-flight records until ctx is done.
 func (t *Target) Close(ctx context.Context) error {
 	if t.client.Load() == nil {
 		return nil
@@ -262,10 +268,10 @@ func (t *Target) Close(ctx context.Context) error {
 	t.producing.Lock()
 	client := t.client.Load()
 	t.producing.Unlock()
-	client.Close() // all records come back
+	client.Close() // fails all remaining records
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for t.underWay > 0 {
+	for t.inflight > 0 {
 		t.change.Wait()
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 const (
 	dialTimeout      = 10 * time.Second
 	handshakeTimeout = 20 * time.Second
-	farewellTimeout  = time.Second
+	closeTimeout     = time.Second
 	heartbeat        = 10 * time.Second
 )
 
@@ -24,14 +24,14 @@ type connection struct {
 	conn     net.Conn
 	amqp     *amqp.Connection
 	channel  *amqp.Channel
-	confirms chan amqp.Confirmation // in the order of publishing; closed when the connection has ended
-	returns  chan amqp.Return       // each before its confirmation
+	confirms chan amqp.Confirmation // in publish order; closed when the connection closes
+	returns  chan amqp.Return       // each arrives before its confirmation
 	alarms   chan amqp.Blocking
-	closed   chan *amqp.Error // has the reason when confirms is closed
+	closed   chan *amqp.Error // holds the reason once confirms is closed
 	stop     func() bool
 }
 
-// connect connects and checks that the exchange exists. The connection ends with t.ctx.
+// connect connects and checks that the exchange exists. The connection is closed when t.ctx is canceled.
 func (t *Target) connect(address string) (*connection, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	conn, err := dialer.DialContext(t.ctx, "tcp", address)
@@ -94,13 +94,13 @@ func (c *connection) open(t *Target, conn net.Conn, address string) error {
 	return nil
 }
 
-// publish sends a message. An error means that the connection is over.
-func (c *connection) publish(o *Options, s *sending) (err error) {
+// publish sends a message. An error means that the connection has failed.
+func (c *connection) publish(o *Options, s *outbound) (err error) {
 	s.confirmation, err = c.channel.PublishWithDeferredConfirm(o.Exchange, s.key, !o.AllowUnrouted, false, s.publishing)
 	return err
 }
 
-// reason is why the connection ended, after confirms was closed.
+// reason returns why the connection closed. Call it after confirms has been closed.
 func (c *connection) reason() error {
 	if err := <-c.closed; err != nil {
 		return err
@@ -112,7 +112,7 @@ var errClosed = errors.New("the connection has ended")
 
 func (c *connection) close() {
 	if c.amqp != nil {
-		_ = c.amqp.CloseDeadline(time.Now().Add(farewellTimeout)) // it is over in any case
+		_ = c.amqp.CloseDeadline(time.Now().Add(closeTimeout)) // the connection is discarded either way
 	}
 	c.stop()
 }

@@ -17,11 +17,11 @@ type encoder struct {
 	format       Format
 }
 
-// sending is a message on its way.
-type sending struct {
+// outbound is an in-flight message.
+type outbound struct {
 	message    *bridge.Message
 	number     uint64 // sequence number, in the order of Send
-	client     string // whose order is kept
+	client     string // the ClientID; order is preserved per client
 	key        string
 	publishing amqp.Publishing
 	headerSize int
@@ -29,22 +29,22 @@ type sending struct {
 	done       func(error)
 
 	confirmation *amqp.DeferredConfirmation // of the last time it was published
-	nacks        int                        // how often RabbitMQ has not taken it
+	nacks        int                        // how often RabbitMQ has nacked it
 }
 
-// maxShort is the longest "short string" of AMQP 0-9-1: exchanges, routing keys, names of
-// headers, and all properties that are texts.
+// maxShort is the longest "short string" of AMQP 0-9-1: exchanges, routing keys, names of headers, and all
+// string properties.
 const maxShort = 255
 
 // maxExpiry is the longest time to live that RabbitMQ accepts: 2^32-1 ms (?MAX_EXPIRY_TIMER in
 // rabbit_common). Messages that live longer get none.
 const maxExpiry = (1<<32 - 1) * time.Millisecond
 
-func (e *encoder) encode(m *bridge.Message) (*sending, error) {
+func (e *encoder) encode(m *bridge.Message) (*outbound, error) {
 	if err := bridge.CheckPayload(m, e.key, e.payload); err != nil {
 		return nil, err
 	}
-	s := &sending{message: m, client: m.ClientID, key: e.key.Text(m)}
+	s := &outbound{message: m, client: m.ClientID, key: e.key.Text(m)}
 	if len(s.key) > maxShort {
 		return nil, fmt.Errorf("rabbitmq: the routing key has %d bytes, and AMQP allows %d", len(s.key), maxShort)
 	}
@@ -77,7 +77,7 @@ func short(text string) string {
 
 // headers sets the headers of a message. A repeated User Property becomes a list, and one whose name is
 // too long for AMQP is left out.
-func (s *sending) headers(m *bridge.Message) {
+func (s *outbound) headers(m *bridge.Message) {
 	table := make(amqp.Table, 8+len(m.Properties.User))
 	for name, value := range m.Headers() {
 		if reserved(name) {
@@ -107,7 +107,7 @@ func reserved(name string) bool {
 
 // expire sets the remaining Message Expiry Interval, which AMQP expresses in milliseconds, as text. It
 // reports whether the message has expired.
-func (s *sending) expire() bool {
+func (s *outbound) expire() bool {
 	if s.expires.IsZero() {
 		return false
 	}

@@ -1,6 +1,6 @@
-// Package rabbitmq is the target of a bridge to RabbitMQ, over AMQP 0-9-1. Each message
-// is acknowledged when RabbitMQ has confirmed it, and the messages of a client stay in
-// order. What RabbitMQ does not take at the moment is retried until it does.
+// Package rabbitmq is the target of a bridge to RabbitMQ, over AMQP 0-9-1. Each message is acknowledged when
+// RabbitMQ has confirmed it, and the messages of a client stay in order. Temporary failures are retried until
+// they succeed.
 package rabbitmq
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// Format is what a message's body is, where no Payload is set.
+// Format selects the encoding of a message's body when no Payload template is set.
 type Format string
 
 // The formats.
@@ -21,15 +21,15 @@ const (
 	// Raw is the payload as it was published; the rest is in headers. Events other than
 	// messages are JSON.
 	Raw Format = "raw"
-	// JSON is the object that webhooks post.
+	// JSON is the object that webhooks send.
 	JSON Format = "json"
 )
 
-// Options configure a Target. Zero values mean the defaults.
+// Options configures a Target. Zero values mean the defaults.
 type Options struct {
 	// Addresses are RabbitMQ nodes, host:port; the first that answers is used.
 	Addresses []string
-	// TLS, if not nil, protects the connections.
+	// TLS, if not nil, encrypts the connections.
 	TLS *tls.Config
 	// Username and Password are the credentials. An empty Username authenticates with
 	// the certificate in TLS, which RabbitMQ must allow (rabbitmq_auth_mechanism_ssl).
@@ -42,11 +42,11 @@ type Options struct {
 	Exchange string
 	// RoutingKey is a template, see bridge.RoutingKey; "${topic}" if empty.
 	RoutingKey string
-	// Payload is a template, see bridge.ParsePayload. If empty, the body is as Format says.
+	// Payload is a template, see bridge.ParsePayload. If empty, Format determines the body.
 	Payload string
 	// Format is Raw if empty.
 	Format Format
-	// AllowUnrouted counts a message that no queue takes as forwarded. Otherwise it is refused.
+	// AllowUnrouted counts an unroutable message as forwarded. Otherwise it is dead-lettered.
 	AllowUnrouted bool
 }
 
@@ -68,7 +68,7 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// encoder reads the templates.
+// encoder parses the templates.
 func (o *Options) encoder() (*encoder, error) {
 	e := &encoder{format: cmp.Or(o.Format, Raw)}
 	if e.format != Raw && e.format != JSON {

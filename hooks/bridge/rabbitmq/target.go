@@ -12,20 +12,20 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Target forwards messages to RabbitMQ. Make one with New.
+// Target forwards messages to RabbitMQ. Create one with New.
 type Target struct {
 	options Options
 	encoder *encoder
 
-	link    bridge.Link
-	ctx     context.Context // of run; ends with Close
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	inbox   chan *sending // to run; unbuffered, so that Send blocks when much is in flight
-	leaving chan struct{} // closed when nothing more is taken
-	id      string        // of this target, in the message IDs
+	link     bridge.Link
+	ctx      context.Context // for run; canceled by Close
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	inbox    chan *outbound // to run; unbuffered, so that Send blocks when much is in flight
+	stopping chan struct{}  // closed when no more messages are accepted
+	id       string         // the prefix of this target's message IDs
 
-	flight // owned by run
+	inflight // owned by run
 }
 
 // New returns a Target, or an error naming the invalid option.
@@ -38,13 +38,13 @@ func New(o Options) (*Target, error) {
 		return nil, fmt.Errorf("rabbitmq: %w", err)
 	}
 	o.VirtualHost = cmp.Or(o.VirtualHost, "/") //arch:ok RabbitMQ's name for its first one
-	t := &Target{options: o, encoder: e, inbox: make(chan *sending), leaving: make(chan struct{}), id: rand.Text()[:12]}
-	t.failures = retry.Pauses{First: firstPause, Longest: longestPause}
-	t.refusals = t.failures
+	t := &Target{options: o, encoder: e, inbox: make(chan *outbound), stopping: make(chan struct{}), id: rand.Text()[:12]}
+	t.connectBackoff = retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	t.nackBackoff = t.connectBackoff
 	return t, nil
 }
 
-// Open begins to connect.
+// Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link = link
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -62,16 +62,16 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	s.done = done
 	select {
 	case t.inbox <- s:
-	case <-t.leaving:
+	case <-t.stopping:
 	}
 }
 
-// Close waits for what is under way until ctx ends.
+// Close waits for in-flight messages until ctx is done.
 func (t *Target) Close(ctx context.Context) error {
 	if t.cancel == nil {
 		return nil
 	}
-	close(t.leaving)
+	close(t.stopping)
 	stop := context.AfterFunc(ctx, t.cancel)
 	defer stop()
 	t.running.Wait()
@@ -80,12 +80,12 @@ func (t *Target) Close(ctx context.Context) error {
 }
 
 const (
-	firstPause   = 100 * time.Millisecond
-	longestPause = 5 * time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 5 * time.Second
 )
 
-// run keeps a connection to one of the addresses and publishes. It is started by Open and
-// ends with Close.
+// run maintains a connection to one of the addresses and publishes on it. It is started by Open and stopped
+// by Close.
 func (t *Target) run() {
 	for i := 0; ; i++ {
 		c, err := t.connect(t.options.Addresses[i%len(t.options.Addresses)])
@@ -95,25 +95,25 @@ func (t *Target) run() {
 			c.close()
 		}
 		select {
-		case <-t.leaving:
+		case <-t.stopping:
 			return
 		default:
 		}
-		if served && (t.aboutMessage(err) && t.isolate(err) || t.suspect(err)) {
-			i--               // the same node
-			t.doubtful = true // so that the next are published one by one
+		if served && (t.isMessageError(err) && t.isolate(err) || t.suspect(err)) {
+			i--                 // the same node
+			t.unverified = true // so that the next messages are published one at a time
 			continue
 		}
-		t.tell(t.explain(err))
-		t.doubtful = true
+		t.reportState(t.explain(err))
+		t.unverified = true
 		if (i+1)%len(t.options.Addresses) == 0 {
-			t.failures.Wait(t.leaving)
+			t.connectBackoff.Wait(t.stopping)
 		}
 	}
 }
 
-// tell reports the connection state to the bridge: nil means that RabbitMQ takes messages.
-func (t *Target) tell(err error) {
+// reportState reports the connection state to the bridge; nil means that RabbitMQ accepts messages.
+func (t *Target) reportState(err error) {
 	if err == nil {
 		t.link.Up()
 	} else {

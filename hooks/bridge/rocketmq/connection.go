@@ -23,7 +23,7 @@ import (
 
 const (
 	dialTimeout       = 10 * time.Second
-	answerTimeout     = 10 * time.Second
+	responseTimeout   = 10 * time.Second
 	heartbeatInterval = 10 * time.Second
 )
 
@@ -35,25 +35,25 @@ type connection struct {
 	scheme string
 	host   string // with the port
 	ctx    context.Context
-	cancel context.CancelCauseFunc // with the reason why it is over
+	cancel context.CancelCauseFunc // records why the connection closed
 	stream sync.WaitGroup
 
 	mu    sync.Mutex
 	types map[string]topicType
 }
 
-// topicType is what messages a topic takes, or why that is not known.
+// topicType is the cached message type of a topic, or the error from looking it up.
 type topicType struct {
 	messageType
 	err   error
 	until time.Time // when a cached error expires
 }
 
-// errorLife is how long a missing topic is not looked up again, since many devices may
-// have messages waiting for it.
-const errorLife = 500 * time.Millisecond
+// errorTTL is how long a failed topic lookup is cached, since many devices may have messages waiting for the
+// topic.
+const errorTTL = 500 * time.Millisecond
 
-// connect connects. The connection ends with t.ctx.
+// connect connects to a proxy. The connection is closed when t.ctx is canceled.
 func (t *Target) connect(endpoint string) (*connection, error) {
 	transport := &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
@@ -73,7 +73,7 @@ func (t *Target) connect(endpoint string) (*connection, error) {
 		transport.Protocols.SetUnencryptedHTTP2(true)
 	}
 	c.ctx, c.cancel = context.WithCancelCause(t.ctx)
-	if err := c.greet(); err != nil {
+	if err := c.handshake(); err != nil {
 		c.close(err)
 		return nil, err
 	}
@@ -86,47 +86,47 @@ func (c *connection) close(why error) {
 	c.client.CloseIdleConnections()
 }
 
-// hello is the body of a request that stays open: it has a first message, and then waits.
-type hello struct {
+// streamBody is the body of a request that stays open: it yields one message, and then blocks.
+type streamBody struct {
 	first *bytes.Reader
-	over  <-chan struct{}
+	done  <-chan struct{}
 }
 
-func (h *hello) Read(p []byte) (int, error) {
+func (h *streamBody) Read(p []byte) (int, error) {
 	if h.first.Len() > 0 {
 		return h.first.Read(p)
 	}
-	<-h.over
+	<-h.done
 	return 0, io.EOF
 }
 
-// greet opens the Telemetry stream with the settings of a producer, and waits for the answer.
-// There is none if the login is wrong, which a heartbeat detects earlier.
-func (c *connection) greet() error {
+// handshake opens the Telemetry stream with a producer's settings, and waits for the response. The proxy
+// sends none if the credentials are wrong, so a heartbeat checks them first.
+func (c *connection) handshake() error {
 	if err := c.heartbeat(); err != nil && !isCode(err, unknownClient) {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || strings.HasPrefix(err.Error(), "http2: ") {
 			return errNoGRPC
 		}
 		return err
 	}
-	late := time.AfterFunc(answerTimeout, func() { c.cancel(errNoAnswer) })
+	late := time.AfterFunc(responseTimeout, func() { c.cancel(errNoAnswer) })
 	defer late.Stop()
-	answer, err := c.request(c.ctx, "Telemetry", &hello{bytes.NewReader(frame(c.settings())), c.ctx.Done()})
+	response, err := c.request(c.ctx, "Telemetry", &streamBody{bytes.NewReader(frame(c.settings())), c.ctx.Done()})
 	if err != nil {
 		return err
 	}
-	message, err := readAnswer(answer)
+	message, err := readResponse(response)
 	if err == nil {
-		_, err = judge(message)
+		_, err = parseResponse(message)
 	}
 	if err != nil {
-		_ = answer.Body.Close() // the first error is the reason
+		_ = response.Body.Close() // the first error is the reason
 		return err
 	}
 	c.stream.Go(func() {
-		defer func() { _ = answer.Body.Close() }() // all is read
+		defer func() { _ = response.Body.Close() }() // everything has been read
 		for {
-			if _, err := readAnswer(answer); err != nil { // what it says is for others: transactions, traces
+			if _, err := readResponse(response); err != nil { // the commands are for other client types: transactions, traces
 				c.cancel(err)
 				return
 			}
@@ -137,19 +137,19 @@ func (c *connection) greet() error {
 
 var errNoAnswer = errors.New("there is no answer")
 
-// settings are a TelemetryCommand with those of a producer. They name no topics: that would
-// need the right to publish there.
+// settings returns the TelemetryCommand with a producer's settings. It lists no topics, because that would
+// require permission to publish to them.
 func (c *connection) settings() pack {
 	const golang = 4
 	about := pack{}.number(1, golang).text(2, version).text(4, c.target.host)
 	return pack{}.part(2, pack{}.number(1, producer).part(2, c.endpoints()).
-		part(4, pack{}.number(1, uint64(answerTimeout/time.Second))).part(5, nil).part(7, about))
+		part(4, pack{}.number(1, uint64(responseTimeout/time.Second))).part(5, nil).part(7, about))
 }
 
 // version is the version of the official clients that this one imitates.
 const version = "5.1.4"
 
-// endpoints says by which address the proxy was found.
+// endpoints encodes the address at which the proxy was reached.
 func (c *connection) endpoints() pack {
 	const ipv4, ipv6, domain = 1, 2, 3
 	host, port, _ := net.SplitHostPort(c.host)
@@ -179,14 +179,14 @@ func (c *connection) serve() error {
 		if missing != nil {
 			missing, pause = t.explain(name, missing), time.Second
 		}
-		t.news.connection(missing)
+		t.health.connection(missing)
 		if !retry.Wait(c.ctx.Done(), pause) {
 			return context.Cause(c.ctx)
 		}
 	}
 }
 
-// producer is the type of client that this one is.
+// producer is the ClientType of this client.
 const producer = 1
 
 func (c *connection) heartbeat() error {
@@ -195,18 +195,18 @@ func (c *connection) heartbeat() error {
 }
 
 // send sends a message, and returns nil when RocketMQ has it.
-func (c *connection) send(s *sending) error {
+func (c *connection) send(s *outbound) error {
 	kind, err := c.typeOf(s.topic)
 	if err != nil {
 		return err
 	}
-	answer, err := c.callAbout("SendMessage", s.request(kind))
-	for _, entry := range answer { // each has a status of its own: SendMessageResponse in service.proto
+	response, err := c.callAuthorized("SendMessage", s.request(kind))
+	for _, entry := range response { // each has a status of its own: SendMessageResponse in service.proto
 		if entry.name == 2 && err == nil {
-			_, err = judge(entry.bytes)
+			_, err = parseResponse(entry.bytes)
 		}
 	}
-	if isCode(err, wrongType) { // it has changed
+	if isCode(err, wrongType) { // the cached type is out of date
 		c.mu.Lock()
 		delete(c.types, s.topic)
 		c.mu.Unlock()
@@ -217,7 +217,7 @@ func (c *connection) send(s *sending) error {
 	return err
 }
 
-// typeOf asks what type of messages a topic takes, once.
+// typeOf returns the message type that a topic accepts, and caches it.
 func (c *connection) typeOf(topic string) (messageType, error) {
 	c.mu.Lock()
 	known, is := c.types[topic]
@@ -229,12 +229,12 @@ func (c *connection) typeOf(topic string) (messageType, error) {
 	if err == nil {
 		known.messageType, err = typeIn(route)
 	}
-	if err != nil && !errors.As(err, new(*refusal)) {
+	if err != nil && !errors.As(err, new(*statusError)) {
 		return 0, err
 	}
-	known.err, known.until = err, time.Now().Add(errorLife)
+	known.err, known.until = err, time.Now().Add(errorTTL)
 	c.mu.Lock()
-	if len(c.types) >= maxUnderway { // clients may make up names
+	if len(c.types) >= maxInflight { // clients may control the topic names
 		clear(c.types)
 	}
 	c.types[topic] = known
@@ -243,33 +243,33 @@ func (c *connection) typeOf(topic string) (messageType, error) {
 }
 
 func (c *connection) route(topic string) ([]field, error) {
-	return c.callAbout("QueryRoute", frame(c.target.resource(topic).part(2, c.endpoints())))
+	return c.callAuthorized("QueryRoute", frame(c.target.resource(topic).part(2, c.endpoints())))
 }
 
-// callAbout makes a request for which the user needs a permission. RocketMQ has one code
-// for a missing permission and a wrong login; here the first is forbidden.
-func (c *connection) callAbout(method string, request []byte) ([]field, error) {
-	answer, err := c.call(method, request)
-	if r, is := errors.AsType[*refusal](err); is && r.code == unauthorized && c.heartbeat() == nil {
+// callAuthorized makes a request that requires a permission. RocketMQ uses one code for both a missing
+// permission and wrong credentials; this method reports the former as forbidden.
+func (c *connection) callAuthorized(method string, request []byte) ([]field, error) {
+	response, err := c.call(method, request)
+	if r, is := errors.AsType[*statusError](err); is && r.code == unauthorized && c.heartbeat() == nil {
 		r.code = forbidden
 	}
-	return answer, err
+	return response, err
 }
 
-// call makes a request, and returns the fields of the answer if its status is OK.
+// call makes a request, and returns the fields of the response if its status is OK.
 func (c *connection) call(method string, request []byte) ([]field, error) {
-	ctx, cancel := context.WithTimeoutCause(c.ctx, answerTimeout, errNoAnswer)
+	ctx, cancel := context.WithTimeoutCause(c.ctx, responseTimeout, errNoAnswer)
 	defer cancel()
-	answer, err := c.request(ctx, method, bytes.NewReader(request))
+	response, err := c.request(ctx, method, bytes.NewReader(request))
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }() // all is read
-	message, err := readAnswer(answer)
+	defer func() { _ = response.Body.Close() }() // everything has been read
+	message, err := readResponse(response)
 	if err != nil {
 		return nil, reason(ctx, err)
 	}
-	return judge(message)
+	return parseResponse(message)
 }
 
 func (c *connection) request(ctx context.Context, method string, body io.Reader) (*http.Response, error) {
@@ -279,21 +279,21 @@ func (c *connection) request(ctx context.Context, method string, body io.Reader)
 		return nil, err
 	}
 	c.target.sign(request.Header)
-	answer, err := c.client.Do(request)
+	response, err := c.client.Do(request)
 	if err != nil {
 		if e, ok := errors.AsType[*url.Error](err); ok {
-			err = e.Err // the rest is known
+			err = e.Err // the method and URL add nothing
 		}
 		return nil, reason(ctx, err)
 	}
-	if answer.StatusCode != http.StatusOK {
-		_ = answer.Body.Close()
-		return nil, fmt.Errorf("%w: it says %s", errNoGRPC, answer.Status)
+	if response.StatusCode != http.StatusOK {
+		_ = response.Body.Close()
+		return nil, fmt.Errorf("%w: it says %s", errNoGRPC, response.Status)
 	}
-	return answer, nil
+	return response, nil
 }
 
-// reason is why a request failed: ctx may have ended before.
+// reason returns the cause of ctx if it is done, and otherwise err.
 func reason(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
@@ -323,19 +323,19 @@ func (t *Target) sign(h http.Header) {
 	}
 }
 
-// readAnswer reads a message of an answer, or why there is none.
-func readAnswer(answer *http.Response) ([]byte, error) {
-	message, err := readFrame(answer.Body)
+// readResponse reads one message from a response, or returns why there is none.
+func readResponse(response *http.Response) ([]byte, error) {
+	message, err := readFrame(response.Body)
 	if !errors.Is(err, io.EOF) {
 		return message, err
 	}
-	status := answer.Trailer.Get("Grpc-Status")
+	status := response.Trailer.Get("Grpc-Status")
 	if status == "" {
-		status = answer.Header.Get("Grpc-Status") // there was nothing else
+		status = response.Header.Get("Grpc-Status") // a trailers-only response
 	}
-	text := answer.Trailer.Get("Grpc-Message")
+	text := response.Trailer.Get("Grpc-Message")
 	if text == "" {
-		text = answer.Header.Get("Grpc-Message")
+		text = response.Header.Get("Grpc-Message")
 	}
 	if status == "" || status == "0" {
 		return nil, errEnded

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// refusal is a status of RocketMQ that is not OK.
-type refusal struct {
+// statusError is a RocketMQ status other than OK.
+type statusError struct {
 	code code
 	text string
 }
 
-func (r *refusal) Error() string { return fmt.Sprintf("%s (code %d)", r.text, r.code) }
+func (r *statusError) Error() string { return fmt.Sprintf("%s (code %d)", r.text, r.code) }
 
 // code is a Status code; only those that are handled differently are named.
 type code uint64
@@ -45,9 +45,9 @@ const (
 	slaveTimeout       code = 50402
 )
 
-// judge parses an answer, whose first field is its status.
-func judge(answer []byte) ([]field, error) {
-	all, err := fields(answer)
+// parseResponse parses a response, and returns an error unless its first field, the status, is OK.
+func parseResponse(response []byte) ([]field, error) {
+	all, err := fields(response)
 	if err != nil {
 		return nil, err
 	}
@@ -59,12 +59,12 @@ func judge(answer []byte) ([]field, error) {
 		if err != nil {
 			return nil, err
 		}
-		r := &refusal{}
+		r := &statusError{}
 		for _, s := range status {
 			if s.name == 1 {
 				r.code = code(s.number)
 			} else {
-				r.text, _, _ = strings.Cut(string(s.bytes), "\n") // the rest is advertisement
+				r.text, _, _ = strings.Cut(string(s.bytes), "\n") // the other lines are boilerplate
 			}
 		}
 		if r.code != ok {
@@ -75,11 +75,11 @@ func judge(answer []byte) ([]field, error) {
 }
 
 func isCode(err error, codes ...code) bool {
-	r, is := errors.AsType[*refusal](err)
+	r, is := errors.AsType[*statusError](err)
 	return is && slices.Contains(codes, r.code)
 }
 
-// typeIn finds in the route of a topic what type of messages this target sends there.
+// typeIn chooses, from a topic's route, the message type to send to that topic.
 func typeIn(route []field) (messageType, error) {
 	var types []messageType
 	for _, f := range route {
@@ -105,12 +105,12 @@ func typeIn(route []field) (messageType, error) {
 	case len(types) == 0 || slices.Contains(types, normal) || slices.Contains(types, 0):
 		return normal, nil
 	}
-	return 0, &refusal{wrongType, fmt.Sprintf("the topic takes messages of type %s only", types[0])}
+	return 0, &statusError{wrongType, fmt.Sprintf("the topic takes messages of type %s only", types[0])}
 }
 
-// explain adds to an error what to do about it.
+// explain adds a suggested fix to an error.
 func (t *Target) explain(topic string, err error) error {
-	cure := ""
+	hint := ""
 	switch {
 	case isCode(err, topicNotFound, notFound):
 		return fmt.Errorf("rocketmq: there is no topic %q: create it, with mqadmin updateTopic -t %s -a +message.type=FIFO (%w)", topic, topic, err)
@@ -119,53 +119,52 @@ func (t *Target) explain(topic string, err error) error {
 	case isCode(err, wrongType):
 		return fmt.Errorf("rocketmq: topic %q: %w; name one that takes FIFO or NORMAL", topic, err)
 	case isCode(err, unauthorized):
-		cure = "check access_key and secret_key"
+		hint = "check access_key and secret_key"
 	case isCode(err, bodyEmpty):
-		cure = "set format to json, or enableMessageBodyEmptyCheck of the proxy to false"
+		hint = "set format to json, or enableMessageBodyEmptyCheck of the proxy to false"
 	case isCode(err, payloadTooLarge, bodyTooLarge):
-		cure = "raise maxMessageSize of proxy and brokers"
+		hint = "raise maxMessageSize of proxy and brokers"
 	case isCode(err, headersTooLarge, propertiesTooLarge):
-		cure = "raise maxUserPropertySize and userPropertyMaxNum of the proxy"
+		hint = "raise maxUserPropertySize and userPropertyMaxNum of the proxy"
 	case errors.Is(err, errNoGRPC):
-		cure = "check that the port is that of the proxy for gRPC, 8081 if grpcServerPort is not set, and encrypted"
+		hint = "check that the port is that of the proxy for gRPC, 8081 if grpcServerPort is not set, and encrypted"
 	}
-	if cure == "" {
+	if hint == "" {
 		return fmt.Errorf("rocketmq: %w", err)
 	}
-	return fmt.Errorf("rocketmq: %w; %s", err, cure)
+	return fmt.Errorf("rocketmq: %w; %s", err, hint)
 }
 
-// final reports whether RocketMQ will never take a message. What is wrong with its topic is
-// final only if the name comes from the message: otherwise any client could hold up all
-// others.
-func (c *connection) final(topic string, err error) bool {
+// isPermanent reports whether RocketMQ will never accept a message. A problem with its topic is permanent
+// only if the name comes from the message: otherwise any client could block all others.
+func (c *connection) isPermanent(topic string, err error) bool {
 	if isCode(err, illegalTag, illegalKey, illegalGroup, illegalProperty, corrupted, payloadTooLarge, bodyTooLarge, bodyEmpty, headersTooLarge, propertiesTooLarge) {
 		return true
 	}
 	if _, fixed := c.target.encoder.topic.Constant(); fixed {
 		return false
 	}
-	return isCode(err, illegalTopic, wrongType, forbidden) || isCode(err, notFound, topicNotFound) && c.never(topic)
+	return isCode(err, illegalTopic, wrongType, forbidden) || isCode(err, notFound, topicNotFound) && c.neverExisted(topic)
 }
 
-// isUnknown reports whether RocketMQ has answered with an error that may be the fault of the message,
-// or its own. The proxy has one code for most of what goes wrong behind it (ResponseBuilder.java), so
-// that a broker which is down shows only in the text.
-func isUnknown(err error) bool {
-	r, is := errors.AsType[*refusal](err)
+// isAmbiguous reports whether a RocketMQ error could be caused by either the message or the server. The proxy
+// has one code for most backend failures (ResponseBuilder.java), so a broker that is down can be recognized
+// only from the text.
+func isAmbiguous(err error) bool {
+	r, is := errors.AsType[*statusError](err)
 	if !is || isCode(err, illegalTopic, wrongType, unknownClient, unauthorized, forbidden, notFound, topicNotFound,
 		requestTimeout, tooManyRequests, haNotAvailable, proxyTimeout, masterTimeout, slaveTimeout) {
 		return false
 	}
 	text := strings.ToLower(r.text)
-	return !slices.ContainsFunc([]string{"connect", "send request", "not available", "busy", "no writable queue"}, func(away string) bool {
-		return strings.Contains(text, away)
+	return !slices.ContainsFunc([]string{"connect", "send request", "not available", "busy", "no writable queue"}, func(phrase string) bool {
+		return strings.Contains(text, phrase)
 	})
 }
 
-// never reports whether a missing topic never existed. RocketMQ forgets topics while their
+// neverExisted reports whether a missing topic really does not exist. RocketMQ forgets topics while their
 // broker is down, so it must still know some other topic.
-func (c *connection) never(topic string) bool {
+func (c *connection) neverExisted(topic string) bool {
 	if _, was := c.target.topics.Load(topic); was {
 		return false
 	}

@@ -22,11 +22,11 @@ type encoder struct {
 	format                           Format
 }
 
-// sending is a message on its way.
-type sending struct {
+// outbound is an in-flight message.
+type outbound struct {
 	origin       *bridge.Message
 	topic, group string
-	message      pack // without its type and body, which stand at the end
+	message      pack // without its type and body, which are appended last
 	system       pack // its system_properties
 	body         []byte
 	expires      time.Time // zero: never
@@ -40,9 +40,9 @@ const (
 	maxGroup = 63
 )
 
-func (t *Target) encode(m *bridge.Message) *sending {
+func (t *Target) encode(m *bridge.Message) *outbound {
 	e := t.encoder
-	s := &sending{origin: m, topic: legalTopic(e.topic.Text(m)), group: legalGroup(e.group.Text(m))}
+	s := &outbound{origin: m, topic: legalTopic(e.topic.Text(m)), group: legalGroup(e.group.Text(m))}
 	at := m.At
 	if at.IsZero() {
 		at = time.Now()
@@ -73,7 +73,7 @@ func (t *Target) encode(m *bridge.Message) *sending {
 	return s
 }
 
-// resource is a topic, as the first field of a message or request.
+// resource encodes a topic as the first field of a message or request.
 func (t *Target) resource(topic string) pack {
 	return pack{}.part(1, pack{}.text(1, t.options.Namespace).text(2, topic))
 }
@@ -91,7 +91,7 @@ func (t *Target) messageID() string {
 
 var idEpoch = time.Date(2021, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// messageType is a kind of message, of which a topic takes one or all.
+// messageType is a RocketMQ message type. A topic accepts one type or all.
 type messageType uint64
 
 const (
@@ -115,8 +115,8 @@ func (m messageType) String() string {
 	return fmt.Sprint(uint64(m))
 }
 
-// request builds the SendMessage request, with its prefix, for a topic that takes a type.
-func (s *sending) request(kind messageType) []byte {
+// request builds the SendMessage request, including the gRPC prefix, for the given message type.
+func (s *outbound) request(kind messageType) []byte {
 	system := s.system.number(6, uint64(kind))
 	if kind == fifo {
 		system = system.text(17, s.group)
@@ -136,9 +136,9 @@ func (s *sending) request(kind messageType) []byte {
 	return request
 }
 
-// properties are the headers of a message. RocketMQ allows one per name, so a repeated
-// User Property is joined with commas. It takes no control characters: a value that has
-// any is encoded in Base64, and its name says so.
+// properties returns the headers of a message. RocketMQ allows one per name, so a repeated User Property is
+// joined with commas. It does not accept control characters, so a value that has any is encoded in Base64,
+// and its name gets the suffix "_base64".
 func properties(m *bridge.Message) map[string]string {
 	all := make(map[string]string, 8+len(m.Properties.User))
 	for name, value := range m.Headers() {
@@ -157,13 +157,13 @@ func properties(m *bridge.Message) map[string]string {
 	return all
 }
 
-// reserved reports whether a name is like those that RocketMQ keeps for itself
-// (MessageConst): capitals, digits and underscores, or two underscores at the beginning.
+// reserved reports whether a name is like those that RocketMQ reserves (MessageConst): capitals, digits and
+// underscores, or two underscores at the beginning.
 func reserved(name string) bool {
 	return strings.HasPrefix(name, "__") || strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == ""
 }
 
-// legalTopic turns a text into a name that RocketMQ allows.
+// legalTopic turns a string into a name that RocketMQ allows.
 func legalTopic(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -176,8 +176,8 @@ func legalTopic(text string) string {
 	}, text)
 }
 
-// legalGroup returns a group name that RocketMQ allows. A text that is too long
-// or not clean is replaced by its hash.
+// legalGroup returns a group name that RocketMQ allows. A string that is too long or not clean is replaced by
+// its hash.
 func legalGroup(text string) string {
 	switch {
 	case strings.TrimSpace(text) == "":
@@ -193,7 +193,7 @@ func isClean(text string) bool {
 	return utf8.ValidString(text) && strings.IndexFunc(text, unicode.IsControl) < 0
 }
 
-// clean substitutes an underscore for each character that RocketMQ does not take in texts.
+// clean substitutes an underscore for each character that RocketMQ does not accept in strings.
 func clean(text string) string {
 	if isClean(text) && !strings.Contains(text, "|") {
 		return text

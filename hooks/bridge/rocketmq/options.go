@@ -1,6 +1,6 @@
-// Package rocketmq is the target of a bridge to Apache RocketMQ 5, through its gRPC proxy.
-// Each message is acknowledged when RocketMQ has stored it, and the messages of a client
-// stay in order. What RocketMQ does not take at the moment is retried until it does.
+// Package rocketmq is the target of a bridge to Apache RocketMQ 5, through its gRPC proxy. Each message is
+// acknowledged when RocketMQ has stored it, and the messages of a client stay in order. Temporary failures
+// are retried until they succeed.
 package rocketmq
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// Format is what a message's body is, where no Payload is set.
+// Format selects the encoding of a message's body when no Payload template is set.
 type Format string
 
 // The formats.
@@ -22,19 +22,19 @@ const (
 	// Raw is the payload as it was published; the rest is in properties. Events other than
 	// messages are JSON.
 	Raw Format = "raw"
-	// JSON is the object that webhooks post.
+	// JSON is the object that webhooks send.
 	JSON Format = "json"
 )
 
-// Options configure a Target. Zero values mean the defaults.
+// Options configures a Target. Zero values mean the defaults.
 type Options struct {
 	// Endpoints are RocketMQ proxies, host:port; the first that answers is used.
 	Endpoints []string
-	// TLS, if not nil, protects the connections.
+	// TLS, if not nil, encrypts the connections.
 	TLS *tls.Config
 	// AccessKey and SecretKey sign each request. Without an AccessKey requests are not signed.
 	AccessKey, SecretKey string
-	// Namespace is the topics' namespace, where RocketMQ has several, as hosted ones do.
+	// Namespace is the topics' namespace, for installations that have several, such as hosted ones.
 	Namespace string
 
 	// Topic is a template, see bridge.Template, and must be set. Its result is turned into
@@ -46,7 +46,7 @@ type Options struct {
 	// Tag and Keys are templates. Consumers may filter by Tag, and operators find messages by
 	// Keys, which are separated by spaces. Without them a message has none.
 	Tag, Keys string
-	// Payload is a template, see bridge.ParsePayload. If empty, the body is as Format says.
+	// Payload is a template, see bridge.ParsePayload. If empty, Format determines the body.
 	Payload string
 	// Format is Raw if empty.
 	Format Format
@@ -72,7 +72,7 @@ func isPort(text string) bool {
 	return err == nil
 }
 
-// encoder reads the templates.
+// encoder parses the templates.
 func (o *Options) encoder() (*encoder, error) {
 	e := &encoder{format: cmp.Or(o.Format, Raw)}
 	if e.format != Raw && e.format != JSON {

@@ -13,24 +13,24 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Target forwards messages to RocketMQ. Make one with New.
+// Target forwards messages to RocketMQ. Create one with New.
 type Target struct {
 	options  Options
 	encoder  *encoder
 	clientID string
-	host     string        // of this machine, as RocketMQ shows it
-	id       [8]byte       // in the message IDs, with the number
+	host     string        // the local host name, which RocketMQ displays
+	id       [8]byte       // identifies this producer in message IDs
 	number   atomic.Uint32 // of the last message
 
-	ctx     context.Context // of all connections and goroutines; ends with Close
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	leaving chan struct{} // closed when nothing more is taken
-	news    news
+	ctx      context.Context // for all connections and goroutines; canceled by Close
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	stopping chan struct{} // closed when no more messages are accepted
+	health   health
 
-	topics    sync.Map // those that took a message
+	topics    sync.Map // topics that have accepted a message
 	lastTopic atomic.Pointer[string]
-	flight
+	inflight
 }
 
 // New returns a Target, or an error naming the invalid option.
@@ -42,16 +42,16 @@ func New(o Options) (*Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rocketmq: %w", err)
 	}
-	t := &Target{options: o, encoder: e, clientID: "linnet@" + rand.Text()[:12], leaving: make(chan struct{})}
+	t := &Target{options: o, encoder: e, clientID: "linnet@" + rand.Text()[:12], stopping: make(chan struct{})}
 	_, _ = rand.Read(t.id[:]) // it never fails
-	t.host, _ = os.Hostname() // it is only shown
+	t.host, _ = os.Hostname() // informational only
 	t.init()
 	return t, nil
 }
 
-// Open begins to connect.
+// Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
-	t.news.link = link
+	t.health.link = link
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.run)
 	for range maxRequests {
@@ -70,20 +70,20 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	s := t.encode(m)
 	s.done = done
 	select {
-	case t.room <- struct{}{}:
+	case t.slots <- struct{}{}:
 		t.add(s)
-	case <-t.leaving:
+	case <-t.stopping:
 	}
 }
 
-// Close waits for what is under way until ctx ends, or there is no connection.
+// Close waits for in-flight messages until ctx is done or there is no connection.
 func (t *Target) Close(ctx context.Context) error {
 	if t.cancel == nil {
 		return nil
 	}
-	close(t.leaving)
+	close(t.stopping)
 	select {
-	case <-t.leave():
+	case <-t.shutdown():
 	case <-ctx.Done():
 	}
 	t.cancel()
@@ -91,7 +91,7 @@ func (t *Target) Close(ctx context.Context) error {
 	return nil
 }
 
-// found notes that a topic is there.
+// found records that a topic exists.
 func (t *Target) found(topic string) {
 	if last := t.lastTopic.Load(); last == nil || *last != topic {
 		t.topics.Store(topic, nil)
@@ -100,13 +100,13 @@ func (t *Target) found(topic string) {
 }
 
 const (
-	firstPause   = 100 * time.Millisecond
-	longestPause = 5 * time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 5 * time.Second
 )
 
-// run keeps a connection to one of the endpoints. It is started by Open and ends with Close.
+// run maintains a connection to one of the endpoints. It is started by Open and stopped by Close.
 func (t *Target) run() {
-	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
+	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
 	for i := 0; ; i++ {
 		c, err := t.connect(t.options.Endpoints[i%len(t.options.Endpoints)])
 		served := err == nil
@@ -120,47 +120,47 @@ func (t *Target) run() {
 		if t.ctx.Err() != nil {
 			return
 		}
-		t.news.connection(t.explain("", err))
+		t.health.connection(t.explain("", err))
 		if served || (i+1)%len(t.options.Endpoints) == 0 {
 			pauses.Wait(t.ctx.Done())
 		}
 	}
 }
 
-// news is what the bridge knows of the other side.
-type news struct {
+// health tracks the state of RocketMQ and reports it to the bridge.
+type health struct {
 	link bridge.Link
 
-	mu    sync.Mutex
-	away  error // why there is no connection, or why it is unusable
-	stuck int   // messages that were not taken and are tried again
-	why   error // of the last of them
+	mu      sync.Mutex
+	connErr error // why there is no connection, or why it is unusable
+	stuck   int   // the number of failed messages that are being retried
+	lastErr error // the most recent error of such a message
 }
 
 // connection records the connection state; nil means that RocketMQ answers.
-func (n *news) connection(err error) { n.change(func() { n.away = err }) }
+func (n *health) connection(err error) { n.change(func() { n.connErr = err }) }
 
-// refused notes that a message was not taken; first says that it was for the first time.
-func (n *news) refused(err error, first bool) {
+// refused records a failed attempt; first is set for a message's first failure.
+func (n *health) refused(err error, first bool) {
 	n.change(func() {
-		n.why = err
+		n.lastErr = err
 		if first {
 			n.stuck++
 		}
 	})
 }
 
-// settled notes the end of a message that was refused.
-func (n *news) settled() { n.change(func() { n.stuck-- }) }
+// finished records that a message that had failed is done.
+func (n *health) finished() { n.change(func() { n.stuck-- }) }
 
-// change tells the link the current state.
-func (n *news) change(f func()) {
+// change applies f and reports the resulting state to the link.
+func (n *health) change(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
-	err := n.away
+	err := n.connErr
 	if err == nil && n.stuck > 0 {
-		err = n.why
+		err = n.lastErr
 	}
 	if err == nil {
 		n.link.Up()

@@ -8,9 +8,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// pack is a Protocol Buffers message under construction. The numbers of fields are those of
-// service.proto and definition.proto in apache/rocketmq/v2 of github.com/apache/rocketmq-apis.
-// What is empty is left out.
+// pack is a Protocol Buffers message under construction. The numbers of fields are those of service.proto and
+// definition.proto in apache/rocketmq/v2 of github.com/apache/rocketmq-apis. Empty fields are omitted.
 type pack []byte
 
 func (p pack) number(field protowire.Number, v uint64) pack {
@@ -36,27 +35,27 @@ func (p pack) entry(field protowire.Number, key, value string) pack {
 	return p.part(field, pack{}.text(1, key).text(2, value))
 }
 
-// prefixSize is what gRPC has before each message: whether it is compressed, and its length.
+// prefixSize is the size of the gRPC message prefix: a compression flag and the length.
 const prefixSize = 5
 
 func frame(message pack) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 }
 
-// maxAnswer is the longest message that is read. Answers have a few hundred bytes, and
-// the route of a topic as much for each of its queues.
-const maxAnswer = 16 << 20
+// maxResponse is the largest message that is read. Responses have a few hundred bytes, and a topic's route
+// has that much for each of its queues.
+const maxResponse = 16 << 20
 
 var errNoGRPC = errors.New("the other side speaks no gRPC")
 
-// readFrame reads a message; io.EOF says that there is none.
+// readFrame reads a message, and returns io.EOF if there is none.
 func readFrame(r io.Reader) ([]byte, error) {
 	var prefix [prefixSize]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
 		return nil, err
 	}
 	size := binary.BigEndian.Uint32(prefix[1:])
-	if prefix[0] != 0 || size > maxAnswer {
+	if prefix[0] != 0 || size > maxResponse {
 		return nil, errNoGRPC
 	}
 	message := make([]byte, size)

@@ -14,18 +14,18 @@ import (
 	"github.com/linnetmq/linnet/internal/mysqlurl"
 )
 
-// mySQL writes a batch as one INSERT with many rows, if the statement is one, and otherwise
-// runs it for each row in a transaction.
+// mySQL writes a batch as one multi-row INSERT if the statement allows that, and otherwise runs the statement
+// for each row in a transaction.
 type mySQL struct {
 	server *mysqlurl.Database
-	conn   *mysqlurl.Conn // nil without one
+	conn   *mysqlurl.Conn // nil while disconnected
 	insert *sql.Stmt      // prepared for the last batch; nil if none is
-	rows   int            // that it has
+	rows   int            // the number of rows in insert
 
-	text                string
-	before, row, behind string // of an INSERT; row is "" if it is none
-	statement           *statement
-	values              []any // reused
+	text               string
+	before, row, after string // the parts of an INSERT; row is "" for other statements
+	statement          *statement
+	values             []any // reused
 }
 
 func newMySQL(address string, s *statement) (*mySQL, error) {
@@ -33,18 +33,18 @@ func newMySQL(address string, s *statement) (*mySQL, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}
-	server.Config.MaxAllowedPacket = 0                                // as the server says
-	server.Config.Params = map[string]string{"time_zone": "'+00:00'"} // in which the driver writes times
+	server.Config.MaxAllowedPacket = 0                                // use the server's limit
+	server.Config.Params = map[string]string{"time_zone": "'+00:00'"} // the zone in which the driver writes times
 	m := &mySQL{server: server, text: strings.Join(s.texts, "?"), statement: s}
-	if before, row, behind, ok := splitRow(m.text); ok {
-		m.before, m.row, m.behind = before, row, behind
+	if before, row, after, ok := splitRow(m.text); ok {
+		m.before, m.row, m.after = before, row, after
 	}
 	return m, nil
 }
 
 func (m *mySQL) String() string { return m.server.String() }
 
-// maximumRows keeps to the 65535 parameters that a statement may have.
+// maximumRows stays within the limit of 65535 parameters per statement.
 func (m *mySQL) maximumRows() int { return 65_535 / len(m.statement.values) }
 
 func (m *mySQL) connect(ctx context.Context) error {
@@ -80,17 +80,17 @@ func (m *mySQL) write(ctx context.Context, rows []batch.Item) (err error) {
 	}
 	if m.insert == nil || m.rows != len(rows) {
 		if m.insert != nil {
-			_ = m.insert.Close() // the server does not answer that
+			_ = m.insert.Close() // the server sends no response to this
 		}
 		m.rows = len(rows)
-		if m.insert, err = m.conn.PrepareContext(ctx, m.before+m.row+strings.Repeat(","+m.row, len(rows)-1)+m.behind); err != nil {
+		if m.insert, err = m.conn.PrepareContext(ctx, m.before+m.row+strings.Repeat(","+m.row, len(rows)-1)+m.after); err != nil {
 			return err
 		}
 	}
 	return m.run(ctx, m.insert, rows)
 }
 
-func (m *mySQL) sift(ctx context.Context, rows []batch.Item) ([]error, error) {
+func (m *mySQL) writeSkippingBad(ctx context.Context, rows []batch.Item) ([]error, error) {
 	return m.writeEach(ctx, rows, true)
 }
 
@@ -106,10 +106,10 @@ func (m *mySQL) run(ctx context.Context, prepared *sql.Stmt, rows []batch.Item) 
 	return err
 }
 
-// writeEach runs the statement for each row, in one transaction. With sift it goes on after rows
-// that are refused. An INSERT that fails is undone by itself, a procedure is not
-// ("InnoDB Error Handling" in MySQL's manual).
-func (m *mySQL) writeEach(ctx context.Context, rows []batch.Item, sift bool) (refusals []error, err error) {
+// writeEach runs the statement for each row, in one transaction. With skipBad it continues after rejected
+// rows. A failed INSERT is rolled back automatically, but a failed procedure is not ("InnoDB Error Handling"
+// in MySQL's manual).
+func (m *mySQL) writeEach(ctx context.Context, rows []batch.Item, skipBad bool) (refusals []error, err error) {
 	tx, err := m.conn.BeginTx(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (m *mySQL) writeEach(ctx context.Context, rows []batch.Item, sift bool) (re
 	}
 	defer prepared.Close() //nolint:errcheck // with the transaction
 	savepoint := func(command string) (err error) {
-		if sift && m.row == "" {
+		if skipBad && m.row == "" {
 			_, err = tx.ExecContext(ctx, command+" linnet")
 		}
 		return err
@@ -131,7 +131,7 @@ func (m *mySQL) writeEach(ctx context.Context, rows []batch.Item, sift bool) (re
 		if err = savepoint("SAVEPOINT"); err != nil {
 			return nil, err
 		}
-		if err = m.run(ctx, prepared, rows[i:i+1]); err != nil && sift && m.judge(err) == refused {
+		if err = m.run(ctx, prepared, rows[i:i+1]); err != nil && skipBad && m.classify(err) == badRow {
 			refusals[i], err = err, savepoint("ROLLBACK TO")
 		}
 		if err != nil {
@@ -141,52 +141,50 @@ func (m *mySQL) writeEach(ctx context.Context, rows []batch.Item, sift bool) (re
 	return refusals, tx.Commit()
 }
 
-// unable are errors of a server that cannot write now, besides those of mysqlurl.Away: disk
-// or table full, memory, read-only, a query or connection that was ended, a lock that took
-// too long, a deadlock (MariaDB's list of error codes; 3024 and 1836 are MySQL's). 1047 is
-// a Galera node outside the primary component, which still prepares statements (MariaDB's
-// page on wsrep_cluster_status, and init_update_queries in its sql_parse.cc). 3100 is a member
-// that is not online in its group, 3101 a conflict within the group (MySQL's observer_trans.cc
-// of group replication, and its list of error codes). 1020 is a row that another transaction has
-// changed (MariaDB's innodb_snapshot_isolation), 1297 a temporary error of NDB, 1615 a table that
-// has changed. From 8002 on they are TiDB's conflicts, changes of the schema and busy stores
-// (error-codes.md of github.com/pingcap/docs).
-var unable = []uint16{
+// transientCodes are the error codes of a server that cannot write now, besides those of mysqlurl.Away: disk
+// or table full, memory, read-only, a query or connection that was ended, a lock that took too long, a
+// deadlock (MariaDB's list of error codes; 3024 and 1836 are MySQL's). 1047 is a Galera node outside the
+// primary component, which still prepares statements (MariaDB's page on wsrep_cluster_status, and
+// init_update_queries in its sql_parse.cc). 3100 is a member that is not online in its group, 3101 a conflict
+// within the group (MySQL's observer_trans.cc of group replication, and its list of error codes). 1020 is a
+// row that another transaction has changed (MariaDB's innodb_snapshot_isolation), 1297 a temporary error of
+// NDB, 1615 a table that has changed. From 8002 on they are TiDB's conflicts, changes of the schema and busy
+// stores (error-codes.md of github.com/pingcap/docs).
+var transientCodes = []uint16{
 	1021, 1030, 1037, 1038, 1041, 1047, 1114, 1180, 1205, 1213, 1290, 1317, 1412, 1792, 1836, 1927, 1969, 3024, 3100, 3101,
 	1020, 1297, 1615, 8002, 8005, 8022, 8027, 8028, 9001, 9002, 9003, 9004, 9005, 9006, 9007,
 }
 
-// unfit are errors of a row outside the classes for data and constraints: a value that is
-// truncated, of another character set or type, outside a view or all partitions, SIGNAL of a
-// trigger, a CHECK.
-var unfit = []uint16{1265, 1267, 1300, 1366, 1369, 1411, 1526, 1644, 3819, 3854, 3988}
+// rowCodes are the error codes for a bad row that are outside the SQLSTATE classes for data and constraints:
+// a value that is truncated, has another character set or type, or is outside a view or all partitions; a
+// trigger's SIGNAL; a CHECK.
+var rowCodes = []uint16{1265, 1267, 1300, 1366, 1369, 1411, 1526, 1644, 3819, 3854, 3988}
 
-// broken are errors for a missing table, column, routine, privilege or definer, and for a
-// column without a default that the statement leaves out (1364). Only writing finds them,
-// some behind a trigger or CALL, and they are not a row's fault. 3098 is a table without the
-// primary key that group replication needs.
-var broken = []uint16{1054, 1142, 1143, 1146, 1305, 1364, 1370, 1449, 3098}
+// schemaCodes are the error codes for a missing table, column, routine, privilege or definer, and for a
+// column without a default that the statement leaves out (1364). Only writing finds them, some behind a
+// trigger or CALL, and they are not a row's fault. 3098 is a table without the primary key that group
+// replication needs.
+var schemaCodes = []uint16{1054, 1142, 1143, 1146, 1305, 1364, 1370, 1449, 3098}
 
-// judge goes by the numbers of errors, and by the classes of SQLSTATE for data and
-// constraints.
-func (m *mySQL) judge(err error) verdict {
+// classify uses the error code, and the SQLSTATE classes for data and constraints.
+func (m *mySQL) classify(err error) errorClass {
 	my, ok := errors.AsType[*mysql.MySQLError](err)
 	switch {
 	case errors.Is(err, mysql.ErrPktTooLarge):
-		return refused
+		return badRow
 	case !ok:
 		return hungUp
-	case slices.Contains(slices.Concat(unable, broken, mysqlurl.Away), my.Number):
-		return passing
-	case string(my.SQLState[:2]) == "22", string(my.SQLState[:2]) == "23", slices.Contains(unfit, my.Number):
-		return refused
+	case slices.Contains(slices.Concat(transientCodes, schemaCodes, mysqlurl.Away), my.Number):
+		return transient
+	case string(my.SQLState[:2]) == "22", string(my.SQLState[:2]) == "23", slices.Contains(rowCodes, my.Number):
+		return badRow
 	}
-	return unclear
+	return ambiguous
 }
 
 func (m *mySQL) disconnect() {
 	if m.conn != nil {
-		_ = m.conn.Close() // it is of no further use
+		_ = m.conn.Close() // the connection is discarded either way
 		m.conn, m.insert = nil, nil
 	}
 }

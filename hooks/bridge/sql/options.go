@@ -12,11 +12,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// Options configure a Target. Zero values mean the defaults.
+// Options configures a Target. Zero values mean the defaults.
 type Options struct {
-	// URL is where the database is: postgres://user:password@host/database, with the
-	// settings of libpq, or mysql://user:password@host/database, also for MariaDB, with
-	// those of package hooks/auth/mysql.
+	// URL is the database address: postgres://user:password@host/database, with the settings of libpq, or
+	// mysql://user:password@host/database, also for MariaDB, with those of package hooks/auth/mysql.
 	URL string
 	// Statement is what is run for each message, like
 	//
@@ -25,7 +24,7 @@ type Options struct {
 	// Its placeholders are those of bridge.Template and become parameters: no value can
 	// change the statement. Values that a message lacks are NULL.
 	Statement string
-	// BatchSize is how many rows a transaction has at most; 0 means 1000.
+	// BatchSize is the maximum number of rows per transaction; 0 means 1000.
 	BatchSize int
 	// Timeout bounds a transaction; 0 means 1 minute.
 	Timeout time.Duration
@@ -39,7 +38,7 @@ const (
 	batchBytes = 4 << 20
 )
 
-// statement is an SQL statement with places for values.
+// statement is an SQL statement with placeholders.
 type statement struct {
 	template *bridge.Template
 	texts    []string // around the values
@@ -65,7 +64,7 @@ func parse(text string) (*statement, error) {
 	return s, nil
 }
 
-// open makes the database that a URL names, without connecting.
+// open returns the database for a URL, without connecting.
 func open(address string, s *statement) (database, error) {
 	scheme, _, _ := strings.Cut(address, "://")
 	switch scheme {

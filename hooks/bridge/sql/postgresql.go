@@ -21,16 +21,16 @@ import (
 	"github.com/linnetmq/linnet/internal/pgurl"
 )
 
-// postgreSQL writes a batch in one round trip: by arrays, or else the statement, all rows, and the
-// end of the transaction. Statements are unnamed, which works with poolers.
+// postgreSQL writes a batch in one round trip: with array parameters if possible, and otherwise by pipelining
+// the statement, all rows and the commit. Statements are unnamed, which works with connection poolers.
 type postgreSQL struct {
 	server    *pgurl.Database
 	statement *statement
 	text      string
 	values    [][]byte // of a row; reused
 
-	conn    *pgconn.PgConn // nil without one
-	types   []uint32       // of the parameters, as the server says
+	conn    *pgconn.PgConn // nil while disconnected
+	types   []uint32       // the parameter types, as reported by the server
 	formats []int16
 	arrays  *arrays // nil if they cannot be used
 }
@@ -71,10 +71,10 @@ func (p *postgreSQL) connect(ctx context.Context) error {
 	return nil
 }
 
-// explainable are the statements that EXPLAIN takes.
+// explainable matches the statements that EXPLAIN accepts.
 var explainable = regexp.MustCompile(`(?i)^\s*(INSERT|UPDATE|DELETE|MERGE|WITH|SELECT)\s`)
 
-// Types, by pg_type.dat of PostgreSQL.
+// Type OIDs, from PostgreSQL's pg_type.dat.
 const (
 	byteaType   = 17
 	int8Type    = 20
@@ -88,7 +88,7 @@ const (
 	jsonbType   = 3802
 )
 
-// binaryFormat makes the server take a parameter's bytes as they are.
+// binaryFormat passes a parameter's bytes unchanged.
 const binaryFormat = 1
 
 // check has the server parse the statement, which detects missing tables and columns,
@@ -99,19 +99,19 @@ func (p *postgreSQL) check(ctx context.Context) error {
 		if len(described.ParamOIDs) != len(p.values) {
 			return errors.New("statement: it has parameters of its own: write values like ${topic}, not $1")
 		}
-		p.adopt(ctx, described.ParamOIDs)
+		p.setTypes(ctx, described.ParamOIDs)
 		if explainable.MatchString(p.text) {
 			_, err = p.conn.ExecParams(ctx, "EXPLAIN "+p.text, make([][]byte, len(p.values)), nil, nil, nil).Close()
 		}
 	}
-	if err == nil || p.judge(err) == refused { // because it had no values
+	if err == nil || p.classify(err) == badRow { // the NULL parameters may violate a constraint
 		return nil
 	}
 	return fmt.Errorf("statement: %w", short(err))
 }
 
-// adopt takes the types of the parameters, which change with the table.
-func (p *postgreSQL) adopt(ctx context.Context, types []uint32) {
+// setTypes updates the parameter types, which can change when the table does.
+func (p *postgreSQL) setTypes(ctx context.Context, types []uint32) {
 	if slices.Equal(types, p.types) {
 		return
 	}
@@ -140,10 +140,10 @@ func (p *postgreSQL) write(ctx context.Context, rows []batch.Item) error {
 	return cmp.Or(err, pipeline.Close())
 }
 
-// sift gives each row a savepoint. After an error the server skips all up to the next Sync
-// (https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-PIPELINING), so each
-// row begins by rolling back to the savepoint, which after a good row undoes nothing.
-func (p *postgreSQL) sift(ctx context.Context, rows []batch.Item) ([]error, error) {
+// writeSkippingBad gives each row a savepoint. After an error the server skips everything up to the next Sync
+// (https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-PIPELINING), so each row begins
+// by rolling back to the savepoint, which after a good row undoes nothing.
+func (p *postgreSQL) writeSkippingBad(ctx context.Context, rows []batch.Item) ([]error, error) {
 	const mark, undo = "SAVEPOINT linnet", "ROLLBACK TO linnet"
 	pipeline := p.conn.StartPipeline(ctx)
 	run := func(text string) { pipeline.SendQueryParams(text, nil, nil, nil, nil) }
@@ -159,18 +159,18 @@ func (p *postgreSQL) sift(ctx context.Context, rows []batch.Item) ([]error, erro
 	err := pipeline.Flush()
 	refusals := make([]error, len(rows))
 	for i := 0; i < len(rows) && err == nil; i++ {
-		if refusals[i] = readToSync(pipeline); refusals[i] != nil && p.judge(refusals[i]) != refused {
+		if refusals[i] = readToSync(pipeline); refusals[i] != nil && p.classify(refusals[i]) != badRow {
 			err = refusals[i]
 		}
 	}
 	if err = cmp.Or(err, pipeline.Close()); err != nil {
-		p.disconnect() // which ends the transaction
+		p.disconnect() // rolls back the transaction
 		return nil, err
 	}
 	return refusals, short(p.conn.Exec(ctx, undo+"; COMMIT").Close())
 }
 
-// readToSync reads the answers up to the one for the next Sync, and returns the first error.
+// readToSync reads the responses up to the next Sync, and returns the first error.
 func readToSync(pipeline *pgconn.Pipeline) (first error) {
 	for {
 		result, err := pipeline.GetResults()
@@ -179,8 +179,8 @@ func readToSync(pipeline *pgconn.Pipeline) (first error) {
 		}
 		first = cmp.Or(first, short(err))
 		_, synced := result.(*pgconn.PipelineSync)
-		_, goesOn := errors.AsType[*pgconn.PgError](err)
-		if synced || err != nil && !goesOn {
+		_, isServerError := errors.AsType[*pgconn.PgError](err)
+		if synced || err != nil && !isServerError {
 			return first
 		}
 		if result == nil && err == nil {
@@ -189,7 +189,7 @@ func readToSync(pipeline *pgconn.Pipeline) (first error) {
 	}
 }
 
-// row has the parameters for a message, until the next call.
+// row returns the parameters for a message. They are valid until the next call.
 func (p *postgreSQL) row(m *bridge.Message) [][]byte {
 	for i := range p.values {
 		p.values[i] = p.value(i, m)
@@ -197,19 +197,19 @@ func (p *postgreSQL) row(m *bridge.Message) [][]byte {
 	return p.values
 }
 
-// value is a parameter as PostgreSQL reads its type, nil for NULL.
+// value encodes a parameter for its PostgreSQL type, or returns nil for NULL.
 func (p *postgreSQL) value(i int, m *bridge.Message) []byte {
-	place := &p.statement.values[i]
-	value := place.Of(m)
+	placeholder := &p.statement.values[i]
+	value := placeholder.Of(m)
 	text, _ := value.([]byte)
 	switch p.types[i] {
 	case jsonType, jsonbType:
 		if value != nil && utf8.Valid(text) {
-			return place.JSON(m)
+			return placeholder.JSON(m)
 		}
 	case int2Type, int4Type, int8Type:
 		if whole, fraction, ok := bytes.Cut(text, []byte(".")); ok && len(bytes.Trim(fraction, "0")) == 0 {
-			return whole // of 21.0
+			return whole // 21.0 becomes 21
 		}
 		fallthrough
 	case float4Type, float8Type, numericType:
@@ -229,29 +229,29 @@ func (p *postgreSQL) value(i int, m *bridge.Message) []byte {
 	return text
 }
 
-// judge goes by SQLSTATE (PostgreSQL's errcodes.txt).
-func (p *postgreSQL) judge(err error) verdict {
+// classify uses the SQLSTATE (PostgreSQL's errcodes.txt).
+func (p *postgreSQL) classify(err error) errorClass {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || len(pg.Code) != 5 {
 		return hungUp
 	}
 	switch pg.Code[:2] {
 	case "21", "22", "23", "44", "54": // a subquery with several rows, data, constraints, those of a view, too large for an index
-		return refused
+		return badRow
 	case "08", "25", "40", "53", "55", "57", "58": // connection, read-only, deadlock, resources, locks, shutdown, system
-		return passing
+		return transient
 	}
 	switch {
 	case pg.Code == "P0001", pg.Code == "42501" && pg.Routine == "ExecWithCheckOptions": // RAISE of a trigger, a policy
-		return refused
+		return badRow
 	case pg.Code == "XX001", pg.Code == "XX002": // damaged files
-		return passing
+		return transient
 	case pg.Code == "42501":
-		return passing // a privilege that only writing needs, such as on a sequence
+		return transient // a privilege that only writing needs, such as on a sequence
 	case pg.Code[:2] == "42" && pg.InternalQuery != "" && !strings.Contains(pg.Where, "EXECUTE"):
-		return passing // a query of a trigger or function that cannot be parsed, whatever the row; text that EXECUTE runs may come from it
+		return transient // a query of a trigger or function that cannot be parsed, whatever the row; text that EXECUTE runs may come from it
 	}
-	return unclear
+	return ambiguous
 }
 
 func (p *postgreSQL) disconnect() {
@@ -260,15 +260,15 @@ func (p *postgreSQL) disconnect() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = p.conn.Close(ctx) // it is of no further use
+	_ = p.conn.Close(ctx) // the connection is discarded either way
 	p.conn = nil
 }
 
 // short truncates an error message, which may contain the whole value.
 func short(err error) error {
-	const most = 300
-	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && len(pg.Message) > most {
-		pg.Message = strings.ToValidUTF8(pg.Message[:most], "") + "..."
+	const limit = 300
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && len(pg.Message) > limit {
+		pg.Message = strings.ToValidUTF8(pg.Message[:limit], "") + "..."
 	}
 	return err
 }

@@ -22,19 +22,19 @@ type arrays struct {
 	columns [][]byte // reused
 }
 
-// typeNames asks for the names of types, without a length. A domain has none here: a cast to it
-// would truncate a text that is too long, where an INSERT refuses it
+// typeNames queries the names of types, without a length modifier. It omits domains: a cast to a domain would
+// truncate a string that is too long, whereas an INSERT rejects it
 // (https://www.postgresql.org/docs/current/datatype-character.html).
 const typeNames = `SELECT pg_catalog.format_type(t.oid, -1)
 FROM unnest($1::oid[]) WITH ORDINALITY AS p(oid, n) JOIN pg_catalog.pg_type t ON t.oid = p.oid WHERE t.typtype <> 'd' ORDER BY n`
 
-// subquery in a row would not see the rows before it.
+// subquery matches a subquery, which in a multi-row statement would not see the preceding rows.
 var subquery = regexp.MustCompile(`(?i)\b(SELECT|TABLE)\b`)
 
 // findArrays returns nil for a statement that must be run for each row, and for a server that
 // only speaks PostgreSQL's protocol and does not understand this.
 func (p *postgreSQL) findArrays(ctx context.Context) *arrays {
-	before, row, behind, ok := splitRow(strings.Join(p.statement.texts, "?"))
+	before, row, after, ok := splitRow(strings.Join(p.statement.texts, "?"))
 	if !ok || strings.Count(row, "?") != len(p.types) || subquery.MatchString(before+row) {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (p *postgreSQL) findArrays(ctx context.Context) *arrays {
 		list += fmt.Sprintf("CAST(%s AS %s)%s", columns[i], names.Rows[i][0], texts[i+1])
 	}
 	text := fmt.Sprintf("%s SELECT %s FROM unnest(%s) AS linnet(%s) %s",
-		before[:strings.LastIndexAny(before, "Vv")], list, strings.Join(parameters, ", "), strings.Join(columns, ", "), behind)
+		before[:strings.LastIndexAny(before, "Vv")], list, strings.Join(parameters, ", "), strings.Join(columns, ", "), after)
 	if _, err := p.conn.Prepare(ctx, "", text, nil); err != nil { // such as for DEFAULT in the row
 		return nil
 	}

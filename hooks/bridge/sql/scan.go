@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// scanner walks through the text of a statement and recognizes the parts that are not SQL:
-// quoted strings and names, and comments. A doubled quote ends one and begins another. It
-// does not know syntax specific to one database, such as a backslash before a quote; the
-// database then reports the mistake.
+// scanner walks through the text of a statement and recognizes the parts that are not SQL: quoted strings and
+// names, and comments. A doubled quote ends one and begins another. It does not know syntax specific to one
+// database, such as a backslash before a quote; the database then reports the error.
 type scanner struct {
 	end string // what ends the current quote or comment; "" in plain SQL
 }
@@ -41,8 +40,8 @@ func (s *scanner) next(text string) (n int, plain bool) {
 	return 1, true
 }
 
-// quoted reports whether the place after one of the texts is within quotes or a comment,
-// and which.
+// quoted reports whether a placeholder between the texts is inside quotes or a comment, and returns its
+// index.
 func quoted(texts []string) (inside bool, at int) {
 	var s scanner
 	for i, text := range texts[:len(texts)-1] {
@@ -60,13 +59,12 @@ func quoted(texts []string) (inside bool, at int) {
 var (
 	insertWord = regexp.MustCompile(`(?i)^\s*(INSERT|REPLACE)\s`)
 	valuesWord = regexp.MustCompile(`(?i)^VALUES?\s*\(`)
-	behindRow  = regexp.MustCompile(`(?i)^\s*(;\s*|(AS\s+\w+\s+)?ON\s+DUPLICATE\s.*|ON\s+CONFLICT\b.*\bDO\s+NOTHING\s*;?\s*)?$`)
+	afterRow   = regexp.MustCompile(`(?i)^\s*(;\s*|(AS\s+\w+\s+)?ON\s+DUPLICATE\s.*|ON\s+CONFLICT\b.*\bDO\s+NOTHING\s*;?\s*)?$`)
 )
 
-// splitRow finds the row of an INSERT ... VALUES (...), so that it can be written several
-// times in one statement. text has ? in the places of parameters, all of which must be in the
-// row.
-func splitRow(text string) (before, row, behind string, ok bool) {
+// splitRow finds the row of an INSERT ... VALUES (...), so that it can be written several times in one
+// statement. text has ? for each parameter, and all of them must be in the row.
+func splitRow(text string) (before, row, after string, ok bool) {
 	if !insertWord.MatchString(text) {
 		return "", "", "", false
 	}
@@ -80,8 +78,8 @@ func splitRow(text string) (before, row, behind string, ok bool) {
 			depth++
 		case text[i] == ')':
 			if depth--; depth == 0 && start >= 0 {
-				before, row, behind = text[:start], text[start:i+1], text[i+1:]
-				return before, row, behind, !strings.Contains(before+behind, "?") && behindRow.MatchString(strings.ReplaceAll(behind, "\n", " "))
+				before, row, after = text[:start], text[start:i+1], text[i+1:]
+				return before, row, after, !strings.Contains(before+after, "?") && afterRow.MatchString(strings.ReplaceAll(after, "\n", " "))
 			}
 		case depth == 0 && start < 0 && i > 0 && (text[i-1] <= ' ' || text[i-1] == ')' || text[i-1] == '`'):
 			if found := valuesWord.FindString(text[i:]); found != "" {

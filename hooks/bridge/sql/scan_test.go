@@ -18,8 +18,8 @@ func TestSplitRow(t *testing.T) {
 		"INSERT INTO xvalues (a) SELECT ?":                                               "",
 		"UPDATE t SET a = ?":                                                             "",
 	} {
-		before, row, behind, ok := splitRow(text)
-		if have := strings.Join([]string{before, row, behind}, "|"); ok != (want != "") || ok && have != want {
+		before, row, after, ok := splitRow(text)
+		if have := strings.Join([]string{before, row, after}, "|"); ok != (want != "") || ok && have != want {
 			t.Errorf("%s\nhave %s, %t\nwant %s", text, have, ok, want)
 		}
 	}

@@ -12,44 +12,43 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Target writes a row for each message. Make one with New.
+// Target writes a row for each message. Create one with New.
 type Target struct {
-	address   string
-	timeout   time.Duration
-	statement *statement
-	database  database
-	link      bridge.Link
-	queue     *batch.Queue
-	sifting   bool // rows have been refused lately; owned by the queue's goroutine
+	address     string
+	timeout     time.Duration
+	statement   *statement
+	database    database
+	link        bridge.Link
+	queue       *batch.Queue
+	skippingBad bool // rows have been rejected recently, so use writeSkippingBad; owned by the queue's goroutine
 }
 
 // database is a connection to a database, opened on demand.
 type database interface {
-	// String names it, without secrets.
+	// String returns the address without credentials.
 	String() string
-	// connect makes the connection, if there is none, and then checks the statement.
+	// connect connects and validates the statement, unless it is already connected.
 	connect(ctx context.Context) error
 	// write runs the statement for all rows or, with an error, for none.
 	write(ctx context.Context, rows []batch.Item) error
-	// sift is a slower write that skips refused rows. It returns the reason for each, and nil
-	// for the others.
-	sift(ctx context.Context, rows []batch.Item) (refusals []error, err error)
-	// check finds what is wrong with the statement or the rights of the user. It changes
-	// nothing.
+	// writeSkippingBad is a slower write that skips rejected rows. It returns the error for each rejected
+	// row, and nil for the others.
+	writeSkippingBad(ctx context.Context, rows []batch.Item) (refusals []error, err error)
+	// check validates the statement and the user's privileges, without changing any data.
 	check(ctx context.Context) error
 	disconnect()
-	judge(err error) verdict
+	classify(err error) errorClass
 	maximumRows() int // in one write
 }
 
-// verdict is what an error means.
-type verdict int
+// errorClass is the category of a database error.
+type errorClass int
 
 const (
-	passing verdict = iota // the database cannot write now
-	refused                // a row is at fault, and always will be
-	unclear                // the row, the table, or the statement
-	hungUp                 // the connection has ended without a reason
+	transient errorClass = iota // the database cannot write now
+	badRow                      // a row is at fault, permanently
+	ambiguous                   // the row, the table or the statement may be at fault
+	hungUp                      // the connection closed without a reason
 )
 
 // New returns a Target, or an error naming the invalid option.
@@ -72,11 +71,11 @@ func New(o Options) (*Target, error) {
 	if o.BatchSize == 0 {
 		o.BatchSize = defaultBatch
 	}
-	t.queue = batch.New(batch.Options{Size: min(o.BatchSize, db.maximumRows()), Bytes: batchBytes, Deliver: t.deliver, Look: t.look})
+	t.queue = batch.New(batch.Options{Size: min(o.BatchSize, db.maximumRows()), Bytes: batchBytes, Deliver: t.deliver, Look: t.check})
 	return t, nil
 }
 
-// Open begins to connect.
+// Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link = link
 	t.queue.Open()
@@ -93,7 +92,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	t.queue.Send(m, done)
 }
 
-// Close writes what it was given until ctx ends.
+// Close writes the pending messages until ctx is done.
 func (t *Target) Close(ctx context.Context) error {
 	t.queue.Close(ctx)
 	t.database.disconnect()
@@ -101,51 +100,50 @@ func (t *Target) Close(ctx context.Context) error {
 }
 
 const (
-	lookTimeout  = 10 * time.Second
-	upPause      = 10 * time.Second // between checks while the database is up
-	downPause    = time.Second      // and while it is down
-	firstPause   = 100 * time.Millisecond
-	longestPause = 5 * time.Second
+	checkTimeout      = 10 * time.Second
+	upCheckInterval   = 10 * time.Second // between checks while the database is up
+	downCheckInterval = time.Second      // and while it is down
+	minBackoff        = 100 * time.Millisecond
+	maxBackoff        = 5 * time.Second
 )
 
-// look checks the database and the table, and returns when to check again.
-func (t *Target) look(ctx context.Context) time.Duration {
-	limited, cancel := context.WithTimeout(ctx, lookTimeout)
+// check verifies the database and the table, and returns when to check again.
+func (t *Target) check(ctx context.Context) time.Duration {
+	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	err := t.database.connect(limited)
 	if err == nil {
-		if err = t.database.check(limited); err != nil { // it may have ended while it was idle
+		if err = t.database.check(limited); err != nil { // the connection may have closed while idle
 			t.database.disconnect()
 			err = t.database.connect(limited)
 		}
 	}
 	if ctx.Err() != nil {
-		return downPause
+		return downCheckInterval
 	}
 	if err != nil {
 		t.down(err)
-		return downPause
+		return downCheckInterval
 	}
 	t.link.Up()
-	return upPause
+	return upCheckInterval
 }
 
 func (t *Target) down(err error) { t.link.Down(fmt.Errorf("%s: %w", t.address, err)) }
 
-// siftRows is how many rows are sifted at once: PostgreSQL keeps 64 savepoints of a transaction in
-// memory (https://www.postgresql.org/docs/current/subxacts.html).
-const siftRows = 64
+// maxSavepointRows limits the rows in one writeSkippingBad call: PostgreSQL keeps 64 savepoints of a
+// transaction in memory (https://www.postgresql.org/docs/current/subxacts.html).
+const maxSavepointRows = 64
 
-// deliver writes rows until the database has them, or will never have them. One that it does not
-// take fails its whole transaction: the rows are bisected until they are few enough to sift, or
-// that row is alone.
+// deliver writes rows until each is stored or permanently rejected. A bad row fails its whole transaction, so
+// the batch is bisected until it is small enough for writeSkippingBad, or the row is alone.
 func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
-	size, failures, pauses := len(rows), 0, retry.Pauses{First: firstPause, Longest: longestPause}
+	size, failures, pauses := len(rows), 0, retry.Pauses{First: minBackoff, Longest: maxBackoff}
 	for len(rows) > 0 {
-		if size = min(size, len(rows)); t.sifting {
-			size = min(size, siftRows)
+		if size = min(size, len(rows)); t.skippingBad {
+			size = min(size, maxSavepointRows)
 		}
-		refusals, what, err := t.write(ctx, rows[:size])
+		refusals, class, err := t.write(ctx, rows[:size])
 		switch {
 		case err == nil:
 			t.finish(rows[:size], refusals)
@@ -153,19 +151,19 @@ func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
 			pauses.Reset()
 		case ctx.Err() != nil:
 			return
-		case size == 1 && what == refused:
+		case size == 1 && class == badRow:
 			t.finish(rows[:1], []error{err})
 			rows = rows[1:]
-		case size == 1 && (what == unclear || what == hungUp && failures > 0):
+		case size == 1 && (class == ambiguous || class == hungUp && failures > 0):
 			rows[0].Done(bridge.Suspect(t.rowError(err)))
 			return // the others are redelivered after it
-		case size <= siftRows && what == refused && !t.sifting:
-			t.sifting = true
-		case what == refused || what == unclear:
+		case size <= maxSavepointRows && class == badRow && !t.skippingBad:
+			t.skippingBad = true
+		case class == badRow || class == ambiguous:
 			size /= 2
 		default:
-			size = max(size/2, 1)         // it may be too much for the timeout
-			if failures++; failures > 1 { // at first the connection may have ended while it was idle
+			size = max(size/2, 1)         // the batch may be too large for the timeout
+			if failures++; failures > 1 { // the first failure may be a connection that closed while idle
 				t.down(err)
 				pauses.Wait(ctx.Done())
 			}
@@ -173,7 +171,7 @@ func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
 	}
 }
 
-// finish reports the outcome of rows. Sifting goes on while it finds several.
+// finish reports the results of rows. Skipping mode stays on while it finds more than one bad row per write.
 func (t *Target) finish(rows []batch.Item, refusals []error) {
 	found := 0
 	for i, row := range rows {
@@ -184,42 +182,42 @@ func (t *Target) finish(rows []batch.Item, refusals []error) {
 		}
 		row.Done(err)
 	}
-	t.sifting = found > 1
+	t.skippingBad = found > 1
 }
 
-// rowError marks a server's answer to a row as a quotation, since it may repeat the row's values.
+// rowError marks a server's response to a row as a quotation, since it may repeat the row's values.
 func (t *Target) rowError(err error) error {
 	return fmt.Errorf("%s: "+quote.Mark("%w"), t.address, err)
 }
 
-// write writes rows in one transaction, or returns an error and its verdict.
-func (t *Target) write(ctx context.Context, rows []batch.Item) (refusals []error, what verdict, err error) {
+// write writes rows in one transaction, or returns an error and its class.
+func (t *Target) write(ctx context.Context, rows []batch.Item) (refusals []error, class errorClass, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	if err := t.database.connect(ctx); err != nil {
-		return nil, passing, err
+		return nil, transient, err
 	}
-	if t.sifting && len(rows) > 1 {
-		refusals, err = t.database.sift(ctx, rows)
+	if t.skippingBad && len(rows) > 1 {
+		refusals, err = t.database.writeSkippingBad(ctx, rows)
 	} else {
 		err = t.database.write(ctx, rows)
 	}
 	if err == nil {
 		t.link.Up()
-		return refusals, what, nil
+		return refusals, class, nil
 	}
-	if what = t.database.judge(err); ctx.Err() != nil {
-		what = passing
+	if class = t.database.classify(err); ctx.Err() != nil {
+		class = transient
 	}
-	if what == unclear && len(rows) == 1 {
-		if wrong := t.database.check(ctx); wrong != nil { // with every row
-			what, err = passing, wrong
+	if class == ambiguous && len(rows) == 1 {
+		if wrong := t.database.check(ctx); wrong != nil { // then every row would fail
+			class, err = transient, wrong
 		}
 	}
-	if what == passing || what == hungUp {
-		t.database.disconnect() // another server may be the one to write to now
+	if class == transient || class == hungUp {
+		t.database.disconnect() // another server may have become the primary
 	}
-	return nil, what, err
+	return nil, class, err
 }
 
 var _ bridge.Target = (*Target)(nil)

@@ -12,10 +12,10 @@ import (
 // address is a URL template. No message can divert a request to another host, or to another level of the
 // path. Errors do not show the URL: part of it may be secret.
 type address struct {
-	template *bridge.Template
-	receiver string // scheme and host
-	steps    int    // of the template itself, see steps
-	ups      int    // likewise
+	template       *bridge.Template
+	receiver       string // scheme and host
+	dotSegments    int    // in the template itself; see dotSegments
+	parentSegments int    // likewise; see parentSegments
 }
 
 func parseAddress(text string) (*address, error) {
@@ -33,21 +33,21 @@ func parseAddress(text string) (*address, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &address{template: t, receiver: u.Scheme + "://" + u.Host, steps: steps(sample), ups: ups(u)}, nil
+	return &address{template: t, receiver: u.Scheme + "://" + u.Host, dotSegments: dotSegments(sample), parentSegments: parentSegments(u)}, nil
 }
 
 // of returns the URL of a message.
 func (a *address) of(m *bridge.Message) (string, error) {
 	text := a.template.Text(m)
-	if u, err := url.Parse(text); err != nil || steps(text) != a.steps || ups(u) != a.ups {
+	if u, err := url.Parse(text); err != nil || dotSegments(text) != a.dotSegments || parentSegments(u) != a.parentSegments {
 		return "", errors.New(`the message leaves a part of the path empty, or makes it "." or ".."`)
 	}
 	return text, nil
 }
 
-// steps counts the empty, "." and ".." segments of a URL's path, at which servers go up a level or stay
+// dotSegments counts the empty, "." and ".." segments of a URL's path, at which servers go up a level or stay
 // where they are (RFC 3986, section 5.2.4). No escaping prevents that.
-func steps(address string) (n int) {
+func dotSegments(address string) (n int) {
 	path, _, _ := strings.Cut(address, "?")
 	for part := range strings.SplitSeq(path, "/") { //arch:ok the path of a URL
 		if part == "" || part == "." || part == ".." {
@@ -57,9 +57,9 @@ func steps(address string) (n int) {
 	return n
 }
 
-// ups counts the ".." segments in the unescaped path. Some servers and proxies unescape first, so that
+// parentSegments counts the ".." segments in the unescaped path. Some servers and proxies unescape first, so that
 // "..%2Fadmin" goes up a level, and some treat a backslash as a slash.
-func ups(u *url.URL) (n int) {
+func parentSegments(u *url.URL) (n int) {
 	for part := range strings.FieldsFuncSeq(u.Path, func(c rune) bool { return c == '/' || c == '\\' }) { //arch:ok the path of a URL
 		if part == ".." {
 			n++

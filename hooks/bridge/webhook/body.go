@@ -18,16 +18,16 @@ type body struct {
 	templates   []*bridge.Template
 	contentType string
 
-	shared                 bool // several go into one request
+	shared                 bool // several bodies can share one request
 	before, between, after string
 }
 
 const (
-	bodiesPlace  = "${bodies}"
-	webhookBatch = `{"events":[` + bodiesPlace + `]}`
+	bodiesPlaceholder = "${bodies}"
+	webhookBatch      = `{"events":[` + bodiesPlaceholder + `]}`
 )
 
-// parseBody reads the templates of the body and the batch. bare says that the method needs no body.
+// parseBody parses the body and batch templates. bare is set if the method needs no body.
 func parseBody(o *Options, bare bool) (*body, error) {
 	format := o.Format
 	switch {
@@ -95,7 +95,7 @@ func parseJSONLines(text string) (*body, error) {
 			start := len(lines)
 			lines = t.Append(lines, m)
 			for i := start; i < len(lines); i++ {
-				if lines[i] == '\n' || lines[i] == '\r' { // within a text it is escaped, so this is white space
+				if lines[i] == '\n' || lines[i] == '\r' { // it is escaped inside strings, so this one is white space
 					lines[i] = ' '
 				}
 			}
@@ -108,8 +108,8 @@ func parseJSONLines(text string) (*body, error) {
 
 func (b *body) parseBatch(text string) error {
 	b.shared, b.between = true, ","
-	b.before, b.after, _ = strings.Cut(text, bodiesPlace)
-	if strings.Count(text, "${") != 1 || !strings.Contains(text, bodiesPlace) || !json.Valid([]byte(b.before+`"",""`+b.after)) {
+	b.before, b.after, _ = strings.Cut(text, bodiesPlaceholder)
+	if strings.Count(text, "${") != 1 || !strings.Contains(text, bodiesPlaceholder) || !json.Valid([]byte(b.before+`"",""`+b.after)) {
 		return errors.New(`batch: write JSON whose only place is ${bodies}, in a list, like {"rows": [${bodies}]}`)
 	}
 	return nil

@@ -13,13 +13,13 @@ import (
 	"github.com/linnetmq/linnet/internal/eventpost"
 )
 
-// form makes requests as a receiver wants them, by templates, and reads its answers.
+// form builds requests in a receiver's own format from templates, and interprets its responses.
 type form struct {
 	method  *bridge.Template
 	url     *address
 	headers []header
 	body    *body
-	*answers
+	*responseParser
 	templates []*bridge.Template // all of them
 }
 
@@ -30,8 +30,8 @@ type header struct {
 
 var methods = []string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodGet}
 
-// newForm reads the templates. It returns nil if the requests are those of webhooks; constant
-// headers are part of o.Header then.
+// newForm parses the templates. It returns nil if the requests use the standard webhook format; it then adds
+// constant headers to o.Header.
 func newForm(o *Options) (f *form, err error) {
 	f = new(form)
 	if f.method, err = bridge.ParseTemplate(cmp.Or(o.Method, http.MethodPost), bridge.Text); err != nil {
@@ -55,10 +55,10 @@ func newForm(o *Options) (f *form, err error) {
 	if f.body, err = parseBody(o, fixed && (method == http.MethodGet || method == http.MethodDelete)); err != nil {
 		return nil, err
 	}
-	if f.answers, err = parseAnswer(o.Answer); err != nil {
+	if f.responseParser, err = parseAnswer(o.Answer); err != nil {
 		return nil, err
 	}
-	if o.Body == "" && o.Batch == "" && o.Answer == (Answer{}) && method == http.MethodPost && !slices.ContainsFunc(f.templates, hasPlaces) {
+	if o.Body == "" && o.Batch == "" && o.Answer == (Answer{}) && method == http.MethodPost && !slices.ContainsFunc(f.templates, hasPlaceholders) {
 		o.Header = f.header(&bridge.Message{}, o.Header)
 		return nil, nil //nolint:nilnil // that of webhooks is none
 	}
@@ -69,7 +69,7 @@ func newForm(o *Options) (f *form, err error) {
 	return f, nil
 }
 
-func hasPlaces(t *bridge.Template) bool {
+func hasPlaceholders(t *bridge.Template) bool {
 	_, constant := t.Constant()
 	return !constant
 }
@@ -104,7 +104,7 @@ func (f *form) header(m *bridge.Message, others http.Header) http.Header {
 	return all
 }
 
-// part is what one message gives to a request: all of it, but for the bodies of the others.
+// part is the request for a single message, before its body is joined with those of others.
 type part eventpost.Request
 
 // partOf returns a message's part, or why no request can be made from it.
@@ -125,12 +125,12 @@ func (f *form) partOf(m *bridge.Message) (p *part, err error) {
 	return p, nil
 }
 
-// goesWith reports whether two messages can share a request.
-func (p *part) goesWith(other *part) bool {
+// canBatchWith reports whether two messages can share a request.
+func (p *part) canBatchWith(other *part) bool {
 	return p.Method == other.Method && p.URL == other.URL && maps.EqualFunc(p.Header, other.Header, slices.Equal)
 }
 
-// Request implements eventpost.Form, for events whose notices are parts that go with each other.
+// Request implements eventpost.Form. The events' notices are parts that can share a request.
 func (f *form) Request(events []eventpost.Event) *eventpost.Request {
 	var r eventpost.Request
 	bodies := make([][]byte, len(events))

@@ -10,13 +10,13 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// line is the template of a line of InfluxDB: measurement,tag=value field=value time. See "Line
-// protocol" in the reference of InfluxDB 2, whose rules hold for 1 and 3, too.
+// line is a template for InfluxDB's line protocol: measurement,tag=value field=value time. See "Line
+// protocol" in the InfluxDB 2 reference, whose rules also apply to versions 1 and 3.
 type line struct {
 	measurement *bridge.Template
 	tags        []pair
 	fields      []pair
-	time        *bridge.Template // nil: the server's
+	time        *bridge.Template // nil: the server assigns the time
 	templates   []*bridge.Template
 }
 
@@ -27,14 +27,14 @@ type pair struct {
 	kind  kind // of a field
 }
 
-// kind says what the value of a field is.
+// kind is the type of a field's value.
 type kind int
 
 const (
-	jsonField     kind = iota // what it is in JSON
-	wholeField                // the same, but only a whole number: a place with an i after it
-	textField                 // between quotes
-	constantField             // as it is written
+	jsonField     kind = iota // the type that it has in JSON
+	integerField              // an integer: a placeholder followed by i
+	textField                 // a quoted string
+	constantField             // a literal
 )
 
 const lineExample = "climate,room=${topic[1]} temp=${payload.temp} ${at.ns}"
@@ -59,7 +59,8 @@ func parseLine(text string) (l *line, err error) {
 	return l, err
 }
 
-// split cuts a template at a character where that is not escaped, between quotes or in a place.
+// split splits a template at each occurrence of a character that is not escaped, quoted or inside a
+// placeholder.
 func split(text string, at byte) (all []string) {
 	start, quoted := 0, false
 	for i := 0; i < len(text); i++ {
@@ -118,9 +119,9 @@ func (l *line) parseField(text string) (p pair, err error) {
 	sides := split(text, '=')
 	value, syntax := sides[len(sides)-1], bridge.JSON
 	switch whole, isWhole := strings.CutSuffix(value, "i"); {
-	case len(sides) <= 2 && isPlace(value):
-	case len(sides) == 2 && isWhole && isPlace(whole):
-		p.kind, value = wholeField, whole
+	case len(sides) <= 2 && isPlaceholder(value):
+	case len(sides) == 2 && isWhole && isPlaceholder(whole):
+		p.kind, value = integerField, whole
 	case len(sides) == 2 && len(value) > 2 && value[0] == '"' && value[len(value)-1] == '"':
 		p.kind, value, syntax = textField, unescapeText.Replace(value[1:len(value)-1]), bridge.Text
 	case len(sides) == 2 && constant.MatchString(value):
@@ -134,8 +135,8 @@ func (l *line) parseField(text string) (p pair, err error) {
 	return p, err
 }
 
-// isPlace reports whether a text is one place and nothing else.
-func isPlace(text string) bool {
+// isPlaceholder reports whether text is exactly one placeholder.
+func isPlaceholder(text string) bool {
 	return strings.HasPrefix(text, "${") && bridge.PlaceLength(text) == len(text)
 }
 
@@ -154,8 +155,8 @@ func (l *line) of(m *bridge.Message) ([]byte, error) {
 			w.textField(f.key.Text(m), f.value.Text(m))
 		case f.kind == constantField:
 			w.field(f.key.Text(m), f.value.Text(m))
-		case f.kind == wholeField:
-			w.wholeField(f.key.Text(m), f.value.Append(nil, m))
+		case f.kind == integerField:
+			w.integerField(f.key.Text(m), f.value.Append(nil, m))
 		default:
 			w.jsonField(f.key.Text(m), f.value.Append(nil, m))
 		}

@@ -25,7 +25,7 @@ func TestLine(t *testing.T) {
 		{usual, "a", `{"a":"\ud800"}`, "! not valid UTF-8"},
 		{usual, "a", `{"a":"\ud83d\ude00\\ud800"}`, `m a="😀\\ud800"`},
 		{`m v="${payload}"`, "a", "\xff", "! not valid UTF-8"},
-		{usual, "a", `{"a":[` + strings.Repeat("{},", mostDecoded) + `1]}`, "! more than 1000 fields"},
+		{usual, "a", `{"a":[` + strings.Repeat("{},", maxDecoded) + `1]}`, "! more than 1000 fields"},
 		{`m v=${payload}`, "a", " 7\n", "m v=7"},
 		{`m v=${payload}`, "a", `1,evil=2`, `m v="1,evil=2"`},
 		{`m a=${payload["a b"]}i,b=${payload.b}i,c=${payload.c} ${payload.t}`, "a", `{"a b":9007199254740993}`, "m a=9007199254740993i"},
@@ -38,7 +38,7 @@ func TestLine(t *testing.T) {
 		{usual, "a", "21.5", "! write one like value=${payload}"},
 		{usual, `a/b\`, `{"a":1}`, "! it has a backslash"},
 		{usual, "a", `{"":1}`, "! leaves a name empty"},
-		{usual, "a", `{"a":[` + strings.Repeat("1,", mostFields) + `1]}`, "! more than 1000 fields"},
+		{usual, "a", `{"a":[` + strings.Repeat("1,", maxFields) + `1]}`, "! more than 1000 fields"},
 		{"${payload} a=1", "a", "#m", "! would be a comment"},
 	} {
 		l, err := parseLine(tt.template)

@@ -17,22 +17,22 @@ import (
 	"github.com/linnetmq/linnet/internal/quote"
 )
 
-// lineWriter writes a line of InfluxDB so that no value can break out of its place, and
-// records the first value for which that is impossible.
+// lineWriter writes InfluxDB line protocol so that no value can break out of its position, and records an
+// error for the first value for which that is impossible.
 type lineWriter struct {
 	text   []byte
 	fields int
-	values map[string]string // of the fields, without the marks of their types
+	values map[string]string // the field values, without type markers
 	err    error
 }
 
 // Bounds on how large a JSON object can make a line: the names of objects are repeated in those
 // of their fields.
 const (
-	mostFields  = 1000
-	longestName = 1000
-	// mostDecoded bounds the memory for decoding a value: it counts commas and braces, even in strings.
-	mostDecoded = 100_000
+	maxFields     = 1000
+	maxNameLength = 1000
+	// maxDecoded bounds the memory for decoding a value: it counts commas and braces, even in strings.
+	maxDecoded = 100_000
 )
 
 // The protocol has no way to write a line break, so it is written as InfluxData's clients do.
@@ -48,14 +48,14 @@ func (w *lineWriter) fail(format string, args ...any) {
 	}
 }
 
-// name writes a measurement, a key, or the value of a tag. Versions of InfluxDB disagree on what a
-// backslash there means for the character after it, and on whether a quote begins a text.
+// name writes a measurement, a key, or the value of a tag. Versions of InfluxDB disagree on what a backslash
+// there means for the character after it, and on whether a quote begins a string.
 func (w *lineWriter) name(text string, escape *strings.Replacer) {
 	switch {
 	case text == "":
 		w.fail("the message leaves a name empty")
-	case len(text) > longestName:
-		w.fail("%.40q... has more than %d bytes, too many for a name or a tag", text, longestName)
+	case len(text) > maxNameLength:
+		w.fail("%.40q... has more than %d bytes, too many for a name or a tag", text, maxNameLength)
 	case strings.ContainsAny(text, "\\\"\x00") || !utf8.ValidString(text):
 		w.fail("%.40q cannot be a name or a tag: it has a backslash, a double quote, or bytes that are no text", text)
 	}
@@ -79,7 +79,7 @@ func (w *lineWriter) tag(key, value string) {
 	w.name(value, escapeName)
 }
 
-// field writes a field whose value is written already.
+// field writes a field whose value is already encoded.
 func (w *lineWriter) field(key, value string) {
 	if key == "time" { // InfluxDB 1 would drop it without an error
 		key = "time_"
@@ -106,7 +106,7 @@ func (w *lineWriter) textField(key, text string) {
 	w.field(key, `"`+escapeText.Replace(text)+`"`)
 }
 
-func (w *lineWriter) wholeField(key string, value []byte) {
+func (w *lineWriter) integerField(key string, value []byte) {
 	number := string(bytes.TrimSpace(value))
 	if number == "null" {
 		return
@@ -132,8 +132,8 @@ func (w *lineWriter) object(value []byte) {
 }
 
 func (w *lineWriter) decode(text []byte) (value any) {
-	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("{")) > mostDecoded {
-		w.fail("the message has more than %d fields", mostFields)
+	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("{")) > maxDecoded {
+		w.fail("the message has more than %d fields", maxFields)
 		return nil
 	}
 	if bytes.Contains(text, []byte(`\u`)) && !utf8.Valid(jsonstring.AppendUnquoted(nil, fmt.Appendf(nil, `"%s"`, text))) {
@@ -146,10 +146,10 @@ func (w *lineWriter) decode(text []byte) (value any) {
 	return value
 }
 
-// value names the parts of objects and lists as Telegraf does: state_values_0.
+// value flattens objects and arrays into fields, named as Telegraf does: state_values_0.
 func (w *lineWriter) value(key string, value any) {
-	if value != nil && (w.fields >= mostFields || len(key) > longestName) {
-		w.fail("the message has more than %d fields, or one whose name has more than %d bytes", mostFields, longestName)
+	if value != nil && (w.fields >= maxFields || len(key) > maxNameLength) {
+		w.fail("the message has more than %d fields, or one whose name has more than %d bytes", maxFields, maxNameLength)
 	}
 	if w.err != nil {
 		return

@@ -15,16 +15,16 @@ import (
 	"github.com/linnetmq/linnet/internal/hosts"
 )
 
-// login is a transport that adds a token of OAuth 2 to requests. It belongs to one goroutine.
-type login struct {
+// oauthTransport adds an OAuth 2 token to requests. It is not safe for concurrent use.
+type oauthTransport struct {
 	config   clientcredentials.Config
-	provider *http.Client // asks for tokens
-	host     string       // what errors say of it
+	provider *http.Client // requests tokens
+	host     string       // the provider's host, for error messages
 	next     http.RoundTripper
-	token    *oauth2.Token // nil until there is one
+	token    *oauth2.Token // nil until a token has been obtained
 }
 
-func newLogin(o *OAuth, provider *http.Client, next http.RoundTripper) (*login, error) {
+func newOAuthTransport(o *OAuth, provider *http.Client, next http.RoundTripper) (*oauthTransport, error) {
 	u, err := hosts.ParseHTTP(o.TokenURL)
 	if err != nil {
 		return nil, fmt.Errorf("oauth.token_url: %w", err)
@@ -32,7 +32,7 @@ func newLogin(o *OAuth, provider *http.Client, next http.RoundTripper) (*login, 
 	if o.ClientID == "" || o.ClientSecret == "" {
 		return nil, errors.New("oauth: write both client_id and client_secret_file")
 	}
-	l := &login{provider: provider, host: u.Host, next: cmp.Or(next, http.DefaultTransport)}
+	l := &oauthTransport{provider: provider, host: u.Host, next: cmp.Or(next, http.DefaultTransport)}
 	l.config.TokenURL, l.config.ClientID, l.config.ClientSecret, l.config.Scopes = o.TokenURL, o.ClientID, o.ClientSecret, o.Scopes
 	if o.Audience != "" {
 		l.config.EndpointParams = url.Values{"audience": {o.Audience}}
@@ -42,7 +42,7 @@ func newLogin(o *OAuth, provider *http.Client, next http.RoundTripper) (*login, 
 
 // RoundTrip makes a request with the token. If the token was revoked before it expired, it
 // retries once with a new one.
-func (l *login) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *oauthTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	old := l.token.Valid()
 	resp, err := l.send(r)
 	if err != nil || resp.StatusCode != http.StatusUnauthorized {
@@ -51,14 +51,14 @@ func (l *login) RoundTrip(r *http.Request) (*http.Response, error) {
 	if l.token = nil; !old {
 		return resp, nil
 	}
-	_ = resp.Body.Close() // nobody reads it
+	_ = resp.Body.Close() // the response is discarded
 	return l.send(r)
 }
 
-func (l *login) send(r *http.Request) (_ *http.Response, err error) {
+func (l *oauthTransport) send(r *http.Request) (_ *http.Response, err error) {
 	if !l.token.Valid() {
 		if l.token, err = l.config.Token(context.WithValue(r.Context(), oauth2.HTTPClient, l.provider)); err != nil {
-			return nil, fmt.Errorf("%w: %s gives no token: %s", eventpost.ErrLogin, l.host, whyNoToken(err))
+			return nil, fmt.Errorf("%w: %s gives no token: %s", eventpost.ErrLogin, l.host, describeTokenError(err))
 		}
 	}
 	r = r.Clone(r.Context())
@@ -71,8 +71,9 @@ func (l *login) send(r *http.Request) (_ *http.Response, err error) {
 	return l.next.RoundTrip(r)
 }
 
-// whyNoToken leaves out the provider's page, which may repeat the secret.
-func whyNoToken(err error) string {
+// describeTokenError describes a failed token request. It omits the response body, which may repeat the
+// secret.
+func describeTokenError(err error) string {
 	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		return fmt.Sprintf("the answer is %s, error %.50q: check token_url, client_id, client_secret and scopes of oauth", e.Response.Status, e.ErrorCode)
 	}

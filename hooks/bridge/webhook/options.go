@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// Options configure a Target. Zero values mean the defaults. Templates are those of bridge.Template.
+// Options configures a Target. Zero values mean the defaults. Templates are those of bridge.Template.
 type Options struct {
 	// URL is where requests go; http or https. Its path and query are a template.
 	URL string
-	// Method is a template that gives POST, PUT, PATCH, DELETE or GET; "" means POST.
+	// Method is a template that produces POST, PUT, PATCH, DELETE or GET; "" means POST.
 	Method string
 	// Headers are lines like "X-Device: ${client_id}", with a template after the colon. One whose
 	// value is empty is left out.
 	Headers []string
-	// Body is the template for one message's body, in Format. If it is "", the body is the JSON
-	// that webhooks post, or nothing with GET and DELETE.
+	// Body is the template for one message's body, in Format. If it is "", the body is the JSON that webhooks
+	// send, or nothing with GET and DELETE.
 	Body string
 	// Format is the format of Body; if "", JSON for a Body that begins with '{' or '[', else Text.
 	Format Format
@@ -27,14 +27,14 @@ type Options struct {
 	// commas between them, like {"rows": [${bodies}]}. Without it a Body in JSON gets one request
 	// per message. Messages share a request only if their URL, method and headers are the same.
 	Batch string
-	// Answer says what to read from a response besides its status.
+	// Answer specifies what to read from a response besides its status.
 	Answer Answer
 
 	// Secret, if not empty, signs each request, as in package hooks/webhook.
 	Secret string
-	// Header is sent with each request, as it is. Errors do not show it.
+	// Header is sent unchanged with each request. It never appears in errors.
 	Header http.Header
-	// OAuth, if not nil, gets a token for the requests.
+	// OAuth, if not nil, obtains an access token for the requests.
 	OAuth *OAuth
 	// TLS, if not nil, is for an https URL. It has no effect with Client.
 	TLS *tls.Config
@@ -45,32 +45,32 @@ type Options struct {
 	BatchDelay time.Duration
 	// Timeout bounds one request; 0 means 10 s. For a single event it grows up to two minutes.
 	Timeout time.Duration
-	// Attempts is how many times an event that causes an error is sent before it is refused; 0 means
-	// that the bridge finds out whether the event is at fault, see bridge.Suspect. While the
-	// receiver is unreachable, or refuses everything because the address or the login is wrong,
-	// events wait in any case. It applies only to requests in the webhook format.
+	// Attempts is how many times a failing event is sent before it is dead-lettered. With 0, the bridge's
+	// poison message detection decides; see bridge.Suspect. Events always stay queued while the receiver is
+	// unreachable, or rejects everything because the address or the credentials are wrong. Attempts applies
+	// only to requests in the webhook format.
 	Attempts int
-	// Client makes the requests; nil: one that follows no redirects.
+	// Client sends the requests. The default is a client that follows no redirects.
 	Client *http.Client
 }
 
-// Format is the format of a body. It says how values are escaped, and gives the Content-Type
-// unless Options.Headers do.
+// Format is the format of a body. It determines how values are escaped, and the Content-Type unless
+// Options.Headers sets one.
 type Format string
 
 // The formats.
 const (
-	// JSON is one JSON text.
+	// JSON is one JSON document.
 	JSON Format = "json"
-	// JSONLines is a JSON text in each line. The lines of several messages share a request.
+	// JSONLines is one JSON document per line. The lines of several messages share a request.
 	JSONLines Format = "json_lines"
-	// LineProtocol is InfluxDB's line protocol. Tags and fields that a message does not have are
-	// left out; a place that stands for a whole field gives a field for each value of a JSON
-	// object. The lines of several messages share a request.
+	// LineProtocol is InfluxDB's line protocol. Tags and fields that a message does not have are left out; a
+	// placeholder used as a whole field produces a field for each value of a JSON object. The lines of
+	// several messages share a request.
 	LineProtocol Format = "line_protocol"
 	// Form is name=value&name=value.
 	Form Format = "form"
-	// Text takes values as they are.
+	// Text inserts values unchanged.
 	Text Format = "text"
 )
 

@@ -14,8 +14,7 @@ import (
 	"github.com/linnetmq/linnet/internal/eventpost"
 )
 
-// Target sends messages and events, one request after the other, so that they arrive in
-// their order. Make one with New.
+// Target sends messages and events one request at a time, so that they arrive in order. Create one with New.
 type Target struct {
 	sender *eventpost.Sender
 	form   *form             // nil: the webhook format
@@ -28,7 +27,7 @@ type Target struct {
 // below the default limits of Loki (4 MB a second) and nginx (1 MiB).
 const batchBytes = 512 << 10
 
-// New makes a target, or says which option cannot work.
+// New returns a Target, or an error naming the invalid option.
 func New(o Options) (*Target, error) {
 	t, err := newTarget(&o)
 	if err != nil {
@@ -78,7 +77,7 @@ func (t *Target) client(o *Options) (*http.Client, error) {
 	if o.Header.Get("Authorization") != "" {
 		return nil, errors.New("oauth: header already provides credentials: set only one of them")
 	}
-	login, err := newLogin(o.OAuth, cmp.Or(o.Client, t.newClient(o.OAuth.TLS)), client.Transport)
+	login, err := newOAuthTransport(o.OAuth, cmp.Or(o.Client, t.newClient(o.OAuth.TLS)), client.Transport)
 	withLogin := *client
 	withLogin.Transport = login
 	return &withLogin, err
@@ -96,8 +95,8 @@ func (t *Target) newClient(secure *tls.Config) *http.Client {
 	return client
 }
 
-// Open starts posting. There is no connection to wait for: the receiver counts as reachable until a
-// request fails.
+// Open starts sending. There is no connection to wait for: the receiver counts as reachable until a request
+// fails.
 func (t *Target) Open(link bridge.Link) error {
 	t.link = link
 	link.Up()
@@ -109,7 +108,7 @@ func (t *Target) Open(link bridge.Link) error {
 // new, and are done at once.
 func (t *Target) Send(m *bridge.Message, done func(error)) { t.queue.Send(m, done) }
 
-// Close posts what it was given until ctx ends.
+// Close sends the pending messages until ctx is done.
 func (t *Target) Close(ctx context.Context) error {
 	t.queue.Close(ctx)
 	for _, own := range t.own {
@@ -118,7 +117,7 @@ func (t *Target) Close(ctx context.Context) error {
 	return nil
 }
 
-// deliver sends a batch until it is accepted, or never will be.
+// deliver sends a batch until it is accepted or permanently rejected.
 func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 	events := make([]eventpost.Event, 0, len(items))
 	var last *part
@@ -132,7 +131,7 @@ func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 			item.Done(bridge.Malformed(err))
 			continue
 		}
-		if last != nil && !p.goesWith(last) {
+		if last != nil && !p.canBatchWith(last) {
 			if !t.sender.Deliver(ctx, t.link, events) {
 				return
 			}

@@ -12,45 +12,44 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// Item is a message on its way.
+// Item is a message and its completion callback.
 type Item struct {
 	Message *bridge.Message
 	Done    func(error)
 }
 
-// Options configure a Queue.
+// Options configures a Queue.
 type Options struct {
-	// Size is how many messages a batch has at most, and Bytes how large their payloads may
-	// be together before it is full; 0 is no limit.
+	// Size is the maximum number of messages in a batch. Bytes is the total payload size at which a batch is
+	// full; 0 means no limit.
 	Size, Bytes int
 	// Delay is how long the first message waits for others. With 0 a batch is what
 	// arrived while the previous one was being delivered.
 	Delay time.Duration
-	// Deliver delivers a batch and calls Done for each message that is finished. When ctx
-	// ends it returns: what is not done stays in the queue of the bridge. It also returns
-	// right after a Done with an error from bridge.Suspect; the rest is then handed back to
-	// the bridge.
+	// Deliver delivers a batch and calls Done for each finished message. It returns when ctx is done;
+	// unfinished messages stay in the bridge's queue. It also returns right after calling Done with an error
+	// from bridge.Suspect, and the remaining messages are then returned to the bridge.
 	Deliver func(ctx context.Context, items []Item)
-	// Look, if not nil, is called at the start, and again when nothing has arrived for
-	// the duration that it returned.
+	// Check, if not nil, is a health check. It is called at the start, and then between batches, each time
+	// the duration that it returned has passed.
 	Look func(ctx context.Context) time.Duration
 }
 
-// Queue gathers messages. Make one with New.
+// Queue collects messages into batches. Create one with New.
 type Queue struct {
 	options Options
 	inbox   chan Item // has room for a batch, so one can build up while another is delivered
 
-	ctx     context.Context // of Deliver and Look
-	cancel  context.CancelFunc
-	leaving chan struct{} // closed by Close
-	closing sync.Once
-	running sync.WaitGroup
+	ctx      context.Context // of Deliver and Look
+	cancel   context.CancelFunc
+	stopping chan struct{} // closed by Close
+	closing  sync.Once
+	running  sync.WaitGroup
 }
 
-// New makes a Queue that is not open.
+// New returns a Queue, which Open starts.
 func New(o Options) *Queue {
-	return &Queue{options: o, inbox: make(chan Item, o.Size), leaving: make(chan struct{})}
+	return &Queue{options: o, inbox: make(chan Item, o.Size), stopping: make(chan struct{})}
 }
 
 // Open starts delivery.
@@ -68,35 +67,35 @@ func (q *Queue) Send(m *bridge.Message, done func(error)) {
 	}
 	select {
 	case q.inbox <- Item{m, done}:
-	case <-q.leaving:
+	case <-q.stopping:
 	}
 }
 
-// Close delivers what was sent until ctx ends.
+// Close delivers the pending messages until ctx is done.
 func (q *Queue) Close(ctx context.Context) {
 	if q.cancel == nil {
 		return
 	}
-	q.closing.Do(func() { close(q.leaving) })
+	q.closing.Do(func() { close(q.stopping) })
 	stop := context.AfterFunc(ctx, q.cancel)
 	q.running.Wait()
 	stop()
 	q.cancel()
 }
 
-// run passes batches on until Close. It is started by Open.
+// run delivers batches until Close. It is started by Open.
 func (q *Queue) run() {
-	var look <-chan time.Time
+	var check <-chan time.Time
 	if q.options.Look != nil {
-		look = time.After(0)
+		check = time.After(0)
 	}
 	for q.ctx.Err() == nil {
 		select {
 		case first := <-q.inbox:
 			q.deliver(first)
-		case <-look:
-			look = time.After(q.options.Look(q.ctx))
-		case <-q.leaving:
+		case <-check:
+			check = time.After(q.options.Look(q.ctx))
+		case <-q.stopping:
 			select {
 			case first := <-q.inbox:
 				q.deliver(first)
@@ -107,7 +106,7 @@ func (q *Queue) run() {
 	}
 }
 
-// deliver passes on the batch that begins with a message, unless the bridge wants that back.
+// deliver delivers the batch that starts with first, unless the bridge has recalled that message.
 func (q *Queue) deliver(first Item) {
 	if first.Message.Recalled() {
 		first.Done(bridge.ErrRecalled)
@@ -115,25 +114,25 @@ func (q *Queue) deliver(first Item) {
 	}
 	items := q.gather(first)
 	var suspect atomic.Bool
-	ends := make([]end, len(items))
+	completions := make([]completion, len(items))
 	for i := range items {
-		ends[i].done, ends[i].suspect = items[i].Done, &suspect
-		items[i].Done = ends[i].call
+		completions[i].done, completions[i].suspect = items[i].Done, &suspect
+		items[i].Done = completions[i].call
 	}
 	q.options.Deliver(q.ctx, items)
-	for i := 0; suspect.Load() && i < len(ends); i++ {
-		ends[i].call(bridge.ErrRecalled)
+	for i := 0; suspect.Load() && i < len(completions); i++ {
+		completions[i].call(bridge.ErrRecalled)
 	}
 }
 
-// end calls the Done of an item once, and notes a suspect.
-type end struct {
+// completion calls an item's Done at most once, and records whether the result was a suspect.
+type completion struct {
 	done    func(error)
 	called  atomic.Bool
-	suspect *atomic.Bool // of its batch
+	suspect *atomic.Bool // shared by the whole batch
 }
 
-func (e *end) call(err error) {
+func (e *completion) call(err error) {
 	if e.called.Swap(true) {
 		return
 	}
@@ -143,7 +142,7 @@ func (e *end) call(err error) {
 	e.done(err)
 }
 
-// gather adds to the first message of a batch what has come, and what comes in time.
+// gather builds a batch from first and the messages that arrive within the delay.
 func (q *Queue) gather(first Item) []Item {
 	batch, bytes := []Item{first}, len(first.Message.Payload)
 	if first.Message.Alone() {
@@ -161,8 +160,8 @@ func (q *Queue) gather(first Item) []Item {
 	return batch
 }
 
-// next waits for a message until over, or until the queue is closed.
-func (q *Queue) next(over <-chan time.Time) (next Item, ok bool) {
+// next waits for a message until the timer fires or the queue is closed.
+func (q *Queue) next(timeout <-chan time.Time) (next Item, ok bool) {
 	select {
 	case next = <-q.inbox:
 		return next, true
@@ -171,8 +170,8 @@ func (q *Queue) next(over <-chan time.Time) (next Item, ok bool) {
 	select {
 	case next = <-q.inbox:
 		return next, true
-	case <-over:
-	case <-q.leaving:
+	case <-timeout:
+	case <-q.stopping:
 	}
 	return next, false
 }

@@ -38,7 +38,7 @@ func TestTopicsAreRenamed(t *testing.T) {
 			if !tt.wrong {
 				tt.topic.Direction = Both
 			}
-			out, in, err := passages([]Topic{tt.topic})
+			out, in, err := mappings([]Topic{tt.topic})
 			if tt.wrong || err != nil {
 				if !tt.wrong || err == nil {
 					t.Errorf("err is %v", err)

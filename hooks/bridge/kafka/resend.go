@@ -18,45 +18,44 @@ import (
 )
 
 const (
-	lookTimeout = 10 * time.Second
-	upPause     = 10 * time.Second // between checks while Kafka is up
-	downPause   = time.Second
-	firstPause  = 100 * time.Millisecond // before records that came back are sent again; it doubles up to downPause
+	checkTimeout      = 10 * time.Second
+	upCheckInterval   = 10 * time.Second // between checks while Kafka is up
+	downCheckInterval = time.Second
+	minBackoff        = 100 * time.Millisecond // before failed records are resent; doubles up to downCheckInterval
 )
 
-// run watches the connection and sends again what comes back. It is started by Open and
-// ends with Close.
+// run monitors the connection and resends failed records. It is started by Open and stopped by Close.
 func (t *Target) run() {
 	var finished uint64
 	for t.ctx.Err() == nil {
-		pause, news := upPause, t.dials.news
-		t.forget()
-		err := t.look()
+		pause, changed := upCheckInterval, t.dials.changed
+		t.purgeRefusedTopics()
+		err := t.check()
 		select {
-		case <-news: // of what look has seen
+		case <-changed: // caused by the check itself
 		default:
 		}
 		if err == nil {
 			finished, err = t.stuck(finished)
 		}
 		if err != nil {
-			pause, news = downPause, nil
+			pause, changed = downCheckInterval, nil
 		}
-		t.tell(err)
+		t.reportState(err)
 		timer := time.NewTimer(pause)
 		select {
 		case <-t.ctx.Done():
-		case <-t.trouble:
-			t.repair()
-		case <-news:
+		case <-t.failureWake:
+			t.resendFailed()
+		case <-changed:
 		case <-timer.C:
 		}
 		timer.Stop()
 	}
 }
 
-// tell reports the connection state to the bridge: nil means that Kafka answers.
-func (t *Target) tell(err error) {
+// reportState reports the connection state to the bridge; nil means that Kafka is reachable.
+func (t *Target) reportState(err error) {
 	switch {
 	case t.ctx.Err() != nil, errors.Is(err, kgo.ErrClientClosed): // the errors are due to shutdown, or to a new client
 	case err == nil:
@@ -68,18 +67,18 @@ func (t *Target) tell(err error) {
 
 // ping checks that some broker answers.
 func (t *Target) ping() error {
-	ctx, cancel := context.WithTimeout(t.ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, checkTimeout)
 	defer cancel()
 	client := t.client.Load()
 	err := client.Ping(ctx)
-	if errors.Is(err, io.EOF) { // an idle connection had ended
+	if errors.Is(err, io.EOF) { // an idle connection had been closed
 		err = client.Ping(ctx)
 	}
 	return err
 }
 
-// look checks that Kafka is reachable and, if the topic is fixed, that it exists.
-func (t *Target) look() error {
+// check verifies that Kafka is reachable and, if the topic is fixed, that the topic exists.
+func (t *Target) check() error {
 	if err := t.ping(); err != nil {
 		return t.explain("", err)
 	}
@@ -92,23 +91,23 @@ func (t *Target) look() error {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = append(request.Topics, topic)
 	request.AllowAutoTopicCreation = t.createTopics
-	ctx, cancel := context.WithTimeout(t.ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, checkTimeout)
 	defer cancel()
-	answer, err := request.RequestWith(ctx, t.client.Load())
+	response, err := request.RequestWith(ctx, t.client.Load())
 	if err != nil {
 		return t.explain(name, err)
 	}
-	for i := range answer.Topics {
-		err := kerr.ErrorForCode(answer.Topics[i].ErrorCode)
+	for i := range response.Topics {
+		err := kerr.ErrorForCode(response.Topics[i].ErrorCode)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.UnknownTopicOrPartition) && !t.createTopics {
-			return t.explain(name, err) // other errors are temporary; if not, records come back with them
+			return t.explain(name, err) // other errors are temporary, or will surface as failed records
 		}
 	}
 	return nil
 }
 
-// forget has the client forget the topics that Kafka has refused.
-func (t *Target) forget() {
+// purgeRefusedTopics removes the topics that Kafka has rejected from the client.
+func (t *Target) purgeRefusedTopics() {
 	t.mu.Lock()
 	topics := slices.Collect(maps.Keys(t.refused))
 	clear(t.refused)
@@ -116,43 +115,43 @@ func (t *Target) forget() {
 	t.client.Load().PurgeTopicsFromProducing(topics...)
 }
 
-// stuck returns an error if messages are under way and none has arrived since the last
-// check, although Kafka answers: then a broker that Kafka names is not reachable.
+// stuck returns an error if records are in flight and none has finished since the last check, although Kafka
+// responds. An advertised broker is then unreachable.
 func (t *Target) stuck(before uint64) (uint64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.underWay == 0 || t.finished != before {
+	if t.inflight == 0 || t.finished != before {
 		return t.finished, nil
 	}
 	return before, t.dials.last()
 }
 
-// repair resends what came back, in order, until Kafka has all of it. Send waits
-// meanwhile. An error about one record is reported for its whole batch, so the batch is
-// bisected until that record is found.
-func (t *Target) repair() {
-	queue := t.returned()
-	size, pauses := len(queue), retry.Pauses{First: firstPause, Longest: downPause}
+// resendFailed resends the failed records, in order, until Kafka has all of them. Send blocks meanwhile. An
+// error caused by one record is reported for its whole batch, so the batch is bisected until that record is
+// found.
+func (t *Target) resendFailed() {
+	queue := t.takeFailed()
+	size, pauses := len(queue), retry.Pauses{First: minBackoff, Longest: downCheckInterval}
 	for len(queue) > 0 {
 		size = min(size, len(queue))
-		t.again(queue[:size])
-		back := t.returned()
+		t.resend(queue[:size])
+		back := t.takeFailed()
 		if t.ctx.Err() != nil {
 			return
 		}
 		queue = append(back, queue[size:]...)
-		first := slices.IndexFunc(back, func(s *sending) bool { return s.err != nil && !errors.Is(s.err, context.Canceled) })
+		first := slices.IndexFunc(back, func(s *outbound) bool { return s.err != nil && !errors.Is(s.err, context.Canceled) })
 		switch {
 		case len(back) == 0:
-			t.tell(nil)
+			t.reportState(nil)
 			size *= 2
 		case first < 0: // all were recalled
-		case !aboutRecord(back[first].err) && !unclear(back[first].err):
-			t.tell(t.explain(back[first].record.Topic, back[first].err))
+		case !isRecordError(back[first].err) && !isAmbiguous(back[first].err):
+			t.reportState(t.explain(back[first].record.Topic, back[first].err))
 			pauses.Wait(t.ctx.Done())
 		case size > 1:
 			size /= 2
-		case aboutRecord(back[0].err):
+		case isRecordError(back[0].err):
 			t.giveUp(back[0], bridge.Refuse(t.explain(back[0].record.Topic, back[0].err)))
 			queue = queue[1:]
 		default:
@@ -169,8 +168,8 @@ func (t *Target) repair() {
 	t.mu.Unlock()
 }
 
-// giveUp leaves a record to the bridge.
-func (t *Target) giveUp(s *sending, err error) {
+// giveUp returns a record to the bridge with an error.
+func (t *Target) giveUp(s *outbound, err error) {
 	t.mu.Lock()
 	closed := t.closed
 	t.mu.Unlock()
@@ -179,24 +178,24 @@ func (t *Target) giveUp(s *sending, err error) {
 	}
 }
 
-// returned waits until nothing is under way, and takes what came back.
-func (t *Target) returned() []*sending {
+// takeFailed waits until nothing is in flight, and returns the failed records in order.
+func (t *Target) takeFailed() []*outbound {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for t.underWay > 0 && !t.closed {
+	for t.inflight > 0 && !t.closed {
 		t.change.Wait()
 	}
-	back := t.back
-	t.back = nil
-	clear(t.lanes)
+	back := t.failed
+	t.failed = nil
+	clear(t.failedKeys)
 	t.recall()
 	t.records, t.recall = context.WithCancel(t.ctx)
-	slices.SortFunc(back, func(a, b *sending) int { return cmp.Compare(a.number, b.number) })
+	slices.SortFunc(back, func(a, b *outbound) int { return cmp.Compare(a.seq, b.seq) })
 	return back
 }
 
-// again sends records that came back.
-func (t *Target) again(queue []*sending) {
+// resend produces failed records again.
+func (t *Target) resend(queue []*outbound) {
 	t.mu.Lock()
 	if t.closed {
 		t.mu.Unlock()
@@ -214,24 +213,24 @@ func (t *Target) again(queue []*sending) {
 	}
 }
 
-// aboutRecord reports whether an error indicates a record that Kafka will never take.
-func aboutRecord(err error) bool {
+// isRecordError reports whether an error means that Kafka will never accept the record.
+func isRecordError(err error) bool {
 	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) ||
 		errors.Is(err, kerr.InvalidRecord) || errors.Is(err, kerr.InvalidTimestamp)
 }
 
-// ofSettings are errors that every record gets until somebody changes a setting, here or there.
-var ofSettings = []*kerr.Error{
+// configErrors are errors that every record gets until a setting is changed, here or in Kafka.
+var configErrors = []*kerr.Error{
 	kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism,
 	kerr.IllegalSaslState, kerr.UnsupportedVersion, kerr.UnsupportedForMessageFormat, kerr.UnsupportedCompressionType,
 }
 
-// unclear reports whether an error may be due to a record as well as to Kafka. Package kerr marks
-// temporary errors as retriable; CORRUPT_MESSAGE is among them, but may also mean that the topic
-// refuses the record.
-func unclear(err error) bool {
+// isAmbiguous reports whether an error could be caused by either the record or Kafka. Package kerr marks
+// temporary errors as retriable; CORRUPT_MESSAGE is among them, but may also mean that the topic rejects the
+// record.
+func isAmbiguous(err error) bool {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
-		return !code.Retriable && !slices.Contains(ofSettings, code) || errors.Is(code, kerr.CorruptMessage)
+		return !code.Retriable && !slices.Contains(configErrors, code) || errors.Is(code, kerr.CorruptMessage)
 	}
 	return errors.Is(err, errHungUp)
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/linnetmq/linnet/internal/eventpost"
 )
 
-// answers reads what an Answer says. A path that is not given is nil.
-type answers struct{ list, status, reason, retryAfter bridge.Path }
+// responseParser extracts results from responses, as configured by an Answer. A path that is not set is nil.
+type responseParser struct{ list, status, reason, retryAfter bridge.Path }
 
-func parseAnswer(o Answer) (*answers, error) {
+func parseAnswer(o Answer) (*responseParser, error) {
 	if o.Status == "" && o.List+o.Reason != "" {
 		return nil, errors.New("answer.status: there is none: say where a result has its status, like index.status")
 	}
-	a := new(answers)
+	a := new(responseParser)
 	for _, p := range []struct {
 		key, text string
 		to        *bridge.Path
@@ -34,7 +34,7 @@ func parseAnswer(o Answer) (*answers, error) {
 }
 
 // Results implements eventpost.Form.
-func (a *answers) Results(body []byte, events int) ([]eventpost.Result, error) {
+func (a *responseParser) Results(body []byte, events int) ([]eventpost.Result, error) {
 	if a.status == nil {
 		return nil, nil
 	}
@@ -55,14 +55,14 @@ func (a *answers) Results(body []byte, events int) ([]eventpost.Result, error) {
 	return results, nil
 }
 
-func (a *answers) result(text []byte) (r eventpost.Result, ok bool) {
+func (a *responseParser) result(text []byte) (r eventpost.Result, ok bool) {
 	switch status := string(a.status.Find(text)); status {
 	case "true":
 		r.Status = http.StatusOK
-	case "false": // which does not say whether the message is at fault
+	case "false": // this does not show whether the message is at fault
 		r.Status = http.StatusInternalServerError
 	default:
-		r.Status, _ = strconv.Atoi(status) // 0 is no status
+		r.Status, _ = strconv.Atoi(status) // 0 is invalid
 	}
 	if r.Status >= http.StatusMultipleChoices {
 		if reason := a.reason.Find(text); json.Unmarshal(reason, &r.Reason) != nil {
@@ -73,7 +73,7 @@ func (a *answers) result(text []byte) (r eventpost.Result, ok bool) {
 }
 
 // Wait implements eventpost.Form.
-func (a *answers) Wait(body []byte) time.Duration {
+func (a *responseParser) Wait(body []byte) time.Duration {
 	if a.retryAfter == nil {
 		return 0
 	}

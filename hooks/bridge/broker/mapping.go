@@ -9,36 +9,36 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// passage is one direction of a Topic.
-type passage struct {
-	filter string // of the messages, where they come from
-	off    string // the prefix they have there
-	on     string // the prefix they get
-	qos    byte
-	share  string // precedes filter in the subscription: $share/NAME/ or empty
+// mapping is one direction of a Topic.
+type mapping struct {
+	filter     string // matches topics on the source broker
+	fromPrefix string // the prefix to remove
+	toPrefix   string // the prefix to add
+	qos        byte
+	share      string // precedes filter in the subscription: $share/NAME/ or empty
 }
 
-// find returns the passage for a topic, and the name that it has on the other side; nil if
-// the topic is not shared.
-func find(passages []passage, topic string) (p *passage, renamed string) {
+// find returns the mapping for a topic and the topic's name on the destination broker, or nil if no mapping
+// matches.
+func find(passages []mapping, topic string) (p *mapping, renamed string) {
 	for i := range passages {
 		if p = &passages[i]; topics.Match(p.filter, topic) {
-			if p.off == p.on {
+			if p.fromPrefix == p.toPrefix {
 				return p, topic
 			}
-			if rest, ok := strings.CutPrefix(topic, p.off); ok {
-				return p, p.on + rest
+			if rest, ok := strings.CutPrefix(topic, p.fromPrefix); ok {
+				return p, p.toPrefix + rest
 			}
 			// a/# also matches a, which maps to b if a/ maps to b/. Without a prefix on the
 			// other side it keeps its name.
-			return p, cmp.Or(strings.TrimSuffix(p.on, "/"), topic)
+			return p, cmp.Or(strings.TrimSuffix(p.toPrefix, "/"), topic)
 		}
 	}
 	return nil, ""
 }
 
-// passages are the outgoing and incoming passages that topics define.
-func passages(all []Topic) (out, in []passage, err error) {
+// mappings returns the outbound and inbound mappings that the Topics define.
+func mappings(all []Topic) (out, in []mapping, err error) {
 	if len(all) == 0 {
 		return nil, nil, errors.New("bridge: Topics: say what is shared")
 	}
@@ -48,10 +48,10 @@ func passages(all []Topic) (out, in []passage, err error) {
 		}
 		t, share := all[i].unshared()
 		if t.Direction != In {
-			out = append(out, passage{filter: t.Local + t.Pattern, off: t.Local, on: t.Remote, qos: t.QoS})
+			out = append(out, mapping{filter: t.Local + t.Pattern, fromPrefix: t.Local, toPrefix: t.Remote, qos: t.QoS})
 		}
 		if t.Direction != Out {
-			in = append(in, passage{filter: t.Remote + t.Pattern, off: t.Remote, on: t.Local, qos: t.QoS, share: share})
+			in = append(in, mapping{filter: t.Remote + t.Pattern, fromPrefix: t.Remote, toPrefix: t.Local, qos: t.QoS, share: share})
 		}
 	}
 	return out, in, nil
@@ -64,7 +64,7 @@ func (t *Topic) unshared() (plain Topic, share string) {
 		plain.Pattern = rest
 		return plain, strings.TrimSuffix(t.Pattern, rest)
 	}
-	if _, rest, shared := topics.SplitShare(t.Remote + "x"); shared { // the prefix may be no more than that
+	if _, rest, shared := topics.SplitShare(t.Remote + "x"); shared { // the prefix may be just $share/NAME/
 		plain.Remote = strings.TrimSuffix(rest, "x")
 		return plain, strings.TrimSuffix(t.Remote, plain.Remote)
 	}

@@ -11,46 +11,45 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// survey is what Kafka says of a Reader's topics.
-type survey struct {
-	cluster string                 // its ID, "" if Kafka reports none
-	topics  map[string]*foundTopic // one that does not exist has no partitions; one that Kafka says nothing of is missing
-	trouble error                  // the first thing that is wrong with one of them
+// metadata describes a Reader's topics, as reported by Kafka.
+type metadata struct {
+	cluster string                    // its ID, "" if Kafka reports none
+	topics  map[string]*topicMetadata // a nonexistent topic has no partitions; one that Kafka did not report is absent
+	err     error                     // the first error for any topic
 }
 
-type foundTopic struct {
+type topicMetadata struct {
 	id         string // "" if Kafka is older than 2.8
 	partitions map[int32]*bounds
 }
 
-// bounds are offsets of a partition: of its first record, after the last committed one, and after the
-// very last. -1 means unknown.
+// bounds holds a partition's log start offset, last stable offset and high watermark. -1 means unknown.
 type bounds struct{ first, end, high int64 }
 
 func (b *bounds) known() bool { return min(b.first, b.end, b.high) >= 0 }
 
-// survey asks Kafka. An error means that it does not answer at all.
-func (r *Reader) survey(ctx context.Context, client *kgo.Client) (*survey, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*surveyPause)
+// fetchMetadata queries the topics' partitions and offsets. An error means that Kafka is unreachable.
+func (r *Reader) fetchMetadata(ctx context.Context, client *kgo.Client) (*metadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*metadataInterval)
 	defer cancel()
-	if err := client.Ping(ctx); err != nil && client.Ping(ctx) != nil { // it fails at once, and with the reason; the first may meet an idle connection
+	if err := client.Ping(ctx); err != nil && client.Ping(ctx) != nil { // Ping fails fast and with the reason; the first call may hit a stale idle connection
 		return nil, r.explain("", err)
 	}
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range r.options.Topics {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	answer, err := request.RequestWith(ctx, client)
+	response, err := request.RequestWith(ctx, client)
 	if err != nil {
 		return nil, r.explain("", err)
 	}
-	s := &survey{topics: map[string]*foundTopic{}}
-	if answer.ClusterID != nil {
-		s.cluster = *answer.ClusterID
+	s := &metadata{topics: map[string]*topicMetadata{}}
+	if response.ClusterID != nil {
+		s.cluster = *response.ClusterID
 	}
-	for i := range answer.Topics {
-		if t := &answer.Topics[i]; t.Topic != nil {
-			s.note(r, *t.Topic, s.add(t))
+	for i := range response.Topics {
+		if t := &response.Topics[i]; t.Topic != nil {
+			s.recordError(r, *t.Topic, s.add(t))
 		}
 	}
 	const earliest, latest, uncommitted, committed = -2, -1, 0, 1 // of ListOffsets in Kafka's protocol guide
@@ -60,12 +59,12 @@ func (r *Reader) survey(ctx context.Context, client *kgo.Client) (*survey, error
 	return s, nil
 }
 
-func (s *survey) add(t *kmsg.MetadataResponseTopic) error {
+func (s *metadata) add(t *kmsg.MetadataResponseTopic) error {
 	err := kerr.ErrorForCode(t.ErrorCode)
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return err
 	}
-	topic := &foundTopic{partitions: map[int32]*bounds{}}
+	topic := &topicMetadata{partitions: map[int32]*bounds{}}
 	if t.TopicID != [16]byte{} {
 		topic.id = hex.EncodeToString(t.TopicID[:])
 	}
@@ -76,14 +75,14 @@ func (s *survey) add(t *kmsg.MetadataResponseTopic) error {
 	return err
 }
 
-func (s *survey) note(r *Reader, topic string, err error) {
+func (s *metadata) recordError(r *Reader, topic string, err error) {
 	if err != nil {
-		s.trouble = cmp.Or(s.trouble, r.explain(topic, err))
+		s.err = cmp.Or(s.err, r.explain(topic, err))
 	}
 }
 
-// list asks for one offset of each partition.
-func (s *survey) list(ctx context.Context, r *Reader, client *kgo.Client, which int64, isolation int8, set func(*bounds, int64)) {
+// list requests one kind of offset for each partition.
+func (s *metadata) list(ctx context.Context, r *Reader, client *kgo.Client, which int64, isolation int8, set func(*bounds, int64)) {
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.IsolationLevel = isolation
 	for name, topic := range s.topics {
@@ -99,14 +98,14 @@ func (s *survey) list(ctx context.Context, r *Reader, client *kgo.Client, which 
 		return
 	}
 	for _, shard := range client.RequestSharded(ctx, request) {
-		answer, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
-		if s.note(r, "", shard.Err); !ok || shard.Err != nil {
+		response, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
+		if s.recordError(r, "", shard.Err); !ok || shard.Err != nil {
 			continue
 		}
-		for _, t := range answer.Topics {
+		for _, t := range response.Topics {
 			for _, p := range t.Partitions {
 				err := kerr.ErrorForCode(p.ErrorCode)
-				if s.note(r, t.Topic, err); err == nil && s.has(t.Topic, p.Partition) {
+				if s.recordError(r, t.Topic, err); err == nil && s.has(t.Topic, p.Partition) {
 					set(s.topics[t.Topic].partitions[p.Partition], p.Offset)
 				}
 			}
@@ -114,12 +113,12 @@ func (s *survey) list(ctx context.Context, r *Reader, client *kgo.Client, which 
 	}
 }
 
-func (s *survey) has(topic string, partition int32) bool {
+func (s *metadata) has(topic string, partition int32) bool {
 	return s.topics[topic] != nil && s.topics[topic].partitions[partition] != nil
 }
 
-// exceeds reports whether s has a topic or a partition that an earlier survey lacked, or is of another cluster.
-func (s *survey) exceeds(earlier *survey) bool {
+// exceeds reports whether s has a topic or partition that earlier lacked, or describes another cluster.
+func (s *metadata) exceeds(earlier *metadata) bool {
 	if s.cluster != "" && s.cluster != earlier.cluster {
 		return true
 	}

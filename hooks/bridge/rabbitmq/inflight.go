@@ -1,0 +1,252 @@
+package rabbitmq
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/retry"
+)
+
+// maxInflight is how many messages may be published and not confirmed. RabbitMQ writes
+// persistent ones to the disk every few hundred milliseconds (docs/confirms.md of
+// rabbitmq-website, "Ack Latency for Persistent Messages").
+const maxInflight = 8192
+
+const initialWindow = 256
+
+// inflight holds the in-flight messages. Each stays until RabbitMQ has confirmed it, and is published again
+// after a reconnect.
+type inflight struct {
+	sent     uint64
+	queue    []*outbound // to be published before any new message
+	pending  []*outbound // published; their confirmations arrive in this order
+	nacked   []*outbound // nacked messages to publish again, and later messages from the same clients
+	clients  map[string]struct{}
+	returned map[string]string // by message ID: why it was unroutable
+
+	// window is how many messages may be pending. It restarts at one after each nack or failed connection,
+	// and quadruples with each round that RabbitMQ accepts. This reveals which message RabbitMQ closes a
+	// channel for, and lets an alarm arrive before much is written.
+	window         int
+	backoff        <-chan time.Time // nothing is published until it fires; nil if there is no backoff
+	blocked        bool             // by a RabbitMQ resource alarm
+	nackBackoff    retry.Pauses     // backoff after a nack; reset when a message is accepted
+	connectBackoff retry.Pauses     // backoff after all addresses have failed; reset likewise
+	unverified     bool             // RabbitMQ has accepted no message since the last failure
+}
+
+// requeue queues all unconfirmed messages to be published again, in order.
+func (f *inflight) requeue() {
+	f.queue = append(append(f.nacked, f.pending...), f.queue...)
+	f.pending, f.nacked, f.clients, f.window = nil, nil, map[string]struct{}{}, 1
+}
+
+func (f *inflight) idle() bool { return len(f.queue)+len(f.pending)+len(f.nacked) == 0 }
+
+// serve publishes on a connection until it closes, and returns the reason. After Close it returns nil once
+// nothing is in flight.
+func (t *Target) serve(c *connection) error {
+	t.requeue()
+	t.returned, t.backoff, t.blocked = map[string]string{}, nil, false
+	if !t.unverified {
+		t.window = initialWindow
+		t.reportState(nil)
+	}
+	stopping, inbox := t.stopping, t.inbox
+	for {
+		t.publish(c)
+		if t.idle() {
+			if stopping == nil {
+				return nil
+			}
+			if !t.blocked {
+				t.reportState(nil)
+			}
+		}
+		next := inbox
+		if len(t.queue)+len(t.nacked) > 0 || len(t.pending) >= t.window || t.blocked || t.backoff != nil {
+			next = nil
+		}
+		select {
+		case s := <-next:
+			t.sent++
+			s.number = t.sent
+			s.publishing.MessageId = t.messageID(s)
+			t.queue = append(t.queue, s)
+		case r, ok := <-c.returns:
+			if ok {
+				t.returned[r.MessageId] = r.ReplyText
+			} else {
+				c.returns = nil
+			}
+		case _, ok := <-c.confirms:
+			if !ok {
+				return c.reason()
+			}
+			t.handleConfirm(c)
+		case alarm, ok := <-c.alarms:
+			if ok {
+				t.alarm(alarm)
+			} else {
+				c.alarms = nil
+			}
+		case <-t.backoff:
+			t.backoff = nil
+		case <-stopping:
+			stopping, inbox = nil, nil
+		}
+	}
+}
+
+// publish publishes queued messages as far as the window allows.
+func (t *Target) publish(c *connection) {
+	for len(t.queue) > 0 && len(t.nacked) == 0 && len(t.pending) < t.window && !t.blocked && t.backoff == nil {
+		s := t.queue[0]
+		t.queue[0] = nil
+		t.queue = t.queue[1:]
+		if s.message.Recalled() {
+			s.done(bridge.ErrRecalled)
+			continue
+		}
+		if s.expire() {
+			s.done(bridge.ErrExpired)
+			continue
+		}
+		if limit := c.amqp.Config.FrameSize - frameReserve; limit > 0 && s.headerSize > limit {
+			s.done(fmt.Errorf("rabbitmq: the properties have %d bytes, more than frame_max of RabbitMQ allows, %d", s.headerSize, limit))
+			continue
+		}
+		t.pending = append(t.pending, s)
+		if c.publish(&t.options, s) != nil {
+			t.window = 0 // c.confirms reports the end once it is drained
+			_ = c.conn.Close()
+		}
+	}
+}
+
+// frameReserve is the space that a header frame needs besides the headers: at most three short strings, and
+// some numbers.
+const frameReserve = 1024
+
+// handleConfirm finishes the first pending message, or keeps it to be published again.
+func (t *Target) handleConfirm(c *connection) {
+	s := t.pending[0]
+	t.pending[0] = nil
+	t.pending = t.pending[1:]
+	// c.confirms has an ack for a nack that came early, if a multiple ack reaches past it
+	// (confirms.Multiple of amqp091-go 1.17).
+	ack := s.confirmation.Acked()
+	_, behind := t.clients[s.client]
+	why, unrouted := t.unrouted(c, s)
+	switch {
+	case unrouted:
+		s.done(fmt.Errorf("rabbitmq: no queue takes it (%s): bind one to exchange %q for the routing key %q", why, t.options.Exchange, s.key))
+		t.accepted()
+	case !ack && len(t.pending)+len(t.nacked) == 0 && (s.nacks >= maxNacks || s.message.Alone()):
+		t.handBack(s, bridge.SuspectOrAway(errNack))
+	case !ack:
+		// RabbitMQ "was unable to process the messages and refuses responsibility for them", so they may be
+		// published again (docs/confirms.md, "Negative Acknowledgments for Publishes"). The same happens when
+		// a queue is full whose overflow is reject-publish (docs/maxlength.md).
+		s.nacks++
+		t.clients[s.client] = struct{}{}
+		t.nacked = append(t.nacked, s)
+		t.reportState(errNack)
+	case behind:
+		t.nacked = append(t.nacked, s)
+	default:
+		s.done(nil)
+		t.accepted()
+	}
+	if len(t.nacked) > 0 && len(t.pending) == 0 {
+		t.requeue()
+		t.backoff = time.After(t.nackBackoff.Next())
+	}
+}
+
+// maxNacks is how many nacks, in about six seconds, make a message a suspect. A queue that is full only
+// briefly does not cause that many.
+const maxNacks = 6
+
+var errNack = errors.New("rabbitmq: it refuses messages (basic.nack): a queue is full whose overflow is reject-publish, or has failed; see rabbitmqctl list_queues and its log")
+
+// accepted records that RabbitMQ is accepting messages, and grows the window.
+func (t *Target) accepted() {
+	t.nackBackoff.Reset()
+	t.connectBackoff.Reset()
+	t.unverified = false
+	if len(t.nacked) == 0 && !t.blocked {
+		t.reportState(nil)
+	}
+	if t.window > 0 {
+		t.window = min(t.window+3, maxInflight)
+	}
+}
+
+// unrouted reports whether a message was returned as unroutable, which is known when it is confirmed: "the
+// basic.return is sent to the client before basic.ack" (docs/confirms.md, "When Will Published Messages Be
+// Confirmed by the Broker?").
+func (t *Target) unrouted(c *connection, s *outbound) (string, bool) {
+	for len(c.returns) > 0 {
+		if r, ok := <-c.returns; ok {
+			t.returned[r.MessageId] = r.ReplyText
+		}
+	}
+	if len(t.returned) == 0 {
+		return "", false
+	}
+	why, is := t.returned[s.publishing.MessageId]
+	delete(t.returned, s.publishing.MessageId)
+	return why, is
+}
+
+// messageID identifies a message, for consumers too: a duplicate after a lost connection has the same
+// ID.
+func (t *Target) messageID(s *outbound) string { return t.id + "-" + strconv.FormatUint(s.number, 36) }
+
+// alarm records that RabbitMQ has stopped or resumed reading from this connection
+// (docs/connection-blocked.md).
+func (t *Target) alarm(a amqp.Blocking) {
+	t.blocked = a.Active
+	if a.Active {
+		t.reportState(fmt.Errorf("rabbitmq: it takes no messages: %s; see the alarms in rabbitmq-diagnostics status", a.Reason))
+	} else if !t.unverified {
+		t.reportState(nil)
+	}
+}
+
+// isolate rejects the message for which RabbitMQ closed the channel. If several were pending, the culprit is
+// unknown, and the next connection publishes them one at a time. It reports false if none was pending.
+func (t *Target) isolate(err error) bool {
+	if len(t.pending) == 1 {
+		t.pending[0].done(bridge.Refuse(t.explain(err)))
+		t.pending = nil
+		t.connectBackoff.Reset()
+		return true
+	}
+	return len(t.pending) > 0
+}
+
+// suspect handles the second connection in a row that closed for no known reason, with a single message
+// pending. It returns that message and all later ones to the bridge. In any other case it reports false.
+func (t *Target) suspect(err error) bool {
+	if !t.unverified || t.blocked || len(t.pending) != 1 || len(t.nacked) > 0 || isServerError(err) {
+		return false
+	}
+	t.handBack(t.pending[0], bridge.Suspect(t.explain(err)))
+	return true
+}
+
+// handBack returns a suspect and all messages behind it to the bridge. Nothing else is pending.
+func (t *Target) handBack(suspect *outbound, err error) {
+	suspect.done(err)
+	for _, s := range t.queue {
+		s.done(bridge.ErrRecalled)
+	}
+	t.pending, t.queue = nil, nil
+}
