@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/hangup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -76,7 +77,7 @@ func (c *Client) resolveWill(due bool) *delayedWill {
 // ErrInterrupted is only for programs that run a cluster. The Read of a connection that is
 // relayed by another machine returns it when the relay, not the client, has ended. Its Will
 // Message waits for at least Options.WillRestartDelay.
-var ErrInterrupted = errors.New("the relay to the client was interrupted")
+var ErrInterrupted = hangup.ErrInterrupted
 
 // mayReturn reports whether the connection has ended through no doing of the client, who
 // is about to connect again. A server without a store cannot wait for that when it stops.

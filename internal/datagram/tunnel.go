@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/internal/hangup"
 )
 
 // tunnel carries the datagrams of another machine's socket through a stream. Each is three fields:
@@ -58,7 +58,7 @@ func (t *tunnel) ReadFrom(p []byte) (int, net.Addr, error) {
 		data, err = t.readField()
 	}
 	if err != nil {
-		return 0, nil, fmt.Errorf("%w: %w", mqtt.ErrInterrupted, err)
+		return 0, nil, fmt.Errorf("%w: %w", hangup.ErrInterrupted, err)
 	}
 	return copy(p, data), path, nil
 }
@@ -87,7 +87,7 @@ func (t *tunnel) WriteTo(p []byte, to net.Addr) (int, error) {
 	remote, _ := path.Remote.MarshalBinary() // it never fails
 	local, _ := path.Local.MarshalBinary()
 	if err := t.writeFields(remote, local, p); err != nil {
-		return 0, fmt.Errorf("%w: %w", mqtt.ErrInterrupted, err)
+		return 0, fmt.Errorf("%w: %w", hangup.ErrInterrupted, err)
 	}
 	return len(p), nil
 }

@@ -111,7 +111,7 @@ var doors = []door{
 	{packages: "internal/clientcert"},
 	{packages: "internal/crew"},
 	{packages: "internal/erlang"},
-	{packages: "internal/datagram", may: []string{"internal/ratelimit", "mqtt"}, modules: []string{"golang.org/x/net"}},
+	{packages: "internal/datagram", may: []string{"internal/hangup", "internal/ratelimit"}, modules: []string{"golang.org/x/net"}},
 	{packages: "internal/eventpost", may: []string{"internal/hosts", "internal/quote", "internal/retry"}},
 	{packages: "internal/filewatch"},
 	{packages: "internal/hangup"},
