@@ -19,11 +19,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 // work is one queue, as long as a session's may be by default.
-var work = bench.Config{Pattern: "offline", QoS: 1, Size: 256, Publishers: 16, Inflight: 16, Count: 100_000}
+var work = loadgen.Config{Pattern: "offline", QoS: 1, Size: 256, Publishers: 16, Inflight: 16, Count: 100_000}
 
 // options are the flags.
 type options struct {
@@ -88,7 +88,7 @@ func (o options) round(ctx context.Context, program string) (one, three []float6
 func fillAndEmpty(ctx context.Context, address string) error {
 	cfg := work
 	cfg.URL = "tcp://" + address
-	res, err := bench.Run(ctx, cfg)
+	res, err := loadgen.Run(ctx, cfg)
 	if err == nil && !res.OK() {
 		err = fmt.Errorf("%d of %d messages arrived, %d out of order", res.Received, res.Expected, res.Disordered)
 	}

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 // testCase is one row of the comparison.
 type testCase struct {
 	Name      string
-	Config    bench.Config
+	Config    loadgen.Config
 	Transport string // tcp, tls or ws; "" is tcp
 	// Brokers are those that have part, in place of all that are no variants.
 	Brokers []string
@@ -101,7 +101,7 @@ func pairCases() []testCase {
 		for _, n := range k.pairs {
 			all = append(all, testCase{
 				Name:    fmt.Sprintf("p2p QoS %d, %s, %s", k.qos, sizeName(k.size), pairsName(n)),
-				Config:  bench.Config{Pattern: "p2p", QoS: k.qos, Size: k.size, Publishers: n},
+				Config:  loadgen.Config{Pattern: "p2p", QoS: k.qos, Size: k.size, Publishers: n},
 				Targets: k.targets,
 			})
 		}
@@ -128,12 +128,12 @@ func groupCases() []testCase {
 	var all []testCase
 	for _, k := range []struct {
 		name   string
-		config bench.Config
+		config loadgen.Config
 		factor float64
 	}{
-		{"fan-out 1 to 1,000, 64 B", bench.Config{Pattern: "fanout", Size: 64, Subscribers: 1000}, 2},
-		{"fan-in 1,000 to 1, 64 B", bench.Config{Pattern: "fanin", Size: 64, Publishers: 1000}, 1.05},
-		{"$share 1,000 to 4 members, 64 B", bench.Config{Pattern: "shared", Size: 64, Publishers: 1000, Subscribers: 4}, 1.05},
+		{"fan-out 1 to 1,000, 64 B", loadgen.Config{Pattern: "fanout", Size: 64, Subscribers: 1000}, 2},
+		{"fan-in 1,000 to 1, 64 B", loadgen.Config{Pattern: "fanin", Size: 64, Publishers: 1000}, 1.05},
+		{"$share 1,000 to 4 members, 64 B", loadgen.Config{Pattern: "shared", Size: 64, Publishers: 1000, Subscribers: 4}, 1.05},
 	} {
 		for qos := range byte(2) {
 			k.config.QoS = qos
@@ -150,7 +150,7 @@ func filterCases() []testCase {
 	for qos := range byte(2) {
 		all = append(all, testCase{
 			Name:    fmt.Sprintf("100k filters with + and #, QoS %d", qos),
-			Config:  bench.Config{Pattern: "wildcard", QoS: qos, Size: 64},
+			Config:  loadgen.Config{Pattern: "wildcard", QoS: qos, Size: 64},
 			Targets: []target{{Column: subscribed, Factor: 1}, {Column: rate, Factor: 1}},
 		})
 	}
@@ -161,14 +161,14 @@ func filterCases() []testCase {
 func connectCases(times) []testCase {
 	target := []target{{Column: connected, Factor: 0.95}}
 	return []testCase{
-		{Name: "connect", Config: bench.Config{Pattern: "connect", Subscribers: 10_000}, Targets: target},
-		{Name: "connect by TLS 1.3, ECDSA P-256, X25519", Config: bench.Config{Pattern: "connect", Subscribers: 2000}, Transport: "tls", Targets: target},
+		{Name: "connect", Config: loadgen.Config{Pattern: "connect", Subscribers: 10_000}, Targets: target},
+		{Name: "connect by TLS 1.3, ECDSA P-256, X25519", Config: loadgen.Config{Pattern: "connect", Subscribers: 2000}, Transport: "tls", Targets: target},
 	}
 }
 
 // transportCases are pairs over what is not plain TCP.
 func transportCases() []testCase {
-	pairs := bench.Config{Pattern: "p2p", Size: 256}
+	pairs := loadgen.Config{Pattern: "p2p", Size: 256}
 	target := []target{{Column: rate, Factor: 1.3}}
 	return []testCase{
 		{Name: "TLS p2p QoS 0, 256 B, 10 pairs", Config: pairs, Transport: "tls", Targets: target},
@@ -183,7 +183,7 @@ func latencyCases() []testCase {
 	for qos := range byte(2) {
 		all = append(all, testCase{
 			Name:    fmt.Sprintf("open loop 20,000 msg/s, 100 to 100, QoS %d", qos),
-			Config:  bench.Config{Pattern: "latency", QoS: qos, Size: 64, Publishers: 100, Rate: 20_000, Duration: 8 * time.Second},
+			Config:  loadgen.Config{Pattern: "latency", QoS: qos, Size: 64, Publishers: 100, Rate: 20_000, Duration: 8 * time.Second},
 			Targets: []target{{Column: p99, Factor: 1}, {Column: p999, Factor: 1}},
 		})
 	}
@@ -191,7 +191,7 @@ func latencyCases() []testCase {
 }
 
 func retainedCases() []testCase {
-	retained := bench.Config{Pattern: "retained", Size: 64, Count: 200_000}
+	retained := loadgen.Config{Pattern: "retained", Size: 64, Count: 200_000}
 	return []testCase{
 		{
 			Name: "200k retained of 64 B", Config: retained,
@@ -206,7 +206,7 @@ func retainedCases() []testCase {
 func queueCases() []testCase {
 	return []testCase{{
 		Name:    "200k queued for a session that is away, 256 B",
-		Config:  bench.Config{Pattern: "offline", QoS: 1, Size: 256, Count: 200_000, Publishers: 16, Inflight: 64},
+		Config:  loadgen.Config{Pattern: "offline", QoS: 1, Size: 256, Count: 200_000, Publishers: 16, Inflight: 64},
 		Brokers: []string{"linnet-queues", "linnet-queues-os", "mosquitto", "flashmq"},
 		Targets: []target{{Column: queued, Factor: 2}, {Column: drained, Factor: 2}},
 	}}
@@ -214,8 +214,8 @@ func queueCases() []testCase {
 
 // memoryCases let connections with a subscription rest.
 func memoryCases(t times) []testCase {
-	idle := func(n int) bench.Config {
-		return bench.Config{Pattern: "connect", Subscribers: n, Filters: n, Idle: t.idle}
+	idle := func(n int) loadgen.Config {
+		return loadgen.Config{Pattern: "connect", Subscribers: n, Filters: n, Idle: t.idle}
 	}
 	return []testCase{
 		{Name: "19,000 idle connections", Config: idle(19_000), Once: true, Targets: []target{{Column: eachIdle, Limit: 2 << 10}}},
@@ -233,7 +233,7 @@ const (
 
 // ownCases compare Linnet with itself, as more is asked of it.
 func ownCases() []testCase {
-	pairs := bench.Config{Pattern: "p2p", Size: 256}
+	pairs := loadgen.Config{Pattern: "p2p", Size: 256}
 	churn := pairs
 	churn.Churn = 5000
 	return []testCase{
@@ -256,10 +256,10 @@ func ownCases() []testCase {
 // overloadCases have subscribers that read too little beside others, at the
 // limits that the broker has by default. The others must lose nothing.
 func overloadCases() []testCase {
-	fanout := bench.Config{Pattern: "fanout", Size: 256, Subscribers: 999, Rate: 100, Duration: 5 * time.Second}
+	fanout := loadgen.Config{Pattern: "fanout", Size: 256, Subscribers: 999, Rate: 100, Duration: 5 * time.Second}
 	deaf := fanout
 	deaf.Deaf = 1
-	pairs := bench.Config{Pattern: "latency", Size: 1024, Publishers: 10, Rate: 2000, Duration: 5 * time.Second}
+	pairs := loadgen.Config{Pattern: "latency", Size: 1024, Publishers: 10, Rate: 2000, Duration: 5 * time.Second}
 	brisk, slow, deafPair := pairs, pairs, pairs
 	brisk.Brisk, slow.Slow, deafPair.Deaf = 1, 1, 1
 	brokers := []string{"linnet-defaults"}
@@ -281,13 +281,13 @@ func scalingCases(t times) []testCase {
 	for _, n := range []int{1000, 10_000, 100_000, 1_000_000} {
 		all = append(all, testCase{
 			Name:   fmt.Sprintf("p2p QoS 0, 64 B, 10 pairs beside %s other subscriptions", thousands(n)),
-			Config: bench.Config{Pattern: "p2p", Size: 64, Bystanders: n}, Once: true, Growth: true,
+			Config: loadgen.Config{Pattern: "p2p", Size: 64, Bystanders: n}, Once: true, Growth: true,
 		})
 	}
 	for _, n := range []int{1000, 5000, 10_000} {
 		all = append(all, testCase{
 			Name:   fmt.Sprintf("%s idle connections", thousands(n)),
-			Config: bench.Config{Pattern: "connect", Subscribers: n, Filters: n, Idle: t.idle / 2}, Once: true, Growth: true,
+			Config: loadgen.Config{Pattern: "connect", Subscribers: n, Filters: n, Idle: t.idle / 2}, Once: true, Growth: true,
 		})
 	}
 	return all

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 // column is one figure of a result. Of some more is better, of some less.
 type column struct {
 	name   string
-	value  func(*bench.Result) float64
+	value  func(*loadgen.Result) float64
 	less   bool
 	format string
 }
@@ -54,27 +54,27 @@ const (
 )
 
 var allColumns = []column{
-	{rate, func(r *bench.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
-	{connected, func(r *bench.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
+	{rate, func(r *loadgen.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
+	{connected, func(r *loadgen.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
 	{subscribed, figure("subscribe rate"), false, "%.0f"},
 	{stored, figure("store rate"), false, "%.0f"},
 	{queued, figure("queue rate"), false, "%.0f"},
-	{drained, func(r *bench.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
+	{drained, func(r *loadgen.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
 	{queuedP99, figure("acknowledgement p99"), true, "%.0f"},
-	{cpu, func(r *bench.Result) float64 { return r.BrokerCPU }, true, "%.2f"},
-	{clientCPU, func(r *bench.Result) float64 { return r.ClientCPU }, true, "%.2f"},
-	{p50, latency(func(l *bench.Latency) float64 { return l.P50 }), true, "%.0f"},
-	{p99, latency(func(l *bench.Latency) float64 { return l.P99 }), true, "%.0f"},
-	{p999, latency(func(l *bench.Latency) float64 { return l.P999 }), true, "%.0f"},
-	{memory, func(r *bench.Result) float64 { return float64(r.BrokerMemory) / 1e6 }, true, "%.1f"},
-	{peak, func(r *bench.Result) float64 { return float64(r.BrokerPeak) / 1e6 }, true, "%.1f"},
+	{cpu, func(r *loadgen.Result) float64 { return r.BrokerCPU }, true, "%.2f"},
+	{clientCPU, func(r *loadgen.Result) float64 { return r.ClientCPU }, true, "%.2f"},
+	{p50, latency(func(l *loadgen.Latency) float64 { return l.P50 }), true, "%.0f"},
+	{p99, latency(func(l *loadgen.Latency) float64 { return l.P99 }), true, "%.0f"},
+	{p999, latency(func(l *loadgen.Latency) float64 { return l.P999 }), true, "%.0f"},
+	{memory, func(r *loadgen.Result) float64 { return float64(r.BrokerMemory) / 1e6 }, true, "%.1f"},
+	{peak, func(r *loadgen.Result) float64 { return float64(r.BrokerPeak) / 1e6 }, true, "%.1f"},
 	{eachIdle, figure("memory per connection"), true, "%.0f"},
 	{eachStored, figure("memory per stored message"), true, "%.0f"},
 	{published, figure("publish median"), false, "%.0f"},
 	{received, figure("receive median"), false, "%.0f"},
 	{othersCPU, figure("CPU of other programs"), true, "%.0f"},
 	{lastServed, figure("last served after"), true, "%.2f"},
-	{deviceCPU, func(r *bench.Result) float64 { return r.BrokerCPU }, true, "%.0f"},
+	{deviceCPU, func(r *loadgen.Result) float64 { return r.BrokerCPU }, true, "%.0f"},
 	{resumed, figure("resumed TLS sessions"), false, "%.0f"},
 	{retries, figure("failed attempts"), true, "%.0f"},
 	{p99Before, figure("connected p99 before"), true, "%.0f"},
@@ -82,8 +82,8 @@ var allColumns = []column{
 	{idleCPU, figure("CPU of idle connections"), true, "%.2f"},
 }
 
-func latency(f func(*bench.Latency) float64) func(*bench.Result) float64 {
-	return func(r *bench.Result) float64 {
+func latency(f func(*loadgen.Latency) float64) func(*loadgen.Result) float64 {
+	return func(r *loadgen.Result) float64 {
 		if r.Latency == nil {
 			return 0
 		}
@@ -91,8 +91,8 @@ func latency(f func(*bench.Latency) float64) func(*bench.Result) float64 {
 	}
 }
 
-func figure(name string) func(*bench.Result) float64 {
-	return func(r *bench.Result) float64 { return r.Figure(name) }
+func figure(name string) func(*loadgen.Result) float64 {
+	return func(r *loadgen.Result) float64 { return r.Figure(name) }
 }
 
 // columnsOf are the figures worth a column, by pattern.

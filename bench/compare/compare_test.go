@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 // sampled is a report of invented results.
@@ -38,22 +38,22 @@ func sampled() *report {
 			if len(c.Brokers) > 0 {
 				continue
 			}
-			r.add("one", c.Name, &bench.Result{
-				MessagesPerSecond: float64(1000 * (i + 1)), BrokerCPU: 1, Latency: &bench.Latency{P50: 10, P99: 20, P999: 30, Max: 40},
-				Figures: []bench.Figure{{Name: "memory per connection", Value: 1000}},
+			r.add("one", c.Name, &loadgen.Result{
+				MessagesPerSecond: float64(1000 * (i + 1)), BrokerCPU: 1, Latency: &loadgen.Latency{P50: 10, P99: 20, P999: 30, Max: 40},
+				Figures: []loadgen.Figure{{Name: "memory per connection", Value: 1000}},
 			})
-			r.add("two", c.Name, &bench.Result{
-				MessagesPerSecond: 1250, BrokerCPU: 1.5, Latency: &bench.Latency{P50: 5, P99: 200, P999: 300, Max: 400},
-				Figures: []bench.Figure{{Name: "memory per connection", Value: 250}},
+			r.add("two", c.Name, &loadgen.Result{
+				MessagesPerSecond: 1250, BrokerCPU: 1.5, Latency: &loadgen.Latency{P50: 5, P99: 200, P999: 300, Max: 400},
+				Figures: []loadgen.Figure{{Name: "memory per connection", Value: 250}},
 			})
-			r.add("three <&>", c.Name, &bench.Result{Error: "it ended\nat once"})
-			r.add("five", c.Name, &bench.Result{MessagesPerSecond: 9e9, Lost: 7})
+			r.add("three <&>", c.Name, &loadgen.Result{Error: "it ended\nat once"})
+			r.add("five", c.Name, &loadgen.Result{MessagesPerSecond: 9e9, Lost: 7})
 		}
 	}
 	return r
 }
 
-func (r *report) add(broker, name string, res *bench.Result) {
+func (r *report) add(broker, name string, res *loadgen.Result) {
 	r.Results = append(r.Results, measurement{Broker: broker, Case: name, Run: 1, Result: res})
 }
 
@@ -94,7 +94,7 @@ func TestVerdict(t *testing.T) {
 	t.Parallel()
 	r := sampled()
 	c := r.named(t, "p2p QoS 0, 16 B, 10 pairs")
-	r.add("one", "base", &bench.Result{MessagesPerSecond: 2200})
+	r.add("one", "base", &loadgen.Result{MessagesPerSecond: 2200})
 	tests := []struct {
 		name    string
 		t       target
@@ -114,7 +114,7 @@ func TestVerdict(t *testing.T) {
 	}
 	for _, tt := range tests { // one after another: the last adds a fault
 		if tt.spoiled {
-			r.add("one", c.Name, &bench.Result{MessagesPerSecond: 2000, BrokerCPU: 1, Lost: 1})
+			r.add("one", c.Name, &loadgen.Result{MessagesPerSecond: 2000, BrokerCPU: 1, Lost: 1})
 		}
 		if got := r.verdict(c, tt.t); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
@@ -201,7 +201,7 @@ Fastest: 30 msg/sec
 Slowest: 10 msg/sec
 Median: 20 msg/sec
 `
-	var res bench.Result
+	var res loadgen.Result
 	if err := readStresser(out, &res); err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +339,7 @@ func TestBrokerThatDoesNotStart(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			b := contender{broker: broker{Name: "b", Command: tt.command}}
-			res := measureOne(t.Context(), &b, &testCase{Config: bench.Config{Pattern: "p2p"}})
+			res := measureOne(t.Context(), &b, &testCase{Config: loadgen.Config{Pattern: "p2p"}})
 			if !strings.Contains(res.Error, tt.says) {
 				t.Errorf("error %q, want %q", res.Error, tt.says)
 			}
@@ -353,12 +353,12 @@ func TestCompare(t *testing.T) {
 	t.Chdir("../..") // as the command is run
 	dir := t.TempDir()
 	file, out := filepath.Join(dir, "brokers.json"), filepath.Join(dir, "out")
-	twin := `[{"name": "twin", "build": "./internal/bench/testbroker", "command": ["{{.Bin}}", "-listen", "127.0.0.1:{{.TCP}}"], "transports": ["tcp"], "cannot": {"shared": "it has no time"}}]`
+	twin := `[{"name": "twin", "build": "./bench/testbroker", "command": ["{{.Bin}}", "-listen", "127.0.0.1:{{.TCP}}"], "transports": ["tcp"], "cannot": {"shared": "it has no time"}}]`
 	if err := os.WriteFile(file, []byte(twin), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	// Where nothing was built before, this takes minutes, which are not the comparison's.
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", dir+string(filepath.Separator), "./cmd/linnet", "./internal/bench/testbroker")
+	build := exec.CommandContext(t.Context(), "go", "build", "-o", dir+string(filepath.Separator), "./cmd/linnet", "./bench/testbroker")
 	if said, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, said)
 	}

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 func main() {
@@ -208,12 +208,12 @@ func tell(stderr io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(std
 const longest = 90 * time.Second
 
 // measureOne makes one run with a fresh process. What fails is part of the result.
-func measureOne(ctx context.Context, b *contender, c *testCase) *bench.Result {
+func measureOne(ctx context.Context, b *contender, c *testCase) *loadgen.Result {
 	ctx, cancel := context.WithTimeout(ctx, longest+c.Config.Idle+2*c.Config.Patience)
 	defer cancel()
 	i, err := b.start(ctx, c.transport())
 	if err != nil {
-		return &bench.Result{Pattern: c.Config.Pattern, Error: err.Error()}
+		return &loadgen.Result{Pattern: c.Config.Pattern, Error: err.Error()}
 	}
 	defer i.stop()
 	if c.tool != "" {
@@ -226,12 +226,12 @@ func measureOne(ctx context.Context, b *contender, c *testCase) *bench.Result {
 	}
 	if c.Before != nil {
 		if err := c.Before(ctx, i); err != nil {
-			return &bench.Result{Pattern: c.Config.Pattern, Error: "before the measurement: " + err.Error()}
+			return &loadgen.Result{Pattern: c.Config.Pattern, Error: "before the measurement: " + err.Error()}
 		}
 	}
 	res, err := c.Beside.beside(ctx, i, cfg)
 	if res == nil {
-		return &bench.Result{Pattern: c.Config.Pattern, Error: err.Error()}
+		return &loadgen.Result{Pattern: c.Config.Pattern, Error: err.Error()}
 	}
 	return res
 }

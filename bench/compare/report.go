@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 // report is everything that was measured, and where.
@@ -33,10 +33,10 @@ type report struct {
 
 // measurement is the result of one run.
 type measurement struct {
-	Broker string        `json:"broker"`
-	Case   string        `json:"case"`
-	Run    int           `json:"run"`
-	Result *bench.Result `json:"result"`
+	Broker string          `json:"broker"`
+	Case   string          `json:"case"`
+	Run    int             `json:"run"`
+	Result *loadgen.Result `json:"result"`
 }
 
 // newReport is an empty report, or what the folder has.
@@ -198,7 +198,7 @@ func (r *report) cell(broker string, t *testCase, c column) string {
 }
 
 // faults says what went wrong in a run, "" if nothing did.
-func faults(res *bench.Result) string {
+func faults(res *loadgen.Result) string {
 	var all []string
 	for _, f := range []struct {
 		name string
@@ -216,7 +216,7 @@ func faults(res *bench.Result) string {
 }
 
 // repeated is how many messages came twice where none may: at QoS 1 they may.
-func repeated(res *bench.Result) int64 {
+func repeated(res *loadgen.Result) int64 {
 	if res.QoS == 1 {
 		return 0
 	}

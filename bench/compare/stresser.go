@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 // stresserCases are runs of mqtt-stresser, which others wrote, so that the
@@ -25,7 +25,7 @@ func stresserCases(path string) []testCase {
 			}
 			all = append(all, testCase{
 				Name:   fmt.Sprintf("mqtt-stresser, %d clients x %s messages, QoS %d", n, thousands(count), qos),
-				Config: bench.Config{Pattern: stresserPattern, Publishers: n, QoS: qos, Count: int64(count)}, tool: path,
+				Config: loadgen.Config{Pattern: stresserPattern, Publishers: n, QoS: qos, Count: int64(count)}, tool: path,
 			})
 		}
 	}
@@ -39,8 +39,8 @@ const (
 
 // stress runs mqtt-stresser against a broker. Its CPU time counts from its
 // start to its end.
-func stress(ctx context.Context, c *testCase, i *instance) *bench.Result {
-	res := &bench.Result{Pattern: c.Config.Pattern, QoS: c.Config.QoS, Publishers: c.Config.Publishers}
+func stress(ctx context.Context, c *testCase, i *instance) *loadgen.Result {
+	res := &loadgen.Result{Pattern: c.Config.Pattern, QoS: c.Config.QoS, Publishers: c.Config.Publishers}
 	path, err := filepath.Abs(c.tool)
 	if err != nil {
 		res.Error = err.Error()
@@ -75,7 +75,7 @@ var (
 )
 
 // readStresser reads its summary.
-func readStresser(out string, res *bench.Result) error {
+func readStresser(out string, res *loadgen.Result) error {
 	totals, rates := stresserTotals.FindAllStringSubmatch(out, -1), stresserRates.FindAllStringSubmatch(out, -1)
 	if len(totals) != 2 || len(rates) != 6 {
 		return fmt.Errorf("its summary is not understood")
@@ -90,7 +90,7 @@ func readStresser(out string, res *bench.Result) error {
 			what = "receive "
 		}
 		value, _ := strconv.ParseFloat(m[2], 64) // digits
-		res.Figures = append(res.Figures, bench.Figure{Name: what + strings.ToLower(m[1]), Value: value, Unit: "1/s"})
+		res.Figures = append(res.Figures, loadgen.Figure{Name: what + strings.ToLower(m[1]), Value: value, Unit: "1/s"})
 	}
 	return nil
 }

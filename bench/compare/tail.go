@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -23,7 +23,7 @@ const baseTail = "tail: 20,000 msg/s, QoS 1"
 // A single run says little: one pause of the machine decides its p99. So they are many and short,
 // and the table shows how far they are apart.
 func tailCases() []testCase {
-	calm := bench.Config{Pattern: "latency", QoS: 1, Size: 64, Publishers: 100, Rate: 20_000, Duration: time.Second}
+	calm := loadgen.Config{Pattern: "latency", QoS: 1, Size: 64, Publishers: 100, Rate: 20_000, Duration: time.Second}
 	slow := calm
 	slow.Slow = 1
 	best := []target{{Column: p99, Factor: 1}}
@@ -63,7 +63,7 @@ func keepBusy(ctx context.Context, _ *instance) (err error) {
 
 // keepConnecting opens 2,000 connections a second, for five seconds at most.
 func keepConnecting(ctx context.Context, i *instance) error {
-	_, err := bench.Run(ctx, bench.Config{Pattern: "connect", URL: i.url, Subscribers: 10_000, Rate: 2000})
+	_, err := loadgen.Run(ctx, loadgen.Config{Pattern: "connect", URL: i.url, Subscribers: 10_000, Rate: 2000})
 	if ctx.Err() != nil {
 		return nil // the measurement is over, which cuts it off
 	}
@@ -104,15 +104,15 @@ func keepBackingUp(ctx context.Context, i *instance) error {
 }
 
 // beside runs a measurement while the disturbance, which may be nil, goes on.
-func (d disturbance) beside(ctx context.Context, i *instance, cfg bench.Config) (*bench.Result, error) {
+func (d disturbance) beside(ctx context.Context, i *instance, cfg loadgen.Config) (*loadgen.Result, error) {
 	if d == nil {
-		return bench.Run(ctx, cfg)
+		return loadgen.Run(ctx, cfg)
 	}
 	during, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	var failed error
 	running.Go(func() { failed = d(during, i) })
-	res, err := bench.Run(ctx, cfg)
+	res, err := loadgen.Run(ctx, cfg)
 	stop()
 	running.Wait()
 	if failed != nil {

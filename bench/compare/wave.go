@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/bench"
+	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
 // waveBrokers keep sessions over a restart, and ask for passwords. The targets are for the first,
@@ -34,7 +34,7 @@ func waveCases() []testCase {
 		} {
 			c := testCase{
 				Name: fmt.Sprintf("wave of %s, %s", thousands(devices), k.name), Transport: "tls", Brokers: waveBrokers, Restart: k.restart,
-				Config: bench.Config{
+				Config: loadgen.Config{
 					Pattern: "wave", Subscribers: devices, Size: 64, Resume: k.resume, Keep: true, Username: "device%i", Password: "secret%i",
 					Sources:  []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"},
 					Patience: 70 * time.Second, // a dropped SYN is repeated after up to a minute

@@ -6,8 +6,8 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/ruleview"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/adapt/ruleview"
 )
 
 // Rules lets the API show the statistics of rules and evaluate them on a test message. It shows the payloads

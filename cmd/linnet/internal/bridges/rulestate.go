@@ -4,8 +4,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/ruleview"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/adapt/ruleview"
 )
 
 // List implements rest.Rules.

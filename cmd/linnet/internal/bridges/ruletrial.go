@@ -16,10 +16,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/payload"
-	"github.com/linnetmq/linnet/internal/ruleview"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/adapt/ruleview"
 	"github.com/linnetmq/linnet/topics"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/linnetmq/linnet/bench/loadgen"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
-	"github.com/linnetmq/linnet/internal/bench"
 )
 
 // newBench mounts the benchmark, which reads its own flags.
@@ -20,7 +20,7 @@ func newBench(std cli.Streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			if code := bench.Main(ctx, args, std.Out, std.Err); code != cli.ExitFine {
+			if code := loadgen.Main(ctx, args, std.Out, std.Err); code != cli.ExitFine {
 				return cli.ExitCode(code)
 			}
 			return nil

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package loadgen
+
+func (b *bench) publishTogether() bool { return false }

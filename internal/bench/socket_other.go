@@ -1,8 +1,0 @@
-//go:build !linux
-
-package bench
-
-import "net"
-
-// lean returns the connection as it is.
-func lean(conn net.Conn) net.Conn { return conn }
