@@ -42,7 +42,7 @@ func New(o Options) (*Target, error) {
 	if t.name, t.line, err = o.templates(); err != nil {
 		return nil, fmt.Errorf("file: %w", err)
 	}
-	t.queue = batch.New(batch.Options{Size: batchSize, Bytes: batchBytes, Deliver: t.deliver, Look: t.check})
+	t.queue = batch.New(batch.Options{Size: batchSize, Bytes: batchBytes, Deliver: t.deliver, Check: t.check})
 	return t, nil
 }
 

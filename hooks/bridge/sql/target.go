@@ -71,7 +71,7 @@ func New(o Options) (*Target, error) {
 	if o.BatchSize == 0 {
 		o.BatchSize = defaultBatch
 	}
-	t.queue = batch.New(batch.Options{Size: min(o.BatchSize, db.maximumRows()), Bytes: batchBytes, Deliver: t.deliver, Look: t.check})
+	t.queue = batch.New(batch.Options{Size: min(o.BatchSize, db.maximumRows()), Bytes: batchBytes, Deliver: t.deliver, Check: t.check})
 	return t, nil
 }
 

@@ -32,7 +32,7 @@ type Options struct {
 	Deliver func(ctx context.Context, items []Item)
 	// Check, if not nil, is a health check. It is called at the start, and then between batches, each time
 	// the duration that it returned has passed.
-	Look func(ctx context.Context) time.Duration
+	Check func(ctx context.Context) time.Duration
 }
 
 // Queue collects messages into batches. Create one with New.
@@ -40,7 +40,7 @@ type Queue struct {
 	options Options
 	inbox   chan Item // has room for a batch, so one can build up while another is delivered
 
-	ctx      context.Context // of Deliver and Look
+	ctx      context.Context // of Deliver and Check
 	cancel   context.CancelFunc
 	stopping chan struct{} // closed by Close
 	closing  sync.Once
@@ -86,7 +86,7 @@ func (q *Queue) Close(ctx context.Context) {
 // run delivers batches until Close. It is started by Open.
 func (q *Queue) run() {
 	var check <-chan time.Time
-	if q.options.Look != nil {
+	if q.options.Check != nil {
 		check = time.After(0)
 	}
 	for q.ctx.Err() == nil {
@@ -94,7 +94,7 @@ func (q *Queue) run() {
 		case first := <-q.inbox:
 			q.deliver(first)
 		case <-check:
-			check = time.After(q.options.Look(q.ctx))
+			check = time.After(q.options.Check(q.ctx))
 		case <-q.stopping:
 			select {
 			case first := <-q.inbox:
