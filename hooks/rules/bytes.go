@@ -11,9 +11,9 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// ofBytes is a function whose first value is bytes, a text or a list of bytes.
+// ofBytes adapts f to a function whose first argument is bytes, a string or a list of bytes.
 func ofBytes(f func(b []byte, rest []any) (any, error)) function {
-	return func(r *reading, values []any) (any, error) {
+	return func(r *evalContext, values []any) (any, error) {
 		if err := r.spendOn(values[0]); err != nil {
 			return nil, err
 		}
@@ -31,7 +31,7 @@ var (
 	errWords  = errors.New("it takes words of two bytes, and there is an odd number of bytes")
 )
 
-func fromHex(r *reading, values []any) (any, error) {
+func fromHex(r *evalContext, values []any) (any, error) {
 	if kind := value.KindOf(values[0]); kind == value.Whole || kind == value.Fraction {
 		return nil, errHexNumber
 	}
@@ -46,7 +46,7 @@ func fromHex(r *reading, values []any) (any, error) {
 
 var errHexNumber = errors.New("its digits were read as a number: if they are the whole payload, write fromHex(bytes)")
 
-// swapWords reverses the order of 16-bit words, as many Modbus devices need it.
+// swapWords reverses the order of 16-bit words, as many Modbus devices require.
 func swapWords(b []byte, _ []any) (any, error) {
 	if len(b)%2 != 0 {
 		return nil, errWords
@@ -58,7 +58,7 @@ func swapWords(b []byte, _ []any) (any, error) {
 	return swapped, nil
 }
 
-// numberIn is a function like int16be.
+// numberIn returns a function like int16be, which decodes a number from bytes.
 func numberIn(format value.Format) function {
 	read := func(b []byte, rest []any) (any, error) {
 		if len(rest) == 0 {
@@ -71,8 +71,8 @@ func numberIn(format value.Format) function {
 		return format.Read(b, offset)
 	}
 	converted := ofBytes(read)
-	return func(r *reading, values []any) (any, error) {
-		if b, ok := values[0].([]byte); ok { // it does not go through them
+	return func(r *evalContext, values []any) (any, error) {
+		if b, ok := values[0].([]byte); ok { // no conversion, so no cost per byte
 			return read(b, values[1:])
 		}
 		return converted(r, values)
@@ -85,7 +85,7 @@ func toBytes(_ *compiler, arguments []ast.Node) (function, error) {
 	if !ok {
 		return nil, errors.New(`name the format in quotes, like "uint8", "int16be" or "float32le"`)
 	}
-	return func(r *reading, values []any) (any, error) {
+	return func(r *evalContext, values []any) (any, error) {
 		if err := r.spendOn(values[0]); err != nil {
 			return nil, err
 		}
@@ -93,8 +93,8 @@ func toBytes(_ *compiler, arguments []ast.Node) (function, error) {
 	}, nil
 }
 
-// shiftLeft loses no bits.
-func shiftLeft(_ *reading, values []any) (any, error) {
+// shiftLeft shifts without overflow: the result grows as needed.
+func shiftLeft(_ *evalContext, values []any) (any, error) {
 	by, ok := values[1].(int)
 	if !ok || by < 0 || value.KindOf(values[0]) != value.Whole {
 		return nil, value.ErrKinds
@@ -109,7 +109,7 @@ func shiftLeft(_ *reading, values []any) (any, error) {
 	return value.Multiply(values[0], factor)
 }
 
-func someBits(_ *reading, values []any) (any, error) {
+func someBits(_ *evalContext, values []any) (any, error) {
 	from, isInt := value.Int(values[1])
 	count, ok := value.Int(values[2])
 	if !isInt || !ok {
@@ -118,7 +118,7 @@ func someBits(_ *reading, values []any) (any, error) {
 	return value.Bits(values[0], from, count)
 }
 
-func bit(r *reading, values []any) (any, error) {
+func bit(r *evalContext, values []any) (any, error) {
 	v, err := someBits(r, []any{values[0], values[1], 1})
 	return v == 1, err
 }

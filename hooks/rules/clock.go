@@ -7,9 +7,9 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// tick ends windows and calls of held within a second, and saves the rule's state. begin starts
-// it, and it runs until end, or until the server stops.
-func (w *work) tick(h *Hook) {
+// tick emits the results of ended windows and due held() calls once a second, and saves the rule's state
+// periodically. It is started by begin, and runs until end is called or the server stops.
+func (w *instance) tick(h *Hook) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ticks := 1; ; ticks++ {
@@ -21,40 +21,40 @@ func (w *work) tick(h *Hook) {
 			return
 		case <-timer.C:
 		}
-		if _, ok := h.server.Session(bridge.SessionPrefix + NamePrefix + h.name); !ok { // it does not serve yet
+		if _, ok := h.server.Session(bridge.SessionPrefix + NamePrefix + h.name); !ok { // the server is not serving yet
 			continue
 		}
-		told := false
+		emitted := false
 		w.rule.advance(time.Now(), 1, func(e Example) {
 			for _, payload := range e.Payloads {
 				m := e.Message
-				m.Payload, told = payload, true
+				m.Payload, emitted = payload, true
 				h.add(&m)
 			}
 			if e.Note != "" {
-				w.recent.keep(e)
+				w.recent.add(e)
 			}
 		})
-		if told || ticks%savingSeconds == 0 { // otherwise it would be reported again after a crash
-			w.notes.save()
+		if emitted || ticks%saveIntervalSeconds == 0 { // save at once, or the result would be emitted again after a crash
+			w.persister.save()
 		}
 	}
 }
 
-// advance passes to tell the results that have fallen due by now. The first
-// shown of them include their steps.
-func (r *Rule) advance(now time.Time, shown int, tell func(Example)) {
+// advance calls emit for each result that is due at now. Evaluation steps are traced for as many results as
+// shown specifies.
+func (r *Rule) advance(now time.Time, shown int, emit func(Example)) {
 	for _, k := range r.dueAt(now) {
-		for e, ok := r.wake(k, now, shown > 0); ok; e, ok = r.wake(k, now, shown > 0) {
+		for e, ok := r.evaluateDue(k, now, shown > 0); ok; e, ok = r.evaluateDue(k, now, shown > 0) {
 			shown--
-			tell(e)
+			emit(e)
 		}
 	}
 }
 
 // dueAt returns the groups that may have something to report.
-func (r *Rule) dueAt(now time.Time) []*known {
-	m := r.memories
+func (r *Rule) dueAt(now time.Time) []*entry {
+	m := r.state
 	if m == nil {
 		return nil
 	}
@@ -68,84 +68,84 @@ func (r *Rule) dueAt(now time.Time) []*known {
 	} else if m.due.IsZero() || now.Before(m.due) {
 		return nil
 	}
-	m.due = time.Time{} // wake finds the next
+	m.due = time.Time{} // evaluateDue sets it again
 	return slices.Collect(m.groups.all())
 }
 
-// wake evaluates the expressions on the last message of a group, if a window has ended or a call
-// of held is due. Publishers wait for one group at a time.
-func (r *Rule) wake(k *known, now time.Time, shown bool) (e Example, ok bool) {
-	m, w := r.memories, r.window
+// evaluateDue evaluates the expressions on the last message of a group, if a window has ended or a held()
+// call is due. It takes the lock for one group only, so that publishers wait briefly.
+func (r *Rule) evaluateDue(k *entry, now time.Time, shown bool) (e Example, ok bool) {
+	m, w := r.state, r.window
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	pane, at := int64(0), now
 	if w != nil {
-		k.follow(w.open)
+		k.adjustForClock(w.open)
 		if pane, ok = k.nextEnd(); !ok && len(k.calls) == 0 {
-			m.groups.forget(k)
+			m.groups.remove(k)
 		}
 		ok, at = ok && pane < w.open, w.startOf(pane+1)
 	} else if due := k.due(); !due.IsZero() && !now.Before(due) {
 		ok = true
 	} else {
-		m.expect(k)
+		m.schedule(k)
 	}
 	if !ok {
 		return e, false
 	}
-	in := k.Last.read(r.sources)
+	in := k.Last.newContext(r.sources)
 	defer in.Release()
-	in.answers, k.changed = slices.Grow(in.answers[:0], r.slots)[:r.slots], true
-	e.Message, e.Later = r.redate(in, at), true
+	in.results, k.changed = slices.Grow(in.results[:0], r.slots)[:r.slots], true
+	e.Message, e.Later = r.retime(in, at), true
 	e.Explanation = explain(in, shown, func() ([][]byte, error) {
 		if w != nil {
 			return r.endWindow(in, k, pane)
 		}
-		return r.endWaiting(in, k)
+		return r.endHeld(in, k)
 	})
 	r.count(in, e.Payloads, e.Err)
 	return e, true
 }
 
-func (r *Rule) endWindow(in *reading, k *known, pane int64) (payloads [][]byte, err error) {
+func (r *Rule) endWindow(in *evalContext, k *entry, pane int64) (payloads [][]byte, err error) {
 	in.trace.note("at the end of the window")
 	if err = r.window.end(in, k, pane); err == nil {
-		err = r.answer(in, k, false, true)
+		err = r.evaluateCalls(in, k, false, true)
 	}
 	if err == nil {
-		err = r.answer(in, k, true, false)
+		err = r.evaluateCalls(in, k, true, false)
 	}
 	if err != nil {
 		return nil, err
 	}
 	when := r.when
-	if when != nil && !when.atEnd { // it has chosen the messages
+	if when != nil && !when.atEnd { // When has already filtered the individual messages
 		when = nil
 	}
 	if payloads, err = r.decide(in, when); len(payloads) > 0 {
-		r.tellPassed(k, true)
+		r.markPassed(k, true)
 	}
 	return payloads, err
 }
 
-func (r *Rule) endWaiting(in *reading, k *known) (payloads [][]byte, err error) {
+func (r *Rule) endHeld(in *evalContext, k *entry) (payloads [][]byte, err error) {
 	in.trace.note("when the time of held() is over")
-	if err = r.answer(in, k, false, true); err == nil {
+	if err = r.evaluateCalls(in, k, false, true); err == nil {
 		payloads, err = r.decide(in, r.when)
 	}
 	if len(payloads) > 0 {
-		r.tellPassed(k, false)
+		r.markPassed(k, false)
 	}
 	for _, c := range k.calls {
-		if h, ok := c.(*held); ok && !h.due().IsZero() && !in.message.At.Before(h.due()) { // an error came before it
+		if h, ok := c.(*held); ok && !h.due().IsZero() && !in.message.At.Before(h.due()) { // an error prevented its evaluation
 			h.Told = true
 		}
 	}
 	return payloads, err
 }
 
-// due is when a call of held will be true unless a message comes; zero for never.
-func (k *known) due() (first time.Time) {
+// due returns when a held() call will become true unless a message arrives, or zero for never.
+func (k *entry) due() (first time.Time) {
 	for _, c := range k.calls {
 		if h, ok := c.(*held); ok && k.Last != nil {
 			first = earlier(first, h.due())
@@ -162,12 +162,12 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// expect notes when a group is due. m.mu is held.
-func (m *memories) expect(k *known) { m.due = earlier(m.due, k.due()) }
+// schedule updates m.due with a group's due time. The caller holds m.mu.
+func (m *ruleState) schedule(k *entry) { m.due = earlier(m.due, k.due()) }
 
-// next returns when there will next be something to report, unless a message comes; zero for never.
+// next returns when the next result is due unless a message arrives, or zero for never.
 func (r *Rule) next() (first time.Time) {
-	m := r.memories
+	m := r.state
 	if m == nil {
 		return first
 	}

@@ -10,22 +10,24 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// code evaluates a part of an expression for a message. An error is a *problem.
+// code is a compiled part of an expression, which is evaluated for a message. Its errors are of type
+// *evalError.
 //
-// The language's own machine is not used: it lets whole numbers overflow, does not count loop
-// iterations, fails by panicking with Go's own messages, and shows no steps.
-type code func(*reading) (any, error)
+// The expr library's virtual machine is not used: it lets integers overflow, does not count loop iterations,
+// fails by panicking with Go's own messages, and cannot trace steps.
+type code func(*evalContext) (any, error)
 
-// function computes a value from its operands, which it must not retain. The error is a cause.
-type function func(r *reading, values []any) (any, error)
+// function computes a value from its operands, which it must not retain. Its error is a bare cause, which
+// site.fail wraps.
+type function func(r *evalContext, values []any) (any, error)
 
-// builder makes the code of an expression that was checked.
+// builder generates the code for a type-checked expression.
 type builder struct {
 	*compiler
 	traced    bool
 	depth     int
 	nodes     int        // built so far
-	variables []string   // by their place in reading.lets
+	variables []string   // indexed like evalContext.lets
 	tested    []ast.Node // operands of testOperators
 }
 
@@ -36,9 +38,9 @@ func (b *builder) site(n ast.Node, operands ...ast.Node) *site {
 func (b *builder) code(node ast.Node) code {
 	b.nodes++
 	if v, ok := constant(node); ok {
-		return func(*reading) (any, error) { return v, nil }
+		return func(*evalContext) (any, error) { return v, nil }
 	}
-	if chain, ok := node.(*ast.ChainNode); ok { // parts of nil are nil anyway
+	if chain, ok := node.(*ast.ChainNode); ok { // members of nil are nil anyway
 		return b.code(chain.Node)
 	}
 	b.depth++
@@ -78,23 +80,23 @@ func (b *builder) step(node ast.Node) code {
 	case *ast.VariableDeclaratorNode:
 		return b.let(n)
 	case *ast.SequenceNode:
-		return b.apply(n, func(_ *reading, values []any) (any, error) { return values[len(values)-1], nil }, n.Nodes...)
+		return b.apply(n, func(_ *evalContext, values []any) (any, error) { return values[len(values)-1], nil }, n.Nodes...)
 	case *ast.ArrayNode:
-		return b.apply(n, func(_ *reading, values []any) (any, error) { return slices.Clone(values), nil }, n.Nodes...)
+		return b.apply(n, func(_ *evalContext, values []any) (any, error) { return slices.Clone(values), nil }, n.Nodes...)
 	case *ast.MapNode:
 		return b.object(n)
 	}
-	b.mistake(node, errors.New("it cannot stand here"))
+	b.errorAt(node, errors.New("it cannot stand here"))
 	return nil
 }
 
-// apply is the code that evaluates operands and passes their values to a function.
+// apply returns code that evaluates the operands and passes their values to f.
 func (b *builder) apply(n ast.Node, f function, operands ...ast.Node) code {
 	s, codes := b.site(n, operands...), make([]code, len(operands))
 	for i, operand := range operands {
 		codes[i] = b.code(operand)
 	}
-	return func(r *reading) (v any, err error) {
+	return func(r *evalContext) (v any, err error) {
 		from := len(r.operands)
 		for i := 0; i < len(codes) && err == nil; i++ {
 			v, err = codes[i](r)
@@ -114,17 +116,17 @@ func (b *builder) apply(n ast.Node, f function, operands ...ast.Node) code {
 func (b *builder) identifier(n *ast.IdentifierNode) code {
 	for i, name := range slices.Backward(b.variables) {
 		if name == n.Value {
-			return func(r *reading) (any, error) { return r.lets[i], nil }
+			return func(r *evalContext) (any, error) { return r.lets[i], nil }
 		}
 	}
-	if a, ok := b.answers[n.Value]; ok {
-		return func(r *reading) (any, error) { return r.answers[a.slot], nil }
+	if a, ok := b.precomputed[n.Value]; ok {
+		return func(r *evalContext) (any, error) { return r.results[a.slot], nil }
 	}
-	p, s := b.places[n.Value], b.site(n)
+	p, s := b.accessors[n.Value], b.site(n)
 	if p == nil {
-		b.mistake(n, errors.New("that is no value of the message"))
+		b.errorAt(n, errors.New("that is no value of the message"))
 	}
-	return func(r *reading) (any, error) {
+	return func(r *evalContext) (any, error) {
 		v, err := r.at(p)
 		if err != nil {
 			return nil, s.fail(err)
@@ -138,7 +140,7 @@ func (b *builder) let(n *ast.VariableDeclaratorNode) code {
 	b.variables = append(b.variables, n.Name)
 	then, slot := b.code(n.Expr), len(b.variables)-1
 	b.variables = b.variables[:slot]
-	return func(r *reading) (any, error) {
+	return func(r *evalContext) (any, error) {
 		v, err := first(r)
 		if err != nil {
 			return nil, err
@@ -150,10 +152,10 @@ func (b *builder) let(n *ast.VariableDeclaratorNode) code {
 	}
 }
 
-// condition is the code of an operand of n that must be true or false.
-func (b *builder) condition(n, operand ast.Node) func(*reading) (bool, error) {
+// condition returns the code for an operand of n that must be a Boolean.
+func (b *builder) condition(n, operand ast.Node) func(*evalContext) (bool, error) {
 	c, s := b.code(operand), b.site(n, operand)
-	return func(r *reading) (bool, error) {
+	return func(r *evalContext) (bool, error) {
 		v, err := c(r)
 		holds, ok := v.(bool)
 		if err == nil && !ok {
@@ -165,7 +167,7 @@ func (b *builder) condition(n, operand ast.Node) func(*reading) (bool, error) {
 
 func (b *builder) conditional(n *ast.ConditionalNode) code {
 	test, then, otherwise := b.condition(n, n.Cond), b.code(n.Exp1), b.code(n.Exp2)
-	return func(r *reading) (any, error) {
+	return func(r *evalContext) (any, error) {
 		switch holds, err := test(r); {
 		case err != nil:
 			return nil, err
@@ -185,7 +187,7 @@ func (b *builder) object(n *ast.MapNode) code {
 			operands = append(operands, pair.Key, pair.Value)
 		}
 	}
-	return b.apply(n, func(r *reading, values []any) (any, error) {
+	return b.apply(n, func(r *evalContext, values []any) (any, error) {
 		if err := r.spend(emptyObjectSteps); err != nil {
 			return nil, err
 		}
@@ -211,7 +213,7 @@ const objectSteps = 4
 const emptyObjectSteps = 6
 
 // member returns a field of an object, or an element of a list; nil if there is none.
-func member(r *reading, values []any) (any, error) {
+func member(r *evalContext, values []any) (any, error) {
 	if err := r.spendOn(values[1]); err != nil {
 		return nil, err
 	}
@@ -244,7 +246,7 @@ func (b *builder) slice(n *ast.SliceNode) code {
 	if n.To == nil {
 		operands = operands[:2]
 	}
-	return b.apply(n, func(_ *reading, values []any) (any, error) {
+	return b.apply(n, func(_ *evalContext, values []any) (any, error) {
 		if values[0] == nil && n.Optional {
 			return nil, nil
 		}
@@ -257,7 +259,7 @@ func (b *builder) slice(n *ast.SliceNode) code {
 	}, operands...)
 }
 
-// guarded returns the result of a function of the language's library, which panics on failure.
+// guarded calls a function of the expr library, and converts its panic on failure to an error.
 func guarded(f func() any) (v any, err error) {
 	defer func() {
 		if recover() != nil {

@@ -18,10 +18,10 @@ func (s *Sources) decode(m *bridge.Message) ([]byte, error) {
 	return s.Decode(m.Topic, m.Properties.ContentType, m.Payload)
 }
 
-// redate moves the reading of a remembered message to the end of a window or of held(), and returns
-// the message to forward. If the rule passes the payload on and a target would decode it differently at
-// the new time, as after a Sparkplug rebirth, that message keeps the time at which it was received.
-func (r *Rule) redate(in *reading, to time.Time) bridge.Message {
+// retime sets the time of a stored message to the end of a window or of held(), and returns the message to
+// forward. If the rule forwards the payload unchanged and a target would decode it differently at the new
+// time, as after a Sparkplug rebirth, the returned message keeps its original time.
+func (r *Rule) retime(in *evalContext, to time.Time) bridge.Message {
 	timed := r.sources != nil && r.sources.DecodeAt != nil
 	if timed {
 		in.decode()

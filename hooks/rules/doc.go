@@ -1,23 +1,22 @@
-// Package rules decides what happens to messages using user-written expressions, like
+// Package rules is the rule engine. It filters, transforms and routes messages with user-written expressions,
+// like
 //
 //	payload.temp > 30 && topic[1] != "test"
 //
-// The language is that of github.com/expr-lang/expr. An expression may name
+// The language is that of github.com/expr-lang/expr. An expression may refer to
 //
 //	topic, topic[0]       the topic and its levels
-//	payload, payload.a.b  the payload: JSON, else text
-//	bytes                 the payload as it came
-//	client_id, username   who published the message
-//	qos, retain           as it was published
-//	at                    when the broker took it
-//	properties            its User Properties by name
+//	payload, payload.a.b  the payload: parsed if it is JSON, otherwise a string
+//	bytes                 the raw payload
+//	client_id, username   the publisher
+//	qos, retain           as published
+//	at                    when the broker received the message
+//	properties            the User Properties by name
 //
-// The library parses and checks expressions, and provides most of their functions; this package
-// evaluates them (code.go), with exact integers and a bound on their steps. All rules share one
-// reading of a message, and decode only the parts of JSON that they name. There are functions for
-// bytes and look-ups (library.go), and some that remember a value for each topic (functions.go).
-// docs/rules.md describes them for users.
+// The expr library parses and type-checks expressions, and provides most functions. This package evaluates
+// them, with exact integers and a limit on the number of steps. It adds functions for binary data and table
+// lookups, stateful functions such as changed(), and time windows. docs/rules.md is the user manual.
 //
-// A Rule knows nothing of brokers: the caller supplies the messages. A Hook runs one in a broker,
-// with a clock and a target.
+// A Rule is independent of any broker: the caller supplies the messages. A Hook runs a rule in a broker, with
+// a timer and a target.
 package rules

@@ -14,8 +14,8 @@ const emqxExample = "emqx(`SELECT * FROM \"a/#\" WHERE payload.t > 30`, {action:
 
 var errEMQXArguments = errors.New("its SQL and the arguments of its actions must be strings in quotes, like " + emqxExample)
 
-// prepareEMQX makes the function that runs a rule of EMQX: emqx(sql, action, ...). It returns an envelope for
-// each action, and none if the SQL does not select the message.
+// prepareEMQX builds the function that runs an EMQX rule: emqx(sql, action, ...). That function returns an
+// envelope for each action, or none if the SQL does not select the message.
 func prepareEMQX(_ *compiler, arguments []ast.Node) (function, error) {
 	sql, ok := arguments[0].(*ast.StringNode)
 	if !ok {
@@ -35,10 +35,10 @@ func prepareEMQX(_ *compiler, arguments []ast.Node) (function, error) {
 			return nil, err
 		}
 	}
-	return func(r *reading, _ []any) (any, error) { return runEMQX(r, query, actions) }, nil
+	return func(r *evalContext, _ []any) (any, error) { return runEMQX(r, query, actions) }, nil
 }
 
-// constantStrings returns an object whose names and values are all strings in quotes.
+// constantStrings returns the contents of an object literal whose names and values are all string literals.
 func constantStrings(node ast.Node) (map[string]string, bool) {
 	object, ok := node.(*ast.MapNode)
 	if !ok {
@@ -46,7 +46,7 @@ func constantStrings(node ast.Node) (map[string]string, bool) {
 	}
 	all := map[string]string{}
 	for _, node := range object.Pairs {
-		pair, _ := node.(*ast.PairNode) // an object has nothing else
+		pair, _ := node.(*ast.PairNode) // an object contains only pairs
 		key, ok1 := pair.Key.(*ast.StringNode)
 		text, ok2 := pair.Value.(*ast.StringNode)
 		if !ok1 || !ok2 {
@@ -57,7 +57,7 @@ func constantStrings(node ast.Node) (map[string]string, bool) {
 	return all, true
 }
 
-func runEMQX(r *reading, query *emqxsql.Query, actions []*emqxsql.Action) (any, error) {
+func runEMQX(r *evalContext, query *emqxsql.Query, actions []*emqxsql.Action) (any, error) {
 	payload, err := r.payload()
 	if err != nil {
 		return nil, err
@@ -67,8 +67,8 @@ func runEMQX(r *reading, query *emqxsql.Query, actions []*emqxsql.Action) (any, 
 		Topic: m.Topic, Payload: payload, QoS: m.QoS, Retain: m.Retain, Properties: m.Properties, ClientID: m.ClientID, Username: m.Username, At: m.At,
 	}
 	in.Properties.User = slices.DeleteFunc(slices.Clone(m.Properties.User), isRoute)
-	made, steps, err := query.Run(&in, actions, r.left)
-	if r.left -= steps; err != nil {
+	made, steps, err := query.Run(&in, actions, r.stepsLeft)
+	if r.stepsLeft -= steps; err != nil {
 		return nil, err
 	}
 	envelopes := make([]any, len(made))

@@ -13,8 +13,9 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// envelope is a whole message as a rule's result. A rule's queue stores only a new payload, so this is how a
-// rule computes the topic, QoS and properties too. What is left out stays as in the original message.
+// envelope is a rule result that describes a whole message. A rule's queue stores only a new payload, so a
+// rule uses an envelope to compute the topic, QoS and properties too. Omitted fields keep the values of the
+// original message.
 type envelope struct {
 	Topic         *string             `json:"topic,omitempty"`
 	Payload       json.RawMessage     `json:"payload,omitempty"` // a string as it is, anything else as JSON
@@ -33,7 +34,7 @@ type envelopeProperties struct {
 	User                   [][2]string `json:"user,omitempty"`
 }
 
-// routeProperty has the marks that stop loops, which no envelope may drop or forge.
+// routeProperty holds the marks that prevent loops. An envelope may neither drop nor forge it.
 const routeProperty = "linnet-route"
 
 func isRoute(u packets.UserProperty) bool { return u.Key == routeProperty }
@@ -82,7 +83,7 @@ func override[T any](to, from *T) {
 	}
 }
 
-// applyTo lets the envelope's QoS and retain flag take the place of a Publisher's. e may be nil.
+// applyTo overrides the Publisher's QoS and retain flag with the envelope's. e may be nil.
 func (e *envelope) applyTo(pk *packets.Publish) {
 	if e != nil {
 		override(&pk.QoS, e.QoS)

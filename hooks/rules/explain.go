@@ -13,13 +13,13 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// Explanation is what a rule made of a message, and why.
+// Explanation is a rule's result for a message, with a trace of the evaluation.
 type Explanation struct {
 	// Payloads are the payloads to forward; none if the message does not pass.
 	Payloads [][]byte
 	// Err is why the rule could not be evaluated for the message.
 	Err error
-	// Values are those that the expressions have read, by name: payload.temp, topic[1],
+	// Values holds the values that the expressions have read, by name: payload.temp, topic[1],
 	// average(payload.temp, 10).
 	Values map[string]any
 	// Steps are the parts of the expressions, in evaluation order: at most 100, plus the whole
@@ -34,38 +34,38 @@ type Step struct {
 	Option     string // like when
 	Expression string
 	Depth      int    // 0 for a whole expression
-	Value      string // as JSON, cut after 200 bytes; "" with an error
+	Value      string // as JSON, truncated to 200 bytes; "" on error
 	Err        error
 }
 
-const mostSteps = 100
+const maxTraceSteps = 100
 
-// Explain is Apply with reasons.
+// Explain is like Apply, but also traces the evaluation.
 func (r *Rule) Explain(m *bridge.Message) Explanation {
-	in := read(m, r.sources)
+	in := contextFor(m, r.sources)
 	defer in.Release()
-	return explain(in, true, func() ([][]byte, error) { return r.ask(in) })
+	return explain(in, true, func() ([][]byte, error) { return r.evaluate(in) })
 }
 
-// explain returns what ask makes of a reading, with reasons if they are shown.
-func explain(in *reading, shown bool, ask func() ([][]byte, error)) Explanation {
+// explain runs evaluate and returns its result, with a trace if shown is set.
+func explain(in *evalContext, shown bool, evaluate func() ([][]byte, error)) Explanation {
 	t := &trace{}
 	if shown {
 		t.Values, in.trace = make(map[string]any), t
 		defer func() { in.trace = nil }()
 	}
-	t.Payloads, t.Err = ask()
+	t.Payloads, t.Err = evaluate()
 	return t.Explanation
 }
 
 // trace is an explanation under construction. A nil trace records nothing.
 type trace struct {
 	Explanation
-	failed bool // a step of this expression shows the error
+	failed bool // a step of this expression already shows the error
 }
 
 // begin records the parts of a message that an expression refers to.
-func (t *trace) begin(x *expression, r *reading) {
+func (t *trace) begin(x *expression, r *evalContext) {
 	t.failed = false
 	for _, p := range x.reads {
 		if v, err := r.at(p); err == nil {
@@ -86,15 +86,15 @@ func (t *trace) note(text string) {
 	}
 }
 
-// traced returns code that notes its step.
+// traced wraps code so that it records a Step.
 func traced(c code, option string, node ast.Node, depth int) code {
-	return func(r *reading) (any, error) {
+	return func(r *evalContext) (any, error) {
 		v, err := c(r)
 		t := r.trace
-		if err != nil && t.failed || len(t.Steps) >= mostSteps && depth > 0 && err == nil {
+		if err != nil && t.failed || len(t.Steps) >= maxTraceSteps && depth > 0 && err == nil {
 			return v, err
 		}
-		step := Step{Option: option, Expression: written(node), Depth: depth, Err: err}
+		step := Step{Option: option, Expression: display(node), Depth: depth, Err: err}
 		if t.failed = err != nil; err == nil {
 			step.Value = ShowValue(v)
 		}
@@ -105,17 +105,17 @@ func traced(c code, option string, node ast.Node, depth int) code {
 	}
 }
 
-// ShowValue formats the value of an expression for display: as JSON, but bytes in hexadecimal, and
-// cut after 200 bytes.
+// ShowValue formats the value of an expression for display: as JSON, but bytes in hexadecimal, and truncated
+// to 200 bytes.
 func ShowValue(v any) string {
 	switch x := v.(type) {
 	case []byte:
-		return shortened(fmt.Sprintf("0x%x", x[:min(len(x), longestWritten)]))
+		return shortened(fmt.Sprintf("0x%x", x[:min(len(x), maxDisplayBytes)]))
 	case string:
 		if !utf8.ValidString(x) {
-			return ShowValue([]byte(x[:min(len(x), longestWritten)]))
+			return ShowValue([]byte(x[:min(len(x), maxDisplayBytes)]))
 		}
-		v = strings.ToValidUTF8(x[:min(len(x), longestWritten)], "") // the cut may split a character
+		v = strings.ToValidUTF8(x[:min(len(x), maxDisplayBytes)], "") // the cut may split a character
 	case time.Duration:
 		v = x.String()
 	}
@@ -129,35 +129,35 @@ func ShowValue(v any) string {
 	return shortened(string(text))
 }
 
-// Trial runs a rule against the messages it is given, and advances time by their timestamps.
+// Trial is a dry run of a rule. It evaluates the messages it is given, and advances time by their timestamps.
 // Nothing is forwarded or stored.
 type Trial struct{ rule *Rule }
 
-// NewTrial reads a rule; its Name, Target and Queue are ignored. An error is a *Mistake.
+// NewTrial compiles a rule; its Name, Target and Queue are ignored. An error is a *Mistake.
 func NewTrial(o HookOptions) (*Trial, error) {
 	rule, err := newRule(&o)
 	return &Trial{rule}, err
 }
 
-// Watches returns the filters of the topics whose last messages the rule reads by latest().
+// Watches returns the filters of the topics whose last messages the rule reads with latest().
 func (t *Trial) Watches() []string {
-	if t.rule.memories == nil {
+	if t.rule.state == nil {
 		return nil
 	}
-	return slices.Clone(t.rule.memories.watched)
+	return slices.Clone(t.rule.state.watched)
 }
 
-// Know gives latest() a message that the rule is not asked about, unless it
-// already has one for that topic.
+// Know makes a message available to latest() without evaluating the rule for it, unless latest() already has
+// a message for that topic.
 func (t *Trial) Know(m *bridge.Message) {
-	if known := t.rule.memories; known != nil && matchesAny(known.watched, m.Topic) {
+	if known := t.rule.state; known != nil && matchesAny(known.watched, m.Topic) {
 		t.rule.learn(m)
 	}
 }
 
-// Ask returns the results that fall due before a message arrives, followed by the rule's
-// result for that message. The caller has checked that the rule's filters, or those that it
-// watches, match.
+// Ask evaluates the rule for a message. It returns the results that fall due before the message's time,
+// followed by the result for the message itself. The caller must have checked that the topic matches the
+// rule's filters or Watches.
 func (t *Trial) Ask(m *bridge.Message) []Example {
 	return append(t.until(m.At), Example{Message: *m, Explanation: t.rule.Explain(m)})
 }

@@ -18,13 +18,13 @@ import (
 // expression is a compiled expression that can be evaluated on messages.
 type expression struct {
 	plain, traced code
-	site          *site    // of the whole
-	reads         []*place // the parts of a message it refers to
-	atEnd         bool     // it refers to a window, so it is evaluated when the window ends
+	site          *site       // the whole expression
+	reads         []*accessor // the parts of a message it refers to
+	atEnd         bool        // it refers to a window, so it is evaluated when the window ends
 }
 
-// value is what the expression makes of a message.
-func (x *expression) value(r *reading) (any, error) {
+// value evaluates the expression for a message.
+func (x *expression) value(r *evalContext) (any, error) {
 	if r.trace != nil {
 		r.trace.begin(x, r)
 		return x.traced(r)
@@ -32,60 +32,61 @@ func (x *expression) value(r *reading) (any, error) {
 	return x.plain(r)
 }
 
-// compiler reads the expressions of a rule. It replaces each part of an expression that
-// reads a message, like payload.a[0] or topic[1], and each call of a function that
-// remembers, by a name for its value. So the language's checker only sees names.
+// compiler compiles the expressions of a rule. It replaces each message access, like payload.a[0] or
+// topic[1], and each call of a stateful function with an identifier that stands for its value. The expr type
+// checker therefore sees only identifiers.
 type compiler struct {
 	sources      *Sources
-	memories     *memories
+	state        *ruleState
 	hasWindow    bool
-	places       map[string]*place
-	answers      map[string]answer
+	accessors    map[string]*accessor
+	precomputed  map[string]precomputed
 	calls        []*call
 	aggregates   []*aggregate
-	tables       map[string]string // the tables it looks up, and in which option
+	tables       map[string]string // the tables that are looked up, each with the option that uses it
 	latest       latestUse
 	readsPayload bool
 
-	// Of the expression that is being read.
+	// State for the expression being compiled.
 	option string
 	source file.Source
-	lets   map[string]bool // its variables, which may reuse most of our names
-	err    error           // its first mistake
+	lets   map[string]bool // its variables, which may shadow most built-in names
+	err    error           // its first error
 }
 
-// answer is the name of a value that is computed before the expressions are evaluated.
-type answer struct {
-	slot  int // in reading.answers
+// precomputed describes an identifier whose value is computed before the expressions are evaluated: a
+// stateful call or a window aggregate.
+type precomputed struct {
+	slot  int // index into evalContext.results
 	is    types.Type
 	atEnd bool
 }
 
-func newCompiler(o *HookOptions, m *memories) *compiler {
+func newCompiler(o *HookOptions, m *ruleState) *compiler {
 	c := &compiler{
-		sources: o.Sources, memories: m, hasWindow: o.Window > 0,
-		places: make(map[string]*place), answers: make(map[string]answer), tables: make(map[string]string),
+		sources: o.Sources, state: m, hasWindow: o.Window > 0,
+		accessors: make(map[string]*accessor), precomputed: make(map[string]precomputed), tables: make(map[string]string),
 	}
-	for _, p := range messagePlaces() {
-		c.places[p.name] = p
+	for _, p := range messageAccessors() {
+		c.accessors[p.name] = p
 	}
 	return c
 }
 
-// name returns the slot for the value of a new name.
+// name declares a precomputed identifier, and returns its slot.
 func (c *compiler) name(name string, is types.Type, atEnd bool) int {
-	c.answers[name] = answer{len(c.answers), is, atEnd}
-	return len(c.answers) - 1
+	c.precomputed[name] = precomputed{len(c.precomputed), is, atEnd}
+	return len(c.precomputed) - 1
 }
 
-// visitor is a function as an ast.Visitor, which is called for the parts of a node first.
+// visitor adapts a function to ast.Visitor. It is called for a node's children first.
 type visitor func(*ast.Node)
 
-// Visit calls it.
+// Visit implements ast.Visitor.
 func (v visitor) Visit(node *ast.Node) { v(node) }
 
-// compile parses an expression whose result is of a given kind, or of any. An error
-// includes the position.
+// compile compiles an expression whose result must be of the given kind; reflect.Invalid allows any. Errors
+// include the position.
 func (c *compiler) compile(option, text string, kind reflect.Kind) (*expression, error) {
 	tree, err := parser.Parse(text)
 	if err != nil {
@@ -96,7 +97,7 @@ func (c *compiler) compile(option, text string, kind reflect.Kind) (*expression,
 		if n, ok := (*node).(*ast.VariableDeclaratorNode); ok {
 			c.lets[n.Name] = true
 			if n.Name == "payload" || n.Name == "topic" { // their parts are read from the message, see member
-				c.mistake(n, fmt.Errorf("%s is reserved for the message: rename the variable", n.Name))
+				c.errorAt(n, fmt.Errorf("%s is reserved for the message: rename the variable", n.Name))
 			}
 		}
 	}))
@@ -105,15 +106,16 @@ func (c *compiler) compile(option, text string, kind reflect.Kind) (*expression,
 	}
 	x, gives, err := c.build(tree.Node)
 	if err == nil && kind != reflect.Invalid && gives.Kind() != kind && gives.Kind() != reflect.Interface {
-		return nil, fmt.Errorf("it gives a %s, and must give %s", inUsersWords(gives.String()), wanted[kind])
+		return nil, fmt.Errorf("it gives a %s, and must give %s", inUsersWords(gives.String()), kindNames[kind])
 	}
 	return x, err
 }
 
-// wanted holds the user-facing names of the kinds of values.
-var wanted = map[reflect.Kind]string{reflect.Bool: "true or false", reflect.Slice: "a list"}
+// kindNames holds the user-facing names of the kinds of values.
+var kindNames = map[reflect.Kind]string{reflect.Bool: "true or false", reflect.Slice: "a list"}
 
-// build checks an expression whose names are given, or a part of one, and makes its code.
+// build type-checks an expression or subexpression whose identifiers have been substituted, and generates its
+// code.
 func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 	x := &expression{site: &site{option: c.option, source: c.source, node: node, operands: []ast.Node{node}}}
 	env, config := types.Map{}, conf.CreateNew()
@@ -122,10 +124,10 @@ func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 		if !ok || c.lets[n.Value] {
 			return
 		}
-		if p := c.places[n.Value]; p != nil && env[n.Value] == nil {
+		if p := c.accessors[n.Value]; p != nil && env[n.Value] == nil {
 			env[n.Value], x.reads = p.is, append(x.reads, p)
 			c.readsPayload = c.readsPayload || p.part != nil
-		} else if a, ok := c.answers[n.Value]; ok {
+		} else if a, ok := c.precomputed[n.Value]; ok {
 			env[n.Value], x.atEnd = a.is, x.atEnd || a.atEnd
 		} else if library[n.Value] != nil {
 			expr.Function(n.Value, func(...any) (any, error) { return nil, nil })(config) // for the checker alone
@@ -140,15 +142,15 @@ func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 	return x, gives, c.err
 }
 
-// mistake records an error at a node, unless there is one already.
-func (c *compiler) mistake(n ast.Node, err error) {
+// errorAt records a compile error at a node, unless there already is one.
+func (c *compiler) errorAt(n ast.Node, err error) {
 	if c.err == nil {
-		e := &file.Error{Location: n.Location(), Message: fmt.Sprintf("%s: %v", written(n), err)}
+		e := &file.Error{Location: n.Location(), Message: fmt.Sprintf("%s: %v", display(n), err)}
 		c.err = located(e.Bind(c.source))
 	}
 }
 
-// replace replaces a node with the name of its value, if it has one.
+// replace replaces a node with the identifier for its value, if it has one.
 func (c *compiler) replace(node *ast.Node) {
 	var err error
 	named := false
@@ -166,7 +168,7 @@ func (c *compiler) replace(node *ast.Node) {
 	case *ast.CallNode:
 		if name, ok := c.ofWindow(n.Callee); ok {
 			named, err = true, c.aggregate(n, name)
-		} else if callee, ok := n.Callee.(*ast.IdentifierNode); ok && remembering[callee.Value] != nil {
+		} else if callee, ok := n.Callee.(*ast.IdentifierNode); ok && statefulFuncs[callee.Value] != nil {
 			named, err = true, c.call(n, callee.Value)
 			c.countUse(n.String(), false)
 		}
@@ -178,25 +180,25 @@ func (c *compiler) replace(node *ast.Node) {
 		}
 	}
 	if err != nil {
-		c.mistake(*node, err)
+		c.errorAt(*node, err)
 	} else if named {
 		ast.Patch(node, &ast.IdentifierNode{Value: (*node).String()})
 	}
 }
 
-// member names a part of the payload, or a level of the topic.
+// member declares an accessor for a part of the payload or a topic level, and reports whether n is one.
 func (c *compiler) member(n *ast.MemberNode) bool {
 	base, ok := n.Node.(*ast.IdentifierNode)
-	if !ok || c.places[base.Value] == nil {
+	if !ok || c.accessors[base.Value] == nil {
 		return false
 	}
 	name := n.String()
 	index, isIndex := n.Property.(*ast.IntegerNode)
 	if isIndex && base.Value == "topic" {
-		c.places[name] = levelPlace(name, index.Value)
+		c.accessors[name] = levelAccessor(name, index.Value)
 		return true
 	}
-	from := c.places[base.Value].part
+	from := c.accessors[base.Value].part
 	if from == nil {
 		return false
 	}
@@ -212,12 +214,12 @@ func (c *compiler) member(n *ast.MemberNode) bool {
 	default:
 		p.path = p.path.Member(member.Value)
 	}
-	c.places[name] = newPlace(name, types.Any, p.read)
-	c.places[name].part = &p
+	c.accessors[name] = newAccessor(name, types.Any, p.read)
+	c.accessors[name].part = &p
 	return true
 }
 
-// argument makes an expression of an argument that is evaluated before the rest.
+// argument compiles an argument as a separate expression, which is evaluated before the rest.
 func (c *compiler) argument(n ast.Node) (*expression, error) {
 	borrows := false
 	ast.Walk(&n, visitor(func(node *ast.Node) {

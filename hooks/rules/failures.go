@@ -13,50 +13,50 @@ type Failure struct {
 	At    time.Time
 	Topic string
 	Err   error
-	// Message is a copy of it, with at most 16 KiB of its payload. It must not be changed.
+	// Message is a copy of the message, with at most 16 KiB of its payload. It must not be modified.
 	Message *bridge.Message
 	// Count is how many messages had failed with this error by then.
 	Count int64
 }
 
-// mostKinds is how many different errors are told apart.
-const mostKinds = 20
+// maxFailureKinds is how many distinct errors are tracked.
+const maxFailureKinds = 20
 
-// failures are the messages that a rule could not be evaluated for.
+// failures tracks the messages that a rule could not be evaluated for.
 type failures struct {
-	tell func(Failure) // called for the first failure of each of the first kinds; may be nil
+	notify func(Failure) // called for the first failure of each of the first maxFailureKinds errors; may be nil
 
 	mu    sync.Mutex
 	count int64
 	first *Failure
-	kinds []Failure // the latest of each, give or take a second
+	kinds []Failure // the latest failure for each error, to within a second
 
 	limited int64 // messages that reached a limit, whether or not they failed
 	limit   error
 	limitAt time.Time
 }
 
-// note counts a failure, and keeps its message now and then.
-func (f *failures) note(m *bridge.Message, err error) {
+// record counts a failure, and samples its message at most once a second.
+func (f *failures) record(m *bridge.Message, err error) {
 	if limit := limitIn(err); limit != nil {
-		f.noteLimit(limit)
+		f.recordLimit(limit)
 	}
 	text := err.Error()
 	f.mu.Lock()
 	f.count++
 	i := slices.IndexFunc(f.kinds, func(k Failure) bool { return k.Err.Error() == text })
-	isTold := i < 0 && len(f.kinds) < mostKinds
+	isNew := i < 0 && len(f.kinds) < maxFailureKinds
 	var failure Failure
 	switch {
-	case isTold:
+	case isNew:
 		failure = failureOf(m, err, 1)
 		f.kinds = append(f.kinds, failure)
 		if f.first == nil {
 			f.first = new(failure)
 		}
-	case i < 0: // it takes the place of the oldest
-		if f.sort(); m.At.Sub(f.kinds[mostKinds-1].At).Abs() >= time.Second {
-			f.kinds[mostKinds-1] = failureOf(m, err, 1)
+	case i < 0: // replace the oldest
+		if f.sort(); m.At.Sub(f.kinds[maxFailureKinds-1].At).Abs() >= time.Second {
+			f.kinds[maxFailureKinds-1] = failureOf(m, err, 1)
 		}
 	case m.At.Sub(f.kinds[i].At).Abs() >= time.Second:
 		f.kinds[i] = failureOf(m, err, f.kinds[i].Count+1)
@@ -64,13 +64,13 @@ func (f *failures) note(m *bridge.Message, err error) {
 		f.kinds[i].Count++
 	}
 	f.mu.Unlock()
-	if isTold && f.tell != nil {
-		f.tell(failure)
+	if isNew && f.notify != nil {
+		f.notify(failure)
 	}
 }
 
-// noteLimit counts a message that has reached a limit.
-func (f *failures) noteLimit(limit error) {
+// recordLimit counts a message that has reached a limit.
+func (f *failures) recordLimit(limit error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.limited, f.limit, f.limitAt = f.limited+1, limit, time.Now()
@@ -78,16 +78,16 @@ func (f *failures) noteLimit(limit error) {
 
 func failureOf(m *bridge.Message, err error, count int64) Failure {
 	head := *m
-	head.Payload = m.Payload[:min(len(m.Payload), largestRecent)]
-	head.Properties.User = m.Properties.User[:min(len(m.Properties.User), mostKinds)]
-	if propertiesSize(&head) > largestRecent {
+	head.Payload = m.Payload[:min(len(m.Payload), maxSampleBytes)]
+	head.Properties.User = m.Properties.User[:min(len(m.Properties.User), maxFailureKinds)]
+	if propertiesSize(&head) > maxSampleBytes {
 		head.OmitProperties()
 	}
 	head = cloned(&head)
 	return Failure{At: m.At, Topic: head.Topic, Err: err, Message: &head, Count: count}
 }
 
-// sort puts the latest first. f.mu is held.
+// sort puts the latest first. The caller holds f.mu.
 func (f *failures) sort() {
 	slices.SortStableFunc(f.kinds, func(a, b Failure) int { return b.At.Compare(a.At) })
 }

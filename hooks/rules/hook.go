@@ -13,80 +13,79 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// NamePrefix is what the names of rules' bridges begin with.
+// NamePrefix is the prefix of the names of the bridges that rules use.
 const NamePrefix = "rule:"
 
-// HookOptions configure a Hook. Name, Filters and Target are required.
+// HookOptions configures a Hook. Name, Filters and Target are required.
 type HookOptions struct {
 	Name string
 	// Filters select the messages that the rule is evaluated on.
 	Filters []string
 	// Options are the expressions.
 	Options
-	// Watch selects the topics whose last messages latest() knows, besides those that it names
-	// in quotes; default Filters.
+	// Watch selects the topics whose last messages are available to latest(), besides those that it names as
+	// literals; default Filters.
 	Watch []string
-	// Window, if it is not 0, forwards one message for each clock interval in which any arrived.
-	// Every is how often such an interval ends, default Window; it is a whole number of seconds,
-	// and divides Window into 1 to 60 equal parts.
+	// Window, if not 0, aggregates messages by wall-clock interval, and forwards one message for each
+	// interval in which any arrived. Every is how often a window ends, by default Window, which gives
+	// tumbling windows. It is a whole number of seconds that divides Window into 1 to 60 equal parts.
 	Window, Every time.Duration
 	// Silence inverts the rule: instead of the messages that pass, it forwards a topic's
 	// last one once no other has passed for this long. 0 disables it.
 	Silence time.Duration
-	// Target is where messages go, see Several.
+	// Target is the destination of the messages; see Several for more than one.
 	Target bridge.Target
-	// Queue says how much may wait for the target. Its Filters and Choose are ignored. Its
-	// QueuePolicy must not be RejectPublish, which would also refuse messages that the rule
-	// does not take.
+	// Queue sets the limits of the queue for the target. Its Filters and Choose are ignored. Its QueuePolicy
+	// must not be RejectPublish, which would also reject messages that do not pass the rule.
 	Queue mqtt.CollectorOptions
-	// Refused says what becomes of messages that the target does not take.
+	// Refused configures the dead-letter queue, which holds the messages that the target rejects.
 	Refused bridge.RefusedOptions
 	// Logger logs messages that the rule cannot be evaluated for, once per reason; nil
 	// discards.
 	Logger *slog.Logger
 }
 
-// Hook is a rule running in a broker: a bridge that the rule chooses messages for. What it
-// chooses is stored before the publisher gets its acknowledgement; other messages cost only
-// the evaluation. What windows and calls like changed(payload) remember is written to the
-// server's notebook "rules" every ten seconds, and when the server stops.
+// Hook runs a rule in a broker. It is a bridge whose messages are selected by the rule. Selected messages are
+// stored before the publisher is acknowledged; other messages cost only the evaluation. The state of windows
+// and of calls like changed(payload) is written to the server's notebook "rules" every ten seconds, and when
+// the server stops.
 type Hook struct {
 	*bridge.Bridge
 	*state
 	name string
 }
 
-// state is what a Hook has besides its bridge.
+// state holds a Hook's fields other than its bridge.
 type state struct {
-	log    *slog.Logger
-	server *mqtt.Server // nil until Attach
-	now    atomic.Pointer[work]
-	paused atomic.Bool
-	direct atomic.Int64 // messages that were published without waiting in the queue
+	log     *slog.Logger
+	server  *mqtt.Server // nil until Attach
+	current atomic.Pointer[instance]
+	paused  atomic.Bool
+	direct  atomic.Int64 // messages that were published without waiting in the queue
 }
 
-// work is what a Hook does, until Change asks for something else.
-type work struct {
-	// The fields needed for a message that the sieve drops come first, in as few cache lines as possible.
+// instance is a running rule with one set of options. Change replaces it.
+type instance struct {
+	// The fields needed for a message that the prefilter drops come first, in as few cache lines as possible.
 	sources      *Sources
-	sieved       atomic.Int64 // number of messages the sieve dropped
+	prefiltered  atomic.Int64 // the number of messages that the prefilter dropped
 	sampled      atomic.Int64 // when an example was taken, in nanoseconds since 1970
 	readsPayload bool
-	sieve        sieve
+	prefilter    prefilter
 
-	mark   string
-	asked  HookOptions // without the target and its queue
-	rule   *Rule
-	silent *silence // nil: messages are forwarded as they arrive
-	recent recent
-	notes  *notes // nil: nothing is stored
+	mark      string
+	options   HookOptions // without the target and its queue
+	rule      *Rule
+	silent    *silence // nil: messages are forwarded as they arrive
+	recent    recent
+	persister *persister // nil: nothing is stored
 
 	stop    chan struct{}
 	ticking sync.WaitGroup
 	ending  sync.Once
 }
 
-// NewHook returns a Hook, which AddHook starts. An error names the option that is wrong.
+// NewHook returns a Hook, which AddHook starts. An error names the invalid option.
 func NewHook(o HookOptions) (*Hook, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -96,15 +95,15 @@ func NewHook(o HookOptions) (*Hook, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.now.Store(w)
+	h.current.Store(w)
 	h.Bridge, err = bridge.New(h.bridge(&o, w))
 	return h, err
 }
 
-// Rule reads the expressions as a Hook would. An error is a *Mistake.
+// Rule compiles the expressions as a Hook would. An error is a *Mistake.
 func (o *HookOptions) Rule() (*Rule, error) { return newRule(o) }
 
-func (h *Hook) prepare(o *HookOptions) (*work, error) {
+func (h *Hook) prepare(o *HookOptions) (*instance, error) {
 	if o.Queue.QueuePolicy == mqtt.RejectPublish {
 		return nil, &Mistake{"queue.policy", errors.New("a rule's queue cannot reject publishers: drop the newest or the oldest message")}
 	}
@@ -112,14 +111,14 @@ func (h *Hook) prepare(o *HookOptions) (*work, error) {
 	if err != nil {
 		return nil, err
 	}
-	rule.failures.tell = func(f Failure) {
+	rule.failures.notify = func(f Failure) {
 		h.log.Warn("a rule cannot work with a message, which does not pass", "topic", f.Topic, "err", f.Err)
 	}
-	w := &work{
-		sources: o.Sources, readsPayload: rule.readsPayload, sieve: rule.sieve,
-		mark: markOf(h.name), asked: *o, rule: rule, stop: make(chan struct{}),
+	w := &instance{
+		sources: o.Sources, readsPayload: rule.readsPayload, prefilter: rule.prefilter,
+		mark: markOf(h.name), options: *o, rule: rule, stop: make(chan struct{}),
 	}
-	w.asked.Target, w.asked.Queue = nil, mqtt.CollectorOptions{}
+	w.options.Target, w.options.Queue = nil, mqtt.CollectorOptions{}
 	if o.Silence > 0 {
 		w.silent = newSilence(o.Silence, o.Filters, &rule.quota)
 	}
@@ -128,7 +127,7 @@ func (h *Hook) prepare(o *HookOptions) (*work, error) {
 
 // bridge returns the bridge options for o, with w as the chooser, so that filters and
 // expressions change together.
-func (h *Hook) bridge(o *HookOptions, w *work) bridge.Options {
+func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 	queue := o.Queue
 	queue.Choose, queue.Shortcut = w.choose, nil
 	if p, ok := o.Target.(*Publisher); ok {
@@ -137,20 +136,20 @@ func (h *Hook) bridge(o *HookOptions, w *work) bridge.Options {
 	return bridge.Options{Name: NamePrefix + h.name, Filters: w.rule.filters(o.Filters), Target: o.Target, Queue: queue, Refused: o.Refused, Logger: o.Logger}
 }
 
-// isAsked reports whether o asks for the same work, with whatever target.
-func (w *work) isAsked(o *HookOptions) bool {
-	return w.asked.Sources == o.Sources && w.asked.Silence == o.Silence && w.asked.fingerprint() == o.fingerprint()
+// sameRule reports whether o describes the same rule, regardless of its target.
+func (w *instance) sameRule(o *HookOptions) bool {
+	return w.options.Sources == o.Sources && w.options.Silence == o.Silence && w.options.fingerprint() == o.fingerprint()
 }
 
-// Change applies new options, except Name and Logger. No queued message is lost. What the
-// rule remembers about topics is discarded if its filters, expressions or times differ;
-// with the same filters it still notices when they fall silent. New limits discard nothing.
+// Change applies new options, except Name and Logger. No queued message is lost. The rule's state is
+// discarded if its filters, expressions or durations differ; with the same filters, Silence keeps tracking
+// the known topics. Changing only the limits discards nothing.
 func (h *Hook) Change(o HookOptions) error {
 	next, err := h.prepare(&o)
 	if err != nil {
 		return err
 	}
-	if now := h.now.Load(); now.isAsked(&o) || h.server == nil { // the bridge refuses the latter
+	if now := h.current.Load(); now.sameRule(&o) || h.server == nil { // without a server, Bridge.Change returns an error
 		if err := h.Bridge.Change(h.bridge(&o, now)); err != nil {
 			return err
 		}
@@ -159,40 +158,40 @@ func (h *Hook) Change(o HookOptions) error {
 	}
 	next.rule.quota.moveTo(h.server)
 	next.rule.learnRetained(h.server)
-	before := h.now.Swap(next) // first: the new target may ask for Stats when it opens
+	before := h.current.Swap(next) // first: the new target may ask for Stats when it opens
 	if err := h.Bridge.Change(h.bridge(&o, next)); err != nil {
-		h.now.Store(before)
+		h.current.Store(before)
 		next.rule.quota.moveTo(nil)
 		return err
 	}
 	before.end()
-	before.notes.erase()
-	if before.silent != nil && next.silent != nil && slices.Equal(before.asked.Filters, next.asked.Filters) {
+	before.persister.erase()
+	if before.silent != nil && next.silent != nil && slices.Equal(before.options.Filters, next.options.Filters) {
 		next.silent.takeOver(before.silent)
 	}
-	next.notes = h.newNotes(next)
+	next.persister = h.newPersister(next)
 	next.begin(h)
 	return nil
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (h *Hook) ID() string { return "bridge-" + NamePrefix + h.name }
 
 // Name returns the rule's name.
 func (h *Hook) Name() string { return h.name }
 
-// Stats returns what the rule has decided since it was created, or reset by Change.
+// Stats returns the rule's counters since it was created, or reset by Change.
 func (h *Hook) Stats() Stats {
-	w := h.now.Load()
+	w := h.current.Load()
 	stats := w.rule.Stats()
-	stats.Matched += w.sieved.Load()
+	stats.Matched += w.prefiltered.Load()
 	return stats
 }
 
 // Failures returns one Failure for each kind of error over the same period as Stats, the latest first.
-func (h *Hook) Failures() []Failure { return h.now.Load().rule.failures.list() }
+func (h *Hook) Failures() []Failure { return h.current.Load().rule.failures.list() }
 
-// Status returns how the rule's target is doing.
+// Status returns the state and counters of the rule's bridge.
 func (h Hook) Status() bridge.Status {
 	status, direct := h.Bridge.Status(), h.direct.Load()
 	status.Forwarded, status.Received = status.Forwarded+direct, status.Received+direct
@@ -205,72 +204,73 @@ func (h Hook) Pause() {
 	h.Bridge.Pause()
 }
 
-// Resume ends Pause.
+// Resume restarts delivery after Pause.
 func (h Hook) Resume() {
 	h.Bridge.Resume()
 	h.paused.Store(false)
 }
 
-// describe makes m the message of a packet.
+// describe fills in m from a packet.
 func describe(m *bridge.Message, pk *packets.Publish, about *mqtt.Collected) {
 	m.Event, m.At, m.ClientID, m.Username = bridge.Published, about.At, about.ClientID, about.Username
 	m.Topic, m.Payload, m.QoS, m.Retain, m.Properties = pk.Topic, pk.Payload, about.QoS, about.Retain, pk.Properties
 }
 
 // choose returns the payloads to forward for a message.
-func (w *work) choose(pk *packets.Publish, about *mqtt.Collected) (payloads [][]byte) {
+func (w *instance) choose(pk *packets.Publish, about *mqtt.Collected) (payloads [][]byte) {
 	if len(pk.Properties.User) > 0 && bridge.Passed(pk.Properties.User, w.mark) {
 		return nil
 	}
-	in, ok := about.Shared.(*reading)
+	in, ok := about.Shared.(*evalContext)
 	if !ok || in.sources != w.sources {
 		in = share(pk, about, w.sources)
 	}
 	switch last := w.sampled.Load(); {
-	case time.Duration(in.nanos-last).Abs() >= pause && !isLarge(pk.Payload) &&
-		propertiesSize(&in.message) <= largestRecent && w.sampled.CompareAndSwap(last, in.nanos):
-		payloads = w.recent.ask(w.rule, &in.message)
-	case (in.decoded || !w.readsPayload) && w.sieve.drops(in):
-		w.sieved.Add(1)
+	case time.Duration(in.nanos-last).Abs() >= sampleInterval && !isLarge(pk.Payload) &&
+		propertiesSize(&in.message) <= maxSampleBytes && w.sampled.CompareAndSwap(last, in.nanos):
+		payloads = w.recent.evaluate(w.rule, &in.message)
+	case (in.decoded || !w.readsPayload) && w.prefilter.drops(in):
+		w.prefiltered.Add(1)
 		return nil
 	default:
-		payloads, _ = w.rule.ask(in) // the rule counts errors, and reports them
+		payloads, _ = w.rule.evaluate(in) // the rule counts errors, and reports them
 	}
 	if w.silent == nil || len(payloads) == 0 {
 		return payloads
 	}
-	if err := w.silent.heard(&in.message, payloads[0]); err != nil {
-		w.rule.failures.note(&in.message, err)
+	if err := w.silent.record(&in.message, payloads[0]); err != nil {
+		w.rule.failures.record(&in.message, err)
 	}
 	return nil
 }
 
-// share begins the reading of a message for the rule whose turn it is, and for those after it.
-func share(pk *packets.Publish, about *mqtt.Collected, s *Sources) *reading {
+// share creates the evaluation context for a message, and attaches it so that later rules can reuse it.
+func share(pk *packets.Publish, about *mqtt.Collected, s *Sources) *evalContext {
 	if about.Shared != nil {
 		about.Shared.Release()
 	}
-	in := newReading(s)
+	in := newContext(s)
 	describe(&in.message, pk, about)
 	in.nanos, about.Shared = about.At.UnixNano(), in //arch:ok compared with those of other messages
 	return in
 }
 
-// passing is the memory for a message on a shortcut.
-type passing struct {
+// shortcutBuffer is the reusable memory for an inline republish.
+type shortcutBuffer struct {
 	message bridge.Message
 	packet  packets.Publish
 	topic   [128]byte
 }
 
-var passings = sync.Pool{New: func() any { return new(passing) }}
+var shortcutBuffers = sync.Pool{New: func() any { return new(shortcutBuffer) }}
 
-// shortcut publishes a message together with the one it was derived from. What fails here goes
-// through the queue, where it is tried again or counted.
+// shortcut returns the callback for an inline republish, which publishes a result in the same commit as the
+// message it was derived from. A message that fails here goes through the queue instead, where it is retried
+// or counted.
 func (h *Hook) shortcut(p *Publisher) func(*packets.Publish, *mqtt.Collected, func(*packets.Publish) error) bool {
 	return func(pk *packets.Publish, about *mqtt.Collected, publish func(*packets.Publish) error) bool {
-		x, _ := passings.Get().(*passing) // it holds no other type
-		defer passings.Put(x)
+		x, _ := shortcutBuffers.Get().(*shortcutBuffer) // it holds no other type
+		defer shortcutBuffers.Put(x)
 		describe(&x.message, pk, about)
 		done := !h.paused.Load() && p.fill(&x.packet, &x.message, x.topic[:0]) == nil && publish(&x.packet) == nil
 		if x.message.Payload, x.packet.Payload = nil, nil; done {
@@ -285,14 +285,14 @@ func (h *Hook) Attach(s *mqtt.Server) error {
 	if h.Bridge == nil {
 		return errors.New("rule: make it with NewHook")
 	}
-	w := h.now.Load()
+	w := h.current.Load()
 	h.server = s
-	w.notes = h.newNotes(w)
+	w.persister = h.newPersister(w)
 	w.rule.quota.moveTo(s)
-	w.notes.restore()
+	w.persister.restore()
 	w.rule.learnRetained(s)
 	if err := h.Bridge.Attach(s); err != nil {
-		w.notes = nil // they may be those of a rule of this name that runs
+		w.persister = nil // the stored state may belong to a running rule with this name
 		w.rule.quota.moveTo(nil)
 		return err
 	}
@@ -300,35 +300,35 @@ func (h *Hook) Attach(s *mqtt.Server) error {
 	return nil
 }
 
-// OnStarting is called by the server when it has read its store, and before clients come.
-func (h *Hook) OnStarting() { h.now.Load().rule.learnRetained(h.server) }
+// OnStarting is called by the server after it has loaded its store, and before clients connect.
+func (h *Hook) OnStarting() { h.current.Load().rule.learnRetained(h.server) }
 
 // Stop is called by RemoveHook, and when the server has stopped.
 func (h *Hook) Stop() error {
 	if h.Bridge == nil || h.server == nil { // Attach has refused it
 		return nil
 	}
-	w := h.now.Load()
+	w := h.current.Load()
 	w.end()
 	err := h.Bridge.Stop()
 	select {
 	case <-h.server.Stopping():
-		w.notes.save()
+		w.persister.save()
 	default:
-		w.notes.erase()
+		w.persister.erase()
 	}
 	return err
 }
 
-func (w *work) begin(h *Hook) {
-	w.rule.learnRetained(h.server) // those that arrived before it had subscribed
-	if w.rule.window != nil || w.rule.waits() || w.notes != nil {
+func (w *instance) begin(h *Hook) {
+	w.rule.learnRetained(h.server) // catches those that arrived before the bridge subscribed
+	if w.rule.window != nil || w.rule.usesHeld() || w.persister != nil {
 		w.ticking.Go(func() { w.tick(h) })
 	}
 	if w.silent != nil {
 		w.silent.begin(func(last *lastMessage) {
 			if last.incomplete { // a target that does not need what is missing still gets the alarm
-				w.rule.failures.note(&last.Message, errLongSilent)
+				w.rule.failures.record(&last.Message, errLongSilent)
 			}
 			h.add(&last.Message)
 		})
@@ -342,7 +342,7 @@ func (h *Hook) add(m *bridge.Message) {
 	}
 }
 
-func (w *work) end() {
+func (w *instance) end() {
 	w.ending.Do(func() {
 		close(w.stop)
 		w.ticking.Wait()

@@ -15,9 +15,9 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// latestUse is how the expressions of a rule call latest.
+// latestUse records how the expressions of a rule call latest().
 type latestUse struct {
-	named    []string // topics in quotes
+	named    []string // topics given as literals
 	computes bool     // a call computes its topic
 }
 
@@ -25,7 +25,7 @@ func (u *latestUse) isUsed() bool { return u.computes || len(u.named) > 0 }
 
 var errUnwatched = errors.New("the rule does not know that topic: add a filter for it to watch")
 
-// latestOf makes the function for latest("garden/temp", "10m").
+// latestOf builds the function for a call like latest("garden/temp", "10m").
 func (c *compiler) latestOf(arguments []ast.Node) (function, error) {
 	if topic, ok := arguments[0].(*ast.StringNode); !ok {
 		c.latest.computes = true
@@ -41,13 +41,13 @@ func (c *compiler) latestOf(arguments []ast.Node) (function, error) {
 	} else if !ok {
 		return nil, errors.New(`after the topic it takes how old the message may be, like "10m"`)
 	}
-	m := c.memories
-	return func(r *reading, values []any) (any, error) { // m.mu is held
+	m := c.state
+	return func(r *evalContext, values []any) (any, error) { // the caller holds m.mu
 		topic, ok := values[0].(string)
 		if !ok {
 			return nil, value.ErrKinds
 		}
-		if err := r.spend(len(m.watched) * value.Size(topic, r.left)); err != nil {
+		if err := r.spend(len(m.watched) * value.Size(topic, r.stepsLeft)); err != nil {
 			return nil, err
 		}
 		k := m.latest.find(topic)
@@ -64,7 +64,7 @@ func (c *compiler) latestOf(arguments []ast.Node) (function, error) {
 		if err := r.spend(libraryStep + parsingSteps(k.Last.Payload)); err != nil {
 			return nil, err
 		}
-		other := k.Last.read(r.sources)
+		other := k.Last.newContext(r.sources)
 		defer other.Release()
 		return wholePayload(other)
 	}, nil
@@ -74,8 +74,8 @@ func matchesAny(filters []string, topic string) bool {
 	return slices.ContainsFunc(filters, func(filter string) bool { return topics.Match(filter, topic) })
 }
 
-// watch notes which topics latest knows.
-func (m *memories) watch(o *HookOptions, use *latestUse) error {
+// watch determines which topics latest() tracks.
+func (m *ruleState) watch(o *HookOptions, use *latestUse) error {
 	switch {
 	case !use.computes && len(o.Watch) > 0:
 		return &Mistake{"watch", errors.New(`it is for a latest() that works out its topic, like latest("limits/" + topic[1]), and there is none: leave it out`)}
@@ -83,7 +83,7 @@ func (m *memories) watch(o *HookOptions, use *latestUse) error {
 		m.watched = slices.Clone(o.Watch)
 	case use.computes && len(o.Filters) > 0:
 		m.watched = slices.Clone(o.Filters)
-	case use.computes: // a Rule by itself
+	case use.computes: // a standalone Rule
 		m.watched = []string{"#"}
 	}
 	m.watched, m.named = append(m.watched, use.named...), use.named
@@ -96,25 +96,25 @@ func (m *memories) watch(o *HookOptions, use *latestUse) error {
 
 // filters returns a rule's own filters plus those of all other messages it needs.
 func (r *Rule) filters(own []string) []string {
-	if r.memories == nil || r.memories.own == nil {
+	if r.state == nil || r.state.own == nil {
 		return own
 	}
-	return slices.Concat(own, r.memories.watched)
+	return slices.Concat(own, r.state.watched)
 }
 
-// noteLatest remembers a message for latest if its topic is watched, and reports whether the rule is to
-// be asked about it.
-func (r *Rule) noteLatest(in *reading) bool {
-	m, topic := r.memories, in.message.Topic
+// recordLatest stores a message for latest() if its topic is watched, and reports whether the rule should be
+// evaluated for it.
+func (r *Rule) recordLatest(in *evalContext) bool {
+	m, topic := r.state, in.message.Topic
 	if matchesAny(m.watched, topic) {
 		m.mu.Lock()
-		k, err := m.keepLatest(&in.message)
+		k, err := m.storeLatest(&in.message)
 		if err == nil {
 			k.heard = true
 		}
 		m.mu.Unlock()
 		if err != nil {
-			r.failures.noteLimit(err)
+			r.failures.recordLimit(err)
 		}
 	}
 	if m.own == nil || matchesAny(m.own, topic) {
@@ -124,15 +124,15 @@ func (r *Rule) noteLatest(in *reading) bool {
 	return false
 }
 
-// learnRetained gives latest the retained messages of topics that it knows nothing newer of. Their
-// age is not known.
+// learnRetained seeds latest() with the retained messages of topics for which it has nothing newer. Their age
+// is unknown.
 func (r *Rule) learnRetained(s *mqtt.Server) {
-	m := r.memories
+	m := r.state
 	if m == nil {
 		return
 	}
 	for _, filter := range m.watched {
-		_ = s.EachRetained(filter, func(retained mqtt.RetainedMessage) bool { // the bridge refuses a filter that is none
+		_ = s.EachRetained(filter, func(retained mqtt.RetainedMessage) bool { // the bridge rejects invalid filters
 			pk := retained.Packet()
 			r.learn(&bridge.Message{ClientID: retained.Origin, Topic: pk.Topic, Payload: pk.Payload, QoS: pk.QoS, Retain: true, Properties: pk.Properties})
 			return true
@@ -141,31 +141,31 @@ func (r *Rule) learnRetained(s *mqtt.Server) {
 }
 
 func (r *Rule) learn(retained *bridge.Message) {
-	m := r.memories
+	m := r.state
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	k := m.latest.find(retained.Topic)
 	if k == nil || !k.heard && k.Last.Retain && (!bytes.Equal(k.Last.Payload, retained.Payload) || k.Last.hasExpired(time.Now())) {
-		if _, err := m.keepLatest(retained); err != nil {
-			r.failures.noteLimit(err)
+		if _, err := m.storeLatest(retained); err != nil {
+			r.failures.recordLimit(err)
 		}
 	}
 }
 
-// keepLatest makes a message the last one of its topic, if there is room. m.mu is held.
-func (m *memories) keepLatest(message *bridge.Message) (*known, error) {
+// storeLatest stores a message as the last one of its topic, if the limits allow. The caller holds m.mu.
+func (m *ruleState) storeLatest(message *bridge.Message) (*entry, error) {
 	if slices.Contains(m.named, message.Topic) && m.latest.find(message.Topic) == nil {
 		m.latest.add(message.Topic, "")
 	}
-	k, err := m.latest.of(message.Topic, message.ClientID)
+	k, err := m.latest.getOrCreate(message.Topic, message.ClientID)
 	if err == nil {
 		k.pinned = slices.Contains(m.named, k.key)
-		m.latest.keep(k, message)
+		m.latest.storeLast(k, message)
 	}
 	return k, err
 }
 
 // hasExpired reports whether the message was retained, and its Message Expiry Interval has passed.
-func (k *keptMessage) hasExpired(now time.Time) bool {
+func (k *storedMessage) hasExpired(now time.Time) bool {
 	return !k.Expires.IsZero() && now.After(k.Expires)
 }

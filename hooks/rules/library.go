@@ -19,24 +19,24 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// tool is a function that rules add to the language, or that replaces a builtin that would
-// round integers.
-type tool struct {
-	least, most int    // arguments
-	example     string // of a call
-	run         function
-	// prepare makes run for one call, if the function needs more than values.
+// libraryFunc is a function that rules add to the language, or that replaces a builtin that would round
+// integers.
+type libraryFunc struct {
+	minArgs, maxArgs int    // the number of arguments
+	example          string // of a call
+	run              function
+	// prepare builds run for one call, if the function needs more than its argument values.
 	prepare func(c *compiler, arguments []ast.Node) (function, error)
 }
 
-var library = func() map[string]*tool {
-	all := map[string]*tool{
+var library = func() map[string]*libraryFunc {
+	all := map[string]*libraryFunc{
 		"lookup":    {2, 2, `lookup("devices", client_id)`, nil, (*compiler).lookup},
 		"latest":    {1, 2, `latest("garden/temp") or latest("garden/temp", "10m")`, nil, (*compiler).latestOf},
 		"emqx":      {2, math.MaxInt, emqxExample, nil, prepareEMQX},
 		"without":   {2, math.MaxInt, `without(payload, "rssi", "uptime")`, without, nil},
 		"fromJSON":  {1, 1, "fromJSON(payload.text)", parseJSON, nil},
-		"int":       {1, 1, "int(payload.count)", wholePart, nil},
+		"int":       {1, 1, "int(payload.count)", toInt, nil},
 		"float":     {1, 1, "float(payload.temp)", toFloat, nil},
 		"abs":       {1, 1, "abs(payload.temp)", abs, nil},
 		"floor":     {1, 1, "floor(payload.temp)", rounding(math.Floor), nil},
@@ -54,12 +54,12 @@ var library = func() map[string]*tool {
 		"bits":      {3, 3, "bits(payload.flags, 4, 2)", someBits, nil},
 	}
 	for name, format := range value.Formats() {
-		all[name] = &tool{1, 2, name + "(bytes, 2)", numberIn(format), nil}
+		all[name] = &libraryFunc{1, 2, name + "(bytes, 2)", numberIn(format), nil}
 	}
 	return all
 }()
 
-// called is the code of a call of a tool, or of a method like at.Hour().
+// called returns the code for a call of a library function, or of a method like at.Hour().
 func (b *builder) called(n *ast.CallNode) code {
 	if callee, ok := n.Callee.(*ast.MemberNode); ok {
 		return b.apply(n, method(callee), slices.Concat([]ast.Node{callee.Node}, n.Arguments)...)
@@ -69,7 +69,7 @@ func (b *builder) called(n *ast.CallNode) code {
 	switch {
 	case t == nil:
 		err = errors.New("that is no function")
-	case len(n.Arguments) < t.least || len(n.Arguments) > t.most:
+	case len(n.Arguments) < t.minArgs || len(n.Arguments) > t.maxArgs:
 		err = fmt.Errorf("write it like %s", t.example)
 	case t.prepare == nil:
 		return b.apply(n, t.run, n.Arguments...)
@@ -79,18 +79,18 @@ func (b *builder) called(n *ast.CallNode) code {
 			return b.apply(n, f, n.Arguments...)
 		}
 	}
-	b.mistake(n, err)
+	b.errorAt(n, err)
 	return nil
 }
 
 // method calls a method of its first value, with the others as arguments.
 func method(callee *ast.MemberNode) function {
 	name, _ := constant(callee.Property)
-	return func(r *reading, values []any) (any, error) {
+	return func(r *evalContext, values []any) (any, error) {
 		if values[0] == nil && callee.Optional {
 			return nil, nil
 		}
-		if err := r.spend(libraryStep + value.Size(values[1:], r.left)); err != nil {
+		if err := r.spend(libraryStep + value.Size(values[1:], r.stepsLeft)); err != nil {
 			return nil, err
 		}
 		return guarded(func() any {
@@ -109,21 +109,21 @@ func method(callee *ast.MemberNode) function {
 // libraryStep is the cost of a call that uses reflection.
 const libraryStep = 8
 
-// builtinSteps returns what a function of the language costs.
-func builtinSteps(name string, values []any, most int) int {
+// builtinSteps returns the cost of calling an expr builtin.
+func builtinSteps(name string, values []any, limit int) int {
 	switch name {
 	case "len", "type", "first", "last", "take", "now":
 		if _, isText := firstOf(values).(string); !isText {
 			return 1
 		}
 	case "get":
-		return libraryStep + value.Size(values[min(1, len(values)):], most)
+		return libraryStep + value.Size(values[min(1, len(values)):], limit)
 	case "timezone", "date":
 		if name == "timezone" || len(values) > 2 { // it reads a file
-			return 1000 + value.Size(values, most)
+			return 1000 + value.Size(values, limit)
 		}
 	}
-	n := int64(value.Size(values, most)) + int64(bytesAmong(values))
+	n := int64(value.Size(values, limit)) + int64(bytesAmong(values))
 	switch list, _ := firstOf(values).([]any); {
 	case name == "sort" || name == "median":
 		n *= int64(bits.Len64(uint64(n)))
@@ -138,12 +138,13 @@ func builtinSteps(name string, values []any, most int) int {
 		}
 		n += 2 * int64(parts)
 	case name == "trim" && len(values) == 2:
-		n *= int64(value.Size(values[1], most))
+		n *= int64(value.Size(values[1], limit))
 	}
-	return int(min(libraryStep+n, int64(most)+1))
+	return int(min(libraryStep+n, int64(limit)+1))
 }
 
-// bytesAmong counts the bytes of values that are bytes. To a function for lists each is an element.
+// bytesAmong returns the total length of the byte slices among values. List functions treat each byte as an
+// element.
 func bytesAmong(values []any) (n int) {
 	for _, v := range values {
 		b, _ := v.([]byte)
@@ -159,11 +160,11 @@ func firstOf(values []any) any {
 	return values[0]
 }
 
-// builtinNamed returns a function of the language.
+// builtinNamed returns the expr builtin with the given name.
 func builtinNamed(name string) function {
 	f := builtin.Builtins[builtin.Index[name]]
-	return func(r *reading, values []any) (any, error) {
-		if err := r.spend(builtinSteps(name, values, r.left)); err != nil {
+	return func(r *evalContext, values []any) (any, error) {
+		if err := r.spend(builtinSteps(name, values, r.stepsLeft)); err != nil {
 			return nil, err
 		}
 		if name == "toJSON" || name == "upper" || name == "lower" { // they would replace bytes with U+FFFD
@@ -178,7 +179,7 @@ func builtinNamed(name string) function {
 			case f.Fast != nil:
 				v = f.Fast(values[0])
 			case f.Safe != nil:
-				v, made, failure = f.Safe(uint(r.left), values...)
+				v, made, failure = f.Safe(uint(r.stepsLeft), values...)
 			default:
 				v, failure = f.Func(values...)
 			}
@@ -199,7 +200,7 @@ func builtinNamed(name string) function {
 // cannot reach a message, so there a value may be missing.
 func toString(onlyTested bool) function {
 	general := builtinNamed("string")
-	return func(r *reading, values []any) (any, error) {
+	return func(r *evalContext, values []any) (any, error) {
 		switch kind := value.KindOf(values[0]); {
 		case kind == value.Missing && !onlyTested:
 			return nil, value.ErrKinds
@@ -212,12 +213,12 @@ func toString(onlyTested bool) function {
 	}
 }
 
-func without(r *reading, values []any) (any, error) {
+func without(r *evalContext, values []any) (any, error) {
 	object, ok := values[0].(map[string]any)
 	if !ok {
 		return nil, value.ErrKinds
 	}
-	if err := r.spend(objectSteps*len(object) + value.Size(values[1:], r.left)); err != nil {
+	if err := r.spend(objectSteps*len(object) + value.Size(values[1:], r.stepsLeft)); err != nil {
 		return nil, err
 	}
 	object = maps.Clone(object)
@@ -231,7 +232,7 @@ func without(r *reading, values []any) (any, error) {
 	return object, nil
 }
 
-func parseJSON(r *reading, values []any) (any, error) {
+func parseJSON(r *evalContext, values []any) (any, error) {
 	return ofBytes(func(text []byte, _ []any) (any, error) {
 		if err := r.spend(parsingSteps(text)); err != nil {
 			return nil, err
@@ -240,7 +241,7 @@ func parseJSON(r *reading, values []any) (any, error) {
 	})(r, values)
 }
 
-func wholePart(r *reading, values []any) (any, error) {
+func toInt(r *evalContext, values []any) (any, error) {
 	if isForLibrary(values[0], nil) { // like at.Month()
 		return guarded(func() any { return builtin.Int(values[0]) })
 	}
@@ -250,7 +251,7 @@ func wholePart(r *reading, values []any) (any, error) {
 	return value.Truncate(values[0])
 }
 
-func toFloat(r *reading, values []any) (any, error) {
+func toFloat(r *evalContext, values []any) (any, error) {
 	if err := r.spendOn(values[0]); err != nil {
 		return nil, err
 	}
@@ -260,7 +261,7 @@ func toFloat(r *reading, values []any) (any, error) {
 	return guarded(func() any { return builtin.Float(values[0]) })
 }
 
-func abs(_ *reading, values []any) (any, error) {
+func abs(_ *evalContext, values []any) (any, error) {
 	switch order, ok := value.Compare(values[0], 0); {
 	case !ok:
 		return guarded(func() any { return builtin.Abs(values[0]) })
@@ -272,9 +273,9 @@ func abs(_ *reading, values []any) (any, error) {
 
 var errDigits = errors.New("it rounds to a whole number of digits from 0 to 15")
 
-// rounding is a function that rounds, to a number of digits if it has a second value.
+// rounding returns a function that rounds, to a number of digits if it has a second argument.
 func rounding(round func(float64) float64) function {
-	return func(_ *reading, values []any) (any, error) {
+	return func(_ *evalContext, values []any) (any, error) {
 		f, ok := value.Float(values[0])
 		if !ok {
 			return nil, value.ErrKinds
@@ -295,8 +296,8 @@ func rounding(round func(float64) float64) function {
 
 // extreme returns a function that finds the least or greatest number or duration, also within lists.
 func extreme(order value.Order) function {
-	var among func(r *reading, best any, values []any) (any, error)
-	among = func(r *reading, best any, values []any) (any, error) {
+	var among func(r *evalContext, best any, values []any) (any, error)
+	among = func(r *evalContext, best any, values []any) (any, error) {
 		err := r.spend(bytesAmong(values))
 		for i := 0; i < len(values) && err == nil; i++ {
 			v, is := values[i], order
@@ -315,7 +316,7 @@ func extreme(order value.Order) function {
 		}
 		return best, err
 	}
-	return func(r *reading, values []any) (any, error) {
+	return func(r *evalContext, values []any) (any, error) {
 		if err := r.spendOn(values); err != nil {
 			return nil, err
 		}

@@ -15,10 +15,10 @@ import (
 // MaximumTopics is the default of StateOptions.MaximumKeys.
 const MaximumTopics = 10_000
 
-// longestTopic is how long a key may be, in bytes.
-const longestTopic = 1024
+// maxKeyBytes is the maximum length of a state key.
+const maxKeyBytes = 1024
 
-// StateOptions limit the state of a rule. Zero values select the defaults.
+// StateOptions limits the state of a rule. Zero values select the defaults.
 type StateOptions struct {
 	// MaximumKeys is how many topics, or values of Per, a rule has state for; default MaximumTopics.
 	// It applies separately to windows and functions like changed(), to latest(), and to Silence.
@@ -66,12 +66,12 @@ func limitIn(err error) error {
 	return nil
 }
 
-// quota has the limits of a rule's state, and counts that state against the server's memory budget.
+// quota holds the limits of a rule's state, and charges that state to the server's memory budget.
 type quota struct {
 	options       atomic.Pointer[StateOptions] // with defaults
 	keys, expired atomic.Int64
 
-	mu     sync.Mutex   // a leaf
+	mu     sync.Mutex   // a leaf lock
 	server *mqtt.Server // nil unless the rule is running
 	bytes  int64
 }
@@ -97,7 +97,7 @@ func (q *quota) count(bytes int) {
 	}
 }
 
-// moveTo counts the state against the budget of a server from now on; with nil, against none.
+// moveTo transfers the charge for the state to a server's budget, or with nil to none.
 func (q *quota) moveTo(s *mqtt.Server) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

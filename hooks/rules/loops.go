@@ -12,21 +12,21 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// scope is what the body of a loop calls #, #index and #acc.
+// scope holds the values of #, #index and #acc in a loop body.
 type scope struct {
-	element, gathered any
-	index             int
+	element, acc any
+	index        int
 }
 
 var pointers = map[string]code{
-	"":      func(r *reading) (any, error) { return r.element.element, nil },
-	"index": func(r *reading) (any, error) { return r.element.index, nil },
-	"acc":   func(r *reading) (any, error) { return r.element.gathered, nil },
+	"":      func(r *evalContext) (any, error) { return r.element.element, nil },
+	"index": func(r *evalContext) (any, error) { return r.element.index, nil },
+	"acc":   func(r *evalContext) (any, error) { return r.element.acc, nil },
 }
 
 // loop is a loop over a list, like map(list, # * 2).
 type loop struct {
-	*reading
+	*evalContext
 	list   []any
 	body   code
 	steps  int   // per iteration
@@ -34,7 +34,7 @@ type loop struct {
 	option []any // the third argument, if there is one
 }
 
-// loops are the functions of the language that have a body.
+// loops holds the builtins that take a body.
 var loops = map[string]func(*loop) (any, error){
 	"all":           func(l *loop) (any, error) { i, err := l.search(false, 1); return i < 0, err },
 	"none":          func(l *loop) (any, error) { i, err := l.search(true, 1); return i < 0, err },
@@ -63,8 +63,8 @@ func (b *builder) loop(n *ast.BuiltinNode) code {
 		body = predicate.Node
 	}
 	inner := builder{compiler: b.compiler, variables: b.variables} // its steps are too many to show
-	turn, s, run := inner.code(body), b.site(n, body), loops[n.Name]
-	return b.apply(n, func(r *reading, values []any) (any, error) {
+	compiled, s, run := inner.code(body), b.site(n, body), loops[n.Name]
+	return b.apply(n, func(r *evalContext, values []any) (any, error) {
 		if raw, ok := values[0].([]byte); ok {
 			if err := r.spend(len(raw)); err != nil {
 				return nil, err
@@ -75,23 +75,23 @@ func (b *builder) loop(n *ast.BuiltinNode) code {
 			return nil, value.ErrKinds
 		}
 		outer := r.element
-		v, err := run(&loop{r, list, turn, inner.nodes, s, values[1:]})
+		v, err := run(&loop{r, list, compiled, inner.nodes, s, values[1:]})
 		r.element = outer
 		return v, err
 	}, operands...)
 }
 
-// turn returns what the body gives for an element.
-func (l *loop) turn(i int) (any, error) {
+// eval evaluates the body for element i.
+func (l *loop) eval(i int) (any, error) {
 	if err := l.spend(l.steps); err != nil {
 		return nil, err
 	}
 	l.element.element, l.element.index = l.list[i], i
-	return l.body(l.reading)
+	return l.body(l.evalContext)
 }
 
 func (l *loop) test(i int) (bool, error) {
-	v, err := l.turn(i)
+	v, err := l.eval(i)
 	holds, ok := v.(bool)
 	if err == nil && !ok {
 		err = l.site.fail(value.ErrKinds, v)
@@ -145,7 +145,7 @@ func (l *loop) filter() ([]any, error) {
 func (l *loop) values() (_ []any, err error) {
 	values := make([]any, len(l.list))
 	for i := 0; i < len(values) && err == nil; i++ {
-		values[i], err = l.turn(i)
+		values[i], err = l.eval(i)
 	}
 	return values, err
 }
@@ -153,11 +153,11 @@ func (l *loop) values() (_ []any, err error) {
 func (l *loop) sum() (any, error) {
 	var sum any = 0
 	for i := range l.list {
-		v, err := l.turn(i)
+		v, err := l.eval(i)
 		if err != nil {
 			return nil, err
 		}
-		if sum, err = addNumbers(l.reading, v, sum); err != nil {
+		if sum, err = addNumbers(l.evalContext, v, sum); err != nil {
 			return nil, l.site.fail(err, v)
 		}
 	}
@@ -166,29 +166,29 @@ func (l *loop) sum() (any, error) {
 
 var errEmpty = errors.New("the list is empty: give reduce a value to begin with")
 
-func (l *loop) reduce() (gathered any, err error) {
+func (l *loop) reduce() (acc any, err error) {
 	i := 0
 	switch {
 	case len(l.option) > 0:
-		gathered = l.option[0]
+		acc = l.option[0]
 	case len(l.list) == 0:
 		return nil, errEmpty
 	default:
-		gathered, i = l.list[0], 1
+		acc, i = l.list[0], 1
 	}
 	for ; i < len(l.list) && err == nil; i++ {
-		l.element.gathered = gathered
-		gathered, err = l.turn(i)
+		l.element.acc = acc
+		acc, err = l.eval(i)
 	}
-	return gathered, err
+	return acc, err
 }
 
 func (l *loop) groupBy() (any, error) {
 	groups := make(map[any][]any) // see isNil
 	for i := range l.list {
-		key, err := l.turn(i)
+		key, err := l.eval(i)
 		if err == nil {
-			err = l.spend(objectSteps + value.Size(key, l.left))
+			err = l.spend(objectSteps + value.Size(key, l.stepsLeft))
 		}
 		if err != nil {
 			return nil, err
@@ -217,11 +217,11 @@ func (l *loop) sortBy() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	places := make([]int, len(keys))
-	for i := range places {
-		places[i] = i
+	indexes := make([]int, len(keys))
+	for i := range indexes {
+		indexes[i] = i
 	}
-	slices.SortFunc(places, func(i, j int) int {
+	slices.SortFunc(indexes, func(i, j int) int {
 		if err != nil {
 			return 0
 		}
@@ -235,9 +235,9 @@ func (l *loop) sortBy() (any, error) {
 			return 1
 		}
 	})
-	sorted := make([]any, len(places))
-	for i, place := range places {
-		sorted[i] = l.list[place]
+	sorted := make([]any, len(indexes))
+	for i, index := range indexes {
+		sorted[i] = l.list[index]
 	}
 	return sorted, err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// operator computes a value from two operands. The error is a cause.
-type operator func(r *reading, a, b any) (any, error)
+// operator computes a value from two operands. Its error is a bare cause, which site.fail wraps.
+type operator func(r *evalContext, a, b any) (any, error)
 
 var operators = map[string]operator{
 	"+":  add,
@@ -24,19 +24,19 @@ var operators = map[string]operator{
 	"%":  arithmetic(value.Remainder, func(a, b any) any { return runtime.Modulo(a, b) }),
 	"**": power,
 	"^":  power,
-	"==": func(r *reading, a, b any) (any, error) { return r.equal(a, b) },
-	"!=": func(r *reading, a, b any) (any, error) { same, err := r.equal(a, b); return !same, err },
+	"==": func(r *evalContext, a, b any) (any, error) { return r.equal(a, b) },
+	"!=": func(r *evalContext, a, b any) (any, error) { same, err := r.equal(a, b); return !same, err },
 	"in": in,
 	"..": numbersBetween,
 
-	"contains":   ofTexts(strings.Contains),
-	"startsWith": ofTexts(strings.HasPrefix),
-	"endsWith":   ofTexts(strings.HasSuffix),
+	"contains":   ofStrings(strings.Contains),
+	"startsWith": ofStrings(strings.HasPrefix),
+	"endsWith":   ofStrings(strings.HasSuffix),
 }
 
 var power = arithmetic(value.Power, func(a, b any) any { return runtime.Exponent(a, b) })
 
-// comparisons are the orders for which each is true.
+// comparisons maps each operator to the orders for which it is true.
 var comparisons = map[string]value.Order{
 	"<": value.Less, "<=": value.Less | value.Same, ">": value.More, ">=": value.More | value.Same,
 }
@@ -46,10 +46,10 @@ func (b *builder) unary(n *ast.UnaryNode) code {
 	case "+":
 		return b.code(n.Node)
 	case "-":
-		return b.apply(n, func(_ *reading, values []any) (any, error) { return negate(values[0]) }, n.Node)
+		return b.apply(n, func(_ *evalContext, values []any) (any, error) { return negate(values[0]) }, n.Node)
 	}
 	test := b.condition(n, n.Node)
-	return func(r *reading) (any, error) {
+	return func(r *evalContext) (any, error) {
 		holds, err := test(r)
 		return !holds, err
 	}
@@ -62,7 +62,7 @@ func negate(v any) (any, error) {
 	return guarded(func() any { return runtime.Negate(v) })
 }
 
-// testOperators give true or false, and nothing of their operands.
+// testOperators return a Boolean, which contains nothing of their operands.
 var testOperators = []string{"==", "!=", "in", "contains", "startsWith", "endsWith", "matches"}
 
 func (b *builder) binary(n *ast.BinaryNode) code {
@@ -76,7 +76,7 @@ func (b *builder) binary(n *ast.BinaryNode) code {
 		return b.logical(n, true)
 	case "??":
 		left, right := b.code(n.Left), b.code(n.Right)
-		return func(r *reading) (any, error) {
+		return func(r *evalContext) (any, error) {
 			if v, err := left(r); !isNil(v) || err != nil {
 				return v, err
 			}
@@ -90,7 +90,7 @@ func (b *builder) binary(n *ast.BinaryNode) code {
 		}
 	}
 	if orders := comparisons[n.Operator]; orders != 0 {
-		return b.operator(n, func(r *reading, x, y any) (any, error) {
+		return b.operator(n, func(r *evalContext, x, y any) (any, error) {
 			order, err := r.compare(x, y)
 			return order&orders != 0, err
 		})
@@ -98,10 +98,10 @@ func (b *builder) binary(n *ast.BinaryNode) code {
 	return b.operator(n, operators[n.Operator])
 }
 
-// logical is the code of an operator that short-circuits when the left side is decisive.
+// logical returns the code for an operator that short-circuits when the left side is decisive.
 func (b *builder) logical(n *ast.BinaryNode, decisive bool) code {
 	left, right := b.condition(n, n.Left), b.code(n.Right)
-	return func(r *reading) (any, error) {
+	return func(r *evalContext) (any, error) {
 		if holds, err := left(r); holds == decisive || err != nil {
 			return holds, err
 		}
@@ -111,7 +111,7 @@ func (b *builder) logical(n *ast.BinaryNode, decisive bool) code {
 
 func (b *builder) operator(n *ast.BinaryNode, op operator) code {
 	left, right, s := b.code(n.Left), b.code(n.Right), b.site(n, n.Left, n.Right)
-	return func(r *reading) (any, error) {
+	return func(r *evalContext) (any, error) {
 		x, err := left(r)
 		if err != nil {
 			return nil, err
@@ -128,11 +128,11 @@ func (b *builder) operator(n *ast.BinaryNode, op operator) code {
 	}
 }
 
-// isForLibrary reports whether one of two values is a time, or something else that package value
-// leaves to the language's library.
+// isForLibrary reports whether one of two values is a time, or something else that package value leaves to
+// the expr library.
 func isForLibrary(a, b any) bool { return max(value.KindOf(a), value.KindOf(b)) >= value.Time }
 
-func (r *reading) compare(a, b any) (value.Order, error) {
+func (r *evalContext) compare(a, b any) (value.Order, error) {
 	if order, ok := value.Compare(a, b); ok {
 		text, _ := a.(string)
 		return order, r.spend(len(text) / value.BytesInStep)
@@ -158,7 +158,7 @@ func isNil(v any) bool {
 	return v == nil || ok && list == nil
 }
 
-func (r *reading) equal(a, b any) (bool, error) {
+func (r *evalContext) equal(a, b any) (bool, error) {
 	if a == nil || b == nil {
 		return isNil(a) && isNil(b), nil
 	}
@@ -168,9 +168,9 @@ func (r *reading) equal(a, b any) (bool, error) {
 	return value.Equal(a, b), nil
 }
 
-// arithmetic is an operator for numbers, and by the library for times.
+// arithmetic returns an operator that uses package value for numbers, and the expr library for times.
 func arithmetic(numbers func(a, b any) (any, error), library func(a, b any) any) operator {
-	return func(r *reading, a, b any) (any, error) {
+	return func(r *evalContext, a, b any) (any, error) {
 		v, err := numbers(a, b)
 		switch {
 		case err != nil && isForLibrary(a, b):
@@ -184,7 +184,7 @@ func arithmetic(numbers func(a, b any) (any, error), library func(a, b any) any)
 
 var addNumbers = arithmetic(value.Add, runtime.Add)
 
-func add(r *reading, a, b any) (any, error) {
+func add(r *evalContext, a, b any) (any, error) {
 	switch x := a.(type) {
 	case string:
 		if y, ok := b.(string); ok {
@@ -204,7 +204,7 @@ func add(r *reading, a, b any) (any, error) {
 	return addNumbers(r, a, b)
 }
 
-func in(r *reading, needle, all any) (any, error) {
+func in(r *evalContext, needle, all any) (any, error) {
 	if list, ok := all.([]any); ok {
 		for _, element := range list {
 			if err := r.spend(1); err != nil {
@@ -236,14 +236,14 @@ func ends(from, to any) (first, last int, err error) {
 	return first, last, err
 }
 
-// isBetween is `x in 1..n`, without making the list.
-func isBetween(_ *reading, values []any) (any, error) {
+// isBetween evaluates `x in 1..n` without building the list.
+func isBetween(_ *evalContext, values []any) (any, error) {
 	first, last, err := ends(values[1], values[2])
 	n, ok := value.Int(values[0])
 	return ok && first <= n && n <= last, err
 }
 
-func numbersBetween(r *reading, from, to any) (any, error) {
+func numbersBetween(r *evalContext, from, to any) (any, error) {
 	first, last, err := ends(from, to)
 	if err != nil || last < first {
 		return []any{}, err
@@ -258,9 +258,9 @@ func numbersBetween(r *reading, from, to any) (any, error) {
 	return list, nil
 }
 
-// ofTexts is an operator for two texts. It is false if one is missing.
-func ofTexts(test func(text, part string) bool) operator {
-	return func(r *reading, a, b any) (any, error) {
+// ofStrings returns an operator for two strings. It is false if either is missing.
+func ofStrings(test func(text, part string) bool) operator {
+	return func(r *evalContext, a, b any) (any, error) {
 		text, isText := a.(string)
 		part, ok := b.(string)
 		switch {
@@ -276,7 +276,7 @@ func ofTexts(test func(text, part string) bool) operator {
 	}
 }
 
-// pattern is a regular expression, and how many instructions each byte of a text may cost.
+// pattern is a compiled regular expression and its program size, which bounds the cost per input byte.
 type pattern struct {
 	*regexp.Regexp
 	size int
@@ -285,10 +285,10 @@ type pattern struct {
 var errPattern = errors.New("that is no regular expression")
 
 // newPattern charges r, unless it is nil, for the program before compiling it.
-func newPattern(text string, r *reading) (*pattern, error) {
+func newPattern(text string, r *evalContext) (*pattern, error) {
 	parsed, err := syntax.Parse(text, syntax.Perl)
 	if err == nil && r != nil {
-		err = r.spend(int(min(objectSteps*unrolled(parsed), int64(r.left)+1)))
+		err = r.spend(int(min(objectSteps*unrolled(parsed), int64(r.stepsLeft)+1)))
 	}
 	if err != nil {
 		return nil, err
@@ -301,7 +301,7 @@ func newPattern(text string, r *reading) (*pattern, error) {
 	return &pattern{re, len(program.Inst)}, err
 }
 
-// unrolled is the size of a pattern whose repetitions, like a{1000}, are written out.
+// unrolled returns the size of a pattern with its repetitions, like a{1000}, expanded.
 func unrolled(re *syntax.Regexp) int64 {
 	n := int64(1 + len(re.Rune))
 	for _, sub := range re.Sub {
@@ -317,8 +317,9 @@ func unrolled(re *syntax.Regexp) int64 {
 // case-insensitive range is expanded letter by letter.
 const patternSteps = 1000
 
-// patternOf returns a pattern that an expression has computed. A loop pays for it once.
-func (r *reading) patternOf(source string) (*pattern, error) {
+// patternOf compiles a pattern that an expression has computed. The last one is cached, so a loop pays for it
+// once.
+func (r *evalContext) patternOf(source string) (*pattern, error) {
 	if r.pattern != nil && r.pattern.String() == source {
 		return r.pattern, r.spend(len(source) / value.BytesInStep)
 	}
@@ -338,10 +339,10 @@ func (b *builder) matches(n *ast.BinaryNode) operator {
 	if text, ok := n.Right.(*ast.StringNode); ok {
 		var err error
 		if known, err = newPattern(text.Value, nil); err != nil {
-			b.mistake(n, err)
+			b.errorAt(n, err)
 		}
 	}
-	return func(r *reading, a, b any) (any, error) {
+	return func(r *evalContext, a, b any) (any, error) {
 		if a == nil || b == nil {
 			return false, nil
 		}
@@ -360,7 +361,7 @@ func (b *builder) matches(n *ast.BinaryNode) operator {
 				return nil, err
 			}
 		}
-		if err := r.spend(int(min(int64(len(text)+1)*int64(p.size)/value.BytesInStep, int64(r.left)+1))); err != nil {
+		if err := r.spend(int(min(int64(len(text)+1)*int64(p.size)/value.BytesInStep, int64(r.stepsLeft)+1))); err != nil {
 			return nil, err
 		}
 		return p.MatchString(text), nil

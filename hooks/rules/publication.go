@@ -15,74 +15,74 @@ type publication struct {
 	done   func(error)
 }
 
-// retryTime is the pause before retrying a message that the broker refused.
-const retryTime = time.Second
+// retryDelay is the delay before retrying a message that the broker rejected temporarily.
+const retryDelay = time.Second
 
-// publish gives a message to the broker, unless the Publisher is closed, in
-// which case it is redelivered.
-func (p *Publisher) publish(x *publication) {
+// publish passes a message to the broker. If the Publisher is closed it does nothing, and the bridge
+// redelivers the message.
+func (p *Publisher) publish(pub *publication) {
 	p.mu.Lock()
 	if p.closed {
 		p.mu.Unlock()
 		return
 	}
-	p.open++
+	p.outstanding++
 	p.mu.Unlock()
-	if expiry := &x.packet.Properties.MessageExpiryInterval; *expiry > 0 { // what is left of it [MQTT-3.3.2-6]
-		waited := time.Since(x.since) / time.Second
+	if expiry := &pub.packet.Properties.MessageExpiryInterval; *expiry > 0 { // the remaining interval [MQTT-3.3.2-6]
+		waited := time.Since(pub.since) / time.Second
 		if waited >= time.Duration(*expiry) {
-			p.answered(x, bridge.ErrExpired)
+			p.handleResult(pub, bridge.ErrExpired)
 			return
 		}
 		*expiry -= uint32(waited)
-		x.since = x.since.Add(waited * time.Second)
+		pub.since = pub.since.Add(waited * time.Second)
 	}
-	p.link.Publish(x.packet, func(err error) { p.answered(x, err) })
+	p.link.Publish(pub.packet, func(err error) { p.handleResult(pub, err) })
 }
 
-// answered notes what the broker says to a message. Answers come in the order of publishing,
-// and so refused has that order, too.
-func (p *Publisher) answered(x *publication, err error) {
+// handleResult processes the broker's result for a message. Results arrive in publish order, so p.refused is
+// in that order too.
+func (p *Publisher) handleResult(pub *publication, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer p.changed.Broadcast()
-	p.open--
-	if p.over {
+	p.outstanding--
+	if p.finished {
 		return
 	}
-	isRetried := len(p.refused) > 0 && p.refused[0] == x
+	isRetried := len(p.refused) > 0 && p.refused[0] == pub
 	if bridge.IsPassing(err) {
 		if !isRetried {
-			p.refused = append(p.refused, x)
+			p.refused = append(p.refused, pub)
 		}
-		if p.refused[0] == x {
+		if p.refused[0] == pub {
 			p.link.Down(err)
-			time.AfterFunc(retryTime, p.again)
+			time.AfterFunc(retryDelay, p.retry)
 		}
 		return
 	}
-	x.done(err)
+	pub.done(err)
 	if !isRetried {
 		return
 	}
 	if p.refused = p.refused[1:]; len(p.refused) > 0 {
-		time.AfterFunc(0, p.again)
+		time.AfterFunc(0, p.retry)
 	} else {
 		p.link.Up()
 	}
 }
 
-// again publishes the first refused message again.
-func (p *Publisher) again() {
+// retry publishes the first rejected message again.
+func (p *Publisher) retry() {
 	p.mu.Lock()
-	x := p.refused[0]
+	pub := p.refused[0]
 	p.mu.Unlock()
-	x.packet.Dup = true
-	p.publish(x)
+	pub.packet.Dup = true
+	p.publish(pub)
 }
 
-// Close implements bridge.Target. It waits for outstanding publishes to be answered, since
-// they would otherwise be published twice.
+// Close implements bridge.Target. It waits for outstanding publishes to complete, since they would otherwise
+// be published twice.
 func (p *Publisher) Close(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() {
 		p.mu.Lock()
@@ -94,9 +94,9 @@ func (p *Publisher) Close(ctx context.Context) error {
 	defer p.mu.Unlock()
 	p.closed = true
 	p.changed.Broadcast()
-	for p.open > 0 && ctx.Err() == nil {
+	for p.outstanding > 0 && ctx.Err() == nil {
 		p.changed.Wait()
 	}
-	p.over = true
+	p.finished = true
 	return nil
 }

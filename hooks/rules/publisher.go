@@ -14,9 +14,9 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// PublisherOptions say what a Publisher publishes.
+// PublisherOptions specifies what a Publisher publishes.
 type PublisherOptions struct {
-	// Rule is the name of the rule. A rule does not take messages it has published itself; see Passed.
+	// Rule is the name of the rule. A rule ignores messages it has published itself; see Passed.
 	Rule string
 	// Topic is the bridge.Template of the topic. It may begin with $delayed/SECONDS/.
 	// Apart from that, topics that begin with $ are never published to.
@@ -24,15 +24,15 @@ type PublisherOptions struct {
 	// Within lists filters, one of which must match the topic, without $delayed/SECONDS/. They may be left out if
 	// the first level of Topic is the same for all messages.
 	Within []string
-	// Payload is the bridge.Template of the payload; "" is that of the message.
+	// Payload is the bridge.Template of the payload. With "", the payload is unchanged.
 	Payload string
 	QoS     byte
 	Retain  bool
 	Origin  Origin
 }
 
-// Publisher is a bridge.Target that publishes in the broker itself. What the broker cannot
-// take now is retried, and later messages wait.
+// Publisher is a bridge.Target that republishes to the local broker. A message that the broker rejects
+// temporarily is retried, and later messages wait.
 type Publisher struct {
 	options        PublisherOptions
 	topic, payload *bridge.Template
@@ -40,15 +40,15 @@ type Publisher struct {
 	prefixes       topics.Prefixes // DelayedPrefix if the template begins with it: a message cannot add a prefix
 	link           bridge.Link
 
-	mu      sync.Mutex
-	changed sync.Cond
-	open    int            // how many are published and not answered
-	refused []*publication // for now; the first of them is published again
-	closed  bool           // nothing more is published
-	over    bool           // done is not called any more
+	mu          sync.Mutex
+	changed     sync.Cond
+	outstanding int            // the number of publishes without a result yet
+	refused     []*publication // temporarily rejected; the first is being retried
+	closed      bool           // nothing more is published
+	finished    bool           // done is not called any more
 }
 
-// NewPublisher makes a Publisher. An error is a *Mistake.
+// NewPublisher returns a Publisher. An error is a *Mistake.
 func NewPublisher(o PublisherOptions) (*Publisher, error) {
 	p := &Publisher{options: o, mark: markOf(o.Rule)}
 	p.changed.L = &p.mu
@@ -67,7 +67,8 @@ func NewPublisher(o PublisherOptions) (*Publisher, error) {
 	return p, nil
 }
 
-// parseTopic reads the prefix of the topic's template, and checks all that does not depend on a message.
+// parseTopic parses the prefix of the topic template, and validates everything that does not depend on a
+// message.
 func (p *Publisher) parseTopic() error {
 	parsed := topics.DelayedPrefix.ParseName(p.options.Topic)
 	p.prefixes = parsed.Kind
@@ -78,7 +79,7 @@ func (p *Publisher) parseTopic() error {
 	case parsed.Kind != 0 && (parsed.Topic == "" || !strings.Contains(parsed.Argument, "${") && !isSeconds(parsed.Argument)):
 		return fmt.Errorf("%s: %w", p.options.Topic, errDelay)
 	case strings.HasPrefix(first, "$") && !strings.HasPrefix(first, "${"):
-		return fmt.Errorf("%s: %w", p.options.Topic, errOwnTopic)
+		return fmt.Errorf("%s: %w", p.options.Topic, errSystemTopic)
 	case strings.Contains(first, "${") && len(p.options.Within) == 0:
 		return fmt.Errorf("its first level, %s, comes from the messages: list the allowed topics under within, like [alarms/#]", first)
 	}
@@ -86,11 +87,11 @@ func (p *Publisher) parseTopic() error {
 }
 
 var (
-	errOwnTopic = errors.New("topics that begin with $ are the broker's own")
-	errDelay    = errors.New("write a whole number of seconds and a topic, like $delayed/60/lights/off")
+	errSystemTopic = errors.New("topics that begin with $ are the broker's own")
+	errDelay       = errors.New("write a whole number of seconds and a topic, like $delayed/60/lights/off")
 )
 
-// isSeconds reports whether a text has the form of a delay. The broker checks its range.
+// isSeconds reports whether text has the form of a delay. The broker checks its range.
 func isSeconds(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
 
 // allows returns why publishing to a topic is not allowed, or nil if it is.
@@ -103,14 +104,14 @@ func (p *Publisher) allows(topic string) error {
 	case parsed.Kind != 0 && (parsed.Topic == "" || !isSeconds(parsed.Argument)):
 		return fmt.Errorf("%s: %w", topic, errDelay)
 	case strings.HasPrefix(parsed.Topic, "$"):
-		return fmt.Errorf("%s: %w", topic, errOwnTopic)
+		return fmt.Errorf("%s: %w", topic, errSystemTopic)
 	case len(p.options.Within) > 0 && !slices.ContainsFunc(p.options.Within, func(filter string) bool { return topics.Match(filter, parsed.Topic) }):
 		return fmt.Errorf("%s is not within %s", parsed.Topic, strings.Join(p.options.Within, ", "))
 	}
 	return nil
 }
 
-// Packet is what is published for a message.
+// Packet returns the packet that would be published for a message.
 func (p *Publisher) Packet(m *bridge.Message) (*packets.Publish, error) {
 	pk := new(packets.Publish)
 	if err := p.fill(pk, m, nil); err != nil {
@@ -119,7 +120,7 @@ func (p *Publisher) Packet(m *bridge.Message) (*packets.Publish, error) {
 	return pk, nil
 }
 
-// fill makes pk that packet. It may use the memory of scratch.
+// fill builds that packet in pk. It may use scratch as a buffer.
 func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte) error {
 	m, envelope, err := p.options.Origin.unwrap(m)
 	if err != nil {
@@ -171,18 +172,17 @@ func (p *Publisher) Send(m *bridge.Message, done func(error)) {
 
 var errEvent = errors.New("an event of a client is no message")
 
-// Passed reports whether a rule has published a message with these User Properties, or one
-// it was derived from. Rules do not take such a message again, which breaks cycles between
-// rules.
+// Passed reports whether a rule has published a message with these User Properties, or one it was derived
+// from. Rules ignore such a message, which breaks cycles between rules.
 func Passed(user []packets.UserProperty, rule string) bool {
 	return bridge.Passed(user, markOf(rule))
 }
 
-// start is part of the marks, so that no client can guess them, and a rule of this name in
-// another broker has another one. It is new at each start: a message that is in flight
+// processID is a random part of the route marks, so that no client can guess them, and a rule with the same
+// name in another broker has a different mark. It changes with each start, so a message that is in flight
 // during a restart passes once more.
-var start = rand.Text()[:10]
+var processID = rand.Text()[:10]
 
-func markOf(rule string) string { return "rule:" + rule + ":" + start }
+func markOf(rule string) string { return "rule:" + rule + ":" + processID }
 
 var _ bridge.Target = (*Publisher)(nil)

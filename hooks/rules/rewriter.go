@@ -11,11 +11,11 @@ type Rewriter struct {
 	// Origin may be set before the first message.
 	Origin Origin
 
-	topic, payload *bridge.Template // nil: as it is
+	topic, payload *bridge.Template // nil: unchanged
 }
 
-// NewRewriter reads the templates of a topic and a payload; an empty one changes nothing.
-// An error is a *Mistake.
+// NewRewriter parses the templates of a topic and a payload; an empty one changes nothing. An error is a
+// *Mistake.
 func NewRewriter(to bridge.Target, topic, payload string) (*Rewriter, error) {
 	w := &Rewriter{Target: to}
 	var err error

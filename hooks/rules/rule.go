@@ -12,40 +12,57 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// Options are the expressions of a Rule. All may be empty.
+// A rule is compiled once. The compiler (expression.go) replaces message accesses and stateful calls with
+// identifiers, and the builder (code.go) turns the checked syntax tree into closures. A message is then
+// evaluated on the publisher's goroutine, before it is acknowledged:
+//
+//   - instance.choose (hook.go) obtains the evalContext, which all rules share for this message
+//     (eval_context.go).
+//   - The prefilter drops most non-matching messages without running any code (prefilter.go).
+//   - A stateful rule locks its state, finds the entry for the topic or Per key (state_table.go), and updates
+//     its calls (stateful.go) or its window (window.go).
+//   - decide evaluates When, and then Value or Split, which yield the payloads to forward.
+//   - The payloads are queued in the rule's bridge, or republished inline if the target is a Publisher.
+//
+// Results that depend only on time come from other goroutines: windows and held() from clock.go, Silence from
+// silence.go. persist.go saves the state. An evaluation error never reaches the publisher: the message does
+// not pass, and is counted (failures.go). Time and memory are bounded by a step budget (MaximumSteps) and by
+// the limits in limits.go.
+
+// Options holds the expressions of a Rule. All may be empty.
 type Options struct {
-	// When says which messages pass: true or false. By default all do.
+	// When is a Boolean condition that selects the messages that pass. By default all do.
 	When string
-	// Value computes the payload to forward: a text and bytes as they are, all else as JSON. By
-	// default the payload is unchanged.
+	// Value computes the payload to forward. Strings and bytes are used as they are, and other values are
+	// encoded as JSON. By default the payload is unchanged.
 	Value string
 	// Split computes a list. One message is forwarded for each element, with the element as its payload.
 	Split string
-	// Per computes the key, a text or number, under which windows, and calls like
-	// changed(payload), keep separate state. By default that is the topic.
+	// Per computes the key, a string or number, under which windows, and calls like changed(payload), keep
+	// separate state. By default that is the topic.
 	Per string
-	// Sources are what the expressions can query besides the message. Rules with the same
-	// Sources share one reading of a message.
+	// Sources provides what the expressions can query besides the message. Rules with the same Sources share
+	// the work of decoding a message.
 	Sources *Sources
-	// State limits what windows and functions like changed(payload) remember.
+	// State limits the state of windows and of functions like changed(payload).
 	State StateOptions
 }
 
 // MaximumElements is how many messages one message may be split into.
 const MaximumElements = 10_000
 
-// Rule decides about messages. It is safe for concurrent use.
+// Rule filters and transforms messages. It is safe for concurrent use.
 type Rule struct {
 	when, value, split, per *expression // nil if not given
 	matched                 atomic.Int64
 	passed                  atomic.Int64
 	sources                 *Sources
 	readsPayload            bool
-	memories                *memories // nil if it remembers nothing
+	state                   *ruleState // nil if the rule is stateless
 	calls                   []*call
-	sieve                   sieve
+	prefilter               prefilter
 	window                  *window // nil without one
-	slots                   int     // for answers
+	slots                   int     // the size of evalContext.results
 	tables                  map[string]string
 	failures                failures
 	quota                   quota
@@ -53,9 +70,9 @@ type Rule struct {
 
 // Stats are a Rule's counters since it was created.
 type Stats struct {
-	Matched int64 // messages it was asked about
-	Passed  int64 // of them
-	Failed  int64 // those that an expression could not work with
+	Matched int64 // messages that the rule was evaluated for
+	Passed  int64 // messages that passed
+	Failed  int64 // messages whose evaluation failed
 	// Failure is an example, the first one of its kind; nil if there is none.
 	Failure *Failure
 
@@ -69,9 +86,9 @@ type Stats struct {
 	Keys, StateBytes, ExpiredKeys int64
 }
 
-// Mistake is an error in one of the options, like when or publish.
+// Mistake is a validation error in one of a rule's options, such as when or publish.
 type Mistake struct {
-	Option string // as users write it
+	Option string // the option's name in the configuration
 	Err    error  // includes the position
 }
 
@@ -81,7 +98,7 @@ func (m *Mistake) Error() string { return m.Option + ": " + m.Err.Error() }
 // Unwrap returns Err.
 func (m *Mistake) Unwrap() error { return m.Err }
 
-// New reads the expressions of a rule. An error is a *Mistake.
+// New compiles a rule. An error is a *Mistake.
 func New(o Options) (*Rule, error) { return newRule(&HookOptions{Options: o}) }
 
 func newRule(o *HookOptions) (_ *Rule, err error) {
@@ -97,7 +114,7 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 		return nil, err
 	}
 	r.quota.options.Store(&limits)
-	m := &memories{groups: shelf{quota: &r.quota}, latest: shelf{quota: &r.quota, tracks: true}}
+	m := &ruleState{groups: stateTable{quota: &r.quota}, latest: stateTable{quota: &r.quota, tracks: true}}
 	c := newCompiler(o, m)
 	for _, x := range []struct {
 		name, text string
@@ -115,19 +132,19 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 		if *x.to, err = c.compile(x.name, x.text, x.gives); err != nil {
 			return nil, &Mistake{x.name, err}
 		}
-		if x.to == &r.per && len(c.answers) > 0 {
+		if x.to == &r.per && len(c.precomputed) > 0 {
 			return nil, &Mistake{"per", errors.New("it selects the key for remembered values, so it cannot use them: write something like topic[1]")}
 		}
 	}
-	r.calls, r.slots, r.tables, r.readsPayload = c.calls, len(c.answers), c.tables, c.readsPayload
+	r.calls, r.slots, r.tables, r.readsPayload = c.calls, len(c.precomputed), c.tables, c.readsPayload
 	if r.window != nil {
 		r.window.aggregates = c.aggregates
 	}
 	m.groups.keyBytes = r.groupBytes()
 	if r.hasGroups() || c.latest.isUsed() {
-		r.memories = m
+		r.state = m
 	} else if r.when != nil {
-		r.sieve = c.newSieve(r.when.site.node)
+		r.prefilter = c.newPrefilter(r.when.site.node)
 	}
 	if err := m.watch(o, &c.latest); err != nil {
 		return nil, err
@@ -135,20 +152,20 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 	return r, r.check(o)
 }
 
-// check finds options that do not go together.
+// check rejects incompatible options.
 func (r *Rule) check(o *HookOptions) error {
 	switch {
 	case r.per != nil && !r.hasGroups():
 		return &Mistake{"per", errors.New("the rule has no window, and no function like changed() that remembers: leave it out")}
 	case o.Silence > 0 && r.window != nil:
 		return &Mistake{"silence", errors.New("the rule has a window: make a rule for each")}
-	case r.waits() && (o.Silence > 0 || r.window != nil):
+	case r.usesHeld() && (o.Silence > 0 || r.window != nil):
 		return &Mistake{"when", errors.New("held() does not go with window or silence: use lasts(), or make a rule for each")}
 	}
 	return nil
 }
 
-// hasGroups reports whether it remembers something for each topic, or each value of Per.
+// hasGroups reports whether the rule keeps state for each topic, or each value of Per.
 func (r *Rule) hasGroups() bool { return len(r.calls) > 0 || r.window != nil }
 
 // groupBytes estimates the memory of one key's calls and panes.
@@ -156,8 +173,8 @@ func (r *Rule) groupBytes() (size int) {
 	const callBytes, cellBytes = 64, 48 // including the values that they refer to
 	for _, m := range r.freshCalls() {
 		size += callBytes + int(reflect.TypeOf(m).Elem().Size())
-		if a, ok := m.(*averageOfLast); ok {
-			size += 8 * a.most
+		if a, ok := m.(*countAverage); ok {
+			size += 8 * a.limit
 		}
 	}
 	if w := r.window; w != nil {
@@ -173,21 +190,21 @@ func (r *Rule) Tables() map[string]string { return maps.Clone(r.tables) }
 // default its own. An error means that an expression cannot be evaluated for this
 // message, which then does not pass. Both are counted.
 func (r *Rule) Apply(m *bridge.Message) ([][]byte, error) {
-	in := read(m, r.sources)
+	in := contextFor(m, r.sources)
 	defer in.Release()
-	return r.ask(in)
+	return r.evaluate(in)
 }
 
-func (r *Rule) ask(in *reading) (payloads [][]byte, err error) {
+func (r *Rule) evaluate(in *evalContext) (payloads [][]byte, err error) {
 	if r.readsPayload {
-		in.decode() // whatever the expressions need: one message of Sparkplug tells how to read the next
+		in.decode() // always decode: one Sparkplug message determines how to read the next
 	}
-	in.left = MaximumSteps + min(len(in.message.Payload), maximumExtraSteps)
+	in.stepsLeft = MaximumSteps + min(len(in.message.Payload), maximumExtraSteps)
 	switch {
-	case r.memories == nil:
+	case r.state == nil:
 		payloads, err = r.decide(in, r.when)
-	case r.noteLatest(in):
-		payloads, err = r.remember(in)
+	case r.recordLatest(in):
+		payloads, err = r.evaluateStateful(in)
 	default:
 		return nil, nil
 	}
@@ -198,18 +215,19 @@ func (r *Rule) ask(in *reading) (payloads [][]byte, err error) {
 	return payloads, err
 }
 
-func (r *Rule) count(in *reading, payloads [][]byte, err error) {
+func (r *Rule) count(in *evalContext, payloads [][]byte, err error) {
 	if err != nil {
-		r.failures.note(&in.message, err)
+		r.failures.record(&in.message, err)
 	} else if len(payloads) > 0 {
 		r.passed.Add(1)
 	}
 }
 
-// remember lets the calls and the window see a message, and decides unless the window does.
-func (r *Rule) remember(in *reading) ([][]byte, error) {
-	r.memories.mu.Lock()
-	defer r.memories.mu.Unlock()
+// evaluateStateful updates the calls and the window with a message. Without a window, it also evaluates the
+// expressions.
+func (r *Rule) evaluateStateful(in *evalContext) ([][]byte, error) {
+	r.state.mu.Lock()
+	defer r.state.mu.Unlock()
 	if !r.hasGroups() {
 		return r.decide(in, r.when)
 	}
@@ -217,26 +235,26 @@ func (r *Rule) remember(in *reading) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.answers = slices.Grow(in.answers[:0], r.slots)[:r.slots]
-	if err := r.answer(in, k, false, false); err != nil {
+	in.results = slices.Grow(in.results[:0], r.slots)[:r.slots]
+	if err := r.evaluateCalls(in, k, false, false); err != nil {
 		return nil, err
 	}
 	if r.window != nil {
 		return nil, r.countInWindow(in, k)
 	}
-	if r.waits() {
-		r.memories.groups.keep(k, &in.message)
-		r.memories.expect(k)
+	if r.usesHeld() {
+		r.state.groups.storeLast(k, &in.message)
+		r.state.schedule(k)
 	}
 	payloads, err := r.decide(in, r.when)
 	if len(payloads) > 0 {
-		r.tellPassed(k, false)
+		r.markPassed(k, false)
 	}
 	return payloads, err
 }
 
-// groupOf returns the state of the group that a message belongs to. r.memories.mu is held.
-func (r *Rule) groupOf(in *reading) (*known, error) {
+// groupOf returns the state of the group that a message belongs to. The caller holds r.state.mu.
+func (r *Rule) groupOf(in *evalContext) (*entry, error) {
 	key := in.message.Topic
 	if r.per != nil {
 		v, err := r.per.value(in)
@@ -248,7 +266,7 @@ func (r *Rule) groupOf(in *reading) (*known, error) {
 			return nil, r.per.site.fail(value.ErrKinds, v)
 		}
 	}
-	k, err := r.memories.groups.of(key, in.message.ClientID)
+	k, err := r.state.groups.getOrCreate(key, in.message.ClientID)
 	if err != nil {
 		return nil, err
 	}
@@ -265,16 +283,16 @@ var (
 )
 
 // passes evaluates an expression like When, which may be nil.
-func passes(in *reading, when *expression) (bool, error) {
+func passes(in *evalContext, when *expression) (bool, error) {
 	if when == nil {
 		return true, nil
 	}
-	answer, err := when.value(in)
-	holds, ok := answer.(bool)
+	result, err := when.value(in)
+	holds, ok := result.(bool)
 	switch {
 	case err != nil:
 		return false, err
-	case answer == nil:
+	case result == nil:
 		return false, when.site.fail(errNothing)
 	case !ok:
 		return false, when.site.fail(errNoBool)
@@ -282,8 +300,8 @@ func passes(in *reading, when *expression) (bool, error) {
 	return holds, nil
 }
 
-// decide evaluates the expressions. The results of calls are already in the reading.
-func (r *Rule) decide(in *reading, when *expression) ([][]byte, error) {
+// decide evaluates the expressions. The results of calls are already in the context.
+func (r *Rule) decide(in *evalContext, when *expression) ([][]byte, error) {
 	if holds, err := passes(in, when); !holds {
 		return nil, err
 	}
@@ -298,25 +316,25 @@ func (r *Rule) decide(in *reading, when *expression) ([][]byte, error) {
 		}
 		return [][]byte{payload}, nil
 	}
-	answer, err := x.value(in)
+	result, err := x.value(in)
 	if err != nil {
 		return nil, err
 	}
-	payloads, err := encode(in, answer, x == r.split)
+	payloads, err := encode(in, result, x == r.split)
 	return payloads, x.site.fail(err)
 }
 
-// encode makes a payload of a value, or one of each of its elements.
-func encode(in *reading, answer any, splits bool) (_ [][]byte, err error) {
-	if answer == nil {
+// encode converts a value to a payload or, if splits is set, each of its elements to one.
+func encode(in *evalContext, result any, splits bool) (_ [][]byte, err error) {
+	if result == nil {
 		return nil, errNothing
 	}
-	if err := in.spendOn(answer); err != nil {
+	if err := in.spendOn(result); err != nil {
 		return nil, err
 	}
-	list, ok := []any{answer}, true
+	list, ok := []any{result}, true
 	if splits {
-		list, ok = value.Elements(answer)
+		list, ok = value.Elements(result)
 	}
 	switch {
 	case !ok:

@@ -29,12 +29,12 @@ type several struct {
 	link    bridge.Link
 
 	mu   sync.Mutex
-	down []error // by target: why its other side does not answer, nil if it does
+	down []error // by target: why it is down; nil if it is up
 }
 
 var errNotYet = errors.New("it has not answered yet")
 
-// Open opens all, or none.
+// Open opens all targets, or none if one fails.
 func (s *several) Open(link bridge.Link) error {
 	s.link = link
 	for i := range s.down {
@@ -53,7 +53,7 @@ func (s *several) Open(link bridge.Link) error {
 	return nil
 }
 
-// Send gives the message to each target in order.
+// Send passes the message to each target in order.
 func (s *several) Send(m *bridge.Message, done func(error)) {
 	var mu sync.Mutex
 	var errs []error
@@ -102,7 +102,7 @@ type partLink struct {
 // Up marks the target as up; the group is up when all its targets are.
 func (l *partLink) Up() { l.set(nil) }
 
-// Down tells why the target does not answer.
+// Down records why the target is down.
 func (l *partLink) Down(err error) { l.set(err) }
 
 func (l *partLink) set(err error) {
@@ -125,5 +125,5 @@ func (l *partLink) set(err error) {
 	}
 }
 
-// Publish gives the broker a message from the target.
+// Publish publishes a message from the target.
 func (l *partLink) Publish(pk *packets.Publish, done func(error)) { l.link.Publish(pk, done) }

@@ -8,27 +8,28 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// silence notices topics that have gone silent. It tracks those it has seen, as far as the rule's limits allow.
+// silence detects topics that have gone silent. It tracks the topics it has seen, as far as the rule's limits
+// allow.
 type silence struct {
 	after time.Duration
 	stop  chan struct{}
 	done  sync.WaitGroup
 
 	mu     sync.Mutex
-	topics shelf           // an entry was last used when its message was heard
-	named  map[string]bool // filters that are plain topics, for which there is always room
+	topics stateTable      // an entry's last use is the arrival of its last message
+	named  map[string]bool // filters without wildcards; exempt from the limits
 }
 
 // lastMessage is a topic's last message.
 type lastMessage struct {
 	bridge.Message
-	never      bool // nothing has come yet, though a filter names the topic
+	never      bool // no message has arrived yet, but a filter names the topic
 	incomplete bool // its payload or its properties did not fit
 }
 
 // newSilence expects messages on each filter that is a plain topic, from now on.
 func newSilence(after time.Duration, filters []string, q *quota) *silence {
-	s := &silence{after: after, stop: make(chan struct{}), topics: shelf{quota: q}, named: make(map[string]bool)}
+	s := &silence{after: after, stop: make(chan struct{}), topics: stateTable{quota: q}, named: make(map[string]bool)}
 	for _, filter := range filters {
 		if !strings.ContainsAny(filter, "+#") && !s.named[filter] {
 			s.named[filter] = true
@@ -38,18 +39,18 @@ func newSilence(after time.Duration, filters []string, q *quota) *silence {
 	return s
 }
 
-// heard notes a message, and the payload that the rule has made of it. An error says why the
-// topic is not tracked.
-func (s *silence) heard(m *bridge.Message, payload []byte) error {
+// record records a message and the payload that the rule produced for it. An error explains why the topic is
+// not tracked.
+func (s *silence) record(m *bridge.Message, payload []byte) error {
 	made := *m
 	made.Payload, made.ClientID, made.Username = payload, head(m.ClientID), head(m.Username)
-	made.Properties.MessageExpiryInterval = 0 // it is about the message, not about the alarm
+	made.Properties.MessageExpiryInterval = 0 // it applies to the message, not to the alarm
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.named[m.Topic] && s.topics.find(m.Topic) == nil {
 		s.topics.add(m.Topic, "")
 	}
-	k, err := s.topics.of(m.Topic, m.ClientID)
+	k, err := s.topics.getOrCreate(m.Topic, m.ClientID)
 	if err != nil {
 		return err
 	}
@@ -64,19 +65,19 @@ func (s *silence) heard(m *bridge.Message, payload []byte) error {
 	return nil
 }
 
-// takeOver adds the topics known to another silence that has ended.
+// takeOver imports the topics of a detector that has been stopped.
 func (s *silence) takeOver(from *silence) {
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for e := from.topics.order.Front(); e != nil; e = e.Next() {
-		old := knownIn(e)
+		old := entryIn(e)
 		if e := s.topics.byKey[old.key]; e != nil {
-			if !knownIn(e).silent.never {
+			if !entryIn(e).silent.never {
 				continue
 			}
-			s.topics.forget(knownIn(e))
+			s.topics.remove(entryIn(e))
 		}
 		k := s.topics.add(old.key, old.creator.clientID)
 		k.silent, k.used = old.silent, old.used
@@ -85,28 +86,27 @@ func (s *silence) takeOver(from *silence) {
 	}
 }
 
-// over returns the last messages of topics that have been silent for long enough, and
-// forgets them until something new comes. It also returns the minimum time until others
-// are due.
-func (s *silence) over() (all []*lastMessage, next time.Duration) {
+// takeSilent returns the last messages of topics that have been silent for long enough, and stops tracking
+// these topics until their next message. It also returns the minimum time until another is due.
+func (s *silence) takeSilent() (all []*lastMessage, next time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.topics.order.Len() > 0 {
-		oldest := knownIn(s.topics.order.Back())
+		oldest := entryIn(s.topics.order.Back())
 		if left := s.after - time.Since(oldest.used); left > 0 {
 			return all, left
 		}
 		all = append(all, oldest.silent)
-		s.topics.forget(oldest)
+		s.topics.remove(oldest)
 	}
 	return all, s.after
 }
 
-// begin gives the last messages of silent topics to pass, until end.
+// begin calls pass with the last message of each topic that falls silent, until end is called.
 func (s *silence) begin(pass func(*lastMessage)) {
 	s.done.Go(func() {
 		for {
-			silent, next := s.over()
+			silent, next := s.takeSilent()
 			for _, m := range silent {
 				pass(m)
 			}

@@ -14,14 +14,14 @@ func TestSilenceWhenTheClockIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := New(Options{})
 		s := newSilence(time.Minute, nil, &r.quota)
-		if err := s.heard(&bridge.Message{Topic: "t", At: time.Now().AddDate(-1, 0, 0)}, nil); err != nil {
+		if err := s.record(&bridge.Message{Topic: "t", At: time.Now().AddDate(-1, 0, 0)}, nil); err != nil {
 			t.Fatal(err)
 		}
-		if silent, next := s.over(); len(silent) != 0 || next != time.Minute {
+		if silent, next := s.takeSilent(); len(silent) != 0 || next != time.Minute {
 			t.Errorf("%d topics are silent, the next after %s", len(silent), next)
 		}
 		<-time.After(time.Minute)
-		if silent, _ := s.over(); len(silent) != 1 {
+		if silent, _ := s.takeSilent(); len(silent) != 1 {
 			t.Errorf("%d topics are silent after a minute", len(silent))
 		}
 	})

@@ -14,8 +14,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Sources are what expressions can query besides the message. Publishers wait for its
-// functions, several at a time, so they must answer from memory. Each may be nil.
+// Sources provides what expressions can query besides the message. Its functions are called concurrently
+// while publishers wait, so they must answer from memory. Each may be nil.
 type Sources struct {
 	// Lookup returns the row of a table as JSON, nil if the table has none with that key.
 	Lookup func(table, key string) ([]byte, error)
@@ -31,11 +31,12 @@ type Sources struct {
 	IsBinary func(contentType string) bool
 }
 
-// Origin tells a rule's target where its payloads come from. With the zero value they are used as is.
+// Origin describes to a rule's target where its payloads come from. With the zero value they are used as is.
 type Origin struct {
 	Sources *Sources // the rule's
-	Made    bool     // the rule has a Value or Split, so they are not those that were published
-	// Envelope says that each is a JSON object with the topic, payload, QoS, retain flag and properties of a message.
+	Made    bool     // the rule has a Value or Split, so the payloads are not the published ones
+	// Envelope indicates that each payload is a JSON object with the topic, payload, QoS, retain flag and
+	// properties of a message.
 	Envelope bool
 }
 
@@ -63,7 +64,7 @@ func (o Origin) relabel(p *packets.Properties, payload []byte, rewritten bool) {
 	}
 }
 
-// lookup makes the function for lookup("devices", client_id).
+// lookup builds the function for a call like lookup("devices", client_id).
 func (c *compiler) lookup(arguments []ast.Node) (function, error) {
 	table, ok := arguments[0].(*ast.StringNode)
 	if !ok {
@@ -74,7 +75,7 @@ func (c *compiler) lookup(arguments []ast.Node) (function, error) {
 	}
 	c.tables[table.Value] = c.option
 	byString, byValue := c.sources.Lookup, c.sources.LookupValue
-	return func(r *reading, values []any) (any, error) {
+	return func(r *evalContext, values []any) (any, error) {
 		key, ok := keyOf(values[1])
 		if !ok {
 			return nil, value.ErrKinds
@@ -97,7 +98,7 @@ func (c *compiler) lookup(arguments []ast.Node) (function, error) {
 	}, nil
 }
 
-// keyOf returns the text by which a value is looked up: 7 and "7" are the same.
+// keyOf converts a value to a lookup key: 7 and "7" are the same.
 func keyOf(v any) (key string, ok bool) {
 	switch value.KindOf(v) {
 	case value.Text:

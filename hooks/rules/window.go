@@ -13,20 +13,20 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// window aggregates messages by clock interval. Time is cut into numbered panes, a window ends
-// with each of them, and covers a fixed number of them. Only sums are remembered, not messages.
+// window aggregates messages by wall-clock interval. Time is divided into numbered panes. A window ends with
+// each pane, and covers a fixed number of panes. Only aggregates are stored, not messages.
 type window struct {
-	seconds    int64 // of a pane
-	panes      int64 // in a window
+	seconds    int64 // the length of a pane
+	panes      int64 // the number of panes in a window
 	zone       *time.Location
 	aggregates []*aggregate
-	open       int64 // the pane in which the clock was last seen; memories.mu guards it
+	open       int64 // the current pane, as of the last tick; guarded by ruleState.mu
 }
 
-// mostPanes is how many times Every may go into Window.
-const mostPanes = 60
+// maxPanes is how many times Every may go into Window.
+const maxPanes = 60
 
-// newWindow returns nil if there is none.
+// newWindow returns nil if the rule has no window.
 func newWindow(o *HookOptions) (*window, error) {
 	every := o.Every
 	if every == 0 {
@@ -39,8 +39,8 @@ func newWindow(o *HookOptions) (*window, error) {
 		return nil, &Mistake{"every", errors.New("there is no window: say how long it is, like window: 5m")}
 	case o.Window < 0 || o.Window%time.Second != 0:
 		return nil, &Mistake{"window", errors.New("it must be a whole number of seconds")}
-	case every < 0 || every%time.Second != 0 || o.Window%every != 0 || o.Window/every > mostPanes:
-		return nil, &Mistake{"every", fmt.Errorf("it must be a whole number of seconds that divides the window into 1 to %d equal parts, like 1m for 5m", mostPanes)}
+	case every < 0 || every%time.Second != 0 || o.Window%every != 0 || o.Window/every > maxPanes:
+		return nil, &Mistake{"every", fmt.Errorf("it must be a whole number of seconds that divides the window into 1 to %d equal parts, like 1m for 5m", maxPanes)}
 	}
 	return &window{seconds: int64(every / time.Second), panes: int64(o.Window / every), zone: time.Local}, nil
 }
@@ -48,9 +48,8 @@ func newWindow(o *HookOptions) (*window, error) {
 // sinceMonday is how many seconds of the week had passed at the Unix epoch.
 const sinceMonday = 3 * 24 * 3600
 
-// paneAt returns the number of the pane that a time is in. Panes of more than an hour go by the local
-// time, so that a day begins at midnight. Shorter ones ignore daylight saving time, so their length
-// is constant.
+// paneAt returns the number of the pane that a time is in. Panes of more than an hour follow local time, so
+// that a day begins at midnight. Shorter ones ignore daylight saving time, so their length is constant.
 func (w *window) paneAt(at time.Time) int64 {
 	_, offset := at.In(w.zone).Zone()
 	if w.seconds <= 3600 {
@@ -69,7 +68,7 @@ func (w *window) startOf(pane int64) time.Time {
 	return t.Add(-time.Duration(offset%3600) * time.Second).In(w.zone)
 }
 
-// pane has the sums of the messages that came in it.
+// pane holds the partial aggregates of the messages that arrived during it.
 type pane struct {
 	Number int64
 	Cells  []cell // by aggregate
@@ -83,11 +82,11 @@ type cell struct {
 
 // aggregate is a value of a window that expressions refer to, like window.max(payload).
 type aggregate struct {
-	name  string
-	kind  string      // like max
-	looks *expression // nil for count, start and end
-	slot  int
-	site  *site
+	name string
+	kind string      // like max
+	arg  *expression // nil for count, start and end
+	slot int
+	site *site
 }
 
 var aggregateKinds = []string{"count", "sum", "average", "min", "max", "first", "last"}
@@ -109,7 +108,7 @@ func (c *compiler) ofWindow(node ast.Node) (name string, ok bool) {
 	return name, ok && base.Value == "window"
 }
 
-// windowValue reads window.count, window.start or window.end.
+// windowValue compiles window.count, window.start or window.end.
 func (c *compiler) windowValue(name, kind string) error {
 	is := map[string]types.Type{"count": types.Int, "start": types.TypeOf(time.Time{}), "end": types.TypeOf(time.Time{})}[kind]
 	if is == nil {
@@ -118,7 +117,7 @@ func (c *compiler) windowValue(name, kind string) error {
 	return c.addAggregate(&aggregate{name: name, kind: kind}, is)
 }
 
-// aggregate reads a call like window.max(payload).
+// aggregate compiles a call like window.max(payload).
 func (c *compiler) aggregate(n *ast.CallNode, kind string) error {
 	if len(n.Arguments) == 0 {
 		return c.windowValue(n.String(), kind)
@@ -126,34 +125,34 @@ func (c *compiler) aggregate(n *ast.CallNode, kind string) error {
 	if len(n.Arguments) > 1 || !slices.Contains(aggregateKinds, kind) {
 		return errOfWindows
 	}
-	looks, err := c.argument(n.Arguments[0])
+	arg, err := c.argument(n.Arguments[0])
 	if err != nil {
 		return err
 	}
-	if looks.atEnd {
+	if arg.atEnd {
 		return errors.New("it takes a value of each message, not one of the window")
 	}
 	s := &site{option: c.option, source: c.source, node: n, operands: n.Arguments}
-	return c.addAggregate(&aggregate{name: n.String(), kind: kind, looks: looks, site: s}, types.Any)
+	return c.addAggregate(&aggregate{name: n.String(), kind: kind, arg: arg, site: s}, types.Any)
 }
 
 func (c *compiler) addAggregate(a *aggregate, is types.Type) error {
 	if !c.hasWindow {
 		return errNoWindow
 	}
-	if _, known := c.answers[a.name]; !known {
+	if _, known := c.precomputed[a.name]; !known {
 		a.slot = c.name(a.name, is, true)
 		c.aggregates = append(c.aggregates, a)
 	}
 	return nil
 }
 
-// cellOf returns what one message adds.
-func (a *aggregate) cellOf(in *reading) (cell, error) {
-	if a.looks == nil {
+// cellOf returns one message's contribution to the aggregate.
+func (a *aggregate) cellOf(in *evalContext) (cell, error) {
+	if a.arg == nil {
 		return cell{Count: 1}, nil
 	}
-	v, err := a.looks.value(in)
+	v, err := a.arg.value(in)
 	switch {
 	case err != nil && !isMissing(err):
 		return cell{}, err
@@ -165,11 +164,11 @@ func (a *aggregate) cellOf(in *reading) (cell, error) {
 	if f, ok := value.Float(v); a.kind != "first" && a.kind != "last" && (!ok || math.IsNaN(f) || math.IsInf(f, 0)) {
 		return cell{}, a.site.fail(value.ErrKinds, v)
 	}
-	kept, err := value.Keep(v)
-	return cell{1, kept}, a.site.fail(err)
+	small, err := value.Keep(v)
+	return cell{1, small}, a.site.fail(err)
 }
 
-// join returns one cell for an earlier and a later one.
+// join merges an earlier and a later cell.
 func (a *aggregate) join(earlier, later cell) (_ cell, err error) {
 	switch {
 	case earlier.Count == 0:
@@ -188,15 +187,16 @@ func (a *aggregate) join(earlier, later cell) (_ cell, err error) {
 	return both, err
 }
 
-// countInWindow adds a message to its pane, whole or not at all. r.memories.mu is held.
-func (r *Rule) countInWindow(in *reading, k *known) error {
+// countInWindow adds a message to all aggregates of its pane, or on error to none. The caller holds
+// r.state.mu.
+func (r *Rule) countInWindow(in *evalContext, k *entry) error {
 	if r.when != nil && !r.when.atEnd {
 		if holds, err := passes(in, r.when); !holds {
 			return err
 		}
 	}
 	w := r.window
-	number := max(w.paneAt(in.message.At), w.open, k.Reported+1) // a late one counts for the next window
+	number := max(w.paneAt(in.message.At), w.open, k.Reported+1) // a late message counts toward the next window
 	last := len(k.Panes) - 1
 	isNew := last < 0 || k.Panes[last].Number < number
 	cells := make([]cell, 0, 8)
@@ -215,24 +215,23 @@ func (r *Rule) countInWindow(in *reading, k *known) error {
 	} else {
 		copy(k.Panes[last].Cells, cells)
 	}
-	r.memories.groups.keep(k, &in.message)
-	r.tellPassed(k, false)
+	r.state.groups.storeLast(k, &in.message)
+	r.markPassed(k, false)
 	in.trace.note("it counts for the window")
 	return nil
 }
 
 // nextEnd returns the pane that ends the next non-empty window.
-func (k *known) nextEnd() (pane int64, ok bool) {
+func (k *entry) nextEnd() (pane int64, ok bool) {
 	if len(k.Panes) == 0 {
 		return 0, false
 	}
 	return max(k.Reported+1, k.Panes[0].Number), true
 }
 
-// follow moves the panes when the clock was set back, so that no window waits for it to catch
-// up. A difference of one pane does not prove that: a message may be newer than the time that
-// the caller has.
-func (k *known) follow(now int64) {
+// adjustForClock shifts the panes if the clock was set back, so that no window waits for it to catch up. A
+// difference of one pane does not prove that: a message may be newer than the caller's time.
+func (k *entry) adjustForClock(now int64) {
 	newest := k.Reported + 1
 	if len(k.Panes) > 0 {
 		newest = max(newest, k.Panes[len(k.Panes)-1].Number)
@@ -245,9 +244,9 @@ func (k *known) follow(now int64) {
 	}
 }
 
-// end puts into a reading the sums of the window that ends with a pane, and forgets the panes that
-// no later one covers.
-func (w *window) end(in *reading, k *known, last int64) (err error) {
+// end stores in the context the aggregates of the window that ends with pane last, and drops the panes that
+// no later window covers.
+func (w *window) end(in *evalContext, k *entry, last int64) (err error) {
 	first := last - w.panes + 1
 	for i, a := range w.aggregates {
 		var all cell
@@ -269,7 +268,7 @@ func (w *window) end(in *reading, k *known, last int64) (err error) {
 		case a.kind == "average" && all.Count > 0 && err == nil:
 			v, err = value.Divide(v, all.Count)
 		}
-		in.answers[a.slot] = v
+		in.results[a.slot] = v
 		in.trace.read(a.name, v)
 	}
 	k.Panes = slices.DeleteFunc(k.Panes, func(p pane) bool { return p.Number <= first })

@@ -18,7 +18,7 @@ type windowed struct {
 	t     *testing.T
 	o     HookOptions
 	book  *mqtt.Notebook
-	notes *notes
+	notes *persister
 	told  []string
 }
 
@@ -30,7 +30,7 @@ func (w *windowed) restart() {
 		w.t.Fatal(err)
 	}
 	r.window.zone = time.UTC
-	w.notes = &notes{book: w.book, name: "r", fingerprint: w.o.fingerprint(), rule: r, log: slog.New(slog.DiscardHandler)}
+	w.notes = &persister{book: w.book, name: "r", fingerprint: w.o.fingerprint(), rule: r, log: slog.New(slog.DiscardHandler)}
 	w.notes.restore()
 }
 

@@ -15,9 +15,9 @@ var (
 	errGzip     = errors.New("the body is not valid gzip, although Content-Encoding says so")
 )
 
-// decompress undoes the Content-Encoding of a body (RFC 9110, section 8.4). An error comes with the
-// status for the response.
-func (x *Receiver) decompress(header http.Header, body []byte) (_ []byte, status int, err error) {
+// decompress undoes the Content-Encoding of a body (RFC 9110, section 8.4). On error it also returns the HTTP
+// status to respond with.
+func (rc *Receiver) decompress(header http.Header, body []byte) (_ []byte, status int, err error) {
 	switch strings.ToLower(strings.Join(header.Values("Content-Encoding"), ",")) {
 	case "", "identity", "utf-8": // some senders put the character set here
 		return body, 0, nil
@@ -27,10 +27,10 @@ func (x *Receiver) decompress(header http.Header, body []byte) (_ []byte, status
 	}
 	r, err := gzip.NewReader(bytes.NewReader(body))
 	if err == nil {
-		body, err = io.ReadAll(http.MaxBytesReader(nil, r, x.maximum))
+		body, err = io.ReadAll(http.MaxBytesReader(nil, r, rc.maximum))
 	}
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return nil, http.StatusRequestEntityTooLarge, fmt.Errorf("the decompressed body has more than %d bytes, which is maximum_size", x.maximum)
+		return nil, http.StatusRequestEntityTooLarge, fmt.Errorf("the decompressed body has more than %d bytes, which is maximum_size", rc.maximum)
 	} else if err != nil {
 		return nil, http.StatusBadRequest, errGzip
 	}

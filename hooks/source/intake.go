@@ -9,7 +9,19 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Intake is how an origin speaks to its source. Its methods may be called from any goroutine.
+// A source moves data from an origin into the broker exactly once, across crashes:
+//
+//   - The Origin (a Receiver, or kafka.Reader) obtains records and offers them to its Intake, the sink.
+//   - The translator turns each record into a PUBLISH with the source's templates (translator.go).
+//   - Intake.Take publishes the messages, and writes the origin's progress to the notebook "sources" in the
+//     same commit. The progress is a Kafka offset, or the ID of an HTTP request (dedup.go).
+//   - Only then does the origin advance, or respond to the request.
+//
+// A record that can never become a message is counted and skipped. A temporary rejection ends the batch, and
+// the origin offers the rest again. Source (source.go) is the hook that opens and closes the origin.
+
+// Intake is the sink through which an origin passes records to its source. Its methods may be called from any
+// goroutine.
 type Intake struct {
 	source     *Source
 	translator *translator
@@ -30,29 +42,30 @@ func (in *Intake) Notebook(ctx context.Context) (*mqtt.Notebook, error) {
 	return in.notebook, nil
 }
 
-// Offer is what an origin passes to Take.
+// Offer is a batch of records that an origin passes to Take.
 type Offer struct {
 	Records []Record
-	// Waits, if not nil, is called when a connected subscriber has no room for a record. Returning true
-	// leaves that record, and those behind it, for later.
+	// Waits, if not nil, is called when a connected subscriber's queue is too full for a record. Returning
+	// true defers that record and all later ones.
 	Waits func() bool
-	// Notes returns the notes that mark the first records as handled. Their keys must be new, see
-	// mqtt.Notebook.Publish. refusals has an entry for each of these records, at least one: nil, or why the
-	// record produced no message. Notes may replace such an error with the one to be logged.
+	// Notes returns the notebook entries that mark the first records as handled. Their keys must be new; see
+	// mqtt.Notebook.Publish. refusals has one element for each of these records, at least one: nil, or why
+	// the record produced no message. Notes may replace such an error with the one to be logged.
 	Notes func(refusals []error) []mqtt.Note
 }
 
-// If an error from Take matches one of these, the notes are stored and the remaining records can be
-// offered again. After any other error, no record is handled and no note is stored.
+// If an error from Take matches one of these, the progress so far is stored and the remaining records can be
+// offered again. After any other error, no record is handled and nothing is stored.
 var (
-	// ErrCrowded says that an offer waits for a subscriber without room.
+	// ErrCrowded means that the offer was deferred because a subscriber's queue is full.
 	ErrCrowded = errors.New("a subscriber has no room")
-	// ErrNotNow says that the broker refuses a message that it may take later.
+	// ErrNotNow means that the broker has rejected a message temporarily.
 	ErrNotNow = errors.New("the broker takes no message now")
 )
 
-// Take publishes records in order, and stores them with their notes. It returns how many were handled:
-// published, or permanently refused. An error says why the rest were not.
+// Take publishes records in order, and stores them in one commit with the entries from Offer.Notes. It
+// returns how many were handled, that is, published or permanently rejected. An error explains why the rest
+// were not.
 func (in *Intake) Take(ctx context.Context, o *Offer) (n int, err error) {
 	notebook, err := in.Notebook(ctx)
 	if err != nil {
@@ -78,7 +91,7 @@ func (in *Intake) Take(ctx context.Context, o *Offer) (n int, err error) {
 	}
 	for _, refusal := range refusals {
 		if refusal == nil {
-			in.source.figures.received.Add(1)
+			in.source.stats.received.Add(1)
 		} else {
 			in.refused(refusal)
 		}
@@ -102,55 +115,55 @@ func (in *Intake) publish(b *mqtt.Batch, r *Record, waits func() bool) error {
 
 // Up reports that records can arrive.
 func (in *Intake) Up() {
-	if in.source.figures.origin.Up() {
+	if in.source.stats.origin.Up() {
 		in.source.log.Info("a source takes records")
 	}
 }
 
-// Down reports why no records arrive. The origin keeps trying.
+// Down reports why no records arrive. The origin keeps retrying.
 func (in *Intake) Down(err error) {
-	in.source.figures.blocked.Store(errors.Is(err, ErrNotNow))
-	if !errors.Is(err, mqtt.ErrServerClosed) && in.source.figures.origin.Down(err) {
+	in.source.stats.blocked.Store(errors.Is(err, ErrNotNow))
+	if !errors.Is(err, mqtt.ErrServerClosed) && in.source.stats.origin.Down(err) {
 		in.source.log.Warn("a source takes no records", "err", err)
 	}
 }
 
-// Behind reports how many unread records the origin has.
-func (in *Intake) Behind(n int64) { in.source.figures.behind.Store(n) }
+// Behind reports the lag: how many unread records the origin has.
+func (in *Intake) Behind(n int64) { in.source.stats.behind.Store(n) }
 
 // Lost reports records that were gone before they were read; n is 0 if their number is unknown.
 func (in *Intake) Lost(n int64, err error) {
-	in.source.figures.expired.Add(n)
-	in.source.figures.origin.Note(err)
+	in.source.stats.expired.Add(n)
+	in.source.stats.origin.Note(err)
 	in.source.log.Warn("records were deleted before a source read them", "err", err)
 }
 
-// Reset reports why the stored position does not apply, so that the origin begins as a new one does.
+// Reset reports why the stored position no longer applies, so that the origin starts over as a new one would.
 func (in *Intake) Reset(err error) {
-	in.source.figures.origin.Note(err)
+	in.source.stats.origin.Note(err)
 	in.source.log.Warn("a source cannot resume at its stored position", "err", err)
 }
 
 // Repeated counts a record that was already published.
-func (in *Intake) Repeated() { in.source.figures.repeated.Add(1) }
+func (in *Intake) Repeated() { in.source.stats.repeated.Add(1) }
 
 func (in *Intake) refused(err error) {
-	n := in.source.figures.refused.Add(1)
-	if _, isNews := in.source.figures.origin.Refuse(err); isNews {
+	n := in.source.stats.refused.Add(1)
+	if _, isNews := in.source.stats.origin.Refuse(err); isNews {
 		in.source.log.Warn("a source refuses a record", "refused", n, "err", err)
 	}
 }
 
-// forgetful reports that no more identifiers are stored today.
-func (in *Intake) forgetful(most int) {
-	err := fmt.Errorf("%d identifiers are stored today: until midnight UTC, a new post that comes twice is published twice", most)
-	in.source.figures.origin.Note(err)
+// dedupLimitReached reports that no more request IDs will be stored today.
+func (in *Intake) dedupLimitReached(limit int) {
+	err := fmt.Errorf("%d identifiers are stored today: until midnight UTC, a new post that comes twice is published twice", limit)
+	in.source.stats.origin.Note(err)
 	in.source.log.Warn("a source stores no more identifiers of posts", "err", err)
 }
 
 func (in *Intake) denied(remote string, err error) {
-	n := in.source.figures.denied.Add(1)
-	if _, isNews := in.source.figures.origin.Refuse(err); isNews {
+	n := in.source.stats.denied.Add(1)
+	if _, isNews := in.source.stats.origin.Refuse(err); isNews {
 		in.source.log.Warn("a source denies a request", "remote", remote, "denied", n, "err", err)
 	}
 }

@@ -14,145 +14,147 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// ReceiverOptions configure a Receiver. Header, Password or Signature must be given; a request must pass
-// all that are.
+// ReceiverOptions configures a Receiver. At least one of Header, Password and Signature is required, and a
+// request must satisfy all that are set.
 type ReceiverOptions struct {
 	// Header holds the headers that requests must have, like "Authorization: Bearer" and a token.
 	Header http.Header
 	// Username and Password are for HTTP Basic authentication.
 	Username, Password string
-	// Signature, if not nil, is how requests are signed.
+	// Signature, if not nil, requires requests to be signed.
 	Signature *Signature
-	// ID is the template for a post's identifier. A post repeated within a day is answered but not
-	// published. If ID is "", or a post lacks one of its values, the post is published each time.
+	// ID is the template for a request's idempotency key. A request that is repeated within a day succeeds,
+	// but is not published again. If ID is "", or a request lacks one of its values, the request is published
+	// each time.
 	ID string
-	// MaximumIDs is how many identifiers are stored per day; 0 means a million. Further posts on that day
+	// MaximumIDs is how many identifiers are stored per day; 0 means a million. Further requests on that day
 	// are published each time.
 	MaximumIDs int
 	// MaximumSize limits the body in bytes, before and after gzip is decompressed; 0 means 1 MiB.
 	MaximumSize int64
 }
 
-// Receiver is the Origin for posts from other services. Give its Source to an HTTP server. A request is
-// answered with 200 once its message is stored, and with 503 if it should be retried.
+// Receiver is the Origin for incoming webhooks: HTTP requests from other services. Mount its Source on an
+// HTTP server. The response is 200 once the message is stored, or 503 if the request should be retried.
 //
-// Templates have ${payload}, the body; ${header.name}, ${query.name} and ${form.name}, whose names may be
-// in any case; and ${at}.
+// Templates may use ${payload}, the body; ${header.name}, ${query.name} and ${form.name}, whose names are
+// case-insensitive; and ${at}.
 type Receiver struct {
-	login   *login
-	id      *whole // nil if there is none
+	auth    *authenticator
+	id      *strictTemplate // nil if there is none
 	maximum int64
-	places  ratelimit.Places // of the requests that are being read or stored
+	slots   ratelimit.Places // limits the requests that are being read or stored
 
-	in   *Intake
-	seen seen
+	in    *Intake
+	dedup dedup
 
 	open   sync.RWMutex // read-locked while a request is stored
 	closed bool
 }
 
-// mostRequests is how many a Receiver reads and stores at a time. With MaximumSize it bounds the memory.
-// One address gets half of them, as a signature can be checked only when the body has come.
-const mostRequests = 256
+// maxRequests is how many requests a Receiver reads and stores concurrently. With MaximumSize it bounds the
+// memory. One address gets at most half of them, because a signature can be checked only after the body has
+// arrived.
+const maxRequests = 256
 
-var receiverPlaces = bridge.Places{"payload", "payload.name", "header.name", "query.name", "form.name", "at"}
+var receiverPlaceholders = bridge.Places{"payload", "payload.name", "header.name", "query.name", "form.name", "at"}
 
 // NewReceiver returns a Receiver, or an error that names the invalid option.
-func NewReceiver(o ReceiverOptions) (x *Receiver, err error) {
+func NewReceiver(o ReceiverOptions) (rc *Receiver, err error) {
 	if o.MaximumSize < 0 {
 		return nil, errors.New("maximum_size: it must not be negative")
 	}
 	if o.MaximumIDs < 0 {
 		return nil, errors.New("MaximumIDs must not be negative")
 	}
-	x = &Receiver{
-		maximum: cmp.Or(o.MaximumSize, 1<<20), places: ratelimit.Places{All: mostRequests},
-		seen: seen{most: cmp.Or(o.MaximumIDs, 1_000_000)},
+	rc = &Receiver{
+		maximum: cmp.Or(o.MaximumSize, 1<<20), slots: ratelimit.Places{All: maxRequests},
+		dedup: dedup{limit: cmp.Or(o.MaximumIDs, 1_000_000)},
 	}
-	if x.login, err = newLogin(&o); err != nil {
+	if rc.auth, err = newAuthenticator(&o); err != nil {
 		return nil, err
 	}
 	if o.ID != "" {
-		id, err := parseWhole(receiverPlaces, o.ID, bridge.URL) // so that no value passes for a part of the next
+		id, err := parseStrict(receiverPlaceholders, o.ID, bridge.URL) // escaped, so that adjacent values cannot run together
 		if err == nil && len(id.values) == 0 {
 			err = errors.New("it is the same for all posts: write a place like ${header.X-Request-ID}")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("id: %w", err)
 		}
-		x.id = &id
+		rc.id = &id
 	}
-	return x, nil
+	return rc, nil
 }
 
-// Places implements Origin, as do the next two methods.
-func (*Receiver) Places() bridge.Places { return receiverPlaces }
+// Places implements Origin.
+func (*Receiver) Places() bridge.Places { return receiverPlaceholders }
 
-// Open lets requests in.
-func (x *Receiver) Open(in *Intake) {
-	x.in = in
+// Open starts accepting requests.
+func (rc *Receiver) Open(in *Intake) {
+	rc.in = in
 	in.Behind(0)
 	in.Up()
 }
 
 // Close waits for the requests that are being stored.
-func (x *Receiver) Close() {
-	x.open.Lock()
-	defer x.open.Unlock()
-	x.closed = true
+func (rc *Receiver) Close() {
+	rc.open.Lock()
+	defer rc.open.Unlock()
+	rc.closed = true
 }
 
-// ServeHTTP takes a POST or PUT. Source calls it.
-func (x *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP handles a POST or PUT. Source calls it.
+func (rc *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		w.Header().Set("Allow", "POST, PUT")
 		http.Error(w, "only POST and PUT are possible here", http.StatusMethodNotAllowed)
 		return
 	}
 	from := addressOf(r)
-	if err := x.login.attempt(from, func() error { return x.login.checkHeader(r) }); err != nil {
-		x.deny(w, r, err)
+	if err := rc.auth.attempt(from, func() error { return rc.auth.checkHeader(r) }); err != nil {
+		rc.deny(w, r, err)
 		return
 	}
-	defer x.places.Leave(from, 1)
-	if !x.places.Enter(from, 1) {
-		later(w)
+	defer rc.slots.Leave(from, 1)
+	if !rc.slots.Enter(from, 1) {
+		retryLater(w)
 		return
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, x.maximum))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, rc.maximum))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		err = fmt.Errorf("the body has more than %d bytes, which is maximum_size", x.maximum)
-		x.in.refused(err)
+		err = fmt.Errorf("the body has more than %d bytes, which is maximum_size", rc.maximum)
+		rc.in.refused(err)
 		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
 		return
 	} else if err != nil {
 		http.Error(w, "the body is incomplete", http.StatusRequestTimeout)
 		return
 	}
-	record, unreadable := x.recordOf(r, body)
-	if err := x.login.attempt(from, func() error { return x.login.checkSignature(r.Header, record) }); err != nil {
-		x.deny(w, r, err)
+	record, unreadable := rc.recordOf(r, body)
+	if err := rc.auth.attempt(from, func() error { return rc.auth.checkSignature(r.Header, record) }); err != nil {
+		rc.deny(w, r, err)
 		return
 	}
-	if r.Header.Get("Content-Encoding") != "" { // the signature is that of the bytes as they were sent
-		plain, status, err := x.decompress(r.Header, body)
+	if r.Header.Get("Content-Encoding") != "" { // the signature covers the bytes as they were sent
+		plain, status, err := rc.decompress(r.Header, body)
 		if err != nil {
-			x.in.refused(err)
+			rc.in.refused(err)
 			w.Header().Set("Accept-Encoding", "gzip") // RFC 9110, section 12.5.3
 			http.Error(w, err.Error(), status)
 			return
 		}
-		record, unreadable = x.recordOf(r, plain)
+		record, unreadable = rc.recordOf(r, plain)
 	}
 	if unreadable != nil {
-		x.in.refused(unreadable)
+		rc.in.refused(unreadable)
 		http.Error(w, unreadable.Error(), http.StatusUnprocessableEntity)
 		return
 	}
-	x.answer(w, r, record)
+	rc.storeAndRespond(w, r, record)
 }
 
-// addressOf returns the sender's address. All that have none count as one.
+// addressOf returns the sender's address. All senders without one share a single address.
 func addressOf(r *http.Request) netip.Addr {
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		return from.Addr()
@@ -161,73 +163,73 @@ func addressOf(r *http.Request) netip.Addr {
 }
 
 // deny logs what is wrong, but gives the sender no details.
-func (x *Receiver) deny(w http.ResponseWriter, r *http.Request, err error) {
-	x.in.denied(r.RemoteAddr, err)
+func (rc *Receiver) deny(w http.ResponseWriter, r *http.Request, err error) {
+	rc.in.denied(r.RemoteAddr, err)
 	if errors.Is(err, errGuessing) {
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, err.Error(), http.StatusTooManyRequests)
 		return
 	}
-	if x.login.password != "" {
+	if rc.auth.password != "" {
 		w.Header().Set("WWW-Authenticate", `Basic realm="linnet"`)
 	}
 	http.Error(w, "the login or the signature is wrong", http.StatusUnauthorized)
 }
 
-// later asks a sender to try again.
-func later(w http.ResponseWriter) {
+// retryLater responds with 503, which asks the sender to retry.
+func retryLater(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "5")
 	http.Error(w, "it cannot be stored now: send it again", http.StatusServiceUnavailable)
 }
 
-// answer answers a request when its record is stored, or cannot be.
-func (x *Receiver) answer(w http.ResponseWriter, r *http.Request, record *Record) {
-	refusal, err := x.store(r, record)
+// storeAndRespond stores a request's record, and writes the response.
+func (rc *Receiver) storeAndRespond(w http.ResponseWriter, r *http.Request, record *Record) {
+	refusal, err := rc.store(r, record)
 	switch {
 	case errors.Is(err, errRepeated):
-		x.in.Repeated()
+		rc.in.Repeated()
 	case errors.Is(err, errBusy), err != nil && r.Context().Err() != nil:
-		later(w)
+		retryLater(w)
 	case err != nil:
-		x.in.Down(err)
-		later(w)
+		rc.in.Down(err)
+		retryLater(w)
 	case refusal != nil:
 		http.Error(w, refusal.Error(), http.StatusUnprocessableEntity)
 	default:
-		x.in.Up()
+		rc.in.Up()
 	}
 }
 
 // store publishes a record. refusal is a permanent failure, err a temporary one.
-func (x *Receiver) store(r *http.Request, record *Record) (refusal, err error) {
-	x.open.RLock()
-	defer x.open.RUnlock()
-	if x.closed {
+func (rc *Receiver) store(r *http.Request, record *Record) (refusal, err error) {
+	rc.open.RLock()
+	defer rc.open.RUnlock()
+	if rc.closed {
 		return nil, errBusy
 	}
 	var notes []mqtt.Note
-	if id, ok := x.idOf(record); ok {
+	if id, ok := rc.idOf(record); ok {
 		var release func(stored bool)
-		if notes, release, err = x.seen.claim(r.Context(), x.in, id); err != nil {
+		if notes, release, err = rc.dedup.claim(r.Context(), rc.in, id); err != nil {
 			return nil, err
 		}
 		defer func() { release(refusal == nil && err == nil) }()
 	}
-	_, err = x.in.Take(r.Context(), &Offer{Records: []Record{*record}, Notes: func(refusals []error) []mqtt.Note {
+	_, err = rc.in.Take(r.Context(), &Offer{Records: []Record{*record}, Notes: func(refusals []error) []mqtt.Note {
 		if refusal = refusals[0]; refusal != nil {
-			return nil // it may be posted again once the settings are fixed
+			return nil // it may be sent again once the settings are fixed
 		}
 		return notes
 	}})
 	return refusal, err
 }
 
-func (x *Receiver) idOf(r *Record) (id string, ok bool) {
+func (rc *Receiver) idOf(r *Record) (id string, ok bool) {
 	m := r.message()
-	if x.id == nil || bridge.CheckPayload(m, x.id.Template) != nil {
+	if rc.id == nil || bridge.CheckPayload(m, rc.id.Template) != nil {
 		return "", false
 	}
-	return x.id.of(m)
+	return rc.id.of(m)
 }
 
 var _ Origin = (*Receiver)(nil)

@@ -24,7 +24,7 @@ var (
 
 // recordOf returns the record for a request. With an error the record lacks values that were sent, and
 // serves only to check the signature.
-func (x *Receiver) recordOf(r *http.Request, body []byte) (record *Record, err error) {
+func (rc *Receiver) recordOf(r *http.Request, body []byte) (record *Record, err error) {
 	record = &Record{Payload: body, At: time.Now()}
 	for name, values := range r.Header {
 		if len(values) > 0 {
@@ -41,7 +41,7 @@ func (x *Receiver) recordOf(r *http.Request, body []byte) (record *Record, err e
 	case "multipart/form-data":
 		err = errMultipart
 	}
-	if o := &x.in.translator.options; err != nil && (formPlaceholder.MatchString(o.Topic) || formPlaceholder.MatchString(o.Payload)) {
+	if o := &rc.in.translator.options; err != nil && (formPlaceholder.MatchString(o.Topic) || formPlaceholder.MatchString(o.Payload)) {
 		return record, err
 	}
 	return record, nil

@@ -1,7 +1,7 @@
-// Package source turns data from other systems into messages: Kafka records (kafka.Reader of
-// hooks/bridge/kafka), and posts from services in their own format (Receiver). A source's position is
-// stored in the same commit as its messages, so that a crash neither loses nor repeats one. What
-// becomes of them then is up to the broker, as with any publisher.
+// Package source turns data from other systems into messages: Kafka records (kafka.Reader in
+// hooks/bridge/kafka), and incoming webhooks in any service's own format (Receiver). A source's position is
+// stored in the same commit as its messages, so that a crash neither loses nor repeats one. The broker then
+// handles the messages like those of any other publisher.
 package source
 
 import (
@@ -22,21 +22,21 @@ import (
 // ClientPrefix is the prefix of the ClientID that a source publishes under; its name follows.
 const ClientPrefix = mqtt.CollectorPrefix + "source:"
 
-// Options say where a Source takes records from, and which messages it builds from them.
+// Options specifies where a Source reads records, and how it converts them to messages.
 type Options struct {
 	// Name identifies the source, and is used to find its position after a restart. It must have 1 to
 	// 255 bytes and no slash.
 	Name string
-	// Origin is the other system.
+	// Origin is the system to read from.
 	Origin Origin
 
-	// Topic is the template of the topic, with the places of the origin. A value stays within its
-	// level, unless its place is the whole template. A record that lacks one is refused.
+	// Topic is the topic template, with the origin's placeholders. A value is escaped to stay within its
+	// level, unless its placeholder is the whole template. A record that lacks a value is rejected.
 	Topic string
 	// Within lists filters, one of which must match the topic. They may be left out if its first
 	// level is the same for all records. Topics that begin with $ are never published to.
 	Within []string
-	// Payload is the template of the payload; "" is the record's own.
+	// Payload is the payload template. With "", the record's payload is used unchanged.
 	Payload string
 	// QoS 2 is needed for a message to reach a durable session exactly once.
 	QoS    byte
@@ -46,9 +46,9 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Origin is a system that a Source takes records from.
+// Origin is a system that a Source reads records from.
 type Origin interface {
-	// Places are those that templates may have.
+	// Places returns the placeholders that templates may use.
 	Places() bridge.Places
 	// Open starts passing records to in, and returns without waiting.
 	Open(in *Intake)
@@ -62,11 +62,11 @@ func (o *Options) Check() error {
 	return err
 }
 
-// Source publishes what its origin has. It is a hook: AddHook starts it, RemoveHook stops it.
+// Source publishes the records of its origin. It is a hook: AddHook starts it, and RemoveHook stops it.
 type Source struct {
-	name    string
-	log     *slog.Logger
-	figures figures
+	name  string
+	log   *slog.Logger
+	stats stats
 
 	changing sync.Mutex // held while the origin is replaced
 	server   *mqtt.Server
@@ -74,15 +74,15 @@ type Source struct {
 	open     atomic.Pointer[Options] // nil while no origin is open
 }
 
-// figures are what Status counts.
-type figures struct {
+// stats holds the counters behind Status.
+type stats struct {
 	received, repeated, refused, expired, denied, behind atomic.Int64
 
 	origin  retry.State
 	blocked atomic.Bool // the origin was last reported down with ErrNotNow
 }
 
-// New returns a Source, which AddHook starts. An error names the option that is wrong.
+// New returns a Source, which AddHook starts. An error names the invalid option.
 func New(o Options) (*Source, error) {
 	if o.Name == "" || len(o.Name) > 255 || strings.ContainsRune(o.Name, '/') { //arch:ok a part of keys and paths
 		return nil, fmt.Errorf("source %q: Name must have 1 to 255 bytes, and no slash", o.Name)
@@ -96,7 +96,7 @@ func New(o Options) (*Source, error) {
 	return &Source{name: o.Name, log: o.Logger.With("source", o.Name), options: o}, nil
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (s *Source) ID() string { return "source-" + s.name }
 
 // Attach is called by AddHook.
@@ -148,11 +148,11 @@ func (s *Source) close() {
 	}
 }
 
-// ServeHTTP gives a request to the origin, if that handles requests, as a Receiver does.
+// ServeHTTP passes a request to the origin if that is an http.Handler, as a Receiver is.
 func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	o := s.open.Load()
 	if o == nil {
-		later(w)
+		retryLater(w)
 	} else if h, ok := o.Origin.(http.Handler); ok {
 		h.ServeHTTP(w, r)
 	} else {
@@ -163,29 +163,30 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Status is a source's current state and its counters since it was created.
 type Status struct {
 	Name string
-	// Connected reports whether records can come. Since is when that changed; zero if they never could.
+	// Connected reports whether records can arrive. Since is when that last changed; zero if they never
+	// could.
 	Connected bool
 	Since     time.Time
 	// Blocked reports that Connected is false because this broker accepts no message now, for example
 	// because a queue with RejectPublish is full.
 	Blocked bool
-	// LastError is the last thing that went wrong, "" if nothing has, and LastErrorAt when.
+	// LastError is the most recent error, or "" if there was none. LastErrorAt is its time.
 	LastError   string
 	LastErrorAt time.Time
 
-	// Received counts the records that became messages, and Repeated those that already had. Refused
-	// counts those that could not be converted or that the broker did not take, and Expired those that
-	// were gone before they were read.
+	// Received counts the records that became messages, and Repeated the duplicates that were skipped.
+	// Refused counts the records that could not be converted or that the broker rejected, and Expired those
+	// that were deleted before they were read.
 	Received, Repeated, Refused, Expired int64
-	// Denied are the requests without the right login or signature.
+	// Denied counts the requests with wrong credentials or a wrong signature.
 	Denied int64
-	// Behind is how many unread records the origin had when it was last asked.
+	// Behind is the lag: how many unread records the origin had at the last check.
 	Behind int64
 }
 
-// Status returns how the source is doing.
+// Status returns the source's current state and counters.
 func (s *Source) Status() Status {
-	f := &s.figures
+	f := &s.stats
 	now := f.origin.Standing()
 	st := Status{
 		Name: s.name, Connected: now.Answers, Since: now.Since, LastErrorAt: now.ErrAt,

@@ -17,36 +17,36 @@ import (
 
 // Record is one item from an origin.
 type Record struct {
-	// Topic, Payload and At are what ${topic}, ${payload} and ${at} stand for. A nil Payload says that
-	// something was deleted, and becomes an empty payload whatever the template.
+	// Topic, Payload and At are what ${topic}, ${payload} and ${at} stand for. A nil Payload is a tombstone,
+	// and becomes an empty payload regardless of the template.
 	Topic   string
 	Payload []byte
 	At      time.Time
-	// Values are those of the origin's other places, see bridge.Places.
+	// Values holds the values of the origin's other placeholders; see bridge.Places.
 	Values []packets.UserProperty
-	// Properties go with the message.
+	// Properties are published with the message.
 	Properties packets.Properties
 }
 
-// message is the record as templates read it.
+// message returns the record in the form that templates read.
 func (r *Record) message() *bridge.Message {
 	return &bridge.Message{Topic: r.Topic, Payload: r.Payload, At: r.At, Properties: packets.Properties{User: r.Values}}
 }
 
-// whole is a template that gives nothing unless a record has a value for each of its places.
-type whole struct {
+// strictTemplate is a template that fails unless the record has a value for each placeholder.
+type strictTemplate struct {
 	*bridge.Template
 	values []bridge.Value
 }
 
-func parseWhole(places bridge.Places, text string, syntax bridge.Syntax) (w whole, err error) {
+func parseStrict(places bridge.Places, text string, syntax bridge.Syntax) (w strictTemplate, err error) {
 	if w.Template, err = places.Parse(text, syntax); err == nil {
 		_, w.values = w.Values()
 	}
 	return w, err
 }
 
-func (w *whole) of(m *bridge.Message) (text string, ok bool) {
+func (w *strictTemplate) of(m *bridge.Message) (text string, ok bool) {
 	for i := range w.values {
 		value := w.values[i].Of(m)
 		if text, isText := value.([]byte); value == nil || isText && len(text) == 0 {
@@ -58,8 +58,8 @@ func (w *whole) of(m *bridge.Message) (text string, ok bool) {
 
 // translator converts records to messages.
 type translator struct {
-	topic   whole
-	payload *bridge.Template // nil: the record's
+	topic   strictTemplate
+	payload *bridge.Template // nil: the record's payload is used
 	options Options
 }
 
@@ -92,7 +92,7 @@ func (t *translator) parseTopic() (err error) {
 	if strings.HasPrefix(text, "${") && bridge.PlaceLength(text) == len(text) {
 		syntax = bridge.Text
 	}
-	if t.topic, err = parseWhole(t.options.Origin.Places(), text, syntax); err != nil {
+	if t.topic, err = parseStrict(t.options.Origin.Places(), text, syntax); err != nil {
 		return err
 	}
 	texts, _ := t.topic.Values()

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// Format is a way to write a number as bytes.
+// Format is a binary encoding of a number.
 type Format struct {
 	size                  int // in bytes
 	signed, float, little bool
@@ -37,7 +37,7 @@ var (
 	errNotBits = errors.New("bits are counted from 0, the lowest, to 63")
 )
 
-// BytesOf converts bytes, a text, or a list of numbers from 0 to 255 to bytes.
+// BytesOf converts bytes, a string, or a list of numbers from 0 to 255 to bytes.
 func BytesOf(v any) (b []byte, ok bool) {
 	switch v := v.(type) {
 	case []byte:

@@ -8,19 +8,19 @@ import (
 	"github.com/linnetmq/linnet/internal/jsonstring"
 )
 
-// Why a text is not valid JSON (RFC 8259).
+// Reasons why a document is not valid JSON (RFC 8259).
 var (
 	errCutOff   = errors.New("it ends in the middle, as if it was cut off")
 	errQuotes   = errors.New(`names and texts need double quotes, like {"temp": 31}`)
 	errNaN      = errors.New("JSON has no NaN and no Infinity: the sender should write null")
-	errMark     = errors.New("it begins with a byte order mark: the sender should write UTF-8 without one")
+	errBOM      = errors.New("it begins with a byte order mark: the sender should write UTF-8 without one")
 	errTrailing = errors.New("something follows its end")
 	errDeep     = errors.New("it is nested more than 1,000 deep")
 	errSyntax   = errors.New("it has a character that does not belong there")
 	errPlain    = errors.New("it is plain text, or bytes")
 )
 
-// Document is a JSON text that was checked. It refers to the text.
+// Document is a validated JSON document. It refers to the caller's bytes.
 type Document struct {
 	Text    []byte // without the white space around it
 	members []member
@@ -33,32 +33,32 @@ type member struct {
 	escaped                   bool // its name has a backslash
 }
 
-// mostMembers is how many members' worth of memory a Document keeps from one text to the next.
-const mostMembers = 256
+// maxRetainedMembers is the largest index that a Document reuses for the next document.
+const maxRetainedMembers = 256
 
-// indexedMembers is how many members a Document notes. Member searches the text for later ones.
+// indexedMembers is how many members a Document indexes. Member scans for later ones.
 const indexedMembers = 10_000
 
-// Read checks a text in one pass, and notes where the members of its outermost object are. The error
-// says why it is not JSON. Zero bytes may follow an object or a list, as firmware in C sends them.
+// Read validates a document in one pass, and indexes the members of its outermost object. The error explains
+// why it is not JSON. Zero bytes may follow an object or a list, because firmware written in C sends them.
 func (d *Document) Read(text []byte) error {
-	if d.members = d.members[:0]; cap(d.members) > mostMembers {
+	if d.members = d.members[:0]; cap(d.members) > maxRetainedMembers {
 		d.members = nil
 	}
 	d.Text, d.more = bytes.TrimSpace(text), false
-	s := scanner{text: d.Text, notes: d}
+	s := scanner{text: d.Text, doc: d}
 	if err := s.value(0); err != nil || s.at == len(s.text) {
-		return s.blame(err)
+		return s.describe(err)
 	}
 	if first := s.text[0]; first != '{' && first != '[' || len(bytes.Trim(s.text[s.at:], "\x00 \t\r\n")) > 0 {
-		return s.blame(errTrailing)
+		return s.describe(errTrailing)
 	}
 	d.Text = d.Text[:s.at]
 	return nil
 }
 
-// Member returns the member with a name as it is written, nil if there is none. If the name repeats, it
-// returns the last one, as Parse does.
+// Member returns the raw JSON of the named member, or nil if there is none. If the name repeats, it returns
+// the last one, as Parse does.
 func (d *Document) Member(name string) []byte {
 	if d.more {
 		if text := d.unindexedMember(name); text != nil {
@@ -78,7 +78,7 @@ func (d *Document) unindexedMember(name string) (text []byte) {
 	s := scanner{text: d.Text, at: d.members[indexedMembers-1].end}
 	for s.next() == ',' {
 		var m member
-		if s.at++; s.name(&m) != nil || s.value(1) != nil { // it was checked
+		if s.at++; s.name(&m) != nil || s.value(1) != nil { // the document has been validated
 			break
 		}
 		if m.isNamed(d.Text, name) {
@@ -95,23 +95,23 @@ func (m *member) isNamed(text []byte, name string) bool {
 	return string(text[m.name+1:m.nameEnd-1]) == name
 }
 
-// scanner goes through a JSON text.
+// scanner is a cursor in a JSON document.
 type scanner struct {
 	text    []byte
 	at      int
-	notes   *Document
-	escaped bool // it has passed a backslash
+	doc     *Document
+	escaped bool // a backslash has been seen
 }
 
-// blame returns the best description of an error at the scanner's position.
-func (s *scanner) blame(err error) error {
+// describe returns the best description of an error at the scanner's position.
+func (s *scanner) describe(err error) error {
 	if err == nil {
 		return nil
 	}
 	rest := bytes.ToLower(s.text[s.at:min(len(s.text), s.at+3)])
 	switch {
 	case bytes.HasPrefix(s.text, []byte("\ufeff")):
-		return errMark
+		return errBOM
 	case len(s.text) == 0 || s.text[0] != '{' && s.text[0] != '[':
 		return errPlain
 	case len(rest) == 0:
@@ -168,7 +168,7 @@ func (s *scanner) value(depth int) error {
 }
 
 func (s *scanner) nested(closing byte, depth int) error {
-	if depth >= deepest {
+	if depth >= maxDepth {
 		return errDeep
 	}
 	s.at++
@@ -183,8 +183,8 @@ func (s *scanner) nested(closing byte, depth int) error {
 			return err
 		}
 		if m.end = s.at; depth == 0 && closing == '}' {
-			if s.notes.more = len(s.notes.members) == indexedMembers; !s.notes.more {
-				s.notes.members = append(s.notes.members, m)
+			if s.doc.more = len(s.doc.members) == indexedMembers; !s.doc.more {
+				s.doc.members = append(s.doc.members, m)
 			}
 		}
 		s.next()
@@ -250,7 +250,7 @@ func (s *scanner) quoted() error {
 	return errSyntax
 }
 
-// isEscape reports whether a text begins with what may follow a backslash.
+// isEscape reports whether text begins with what may follow a backslash.
 func isEscape(text []byte) bool {
 	if text[0] == 'u' {
 		return len(bytes.TrimLeft(text[1:min(5, len(text))], "0123456789abcdefABCDEF")) == 0
@@ -280,7 +280,7 @@ func (s *scanner) digits() bool {
 	return i > from
 }
 
-// ParsedSize estimates the memory in bytes that Parse takes for a text, without building anything.
+// ParsedSize estimates the memory in bytes that Parse would allocate, without building anything.
 func ParsedSize(text []byte) int64 {
 	const objectBytes, listBytes, memberBytes, elementBytes = 340, 40, 32, 32
 	size, s := int64(len(text)), scanner{text: text}
@@ -305,8 +305,8 @@ func ParsedSize(text []byte) int64 {
 	return size
 }
 
-// Parse returns the value of a JSON text that was checked, or of a part of one. A number is an
-// integer if it is written as one. The error reports a number that is too large.
+// Parse returns the value of a validated JSON document, or of a part of one. A number is an integer if it is
+// written as one. The error reports a number that is too large.
 func Parse(text []byte) (any, error) {
 	if first := text[0]; first == '-' || first-'0' <= 9 {
 		return parseNumber(text)
@@ -419,7 +419,7 @@ func parseNumber(text []byte) (any, error) {
 	if whole, err := strconv.Atoi(string(text)); err == nil {
 		return whole, nil
 	}
-	if len(bytes.TrimPrefix(text, []byte("-"))) > mostDigits {
+	if len(bytes.TrimPrefix(text, []byte("-"))) > maxDigits {
 		return nil, errTooLarge
 	}
 	return Huge{string(text)}, nil

@@ -18,15 +18,15 @@ func (h Huge) String() string { return h.digits }
 // MarshalJSON returns its digits.
 func (h Huge) MarshalJSON() ([]byte, error) { return []byte(h.digits), nil }
 
-// mostDigits is how long a whole number may be.
-const mostDigits = 100
+// maxDigits is the maximum length of an integer.
+const maxDigits = 100
 
 var (
 	errTooLarge  = errors.New("a number is too large: a whole one may have 100 digits, another one may reach 1e308")
 	errRemainder = errors.New("there is no remainder of a division by 0")
 )
 
-// FromInt64 returns the value of a number.
+// FromInt64 converts an integer to a value.
 func FromInt64(n int64) any {
 	if int64(int(n)) == n {
 		return int(n)
@@ -34,7 +34,7 @@ func FromInt64(n int64) any {
 	return Huge{strconv.FormatInt(n, 10)}
 }
 
-// FromUint64 returns the value of a number.
+// FromUint64 converts an unsigned integer to a value.
 func FromUint64(n uint64) any {
 	if n <= math.MaxInt {
 		return int(n)
@@ -42,13 +42,13 @@ func FromUint64(n uint64) any {
 	return Huge{strconv.FormatUint(n, 10)}
 }
 
-// FromBig returns the value of a number, or an error if it is too large.
+// FromBig converts a big integer to a value, or returns an error if it is too large.
 func FromBig(n *big.Int) (any, error) {
 	if n.IsInt64() {
 		return FromInt64(n.Int64()), nil
 	}
 	digits := n.String()
-	if len(strings.TrimPrefix(digits, "-")) > mostDigits {
+	if len(strings.TrimPrefix(digits, "-")) > maxDigits {
 		return nil, errTooLarge
 	}
 	return Huge{digits}, nil
@@ -80,7 +80,7 @@ func Float(v any) (f float64, ok bool) {
 	return 0, false
 }
 
-// Int returns a number that has no fraction and fits, however it is written.
+// Int converts a number to an int if it has no fraction and fits, whatever its type.
 func Int(v any) (n int, ok bool) {
 	if f, isFloat := v.(float64); isFloat {
 		return int(f), math.Abs(f) <= exactInFloat && float64(int(f)) == f
@@ -102,7 +102,7 @@ const (
 	More
 )
 
-// Compare compares two numbers, exactly, or two texts.
+// Compare compares two numbers, exactly, or two strings.
 func Compare(a, b any) (order Order, ok bool) {
 	switch x := a.(type) {
 	case float64:
@@ -223,7 +223,7 @@ func ints(a, b any) (x, y int, ok bool) {
 	return x, y, isInt && ok
 }
 
-// calculate uses whole, if there is one, for two whole numbers.
+// calculate applies whole, if it is not nil, to two integers, and fraction to all other numbers.
 func calculate(a, b any, whole func(z, x, y *big.Int) *big.Int, fraction func(x, y float64) float64) (any, error) {
 	if whole != nil && KindOf(a) == Whole && KindOf(b) == Whole {
 		return FromBig(whole(new(big.Int), Big(a), Big(b)))
@@ -236,7 +236,7 @@ func calculate(a, b any, whole func(z, x, y *big.Int) *big.Int, fraction func(x,
 	return fraction(x, y), nil
 }
 
-// Truncate returns the integer part of a number, or the integer in a text.
+// Truncate returns the integer part of a number, or the integer in a string.
 func Truncate(v any) (any, error) {
 	switch x := v.(type) {
 	case int, Huge:
@@ -251,7 +251,7 @@ func Truncate(v any) (any, error) {
 		n, _ := big.NewFloat(x).Int(nil)
 		return FromBig(n)
 	case string:
-		if len(x) > mostDigits+1 {
+		if len(x) > maxDigits+1 {
 			return nil, ErrKinds
 		}
 		if n, ok := new(big.Int).SetString(x, 10); ok {

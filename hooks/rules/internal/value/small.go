@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// Small is a value that may be remembered for each of many topics. In JSON it keeps its type.
+// Small is a value that is small enough to store for each of many topics. Its JSON encoding preserves its
+// type.
 type Small struct{ V any }
 
-// longestSmall is how long a text may be, in bytes.
-const longestSmall = 256
+// maxSmallBytes is the maximum length of a string in a Small.
+const maxSmallBytes = 256
 
 // ErrNotSmall is the error of Keep.
 var ErrNotSmall = errors.New("it is too much to remember for each topic: a list, an object or a long text")
@@ -24,7 +25,7 @@ func Keep(v any) (Small, error) {
 	case nil, bool, int, Huge, float64, time.Time, time.Duration:
 		return Small{v}, nil
 	case string:
-		if len(x) <= longestSmall {
+		if len(x) <= maxSmallBytes {
 			return Small{strings.Clone(x)}, nil
 		}
 	}

@@ -1,9 +1,9 @@
-// Package value has the values that the expressions of rules work with: how they are read from
-// JSON and bytes, compared, added up and written. It knows nothing of messages or expressions.
+// Package value implements the values of rule expressions: decoding them from JSON and bytes, comparison,
+// arithmetic and encoding. It knows nothing about messages or expressions.
 //
-// A value is nil, a bool, an int, a Huge, a float64, a string, a []byte, a time.Time, a
-// time.Duration, a []any or a map[string]any. None is changed once it is made. Other types, such
-// as a time.Weekday, are left to the language's library.
+// A value is nil, a bool, an int, a Huge, a float64, a string, a []byte, a time.Time, a time.Duration, a
+// []any or a map[string]any. Values are immutable. Other types, such as a time.Weekday, are left to the expr
+// library.
 package value
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/expr-lang/expr/vm/runtime"
 )
 
-// ErrKinds says that an operation is not defined for values of these kinds.
+// ErrKinds means that an operation is not defined for values of these kinds.
 var ErrKinds = errors.New("it cannot work with these values")
 
 // Kind is the type of a value as users see it.
@@ -37,7 +37,7 @@ const (
 	Other
 )
 
-// String returns what users call it.
+// String returns the user-facing name of the kind.
 func (k Kind) String() string {
 	return [...]string{
 		"missing", "true or false", "a number", "a floating-point number", "a text", "bytes", "a list", "an object", "a time", "a duration",
@@ -128,7 +128,7 @@ func Elements(v any) (list []any, ok bool) {
 	return list, ok
 }
 
-// Equal reports whether two values are the same. 1 and 1.0 are.
+// Equal reports whether two values are equal. 1 equals 1.0.
 func Equal(a, b any) bool {
 	switch a := a.(type) {
 	case nil:
@@ -152,21 +152,20 @@ func Equal(a, b any) bool {
 	return runtime.Equal(a, b)
 }
 
-// BytesInStep is how many bytes of a text count as one element of a list.
+// BytesInStep is how many bytes of a string count as one element of a list.
 const BytesInStep = 16
 
-// deepest is how far lists and objects may be nested.
-const deepest = 1000
+// maxDepth is the maximum nesting depth of lists and objects.
+const maxDepth = 1000
 
-// Size returns how many steps it takes to go through a value, or more than most if it takes
-// more. It takes no longer than that itself, even if the value contains the same list many
-// times.
-func Size(v any, most int) int { return size(v, most, 0) }
+// Size returns the number of steps needed to traverse a value, or some number above limit if it needs more.
+// Its own running time is bounded by limit, even if the value contains the same list many times.
+func Size(v any, limit int) int { return size(v, limit, 0) }
 
-func size(v any, most, depth int) int {
+func size(v any, limit, depth int) int {
 	n := 1
-	if depth > deepest {
-		return most + 1
+	if depth > maxDepth {
+		return limit + 1
 	}
 	switch v := v.(type) {
 	case string:
@@ -176,27 +175,27 @@ func size(v any, most, depth int) int {
 	case Huge:
 		n += len(v.digits)
 	case []any:
-		for i := 0; i < len(v) && n <= most; i++ {
-			n += size(v[i], most-n, depth+1)
+		for i := 0; i < len(v) && n <= limit; i++ {
+			n += size(v[i], limit-n, depth+1)
 		}
 	case map[string]any:
-		n += sizeOfObject(v, most, depth)
+		n += sizeOfObject(v, limit, depth)
 	case map[string]string:
-		n += sizeOfObject(v, most, depth)
+		n += sizeOfObject(v, limit, depth)
 	case map[any]any:
-		n += sizeOfObject(v, most, depth)
+		n += sizeOfObject(v, limit, depth)
 	case map[any][]any:
-		n += sizeOfObject(v, most, depth)
+		n += sizeOfObject(v, limit, depth)
 	}
 	return n
 }
 
-func sizeOfObject[K comparable, V any](object map[K]V, most, depth int) (n int) {
+func sizeOfObject[K comparable, V any](object map[K]V, limit, depth int) (n int) {
 	for name, member := range object {
-		if n += size(name, most-n, depth+1); n <= most {
-			n += size(member, most-n, depth+1)
+		if n += size(name, limit-n, depth+1); n <= limit {
+			n += size(member, limit-n, depth+1)
 		}
-		if n > most {
+		if n > limit {
 			break
 		}
 	}

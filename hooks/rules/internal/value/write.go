@@ -21,8 +21,8 @@ var (
 // ErrNotUTF8 reports a string that cannot be written as JSON, or treated as characters, without changing its bytes.
 var ErrNotUTF8 = errors.New("a string is not valid UTF-8: encode it with toBase64() or toHex()")
 
-// Payload returns a value as the payload of a message: a text, a time and bytes as they are, all
-// else as JSON.
+// Payload returns a value as the payload of a message: a string, a time and bytes as they are, all else as
+// JSON.
 func Payload(v any) ([]byte, error) {
 	switch v := v.(type) {
 	case string:
@@ -104,8 +104,8 @@ func needsNoEscape(text string) bool {
 	return true
 }
 
-func appendComma(dst []byte, place int) []byte {
-	if place > 0 {
+func appendComma(dst []byte, index int) []byte {
+	if index > 0 {
 		return append(dst, ',')
 	}
 	return dst

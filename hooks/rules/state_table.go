@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// shelf is the state of a rule by key. When it is full it refuses new keys, so that the results
-// for the others stay right. Its owner's mutex guards it.
-type shelf struct {
+// stateTable holds a rule's state by key, in LRU order. When it is full it rejects new keys instead of
+// evicting active ones, so that the results for existing keys stay correct. Its owner's mutex guards it.
+type stateTable struct {
 	quota    *quota
 	keyBytes int // estimated memory of an entry, without its key and its message
 
 	byKey   map[string]*list.Element
-	order   list.List // of *known, most recently used first
-	gone    []string  // keys that were deleted, and are still stored
+	order   list.List // of *entry, most recently used first
+	gone    []string  // keys that were deleted here but are still in the store
 	clients map[string]*creator
 	largest *creator // the last client that had more than half of the limit; may be nil
 	lost    keySet   // keys that were refused or have expired
@@ -29,27 +29,28 @@ type creator struct {
 	keys     int
 }
 
-// entryBytes is the estimated memory of a known, with its places in a shelf's maps and list.
+// entryBytes is the estimated memory of an entry, including its share of the table's maps and list.
 const entryBytes = 400
 
 // find returns the entry of a key and counts it as used. It returns nil if there is none.
-func (s *shelf) find(key string) *known {
+func (s *stateTable) find(key string) *entry {
 	e := s.byKey[key]
 	if e == nil {
 		return nil
 	}
 	s.order.MoveToFront(e)
-	k := knownIn(e)
+	k := entryIn(e)
 	k.used = time.Now()
 	return k
 }
 
-// of returns a key's entry for modification, and creates it if there is room. The error is a limitError.
-func (s *shelf) of(key, clientID string) (*known, error) {
+// getOrCreate returns a key's entry for modification, and creates it if the limits allow. The error is a
+// limitError.
+func (s *stateTable) getOrCreate(key, clientID string) (*entry, error) {
 	k := s.find(key)
 	if k == nil {
 		if err := s.makeRoom(key, clientID); err != nil {
-			s.noteLost(key)
+			s.recordLost(key)
 			return nil, err
 		}
 		k = s.add(key, clientID)
@@ -59,11 +60,11 @@ func (s *shelf) of(key, clientID string) (*known, error) {
 }
 
 // add creates an entry regardless of the limits.
-func (s *shelf) add(key, clientID string) *known {
+func (s *stateTable) add(key, clientID string) *entry {
 	if s.byKey == nil {
 		s.byKey, s.clients = make(map[string]*list.Element), make(map[string]*creator)
 	}
-	clientID = clientID[:min(len(clientID), longestTopic)]
+	clientID = clientID[:min(len(clientID), maxKeyBytes)]
 	c := s.clients[clientID]
 	if c == nil {
 		c = &creator{clientID: strings.Clone(clientID)}
@@ -72,36 +73,36 @@ func (s *shelf) add(key, clientID string) *known {
 	if c.keys++; c.keys > s.quota.limits().MaximumKeys/2 {
 		s.largest = c
 	}
-	k := &known{key: strings.Clone(key), creator: c, used: time.Now()}
+	k := &entry{key: strings.Clone(key), creator: c, used: time.Now()}
 	s.byKey[k.key] = s.order.PushFront(k)
 	s.quota.keys.Add(1)
 	s.quota.count(s.sizeOf(key, clientID))
 	return k
 }
 
-func (s *shelf) sizeOf(key, clientID string) int {
-	return entryBytes + s.keyBytes + len(key) + min(len(clientID), longestTopic)
+func (s *stateTable) sizeOf(key, clientID string) int {
+	return entryBytes + s.keyBytes + len(key) + min(len(clientID), maxKeyBytes)
 }
 
 // expiryAttempts is how many of the least recently used keys are examined for each new one.
 const expiryAttempts = 8
 
 // makeRoom expires idle keys until a new one fits, or returns why it does not.
-func (s *shelf) makeRoom(key, clientID string) error {
-	if len(key) > longestTopic {
+func (s *stateTable) makeRoom(key, clientID string) error {
+	if len(key) > maxKeyBytes {
 		return errLongKey
 	}
 	err := s.admits(key, clientID)
 	for i := 0; err != nil && i < expiryAttempts && s.order.Len() > 0; i++ {
-		oldest := knownIn(s.order.Back())
+		oldest := entryIn(s.order.Back())
 		switch {
 		case oldest.silent != nil, time.Since(oldest.used) < s.quota.limits().IdleTimeout:
 			return err
 		case oldest.pinned, len(oldest.Panes) > 0, !oldest.due().IsZero(): // a window or held() has yet to publish
 			s.find(oldest.key)
 		default:
-			s.forget(oldest)
-			s.noteLost(oldest.key)
+			s.remove(oldest)
+			s.recordLost(oldest.key)
 			s.quota.expired.Add(1)
 			err = s.admits(key, clientID)
 		}
@@ -111,10 +112,10 @@ func (s *shelf) makeRoom(key, clientID string) error {
 
 // admits returns nil if there is room for a new key. One client may create all keys, as a gateway
 // does, but that does not lock out the others: together they can always have half of the limit.
-func (s *shelf) admits(key, clientID string) error {
-	most, have := s.quota.limits().MaximumKeys, s.order.Len()
-	isCrowdedOut := s.largest != nil && s.largest.clientID != clientID && have-s.largest.keys < most/2
-	if have >= most && !isCrowdedOut || have >= most+most/2 { // restored keys may exceed the limit, and count as one client's
+func (s *stateTable) admits(key, clientID string) error {
+	limit, have := s.quota.limits().MaximumKeys, s.order.Len()
+	isCrowdedOut := s.largest != nil && s.largest.clientID != clientID && have-s.largest.keys < limit/2
+	if have >= limit && !isCrowdedOut || have >= limit+limit/2 { // restored keys may exceed the limit, and count as one client's
 		return errManyKeys
 	}
 	if !s.quota.allows(s.sizeOf(key, clientID)) {
@@ -124,25 +125,25 @@ func (s *shelf) admits(key, clientID string) error {
 }
 
 // setSize accounts for the message that an entry stores.
-func (s *shelf) setSize(k *known, bytes int) {
+func (s *stateTable) setSize(k *entry, bytes int) {
 	s.quota.count(bytes - k.messageBytes)
 	k.messageBytes = bytes
 }
 
 // all returns the entries, the least recently used first.
-func (s *shelf) all() iter.Seq[*known] {
-	return func(yield func(*known) bool) {
-		for e := s.order.Back(); e != nil && yield(knownIn(e)); e = e.Prev() {
+func (s *stateTable) all() iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		for e := s.order.Back(); e != nil && yield(entryIn(e)); e = e.Prev() {
 		}
 	}
 }
 
-func (s *shelf) has(k *known) bool {
+func (s *stateTable) has(k *entry) bool {
 	e := s.byKey[k.key]
-	return e != nil && knownIn(e) == k
+	return e != nil && entryIn(e) == k
 }
 
-func (s *shelf) forget(k *known) {
+func (s *stateTable) remove(k *entry) {
 	if !s.has(k) {
 		return
 	}
@@ -158,14 +159,14 @@ func (s *shelf) forget(k *known) {
 	}
 }
 
-func (s *shelf) noteLost(key string) {
+func (s *stateTable) recordLost(key string) {
 	if s.tracks {
 		s.lost.add(key)
 	}
 }
 
-func knownIn(e *list.Element) *known {
-	k, _ := e.Value.(*known) // it holds no other type
+func entryIn(e *list.Element) *entry {
+	k, _ := e.Value.(*entry) // it holds no other type
 	return k
 }
 

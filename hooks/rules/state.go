@@ -10,38 +10,38 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// memories are what a rule remembers.
-type memories struct {
-	watched []string // the filters of the topics in latest
-	named   []string // those of them that latest names in quotes, for which there is always room
+// ruleState is the state of a rule that uses stateful functions, a window or latest().
+type ruleState struct {
+	watched []string // the filters for the topics in latest
+	named   []string // the watched topics that latest() names as literals; exempt from the limits
 	own     []string // the rule's filters if it also gets other messages; otherwise nil
 
-	mu     sync.Mutex // held while a message is asked about
-	groups shelf      // for calls and windows, by topic or by what Per gives
-	latest shelf      // by topic
+	mu     sync.Mutex // held while a message is evaluated
+	groups stateTable // for calls and windows, keyed by topic or by the result of Per
+	latest stateTable // by topic
 	due    time.Time  // no call to held becomes true on its own before this; zero: never
 }
 
-// known is what is remembered for a key. Its exported fields are stored, as JSON.
-type known struct {
+// entry is the state for one key. Its exported fields are stored as JSON, so their names must not change.
+type entry struct {
 	key          string
 	creator      *creator
 	used         time.Time // by the monotonic clock
 	messageBytes int       // of Last or silent, as counted against the memory budget
-	calls        []memory
+	calls        []callState
 	silent       *lastMessage // only for a rule's silence
 	changed      bool         // since it was stored
 	stored       bool
 	heard        bool // Last arrived during this run
-	pinned       bool // it never expires
+	pinned       bool // it is never evicted
 
-	Last     *keptMessage `json:",omitzero"`
-	Panes    []pane       `json:",omitzero"` // of windows that have not ended, the oldest first
-	Reported int64        `json:",omitzero"` // the last pane with which a window has ended
+	Last     *storedMessage `json:",omitzero"`
+	Panes    []pane         `json:",omitzero"` // of windows that have not ended, the oldest first
+	Reported int64          `json:",omitzero"` // the last pane of the most recently ended window
 }
 
-// keptMessage is what is remembered of a message.
-type keptMessage struct {
+// storedMessage is the stored copy of a message. Its JSON field names must not change.
+type storedMessage struct {
 	At                                     time.Time
 	Expires                                time.Time `json:",omitzero"` // of a retained message
 	Topic, ClientID, Username, ContentType string
@@ -56,14 +56,14 @@ type keptMessage struct {
 // messageBytes is the estimated memory of a stored message without its strings and its payload.
 const messageBytes = 300
 
-// fit decides which parts of a message an entry stores, and accounts for them: at most
-// largestRecent bytes, and no more than the memory budget allows.
-func (s *shelf) fit(k *known, m *bridge.Message) (payload, properties bool) {
+// fit decides which parts of a message an entry stores, and charges them to the quota: at most maxSampleBytes
+// bytes, and no more than the memory budget allows.
+func (s *stateTable) fit(k *entry, m *bridge.Message) (payload, properties bool) {
 	size := propertiesSize(m)
-	if properties = size <= largestRecent; !properties {
+	if properties = size <= maxSampleBytes; !properties {
 		size = 0
 	}
-	if payload = size+len(m.Payload) <= largestRecent; payload {
+	if payload = size+len(m.Payload) <= maxSampleBytes; payload {
 		size += len(m.Payload)
 	}
 	names := messageBytes + len(m.Topic) + len(head(m.ClientID)) + len(head(m.Username))
@@ -77,13 +77,14 @@ func (s *shelf) fit(k *known, m *bridge.Message) (payload, properties bool) {
 // alwaysStored is the size of a message that an existing key stores even if the memory budget has no room.
 const alwaysStored = 256
 
-// head returns as much of a name as is stored.
-func head(name string) string { return name[:min(len(name), longestTopic)] }
+// head truncates a name to the length that is stored.
+func head(name string) string { return name[:min(len(name), maxKeyBytes)] }
 
-// keep makes a message the last one of a key. What does not fit is marked as missing, so that reading it fails.
-func (s *shelf) keep(k *known, m *bridge.Message) {
+// storeLast stores a message as the last one of a key. Parts that do not fit are marked as missing, so that
+// reading them fails.
+func (s *stateTable) storeLast(k *entry, m *bridge.Message) {
 	if k.Last == nil {
-		k.Last = new(keptMessage)
+		k.Last = new(storedMessage)
 	}
 	last := k.Last
 	payload, properties := s.fit(k, m)
@@ -120,14 +121,14 @@ func copyText(to *string, text string) {
 	}
 }
 
-// size is what fit has counted for the message.
-func (k *keptMessage) size() int {
+// size returns the size that fit has charged for the message.
+func (k *storedMessage) size() int {
 	m := bridge.Message{Properties: packets.Properties{ContentType: k.ContentType, User: k.User}}
 	return messageBytes + len(k.Topic) + len(k.ClientID) + len(k.Username) + len(k.Payload) + propertiesSize(&m)
 }
 
-// read begins a reading of a copy of the message.
-func (k *keptMessage) read(s *Sources) *reading {
+// newContext returns an evaluation context for a copy of the message.
+func (k *storedMessage) newContext(s *Sources) *evalContext {
 	m := bridge.Message{
 		Event: bridge.Published, At: k.At, ClientID: k.ClientID, Username: k.Username,
 		Topic: k.Topic, Payload: slices.Clone(k.Payload), QoS: k.QoS, Retain: k.Retain,
@@ -136,7 +137,7 @@ func (k *keptMessage) read(s *Sources) *reading {
 	if k.NoProperties {
 		m.OmitProperties()
 	}
-	in := read(&m, s)
-	in.cutOff, in.noProperties, in.left = k.CutOff, k.NoProperties, MaximumSteps+len(k.Payload)
+	in := contextFor(&m, s)
+	in.cutOff, in.noProperties, in.stepsLeft = k.CutOff, k.NoProperties, MaximumSteps+len(k.Payload)
 	return in
 }

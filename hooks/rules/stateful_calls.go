@@ -10,22 +10,22 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
 )
 
-// previous remembers the value before.
+// previous is the state of previous(): the value in the previous message.
 type previous struct {
-	first        any // nil: there is none
+	first        any // the default for the first message; nil if not given
 	Before, Last value.Small
 	// NumberBefore and LastNumber skip values that are not numbers, such as "unavailable".
 	NumberBefore, LastNumber value.Small `json:",omitzero"`
 }
 
-func newPrevious(constants []any) (func() memory, error) {
+func newPrevious(constants []any) (func() callState, error) {
 	if len(constants) > 1 {
 		return nil, errors.New("it takes a value, and a default to use for the first message")
 	}
-	return func() memory { return &previous{first: firstOf(constants)} }, nil
+	return func() callState { return &previous{first: firstOf(constants)} }, nil
 }
 
-func (p *previous) see(s sight) (any, error) {
+func (p *previous) observe(s observation) (any, error) {
 	if !s.again {
 		now, err := value.Keep(s.values[0])
 		if err != nil {
@@ -63,7 +63,7 @@ func isNaN(v any) bool {
 	return ok && math.IsNaN(f)
 }
 
-// digest is the value if it is small, or else a hash, which shows whether two are the same.
+// digest returns v itself if it is small, and otherwise a hash that can be compared for equality.
 func digest(v any) (value.Small, error) {
 	if f, ok := v.(float64); ok && (math.IsNaN(f) || math.IsInf(f, 0)) { // no distance can be measured from it
 		v = fmt.Sprint(f)
@@ -79,16 +79,16 @@ func digest(v any) (value.Small, error) {
 	return value.Small{V: string(sum[:])}, err
 }
 
-// changed remembers the value of the last message that passed.
+// changed is the state of changed(). Told is the value in the last message that passed.
 type changed struct {
 	by   any // a number, or seconds; 0 for any change
 	now  value.Small
 	Told value.Small
 }
 
-func newChanged(constants []any) (func() memory, error) {
+func newChanged(constants []any) (func() callState, error) {
 	if len(constants) == 0 {
-		return func() memory { return &changed{by: 0} }, nil
+		return func() callState { return &changed{by: 0} }, nil
 	}
 	by := constants[0]
 	if d, isTime := period(by); isTime {
@@ -97,10 +97,10 @@ func newChanged(constants []any) (func() memory, error) {
 	if order, _ := value.Compare(by, 0); len(constants) > 1 || order != value.More {
 		return nil, errors.New(`it takes a value, and by how much it changes at least: a number above 0, or a time like "10m"`)
 	}
-	return func() memory { return &changed{by: by} }, nil
+	return func() callState { return &changed{by: by} }, nil
 }
 
-func (c *changed) see(s sight) (_ any, err error) {
+func (c *changed) observe(s observation) (_ any, err error) {
 	if c.now, err = digest(s.values[0]); err != nil || c.now.V == nil {
 		return false, err
 	}
@@ -127,7 +127,7 @@ func roundingError(v any) float64 {
 	return math.Abs(f) * 0x1p-52
 }
 
-// difference is a - b, of times in seconds.
+// difference returns a - b, in seconds for times and durations.
 func difference(a, b any) (any, error) {
 	x, isTime := a.(time.Time)
 	if y, ok := b.(time.Time); ok && isTime {
@@ -153,32 +153,32 @@ func (c *changed) passed() {
 	}
 }
 
-// period is the time that an argument like "10m" means.
+// period parses a duration argument like "10m".
 func period(argument any) (time.Duration, bool) {
 	text, _ := argument.(string)
 	d, err := time.ParseDuration(text)
 	return d, err == nil && d > 0
 }
 
-// lasts remembers when its value became true.
+// lasts is the state of lasts(): when its value became true.
 type lasts struct {
 	atLeast time.Duration
-	Since   time.Time // zero: it is not
+	Since   time.Time // zero while the value is not true
 }
 
 var errLasts = errors.New(`it takes what is to be true, and a time like "10m"`)
 
-func newLasts(constants []any) (func() memory, error) {
+func newLasts(constants []any) (func() callState, error) {
 	d, ok := period(firstOf(constants))
 	if !ok || len(constants) != 1 {
 		return nil, errLasts
 	}
-	return func() memory { return &lasts{atLeast: d} }, nil
+	return func() callState { return &lasts{atLeast: d} }, nil
 }
 
-func (l *lasts) see(s sight) (any, error) { return l.has(s), nil }
+func (l *lasts) observe(s observation) (any, error) { return l.has(s), nil }
 
-func (l *lasts) has(s sight) bool {
+func (l *lasts) has(s observation) bool {
 	switch v := s.values[0]; {
 	case v == nil:
 	case v != true:
@@ -191,27 +191,27 @@ func (l *lasts) has(s sight) bool {
 
 func (l *lasts) passed() {}
 
-// held is like lasts, but is true only once.
+// held is like lasts, but is true only once. Told records that it has been.
 type held struct {
 	lasts
 	Told bool
 }
 
-func newHeld(constants []any) (func() memory, error) {
+func newHeld(constants []any) (func() callState, error) {
 	d, ok := period(firstOf(constants))
 	if !ok || len(constants) != 1 {
 		return nil, errLasts
 	}
-	return func() memory { return &held{lasts: lasts{atLeast: d}} }, nil
+	return func() callState { return &held{lasts: lasts{atLeast: d}} }, nil
 }
 
-func (h *held) see(s sight) (any, error) {
-	isNews := h.has(s) && !h.Told
-	h.Told = !h.Since.IsZero() && (h.Told || isNews)
-	return isNews, nil
+func (h *held) observe(s observation) (any, error) {
+	fires := h.has(s) && !h.Told
+	h.Told = !h.Since.IsZero() && (h.Told || fires)
+	return fires, nil
 }
 
-// due is when it will be true unless a message comes; zero for never.
+// due returns when the call will become true unless a message arrives, or zero for never.
 func (h *held) due() time.Time {
 	if h.Since.IsZero() || h.Told {
 		return time.Time{}
@@ -219,19 +219,19 @@ func (h *held) due() time.Time {
 	return h.Since.Add(h.atLeast)
 }
 
-// hysteresis remembers which of its limits was reached last.
+// hysteresis is the state of hysteresis(): which threshold was reached last.
 type hysteresis struct{ High bool }
 
 var errHysteresis = errors.New("it takes a number, a lower limit and an upper one, like hysteresis(payload.temp, 19, 21)")
 
-func newHysteresis(constants []any) (func() memory, error) {
+func newHysteresis(constants []any) (func() callState, error) {
 	if len(constants) > 0 {
 		return nil, errHysteresis
 	}
-	return func() memory { return new(hysteresis) }, nil
+	return func() callState { return new(hysteresis) }, nil
 }
 
-func (h *hysteresis) see(s sight) (any, error) {
+func (h *hysteresis) observe(s observation) (any, error) {
 	x, low, high := s.values[0], s.values[1], s.values[2]
 	if x == nil {
 		return h.High, nil
@@ -253,39 +253,39 @@ func (h *hysteresis) see(s sight) (any, error) {
 
 func (h *hysteresis) passed() {}
 
-// mostNumbers is how many numbers an average may cover.
-const mostNumbers = 100
+// maxAverageCount is how many numbers an average may cover.
+const maxAverageCount = 100
 
-func newAverage(constants []any) (func() memory, error) {
+func newAverage(constants []any) (func() callState, error) {
 	if len(constants) == 1 {
 		if d, ok := period(constants[0]); ok {
-			return func() memory { return &averageInTime{slot: max(1, d/slots)} }, nil
+			return func() callState { return &timeAverage{slot: max(1, d/slots)} }, nil
 		}
-		if n, ok := constants[0].(int); ok && n > 0 && n <= mostNumbers {
-			return func() memory { return &averageOfLast{most: n} }, nil
+		if n, ok := constants[0].(int); ok && n > 0 && n <= maxAverageCount {
+			return func() callState { return &countAverage{limit: n} }, nil
 		}
 	}
-	return nil, fmt.Errorf(`it takes a number, and of how many it is the average: 1 to %d, or a time like "10m"`, mostNumbers)
+	return nil, fmt.Errorf(`it takes a number, and of how many it is the average: 1 to %d, or a time like "10m"`, maxAverageCount)
 }
 
-// number returns what an average takes of a message. Sums of such numbers stay finite.
-func (s *sight) number() (n float64, ok bool) {
+// number returns the value that a message contributes to an average. Sums of such numbers stay finite.
+func (s *observation) number() (n float64, ok bool) {
 	n, ok = value.Float(inSeconds(s.values[0]))
 	return n, ok && !s.again && math.Abs(n) < 1e290
 }
 
-// averageOfLast remembers the last numbers.
-type averageOfLast struct {
-	most    int
-	Next    uint // place of the oldest, when there are enough
+// countAverage is the state of a moving average over a number of values.
+type countAverage struct {
+	limit   int
+	Next    uint // index of the oldest number, once the ring is full
 	Numbers []float64
 }
 
-func (a *averageOfLast) see(s sight) (any, error) {
-	if n, ok := s.number(); ok && len(a.Numbers) < a.most {
+func (a *countAverage) observe(s observation) (any, error) {
+	if n, ok := s.number(); ok && len(a.Numbers) < a.limit {
 		a.Numbers = append(a.Numbers, n)
 	} else if ok {
-		a.Next %= uint(a.most)
+		a.Next %= uint(a.limit)
 		a.Numbers[a.Next] = n
 		a.Next++
 	}
@@ -299,13 +299,13 @@ func (a *averageOfLast) see(s sight) (any, error) {
 	return sum / float64(len(a.Numbers)), nil
 }
 
-func (a *averageOfLast) passed() {}
+func (a *countAverage) passed() {}
 
 // slots is how many parts a period is divided into; the oldest part is dropped as a whole.
 const slots = 30
 
-// averageInTime remembers the sums of parts of its time.
-type averageInTime struct {
+// timeAverage is the state of a moving average over a duration, which it divides into slots.
+type timeAverage struct {
 	slot  time.Duration
 	Parts [slots]struct {
 		Number int64   `json:"n,omitzero"` // of the slot, since 1970
@@ -314,7 +314,7 @@ type averageInTime struct {
 	}
 }
 
-func (a *averageInTime) see(s sight) (any, error) {
+func (a *timeAverage) observe(s observation) (any, error) {
 	now := s.at.UnixNano() / int64(a.slot) //arch:ok the time of a message, as it was told
 	if n, ok := s.number(); ok {
 		part := &a.Parts[uint64(now)%slots]
@@ -336,4 +336,4 @@ func (a *averageInTime) see(s sight) (any, error) {
 	return sum / float64(count), nil
 }
 
-func (a *averageInTime) passed() {}
+func (a *timeAverage) passed() {}

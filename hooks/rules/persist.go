@@ -14,22 +14,23 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// notebook is where rules store what they remember. Its keys are
+// notebook is the mqtt.Notebook in which rules persist their state. Its keys are
 //
-//	NAME/        the fingerprint of the rule that has written the others
+//	NAME/        the fingerprint of the rule that wrote the other records
 //	NAME/gKEY    a group
-//	NAME/tTOPIC  a message for latest
+//	NAME/tTOPIC  a message for latest()
 const notebook = "rules"
 
 const (
-	savingSeconds = 10
-	// notesAtOnce is how many are written in one commit, and encoded while publishers wait.
-	notesAtOnce = 200
-	writeTime   = 5 * time.Second
+	saveIntervalSeconds = 10
+	// recordsPerCommit is how many records are written in one commit, and encoded while publishers wait.
+	recordsPerCommit = 200
+	writeTimeout     = 5 * time.Second
 )
 
-// notes store what a rule remembers. One goroutine at a time uses them; nil stores nothing.
-type notes struct {
+// persister saves and restores a rule's state. It is not safe for concurrent use. A nil persister stores
+// nothing.
+type persister struct {
 	book        *mqtt.Notebook
 	name        string
 	fingerprint string
@@ -39,51 +40,51 @@ type notes struct {
 	failing     bool // the failure has been logged
 }
 
-// storedGroup is a known with its calls.
+// storedGroup is the stored form of an entry, including the state of its calls.
 type storedGroup struct {
-	*known
+	*entry
 	Calls []json.RawMessage `json:",omitzero"`
 }
 
-// fingerprint differs for options that remember different things.
+// fingerprint returns a hash of the options that determine the meaning of the state.
 func (o *HookOptions) fingerprint() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "1 %q %q %q %d %d", []string{o.When, o.Value, o.Split, o.Per}, o.Filters, o.Watch, o.Window, o.Every))
 	return string(sum[:])
 }
 
-// newNotes returns nil if the rule remembers nothing, or the server has no store.
-func (h *Hook) newNotes(w *work) *notes {
+// newPersister returns nil if the rule is stateless, or the server has no store.
+func (h *Hook) newPersister(w *instance) *persister {
 	book := h.server.Notebook(notebook)
-	if w.rule.memories == nil || !book.Durable() {
+	if w.rule.state == nil || !book.Durable() {
 		return nil
 	}
-	return &notes{book: book, name: h.name, fingerprint: w.asked.fingerprint(), rule: w.rule, log: h.log}
+	return &persister{book: book, name: h.name, fingerprint: w.options.fingerprint(), rule: w.rule, log: h.log}
 }
 
-// shelves returns them by the letter of their keys.
-func (m *memories) shelves() map[string]*shelf {
-	return map[string]*shelf{"g": &m.groups, "t": &m.latest}
+// tables returns the state tables by their key prefix.
+func (m *ruleState) tables() map[string]*stateTable {
+	return map[string]*stateTable{"g": &m.groups, "t": &m.latest}
 }
 
-// restore reads what an earlier run of the same rule has stored.
-func (n *notes) restore() {
+// restore loads the state that an earlier run of the same rule has stored.
+func (n *persister) restore() {
 	if n == nil {
 		return
 	}
-	m, prefix := n.rule.memories, n.name+"/"
-	shelves := m.shelves()
+	m, prefix := n.rule.state, n.name+"/"
+	tables := m.tables()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var unread error
 	err := n.book.Range(prefix, n.name+"0", func(key string, value []byte) bool {
 		if key = strings.TrimPrefix(key, prefix); key == "" {
 			n.begun = string(value) == n.fingerprint
-		} else if s := shelves[key[:1]]; n.begun && s != nil {
+		} else if s := tables[key[:1]]; n.begun && s != nil {
 			k := s.add(key[1:], "") // even beyond the limits, which may have been higher
 			k.stored, k.pinned = true, s == &m.latest && slices.Contains(m.named, k.key)
 			if err := n.decode(k, value, s == &m.groups); err != nil {
 				unread = err
-				s.forget(k)
+				s.remove(k)
 			} else if k.Last != nil {
 				s.setSize(k, k.Last.size())
 			}
@@ -97,8 +98,8 @@ func (n *notes) restore() {
 
 var errOtherRule = errors.New("a record does not fit the rule")
 
-func (n *notes) decode(k *known, text []byte, isGroup bool) error {
-	stored, r := storedGroup{known: k}, n.rule
+func (n *persister) decode(k *entry, text []byte, isGroup bool) error {
+	stored, r := storedGroup{entry: k}, n.rule
 	if err := json.Unmarshal(text, &stored); err != nil {
 		return err
 	}
@@ -114,12 +115,12 @@ func (n *notes) decode(k *known, text []byte, isGroup bool) error {
 			}
 		}
 	}
-	r.memories.expect(k)
+	r.state.schedule(k)
 	return nil
 }
 
-func encodeKnown(k *known) (_ []byte, err error) {
-	stored := storedGroup{known: k, Calls: make([]json.RawMessage, len(k.calls))}
+func encodeEntry(k *entry) (_ []byte, err error) {
+	stored := storedGroup{entry: k, Calls: make([]json.RawMessage, len(k.calls))}
 	for i := range k.calls {
 		if stored.Calls[i], err = json.Marshal(k.calls[i]); err != nil {
 			return nil, err
@@ -128,15 +129,15 @@ func encodeKnown(k *known) (_ []byte, err error) {
 	return json.Marshal(stored)
 }
 
-// save stores what has changed. What fails is tried again the next time.
-func (n *notes) save() {
+// save stores the entries that have changed. Failed writes are retried on the next call.
+func (n *persister) save() {
 	if n == nil {
 		return
 	}
 	var err error
-	for letter, s := range n.rule.memories.shelves() {
+	for letter, s := range n.rule.state.tables() {
 		if err == nil {
-			err = n.saveShelf(n.name+"/"+letter, s)
+			err = n.saveTable(n.name+"/"+letter, s)
 		}
 	}
 	if err != nil && !n.failing {
@@ -145,10 +146,10 @@ func (n *notes) save() {
 	n.failing = err != nil
 }
 
-func (n *notes) saveShelf(prefix string, s *shelf) error {
-	m := n.rule.memories
+func (n *persister) saveTable(prefix string, s *stateTable) error {
+	m := n.rule.state
 	m.mu.Lock()
-	gone, changed := s.gone, slices.DeleteFunc(slices.Collect(s.all()), func(k *known) bool { return !k.changed })
+	gone, changed := s.gone, slices.DeleteFunc(slices.Collect(s.all()), func(k *entry) bool { return !k.changed })
 	s.gone = nil
 	m.mu.Unlock()
 	deletions := make([]mqtt.Note, len(gone))
@@ -161,7 +162,7 @@ func (n *notes) saveShelf(prefix string, s *shelf) error {
 		m.mu.Unlock()
 		return err
 	}
-	for some := range slices.Chunk(changed, notesAtOnce) {
+	for some := range slices.Chunk(changed, recordsPerCommit) {
 		if err := n.write(n.encode(prefix, s, some)); err != nil {
 			m.mu.Lock()
 			for _, k := range some {
@@ -174,14 +175,14 @@ func (n *notes) saveShelf(prefix string, s *shelf) error {
 	return nil
 }
 
-func (n *notes) encode(prefix string, s *shelf, some []*known) []mqtt.Note {
-	m := n.rule.memories
+func (n *persister) encode(prefix string, s *stateTable, some []*entry) []mqtt.Note {
+	m := n.rule.state
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []mqtt.Note
 	for _, k := range some {
 		if s.has(k) {
-			text, _ := encodeKnown(k) // a time that JSON cannot represent yields no text, so the note is deleted
+			text, _ := encodeEntry(k) // a time that JSON cannot represent yields no text, so the record is deleted
 			all = append(all, mqtt.Note{Key: prefix + k.key, Value: text})
 			k.changed, k.stored = false, true
 		}
@@ -189,13 +190,13 @@ func (n *notes) encode(prefix string, s *shelf, some []*known) []mqtt.Note {
 	return all
 }
 
-func (n *notes) write(all []mqtt.Note) error {
+func (n *persister) write(all []mqtt.Note) error {
 	if len(all) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), writeTime)
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
-	if !n.begun { // another rule of this name may have left something
+	if !n.begun { // another rule with this name may have left records
 		if err := erase(ctx, n.book, n.name); err != nil {
 			return err
 		}
@@ -206,12 +207,12 @@ func (n *notes) write(all []mqtt.Note) error {
 	return err
 }
 
-// erase deletes what is stored.
-func (n *notes) erase() {
+// erase deletes the stored state.
+func (n *persister) erase() {
 	if n == nil || !n.begun {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), writeTime)
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
 	if err := erase(ctx, n.book, n.name); err != nil {
 		n.log.Warn("delete what a rule has remembered", "err", err)
@@ -222,8 +223,8 @@ func erase(ctx context.Context, book *mqtt.Notebook, name string) error {
 	return book.DeleteRange(ctx, name+"/", name+"0") // 0 follows the slash
 }
 
-// Forget deletes from a server's store what rules have remembered, except for rules whose name
-// keep accepts. A rule that is removed from a running server does that itself.
+// Forget deletes the stored state of all rules from a server's store, except those for whose name keep
+// returns true. A rule that is removed from a running server deletes its own state.
 func Forget(ctx context.Context, s *mqtt.Server, keep func(name string) bool) error {
 	book := s.Notebook(notebook)
 	for from := ""; ; {

@@ -18,8 +18,8 @@ import (
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
 
-// Signature is an HMAC-SHA256 in a header, in hex or Base64. It may be prefixed by a word and '=', like
-// GitHub's "sha256=".
+// Signature configures request signing: an HMAC-SHA256 in a header, in hex or Base64. It may be prefixed by a
+// word and '=', like GitHub's "sha256=".
 type Signature struct {
 	Header, Secret string
 	// Signed is the template of what is signed; "" means ${payload}.
@@ -32,20 +32,21 @@ type Signature struct {
 // timestampSlack is how old a signed request may be, and how far the sender's clock may be ahead.
 const timestampSlack = 5 * time.Minute
 
-// A visitor gets freeGuesses wrong logins, and then one a second. A secret of longSecret bytes cannot be
-// guessed at any rate, so it needs no throttling: strangers may share the sender's address, at a proxy
-// or a public service, and must not be able to lock the sender out.
+// Each source address may fail authentication freeGuesses times, and then once a second. A secret of
+// longSecret bytes cannot be guessed at any rate, so it needs no throttling. That matters because attackers
+// may share the sender's address, at a proxy or a public service, and must not be able to lock the sender
+// out.
 const (
-	freeGuesses        = 20
-	rememberedGuessers = 10_000
-	longSecret         = 32
+	freeGuesses         = 20
+	maxTrackedAddresses = 10_000
+	longSecret          = 32
 )
 
-// errGuessing says that a login was not checked.
+// errGuessing means that the request was throttled without checking its credentials.
 var errGuessing = errors.New("too many wrong logins from this address: it may try once a second")
 
-// login says who may post. Its errors hold nothing that was sent.
-type login struct {
+// authenticator checks the credentials of requests. Its errors contain nothing from the request.
+type authenticator struct {
 	header             http.Header
 	username, password string
 	signature          Signature
@@ -54,8 +55,8 @@ type login struct {
 	guesses *ratelimit.Counter[netip.Prefix]
 }
 
-func newLogin(o *ReceiverOptions) (l *login, err error) {
-	l = &login{header: o.Header.Clone(), username: o.Username, password: o.Password}
+func newAuthenticator(o *ReceiverOptions) (l *authenticator, err error) {
+	l = &authenticator{header: o.Header.Clone(), username: o.Username, password: o.Password}
 	l.guesses = newGuesses(o)
 	for name := range l.header {
 		if len(l.header[name]) == 0 || l.header[name][0] == "" {
@@ -78,13 +79,13 @@ func newLogin(o *ReceiverOptions) (l *login, err error) {
 		name != "" && !strings.Contains(strings.ToLower(signed), "${header."+strings.ToLower(name)+"}") {
 		return nil, errors.New("signature.signed: it must have ${payload}, and the header of the timestamp if there is one, like ${header.X-Timestamp}.${payload}")
 	}
-	if l.signed, err = receiverPlaces.Parse(signed, bridge.Text); err != nil {
+	if l.signed, err = receiverPlaceholders.Parse(signed, bridge.Text); err != nil {
 		return nil, fmt.Errorf("signature.signed: %w", err)
 	}
 	return l, nil
 }
 
-// newGuesses returns the counter of wrong logins. A request must pass all checks, so one long secret is
+// newGuesses returns the counter of failed attempts. A request must pass all checks, so one long secret is
 // enough.
 func newGuesses(o *ReceiverOptions) *ratelimit.Counter[netip.Prefix] {
 	longest := len(o.Password)
@@ -99,24 +100,24 @@ func newGuesses(o *ReceiverOptions) *ratelimit.Counter[netip.Prefix] {
 	if longest >= longSecret {
 		return new(ratelimit.Counter[netip.Prefix])
 	}
-	return ratelimit.NewCounter[netip.Prefix](ratelimit.Rate{PerSecond: 1, Burst: freeGuesses}, rememberedGuessers)
+	return ratelimit.NewCounter[netip.Prefix](ratelimit.Rate{PerSecond: 1, Burst: freeGuesses}, maxTrackedAddresses)
 }
 
 // attempt runs a check and counts its failure, unless there were too many from the address.
-func (l *login) attempt(from netip.Addr, check func() error) error {
-	visitor := ratelimit.Visitor(from)
-	if l.guesses.Wait(visitor, time.Now()) > 0 {
+func (l *authenticator) attempt(from netip.Addr, check func() error) error {
+	source := ratelimit.Visitor(from)
+	if l.guesses.Wait(source, time.Now()) > 0 {
 		return errGuessing
 	}
 	err := check()
 	if err != nil {
-		l.guesses.Add(visitor, 1, time.Now())
+		l.guesses.Add(source, 1, time.Now())
 	}
 	return err
 }
 
 // checkHeader runs the checks that need no body.
-func (l *login) checkHeader(r *http.Request) error {
+func (l *authenticator) checkHeader(r *http.Request) error {
 	for name, values := range l.header {
 		if !same(r.Header.Get(name), values[0]) {
 			return fmt.Errorf("the header %s is missing or wrong", name)
@@ -143,14 +144,14 @@ func same(given, secret string) bool {
 	return hmac.Equal(a[:], b[:])
 }
 
-func (l *login) checkSignature(header http.Header, r *Record) error {
+func (l *authenticator) checkSignature(header http.Header, r *Record) error {
 	if l.signed == nil {
 		return nil
 	}
 	mac := hmac.New(sha256.New, []byte(l.signature.Secret))
 	mac.Write(l.signed.Append(nil, r.message()))
 	sum, given := mac.Sum(nil), header.Get(l.signature.Header)
-	if word, rest, ok := strings.Cut(given, "="); ok && len(word) < len(rest) { // Base64 has one at its end
+	if word, rest, ok := strings.Cut(given, "="); ok && len(word) < len(rest) { // Base64 padding is an '=' at the end
 		given = rest
 	}
 	if !same(strings.ToLower(given), hex.EncodeToString(sum)) && !same(given, base64.StdEncoding.EncodeToString(sum)) {

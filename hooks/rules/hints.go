@@ -14,10 +14,10 @@ import (
 	"github.com/linnetmq/linnet/internal/suggest"
 )
 
-// oddName finds a name that is read as arithmetic or as a number, like DS18B20-1 or PM2.5.
+// oddName matches a member name that would be parsed as arithmetic or as a number, like DS18B20-1 or PM2.5.
 var oddName = regexp.MustCompile(`\b((?:payload|properties)(?:\.\w+)*?)\.(\w+(?:-\w+)+|\w+\.\d+|\d\w*)`)
 
-// quotedName says how to write such a name, if an expression has one that begins with prefix.
+// quotedName suggests how to quote such a name, if the expression has one that begins with prefix.
 func quotedName(text, prefix string) string {
 	for _, found := range oddName.FindAllStringSubmatch(text, -1) {
 		if strings.HasPrefix(found[0], prefix) {
@@ -27,10 +27,10 @@ func quotedName(text, prefix string) string {
 	return ""
 }
 
-// slips are mistakes carried over from other languages, with what to write instead.
-var slips = []struct {
+// commonErrors lists habits from other languages, with what to write instead.
+var commonErrors = []struct {
 	finds *regexp.Regexp
-	cure  string
+	hint  string
 }{
 	{regexp.MustCompile(`\$\{`), "${...} is for topics and payloads below to: in an expression write the name alone, like payload.temp"},
 	{regexp.MustCompile(`[=!]==`), "write == or != to compare"},
@@ -42,7 +42,7 @@ var slips = []struct {
 	{regexp.MustCompile(`^[^;]*[^=!<>]=[^=;][^;]*$`), "write == to compare"},
 }
 
-// goWords are the names of types in the language's errors.
+// goWords matches Go type names in expr's errors.
 var goWords = regexp.MustCompile(`map\[\S+?\](interface \{\}|\w+)|\[\](interface \{\}|\w+)|interface \{\}|time\.(Time|Duration)|\b(float64|int|string|bool)\b`)
 
 func inUsersWords(message string) string {
@@ -60,7 +60,7 @@ func inUsersWords(message string) string {
 	})
 }
 
-// explained returns a mistake that the language has found in a text, with the cure if it is known.
+// explained formats an expr error for the expression in text, and adds a hint if one applies.
 func (c *compiler) explained(text string, err error) error {
 	e, ok := errors.AsType[*file.Error](err)
 	if !ok {
@@ -71,28 +71,28 @@ func (c *compiler) explained(text string, err error) error {
 		e.Message = inUsersWords(e.Message)
 		return located(e)
 	}
-	cure := quotedName(text, "")
-	for i := 0; i < len(slips) && cure == ""; i++ {
-		if slips[i].finds.MatchString(text) {
-			cure = slips[i].cure
+	hint := quotedName(text, "")
+	for i := 0; i < len(commonErrors) && hint == ""; i++ {
+		if commonErrors[i].finds.MatchString(text) {
+			hint = commonErrors[i].hint
 		}
 	}
-	if cure == "" && isUnknown {
-		cure = knownNames(name)
+	if hint == "" && isUnknown {
+		hint = knownNames(name)
 	}
-	if cure == "" {
+	if hint == "" {
 		return located(e)
 	}
-	return fmt.Errorf("%w; %s", located(e), cure)
+	return fmt.Errorf("%w; %s", located(e), hint)
 }
 
 // knownNames suggests what an unknown name may have meant.
 func knownNames(unknown string) string {
 	var names []string
-	for _, p := range messagePlaces() {
+	for _, p := range messageAccessors() {
 		names = append(names, p.name)
 	}
-	all := slices.Concat(names, slices.Sorted(maps.Keys(remembering)), slices.Sorted(maps.Keys(library)), builtin.Names)
+	all := slices.Concat(names, slices.Sorted(maps.Keys(statefulFuncs)), slices.Sorted(maps.Keys(library)), builtin.Names)
 	known := "there are " + strings.Join(names, ", ") + ", and functions"
 	if near := suggest.Nearest(unknown, all); near != "" && near != unknown {
 		return known + ": did you mean " + near + "?"

@@ -19,36 +19,36 @@ type site struct {
 	source   file.Source
 	node     ast.Node
 	operands []ast.Node
-	last     atomic.Pointer[problem] // most messages fail like the previous one, and then cost nothing
+	last     atomic.Pointer[evalError] // most messages fail like the previous one, so the error is reused
 }
 
-// problem is why an expression cannot work with a message. Its text has none of the message's
-// values, so that messages which fail alike are counted together.
-type problem struct {
+// evalError is the reason why an expression cannot be evaluated for a message. Its text contains none of the
+// message's values, so that messages that fail alike are counted together.
+type evalError struct {
 	text  string
 	cause error
 	kinds kinds
 }
 
-// kinds are those of the first operands.
+// kinds holds the kinds of the first operands.
 type kinds [3]value.Kind
 
-func (p *problem) Error() string { return p.text }
+func (p *evalError) Error() string { return p.text }
 
-func (p *problem) Unwrap() error { return p.cause }
+func (p *evalError) Unwrap() error { return p.cause }
 
 // isMissing reports whether an expression has failed because a value is missing.
 func isMissing(err error) bool {
-	p, ok := errors.AsType[*problem](err)
+	p, ok := errors.AsType[*evalError](err)
 	return ok && errors.Is(p.cause, value.ErrKinds) && slices.Contains(p.kinds[:], value.Missing)
 }
 
-// fail returns the error for a cause, nil for none. values are those of the operands.
+// fail wraps a cause in an evalError, or returns nil for nil. values are the operands' values.
 func (s *site) fail(cause error, values ...any) error {
 	if cause == nil {
 		return nil
 	}
-	if _, isTold := cause.(*problem); isTold { //nolint:errorlint // of a part of this one, which nobody wraps
+	if _, isWrapped := cause.(*evalError); isWrapped { //nolint:errorlint // of a part of this one, which nobody wraps
 		return cause
 	}
 	k := kinds{value.Other, value.Other, value.Other}
@@ -59,20 +59,20 @@ func (s *site) fail(cause error, values ...any) error {
 		return p
 	}
 	where := &file.Error{Location: s.node.Location(), Message: s.explain(cause, k)}
-	p := &problem{text: s.option + ": " + located(where.Bind(s.source)).Error(), cause: cause, kinds: k}
+	p := &evalError{text: s.option + ": " + located(where.Bind(s.source)).Error(), cause: cause, kinds: k}
 	s.last.Store(p)
 	return p
 }
 
-// explain says what is wrong, and how to fix it.
+// explain describes the error and how to fix it.
 func (s *site) explain(cause error, k kinds) string {
 	if !errors.Is(cause, value.ErrKinds) {
-		return written(s.node) + ": " + cause.Error()
+		return display(s.node) + ": " + cause.Error()
 	}
 	var facts []string
-	cure := ""
+	hint := ""
 	for i, operand := range s.operands[:min(len(s.operands), len(k))] {
-		name := written(operand)
+		name := display(operand)
 		if _, isConstant := constant(operand); isConstant {
 			continue
 		}
@@ -83,21 +83,21 @@ func (s *site) explain(cause error, k kinds) string {
 			}
 			return fmt.Sprintf("%[1]s is missing: check first that %[1]s != nil, or give it a default, like (%[1]s ?? 0)", name)
 		case value.Text, value.Object, value.Fraction:
-			if cure == "" {
-				cure = s.cure(name, k, i)
+			if hint == "" {
+				hint = s.hint(name, k, i)
 			}
 		default:
 		}
 		facts = append(facts, name+" is "+k[i].String())
 	}
 	if len(facts) == 0 {
-		return written(s.node) + " cannot work with these values"
+		return display(s.node) + " cannot work with these values"
 	}
-	return written(s.node) + " cannot work when " + strings.Join(facts, " and ") + cure
+	return display(s.node) + " cannot work when " + strings.Join(facts, " and ") + hint
 }
 
-// cure says how to make an operand of an operator fit, "" if that is not known.
-func (s *site) cure(name string, k kinds, i int) string {
+// hint suggests how to convert an operator's operand, or returns "".
+func (s *site) hint(name string, k kinds, i int) string {
 	n, ok := s.node.(*ast.BinaryNode)
 	if !ok {
 		return ""
@@ -115,20 +115,20 @@ func (s *site) cure(name string, k kinds, i int) string {
 	return ""
 }
 
-// longestWritten is how much of an expression or a value is shown, in bytes.
-const longestWritten = 200
+// maxDisplayBytes is how much of an expression or a value is shown.
+const maxDisplayBytes = 200
 
-// written returns a part of an expression for display.
-func written(n ast.Node) string { return shortened(n.String()) }
+// display formats a part of an expression for an error or a trace.
+func display(n ast.Node) string { return shortened(n.String()) }
 
 func shortened(text string) string {
-	if len(text) > longestWritten {
-		text = text[:longestWritten] + "..."
+	if len(text) > maxDisplayBytes {
+		text = text[:maxDisplayBytes] + "..."
 	}
 	return strings.ToValidUTF8(text, "")
 }
 
-// located writes an error of the language in one line.
+// located formats an expr error as one line with its position.
 func located(err error) error {
 	e, ok := errors.AsType[*file.Error](err)
 	switch {
