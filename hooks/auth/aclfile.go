@@ -15,27 +15,27 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// ACLFile is a Source that reads rules with five columns:
+// ACLFile is a Source that reads ACL rules with five columns:
 //
 //	allow|deny  clientid|username|ip  value|*  1|2|3  topic[,topic...]
 //
-// where 1 is publish, 2 subscribe and 3 both, ip (or ipaddr) takes an address,
-// a network such as 10.0.0.0/8, or localhost, and a topic is a filter in which
-// %c stands for the ClientID and %u for the user name. The user name "" (two
-// quotes) matches clients without one. Blank lines and lines that begin with
-// '#', ';', '//' or '*' are ignored. The first line that matches in type,
-// value, direction and topic decides; if none does, the file passes, and a
-// chain with no source left to ask denies.
+// Here 1 is publish, 2 subscribe and 3 both. The value for ip (or ipaddr) is an address, a network such as
+// 10.0.0.0/8, or localhost. A topic is a filter in which %c stands for the ClientID and %u for the user name.
+// The user name "" (two quotes) matches clients without one. Blank lines and lines that begin with '#', ';',
+// '//' or '*' are ignored.
 //
-// The file may also be a Mosquitto acl_file, recognized by its first non-comment
-// line, or an acl.conf of EMQX's. The rules then mean what they do there.
+// The first line that matches in type, value, direction and topic decides. If none does, the next source is
+// consulted, and the request is denied if there is none.
+//
+// The file may also be a Mosquitto acl_file, recognized by its first non-comment line, or an EMQX acl.conf.
+// The rules then have the same meaning as in that broker.
 type ACLFile struct {
 	path  string
 	rules atomic.Pointer[aclRules]
 	state *fileState // nil if not read from a file
 }
 
-// aclRules are the rules of one file.
+// aclRules holds the rules of one file.
 type aclRules struct {
 	*rules[*aclRule]
 	mosquitto bool // all are Mosquitto rules
@@ -52,8 +52,7 @@ func OpenACLFile(path string) (*ACLFile, error) {
 	return f, readFirst(f)
 }
 
-// ParseACL makes a Source from the text of an ACL file; name stands for the
-// file in errors and explanations.
+// ParseACL creates a Source from the text of an ACL file. name identifies it in errors and explanations.
 func ParseACL(name string, text []byte) (*ACLFile, error) {
 	f := &ACLFile{path: name}
 	rules, err := parseACL(name, text)
@@ -64,7 +63,7 @@ func ParseACL(name string, text []byte) (*ACLFile, error) {
 // Name returns the path.
 func (f *ACLFile) Name() string { return f.path }
 
-// Prepare reads the file again.
+// Prepare rereads the file; see Reloader.
 func (f *ACLFile) Prepare() (apply func(), err error) {
 	if f.state == nil {
 		return nil, nil
@@ -93,14 +92,14 @@ func (f *ACLFile) Changed() bool { return f.state != nil && f.state.changed() }
 func (f *ACLFile) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	rules := f.rules.Load()
 	v := rules.decide(r)
-	v.later = rules.mosquitto
+	v.perMessage = rules.mosquitto
 	return v, nil
 }
 
-// Warnings name the lines that may not mean what their author thinks.
+// Warnings lists the lines that may not do what their author intended.
 func (f *ACLFile) Warnings() (all []string) {
 	for _, rule := range f.rules.Load().all {
-		warning := rule.surprise
+		warning := rule.warning
 		if warning == "" && rule.emqx == nil {
 			warning = rule.literalWarning()
 		}
@@ -126,7 +125,7 @@ const (
 	byIP       = "ip"
 )
 
-// aclRule is one line.
+// aclRule is one rule of an ACL file.
 type aclRule struct {
 	where, text string
 	allow       bool
@@ -135,17 +134,17 @@ type aclRule struct {
 	anybody     bool   // matches any value
 	unnamed     bool   // matches clients without a user name
 	mosquitto   bool   // comes from a Mosquitto acl_file
-	surprise    string // what its position in the file does not make obvious; "" if nothing
+	warning     string // a warning that its position in the file is misleading; "" if none
 	network     netip.Prefix
 	localhost   bool
 	access      Access
 	topics      []pattern
-	emqx        *emqxRule // not nil: it decides
+	emqx        *emqxRule // if not nil, it replaces the other criteria
 }
 
-func (a *aclRule) place() (where, text string) { return a.where, a.text }
+func (a *aclRule) location() (where, text string) { return a.where, a.text }
 
-func (a *aclRule) about() (clientID, username string) {
+func (a *aclRule) subject() (clientID, username string) {
 	switch {
 	case a.anybody, a.unnamed:
 	case a.kind == byClientID:
@@ -160,27 +159,27 @@ func (a *aclRule) byAddress() bool { return a.kind == byIP && !a.anybody }
 
 func (a *aclRule) patterns() []pattern {
 	if a.mosquitto && a.anybody {
-		return nil // it refuses some clients whatever they ask for
+		return nil // it denies some clients regardless of the topic
 	}
 	return a.topics
 }
 
-// answer returns the decision on r.
-func (a *aclRule) answer(r *Request) answer {
+// evaluate returns the rule's result for r.
+func (a *aclRule) evaluate(r *Request) ruleResult {
 	if a.emqx != nil {
-		return a.emqx.answer(r)
+		return a.emqx.evaluate(r)
 	}
 	if a.mosquitto && a.anybody && strings.ContainsAny(r.ClientID+r.Username, "+#") {
-		return answer{mqtt.Deny, false, "no pattern is for a client with + or # in its client ID or user name"}
+		return ruleResult{mqtt.Deny, false, "no pattern is for a client with + or # in its client ID or user name"}
 	}
-	if why := a.objection(r); why != "" {
-		return answer{mqtt.Pass, false, why}
+	if why := a.mismatch(r); why != "" {
+		return ruleResult{mqtt.Pass, false, why}
 	}
-	return answerBy(a.topics, a.allow, r)
+	return evaluateTopics(a.topics, a.allow, r)
 }
 
-// answerBy returns the answer of a rule with the given topics to a request it applies to.
-func answerBy(topics []pattern, allow bool, r *Request) answer {
+// evaluateTopics returns the result of a rule with the given topics, for a request that the rule applies to.
+func evaluateTopics(topics []pattern, allow bool, r *Request) ruleResult {
 	decision := mqtt.Deny
 	if allow {
 		decision = mqtt.Allow
@@ -194,21 +193,21 @@ func answerBy(topics []pattern, allow bool, r *Request) answer {
 		}
 		switch relate(filter, r) {
 		case covers:
-			return answer{decision, false, "it is the first that fits"}
+			return ruleResult{decision, false, "it is the first that fits"}
 		case overlaps:
 			if narrower = narrower || !allow; narrower {
 				why = "it denies a part of the filter: those messages will not be delivered"
 			} else {
 				why = "it allows only a part of the filter"
 			}
-		case apart:
+		case disjoint:
 		}
 	}
-	return answer{mqtt.Pass, narrower, why}
+	return ruleResult{mqtt.Pass, narrower, why}
 }
 
-// objection says why the line does not apply to the requester or the action, "" if it does.
-func (a *aclRule) objection(r *Request) string {
+// mismatch returns why the rule does not apply to the client or the action, or "" if it does.
+func (a *aclRule) mismatch(r *Request) string {
 	switch {
 	case a.access&r.Action.access() == 0:
 		return "it is about the other direction"
@@ -233,7 +232,7 @@ func (a *aclRule) isAt(r *Request) bool {
 	return r.in(a.network)
 }
 
-// parseACL reads all lines, so that the error lists every invalid one.
+// parseACL parses all lines, so that the error lists every invalid one.
 func parseACL(name string, text []byte) ([]*aclRule, error) {
 	rules := []*aclRule{}
 	var wrong []error

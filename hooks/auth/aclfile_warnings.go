@@ -12,8 +12,8 @@ const quotes = "\"'`“”„‘’«»"
 
 func isQuoted(text string) bool { return strings.Trim(text, quotes) != text }
 
-// literalName explains a client ID or user name that looks like syntax the file does not have, or returns "".
-// Such a name is legal, so the line is not refused.
+// literalName returns a warning for a client ID or user name that looks like unsupported syntax, or "". Such
+// a name is legal, so the line is not rejected.
 func literalName(name string) string {
 	var advice string
 	switch {
@@ -31,7 +31,8 @@ func literalName(name string) string {
 	return fmt.Sprintf("applies only to the literal name %s: %s", name, advice)
 }
 
-// literalTopic does the same for a topic. placeholders says how to write the user name and client ID.
+// literalTopic is like literalName, for a topic. placeholders is the advice on how to write the user name and
+// client ID.
 func literalTopic(topic, placeholders string) string {
 	var advice string
 	switch prefix := topics.AllPrefixes.ParseFilter(topic).Kind | topics.AllPrefixes.ParseName(topic).Kind; {

@@ -1,10 +1,10 @@
-// Package auth has the hooks that decide who may connect, publish and subscribe:
-// AllowHook, which allows everything, and Hook, which asks a chain of sources:
-// ledgers, ACL files, and whatever implements Authenticator or Authorizer. They
-// depend on package mqtt and on no other hook.
+// Package auth provides the hooks for authentication and authorization. AllowHook allows everything. Hook
+// consults a chain of sources, also known as authentication backends: ledgers (lists of users and ACL rules),
+// ACL files, and anything else that implements Authenticator or Authorizer. Both depend on package mqtt and
+// on no other hook.
 //
-// A subscription is allowed if one rule allows everything its filter matches.
-// Rules that deny a part of it are checked against each message's topic.
+// A subscription is allowed if one rule allows everything that its filter matches. Rules that deny a part of
+// it are checked against each message's topic.
 package auth
 
 import (
@@ -12,19 +12,19 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// AllowHook admits every client and allows it everything. It is for
-// development and for networks in which everybody is trusted.
+// AllowHook lets every client connect, publish and subscribe. It is for development and for fully trusted
+// networks.
 type AllowHook struct{}
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*AllowHook) ID() string { return "allow-all" }
 
-// OnConnectAuthenticate allows.
+// OnConnectAuthenticate allows every client.
 func (*AllowHook) OnConnectAuthenticate(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) {
 	return mqtt.Allow, nil
 }
 
-// OnACLCheck allows.
+// OnACLCheck allows every request.
 func (*AllowHook) OnACLCheck(*mqtt.Client, string, bool) (mqtt.Decision, error) {
 	return mqtt.Allow, nil
 }

@@ -12,37 +12,37 @@ const (
 	maximumDecisionText = 16 << 10
 )
 
-// question is the key of a cached decision.
-type question struct {
+// cacheKey is the key of a cached decision.
+type cacheKey struct {
 	topic  string
 	action Action
 }
 
-// identity is the hook's state for a client: who it is, who admitted it, and
-// what was decided about it since the last reload.
+// identity is the hook's state for a client: who it is, which source authenticated it, and the decisions
+// cached since the last reload.
 type identity struct {
 	request Request // without Action and Topic
 	by      Authenticator
 
-	last atomic.Pointer[decided] // the most recent answer, which is often needed again
+	last atomic.Pointer[cachedDecision] // the most recent decision, which is often needed again
 
 	mu         sync.Mutex
 	generation uint64
-	decisions  map[question]*decided
+	decisions  map[cacheKey]*cachedDecision
 	text       int // bytes of topics
 }
 
-// decided is an answer from one generation of the rules.
-type decided struct {
-	question
+// cachedDecision is a decision made under one generation of the rules.
+type cachedDecision struct {
+	cacheKey
 	verdict    Verdict
 	generation uint64
 }
 
-// find returns what was decided in this generation of the rules.
-func (id *identity) find(q question, generation uint64) (v Verdict, ok bool) {
+// find returns a cached decision from this generation of the rules.
+func (id *identity) find(q cacheKey, generation uint64) (v Verdict, ok bool) {
 	d := id.last.Load()
-	if d == nil || d.question != q {
+	if d == nil || d.cacheKey != q {
 		id.mu.Lock()
 		d = id.decisions[q]
 		id.mu.Unlock()
@@ -57,9 +57,9 @@ func (id *identity) find(q question, generation uint64) (v Verdict, ok bool) {
 	return d.verdict, true
 }
 
-// remember caches a decision. When the cache is full it is cleared, so a
-// client that keeps using new topics neither gains nor loses anything.
-func (id *identity) remember(q question, v Verdict, generation uint64) {
+// store caches a decision. When the cache is full it is cleared, so a client that keeps using new topics
+// neither gains nor loses anything.
+func (id *identity) store(q cacheKey, v Verdict, generation uint64) {
 	if len(q.topic) > maximumDecisionText {
 		return
 	}
@@ -72,12 +72,12 @@ func (id *identity) remember(q question, v Verdict, generation uint64) {
 		id.decisions, id.text, id.generation = nil, 0, generation
 	}
 	if id.decisions == nil {
-		id.decisions = make(map[question]*decided)
+		id.decisions = make(map[cacheKey]*cachedDecision)
 	}
 	if id.decisions[q] == nil {
 		id.text += len(q.topic)
 	}
-	d := &decided{q, v, generation}
+	d := &cachedDecision{q, v, generation}
 	id.decisions[q] = d
 	id.last.Store(d)
 }

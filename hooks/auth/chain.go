@@ -8,21 +8,21 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// chain asks sources in order: the first Allow or Deny wins, an error denies,
-// and if all pass nobody has decided.
+// chain consults sources in order. The first Allow or Deny wins, an error denies, and if all pass the request
+// is undecided.
 type chain struct {
 	sources        []Source
 	authenticators []Authenticator
 	authorizers    []Authorizer
 	withPassword   []Authenticator // see Order
 	private        Private
-	waits          bool // some source is neither a ledger nor a file
+	mayBlock       bool // some source is neither a ledger nor a file
 }
 
 func newChain(sources []Source) (*chain, error) {
 	c := &chain{sources: sources}
 	for _, s := range sources {
-		c.waits = c.waits || !answersAlone(s)
+		c.mayBlock = c.mayBlock || !isLocal(s)
 		a, authenticates := s.(Authenticator)
 		z, authorizes := s.(Authorizer)
 		switch {
@@ -39,8 +39,8 @@ func newChain(sources []Source) (*chain, error) {
 	return c, nil
 }
 
-// answersAlone reports whether a source answers without waiting on anything external.
-func answersAlone(s Source) bool {
+// isLocal reports whether a source answers without waiting on anything external.
+func isLocal(s Source) bool {
 	switch s.(type) {
 	case *LedgerSource, *ACLFile:
 		return true
@@ -58,31 +58,31 @@ func (c *chain) guard() LoginGuard {
 	return nil
 }
 
-// admission is the answer to a client that wants to connect.
-type admission struct {
+// authResult is the result of authenticating a client.
+type authResult struct {
 	decision mqtt.Decision
-	by       Authenticator // who decided, nil if nobody
+	by       Authenticator // the source that decided; nil if none did
 	rule     string
-	proven   bool // admitted by its password
+	proven   bool // authenticated by its password
 }
 
-func (c *chain) authenticate(ctx context.Context, r *Request) (admission, error) {
+func (c *chain) authenticate(ctx context.Context, r *Request) (authResult, error) {
 	for _, a := range c.authenticators {
 		if c.skips(a, r) {
 			continue
 		}
 		d, rule, err := a.Authenticate(ctx, r)
 		if err != nil {
-			return admission{decision: mqtt.Deny, by: a}, fmt.Errorf("access source %s: %w", a.Name(), err)
+			return authResult{decision: mqtt.Deny, by: a}, fmt.Errorf("access source %s: %w", a.Name(), err)
 		}
 		if d != mqtt.Pass {
-			return admission{d, a, rule, d == mqtt.Allow && proves(a, r)}, nil
+			return authResult{d, a, rule, d == mqtt.Allow && proves(a, r)}, nil
 		}
 	}
-	return admission{}, nil
+	return authResult{}, nil
 }
 
-// proves reports whether a has admitted r by its password.
+// proves reports whether a has authenticated r by its password.
 func proves(a Authenticator, r *Request) bool {
 	if p, ok := a.(Prover); ok {
 		return p.Proves(r)
@@ -90,55 +90,55 @@ func proves(a Authenticator, r *Request) bool {
 	return r.Password != nil
 }
 
-// recheck re-evaluates a client that the source by admitted.
-func (c *chain) recheck(r *Request, by Authenticator) (admission, error) {
+// recheck re-evaluates a client that the source by has authenticated.
+func (c *chain) recheck(r *Request, by Authenticator) (authResult, error) {
 	for _, a := range c.authenticators {
 		again, ok := a.(Rechecker)
 		if !ok {
 			if a == by {
-				return admission{decision: mqtt.Allow, by: a}, nil
+				return authResult{decision: mqtt.Allow, by: a}, nil
 			}
 			continue
 		}
 		d, rule, err := again.Recheck(r)
 		if err != nil {
-			return admission{decision: mqtt.Deny, by: a}, fmt.Errorf("access source %s: %w", a.Name(), err)
+			return authResult{decision: mqtt.Deny, by: a}, fmt.Errorf("access source %s: %w", a.Name(), err)
 		}
 		if d != mqtt.Pass {
-			return admission{decision: d, by: a, rule: rule}, nil
+			return authResult{decision: d, by: a, rule: rule}, nil
 		}
 	}
-	return admission{}, nil
+	return authResult{}, nil
 }
 
 func (c *chain) authorize(ctx context.Context, r *Request) (Verdict, error) {
 	var all Verdict
-	ruled, untold := false, false
+	hasRules, unavailable := false, false
 	for _, a := range c.authorizers {
 		v, err := a.Authorize(ctx, r)
 		switch {
-		case cannotTell(err) && (r.isOldWill() || r.isLastWill()):
-			v, untold = Verdict{}, true
+		case isUnavailable(err) && (r.isRestoredWill() || r.isAuthorizedWill()):
+			v, unavailable = Verdict{}, true
 		case err != nil:
 			return Verdict{Decision: mqtt.Deny}, fmt.Errorf("access source %s: %w", a.Name(), err)
 		}
-		ruled = ruled || !v.NoRules
+		hasRules = hasRules || !v.NoRules
 		all.Narrower = all.Narrower || v.Narrower
 		all.ByLogin = all.ByLogin || v.ByLogin
-		all.later = all.later || v.later
+		all.perMessage = all.perMessage || v.perMessage
 		if !v.Until.IsZero() && (all.Until.IsZero() || v.Until.Before(all.Until)) {
 			all.Until = v.Until
 		}
 		all.Rule = cmp.Or(v.Rule, all.Rule)
 		if v.Decision != mqtt.Pass {
-			all.Decision, all.Rule, all.whole, all.later = v.Decision, v.Rule, v.whole, v.later
+			all.Decision, all.Rule, all.whole, all.perMessage = v.Decision, v.Rule, v.whole, v.perMessage
 			return all, nil
 		}
 	}
 	switch {
-	case !ruled:
+	case !hasRules:
 		return c.private.WithoutRules(r.Action, r.Topic), nil
-	case untold || all.ByLogin && r.isOldWill():
+	case unavailable || all.ByLogin && r.isRestoredWill():
 		all.Decision, all.Rule = mqtt.Allow, "it was allowed when the client connected"
 	}
 	return all, nil

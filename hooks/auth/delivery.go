@@ -11,26 +11,25 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A message that a client may not receive is removed from its queue. So a source that
-// cannot answer right now must not count as refusing: the client is turned away until
-// the source can answer, and its queued messages are kept.
+// A message that a client may not receive is removed from its queue. An unavailable source therefore must not
+// count as a denial. Instead the client is disconnected until the source is back, and its queued messages are
+// kept.
 
-// cannotTell reports whether an error means that a source cannot answer right now, as
-// opposed to refusing.
-func cannotTell(err error) bool {
+// isUnavailable reports whether an error means that a source cannot answer right now, as opposed to a denial.
+func isUnavailable(err error) bool {
 	_, coded := errors.AsType[packets.Code](err)
 	return err != nil && (!coded || errors.Is(err, packets.ErrServerUnavailable) || errors.Is(err, packets.ErrServerBusy))
 }
 
-// sendAway disconnects a client because a source cannot answer.
-func sendAway(cl *mqtt.Client, err error) { cl.HoldBack(notKnown(err)) }
+// holdBack disconnects a client because a source is unavailable.
+func holdBack(cl *mqtt.Client, err error) { cl.HoldBack(unavailableError(err)) }
 
-func notKnown(err error) error {
+func unavailableError(err error) error {
 	return fmt.Errorf("%w: the client's rights cannot be determined: %w", packets.ErrServerUnavailable, err)
 }
 
-// OnSessionEstablish turns away a client that another hook admitted if the sources cannot
-// yet decide on its Will or subscriptions.
+// OnSessionEstablish disconnects a client that another hook has authenticated if the sources cannot yet
+// decide on its Will or subscriptions.
 func (h *Hook) OnSessionEstablish(cl *mqtt.Client, pk *packets.Connect) {
 	if id := h.identity(cl); id.by == nil && !cl.Inline() { // otherwise it was checked at login
 		if err := h.ready(id, pk); err != nil {
@@ -43,14 +42,14 @@ func (h *Hook) OnSessionEstablish(cl *mqtt.Client, pk *packets.Connect) {
 // subscriptions of the session that it resumes.
 func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 	server := h.server.Load()
-	if !h.chain.waits || server == nil {
+	if !h.chain.mayBlock || server == nil {
 		return nil
 	}
 	if pk.WillFlag {
 		topic := server.Prefixes().ParseName(pk.Will.Topic).Topic
-		v, err := h.decide(id, question{topic, Publish})
-		if cannotTell(err) {
-			return notKnown(err)
+		v, err := h.decide(id, cacheKey{topic, Publish})
+		if isUnavailable(err) {
+			return unavailableError(err)
 		}
 		if err == nil && v.Decision == mqtt.Allow {
 			id.request.will = topic
@@ -60,35 +59,35 @@ func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 		return nil
 	}
 	for filter := range FiltersOf(server, id.request.ClientID) {
-		if _, err := h.deliversAll(id, filter); cannotTell(err) {
-			return notKnown(err)
+		if _, err := h.deliversAll(id, filter); isUnavailable(err) {
+			return unavailableError(err)
 		}
 	}
 	return nil
 }
 
-// OnDeliveryCheck requests a check of each delivery if the subscription is not
-// allowed in full, as after a reload, or a rule denies a part of it.
+// OnDeliveryCheck requests a check of each delivery if the subscription is not allowed in full, as can happen
+// after a reload, or if a rule denies a part of it.
 func (h *Hook) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic string) bool {
 	id := h.identity(cl)
 	if all, err := h.deliversAll(id, filter); all && err == nil {
 		return nil
 	}
 	return func(topic string) bool {
-		v, err := h.decide(id, question{topic, Receive})
-		if cannotTell(err) {
-			sendAway(cl, err)
+		v, err := h.decide(id, cacheKey{topic, Receive})
+		if isUnavailable(err) {
+			holdBack(cl, err)
 			return true
 		}
 		return err == nil && (v.Decision == mqtt.Allow || v.Decision == mqtt.Pass && h.options.PassUndecided)
 	}
 }
 
-// deliversAll reports whether a client may receive all that a filter matches. If not, each
-// message is checked. Unless the rules that allow the filter decide on every message, any
-// source may have to; the error comes from one that cannot.
+// deliversAll reports whether a client may receive everything that a filter matches. If not, each message is
+// checked. Unless the rules that allow the filter decide on every message, any source may have to, so all are
+// prepared; the error comes from one that is unavailable.
 func (h *Hook) deliversAll(id *identity, filter string) (bool, error) {
-	q := question{filter, Subscribe}
+	q := cacheKey{filter, Subscribe}
 	v, err := h.decide(id, q)
 	if err != nil || v.Decision == mqtt.Allow && !v.Narrower || v.Decision == mqtt.Pass && h.options.PassUndecided {
 		return err == nil, err
@@ -107,7 +106,7 @@ func (h *Hook) deliversAll(id *identity, filter string) (bool, error) {
 // that decides, so that they can answer immediately about its messages.
 func (c *chain) prepare(ctx context.Context, r *Request) error {
 	for _, a := range c.authorizers {
-		if answersAlone(a) {
+		if isLocal(a) {
 			continue
 		}
 		if _, err := a.Authorize(ctx, r); err != nil {

@@ -18,19 +18,18 @@ import (
 //	{allow|deny, who, action, [topic, ...]|all}.
 //	{allow|deny, all}.
 //
-// Where a rule asks about what is not known here, such as the QoS or a client's attribute,
-// the condition holds in a rule that denies, and fails in one that allows.
-// https://docs.emqx.com/en/emqx/latest/access-control/authz/file.html
+// An unsupported condition, such as one on the QoS or a client attribute, fails closed: it is true in a deny
+// rule and false in an allow rule. https://docs.emqx.com/en/emqx/latest/access-control/authz/file.html
 
-// emqxRule is what such a rule has that other lines of an ACL file do not.
+// emqxRule holds the parts of an aclRule that are specific to EMQX.
 type emqxRule struct {
 	allow     bool
 	access    Access
 	who       func(r *Request) bool
 	topics    []emqxTopic
-	all       bool     // it applies to every topic, those that begin with $ too
-	addressed bool     // who looks at the address
-	unknown   []string // what it asks about in vain
+	all       bool     // it applies to every topic, including those that begin with $
+	addressed bool     // the who condition depends on the address
+	unknown   []string // its unsupported conditions
 }
 
 // emqxTopic is a filter with placeholders, or one that applies to exactly this text.
@@ -45,7 +44,7 @@ func isEMQXACL(text []byte) bool {
 	return len(text) > 0 && (text[0] == '%' || text[0] == '{')
 }
 
-// parseEMQXACL reads all rules, so that the error lists every invalid one.
+// parseEMQXACL parses all rules, so that the error lists every invalid one.
 func parseEMQXACL(name string, text []byte) (all []*aclRule, err error) {
 	forms, err := erlang.Consult(name, string(text))
 	wrong := []error{err}
@@ -60,7 +59,7 @@ func parseEMQXACL(name string, text []byte) (all []*aclRule, err error) {
 	return all, errors.Join(wrong...)
 }
 
-// Stricter names the rules of an acl.conf of EMQX's that allow less here than there, and says why.
+// Stricter lists the rules of an EMQX acl.conf that allow less here than in EMQX, and explains why.
 func (f *ACLFile) Stricter() (all []string) {
 	for _, rule := range f.rules.Load().all {
 		if e := rule.emqx; e != nil && len(e.unknown) > 0 {
@@ -88,10 +87,10 @@ func (a *aclRule) parseTerm(term any) (err error) {
 	return errors.Join(e.parseAction(rest[1]), e.parseTopics(rest[2]))
 }
 
-// emqxNames are the words for the two names of a client.
+// emqxNames maps EMQX's keywords for the user name and the client ID to rule types.
 var emqxNames = map[erlang.Atom]string{"user": byUsername, "username": byUsername, "client": byClientID, "clientid": byClientID}
 
-// indexBy notes whom the rule is about, for about and byAddress.
+// indexBy records which client the rule applies to, for subject and byAddress.
 func (a *aclRule) indexBy(who any) {
 	name, rest := erlang.Tagged(who)
 	if a.emqx.addressed {
@@ -102,8 +101,8 @@ func (a *aclRule) indexBy(who any) {
 	}
 }
 
-// cannotAsk notes a condition that is not known here, and returns its stand-in.
-func (e *emqxRule) cannotAsk(what string) func(*Request) bool {
+// unsupported records an unsupported condition, and returns a replacement that fails closed.
+func (e *emqxRule) unsupported(what string) func(*Request) bool {
 	e.unknown = append(e.unknown, what)
 	return func(*Request) bool { return !e.allow }
 }
@@ -114,7 +113,7 @@ func (e *emqxRule) parseWho(term any) (func(*Request) bool, error) {
 	case name == "all" && len(rest) == 0:
 		return func(*Request) bool { return true }, nil
 	case name == "client_attr" || name == "zone":
-		return e.cannotAsk(string(name)), nil
+		return e.unsupported(string(name)), nil
 	case len(rest) != 1:
 	case emqxNames[name] == byUsername:
 		return e.parseName(rest[0], func(r *Request) string { return r.Username })
@@ -132,7 +131,7 @@ func (e *emqxRule) parseWho(term any) (func(*Request) bool, error) {
 	return nil, fmt.Errorf("%s, want all, or a tuple with username, clientid, ipaddr, ipaddrs, listener, 'and' or 'or'", erlang.Format(term))
 }
 
-// parseSeveral reads a list of conditions, of which every one must hold, or one.
+// parseSeveral parses a list of conditions. If every is set, all must hold; otherwise one is enough.
 func parseSeveral(term any, every bool, parse func(any) (func(*Request) bool, error)) (func(*Request) bool, error) {
 	list, ok := term.(erlang.List)
 	if !ok {
@@ -158,7 +157,7 @@ func (e *emqxRule) parseName(term any, of func(*Request) string) (func(*Request)
 		if text, ok := erlang.Text(rest[0]); ok {
 			re, err := regexp.Compile(text)
 			if err != nil {
-				return e.cannotAsk("a regular expression that only PCRE reads"), nil
+				return e.unsupported("a regular expression that only PCRE reads"), nil
 			}
 			return func(r *Request) bool { return re.MatchString(of(r)) && (of(r) != "" || !e.allow) }, nil
 		}
@@ -180,14 +179,14 @@ func (e *emqxRule) parseAction(term any) error {
 		return fmt.Errorf("%s, want publish, subscribe or all", erlang.Format(term))
 	}
 	if len(rest) > 0 && isLimited(rest[0], e.access) {
-		if e.cannotAsk("qos or retain"); e.allow {
+		if e.unsupported("qos or retain"); e.allow {
 			e.access = Deny
 		}
 	}
 	return nil
 }
 
-// isLimited reports whether the options of an action leave out some QoS, or some value of retain.
+// isLimited reports whether an action's options exclude some QoS or some value of retain.
 func isLimited(term any, access Access) bool {
 	options, ok := term.(erlang.List)
 	levels, named := map[int64]bool{}, false
@@ -208,10 +207,10 @@ func isLimited(term any, access Access) bool {
 	return !ok || named && (!levels[0] || !levels[1] || !levels[2])
 }
 
-// emqxPlaceholder finds the placeholders of a topic.
+// emqxPlaceholder matches the placeholders of a topic.
 var emqxPlaceholder = regexp.MustCompile(`\$\{[^}]*\}`)
 
-// emqxValues are what they stand for.
+// emqxValues maps the placeholders to their values.
 var emqxValues = map[string]func(r *Request) string{
 	"${username}": func(r *Request) string { return r.Username },
 	"${clientid}": func(r *Request) string { return r.ClientID },
@@ -247,12 +246,12 @@ func (e *emqxRule) parseTopics(term any) error {
 	return nil
 }
 
-// addTopic leaves out a filter that is not valid: EMQX takes it, and it matches nothing.
+// addTopic adds a topic. It skips an invalid filter, which EMQX accepts but never matches.
 func (e *emqxRule) addTopic(text string) {
 	filter, exact := strings.CutPrefix(text, "eq ")
 	for _, name := range emqxPlaceholder.FindAllString(filter, -1) {
 		if !exact && emqxValues[name] == nil {
-			e.cannotAsk(name)
+			e.unsupported(name)
 			e.all = e.all || !e.allow
 			return
 		}
@@ -263,40 +262,40 @@ func (e *emqxRule) addTopic(text string) {
 	}
 }
 
-func (e *emqxRule) answer(r *Request) answer {
+func (e *emqxRule) evaluate(r *Request) ruleResult {
 	switch {
 	case e.access&r.Action.access() == 0:
-		return answer{mqtt.Pass, false, "it is about another action"}
+		return ruleResult{mqtt.Pass, false, "it is about another action"}
 	case !e.who(r):
-		return answer{mqtt.Pass, false, "it is about other clients"}
+		return ruleResult{mqtt.Pass, false, "it is about other clients"}
 	}
-	a, fits := answer{mqtt.Pass, false, "none of its topics covers the one asked for"}, e.all
+	a, matches := ruleResult{mqtt.Pass, false, "none of its topics covers the one asked for"}, e.all
 	for _, t := range e.topics {
 		switch e.relate(t, r) {
 		case covers:
-			fits = true
+			matches = true
 		case overlaps:
 			a.narrower = !e.allow
-		case apart:
+		case disjoint:
 		}
 	}
 	switch {
-	case fits && e.allow:
-		return answer{mqtt.Allow, false, "it is the first that fits"}
-	case fits:
-		return answer{mqtt.Deny, false, "it is the first that fits"}
+	case matches && e.allow:
+		return ruleResult{mqtt.Allow, false, "it is the first that fits"}
+	case matches:
+		return ruleResult{mqtt.Deny, false, "it is the first that fits"}
 	}
 	return a
 }
 
-// relate compares a topic of the rule with a request. EMQX matches a filter as if it were a
-// topic, so that a/+ fits a/#: that counts for a rule that denies.
+// relate compares a topic of the rule with a request. EMQX matches a filter as if it were a topic, so that
+// a/+ matches a/#. That behavior is kept for deny rules.
 func (e *emqxRule) relate(t emqxTopic, r *Request) relation {
 	if t.exact {
 		if r.Topic == t.filter && r.Action != Receive || r.Action == Receive && e.allow && topics.Match(t.filter, r.Topic) {
 			return covers
 		}
-		return apart
+		return disjoint
 	}
 	filter, wild, odd := t.filter, false, false
 	if strings.Contains(filter, "${") {
@@ -309,7 +308,7 @@ func (e *emqxRule) relate(t emqxTopic, r *Request) relation {
 	}
 	switch {
 	case e.allow && (wild || odd): // as for %c and %u
-		return apart
+		return disjoint
 	case !e.allow && (wild || topics.Match(filter, r.Topic)):
 		return covers
 	}

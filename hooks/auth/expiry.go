@@ -8,10 +8,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// endWith closes a connection when the credentials that admitted the client expire, if
-// they do, and has the Will published. The pending timer does not keep the client in
-// memory.
-func (h *Hook) endWith(by Authenticator, r *Request) {
+// closeOnExpiry closes a connection when the client's credentials expire, if they do. The Will is then
+// published. The pending timer does not keep the client in memory.
+func (h *Hook) closeOnExpiry(by Authenticator, r *Request) {
 	x, ok := by.(Expirer)
 	if !ok {
 		return
@@ -23,7 +22,7 @@ func (h *Hook) endWith(by Authenticator, r *Request) {
 	held := weak.Make(r.Client)
 	timer := time.AfterFunc(time.Until(expires), func() {
 		if cl, server := held.Value(), h.server.Load(); cl != nil && server != nil {
-			_ = server.DisconnectClient(cl, packets.ErrMaximumConnectTime) // it may have gone
+			_ = server.DisconnectClient(cl, packets.ErrMaximumConnectTime) // it may have disconnected already
 		}
 	})
 	runtime.AddCleanup(r.Client, func(timer *time.Timer) { timer.Stop() }, timer)

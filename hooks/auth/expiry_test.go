@@ -32,7 +32,7 @@ func TestClientGoesBeforeItsLogin(t *testing.T) { //nolint:paralleltest // it co
 	h := new(Hook)
 	before := objects()
 	for range clients {
-		h.endWith(expiring{}, &Request{Client: new(mqtt.Client)})
+		h.closeOnExpiry(expiring{}, &Request{Client: new(mqtt.Client)})
 	}
 	for deadline := time.Now().Add(20 * time.Second); objects()-before > clients/2; <-time.After(time.Millisecond) {
 		if time.Now().After(deadline) {

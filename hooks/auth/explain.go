@@ -12,20 +12,19 @@ import (
 
 // Explanation is a decision with its reasons.
 type Explanation struct {
-	// Decision is Allow or Deny; Pass if nobody decides and it is left to other hooks.
+	// Decision is Allow or Deny, or Pass if no source decides and the request is left to other hooks.
 	Decision mqtt.Decision
-	// Rule is the rule that decided, or a text saying that none did.
+	// Rule is the rule that decided, or a statement that none did.
 	Rule string
-	// Narrower describes a subscription that is allowed although a rule denies a
-	// part of what it matches; messages of that part are not delivered.
+	// Narrower reports that a subscription is allowed although a rule denies a part of what it matches;
+	// messages of that part are not delivered.
 	Narrower bool
 	// Steps are the rules evaluated, in order; the last one decided.
 	Steps []Step
 }
 
-// Explain decides as the hook would and says why. The topic may have a
-// prefix such as $share or $delayed. Sources that cannot explain themselves are asked, and shown
-// with their answer.
+// Explain is a dry run: it decides as the hook would, and explains why. The topic may have a prefix such as
+// $share or $delayed. A source that is not an Explainer is shown with just its result.
 func (h *Hook) Explain(r *Request) (Explanation, error) {
 	q, prefixes := *r, topics.AllPrefixes&^topics.QueuePrefix
 	if server := h.server.Load(); server != nil {
@@ -44,7 +43,7 @@ func (h *Hook) Explain(r *Request) (Explanation, error) {
 	if q.Action == Publish {
 		q.Topic = cmp.Or(prefixes.ParseName(q.Topic).Topic, q.Topic)
 	}
-	if q.Action == Publish && serversOwn(q.Topic) {
+	if q.Action == Publish && isSystemTopic(q.Topic) {
 		return Explanation{Decision: mqtt.Deny, Rule: "no client may publish topics of the server, whatever the rules say"}, nil
 	}
 	if q.Action == Connect {
@@ -54,7 +53,7 @@ func (h *Hook) Explain(r *Request) (Explanation, error) {
 	return h.explainAccess(&q)
 }
 
-func serversOwn(topic string) bool {
+func isSystemTopic(topic string) bool {
 	return topic == "$SYS" || topic == "$share" || strings.HasPrefix(topic, "$SYS/") || strings.HasPrefix(topic, "$share/")
 }
 
@@ -118,7 +117,7 @@ func (h *Hook) explainAccess(r *Request) (e Explanation, err error) {
 	return e, nil
 }
 
-// add appends the rules of a source, or its answer.
+// add appends the steps of a source, or just its result.
 func (e *Explanation) add(s Source, r *Request, d mqtt.Decision, rule string) {
 	if x, ok := s.(Explainer); ok {
 		e.Steps = append(e.Steps, x.Explain(r)...)

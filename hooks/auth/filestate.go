@@ -25,31 +25,31 @@ func newFileState(path string) *fileState {
 	return &fileState{path: path, watch: filewatch.New(0, path)}
 }
 
-// read returns the content and its checksum, to pass to applied; fresh is
-// false if this content is already in effect.
-func (x *fileState) read() (content []byte, sum [sha256.Size]byte, fresh bool, err error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.watch.Known() // before reading, so that later changes are detected
-	content, err = readWhole(x.path)
-	x.watch.Tried(err)
+// read returns the content and its checksum, to pass to applied; The result fresh is false if this content is
+// already in effect.
+func (f *fileState) read() (content []byte, sum [sha256.Size]byte, fresh bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.watch.Known() // before reading, so that later changes are detected
+	content, err = readWhole(f.path)
+	f.watch.Tried(err)
 	if err != nil {
 		return nil, sum, false, err
 	}
 	sum = sha256.Sum256(content)
-	return content, sum, sum != x.sum, nil
+	return content, sum, sum != f.sum, nil
 }
 
 // applied records that this content is in effect.
-func (x *fileState) applied(sum [sha256.Size]byte) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.sum = sum
+func (f *fileState) applied(sum [sha256.Size]byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sum = sum
 }
 
-// changed reports whether the file has changed since it was read, valid or not, but not
-// since the previous call, which means that nobody is writing it.
-func (x *fileState) changed() bool { return x.watch.Settled(time.Time{}) }
+// changed reports whether the file has changed since it was last read, whether or not it was valid, and has
+// been stable since the previous call, so that it is not being written.
+func (f *fileState) changed() bool { return f.watch.Settled(time.Time{}) }
 
 // readWhole reads a file that is expected to be small.
 func readWhole(path string) ([]byte, error) {
@@ -60,8 +60,8 @@ func readWhole(path string) ([]byte, error) {
 }
 
 // readFirst does the initial load of a new Source.
-func readFirst(x Reloader) error {
-	apply, err := x.Prepare()
+func readFirst(f Reloader) error {
+	apply, err := f.Prepare()
 	if err == nil && apply != nil {
 		apply()
 	}

@@ -14,9 +14,23 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Options say which sources a Hook asks, in this order: Sources, Ledger, Data.
+// Hook handles three events.
+//
+//   - On CONNECT, the login guard, if any, applies its limits, and the chain's Authenticators are consulted
+//     in order (chain.go). The result is attached to the client as its identity.
+//   - On PUBLISH and SUBSCRIBE, the Authorizers are consulted in order. Each decision is cached in the
+//     identity (cache.go). A subscription that is allowed only in part has each delivery checked
+//     (delivery.go).
+//   - On a change in any source, Changed increments the generation, which invalidates all cached decisions,
+//     and the server rechecks its clients (reload.go).
+//
+// An unavailable source fails closed, but is distinguished from a denial so that no queued message is dropped
+// because of it. source.go defines the interfaces for sources. Rule lists of all formats share the evaluation
+// in rules.go, pattern.go and topictree.go.
+
+// Options configures a Hook. Its sources are consulted in this order: Sources, Ledger, Data.
 type Options struct {
-	// Sources are asked first, in their order.
+	// Sources are consulted first, in order.
 	Sources []Source
 	// Ledger is a list of users and rules, which is copied.
 	Ledger *Ledger
@@ -24,27 +38,27 @@ type Options struct {
 	Data []byte
 	// Order, if it is set, chooses among Sources and orders them.
 	Order *Order
-	// Private stays closed without rules, and with Order.AllowRest. Name EMQXEvents here if the
-	// server has the hook of package emqx.
+	// Private lists topics that stay closed when there are no rules, and with Order.AllowRest. Include
+	// EMQXEvents if the server uses the hook of package emqx.
 	Private Private
 
-	// Guard sits in front of the sources, counts wrong passwords across all of
-	// them and delays the refusal; it does not see refusals by later hooks. The
-	// default is the guard from FromPasswords, if there is one.
+	// Guard protects the sources against brute-force attacks. It counts wrong passwords across all of them
+	// and delays the rejection; it does not see rejections by later hooks. The default is the guard from
+	// FromPasswords, if there is one.
 	Guard LoginGuard
 
-	// SoleAuthenticator reports whether no other hook admits clients at a listener. After a restart, the
-	// hook no longer knows who admitted the publisher of a delayed message. It then treats a user whom no source
-	// knows as deleted only if this returns true. nil means false.
+	// SoleAuthenticator reports whether this is the only hook that authenticates clients on a listener. After
+	// a restart, the hook no longer knows which hook authenticated the publisher of a delayed message. It
+	// then treats a user that no source knows as deleted only if this returns true. nil means false.
 	SoleAuthenticator func(listener string) bool
 
-	// PassUndecided leaves clients and requests that no source decides about
-	// to the hooks added later; by default they are refused.
+	// PassUndecided leaves clients and requests that no source decides on to the hooks added later. By
+	// default they are rejected.
 	PassUndecided bool
-	// PartialSubscriptions grants every filter with wildcards, also to clients that may
-	// receive only a part of what it matches, or nothing: each delivery is checked. By
-	// default such a filter is refused. If the rules are a Mosquitto acl_file, it also
-	// grants every plain topic, so that messages arrive once the file allows them.
+	// PartialSubscriptions grants every filter with wildcards, even to clients that may receive only a part
+	// of what it matches, or nothing: each delivery is checked. By default such a filter is refused. If the
+	// rules are a Mosquitto acl_file, it also grants every plain topic, so that messages arrive once the file
+	// allows them.
 	PartialSubscriptions bool
 	// Timeout bounds the time a source may take; default 10 s.
 	Timeout time.Duration
@@ -56,43 +70,43 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Hook decides who may connect, publish and subscribe, by the sources in its
-// Options. Create it with New.
+// Hook authenticates clients and authorizes their requests, using the sources in its Options. Create it with
+// New.
 type Hook struct {
-	made       bool // by New
+	fromNew    bool // it was created by New
 	options    Options
 	chain      *chain
 	guard      LoginGuard // nil without one
 	log        *slog.Logger
 	server     atomic.Pointer[mqtt.Server]
-	generation atomic.Uint64 // of the rules; decisions of an older one are void
+	generation atomic.Uint64 // of the rules; cached decisions from an older one are invalid
 
-	reloading sync.Mutex
-	told      string // the last error that Reload has logged; under reloading
-	stop      chan struct{}
-	watcher   sync.WaitGroup
+	reloading  sync.Mutex
+	lastLogged string // the last error that Reload has logged; guarded by reloading
+	stop       chan struct{}
+	watcher    sync.WaitGroup
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "auth" }
 
-// New makes a hook for mqtt.Options.Hooks or AddHook. It reads ledgers, and fails if any
-// is not valid. The server stops the hook; call Stop yourself if you never add it.
+// New creates a hook for mqtt.Options.Hooks or AddHook. It loads the ledgers, and fails if any is invalid.
+// The server stops the hook; call Stop yourself if you never add it.
 func New(o Options) (*Hook, error) {
 	h := new(Hook)
 	if err := h.Init(&o); err != nil {
 		return nil, fmt.Errorf("auth: %w", err)
 	}
-	h.made = true
+	h.fromNew = true
 	return h, nil
 }
 
-// Init is superseded by New. For a Hook made with new it takes the *Options from AddHook.
+// Init is superseded by New. For a Hook allocated with new, it receives the *Options passed to AddHook.
 func (h *Hook) Init(config any) error {
-	if h.made && config == nil {
+	if h.fromNew && config == nil {
 		return nil
 	}
-	if h.made {
+	if h.fromNew {
 		return errors.New("it has its options from New: add it without a configuration")
 	}
 	options, ok := config.(*Options)
@@ -134,7 +148,7 @@ func (h *Hook) Init(config any) error {
 		return err
 	}
 	chain.private = options.Private
-	chain.follow(options.Order)
+	chain.applyOrder(options.Order)
 	h.chain = chain
 	h.guard = options.Guard
 	if h.guard == nil {
@@ -151,7 +165,7 @@ func (h *Hook) Init(config any) error {
 	return nil
 }
 
-// Attach receives the server, whose clients a reload is applied to.
+// Attach receives the server, whose clients are rechecked after a reload.
 func (h *Hook) Attach(s *mqtt.Server) {
 	h.server.Store(s)
 	parts := []any{h.guard}
@@ -165,7 +179,7 @@ func (h *Hook) Attach(s *mqtt.Server) {
 	}
 }
 
-// Stop ends the watching of files, and stops sources that can be stopped.
+// Stop stops watching files, and stops the sources that have a Stop method.
 func (h *Hook) Stop() error {
 	if h.stop != nil {
 		close(h.stop)
@@ -181,8 +195,8 @@ func (h *Hook) Stop() error {
 	return errors.Join(wrong...)
 }
 
-// warnOfRules warns when every admitted client may do everything, when a ledger allows
-// nothing at all, or when rules may not do what was intended.
+// warnOfRules warns when every authenticated client may do everything, when a ledger allows nothing at all,
+// or when rules may not do what was intended.
 func (h *Hook) warnOfRules() {
 	for _, source := range h.chain.sources {
 		if l, ok := source.(*LedgerSource); ok && l.lacksRules() {
@@ -200,9 +214,9 @@ func (h *Hook) warnOfRules() {
 	}
 }
 
-// context sets the timeout for sources that may block.
+// context returns a context with the timeout for sources that may block.
 func (h *Hook) context() (context.Context, context.CancelFunc) {
-	if !h.chain.waits {
+	if !h.chain.mayBlock {
 		return context.Background(), func() {}
 	}
 	return context.WithTimeout(context.Background(), h.options.Timeout)
@@ -218,9 +232,8 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	return nil
 }
 
-// OnConnectAuthenticate asks the sources, behind the guard if there is one. The
-// error of a refusal names the rule for the log; the client gets only the Reason
-// Code.
+// OnConnectAuthenticate consults the sources, behind the guard if there is one. The error for a rejection
+// names the rule, for the log; the client gets only the Reason Code.
 func (h *Hook) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 	if h.guard == nil {
 		d, _, err := h.authenticate(cl, pk)
@@ -229,8 +242,7 @@ func (h *Hook) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt
 	return h.guard.Login(cl, pk, func() (mqtt.Decision, bool, error) { return h.authenticate(cl, pk) })
 }
 
-// authenticate asks the sources; proven reports whether the client is admitted by its
-// password.
+// authenticate consults the sources. proven reports whether the client was authenticated by its password.
 func (h *Hook) authenticate(cl *mqtt.Client, pk *packets.Connect) (d mqtt.Decision, proven bool, err error) {
 	id := &identity{request: RequestOf(cl)}
 	r := id.request
@@ -254,7 +266,7 @@ func (h *Hook) authenticate(cl *mqtt.Client, pk *packets.Connect) (d mqtt.Decisi
 			return mqtt.Deny, false, err
 		}
 		cl.SetValue(h, id)
-		h.endWith(a.by, &r)
+		h.closeOnExpiry(a.by, &r)
 		return mqtt.Allow, a.proven, nil
 	case a.decision == mqtt.Deny:
 		return mqtt.Deny, false, fmt.Errorf("%w (%s)", packets.ErrBadUsernameOrPassword, a.rule)
@@ -264,23 +276,22 @@ func (h *Hook) authenticate(cl *mqtt.Client, pk *packets.Connect) (d mqtt.Decisi
 	return mqtt.Deny, false, fmt.Errorf("%w: no access source knows the client", packets.ErrBadUsernameOrPassword)
 }
 
-// OnACLCheck asks the sources, or uses their cached answer. The error of a refused
-// subscription names the rule for the log; the client gets only the Reason Code. If a
-// source cannot answer, the code is not an authorization one; with MQTT 3.x, which can
-// only say yes or no, the connection is closed.
+// OnACLCheck consults the sources, or uses their cached decision. The error for a denied subscription names
+// the rule, for the log; the client gets only the Reason Code. If a source is unavailable, the code is not an
+// authorization failure. MQTT 3.x cannot express that difference, so the connection is closed.
 func (h *Hook) OnACLCheck(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
 	d, err := h.check(cl, topic, write)
-	if !cannotTell(err) {
+	if !isUnavailable(err) {
 		return d, err
 	}
 	if !write && cl.Version() < packets.V5 { // for a PUBLISH the server disconnects
-		sendAway(cl, err)
+		holdBack(cl, err)
 	}
 	return mqtt.Deny, fmt.Errorf("%w: %w: %w", packets.ErrImplementationSpecific, packets.ErrServerUnavailable, err)
 }
 
 func (h *Hook) check(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
-	q := question{topic, Subscribe}
+	q := cacheKey{topic, Subscribe}
 	if write {
 		q.action = Publish
 	}
@@ -290,9 +301,9 @@ func (h *Hook) check(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, 
 		return mqtt.Deny, err
 	}
 	refused := v.Decision == mqtt.Deny || v.Decision == mqtt.Pass && !h.options.PassUndecided
-	narrow := refused && !write && h.options.PartialSubscriptions && (v.later || strings.ContainsAny(topic, "+#"))
+	narrow := refused && !write && h.options.PartialSubscriptions && (v.perMessage || strings.ContainsAny(topic, "+#"))
 	switch {
-	case refused && write: // there may be many
+	case refused && write: // may be frequent, so no error is built
 		return mqtt.Deny, nil
 	case refused && !narrow && v.Rule == "":
 		return mqtt.Deny, fmt.Errorf("%w: no rule allows it", packets.ErrNotAuthorized)
@@ -310,8 +321,7 @@ func (h *Hook) check(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, 
 	return v.Decision, nil
 }
 
-// identity returns the hook's state for the client, creating it if another
-// hook admitted the client.
+// identity returns the hook's state for the client, creating it if another hook authenticated the client.
 func (h *Hook) identity(cl *mqtt.Client) *identity {
 	id, ok := cl.Value(h).(*identity)
 	switch {
@@ -327,7 +337,7 @@ func (h *Hook) identity(cl *mqtt.Client) *identity {
 	return id
 }
 
-func (h *Hook) decide(id *identity, q question) (Verdict, error) {
+func (h *Hook) decide(id *identity, q cacheKey) (Verdict, error) {
 	generation := h.generation.Load() // load first: a decision by newer rules may be labeled older, but not the reverse
 	if v, ok := id.find(q, generation); ok {
 		return v, nil
@@ -338,16 +348,16 @@ func (h *Hook) decide(id *identity, q question) (Verdict, error) {
 	defer cancel()
 	v, err := h.chain.authorize(ctx, &r)
 	if err == nil {
-		id.remember(q, v, generation)
+		id.store(q, v, generation)
 	}
 	return v, err
 }
 
-// OnReadmit refuses clients that would not be admitted any more.
+// OnReadmit rejects a connected client that would no longer be allowed to connect.
 func (h *Hook) OnReadmit(cl *mqtt.Client) error {
 	id, ok := cl.Value(h).(*identity)
 	if !ok || id.by == nil {
-		return nil // another hook admitted it
+		return nil // another hook authenticated it
 	}
 	a, err := h.chain.recheck(&id.request, id.by)
 	switch {

@@ -63,13 +63,13 @@ type hookSource struct {
 
 var errNeedsClient = errors.New("it can be asked about connected clients only")
 
-// authSource is a hook that authenticates.
+// authSource adapts a hook that authenticates.
 type authSource struct{ h *hookSource }
 
 // Name returns the name.
 func (s authSource) Name() string { return s.h.name }
 
-// Authenticate asks the hook.
+// Authenticate calls the hook.
 func (s authSource) Authenticate(_ context.Context, r *Request) (mqtt.Decision, string, error) {
 	if r.Client == nil || r.Packet == nil {
 		return mqtt.Deny, "", errNeedsClient
@@ -78,19 +78,19 @@ func (s authSource) Authenticate(_ context.Context, r *Request) (mqtt.Decision, 
 	return d, s.h.name, err
 }
 
-// Attach gives the hook its server.
+// Attach passes the server to the hook.
 func (s authSource) Attach(server *mqtt.Server) { s.h.attach(server) }
 
 // Stop stops the hook.
 func (s authSource) Stop() error { return s.h.stop() }
 
-// aclSource is a hook with an ACL.
+// aclSource adapts a hook that authorizes.
 type aclSource struct{ h *hookSource }
 
 // Name returns the name.
 func (s aclSource) Name() string { return s.h.name }
 
-// Authorize asks the hook; a Receive is checked as a subscription.
+// Authorize calls the hook; a Receive is checked as a subscription.
 func (s aclSource) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	if r.Client == nil {
 		return Verdict{Decision: mqtt.Deny}, errNeedsClient
@@ -99,7 +99,7 @@ func (s aclSource) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	return Verdict{Decision: d, Rule: s.h.name}, err
 }
 
-// Attach gives the hook its server.
+// Attach passes the server to the hook.
 func (s aclSource) Attach(server *mqtt.Server) { s.h.attach(server) }
 
 // Stop stops the hook.
@@ -118,7 +118,7 @@ func (h *hookSource) stop() error {
 	return nil
 }
 
-// bothSource is a hook with both.
+// bothSource adapts a hook that authenticates and authorizes.
 type bothSource struct {
 	authSource
 	aclSource
@@ -127,7 +127,7 @@ type bothSource struct {
 // Name returns the name.
 func (s *bothSource) Name() string { return s.authSource.Name() }
 
-// Attach gives the hook its server.
+// Attach passes the server to the hook.
 func (s *bothSource) Attach(server *mqtt.Server) { s.authSource.Attach(server) }
 
 // Stop stops the hook.

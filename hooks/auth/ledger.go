@@ -10,10 +10,10 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Ledger is a list of users and rules, as a Go literal or in a file. Auth rules admit
-// clients; a client that matches none is refused. ACL rules say what clients may do,
-// and what none of them decides is denied, even if the list is empty. Only if ACL is
-// nil, for every user too, are admitted clients allowed everything.
+// Ledger is an access list: users, authentication rules and ACL rules, as a Go literal or in a file. Auth
+// rules decide who may connect; a client that matches none is rejected. ACL rules decide what clients may do;
+// a request that matches none is denied, even if the list is empty. Only if ACL is nil, here and for every
+// user, are authenticated clients allowed everything.
 type Ledger struct {
 	Users Users     `json:"users,omitempty" yaml:"users,omitempty"`
 	Auth  AuthRules `json:"auth,omitempty" yaml:"auth,omitempty"`
@@ -32,8 +32,8 @@ type UserRule struct {
 	Disallow bool    `json:"disallow,omitempty" yaml:"disallow,omitempty"`
 }
 
-// AuthRules admit or refuse clients. They are evaluated in order; the first
-// whose criteria all match decides.
+// AuthRules allow or deny connections. They are evaluated in order; the first whose criteria all match
+// decides.
 type AuthRules []AuthRule
 
 // AuthRule has up to four criteria; one that is empty or "*" matches everybody.
@@ -45,9 +45,9 @@ type AuthRule struct {
 	Allow    bool    `json:"allow,omitempty" yaml:"allow,omitempty"`
 }
 
-// ACLRules say what clients may do. They are evaluated in order. A rule decides if
-// its criteria match and its filters are nil, which allows everything, or one of
-// them covers the request: the most specific of those decides, not the first.
+// ACLRules decide what clients may do. They are evaluated in order. A rule decides if its criteria match and
+// its filters are nil, which allows everything, or one of them covers the request: the most specific of those
+// decides, not the first.
 type ACLRules []ACLRule
 
 // IsZero reports whether there is no list. An empty one is written out: it allows nothing.
@@ -75,7 +75,7 @@ type RString string
 // Matches reports whether the pattern matches s; an empty one matches everything.
 func (r RString) Matches(s string) bool { return r == "" || globMatch(string(r), s) }
 
-// Hidden is a password in plain text, which does not show in logs and messages.
+// Hidden is a plain-text password that is masked in logs and messages.
 type Hidden string
 
 // String returns "***", or "" for no password.
@@ -123,7 +123,7 @@ func (l *Ledger) ToJSON() ([]byte, error) { return json.Marshal(l) }
 // ToYAML writes the ledger, with its passwords.
 func (l *Ledger) ToYAML() ([]byte, error) { return marshalYAML(l) }
 
-// validate finds what no rule may contain.
+// validate rejects invalid users and rules.
 func (l *Ledger) validate() error {
 	for _, name := range slices.Sorted(maps.Keys(l.Users)) {
 		u := l.Users[name]

@@ -12,8 +12,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// parseLedger reads JSON, which begins with '{', or YAML. name stands for the
-// file in errors.
+// parseLedger parses JSON, which begins with '{', or YAML. name identifies the file in errors.
 func parseLedger(name string, data []byte) (*Ledger, error) {
 	data, err := textfile.Decode(name, data)
 	if err != nil {
@@ -60,9 +59,8 @@ func decodeJSON(data []byte, l *Ledger) error {
 	return nil
 }
 
-// nullInJSON refuses null, and returns where it is. Criteria that are left out
-// match everybody, so a value that got lost would admit the clients it was meant
-// to keep out.
+// nullInJSON rejects null, and returns its position. Omitted criteria match everybody, so a lost value would
+// let in the clients it was meant to keep out.
 func nullInJSON(data []byte) (at int64, err error) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	for {
@@ -94,10 +92,10 @@ func decodeYAML(data []byte, l *Ledger) error {
 		}
 		return err
 	}
-	if err := lostInYAML(&root, "the ledger"); err != nil {
+	if err := nullInYAML(&root, "the ledger"); err != nil {
 		return err
 	}
-	twice := twiceInYAML(&root)
+	twice := duplicateKeysInYAML(&root)
 	err := root.Load(l, yaml.WithKnownFields(), yaml.WithUniqueKeys(false))
 	if others, ok := errors.AsType[*yaml.LoadErrors](err); ok {
 		twice = append(twice, others.Errors...)
@@ -110,9 +108,9 @@ func decodeYAML(data []byte, l *Ledger) error {
 	return nil
 }
 
-// twiceInYAML finds keys that a mapping has more than once. The parser compares each key with
-// all others, which takes minutes for 100,000 users.
-func twiceInYAML(n *yaml.Node) (mistakes []*yaml.LoadError) {
+// duplicateKeysInYAML finds duplicate keys in mappings. The parser's own check compares each key with all
+// others, which takes minutes for 100,000 users.
+func duplicateKeysInYAML(n *yaml.Node) (errs []*yaml.LoadError) {
 	type key struct {
 		kind yaml.Kind
 		text string
@@ -122,7 +120,7 @@ func twiceInYAML(n *yaml.Node) (mistakes []*yaml.LoadError) {
 		known = make(map[key]int, len(n.Content)/2)
 	}
 	for i, child := range n.Content {
-		mistakes = append(mistakes, twiceInYAML(child)...)
+		errs = append(errs, duplicateKeysInYAML(child)...)
 		if known == nil || i%2 == 1 {
 			continue
 		}
@@ -130,17 +128,17 @@ func twiceInYAML(n *yaml.Node) (mistakes []*yaml.LoadError) {
 		if line, twice := known[k]; twice {
 			e := &yaml.LoadError{Message: fmt.Sprintf("mapping key %q already defined at line %d", k.text, line)}
 			e.Mark.Line, e.Mark.Column = child.Line, child.Column
-			mistakes = append(mistakes, e)
+			errs = append(errs, e)
 		} else {
 			known[k] = child.Line
 		}
 	}
-	return mistakes
+	return errs
 }
 
-// lostInYAML is nullInJSON for YAML, where an unquoted '#' turns the value or
-// filter after it into a comment.
-func lostInYAML(n *yaml.Node, name string) error {
+// nullInYAML is like nullInJSON for YAML, where an unquoted '#' turns the value or filter after it into a
+// comment.
+func nullInYAML(n *yaml.Node, name string) error {
 	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" {
 		return fmt.Errorf("line %d: %s has no value; write one, or leave it out (what begins with # needs quotes, else it is a comment)", n.Line, name)
 	}
@@ -152,7 +150,7 @@ func lostInYAML(n *yaml.Node, name string) error {
 		case n.Kind == yaml.MappingNode && i%2 == 1:
 			what = n.Content[i-1].Value
 		}
-		if err := lostInYAML(child, what); err != nil {
+		if err := nullInYAML(child, what); err != nil {
 			return err
 		}
 	}

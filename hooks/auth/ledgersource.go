@@ -20,8 +20,7 @@ type LedgerSource struct {
 	lost  atomic.Pointer[func(usernames []string)]
 }
 
-// NewLedger makes a Source from a ledger, which is copied. name stands for it
-// in errors and explanations.
+// NewLedger creates a Source from a ledger, which is copied. name identifies it in errors and explanations.
 func NewLedger(name string, l *Ledger) (*LedgerSource, error) {
 	if err := l.validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -59,7 +58,7 @@ func (s *LedgerSource) Prepare() (apply func(), err error) {
 	return func() {
 		rules, old := compileLedger(s.name, l), s.rules.Load()
 		if old != nil {
-			rules.ruled = rules.ruled || old.ruled
+			rules.hasACL = rules.hasACL || old.hasACL
 		}
 		s.rules.Store(rules)
 		s.state.applied(sum)
@@ -78,28 +77,28 @@ func (s *LedgerSource) OnLost(lost func(usernames []string)) { s.lost.Store(&los
 // Knows reports whether the ledger has a user of that name.
 func (s *LedgerSource) Knows(username string) bool { return s.rules.Load().users[username] }
 
-// HasRules reports whether the ledger says what clients may do, or has said so since it was
-// opened. Then nobody may do what no rule allows, even if no rule remains.
-func (s *LedgerSource) HasRules() bool { return s.rules.Load().ruled }
+// HasRules reports whether the ledger has an ACL, or has had one since it was opened. If so, anything that no
+// rule allows is denied, even if no rule remains.
+func (s *LedgerSource) HasRules() bool { return s.rules.Load().hasACL }
 
 // ExpectRules makes HasRules true from now on, for a ledger that had rules in an earlier
 // process.
 func (s *LedgerSource) ExpectRules() {
 	rules := *s.rules.Load()
-	rules.ruled = true
+	rules.hasACL = true
 	s.rules.Store(&rules)
 }
 
 // lacksRules reports whether the ledger allows nothing at all.
 func (s *LedgerSource) lacksRules() bool {
 	rules := s.rules.Load()
-	return rules.ruled && len(rules.acl.all) == 0
+	return rules.hasACL && len(rules.acl.all) == 0
 }
 
 // Changed reports whether the file has changed and is not being written.
 func (s *LedgerSource) Changed() bool { return s.state != nil && s.state.changed() }
 
-// Authenticate asks the users, then the auth rules in order.
+// Authenticate checks the users, then the auth rules in order.
 func (s *LedgerSource) Authenticate(_ context.Context, r *Request) (mqtt.Decision, string, error) {
 	return s.Recheck(r)
 }
@@ -110,30 +109,30 @@ func (s *LedgerSource) Recheck(r *Request) (mqtt.Decision, string, error) {
 	return v.Decision, v.Rule, nil
 }
 
-// CheckUser reports whether some password would admit the client.
+// CheckUser reports whether the client could connect with the right password.
 func (s *LedgerSource) CheckUser(_ context.Context, r *Request) (bool, error) {
 	for rule := range s.rules.Load().auth.of(r) {
-		if rule.objection(r) == "" && (rule.decision == mqtt.Allow || !rule.password || rule.only) {
+		if rule.mismatch(r) == "" && (rule.decision == mqtt.Allow || !rule.password || rule.only) {
 			return rule.decision == mqtt.Allow, nil
 		}
 	}
 	return false, nil
 }
 
-// Proves reports whether the rule that admits a client asks for its password.
+// Proves reports whether the rule that lets a client connect requires its password.
 func (s *LedgerSource) Proves(r *Request) bool {
 	for rule := range s.rules.Load().auth.of(r) {
-		if ask(rule, r).decision != mqtt.Pass {
+		if evaluateRule(rule, r).decision != mqtt.Pass {
 			return rule.password
 		}
 	}
 	return false
 }
 
-// Authorize asks the user's own filters, then the ACL rules in order.
+// Authorize checks the user's own filters, then the ACL rules in order.
 func (s *LedgerSource) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	rules := s.rules.Load()
-	if !rules.ruled {
+	if !rules.hasACL {
 		return Verdict{NoRules: true}, nil
 	}
 	return rules.acl.decide(r), nil
@@ -145,7 +144,7 @@ func (s *LedgerSource) Explain(r *Request) []Step {
 	switch {
 	case r.Action == Connect:
 		return rules.auth.explain(r)
-	case !rules.ruled:
+	case !rules.hasACL:
 		return []Step{{Rule: s.name, Why: "it has no ACL rules at all"}}
 	case len(rules.acl.all) == 0:
 		return []Step{{Rule: s.name, Why: "its list of ACL rules is empty, which allows nothing"}}
@@ -155,10 +154,10 @@ func (s *LedgerSource) Explain(r *Request) []Step {
 
 // ledgerRules is a ledger prepared for lookups. It is immutable.
 type ledgerRules struct {
-	users map[string]bool
-	auth  *rules[*authRule]
-	acl   *rules[*ledgerACL]
-	ruled bool // it says what clients may do, even if that is nothing
+	users  map[string]bool
+	auth   *rules[*authRule]
+	acl    *rules[*ledgerACL]
+	hasACL bool // it has an ACL, even if that allows nothing
 }
 
 // without returns the users that are missing from the next rules.
@@ -171,7 +170,7 @@ func (r *ledgerRules) without(next *ledgerRules) (gone []string) {
 	return gone
 }
 
-// criteria are what ledger rules of both kinds ask of a client.
+// criteria holds the conditions on a client that auth rules and ACL rules share.
 type criteria struct {
 	where, text      string
 	client, username RString
@@ -195,9 +194,9 @@ func newCriteria(where string, client, username, remote RString) criteria {
 	return c
 }
 
-func (c *criteria) place() (where, text string) { return c.where, c.text }
+func (c *criteria) location() (where, text string) { return c.where, c.text }
 
-func (c *criteria) about() (clientID, username string) {
+func (c *criteria) subject() (clientID, username string) {
 	switch {
 	case c.exactUser || c.client == "" && !strings.Contains(string(c.username), "*"):
 		return "", string(c.username)
@@ -209,8 +208,8 @@ func (c *criteria) about() (clientID, username string) {
 
 func (c *criteria) byAddress() bool { return !c.remote.any }
 
-// objection says why the rule does not apply to the requester, "" if it does.
-func (c *criteria) objection(r *Request) string {
+// mismatch returns why the rule does not apply to the client, or "" if it does.
+func (c *criteria) mismatch(r *Request) string {
 	switch {
 	case !c.client.Matches(r.ClientID):
 		return "it is about another client ID"
@@ -227,23 +226,23 @@ type authRule struct {
 	criteria
 	password bool
 	secret   Secret
-	only     bool // another password is refused
+	only     bool // any other password is rejected
 	decision mqtt.Decision
 }
 
 func (*authRule) patterns() []pattern { return nil }
 
-func (a *authRule) answer(r *Request) answer {
-	if why := a.objection(r); why != "" {
-		return answer{mqtt.Pass, false, why}
+func (a *authRule) evaluate(r *Request) ruleResult {
+	if why := a.mismatch(r); why != "" {
+		return ruleResult{mqtt.Pass, false, why}
 	}
 	if a.password && !a.secret.Is(r.Secret) {
 		if a.only {
-			return answer{mqtt.Deny, false, "the password is wrong"}
+			return ruleResult{mqtt.Deny, false, "the password is wrong"}
 		}
-		return answer{mqtt.Pass, false, "its password is another"}
+		return ruleResult{mqtt.Pass, false, "its password is another"}
 	}
-	return answer{a.decision, false, "it is the first that fits"}
+	return ruleResult{a.decision, false, "it is the first that fits"}
 }
 
 // ledgerACL is a user's own filters, or one of the ACL rules.
@@ -267,8 +266,8 @@ func (a *ledgerACL) patterns() []pattern {
 	return all
 }
 
-// asked returns the filters that may concern a request, in order.
-func (a *ledgerACL) asked(r *Request) []filterAccess {
+// candidates returns the filters that may apply to a request, in order.
+func (a *ledgerACL) candidates(r *Request) []filterAccess {
 	if a.byTopic == nil {
 		return a.filters
 	}
@@ -279,15 +278,15 @@ func (a *ledgerACL) asked(r *Request) []filterAccess {
 	return some
 }
 
-func (a *ledgerACL) answer(r *Request) answer {
-	if why := a.objection(r); why != "" {
-		return answer{mqtt.Pass, false, why}
+func (a *ledgerACL) evaluate(r *Request) ruleResult {
+	if why := a.mismatch(r); why != "" {
+		return ruleResult{mqtt.Pass, false, why}
 	}
 	if a.everything {
-		return answer{mqtt.Allow, false, "it fits and has no filters"}
+		return ruleResult{mqtt.Allow, false, "it fits and has no filters"}
 	}
 	narrower, why := false, "none of its filters covers the topic"
-	for _, f := range a.asked(r) {
+	for _, f := range a.candidates(r) {
 		allows := f.access&r.Action.access() != 0
 		filter, ok := f.filter(r, allows)
 		if !ok {
@@ -296,25 +295,25 @@ func (a *ledgerACL) answer(r *Request) answer {
 		switch relate(filter, r) {
 		case covers:
 			if allows {
-				return answer{mqtt.Allow, narrower, "its most specific filter for the topic allows it"}
+				return ruleResult{mqtt.Allow, narrower, "its most specific filter for the topic allows it"}
 			}
-			return answer{mqtt.Deny, false, "its most specific filter for the topic does not allow it"}
+			return ruleResult{mqtt.Deny, false, "its most specific filter for the topic does not allow it"}
 		case overlaps:
 			if narrower = narrower || !allows; narrower {
 				why = "it denies a part of the filter: those messages will not be delivered"
 			} else {
 				why = "it allows only a part of the filter"
 			}
-		case apart:
+		case disjoint:
 		}
 	}
-	return answer{mqtt.Pass, narrower, why}
+	return ruleResult{mqtt.Pass, narrower, why}
 }
 
 func compileLedger(name string, l *Ledger) *ledgerRules {
 	var auth []*authRule
 	var acl []*ledgerACL
-	ruled, users := l.ACL != nil, make(map[string]bool, len(l.Users))
+	hasACL, users := l.ACL != nil, make(map[string]bool, len(l.Users))
 	for _, user := range slices.Sorted(maps.Keys(l.Users)) {
 		u := l.Users[user]
 		users[user] = true
@@ -328,7 +327,7 @@ func compileLedger(name string, l *Ledger) *ledgerRules {
 				criteria: c, password: true, secret: NewSecret([]byte(u.Password)), only: true, decision: mqtt.Allow,
 			})
 		}
-		ruled = ruled || u.ACL != nil
+		hasACL = hasACL || u.ACL != nil
 		if len(u.ACL) > 0 {
 			c.where += ".acl"
 			acl = append(acl, newLedgerACL(c, u.ACL))
@@ -349,10 +348,10 @@ func compileLedger(name string, l *Ledger) *ledgerRules {
 		c := newCriteria(fmt.Sprintf("%s acl[%d]", name, i), a.Client, a.Username, a.Remote)
 		acl = append(acl, newLedgerACL(c, a.Filters))
 	}
-	return &ledgerRules{users: users, auth: newRules(auth), acl: newRules(acl), ruled: ruled}
+	return &ledgerRules{users: users, auth: newRules(auth), acl: newRules(acl), hasACL: hasACL}
 }
 
-// newLedgerACL takes filters as they are written: %c and %u mean nothing in a ledger.
+// newLedgerACL uses the filters literally: %c and %u have no meaning in a ledger.
 func newLedgerACL(c criteria, filters Filters) *ledgerACL {
 	rule := &ledgerACL{criteria: c, everything: filters == nil}
 	for filter, access := range filters {
@@ -362,7 +361,7 @@ func newLedgerACL(c criteria, filters Filters) *ledgerACL {
 	return rule
 }
 
-// sort makes the first filter that covers a topic the most specific one.
+// sort orders the filters so that the first one that covers a topic is the most specific.
 func (a *ledgerACL) sort() {
 	slices.SortFunc(a.filters, func(a, b filterAccess) int { return topics.CompareSpecific(a.text, b.text) })
 	if len(a.filters) >= manyTopics {

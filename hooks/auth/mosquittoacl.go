@@ -12,18 +12,17 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// The lines of an acl_file of Mosquitto's, as mosquitto.conf(5) describes them:
+// A Mosquitto acl_file has these lines, as described in mosquitto.conf(5):
 //
 //	topic [read|write|readwrite|deny] filter
 //	user name
 //	pattern [read|write|readwrite|deny] filter
 //
-// A topic belongs to the user named last before it, or to clients without a user
-// name. A pattern is for everybody; in it %c stands for the ClientID and %u for the
-// user name. If either contains a wildcard, no pattern allows that client anything,
-// not even one without %c and %u.
+// A topic line applies to the user of the preceding user line or, if there is none, to clients without a user
+// name. A pattern applies to all clients; in it %c stands for the ClientID and %u for the user name. If
+// either contains a wildcard, no pattern allows that client anything, not even one without %c and %u.
 
-// mosquittoAccess are the words for what a line allows; readwrite is the default.
+// mosquittoAccess maps the access keywords to their meaning; readwrite is the default.
 var mosquittoAccess = map[string]struct {
 	allow  bool
 	access Access
@@ -41,9 +40,9 @@ func isMosquittoACL(text []byte) bool {
 	return false
 }
 
-// parseMosquittoACL reads all lines, so that the error lists every invalid one. The
-// rules come in the order in which Mosquitto evaluates them: a user's own before
-// the patterns, and deny rules first within each group.
+// parseMosquittoACL parses all lines, so that the error lists every invalid one. The rules come in the order
+// in which Mosquitto evaluates them: a user's own before the patterns, and deny rules first within each
+// group.
 func parseMosquittoACL(name string, text []byte) ([]*aclRule, error) {
 	var own, patterns []*aclRule
 	var wrong []error
@@ -63,7 +62,7 @@ func parseMosquittoACL(name string, text []byte) ([]*aclRule, error) {
 		case word == "user":
 			user = strings.TrimSpace(rest)
 		case word == "pattern":
-			rule.where, rule.text, rule.surprise = where, line, surprise(rule, user)
+			rule.where, rule.text, rule.warning = where, line, placementWarning(rule, user)
 			patterns = append(patterns, rule)
 		default:
 			rule.where, rule.text = where, line
@@ -77,8 +76,8 @@ func parseMosquittoACL(name string, text []byte) ([]*aclRule, error) {
 	return append(own, patterns...), errors.Join(wrong...)
 }
 
-// surprise warns of a pattern that seems to be for the user named above it.
-func surprise(rule *aclRule, user string) string {
+// placementWarning warns about a pattern that appears to apply only to the user named above it.
+func placementWarning(rule *aclRule, user string) string {
 	if p := rule.topics[0]; user == "" || !rule.allow || p.client || p.username {
 		return ""
 	}

@@ -2,25 +2,24 @@ package auth
 
 import "github.com/linnetmq/linnet/mqtt"
 
-// notices are the topics that report on other clients, whose names, addresses and
-// habits nobody should learn unless a rule allows it.
-const notices = "$SYS/broker/connection/clients/#"
+// presenceEvents matches the topics that report on other clients. Their names, addresses and activity should
+// not be visible unless a rule allows it.
+const presenceEvents = "$SYS/broker/connection/clients/#"
 
-// EMQXEvents are the topics on which package emqx reports on clients.
+// EMQXEvents matches the topics on which package emqx reports on clients.
 const EMQXEvents = "$SYS/brokers/+/clients/#"
 
-// Private are further filters whose topics, like the notices about clients, only a rule
-// lets a client read.
+// Private lists additional filters whose topics, like the presence events of clients, can be read only if a
+// rule allows it.
 type Private []string
 
-// WithoutRules is the decision when there are no rules at all: everything is
-// allowed, except subscribing to and receiving the notices about clients
-// connecting and disconnecting.
+// WithoutRules is the decision when there are no rules at all: everything is allowed, except subscribing to
+// and receiving the presence events of clients.
 func WithoutRules(action Action, topic string) Verdict {
 	return Private(nil).WithoutRules(action, topic)
 }
 
-// WithoutRules is like the function of that name, and keeps p closed too.
+// WithoutRules is like the function of that name, and also denies reading the topics in p.
 func (p Private) WithoutRules(action Action, topic string) Verdict {
 	rel := p.relate(&Request{Action: action, Topic: topic})
 	if rel == covers {
@@ -32,9 +31,9 @@ func (p Private) WithoutRules(action Action, topic string) Verdict {
 // relate returns how much of what a request would read is private.
 func (p Private) relate(r *Request) relation {
 	if r.Action == Publish {
-		return apart
+		return disjoint
 	}
-	rel := relate(notices, r)
+	rel := relate(presenceEvents, r)
 	for _, filter := range p {
 		rel = max(rel, relate(filter, r))
 	}

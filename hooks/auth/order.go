@@ -7,30 +7,30 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Order says which of a Hook's sources are asked, and when. With it, the rights that came
-// with a client's login count before all others, and only those from the source that
-// admitted the client. EMQX decides this way.
+// Order specifies which of a Hook's sources are consulted, and in which order. With an Order, the permissions
+// that came with a client's login take precedence over all others, and count only if they come from the
+// source that authenticated the client. This matches EMQX.
 type Order struct {
-	// Users are asked who may connect.
+	// Users is the authentication chain.
 	Users []Authenticator
-	// WithPassword are those of Users that are not asked about a client without a password.
+	// WithPassword lists those of Users that are skipped for a client without a password.
 	WithPassword []Authenticator
-	// Rights are asked what a client may do.
+	// Rights is the authorization chain.
 	Rights []Authorizer
-	// AllowRest allows what no source decides about, except reading the notices about
-	// clients and Options.Private.
+	// AllowRest allows any request that no source decides on, except reading the presence events of clients
+	// and Options.Private.
 	AllowRest bool
 }
 
-// Granter is an Authenticator that may give rights to a client that it admits: everything
-// to a superuser, or the rules in a token.
+// Granter is an Authenticator that may grant permissions to a client it authenticates: everything to a
+// superuser, or the rules in a token.
 type Granter interface {
-	// Granted decides by those rights, from memory.
+	// Granted decides from those permissions, without blocking.
 	Granted(r *Request) Verdict
 }
 
-// follow makes the chain ask in an order; nil changes nothing.
-func (c *chain) follow(o *Order) {
+// applyOrder rearranges the chain; nil changes nothing.
+func (c *chain) applyOrder(o *Order) {
 	if o == nil {
 		return
 	}
@@ -47,12 +47,13 @@ func (c *chain) follow(o *Order) {
 	}
 }
 
-// skips reports whether a source is not asked about a login.
+// skips reports whether a source is skipped for a login.
 func (c *chain) skips(a Authenticator, r *Request) bool {
 	return r.Password == nil && slices.Contains(c.withPassword, a)
 }
 
-// granted asks the source that admitted a client; without a connection, each of them.
+// granted is the Authorizer for permissions granted at login. It consults the source that authenticated the
+// client or, for a client without a connection, all of them.
 type granted []Authenticator
 
 func (granted) Name() string { return "rights of the login" }
@@ -81,8 +82,8 @@ func denyUnlisted(v Verdict, from Source) Verdict {
 	return v
 }
 
-// ungranted is a Granter that is asked about any client. What it grants to a login may
-// belong to another person with the same name.
+// ungranted wraps a Granter in the authorization chain, where it is consulted for any client. What it grants
+// to a login may belong to a different user with the same name.
 type ungranted struct {
 	Authorizer
 	granter Granter

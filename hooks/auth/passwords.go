@@ -18,12 +18,13 @@ type UserList interface {
 	Generation() uint64
 }
 
-// FromPasswords makes a Source from a hook that verifies passwords, and the list it
-// checks them against. It admits the clients that the hook admits. A LoginGuard, such as
-// a guard.Guard, then protects all sources, unless Options.Guard names another. When the
-// list changes, clients of removed users are disconnected. If the list has a method
-// Reload() error, Hook.Reload calls it; if it has ReadOnly(username string) bool, as
-// passwd.File does, those users may publish nothing.
+// FromPasswords creates a Source from a hook that verifies passwords, and the list it checks them against. It
+// authenticates the clients that the hook does. If the hook is a LoginGuard, such as a guard.Guard, it
+// protects all sources, unless Options.Guard names another.
+//
+// When the list changes, clients of removed users are disconnected. If the list has a method Reload() error,
+// Hook.Reload calls it. If it has ReadOnly(username string) bool, as passwd.File does, those users may not
+// publish.
 func FromPasswords(name string, login mqtt.ConnectAuthenticator, users UserList) Source {
 	p := &passwords{users: users}
 	verify := login.OnConnectAuthenticate
@@ -42,7 +43,7 @@ type passwords struct {
 	generation atomic.Uint64 // the one that clients were last rechecked against
 }
 
-// Recheck admits users who are still there.
+// Recheck allows users that are still in the list.
 func (p *passwords) Recheck(r *Request) (mqtt.Decision, string, error) {
 	if r.Username != "" && p.users.Knows(r.Username) {
 		return mqtt.Allow, p.Name(), nil
@@ -64,8 +65,7 @@ func (p *passwords) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	return OfReader(p.Name(), r.Action, ok && list.ReadOnly(r.Username)), nil
 }
 
-// OfReader is the answer of a list of users that has no rules, but knows whether a user may only
-// read.
+// OfReader returns the verdict of a user list that has no rules, but knows whether a user is read-only.
 func OfReader(list string, action Action, reader bool) Verdict {
 	if reader && action == Publish {
 		return Verdict{Decision: mqtt.Deny, Rule: list + ": the user may only read"}
@@ -90,7 +90,7 @@ func (p *passwords) Prepare() (apply func(), err error) {
 // Changed reports whether the list has changed.
 func (p *passwords) Changed() bool { return p.users.Generation() != p.generation.Load() }
 
-// Foretell does not hash: it says whether there is such a user.
+// Foretell reports whether the user exists, without hashing.
 func (p *passwords) Foretell(r *Request) (s Step, byPassword bool) {
 	if p.users.Knows(r.Username) {
 		return Step{Rule: p.Name(), Why: "it knows the user; the password decides"}, true

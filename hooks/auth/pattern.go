@@ -26,16 +26,14 @@ func parsePattern(text string) (pattern, error) {
 	return p, nil
 }
 
-// filter substitutes the requester's identity. An identity containing + # or /
-// would reach beyond its level, one that begins with $ would reach into the
-// server's own topics, and an empty one identifies nobody: for these an allow
-// rule matches nothing. A deny rule takes them literally, where such topics
-// can exist.
+// filter substitutes the requester's identity. An identity containing + # or / would reach beyond its level,
+// one that begins with $ would reach into system topics, and an empty one identifies nobody: for these an
+// allow rule matches nothing. A deny rule takes them literally, where such topics can exist.
 func (p *pattern) filter(r *Request, allows bool) (filter string, ok bool) {
 	if !p.client && !p.username {
 		return p.text, true
 	}
-	if p.client && !p.takes(r.ClientID, allows) || p.username && !p.takes(r.Username, allows) {
+	if p.client && !p.accepts(r.ClientID, allows) || p.username && !p.accepts(r.Username, allows) {
 		return "", false
 	}
 	filter = p.substitute(r.ClientID, r.Username)
@@ -45,8 +43,8 @@ func (p *pattern) filter(r *Request, allows bool) (filter string, ok bool) {
 	return filter, filter != ""
 }
 
-// takes reports whether an identity may stand for %c or %u.
-func (p *pattern) takes(identity string, allows bool) bool {
+// accepts reports whether an identity may be substituted for %c or %u.
+func (p *pattern) accepts(identity string, allows bool) bool {
 	if strings.ContainsAny(identity, "+#") {
 		return false
 	}
@@ -83,9 +81,9 @@ func (p *pattern) substitute(clientID, username string) string {
 type relation byte
 
 const (
-	apart    relation = iota // nothing in common
+	disjoint relation = iota // nothing in common
 	overlaps                 // partial overlap; filters only
-	covers                   // all of it
+	covers                   // the rule's filter matches all of it
 )
 
 // relate compares a filter of a rule with the topic or filter of a request.
@@ -94,7 +92,7 @@ func relate(filter string, r *Request) relation {
 		if topics.Match(filter, r.Topic) {
 			return covers
 		}
-		return apart
+		return disjoint
 	}
 	switch {
 	case topics.Covers(filter, r.Topic):
@@ -102,5 +100,5 @@ func relate(filter string, r *Request) relation {
 	case topics.Overlaps(filter, r.Topic):
 		return overlaps
 	}
-	return apart
+	return disjoint
 }

@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// Prepare rereads all sources without applying anything. It returns nil if
-// nothing has changed, and an error if any source is invalid. The function it
-// returns applies all changes, disconnects clients that are no longer
-// admitted, and stops deliveries that are no longer allowed.
+// Prepare rereads all sources without applying anything. It returns nil if nothing has changed, and an error
+// if any source is invalid. The function it returns applies all changes, disconnects clients that may no
+// longer connect, and stops deliveries that are no longer allowed.
 func (h *Hook) Prepare() (apply func(), err error) {
-	h.reloading.Lock() // what the watcher reads now need not be read again
+	h.reloading.Lock() // avoids reading what the watcher is reading now
 	defer h.reloading.Unlock()
 	return h.prepareLocked()
 }
 
-// prepareLocked needs h.reloading.
+// prepareLocked is like Prepare. The caller holds h.reloading.
 func (h *Hook) prepareLocked() (apply func(), err error) {
 	var all []func()
 	var wrong []error
@@ -45,20 +44,19 @@ func (h *Hook) prepareLocked() (apply func(), err error) {
 	}, nil
 }
 
-// Reload reads all sources again. If any is not valid, nothing changes and the
-// error says which.
+// Reload rereads all sources. If any is invalid, nothing changes and the error names it.
 func (h *Hook) Reload() error {
 	h.reloading.Lock()
 	defer h.reloading.Unlock()
 	apply, err := h.prepareLocked()
 	if err != nil {
-		if text := err.Error(); text != h.told { // a file that cannot be read is tried again and again
-			h.told = text
+		if text := err.Error(); text != h.lastLogged { // an unreadable file is retried repeatedly
+			h.lastLogged = text
 			h.log.Error("access rules are not valid; the old ones stay in force", "err", err)
 		}
 		return err
 	}
-	h.told = ""
+	h.lastLogged = ""
 	if apply != nil {
 		apply()
 		h.log.Info("access rules reloaded")
@@ -67,8 +65,8 @@ func (h *Hook) Reload() error {
 	return nil
 }
 
-// Changed drops all cached decisions and rechecks all clients. It is called by
-// Reload, and by whoever changes a Source that is not a Reloader.
+// Changed drops all cached decisions and rechecks all clients. It is called by Reload, and must be called by
+// code that changes a Source that is not a Reloader.
 func (h *Hook) Changed() {
 	h.generation.Add(1)
 	if s := h.server.Load(); s != nil {
@@ -85,7 +83,7 @@ func (h *Hook) watch() {
 	h.watcher.Go(func() { h.poll(h.stop) })
 }
 
-// poll is started by watch and ends with stop.
+// poll is started by watch, and returns when stop is closed.
 func (h *Hook) poll(stop <-chan struct{}) {
 	ticker := time.NewTicker(h.options.ReloadInterval)
 	defer ticker.Stop()

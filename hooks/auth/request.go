@@ -19,7 +19,7 @@ import (
 type Action byte
 
 const (
-	// Connect is a request to be admitted.
+	// Connect is a request to connect.
 	Connect Action = iota
 	// Publish to a Topic Name.
 	Publish
@@ -57,18 +57,17 @@ func (a Action) access() Access {
 	return ReadOnly
 }
 
-// Request is a question to a Source: who wants what. A Source must not change
-// or keep it.
+// Request describes a client and what it wants to do. A Source must not modify or retain it.
 type Request struct {
 	ClientID string
 	Username string // "" if the client gave none
 	Remote   mqtt.Remote
-	// Via is the loopback address, such as a proxy's, that relays a client of unknown origin; it
-	// is invalid for other clients. Rules that deny this address apply to the client; rules that
-	// allow it do not, unless they allow every address.
+	// Via is the loopback address, such as a proxy's, that relays a client of unknown origin; it is invalid
+	// for other clients. Rules that deny this address apply to the client. Rules that allow it do not, unless
+	// they allow every address.
 	Via      netip.Addr
 	Listener string // ID of the listener the client connected through
-	// Certificate is the certificate that the client authenticated with in TLS, nil if none.
+	// Certificate is the client's verified TLS certificate (mTLS), or nil.
 	Certificate *x509.Certificate
 
 	// Action, and the Topic Name or Filter it is about. A filter of a shared
@@ -87,8 +86,8 @@ type Request struct {
 	Packet *packets.Connect
 
 	will     string        // the topic of the client's Will, if that was allowed at the login
-	by       Authenticator // admitted the client; nil if another hook did
-	detached bool          // the login was in this run, but Client is one without a connection
+	by       Authenticator // the source that authenticated the client; nil if another hook did
+	detached bool          // the client logged in during this run, but Client has no connection
 }
 
 // RequestOf describes a client, without its password.
@@ -101,7 +100,7 @@ func RequestOf(cl *mqtt.Client) Request {
 	}
 	if addr := cl.RemoteIP(); addr.IsLoopback() {
 		r.Via = addr
-	} else if cl.Conn() == nil && r.Listener != "" { // see isOldWill; the address is not stored
+	} else if cl.Conn() == nil && r.Listener != "" { // see isRestoredWill; the address is not stored
 		r.Via = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
 	return r
@@ -113,9 +112,9 @@ func (r *Request) in(network netip.Prefix) bool {
 	return network.Contains(r.Remote.Addr()) || network.Bits() == 0 && network.Contains(r.Via)
 }
 
-// isOldWill reports whether the request is about the Will of a client that was connected
-// before a restart of the server: it has a listener or an address, and no connection.
-func (r *Request) isOldWill() bool {
+// isRestoredWill reports whether the request is for the Will of a client that was connected before a server
+// restart. Such a client has a listener or an address, but no connection.
+func (r *Request) isRestoredWill() bool {
 	return r.Action == Publish && r.isRestored()
 }
 
@@ -124,9 +123,9 @@ func (r *Request) isRestored() bool {
 	return !r.detached && r.Client != nil && r.Client.Conn() == nil && (r.Listener != "" || r.Remote != mqtt.Remote{})
 }
 
-// isLastWill reports whether the request is about the Will of a client whose connection has
-// ended, and that Will was allowed at login.
-func (r *Request) isLastWill() bool {
+// isAuthorizedWill reports whether the request is for the Will of a client whose connection is closing, and
+// that Will was allowed at login.
+func (r *Request) isAuthorizedWill() bool {
 	return r.Action == Publish && r.will != "" && r.Topic == r.will && r.Client.Ending()
 }
 
@@ -140,7 +139,7 @@ var secretKey = func() []byte {
 	return key
 }()
 
-// NewSecret makes a Secret of a password.
+// NewSecret creates a Secret from a password.
 func NewSecret(password []byte) (s Secret) {
 	h := hmac.New(sha256.New, secretKey)
 	h.Write(password)
@@ -151,8 +150,8 @@ func NewSecret(password []byte) (s Secret) {
 // Is reports in constant time whether two Secrets come from the same password.
 func (s Secret) Is(other Secret) bool { return subtle.ConstantTimeCompare(s.mac[:], other.mac[:]) == 1 }
 
-// remoteRule is a criterion about the address: any, this machine, a network,
-// an address with or without port, or a pattern with '*'.
+// remoteRule is a criterion about the address: any, localhost, a network, an address with or without port, or
+// a pattern with '*'.
 type remoteRule struct {
 	any, local bool
 	prefix     netip.Prefix
@@ -160,8 +159,8 @@ type remoteRule struct {
 	text       string
 }
 
-// parseRemoteRule reads "", "*", "localhost", "10.0.0.0/8", "::1",
-// "127.0.0.1:*", "[::1]:1883", and patterns with '*' such as "10.1.*".
+// parseRemoteRule parses "", "*", "localhost", "10.0.0.0/8", "::1", "127.0.0.1:*", "[::1]:1883", and patterns
+// with '*' such as "10.1.*".
 func parseRemoteRule(s string) (remoteRule, bool) {
 	if s == "" || s == "*" {
 		return remoteRule{any: true}, true

@@ -8,7 +8,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Detach keeps who the client is and who admitted it, without its connection and its cached decisions.
+// Detach returns a copy that has the client's identity and its authenticating source, but neither its
+// connection nor its cached decisions.
 func (id *identity) Detach() any {
 	r := id.request
 	r.detached = !r.isRestored()
@@ -16,27 +17,28 @@ func (id *identity) Detach() any {
 	return &identity{request: r, by: id.by}
 }
 
-// OnRevocationCheck refuses a client whose user is known to be deleted or disabled: no source would
-// admit it, and it was not admitted by something that cannot be asked, such as a token.
+// OnRevocationCheck rejects a client whose user is known to be deleted or disabled. That is the case if no
+// source would let it connect, and it was not authenticated by something that cannot be queried, such as a
+// token.
 func (h *Hook) OnRevocationCheck(cl *mqtt.Client) error {
 	id := h.identity(cl)
 	r, sole := id.request, h.options.SoleAuthenticator
 	if id.by == nil && (!r.isRestored() || sole == nil || !sole(r.Listener)) {
-		return nil // another hook may have admitted it
+		return nil // another hook may have authenticated it
 	}
 	r.Action = Connect
 	ctx, cancel := h.context()
 	defer cancel()
 	for _, a := range h.chain.authenticators {
-		admitted, err := false, errors.ErrUnsupported
+		allowed, err := false, errors.ErrUnsupported
 		if users, ok := a.(UserChecker); ok {
-			admitted, err = users.CheckUser(ctx, &r)
+			allowed, err = users.CheckUser(ctx, &r)
 		}
 		switch unsupported := errors.Is(err, errors.ErrUnsupported); {
-		case admitted, unsupported && (id.by == nil || id.by == a):
+		case allowed, unsupported && (id.by == nil || id.by == a):
 			return nil
 		case err != nil && !unsupported:
-			return notKnown(fmt.Errorf("access source %s: %w", a.Name(), err))
+			return unavailableError(fmt.Errorf("access source %s: %w", a.Name(), err))
 		}
 	}
 	return fmt.Errorf("%w: the user is deleted or disabled", packets.ErrNotAuthorized)
@@ -46,10 +48,10 @@ func (h *Hook) OnRevocationCheck(cl *mqtt.Client) error {
 // otherwise a client that may receive nothing could keep all others from subscribing.
 func (h *Hook) OnExclusiveCheck(cl *mqtt.Client, filter string) error {
 	id := h.identity(cl)
-	v, err := h.decide(id, question{filter, Subscribe})
+	v, err := h.decide(id, cacheKey{filter, Subscribe})
 	switch {
-	case cannotTell(err):
-		return notKnown(err)
+	case isUnavailable(err):
+		return unavailableError(err)
 	case err != nil:
 		return err
 	case v.Decision == mqtt.Allow, v.Decision == mqtt.Pass && (h.options.PassUndecided || v.ByLogin && id.request.isRestored()):

@@ -8,23 +8,22 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Rights are what one user may do, as a database or a token states them: Filters, of
-// which the most specific one decides as in a Ledger, or Rules, of which the first
-// match decides. In both %c stands for the ClientID and %u for the user name of the
-// requester, as in an ACL file.
+// Rights holds one user's permissions, as a database or a token states them. They are either Filters, of
+// which the most specific decides as in a Ledger, or Rules, of which the first match decides. In both, %c
+// stands for the ClientID and %u for the user name, as in an ACL file.
 type Rights struct {
 	Filters Filters
 	Rules   []Right
 	// Receive, if not nil, holds the Rules for deliveries, where they differ from
 	// those for SUBSCRIBE.
 	Receive []Right
-	// Everything is allowed, whatever the rest says.
+	// Everything marks a superuser, who is allowed everything regardless of the other fields.
 	Everything bool
 
 	complete bool // see Verdict
 }
 
-// Right is one of the Rules.
+// Right is one permission rule in Rights.Rules.
 type Right struct {
 	Filter string
 	Access Access // the directions it applies to
@@ -34,7 +33,7 @@ type Right struct {
 	// matches.
 	Exact bool
 
-	anyTopic bool // it denies whatever the topic is, those that begin with $ too
+	anyTopic bool // it denies every topic, including those that begin with $
 }
 
 // UserRules are compiled Rights. They are immutable.
@@ -43,23 +42,23 @@ type UserRules struct {
 	complete   bool
 	where      string
 	filters    *rules[*ledgerACL]
-	ordered    *rules[*right]
-	receive    *rules[*right] // nil: ordered
+	ordered    *rules[*permission]
+	receive    *rules[*permission] // nil: use ordered
 }
 
-// Compile prepares the rights for use; where names them in logs and explanations. An
-// invalid filter allows nothing; if a deny filter is invalid, nothing at all is
-// allowed. The error lists all invalid filters, and the rules can still be used.
-func (x *Rights) Compile(where string) (*UserRules, error) {
-	u := &UserRules{where: where, everything: x.Everything, complete: x.complete}
+// Compile prepares the permissions for use; where identifies them in logs and explanations. An invalid filter
+// allows nothing; if a deny filter is invalid, nothing at all is allowed. The error lists all invalid
+// filters, and the rules can still be used.
+func (rs *Rights) Compile(where string) (*UserRules, error) {
+	u := &UserRules{where: where, everything: rs.Everything, complete: rs.complete}
 	acl := &ledgerACL{criteria: newCriteria(where, "", "", "")}
-	var mistakes []error
+	var errs []error
 	denies := false
 	wrong := func(err error, deny bool) {
-		mistakes = append(mistakes, fmt.Errorf("%s: %w", where, err))
+		errs = append(errs, fmt.Errorf("%s: %w", where, err))
 		denies = denies || deny
 	}
-	for filter, access := range x.Filters {
+	for filter, access := range rs.Filters {
 		p, err := parsePattern(string(filter))
 		if err == nil && access > ReadWrite {
 			err = fmt.Errorf("topic %q: access %d, want 0 (deny), 1 (read), 2 (write) or 3 (both)", filter, access)
@@ -74,8 +73,8 @@ func (x *Rights) Compile(where string) (*UserRules, error) {
 		acl.sort()
 		u.filters = newRules([]*ledgerACL{acl})
 	}
-	compile := func(list []Right) *rules[*right] {
-		var all []*right
+	compile := func(list []Right) *rules[*permission] {
+		var all []*permission
 		for _, one := range list {
 			p, err := parsePattern(one.Filter)
 			if err != nil {
@@ -85,21 +84,21 @@ func (x *Rights) Compile(where string) (*UserRules, error) {
 			if one.Exact {
 				p = pattern{text: one.Filter}
 			}
-			all = append(all, &right{Right: one, where: where, topics: []pattern{p}})
+			all = append(all, &permission{Right: one, where: where, topics: []pattern{p}})
 		}
 		return newRules(all)
 	}
-	u.ordered = compile(x.Rules)
-	if x.Receive != nil {
-		u.receive = compile(x.Receive)
+	u.ordered = compile(rs.Rules)
+	if rs.Receive != nil {
+		u.receive = compile(rs.Receive)
 	}
 	if denies {
-		u.filters, u.ordered, u.receive, u.complete = nil, newRules([]*right{}), nil, true
+		u.filters, u.ordered, u.receive, u.complete = nil, newRules([]*permission{}), nil, true
 	}
-	return u, errors.Join(mistakes...)
+	return u, errors.Join(errs...)
 }
 
-// Authorize decides about Publish, Subscribe and Receive, from memory.
+// Authorize decides on Publish, Subscribe and Receive, without blocking.
 func (u *UserRules) Authorize(r *Request) Verdict {
 	switch {
 	case u.everything:
@@ -134,63 +133,63 @@ func (u *UserRules) Explain(r *Request) []Step {
 	return u.ordered.explain(r)
 }
 
-// right is a compiled Right.
-type right struct {
+// permission is a compiled Right.
+type permission struct {
 	Right
 	where  string
-	topics []pattern // one
+	topics []pattern // exactly one
 }
 
-func (x *right) place() (where, text string) {
+func (rs *permission) location() (where, text string) {
 	text = "allow "
-	if x.Deny {
+	if rs.Deny {
 		text = "deny "
 	}
-	return x.where, text + x.Access.String() + " " + x.Filter
+	return rs.where, text + rs.Access.String() + " " + rs.Filter
 }
 
-func (*right) about() (clientID, username string) { return "", "" }
+func (*permission) subject() (clientID, username string) { return "", "" }
 
-func (*right) byAddress() bool { return false }
+func (*permission) byAddress() bool { return false }
 
-func (x *right) patterns() []pattern {
-	if x.anyTopic {
+func (rs *permission) patterns() []pattern {
+	if rs.anyTopic {
 		return nil
 	}
-	return x.topics
+	return rs.topics
 }
 
-func (x *right) answer(r *Request) answer {
+func (rs *permission) evaluate(r *Request) ruleResult {
 	switch {
-	case x.Access&r.Action.access() == 0:
-		return answer{mqtt.Pass, false, "it is about the other direction"}
-	case x.anyTopic:
-		return answer{mqtt.Deny, false, "its topic begins with a placeholder that is not filled in"}
-	case x.Exact && !x.isAbout(r):
-		return answer{mqtt.Pass, false, "it is about this very topic or filter"}
+	case rs.Access&r.Action.access() == 0:
+		return ruleResult{mqtt.Pass, false, "it is about the other direction"}
+	case rs.anyTopic:
+		return ruleResult{mqtt.Deny, false, "its topic begins with a placeholder that is not filled in"}
+	case rs.Exact && !rs.appliesTo(r):
+		return ruleResult{mqtt.Pass, false, "it is about this very topic or filter"}
 	}
-	return answerBy(x.topics, !x.Deny, r)
+	return evaluateTopics(rs.topics, !rs.Deny, r)
 }
 
-// isAbout reports whether an Exact right applies to a request.
-func (x *right) isAbout(r *Request) bool {
+// appliesTo reports whether an Exact rule applies to a request.
+func (rs *permission) appliesTo(r *Request) bool {
 	if r.Action == Receive {
-		return !x.Deny
+		return !rs.Deny
 	}
-	return r.Topic == x.Filter
+	return r.Topic == rs.Filter
 }
 
 // AddFilter adds a filter with its access in digits, as comqtt stores it. If the
 // same filter is added twice, a deny wins; otherwise both apply.
-func (x *Rights) AddFilter(filter, access string) {
-	number := Access(255) // is refused by Compile
+func (rs *Rights) AddFilter(filter, access string) {
+	number := Access(255) // invalid, so Compile rejects it
 	if len(access) == 1 && access[0] >= '0' && access[0] <= '3' {
 		number = Access(access[0] - '0')
 	}
-	if x.Filters == nil {
-		x.Filters = Filters{}
+	if rs.Filters == nil {
+		rs.Filters = Filters{}
 	}
-	before, twice := x.Filters[RString(filter)]
+	before, twice := rs.Filters[RString(filter)]
 	switch {
 	case !twice:
 	case number == Deny || before == Deny:
@@ -198,7 +197,7 @@ func (x *Rights) AddFilter(filter, access string) {
 	default:
 		number |= before
 	}
-	x.Filters[RString(filter)] = number
+	rs.Filters[RString(filter)] = number
 }
 
 // RuleText is a rule in EMQX's format.
@@ -206,12 +205,12 @@ type RuleText struct {
 	Permission string // allow or deny
 	Action     string // publish or pub, subscribe or sub, all
 	Topic      string // with ${clientid} and ${username}, or after "eq "
-	Limited    bool   // applies only to certain QoS levels, addresses and the like
+	Limited    bool   // restricted to certain QoS levels, addresses and the like
 }
 
 // AddRule adds a rule. A rule that is limited, or uses unknown words or placeholders, applies only
 // if it denies. Such a placeholder then stands for any levels up to the end of the topic.
-func (x *Rights) AddRule(t RuleText) {
+func (rs *Rights) AddRule(t RuleText) {
 	access, known := map[string]Access{"publish": WriteOnly, "pub": WriteOnly, "subscribe": ReadOnly, "sub": ReadOnly, "all": ReadWrite, "": ReadWrite}[strings.ToLower(t.Action)]
 	allows := strings.EqualFold(t.Permission, "allow")
 	if allows && (t.Limited || !known) {
@@ -232,5 +231,5 @@ func (x *Rights) AddRule(t RuleText) {
 		above := one.Filter[:strings.LastIndexByte(one.Filter[:at[0]], '/')+1]
 		one.Filter, one.anyTopic = above+"+/#", above == ""
 	}
-	x.Rules = append(x.Rules, one)
+	rs.Rules = append(rs.Rules, one)
 }

@@ -6,13 +6,13 @@ import (
 	"strconv"
 )
 
-var errRights = errors.New("rights are neither a list of permission, action and topic, nor an object of pub, sub and all, nor one of filters and numbers")
+var errPermissions = errors.New("rights are neither a list of permission, action and topic, nor an object of pub, sub and all, nor one of filters and numbers")
 
-// UnmarshalJSON reads rights in one of three forms: EMQX's list of rules, its older lists
-// of topics by action, or comqtt's filters with numbers.
+// UnmarshalJSON parses permissions in one of three forms: EMQX's list of rules, its older lists of topics by
+// action, or comqtt's filters with numbers.
 // https://docs.emqx.com/en/emqx/latest/access-control/authn/acl.html
-func (x *Rights) UnmarshalJSON(text []byte) error {
-	*x = Rights{}
+func (rs *Rights) UnmarshalJSON(text []byte) error {
+	*rs = Rights{}
 	var rules []struct {
 		Permission, Action, Topic string
 		Topics                    []string
@@ -24,30 +24,30 @@ func (x *Rights) UnmarshalJSON(text []byte) error {
 				r.Topics = []string{r.Topic}
 			}
 			for _, topic := range r.Topics {
-				x.AddRule(RuleText{Permission: r.Permission, Action: r.Action, Topic: topic, Limited: r.QoS != nil || r.Retain != nil || r.IPAddr != nil})
+				rs.AddRule(RuleText{Permission: r.Permission, Action: r.Action, Topic: topic, Limited: r.QoS != nil || r.Retain != nil || r.IPAddr != nil})
 			}
 		}
 		return nil
 	}
 	var lists map[string][]string
 	if json.Unmarshal(text, &lists) == nil {
-		x.complete = true
+		rs.complete = true
 		for name, topics := range lists {
 			if name != "pub" && name != "sub" && name != "all" {
-				return errRights
+				return errPermissions
 			}
 			for _, topic := range topics {
-				x.AddRule(RuleText{Permission: "allow", Action: name, Topic: topic})
+				rs.AddRule(RuleText{Permission: "allow", Action: name, Topic: topic})
 			}
 		}
 		return nil
 	}
 	var filters map[string]int
 	if json.Unmarshal(text, &filters) != nil {
-		return errRights
+		return errPermissions
 	}
 	for filter, access := range filters {
-		x.AddFilter(filter, strconv.Itoa(access))
+		rs.AddFilter(filter, strconv.Itoa(access))
 	}
 	return nil
 }

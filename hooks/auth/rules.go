@@ -7,15 +7,15 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// rule is the interface that rules needs from a rule in a file.
+// rule is one entry of an ordered rule list, in any format.
 type rule interface {
-	// answer decides about r.
-	answer(r *Request) answer
-	// place returns the rule's location and text.
-	place() (where, text string)
-	// about returns the one ClientID, or else the one user name, that the rule
-	// applies to; both are empty if it may apply to several.
-	about() (clientID, username string)
+	// evaluate returns the rule's result for r.
+	evaluate(r *Request) ruleResult
+	// location returns where the rule is, and its text.
+	location() (where, text string)
+	// subject returns the one ClientID, or else the one user name, that the rule applies to. Both are empty
+	// if it may apply to several.
+	subject() (clientID, username string)
 	// byAddress reports whether the rule applies to some addresses only.
 	byAddress() bool
 	// patterns returns the rule's topics; it passes on requests outside them. None means
@@ -23,23 +23,23 @@ type rule interface {
 	patterns() []pattern
 }
 
-// answer is what a rule says to a request.
-type answer struct {
+// ruleResult is a rule's result for a request.
+type ruleResult struct {
 	decision mqtt.Decision
 	narrower bool   // the rule denies a part of the requested filter
 	why      string // a constant, so it costs nothing if unused
 }
 
-// ask returns a rule's answer. A rule for the address that relays the client applies its
-// denials to the client, but grants it nothing.
-func ask(rule rule, r *Request) answer {
-	a := rule.answer(r)
+// evaluateRule returns a rule's result. A rule for the address that relays the client applies its denials to
+// the client, but grants it nothing.
+func evaluateRule(rule rule, r *Request) ruleResult {
+	a := rule.evaluate(r)
 	if a.decision != mqtt.Pass || !r.Via.IsValid() || !rule.byAddress() {
 		return a
 	}
 	there := *r
 	there.Remote = mqtt.Remote{AddrPort: netip.AddrPortFrom(r.Via, 0), Local: true}
-	b := rule.answer(&there)
+	b := rule.evaluate(&there)
 	if b.decision == mqtt.Deny {
 		return b
 	}
@@ -47,9 +47,8 @@ func ask(rule rule, r *Request) answer {
 	return a
 }
 
-// rules is an ordered list of rules, indexed by whom they apply to, so that the rules of
-// thousands of others cost a client nothing, and by topic where one client has many. It is
-// immutable.
+// rules is an immutable, ordered list of rules. It is indexed by client ID and user name, so that thousands
+// of rules for others cost a client nothing, and by topic where one client has many.
 type rules[R rule] struct {
 	all        []R
 	byClientID map[string]*ruleList
@@ -60,28 +59,28 @@ type rules[R rule] struct {
 // ruleList holds the indexes of the rules for one client or user, in order.
 type ruleList struct {
 	all     []int
-	byTopic *topicTree // nil if few are about topics
+	byTopic *topicTree // nil if only a few rules have topics
 }
 
 func newRules[R rule](all []R) *rules[R] {
-	x := &rules[R]{all: all, byClientID: make(map[string]*ruleList), byUsername: make(map[string]*ruleList)}
+	rs := &rules[R]{all: all, byClientID: make(map[string]*ruleList), byUsername: make(map[string]*ruleList)}
 	for i, rule := range all {
-		list := &x.others
-		switch clientID, username := rule.about(); {
+		list := &rs.others
+		switch clientID, username := rule.subject(); {
 		case clientID != "":
-			list = listOf(x.byClientID, clientID)
+			list = listOf(rs.byClientID, clientID)
 		case username != "":
-			list = listOf(x.byUsername, username)
+			list = listOf(rs.byUsername, username)
 		}
 		list.all = append(list.all, i)
 	}
-	x.sortByTopic(&x.others)
-	for _, lists := range []map[string]*ruleList{x.byClientID, x.byUsername} {
+	rs.sortByTopic(&rs.others)
+	for _, lists := range []map[string]*ruleList{rs.byClientID, rs.byUsername} {
 		for _, list := range lists {
-			x.sortByTopic(list)
+			rs.sortByTopic(list)
 		}
 	}
-	return x
+	return rs
 }
 
 func listOf(lists map[string]*ruleList, name string) *ruleList {
@@ -94,13 +93,13 @@ func listOf(lists map[string]*ruleList, name string) *ruleList {
 }
 
 // sortByTopic builds the topic tree for a long list.
-func (x *rules[R]) sortByTopic(list *ruleList) {
+func (rs *rules[R]) sortByTopic(list *ruleList) {
 	if len(list.all) < manyTopics {
 		return
 	}
 	tree, found := new(topicTree), 0
 	for _, i := range list.all {
-		patterns := x.all[i].patterns()
+		patterns := rs.all[i].patterns()
 		if len(patterns) == 0 {
 			tree.put(&pattern{text: "#"}, 0, i)
 			continue
@@ -115,7 +114,7 @@ func (x *rules[R]) sortByTopic(list *ruleList) {
 	}
 }
 
-// of returns the rules that may have an answer to r, in order.
+// of returns the indexes of the rules that may apply to r, in order.
 func (l *ruleList) of(r *Request) []int {
 	switch {
 	case l == nil:
@@ -126,10 +125,10 @@ func (l *ruleList) of(r *Request) []int {
 	return l.byTopic.find(r.Topic)
 }
 
-// of returns the rules that may have an answer to r, in order.
-func (x *rules[R]) of(r *Request) iter.Seq[R] {
+// of returns the rules that may apply to r, in order.
+func (rs *rules[R]) of(r *Request) iter.Seq[R] {
 	return func(yield func(R) bool) {
-		lists := [][]int{x.byClientID[r.ClientID].of(r), x.byUsername[r.Username].of(r), x.others.of(r)}
+		lists := [][]int{rs.byClientID[r.ClientID].of(r), rs.byUsername[r.Username].of(r), rs.others.of(r)}
 		for {
 			var next *[]int
 			for i := range lists {
@@ -137,7 +136,7 @@ func (x *rules[R]) of(r *Request) iter.Seq[R] {
 					next = list
 				}
 			}
-			if next == nil || !yield(x.all[(*next)[0]]) {
+			if next == nil || !yield(rs.all[(*next)[0]]) {
 				return
 			}
 			*next = (*next)[1:]
@@ -146,25 +145,25 @@ func (x *rules[R]) of(r *Request) iter.Seq[R] {
 }
 
 // decide evaluates the rules in order; the first Allow or Deny wins.
-func (x *rules[R]) decide(r *Request) Verdict {
+func (rs *rules[R]) decide(r *Request) Verdict {
 	var v Verdict
-	for rule := range x.of(r) {
-		a := ask(rule, r)
+	for rule := range rs.of(r) {
+		a := evaluateRule(rule, r)
 		v.Narrower = v.Narrower || a.narrower
 		if a.decision != mqtt.Pass {
 			v.Decision, v.whole = a.decision, a.decision == mqtt.Allow
-			v.Rule, _ = rule.place()
+			v.Rule, _ = rule.location()
 			break
 		}
 	}
 	return v
 }
 
-// explain shows every rule before the one that decides, and that one.
-func (x *rules[R]) explain(r *Request) (steps []Step) {
-	for _, rule := range x.all {
-		a := ask(rule, r)
-		where, text := rule.place()
+// explain returns a step for each rule up to and including the one that decides.
+func (rs *rules[R]) explain(r *Request) (steps []Step) {
+	for _, rule := range rs.all {
+		a := evaluateRule(rule, r)
+		where, text := rule.location()
 		steps = append(steps, Step{Rule: where, Text: text, Decision: a.decision, Why: a.why})
 		if a.decision != mqtt.Pass {
 			break

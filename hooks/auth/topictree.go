@@ -12,54 +12,54 @@ import (
 // than they do.
 const manyTopics = 100
 
-// topicTree looks up patterns for a requested topic or filter, level by level. It may
-// find some that have nothing in common with it, and never misses one that has.
+// topicTree is a trie that finds the patterns for a requested topic or filter. It may return false positives,
+// but never misses a pattern that overlaps the request.
 type topicTree struct {
-	ends  []int // indexes of the patterns that end here
-	below map[string]*topicTree
+	ends     []int // indexes of the patterns that end here
+	children map[string]*topicTree
 }
 
-// put adds a pattern, whose levels from n on belong here.
-func (x *topicTree) put(p *pattern, n, number int) {
+// put adds a pattern with the given index, starting at its level n.
+func (t *topicTree) put(p *pattern, n, index int) {
 	level, more := topics.Level(p.text, n)
 	if !more {
-		x.ends = append(x.ends, number)
+		t.ends = append(t.ends, index)
 		return
 	}
 	whole := (p.client || p.username) && strings.Contains(level, "%") // an identity may have several levels
 	if whole {
 		level = "#"
 	}
-	next := x.below[level]
+	next := t.children[level]
 	if next == nil {
 		next = new(topicTree)
-		if x.below == nil {
-			x.below = make(map[string]*topicTree)
+		if t.children == nil {
+			t.children = make(map[string]*topicTree)
 		}
-		x.below[level] = next
+		t.children[level] = next
 	}
 	if whole {
-		next.ends = append(next.ends, number)
+		next.ends = append(next.ends, index)
 		return
 	}
-	next.put(p, n+1, number)
+	next.put(p, n+1, index)
 }
 
-// find returns the numbers of the patterns that may concern a topic or filter, in order.
-func (x *topicTree) find(topic string) []int {
-	found := x.collect(topic, 0, nil)
+// find returns the indexes of the patterns that may overlap a topic or filter, in order.
+func (t *topicTree) find(topic string) []int {
+	found := t.collect(topic, 0, nil)
 	slices.Sort(found)
 	return slices.Compact(found)
 }
 
-// collect adds those that may match the topic's levels from n on.
-func (x *topicTree) collect(topic string, n int, found []int) []int {
-	if rest := x.below["#"]; rest != nil {
+// collect appends the patterns that may match the topic's levels from n on.
+func (t *topicTree) collect(topic string, n int, found []int) []int {
+	if rest := t.children["#"]; rest != nil {
 		found = append(found, rest.ends...)
 	}
 	level, more := topics.Level(topic, n)
 	if !more || level == "#" {
-		found = append(found, x.ends...)
+		found = append(found, t.ends...)
 	}
 	switch {
 	case !more:
@@ -67,14 +67,14 @@ func (x *topicTree) collect(topic string, n int, found []int) []int {
 		if level == "+" {
 			n++
 		}
-		for word, next := range x.below {
+		for word, next := range t.children {
 			if word != "#" {
 				found = next.collect(topic, n, found)
 			}
 		}
 	default:
 		for _, word := range [...]string{"+", level} {
-			if next := x.below[word]; next != nil {
+			if next := t.children[word]; next != nil {
 				found = next.collect(topic, n+1, found)
 			}
 		}

@@ -10,24 +10,24 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Authorize decides from what was read at login. It queries the Backend only for
-// clients admitted by another source.
+// Authorize decides from the data cached at login. It queries the Backend only for clients that another
+// source has authenticated, and for topics that a Decider must decide.
 func (s *Source) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, error) {
 	key := s.backend.Key(r)
 	if s.o.WithoutRights || key == "" {
 		return auth.Verdict{NoRules: s.o.WithoutRights}, nil
 	}
-	find := s.known
+	find := s.cached
 	if r.Action == auth.Subscribe {
 		find = s.needed
 	}
 	e := find(key)
 	if e == nil {
 		if r.Action == auth.Receive && r.Client != nil { // without a client this is an operator's query, which may block
-			return auth.Verdict{Decision: mqtt.Deny}, errNotAsked
+			return auth.Verdict{Decision: mqtt.Deny}, errNotCached
 		}
 		var err error
-		if e, err = s.readAdmitted(ctx, key, r); err != nil {
+		if e, err = s.readForeign(ctx, key, r); err != nil {
 			return auth.Verdict{Decision: mqtt.Deny}, err
 		}
 	}
@@ -45,14 +45,14 @@ func (s *Source) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, 
 	return v, nil
 }
 
-// errNotAsked is returned for a delivery to an unknown client: the Backend is not
-// queried, as server locks may be held.
-var errNotAsked = fmt.Errorf("%w: it was not asked about the client yet", packets.ErrServerUnavailable)
+// errNotCached is returned for a delivery to a client that is not in the cache. The Backend is not queried,
+// because server locks may be held.
+var errNotCached = fmt.Errorf("%w: it was not asked about the client yet", packets.ErrServerUnavailable)
 
-// Explain shows the user's rights that were evaluated, and how old they are.
+// Explain shows the user's permissions that were evaluated, and their age.
 func (s *Source) Explain(r *auth.Request) []auth.Step {
 	state := auth.Step{Rule: s.o.Name, Why: "the client does not say who it is"}
-	e := s.known(s.backend.Key(r))
+	e := s.cached(s.backend.Key(r))
 	switch {
 	case s.o.WithoutRights && r.Action != auth.Connect:
 		state.Why = "it has no rights to say"
@@ -60,7 +60,7 @@ func (s *Source) Explain(r *auth.Request) []auth.Step {
 	case e.user == nil:
 		state.Why = "it does not know the user"
 	default:
-		state.Why = fmt.Sprintf("it knows the user, as read %v ago", time.Since(e.asked).Round(time.Second))
+		state.Why = fmt.Sprintf("it knows the user, as read %v ago", time.Since(e.fetchedAt).Round(time.Second))
 	}
 	if err := s.Stats().Err; err != nil {
 		state.Why += "; it is away: " + err.Error()
@@ -71,7 +71,7 @@ func (s *Source) Explain(r *auth.Request) []auth.Step {
 	steps := append([]auth.Step{state}, e.rules.Explain(r)...)
 	if _, decides := s.decider(); decides && steps[len(steps)-1].Decision == mqtt.Pass {
 		steps[0].Why += ", and is asked about each topic"
-		steps = append(steps, e.answers.explain(r)...)
+		steps = append(steps, e.decisions.explain(r)...)
 	}
 	return steps
 }

@@ -143,8 +143,8 @@ func TestDeliveryToUnread(t *testing.T) {
 	b := &fake{}
 	s := open(t, b, Options{})
 	r := &auth.Request{Username: "bob", Client: mqtt.New(nil).NewClient(nil, "l", "c", false), Action: auth.Receive, Topic: "a"}
-	if v, err := s.Authorize(t.Context(), r); !errors.Is(err, packets.ErrServerUnavailable) || b.asked.Load() != 0 {
-		t.Errorf("%+v, %v after %d questions", v, err, b.asked.Load())
+	if v, err := s.Authorize(t.Context(), r); !errors.Is(err, packets.ErrServerUnavailable) || b.fetchedAt.Load() != 0 {
+		t.Errorf("%+v, %v after %d questions", v, err, b.fetchedAt.Load())
 	}
 }
 
@@ -191,7 +191,7 @@ func TestReturnWhileAway(t *testing.T) {
 		}
 		dial(t, s, "new", "bob", "").Disconnect(packets.CodeSuccess)
 		users.fail(nil)
-		<-time.After(2 * tryAgain)
+		<-time.After(2 * retryInterval)
 		wantMessage(t, dial(t, s, "c", "bob", ""), "a")
 	})
 }
@@ -231,7 +231,7 @@ func TestAdmitKnownByJudge(t *testing.T) {
 		login(mqtt.Deny)
 
 		b.fail(nil)
-		<-time.After(tryAgain)
+		<-time.After(retryInterval)
 		login(mqtt.Allow)
 		b.put("ann", User{Password: "new"})
 		login(mqtt.Pass)

@@ -1,9 +1,8 @@
-// Package directory turns a store of users and their rights, such as a database, into
-// an access source. A Backend looks up a user in a single query, and a Source does the
-// rest: it compares passwords, merges concurrent logins of a user into one query,
-// caches and periodically refreshes the data of connected clients so that publishing
-// and delivery never wait, and tracks when the Backend is unavailable. Packages
-// postgresql, mysql, redis and httpauth provide Backends.
+// Package directory turns a store of users and permissions, such as a database, into an authentication
+// backend for package auth. A Backend looks up a user in a single query, and a Source does the rest. It
+// verifies passwords, merges concurrent logins of a user into one query, caches and periodically refreshes
+// the data of connected clients so that publishing and delivery never wait, and tracks when the Backend is
+// unavailable. Packages postgresql, mysql, redis and httpauth provide Backends.
 package directory
 
 import (
@@ -27,7 +26,7 @@ type Backend interface {
 	// Ping returns an error if the Backend cannot be queried. An outage ends only with a
 	// successful Ping or an answer.
 	Ping(ctx context.Context) error
-	// Close ends its connections.
+	// Close closes its connections.
 	Close() error
 }
 
@@ -35,24 +34,24 @@ type Backend interface {
 // is available.
 var ErrNoAnswer = errors.New("it has no answer")
 
-// Judge is a Backend that compares passwords itself.
+// Judge is a Backend that verifies passwords itself, such as an HTTP service.
 type Judge interface {
 	Backend
-	// Login returns the user of a client with the right password, else nil. A Refused
-	// user is neither passed on to other sources nor cached.
+	// Login returns the client's user if the password is correct, and otherwise nil. A Refused user is
+	// neither passed on to other sources nor cached.
 	Login(ctx context.Context, r *auth.Request) (*User, error)
 }
 
 // User is a Backend's record of a user. It must not be modified.
 type User struct {
-	// Password is the stored password, in Options.Format, and Salt is its salt. An
-	// empty Password admits nobody.
+	// Password is the stored password, in Options.Format, and Salt is its salt. An empty Password never
+	// matches.
 	Password, Salt string
-	// Refused keeps the user out, whatever the password is.
+	// Refused disables the user, regardless of the password.
 	Refused bool
-	// Rights are what the user may do.
+	// Rights holds the user's permissions.
 	Rights auth.Rights
-	// Expires, if not zero, is when the login and the client's connection end.
+	// Expires, if not zero, is when the login expires and the client's connection is closed.
 	Expires time.Time
 	// ByLogin reports whether a Judge returned this at a login. It then stays valid until the
 	// next login and is not refreshed.

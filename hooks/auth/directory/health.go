@@ -10,101 +10,98 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// tryAgain is how often an unavailable Backend is retried, by one client on behalf of all.
-const tryAgain = time.Second
+// retryInterval is how often an unavailable Backend is retried, by one client on behalf of all.
+const retryInterval = time.Second
 
-// health tracks whether a Backend is unavailable, so that clients do not each wait
+// health is a circuit breaker. It tracks whether a Backend is unavailable, so that clients do not each wait
 // for the timeout.
 type health struct {
-	mu                  sync.Mutex
-	err                 error     // why it is unavailable; nil if it is available
-	since               time.Time // when that began
-	next                time.Time // time of the next attempt
-	complained          time.Time // when a failed query was last logged
-	answered            time.Time // start time of the latest query that was answered
-	questions, failures uint64
+	mu                sync.Mutex
+	err               error     // why it is unavailable; nil if it is available
+	since             time.Time // when that began
+	next              time.Time // time of the next attempt
+	loggedAt          time.Time // when a failed query was last logged
+	answered          time.Time // start time of the latest query that was answered
+	queries, failures uint64
 }
 
-// turn is the change of state that a result caused.
-type turn byte
+// transition is the change of state that a result caused.
+type transition byte
 
 const (
-	asBefore turn = iota
-	wentAway
-	cameBack
+	unchanged transition = iota
+	wentDown
+	recovered
 )
 
-// admit refuses queries while the Backend is unavailable, except for one per second.
-func (h *health) admit(now time.Time) error {
+// allow rejects queries while the Backend is unavailable, except for one per second.
+func (h *health) allow(now time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.err != nil && now.Before(h.next) {
 		return fmt.Errorf("%w: away since %s: %w", packets.ErrServerUnavailable, h.since.Format(time.TimeOnly), h.err)
 	}
-	h.next = now.Add(tryAgain)
+	h.next = now.Add(retryInterval)
 	return nil
 }
 
-// away returns why the Backend is unavailable, nil if it is not.
-func (h *health) away() error {
+// outage returns why the Backend is unavailable, or nil.
+func (h *health) outage() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.err
 }
 
-// complain reports whether to log a failed query: at most once a second, as every
-// PUBLISH may cause one.
-func (h *health) complain(now time.Time) bool {
+// shouldLog reports whether to log a failed query: at most once a second, as every PUBLISH may cause one.
+func (h *health) shouldLog(now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now.Sub(h.complained) < time.Second {
+	if now.Sub(h.loggedAt) < time.Second {
 		return false
 	}
-	h.complained = now
+	h.loggedAt = now
 	return true
 }
 
-// note records the result of a query. A Backend that has answered other queries since this
-// one began is slow, not unavailable. Having no answer to one query neither starts nor ends
-// an outage.
-func (h *health) note(asked time.Time, err error) turn {
+// record records the result of a query. A Backend that has answered other queries since this one began is
+// slow, not unavailable. ErrNoAnswer neither starts nor ends an outage.
+func (h *health) record(fetchedAt time.Time, err error) transition {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if errors.Is(err, context.Canceled) { // the Source was stopped
-		return asBefore
+		return unchanged
 	}
-	h.questions++
+	h.queries++
 	if err != nil {
 		h.failures++
-		h.next = time.Now().Add(tryAgain) // a caller checking many clients waits for one timeout, not one per client
-		if errors.Is(err, ErrNoAnswer) || h.err != nil || h.answered.After(asked) {
-			return asBefore
+		h.next = time.Now().Add(retryInterval) // a caller checking many clients waits for one timeout, not one per client
+		if errors.Is(err, ErrNoAnswer) || h.err != nil || h.answered.After(fetchedAt) {
+			return unchanged
 		}
 		h.err, h.since = err, time.Now()
-		return wentAway
+		return wentDown
 	}
 	was, first := h.err, h.answered.IsZero()
 	h.err = nil
-	if asked.After(h.answered) {
-		h.answered = asked
+	if fetchedAt.After(h.answered) {
+		h.answered = fetchedAt
 	}
 	if was != nil || first {
-		return cameBack
+		return recovered
 	}
-	return asBefore
+	return unchanged
 }
 
-// Stats are the statistics of a Source.
+// Stats holds the statistics of a Source.
 type Stats struct {
-	// Err says why the Backend is unavailable, nil if it is available; Since is
-	// when the outage began.
+	// Err is why the Backend is unavailable, nil if it is available; Since is when the outage began.
 	Err   error
 	Since time.Time
-	// Questions counts queries to the Backend; Failures, those with no answer.
+	// Questions counts the queries to the Backend, and Failures those that failed.
 	Questions, Failures uint64
 	// Users is the number of cached users.
 	Users int
-	// Waiting is the number of logins that wait for their turn to ask or to hash.
+	// Waiting is the number of logins that are queued for a query or a password hash.
 	Waiting int
 }
 
@@ -116,7 +113,7 @@ func (s *Source) Stats() Stats {
 	h := &s.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	st := Stats{Err: h.err, Questions: h.questions, Failures: h.failures, Users: users, Waiting: s.asking.Waiting() + s.hashing.Waiting()}
+	st := Stats{Err: h.err, Questions: h.queries, Failures: h.failures, Users: users, Waiting: s.querying.Waiting() + s.hashing.Waiting()}
 	if h.err != nil {
 		st.Since = h.since
 	}

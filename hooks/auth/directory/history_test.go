@@ -313,7 +313,7 @@ func (c *party) read(conn net.Conn) {
 		}
 		switch pk := pk.(type) {
 		case *packets.Publish:
-			c.note(pk.Topic)
+			c.record(pk.Topic)
 			if pk.QoS == 1 {
 				c.send(&packets.Puback{PacketID: pk.PacketID})
 			} else {
@@ -339,11 +339,11 @@ func (c *party) read(conn net.Conn) {
 
 func (c *party) acknowledged(id uint16, code packets.Code) {
 	if !code.Failed() {
-		c.note(topicOf(id))
+		c.record(topicOf(id))
 	}
 }
 
-func (c *party) note(topic string) {
+func (c *party) record(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.topics == nil {

@@ -14,21 +14,21 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Authenticate checks the password if the client's user exists, and passes
-// otherwise. It waits for the Backend and for its turn to hash: for a connected client
-// beyond the end of ctx, since Options.Timeout bounds each query.
+// Authenticate verifies the password if the client's user exists, and passes otherwise. It may queue for the
+// Backend and for a hashing slot. For a connected client it keeps waiting after ctx is done, since
+// Options.Timeout bounds each query.
 func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decision, string, error) {
 	key := s.backend.Key(r)
 	if key == "" {
 		return mqtt.Pass, "", nil
 	}
-	if logsIn(r) {
+	if isLogin(r) {
 		defer r.Client.PauseConnectTimeout()()
 	}
 	e, ok, err := s.login(ctx, key, r)
 	if err != nil {
-		e = s.known(key)
-		if e == nil || e.user == nil || !s.admitsKnown(e, r) {
+		e = s.cached(key)
+		if e == nil || e.user == nil || !s.allowsCached(e, r) {
 			return mqtt.Deny, "", err
 		}
 		ok = true
@@ -44,21 +44,22 @@ func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decisi
 	return mqtt.Allow, e.where, nil
 }
 
-// admitsKnown reports whether Options.AdmitKnown admits a client. Its refusal counts as no failure, so
-// glances are the only limit on guesses. They count by address, so that a stranger cannot lock the user out.
-func (s *Source) admitsKnown(e *entry, r *auth.Request) bool {
+// allowsCached reports whether Options.AdmitKnown lets a client connect during an outage. A rejection here
+// does not count as a failed login, so the limit on cache checks is the only limit on guesses. It is applied
+// per address, so that an attacker cannot lock the user out.
+func (s *Source) allowsCached(e *entry, r *auth.Request) bool {
 	if time.Since(s.confirmed(e)) > s.o.AdmitKnown {
 		return false
 	}
-	giveBack, ok := s.glance(e.where + "\x00" + ratelimit.Visitor(r.Remote.Addr()).String())
+	refund, ok := s.allowCacheCheck(e.where + "\x00" + ratelimit.Visitor(r.Remote.Addr()).String())
 	if !ok || !e.proof.is(r) {
 		return false
 	}
-	giveBack()
+	refund()
 	return true
 }
 
-// refusal says why a user is kept out whatever the password is, "" if it is not.
+// refusal returns why a user is rejected regardless of the password, or "".
 func (u *User) refusal() string {
 	switch {
 	case u.Refused:
@@ -71,7 +72,7 @@ func (u *User) refusal() string {
 
 // Expires returns when a client's login expires.
 func (s *Source) Expires(r *auth.Request) time.Time {
-	if e := s.known(s.backend.Key(r)); e != nil && e.user != nil {
+	if e := s.cached(s.backend.Key(r)); e != nil && e.user != nil {
 		return e.user.Expires
 	}
 	return time.Time{}
@@ -80,25 +81,25 @@ func (s *Source) Expires(r *auth.Request) time.Time {
 // confirmed returns when the Backend last confirmed the password of an entry that has a
 // proof. A Judge confirms it only at login.
 func (s *Source) confirmed(e *entry) time.Time {
-	if last := e.proof.last.Load(); last != nil && s.judges() {
+	if last := e.proof.last.Load(); last != nil && s.backendVerifies() {
 		return last.at
 	}
-	return s.version.confirms(e.asked)
+	return s.version.confirms(e.fetchedAt)
 }
 
-// login returns what is known of a client's user, and whether the password is right.
+// login returns the entry for a client's user, and whether the password is correct.
 func (s *Source) login(ctx context.Context, key string, r *auth.Request) (e *entry, ok bool, err error) {
-	if judge, judges := s.backend.(Judge); judges {
-		return s.judged(ctx, judge, key, r)
+	if verifier, verifies := s.backend.(Judge); verifies {
+		return s.loginAtBackend(ctx, verifier, key, r)
 	}
 	began := time.Now()
 	if e, err = s.find(ctx, key, r); err != nil {
 		return nil, false, err
 	}
-	found := time.Now() // a wait for the Backend does not age its answer
+	found := time.Now() // time spent waiting for the Backend does not age its result
 	ok, err = s.verify(ctx, e, r)
-	waitedLong := time.Since(found) > fresh
-	if err != nil || !waitedLong && (ok || !e.asked.Before(began)) {
+	waitedLong := time.Since(found) > loginMaxAge
+	if err != nil || !waitedLong && (ok || !e.fetchedAt.Before(began)) {
 		return e, ok, err
 	}
 	old := e
@@ -107,7 +108,7 @@ func (s *Source) login(ctx context.Context, key string, r *auth.Request) (e *ent
 	}
 	if waitedLong && samePassword(old, e) { // no second wait; the old entry may be evicted, and its proof with it
 		if ok {
-			e.proof.put(r, e.asked)
+			e.proof.put(r, e.fetchedAt)
 		}
 		return e, ok, nil
 	}
@@ -126,17 +127,17 @@ func samePassword(a, b *entry) bool {
 // verify compares the password, unless it is the one already verified. For an
 // unknown user it takes as long as for the last known one.
 func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool, err error) {
-	if giveBack, may := s.glance(e.where); may {
+	if refund, may := s.allowCacheCheck(e.where); may {
 		defer func() {
 			if ok {
-				giveBack()
+				refund()
 			}
 		}()
-		if s.remembers(e, r) {
+		if s.isCached(e, r) {
 			return true, nil
 		}
 	}
-	if err := takeTurn(ctx, s.hashing, r); err != nil {
+	if err := acquireSlot(ctx, s.hashing, r); err != nil {
 		return false, err
 	}
 	defer s.hashing.Leave()
@@ -144,43 +145,43 @@ func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool
 		return true, nil
 	}
 	if e.stored == nil {
-		s.standIn.Load().Matches(r.Password)
+		s.dummyHash.Load().Matches(r.Password)
 		return false, nil
 	}
 	if !e.stored.Matches(r.Password) || len(r.Password) == 0 {
 		return false, nil
 	}
-	e.proof.put(r, e.asked)
+	e.proof.put(r, e.fetchedAt)
 	remembered, login := s.stored(e, r)
 	remembered.Add(login)
 	return true, nil
 }
 
-// glance reports whether a password may be compared with the remembered one. A Source may have no guard
-// that counts failures, so only a right password gives its glance back.
-func (s *Source) glance(who string) (giveBack func(), ok bool) {
-	return glance.Take(s.glances, maphash.String(glanceSeed, who), time.Now())
+// allowCacheCheck reports whether a password may be compared with the cached one. A Source may have no guard
+// that counts failures, so only a correct password is refunded.
+func (s *Source) allowCacheCheck(who string) (refund func(), ok bool) {
+	return glance.Take(s.cacheChecks, maphash.String(cacheCheckSeed, who), time.Now())
 }
 
-var glanceSeed = maphash.MakeSeed()
+var cacheCheckSeed = maphash.MakeSeed()
 
-// glancedUsers is for how many users glances are counted.
-const glancedUsers = 1 << 17
+// maxTrackedUsers is the number of users for which cache checks are counted.
+const maxTrackedUsers = 1 << 17
 
-// remembers reports whether the password is known to be right without a hash.
-func (s *Source) remembers(e *entry, r *auth.Request) bool {
+// isCached reports whether the password is known to be correct without hashing it.
+func (s *Source) isCached(e *entry, r *auth.Request) bool {
 	if e.proof.is(r) {
 		return true
 	}
 	if remembered, login := s.stored(e, r); !remembered.Has(login) {
 		return false
 	}
-	e.proof.put(r, e.asked)
+	e.proof.put(r, e.fetchedAt)
 	return true
 }
 
-// stored returns where a login is remembered over a restart, and as what. That is nowhere if the
-// hash is faster than the store. An unknown user is looked for too, so that it takes as long.
+// stored returns the persistent cache of verified passwords, and the login to look up in it. The cache is nil
+// if hashing is faster than reading the store. An unknown user is looked up too, so that it takes as long.
 func (s *Source) stored(e *entry, r *auth.Request) (*verified.Passwords, verified.Login) {
 	if s.o.Verified == nil || s.o.Format.Weak() != "" {
 		return nil, verified.Login{}
@@ -192,68 +193,67 @@ func (s *Source) stored(e *entry, r *auth.Request) (*verified.Passwords, verifie
 	return s.o.Verified, login
 }
 
-// judged has the Backend compare the password. Identical concurrent logins share one
-// query.
-func (s *Source) judged(ctx context.Context, judge Judge, key string, r *auth.Request) (*entry, bool, error) {
-	e, err := s.fly(ctx, key+"\x00"+string(r.Password), r, func() (*entry, error) {
+// loginAtBackend has the Backend verify the password. Identical concurrent logins share one query.
+func (s *Source) loginAtBackend(ctx context.Context, verifier Judge, key string, r *auth.Request) (*entry, bool, error) {
+	e, err := s.doOnce(ctx, key+"\x00"+string(r.Password), r, func() (*entry, error) {
 		q := *r
 		q.Client, q.Packet = nil, nil
-		asked := time.Now()
+		fetchedAt := time.Now()
 		var user *User
-		err := s.ask(context.Background(), func(ctx context.Context) (err error) {
-			user, err = judge.Login(ctx, &q)
+		err := s.query(context.Background(), func(ctx context.Context) (err error) {
+			user, err = verifier.Login(ctx, &q)
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
-		if old := s.known(key); old != nil && old.proof.is(&q) && (user == nil || user.Refused) {
-			old.proof.last.Store(nil) // it is no longer the right one
+		if old := s.cached(key); old != nil && old.proof.is(&q) && (user == nil || user.Refused) {
+			old.proof.last.Store(nil) // the cached password is no longer correct
 		}
 		if user == nil {
 			return nil, nil
 		}
-		e := s.ready(key, user, asked)
+		e := s.newEntry(key, user, fetchedAt)
 		if user.Refused {
 			return e, nil
 		}
-		if e.answers, err = s.returning(e, &q, r.Packet != nil && r.Packet.CleanStart); err != nil {
+		if e.decisions, err = s.prefetch(e, &q, r.Packet != nil && r.Packet.CleanStart); err != nil {
 			return nil, err
 		}
-		s.keep(key, e).proof.put(&q, asked)
+		s.store(key, e).proof.put(&q, fetchedAt)
 		return e, nil
 	})
 	return e, e != nil, err
 }
 
-// Recheck decides whether a client would still be admitted.
+// Recheck decides whether a connected client would still be allowed to connect.
 func (s *Source) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
-	e := s.known(s.backend.Key(r))
+	e := s.cached(s.backend.Key(r))
 	switch {
 	case e == nil || e.user == nil:
 		return mqtt.Pass, "", nil
 	case e.user.refusal() != "":
 		return mqtt.Deny, e.where + ": " + e.user.refusal(), nil
-	case !s.judges() && !e.proof.is(r):
+	case !s.backendVerifies() && !e.proof.is(r):
 		return mqtt.Deny, e.where + ": the password has changed", nil
 	}
 	return mqtt.Allow, e.where, nil
 }
 
-// CheckUser reports whether the user exists and is allowed. A Judge cannot be asked without a password.
+// CheckUser reports whether the user exists and is allowed. A Judge cannot be queried without a password.
 func (s *Source) CheckUser(ctx context.Context, r *auth.Request) (bool, error) {
 	key := s.backend.Key(r)
 	switch {
 	case key == "":
 		return false, nil
-	case s.judges():
+	case s.backendVerifies():
 		return false, errors.ErrUnsupported
 	}
 	e, err := s.find(ctx, key, r)
 	return err == nil && e.user != nil && !e.user.Refused, err
 }
 
-// Foretell predicts the outcome for a user, leaving the password aside.
+// Foretell predicts the outcome for a user, apart from the password.
 func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	step.Rule = s.o.Name
 	key := s.backend.Key(r)
@@ -261,7 +261,7 @@ func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 		step.Why = "the client does not say who it is"
 		return step, false
 	}
-	if s.judges() {
+	if s.backendVerifies() {
 		step.Why = "it is asked with the password"
 		return step, true
 	}

@@ -83,7 +83,7 @@ func TestUnknownUsersCostTheSame(t *testing.T) {
 	if d, _, err := s.Authenticate(t.Context(), request("ann", "ann")); d != mqtt.Allow || err != nil {
 		t.Fatal(d, err)
 	}
-	if s.standIn.Load() != s.known("ann").stored {
+	if s.dummyHash.Load() != s.cached("ann").stored {
 		t.Error("unknown users are compared with another hash than the last user's")
 	}
 	if d, _, err := s.Authenticate(t.Context(), request("nobody", "ann")); d != mqtt.Pass || err != nil {

@@ -20,7 +20,7 @@ func (s *Source) Attach(server *mqtt.Server) {
 	s.refresher.Go(func() { s.run(ctx) })
 }
 
-// Stop ends the refreshing and closes the Backend.
+// Stop stops refreshing and closes the Backend.
 func (s *Source) Stop() error {
 	if s.stop != nil {
 		s.stop()
@@ -29,12 +29,12 @@ func (s *Source) Stop() error {
 	return s.backend.Close()
 }
 
-// run is started by Attach and ends with Stop. It pings the Backend at the start, after
-// a failed query, and every second while it is unavailable.
+// run is started by Attach and stopped by Stop. It pings the Backend at the start, after a failed query, and
+// every second while it is unavailable.
 func (s *Source) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	turn := s.o.Refresh / 2
+	interval := s.o.Refresh / 2
 	for {
 		all := false
 		select {
@@ -45,14 +45,14 @@ func (s *Source) run(ctx context.Context) {
 			continue
 		case <-s.wake:
 			all = true
-		case <-s.doubt:
+		case <-s.pingNow:
 		case <-timer.C:
 		}
 		began := time.Now()
 		if s.refresh(ctx, all) {
-			timer.Reset(time.Until(began.Add(turn)))
+			timer.Reset(time.Until(began.Add(interval)))
 		} else {
-			timer.Reset(min(turn, tryAgain))
+			timer.Reset(min(interval, retryInterval))
 		}
 	}
 }
@@ -65,7 +65,7 @@ const readers = 4
 // eventually evicts the others. It returns false if the Backend is unavailable.
 func (s *Source) refresh(ctx context.Context, all bool) bool {
 	due := time.Now()
-	if err := s.ask(ctx, s.backend.Ping); err != nil && s.health.away() != nil {
+	if err := s.query(ctx, s.backend.Ping); err != nil && s.health.outage() != nil {
 		return false
 	}
 	if !all {
@@ -76,7 +76,7 @@ func (s *Source) refresh(ctx context.Context, all bool) bool {
 	if s.readAll(ctx, connected, due) != nil || s.renewAll(ctx, connected, due) != nil {
 		return false
 	}
-	s.forget(connected, began)
+	s.evict(connected, began)
 	return true
 }
 
@@ -85,17 +85,17 @@ func (s *Source) readAll(ctx context.Context, connected map[string]*auth.Request
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
 	for key, r := range connected {
-		if e := s.known(key); e == nil || !e.asked.Before(due) || e.user != nil && e.user.ByLogin {
+		if e := s.cached(key); e == nil || !e.fetchedAt.Before(due) || e.user != nil && e.user.ByLogin {
 			continue
 		}
 		if ctx.Err() != nil {
 			break
 		}
 		group.Go(func() error {
-			if _, err := s.readAdmitted(ctx, key, r); ctx.Err() != nil || s.Stats().Err != nil {
+			if _, err := s.readForeign(ctx, key, r); ctx.Err() != nil || s.Stats().Err != nil {
 				return err
 			}
-			return nil // with no answer for this user, the old rights remain
+			return nil // the query failed for this user only, so the old permissions remain
 		})
 	}
 	return group.Wait()
@@ -103,26 +103,25 @@ func (s *Source) readAll(ctx context.Context, connected map[string]*auth.Request
 
 // connected returns requests for the connected clients, by key.
 func (s *Source) connected() map[string]*auth.Request {
-	questions := map[string]*auth.Request{}
+	requests := map[string]*auth.Request{}
 	for cl := range s.server.Load().Clients() {
 		r := auth.RequestOf(cl)
 		if key := s.backend.Key(&r); key != "" {
-			questions[key] = &r
+			requests[key] = &r
 		}
 	}
-	return questions
+	return requests
 }
 
 // connecting is an upper bound on the time from a client's login to its session.
 const connecting = time.Minute
 
-// forget removes users that had no connection at the given time, and that no login will ask
-// for.
-func (s *Source) forget(connected map[string]*auth.Request, at time.Time) {
+// evict removes the users that had no connection at the given time, and that no login still needs.
+func (s *Source) evict(connected map[string]*auth.Request, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, e := range s.users {
-		if connected[key] == nil && at.Sub(e.asked) > max(connecting, s.o.AdmitKnown) && at.Sub(e.needed) > connecting {
+		if connected[key] == nil && at.Sub(e.fetchedAt) > max(connecting, s.o.AdmitKnown) && at.Sub(e.needed) > connecting {
 			delete(s.users, key)
 		}
 	}

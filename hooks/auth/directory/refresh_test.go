@@ -38,11 +38,11 @@ func TestLongRefresh(t *testing.T) {
 		<-time.After(65 * time.Second) // they are read again since a minute after their logins
 		dial(t, server, "new", "new", "new")
 		<-time.After(users / readers * 4 * time.Second)
-		if s.known("new") == nil {
+		if s.cached("new") == nil {
 			t.Error("a connected user is forgotten")
 		}
 		for i := range users {
-			if e := s.known(fmt.Sprint("u", i)); e == nil || time.Since(e.asked) > 2*time.Minute {
+			if e := s.cached(fmt.Sprint("u", i)); e == nil || time.Since(e.fetchedAt) > 2*time.Minute {
 				t.Fatalf("user %d was not read again", i)
 			}
 		}

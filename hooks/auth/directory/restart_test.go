@@ -134,7 +134,7 @@ func TestSourceAddedBeforeItAnswers(t *testing.T) {
 		s.RecheckAccess()
 		<-time.After(time.Minute)
 		users.fail(nil)
-		<-time.After(2 * tryAgain)
+		<-time.After(2 * retryInterval)
 		if err := s.Publish("a/1", []byte("x"), false, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +183,7 @@ func TestServiceStartsAfterBroker(t *testing.T) {
 						}
 					}
 					b.fail(nil)
-					<-time.After(2 * tryAgain)
+					<-time.After(2 * retryInterval)
 					bob = mqtttest.Dial(t, s, returning("c", "bob", "", version))
 					for i := range 6 {
 						if got := bob.Message(); got.Topic != fmt.Sprint("a/", i) || got.QoS != byte(1+i%2) {

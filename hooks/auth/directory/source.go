@@ -22,49 +22,61 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Options configure a Source; a zero duration selects its default.
+// The cache holds one immutable entry per Backend key, and is used in three ways.
+//
+//   - A login (login.go) uses an entry that is at most loginMaxAge old, and otherwise queries the Backend.
+//     Concurrent queries for one key are merged, and both queries and hashes wait for a slot
+//     (concurrency.go). A correct password is cached, so that a reconnect needs no hash.
+//   - Authorization (access.go) reads the entry. A Decider is queried per topic, and its decisions are cached
+//     per client (topics.go, decision_cache.go). A delivery never queries the Backend.
+//   - The run goroutine (refresh.go) rereads the entries of connected clients, or only checks a version
+//     (version.go), and evicts the others. When an entry changes, it notifies auth.Hook, which rechecks its
+//     clients.
+//
+// Every query goes through a circuit breaker (health.go). During an outage, connected clients keep their
+// cached permissions, and new logins fail as "server unavailable" unless Options.AdmitKnown applies.
+
+// Options configures a Source; a zero duration selects its default.
 type Options struct {
 	// Name identifies the source in logs, statistics and explanations.
 	Name string
 	// Format is how passwords are stored.
 	Format passwd.Format
-	// WithoutRights is for a Backend that has users but no rights: their rights are
-	// left to other sources, and everything is allowed if none has any.
+	// WithoutRights is for a Backend that has users but no permissions. Authorization is left to other
+	// sources, and everything is allowed if none has any rules.
 	WithoutRights bool
 
 	// Timeout bounds a query to the Backend; default 5 s.
 	Timeout time.Duration
-	// Refresh is how often the data of connected clients is reread; default one
-	// minute. A revoked right, a changed password or a deleted user takes effect
-	// within this time.
+	// Refresh is how often the data of connected clients is reread; default one minute. A revoked permission,
+	// a changed password or a deleted user takes effect within this time.
 	Refresh time.Duration
-	// AdmitKnown admits a client while the Backend is unavailable, if the Backend
-	// returned its user within this time and the password is the same. By default
-	// nobody is admitted.
+	// AdmitKnown lets a client connect while the Backend is unavailable, if the Backend returned its user
+	// within this time and the password is the same. By default no client can connect during an outage.
 	AdmitKnown time.Duration
-	// Verified remembers right passwords over a restart; nil remembers them in memory only.
+	// Verified caches correct passwords across restarts. With nil they are cached in memory only.
 	Verified *verified.Passwords
 	// Logger logs outages of the Backend; nil discards.
 	Logger *slog.Logger
 }
 
-// fresh is the maximum age of an answer used for a login, so that many devices of
-// one user reconnecting at once cause one query. If the password does not match it,
-// the Backend is queried again.
-const fresh = 5 * time.Second
+// loginMaxAge is the maximum age of a cached entry used for a login, so that many devices of one user
+// reconnecting at once cause one query. If the password does not match the entry, the Backend is queried
+// again.
+const loginMaxAge = 5 * time.Second
 
-// Source asks a Backend about users. It is an auth.Authenticator and Authorizer.
+// Source is a caching front end for a Backend. It is an auth.Authenticator and Authorizer.
 type Source struct {
-	o       Options
-	backend Backend
-	log     *slog.Logger
-	hashing *ratelimit.Queue              // one turn per password being hashed
-	asking  *ratelimit.Queue              // one turn per login that asks the Backend
-	glances *ratelimit.Counter[uint64]    // that are not known to be right
-	standIn atomic.Pointer[passwd.Stored] // compared against for unknown users
-	flights singleflight.Group            // queries in progress
-	health  health
-	version version
+	o           Options
+	backend     Backend
+	log         *slog.Logger
+	hashing     *ratelimit.Queue              // one slot per password being hashed
+	querying    *ratelimit.Queue              // one slot per login that queries the Backend
+	cacheChecks *ratelimit.Counter[uint64]    // counts the cache checks that are not known to be correct
+	dummyHash   atomic.Pointer[passwd.Stored] // compared against for unknown users
+	flights     singleflight.Group            // queries in progress
+	health      health
+	version     version
 
 	mu    sync.Mutex
 	users map[string]*entry // by key
@@ -73,24 +85,24 @@ type Source struct {
 	notify    func()
 	wake      chan struct{} // asks run for a refresh
 	changed   chan struct{} // asks run to notify
-	doubt     chan struct{} // asks run to ping the Backend
+	pingNow   chan struct{} // asks run to ping the Backend
 	stop      func()        // nil until Attach
 	refresher sync.WaitGroup
 }
 
-// entry is what was read of a user. It is immutable, except for needed and the proof.
+// entry is the cached data of a user. It is immutable, except for needed and the proof.
 type entry struct {
-	user    *User // nil: no such user
-	stored  *passwd.Stored
-	rules   *auth.UserRules
-	where   string
-	asked   time.Time
-	needed  time.Time // when a client last needed it; under Source.mu
-	proof   *proof
-	answers *answers // of a Decider
+	user      *User // nil: no such user
+	stored    *passwd.Stored
+	rules     *auth.UserRules
+	where     string
+	fetchedAt time.Time
+	needed    time.Time // when a client last needed it; guarded by Source.mu
+	proof     *proof
+	decisions *decisionCache // a Decider's decisions
 }
 
-// proof is the correct password, once a client has presented it.
+// proof caches the correct password as a MAC, once a client has presented it.
 type proof struct{ last atomic.Pointer[proven] }
 
 type proven struct {
@@ -105,7 +117,7 @@ func (p *proof) is(r *auth.Request) bool {
 	return last != nil && last.secret.Is(r.Secret)
 }
 
-// New makes a Source. It does not wait for the Backend.
+// New creates a Source. It does not wait for the Backend.
 func New(backend Backend, o Options) (*Source, error) {
 	if err := o.Format.Check(); err != nil {
 		return nil, fmt.Errorf("%s: %w", o.Name, err)
@@ -121,21 +133,21 @@ func New(backend Backend, o Options) (*Source, error) {
 	}
 	s := &Source{
 		o: o, backend: backend, log: o.Logger, users: map[string]*entry{}, notify: func() {},
-		hashing: ratelimit.NewQueue(max(1, runtime.GOMAXPROCS(0)/2)), asking: ratelimit.NewQueue(concurrentLogins),
-		glances: ratelimit.NewCounter[uint64](ratelimit.Rate{PerSecond: 1 / glance.Every.Seconds(), Burst: glance.Burst}, glancedUsers),
-		wake:    make(chan struct{}, 1), changed: make(chan struct{}, 1), doubt: make(chan struct{}, 1),
+		hashing: ratelimit.NewQueue(max(1, runtime.GOMAXPROCS(0)/2)), querying: ratelimit.NewQueue(concurrentLogins),
+		cacheChecks: ratelimit.NewCounter[uint64](ratelimit.Rate{PerSecond: 1 / glance.Every.Seconds(), Burst: glance.Burst}, maxTrackedUsers),
+		wake:        make(chan struct{}, 1), changed: make(chan struct{}, 1), pingNow: make(chan struct{}, 1),
 	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
-	s.standIn.Store(o.Format.StandIn())
-	if weak := o.Format.Weak(); weak != "" && !s.judges() {
+	s.dummyHash.Store(o.Format.StandIn())
+	if weak := o.Format.Weak(); weak != "" && !s.backendVerifies() {
 		s.log.Warn("passwords are stored in a weak form", "why", weak, "source", o.Name, "hash", o.Format.Hash)
 	}
 	return s, nil
 }
 
-func (s *Source) judges() bool {
+func (s *Source) backendVerifies() bool {
 	_, ok := s.backend.(Judge)
 	return ok
 }
@@ -143,18 +155,18 @@ func (s *Source) judges() bool {
 // Name returns the name.
 func (s *Source) Name() string { return s.o.Name }
 
-// Notify sets the function to call when a client's rights change.
+// Notify sets the function to call when a client's permissions change.
 func (s *Source) Notify(changed func()) { s.notify = changed }
 
-// known returns what was read of a user, nil if nothing.
-func (s *Source) known(key string) *entry {
+// cached returns a user's cached entry, or nil.
+func (s *Source) cached(key string) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.users[key]
 }
 
-// needed is like known, for a client about to connect or subscribe: the entry is not
-// evicted before the client counts as connected.
+// needed is like cached, for a client about to connect or subscribe: the entry is not evicted before the
+// client counts as connected.
 func (s *Source) needed(key string) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,33 +179,33 @@ func (s *Source) needed(key string) *entry {
 
 // find returns a user's cached entry if it is fresh, and otherwise queries the Backend.
 func (s *Source) find(ctx context.Context, key string, r *auth.Request) (*entry, error) {
-	if e := s.known(key); e != nil && time.Since(e.asked) <= fresh {
+	if e := s.cached(key); e != nil && time.Since(e.fetchedAt) <= loginMaxAge {
 		return e, nil
 	}
 	return s.read(ctx, key, r)
 }
 
-// read asks the Backend about a user, or waits for an answer that is under way.
+// read queries the Backend for a user, or joins a query that is in progress.
 func (s *Source) read(ctx context.Context, key string, r *auth.Request) (*entry, error) {
-	return s.fly(ctx, key, r, func() (*entry, error) {
+	return s.doOnce(ctx, key, r, func() (*entry, error) {
 		q := *r
 		q.Password, q.Secret, q.Client, q.Packet, q.Action, q.Topic = nil, auth.Secret{}, nil, nil, auth.Connect, ""
-		asked := time.Now()
+		fetchedAt := time.Now()
 		var user *User
-		err := s.ask(context.Background(), func(ctx context.Context) (err error) {
+		err := s.query(context.Background(), func(ctx context.Context) (err error) {
 			user, err = s.backend.Lookup(ctx, &q)
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
-		return s.keep(key, s.ready(key, user, asked)), nil
+		return s.store(key, s.newEntry(key, user, fetchedAt)), nil
 	})
 }
 
-// readAdmitted is like read, for a client admitted by another source. It also caches that
-// a user does not exist, since deliveries are decided from the cache.
-func (s *Source) readAdmitted(ctx context.Context, key string, r *auth.Request) (*entry, error) {
+// readForeign is like read, for a client that another source has authenticated. It also caches that a user
+// does not exist, since deliveries are decided from the cache.
+func (s *Source) readForeign(ctx context.Context, key string, r *auth.Request) (*entry, error) {
 	e, err := s.read(ctx, key, r)
 	if err != nil {
 		return nil, err
@@ -206,68 +218,68 @@ func (s *Source) readAdmitted(ctx context.Context, key string, r *auth.Request) 
 	return e, nil
 }
 
-// ask makes one query, unless the Backend is known to be unavailable. A failed query is
-// retried once: its connection may have just closed.
-func (s *Source) ask(ctx context.Context, f func(ctx context.Context) error) error {
-	asked := time.Now()
-	if err := s.health.admit(asked); err != nil {
+// query runs one query, unless the Backend is known to be unavailable. A failed query is retried once,
+// because its connection may have just closed.
+func (s *Source) query(ctx context.Context, f func(ctx context.Context) error) error {
+	fetchedAt := time.Now()
+	if err := s.health.allow(fetchedAt); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.o.Timeout)
 	defer cancel()
 	err := f(ctx)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrNoAnswer) && s.health.away() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrNoAnswer) && s.health.outage() == nil {
 		err = f(ctx)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no answer within %v: %w", s.o.Timeout, err)
 	}
-	switch s.health.note(asked, err) {
-	case wentAway:
+	switch s.health.record(fetchedAt, err) {
+	case wentDown:
 		s.log.Warn("access source is unavailable, clients that need it are refused as \"server unavailable\" until it answers", "source", s.o.Name, "err", err)
-	case cameBack:
+	case recovered:
 		s.log.Info("access source answers", "source", s.o.Name)
 		signal(s.changed) // for connected clients whose data could not be read
-	case asBefore:
-		if errors.Is(err, ErrNoAnswer) && s.health.complain(time.Now()) {
+	case unchanged:
+		if errors.Is(err, ErrNoAnswer) && s.health.shouldLog(time.Now()) {
 			s.log.Warn("access source has no answer", "source", s.o.Name, "err", err)
-			signal(s.doubt)
+			signal(s.pingNow)
 		}
 	}
 	return err
 }
 
-// ready prepares an answer for use in decisions.
-func (s *Source) ready(key string, user *User, asked time.Time) *entry {
-	e := &entry{user: user, where: s.o.Name + " " + strings.ReplaceAll(key, "\x00", " "), asked: asked, proof: new(proof)}
+// newEntry builds the cache entry for a query result.
+func (s *Source) newEntry(key string, user *User, fetchedAt time.Time) *entry {
+	e := &entry{user: user, where: s.o.Name + " " + strings.ReplaceAll(key, "\x00", " "), fetchedAt: fetchedAt, proof: new(proof)}
 	if user == nil {
 		return e
 	}
-	var mistakes, err error
-	e.rules, mistakes = user.Rights.Compile(e.where)
-	if !s.judges() && user.Password != "" { // otherwise another source admits the user, and only rights come from here
+	var compileErr, err error
+	e.rules, compileErr = user.Rights.Compile(e.where)
+	if !s.backendVerifies() && user.Password != "" { // otherwise another source authenticates the user, and only permissions come from here
 		if e.stored, err = s.o.Format.Read(user.Password, user.Salt); err == nil {
-			s.standIn.Store(e.stored)
+			s.dummyHash.Store(e.stored)
 		} else {
 			err = fmt.Errorf("%s: %w", e.where, err)
 		}
 	}
-	if err = errors.Join(mistakes, err); err != nil {
+	if err = errors.Join(compileErr, err); err != nil {
 		s.log.Warn("an access source returned invalid data for a user", "source", s.o.Name, "err", err)
 	}
 	return e
 }
 
-// keep caches an answer. Nonexistent users are cached only if they already have an
-// entry: anybody can try to log in with any name.
-func (s *Source) keep(key string, e *entry) *entry {
+// store caches an entry. Nonexistent users are cached only if they already have an entry, because anybody can
+// try to log in with any name.
+func (s *Source) store(key string, e *entry) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.users[key]
-	if e.answers == nil && old != nil {
-		e.answers = old.answers
-	} else if e.answers == nil {
-		e.answers = new(answers)
+	if e.decisions == nil && old != nil {
+		e.decisions = old.decisions
+	} else if e.decisions == nil {
+		e.decisions = new(decisionCache)
 	}
 	if old == nil {
 		if e.user != nil {
@@ -279,7 +291,7 @@ func (s *Source) keep(key string, e *entry) *entry {
 		e.proof = old.proof
 	}
 	s.users[key] = e
-	if !reflect.DeepEqual(old.user, e.user) || e.answers.differs(old.answers) {
+	if !reflect.DeepEqual(old.user, e.user) || e.decisions.differs(old.decisions) {
 		signal(s.changed)
 	}
 	return e

@@ -20,15 +20,15 @@ import (
 
 // fake is a Backend in which every user has its name for a password.
 type fake struct {
-	takes time.Duration
-	err   error
-	asked atomic.Int64
+	takes     time.Duration
+	err       error
+	fetchedAt atomic.Int64
 }
 
 func (*fake) Key(r *auth.Request) string { return r.Username }
 
 func (f *fake) Lookup(ctx context.Context, r *auth.Request) (*User, error) {
-	f.asked.Add(1)
+	f.fetchedAt.Add(1)
 	select {
 	case <-time.After(f.takes):
 	case <-ctx.Done():
@@ -73,7 +73,7 @@ func TestHerd(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if n := f.asked.Load(); n != 100 {
+		if n := f.fetchedAt.Load(); n != 100 {
 			t.Errorf("%d questions for 100 users", n)
 		}
 	})
@@ -105,7 +105,7 @@ func TestBackendHangs(t *testing.T) {
 			t.Error("it is not away")
 		}
 		f.takes = 0
-		<-time.After(tryAgain)
+		<-time.After(retryInterval)
 		if d, _, err := login("ann"); d != mqtt.Allow || err != nil || s.Stats().Err != nil {
 			t.Errorf("when it is back: %v, %v, %v", d, err, s.Stats().Err)
 		}
@@ -146,8 +146,8 @@ func TestOneQuestionFails(t *testing.T) {
 		}
 		h := &s.health
 		now := time.Now()
-		h.note(now.Add(time.Second), nil)
-		if h.note(now, context.DeadlineExceeded) != asBefore || h.err != nil {
+		h.record(now.Add(time.Second), nil)
+		if h.record(now, context.DeadlineExceeded) != unchanged || h.err != nil {
 			t.Error("a slow answer counts as being away")
 		}
 	})
@@ -175,7 +175,7 @@ func TestNewPassword(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{}
 		s := open(t, f, Options{})
-		old := s.keep("ann", s.ready("ann", &User{Password: "old"}, time.Now().Add(-time.Second)))
+		old := s.store("ann", s.newEntry("ann", &User{Password: "old"}, time.Now().Add(-time.Second)))
 		if ok, err := s.verify(t.Context(), old, request("ann", "old")); !ok || err != nil {
 			t.Fatal(ok, err)
 		}

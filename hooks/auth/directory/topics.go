@@ -12,53 +12,53 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Decider is a Backend that has no list of a user's rights, but answers about each
-// topic. It is asked when a client publishes or subscribes. Its answers are cached and
-// renewed every Refresh while in use, so that deliveries never wait; while it is
-// unavailable the old answers apply. Its Key must distinguish clients.
+// Decider is a Backend that has no list of a user's permissions, but decides on each topic. It is queried
+// when a client publishes or subscribes. Its decisions are cached, and refreshed every Options.Refresh while
+// in use, so that deliveries never wait. While it is unavailable, the cached decisions apply. Its Key must
+// distinguish clients.
 type Decider interface {
 	Backend
-	// Decide answers whether a client may publish to a topic, or subscribe to a filter
-	// and receive all that it matches. Errors are like those of Lookup.
+	// Decide decides whether a client may publish to a topic, or subscribe to a filter and receive all that
+	// it matches. Errors are like those of Lookup.
 	Decide(ctx context.Context, r *auth.Request) (auth.Verdict, error)
-	// Wildcards reports whether it evaluates filters with wildcards as MQTT does. If
-	// not, such filters are refused without asking it.
+	// Wildcards reports whether it evaluates filters with wildcards as MQTT does. If not, such filters are
+	// refused without a query.
 	Wildcards() bool
 }
 
-// renewals is how many answers are renewed concurrently.
+// renewals is how many decisions are refreshed concurrently.
 const renewals = 8
 
-// decider returns the Backend if it is asked about each topic.
+// decider returns the Backend if it is queried for each topic.
 func (s *Source) decider() (Decider, bool) {
 	d, ok := s.backend.(Decider)
 	return d, ok && !s.o.WithoutRights
 }
 
-// decide answers from the cache, or else asks. The hook may cache the answer for a while:
-// it is notified of changes, but unused answers are evicted.
+// decide answers from the cache, or else queries the Backend. The hook may cache the decision only for a
+// while: it is notified of changes, but unused decisions are evicted here.
 func (s *Source) decide(ctx context.Context, d Decider, e *entry, r *auth.Request) (v auth.Verdict, err error) {
 	defer func() { v.Until = time.Now().Add(s.o.Refresh / 4) }()
-	q := question{r.Topic, r.Action}
+	q := cacheKey{r.Topic, r.Action}
 	if r.Action == auth.Receive {
-		v, known := e.answers.receive(r.Topic)
+		v, known := e.decisions.receive(r.Topic)
 		switch {
 		case known:
 			return v, nil
 		case r.Client != nil:
-			return auth.Verdict{Decision: mqtt.Deny}, errNotAsked
+			return auth.Verdict{Decision: mqtt.Deny}, errNotCached
 		}
 		q.action = auth.Subscribe // an operator's query, which may block
 	}
-	old, known, fresh := e.answers.use(q, time.Now().Add(-s.o.Refresh))
+	old, known, fresh := e.decisions.use(q, time.Now().Add(-s.o.Refresh))
 	if fresh {
 		return old, nil
 	}
-	asked := time.Now()
-	v, err = s.askAbout(ctx, d, r, q)
+	fetchedAt := time.Now()
+	v, err = s.queryTopic(ctx, d, r, q)
 	switch {
 	case err == nil:
-		e.answers.put(q, v, asked, false)
+		e.decisions.put(q, v, fetchedAt, false)
 	case known:
 		return old, nil
 	default:
@@ -67,28 +67,28 @@ func (s *Source) decide(ctx context.Context, d Decider, e *entry, r *auth.Reques
 	return v, nil
 }
 
-// askAbout asks a question, unless the Backend is known to be unavailable: the refresher
-// finds out when it is back.
-func (s *Source) askAbout(ctx context.Context, d Decider, r *auth.Request, q question) (v auth.Verdict, err error) {
+// queryTopic queries the Decider, unless it is known to be unavailable. The refresher detects when it is
+// back.
+func (s *Source) queryTopic(ctx context.Context, d Decider, r *auth.Request, q cacheKey) (v auth.Verdict, err error) {
 	if q.action == auth.Subscribe && !d.Wildcards() && strings.ContainsAny(q.topic, "+#") {
 		return auth.Verdict{Rule: s.o.Name + " without wildcards"}, nil
 	}
-	if err := s.health.away(); err != nil && s.server.Load() != nil {
+	if err := s.health.outage(); err != nil && s.server.Load() != nil {
 		return v, err
 	}
 	about := auth.Request{
 		ClientID: r.ClientID, Username: r.Username, Remote: r.Remote, Listener: r.Listener, Certificate: r.Certificate,
 		Action: q.action, Topic: q.topic,
 	}
-	err = s.ask(ctx, func(ctx context.Context) (err error) {
+	err = s.query(ctx, func(ctx context.Context) (err error) {
 		v, err = d.Decide(ctx, &about)
 		return err
 	})
 	return v, err
 }
 
-// renewAll renews the answers about connected clients that were fetched before due. It
-// fails if the Backend is unavailable.
+// renewAll refreshes the decisions for connected clients that were fetched before due. It fails if the
+// Backend is unavailable.
 func (s *Source) renewAll(ctx context.Context, connected map[string]*auth.Request, due time.Time) error {
 	if _, decides := s.decider(); !decides {
 		return nil
@@ -96,65 +96,65 @@ func (s *Source) renewAll(ctx context.Context, connected map[string]*auth.Reques
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(renewals)
 	for key, r := range connected {
-		e := s.known(key)
+		e := s.cached(key)
 		if e == nil || e.user == nil || ctx.Err() != nil {
 			continue
 		}
 		held := s.held(e, r)
-		for _, q := range e.answers.due(held, due, time.Now().Add(-s.o.Refresh/2)) {
+		for _, q := range e.decisions.due(held, due, time.Now().Add(-s.o.Refresh/2)) {
 			group.Go(func() error {
-				if err := s.renew(ctx, e.answers, r, q, held[q]); !errors.Is(err, ErrNoAnswer) {
+				if err := s.renew(ctx, e.decisions, r, q, held[q]); !errors.Is(err, ErrNoAnswer) {
 					return err
 				}
-				return nil // it stays as it was
+				return nil // the cached decision remains
 			})
 		}
 	}
 	return group.Wait()
 }
 
-// renew renews the answers about one client.
-func (s *Source) renew(ctx context.Context, x *answers, r *auth.Request, q question, held bool) error {
+// renew refreshes one decision.
+func (s *Source) renew(ctx context.Context, cache *decisionCache, r *auth.Request, q cacheKey, held bool) error {
 	d, _ := s.decider()
-	asked := time.Now()
-	v, err := s.askAbout(ctx, d, r, q)
-	if err == nil && x.put(q, v, asked, held) {
+	fetchedAt := time.Now()
+	v, err := s.queryTopic(ctx, d, r, q)
+	if err == nil && cache.put(q, v, fetchedAt, held) {
 		signal(s.changed)
 	}
 	return err
 }
 
-// returning prefetches answers for a client that logs in, whose session may have subscriptions;
-// nil if the Backend is not a Decider. If any is missing the client must reconnect, since
-// messages that it may not receive would be removed from its queue. No decision rests on them
-// yet, so there is no change to signal; keep compares them with the older ones.
-func (s *Source) returning(e *entry, r *auth.Request, cleanStart bool) (*answers, error) {
+// prefetch fetches the decisions for a client that logs in, whose session may have subscriptions. It returns
+// nil if the Backend is not a Decider. If any decision is missing, the client must reconnect, since messages
+// that it may not receive would be removed from its queue. Nothing depends on the new decisions yet, so there
+// is no change to signal; store compares them with the older ones.
+func (s *Source) prefetch(e *entry, r *auth.Request, cleanStart bool) (*decisionCache, error) {
 	d, decides := s.decider()
 	if !decides {
 		return nil, nil
 	}
-	x := new(answers)
+	cache := new(decisionCache)
 	if cleanStart {
-		return x, nil
+		return cache, nil
 	}
 	group, ctx := errgroup.WithContext(context.Background())
 	group.SetLimit(renewals)
 	for q := range s.held(e, r) {
 		group.Go(func() error {
-			asked := time.Now()
-			v, err := s.askAbout(ctx, d, r, q)
+			fetchedAt := time.Now()
+			v, err := s.queryTopic(ctx, d, r, q)
 			if err == nil {
-				x.put(q, v, asked, true)
+				cache.put(q, v, fetchedAt, true)
 			}
 			return err
 		})
 	}
-	return x, group.Wait()
+	return cache, group.Wait()
 }
 
-// held are the questions about a client's subscriptions that its rights do not answer.
-func (s *Source) held(e *entry, r *auth.Request) map[question]bool {
-	all := map[question]bool{}
+// held returns the cache keys for those subscriptions of a client that its permissions do not decide.
+func (s *Source) held(e *entry, r *auth.Request) map[cacheKey]bool {
+	all := map[cacheKey]bool{}
 	server := s.server.Load()
 	if server == nil {
 		return all
@@ -162,7 +162,7 @@ func (s *Source) held(e *entry, r *auth.Request) map[question]bool {
 	for filter := range auth.FiltersOf(server, r.ClientID) {
 		about := &auth.Request{ClientID: r.ClientID, Username: r.Username, Action: auth.Subscribe, Topic: filter}
 		if e.rules.Authorize(about).Decision == mqtt.Pass {
-			all[question{filter, auth.Subscribe}] = true
+			all[cacheKey{filter, auth.Subscribe}] = true
 		}
 	}
 	return all

@@ -76,10 +76,10 @@ func TestAnswers(t *testing.T) {
 		publish("a", nil, 1) // the older answer counts
 		d.failure = nil
 
-		for i := range maximumAnswers {
+		for i := range maxDecisions {
 			publish(fmt.Sprint(i), nil, 1)
 		}
 		publish("0", nil, 0)
-		publish(fmt.Sprint(maximumAnswers-1), nil, 1)
+		publish(fmt.Sprint(maxDecisions-1), nil, 1)
 	})
 }

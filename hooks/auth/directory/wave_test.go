@@ -64,8 +64,8 @@ func TestWaveWaitsForTheBackend(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if st := source.Stats(); st.Failures > 0 || st.Waiting > 0 || backend.asked.Load() != 1000 {
-			t.Errorf("%d lookups, %+v", backend.asked.Load(), st)
+		if st := source.Stats(); st.Failures > 0 || st.Waiting > 0 || backend.fetchedAt.Load() != 1000 {
+			t.Errorf("%d lookups, %+v", backend.fetchedAt.Load(), st)
 		}
 	})
 }

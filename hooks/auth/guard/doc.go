@@ -1,21 +1,19 @@
-// Package guard sits between clients that log in and whatever verifies their
-// passwords, and keeps a password attack from affecting other clients:
+// Package guard protects password verification against brute-force attacks, and keeps an attack from
+// affecting other clients:
 //
-//   - a verified password is cached as a keyed MAC until the source changes, so
-//     that a reconnecting client costs microseconds;
-//   - wrong passwords are counted per address and per user name, and after too many a
-//     login is refused before anything is looked up or hashed. Where a user has logged
-//     in from an address before, that pair has a count of its own: others can neither
-//     lock it out nor be locked out by it;
-//   - only a few passwords are hashed at a time; the others wait, and addresses are
-//     served in rotation; logins with the same name and password are hashed once,
-//     and while most passwords are wrong, hashing pauses between them, so that it
-//     runs only a tenth of the time;
-//   - a wrong password is answered after a delay, the same for every reason, and
-//     costs the same work, whether the user is known or not.
+//   - A verified password is cached as a keyed MAC until the source changes, so that a reconnecting client
+//     costs microseconds.
+//   - Wrong passwords are counted per address and per user name. After too many, a login is rejected before
+//     anything is looked up or hashed. If a user has logged in from an address before, that pair has its own
+//     count: others can neither lock it out nor be locked out by it.
+//   - Only a few passwords are hashed at a time. The others wait, and addresses are served round-robin.
+//     Logins with the same name and password share one hash. While most passwords are wrong, hashing is
+//     throttled to a tenth of the time.
+//   - A wrong password is answered after a fixed delay, and costs the same work whether or not the user
+//     exists.
 //
-// A Guard is either a standalone hook for one Source or, as
-// auth.Options.Guard, sits in front of a chain of sources of any kind.
+// A Guard is either a standalone hook for one Source or, as auth.Options.Guard, protects a chain of sources
+// of any kind.
 //
 // It depends on package mqtt, and sees the source only through the Source interface.
 package guard

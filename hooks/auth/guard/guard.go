@@ -16,11 +16,21 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Source is where passwords are verified, such as a *passwd.File.
+// A login takes these steps:
+//
+//   - Login (login.go) rejects it at once if its address or user has had too many failures (limiter.go).
+//     Otherwise it runs the authentication chain, which may include Verify.
+//   - verify compares the password with the cached one (cache.go, then Options.Verified). These cache checks
+//     have their own rate limit; see package cachecheck.
+//   - On a miss, the hasher (hasher.go) waits for a slot, checks the limits again, and calls the Source. The
+//     client's connect timeout is paused meanwhile (wait.go).
+//   - Login counts the result. A rejection by another source also costs one hash, so that all rejections take
+//     the same work, and is then delayed.
+
+// Source verifies passwords. A *passwd.File is one.
 type Source interface {
-	// Verify reports whether the password is the user's, and whether there is
-	// such a user. It should take as long for unknown users. It may block; it is
-	// called by as many goroutines as Options.Workers says.
+	// Verify reports whether the password is the user's, and whether there is such a user. It should take as
+	// long for unknown users. It may block, and is called by up to Options.Workers goroutines at once.
 	Verify(username string, password []byte) (ok, known bool, err error)
 	// Knows reports, at negligible cost, whether the user exists. Guard.Verify
 	// calls it.
@@ -30,7 +40,7 @@ type Source interface {
 	Generation() uint64
 }
 
-// HashSource is a Source that shows its hashes, as a *passwd.File does. Options.Verified needs one.
+// HashSource is a Source that exposes its hashes, as a *passwd.File does. Options.Verified needs one.
 type HashSource interface {
 	Source
 	// Encoded returns the stored hash of a user's password, "" if there is no such user.
@@ -48,38 +58,37 @@ func (r Rate) limit() ratelimit.Rate {
 	return ratelimit.Rate{PerSecond: 1 / r.Every.Seconds(), Burst: float64(r.Burst)}
 }
 
-// Options configure a Guard; the zero value of each field means its default.
+// Options configures a Guard. The zero value of each field selects its default.
 type Options struct {
-	// Source is where passwords are hashed. Without one the Guard counts failures
-	// and delays the refusals that pass through Login.
+	// Source verifies the passwords. Without one, the Guard only counts the failures and delays the
+	// rejections that pass through Login.
 	Source Source
 	// Account returns Source's name for the user that a client claims to be;
 	// default its user name. If listeners have their own user lists, it
 	// distinguishes them.
 	Account func(cl *mqtt.Client, username string) string
 
-	// Verified remembers right passwords over a restart; Source must then be a HashSource. nil
-	// remembers them in memory only.
+	// Verified caches correct passwords across restarts; Source must then be a HashSource. With nil they are
+	// cached in memory only.
 	Verified *verified.Passwords
 
 	// Workers is how many passwords are hashed at a time; default half the cores.
 	Workers int
-	// Queue is how many logins may wait for their turn; the others are refused at
-	// once. By default all wait, each on the goroutine that its connection has.
+	// Queue is how many logins may wait for a hashing slot; the others are rejected at once. By default all
+	// wait, each on its connection's goroutine.
 	Queue int
 	// Wait is how long a login may wait; by default as long as its client stays connected. The
 	// server's ConnectTimeout does not run meanwhile.
 	Wait time.Duration
 
-	// PerAddress is how many failures an address may have (for IPv6: its /64);
-	// default 50 and 5 a second. PerUser counts for a user name, from any
-	// address; default 20 and one in 2 s. PerPair replaces both if the user has
-	// logged in from that address before; default 10 and one in 2 s.
-	// The last two also limit quick answers for the Source's remembered passwords. For
-	// those of databases and services that limit is always the default of PerUser.
+	// PerAddress is how many failures an address may have (for IPv6: its /64); default 50 and 5 a second.
+	// PerUser counts for a user name, from any address; default 20 and one in 2 s. PerPair replaces both if
+	// the user has logged in from that address before; default 10 and one in 2 s. The last two also limit
+	// checks against the Source's cached passwords. For databases and HTTP services, that limit is always the
+	// default of PerUser.
 	PerAddress, PerUser, PerPair Rate
-	// Remember bounds each of the tables of addresses, users and pairs; default
-	// 65536, and a table holds at most twice that.
+	// Remember limits the size of each of the tables of addresses, users and pairs; default 65536. A table
+	// holds at most twice that.
 	Remember int
 
 	// Delay is the minimum time from a CONNECT with a wrong password to its
@@ -92,15 +101,15 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Stats are counts since the start, except Waiting.
+// Stats holds counters since the start, except for Waiting.
 type Stats struct {
-	Remembered uint64 // logins admitted without hashing
-	Verified   uint64 // logins admitted by the source
+	Remembered uint64 // logins accepted from the cache, without hashing
+	Verified   uint64 // logins accepted by the source
 	Wrong      uint64 // wrong passwords and unknown users
 	Limited    uint64 // refused without hashing, for too many failures
-	Busy       uint64 // refused with no answer from the source
+	Busy       uint64 // rejected because no hashing slot became available
 	Failed     uint64 // refused because the source failed
-	Waiting    int    // logins that wait for their turn to hash now
+	Waiting    int    // logins that are currently waiting for a hashing slot
 }
 
 // Guard is a hook that authenticates by user name and password, or, through
@@ -109,7 +118,7 @@ type Guard struct {
 	o       Options
 	log     *slog.Logger
 	limiter *limiter
-	memory  *memory
+	cache   *passwordCache
 	hasher  *hasher
 	delayed atomic.Int64
 
@@ -141,7 +150,7 @@ func New(o Options) (*Guard, error) {
 		return nil, errors.New("guard: Verified needs a Source that is a HashSource, such as a *passwd.File")
 	}
 	g := &Guard{
-		o: o, log: o.Logger, limiter: newLimiter(&o), memory: newMemory(o.Remember), hasher: newHasher(o.Source, o.Workers, o.Queue),
+		o: o, log: o.Logger, limiter: newLimiter(&o), cache: newPasswordCache(o.Remember), hasher: newHasher(o.Source, o.Workers, o.Queue),
 	}
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
@@ -156,7 +165,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Guard) ID() string { return "password-guard" }
 
 // Attach fills in unset options from the server.
@@ -175,16 +184,15 @@ func (g *Guard) Stats() Stats {
 	}
 }
 
-// OnConnectAuthenticate admits or refuses any client that gives a user name, using
-// only the Source. A refusal is 0x86 for a wrong password, 0x97 for too many
-// failures and 0x89 if it may not wait for its turn any longer. It blocks the client's
-// goroutine.
+// OnConnectAuthenticate accepts or rejects any client that sends a user name, using only the Source. The
+// reason code is 0x86 for a wrong password, 0x97 for too many failures, and 0x89 if the login cannot wait for
+// a hashing slot any longer. It blocks the client's goroutine.
 func (g *Guard) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 	if g.o.Source == nil || !pk.UsernameFlag || pk.Username == "" {
 		return mqtt.Pass, nil
 	}
 	return g.Login(cl, pk, func() (mqtt.Decision, bool, error) {
-		d, err := g.answer(cl, pk)
+		d, err := g.decide(cl, pk)
 		return d, true, err
 	})
 }
@@ -196,35 +204,35 @@ func (g *Guard) Verify(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, err
 	if g.o.Source == nil || !pk.UsernameFlag || pk.Username == "" || !g.o.Source.Knows(g.o.Account(cl, pk.Username)) {
 		return mqtt.Pass, nil
 	}
-	return g.answer(cl, pk)
+	return g.decide(cl, pk)
 }
 
-func (g *Guard) answer(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
+func (g *Guard) decide(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 	if err := g.verify(cl, g.loginOf(cl, pk), pk.Password); err != nil {
 		return mqtt.Deny, err
 	}
 	return mqtt.Allow, nil
 }
 
-// The refusals of the guard itself.
+// The guard's own rejections.
 var (
 	errWrong   = &packets.Error{Code: packets.ErrBadUsernameOrPassword, Detail: "wrong user name or password"}
 	errLimited = &packets.Error{Code: packets.ErrQuotaExceeded, Detail: "too many failed logins"}
 	errBusy    = &packets.Error{Code: packets.ErrServerBusy, Detail: "too many logins at once, their passwords are still being hashed"}
 )
 
-// verify returns nil for the right password, and errWrong, errLimited, errBusy or
-// an error without details for others.
+// verify returns nil for the correct password. Otherwise it returns errWrong, errLimited, errBusy, or
+// ErrServerUnavailable if the Source fails.
 func (g *Guard) verify(cl *mqtt.Client, l login, password []byte) error {
-	k := flightKey{g.o.Source.Generation(), g.memory.mac(l.user, password)}
-	settled, glanced := g.limiter.glance(l, time.Now())
-	if glanced && g.remembers(k, l, password) {
-		settled()
+	k := flightKey{g.o.Source.Generation(), g.cache.mac(l.user, password)}
+	refund, mayCheck := g.limiter.allowCacheCheck(l, time.Now())
+	if mayCheck && g.isCached(k, l, password) {
+		refund()
 		g.remembered.Add(1)
 		return nil
 	}
 	before := g.stored(l, password)
-	wait := patience{client: cl, limit: g.o.Wait}
+	wait := loginWait{client: cl, limit: g.o.Wait}
 	defer wait.end()
 	ok, err := g.hasher.verify(k, l, password, wait.begin, func() error {
 		if g.limiter.exhausted(l, time.Now()) {
@@ -240,31 +248,31 @@ func (g *Guard) verify(cl *mqtt.Client, l login, password []byte) error {
 		g.log.Error("password cannot be verified", "username", l.user, "remote", l.address, "err", err)
 		return packets.ErrServerUnavailable
 	}
-	if settled(); !ok {
+	if refund(); !ok {
 		return errWrong
 	}
 	g.verified.Add(1)
-	g.memory.keep(k.generation, l.user, k.sum)
-	if before.Hash != "" && g.stored(l, password).Hash == before.Hash && g.o.Source.Generation() == k.generation { // else another hash may have matched
+	g.cache.put(k.generation, l.user, k.sum)
+	if before.Hash != "" && g.stored(l, password).Hash == before.Hash && g.o.Source.Generation() == k.generation { // otherwise a different hash may have matched
 		g.o.Verified.Add(before)
 	}
 	return nil
 }
 
-// remembers reports whether the password is known to be right without a hash.
-func (g *Guard) remembers(k flightKey, l login, password []byte) bool {
-	if g.memory.holds(k.generation, l.user, k.sum) {
+// isCached reports whether the password is known to be correct without hashing it.
+func (g *Guard) isCached(k flightKey, l login, password []byte) bool {
+	if g.cache.has(k.generation, l.user, k.sum) {
 		return true
 	}
 	if !g.o.Verified.Has(g.stored(l, password)) { // also for an unknown user, which takes as long
 		return false
 	}
-	g.memory.keep(k.generation, l.user, k.sum)
+	g.cache.put(k.generation, l.user, k.sum)
 	return true
 }
 
-// stored is a login as Options.Verified knows it. It has no Hash without that option, or for an
-// unknown user.
+// stored returns a login in the form that Options.Verified uses. It has no Hash without that option, or for
+// an unknown user.
 func (g *Guard) stored(l login, password []byte) verified.Login {
 	source, ok := g.o.Source.(HashSource)
 	if !ok || g.o.Verified == nil {

@@ -14,7 +14,7 @@ import (
 // that overlap run once.
 type hasher struct {
 	source  Source
-	slots   *ratelimit.Queue // as many as may hash at a time
+	slots   *ratelimit.Queue // one per concurrent hash
 	queue   int64
 	waiting atomic.Int64
 
@@ -44,15 +44,15 @@ func newHasher(source Source, workers, queue int) *hasher {
 // errAbandoned is the result of a flight whose login stopped waiting for a slot.
 var errAbandoned = errors.New("abandoned")
 
-// verify calls the source when its turn comes, or waits for the result of an
-// identical call. admit is called just before the source; if it fails, its error
-// is the result. patience is called before a wait, and says when to give up.
-func (h *hasher) verify(k flightKey, l login, password []byte, patience func() context.Context, admit func() error) (ok bool, err error) {
+// verify calls the source once a slot is free, or waits for the result of an identical call. allow is called
+// just before the source; if it fails, its error is the result. waitContext is called before a wait, and
+// returns the context that limits it.
+func (h *hasher) verify(k flightKey, l login, password []byte, waitContext func() context.Context, allow func() error) (ok bool, err error) {
 	f, first := h.join(k)
 	for !first {
 		select {
 		case <-f.done:
-		case <-patience().Done():
+		case <-waitContext().Done():
 			return false, errBusy
 		}
 		if !errors.Is(f.err, errAbandoned) {
@@ -60,12 +60,12 @@ func (h *hasher) verify(k flightKey, l login, password []byte, patience func() c
 		}
 		f, first = h.join(k)
 	}
-	defer h.land(k, f)
-	if !h.enter(l, patience) {
+	defer h.finish(k, f)
+	if !h.enter(l, waitContext) {
 		f.err = errAbandoned
 		return false, errBusy
 	}
-	if err := admit(); err != nil {
+	if err := allow(); err != nil {
 		h.slots.Leave()
 		f.err = err
 		return false, err
@@ -76,29 +76,28 @@ func (h *hasher) verify(k flightKey, l login, password []byte, patience func() c
 	return f.ok, f.err
 }
 
-// join returns the flight of a key. The first caller makes it, and must land it.
+// join returns the flight for a key. The first caller creates it, and must call finish.
 func (h *hasher) join(k flightKey) (f *flight, first bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if f = h.flights[k]; f != nil {
 		return f, false
 	}
-	f = &flight{done: make(chan struct{}), err: errBusy} // the answer if the source panics
+	f = &flight{done: make(chan struct{}), err: errBusy} // the result if the source panics
 	h.flights[k] = f
 	return f, true
 }
 
-func (h *hasher) land(k flightKey, f *flight) {
+func (h *hasher) finish(k flightKey, f *flight) {
 	h.mu.Lock()
 	delete(h.flights, k)
 	h.mu.Unlock()
 	close(f.done)
 }
 
-// rest is how long a slot stays idle, as a multiple of its working time,
-// while all passwords are wrong: attackers who guess get a tenth of its
-// capacity. While all are right, as after a restart, it is never idle.
-const rest = 9
+// idleFactor is how long a slot stays idle, as a multiple of its working time, while all passwords are wrong:
+// attackers get a tenth of its capacity. While all are correct, as after a restart, it is never idle.
+const idleFactor = 9
 
 // leave releases the slot after a verification of the given duration.
 func (h *hasher) leave(worked time.Duration, ok bool) {
@@ -108,7 +107,7 @@ func (h *hasher) leave(worked time.Duration, ok bool) {
 	} else {
 		h.wrong += (1 - h.wrong) / 4
 	}
-	pause := time.Duration(float64(worked) * rest * h.wrong * h.wrong)
+	pause := time.Duration(float64(worked) * idleFactor * h.wrong * h.wrong)
 	h.mu.Unlock()
 	if pause < time.Millisecond {
 		h.slots.Leave()
@@ -118,10 +117,10 @@ func (h *hasher) leave(worked time.Duration, ok bool) {
 }
 
 // enter waits for a slot.
-func (h *hasher) enter(l login, patience func() context.Context) bool {
+func (h *hasher) enter(l login, waitContext func() context.Context) bool {
 	if h.slots.TryTake() {
 		return true
 	}
 	defer h.waiting.Add(-1)
-	return h.waiting.Add(1) <= h.queue && h.slots.Take(l.address, patience().Done())
+	return h.waiting.Add(1) <= h.queue && h.slots.Take(l.address, waitContext().Done())
 }

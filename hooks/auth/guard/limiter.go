@@ -16,13 +16,13 @@ import (
 type limiter struct {
 	perAddress, perUser, perPair ratelimit.Rate
 	seed                         maphash.Seed
-	userGlances                  *ratelimit.Counter[uint64] // that have no answer
-	pairGlances                  *ratelimit.Counter[pair]   // the same, of pairs
+	userChecks                   *ratelimit.Counter[uint64] // unresolved cache checks, per user
+	pairChecks                   *ratelimit.Counter[pair]   // the same, per pair
 
 	mu        sync.Mutex
 	addresses boundedmap.Map[netip.Prefix, ratelimit.Bucket]
 	users     boundedmap.Map[uint64, ratelimit.Bucket]
-	pairs     boundedmap.Map[pair, ratelimit.Bucket] // of users who logged in from there before
+	pairs     boundedmap.Map[pair, ratelimit.Bucket] // users and the addresses they have logged in from before
 }
 
 // pair is a login, with the hash of its user.
@@ -34,18 +34,18 @@ type pair struct {
 func newLimiter(o *Options) *limiter {
 	return &limiter{
 		perAddress: o.PerAddress.limit(), perUser: o.PerUser.limit(), perPair: o.PerPair.limit(), seed: maphash.MakeSeed(),
-		addresses:   boundedmap.New[netip.Prefix, ratelimit.Bucket](2 * o.Remember),
-		users:       boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
-		pairs:       boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
-		userGlances: ratelimit.NewCounter[uint64](o.PerUser.limit(), 2*o.Remember),
-		pairGlances: ratelimit.NewCounter[pair](o.PerPair.limit(), 2*o.Remember),
+		addresses:  boundedmap.New[netip.Prefix, ratelimit.Bucket](2 * o.Remember),
+		users:      boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
+		pairs:      boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
+		userChecks: ratelimit.NewCounter[uint64](o.PerUser.limit(), 2*o.Remember),
+		pairChecks: ratelimit.NewCounter[pair](o.PerPair.limit(), 2*o.Remember),
 	}
 }
 
 func (l *limiter) pair(p login) pair { return pair{maphash.String(l.seed, p.user), p.address} }
 
-// exhaustedLocked reports whether there is no room for another failure. It adds no entry.
-// The lock is held.
+// exhaustedLocked reports whether the failure limit has been reached. It adds no entry. The caller holds
+// l.mu.
 func (l *limiter) exhaustedLocked(p pair, now time.Time) bool {
 	full := func(b *ratelimit.Bucket, r ratelimit.Rate) bool { return b != nil && b.Wait(r, 1, now) > 0 }
 	if known := l.pairs.Find(p); known != nil {
@@ -62,17 +62,17 @@ func (l *limiter) exhausted(who login, now time.Time) bool {
 	return l.exhaustedLocked(p, now)
 }
 
-// glance reports whether a login may be compared with the remembered password. Glances have the limit
-// of failures, by pair or by user. Call settled when the login has its answer.
-func (l *limiter) glance(who login, now time.Time) (settled func(), ok bool) {
+// allowCacheCheck reports whether a password may be compared with the cached one. Cache checks have the same
+// limit as failures, per pair or per user. Call refund once the login has its result.
+func (l *limiter) allowCacheCheck(who login, now time.Time) (refund func(), ok bool) {
 	p := l.pair(who)
 	l.mu.Lock()
 	known := l.pairs.Find(p) != nil
 	l.mu.Unlock()
 	if known {
-		return glance.Take(l.pairGlances, p, now)
+		return glance.Take(l.pairChecks, p, now)
 	}
-	return glance.Take(l.userGlances, p.user, now)
+	return glance.Take(l.userChecks, p.user, now)
 }
 
 // failed counts a wrong password, unless there were too many before.

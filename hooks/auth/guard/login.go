@@ -28,13 +28,11 @@ func (g *Guard) loginOf(cl *mqtt.Client, pk *packets.Connect) login {
 	return login{user, ratelimit.Visitor(cl.RemoteIP())}
 }
 
-// Login guards ask, which authenticates a client that gives a user name or a
-// password, using a chain that may or may not include Verify. After too many
-// failures the client is refused without calling ask; a refusal by ask counts as a
-// failure and is delayed. If there is a Source, every refusal costs one
-// verification by it, whichever source refused, so that timing does not reveal
-// which source knows the user. If ask admits the client, proven reports whether it
-// was by password. Login blocks the client's goroutine.
+// Login guards ask, which authenticates a client that sends a user name or a password, using a chain that may
+// or may not include Verify. After too many failures the client is rejected without calling ask. A rejection
+// by ask counts as a failure and is delayed. If there is a Source, every rejection costs one verification by
+// it, whichever source rejected the client, so that timing does not reveal which source knows the user. If
+// ask accepts the client, proven reports whether it was by password. Login blocks the client's goroutine.
 func (g *Guard) Login(cl *mqtt.Client, pk *packets.Connect, ask func() (d mqtt.Decision, proven bool, err error)) (mqtt.Decision, error) {
 	if !pk.PasswordFlag && (!pk.UsernameFlag || pk.Username == "") {
 		d, _, err := ask()
@@ -47,9 +45,9 @@ func (g *Guard) Login(cl *mqtt.Client, pk *packets.Connect, ask func() (d mqtt.D
 		g.limited.Add(1)
 	case errors.Is(err, errBusy):
 		g.busy.Add(1)
-	case d == mqtt.Deny && refusal(err):
+	case d == mqtt.Deny && isRejection(err):
 		g.wrong.Add(1)
-		g.hold(start)
+		g.delay(start)
 	}
 	return d, err
 }
@@ -71,10 +69,10 @@ func (g *Guard) attempt(cl *mqtt.Client, l login, password []byte, ask func() (d
 			return mqtt.Deny, errLimited
 		}
 		return mqtt.Allow, nil
-	case !refusal(err):
+	case !isRejection(err):
 		return mqtt.Deny, err
 	}
-	if cost := g.standIn(cl, l, password, err); !refusal(cost) {
+	if cost := g.dummyVerify(cl, l, password, err); !isRejection(cost) {
 		return mqtt.Deny, cost
 	}
 	if !g.limiter.failed(l, time.Now()) {
@@ -83,23 +81,23 @@ func (g *Guard) attempt(cl *mqtt.Client, l login, password []byte, ask func() (d
 	return mqtt.Deny, err
 }
 
-// standIn spends the Source's work on a refusal for which the Source was not
-// called. Its result is ignored, but if it times out, no other answer is given.
-func (g *Guard) standIn(cl *mqtt.Client, l login, password []byte, refused error) error {
+// dummyVerify runs a verification for a rejection that did not involve the Source, to equalize timing. A
+// match or mismatch is ignored, but if the verification times out, that becomes the login's result.
+func (g *Guard) dummyVerify(cl *mqtt.Client, l login, password []byte, refused error) error {
 	if g.o.Source == nil || errors.Is(refused, errWrong) {
 		return nil
 	}
 	return g.verify(cl, l, password)
 }
 
-// refusal reports whether a result concerns the client's identity rather than a
+// isRejection reports whether a result concerns the client's identity rather than a
 // server problem; nil is a refusal without a reason.
-func refusal(err error) bool {
+func isRejection(err error) bool {
 	return err == nil || errors.Is(err, packets.ErrBadUsernameOrPassword) || errors.Is(err, packets.ErrNotAuthorized)
 }
 
-// hold waits until Delay has passed since start, unless too many clients are waiting.
-func (g *Guard) hold(start time.Time) {
+// delay waits until Delay has passed since start, unless too many clients are already waiting.
+func (g *Guard) delay(start time.Time) {
 	left := g.o.Delay - time.Since(start)
 	if left <= 0 {
 		return

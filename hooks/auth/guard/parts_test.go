@@ -67,29 +67,29 @@ func TestLimiter(t *testing.T) {
 
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	m := newMemory(10)
+	m := newPasswordCache(10)
 	right, wrong := m.mac("alice", []byte("secret")), m.mac("alice", []byte("Secret"))
 	check := func(name string, generation uint64, user string, sum mac, want bool) {
 		t.Helper()
-		if got := m.holds(generation, user, sum); got != want {
+		if got := m.has(generation, user, sum); got != want {
 			t.Errorf("%s: %t, want %t", name, got, want)
 		}
 	}
 	check("nothing yet", 1, "alice", right, false)
-	m.keep(1, "alice", right)
+	m.put(1, "alice", right)
 	check("the password", 1, "alice", right, true)
 	check("another", 1, "alice", wrong, false)
 	check("another user", 1, "bob", right, false)
 	check("after a reload", 2, "alice", right, false)
-	m.keep(2, "bob", m.mac("bob", nil))
+	m.put(2, "bob", m.mac("bob", nil))
 	check("after another was kept", 2, "alice", right, false)
-	m.keep(1, "alice", right)
+	m.put(1, "alice", right)
 	check("kept too late", 2, "alice", right, false)
 	check("kept too late, asked for the old", 1, "alice", right, false)
 	if m.mac("ab", []byte("c")) == m.mac("a", []byte("bc")) {
 		t.Error("user and password run into one another")
 	}
-	if newMemory(1).mac("alice", []byte("secret")) == right {
+	if newPasswordCache(1).mac("alice", []byte("secret")) == right {
 		t.Error("two processes have the same key")
 	}
 }

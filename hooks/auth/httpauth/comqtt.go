@@ -12,10 +12,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 )
 
-// comqtt speaks the protocol of the comqtt broker.
+// comqtt implements the protocol of the comqtt broker.
 type comqtt struct{ *service }
 
-// Key is the user name, or the ClientID.
+// Key returns the user name, or the ClientID.
 func (c *comqtt) Key(r *auth.Request) string {
 	if c.o.ByClientID {
 		return r.ClientID
@@ -23,33 +23,33 @@ func (c *comqtt) Key(r *auth.Request) string {
 	return r.Username
 }
 
-// Login asks with the password, then for the rights.
+// Login verifies the password, and then requests the permissions.
 func (c *comqtt) Login(ctx context.Context, r *auth.Request) (*directory.User, error) {
-	_, answer, err := c.ask(ctx, c.o.LoginURL, parameters{"user": c.Key(r), "password": string(r.Password)})
-	if err != nil || strings.TrimSpace(string(answer)) != "1" {
+	_, body, err := c.do(ctx, c.o.LoginURL, parameters{"user": c.Key(r), "password": string(r.Password)})
+	if err != nil || strings.TrimSpace(string(body)) != "1" {
 		return nil, err
 	}
 	return c.Lookup(ctx, r)
 }
 
-// Lookup asks for the rights alone.
+// Lookup requests only the permissions.
 func (c *comqtt) Lookup(ctx context.Context, r *auth.Request) (*directory.User, error) {
 	user := new(directory.User)
 	if c.o.RightsURL == "" {
 		return user, nil
 	}
-	status, answer, err := c.ask(ctx, c.o.RightsURL, parameters{"user": c.Key(r)})
+	status, body, err := c.do(ctx, c.o.RightsURL, parameters{"user": c.Key(r)})
 	if err != nil {
 		return nil, err
 	}
 	if status >= http.StatusBadRequest {
 		return nil, fmt.Errorf("%w: the service answers %d to the question about a user's rights", directory.ErrNoAnswer, status)
 	}
-	var rights map[string]int
-	if err := json.Unmarshal(answer, &rights); err != nil {
+	var permissions map[string]int
+	if err := json.Unmarshal(body, &permissions); err != nil {
 		return nil, fmt.Errorf("%w: the user's rights are not a JSON object of topic filters and numbers", directory.ErrNoAnswer)
 	}
-	for filter, access := range rights {
+	for filter, access := range permissions {
 		user.Rights.AddFilter(filter, strconv.Itoa(access))
 	}
 	return user, nil

@@ -17,12 +17,12 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// EMQX selects the protocol of EMQX 5: LoginURL is the URL of its authenticator, and
-// RightsURL that of its authorizer, which is asked about each topic. Without a RightsURL,
-// all rights come from the acl list in the login response or, with WithoutRights, from
-// other sources.
+// EMQX selects the protocol of EMQX 5. LoginURL is the URL of its authenticator, and RightsURL that of its
+// authorizer, which is queried for each topic. Without a RightsURL, all permissions come from the acl list in
+// the login response or, with WithoutRights, from other sources.
 //
 // https://docs.emqx.com/en/emqx/latest/access-control/authn/http.html
+//
 // https://docs.emqx.com/en/emqx/latest/access-control/authz/http.html
 type EMQX struct {
 	// Parameters are sent by name. In their values, and in the query strings of both URLs,
@@ -37,25 +37,25 @@ type EMQX struct {
 	RightsParameters map[string]string
 }
 
-// usual are the parameters that are sent by default.
-var usual = map[string]string{
+// defaultParameters are sent unless others are configured.
+var defaultParameters = map[string]string{
 	"username": "${username}", "password": "${password}", "clientid": "${clientid}", "peerhost": "${peerhost}",
 	"topic": "${topic}", "action": "${action}",
 }
 
-// asked are the placeholders for what is asked about a client.
-var asked = []string{"password", "topic", "action"}
+// requestPlaceholders are the placeholders that describe the request rather than the client.
+var requestPlaceholders = []string{"password", "topic", "action"}
 
-// loginTemplates are the parameters for LoginURL.
+// loginTemplates returns the parameters for LoginURL.
 func (e *EMQX) loginTemplates() map[string]string {
 	if len(e.Parameters) == 0 {
-		return usual
+		return defaultParameters
 	}
 	return e.Parameters
 }
 
-// rightsTemplates are the parameters for RightsURL.
-func (e *EMQX) rightsTemplates() map[string]string {
+// authzTemplates returns the parameters for RightsURL.
+func (e *EMQX) authzTemplates() map[string]string {
 	if e.RightsParameters == nil {
 		return e.loginTemplates()
 	}
@@ -70,14 +70,14 @@ func (e *EMQX) check(o *Options) error {
 		}
 	}
 	for _, name := range e.names(o) {
-		if !slices.Contains(asked, name) && !placeholder.Is(name) {
+		if !slices.Contains(requestPlaceholders, name) && !placeholder.Is(name) {
 			return fmt.Errorf("%s: %w", o.Name, placeholder.Unknown(name, "${password}, ${topic}, ${action}, "+placeholder.Known))
 		}
 	}
 	return nil
 }
 
-// names are the placeholders in use, in their order.
+// names returns the placeholders in use, sorted.
 func (e *EMQX) names(o *Options) []string {
 	var names []string
 	for _, text := range slices.Concat(slices.Collect(maps.Values(e.Parameters)), slices.Collect(maps.Values(e.RightsParameters)), []string{o.LoginURL, o.RightsURL}) {
@@ -116,14 +116,14 @@ func fillQuery(address string, values map[string]string) string {
 	return before + "?" + all.Encode()
 }
 
-// emqx asks about logins, whose answers may have the rights.
+// emqx implements EMQX's authentication protocol. A login response may include the permissions.
 type emqx struct {
 	*service
 	names []string // placeholders in use
 }
 
-// Key is the user name, the ClientID and the certificate fields that are sent. A client
-// that gives no name is asked about, too.
+// Key returns the user name, the ClientID and the certificate fields that are sent. The service is also
+// queried for a client without a user name.
 func (e *emqx) Key(r *auth.Request) string {
 	if r.ClientID == "" {
 		return ""
@@ -137,17 +137,17 @@ func (e *emqx) Key(r *auth.Request) string {
 	return strings.Join(key, "\x00")
 }
 
-// emqxAnswer is the response to both kinds of request.
-type emqxAnswer struct {
+// emqxResponse is the response to both kinds of request.
+type emqxResponse struct {
 	Result    string // allow, deny or ignore
 	Superuser any    `json:"is_superuser"`
 	Expires   *int64 `json:"expire_at"` // seconds since 1970
 	ACL       auth.Rights
 }
 
-// question makes one request; more holds values in addition to the client's. A 4xx
-// response means no opinion.
-func (e *emqx) question(ctx context.Context, to string, r *auth.Request, templates, more map[string]string) (a emqxAnswer, err error) {
+// query makes one request; more holds values in addition to the client's. A 4xx response means that the
+// service has no opinion.
+func (e *emqx) query(ctx context.Context, to string, r *auth.Request, templates, more map[string]string) (a emqxResponse, err error) {
 	values := maps.Clone(more)
 	for _, name := range slices.Concat(e.names, []string{placeholder.Username, placeholder.ClientID, "peerhost"}) {
 		if placeholder.Is(name) {
@@ -160,36 +160,37 @@ func (e *emqx) question(ctx context.Context, to string, r *auth.Request, templat
 			p[name] = value
 		}
 	}
-	status, answer, err := e.ask(ctx, fillQuery(to, values), p)
+	status, body, err := e.do(ctx, fillQuery(to, values), p)
 	switch {
 	case err != nil:
 		return a, err
 	case status == http.StatusNoContent:
-		return emqxAnswer{Result: "allow"}, nil
+		return emqxResponse{Result: "allow"}, nil
 	case status != http.StatusOK:
-		return emqxAnswer{Result: "ignore"}, nil
+		return emqxResponse{Result: "ignore"}, nil
 	}
-	if form, err := url.ParseQuery(string(answer)); err == nil && form.Has("result") && !json.Valid(answer) {
-		return answerInForm(form)
+	if form, err := url.ParseQuery(string(body)); err == nil && form.Has("result") && !json.Valid(body) {
+		return parseFormResponse(form)
 	}
-	if err := json.Unmarshal(answer, &a); err != nil {
+	if err := json.Unmarshal(body, &a); err != nil {
 		return a, fmt.Errorf(`%w: the service answers no JSON like {"result": "allow"}: %w`, directory.ErrNoAnswer, err)
 	}
 	return a, nil
 }
 
-// answerInForm reads a response like result=allow&is_superuser=true, which EMQX also accepts (parse_body in
-// emqx_authn_http.erl). A form cannot hold the limits of a login, so one that has them is not valid.
-func answerInForm(form url.Values) (emqxAnswer, error) {
+// parseFormResponse parses a response like result=allow&is_superuser=true, which EMQX also accepts
+// (parse_body in emqx_authn_http.erl). A form cannot express the restrictions of a login, so one that has acl
+// or expire_at is invalid.
+func parseFormResponse(form url.Values) (emqxResponse, error) {
 	if form.Has("acl") || form.Has("expire_at") {
-		return emqxAnswer{}, fmt.Errorf("%w: the service must send acl and expire_at in JSON", directory.ErrNoAnswer)
+		return emqxResponse{}, fmt.Errorf("%w: the service must send acl and expire_at in JSON", directory.ErrNoAnswer)
 	}
-	return emqxAnswer{Result: form.Get("result"), Superuser: form.Get("is_superuser")}, nil
+	return emqxResponse{Result: form.Get("result"), Superuser: form.Get("is_superuser")}, nil
 }
 
-// Login asks with the password.
+// Login verifies the password.
 func (e *emqx) Login(ctx context.Context, r *auth.Request) (*directory.User, error) {
-	a, err := e.question(ctx, e.o.LoginURL, r, e.o.EMQX.loginTemplates(), map[string]string{"${password}": string(r.Password)})
+	a, err := e.query(ctx, e.o.LoginURL, r, e.o.EMQX.loginTemplates(), map[string]string{"${password}": string(r.Password)})
 	if err != nil {
 		return nil, err
 	}
@@ -212,12 +213,12 @@ func (*emqx) Lookup(context.Context, *auth.Request) (*directory.User, error) {
 	return &directory.User{ByLogin: true}, nil
 }
 
-// emqxTopics asks about each topic, too.
+// emqxTopics adds per-topic authorization requests.
 type emqxTopics struct{ emqx }
 
-// Decide asks about a topic.
+// Decide requests the decision for a topic.
 func (e *emqxTopics) Decide(ctx context.Context, r *auth.Request) (auth.Verdict, error) {
-	a, err := e.question(ctx, e.o.RightsURL, r, e.o.EMQX.rightsTemplates(), map[string]string{"${topic}": r.Topic, "${action}": r.Action.String()})
+	a, err := e.query(ctx, e.o.RightsURL, r, e.o.EMQX.authzTemplates(), map[string]string{"${topic}": r.Topic, "${action}": r.Action.String()})
 	decision := map[string]mqtt.Decision{"allow": mqtt.Allow, "deny": mqtt.Deny}[a.Result] // else Pass
 	return auth.Verdict{Decision: decision, Rule: e.o.Name}, err
 }

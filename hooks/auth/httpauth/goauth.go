@@ -12,14 +12,13 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// GoAuth selects the protocol of mosquitto-go-auth, described in its README under "HTTP":
-// LoginURL is its http_getuser_uri, RightsURL its http_aclcheck_uri, which is asked about
-// each topic.
+// GoAuth selects the protocol of mosquitto-go-auth, described in its README under "HTTP": LoginURL is its
+// http_getuser_uri, RightsURL its http_aclcheck_uri, which is queried for each topic.
 type GoAuth struct {
 	// SuperuserURL is its http_superuser_uri; without one there are no superusers.
 	SuperuserURL string
-	// Answer is "status" if the status code alone means yes, "json" if the body must
-	// also be {"ok": true}, and "text" if it must be the word ok.
+	// Answer is the response mode: "status" if the status code alone means yes, "json" if the body must also
+	// be {"ok": true}, and "text" if it must be the word ok.
 	Answer string
 }
 
@@ -40,7 +39,7 @@ const (
 
 type goAuth struct{ *service }
 
-// Key is the user name and the ClientID, both of which are sent in requests.
+// Key returns the user name and the ClientID, both of which are sent in requests.
 func (g *goAuth) Key(r *auth.Request) string {
 	if r.Username == "" {
 		return ""
@@ -48,7 +47,7 @@ func (g *goAuth) Key(r *auth.Request) string {
 	return r.Username + "\x00" + r.ClientID
 }
 
-// Login asks with the password, then whether the user is a superuser.
+// Login verifies the password, and then checks whether the user is a superuser.
 func (g *goAuth) Login(ctx context.Context, r *auth.Request) (*directory.User, error) {
 	ok, err := g.allows(ctx, g.o.LoginURL, parameters{"username": r.Username, "password": string(r.Password), "clientid": r.ClientID})
 	if err != nil || !ok {
@@ -57,7 +56,7 @@ func (g *goAuth) Login(ctx context.Context, r *auth.Request) (*directory.User, e
 	return g.Lookup(ctx, r)
 }
 
-// Lookup asks only whether the user is a superuser.
+// Lookup checks only whether the user is a superuser.
 func (g *goAuth) Lookup(ctx context.Context, r *auth.Request) (*directory.User, error) {
 	user := new(directory.User)
 	if g.o.GoAuth.SuperuserURL == "" || g.o.RightsURL == "" {
@@ -71,8 +70,8 @@ func (g *goAuth) Lookup(ctx context.Context, r *auth.Request) (*directory.User, 
 	return user, nil
 }
 
-// Decide asks about a topic. A subscriber must also be allowed to read, as Mosquitto
-// asks before each delivery.
+// Decide requests the decision for a topic. A subscriber must also be allowed to read, because Mosquitto
+// checks that before each delivery.
 func (g *goAuth) Decide(ctx context.Context, r *auth.Request) (auth.Verdict, error) {
 	accesses := []int{accessWrite}
 	if r.Action == auth.Subscribe {
@@ -90,18 +89,18 @@ func (g *goAuth) Decide(ctx context.Context, r *auth.Request) (auth.Verdict, err
 // Wildcards returns Options.Wildcards.
 func (g *goAuth) Wildcards() bool { return g.o.Wildcards }
 
-// allows asks a question that is answered with yes or no.
+// allows makes a request with a yes-or-no response.
 func (g *goAuth) allows(ctx context.Context, to string, p parameters) (bool, error) {
-	status, answer, err := g.ask(ctx, to, p)
+	status, body, err := g.do(ctx, to, p)
 	if err != nil || status >= http.StatusMultipleChoices {
 		return false, err
 	}
 	switch g.o.GoAuth.Answer {
 	case "text":
-		return strings.TrimSpace(string(answer)) == "ok", nil
+		return strings.TrimSpace(string(body)) == "ok", nil
 	case "json":
 		var a struct{ OK *bool }
-		if err := json.Unmarshal(answer, &a); err != nil || a.OK == nil {
+		if err := json.Unmarshal(body, &a); err != nil || a.OK == nil {
 			return false, fmt.Errorf(`%w: the service answers no JSON with "ok": true or false`, directory.ErrNoAnswer)
 		}
 		return *a.OK, nil

@@ -1,5 +1,5 @@
-// Package httpauth asks an HTTP service who users are and what they may do, using the
-// protocol of comqtt, mosquitto-go-auth or EMQX. It is an access source for package auth.
+// Package httpauth is an authentication backend for package auth that queries an HTTP service for users and
+// permissions, using the protocol of comqtt, mosquitto-go-auth or EMQX.
 package httpauth
 
 import (
@@ -11,38 +11,38 @@ import (
 	"github.com/linnetmq/linnet/internal/hosts"
 )
 
-// Options say where the service is and which protocol it speaks: comqtt's, unless GoAuth
-// or EMQX is set.
+// Options specifies the service's address and protocol. The protocol is comqtt's unless GoAuth or EMQX is
+// set.
 type Options struct {
-	// LoginURL gets the parameters user and password. The answer 1 admits the client.
+	// LoginURL receives the parameters user and password. The response 1 authenticates the client.
 	LoginURL string
-	// RightsURL gets the parameter user, and answers with a JSON object of topic filters
-	// and the numbers 0 to 3. Without one, rights are left to other sources.
+	// RightsURL is the URL for permissions. It receives the parameter user, and responds with a JSON object
+	// of topic filters and the numbers 0 to 3. Without it, authorization is left to other sources.
 	RightsURL string
 	// Get puts the parameters into the query of a GET. By default they are posted as
 	// JSON, or as a form if Form is set; Put uses PUT instead of POST.
 	Get, Form, Put bool
 	// Header is sent with each request.
 	Header http.Header
-	// ByClientID says that users are identified by their ClientID, not by a user name.
+	// ByClientID identifies users by their ClientID instead of a user name.
 	ByClientID bool
 
 	// GoAuth, if not nil, selects the protocol of mosquitto-go-auth.
 	GoAuth *GoAuth
 	// EMQX, if not nil, selects the protocol of EMQX 5.
 	EMQX *EMQX
-	// Wildcards says whether a service that is asked about each topic evaluates filters
-	// with wildcards as MQTT does: it allows one only if the client may receive all that
-	// it matches. Otherwise such filters are refused without asking the service.
+	// Wildcards declares that a service that is queried for each topic evaluates filters with wildcards as
+	// MQTT does: it allows one only if the client may receive everything it matches. Otherwise such filters
+	// are denied without querying the service.
 	Wildcards bool
 
-	// Transport makes the requests; nil means one that trusts the system's CAs.
+	// Transport sends the requests. The default trusts the system's CAs.
 	Transport http.RoundTripper
 
 	directory.Options
 }
 
-// New returns an access source. It does not wait for the service.
+// New returns a Source for package auth. It does not wait for the service.
 func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "http")
 	addresses := []string{o.LoginURL, cmp.Or(o.RightsURL, o.LoginURL)}
@@ -61,10 +61,10 @@ func New(o Options) (*directory.Source, error) {
 		if err := o.EMQX.check(&o); err != nil {
 			return nil, err
 		}
-		asks := emqx{s, o.EMQX.names(&o)}
-		protocol = &asks
+		base := emqx{s, o.EMQX.names(&o)}
+		protocol = &base
 		if o.RightsURL != "" {
-			protocol = &emqxTopics{asks}
+			protocol = &emqxTopics{base}
 		}
 	}
 	for _, text := range addresses {

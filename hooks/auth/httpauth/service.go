@@ -25,7 +25,7 @@ type service struct {
 	o      *Options
 	client *http.Client
 	login  func(ctx context.Context, r *auth.Request) (*directory.User, error)
-	failed atomic.Bool // its last answer was broken
+	failed atomic.Bool // its last response was a serverError
 	silent atomic.Bool // its last request got no response
 }
 
@@ -39,26 +39,26 @@ func newService(o *Options) *service {
 	return s
 }
 
-// longestAnswer bounds what is read of an answer, in bytes.
-const longestAnswer = 1 << 20
+// maxResponseBytes limits how much of a response is read.
+const maxResponseBytes = 1 << 20
 
-// faults are the responses of a service, or a proxy in front of it, that did not
-// understand the request. They say nothing about the password.
-var faults = []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusRequestTimeout, http.StatusUnsupportedMediaType}
+// protocolErrors are the statuses of a service, or a proxy in front of it, that did not understand the
+// request. They imply nothing about the password.
+var protocolErrors = []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusRequestTimeout, http.StatusUnsupportedMediaType}
 
-// broken is a 5xx or 429 response: the service is failing, possibly for this request only.
-type broken string
+// serverError is a 5xx or 429 response: the service is failing, possibly for this request only.
+type serverError string
 
-func (b broken) Error() string { return "the service answers " + string(b) }
+func (b serverError) Error() string { return "the service answers " + string(b) }
 
 // Is makes it match directory.ErrNoAnswer.
-func (broken) Is(target error) bool { return target == directory.ErrNoAnswer }
+func (serverError) Is(target error) bool { return target == directory.ErrNoAnswer }
 
-// parameters are strings and numbers.
+// parameters holds request parameters, which are strings and numbers.
 type parameters map[string]any
 
-// ask makes a request. Errors omit the URL: its query may contain a password.
-func (s *service) ask(ctx context.Context, to string, p parameters) (status int, answer []byte, err error) {
+// do makes a request. Errors omit the URL, because its query may contain a password.
+func (s *service) do(ctx context.Context, to string, p parameters) (status int, body []byte, err error) {
 	req, err := s.request(ctx, to, p)
 	if err != nil {
 		return 0, nil, err
@@ -72,7 +72,7 @@ func (s *service) ask(ctx context.Context, to string, p parameters) (status int,
 		return 0, nil, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
-	answer, err = io.ReadAll(io.LimitReader(resp.Body, longestAnswer+1))
+	body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	failed := resp.StatusCode >= http.StatusInternalServerError || resp.StatusCode == http.StatusTooManyRequests
 	s.failed.Store(failed)
 	s.silent.Store(err != nil)
@@ -80,15 +80,15 @@ func (s *service) ask(ctx context.Context, to string, p parameters) (status int,
 	case err != nil:
 		return 0, nil, err
 	case failed:
-		return 0, nil, broken(resp.Status)
+		return 0, nil, serverError(resp.Status)
 	case resp.StatusCode >= http.StatusMultipleChoices && resp.StatusCode < http.StatusBadRequest:
 		return 0, nil, fmt.Errorf("%w: the service answers %s: use the URL that it redirects to", directory.ErrNoAnswer, resp.Status)
-	case slices.Contains(faults, resp.StatusCode):
+	case slices.Contains(protocolErrors, resp.StatusCode):
 		return 0, nil, fmt.Errorf("%w: the service answers %s: check its address, the method and the form of the body", directory.ErrNoAnswer, resp.Status)
-	case len(answer) > longestAnswer:
-		return 0, nil, fmt.Errorf("%w: it is longer than %d bytes", directory.ErrNoAnswer, longestAnswer)
+	case len(body) > maxResponseBytes:
+		return 0, nil, fmt.Errorf("%w: it is longer than %d bytes", directory.ErrNoAnswer, maxResponseBytes)
 	}
-	return resp.StatusCode, answer, nil
+	return resp.StatusCode, body, nil
 }
 
 func (s *service) request(ctx context.Context, to string, p parameters) (*http.Request, error) {
@@ -130,14 +130,14 @@ func (s *service) request(ctx context.Context, to string, p parameters) (*http.R
 	return req, nil
 }
 
-// Ping opens a connection, to the proxy if there is one. That is not enough for a service that
-// has failed: it must answer a login without name and password. One that did not respond at all
-// counts as recovered even on a broken response, which may be due to the missing name.
+// Ping opens a connection, to the proxy if there is one. That is not enough for a service that has failed: it
+// must answer a login without name and password. One that did not respond at all counts as recovered even on
+// an error response, which may be due to the missing name.
 func (s *service) Ping(ctx context.Context) error {
 	if silent := s.silent.Load(); silent || s.failed.Load() {
 		_, err := s.login(ctx, new(auth.Request))
-		if answer, ok := errors.AsType[broken](err); ok && !silent {
-			return errors.New(answer.Error())
+		if body, ok := errors.AsType[serverError](err); ok && !silent {
+			return errors.New(body.Error())
 		} else if ok {
 			s.failed.Store(false)
 		}
@@ -158,7 +158,7 @@ func (s *service) Ping(ctx context.Context) error {
 	return conn.Close()
 }
 
-// nextHop is the address of the service, or of the proxy that leads to it.
+// nextHop returns the address of the service, or of the proxy that leads to it.
 func (s *service) nextHop() (*url.URL, error) {
 	u, err := url.Parse(s.o.LoginURL)
 	transport, ok := s.client.Transport.(*http.Transport)

@@ -1,5 +1,5 @@
-// Package jwt admits clients by JSON Web Tokens, which say who they are, when that
-// expires, and optionally what they may do. It is an access source for package auth.
+// Package jwt is an authentication backend for package auth that verifies JSON Web Tokens. A token identifies
+// the client, and may carry an expiry time and permissions.
 package jwt
 
 import (
@@ -30,9 +30,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Options say which tokens are accepted. One of Secret, PublicKey and JWKS must be set.
+// Options specifies which tokens are accepted. Exactly one of Secret, PublicKey and JWKS must be set.
 type Options struct {
-	// Secret signs tokens by HMAC.
+	// Secret verifies tokens that are signed with HMAC.
 	Secret []byte
 	// PublicKey is a key or a certificate in PEM, for tokens signed by RSA or ECDSA.
 	PublicKey []byte
@@ -41,10 +41,10 @@ type Options struct {
 	// contain.
 	JWKS    string
 	Refresh time.Duration
-	// Algorithms are those allowed; default HS256 with a Secret, else RS256 and ES256.
+	// Algorithms lists the allowed algorithms; default HS256 with a Secret, and otherwise RS256 and ES256.
 	Algorithms []string
 
-	// InUsername says that tokens are sent as user names, not as passwords.
+	// InUsername reads the token from the user name instead of the password.
 	InUsername bool
 	// Issuer and Audience must match the token's, unless they are empty.
 	Issuer, Audience string
@@ -54,14 +54,14 @@ type Options struct {
 	// User is the claim that becomes the client's user name; default sub. With None the
 	// client keeps the name that it gives, unless that is the token.
 	User string
-	// Rights is the claim that says what the client may do; default acl. None leaves
-	// it to other sources.
+	// Rights is the claim that holds the client's permissions; default acl. None leaves authorization to
+	// other sources.
 	Rights string
 	// LenientTimes reads times as EMQX does: exp and nbf may be strings that hold a number, and iat is
 	// ignored. Otherwise all three must be numbers, as RFC 7519 requires, and iat must not be in the future.
 	LenientTimes bool
 
-	// Client makes the requests for the JWKS; if nil, the Source creates one.
+	// Client sends the requests for the JWKS; if nil, the Source creates one.
 	Client *http.Client
 	// Logger logs failures to read the JWKS; nil discards.
 	Logger *slog.Logger
@@ -84,7 +84,7 @@ var (
 	asymmetric = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 )
 
-// New returns an access source. It does not wait for the JWKS.
+// New returns a Source for package auth. It does not wait for the JWKS.
 func New(o Options) (*Source, error) {
 	s := &Source{o: o}
 	given := 0
@@ -96,13 +96,13 @@ func New(o Options) (*Source, error) {
 	if given != 1 {
 		return nil, errors.New("jwt: name one of a secret, a public key and a JWKS")
 	}
-	possible, usual := asymmetric, []string{"RS256", "ES256"}
+	possible, defaults := asymmetric, []string{"RS256", "ES256"}
 	if len(o.Secret) > 0 {
-		possible, usual = symmetric, []string{"HS256"}
+		possible, defaults = symmetric, []string{"HS256"}
 		s.key = o.Secret
 	}
 	if len(o.Algorithms) == 0 {
-		o.Algorithms = usual
+		o.Algorithms = defaults
 	}
 	for _, name := range o.Algorithms {
 		if !slices.Contains(possible, name) {
@@ -134,10 +134,10 @@ func (*Source) Name() string { return "jwt" }
 
 // grant is what a token grants its client.
 type grant struct {
-	err     error // why there is no answer
+	err     error // why the token could not be checked
 	refused error // why the token is rejected
 	expires time.Time
-	rules   *auth.UserRules // nil: it says nothing about rights
+	rules   *auth.UserRules // nil if the token has no permissions
 }
 
 // Identify verifies the token of a client that connects, and makes its subject the user
@@ -164,7 +164,7 @@ func (s *Source) Identify(cl *mqtt.Client, pk *packets.Connect) {
 	cl.SetValue(s, g)
 }
 
-// verify returns what a token grants, and whose it is.
+// verify returns what a token grants, and its subject.
 func (s *Source) verify(text, clientID, username string) (g *grant, subject string) {
 	g = new(grant)
 	parsed, err := token.ParseSigned(text, s.algorithms)
@@ -241,8 +241,8 @@ func withStandardTimes(claims map[string]any) ([]byte, error) {
 	return json.Marshal(claims)
 }
 
-// open checks the signature of a token and reads its payload. err says that there are no keys
-// to check it with.
+// open checks the signature of a token and reads its payload. err means that there are no keys to check it
+// with.
 func (s *Source) open(parsed *token.JSONWebToken, payload *json.RawMessage) (refused, err error) {
 	by := func(keys []any) error {
 		refused := errors.New("there is no such key")
@@ -259,7 +259,7 @@ func (s *Source) open(parsed *token.JSONWebToken, payload *json.RawMessage) (ref
 	id := parsed.Headers[0].KeyID
 	keys, err := s.keys.find(id)
 	if refused = by(keys); refused != nil && id == "" && len(keys) > 0 { // without a key ID, the token may use a new key
-		keys, err = s.keys.findAnew(id)
+		keys, err = s.keys.findFresh(id)
 		refused = by(keys)
 	}
 	return refused, err
@@ -270,11 +270,11 @@ func rulesOf(claim any, where string) (*auth.UserRules, error) {
 	if err != nil {
 		return nil, err
 	}
-	var rights auth.Rights
-	if err := rights.UnmarshalJSON(text); err != nil {
+	var permissions auth.Rights
+	if err := permissions.UnmarshalJSON(text); err != nil {
 		return nil, err
 	}
-	return rights.Compile(where)
+	return permissions.Compile(where)
 }
 
 // textOf formats a claim for comparison. Integers are exact, whatever their size. Any other
@@ -292,7 +292,7 @@ func textOf(claim any) string {
 	return strconv.FormatFloat(number, 'f', -1, 64)
 }
 
-// Authenticate admits clients with a valid token, and passes those without one.
+// Authenticate allows clients with a valid token, and passes those without a token.
 func (s *Source) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decision, string, error) {
 	return s.Recheck(r)
 }
@@ -332,12 +332,12 @@ func (s *Source) Expires(r *auth.Request) time.Time {
 // Proves returns true: the token is the proof, whichever field carries it.
 func (*Source) Proves(*auth.Request) bool { return true }
 
-// Foretell says what the token decides.
+// Foretell reports that the outcome would depend on a token.
 func (*Source) Foretell(*auth.Request) (auth.Step, bool) {
 	return auth.Step{Rule: "jwt", Why: "a token would decide; without one it does not know the client"}, false
 }
 
-// Authorize decides by the rights in the token.
+// Authorize decides from the permissions in the token.
 func (s *Source) Authorize(_ context.Context, r *auth.Request) (auth.Verdict, error) {
 	g := grantOf(s, r)
 	switch {
@@ -351,13 +351,13 @@ func (s *Source) Authorize(_ context.Context, r *auth.Request) (auth.Verdict, er
 	return auth.Verdict{ByLogin: true}, nil
 }
 
-// Granted is Authorize: all its rights come with a login.
+// Granted is the same as Authorize, since all permissions come with the login.
 func (s *Source) Granted(r *auth.Request) auth.Verdict {
 	v, _ := s.Authorize(context.Background(), r) // it never fails
 	return v
 }
 
-// Explain shows the rights of a connected client.
+// Explain shows the permissions of a connected client.
 func (s *Source) Explain(r *auth.Request) []auth.Step {
 	g := grantOf(s, r)
 	step := auth.Step{Rule: "jwt", Why: "there is no token with rights"}
@@ -378,7 +378,7 @@ func (s *Source) Explain(r *auth.Request) []auth.Step {
 // Attach receives the server and starts refreshing the JWKS.
 func (s *Source) Attach(server *mqtt.Server) {
 	if s.server.Swap(server) == nil && s.keys != nil {
-		s.keys.follow()
+		s.keys.startRefresh()
 	}
 }
 
@@ -390,7 +390,7 @@ func (s *Source) Stop() error {
 	return nil
 }
 
-// Err says why the JWKS could not be read the last time, nil if it could.
+// Err returns the error of the last JWKS fetch, or nil if it succeeded.
 func (s *Source) Err() error {
 	if s.keys == nil {
 		return nil

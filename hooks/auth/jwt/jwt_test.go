@@ -49,7 +49,7 @@ func TestKeysHang(t *testing.T) {
 		}
 		find("known")
 		hangs = true
-		<-time.After(keysPause + 1)
+		<-time.After(fetchRetryDelay + 1)
 		unknown := make(chan error)
 		go func() {
 			_, err := k.find("invented")
@@ -88,7 +88,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 		k := newKeySet(&Options{Refresh: time.Hour, Logger: slog.New(slog.DiscardHandler), Client: &http.Client{Transport: service(func(*http.Request) (*http.Response, error) {
 			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(*answer.Load()))}, nil
 		})}})
-		k.follow()
+		k.startRefresh()
 		defer k.close()
 		synctest.Wait()
 		publish("new")

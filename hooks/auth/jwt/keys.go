@@ -44,38 +44,38 @@ func parseKey(text []byte) (any, error) {
 // JWKS timing: the request timeout, the minimum interval between requests caused by tokens with
 // unknown keys (which anybody can send), and the minimum wait after a failure.
 const (
-	keysTimeout = 5 * time.Second
-	keysGap     = time.Second
-	keysPause   = 10 * time.Second
+	keysTimeout      = 5 * time.Second
+	minFetchInterval = time.Second
+	fetchRetryDelay  = 10 * time.Second
 )
 
-// keySet is the JWKS as it was read last.
+// keySet caches and refreshes a JWKS.
 type keySet struct {
 	url     string
 	client  *http.Client
 	refresh time.Duration
 	log     *slog.Logger
 
-	last atomic.Pointer[reading]
+	last atomic.Pointer[snapshot]
 
-	mu       sync.Mutex // held during a fetch, which others would only repeat
-	tried    time.Time
-	readings atomic.Uint64 // fetches started
-	ignored  string        // the ignored keys already logged
+	mu      sync.Mutex // held during a fetch, which others would only repeat
+	tried   time.Time
+	fetches atomic.Uint64 // fetches started
+	ignored string        // the last logged error about ignored keys
 
-	stop     func()
-	follower sync.WaitGroup
+	stop      func()
+	refresher sync.WaitGroup
 }
 
-// reading is the last set fetched successfully, and the error of any later fetch.
-type reading struct {
+// snapshot is the last set fetched successfully, and the error of any later fetch.
+type snapshot struct {
 	set jose.JSONWebKeySet
 	err error
 }
 
 func newKeySet(o *Options) *keySet {
 	k := &keySet{url: o.JWKS, client: o.Client, refresh: o.Refresh, log: o.Logger}
-	k.last.Store(new(reading))
+	k.last.Store(new(snapshot))
 	if k.client == nil {
 		k.client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute}}
 	}
@@ -85,23 +85,22 @@ func newKeySet(o *Options) *keySet {
 	return k
 }
 
-// find returns the keys that a token may be signed with. It reads the set if it has
-// none that the token names; others do not wait for that.
+// find returns the keys that a token may be signed with. If none is cached under the token's key ID, it
+// fetches the set; other callers do not wait for that.
 func (k *keySet) find(id string) ([]any, error) {
 	if keys := k.last.Load().named(id); len(keys) > 0 {
 		return keys, nil
 	}
-	return k.findAnew(id)
+	return k.findFresh(id)
 }
 
-// findAnew is like find, on a set fetched after the call, since an issuer may sign with a key
-// as soon as it has published it (OpenID Connect Core 1.0, section 10.1.1). Waiting callers
-// share one fetch.
-func (k *keySet) findAnew(id string) ([]any, error) {
-	seen, had := k.readings.Load(), len(k.last.Load().named(id))
+// findFresh is like find, on a set fetched after the call, since an issuer may sign with a key as soon as it
+// has published it (OpenID Connect Core 1.0, section 10.1.1). Waiting callers share one fetch.
+func (k *keySet) findFresh(id string) ([]any, error) {
+	seen, had := k.fetches.Load(), len(k.last.Load().named(id))
 	for {
 		wait := k.readAfter(seen)
-		if wait <= 0 || len(k.last.Load().named(id)) > had { // brought by a fetch that was in progress
+		if wait <= 0 || len(k.last.Load().named(id)) > had { // added by a fetch that was in progress
 			break
 		}
 		<-time.After(wait)
@@ -121,9 +120,9 @@ func (k *keySet) readAfter(seen uint64) (wait time.Duration) {
 	defer k.mu.Unlock()
 	since := time.Since(k.tried)
 	switch {
-	case k.readings.Load() > seen, k.lastError() != nil && since <= keysPause:
-	case since < keysGap:
-		return keysGap - since
+	case k.fetches.Load() > seen, k.lastError() != nil && since <= fetchRetryDelay:
+	case since < minFetchInterval:
+		return minFetchInterval - since
 	default:
 		k.read(context.Background())
 	}
@@ -132,7 +131,7 @@ func (k *keySet) readAfter(seen uint64) (wait time.Duration) {
 
 // named returns the key with the given ID, or all keys if it is empty. Encryption keys are
 // never used to verify: RFC 7517, section 4.2.
-func (r *reading) named(id string) (keys []any) {
+func (r *snapshot) named(id string) (keys []any) {
 	for i := range r.set.Keys {
 		if key := &r.set.Keys[i]; (id == "" || key.KeyID == id) && key.Use != "enc" && key.Valid() && key.IsPublic() {
 			keys = append(keys, key.Key)
@@ -141,23 +140,23 @@ func (r *reading) named(id string) (keys []any) {
 	return keys
 }
 
-// read reads the set; after an error the old one stays. k.mu is held.
+// read fetches the set, and keeps the old one on error. The caller holds k.mu.
 func (k *keySet) read(ctx context.Context) {
 	k.tried = time.Now()
-	k.readings.Add(1)
+	k.fetches.Add(1)
 	set, err := k.request(ctx)
 	if err != nil {
 		last := k.last.Load()
 		if last.err == nil {
 			k.log.Warn("JWKS cannot be read", "err", err)
 		}
-		k.last.Store(&reading{last.set, err})
+		k.last.Store(&snapshot{last.set, err})
 		return
 	}
-	k.last.Store(&reading{set: *set})
+	k.last.Store(&snapshot{set: *set})
 }
 
-// request asks for the set. Its errors omit the URL, part of which may be secret. k.mu is held.
+// request downloads the set. Its errors omit the URL, part of which may be secret. The caller holds k.mu.
 func (k *keySet) request(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
@@ -193,27 +192,26 @@ func (k *keySet) request(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	return set, nil
 }
 
-// keysOf reads the keys that it can. Keys of unknown types do not invalidate the set:
-// RFC 7517, section 5.
+// keysOf parses the keys that it can. Keys of unknown types do not invalidate the set: RFC 7517, section 5.
 func keysOf(texts []json.RawMessage) (set *jose.JSONWebKeySet, ignored error) {
 	set = new(jose.JSONWebKeySet)
-	var mistakes []error
+	var errs []error
 	for i, text := range texts {
 		var key jose.JSONWebKey
 		if err := json.Unmarshal(text, &key); err != nil {
-			mistakes = append(mistakes, fmt.Errorf("keys[%d]: %w", i, err))
+			errs = append(errs, fmt.Errorf("keys[%d]: %w", i, err))
 			continue
 		}
 		set.Keys = append(set.Keys, key)
 	}
-	return set, errors.Join(mistakes...)
+	return set, errors.Join(errs...)
 }
 
-// follow reads the set at once and again every refresh, until close.
-func (k *keySet) follow() {
+// startRefresh fetches the set at once, and then periodically until close.
+func (k *keySet) startRefresh() {
 	ctx, cancel := context.WithCancel(context.Background())
 	k.stop = cancel
-	k.follower.Go(func() {
+	k.refresher.Go(func() {
 		timer := time.NewTimer(0)
 		defer timer.Stop()
 		for {
@@ -227,7 +225,7 @@ func (k *keySet) follow() {
 			k.mu.Unlock()
 			pause := k.refresh
 			if k.lastError() != nil {
-				pause = min(pause, keysPause)
+				pause = min(pause, fetchRetryDelay)
 			}
 			timer.Reset(pause)
 		}
@@ -237,7 +235,7 @@ func (k *keySet) follow() {
 func (k *keySet) close() {
 	if k.stop != nil {
 		k.stop()
-		k.follower.Wait()
+		k.refresher.Wait()
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package mysql asks a MySQL or MariaDB database who users are and what they may do. It
-// is an access source for package auth.
+// Package mysql is an authentication backend for package auth that reads users and permissions from MySQL or
+// MariaDB.
 package mysql
 
 import (
@@ -23,19 +23,18 @@ const (
 	RightsQuery = "SELECT topic, access FROM acl WHERE username = ${username}"
 )
 
-// Options say where the database is and what it is asked.
+// Options specifies the database and the queries.
 type Options struct {
 	// URL has the form mysql://user:password@host:3306/database. With ?tls=true the connection
 	// is encrypted and the server's certificate verified, against the system's CAs or those in
 	// the file named by &ca=; &cert= and &key= name the files of the broker's own certificate.
 	// ?socket= names a Unix socket. Separate multiple hosts with commas.
 	URL string
-	// Users is the query for a user's password, and Rights that for what it may do, or
-	// "none" to skip that query; the defaults are UsersQuery and RightsQuery.
-	// docs/databases.md says what the columns mean.
+	// Users is the query for a user's password. Rights is the query for the user's permissions, or "none" to
+	// skip it. The defaults are UsersQuery and RightsQuery. docs/databases.md describes the columns.
 	Users, Rights string
-	// Changes is a query without parameters whose result changes whenever a user or a right does.
-	// While it stays the same, the users of connected clients are read again only once an hour.
+	// Changes is a query without parameters whose result changes whenever a user or a permission does. While
+	// it stays the same, the users of connected clients are read again only once an hour.
 	Changes string
 	// Connections is the maximum number of connections; default 8.
 	Connections int
@@ -43,7 +42,7 @@ type Options struct {
 	directory.Options
 }
 
-// New returns an access source. It does not wait for the database.
+// New returns a Source for package auth. It does not wait for the database.
 func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "mysql")
 	server, err := mysqlurl.Parse(o.URL, false)
@@ -52,7 +51,7 @@ func New(o Options) (*directory.Source, error) {
 	}
 	db := sqlusers.NewPool(cmp.Or(o.Connections, 8), func(ctx context.Context) (sqlusers.Database, error) {
 		conn, err := server.Connect(ctx)
-		if my, ok := errors.AsType[*driver.MySQLError](err); ok && slices.Contains(full, my.Number) {
+		if my, ok := errors.AsType[*driver.MySQLError](err); ok && slices.Contains(tooManyConnections, my.Number) {
 			return nil, fmt.Errorf("%w: %w", sqlusers.ErrFull, err)
 		}
 		if err != nil {
@@ -128,10 +127,10 @@ func (c *connection) Close() error { return c.conn.Close() }
 
 // MySQL's error numbers.
 var (
-	// full lists the errors for too many connections, overall or per user.
-	full = []uint16{1040, 1203, 1226}
-	// unfit lists the errors for text that a column's character set cannot hold.
-	unfit = []uint16{1267, 1270, 1271, 3988}
+	// tooManyConnections lists the errors for too many connections, overall or per user.
+	tooManyConnections = []uint16{1040, 1203, 1226}
+	// invalidValue lists the errors for text that a column's character set cannot hold.
+	invalidValue = []uint16{1267, 1270, 1271, 3988}
 )
 
 // classify distinguishes errors in one query from those of an unavailable server.
@@ -140,7 +139,7 @@ func classify(err error) error {
 	if !ok || slices.Contains(mysqlurl.Away, my.Number) {
 		return err
 	}
-	if slices.Contains(unfit, my.Number) {
+	if slices.Contains(invalidValue, my.Number) {
 		err = fmt.Errorf("%w: %w", sqlusers.ErrValue, err)
 	}
 	return fmt.Errorf("%w: %w", directory.ErrNoAnswer, err)

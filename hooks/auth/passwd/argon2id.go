@@ -8,9 +8,9 @@ import (
 	"golang.org/x/crypto/argon2"
 )
 
-// What new argon2id hashes cost: 19 MiB and two passes on one thread, the least
-// that OWASP's password storage cheat sheet advises, about 25 ms of a core. A
-// broker verifies a password once per client and run, but many at a time.
+// The cost of new argon2id hashes: 19 MiB and two passes on one thread, about 25 ms of CPU time. That is the
+// minimum that OWASP's password storage cheat sheet advises. A broker verifies a password only once per
+// client and run, but many at a time.
 const (
 	argonMemory  = 19 * 1024 // KiB
 	argonTime    = 2

@@ -7,9 +7,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// bcryptCost is the cost of new hashes, about 200 ms of a core; bcryptBytes is
-// how much of a password bcrypt looks at. A longer one never matches: its
-// beginning alone must not be enough.
+// bcryptCost is the cost of new hashes, about 200 ms of CPU time. bcryptBytes is how much of a password
+// bcrypt uses. A longer password never matches, because its prefix alone must not be enough.
 const (
 	bcryptCost  = 12
 	bcryptBytes = 72

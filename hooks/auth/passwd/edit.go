@@ -15,10 +15,9 @@ import (
 // ErrNoUser means that a file has no such user.
 var ErrNoUser = errors.New("there is no such user")
 
-// Set gives a user a hash that Hash made. A read-only user stays read-only until Delete. Set
-// creates the file if it is missing, and otherwise preserves comments and order; a new user
-// goes last. The file is replaced atomically, and is readable by its owner only; a group that
-// could read the old one can read the new one.
+// Set sets a user's password hash, as created by Hash. A read-only user stays read-only until Delete. Set
+// creates the file if it is missing, and otherwise preserves comments and order; a new user goes last. The
+// file is replaced atomically, and is readable only by its owner, and by a group that could read the old one.
 func Set(path, username, encoded string) (replaced bool, err error) {
 	n, err := SetAll(path, map[string]string{username: encoded})
 	return n == 1, err
@@ -117,8 +116,7 @@ func replaceLines(text []byte, lines map[int]string) []byte {
 	return out
 }
 
-// lock keeps everybody else from changing the file, using a lock file next to it, until unlock
-// is called.
+// lock takes an exclusive lock on the file, using a lock file next to it, until unlock is called.
 func lock(path string) (unlock func(), err error) {
 	name := path + ".new"
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -129,5 +127,5 @@ func lock(path string) (unlock func(), err error) {
 		return nil, fmt.Errorf("write password file: %w", err)
 	}
 	_ = file.Close()                           // nothing was written
-	return func() { _ = os.Remove(name) }, nil // the next caller is told what to remove
+	return func() { _ = os.Remove(name) }, nil // on failure, the next caller's error names the file to remove
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/internal/filewatch"
 )
 
-// Options configure a File; the zero value is fine.
+// Options configures a File; the zero value is fine.
 type Options struct {
 	// Logger logs reloads; nil discards.
 	Logger *slog.Logger
@@ -37,21 +37,21 @@ type File struct {
 	mu sync.Mutex // one reload at a time
 }
 
-// lookAgain is how often the file is checked: a little less than a second, so that a
-// caller polling every second triggers a check each time.
-const lookAgain = filewatch.Every * 9 / 10
+// checkInterval is how often the file is checked: a little less than a second, so that a caller polling every
+// second triggers a check each time.
+const checkInterval = filewatch.Every * 9 / 10
 
 // table is an immutable snapshot of the file.
 type table struct {
 	generation uint64
 	users      map[string]*record
 	readers    map[string]bool // read-only users, including removed ones, whose Will may still be published
-	stand      []hash          // one of them stands in for an unknown user's
+	dummies    []hash          // one of them is verified for an unknown user, to equalize timing
 }
 
-// Open reads a password file; a mistake in it is an *Error.
+// Open reads a password file. An invalid line is reported as an *Error.
 func Open(path string, opts *Options) (*File, error) {
-	f := &File{path: path, log: slog.New(slog.DiscardHandler), seed: maphash.MakeSeed(), watch: filewatch.New(lookAgain, path)}
+	f := &File{path: path, log: slog.New(slog.DiscardHandler), seed: maphash.MakeSeed(), watch: filewatch.New(checkInterval, path)}
 	if opts != nil {
 		f.onReload = opts.OnReload
 		if opts.Logger != nil {
@@ -78,13 +78,13 @@ func load(path string, generation uint64) (*table, error) {
 	t := &table{generation: generation, users: make(map[string]*record, len(records)), readers: make(map[string]bool)}
 	for i := range records {
 		t.users[records[i].Username] = &records[i]
-		t.stand = append(t.stand, records[i].hash)
+		t.dummies = append(t.dummies, records[i].hash)
 		if records[i].ReadOnly {
 			t.readers[records[i].Username] = true
 		}
 	}
-	if len(t.stand) == 0 {
-		t.stand = []hash{&argon2id{argonMemory, argonTime, argonThreads, make([]byte, 16), make([]byte, argonLength)}}
+	if len(t.dummies) == 0 {
+		t.dummies = []hash{&argon2id{argonMemory, argonTime, argonThreads, make([]byte, 16), make([]byte, argonLength)}}
 	}
 	return t, nil
 }
@@ -97,7 +97,7 @@ func (f *File) Verify(username string, password []byte) (ok, known bool, err err
 	t := f.fresh()
 	r := t.users[username]
 	if r == nil {
-		t.stand[maphash.String(f.seed, username)%uint64(len(t.stand))].matches(password)
+		t.dummies[maphash.String(f.seed, username)%uint64(len(t.dummies))].matches(password)
 		return false, false, nil
 	}
 	return r.hash.matches(password), true, nil
@@ -114,8 +114,7 @@ func (f *File) Encoded(username string) string {
 	return ""
 }
 
-// ReadOnly reports whether the file has a user who may publish nothing, or had one when the user
-// was removed.
+// ReadOnly reports whether a user may not publish, or could not when the user was removed.
 func (f *File) ReadOnly(username string) bool { return f.fresh().readers[username] }
 
 // Generation changes with each reload that changed something. Anything cached
@@ -143,8 +142,8 @@ func (f *File) Reload() error {
 	return err
 }
 
-// read reports whether there is an error that may not be logged yet. A file that cannot be
-// opened is tried again; one with a mistake may be large, and waits for its next change.
+// read reloads the file. isNews reports an error that may not have been logged yet. A file that cannot be
+// opened is retried; an invalid one may be large, so it is reread only after its next change.
 func (f *File) read() (isNews bool, err error) {
 	f.watch.Known()
 	err = f.reload()

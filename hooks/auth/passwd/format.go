@@ -14,17 +14,17 @@ import (
 	"strings"
 )
 
-// Format says how another program, such as the owner of a database, stores
-// passwords. The zero value reads self-describing hashes.
+// Format describes how another program, such as the owner of a database, stores passwords. The zero value
+// reads self-describing hashes.
 type Format struct {
 	// Hash is one of Formats; "" is Auto.
 	Hash string
 	// Key is the key for the hmac-* formats.
 	Key []byte
-	// Salted says where a separately stored salt goes for md5, sha1, sha256 and
-	// sha512: SaltBefore (the default) or SaltBehind the password.
+	// Salted is the position of a separately stored salt for md5, sha1, sha256 and sha512: SaltBefore the
+	// password (the default) or SaltBehind, after it.
 	Salted string
-	// TextSalt says that the salt within a hash that begins with "PBKDF2$" is not in base64:
+	// TextSalt indicates that the salt within a hash that begins with "PBKDF2$" is not in base64:
 	// hasher_salt_encoding utf-8 of mosquitto-go-auth.
 	TextSalt bool
 	// Rounds and Digest (sha1, sha256 or sha512) apply to the pbkdf2 format.
@@ -42,10 +42,10 @@ const (
 	SaltBehind = "behind"
 )
 
-// digests are those of hexadecimal hashes.
+// digests holds the algorithms for hexadecimal hashes.
 var digests = map[string]func() digest.Hash{"md5": md5.New, "sha1": sha1.New, "sha256": sha256.New, "sha512": sha512.New}
 
-// pbkdf2Digests are those that PBKDF2 is used with.
+// pbkdf2Digests lists the digests that PBKDF2 supports.
 var pbkdf2Digests = []string{"sha1", "sha256", "sha512"}
 
 // Formats returns what Format.Hash may be: Auto, bcrypt, pbkdf2 (in hexadecimal
@@ -75,7 +75,7 @@ func (f *Format) Check() error {
 	return within("number of rounds", f.Rounds, 1, maximumRounds)
 }
 
-// Weak says what is bad about the format, "" if nothing is.
+// Weak describes the weakness of the format, or returns "" if it has none.
 func (f *Format) Weak() string {
 	switch f.Hash {
 	case "", Auto, "bcrypt", "pbkdf2":
@@ -93,8 +93,8 @@ type Stored struct{ hash hash }
 // megabytes on the calling goroutine.
 func (s *Stored) Matches(password []byte) bool { return s.hash.matches(password) }
 
-// Read parses a stored password, and its salt if that is stored separately. An
-// empty password is an error: it admits nobody.
+// Read parses a stored password, and its salt if that is stored separately. An empty password is an error: it
+// must never match.
 func (f *Format) Read(stored, salt string) (*Stored, error) {
 	if stored == "" {
 		return nil, errors.New("the stored password is empty")
@@ -142,7 +142,7 @@ func (f *Format) digestOf(stored, salt string) (hash, error) {
 		h.digest = func() digest.Hash { return hmac.New(digests[name], f.Key) }
 	}
 	if f.Salted == SaltBehind {
-		h.before, h.behind = nil, h.before
+		h.before, h.after = nil, h.before
 	}
 	if size := h.digest().Size(); size != len(sum) {
 		return nil, fmt.Errorf("the stored hash has %d bytes, %s has %d", len(sum), f.Hash, size)
@@ -150,8 +150,7 @@ func (f *Format) digestOf(stored, salt string) (hash, error) {
 	return h, nil
 }
 
-// StandIn is compared against when there is no such user, so that the check
-// takes as long.
+// StandIn returns a dummy hash to verify when a user does not exist, so that the check takes as long.
 func (f *Format) StandIn() *Stored {
 	switch f.Hash {
 	case "", Auto, "bcrypt": // cost 10, which most programs use
@@ -175,8 +174,8 @@ func (h plainText) matches(password []byte) bool {
 
 // digestHash is the digest of a password, maybe with a salt or a key.
 type digestHash struct {
-	sum, before, behind []byte
-	digest              func() digest.Hash
+	sum, before, after []byte
+	digest             func() digest.Hash
 }
 
 func (*digestHash) kind() Kind { return "digest" }
@@ -185,6 +184,6 @@ func (h *digestHash) matches(password []byte) bool {
 	d := h.digest()
 	d.Write(h.before)
 	d.Write(password)
-	d.Write(h.behind)
+	d.Write(h.after)
 	return equal(d.Sum(nil), h.sum)
 }

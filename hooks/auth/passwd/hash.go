@@ -11,17 +11,17 @@ import (
 // A Kind is a way to hash passwords.
 type Kind string
 
-// The kinds that Hash can make.
+// The kinds that Hash can create.
 const (
 	Argon2id     Kind = "argon2id"
 	Bcrypt       Kind = "bcrypt"
 	PBKDF2SHA512 Kind = "pbkdf2-sha512"
 )
 
-// SHA512 is the old kind of Mosquitto, which is read but not made.
+// SHA512 is Mosquitto's old kind, which can be verified but not created.
 const SHA512 Kind = "sha512"
 
-// Kinds returns the kinds that Hash can make, the default first.
+// Kinds returns the kinds that Hash can create, the default first.
 func Kinds() []Kind { return []Kind{Argon2id, Bcrypt, PBKDF2SHA512} }
 
 // hash is a password hash from one line.
@@ -66,7 +66,7 @@ func parseHash(encoded string) (hash, error) {
 // maxPassword is the longest password in bytes that MQTT can carry.
 const maxPassword = 65535
 
-// Hash makes a new encoded hash with a random salt.
+// Hash creates a new encoded hash with a random salt.
 func Hash(kind Kind, password []byte) (string, error) {
 	if len(password) == 0 || len(password) > maxPassword {
 		return "", fmt.Errorf("a password has 1 to %d bytes, this one %d", maxPassword, len(password))
@@ -83,9 +83,9 @@ func Hash(kind Kind, password []byte) (string, error) {
 	return "", fmt.Errorf("hash %q cannot be made; use one of %v", kind, Kinds())
 }
 
-// NewSecret makes a random password of 130 bits, for a device, and its encoded
-// hash. The hash costs little, about a tenth of a millisecond, so that a whole
-// fleet can log in at once; guessing so many bits is hopeless at any speed.
+// NewSecret generates a random password of 130 bits, for a device, and its encoded hash. The hash costs
+// little, about a tenth of a millisecond, so that a whole fleet can log in at once; guessing so many bits is
+// hopeless at any speed.
 func NewSecret() (secret, encoded string, err error) {
 	secret = rand.Text()
 	encoded, err = makePBKDF2([]byte(secret), pbkdf2SecretRounds)
@@ -110,11 +110,11 @@ func fields(encoded string, want int) ([]string, error) {
 	return parts, nil
 }
 
-// within says which number is out of bounds, so that no line of the file can
-// make the broker compute for minutes or take all memory.
-func within(name string, value, least, most int) error {
-	if value < least || value > most {
-		return fmt.Errorf("the hash's %s is %d, allowed are %d to %d", name, value, least, most)
+// within returns an error if a parameter is out of range, so that no line of the file can make the broker
+// compute for minutes or use all memory.
+func within(name string, value, lo, hi int) error {
+	if value < lo || value > hi {
+		return fmt.Errorf("the hash's %s is %d, allowed are %d to %d", name, value, lo, hi)
 	}
 	return nil
 }

@@ -32,20 +32,20 @@ func ReadOnly(encoded string) string { return strings.TrimSuffix(encoded, readOn
 type record struct {
 	Entry
 	hash    hash
-	encoded string // with the user's rights
+	encoded string // including the read-only suffix
 }
 
-// Error is a mistake in a password file.
+// Error is an invalid line in a password file.
 type Error struct {
 	File string
 	Line int
 	Err  error
 }
 
-// Error names file and line.
+// Error returns the file, the line and the problem.
 func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %v", e.File, e.Line, e.Err) }
 
-// Unwrap returns what is wrong.
+// Unwrap returns Err.
 func (e *Error) Unwrap() error { return e.Err }
 
 // parse reads the text of a password file. Errors never quote a hash.

@@ -20,7 +20,7 @@ const (
 	pbkdf2SecretRounds = 101
 )
 
-// maximumRounds takes seconds.
+// maximumRounds takes several seconds to compute.
 const maximumRounds = 10_000_000
 
 // mosquittoSalt is the length in bytes of the only salts that Mosquitto 2.0 reads:
@@ -54,7 +54,7 @@ func (h *pbkdf2Hash) key(password string) []byte {
 	return sum
 }
 
-// encode is the form that Mosquitto reads too.
+// encode returns the hash in the form that Mosquitto reads too.
 func (h *pbkdf2Hash) encode() string {
 	b64 := base64.StdEncoding
 	return fmt.Sprintf("$7$%d$%s$%s", h.rounds, b64.EncodeToString(h.salt), b64.EncodeToString(h.sum))

@@ -17,11 +17,11 @@ func (f *Format) Line(stored, salt string) (encoded string, err error) {
 	b64 := base64.StdEncoding.EncodeToString
 	switch h := read.hash.(type) {
 	case *digestHash:
-		place := SaltBefore
+		position := SaltBefore
 		if f.Salted == SaltBehind {
-			place = SaltBehind
+			position = SaltBehind
 		}
-		encoded = fmt.Sprintf("$salted$%s$%s$%s$%x", f.Hash, place, b64([]byte(salt)), h.sum)
+		encoded = fmt.Sprintf("$salted$%s$%s$%s$%x", f.Hash, position, b64([]byte(salt)), h.sum)
 	case *pbkdf2Hash:
 		encoded = fmt.Sprintf("PBKDF2$%s$%d$%s$%s", f.Digest, h.rounds, b64(h.salt), b64(h.sum))
 	default:

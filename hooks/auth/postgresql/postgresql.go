@@ -1,5 +1,5 @@
-// Package postgresql asks a PostgreSQL database who users are and what they may do. It
-// is an access source for package auth.
+// Package postgresql is an authentication backend for package auth that reads users and permissions from
+// PostgreSQL.
 package postgresql
 
 import (
@@ -24,17 +24,16 @@ const (
 	RightsQuery = "SELECT topic, access FROM mqtt_acl WHERE username = ${username}"
 )
 
-// Options say where the database is and what it is asked.
+// Options specifies the database and the queries.
 type Options struct {
 	// URL is a connection URI or string, in libpq's format, with its settings for TLS and
 	// for several hosts.
 	URL string
-	// Users is the query for a user's password, and Rights that for what it may do, or
-	// "none" to skip that query; the defaults are UsersQuery and RightsQuery.
-	// docs/databases.md says what the columns mean.
+	// Users is the query for a user's password. Rights is the query for the user's permissions, or "none" to
+	// skip it. The defaults are UsersQuery and RightsQuery. docs/databases.md describes the columns.
 	Users, Rights string
-	// Changes is a query without parameters whose result changes whenever a user or a right does.
-	// While it stays the same, the users of connected clients are read again only once an hour.
+	// Changes is a query without parameters whose result changes whenever a user or a permission does. While
+	// it stays the same, the users of connected clients are read again only once an hour.
 	Changes string
 	// Connections is the maximum number of connections; default 8.
 	Connections int
@@ -42,7 +41,7 @@ type Options struct {
 	directory.Options
 }
 
-// New returns an access source. It does not wait for the database.
+// New returns a Source for package auth. It does not wait for the database.
 func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "postgresql")
 	server, err := pgurl.Parse(o.URL, false)
@@ -105,19 +104,19 @@ func read(r *pgconn.ResultReader) (*sqlusers.Result, error) {
 const tooManyConnections = "53300"
 
 var (
-	// away are the error classes of an unavailable server; poolers also report that as 08.
-	away = []string{"08", "53", "57", "58"}
-	// unfit are the codes for text that is invalid for a type or for the database's encoding.
-	unfit = []string{"22P02", "22003", "22021", "22P05"}
+	// unavailable lists the error classes of an unavailable server; poolers also report that as 08.
+	unavailable = []string{"08", "53", "57", "58"}
+	// invalidValue lists the codes for text that is invalid for a type or for the database's encoding.
+	invalidValue = []string{"22P02", "22003", "22021", "22P05"}
 )
 
 // classify distinguishes errors in one query from those of an unavailable server.
 func classify(err error) error {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
-	if !ok || len(pg.Code) < 2 || slices.Contains(away, pg.Code[:2]) {
+	if !ok || len(pg.Code) < 2 || slices.Contains(unavailable, pg.Code[:2]) {
 		return err
 	}
-	if slices.Contains(unfit, pg.Code) {
+	if slices.Contains(invalidValue, pg.Code) {
 		err = fmt.Errorf("%w: %w", sqlusers.ErrValue, err)
 	}
 	return fmt.Errorf("%w: %w", directory.ErrNoAnswer, err)

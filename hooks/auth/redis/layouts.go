@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 )
 
-// Layout says which keys hold users and rights; it is named after the broker that defined them.
+// Layout selects the keys that hold users and permissions. Each is named after the broker that defined it.
 type Layout string
 
 // The layouts.
@@ -52,11 +52,11 @@ func (o *Options) layout() (layout, error) {
 	return nil, fmt.Errorf("layout %q: write comqtt, emqx or go-auth", o.Layout)
 }
 
-// keys are key names or key prefixes.
-type keys struct{ users, rights string }
+// keys holds key names or key prefixes.
+type keys struct{ users, permissions string }
 
 func (k keys) comqtt(ctx context.Context, p client.Pipeliner, name string) func() (*directory.User, error) {
-	user, rights := p.HGet(ctx, k.users, name), p.HGetAll(ctx, k.rights+":"+name)
+	user, permissions := p.HGet(ctx, k.users, name), p.HGetAll(ctx, k.permissions+":"+name)
 	return func() (*directory.User, error) {
 		if errors.Is(user.Err(), client.Nil) {
 			return nil, nil
@@ -69,7 +69,7 @@ func (k keys) comqtt(ctx context.Context, p client.Pipeliner, name string) func(
 			return nil, fmt.Errorf("%w: hash %s, field %s has no JSON with password and allow", directory.ErrNoAnswer, k.users, name)
 		}
 		out := &directory.User{Password: stored.Password, Refused: !stored.Allow}
-		for filter, access := range rights.Val() {
+		for filter, access := range permissions.Val() {
 			out.Rights.AddFilter(filter, access)
 		}
 		return out, nil
@@ -79,7 +79,7 @@ func (k keys) comqtt(ctx context.Context, p client.Pipeliner, name string) func(
 // emqx reads the hashes of EMQX's manual (access-control/authn/redis.md and authz/redis.md of
 // github.com/emqx/emqx-docs), and those of version 4 with password and the numbers 1 to 3.
 func (k keys) emqx(ctx context.Context, p client.Pipeliner, name string) func() (*directory.User, error) {
-	user, rights := p.HGetAll(ctx, k.users+":"+name), p.HGetAll(ctx, k.rights+":"+name)
+	user, permissions := p.HGetAll(ctx, k.users+":"+name), p.HGetAll(ctx, k.permissions+":"+name)
 	return func() (*directory.User, error) {
 		fields := user.Val()
 		if len(fields) == 0 {
@@ -87,8 +87,8 @@ func (k keys) emqx(ctx context.Context, p client.Pipeliner, name string) func() 
 		}
 		out := &directory.User{Password: cmp.Or(fields["password_hash"], fields["password"]), Salt: fields["salt"]}
 		out.Rights.Everything = fields["is_superuser"] == "1" || fields["is_superuser"] == "true"
-		for _, filter := range slices.Sorted(maps.Keys(rights.Val())) {
-			if rule, ok := emqxRule(filter, rights.Val()[filter]); ok {
+		for _, filter := range slices.Sorted(maps.Keys(permissions.Val())) {
+			if rule, ok := emqxRule(filter, permissions.Val()[filter]); ok {
 				out.Rights.AddRule(rule)
 			}
 		}
@@ -110,8 +110,8 @@ func emqxRule(filter, value string) (auth.RuleText, bool) {
 	return auth.RuleText{Permission: "allow", Action: rich.Action, Topic: filter, Limited: rich.QoS != nil || rich.Retain != nil}, rich.Action != ""
 }
 
-// goAuthSets say what the filters in the sets of a user, and in those of "common", allow
-// (backends/redis.go of mosquitto-go-auth).
+// goAuthSets describes what the filters in a user's sets, and in those of "common", allow (backends/redis.go
+// of mosquitto-go-auth).
 var goAuthSets = []struct {
 	suffix  string
 	access  auth.Access // of PUBLISH and SUBSCRIBE

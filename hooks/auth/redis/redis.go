@@ -1,5 +1,5 @@
-// Package redis asks Redis who users are and what they may do, in the keys that comqtt, EMQX
-// or mosquitto-go-auth use for them. It is an access source for package auth.
+// Package redis is an authentication backend for package auth that reads users and permissions from Redis, in
+// the key layout of comqtt, EMQX or mosquitto-go-auth.
 package redis
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/linnetmq/linnet/internal/redisurl"
 )
 
-// Options say where the server is and what its keys are called.
+// Options specifies the server and the key names.
 type Options struct {
 	// URL has the form redis://user:password@host:6379/0, rediss:// or unix://. Comma-separated
 	// hosts are servers of a Redis Cluster, or Sentinels if ?master_name= follows.
@@ -27,10 +27,10 @@ type Options struct {
 	// Users is the key of the hash with all users, default comqtt-auth. With the EMQX layout it
 	// is the prefix of each user's key, <Users>:<user>; default mqtt_user.
 	Users string
-	// Rights is the key prefix of the hashes with each user's rights, <Rights>:<user>;
-	// default comqtt-acl, or mqtt_acl with the EMQX layout.
+	// Rights is the key prefix of the hashes with each user's permissions, <Rights>:<user>; default
+	// comqtt-acl, or mqtt_acl with the EMQX layout.
 	Rights string
-	// ByClientID says that users are identified by their ClientID, not by a user name.
+	// ByClientID identifies users by their ClientID instead of a user name.
 	ByClientID bool
 	// Authorities are the CAs that verify the server's certificate for rediss://; nil
 	// means the system's.
@@ -39,7 +39,7 @@ type Options struct {
 	directory.Options
 }
 
-// New returns an access source. It does not wait for the server.
+// New returns a Source for package auth. It does not wait for the server.
 func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "redis")
 	servers, err := redisurl.Parse(o.URL)
@@ -61,7 +61,7 @@ func New(o Options) (*directory.Source, error) {
 	}
 	b.client = client.NewClient(options)
 	if servers.Master != "" || len(servers.Hosts.Names) > 1 {
-		b.spread()
+		b.useAllServers()
 	}
 	return directory.New(b, o.Options)
 }
@@ -71,30 +71,29 @@ type backend struct {
 	layout     layout
 	byClientID bool
 
-	mu      sync.Mutex
-	client  *client.Client         // of the first host
-	several client.UniversalClient // replaces client for a cluster or Sentinels; otherwise nil
+	mu     sync.Mutex
+	client *client.Client         // of the first host
+	multi  client.UniversalClient // replaces client for a cluster or Sentinels; otherwise nil
 }
 
 func (b *backend) current() client.UniversalClient {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.several != nil {
-		return b.several
+	if b.multi != nil {
+		return b.multi
 	}
 	return b.client
 }
 
-// spread switches to using all servers: the master that the Sentinels name, or else the nodes
-// of a cluster.
-func (b *backend) spread() {
+// useAllServers switches to the master that the Sentinels name, or else to the nodes of a cluster.
+func (b *backend) useAllServers() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.several != nil {
+	if b.multi != nil {
 		return
 	}
 	s, o := b.servers, b.servers.Options
-	b.several = client.NewUniversalClient(&client.UniversalOptions{
+	b.multi = client.NewUniversalClient(&client.UniversalOptions{
 		Addrs: s.Hosts.Names, IsClusterMode: s.Master == "",
 		MasterName: s.Master, SentinelUsername: s.SentinelUsername, SentinelPassword: s.SentinelPassword,
 		Username: o.Username, Password: o.Password, DB: o.DB, TLSConfig: o.TLSConfig, Protocol: o.Protocol, ClientName: o.ClientName,
@@ -103,7 +102,7 @@ func (b *backend) spread() {
 	})
 }
 
-// Key is the user name, or the ClientID.
+// Key returns the user name, or the ClientID.
 func (b *backend) Key(r *auth.Request) string {
 	if b.byClientID {
 		return r.ClientID
@@ -111,12 +110,11 @@ func (b *backend) Key(r *auth.Request) string {
 	return r.Username
 }
 
-// Lookup reads a user and its rights in one round trip. A server that redirects is part of a
-// cluster.
+// Lookup reads a user and its permissions in one round trip. A server that redirects is part of a cluster.
 func (b *backend) Lookup(ctx context.Context, r *auth.Request) (*directory.User, error) {
 	user, err := b.lookup(ctx, b.Key(r))
 	if client.HasErrorPrefix(err, "MOVED") || client.HasErrorPrefix(err, "ASK") {
-		b.spread()
+		b.useAllServers()
 		user, err = b.lookup(ctx, b.Key(r))
 	}
 	return user, classify(err)

@@ -19,7 +19,7 @@ type Rechecker struct {
 	Ask func(listener string, state *tls.ConnectionState) error
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Rechecker) ID() string { return "tls-recheck" }
 
 // Attach makes AddHook refuse a Rechecker without Ask.
@@ -30,7 +30,7 @@ func (r *Rechecker) Attach(*mqtt.Server) error {
 	return nil
 }
 
-// OnReadmit refuses clients that may not stay, with 0x87.
+// OnReadmit rejects, with 0x87, a client for which Ask returns an error.
 func (r *Rechecker) OnReadmit(cl *mqtt.Client) error {
 	state := clientcert.State(cl.Conn())
 	if state == nil {

@@ -1,8 +1,7 @@
-// Package tlsid identifies a client by the certificate it presented: its common
-// name, or a subject alternative name, becomes the user name, on which access
-// rules and session ownership are based. It trusts nothing that TLS has not
-// verified, and leaves clients without a certificate to other hooks. It depends
-// on package mqtt and no other hook.
+// Package tlsid authenticates clients by their TLS client certificate (mTLS). The certificate's common name,
+// or a subject alternative name, becomes the user name, on which ACL rules and session ownership are based.
+// It trusts nothing that TLS has not verified, and leaves clients without a certificate to other hooks. It
+// depends on package mqtt and no other hook.
 package tlsid
 
 import (
@@ -27,18 +26,18 @@ const (
 	URI        Field = "uri"
 )
 
-// Options configure a Hook; the zero value is fine.
+// Options configures a Hook; the zero value is fine.
 type Options struct {
-	// Field is CommonName unless another is named.
+	// Field selects the user name; default CommonName.
 	Field Field
-	// Prefix is put before the name, to tell such users from others.
+	// Prefix is prepended to the name, to distinguish such users from others.
 	Prefix string
 	// IgnoreUsername ignores the user name in a CONNECT. Otherwise a name that
 	// differs from the certificate's is refused.
 	IgnoreUsername bool
 }
 
-// Hook admits clients by their certificate. The zero value has the default Options.
+// Hook authenticates clients by their certificate. The zero value has the default Options.
 type Hook struct{ o Options }
 
 // New returns a Hook, or an error for an unknown Field.
@@ -53,12 +52,11 @@ func New(o Options) (*Hook, error) {
 	return &Hook{o}, nil
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "tls-identity" }
 
-// OnConnect gives the client the name of its certificate. A CONNECT that names
-// another user is refused with 0x87, unless Options say otherwise, and so is a
-// certificate without a name.
+// OnConnect sets the client's user name from its certificate. A certificate without a name is rejected with
+// 0x87, and so is a CONNECT that names another user, unless IgnoreUsername is set.
 func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	cert := clientcert.Of(cl.Conn())
 	if cert == nil {
@@ -78,20 +76,20 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	return nil
 }
 
-// OnConnectAuthenticate admits clients with a certificate.
+// OnConnectAuthenticate allows clients with a certificate.
 func (h *Hook) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 	cert := clientcert.Of(cl.Conn())
 	if cert == nil {
 		return mqtt.Pass, nil
 	}
-	// Check again, so that a name changed by another hook is not admitted.
+	// Check again, so that a name changed by another hook is rejected.
 	if name, err := h.name(cert); err != nil || name != pk.Username {
 		return mqtt.Deny, packets.ErrNotAuthorized
 	}
 	return mqtt.Allow, nil
 }
 
-// name is the user name in a certificate.
+// name returns the user name in a certificate.
 func (h *Hook) name(cert *x509.Certificate) (string, error) {
 	var name string
 	switch h.o.Field {

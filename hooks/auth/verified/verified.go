@@ -1,12 +1,12 @@
-// Package verified remembers which passwords were right, in the broker's store, so that a
-// restart or a failover does not cost a slow hash for each user.
+// Package verified caches verified passwords in the broker's store, so that a restart or a failover does not
+// cost a slow hash for each user.
 //
-// A record is a MAC of the user, the stored hash and the password. Its key is the program's, and
-// is never stored. Without the key a record reveals nothing and cannot be forged, so a stolen
-// store or backup weakens no password. With the key, the store and the hashes together, guesses
-// can be tried at the speed of the MAC: keep the key apart from them.
+// A record is a MAC of the user, the stored hash and the password. The MAC key is supplied by the program,
+// and is never stored. Without the key a record reveals nothing and cannot be forged, so a stolen store or
+// backup weakens no password. With the key, the store and the hashes together, guesses can be tried at the
+// speed of the MAC, so keep the key separate from them.
 //
-// Packages guard and directory take a Passwords in their options.
+// Packages guard and directory accept a Passwords in their options.
 package verified
 
 import (
@@ -30,31 +30,31 @@ const (
 	notebook = "verified-passwords"
 
 	day = 24 * time.Hour
-	// A record that is used is written again after renewAfter, and one that is not is deleted
-	// after forgetAfter. They are looked for once, a day after the start: by then every client that
-	// was connected for months has come back.
-	renewAfter, forgetAfter = 30 * day, 90 * day
+	// A record that is used is rewritten after renewAfter, and an unused one is deleted after expireAfter.
+	// Unused records are collected once, a day after the start. By then, every client that had been connected
+	// for months has reconnected.
+	renewAfter, expireAfter = 30 * day, 90 * day
 
 	// maximumPending bounds the records that wait for a slow store; further ones are dropped.
 	maximumPending = 1 << 16
-	// gatherFor is how long records are collected for one commit.
-	gatherFor = time.Second
+	// batchDelay is how long records are collected for one commit.
+	batchDelay = time.Second
 	// writeTimeout bounds a commit, and so the wait of Stop.
 	writeTimeout = 5 * time.Second
 )
 
-// Passwords is a hook that remembers verified passwords. Add it to the server, and give it to
-// those who verify. It is safe for concurrent use. A nil *Passwords remembers nothing.
+// Passwords is a hook that caches verified passwords. Add it to the server, and pass it to the guard or
+// directory that verifies them. It is safe for concurrent use. A nil *Passwords caches nothing.
 type Passwords struct {
 	key []byte
 	log *slog.Logger
 
-	wake   chan struct{} // one token: there is something to write
+	wake   chan struct{} // capacity 1; signaled when there is something to write
 	stop   chan struct{}
 	writer sync.WaitGroup
 
 	mu      sync.Mutex
-	notes   *mqtt.Notebook // nil until Attach, and without a store
+	book    *mqtt.Notebook // nil until Attach, and without a store
 	pending []mqtt.Note
 }
 
@@ -62,13 +62,13 @@ type Passwords struct {
 type Login struct {
 	// Account names the user, and the source that knows it.
 	Account string
-	// Hash is all that the password is compared with. When it changes, the record is void.
+	// Hash is everything that the password is compared with. When it changes, the record becomes invalid.
 	Hash     string
 	Password []byte
 }
 
-// New returns a Passwords with a random, secret key of at least MinimumKey bytes. Records made
-// with another key are ignored. A nil log discards.
+// New returns a Passwords that uses key, which must be random, secret and at least MinimumKey bytes long.
+// Records created with another key are ignored. A nil log disables logging.
 func New(key []byte, log *slog.Logger) (*Passwords, error) {
 	if len(key) < MinimumKey {
 		return nil, fmt.Errorf("the key has %d bytes, want at least %d random ones, as from openssl rand -hex 32", len(key), MinimumKey)
@@ -79,7 +79,7 @@ func New(key []byte, log *slog.Logger) (*Passwords, error) {
 	return &Passwords{key: append([]byte(nil), key...), log: log, wake: make(chan struct{}, 1), stop: make(chan struct{})}, nil
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Passwords) ID() string { return "verified-passwords" }
 
 // Init refuses a Passwords without a key.
@@ -90,22 +90,22 @@ func (p *Passwords) Init(any) error {
 	return nil
 }
 
-// Attach begins to use the server's store.
+// Attach opens the notebook in the server's store.
 func (p *Passwords) Attach(s *mqtt.Server) {
-	notes := s.Notebook(notebook)
-	if !notes.Durable() {
+	book := s.Notebook(notebook)
+	if !book.Durable() {
 		p.log.Warn("verified passwords are not remembered over a restart: there is no store")
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.notes = notes
+	p.book = book
 }
 
-// OnStarted begins to write.
+// OnStarted starts the writer.
 func (p *Passwords) OnStarted() {
-	if notes := p.notebook(); notes != nil {
-		p.writer.Go(func() { p.run(notes) })
+	if book := p.notebook(); book != nil {
+		p.writer.Go(func() { p.run(book) })
 	}
 }
 
@@ -119,11 +119,11 @@ func (p *Passwords) Stop() error {
 // Has reports whether Add was called for the same login. It reads the store; if that fails it
 // reports false.
 func (p *Passwords) Has(l Login) bool {
-	notes := p.notebook()
-	if notes == nil {
+	book := p.notebook()
+	if book == nil {
 		return false
 	}
-	record, err := notes.Get(p.name(l))
+	record, err := book.Get(p.name(l))
 	if err != nil || len(record) != recordSize || !hmac.Equal(record[:sha256.Size], p.proof(l)) {
 		return false
 	}
@@ -133,15 +133,15 @@ func (p *Passwords) Has(l Login) bool {
 	return true
 }
 
-// Add remembers a login whose password was right. It does not wait for the store.
+// Add caches a login whose password was correct. It does not wait for the store.
 func (p *Passwords) Add(l Login) {
 	if p.notebook() == nil {
 		return
 	}
-	note := mqtt.Note{Key: p.name(l), Value: binary.BigEndian.AppendUint64(p.proof(l), uint64(time.Now().Unix()))}
+	record := mqtt.Note{Key: p.name(l), Value: binary.BigEndian.AppendUint64(p.proof(l), uint64(time.Now().Unix()))}
 	p.mu.Lock()
 	if len(p.pending) < maximumPending {
-		p.pending = append(p.pending, note)
+		p.pending = append(p.pending, record)
 	}
 	p.mu.Unlock()
 	select {
@@ -156,7 +156,7 @@ func (p *Passwords) notebook() *mqtt.Notebook {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.notes
+	return p.book
 }
 
 // A record is the proof, and the Unix time at which it was written.
@@ -166,7 +166,7 @@ func age(record []byte) time.Duration {
 	return time.Since(time.Unix(int64(binary.BigEndian.Uint64(record[sha256.Size:])), 0))
 }
 
-// name is the key of an account's record.
+// name returns the key of an account's record.
 func (p *Passwords) name(l Login) string { return string(p.mac("name", l.Account)[:16]) }
 
 func (p *Passwords) proof(l Login) []byte {
@@ -183,10 +183,10 @@ func (p *Passwords) mac(parts ...string) []byte {
 	return h.Sum(nil)
 }
 
-// run is started by OnStarted and ends with Stop.
-func (p *Passwords) run(notes *mqtt.Notebook) {
-	sweep := time.NewTimer(day)
-	defer sweep.Stop()
+// run writes pending records. It is started by OnStarted and stopped by Stop.
+func (p *Passwords) run(book *mqtt.Notebook) {
+	cleanup := time.NewTimer(day)
+	defer cleanup.Stop()
 	var gathered <-chan time.Time
 	failed := false
 	for stopped := false; !stopped; {
@@ -194,15 +194,15 @@ func (p *Passwords) run(notes *mqtt.Notebook) {
 		select {
 		case <-p.wake:
 			if gathered == nil {
-				gathered = time.After(gatherFor)
+				gathered = time.After(batchDelay)
 			}
 			continue
-		case <-sweep.C:
-			err = forgetUnused(notes)
+		case <-cleanup.C:
+			err = deleteUnused(book)
 		case <-gathered:
-			gathered, err = nil, write(notes, p.takePending())
+			gathered, err = nil, write(book, p.takePending())
 		case <-p.stop:
-			stopped, err = true, write(notes, p.takePending())
+			stopped, err = true, write(book, p.takePending())
 		}
 		if err != nil && !failed {
 			p.log.Warn("verified passwords cannot be stored, they will be hashed again after a restart", "err", err)
@@ -218,21 +218,21 @@ func (p *Passwords) takePending() (all []mqtt.Note) {
 	return all
 }
 
-func write(notes *mqtt.Notebook, all []mqtt.Note) error {
+func write(book *mqtt.Notebook, all []mqtt.Note) error {
 	if len(all) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
-	return notes.Write(ctx, all...)
+	return book.Write(ctx, all...)
 }
 
-// forgetUnused deletes the records of users who are gone, and those of other keys, as many as
-// fit one commit.
-func forgetUnused(notes *mqtt.Notebook) error {
+// deleteUnused deletes unused records, such as those of removed users or of other keys, as many as fit in one
+// commit.
+func deleteUnused(book *mqtt.Notebook) error {
 	var old []mqtt.Note
-	err := notes.Range("", "", func(key string, record []byte) bool {
-		if len(record) == recordSize && age(record) > forgetAfter {
+	err := book.Range("", "", func(key string, record []byte) bool {
+		if len(record) == recordSize && age(record) > expireAfter {
 			old = append(old, mqtt.Note{Key: key})
 		}
 		return len(old) < maximumPending
@@ -240,7 +240,7 @@ func forgetUnused(notes *mqtt.Notebook) error {
 	if err != nil {
 		return err
 	}
-	return write(notes, old)
+	return write(book, old)
 }
 
 var _ mqtt.OnStarted = (*Passwords)(nil)

@@ -65,7 +65,7 @@ func TestOnlyTheSameLoginIsRemembered(t *testing.T) {
 					t.Errorf("%s is admitted", name)
 				}
 			}
-			p.notes.Range("", "", func(name string, record []byte) bool {
+			p.book.Range("", "", func(name string, record []byte) bool {
 				if strings.Contains(name, "ann") || bytes.Contains(record, ann.Password) || bytes.Contains(record, []byte(key)) {
 					t.Errorf("the store has %q, %q", name, record)
 				}
@@ -86,7 +86,7 @@ func TestUnusedRecordsAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, gone := disk{memory.New()}, Login{"bob", "hash", []byte("x")}
 		d.term(t, key, func(p *Passwords) { p.Add(ann); p.Add(gone) })
-		<-time.After(forgetAfter + day)
+		<-time.After(expireAfter + day)
 		d.term(t, key, func(p *Passwords) {
 			p.Has(ann)
 			<-time.After(day + time.Minute)

@@ -1,6 +1,7 @@
-// Package glance limits guesses at remembered passwords. A glance compares a password with the remembered
-// one. The lack of a quick answer tells a guesser that it is wrong, without the wait for a hash after which
-// it counts as a failure. So there are only so many glances; further logins wait for their hash.
+// Package glance rate-limits cached credential checks, in which a password is compared with a cached correct
+// one. If no quick success follows, an attacker knows that the guess was wrong, and need not wait for the
+// hash after which it would count as a failure. These checks are therefore limited too; further logins wait
+// for their hash.
 package glance
 
 import (
@@ -9,17 +10,17 @@ import (
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
 
-// The default for guesses at one user's password: Burst at once, then one more per Every.
+// The default limit on guesses at one user's password: Burst at once, then one more per Every.
 const (
 	Burst = 20
 	Every = 2 * time.Second
 )
 
-// Take counts a glance if there is room for one. Call giveBack when the password has turned out right,
-// or counts as a failure elsewhere; it does nothing if there was no room.
-func Take[K comparable](glances *ratelimit.Counter[K], key K, now time.Time) (giveBack func(), ok bool) {
-	if !glances.Take(key, now) {
+// Take counts a check if the limit allows it. Call refund when the password has turned out to be correct, or
+// has been counted as a failure elsewhere. refund does nothing if the check was not allowed.
+func Take[K comparable](checks *ratelimit.Counter[K], key K, now time.Time) (refund func(), ok bool) {
+	if !checks.Take(key, now) {
 		return func() {}, false
 	}
-	return func() { glances.Add(key, -1, now) }, true
+	return func() { checks.Add(key, -1, now) }, true
 }

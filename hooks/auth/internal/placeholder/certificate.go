@@ -24,7 +24,7 @@ func commonName(r *auth.Request) string {
 	return name
 }
 
-// attributes are the names of the parts of a subject, by their identifiers.
+// attributes maps the OIDs of subject attributes to their names.
 var attributes = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.4": "SN", "2.5.4.5": "SERIALNUMBER", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET",
 	"2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.12": "TITLE", "2.5.4.42": "GIVENNAME", "2.5.4.43": "INITIALS",

@@ -18,10 +18,10 @@ const (
 	ClientID = "clientid"
 )
 
-// Pattern finds placeholders; what it captures is the name.
+// Pattern matches a placeholder and captures its name.
 var Pattern = regexp.MustCompile(`\$\{([^}]*)\}`)
 
-// values are what names stand for.
+// values maps placeholder names to their values.
 // https://docs.emqx.com/en/emqx/latest/access-control/authn/authn.html#authentication-placeholders
 var values = map[string]func(r *auth.Request) string{
 	Username: func(r *auth.Request) string { return r.Username },
@@ -43,13 +43,13 @@ var values = map[string]func(r *auth.Request) string{
 	"cert_subject":     subject,
 }
 
-// Known are all names, as an error lists them.
+// Known lists all names, for error messages.
 const Known = "${username}, ${clientid}, ${peerhost}, ${peerport}, ${listener}, ${cert_common_name} or ${cert_subject}"
 
 // Is reports whether a name stands for a client attribute.
 func Is(name string) bool { return values[name] != nil }
 
-// Value is what a name stands for, "" if the client has none.
+// Value returns a placeholder's value, or "" if the client has none.
 func Value(name string, r *auth.Request) string { return values[name](r) }
 
 // absent explains, for the other EMQX placeholders, what applies here instead.

@@ -8,8 +8,8 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 )
 
-// WithChanges returns the Backend with a query whose result changes whenever a user or a right
-// does; without one, the Backend as it is.
+// WithChanges adds a query whose result changes whenever a user or a permission does. With an empty query it
+// returns the Backend unchanged.
 func (b *Backend) WithChanges(query string) directory.Backend {
 	if query == "" {
 		return b
@@ -22,8 +22,8 @@ type versioned struct {
 	query string
 }
 
-// Version returns the result of the query as text. Logins do not need it, so a mistake in it does
-// not make the database count as unavailable.
+// Version returns the result of the query as text. Logins do not need it, so an error in it does not make the
+// database count as unavailable.
 func (v *versioned) Version(ctx context.Context) (string, error) {
 	result, err := v.db.Query(ctx, v.query, nil)
 	if err == nil && len(result.Rows) == 0 {

@@ -18,15 +18,15 @@ var (
 	ErrValue = errors.New("a value does not fit its column")
 )
 
-// fullPause is how long a Pool makes do with the connections it has after ErrFull.
+// fullPause is how long a Pool opens no new connection after ErrFull.
 const fullPause = 10 * time.Second
 
-// Pool is a Database of several connections. It opens one only while all are busy, one at a time,
-// and a query takes whichever is ready first.
+// Pool is a Database backed by a connection pool. It opens a connection only while all are busy, one at a
+// time, and a query uses whichever is ready first.
 type Pool struct {
 	connect func(ctx context.Context) (Database, error)
-	idle    chan Database // has room for all
-	turn    chan struct{} // holds a token while another connection may be opened
+	idle    chan Database // buffered for all connections
+	mayOpen chan struct{} // holds a token while another connection may be opened
 
 	mu   sync.Mutex
 	open int // including the one being opened
@@ -35,7 +35,7 @@ type Pool struct {
 // NewPool returns a Pool of at most size connections. A connection counts as broken
 // after any error that is not a directory.ErrNoAnswer.
 func NewPool(size int, connect func(ctx context.Context) (Database, error)) *Pool {
-	p := &Pool{connect: connect, idle: make(chan Database, size), turn: make(chan struct{}, 1)}
+	p := &Pool{connect: connect, idle: make(chan Database, size), mayOpen: make(chan struct{}, 1)}
 	p.allow()
 	return p
 }
@@ -70,8 +70,8 @@ func (p *Pool) take(ctx context.Context) (Database, error) {
 		select {
 		case conn := <-p.idle:
 			return conn, nil
-		case <-p.turn:
-			if conn, err := p.another(ctx); conn != nil || err != nil {
+		case <-p.mayOpen:
+			if conn, err := p.grow(ctx); conn != nil || err != nil {
 				return conn, err
 			}
 		case <-ctx.Done():
@@ -80,8 +80,8 @@ func (p *Pool) take(ctx context.Context) (Database, error) {
 	return nil, fmt.Errorf("all connections are busy: %w", ctx.Err())
 }
 
-// another opens a connection. It returns none and no error if the caller is to wait for an open one.
-func (p *Pool) another(ctx context.Context) (Database, error) {
+// grow opens a connection. It returns nil and no error if the caller should wait for an open one.
+func (p *Pool) grow(ctx context.Context) (Database, error) {
 	if p.count(1) > cap(p.idle) {
 		if p.count(-1) < cap(p.idle) { // one was closed meanwhile
 			p.allow()
@@ -108,7 +108,7 @@ func (p *Pool) count(more int) int {
 
 func (p *Pool) allow() {
 	select {
-	case p.turn <- struct{}{}:
+	case p.mayOpen <- struct{}{}:
 	default:
 	}
 }
@@ -130,13 +130,13 @@ func (p *Pool) discardIdle() {
 	}
 }
 
-// Close waits for queries under way and closes the connections.
+// Close waits for queries in progress and closes the connections.
 func (p *Pool) Close() error {
 	for p.count(0) > 0 {
 		select {
 		case conn := <-p.idle:
 			p.discard(conn)
-		case <-p.turn: // one was closed, maybe the last
+		case <-p.mayOpen: // one was closed, maybe the last
 		}
 	}
 	p.allow()

@@ -18,7 +18,7 @@ const access = "access"
 // query is an SQL query with parameters.
 type query struct {
 	text   string
-	fields []string // what each parameter is
+	fields []string // the placeholder name of each parameter
 }
 
 var (
@@ -26,8 +26,8 @@ var (
 	numberedArg = regexp.MustCompile(`\$([0-9]+)`)
 )
 
-// parse turns placeholders into parameters. In a query without them the database's
-// own parameters are the user name and the access.
+// parse turns placeholders into parameters. In a query without placeholders, the database's native parameters
+// are the user name and the access.
 func parse(text string, numbered bool) (*query, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("it is empty")
@@ -73,7 +73,7 @@ func parseOwn(text string, numbered bool) (*query, error) {
 	return &query{text: text, fields: []string{placeholder.Username, access}[:n]}, nil
 }
 
-func (q *query) asksAccess() bool { return slices.Contains(q.fields, access) }
+func (q *query) usesAccess() bool { return slices.Contains(q.fields, access) }
 
 func (q *query) args(r *auth.Request, number string) [][]byte {
 	args := make([][]byte, len(q.fields))

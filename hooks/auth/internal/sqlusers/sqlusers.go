@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/internal/placeholder"
 )
 
-// None in place of a rights query means that there is no such query.
+// None in place of the permissions query disables that query.
 const None = "none"
 
 // Database runs a query. An argument and a field may be nil, for NULL.
@@ -31,36 +31,36 @@ type Result struct {
 	Rows    [][][]byte
 }
 
-// Backend asks a Database about users.
+// Backend looks up users in a Database.
 type Backend struct {
-	db     Database
-	users  *query
-	rights *query // nil if there is none
+	db          Database
+	users       *query
+	permissions *query // nil if there is none
 }
 
-// New builds a Backend from the queries for a user's password and for its rights.
-// numbered says that the database writes parameters as $1, and not as ?.
-func New(db Database, numbered bool, users, rights string) (b *Backend, err error) {
+// New builds a Backend from the queries for a user's password and permissions. numbered is set if the
+// database writes parameters as $1 rather than ?.
+func New(db Database, numbered bool, users, permissions string) (b *Backend, err error) {
 	b = &Backend{db: db}
 	if b.users, err = parse(users, numbered); err != nil {
 		return nil, fmt.Errorf("query for users: %w", err)
 	}
-	if b.users.asksAccess() {
+	if b.users.usesAccess() {
 		return nil, fmt.Errorf("query for users: it has one parameter, the user name")
 	}
-	if rights == None {
+	if permissions == None {
 		return b, nil
 	}
-	if b.rights, err = parse(rights, numbered); err != nil {
+	if b.permissions, err = parse(permissions, numbered); err != nil {
 		return nil, fmt.Errorf("query for rights: %w", err)
 	}
 	return b, nil
 }
 
-// Key is the values of the placeholders, except the access; "" if all are empty.
+// Key returns the values of the placeholders, except the access, or "" if all are empty.
 func (b *Backend) Key(r *auth.Request) string {
 	var fields []string
-	for _, q := range []*query{b.users, b.rights} {
+	for _, q := range []*query{b.users, b.permissions} {
 		if q == nil {
 			continue
 		}
@@ -81,7 +81,7 @@ func (b *Backend) Key(r *auth.Request) string {
 	return ""
 }
 
-// Lookup asks for the user, then for its rights.
+// Lookup queries the user, and then the permissions.
 func (b *Backend) Lookup(ctx context.Context, r *auth.Request) (*directory.User, error) {
 	result, err := b.db.Query(ctx, b.users.text, b.users.args(r, ""))
 	if errors.Is(err, ErrValue) {
@@ -91,21 +91,21 @@ func (b *Backend) Lookup(ctx context.Context, r *auth.Request) (*directory.User,
 		return nil, err
 	}
 	user, err := b.userOf(result, r)
-	if user == nil || b.rights == nil || err != nil {
+	if user == nil || b.permissions == nil || err != nil {
 		return user, err
 	}
-	if !b.rights.asksAccess() {
-		if result, err = b.db.Query(ctx, b.rights.text, b.rights.args(r, "")); err == nil {
-			err = rightsOf(result, &user.Rights)
+	if !b.permissions.usesAccess() {
+		if result, err = b.db.Query(ctx, b.permissions.text, b.permissions.args(r, "")); err == nil {
+			err = permissionsOf(result, &user.Rights)
 		}
 		return user, err
 	}
 	return user, b.listsOf(ctx, r, &user.Rights)
 }
 
-// Ping runs the queries without a user, which catches mistakes in them at startup.
+// Ping runs the queries without a user, which catches errors in them at startup.
 func (b *Backend) Ping(ctx context.Context) error {
-	for _, q := range []*query{b.users, b.rights} {
+	for _, q := range []*query{b.users, b.permissions} {
 		if q == nil {
 			continue
 		}
@@ -113,8 +113,8 @@ func (b *Backend) Ping(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if q == b.rights {
-			err = rightsOf(result, new(auth.Rights))
+		if q == b.permissions {
+			err = permissionsOf(result, new(auth.Rights))
 		} else {
 			_, err = b.userOf(result, new(auth.Request))
 		}
@@ -142,9 +142,9 @@ func (r *Result) has(name string) bool {
 	return slices.ContainsFunc(r.Columns, func(c string) bool { return strings.EqualFold(c, name) })
 }
 
-// userOf reads the first row. A single column is the password, whatever its name. Columns
-// that hold a query argument must match it exactly: by default MySQL ignores case and
-// accents, so BOB would be admitted as bob, the name that rules refer to.
+// userOf reads the first row. A single column is the password, whatever its name. Columns that hold a query
+// argument must match it exactly: by default MySQL ignores case and accents, so BOB would be authenticated as
+// bob, the name that rules refer to.
 func (b *Backend) userOf(r *Result, of *auth.Request) (*directory.User, error) {
 	if len(r.Columns) == 1 {
 		r.Columns = []string{"password"}
@@ -183,10 +183,10 @@ func isTrue(field []byte) bool {
 	return !slices.Contains([]string{"", "0", "f", "false", "n", "no", "\x00"}, strings.ToLower(string(field)))
 }
 
-// rightsOf reads rows of rights according to their columns: a topic with an access is
-// a filter, and the most specific one decides; a topic with a permission is a rule,
-// evaluated in order; a topic alone allows everything on it.
-func rightsOf(r *Result, to *auth.Rights) error {
+// permissionsOf interprets rows of permissions according to their columns. A topic with an access is a
+// filter, and the most specific one decides. A topic with a permission is a rule, evaluated in order. A topic
+// alone allows everything on it.
+func permissionsOf(r *Result, to *auth.Rights) error {
 	if len(r.Columns) == 1 {
 		r.Columns = []string{"topic"}
 	}
@@ -212,8 +212,8 @@ func rightsOf(r *Result, to *auth.Rights) error {
 	return nil
 }
 
-// listsOf asks for the topics of each access, using the numbers of Mosquitto's
-// plugins: 1 to receive, 2 to publish and 4 to subscribe. Any match allows.
+// listsOf queries the topics of each access, using the numbers of Mosquitto's plugins: 1 to receive, 2 to
+// publish and 4 to subscribe. Any match allows.
 func (b *Backend) listsOf(ctx context.Context, r *auth.Request, to *auth.Rights) error {
 	to.Receive = []auth.Right{}
 	for _, list := range []struct {
@@ -221,7 +221,7 @@ func (b *Backend) listsOf(ctx context.Context, r *auth.Request, to *auth.Rights)
 		access auth.Access
 		to     *[]auth.Right
 	}{{"1", auth.ReadOnly, &to.Receive}, {"2", auth.WriteOnly, &to.Rules}, {"4", auth.ReadOnly, &to.Rules}} {
-		result, err := b.db.Query(ctx, b.rights.text, b.rights.args(r, list.number))
+		result, err := b.db.Query(ctx, b.permissions.text, b.permissions.args(r, list.number))
 		if err != nil {
 			return err
 		}

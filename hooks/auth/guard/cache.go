@@ -10,13 +10,12 @@ import (
 	"github.com/linnetmq/linnet/internal/boundedmap"
 )
 
-// mac stands for a user name and a password. Without the key, which exists
-// only in this process, nobody can recover them from it or forge one.
+// mac is the HMAC of a user name and a password. Without the key, which exists only in this process, they
+// cannot be recovered from it, and it cannot be forged.
 type mac [sha256.Size]byte
 
-// memory holds the MAC of each user's verified password, for one generation of
-// the source.
-type memory struct {
+// passwordCache holds the MAC of each user's verified password, for one generation of the source.
+type passwordCache struct {
 	key [32]byte
 
 	mu         sync.Mutex
@@ -24,13 +23,13 @@ type memory struct {
 	verified   boundedmap.Map[string, mac]
 }
 
-func newMemory(size int) *memory {
-	m := &memory{verified: boundedmap.New[string, mac](2 * size)}
+func newPasswordCache(size int) *passwordCache {
+	m := &passwordCache{verified: boundedmap.New[string, mac](2 * size)}
 	_, _ = rand.Read(m.key[:]) // crypto/rand never fails
 	return m
 }
 
-func (m *memory) mac(user string, password []byte) mac {
+func (m *passwordCache) mac(user string, password []byte) mac {
 	h := hmac.New(sha256.New, m.key[:])
 	var length [8]byte
 	binary.BigEndian.PutUint64(length[:], uint64(len(user)))
@@ -42,8 +41,8 @@ func (m *memory) mac(user string, password []byte) mac {
 	return out
 }
 
-// holds reports whether this is the user's password, as far as that is remembered.
-func (m *memory) holds(generation uint64, user string, sum mac) bool {
+// has reports whether sum is the MAC of the user's cached password.
+func (m *passwordCache) has(generation uint64, user string, sum mac) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.generation != generation {
@@ -53,9 +52,8 @@ func (m *memory) holds(generation uint64, user string, sum mac) bool {
 	return known != nil && hmac.Equal(known[:], sum[:])
 }
 
-// keep caches a verified password, and drops the entries of any other
-// generation.
-func (m *memory) keep(generation uint64, user string, sum mac) {
+// put caches a verified password, and drops the entries of any other generation.
+func (m *passwordCache) put(generation uint64, user string, sum mac) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if generation < m.generation {
