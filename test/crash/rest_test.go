@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// restTime is ten times what nobody waits for may take to leave the broker.
+// restTime is ten times as long as an idle broker may delay a write that no client waits for.
 const restTime = 500 * time.Millisecond
 
 // TestUnawaitedWritesAtRest: what nobody waits for is with the operating system soon
@@ -27,7 +27,9 @@ func TestUnawaitedWritesAtRest(t *testing.T) {
 				t.Parallel()
 				p := withEngine(t, engine, "--durability", durability)
 				leaveAtRest(t, dialProcess(t, p))
-				<-time.After(restTime)
+				if err := awaitIdle(testContext(t), p, restTime); err != nil {
+					t.Fatal(err)
+				}
 				if err := p.Kill(); err != nil {
 					t.Fatal(err)
 				}

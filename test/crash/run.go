@@ -47,8 +47,8 @@ type Config struct {
 	// Crowd is how many clients with Will Messages come besides, which all return at once after
 	// each kill. The broker must give them WillRestartDelay for that. Its end takes as long.
 	Crowd int
-	// Patience is how long nothing may come before messages that are due count
-	// as lost; 5 s.
+	// Patience is how long the broker may be idle and silent before undelivered messages count as
+	// lost; default 5 s.
 	Patience time.Duration
 	// Trouble, if not nil, is called with true when clients begin to work, and
 	// with false before it is looked at what they got: between, the broker's
@@ -291,25 +291,26 @@ func (r *run) settle(ctx context.Context, last bool) error {
 	return r.readRetained(dial)
 }
 
-// awaitQuiet waits until all is settled and nothing comes for a moment, or
-// nothing comes for as long as patience goes. Something always comes where the
-// broker turns a client away again and again.
+// awaitQuiet waits until everything that is due has arrived and nothing more follows, or until the broker
+// has been idle and silent for Config.Patience. A broker that keeps rejecting a client is never silent, so
+// the total time is bounded as well.
 func (r *run) awaitQuiet(ctx context.Context) error {
-	ticker := time.NewTicker(10 * time.Millisecond)
+	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	quiet, seen, since := 0, 0, time.Now()
-	last := since.Add(maxPatience * r.cfg.Patience)
-	for quiet < quietTicks && time.Since(since) < r.cfg.Patience && time.Now().Before(last) {
+	var silence, total time.Duration
+	for quiet, seen := 0, 0; quiet < quietTicks && silence < r.cfg.Patience && total < maxPatience*r.cfg.Patience; total += tick {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		n := len(r.world.history.events())
-		if n != seen {
-			quiet, seen, since = 0, n, time.Now()
-		} else if r.settled() {
+		switch n := len(r.world.history.events()); {
+		case n != seen:
+			quiet, seen, silence = 0, n, 0
+		case r.settled():
 			quiet++
+		case isIdle(r.broker):
+			silence += tick
 		}
 	}
 	return nil
