@@ -9,10 +9,11 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// deliveryCheck reports whether messages of a topic may be delivered.
+// deliveryCheck reports whether messages on a topic may be delivered to a subscription.
 type deliveryCheck func(topic string) bool
 
-// authorize refuses what the client may not publish to. sampled reports whether the check is timed.
+// authorize returns an error if the client may not publish to the packet's topic. If sampled is set, the
+// check is timed.
 func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) error {
 	c, topic := in.client, pk.Topic
 	if c.inline && (!c.isCollector || !isSystemTopic(topic)) {
@@ -39,7 +40,7 @@ func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) er
 	return err
 }
 
-// authorizeObserved is authorize for a PUBLISH that is measured, or that hooks
+// authorizeObserved is the slow path of authorize, for a PUBLISH that is timed or that OnAccessDecided hooks
 // observe.
 func (in *inbound) authorizeObserved(set *hookSet, topic string, sampled bool) error {
 	start := in.startHookTimer(sampled)
@@ -55,12 +56,12 @@ func errSystemTopic(topic string) error {
 	return protocolErrorf(packets.ErrNotAuthorized, "topics under %s are the server's own", topic[:strings.IndexByte(topic+"/", '/')])
 }
 
-// isSystemTopic reports whether only the server publishes to a topic.
+// isSystemTopic reports whether a topic is reserved for the server ($SYS and $share).
 func isSystemTopic(topic string) bool {
 	return strings.HasPrefix(topic, "$SYS/") || strings.HasPrefix(topic, "$share/") || topic == "$SYS" || topic == "$share"
 }
 
-// decideAccess calls checkACL and tells the OnAccessDecided hooks the result.
+// decideAccess calls checkACL and reports the result to the OnAccessDecided hooks.
 func (set *hookSet) decideAccess(c *Client, topic string, write bool) error {
 	err := set.checkACL(c, topic, write)
 	for _, notify := range set.onAccessDecided {
@@ -69,9 +70,9 @@ func (set *hookSet) decideAccess(c *Client, topic string, write bool) error {
 	return err
 }
 
-// checkACL asks the ACL checkers in order: the first Allow or Deny wins. An error
-// refuses, with its Reason Code if it has one. If no checker decides, access is
-// refused, unless HookFuncs have opened the topics.
+// checkACL calls the ACL checkers in order: the first Allow or Deny wins. An error denies access, with its
+// Reason Code if it has one. If no checker decides, access is denied, unless a HookFuncs allows topics by
+// default.
 func (set *hookSet) checkACL(c *Client, topic string, write bool) error {
 	for _, hook := range set.aclCheckers {
 		decision, err := hook(c, topic, write)
@@ -94,11 +95,11 @@ func (set *hookSet) checkACL(c *Client, topic string, write bool) error {
 	return errNotAuthorized
 }
 
-// errNotAuthorized is made once: refusing costs no allocation.
+// errNotAuthorized is preallocated, so that a denial does not allocate.
 var errNotAuthorized = protocolErrorf(packets.ErrNotAuthorized, "no access rule allows it")
 
-// deliveryCheck combines the hooks' delivery checks for a filter, given without
-// $share; nil if there are none.
+// deliveryCheck combines the hooks' delivery checks for a filter, given without its $share prefix. It returns
+// nil if there are none.
 func (set *hookSet) deliveryCheck(c *Client, filter string) *deliveryCheck {
 	var all deliveryCheck
 	for _, hook := range set.deliveryCheckers {
@@ -117,18 +118,16 @@ func (set *hookSet) deliveryCheck(c *Client, filter string) *deliveryCheck {
 	return &all
 }
 
-// delivers reports whether messages of a topic may go to the subscription.
+// delivers reports whether the ACL allows messages on a topic to reach the subscription.
 func (sub *subscription) delivers(topic string) bool {
 	check := sub.check.Load()
 	return check == nil || (*check)(topic)
 }
 
-// RecheckAccess applies changed access rules to connected clients: those that an
-// OnReadmit hook refuses are disconnected, and the OnDeliveryCheck hooks are
-// asked again about all subscriptions of the others. It returns when that is
-// done, which takes a while with very many clients. CONNECTs and SUBSCRIBEs in
-// progress are rechecked as well. Sessions without a connection are checked when
-// they get one.
+// RecheckAccess applies changed ACLs to connected clients. Clients that an OnReadmit hook rejects are
+// disconnected, and the OnDeliveryCheck hooks are called again for all subscriptions of the others. It blocks
+// until that is done, which takes a while with very many clients. CONNECTs and SUBSCRIBEs in progress are
+// rechecked as well. Offline sessions are checked when their client reconnects.
 func (s *Server) RecheckAccess() {
 	s.accessEpoch.Add(1)
 	for _, c := range s.connections() {
@@ -138,15 +137,14 @@ func (s *Server) RecheckAccess() {
 	}
 }
 
-// recheckSince rechecks a client if the rules changed since an epoch.
+// recheckSince rechecks a client if RecheckAccess was called after the given epoch.
 func (s *Server) recheckSince(c *Client, epoch uint64) {
 	if !c.inline && s.accessEpoch.Load() != epoch {
 		s.recheck(c)
 	}
 }
 
-// recheck asks again whether a connected client may stay, and what may be
-// delivered to it.
+// recheck reevaluates whether a connected client may stay connected, and what may be delivered to it.
 func (s *Server) recheck(c *Client) {
 	set := c.hooks()
 	for _, hook := range set.onReadmit {
@@ -159,8 +157,8 @@ func (s *Server) recheck(c *Client) {
 	s.recheckDeliveries(set, c)
 }
 
-// recheckDeliveries asks again what may be delivered to a client's session, and
-// drops the queued messages that are now denied.
+// recheckDeliveries reevaluates the delivery checks of a client's session, and drops the queued messages that
+// are now denied.
 func (s *Server) recheckDeliveries(set *hookSet, c *Client) {
 	sess := c.session.Load()
 	if len(set.deliveryCheckers) == 0 || sess == nil {
@@ -183,13 +181,13 @@ func (s *Server) recheckDeliveries(set *hookSet, c *Client) {
 	if queued != nil {
 		sess.dropDenied(*queued)
 	}
-	sess.requestShared() // it may be allowed more now
+	sess.requestShared() // it may now be allowed to take messages from offline subscribers
 }
 
-// queueCheck combines the checks of a session's subscriptions into one for its queue; nil if there are none. A check
-// speaks only for the topics that its filter matches, and a message may stay if one of the subscriptions that
-// match it would get it. A message that none matches, such as one that was queued before an UNSUBSCRIBE,
-// has to pass them all.
+// queueCheck combines the checks of a session's subscriptions into one check for its queue, or returns nil if
+// there are none. Each check applies only to the topics that its filter matches, and a message stays queued
+// if any matching subscription allows it. A message that matches no subscription, such as one queued before
+// an UNSUBSCRIBE, must pass all checks.
 func queueCheck(subs []*subscription) *deliveryCheck {
 	var checks []deliveryCheck
 	for _, sub := range subs {
@@ -223,8 +221,8 @@ func queueCheck(subs []*subscription) *deliveryCheck {
 	return &combined
 }
 
-// invalidateRoutes makes publishers look up their routes again, which cache the result
-// of the subscription's check.
+// invalidateRoutes makes publishers look up their routes again, since routes cache the result of the
+// subscription's delivery check.
 func (s *session) invalidateRoutes(sub *subscription) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -233,8 +231,8 @@ func (s *session) invalidateRoutes(sub *subscription) {
 	}
 }
 
-// dropDenied drops from the queue what may not be delivered any more; members
-// of shared subscriptions leave it to others.
+// dropDenied removes the queued messages that the check denies. Those of shared subscriptions go to other
+// subscribers.
 func (s *session) dropDenied(check deliveryCheck) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -251,7 +249,7 @@ func (s *session) dropDenied(check deliveryCheck) {
 	}
 }
 
-// setBacklogCheck sets the check of what comes from the store; nil removes it.
+// setBacklogCheck sets the check that applies to messages read from the store; nil removes it.
 func (s *session) setBacklogCheck(check *deliveryCheck) {
 	if s.backlog == nil {
 		return
@@ -261,13 +259,13 @@ func (s *session) setBacklogCheck(check *deliveryCheck) {
 	s.backlog.check = check
 }
 
-// dropDeniedDurable removes a delivery that the client may not have from the backlog's memory;
-// one of a shared subscription goes to another member. s.mu is held.
+// dropDeniedDurable disposes of a denied delivery that was taken from the loaded part of the backlog. One
+// from a shared subscription goes to another subscriber. s.mu is held.
 func (s *session) dropDeniedDurable(d delivery) {
 	switch {
 	case d.group == nil || s.sentEarlier(&d):
 		s.dropDurable(d, DropNotAuthorized)
-	case s.isStored(&d): // the store must have it with another member before it is removed here
+	case s.isStored(&d): // it must be stored for another subscriber before it is deleted here
 		s.countQueued(-1, d)
 		s.reassign(d)
 	default:

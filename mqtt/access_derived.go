@@ -1,9 +1,10 @@
 package mqtt
 
-// DeliveryCheck returns what the OnDeliveryCheck hooks say about a filter for the client: nil if it may
-// receive all that the filter matches, else a function that reports whether it may receive a topic. It is
-// for the OnDeliveryCheck of a hook that copies messages to other topics, so that the rules for the
-// originals cover the copies. That hook is asked, too, and must return nil for this filter.
+// DeliveryCheck returns the combined result of the OnDeliveryCheck hooks for the client and a filter: nil if
+// the client may receive everything that the filter matches, otherwise a function that reports whether it may
+// receive a topic. A hook that copies messages to other topics calls it from its own OnDeliveryCheck, so that
+// the ACL for the originals also covers the copies. That hook is called again in the process, and must return
+// nil for this filter.
 func (c *Client) DeliveryCheck(filter string) func(topic string) bool {
 	if check := c.hooks().deliveryCheck(c, filter); check != nil {
 		return *check

@@ -11,10 +11,10 @@ import (
 // ErrNotConnected is returned for a ClientID whose session has no connection.
 var ErrNotConnected = errors.New("mqtt: the client is not connected")
 
-// Disconnect ends the connection of a ClientID: a v5 client is sent the Reason
-// Code (ErrAdministrativeAction if it is 0) and the reason, if any. The session
-// stays as long as it would after a lost connection, and so the Will is
-// published. It does not wait for the connection to close.
+// Disconnect closes the connection of a ClientID. An MQTT 5.0 client is sent the Reason Code
+// (ErrAdministrativeAction if it is 0) and the reason, if any. The effect is that of a lost connection: the
+// session stays until it expires, and the Will is published. Disconnect does not wait for the connection to
+// close.
 func (s *Server) Disconnect(clientID string, code packets.Code, reason string) error {
 	sess := s.registry.find(clientID)
 	if sess == nil {
@@ -38,9 +38,8 @@ func administrative(code packets.Code, reason string) error {
 	return &packets.Error{Code: code, Detail: reason}
 }
 
-// DeleteSession ends the session of a ClientID for good, with its
-// subscriptions, its queue and its connection, if it has one. A Will Message
-// that was delayed is published, as whenever a session ends.
+// DeleteSession permanently deletes the session of a ClientID with its subscriptions and its queue, and
+// closes its connection if it has one. A delayed Will Message is published, as whenever a session ends.
 func (s *Server) DeleteSession(clientID string) error {
 	sess := s.registry.find(clientID)
 	if sess == nil {
@@ -55,7 +54,7 @@ func (s *Server) DeleteSession(clientID string) error {
 
 var errSessionOfMember = protocolErrorf(packets.ErrNotAuthorized, "the session belongs to another member, and ends when that is removed")
 
-// deleteSession ends a session, and its connection for a reason.
+// deleteSession ends a session and closes its connection with the given reason.
 func (s *Server) deleteSession(sess *session, reason error) {
 	c := sess.current()
 	if c != nil {
@@ -68,10 +67,9 @@ func (s *Server) deleteSession(sess *session, reason error) {
 	}
 }
 
-// SubscribeClient makes subscriptions on behalf of a client, connected or not,
-// and returns what each was granted. Access rules apply as if the client had
-// asked, and hooks are told. The client is not told; it gets the messages.
-// id is the Subscription Identifier of all of them, 0 for none.
+// SubscribeClient subscribes on behalf of a client, connected or not, and returns the SUBACK code for each
+// filter. ACLs and hooks apply as if the client had sent a SUBSCRIBE. The client is not notified, but
+// receives the messages. id is the Subscription Identifier for all filters, 0 for none.
 func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, id uint32) ([]packets.Code, error) {
 	pk := &packets.Subscribe{PacketID: 1, Subscriptions: subs}
 	if id != 0 {
@@ -96,8 +94,8 @@ func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, i
 	return answer.Codes, nil
 }
 
-// UnsubscribeClient ends subscriptions on behalf of a client and returns for
-// each filter whether there was one. The client is not told.
+// UnsubscribeClient unsubscribes on behalf of a client and returns the UNSUBACK code for each filter, which
+// shows whether the subscription existed. The client is not notified.
 func (s *Server) UnsubscribeClient(clientID string, filters []string) ([]packets.Code, error) {
 	pk := &packets.Unsubscribe{PacketID: 1, Filters: filters}
 	if _, err := pk.Append(nil, packets.V5); err != nil {
@@ -115,8 +113,8 @@ func (s *Server) UnsubscribeClient(clientID string, filters []string) ([]packets
 	return answer.Codes, nil
 }
 
-// inboundFor creates a reader that handles packets on behalf of a session's client,
-// on a goroutine other than the client's own.
+// inboundFor returns an inbound that handles packets on behalf of a session's client, on a goroutine other
+// than the client's own.
 func (s *Server) inboundFor(clientID string) (*inbound, error) {
 	if s.isClosed() {
 		return nil, ErrServerClosed
@@ -132,13 +130,13 @@ func (s *Server) inboundFor(clientID string) (*inbound, error) {
 	c := sess.observedClient()
 	sess.mu.Unlock()
 	if c.session.Load() == nil {
-		return nil, ErrNotConnected // its CONNECT is just being answered
+		return nil, ErrNotConnected // its CONNECT is still being handled
 	}
 	return &inbound{router: router{server: s, self: sess}, client: c}, nil
 }
 
-// MayPublish asks the access rules whether a client with a session may publish
-// to a topic. Hooks may be asked about it repeatedly.
+// MayPublish reports whether the ACL allows a client that has a session to publish to a topic. Hooks may be
+// called more than once for it.
 func (s *Server) MayPublish(clientID, topic string) (bool, error) {
 	if err := topics.ValidName(topic); err != nil {
 		return false, fmt.Errorf("topic %q: %w", topic, err)

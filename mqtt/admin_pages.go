@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// ErrBadCursor is returned for a cursor that this run of the server did not
-// give out for the same order.
+// ErrBadCursor is returned for a cursor that was not issued by this server instance, or was issued for
+// another sort order.
 var ErrBadCursor = errors.New("mqtt: the cursor does not belong to this listing; start again without one")
 
-// The bounds of a page.
+// The default and maximum number of items on a page.
 const (
 	defaultPage = 100
 	maximumPage = 10_000
@@ -39,9 +39,9 @@ func (a rank) compare(b rank) int {
 	return cmp.Or(cmp.Compare(a.N, b.N), strings.Compare(a.ID, b.ID), strings.Compare(a.Filter, b.Filter))
 }
 
-// cursorPayload is the content of a cursor.
+// cursorPayload is the decoded content of a cursor.
 type cursorPayload struct {
-	Run   int64 `json:"r"` // identifies the run of the server
+	Run   int64 `json:"r"` // identifies the server instance by its start time
 	Order int   `json:"o"`
 	After rank  `json:"a"`
 }
@@ -49,12 +49,12 @@ type cursorPayload struct {
 func (s *Server) cursor(order int, after rank) string {
 	b, err := json.Marshal(cursorPayload{s.started.UnixNano(), order, after}) //arch:ok it names the run
 	if err != nil {
-		return "" // numbers and strings always have an encoding
+		return "" // cannot happen: numbers and strings always encode
 	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// parseCursor returns the place a cursor names, nil for an empty one.
+// parseCursor returns the position that a cursor encodes, or nil for an empty cursor.
 func (s *Server) parseCursor(text string, order int) (*rank, error) {
 	if text == "" {
 		return nil, nil //nolint:nilnil // no cursor is the beginning
@@ -79,14 +79,13 @@ type ranked[T any] struct {
 	value T
 }
 
-// selection keeps the first items in rank order, using memory for twice that
-// many, so that one page out of a million items does not need a list of a
-// million.
+// selection keeps the first limit items in rank order (top-k), using memory for about twice that many, so
+// that one page out of a million items does not need a list of a million.
 type selection[T any] struct {
 	limit int
-	after *rank // nothing up to here is wanted; nil: everything
+	after *rank // items up to this rank are skipped; nil skips none
 	list  []ranked[T]
-	bound *rank // nothing from here on can be among the first; nil: unknown
+	bound *rank // items from this rank on cannot be among the first; nil if unknown
 }
 
 func (sel *selection[T]) offer(at rank, value T) {
@@ -111,7 +110,7 @@ func (sel *selection[T]) trim() {
 	}
 }
 
-// full reports whether the selection holds as many items as it keeps.
+// full reports whether the selection holds at least limit items.
 func (sel *selection[T]) full() bool { return len(sel.list) >= sel.limit }
 
 // sorted returns the first items, in order.

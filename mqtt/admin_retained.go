@@ -15,8 +15,8 @@ type RetainedMessage struct {
 	ExpiresAt time.Time
 }
 
-// Packet returns the PUBLISH that stores the message again, with what is left
-// of its Message Expiry Interval. It shares the message's slices.
+// Packet returns a PUBLISH that would retain the message again, with the remainder of its Message Expiry
+// Interval. It shares the message's slices.
 func (m RetainedMessage) Packet() *packets.Publish {
 	pk := &packets.Publish{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: true}
 	pk.Properties, _ = m.Properties()
@@ -28,13 +28,13 @@ func (m RetainedMessage) Packet() *packets.Publish {
 	return pk
 }
 
-// RetainedQuery says which retained messages to list.
+// RetainedQuery selects the retained messages to list.
 type RetainedQuery struct {
 	// Filter selects by topic, "" means "#"; $SYS topics need "$SYS/#".
 	Filter string
-	// After is the Next of the page before, "" for the first page.
+	// After is the Next of the previous page, or "" for the first page.
 	After string
-	// Limit is the number of messages wanted, at most 10,000; 0 means 100.
+	// Limit is the page size, at most 10,000; 0 means 100.
 	Limit int
 }
 
@@ -42,16 +42,16 @@ type RetainedQuery struct {
 // directly followed by the topics below it.
 type RetainedPage struct {
 	Messages []RetainedMessage
-	// Next is the After of the next page, "" at the end. A page may be shorter
-	// than asked for, and even empty, with more to come.
+	// Next is the cursor for the next page, or "" on the last page. A page may be shorter than Limit, or even
+	// empty, and still not be the last.
 	Next string
 }
 
 const (
-	// scanRounds bounds the work for a page: this many times scanBudget messages.
+	// scanRounds limits the work for one page to scanRounds * scanBudget messages.
 	scanRounds = 256
 
-	// maximumPageBytes is the number of payload bytes at which a page ends.
+	// maximumPageBytes is the total payload size at which a page is cut off.
 	maximumPageBytes = 4 << 20
 )
 
@@ -90,9 +90,8 @@ func (s *Server) Retained(q RetainedQuery) (RetainedPage, error) {
 	return page, nil
 }
 
-// EachRetained calls f for the retained messages that match a filter, "" for
-// "#", until f returns false. No lock is held during a call of f, so it may be
-// slow; messages stored after EachRetained began are left out.
+// EachRetained calls f for the retained messages that match a filter ("" means "#"), until f returns false.
+// No lock is held while f runs, so it may be slow. Messages retained after EachRetained started are skipped.
 func (s *Server) EachRetained(filter string, f func(RetainedMessage) bool) error {
 	cur, err := s.retainedCursor(filter)
 	if err != nil {
@@ -118,9 +117,9 @@ func (s *Server) RetainedMessage(topic string) (m RetainedMessage, ok bool) {
 	return s.retainedMessage(e.message), true
 }
 
-// ClearRetained removes the retained message of a topic the way a client does:
-// by an empty retained message, which subscribers of the topic get and hooks
-// see. cleared is false if there was none; then nothing is published.
+// ClearRetained removes the retained message of a topic the way a client does: it publishes an empty retained
+// message, which subscribers receive and hooks see. If the topic has no retained message, cleared is false
+// and nothing is published.
 func (s *Server) ClearRetained(topic string) (cleared bool, err error) {
 	if err := s.prepare(); err != nil {
 		return false, fmt.Errorf("clear the retained message: %w", err)

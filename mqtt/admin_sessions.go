@@ -14,66 +14,64 @@ import (
 // ErrNoSession is returned for a ClientID that has no session.
 var ErrNoSession = errors.New("mqtt: there is no session with this client identifier")
 
-// SessionInfo describes a session, and the connection it has, at one moment.
+// SessionInfo is a snapshot of a session and its current connection.
 type SessionInfo struct {
 	ClientID string
 	Username string
-	// Version is that of the last connection; 0 for a session that never had one.
+	// Version is the protocol version of the last connection; 0 if the session never had one.
 	Version packets.Version
-	// Connected reports whether the session has a Network Connection. Remote,
-	// Listener, CleanStart, KeepAlive and ConnectedAt are the connection's and
-	// zero without one.
+	// Connected reports whether the session has a Network Connection. Remote, Listener, CleanStart, KeepAlive
+	// and ConnectedAt describe that connection, and are zero without one.
 	Connected   bool
 	Remote      string
 	Listener    string
 	CleanStart  bool
 	KeepAlive   time.Duration
 	ConnectedAt time.Time
-	// DisconnectedAt is when the last connection ended, zero while there is one.
+	// DisconnectedAt is when the last connection closed; zero while connected.
 	DisconnectedAt time.Time
 	// SessionExpiryInterval is in seconds; 4294967295 is never.
 	SessionExpiryInterval uint32
-	// Durability is what an acknowledgement waits for when it promises that session
-	// state is kept: "fsync", "os" or "none"; "memory" for a session that is not
-	// stored.
+	// Durability is the guarantee that an acknowledgement gives for this session's state: "fsync", "os" or
+	// "none", or "memory" if the session is not stored.
 	Durability string
 	// ExpiresAt is when a disconnected session expires; zero means no time limit.
 	ExpiresAt     time.Time
 	Subscriptions int
-	// Queued messages wait for room in the window or for a connection. In a SessionPage, those
-	// left by an earlier run are counted only after the session's next message or connection.
+	// Queued is the number of messages waiting for room in the in-flight window or for a connection. In a
+	// SessionPage, messages stored before the last restart are counted only after the session's next message
+	// or connection.
 	Queued, QueuedMaximum           int
 	QueuedBytes, QueuedBytesMaximum int64
-	// QueuePolicy says what happens at those bounds.
+	// QueuePolicy specifies what happens when the queue reaches these limits.
 	QueuePolicy QueuePolicy
 	// RaisesQoS0 reports whether QoS 0 messages are delivered at QoS 1, and so are queued too:
 	// the session belongs to a Collector.
 	RaisesQoS0 bool
-	// Inflight are the QoS 1 and 2 messages sent and not acknowledged;
-	// InflightMaximum is the client's Receive Maximum capped by the server's.
+	// Inflight is the number of QoS 1 and 2 messages sent and not yet acknowledged. InflightMaximum is the
+	// client's Receive Maximum, capped by the server's limit.
 	Inflight, InflightMaximum int
-	// InflightReceived are the client's own QoS 2 messages without PUBREL.
+	// InflightReceived is the number of QoS 2 messages from the client that await its PUBREL.
 	InflightReceived int
 	// MaximumPacketSize is the largest packet that the connected client accepts, 0
 	// if it declared no limit.
 	MaximumPacketSize uint32
 	// PendingBytes is the number of bytes waiting to be written to the connection.
 	PendingBytes int64
-	// BytesReceived and the others count since the connection began, and are zero
-	// without one. Messages are PUBLISH packets, including resends.
+	// BytesReceived and the three counters after it cover the current connection, and are zero without one.
+	// Messages are PUBLISH packets, including resends.
 	BytesReceived, BytesSent       int64
 	MessagesReceived, MessagesSent int64
-	// Silence is how long a connected client has acknowledged nothing though messages of
-	// QoS 1 or 2 were sent to it; 0 if none is in flight.
+	// Silence is how long a connected client has acknowledged nothing while QoS 1 or 2 messages were in
+	// flight to it; 0 if none is in flight.
 	Silence time.Duration
-	// DeliveryTime is how long messages of QoS 1 and 2 take from their arrival at
-	// the server to their acknowledgement by the client: a moving average, or how
-	// long the oldest has been waiting if that is longer. Those that were read from
-	// the store are timed from that read. It is 0 without a connection.
+	// DeliveryTime is the latency of QoS 1 and 2 messages from their arrival at the server to their
+	// acknowledgement by the client. It is a moving average, or the age of the oldest pending message if that
+	// is greater. Messages read from the store are timed from that read. It is 0 without a connection.
 	DeliveryTime time.Duration
-	// Dropped counts the messages lost on their way to this session and the PUBLISHes of
-	// its client that were refused, since the server started, except QoS 0 messages for
-	// a disconnected client. Lost breaks them down by reason.
+	// Dropped counts, since the server started, the messages for this session that were dropped and the
+	// PUBLISH packets from its client that were rejected. QoS 0 messages for an offline client are not
+	// counted. Lost breaks the number down by reason.
 	Dropped int64
 	Lost    Losses
 }
@@ -82,33 +80,30 @@ type SessionInfo struct {
 type SessionOrder int
 
 const (
-	// SessionsAnyOrder is the order of a hash: stable while the server runs, and
-	// the cheapest, since a page looks at a few shards only.
+	// SessionsAnyOrder is hash order. It is stable while the server runs, and is the cheapest, since a page
+	// scans only a few shards.
 	SessionsAnyOrder SessionOrder = iota
-	// SessionsByClientID is alphabetical. This order and those below look at all
-	// sessions for each page.
+	// SessionsByClientID is alphabetical. This order and all that follow scan every session for each page.
 	SessionsByClientID
-	// SessionsByConnectedAt begins with the oldest connection; sessions without one
-	// come last.
+	// SessionsByConnectedAt lists the oldest connection first, and offline sessions last.
 	SessionsByConnectedAt
-	// SessionsByQueued begins with the longest queue.
+	// SessionsByQueued lists the longest queue first.
 	SessionsByQueued
-	// SessionsByDropped begins with the session that lost most messages.
+	// SessionsByDropped lists the session with the most dropped messages first.
 	SessionsByDropped
-	// SessionsByDeliveryTime begins with the slowest subscriber.
+	// SessionsByDeliveryTime lists the slowest subscriber first.
 	SessionsByDeliveryTime
-	// SessionsBySilence begins with the client that has acknowledged nothing for longest.
+	// SessionsBySilence lists the session with the greatest SessionInfo.Silence first.
 	SessionsBySilence
 )
 
-// SessionQuery says which sessions to list. The zero query lists the first hundred.
+// SessionQuery selects the sessions to list. The zero value lists the first hundred.
 type SessionQuery struct {
-	// After is the Next of the page before, "" for the first page. A session that
-	// exists throughout is listed exactly once in SessionsAnyOrder and
-	// SessionsByClientID; in other orders, one that changes position may be listed
-	// twice or not at all.
+	// After is the Next of the previous page, or "" for the first page. A session that exists throughout is
+	// listed exactly once in SessionsAnyOrder and SessionsByClientID; in other orders, one that changes
+	// position may be listed twice or not at all.
 	After string
-	// Limit is the number of sessions wanted, at most 10,000; 0 means 100.
+	// Limit is the page size, at most 10,000; 0 means 100.
 	Limit int
 	// Offset skips sessions, as an alternative to After, in all orders except
 	// SessionsAnyOrder.
@@ -119,7 +114,7 @@ type SessionQuery struct {
 	// Username and Listener, if not empty, select exact matches.
 	Username string
 	Listener string
-	// Network, if it is valid, selects sessions whose connection comes from it.
+	// Network, if valid, selects sessions whose client address is in that network.
 	Network netip.Prefix
 	// Connected, if not nil, selects sessions with or without a connection.
 	Connected *bool
@@ -128,15 +123,15 @@ type SessionQuery struct {
 // SessionPage is one page of a listing.
 type SessionPage struct {
 	Sessions []SessionInfo
-	// Next is the After of the next page, "" at the end. In SessionsAnyOrder a
-	// page may be shorter than asked for, and even empty, with more to come.
+	// Next is the cursor for the next page, or "" on the last page. In SessionsAnyOrder a page may be shorter
+	// than Limit, or even empty, and still not be the last.
 	Next string
-	// Total is how many sessions the query selects in all, -1 in SessionsAnyOrder,
-	// which does not count them.
+	// Total is the number of sessions that match the query, or -1 in SessionsAnyOrder, which does not count
+	// them.
 	Total int
 }
 
-// sessionScanBudget bounds the sessions looked at for a page in SessionsAnyOrder.
+// sessionScanBudget limits the sessions scanned for one page in SessionsAnyOrder.
 const sessionScanBudget = 100_000
 
 // Sessions lists sessions page by page. No lock is held for longer than it
@@ -210,8 +205,8 @@ func (s *Server) Clients() iter.Seq[*Client] {
 	}
 }
 
-// Messages returns how many PUBLISH packets came from the client and were queued
-// for writing to it since it connected.
+// Messages returns the number of PUBLISH packets received from the client, and the number queued for writing
+// to it, since it connected.
 func (c *Client) Messages() (received, sent int64) {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
@@ -223,14 +218,14 @@ func (s *Server) SessionCount() int {
 	return int(s.stats.connected.Load() + s.stats.offline.Load())
 }
 
-// Session describes the session of a ClientID; ok is false if there is none. What an earlier
-// run left in its queue counts, too.
+// Session describes the session of a ClientID; ok is false if there is none. The queue length includes
+// messages stored before the last restart.
 func (s *Server) Session(clientID string) (info SessionInfo, ok bool) {
 	sess := s.registry.find(clientID)
 	if sess == nil {
 		return info, false
 	}
-	_ = sess.openQueue() // it logs any failure; the rest is still known
+	_ = sess.openQueue() // a failure is logged, and the other fields are still valid
 	return sess.info(), true
 }
 
@@ -263,14 +258,14 @@ func comesFrom(c *Client, network netip.Prefix) bool {
 	return err == nil && network.Contains(remote.Addr().Unmap().WithZone(""))
 }
 
-// owner is the user name that the session belongs to, "" if it belongs to nobody.
+// owner returns the user name that owns the session, or "" if it has no owner.
 func (s *session) owner() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.username
 }
 
-// current is the session's connection, nil if there is none.
+// current returns the session's connection, or nil if it is offline.
 func (s *session) current() *Client {
 	if c := s.online.Load(); c != nil {
 		return c
@@ -310,7 +305,7 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 	return at
 }
 
-// info describes the session now.
+// info returns a snapshot of the session.
 func (s *session) info() SessionInfo {
 	s.mu.Lock()
 	c := s.client
@@ -347,10 +342,10 @@ func (s *session) info() SessionInfo {
 	return info
 }
 
-// received counts what came from a connection.
+// received counts the bytes and PUBLISH packets read from a connection.
 type received struct{ bytes, messages atomic.Int64 }
 
-// add counts a batch.
+// add adds the counts of one batch.
 func (r *received) add(t *traffic) {
 	r.bytes.Add(t.bytesIn)
 	if n := t.in[packets.TypePublish].packets; n > 0 {

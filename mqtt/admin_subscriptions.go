@@ -10,28 +10,30 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// SubscriptionInfo describes a subscription at one moment.
+// SubscriptionInfo is a snapshot of a subscription.
 type SubscriptionInfo struct {
-	// ClientID is the subscriber's, "" for a subscription of this process.
+	// ClientID identifies the subscriber; "" for an in-process subscription.
 	ClientID string
 	// Subscription has the full filter, with $share, and the QoS granted.
 	packets.Subscription
 	// SubscriptionID is the Subscription Identifier, 0 if it has none.
 	SubscriptionID uint32
-	// ShareName is that of a shared subscription, "" for others.
+	// ShareName is the name of a shared subscription; "" for others.
 	ShareName string
-	// Prefix is what Filter has before the filter that is matched: "$exclusive/", or one like "$history/1h/"; else "".
+	// Prefix is the part of Filter that precedes the filter being matched: "$exclusive/", one like
+	// "$history/1h/", or "".
 	Prefix string
-	// Replaying reports whether it has asked for history and has not got all of it yet.
+	// Replaying reports whether the subscription requested history and has not received all of it yet.
 	Replaying bool
-	// At is when it was made or last replaced; for one from an earlier run, when its client was last connected.
+	// At is when the subscription was created or last replaced. For one restored after a restart, it is when
+	// its client was last connected.
 	At time.Time
 	// Connected reports whether the subscriber has a connection.
 	Connected bool
 	// Inline reports whether the subscriber is this process.
 	Inline bool
-	// Denied reports, if the query has a Topic, whether access rules withhold that
-	// topic's messages from this subscription even though it matches.
+	// Denied reports, if the query has a Topic, whether the ACL withholds that topic's messages from this
+	// subscription even though its filter matches.
 	Denied bool
 }
 
@@ -41,18 +43,16 @@ type SubscriptionOrder int
 const (
 	// SubscriptionsAnyOrder is stable while the server runs, and the cheapest.
 	SubscriptionsAnyOrder SubscriptionOrder = iota
-	// SubscriptionsByTime begins with the oldest; each page looks at all that
-	// the query selects.
+	// SubscriptionsByTime lists the oldest first. Each page scans all subscriptions that match the query.
 	SubscriptionsByTime
 )
 
-// SubscriptionQuery says which subscriptions to list: by ClientID, by Topic, by
-// both, or by Filter; with none of these, it lists the subscriptions of all
-// sessions, but not those of this process.
+// SubscriptionQuery selects the subscriptions to list: by ClientID, by Topic, by both, or by Filter. With
+// none of these, it lists the subscriptions of all sessions, but no in-process ones.
 type SubscriptionQuery struct {
-	// After is the Next of the page before, "" for the first page.
+	// After is the Next of the previous page, or "" for the first page.
 	After string
-	// Limit is the number of subscriptions wanted, at most 10,000; 0 means 100.
+	// Limit is the page size, at most 10,000; 0 means 100.
 	Limit int
 	// Offset skips subscriptions, as an alternative to After, in SubscriptionsByTime.
 	Offset int
@@ -61,9 +61,9 @@ type SubscriptionQuery struct {
 	ClientID string
 	// Filter selects the subscriptions with exactly this filter, $share included.
 	Filter string
-	// Topic selects the subscriptions that match this Topic Name: all that a
-	// message on it could go to. All members of a shared subscription are listed,
-	// though only one gets each message.
+	// Topic selects the subscriptions that match this Topic Name, that is, all possible receivers of a
+	// message on it. All subscribers of a shared subscription are listed, although only one receives each
+	// message.
 	Topic string
 	// Search selects filters and ClientIDs that contain it, ignoring case.
 	Search string
@@ -72,10 +72,10 @@ type SubscriptionQuery struct {
 // SubscriptionPage is one page of a listing.
 type SubscriptionPage struct {
 	Subscriptions []SubscriptionInfo
-	// Next is the After of the next page, "" at the end.
+	// Next is the cursor for the next page, or "" on the last page.
 	Next string
-	// Total is how many subscriptions the query selects in all, -1 if that would
-	// require scanning every session.
+	// Total is the number of subscriptions that match the query, or -1 if counting them would require
+	// scanning every session.
 	Total int
 }
 
@@ -135,7 +135,7 @@ func (q *SubscriptionQuery) validate() error {
 	return nil
 }
 
-// allSubscriptions offers the subscriptions of all sessions from the cursor on.
+// allSubscriptions adds the subscriptions of all sessions to list, starting at its cursor.
 func (s *Server) allSubscriptions(list *subscriptionList) {
 	ordered := list.order != SubscriptionsAnyOrder
 	first := 0
@@ -156,7 +156,7 @@ func (s *Server) allSubscriptions(list *subscriptionList) {
 	list.partial = !ordered
 }
 
-// subscriptionList gathers subscriptions in their order.
+// subscriptionList collects the subscriptions for one page, in sort order.
 type subscriptionList struct {
 	selection[*subscription]
 	order   SubscriptionOrder
@@ -165,7 +165,7 @@ type subscriptionList struct {
 	partial bool // total is incomplete
 }
 
-// session offers the subscriptions of a session that match a topic; "": all.
+// session adds the subscriptions of a session that match a topic, or all of them if topic is "".
 func (l *subscriptionList) session(s *session, shard int, topic string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,7 +176,7 @@ func (l *subscriptionList) session(s *session, shard int, topic string) {
 	})
 }
 
-// entry offers an entry of the topic index: for a shared subscription, its members.
+// entry adds an entry of the topic index or, for a shared subscription, its subscribers.
 func (l *subscriptionList) entry(sub *subscription) {
 	if sub.group == nil {
 		l.add(sub, 0)

@@ -13,36 +13,36 @@ type TopicLevel struct {
 	// Name is the level, which may be empty, "+" or "#"; Path is the topic or
 	// filter that ends with it.
 	Name, Path string
-	// Subscriptions is the number of subscriptions with exactly this filter; a
-	// shared subscription counts once, whatever the number of its members.
+	// Subscriptions is the number of subscriptions with exactly this filter. A shared subscription counts
+	// once, however many subscribers it has.
 	Subscriptions int
 	// Retained reports whether the topic has a retained message.
 	Retained bool
-	// More reports whether there are levels below this one.
+	// More reports whether this level has children.
 	More bool
 }
 
-// TopicQuery says which levels to list.
+// TopicQuery selects the levels to list.
 type TopicQuery struct {
-	// Prefix is "" for the first levels, else it ends with a slash: "home/".
+	// Prefix is "" for the top level; otherwise it ends with a slash, as in "home/".
 	Prefix string
-	// After is the Next of the page before, "" for the first page.
+	// After is the Next of the previous page, or "" for the first page.
 	After string
-	// Limit is the number of levels wanted, at most 10,000; 0 means 100.
+	// Limit is the page size, at most 10,000; 0 means 100.
 	Limit int
 }
 
 // TopicPage is one page of a level's children, in alphabetical order.
 type TopicPage struct {
 	Levels []TopicLevel
-	// Next is the After of the next page, "" at the end.
+	// Next is the cursor for the next page, or "" on the last page.
 	Next string
 }
 
 // orderTopics distinguishes TopicLevels cursors from others.
 const orderTopics = 100
 
-// TopicLevels lists what follows a prefix, one level deep.
+// TopicLevels lists the direct children of a prefix.
 func (s *Server) TopicLevels(q TopicQuery) (TopicPage, error) {
 	if q.Prefix != "" && !strings.HasSuffix(q.Prefix, "/") {
 		return TopicPage{}, fmt.Errorf("list topics: prefix %q: end it with a slash", q.Prefix)
@@ -64,10 +64,10 @@ func (s *Server) TopicLevels(q TopicQuery) (TopicPage, error) {
 	return s.topicPage(q.Prefix, sel.sorted(), limit), nil
 }
 
-// beyond reports whether nothing from here on is among the first.
+// beyond reports whether all items from this rank on fall outside the selection.
 func (r *selection[T]) beyond(at rank) bool { return r.bound != nil && at.compare(*r.bound) > 0 }
 
-// topicPage joins the two entries that one level may have.
+// topicPage builds a page, merging the subscription entry and the retained entry of each level.
 func (s *Server) topicPage(prefix string, list []ranked[TopicLevel], limit int) TopicPage {
 	page := TopicPage{}
 	for i := range list {
@@ -115,11 +115,11 @@ func (r *retained) levels(prefix string, yield func(level string, stored, more b
 	}
 }
 
-// afterSubtree comes after everything below a topic, and before its next sibling.
+// afterSubtree returns a key that sorts after all descendants of a topic, and before its next sibling.
 func afterSubtree(topic string) string { return topic + "/\xff" }
 
-// level returns the first topic from a position on, "" if there is none, and
-// whether another is directly below it.
+// level returns the first retained topic at or after a position ("" if there is none), and whether that topic
+// has descendants.
 func (r *retained) level(from string, after bool) (topic string, below bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

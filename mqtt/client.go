@@ -12,64 +12,64 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Client is a Network Connection and the client at its other end. Its identity
-// is set before any hook sees it and does not change.
+// Client is a Network Connection and the client at its other end. Its identity is set before any hook sees it
+// and does not change.
 type Client struct {
 	server    *Server
-	conn      net.Conn // nil for clients of this process
+	conn      net.Conn // nil for in-process clients
 	transport socket.Transport
 	listener  string
 
 	clientID     string
 	username     string
 	version      packets.Version
-	frameVersion packets.Version // V311 for both 3.x, whose PUBLISH is the same
+	frameVersion packets.Version // V311 for both 3.x versions, which encode PUBLISH identically
 	cleanStart   bool
 	bridge       bool // see client_bridge.go
-	willDenied   bool // the Will was denied on arrival, so it is not stored
+	willDenied   bool // the ACL denied the Will at CONNECT, so it is not stored
 	inline       bool
 	keepAlive    uint16
 	connectedAt  time.Time
 
-	// What the client declared in CONNECT.
+	// Declared by the client in CONNECT.
 	receiveMaximum     uint16
-	connectWait        connectWait // not declared, but fills a gap; guarded by mu
+	connectWait        connectWait // not from CONNECT; placed here to fill padding; guarded by mu
 	maximumPacketSize  uint32      // 0: no limit
 	sessionExpiry      uint32
 	problemInformation bool
 	responseInfo       bool
 	isCollector        bool    // it is the connection of a Collector
-	peerClosed         bool    // the peer has closed it; earlier input may still be read; guarded by mu
+	peerClosed         bool    // the peer closed the connection; buffered input may still be read; guarded by mu
 	authMethod         *string // nil: none
 
-	hookCache atomic.Pointer[hookSet] // what hooks returned last, if some hooks choose their clients
+	hookCache atomic.Pointer[hookSet] // cached result of hooks(), if some hooks implement OnlyFor
 
 	session atomic.Pointer[session]
 	will    atomic.Pointer[packets.Will]
 	out     outbound
 
-	lastReceived atomic.Int64 // instant of the last bytes received
+	lastReceived atomic.Int64 // instant at which bytes were last received
 	received     received
-	deadline     deadline                  // CONNECT time-out, then Keep Alive
-	inputWait    atomic.Pointer[inputWait] // of CONNECTs that wait for this connection, see client_takeover.go
-	shard        uint32                    // of the counters
+	deadline     deadline                  // CONNECT timeout, then Keep Alive
+	inputWait    atomic.Pointer[inputWait] // shared by CONNECTs that wait for this connection, see client_takeover.go
+	shard        uint32                    // selects the shard of the statistics counters
 
-	local      bool           // it has a connection, and counts as one of this machine
+	local      bool           // it has a connection that counts as local, see Remote.Local
 	parkable   bool           // its transport is a raw socket
 	shortParks uint8          // consecutive short parks; owned by the reader
-	parks      uint8          // times parked, counted up to a limit; owned by the parker
-	parked     atomic.Bool    // no goroutine reads it; whoever clears this starts one
-	fd         int32          // its descriptor when it was last parked
-	parkedAt   atomic.Int64   // instant when that was last tried, 0 never
-	inbound    inboundAliases // kept for the reader while parked
+	parks      uint8          // number of times parked, capped at firstParks; owned by the parker
+	parked     atomic.Bool    // no goroutine reads it; whoever clears the flag starts one
+	fd         int32          // its file descriptor when it was last parked
+	parkedAt   atomic.Int64   // instant of the last attempt to park, 0 if never
+	inbound    inboundAliases // the reader's Topic Aliases, saved while parked
 
 	values         atomic.Pointer[[]clientValue]
-	handling       sync.Mutex  // held while a batch is handled, or the Will Message published, see awaitHandled
-	endingFlag     atomic.Bool // ending is set; the reader asks after every packet
-	disconnectSent sync.Once   // why it ends
+	handling       sync.Mutex  // held while a batch is handled or the Will is published, see awaitHandled
+	endingFlag     atomic.Bool // set along with ending; the reader checks it after every packet
+	disconnectSent sync.Once   // guards sendDisconnect
 
 	mu       sync.Mutex
-	ending   error // why the connection ends, nil while it does not
+	ending   error // why the connection is closing, nil until then
 	userData any
 }
 
@@ -79,8 +79,8 @@ func (c *Client) ID() string { return c.clientID }
 // Username returns the user name of the CONNECT, "" if it had none.
 func (c *Client) Username() string { return c.username }
 
-// RemoteAddr returns the client's address, as named by the PROXY protocol if
-// the listener uses it; "local" for clients of this process. See also Remote.
+// RemoteAddr returns the client's address, as reported by the PROXY protocol if the listener uses it, or
+// "local" for in-process clients. See also Remote.
 func (c *Client) RemoteAddr() string {
 	if c.conn == nil || c.inline {
 		return cmp.Or(c.Remote().String(), localRemote)
@@ -88,8 +88,8 @@ func (c *Client) RemoteAddr() string {
 	return c.conn.RemoteAddr().String()
 }
 
-// RemoteIP returns the IP address in RemoteAddr, as IPv4 where it is one, without
-// zone. It is the zero Addr where there is none, such as for Unix sockets.
+// RemoteIP returns the IP address of RemoteAddr, with IPv4-mapped addresses unmapped and without a zone. It
+// returns the zero Addr if there is none, as for Unix sockets.
 func (c *Client) RemoteIP() netip.Addr {
 	if c.conn == nil {
 		return c.Remote().Addr()
@@ -109,8 +109,8 @@ func (c *Client) RemoteIP() netip.Addr {
 	return ap.Addr().Unmap().WithZone("")
 }
 
-// Conn returns the connection, nil for clients of this process. It is for
-// inspection (TLS state, addresses), not for reading or writing.
+// Conn returns the connection, or nil for in-process clients. It is for inspection (TLS state, addresses),
+// not for reading or writing.
 func (c *Client) Conn() net.Conn { return c.conn }
 
 // Listener returns the ID of the listener that accepted the connection.
@@ -119,7 +119,7 @@ func (c *Client) Listener() string { return c.listener }
 // Version returns the protocol version.
 func (c *Client) Version() packets.Version { return c.version }
 
-// KeepAlive returns the Keep Alive in force; 0 is none.
+// KeepAlive returns the Keep Alive in effect; 0 means none.
 func (c *Client) KeepAlive() time.Duration { return time.Duration(c.keepAlive) * time.Second }
 
 // CleanStart reports whether the client asked for a new session.
@@ -128,8 +128,7 @@ func (c *Client) CleanStart() bool { return c.cleanStart }
 // ConnectedAt returns the time of the CONNECT.
 func (c *Client) ConnectedAt() time.Time { return c.connectedAt }
 
-// Inline reports whether the client lives in this process and is exempt from
-// access checks.
+// Inline reports whether the client is in-process and therefore exempt from ACL checks.
 func (c *Client) Inline() bool { return c.inline }
 
 // UserData returns what SetUserData stored.
@@ -139,7 +138,7 @@ func (c *Client) UserData() any {
 	return c.userData
 }
 
-// SetUserData stores a value of the embedding program with the client.
+// SetUserData attaches a value of the embedding program to the client.
 func (c *Client) SetUserData(v any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -155,7 +154,7 @@ func (c *Client) send(pk packets.Packet) error {
 	return nil
 }
 
-// clientValue is what a hook keeps with a client.
+// clientValue is a key and value that a hook has attached to a client.
 type clientValue struct{ key, value any }
 
 // Value returns what SetValue stored under key, nil if nothing. It takes no
@@ -171,16 +170,16 @@ func (c *Client) Value(key any) any {
 	return nil
 }
 
-// SetValue stores a value that lives as long as the client. The key is the
-// hook's own: a pointer to it, or a value of an unexported type. It is for a
-// few values per client; the embedding program has SetUserData. See also [Detacher].
+// SetValue attaches a value for the lifetime of the client. The key must be unique to the hook, such as a
+// pointer to the hook or a value of an unexported type. It is meant for a few values per client; the
+// embedding program can use SetUserData. See also [Detacher].
 func (c *Client) SetValue(key, value any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.setValueLocked(key, value)
 }
 
-// setValueLocked is SetValue while c.mu is held.
+// setValueLocked implements SetValue. c.mu is held.
 func (c *Client) setValueLocked(key, value any) {
 	var next []clientValue
 	if list := c.values.Load(); list != nil {

@@ -9,15 +9,15 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// EstablishConnection serves a connection that the program accepted itself, or got in
-// another way, and returns when it is over. The server must be serving; listener is
-// the name that appears in hooks and statistics.
+// EstablishConnection serves a connection that the program accepted or obtained by itself. The server must be
+// serving. listener is the name that appears in hooks and statistics. It returns when the connection has
+// closed, or has been parked because it is idle.
 func (s *Server) EstablishConnection(listener string, conn net.Conn) error {
 	return s.establish(listener, conn)
 }
 
-// establish serves one connection until it is over. It is called by the
-// listener on the connection's own goroutine.
+// establish serves one connection until it closes or is parked. The listener calls it on the connection's own
+// goroutine.
 func (s *Server) establish(listener string, conn net.Conn) error {
 	if !s.runAcceptHooks(conn) {
 		return conn.Close()
@@ -41,7 +41,7 @@ func (s *Server) establish(listener string, conn net.Conn) error {
 	return nil
 }
 
-// runAcceptHooks asks the OnAccept hooks, in order.
+// runAcceptHooks calls the OnAccept hooks in order, and reports whether all accept the connection.
 func (s *Server) runAcceptHooks(conn net.Conn) (yes bool) {
 	s.guard(func() {
 		for _, accept := range s.hooks.Load().onAccept {
@@ -57,7 +57,7 @@ func (s *Server) runAcceptHooks(conn net.Conn) (yes bool) {
 func (s *Server) newClient(conn net.Conn, listener string) *Client {
 	c := &Client{server: s, conn: conn, listener: listener, version: packets.V311, connectedAt: time.Now()}
 	if conn != nil {
-		c.local = loopback.End(conn.RemoteAddr()) && loopback.Elsewhere(conn) == "" // most are not, and need no reason
+		c.local = loopback.End(conn.RemoteAddr()) && loopback.Elsewhere(conn) == "" // the cheap test first: most clients are remote
 		c.transport = socket.NewTransport(conn, s.options.ClientNetReadBufferSize)
 		if taken, ok := c.transport.(net.Conn); ok {
 			c.conn = taken
@@ -87,7 +87,7 @@ func (s *Server) track(c *Client) error {
 	return nil
 }
 
-// markAccepted notes that a connection has its session.
+// markAccepted records that a connection has completed its CONNECT.
 func (s *Server) markAccepted(c *Client) {
 	s.arriving.Leave(c.RemoteIP(), 1)
 	s.mu.Lock()

@@ -7,11 +7,10 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Other brokers that connect as clients. Those of MQTT 3 say so in their CONNECT, see
-// packets.Connect.Bridge; Mosquitto does by default (try_private in mosquitto.conf(5)).
+// This file handles other brokers that connect as bridge clients. In MQTT 3 they set a flag in CONNECT, see
+// packets.Connect.Bridge. Mosquitto sets it by default (try_private in mosquitto.conf(5)).
 
-// asBridge gives a bridge's subscription the options that MQTT 5.0 has for bridges: its own
-// messages do not come back to it, and retained ones stay retained.
+// asBridge gives a bridge's subscription the equivalent MQTT 5.0 options: No Local and Retain As Published.
 func (c *Client) asBridge(wanted packets.Subscription) packets.Subscription {
 	if c.bridge {
 		_, _, shared := topics.SplitShare(wanted.Filter)
@@ -20,15 +19,15 @@ func (c *Client) asBridge(wanted packets.Subscription) packets.Subscription {
 	return wanted
 }
 
-// isBridgeStateTopic reports whether a bridge is publishing its connection state on the topic that
-// Mosquitto's bridges use. A ClientID that is part of another topic must not forge the
-// notice of another client.
+// isBridgeStateTopic reports whether a bridge is publishing its connection state on the $SYS topic that
+// Mosquitto's bridges use. ClientIDs that would yield a different $SYS topic are rejected, so that a client
+// cannot forge another's presence event.
 func (c *Client) isBridgeStateTopic(pk *packets.Publish) bool {
 	name := c.clientID
 	switch {
-	case c.isCollector: // this program's bridges have the same name at both ends
+	case c.isCollector: // our own bridges use the same name at both ends
 		name = strings.TrimSuffix(strings.TrimPrefix(pk.Topic, "$SYS/broker/connection/"), "/state")
-	case !c.bridge && c.version < packets.V5: // which has no bridge flag
+	case !c.bridge && c.version < packets.V5: // MQTT 5.0 has no bridge flag
 		return false
 	}
 	return name != "" && name != "clients" && !strings.ContainsAny(name, "/+#") &&

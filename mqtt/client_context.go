@@ -2,7 +2,8 @@ package mqtt
 
 import "context"
 
-// contextKey is the key of a client's *clientContext among its values: few clients have one.
+// contextKey is the key of a client's *clientContext among its values. It is not a field because few clients
+// need one.
 type contextKey struct{}
 
 type clientContext struct {
@@ -10,13 +11,13 @@ type clientContext struct {
 	cancel context.CancelCauseFunc
 }
 
-// Context returns a context for work that a hook does on the client's behalf, such as a database
-// query in OnLogin. It is canceled when the connection ends, including by Options.ConnectTimeout
-// or a shutdown; [context.Cause] says why. A client's hangup is noticed only when the hook has
-// returned and all that the client sent is handled.
+// Context returns a context for work that a hook does on the client's behalf, such as a database query in
+// OnLogin. It is canceled when the connection ends, including by Options.ConnectTimeout or a shutdown;
+// [context.Cause] returns the reason. A hangup by the client is detected only after the hook has returned and
+// all of the client's input has been handled.
 //
-// OnDisconnect and the hooks of a Will Message run after the connection ends and need
-// another context. The context of a client without a connection is never canceled.
+// OnDisconnect and the Will hooks run after the connection has ended, so they need another context. The
+// context of a client without a connection is never canceled.
 func (c *Client) Context() context.Context {
 	if c.conn == nil {
 		return context.Background()
@@ -33,8 +34,8 @@ func (c *Client) Context() context.Context {
 	return own.Context
 }
 
-// cancelContextLocked cancels the client's context, if it has one and nothing more is read
-// from its connection. c.mu is held.
+// cancelContextLocked cancels the client's context, if it has one and no more input will be read. c.mu is
+// held.
 func (c *Client) cancelContextLocked() {
 	if own, ok := c.Value(contextKey{}).(*clientContext); ok && c.ending != nil && !c.peerClosed {
 		own.cancel(c.ending)

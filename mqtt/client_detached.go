@@ -1,8 +1,8 @@
 package mqtt
 
-// Detacher is implemented by a value of [Client.SetValue] that should not stay in memory as it is after
-// its connection has ended. The server keeps a client's values for its delayed messages and exclusive
-// subscriptions, and later gives them to hooks on a client without a connection.
+// Detacher is implemented by a value passed to [Client.SetValue] that should be replaced or dropped when it
+// outlives its connection. The server keeps a client's values for its delayed messages and exclusive
+// subscriptions, and later presents them to hooks on a client without a connection.
 type Detacher interface {
 	// Detach returns what to keep in place of the value, or nil for nothing. The result must
 	// not refer to the Client.
@@ -34,7 +34,8 @@ func (c *Client) detachedValues() *[]clientValue {
 	return &kept
 }
 
-// impersonate gives a client without a connection the origin and the detached values of an earlier one.
+// impersonate gives a client without a connection the listener, address and detached values of an earlier
+// connection.
 func (c *Client) impersonate(listener string, remote Remote, values *[]clientValue) *Client {
 	c.listener = listener
 	c.values.Store(values)
@@ -42,7 +43,7 @@ func (c *Client) impersonate(listener string, remote Remote, values *[]clientVal
 	return c
 }
 
-// checkRevocation returns an error if a client without a connection is banned or its user is deleted.
+// checkRevocation returns an error if a client without a connection has been banned or its user deleted.
 func (set *hookSet) checkRevocation(c *Client) error {
 	if c.inline {
 		return nil

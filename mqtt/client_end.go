@@ -10,34 +10,32 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// errDisconnected is the end reason of a connection whose client sent DISCONNECT.
+// errDisconnected is the close reason of a connection whose client sent DISCONNECT.
 var errDisconnected = errors.New("client disconnected")
 
-// Close ends the connection: a v5 client is told 0x98, administrative action.
-// It returns at once and may be called from any hook.
+// Close closes the connection. An MQTT 5.0 client is sent Reason Code 0x98 (administrative action). Close
+// returns immediately and may be called from any hook.
 func (c *Client) Close() {
 	c.stop(packets.ErrAdministrativeAction)
 }
 
-// stop begins to end the connection for a reason: a v5 client is sent a
-// DISCONNECT with the reason's code, and the reader is woken to finish. Only
-// the first reason counts. No lock of a session may be held.
+// stop starts closing the connection: an MQTT 5.0 client is sent a DISCONNECT with the reason's code, and the
+// reader is woken to tear down. Only the first reason is recorded. The caller must hold no session lock.
 func (c *Client) stop(reason error) {
 	if !c.setEnding(reason) || c.conn == nil {
 		return
 	}
-	if c.session.Load() != nil { // asked first: identity is written before it is set
+	if c.session.Load() != nil { // checked first: the identity is written before the session is set
 		c.sendDisconnect()
 	}
-	_ = c.conn.SetReadDeadline(time.Now()) // an error means that the connection is gone already
+	_ = c.conn.SetReadDeadline(time.Now()) // an error means the connection is already closed
 	c.wake(nil)
 }
 
-// sendDisconnect tells a v5 client that has a session why its connection ends, if the
-// reason has a Reason Code: a client that disconnected or left on its own already
-// knows [MQTT-4.13.2-1]. At least one of stop and establishSession sees both the
-// reason and the session. The second caller waits until the first has sent it, so
-// that the reader does not close the connection too early.
+// sendDisconnect sends a DISCONNECT to an MQTT 5.0 client that has a session, if the close reason has a
+// Reason Code. A client that disconnected or hung up needs none [MQTT-4.13.2-1]. At least one of stop and
+// establishSession sees both the reason and the session. The second caller blocks until the first has sent
+// the packet, so that the reader does not close the connection too early.
 func (c *Client) sendDisconnect() {
 	c.disconnectSent.Do(func() {
 		reason := c.endingReason()
@@ -47,15 +45,15 @@ func (c *Client) sendDisconnect() {
 		}
 		pk := &packets.Disconnect{Code: code}
 		pk.Properties.ReasonString = c.reasonFor(reason)
-		_ = c.send(pk) // a closed queue takes nothing any more
+		_ = c.send(pk) // fails only if the outbound queue is closed
 	})
 }
 
-// kill ends the connection without sending anything.
+// kill closes the connection without sending anything.
 func (c *Client) kill(reason error) {
 	c.setEnding(reason)
 	if c.conn != nil {
-		_ = c.conn.Close() // nothing is expected of it any more
+		_ = c.conn.Close() // the connection is being abandoned
 		c.wake(nil)
 	}
 }
@@ -72,8 +70,8 @@ func (c *Client) setEnding(reason error) (first bool) {
 	return true
 }
 
-// setPeerClosed ends a connection that its client has closed, if nothing else does. What the client
-// had already sent, especially its DISCONNECT, is still read, and may give another reason.
+// setPeerClosed records that the client closed the connection, unless a close reason is already set. Input
+// that has arrived, especially a DISCONNECT, is still read, and may replace the reason.
 func (c *Client) setPeerClosed(reason error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,8 +81,8 @@ func (c *Client) setPeerClosed(reason error) {
 	}
 }
 
-// stopReason is endingReason for the reader: nil for a connection that was cut, since the
-// reader detects that end itself.
+// stopReason returns why the reader must stop, or nil. Unlike endingReason it returns nil if the peer closed
+// the connection, since the reader must drain the input and detect that itself.
 func (c *Client) stopReason() error {
 	if !c.Ending() {
 		return nil
@@ -103,8 +101,8 @@ func (c *Client) endingReason() error {
 	return c.ending
 }
 
-// Ending reports whether the connection has ended, or is about to. It takes no lock, so
-// that it may be called from any hook.
+// Ending reports whether the connection is closed or closing. It takes no lock, so it may be called from any
+// hook.
 func (c *Client) Ending() bool { return c.endingFlag.Load() }
 
 // expire is called when the CONNECT timeout expires, or when 1.5 times the Keep
@@ -122,7 +120,7 @@ func (c *Client) expire(now instant) {
 		c.server.deadlines.set(&c.deadline, due)
 		return
 	}
-	c.server.spawn(func() { // it may call hooks, which can block; deadlines must not
+	c.server.spawn(func() { // stop may call hooks, which must not block the timer goroutine
 		c.stop(protocolErrorf(packets.ErrKeepAliveTimeout, "nothing received for 1.5 times the Keep Alive of %d s", c.keepAlive))
 	})
 }
@@ -134,35 +132,34 @@ func (c *Client) keepAliveTimeout() instant {
 	return instant(time.Duration(c.keepAlive) * time.Second * 3 / 2)
 }
 
-// HoldBack ends the connection because a hook cannot currently decide what the client may
-// receive, for example because its authorization service is down. The client is told the
-// reason's packets.Code; no more messages are sent, and those queued in its session wait
-// for its next connection. Any hook may call it. So may the function that OnDeliveryCheck
-// returns, which runs with locks held and should then return true so that the message is
-// kept. It does nothing to a client without a connection.
+// HoldBack closes the connection because a hook cannot currently decide what the client may receive, for
+// example because its authorization service is down. The client is sent the reason's packets.Code. No further
+// messages are sent, and those queued in its session stay there for its next connection. Any hook may call
+// it, and so may the function that OnDeliveryCheck returns. That function runs with locks held, and should
+// then return true so that the message is kept. HoldBack does nothing for a client without a connection.
 func (c *Client) HoldBack(reason error) {
 	if c.conn == nil {
 		return
 	}
 	reason = withCode(reason)
 	first := c.setEnding(reason)
-	if c.session.Load() != nil { // else the CONNACK tells it
+	if c.session.Load() != nil { // otherwise the CONNACK carries the reason
 		c.closeOutbound()
 	}
 	if first {
-		c.server.spawn(func() { // waking it takes other locks
-			_ = c.conn.SetReadDeadline(time.Now()) // an error means that the connection is gone already
+		c.server.spawn(func() { // waking the reader takes other locks
+			_ = c.conn.SetReadDeadline(time.Now()) // an error means the connection is already closed
 			c.wake(nil)
 		})
 	}
 }
 
-// closeOutbound closes the queue to everything except the DISCONNECT that tells a v5 client
-// why its connection ends. Hooks do not see it, as locks may be held.
+// closeOutbound queues a final DISCONNECT for an MQTT 5.0 client and closes the outbound queue. Hooks do not
+// see the packet, because locks may be held.
 func (c *Client) closeOutbound() {
 	if code, has := errors.AsType[packets.Code](c.endingReason()); has && c.version == packets.V5 {
 		if b, err := (&packets.Disconnect{Code: code}).Append(nil, c.version); err == nil {
-			_ = c.appendBytes(packets.TypeDisconnect, b) // it may have been told already
+			_ = c.appendBytes(packets.TypeDisconnect, b) // a DISCONNECT may already be queued
 		}
 	}
 	c.out.mu.Lock()
@@ -170,8 +167,8 @@ func (c *Client) closeOutbound() {
 	c.out.closed = true
 }
 
-// teardown ends the connection: its session is detached, its Will Message sent,
-// the client told, the hooks told.
+// teardown runs when the reader stops. It notifies the client, detaches the session, publishes the Will,
+// calls the hooks and closes the connection.
 func (in *inbound) teardown(err error) {
 	c, s := in.client, in.server
 	reason := err
@@ -195,7 +192,7 @@ func (in *inbound) teardown(err error) {
 	in.close(reason)
 }
 
-// close closes the connection so that the last packet arrives.
+// close closes the connection gracefully, so that the last packet arrives.
 func (in *inbound) close(reason error) {
 	c := in.client
 	if errors.Is(reason, net.ErrClosed) {
@@ -203,16 +200,16 @@ func (in *inbound) close(reason error) {
 		return
 	}
 	if errors.Is(reason, io.EOF) { // the peer may have half-closed and be waiting for replies
-		if !c.out.isDrained() { // a deadline opens a parked socket
-			_ = c.conn.SetWriteDeadline(time.Now().Add(lingerTime)) // an error shows at the next write
+		if !c.out.isDrained() { // only if needed: setting a deadline unparks the socket
+			_ = c.conn.SetWriteDeadline(time.Now().Add(lingerTime)) // an error surfaces on the next write
 		}
 		c.closeAndDrain(lingerTime)
 		return
 	}
 	if errors.Is(reason, packets.ErrServerShuttingDown) {
-		c.closeAndDrain(forever) // Shutdown cuts the connection when it times out
+		c.closeAndDrain(forever) // Shutdown aborts the connection when it times out
 	} else {
-		_ = c.conn.SetWriteDeadline(time.Now().Add(lingerTime)) // an error shows at the next write
+		_ = c.conn.SetWriteDeadline(time.Now().Add(lingerTime)) // an error surfaces on the next write
 		c.closeAndDrain(lingerTime)
 	}
 	if t, layered := c.transport.(interface{ Block() }); layered {
@@ -223,15 +220,15 @@ func (in *inbound) close(reason error) {
 	}
 }
 
-// lingerTime bounds how long a connection that the server ends may take to
-// receive the last bytes and to close its side.
+// lingerTime limits how long a client that the server disconnects may take to read the last bytes and close
+// its side.
 const lingerTime = time.Second
 
-// lingerBytes bounds what is read from a peer that goes on sending meanwhile.
+// lingerBytes limits how much is read from a peer that keeps sending during that time.
 const lingerBytes = 256 << 10
 
-// linger lets the peer read the last packet before the connection goes away: a
-// close with unread input would reset the connection and destroy it.
+// linger lets the peer read the last packet before the socket is closed. Closing with unread input would send
+// a TCP reset, which discards that packet.
 func linger(conn net.Conn, passive bool) {
 	timeout := lingerTime
 	if passive {

@@ -13,41 +13,38 @@ import (
 	"github.com/linnetmq/linnet/internal/socket"
 )
 
-// An idle connection is parked: its goroutine ends, and one poller for all
-// parked sockets starts another when the first byte comes. All that remains is
-// its Client, its session and the socket (for TCP, just the descriptor). Only
-// sockets park, plain or with TLS and WebSocket on top, and only where there is
-// a poller for them.
+// Idle connections are parked to save memory. The reader goroutine exits, and a single poller that watches
+// all parked sockets starts a new one when input arrives. Only the Client, the session and the socket remain
+// (for TCP, just the file descriptor). Parking requires a real socket, possibly with TLS or WebSocket on top,
+// and an operating system for which there is a poller.
 
-// parkAfter is how long an open connection must have been silent to be parked. It is
-// short because the runtime never frees goroutine descriptors: half a KiB each, for
-// the peak number of goroutines.
+// parkAfter is how long a connection must be idle before it is parked. It is short because the Go runtime
+// never frees goroutine descriptors: they cost half a KiB each, for the peak number of goroutines.
 const parkAfter = 500 * time.Millisecond
 
-// parkFirstAfter is the same for a connection that was never parked: most
-// clients only listen, and when many connect at once, those that wait to be
-// parked decide how much memory the runtime keeps for connections that are
-// awake.
+// parkFirstAfter replaces parkAfter for a connection that has never been parked. Most clients only listen,
+// and during a connection storm the number waiting to be parked determines how much memory the runtime keeps
+// afterward.
 const parkFirstAfter = 100 * time.Millisecond
 
 // parkInterval is the shortest time between two scans of the awake connections.
 const parkInterval = parkFirstAfter / 2
 
-// maximumShortParks is how many times in a row a connection may be parked for less than
-// parkAfter before it stays awake. Bare sockets are parked as soon as they have no input:
-// a client that connects, subscribes and waits never needs more.
+// maximumShortParks is how many consecutive parks shorter than parkAfter are allowed before the connection
+// stays awake. Bare sockets are parked as soon as they have no input, and a client that connects, subscribes
+// and waits never needs more than this.
 const maximumShortParks = 3
 
-// waveSize is how many connections must have parked in a row for the memory of
-// their goroutines to be given back to the system.
+// waveSize is how many connections must park in one burst (a wave) before the memory of their goroutines is
+// returned to the operating system.
 const waveSize = 1000
 
-// minimumAwakeForWave is how many connections must be awake for one that parks to count towards a wave.
-// What a few give up one after another is used by the next, and not worth a collection.
+// minimumAwakeForWave is how many connections must be awake for a park to count toward a wave. With fewer,
+// the memory that one frees is reused by the next and is not worth a garbage collection.
 const minimumAwakeForWave = 100
 
-// firstParks is how many times a new connection counts towards a wave, even if it gave up
-// no memory: it waits for its CONNECT, its SUBSCRIBE, and what comes then.
+// firstParks is how many parks of a new connection count toward a wave even if they free no memory. It parks
+// while waiting for its CONNECT, for its SUBSCRIBE, and once more after that.
 const firstParks = 3
 
 // errParked is returned by inbound.run when the connection was parked.
@@ -55,12 +52,12 @@ var errParked = errors.New("the connection is parked")
 
 // parkable is a transport whose socket can be parked.
 type parkable interface {
-	// Park gives up what a parked socket does not need and has the poller wait for its
-	// descriptor, with the generation that note returns; again says whether the poller has
-	// waited for it before. It fails without calling note if the connection is closed.
+	// Park releases the resources that a parked socket does not need, and registers its descriptor with the
+	// poller under the generation that note returns. again reports whether the descriptor was registered
+	// before. Park fails without calling note if the connection is closed.
 	Park(poller *socket.Poller, register func(fd int32, again bool) (generation uint32)) error
-	// Unpark takes again what Park gave up, so that Serve waits. Without it, Serve
-	// returns socket.ErrDry when there is nothing to read.
+	// Unpark reacquires what Park released, so that Serve blocks again. Otherwise Serve returns socket.ErrDry
+	// when there is nothing to read.
 	Unpark() error
 }
 
@@ -71,21 +68,21 @@ type parker struct {
 	failed atomic.Bool // the poller no longer watches parked connections
 
 	mu             sync.Mutex
-	slots          []parkSlot // by descriptor
+	slots          []parkSlot // indexed by file descriptor
 	awake          map[*Client]struct{}
-	wave           int // parked since memory was last given back
-	waveAtLastScan int // wave at the last sweep
+	wave           int // parks since memory was last returned to the operating system
+	waveAtLastScan int // value of wave at the previous scan
 }
 
-// parkSlot remembers who waits on a descriptor. The generation comes back with
-// the event, since descriptor numbers are used again.
+// parkSlot records which client is parked on a file descriptor. Poller events carry the generation, because
+// descriptor numbers are reused.
 type parkSlot struct {
 	client     *Client
 	generation uint32
 }
 
-// startParker starts parking when the first raw socket comes: until then a
-// server has neither the poller nor its goroutines.
+// startParker starts the parker for the first raw socket. Until then a server has neither the poller nor its
+// goroutines.
 func (s *Server) startParker() *parker {
 	s.parkOnce.Do(func() {
 		poller, err := socket.NewPoller()
@@ -106,8 +103,8 @@ func (s *Server) startParker() *parker {
 	return s.parker.Load()
 }
 
-// pollLoop is the goroutine that wakes parked connections. It ends when the poller
-// is closed, which sweep does last, or fails.
+// pollLoop is the goroutine that wakes parked connections. It exits when the poller fails or is closed, which
+// scanLoop does on exit.
 func (p *parker) pollLoop() {
 	var last *wakeTicket
 	err := p.poller.Wait(func(fd int32, generation uint32) {
@@ -125,7 +122,7 @@ func (p *parker) pollLoop() {
 	}
 }
 
-// releaseSlot takes the client that waits on a descriptor, nil if it is gone.
+// releaseSlot removes and returns the client parked on a descriptor, or nil if the event is stale.
 func (p *parker) releaseSlot(fd int32, generation uint32) (c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,8 +133,8 @@ func (p *parker) releaseSlot(fd int32, generation uint32) (c *Client) {
 	return c
 }
 
-// disable wakes all connections, since the poller no longer will, and keeps them
-// awake. With the poller closed, any attempt to park fails.
+// disable handles a poller failure by waking all connections. It closes the poller, so all later attempts to
+// park fail.
 func (p *parker) disable(err error) {
 	p.server.log.Error("cannot poll: from now on idle connections keep their goroutines and use more memory", "err", err)
 	p.failed.Store(true)
@@ -147,7 +144,7 @@ func (p *parker) disable(err error) {
 	}
 }
 
-// releaseAllSlots takes all clients that wait.
+// releaseAllSlots removes and returns all parked clients.
 func (p *parker) releaseAllSlots() (all []*Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,13 +157,13 @@ func (p *parker) releaseAllSlots() (all []*Client) {
 	return all
 }
 
-// scanLoop asks silent connections to park, many times a second if there are few.
-// It ends with the server, or when nobody can be parked any more.
+// scanLoop asks idle connections to park, many times a second if there are few. It exits when the server
+// stops or parking is disabled.
 func (p *parker) scanLoop() {
 	defer p.poller.Close()
 	timer := time.NewTimer(parkInterval)
 	defer timer.Stop()
-	var awake []*Client // used again
+	var awake []*Client // reused between scans
 	for !p.failed.Load() {
 		select {
 		case <-p.server.done:
@@ -183,8 +180,8 @@ func (p *parker) scanLoop() {
 	}
 }
 
-// requestParkAll asks all awake, silent connections to park. It collects the awake ones
-// in a list, which it returns for reuse.
+// requestParkAll asks all idle connections that are awake to park. list is scratch space, which it returns
+// for reuse.
 func (p *parker) requestParkAll(list []*Client, now instant) (_ []*Client, asked int) {
 	list = p.appendAwake(list[:0])
 	for _, c := range list {
@@ -192,7 +189,7 @@ func (p *parker) requestParkAll(list []*Client, now instant) (_ []*Client, asked
 			asked++
 		}
 	}
-	clear(list) // do not keep connections alive that end meanwhile
+	clear(list) // do not keep closed connections reachable
 	return list, asked
 }
 
@@ -207,15 +204,15 @@ func (p *parker) appendAwake(list []*Client) []*Client {
 	return list
 }
 
-// markAwake remembers a connection that has a goroutine.
+// markAwake records that a connection has a reader goroutine.
 func (p *parker) markAwake(c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.awake[c] = struct{}{}
 }
 
-// releaseMemory returns the memory of ended goroutines once a wave of parking
-// is over.
+// releaseMemory returns the memory of exited goroutines to the operating system once a wave of parking is
+// over.
 func (p *parker) releaseMemory(asked int) (over bool) {
 	p.mu.Lock()
 	over = asked == 0 && p.wave >= waveSize && p.wave == p.waveAtLastScan
@@ -237,7 +234,7 @@ func freeOSMemory() {
 	debug.FreeOSMemory()
 }
 
-// parkDelay is how long the connection must be silent to be parked.
+// parkDelay returns how long the connection must be idle before it is parked.
 func (c *Client) parkDelay() instant {
 	if c.parkedAt.Load() == 0 {
 		return instant(parkFirstAfter)
@@ -245,8 +242,7 @@ func (c *Client) parkDelay() instant {
 	return instant(parkAfter)
 }
 
-// recordPark notes that the connection is about to be parked. Waiting for its CONNECT
-// does not count.
+// recordPark updates shortParks before the connection is parked. Parks before the CONNECT are not counted.
 func (c *Client) recordPark(now instant) {
 	if c.session.Load() == nil {
 		return
@@ -258,25 +254,24 @@ func (c *Client) recordPark(now instant) {
 	}
 }
 
-// parksTooOften reports whether the connection was parked too often lately to be parked
-// as soon as it has no input.
+// parksTooOften reports whether the connection has been parked so often recently that it should stay awake
+// when it runs out of input.
 func (c *Client) parksTooOften(now instant) bool {
 	return c.shortParks >= maximumShortParks && now-instant(c.parkedAt.Load()) < instant(parkAfter)
 }
 
-// requestPark wakes the reader of a connection that has been silent since the
-// given time, so that it parks. One that could not park is given the same time
-// again.
+// requestPark wakes the reader of a connection that has been idle since before, so that it parks. After a
+// failed attempt, the full idle time must pass again.
 func (c *Client) requestPark(before instant) (asked bool) {
-	if c.parked.Load() || !c.parkable || c.session.Load() == nil || c.stopReason() != nil || // a cut connection must read to find its end
+	if c.parked.Load() || !c.parkable || c.session.Load() == nil || c.stopReason() != nil || // a connection closed by its peer must keep reading to see the EOF
 		instant(max(c.lastReceived.Load(), c.parkedAt.Load())) > before {
 		return false
 	}
 	return c.conn.SetReadDeadline(time.Now()) == nil
 }
 
-// park parks the connection if it can wait without a reader. After it
-// returns true another goroutine may already read.
+// park parks the connection if it has no state that needs a reader. Once it returns true, another goroutine
+// may already be reading.
 func (in *inbound) park() bool {
 	c, sess := in.client, in.session()
 	c.recordPark(in.server.clock.now())
@@ -295,7 +290,7 @@ func (in *inbound) park() bool {
 	if !tried {
 		return false
 	}
-	if armed && !c.Ending() && c.inputWait.Load() == nil { // stop and awaitInput may have looked before it was parked
+	if armed && !c.Ending() && c.inputWait.Load() == nil { // stop and awaitInput may have checked just before it was parked
 		return true
 	}
 	if !c.parked.CompareAndSwap(true, false) {
@@ -305,8 +300,8 @@ func (in *inbound) park() bool {
 	return false
 }
 
-// arm has the poller wait for a connection. Once that is tried, others may wake
-// it. It is not tried while somebody writes.
+// arm registers a connection with the poller. Once tried is true, other goroutines may wake the connection.
+// It does not try while a write is in progress.
 func (p *parker) arm(c *Client, t parkable) (tried, armed bool) {
 	o := &c.out
 	o.mu.Lock()
@@ -324,7 +319,7 @@ func (p *parker) arm(c *Client, t parkable) (tried, armed bool) {
 	return tried, err == nil
 }
 
-// remove forgets a connection that is over.
+// remove forgets a closed connection.
 func (p *parker) remove(c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -334,8 +329,8 @@ func (p *parker) remove(c *Client) {
 	}
 }
 
-// claimSlot notes which client waits on a descriptor. fresh says whether parking freed memory:
-// that of a connection that was woken for a moment did not.
+// claimSlot records which client is parked on a descriptor. fresh reports whether parking freed memory, which
+// is not the case for a connection that was woken only briefly.
 func (p *parker) claimSlot(fd int32, c *Client, fresh bool) (generation uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -353,21 +348,21 @@ func (p *parker) claimSlot(fd int32, c *Client, fresh bool) (generation uint32) 
 	return slot.generation
 }
 
-// wake starts a goroutine again for a parked connection. Its turn is its position among
-// those that the parker woke, or nil.
+// wake starts a reader goroutine for a parked connection. ticket is its position among the connections that
+// the poller woke, or nil.
 func (c *Client) wake(ticket *wakeTicket) {
 	if !c.parked.CompareAndSwap(true, false) {
-		ticket.markStarted() // somebody else has woken it
+		ticket.markStarted() // another goroutine has woken it
 		return
 	}
 	c.server.parker.Load().markAwake(c)
 	if !c.server.spawn(func() { c.server.resumeReading(c, ticket).serve() }) {
 		ticket.markStarted()
-		_ = c.conn.Close() // the server has stopped and waits for nobody
+		_ = c.conn.Close() // the server has stopped
 	}
 }
 
-// resumeReading makes the reader of a connection that was parked.
+// resumeReading creates the reader for a connection that was parked.
 func (s *Server) resumeReading(c *Client, ticket *wakeTicket) *inbound {
 	in := s.newInbound(c)
 	in.ticket = ticket

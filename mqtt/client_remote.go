@@ -7,24 +7,23 @@ import (
 	"github.com/linnetmq/linnet/internal/loopback"
 )
 
-// Remote is where a client is, for rules about addresses.
+// Remote is a client's network location, as used by address-based rules.
 type Remote struct {
-	// AddrPort is its address, as the PROXY protocol names it if the listener
-	// uses it; not valid for clients without one, such as those of a Unix socket.
+	// AddrPort is the client's address, as reported by the PROXY protocol if the listener uses it. It is
+	// invalid for clients without an address, such as those on a Unix socket.
 	netip.AddrPort
-	// Local reports whether the client counts as one of this machine: it has connected from
-	// one loopback address to another, by a Unix socket, or inside the process. All rules
-	// about clients of this machine use this field. Other clients have no loopback address
-	// here: such an address belongs to a proxy or a service mesh.
+	// Local reports whether the client counts as being on localhost: it connected from one loopback address
+	// to another, over a Unix socket, or in-process. All rules about local clients use this field. A client
+	// that is not local never has a loopback address in AddrPort, since such an address belongs to a proxy or
+	// a service mesh.
 	Local bool
 }
 
-// localRemote is what a Remote without address is called if it is local.
+// localRemote is the string form of a local Remote without an address.
 const localRemote = "local"
 
-// String returns "address:port", "address" without a port, "local" for a client
-// of this machine without address, and "" if nothing is known. ParseRemote reads
-// all of them.
+// String returns "address:port", "address" if there is no port, "local" for a local client without an
+// address, or "" if nothing is known. ParseRemote accepts all of these.
 func (r Remote) String() string {
 	switch {
 	case !r.IsValid() && r.Local:
@@ -37,8 +36,7 @@ func (r Remote) String() string {
 	return r.AddrPort.String()
 }
 
-// ParseRemote reads an address with or without port, "local", and "" for an
-// unknown address.
+// ParseRemote parses an address with or without a port, "local", or "" for an unknown address.
 func ParseRemote(s string) (r Remote, ok bool) {
 	if s == "" || s == localRemote {
 		return Remote{Local: s != ""}, true
@@ -55,9 +53,8 @@ func ParseRemote(s string) (r Remote, ok bool) {
 	return Remote{AddrPort: netip.AddrPortFrom(addr, ap.Port()), Local: loopback.Addr(addr)}, true
 }
 
-// Remote returns where the client is. For a Will published after a server
-// restart, that is where the client was when it set the Will; other sessions
-// without a connection have no location.
+// Remote returns the client's network location. For a Will published after a server restart, it is the
+// location from which the Will was set. Other offline sessions have no location.
 func (c *Client) Remote() Remote {
 	if c.conn != nil {
 		return c.connectedFrom()
@@ -68,10 +65,10 @@ func (c *Client) Remote() Remote {
 	return Remote{Local: c.inline}
 }
 
-// connectedFrom is Remote for a client with a connection.
+// connectedFrom implements Remote for a client with a connection.
 func (c *Client) connectedFrom() (r Remote) {
 	if addr := c.conn.RemoteAddr(); addr != nil {
-		r, _ = ParseRemote(addr.String()) // an address of no known kind matches no rule about addresses
+		r, _ = ParseRemote(addr.String()) // an unrecognized address matches no address rule
 	}
 	if r.Local && !c.local {
 		return Remote{}
@@ -80,5 +77,5 @@ func (c *Client) connectedFrom() (r Remote) {
 	return r
 }
 
-// remoteKey is the key of a Remote that is known without a connection.
+// remoteKey is the key under which a client without a connection holds its Remote.
 type remoteKey struct{}

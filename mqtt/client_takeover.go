@@ -6,43 +6,44 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A client may reconnect while its old connection is still open, as scripts do: its last
-// message and its DISCONNECT have arrived, and nobody has read them yet. Whatever one
-// connection sent must take effect before anything the next one with that client identifier
-// does. So a CONNECT that finds another connection waits
+// Session takeover. A client may reconnect while its old connection is still open. Scripts do this all the
+// time: the last message and the DISCONNECT have arrived, but have not been read yet. Everything that one
+// connection sent must take effect before anything from the next connection with the same ClientID. So a
+// CONNECT that finds another connection waits
 //
-//   - for those that came before it (registry.awaitTurn),
-//   - until all input on that connection is handled. Often that input ends
-//     with its DISCONNECT, and nothing is left to take over,
-//   - until hooks have been told of its end, before they are told of the new one.
+//   - for earlier CONNECTs with that ClientID (registry.awaitTurn),
+//   - until all input of the old connection has been handled. That input often ends with a DISCONNECT, so
+//     that nothing is left to take over,
+//   - until hooks have been notified of the old connection's end.
 //
 // Most clients have no earlier connection and do not wait.
 
-// inputWaitTime bounds how long a CONNECT waits for earlier connections: a hook may block one, or
-// a rate limit may slow down reading. After that the old connection ends, whatever it has sent.
+// inputWaitTime limits how long a CONNECT waits for earlier connections, which a hook may block or a rate
+// limit may slow down. After that the old connection is closed, and its unread input is discarded.
 const inputWaitTime = 5 * time.Second
 
-// minimumInputWait is how long a CONNECT waits for each connection even then. Most need no more, and
-// the CONNECTs behind it have waited as long.
+// minimumInputWait is how long a CONNECT waits for each connection even after inputWaitTime has passed. It is
+// enough for most, and CONNECTs further back in the queue have used up their time waiting too.
 const minimumInputWait = 100 * time.Millisecond
 
-// maximumAwaitedInput is how many bytes a CONNECT waits for if the old connection goes on sending:
-// more than the kernel buffers for a connection, 6 MiB by default (net.ipv4.tcp_rmem).
+// maximumAwaitedInput limits how many bytes a CONNECT waits for if the old connection keeps sending. It
+// exceeds the kernel's receive buffer, 6 MiB by default (net.ipv4.tcp_rmem).
 const maximumAwaitedInput = 8 << 20
 
-// lastReadTime is how long the last read takes where the transport does not know whether there is
-// more, or has data that may not be a control packet: a WebSocket ping, or half a TLS record.
+// lastReadTime is the timeout of the final read. That read is needed if the transport cannot tell whether
+// more input is available, or has data that may not be a control packet, such as a WebSocket ping or half a
+// TLS record.
 const lastReadTime = 10 * time.Millisecond
 
-// lastReadTries is how often that time must pass where the transport does not know. On a busy machine
-// it can pass before the reader reads, and a read after its deadline does not look for input.
+// lastReadTries is how many final reads must time out if the transport cannot tell. On a busy machine the
+// deadline can pass before the reader runs, and a read after its deadline does not check for input.
 const lastReadTries = 3
 
 // inputWait is shared by all CONNECTs that wait until the input of a connection is handled.
 type inputWait struct {
-	done      chan struct{} // closed when all input is handled, or when hooks know of the end
-	read      int           // bytes read since it began; only the reader uses it
-	lastReads int           // how many of the last reads have begun; only the reader uses it
+	done      chan struct{} // closed when all input is handled, or when hooks have been notified of the end
+	read      int           // bytes read since the wait began; used only by the reader
+	lastReads int           // number of final reads started; used only by the reader
 }
 
 // endedInputWait is the inputWait of a connection whose end has been reported to hooks.
@@ -52,7 +53,7 @@ var endedInputWait = new(inputWait)
 // input on the connection that holds it to be handled.
 func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment, error) {
 	a, err := s.registry.attach(s, c, cleanStart, nil)
-	if err != nil && a.holder != nil { // another user's session, which may be about to end; nobody else waits for this
+	if err != nil && a.holder != nil { // another user's session, which may be about to end; wait outside the ClientID's queue
 		a.holder.awaitInput(until)
 		a, err = s.registry.attach(s, c, cleanStart, nil)
 	}
@@ -63,7 +64,7 @@ func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment
 	defer turn.leave()
 	for {
 		if reason := c.endingReason(); reason != nil {
-			return a, reason // its own timeout expired meanwhile
+			return a, reason // its own CONNECT timeout expired meanwhile
 		}
 		a, err = s.registry.attach(s, c, cleanStart, turn)
 		if err != nil || a.session != nil {
@@ -76,9 +77,9 @@ func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment
 	}
 }
 
-// takeOver ends what the CONNECT replaces. The old connection's input is handled, its
-// Will Message is published if due, and hooks are told of its end, all before the
-// CONNACK and anything that follows it [MQTT-3.1.4-3].
+// takeOver ends the connection or session that a CONNECT replaces. The old connection's input is handled, its
+// Will is published if due, and hooks are notified of its end, all before the CONNACK and anything that
+// follows it [MQTT-3.1.4-3].
 func (s *Server) takeOver(c *Client, a *attachment, until time.Time, changes *storeChanges) {
 	switch {
 	case a.ended != nil:
@@ -98,9 +99,9 @@ func (s *Server) takeOver(c *Client, a *attachment, until time.Time, changes *st
 	}
 }
 
-// awaitInput waits until all input received on the connection is handled, or until it has
-// ended and hooks know; for one that was stopped, only the latter will do. It returns false
-// if that takes too long.
+// awaitInput waits until all input received on the connection has been handled, or until the connection has
+// ended and hooks have been notified. For a stopped connection only the latter counts. It returns false on
+// timeout.
 func (c *Client) awaitInput(until time.Time) bool {
 	if c.conn == nil {
 		return true
@@ -117,7 +118,7 @@ func (c *Client) awaitInput(until time.Time) bool {
 			return true
 		}
 		if !stopped {
-			_ = c.conn.SetReadDeadline(time.Now()) // an error means that the connection is gone already
+			_ = c.conn.SetReadDeadline(time.Now()) // an error means the connection is already closed
 			c.wake(nil)
 		}
 		select {
@@ -133,7 +134,7 @@ func (c *Client) awaitInput(until time.Time) bool {
 	}
 }
 
-// joinInputWait returns the wait that is under way, or begins one.
+// joinInputWait returns the wait in progress, or starts one.
 func (c *Client) joinInputWait() *inputWait {
 	begun := &inputWait{done: make(chan struct{})}
 	for {
@@ -146,8 +147,8 @@ func (c *Client) joinInputWait() *inputWait {
 	}
 }
 
-// isParkedWithoutInput reports whether the connection is parked and nothing has come since, as is
-// usual in a takeover: the device has lost its network.
+// isParkedWithoutInput reports whether the connection is parked and has no unread input. That is the usual
+// case in a takeover: the device lost its network.
 func (c *Client) isParkedWithoutInput() bool {
 	return c.parked.Load() && c.hasNoInput() && c.parked.Load()
 }
@@ -158,19 +159,19 @@ func (c *Client) hasNoInput() bool {
 	return known && !more
 }
 
-// endInputWait tells a CONNECT that waits for it that the connection has ended.
+// endInputWait releases the CONNECTs that wait for this connection, which has ended.
 func (c *Client) endInputWait() {
 	if wait := c.inputWait.Swap(endedInputWait); wait != nil && wait != endedInputWait {
 		close(wait.done)
 	}
 }
 
-// releaseInputWait is called by the reader when it has handled some bytes, or found none. It releases
-// the CONNECTs that wait, unless there is more to read: then it returns false.
+// releaseInputWait is called by the reader after it has handled fresh bytes, or found none. It releases the
+// waiting CONNECTs, or returns false if there is more to read.
 func (in *inbound) releaseInputWait(fresh int) bool {
 	c := in.client
 	wait := c.inputWait.Load()
-	if wait == nil || c.stopReason() != nil { // its end is the answer
+	if wait == nil || c.stopReason() != nil { // endInputWait will release them
 		return true
 	}
 	wait.read += fresh
@@ -181,7 +182,7 @@ func (in *inbound) releaseInputWait(fresh int) bool {
 	if more && wait.read < maximumAwaitedInput {
 		if fresh == 0 {
 			wait.lastReads++
-			_ = c.conn.SetReadDeadline(time.Now().Add(lastReadTime)) // an error shows at the next read
+			_ = c.conn.SetReadDeadline(time.Now().Add(lastReadTime)) // an error surfaces on the next read
 		}
 		return false
 	}
@@ -190,14 +191,14 @@ func (in *inbound) releaseInputWait(fresh int) bool {
 	return true
 }
 
-// takeoverLoopTime is the threshold for logging that two clients share an identifier: a connection
-// that took over is itself taken over within this time.
+// takeoverLoopTime is the threshold for warning that two clients share a ClientID: a connection that took
+// over a session is itself taken over within this time.
 const takeoverLoopTime = time.Minute
 
 type tookOverKey struct{}
 
-// recordTakeover notes that c replaces a connection of its client identifier. Two clients that
-// have the same one do that to each other forever, and neither knows why.
+// recordTakeover records that c replaces old, and warns about takeover loops. Two clients with the same
+// ClientID disconnect each other forever, and neither can see why.
 func (c *Client) recordTakeover(old *Client) {
 	now := c.server.clock.now()
 	c.SetValue(tookOverKey{}, now)

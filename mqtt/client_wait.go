@@ -2,20 +2,20 @@ package mqtt
 
 import "github.com/linnetmq/linnet/internal/hangup"
 
-// connectWait says whether a connection's CONNECT waits for the server, not the other way round.
+// connectWait records whether a CONNECT is waiting for the server, in which case the CONNECT timeout must not
+// close the connection.
 type connectWait uint8
 
 const (
 	notWaiting connectWait = iota
 	waiting
-	hasWaited // since the timeout was last set
+	hasWaited // it has waited since the timeout was last set
 )
 
-// PauseConnectTimeout is for a hook that makes a CONNECT wait for its turn, such as to hash its
-// password: Options.ConnectTimeout does not end the connection until resume is called, and starts
-// again after that. The hook must stop waiting when Context is canceled. That happens at a
-// shutdown, and on Linux within one ConnectTimeout after the client has closed its TCP connection.
-// Calls must not overlap.
+// PauseConnectTimeout is for a hook that makes a CONNECT wait in a queue, for example to hash its password.
+// Options.ConnectTimeout is suspended until resume is called, and then restarts. The hook must stop waiting
+// when Context is canceled. That happens at shutdown and, on Linux, within one ConnectTimeout after the
+// client has closed its TCP connection. Calls must not overlap.
 func (c *Client) PauseConnectTimeout() (resume func()) {
 	c.setConnectWait(waiting)
 	return func() { c.setConnectWait(hasWaited) }
@@ -27,8 +27,7 @@ func (c *Client) setConnectWait(w connectWait) {
 	c.connectWait = w
 }
 
-// expireConnect ends a connection that has no session when the CONNECT timeout expires, unless
-// the server is to blame.
+// expireConnect closes a connection whose CONNECT timeout has expired, unless the server caused the delay.
 func (c *Client) expireConnect() {
 	c.mu.Lock()
 	was := c.connectWait

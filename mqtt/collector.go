@@ -16,6 +16,21 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
+// A collector is an internal durable consumer: a session that belongs to the embedding program. Bridges and
+// the rule engine are built on it. Its queue, in-flight window, persistence and statistics are those of any
+// other session, and the program consumes it as an MQTT 5.0 client over an in-memory connection. The
+// differences are:
+//
+//   - A route lists collectors apart from other receivers. They get a copy of the publication whose first
+//     User Property holds metadata about the publisher (collector_messages.go).
+//   - QoS 0 is upgraded to QoS 1, in a commit that the publisher does not wait for.
+//   - Skip and Choose can filter and transform a message before it is stored. collector_plan.go caches those
+//     callbacks per route.
+//   - While its queue is empty, a collector can republish inside the publisher's commit instead of queuing
+//     the message (collector_republish.go).
+//
+// This file has the options and the life cycle.
+
 // CollectorPrefix is the prefix of collectors' ClientIDs. No client may connect with
 // such an ID.
 const CollectorPrefix = "linnet:"
@@ -23,46 +38,45 @@ const CollectorPrefix = "linnet:"
 // ErrCollectorExists is returned by AddCollector for a ClientID that is in use.
 var ErrCollectorExists = errors.New("mqtt: there is a collector with this client identifier")
 
-// CollectorOptions say what a Collector gets and what may wait for it. The zero value of
-// every field but Filters means its default.
+// CollectorOptions specify which messages a Collector receives, and the limits of its queue. For every field
+// except Filters, the zero value selects the default.
 type CollectorOptions struct {
-	// Filters select the messages that it gets; none may be shared. Retained messages
-	// are delivered when a filter is new. What it publishes itself does not come back.
+	// Filters select the messages to receive. Shared subscriptions are not allowed. Retained messages are
+	// delivered when a filter is first added. The collector does not receive what it publishes itself.
 	Filters []string
-	// MaximumMessages and MaximumBytes bound the queue; default 1,000,000 messages and
-	// 1 GiB. Without a Store the queue is in memory.
+	// MaximumMessages and MaximumBytes limit the queue; the defaults are 1,000,000 messages and 1 GiB.
+	// Without a Store the queue is in memory.
 	MaximumMessages int
 	MaximumBytes    int64
-	// QueuePolicy says what happens at those bounds: DropNewest, DropOldest, or
-	// RejectPublish, which refuses publishes that the collector cannot take.
+	// QueuePolicy specifies what happens at those limits: DropNewest, DropOldest, or RejectPublish, which
+	// rejects publishes while the queue is full.
 	QueuePolicy QueuePolicy
-	// TransientQoS0 means that messages published at QoS 0 are neither queued nor
-	// acknowledged. By default they are as safe as those of QoS 1 once the server has them.
+	// TransientQoS0 means that messages published at QoS 0 are neither queued nor acknowledged. By default
+	// they are as safe as QoS 1 messages once the server has received them.
 	TransientQoS0 bool
-	// Choose, if it is not nil, is asked about each message that Filters match, before it is
-	// stored. It returns the payloads with which the collector gets the message: none, its own,
-	// or others, for each of which it gets a message. Publishers wait for it, several at a
-	// time. The packet must not be kept or changed; it has a Message Expiry Interval only if it is
-	// retained. With Choose, retained messages are not
-	// delivered.
+	// Choose, if not nil, is called for each message that matches Filters, before it is stored. The collector
+	// receives one message for each payload that Choose returns, so it can drop, pass, transform or split the
+	// message. It runs on the publisher's goroutine and may be called concurrently. The packet must not be
+	// kept or modified, and has a Message Expiry Interval only if it is retained. With Choose, stored
+	// retained messages are not delivered for new filters.
 	Choose func(pk *packets.Publish, about *Collected) [][]byte
-	// Shortcut, if it is not nil, lets a program that publishes one message for each it gets bypass
-	// the queue. While nothing is queued for the collector, it is called with what Choose has chosen,
-	// and may call publish: that message comes from the collector, and is stored together with the one
-	// it was derived from. If it returns false, as it should when publish refuses, the collector gets
-	// its message as usual. Neither packet may be kept. Messages of QoS 2, and those of collectors,
-	// always go through the queue.
+	// Shortcut, if not nil, lets a program that publishes one message for each message received bypass the
+	// queue. While the collector's queue is empty, it is called with each payload that Choose returned, and
+	// may call publish. That message is published in the collector's name, in the same commit as the message
+	// it was derived from. If Shortcut returns false, as it should when publish fails, the message is queued
+	// as usual. Neither packet may be kept. QoS 2 messages, and messages published by collectors, always go
+	// through the queue.
 	Shortcut func(pk *packets.Publish, about *Collected, publish func(*packets.Publish) error) (done bool)
-	// Skip, if it is not nil, is asked about each message that Filters match, retained ones too,
-	// before it is stored. The collector does not get those for which it returns true. It must not
-	// block or call the server; the packet must not be kept or changed.
+	// Skip, if not nil, is called for each message that matches Filters, including retained ones, before it
+	// is stored. If it returns true, the collector does not receive the message. It must not block or call
+	// the server, and must not keep or modify the packet.
 	Skip func(pk *packets.Publish, about *Collected) bool
-	// Retries, if it is not nil, reports whether the program publishes a message again after the server has
-	// refused it with this packets.Code. Such a refusal does not count as a dropped message. It must not block.
+	// Retries, if not nil, reports whether the program republishes a message that the server has rejected
+	// with this packets.Code. Such a rejection is not counted as a dropped message. It must not block.
 	Retries func(code error) bool
 }
 
-// Check returns the error with which a Collector would refuse the options.
+// Check validates the options as AddCollector and SetOptions do.
 func (o *CollectorOptions) Check() error {
 	for _, filter := range o.Filters {
 		if err := topics.ValidFilter(filter); err != nil {
@@ -88,41 +102,41 @@ func (o CollectorOptions) withDefaults() (CollectorOptions, error) {
 	return o, o.Check()
 }
 
-// Collector is a durable session owned by the program itself, through which it
-// receives messages that must not be lost: they wait in the session's queue until they
-// are acknowledged. The program speaks MQTT 5.0 with it, over an in-memory connection.
+// Collector is an internal durable consumer: a session owned by the program itself, for receiving messages
+// that must not be lost. They stay in the session's queue until they are acknowledged. The program talks MQTT
+// 5.0 to it over an in-memory connection.
 //
-// No access rule applies to it, and hooks see nothing of it but what it publishes. Each
-// PUBLISH that it gets begins with a User Property that TakeCollected reads.
+// ACLs do not apply to it, and hooks see only what it publishes. The first User Property of each PUBLISH that
+// it receives holds metadata, which TakeCollected extracts.
 type Collector struct{ *collectorState }
 
-// collectorState is what belongs to a collector's ClientID. It may outlive the Collector that
-// AddCollector has returned, as the session does, and is then shared with the next one.
+// collectorState is the state that belongs to a collector's ClientID. Like the session, it may outlive the
+// Collector returned by AddCollector, and is then inherited by the next one.
 type collectorState struct {
 	server   *Server
 	clientID string
-	owner    atomic.Pointer[Collector]        // from the last AddCollector; written under collectors.mu
-	options  atomic.Pointer[CollectorOptions] // nil: the program does not want it, or not any more; written likewise
+	owner    atomic.Pointer[Collector]        // the handle from the last AddCollector; written under collectors.mu
+	options  atomic.Pointer[CollectorOptions] // nil if not added yet, or removed; written under collectors.mu
 	dropped  losses
-	latest   atomic.Pointer[Client] // the connection that was asked for last
+	latest   atomic.Pointer[Client] // the connection from the last call to Connect
 
-	subscribing sync.Mutex // held while subscriptions change; taken before all others
+	subscribing sync.Mutex // held while subscriptions change; taken before all other locks
 
-	timestampMu   sync.Mutex // a leaf
-	lastTimestamp time.Time  // of the last message that it has published
+	timestampMu   sync.Mutex // a leaf lock
+	lastTimestamp time.Time  // of the last message that the collector published
 }
 
 // collectors holds the collectors that have a session or will have one, by ClientID.
 type collectors struct {
-	mu   sync.Mutex // a leaf
+	mu   sync.Mutex // a leaf lock
 	byID map[string]*Collector
 
-	epoch  atomic.Uint64 // grows after the options of one have changed
+	epoch  atomic.Uint64 // incremented after any collector's options change
 	memory atomic.Int64  // see Server.CountMemory
 }
 
-// collectorOf returns the collector that a session with this ClientID belongs to, nil
-// if it is a client's.
+// collectorOf returns the collector that owns the session with this ClientID, creating its state if needed.
+// It returns nil for an ordinary client's ID.
 func (s *Server) collectorOf(clientID string) *Collector {
 	if !strings.HasPrefix(clientID, CollectorPrefix) {
 		return nil
@@ -132,7 +146,7 @@ func (s *Server) collectorOf(clientID string) *Collector {
 	return s.collectorOfLocked(clientID)
 }
 
-// collectorOfLocked needs collectors.mu.
+// collectorOfLocked implements collectorOf. collectors.mu is held.
 func (s *Server) collectorOfLocked(clientID string) *Collector {
 	cs := &s.collectors
 	c := cs.byID[clientID]
@@ -146,7 +160,7 @@ func (s *Server) collectorOfLocked(clientID string) *Collector {
 	return c
 }
 
-// claimCollector returns a new handle for a ClientID, or nil if another one has it.
+// claimCollector returns a new handle for a ClientID, or nil if the ID is in use.
 func (s *Server) claimCollector(clientID string, o *CollectorOptions) *Collector {
 	s.collectors.mu.Lock()
 	defer s.collectors.mu.Unlock()
@@ -161,7 +175,7 @@ func (s *Server) claimCollector(clientID string, o *CollectorOptions) *Collector
 // isRemoved reports whether Remove was called on this handle, even if its ClientID is in use again.
 func (c *Collector) isRemoved() bool { return c.owner.Load() != c || c.options.Load() == nil }
 
-// replaceOptions installs options, or none, unless the handle was removed.
+// replaceOptions installs o, which may be nil. It returns false if the handle was removed.
 func (c *Collector) replaceOptions(o *CollectorOptions) bool {
 	cs := &c.server.collectors
 	cs.mu.Lock()
@@ -174,10 +188,9 @@ func (c *Collector) replaceOptions(o *CollectorOptions) bool {
 	return true
 }
 
-// AddCollector adds a session of the program's own. Its ClientID begins with
-// CollectorPrefix. One that is added before Serve resumes with what it had in the Store,
-// and gets what is published from the first message on; the queue of one that was not
-// added by then is kept, but gets nothing new.
+// AddCollector adds a collector. Its ClientID must begin with CollectorPrefix. A collector added before Serve
+// resumes its queue from the Store and misses no message. If a stored collector has not been added by then,
+// its queue is kept but receives nothing new.
 func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -195,7 +208,7 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 	}
 	s.collectors.epoch.Add(1)
 	s.mu.Lock()
-	if now := s.hooks.Load(); !now.selective { // from now on, some hooks do not apply to everybody
+	if now := s.hooks.Load(); !now.selective { // from now on, some hooks do not apply to every client
 		next := *now
 		s.installHooks(&next)
 	}
@@ -207,7 +220,7 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 	return c, nil
 }
 
-// start makes the session, if there is none, and its subscriptions.
+// start creates the session, if needed, and its subscriptions.
 func (c *Collector) start() {
 	s := c.server
 	sess := s.registry.find(c.clientID)
@@ -219,7 +232,7 @@ func (c *Collector) start() {
 	}
 }
 
-// newInternalSession makes a session that never expires, unless somebody else has just made it.
+// newInternalSession creates a session that never expires, or returns the one that was created concurrently.
 func (s *Server) newInternalSession(clientID string) *session {
 	var b *backlog
 	if s.options.Store != nil {
@@ -235,8 +248,8 @@ func (s *Server) newInternalSession(clientID string) *session {
 	return sess
 }
 
-// subscribe reconciles the subscriptions with those wanted. What the store does not take
-// is written again by repairStore.
+// subscribe reconciles the session's subscriptions with the configured filters. If a write to the store
+// fails, repairStore repeats it.
 func (c *Collector) subscribe(sess *session) {
 	c.subscribing.Lock()
 	defer c.subscribing.Unlock()
@@ -255,11 +268,11 @@ func (c *Collector) subscribe(sess *session) {
 	for _, filter := range wanted {
 		if !had[filter] {
 			had[filter] = true
-			wanted := packets.Subscription{Filter: filter, QoS: 1, NoLocal: true, RetainHandling: retainHandling} // not what it brought itself
+			wanted := packets.Subscription{Filter: filter, QoS: 1, NoLocal: true, RetainHandling: retainHandling} // No Local: skip what it published itself
 			c.server.subscribe(sess, newSubscription(wanted, 1, nil), nil)
 		}
 	}
-	for filter := range had { // last: a new filter may match the same messages
+	for filter := range had { // remove last, leaving no gap: a new filter may match the same messages
 		if !slices.Contains(wanted, filter) {
 			c.server.unsubscribe(sess, filter, nil)
 		}
@@ -272,7 +285,7 @@ func validIdentifier(clientID string) bool {
 	return err == nil
 }
 
-// SetOptions changes what it gets from now on, and its queue limits. Messages already queued stay.
+// SetOptions replaces the filters, callbacks and queue limits. Messages that are already queued stay.
 func (c *Collector) SetOptions(o CollectorOptions) error {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -287,7 +300,7 @@ func (c *Collector) SetOptions(o CollectorOptions) error {
 	return nil
 }
 
-// any reports whether there is one, or has been.
+// any reports whether there is a collector, or ever was one.
 func (cs *collectors) any() bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -301,7 +314,7 @@ func (cs *collectors) find(clientID string) *Collector {
 	return cs.byID[clientID]
 }
 
-// isRegistered reports whether the program has a collector with a ClientID.
+// isRegistered reports whether the program has added a collector with this ClientID and not removed it.
 func (cs *collectors) isRegistered(clientID string) bool {
 	c := cs.find(clientID)
 	return c != nil && c.options.Load() != nil
@@ -313,15 +326,15 @@ func (cs *collectors) all() []*Collector {
 	return slices.Collect(maps.Values(cs.byID))
 }
 
-// countDropped counts a message that was lost; c may be nil.
+// countDropped counts a dropped message; c may be nil.
 func (c *Collector) countDropped(reason DropReason) {
 	if c != nil {
 		c.dropped[reason].Add(1)
 	}
 }
 
-// retries reports whether the session belongs to a collector that publishes a message again after this
-// refusal; s may be nil.
+// retries reports whether the session belongs to a collector that republishes messages rejected with this
+// code; s may be nil.
 func (s *session) retries(code packets.Code) bool {
 	if s == nil || s.collector == nil {
 		return false
@@ -330,13 +343,13 @@ func (s *session) retries(code packets.Code) bool {
 	return o != nil && o.Retries != nil && o.Retries(code)
 }
 
-// ClientID returns its ClientID.
+// ClientID returns the collector's ClientID.
 func (c *Collector) ClientID() string { return c.clientID }
 
-// Session describes its session; ok is false if there is none, which may be so before Serve.
+// Session describes the collector's session; ok is false if there is none, which can happen before Serve.
 func (c *Collector) Session() (info SessionInfo, ok bool) { return c.server.Session(c.clientID) }
 
-// Dropped counts by reason the messages it lost since the server was made.
+// Dropped returns the number of messages dropped for the collector since the server was created, by reason.
 func (c *Collector) Dropped() map[string]int64 {
 	if dropped := c.dropped.now().ByReason(); dropped != nil {
 		return dropped
@@ -344,12 +357,11 @@ func (c *Collector) Dropped() map[string]int64 {
 	return map[string]int64{}
 }
 
-// Connect returns a connection to the session, on which the program sends a CONNECT of MQTT
-// 5.0 and then acts as a client. Its ClientID, Session Expiry Interval and Keep Alive are
-// ignored. Clean Start only ends what an earlier run has sent at QoS 2 without PUBREL: a
-// program that does not remember its packet identifiers sets it on its first connection. A
-// later connection replaces an earlier one. Connect waits until the server is serving; the
-// error is ErrServerClosed once it has stopped.
+// Connect returns a connection to the session, on which the program sends an MQTT 5.0 CONNECT and then acts
+// as a client. The ClientID, Session Expiry Interval and Keep Alive of that CONNECT are ignored. Clean Start
+// only discards the QoS 2 packet identifiers that still await a PUBREL; a program that does not persist its
+// packet identifiers sets it on its first connection. A new connection replaces the previous one. Connect
+// blocks until the server is serving, and returns ErrServerClosed once it is stopping.
 func (c *Collector) Connect(ctx context.Context) (net.Conn, error) {
 	s := c.server
 	select {
@@ -379,13 +391,13 @@ func (c *Collector) Connect(ctx context.Context) (net.Conn, error) {
 	return ours, nil
 }
 
-// connectCollector is connect for a program's own session, which needs no authorization.
+// connectCollector handles the CONNECT of a collector, which needs no authentication.
 func (in *inbound) connectCollector(pk *packets.Connect) error {
 	c := in.client
 	if pk.Version != packets.V5 || pk.WillFlag {
 		return protocolErrorf(packets.ErrProtocolError, "a collector speaks MQTT 5.0 and has no Will")
 	}
-	if cs := in.server.collectors.find(c.clientID); cs != nil && cs.latest.Load() != c { // its CONNECT is late
+	if cs := in.server.collectors.find(c.clientID); cs != nil && cs.latest.Load() != c { // a newer connection already exists
 		return protocolErrorf(packets.ErrSessionTakenOver, "a later connection of the collector has taken its place")
 	}
 	fresh := pk.CleanStart
@@ -396,15 +408,15 @@ func (in *inbound) connectCollector(pk *packets.Connect) error {
 	if err := in.establishSession(pk, nil); err != nil {
 		return err
 	}
-	in.self.collector.subscribe(in.self) // the session may be new: somebody deleted the one before
+	in.self.collector.subscribe(in.self) // the session may be new, if the previous one was deleted
 	if fresh {
 		in.discardReceived()
 	}
 	return nil
 }
 
-// discardReceived ends the QoS 2 flows that wait for PUBREL. Otherwise a new message with one of
-// their packet identifiers would count as a duplicate.
+// discardReceived discards the incoming QoS 2 flows that await PUBREL. Otherwise a new message that reuses
+// one of their packet identifiers would be treated as a duplicate.
 func (in *inbound) discardReceived() {
 	sess := in.session()
 	sess.mu.Lock()
@@ -417,13 +429,14 @@ func (in *inbound) discardReceived() {
 	in.commitRemaining()
 }
 
-// Stopping is closed when the server begins to stop. With a Store the program has half a second
-// to acknowledge what it has, and to send a DISCONNECT; otherwise as long as Shutdown may take.
+// Stopping returns a channel that is closed when the server starts to shut down. With a Store, the program
+// then has half a second to send its acknowledgements and a DISCONNECT; without one, it has until Shutdown
+// times out.
 func (c *Collector) Stopping() <-chan struct{} { return c.server.stopping }
 
-// Remove ends the collector: it gets no more messages. Queued ones stay in its session
-// until AddCollector resumes it or DeleteSession ends it; a session with an empty
-// queue ends now. From then on c has no effect, even on a later collector with its ClientID.
+// Remove removes the collector, which then receives no more messages. Queued messages stay in its session
+// until AddCollector resumes it or DeleteSession deletes it. A session with an empty queue is deleted
+// immediately. Afterward, calls on c have no effect, even on a later collector with the same ClientID.
 func (c *Collector) Remove() {
 	if !c.replaceOptions(nil) {
 		return
@@ -440,8 +453,8 @@ func (c *Collector) Remove() {
 	}
 }
 
-// startCollectors ensures that collectors get everything from the first message on, and
-// that those left over from an earlier run get nothing.
+// startCollectors subscribes the added collectors before the first message arrives, and unsubscribes those
+// that exist only in the store.
 func (s *Server) startCollectors() {
 	for _, c := range s.collectors.all() {
 		if c.options.Load() != nil {
@@ -452,7 +465,7 @@ func (s *Server) startCollectors() {
 	}
 }
 
-// retire ends the subscriptions, and the session if nothing waits for it.
+// retire removes the collector's subscriptions, and its session if the queue is empty.
 func (c *Collector) retire() {
 	s := c.server
 	sess := s.registry.find(c.clientID)
@@ -463,7 +476,7 @@ func (c *Collector) retire() {
 		c.stop(administrative(packets.ErrAdministrativeAction, "the collector was removed"))
 	}
 	c.subscribe(sess)
-	if strings.HasPrefix(c.clientID, MemberPrefix) { // the server was a member in an earlier run
+	if strings.HasPrefix(c.clientID, MemberPrefix) { // the server was a member before the restart
 		sess.retireMember()
 		return
 	}
@@ -472,7 +485,7 @@ func (c *Collector) retire() {
 	pending, bytes := sess.queued()+int(sess.window.used), sess.queuedBytes()
 	sess.unlock()
 	if pending == 0 && err == nil {
-		_ = s.DeleteSession(c.clientID) // it is gone if somebody else was faster
+		_ = s.DeleteSession(c.clientID) // fails only if it was deleted concurrently
 		return
 	}
 	s.log.Warn("messages wait for a bridge that is not configured any more: configure it again, or delete them with its session",

@@ -11,39 +11,38 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Collected is what a Collector learns about a message besides its PUBLISH.
+// Collected is the metadata that a Collector receives with each message.
 type Collected struct {
-	// ClientID and Username are the publisher's, "" for the server itself. The user name
-	// of a retained message is not known.
+	// ClientID and Username identify the publisher, and are "" for the server itself. The user name of a
+	// retained message is not known.
 	ClientID, Username string
-	// At is when the server received it, to the microsecond, and is unique among the
-	// messages of a connection; zero for a message that was retained before the
-	// subscription.
+	// At is when the server received the message, to the microsecond. It is unique among the messages of a
+	// connection, and zero for a message that was retained before the subscription.
 	At time.Time
-	// QoS and Retain are the publisher's.
+	// QoS and Retain are as published.
 	QoS    byte
 	Retain bool
 	// Inside reports whether it came from Collector.Add rather than from a client.
 	Inside bool
-	// Bridge reports whether the publisher has said that it is another broker's bridge, see
-	// packets.Connect.Bridge. Only Choose and Skip see it, and not for retained messages.
+	// Bridge reports whether the publisher identified itself as another broker's bridge, see
+	// packets.Connect.Bridge. It is set only for Choose and Skip, and not for retained messages.
 	Bridge bool
-	// Shared is shared by the calls to Choose for one message, which run sequentially: one call may leave
-	// its results here for the next. It is nil for the first, and released after the last.
+	// Shared lets the Choose calls for one message, which run sequentially, share work such as a parsed
+	// payload. It is nil for the first call, and is released after the last.
 	Shared interface{ Release() }
 }
 
-// A collector gets publications with one more User Property, which comes first, so that
-// no publisher can forge it. Its name is the publisher's ClientID, its value:
+// The metadata travels as an extra User Property. It comes first, so that no publisher can forge it. Its name
+// is the publisher's ClientID, and its value is:
 //
-//	publication or not, QoS, RETAIN: a byte each
+//	'p' (published) or 'i' (Collector.Add), QoS, RETAIN: one byte each
 //	time in nanoseconds since 1970: 16 hexadecimal digits
 //	user name
 //
-// So a queue in memory, the store and the connection need to know nothing of it.
+// This way, queues, the store and the connection need no special support for it.
 const collectedHeaderSize = 3 + 16
 
-// appendCollected appends that property to those of a PUBLISH.
+// appendCollected appends the metadata property to encoded PUBLISH properties.
 func appendCollected(dst []byte, about *Collected) []byte {
 	var at int64
 	if !about.At.IsZero() {
@@ -67,10 +66,11 @@ func appendCollected(dst []byte, about *Collected) []byte {
 	return append(append(dst, head[:]...), value...)
 }
 
-// maximumStringSize is the length of the longest text in MQTT, in bytes.
+// maximumStringSize is the maximum length of an MQTT string, in bytes.
 const maximumStringSize = 1<<16 - 1
 
-// sanitizeString is s reduced to what a packet can carry: hooks may have named the client.
+// sanitizeString makes s a valid MQTT string of at most limit bytes. A hook may have set the user name to
+// anything.
 func sanitizeString(s string, limit int) string {
 	if strings.IndexByte(s, 0) >= 0 {
 		s = strings.ReplaceAll(s, "\x00", "")
@@ -80,8 +80,8 @@ func sanitizeString(s string, limit int) string {
 
 var errNotCollected = errors.New("mqtt: the message does not say where it comes from: it was not sent to a collector")
 
-// TakeCollected reads the metadata of a PUBLISH that a Collector received, and
-// removes it from the packet, which is then as it was published.
+// TakeCollected removes the metadata from a PUBLISH that a Collector received, and returns it. The packet is
+// then as it was published.
 func TakeCollected(pk *packets.Publish) (about Collected, err error) {
 	user := pk.Properties.User
 	if len(user) == 0 || len(user[0].Value) < collectedHeaderSize {
@@ -105,13 +105,13 @@ func TakeCollected(pk *packets.Publish) (about Collected, err error) {
 	return about, nil
 }
 
-// collect gives a publication to collectors, filtered by Choose where that is set, and
-// returns how many got something.
+// collect delivers a publication to the route's collectors, applying Skip and Choose, and returns how many
+// received something.
 func (pub *publication) collect(rt *route) int {
 	r, to := pub.router, rt.collectors
 	about := r.collectorScratch.begin(pub)
 	n, all := 0, r.collectorScratch.all[:0]
-	var view *packets.Publish // made if one of them asks
+	var view *packets.Publish // built on first use
 	for i, choose := range rt.collectorPlan(r.server).choose {
 		if choose == nil {
 			o := to[i].session.collector.options.Load()
@@ -149,13 +149,13 @@ func (pub *publication) collect(rt *route) int {
 	return n
 }
 
-// collectWithMetadata gives a publication to collectors, with its metadata.
+// collectWithMetadata delivers a publication to collectors, with the metadata property prepended.
 func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int {
 	r, annotated := pub.router, *pub
 	properties := append(appendCollected(r.collectorScratch.properties[:0], about), pub.properties...)
 	r.collectorScratch.properties = properties
 	annotated.properties, annotated.frame, annotated.message, annotated.queued = properties, nil, nil, nil
-	if pub.message != nil { // which has a copy of the payload
+	if pub.message != nil { // reuse its copy of the payload
 		m := *pub.message
 		m.properties = slices.Clone(properties)
 		annotated.message = &m
@@ -167,7 +167,7 @@ func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int
 		}
 		r.traffic.matched++
 		if annotated.qos, annotated.durability = pub.qos, pub.durability; pub.qos == 0 && rc.session.collector.keepsQoS0() {
-			annotated.qos, annotated.durability = 1, DurabilityNone // nobody waits for it
+			annotated.qos, annotated.durability = 1, DurabilityNone // the publisher does not wait for this commit
 		}
 		annotated.deliver(rc)
 	}
@@ -177,7 +177,7 @@ func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int
 	return len(to)
 }
 
-// keepsQoS0 reports whether messages of QoS 0 wait for the collector; c may be nil.
+// keepsQoS0 reports whether QoS 0 messages are queued for the collector; c may be nil.
 func (c *Collector) keepsQoS0() bool {
 	if c == nil {
 		return false
@@ -186,8 +186,8 @@ func (c *Collector) keepsQoS0() bool {
 	return o != nil && !o.TransientQoS0
 }
 
-// wantsRetained reports whether the collector gets a retained message for a new subscription:
-// not its own.
+// wantsRetained reports whether a retained message is delivered to a new subscription of the collector. Its
+// own messages, and those that Skip rejects, are not.
 func (c *Collector) wantsRetained(m *Message) bool {
 	o := c.options.Load()
 	if m.Origin == c.clientID || o == nil || o.Skip == nil {
@@ -201,7 +201,7 @@ func (c *Collector) wantsRetained(m *Message) bool {
 	return !o.Skip(&pk, &about)
 }
 
-// retainedMetadata is what is known of a retained message.
+// retainedMetadata returns the metadata that is known for a retained message.
 func (c *Collector) retainedMetadata(m *Message) Collected {
 	about := Collected{ClientID: m.Origin, QoS: m.QoS, Retain: true}
 	if about.ClientID == c.server.inline.clientID {
@@ -210,8 +210,8 @@ func (c *Collector) retainedMetadata(m *Message) Collected {
 	return about
 }
 
-// annotateRetained turns the delivery of a retained message for a new subscription into one
-// for a collector.
+// annotateRetained adds the metadata property to the delivery of a retained message, and raises its QoS to at
+// least 1.
 func (c *Collector) annotateRetained(d *delivery) {
 	m := *d.msg
 	about := c.retainedMetadata(&m)
@@ -219,9 +219,9 @@ func (c *Collector) annotateRetained(d *delivery) {
 	d.msg, d.qos = &m, max(1, d.qos)
 }
 
-// Add appends a message from the program itself to the collector's queue, such as an event,
-// in order with the other messages. Nobody else gets it. Add does not wait for anyone, and
-// the message is stored soon after. The topic need not be one that can be subscribed to.
+// Add queues a message from the program itself, such as an event, for this collector only, in order with its
+// other messages. It does not block; the message is stored shortly afterward. The topic need not be a valid
+// Topic Name.
 func (c *Collector) Add(pk *packets.Publish, about Collected) error {
 	s := c.server
 	sess := s.registry.find(c.clientID)
@@ -257,8 +257,8 @@ func splitCollectors(all []receiver) (others, collectors []receiver) {
 	return slices.DeleteFunc(all, collects), collectors
 }
 
-// forCollectors are the hooks that concern a collector: those that see or change what it
-// publishes, and none that decides about access.
+// forCollectors returns the hooks that apply to a collector: those that observe or modify what it publishes,
+// but no access control hooks.
 func (set *hookSet) forCollectors() *hookSet {
 	return &hookSet{
 		generation: set.generation, onSelectSubscribers: set.onSelectSubscribers, onPublish: set.onPublish,
@@ -266,19 +266,19 @@ func (set *hookSet) forCollectors() *hookSet {
 	}
 }
 
-// collectorScratch is the memory that a router uses again for each publication to collectors.
+// collectorScratch holds buffers that a router reuses for each publication to collectors.
 type collectorScratch struct {
-	properties     []byte     // as collectors get them
-	all            []receiver // the collectors that do not choose
-	*chooseScratch            // nil until there is a publication
+	properties     []byte     // including the metadata property
+	all            []receiver // the collectors without a Choose function
+	*chooseScratch            // allocated on first use
 }
 
-// chooseScratch is what collectors that choose see, and what they have chosen.
+// chooseScratch holds the arguments for Choose and Skip, and the pending republishes.
 type chooseScratch struct {
 	packet      packets.Publish
 	about       Collected
 	receivedAt  instant         // router.now of the last publication
-	republishes *republishState // nil until there is one
+	republishes *republishState // allocated on first use
 }
 
 // begin returns a publication's metadata for collectors, valid until the next call.
@@ -293,7 +293,7 @@ func (cs *collectorScratch) begin(pub *publication) *Collected {
 	return &cs.about
 }
 
-// nextTimestamp returns a time that no other message of the publisher's connection has.
+// nextTimestamp returns a timestamp that is unique among the messages of the publisher's connection.
 func (cs *collectorScratch) nextTimestamp(pub *publication) time.Time {
 	r := pub.router
 	switch sess := pub.from.session.Load(); {
@@ -301,7 +301,7 @@ func (cs *collectorScratch) nextTimestamp(pub *publication) time.Time {
 		return pub.recordCollected()
 	case sess != nil && sess.collector != nil:
 		return sess.collector.nextTimestamp()
-	case r.now != 0 && r.now == cs.receivedAt: // it was read with the previous one, so no need to read the clock
+	case r.now != 0 && r.now == cs.receivedAt: // same read as the previous message, so skip reading the clock
 		r.lastTimestamp = r.lastTimestamp.Add(time.Microsecond)
 	default:
 		r.lastTimestamp, cs.receivedAt = r.server.clock.timestampAfter(r.lastTimestamp), r.now
@@ -309,7 +309,8 @@ func (cs *collectorScratch) nextTimestamp(pub *publication) time.Time {
 	return r.lastTimestamp
 }
 
-// nextTimestamp does the same for what a collector publishes: with shortcuts, many routers carry its messages.
+// nextTimestamp returns a unique timestamp for a message that the collector publishes. It needs a lock
+// because inline republishes run on the routers of many publishers.
 func (c *Collector) nextTimestamp() time.Time {
 	c.timestampMu.Lock()
 	defer c.timestampMu.Unlock()
@@ -323,14 +324,15 @@ func (cs *collectorScratch) asPacket(pub *publication) *packets.Publish {
 	if len(pub.properties) > 0 {
 		cs.packet.Properties = decodeForwarded(pub.properties)
 	}
-	if pub.retain && pub.expires != 0 { // for those that mirror retained messages
+	if pub.retain && pub.expires != 0 { // for collectors that mirror retained messages
 		left := time.Duration(pub.expires - pub.router.server.clock.now())
 		cs.packet.Properties.MessageExpiryInterval = uint32(min(max(1, (left+time.Second-1)/time.Second), 1<<32-1))
 	}
 	return &cs.packet
 }
 
-// collectPayloads gives a collector a message for each payload, or notes them for its shortcut.
+// collectPayloads delivers one message per payload to a collector, or records the payloads for an inline
+// republish.
 func (pub *publication) collectPayloads(payloads [][]byte, to *receiver) {
 	cs, o := &pub.router.collectorScratch, to.session.collector.options.Load()
 	for _, payload := range payloads {
@@ -343,7 +345,7 @@ func (pub *publication) collectPayloads(payloads [][]byte, to *receiver) {
 	}
 }
 
-// collectOne gives a collector the publication with another payload.
+// collectOne delivers the publication to a collector with a different payload.
 func (pub *publication) collectOne(payload []byte, to receiver, about *Collected) {
 	chosen := *pub
 	chosen.payload, chosen.frame, chosen.message, chosen.queued = payload, nil, nil, nil

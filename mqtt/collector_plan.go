@@ -2,17 +2,17 @@ package mqtt
 
 import "github.com/linnetmq/linnet/packets"
 
-// collectorPlan is what a publication needs to know of a route's collectors, in one place: asking
-// each of a hundred sessions would cost more than running their filters.
+// collectorPlan caches what a publication needs to know about a route's collectors. Reading it from a hundred
+// sessions would cost more than running their filters.
 type collectorPlan struct {
-	epoch   uint64 // of their options
-	rejects bool   // one of them refuses publishers when its queue is full
-	opened  bool   // all their queues are open, and stay so
-	// choose has, by collector, Choose of those that have no Skip; else nil.
+	epoch   uint64 // collectors.epoch when the plan was built
+	rejects bool   // at least one has the RejectPublish policy
+	opened  bool   // all their queues have been opened, which is never undone
+	// choose holds each collector's Choose function, or nil if it has none or also has Skip.
 	choose []func(*packets.Publish, *Collected) [][]byte
 }
 
-// collectorPlan returns the plan of a route that has collectors, made anew if options have changed.
+// collectorPlan returns the plan of a route that has collectors, rebuilding it if any options have changed.
 func (rt *route) collectorPlan(s *Server) *collectorPlan {
 	epoch := s.collectors.epoch.Load()
 	if rt.plan != nil && rt.plan.epoch == epoch {
@@ -30,8 +30,8 @@ func (rt *route) collectorPlan(s *Server) *collectorPlan {
 	return p
 }
 
-// admitCollectors is admit for the collectors of a route: their queues must be open, and one that
-// is full may refuse publishers.
+// admitCollectors is the part of admit for a route's collectors. Their queues must open, and none with the
+// RejectPublish policy may be full.
 func (rt *route) admitCollectors(s *Server, pub *publication) error {
 	p := rt.collectorPlan(s)
 	for i := 0; i < len(rt.collectors) && !p.opened; i++ {

@@ -7,23 +7,24 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// republish is a payload that a collector has chosen, and may publish without going through its
-// queue, see CollectorOptions.Shortcut.
+// republish is a payload returned by Choose that the collector may republish inline, bypassing its queue. See
+// CollectorOptions.Shortcut.
 type republish struct {
 	to      receiver
 	options *CollectorOptions
 	payload []byte
 }
 
-// republishState are those of a router's publication, and what it needs to take them.
+// republishState holds the pending republishes of a router's current publication, and the state needed to run
+// them.
 type republishState struct {
 	all     []republish
 	about   Collected
 	packet  packets.Publish
-	client  *Client                      // the collector's, of the one that is being taken
-	publish func(*packets.Publish) error // publishAsCollector, made once
+	client  *Client                      // the connection of the collector that is republishing
+	publish func(*packets.Publish) error // publishAsCollector, bound once
 
-	// What the router has for its own client, it has a second time for collectors.
+	// A second route cache and property buffer, swapped in while publishing for collectors.
 	last        *route
 	routes      map[string]*route
 	routeBytes  int
@@ -37,9 +38,9 @@ func (rs *collectorScratch) addRepublish(s republish) {
 	rs.republishes.all = append(rs.republishes.all, s)
 }
 
-// republishInline has collectors publish their output for a routed publication, or else delivers
-// it to them normally. What they publish is part of the publisher's commit, and takes no
-// shortcut itself: so one message costs its publisher a bounded time.
+// republishInline lets collectors republish their output for a publication that has just been routed, and
+// queues the message for those that cannot. What they publish joins the publisher's commit and is never
+// republished inline in turn, which bounds the time that one message costs its publisher.
 func (in *inbound) republishInline(pub *publication, sent *packets.Publish) {
 	rs := in.collectorScratch.republishes
 	if rs.publish == nil {
@@ -66,11 +67,11 @@ func (in *inbound) republishInline(pub *publication, sent *packets.Publish) {
 	}
 }
 
-// maximumIdleRepublishes is how many shortcuts a connection keeps memory for.
+// maximumIdleRepublishes limits the capacity of the list that a connection keeps between publications.
 const maximumIdleRepublishes = 128
 
-// idleCollectorClient returns the connection of a collector's session if a message would not overtake
-// others by a shortcut, and the store is healthy. Otherwise it returns nil.
+// idleCollectorClient returns the collector's connection if it may republish inline: nothing is queued or in
+// flight that would be overtaken, and the store is healthy. Otherwise it returns nil.
 func (s *session) idleCollectorClient() *Client {
 	s.mu.Lock()
 	defer s.unlock()
@@ -89,7 +90,7 @@ func (in *inbound) publishAsCollector(pk *packets.Publish) error {
 		return errNeedsQueue
 	}
 	client, self := in.client, in.self
-	in.client, in.self = rs.client, nil // the publisher's No Local is not about this message
+	in.client, in.self = rs.client, nil // the publisher's No Local does not apply to this message
 	rs.swap(in)
 	defer func() {
 		in.client, in.self = client, self
@@ -108,7 +109,7 @@ func (in *inbound) publishAsCollector(pk *packets.Publish) error {
 	return err
 }
 
-// swap exchanges what in has for its own client with what it has for collectors.
+// swap exchanges the route cache and property buffer of in with those for collectors.
 func (rs *republishState) swap(in *inbound) {
 	rs.last, in.last = in.last, rs.last
 	rs.routes, in.routes = in.routes, rs.routes
@@ -116,7 +117,7 @@ func (rs *republishState) swap(in *inbound) {
 	rs.propertyBuf, in.propertyBuf = in.propertyBuf, rs.propertyBuf
 }
 
-// mayExceed reports whether a packet comes near a size, without encoding it.
+// mayExceed reports whether a packet might be larger than limit, without encoding it.
 func mayExceed(pk *packets.Publish, limit uint32) bool {
 	p := &pk.Properties
 	size := 64 + len(pk.Topic) + len(pk.Payload) + len(p.ContentType) + len(p.ResponseTopic) + len(p.CorrelationData)

@@ -1,8 +1,8 @@
 package mqtt
 
-// watchAddressChanges has a client checked again whenever its connection has another IP address, as one of
-// QUIC may. Such a connection reports its first address until its reader has called this and reads
-// on, so what was counted for that address on arrival is given back for the same.
+// watchAddressChanges rechecks the client's access whenever its IP address changes, as it can with QUIC
+// connection migration. Such a connection reports its original address until the reader has called this and
+// continued reading, so the per-address count taken at accept is released for the same address.
 func (c *Client) watchAddressChanges() {
 	conn, moves := c.conn.(interface{ OnMove(moved func()) })
 	if !moves {
