@@ -13,12 +13,13 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// MaximumDelay is the longest that a message to $delayed/ may wait.
+// MaximumDelay is the longest delay that a message to $delayed/ may have.
 const MaximumDelay = 4_294_967 * time.Second
 
-// delayedMessages wait in the notebook "delayed", which they enter in the commit of their publisher. The commit that
-// publishes one adds a note that says so, and a later one removes both. So the message is still there if
-// the outcome of the first is unknown and it is undone. Memory has only when each is due.
+// delayedMessages schedules the messages published to $delayed/. Each is written to the notebook "delayed" in
+// its publisher's commit. The commit that later publishes it adds a marker record, and a further commit
+// deletes both. So the message survives if the publishing commit has an unknown outcome and is rolled back.
+// Only the schedule is kept in memory.
 type delayedMessages struct {
 	server *Server
 	bucket *Notebook
@@ -34,14 +35,15 @@ type delayedMessages struct {
 	stats    DelayedStats
 }
 
-// DelayedStats are the figures of delayed messages.
+// DelayedStats are the statistics of delayed messages.
 type DelayedStats struct {
-	// Messages and Bytes are what waits.
+	// Messages and Bytes are the number and size of the pending messages.
 	Messages, Bytes int64
-	// Published counts those that were published when they were due, since the server started, and Dropped those
-	// that access rules, bans or hooks refused then. Refused counts those that met a limit or could not be stored.
+	// Published counts the messages that were published when due, since the server started. Dropped counts
+	// those that an ACL, a ban or a hook rejected at that point. Refused counts those that exceeded a limit
+	// or could not be stored.
 	Published, Dropped, Refused int64
-	// Postponed is how many are due but wait, such as for room in a queue or in the store.
+	// Postponed is the number of messages that are due but blocked, for example by a full queue or store.
 	Postponed int64
 }
 
@@ -75,8 +77,9 @@ func (s *Server) isDelayed(topic string) bool {
 	return topic != "" && topic[0] == '$' && s.Prefixes().ParseName(topic).Kind != 0
 }
 
-// delay takes the place of distribute for a message to $delayed/. Access rules are asked about the topic that it
-// is for, unless hooks have rewritten it: then sentTo is the topic that the rules have allowed.
+// delay replaces distribute for a message to $delayed/. It checks the ACL for the target topic, unless a hook
+// has rewritten the topic to $delayed/. In that case sentTo is the original topic, which the ACL has already
+// allowed.
 func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, sentTo string) error {
 	s, c := in.server, in.client
 	later := *pk
@@ -131,7 +134,7 @@ func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, se
 	return nil
 }
 
-// dueAt reads seconds from now, or, as EMQX does, a Unix time of ten digits.
+// dueAt parses a delay in seconds or, as EMQX does, a ten-digit Unix time.
 func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	seconds, err := strconv.ParseUint(when, 10, 34)
 	if err != nil || len(when) > 10 {
@@ -147,7 +150,7 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	case len(when) < 10 || !date.After(now):
 		return s.clock.after(max(0, date.Sub(now))), date, nil
 	}
-	return s.clock.restored(nanosecondsOf(date)), date, nil // the same for all messages of that date, which keeps their order
+	return s.clock.restored(nanosecondsOf(date)), date, nil // identical for all messages with this date, which preserves their order
 }
 
 // committed schedules a message whose commit is over, or gives its room back.
@@ -198,15 +201,16 @@ func (dm *delayedMessages) load() error {
 	})
 }
 
-// DelayedStats returns the figures of delayed messages.
+// DelayedStats returns the statistics of delayed messages.
 func (s *Server) DelayedStats() DelayedStats {
 	s.delayed.mu.Lock()
 	defer s.delayed.mu.Unlock()
 	return s.delayed.stats
 }
 
-// DelayedMessages calls f for the messages that wait, those that are due first, until f returns false. It begins
-// after the one with the given Due and ID, or with the first if due is zero. f may keep what it gets, but must not block.
+// DelayedMessages calls f for the pending messages, ordered by due time, until f returns false. It starts
+// after the message with the given Due and ID, or at the first if due is zero. f may keep the message, but
+// must not block.
 func (s *Server) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage) bool) error {
 	from := ""
 	if !due.IsZero() {
@@ -218,8 +222,8 @@ func (s *Server) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage
 	})
 }
 
-// DeleteDelayed removes delayed messages by their IDs, and returns how many of them were still waiting. After an
-// error they go on waiting.
+// DeleteDelayed deletes delayed messages by ID, and returns how many of them were still pending. After an
+// error they stay scheduled.
 func (s *Server) DeleteDelayed(ctx context.Context, ids ...int64) (deleted int, err error) {
 	dm := &s.delayed
 	var entries []*delayedEntry

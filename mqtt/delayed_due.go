@@ -252,12 +252,13 @@ func (dm *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage,
 	return err
 }
 
-// publishDelayed publishes a message as if its client sent it now. This is the one check of a message that is due:
-// its publisher must not be banned or deleted, access rules apply, and so do OnPublish hooks unless they have delayed it.
+// publishDelayed publishes a due message as if its client had just sent it. All checks of a due message
+// happen here: its publisher must not be banned or deleted, the ACL applies, and OnPublish hooks run unless
+// they delayed the message themselves.
 func (b *Batch) publishDelayed(m *DelayedMessage, entry *delayedEntry, storeFull bool) error {
 	in, s := b.in, b.in.server
 	in.client = m.publisher(s, entry.values)
-	if self := s.registry.find(m.ClientID); self != in.self { // No Local goes by the ClientID [MQTT-3.8.3-3]
+	if self := s.registry.find(m.ClientID); self != in.self { // No Local is based on the ClientID [MQTT-3.8.3-3]
 		in.self, in.routes, in.last = self, nil, nil
 	}
 	set, rt := in.client.hooks(), in.lookup(m.Publish.Topic)
@@ -284,7 +285,8 @@ func (b *Batch) publishDelayed(m *DelayedMessage, entry *delayedEntry, storeFull
 	return err
 }
 
-// admitDue is admit for a delayed message. What would refuse a client's message makes this one wait.
+// admitDue replaces admit for a delayed message. Conditions that would reject a client's message postpone
+// this one instead.
 func (in *inbound) admitDue(to *route, pub *publication) error {
 	s := in.server
 	if pub.needsNoStore = !s.needsStore(to, pub); pub.storeFull && !pub.needsNoStore {
@@ -313,7 +315,8 @@ func (s *Server) needsStore(to *route, pub *publication) bool {
 	}))
 }
 
-// openQueuesForDue is route.openQueues with the queues for members: a commit that misses one of them is repeated.
+// openQueuesForDue opens the queues of the route's receivers and of all peers. If one of those failed during
+// routing, the commit would be retried and the other receivers would get the message twice.
 func (s *Server) openQueuesForDue(to *route) error {
 	if s.members != nil {
 		for _, p := range *s.members.peers.Load() {

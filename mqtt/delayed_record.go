@@ -14,15 +14,15 @@ const (
 	publishedSuffix = "p" // makes the key of a message that of the note that it is published
 )
 
-// DelayedMessage is a message to $delayed/ that waits.
+// DelayedMessage is a pending message that was published to $delayed/.
 type DelayedMessage struct {
-	// ID is for DeleteDelayed.
+	// ID identifies the message for DeleteDelayed.
 	ID int64
 	// Due is when it will be published.
 	Due time.Time
-	// Publish has the topic that it is for, without $delayed/ and the time.
+	// Publish holds the message, with its target topic: without $delayed/ and the time.
 	Publish packets.Publish
-	// ClientID, Username, Listener and Remote are those of its publisher.
+	// ClientID, Username, Listener and Remote describe the publisher.
 	ClientID, Username, Listener string
 	Remote                       Remote
 
@@ -67,7 +67,7 @@ func parseDelayed(key string, value []byte) (m *DelayedMessage, ok bool) {
 	return m, err == nil && !fields.short
 }
 
-// publisher returns a client without a connection that stands for the one which sent the message.
+// publisher returns a client without a connection that represents the original publisher.
 func (m *DelayedMessage) publisher(s *Server, values *[]clientValue) *Client {
 	c := s.NewClient(nil, m.Listener, m.ClientID, m.inline)
 	c.username, c.version = m.Username, m.version

@@ -2,14 +2,30 @@ package mqtt
 
 import "github.com/linnetmq/linnet/packets"
 
-// A session is durable if it outlives its connection. Where there is a store, such a
-// session has a backlog there, and its messages of QoS 1 and 2 go through that instead
-// of the queue.
+// A durable session (also called a persistent session) outlives its connection. If the server has a store,
+// such a session has a backlog: a queue in the store that holds its QoS 1 and 2 messages in place of the
+// in-memory queue. A delivery goes through these steps:
+//
+//  1. deliverDurable assigns it the next sequence number and adds a reference to the publisher's transaction
+//     (see store_commit.go).
+//  2. It is sent at once if nothing is queued ahead of it. Otherwise it is queued, in memory and in the store
+//     while the client keeps up, or in the store only ("spilled").
+//  3. When the commit finishes, completeDelivery records the outcome.
+//  4. The client's acknowledgement deletes it from the store. Nobody waits for that, so after a crash it may
+//     be resent, with DUP and the same packet identifier.
+//
+// The files are:
+//
+//	durable.go          queuing, sending and deleting deliveries
+//	durable_backlog.go  the state of each sequence number, without locks or I/O
+//	durable_read.go     loading spilled deliveries from the store
+//	durable_record.go   the session's own record
+//	durable_ended.go    cleaning up after the session ends
 
-// deliverDurable takes one message of QoS 1 or 2 and adds its reference to what the
-// publication's router stores. QoS 1 is sent at once if nothing waits before it: should the
-// server crash before it is stored, its publisher sends it again. QoS 2 waits until it is
-// stored, since its packet identifier must not come to mean another message.
+// deliverDurable accepts a QoS 1 or 2 delivery and adds its reference to the transaction of the publication's
+// router. QoS 1 is sent at once if nothing is queued ahead of it: if the server crashes before the commit,
+// the publisher resends it. QoS 2 is held until it is stored, because after a crash its packet identifier
+// could otherwise be reused for another message.
 func (s *session) deliverDurable(pub *publication, d delivery) {
 	r := pub.router
 	s.mu.Lock()
@@ -19,7 +35,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		return
 	}
 	if err := s.openQueueLocked(); err != nil {
-		if !pub.arrived { // else it would end the link again and again
+		if !pub.arrived { // failing a message from a peer would close the link on every retry
 			r.begin().err = err
 		}
 		s.discardUncounted(d, DropNotStored)
@@ -48,11 +64,11 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 	s.unlockFor(r)
 }
 
-// addReference gives d its place in the session's backlog and adds it to what r stores. s.mu
-// is held.
+// addReference assigns d its sequence number in the session's backlog and adds it to r's transaction. s.mu is
+// held.
 func (r *router) addReference(s *session, d *delivery) {
 	if s.server.repair.rollingBack.Load() {
-		s.server.runRollbacks() // else a crash could bring back what is older than d, or d at a place that it had before
+		s.server.runRollbacks() // roll back first: a crash must not restore older deliveries, or d under an earlier sequence number
 	}
 	if s.peer != nil {
 		s.storePassThrough()
@@ -62,8 +78,8 @@ func (r *router) addReference(s *session, d *delivery) {
 	st.deliveries = append(st.deliveries, durableDelivery{s, d.seq})
 }
 
-// redirectOrDrop gives a message that comes too late to another member, in the caller's
-// commit, or drops it.
+// redirectOrDrop handles a delivery for a session that has ended. It goes to another subscriber of its shared
+// subscription, in the caller's commit, or is dropped.
 func (s *session) redirectOrDrop(pub *publication, d delivery) {
 	if d.group != nil && pub.redispatch(d.group, d, candidates{except: s}) {
 		return
@@ -74,9 +90,9 @@ func (s *session) redirectOrDrop(pub *publication, d delivery) {
 	s.unlockFor(pub.router)
 }
 
-// mustWait reports whether a delivery must not be sent yet: it has to be in the store first,
-// or an earlier one, which a crash would bring back behind it, has to be removed there.
-// While the store is down, one that need not be stored does not wait for that. s.mu is
+// mustWait reports whether a delivery may not be sent yet. Either it must be stored first, or an earlier
+// delivery of unknown outcome must be rolled back first, since a crash would restore that one out of order.
+// While the store is down, a delivery that need not be stored first does not wait for the rollback. s.mu is
 // held.
 func (s *session) mustWait(d *delivery) bool {
 	b := s.backlog
@@ -86,20 +102,19 @@ func (s *session) mustWait(d *delivery) bool {
 	return b.hasUncertainBefore(d.seq) && (b.commitDone(d.seq) || !s.server.repair.down.Load())
 }
 
-// pushDurable queues a delivery that has its place. s.mu is held.
+// pushDurable queues a delivery that has a sequence number. s.mu is held.
 func (s *session) pushDurable(d delivery) {
 	s.resetFullWarning()
 	s.notify(d, s.hooks().onPublishQueued)
 	if s.backlog.push(d, s.client != nil && s.server.stats.queuedBytes.Load() < maximumQueueMemory) {
 		s.countQueued(1, d)
 	} else {
-		s.server.stats.spilled.Add(1) // push has counted it in the backlog
+		s.server.stats.spilled.Add(1) // push has already updated backlog.spilled
 	}
 }
 
-// makeRoom makes room in a full queue by its rules, and reports whether there
-// is any for d. s.mu is held; it is released for a moment when messages must be
-// read from the store to be dropped.
+// makeRoom applies the queue policy to a full queue, and reports whether d may be added. s.mu is held; it is
+// released briefly if messages must be read from the store in order to drop them.
 func (s *session) makeRoom(d *delivery, limits queueLimits) bool {
 	fits := func() bool { return limits.allow(s.queued(), s.queuedBytes(), d.msg.size()) }
 	if fits() {
@@ -117,9 +132,8 @@ func (s *session) makeRoom(d *delivery, limits queueLimits) bool {
 	return (fits() || limits.admitted) && !s.ended
 }
 
-// expireDurable drops expired deliveries and, if that does not make room, the
-// oldest expired ones in the store. s.mu is held; it may be released for a
-// moment.
+// expireDurable drops the expired deliveries in memory and, if that does not make room, the oldest expired
+// ones in the store. s.mu is held; it may be released briefly.
 func (s *session) expireDurable(fits func() bool) {
 	b, now := s.backlog, s.server.clock.now()
 	b.loaded.dropExpired(now, s.dropDurable)
@@ -128,20 +142,20 @@ func (s *session) expireDurable(fits func() bool) {
 	}
 }
 
-// dropDurable drops a delivery that waited in memory.
+// dropDurable drops a delivery that was taken from the loaded part of the backlog.
 func (s *session) dropDurable(d delivery, reason DropReason) {
 	s.dequeue(d.seq)
 	s.discardLocked(d, reason)
 }
 
-// dequeue removes a delivery from the store, now or when it is there. s.mu is held.
+// dequeue deletes a delivery from the store, either now or once its commit has finished. s.mu is held.
 func (s *session) dequeue(seq uint64) {
 	if s.backlog.remove(seq) {
 		s.lockedTx().Dequeue(s.backlog.sessionID, seq)
 	}
 }
 
-// lockedTx returns the lock holder's transaction; unlock commits it. s.mu is
+// lockedTx returns the transaction for changes made under the session's lock; unlock commits it. s.mu is
 // held.
 func (s *session) lockedTx() StoreTx {
 	if s.backlog.tx == nil {
@@ -150,8 +164,8 @@ func (s *session) lockedTx() StoreTx {
 	return s.backlog.tx
 }
 
-// commitLocked commits what the lock's holder changed. s.mu is held, so that
-// changes of one session reach the store in their order.
+// commitLocked commits the transaction from lockedTx. s.mu is held, so that a session's changes reach the
+// store in order.
 func (s *session) commitLocked() {
 	b := s.backlog
 	tx, pubrels := b.tx, b.pubrels
@@ -164,8 +178,8 @@ func (s *session) commitLocked() {
 	tx.Commit(s.storeLevel(), c.done)
 }
 
-// completeDelivery notes the end of the commit that was to store the reference at a place. It
-// reports whether the session may have something to send now.
+// completeDelivery handles the end of the commit that stored, or failed to store, the delivery with a
+// sequence number. It reports whether the session may now have something to send.
 func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -187,9 +201,9 @@ func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 	return s.online.Load() != nil && (next != nil && (next.storeFirst || next.seq < b.holdUntilStored) || b.needsRefill())
 }
 
-// dropUnstored drops a delivery whose commit has failed, if it was not sent and has not left, or
-// leaves it to the move that brought it. If the outcome is unknown, the store may still have it.
-// s.mu is held.
+// dropUnstored handles a delivery whose commit failed. If it is still queued it is dropped, or returned to
+// the move that brought it here. If the outcome is unknown, the store may have it, so it is marked for
+// rollback. s.mu is held.
 func (s *session) dropUnstored(seq uint64, done *commit, removed bool) {
 	b, m, unknown := s.backlog, done.move, unknownOutcome(done.err)
 	b.holdUntilStored = b.next
@@ -207,14 +221,14 @@ func (s *session) dropUnstored(seq uint64, done *commit, removed bool) {
 	}
 }
 
-// withdrawUnstored takes a delivery that could not be stored out of what waits, and reports
-// whether it was there. It is dropped, unless the commit was to move it. s.mu is held.
+// withdrawUnstored removes a delivery that could not be stored from the queue, and reports whether it was
+// queued. It is counted as dropped, unless the commit was a move. s.mu is held.
 func (s *session) withdrawUnstored(seq uint64, done *commit) (found bool) {
 	b, moved := s.backlog, done.move != nil
 	_, waited := b.pendingShared[seq]
 	delete(b.pendingShared, seq)
 	if s.inFlight(seq) {
-		if !moved && done.isAwaited() { // its publisher sends it again, and that copy is routed anew: this one must go to nobody else
+		if !moved && done.isAwaited() { // the publisher will resend it and that copy is routed again, so this one must not be reassigned
 			s.window.find(packetIDFor(seq)).group = nil
 		}
 		return false
@@ -244,8 +258,8 @@ func (s *session) withdrawUnstored(seq uint64, done *commit) (found bool) {
 	return true
 }
 
-// sendPubrels sends the PUBRELs for PUBRECs that are in the store now, or leaves that to
-// startSending if c is not there yet. If they could not be stored, repairStore tries again.
+// sendPubrels sends the PUBRELs for PUBRECs that have just been stored, or leaves them to startSending if c
+// is not online. If the commit failed, repairStore retries.
 func (s *session) sendPubrels(c *Client, ids []uint16, err error) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -266,8 +280,8 @@ func (s *session) sendPubrels(c *Client, ids []uint16, err error) {
 	}
 }
 
-// sendDurable sends the oldest delivery of the backlog, and reports whether it is
-// worth trying the next. s.mu is held.
+// sendDurable sends the oldest delivery in the backlog, and reports whether the caller should try the next.
+// s.mu is held.
 func (s *session) sendDurable(c *Client) bool {
 	b := s.backlog
 	if b.needsRefill() && (!s.server.queuesFillMemory() || s.hasRoom(c)) {
@@ -285,7 +299,7 @@ func (s *session) sendDurable(c *Client) bool {
 		s.dropDeniedDurable(b.loaded.pop())
 		return true
 	}
-	if c.Ending() || s.mustWait(next) || !s.windowHasRoom(c) || !s.window.hasFree(packetIDFor(next.seq)) { // the check may have held it back
+	if c.Ending() || s.mustWait(next) || !s.windowHasRoom(c) || !s.window.hasFree(packetIDFor(next.seq)) { // the delivery check may have called HoldBack
 		return false
 	}
 	d := b.loaded.pop()
@@ -293,7 +307,7 @@ func (s *session) sendDurable(c *Client) bool {
 	return s.sendLocked(c, d, nil)
 }
 
-// deleteStored removes a delivery that is not in flight any more from the store. s.mu is held.
+// deleteStored deletes a delivery that is no longer in flight from the store. s.mu is held.
 func (s *session) deleteStored(d *delivery) {
 	if s.peer != nil && s.ackPassThrough(d.seq) {
 		return
@@ -303,7 +317,8 @@ func (s *session) deleteStored(d *delivery) {
 	}
 }
 
-// storeRelease stores the PUBREC for d; PUBREL follows. s.mu is held.
+// storeRelease records in the store that PUBREC arrived for d. The PUBREL is sent after that commit. s.mu is
+// held.
 func (s *session) storeRelease(d *delivery) {
 	if d.state == awaitStore {
 		return
@@ -312,7 +327,7 @@ func (s *session) storeRelease(d *delivery) {
 	if committed {
 		s.lockedTx().Release(s.backlog.sessionID, d.seq, s.backlog.total)
 	}
-	if c := s.online.Load(); c != nil && s.storeLevel() == StoreLazy { // nobody waits
+	if c := s.online.Load(); c != nil && s.storeLevel() == StoreLazy { // no durability is required, so do not wait for the commit
 		d.state = awaitCmp
 		s.appendPubrel(c, d.packetID, packets.CodeSuccess)
 		return
@@ -323,8 +338,9 @@ func (s *session) storeRelease(d *delivery) {
 	}
 }
 
-// storeDeferredRelease does what storeRelease put off for a message that was sent
-// before it was stored: stored after its PUBREC it would be sent again. s.mu is held.
+// storeDeferredRelease records the PUBREC for a delivery that was acknowledged before its own commit
+// finished. storeRelease had to defer this: if the delivery were written after its PUBREC, a restart would
+// resend it. s.mu is held.
 func (s *session) storeDeferredRelease(d *delivery) {
 	switch d.state {
 	case awaitStore:

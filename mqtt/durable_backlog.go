@@ -8,61 +8,60 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// backlog is the queue of a durable session for messages of QoS 1 and 2. All of it is
-// in the store; its oldest part is also in memory while the session is connected. It
-// does no locking or I/O and reads no clock.
+// backlog is a durable session's queue of QoS 1 and 2 messages. The store holds all of it, and the oldest
+// part is also in memory while the client is connected. It does no locking or I/O and reads no clock.
 //
-// Each delivery has a place: its key in the store, which also gives it its packet
-// identifier, so that a restart sends it again under the same one [MQTT-4.4.0-1].
-// Its states, the transitions, and what the store holds at the place:
+// Each delivery has a sequence number (StoredReference.Place). That is its key in the store and determines
+// its packet identifier, so it is resent under the same identifier after a restart [MQTT-4.4.0-1]. A sequence
+// number is in one of these states:
 //
-//	state      begins with          ends with                  in the store
-//	undecided  assign               settle                     perhaps
-//	settled    settle               leave, handOver            yes
-//	left       leave                see removalState              not for long
-//	moving     handOver             finishMoveOut, cancelMove       until another session has it
-//	uncertain  a commit of unknown  undone                     perhaps, and a crash could
-//	           outcome                                         bring it back
+//	state      entered by         left by                    in the store
+//	pending    assign             finishCommit               maybe
+//	committed  finishCommit       remove, reassign           yes
+//	removed    remove             see removalState           briefly
+//	moving     reassign           finishMoveOut, cancelMove  until the move commits
+//	uncertain  a commit with an   clearUncertain             maybe; a crash could
+//	           unknown outcome                               restore it
 //
-// A delivery may be sent, acknowledged and gone while it is undecided or uncertain. The methods
-// are below, except handOver, finishMoveOut and cancelMove (share_move.go), and undone
-// (store_undo.go). Where a delivery waits is a separate question: in loaded, or in the store
-// alone (spilled); what is in flight is in the session's window.
+// A delivery can be sent, acknowledged and removed while it is pending or uncertain. reassign, finishMoveOut
+// and cancelMove are in share_move.go, and clearUncertain is in store_rollback.go. Independent of its state,
+// a delivery is in one of three locations: in loaded, in the store only (spilled), or in flight in the
+// session's window.
 type backlog struct {
-	sessionID uint64      // of the session
-	opened    atomic.Bool // next and what follows are known; changes under the session's lock
+	sessionID uint64      // the session's number in the store
+	opened    atomic.Bool // next and the fields after it are valid; changes under the session's lock
 
-	next       uint64 // place of the next delivery
-	total      uint64 // size of all deliveries before next, in bytes
-	sent       uint64 // deliveries before this place may have been sent
-	sentBefore uint64 // those before this one by an earlier run
+	next       uint64 // sequence number of the next delivery
+	total      uint64 // cumulative size of all deliveries before next, in bytes
+	sent       uint64 // deliveries before this sequence number may have been sent
+	sentBefore uint64 // deliveries before this one may have been sent before the restart
 
 	seqStates
-	rollbacks map[uint16]*rollback // by the packet identifiers that the store may have and must not
-	// pendingShared are undecided deliveries of shared subscriptions that may go to another
-	// session when they are settled.
+	rollbacks map[uint16]*rollback // by QoS 2 packet identifier that must be deleted from the store
+	// pendingShared holds the pending deliveries of shared subscriptions that may be reassigned to another
+	// session once their commit finishes.
 	pendingShared map[uint64]delivery
 
 	loaded     queue   // the oldest deliveries, those before from
-	fromTotal  uint64  // size of all deliveries before from
-	spilled    int     // how many are in the store alone, about
-	shared     int     // lower bound on how many of them are for shared subscriptions
-	expires    instant // when the first of them expires, or earlier; 0 never
-	generation int     // of what is read for loaded: changes when it is emptied
-	rewound    bool    // from was lowered: removed deliveries past it may briefly remain stored
+	fromTotal  uint64  // cumulative size of all deliveries before from
+	spilled    int     // approximate number of deliveries that are in the store only
+	shared     int     // lower bound on how many spilled deliveries are for shared subscriptions
+	expires    instant // no spilled delivery expires before this; 0 if none expires
+	generation int     // incremented by spill, which invalidates refills in progress
+	rewound    bool    // from was moved back, so a refill could find deliveries whose deletion is not yet written
 
-	endedInStore bool // the session has ended, and others are still to get some of this
-	unread       bool // what they are to get could not be read
-	erased       bool // the store has nothing of the session any more
+	endedInStore bool // the session has ended, but stays stored until its shared messages are reassigned
+	unread       bool // the messages to reassign could not be read yet
+	erased       bool // the session has been deleted from the store
 
-	eraseAttempts int // attempts to record the end in the store; guarded by storeRepair.mu
+	eraseAttempts int // attempts to record the session's end in the store; guarded by storeRepair.mu
 
-	check *deliveryCheck // of what comes from the store, nil if all may be delivered
+	check *deliveryCheck // applies to deliveries read from the store; nil allows all
 
-	will           *packets.Will // of the session's connection
-	disconnectedAt time.Time     // zero while there is one
+	will           *packets.Will // the Will of the current connection
+	disconnectedAt time.Time     // zero while connected
 
-	// What the lock's holder changes is committed by unlock.
+	// Changes made under the session's lock, committed by unlock.
 	tx      StoreTx
 	pubrels []uint16 // packet identifiers whose PUBREL waits for tx
 }
@@ -73,7 +72,7 @@ func newBacklog(number uint64) *backlog {
 	return b
 }
 
-// This much is loaded at a time, and more once the minimum or less is left.
+// A refill loads up to the maximum, and starts when no more than the minimum is left in memory.
 const (
 	maximumLoaded      = 512
 	minimumLoaded      = maximumLoaded / 4
@@ -81,15 +80,15 @@ const (
 	minimumLoadedBytes = maximumLoadedBytes / 4
 )
 
-// packetIDFor is the packet identifier of the delivery at a place.
+// packetIDFor returns the packet identifier of the delivery with a sequence number.
 func packetIDFor(seq uint64) uint16 { return uint16((seq-1)%packetIDCount) + 1 }
 
-// idle reports whether nothing waits.
+// idle reports whether the backlog is empty.
 func (b *backlog) idle() bool { return b.loaded.len == 0 && b.spilled == 0 }
 
 func (b *backlog) len() int { return b.loaded.len + b.spilled }
 
-// bytes is the size of what waits.
+// bytes returns the total size of the queued deliveries.
 func (b *backlog) bytes() int64 {
 	if b.spilled == 0 {
 		return b.loaded.bytes
@@ -97,20 +96,20 @@ func (b *backlog) bytes() int64 {
 	return b.loaded.bytes + int64(b.total-b.fromTotal)
 }
 
-// assign gives d its place and returns what the store keeps of it.
+// assign gives d its sequence number and returns the reference to store.
 func (b *backlog) assign(d *delivery) StoredReference {
 	b.assignSeq(d)
 	return b.reference(d, b.total)
 }
 
-// assignSeq gives d its place.
+// assignSeq gives d the next sequence number.
 func (b *backlog) assignSeq(d *delivery) {
 	d.seq = b.next
 	b.next++
 	b.total += uint64(d.msg.size())
 }
 
-// reference is what the store keeps of a delivery that has its place.
+// reference returns the stored form of a delivery that has a sequence number.
 func (b *backlog) reference(d *delivery, total uint64) StoredReference {
 	ref := StoredReference{
 		Session: b.sessionID, Place: d.seq, Total: total, QoS: d.qos, Retain: d.retain, IDs: d.subscriptionIDs,
@@ -121,16 +120,15 @@ func (b *backlog) reference(d *delivery, total uint64) StoredReference {
 	return ref
 }
 
-// advanceFrom notes that memory has all that waits, up to the newest delivery, unless the
-// store alone has some.
+// advanceFrom moves from past the newest delivery, unless some deliveries are spilled.
 func (b *backlog) advanceFrom() {
 	if b.spilled == 0 {
 		b.from, b.fromTotal = b.next, b.total
 	}
 }
 
-// push queues the newest delivery: in memory, if that is wanted and there is
-// room, or else in the store only. It reports whether it is in memory.
+// push queues the newest delivery. It stays in memory if online is set and there is room, and is spilled
+// otherwise. push reports whether it is in memory.
 func (b *backlog) push(d delivery, online bool) (inMemory bool) {
 	if !online || b.spilled > 0 || b.loaded.len >= maximumLoaded || b.loaded.bytes >= maximumLoadedBytes {
 		b.spilled++
@@ -146,14 +144,14 @@ func (b *backlog) push(d delivery, online bool) (inMemory bool) {
 	return true
 }
 
-// trackExpiry notes when a delivery that the store alone has expires.
+// trackExpiry updates expires for a spilled delivery.
 func (b *backlog) trackExpiry(d *delivery) {
 	if at := d.msg.expires; at != 0 && (b.expires == 0 || at < b.expires) {
 		b.expires = at
 	}
 }
 
-// spill forgets what is loaded: from now on the store alone has it.
+// spill drops the loaded deliveries from memory, leaving them in the store only.
 func (b *backlog) spill() {
 	b.generation++
 	b.refilling = false
@@ -178,14 +176,13 @@ func (b *backlog) spill() {
 	b.loaded = queue{}
 }
 
-// needsRefill reports whether more should be loaded, and can be.
+// needsRefill reports whether more deliveries should and can be loaded.
 func (b *backlog) needsRefill() bool {
 	return b.spilled > 0 && !b.refilling && b.from < b.stable &&
 		b.loaded.len <= minimumLoaded && b.loaded.bytes <= minimumLoadedBytes
 }
 
-// pendingSeqs returns the places of deliveries that are meant for the store only and
-// whose commit outcome is not yet known.
+// pendingSeqs returns the sequence numbers of the spilled deliveries whose commit has not finished.
 func (b *backlog) pendingSeqs() map[uint64]struct{} {
 	pending := make(map[uint64]struct{})
 	for seq := max(b.from, b.stable); seq < b.next; seq++ {
@@ -196,7 +193,7 @@ func (b *backlog) pendingSeqs() map[uint64]struct{} {
 	return pending
 }
 
-// holdPending notes a delivery of a shared subscription until it is settled.
+// holdPending keeps a delivery of a shared subscription in pendingShared until its commit finishes.
 func (b *backlog) holdPending(d delivery) {
 	if b.commitDone(d.seq) {
 		return
@@ -207,45 +204,46 @@ func (b *backlog) holdPending(d delivery) {
 	b.pendingShared[d.seq] = d
 }
 
-// hasSharedMessages reports whether an ended session still has messages for other members.
+// hasSharedMessages reports whether an ended session still has messages to reassign to other subscribers.
 func (b *backlog) hasSharedMessages() bool {
 	return b.unread || len(b.pendingShared) > 0 || len(b.moving) > 0
 }
 
-// seqStates say what the store has at the places of a backlog, which describes the states.
+// seqStates tracks the state of each sequence number of a backlog. The comment on backlog describes the
+// states.
 type seqStates struct {
-	// Every delivery before stable is settled, or gone. Publishers store concurrently,
-	// so the deliveries at the places in ahead are settled too.
+	// The commits of all deliveries before stable have finished. Publishers commit concurrently, so later
+	// ones can finish out of order; those are in ahead.
 	stable uint64
 	ahead  seqSet
-	// uncertain are places that the store may or may not have.
+	// uncertain holds the deliveries whose commit had an unknown outcome.
 	uncertain seqSet
-	// holdUntilStored is set when a delivery was lost: those before this place wait until
-	// they are settled, else a later one could be sent before that one comes again.
+	// holdUntilStored is set when a commit fails. Deliveries before this sequence number are not sent until
+	// their own commit finishes, so that they cannot overtake the resent copy of the failed one.
 	holdUntilStored uint64
-	// moving are places whose delivery is on its way to another session.
+	// moving holds the deliveries that are being moved to another session.
 	moving seqSet
-	// removed are places whose delivery has left and may still be found in the store.
+	// removed holds the deliveries that were removed but that a read of the store may still return.
 	removed map[uint64]removalState
 
-	from      uint64 // the deliveries from this place on are in the store only
-	refilling bool   // the store is being read for what is to be sent
-	readers   int    // of the store for anything else
+	from      uint64 // deliveries from this sequence number on are in the store only
+	refilling bool   // a refill is reading the store
+	readers   int    // number of other reads of the store in progress
 }
 
-// removalState says when a delivery that has left cannot be found any more.
+// removalState specifies how long a removed delivery must be remembered.
 type removalState byte
 
 const (
-	// untilCommitDone: its commit is under way; the one that removes it follows.
+	// untilCommitDone: the commit that stores it is still pending, and the deletion will follow.
 	untilCommitDone removalState = iota
-	// untilRefilled: it is being removed, and the queue will be read from a place before it.
+	// untilRefilled: it is being deleted, and a later refill will start before it.
 	untilRefilled
-	// untilRead: it is removed, and somebody who is reading may have found it.
+	// untilRead: it has been deleted, but a read in progress may have seen it.
 	untilRead
 )
 
-// seqSet is a set of places. The zero value is an empty one.
+// seqSet is a set of sequence numbers. The zero value is an empty set.
 type seqSet map[uint64]struct{}
 
 func (s *seqSet) add(seq uint64) {
@@ -260,8 +258,8 @@ func (s seqSet) has(seq uint64) bool {
 	return ok
 }
 
-// finishCommit notes that the commit of the delivery at a place is over. It reports whether
-// the delivery has left in the meantime.
+// finishCommit records that a delivery's commit has finished. It reports whether the delivery was removed in
+// the meantime.
 func (s *seqStates) finishCommit(seq uint64) (removed bool) {
 	if seq == s.stable {
 		s.stable++
@@ -282,11 +280,11 @@ func (s *seqStates) finishCommit(seq uint64) (removed bool) {
 	return true
 }
 
-// commitDone reports whether the commit of the delivery at a place is over.
+// commitDone reports whether a delivery's commit has finished, successfully or not.
 func (s *seqStates) commitDone(seq uint64) bool { return seq < s.stable || s.ahead.has(seq) }
 
-// remove notes that the delivery at a place has left. It reports whether it must be
-// removed from the store now; else that is done when it is settled.
+// remove records that a delivery has left the backlog. It reports whether the caller must delete it from the
+// store now; otherwise that happens when its commit finishes.
 func (s *seqStates) remove(seq uint64) (now bool) {
 	if !s.commitDone(seq) {
 		s.markRemoved(seq, untilCommitDone)
@@ -305,20 +303,20 @@ func (s *seqStates) markRemoved(seq uint64, until removalState) {
 	s.removed[seq] = until
 }
 
-// markDeleted notes that the store has nothing at a place any more.
+// markDeleted records that a delivery has been deleted from the store, so that reads in progress ignore it.
 func (s *seqStates) markDeleted(seq uint64) {
 	if s.refilling || s.readers > 0 {
 		s.markRemoved(seq, untilRead)
 	}
 }
 
-// finishRefill notes that the results of a refill have been consumed.
+// finishRefill records that the results of a refill have been consumed.
 func (s *seqStates) finishRefill() {
 	s.refilling = false
 	s.pruneRemoved()
 }
 
-// pruneRemoved forgets what nobody can find any more.
+// pruneRemoved forgets the removed deliveries that no read can return anymore.
 func (s *seqStates) pruneRemoved() {
 	if s.refilling {
 		return
@@ -328,15 +326,14 @@ func (s *seqStates) pruneRemoved() {
 	})
 }
 
-// isExcluded reports whether what the store has at a place, if anything, is not for the
-// session to send.
+// isExcluded reports whether a delivery read from the store must be ignored because it is removed, moving or
+// uncertain.
 func (s *seqStates) isExcluded(seq uint64) bool {
 	_, left := s.removed[seq]
 	return left || s.moving.has(seq) || s.uncertain.has(seq)
 }
 
-// hasUncertainBefore reports whether a crash could bring back a delivery that no longer
-// belongs to anyone, from before the given place.
+// hasUncertainBefore reports whether a crash could restore a failed delivery with a lower sequence number.
 func (s *seqStates) hasUncertainBefore(before uint64) bool {
 	for seq := range s.uncertain {
 		if seq < before {

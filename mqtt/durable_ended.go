@@ -1,11 +1,11 @@
 package mqtt
 
-// What a durable session leaves when it ends. Messages of shared subscriptions go to
-// other members; until they have them the store keeps the session, marked as ended, so
-// that a crash does not lose them.
+// This file cleans up after a durable session ends. Its messages from shared subscriptions are reassigned to
+// other subscribers. Until that is done the session stays in the store, marked as ended, so that a crash does
+// not lose them.
 
-// dropEnded drops what an ended session had in memory. What is on its way to the store
-// for a shared subscription waits until it is there. s.mu is held.
+// dropEnded drops a delivery that an ended session had in memory. One from a shared subscription whose commit
+// is pending is held until the commit finishes. s.mu is held.
 func (s *session) dropEnded(d delivery) {
 	if d.group != nil && s.commitPending(&d) {
 		s.countSpilled(1)
@@ -15,8 +15,8 @@ func (s *session) dropEnded(d delivery) {
 	s.discardUncounted(d, DropSessionEnded)
 }
 
-// dropSpilled drops what an ended session has in the store only. It is read if anybody
-// wants to know, or may have it instead.
+// dropSpilled drops the spilled deliveries of an ended session. They are read from the store only if a hook
+// or a watch needs to see them, or if some may have to be reassigned.
 func (s *session) dropSpilled() {
 	if s.backlog == nil {
 		return
@@ -32,7 +32,7 @@ func (s *session) dropSpilled() {
 		return
 	}
 	from, to, pending := b.from, b.next, b.pendingSeqs()
-	s.dropUnread(max(0, len(pending)-len(b.pendingShared))) // those of no shared subscription
+	s.dropUnread(max(0, len(pending)-len(b.pendingShared))) // those that are not from a shared subscription
 	s.unlock()
 	complete := err == nil && s.eachSpilled(from, to, func(d delivery) bool {
 		s.mu.Lock()
@@ -49,23 +49,24 @@ func (s *session) dropSpilled() {
 	switch b.unread = !complete && s.server.options.Store.Err() != nil; {
 	case b.unread:
 		s.server.repair.addUnread(s)
-	case complete: // it was a guess
+	case complete: // spilled was only an estimate
 		s.countSpilled(-left)
 		s.server.stats.restored.Add(int64(-left))
-	default: // what cannot be read is erased all the same
+	default: // unreadable deliveries are deleted anyway
 		s.dropUnread(left)
 	}
 	s.eraseIfDrained()
 }
 
-// dropUnread drops messages of an ended session without notifying anyone. s.mu is held.
+// dropUnread counts n spilled deliveries of an ended session as dropped, without notifying hooks. s.mu is
+// held.
 func (s *session) dropUnread(n int) {
 	s.countSpilled(-n)
 	s.server.stats.undelivered(DropSessionEnded, int64(n), s)
 }
 
-// erase records in the store that the session has ended: it is removed, or left
-// there without a ClientID while others are to get some of its messages.
+// erase records in the store that the session has ended. The session is deleted, or kept without a ClientID
+// while it has messages to reassign.
 func (s *session) erase(changes *storeChanges) {
 	if s.backlog == nil {
 		return
@@ -97,16 +98,16 @@ func (s *session) eraseLocked(changes *storeChanges) {
 	})
 }
 
-// eraseIfDrained removes an ended session from the store when others have what they are to
-// get. s.mu is held.
+// eraseIfDrained deletes an ended session from the store once all its shared messages have been reassigned.
+// s.mu is held.
 func (s *session) eraseIfDrained() {
 	if s.backlog.endedInStore && !s.backlog.hasSharedMessages() {
 		s.eraseLocked(nil)
 	}
 }
 
-// loadEnded rebuilds an ended session from what an earlier run left of it: other
-// members get its messages when it ends again.
+// loadEnded rebuilds a session that had ended before the restart. Ending it again reassigns its remaining
+// shared messages.
 func (s *Server) loadEnded(from *StoredSession) *session {
 	sess := s.newSession("", "")
 	sess.backlog = newBacklog(from.Session)

@@ -6,11 +6,10 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Reading the queue of a durable session again: what an earlier run left, and what
-// memory had no room for.
+// This file reads a backlog from the store: deliveries from before a restart, and those that were spilled.
 
-// loadOldest reports whether the oldest delivery is in memory, reading it if it
-// is not.
+// loadOldest loads the oldest deliveries if none is in memory, and reports whether there are any now. s.mu is
+// held; it is released during the read.
 func (s *session) loadOldest() bool {
 	b := s.backlog
 	if b.loaded.len == 0 && b.spilled > 0 && b.from < b.stable && !b.refilling {
@@ -42,12 +41,11 @@ func (s *session) startRefill() {
 	})
 }
 
-// readBackoff is the backoff after a failed read: the store is not read for the session
-// until it has passed.
+// readBackoff is how long a session waits after a failed read before it reads the store again.
 const readBackoff = time.Second
 
-// refill loads deliveries with from <= place < to, as many as there is room for. It
-// reports false if they could not be read; then endRefill must be called.
+// refill loads deliveries with from <= seq < to, up to the memory limits. If the read fails it returns false,
+// and the caller must call endRefill.
 func (s *session) refill(from, to uint64, generation int) (read bool) {
 	var list []*StoredDelivery
 	bytes, maximum := 0, maximumLoadedBytes
@@ -82,10 +80,10 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 	}
 	left := max(0, b.spilled-len(list))
 	switch {
-	case !more: // whatever else was there is gone
+	case !more: // the range has no further deliveries
 		b.from = to
 		left = int(b.next - to)
-	case b.from < b.next: // it is a guess, but there may be more
+	case b.from < b.next: // the count is an estimate, and there may be more
 		left = max(1, left)
 	}
 	s.server.stats.restored.Add(int64(found + left - b.spilled))
@@ -98,27 +96,27 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 	return true
 }
 
-// endRefill ends a refill that has read nothing, if the backlog is still as it was.
+// endRefill ends a failed refill, unless spill has invalidated it.
 func (b *backlog) endRefill(generation int) {
 	if b.generation == generation {
 		b.finishRefill()
 	}
 }
 
-// awaitDeletes waits until what left the session is not in the store any more, if that
-// is read again.
+// awaitDeletes waits until earlier deletions have been written, if the backlog was rewound and a refill could
+// otherwise see them.
 func (s *session) awaitDeletes() {
 	s.mu.Lock()
 	rewound := s.backlog.rewound
 	s.backlog.rewound = false
 	s.unlock()
 	if rewound {
-		_ = s.server.await(new(storeChanges), DurabilityOS) // reading will say what is wrong
+		_ = s.server.await(new(storeChanges), DurabilityOS) // the read that follows reports any error
 	}
 }
 
-// refillOne takes one delivery from the store: it waits or, if PUBREC came for it, is in
-// flight. It reports false for one that has left.
+// refillOne restores one delivery from the store: to the queue or, if its PUBREC has arrived, to the window.
+// It returns false if the delivery is excluded or already in flight.
 func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	b := s.backlog
 	ref := &sd.Reference
@@ -135,15 +133,15 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	return true
 }
 
-// inFlight reports whether the delivery at a place is in flight. It may be beyond from: a
-// move that gives a delivery back lowers that. s.mu is held.
+// inFlight reports whether the delivery with a sequence number is in flight. That can be true at or after
+// from, since a canceled move rewinds from. s.mu is held.
 func (s *session) inFlight(seq uint64) bool {
 	d := s.window.find(packetIDFor(seq))
 	return d != nil && d.seq == seq
 }
 
-// resumeRelease continues a QoS 2 flow of an earlier run: PUBREL is due. It reports
-// false if that is known. s.mu is held.
+// resumeRelease resumes a QoS 2 flow from before the restart whose PUBREL is still due. It returns false if
+// the flow is already in the window. s.mu is held.
 func (s *session) resumeRelease(seq uint64) (found bool) {
 	id := packetIDFor(seq)
 	if s.window.find(id) != nil {
@@ -160,7 +158,7 @@ func (s *session) resumeRelease(seq uint64) (found bool) {
 	return true
 }
 
-// storedMessage is the message the store kept.
+// storedMessage converts a stored body to a Message.
 func (s *Server) storedMessage(body *StoredBody) *Message {
 	m := new(Message)
 	s.readStored(m, body)
@@ -178,8 +176,8 @@ func (s *Server) readStored(m *Message, body *StoredBody) {
 	}
 }
 
-// openQueueLocked finds out what an earlier run left in the queue, when it is needed
-// for the first time. s.mu is held.
+// openQueueLocked reads the bounds of the stored queue, the first time the backlog is needed after a restart.
+// s.mu is held.
 func (s *session) openQueueLocked() error {
 	b := s.backlog
 	if b == nil || b.opened.Load() {
@@ -199,13 +197,13 @@ func (s *session) openQueueLocked() error {
 		s.countSpilled(int(b.next - b.from))
 		s.server.stats.restored.Add(int64(b.spilled))
 		b.shared = b.spilled
-		b.expires = 1 // some may have
+		b.expires = 1 // unknown, so assume that some have expired
 	}
 	b.opened.Store(true)
 	return nil
 }
 
-// openQueue opens the queue before the session gets a message of QoS 1 or 2.
+// openQueue opens the stored queue. It must succeed before the session receives a QoS 1 or 2 message.
 func (s *session) openQueue() error {
 	if s.backlog == nil || s.backlog.opened.Load() {
 		return nil
@@ -220,15 +218,13 @@ func (s *session) openQueue() error {
 	return err
 }
 
-// errQueueClosed refuses a message for a queue that cannot be opened.
+// errQueueClosed rejects a message for a queue that cannot be opened.
 var errQueueClosed = protocolErrorf(packets.ErrUnspecified, "the queue of a receiver cannot be read now")
 
-// eachSpilled calls f for the deliveries in the store from one place to another that are
-// the session's to hand out, until f returns false. It skips those in flight and those
-// that have left but are still stored. complete reports whether they could be read. No
-// lock is held.
+// eachSpilled calls f for the stored deliveries with from <= seq < to, until f returns false. It skips those
+// that are in flight or excluded. complete reports whether the read succeeded. The caller must hold no lock.
 func (s *session) eachSpilled(from, to uint64, f func(delivery) bool) (complete bool) {
-	// Deliveries that have just left must not be seen.
+	// Wait for pending deletions, so that the read does not return removed deliveries.
 	err := s.server.await(new(storeChanges), DurabilityOS)
 	if err == nil {
 		s.addReaders(1)
@@ -246,7 +242,7 @@ func (s *session) eachSpilled(from, to uint64, f func(delivery) bool) (complete 
 	return err == nil
 }
 
-// addReaders adjusts the count of store readers.
+// addReaders adds n to the number of reads in progress.
 func (s *session) addReaders(n int) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -254,7 +250,7 @@ func (s *session) addReaders(n int) {
 	s.backlog.pruneRemoved()
 }
 
-// restoreDelivery is a delivery that the store kept.
+// restoreDelivery converts a stored delivery to its in-memory form.
 func (s *session) restoreDelivery(sd *StoredDelivery) delivery {
 	ref := &sd.Reference
 	d := delivery{subscriptionIDs: ref.IDs, qos: ref.QoS, retain: ref.Retain, seq: ref.Place, msg: s.server.storedMessage(&sd.Body)}

@@ -1,8 +1,8 @@
 package mqtt
 
-// The record of a durable session itself, from its connection to its end.
+// This file writes the record of the durable session itself.
 
-// durability is the class of the session's changes, in a word. s.mu is held.
+// durability returns the session's durability as SessionInfo reports it. s.mu is held.
 func (s *session) durability() string {
 	switch {
 	case s.backlog == nil:
@@ -13,7 +13,7 @@ func (s *session) durability() string {
 	return s.server.effectiveDurability(s.server.options.Durability).String()
 }
 
-// storeLevel is how durable the session's own changes are. s.mu is held.
+// storeLevel returns the commit level for the session's own changes. s.mu is held.
 func (s *session) storeLevel() StoreLevel {
 	if s.client != nil {
 		return s.client.durability().level()
@@ -21,7 +21,7 @@ func (s *session) storeLevel() StoreLevel {
 	return s.server.options.Durability.level()
 }
 
-// record is what the store keeps of the session itself. s.mu is held.
+// record returns the stored form of the session. s.mu is held.
 func (s *session) record() *StoredSession {
 	r := &StoredSession{
 		Session: s.backlog.sessionID, ClientID: s.clientID, Username: s.username, Version: s.version,
@@ -50,7 +50,7 @@ func (s *session) save(changes *storeChanges) {
 	s.server.commitChange(tx, changes, nil)
 }
 
-// spill leaves what waits in memory to the store alone. s.mu is held.
+// spill drops the loaded part of the backlog from memory and updates the statistics. s.mu is held.
 func (s *session) spill() {
 	b := s.backlog
 	for p := b.loaded.first; p < b.loaded.next; p++ {
@@ -62,8 +62,8 @@ func (s *session) spill() {
 	b.spill()
 }
 
-// storeOffline puts the backlog of a session that lost its connection back into the
-// store and writes its record. s.mu is held.
+// storeOffline spills the backlog of a session that has lost its connection, and writes its record. s.mu is
+// held.
 func (s *session) storeOffline() {
 	if s.backlog == nil {
 		return
@@ -73,6 +73,6 @@ func (s *session) storeOffline() {
 	b.disconnectedAt = s.server.lastSeen()
 	s.save(nil)
 	if b.shared > 0 {
-		s.later(func() { s.server.redistributor.add(s, false) }) // behind what was handed over from memory
+		s.later(func() { s.server.redistributor.add(s, false) }) // after the deliveries that were reassigned from memory
 	}
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// exclusives are the filters with $exclusive/, each with the one session that may have it. As with EMQX, other
-// filters may match the same topics.
+// exclusives maps each $exclusive/ filter to the one session that holds it. As in EMQX, other filters may
+// match the same topics.
 //
-// A holder that has lost its permission keeps the filter until another client asks for it. The holder is checked
-// then, as the client that last connected to its session. The notebook "exclusive" has that client's listener and
-// address for the time after a restart.
+// A holder that has lost its permission keeps the filter until another client requests it. The holder is then
+// rechecked, with the identity of the client that last connected to its session. The notebook "exclusive"
+// preserves that client's listener and address across a restart.
 type exclusives struct {
 	mu     sync.Mutex // a leaf lock
 	claims map[string]*exclusiveClaim
@@ -23,7 +23,8 @@ type exclusives struct {
 
 const exclusiveNotebook = "exclusive"
 
-// exclusiveClaim is immutable. Only session is set if it was restored from the store.
+// exclusiveClaim identifies the holder of a filter. It is immutable. In a claim restored from the store, only
+// session is set.
 type exclusiveClaim struct {
 	session  *session
 	listener string
@@ -35,10 +36,11 @@ func (s *Server) isExclusive(filter string) bool {
 	return s.Prefixes().ParseFilter(filter).Kind == topics.ExclusivePrefix
 }
 
-// errExclusiveTaken has the code that EMQX gives. It does not name the holder: see Server.ExclusiveHolder.
+// errExclusiveTaken has the same Reason Code as in EMQX. It does not reveal the holder; see
+// Server.ExclusiveHolder.
 var errExclusiveTaken = protocolErrorf(packets.ErrQuotaExceeded, "another session has this exclusive subscription")
 
-// subscribeExclusive reserves an exclusive filter for the client's session, or refuses it.
+// subscribeExclusive reserves an exclusive filter for the client's session, or returns why it cannot.
 func (c *Client) subscribeExclusive(set *hookSet, sess *session, filter string) error {
 	if err := set.checkExclusive(c, filter); err != nil {
 		return err
@@ -72,7 +74,8 @@ func (set *hookSet) checkExclusive(c *Client, filter string) error {
 	return nil
 }
 
-// claimExclusive makes or renews a claim. If another session has the filter, it returns that session's claim.
+// claimExclusive creates or renews a claim. If another session holds the filter, it returns that session's
+// claim.
 func (s *Server) claimExclusive(filter string, claim *exclusiveClaim) (other *exclusiveClaim) {
 	ex := &s.exclusives
 	ex.mu.Lock()
@@ -90,14 +93,15 @@ func (s *Server) claimExclusive(filter string, claim *exclusiveClaim) (other *ex
 	return nil
 }
 
-// renewExclusive notes the client that has resumed a session with an exclusive subscription.
+// renewExclusive updates the claim when a client resumes a session with an exclusive subscription.
 func (c *Client) renewExclusive(sess *session, filter string) {
 	if c.server.isExclusive(filter) && c.server.claimExclusive(filter, c.exclusiveClaim(sess)) == nil && sess.subscriptionTo(filter) == nil {
 		sess.releaseExclusive(filter) // it was unsubscribed meanwhile
 	}
 }
 
-// evictExclusive unsubscribes a holder that may no longer have the filter, and reports whether it did.
+// evictExclusive unsubscribes a holder that is no longer authorized for the filter, and reports whether it
+// did.
 func (s *Server) evictExclusive(filter string, claim *exclusiveClaim) bool {
 	holder := claim.session.online.Load()
 	var err error
@@ -105,7 +109,7 @@ func (s *Server) evictExclusive(filter string, claim *exclusiveClaim) bool {
 		holder = s.offlineHolder(filter, claim)
 		err = holder.hooks().checkRevocation(holder)
 	}
-	if err == nil && holder.listener != "" { // rules may depend on the origin
+	if err == nil && holder.listener != "" { // ACLs may depend on the listener and address
 		err = holder.hooks().checkExclusive(holder, filter)
 	}
 	if err == nil || errors.Is(err, packets.ErrServerUnavailable) || !s.unsubscribe(claim.session, filter, nil) {
@@ -119,7 +123,7 @@ func (s *Server) evictExclusive(filter string, claim *exclusiveClaim) bool {
 func (s *Server) offlineHolder(filter string, claim *exclusiveClaim) *Client {
 	sess, listener, remote := claim.session, claim.listener, claim.remote
 	if listener == "" {
-		value, _ := s.Notebook(exclusiveNotebook).Get(exclusiveKey(filter)) // unknown, then
+		value, _ := s.Notebook(exclusiveNotebook).Get(exclusiveKey(filter)) // on error the origin is unknown
 		if fields := (fieldReader{rest: value}); value != nil && string(fields.field()) == sess.clientID {
 			listener = string(fields.field())
 			remote, _ = ParseRemote(string(fields.field())) // an invalid address matches no address rule
@@ -131,14 +135,15 @@ func (s *Server) offlineHolder(filter string, claim *exclusiveClaim) *Client {
 	return c.impersonate(listener, remote, claim.values)
 }
 
-// exclusiveKey is a hash, since a filter may be longer than a key.
+// exclusiveKey returns the record key for a filter. It is a hash, since a filter may exceed the maximum key
+// length.
 func exclusiveKey(filter string) string {
 	sum := sha256.Sum256([]byte(filter))
 	return string(sum[:])
 }
 
-// storeExclusiveOrigin writes or, with nil, deletes the record of a durable session's claim. It does not
-// wait: without the record, only bans are checked for the holder after a restart.
+// storeExclusiveOrigin writes the record of a durable session's claim, or deletes it if value is nil. It does
+// not wait for the commit: without the record, only bans are checked for the holder after a restart.
 func (s *session) storeExclusiveOrigin(filter string, value []byte) {
 	store, ok := s.server.options.Store.(NoteStore)
 	if !ok || s.backlog == nil {
@@ -165,7 +170,8 @@ func (s *session) releaseExclusive(filter string) {
 	}
 }
 
-// releaseUnused frees what a SUBSCRIBE has claimed and not subscribed to: the session may have ended in between.
+// releaseUnused frees the filters that a SUBSCRIBE claimed but did not subscribe to, for example because the
+// session ended in between.
 func (s *session) releaseUnused(wanted []packets.Subscription) {
 	for _, sub := range wanted {
 		if s.server.isExclusive(sub.Filter) && s.subscriptionTo(sub.Filter) == nil {
@@ -174,8 +180,8 @@ func (s *session) releaseUnused(wanted []packets.Subscription) {
 	}
 }
 
-// ExclusiveHolder returns the ClientID of the session that has an exclusive subscription, like "$exclusive/a/b";
-// ok is false if none has.
+// ExclusiveHolder returns the ClientID of the session that holds an exclusive subscription such as
+// "$exclusive/a/b"; ok is false if no session holds it.
 func (s *Server) ExclusiveHolder(filter string) (clientID string, ok bool) {
 	s.exclusives.mu.Lock()
 	defer s.exclusives.mu.Unlock()
@@ -185,7 +191,8 @@ func (s *Server) ExclusiveHolder(filter string) (clientID string, ok bool) {
 	return "", false
 }
 
-// claimExclusive reserves the filter of a restored or merged subscription, if it is exclusive, or refuses it.
+// claimExclusive reserves the filter of a restored or merged subscription if it is exclusive. It fails if
+// another session holds the filter.
 func (s *session) claimExclusive(filter string) error {
 	if s.server.isExclusive(filter) && s.server.claimExclusive(filter, &exclusiveClaim{session: s}) != nil {
 		return errExclusiveTaken

@@ -54,7 +54,7 @@ func (s *Server) AddHook(hook, config any) error {
 	return nil
 }
 
-// attachHook tells a hook its server, if it wants to know.
+// attachHook calls the hook's Attach method, if it has one.
 func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
 	switch h := hook.(type) {
@@ -66,7 +66,7 @@ func (s *Server) attachHook(hook any) error {
 	return nil
 }
 
-// registerHook publishes the set of hooks with one more.
+// registerHook installs a new hook set that includes hook.
 func (s *Server) registerHook(hook any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,7 +81,7 @@ func (s *Server) registerHook(hook any) error {
 	return nil
 }
 
-// installHooks replaces the set of hooks. s.mu is held.
+// installHooks atomically replaces the hook set. s.mu is held.
 func (s *Server) installHooks(next *hookSet) {
 	next.generation = s.hooks.Load().generation + 1
 	next.selective = next.onlyFor != nil || s.collectors.any() || s.members != nil
@@ -104,7 +104,7 @@ func hookName(hook any) string {
 	return fmt.Sprintf("%T", hook)
 }
 
-// newHookSet makes the set of hooks, in their order.
+// newHookSet builds a set from hooks, in order.
 func newHookSet(hooks []any) (*hookSet, error) {
 	set := new(hookSet)
 	for _, hook := range hooks {
@@ -115,14 +115,13 @@ func newHookSet(hooks []any) (*hookSet, error) {
 	return set, nil
 }
 
-// add adds a hook behind the others.
+// add appends a hook to the set.
 func (set *hookSet) add(hook any) error {
 	set.hooks = append(set.hooks, hook)
 	return addEvents(set, hook, hookName(hook))
 }
 
-// addEvents adds the hook's methods to the set, or names the method that fits
-// no event.
+// addEvents adds the hook's methods to the set. It fails if a method matches no event.
 func addEvents(set *hookSet, hook any, name string) error {
 	if hook == nil {
 		return errors.New("add hook: it is nil")
@@ -159,12 +158,13 @@ func addEvents(set *hookSet, hook any, name string) error {
 	return fmt.Errorf("add hook %s: it has none of the On... and Stored... methods of package mqtt", name)
 }
 
-// isEvent reports whether a method's name claims an event.
+// isEvent reports whether a method name looks like that of an event.
 func isEvent(method string) bool {
 	return strings.HasPrefix(method, "On") || strings.HasPrefix(method, "Stored")
 }
 
-// pointerMethod names an event method that only a pointer to the hook has, "" if there is none.
+// pointerMethod returns the name of an event method that only a pointer to the hook has, or "" if there is
+// none.
 func pointerMethod(hook any) string {
 	t := reflect.TypeOf(hook)
 	for m := range reflect.PointerTo(t).Methods() {
@@ -207,12 +207,11 @@ func eventNames() string {
 	return strings.Join(names, " ")
 }
 
-// signature writes the one method of interface I, without its name.
+// signature returns the signature of the single method of interface I, without its name.
 func signature[I any]() string { return reflect.TypeFor[I]().Method(0).Type.String() }
 
-// authenticate asks every OnLogin, and then the authenticators in order: the first Allow
-// or Deny wins, an error denies, and if none decides the client is denied unless there is
-// an OnLogin.
+// authenticate calls every OnLogin, and then the authenticators in order. The first Allow or Deny wins, and
+// an error denies. If no authenticator decides, the client is accepted only if there is an OnLogin.
 func (set *hookSet) authenticate(c *Client, pk *packets.Connect) error {
 	for _, accepts := range set.logins {
 		if !accepts(c, pk.Username, pk.Password) {
@@ -252,8 +251,8 @@ func (set *hookSet) readPacket(c *Client, pk packets.Packet) (packets.Packet, er
 	return pk, nil
 }
 
-// changeSubscribe lets hooks change a SUBSCRIBE. A change to the number of
-// filters is ignored: each of the client's filters needs an answer.
+// changeSubscribe lets hooks modify a SUBSCRIBE. A change to the number of filters is ignored, since each of
+// the client's filters needs a Reason Code.
 func (set *hookSet) changeSubscribe(c *Client, pk *packets.Subscribe) *packets.Subscribe {
 	for _, change := range set.onSubscribe {
 		given := *pk
@@ -266,7 +265,7 @@ func (set *hookSet) changeSubscribe(c *Client, pk *packets.Subscribe) *packets.S
 	return pk
 }
 
-// changeUnsubscribe is changeSubscribe for UNSUBSCRIBE.
+// changeUnsubscribe lets hooks modify an UNSUBSCRIBE, with the same restriction as changeSubscribe.
 func (set *hookSet) changeUnsubscribe(c *Client, pk *packets.Unsubscribe) *packets.Unsubscribe {
 	for _, change := range set.onUnsubscribe {
 		given := *pk
@@ -282,14 +281,13 @@ func (set *hookSet) changeUnsubscribe(c *Client, pk *packets.Unsubscribe) *packe
 // ErrNoSuchHook is returned by RemoveHook and PublishFrom for a hook that was not added.
 var ErrNoSuchHook = errors.New("mqtt: this hook was not added")
 
-// RemoveHook removes a hook, along with its cost per event, and calls its Stop.
-// Calls in progress continue: the hook may still be called a moment after. The
-// hook must be the value that was added and comparable, such as a pointer.
-// Removing an access hook may let other hooks allow what it used to refuse.
+// RemoveHook removes a hook and calls its Stop method. Calls in progress continue, and the hook may still be
+// called shortly afterward. hook must be the value that was added, and must be comparable, such as a pointer.
+// Removing an access control hook may let other hooks allow what it used to deny.
 func (s *Server) RemoveHook(hook any) error { return s.RemoveHooks(hook) }
 
-// RemoveHooks is RemoveHook for several, which costs little more than for one. If one of
-// them was not added, none is removed.
+// RemoveHooks removes several hooks, at about the cost of removing one. If any of them was not added, none is
+// removed.
 func (s *Server) RemoveHooks(hooks ...any) error {
 	if len(hooks) == 0 {
 		return nil
@@ -303,7 +301,7 @@ func (s *Server) RemoveHooks(hooks ...any) error {
 	return nil
 }
 
-// unregisterHooks publishes the set of hooks without some.
+// unregisterHooks installs a new hook set without the given hooks.
 func (s *Server) unregisterHooks(hooks []any) error {
 	unwanted := make(map[any]int)
 	for _, hook := range hooks {

@@ -14,8 +14,8 @@ type StoredClient struct {
 	Username string
 	// Version is the protocol version of the last connection; 0 means 3.1.1.
 	Version packets.Version
-	// SessionExpiryInterval is in seconds. A session with 0 has ended with its
-	// connection and is not restored, only its Will is published.
+	// SessionExpiryInterval is in seconds. A session with 0 ended with its connection and is not restored;
+	// only its Will is published.
 	SessionExpiryInterval uint32
 	// DisconnectedAt is when the session lost its connection; the time since then
 	// counts against its expiry. Zero or a future time means now.
@@ -23,20 +23,18 @@ type StoredClient struct {
 	// Will, if not nil, is published when its Will Delay Interval has passed
 	// since DisconnectedAt, or when the session ends.
 	Will *packets.Will
-	// Listener and Remote say where the client was when it set the Will, which
-	// access rules may ask about.
+	// Listener and Remote are where the client connected from when it set the Will. ACLs may depend on them.
 	Listener string
 	Remote   Remote
-	// Received are the packet identifiers of the client's QoS 2 messages for
-	// which PUBREC was sent and PUBREL did not come.
+	// Received lists the packet identifiers of the client's QoS 2 messages for which PUBREC was sent and
+	// PUBREL has not arrived.
 	Received []uint16
 }
 
 // StoredSubscription is a subscription as it was granted.
 type StoredSubscription struct {
 	ClientID string
-	// Session is the number of the session in a Store; hooks leave it 0 and
-	// name the ClientID.
+	// Session is the session's number in a Store. Hooks leave it 0 and set ClientID.
 	Session uint64
 	// Subscription has the full filter, with $share, and the QoS granted.
 	packets.Subscription
@@ -47,14 +45,14 @@ type StoredSubscription struct {
 	// RetainedAfter.
 	RetainedUntil uint64
 	RetainedAfter string
-	// Replay is set if it has asked for history.
+	// Replay is set if the subscription requested history.
 	Replay StoredReplay
 }
 
 // StoredMessage is a retained message, or one that a session has not
 // acknowledged.
 type StoredMessage struct {
-	// ClientID is the receiver's; retained messages have none.
+	// ClientID identifies the receiver; it is empty for retained messages.
 	ClientID string
 	Topic    string
 	Payload  []byte
@@ -68,15 +66,13 @@ type StoredMessage struct {
 	Origin string
 	// ExpiresAt is when the message expires; zero means never.
 	ExpiresAt time.Time
-	// PacketID is the identifier under which the message was sent; 0 if it was
-	// not sent yet and waits in the queue.
+	// PacketID is the identifier under which the message was sent; 0 if it is still queued.
 	PacketID uint16
-	// Released reports whether PUBREC came for it, so that PUBREL is sent and not
-	// the message.
+	// Released reports whether PUBREC has arrived, in which case PUBREL is resent instead of the message.
 	Released bool
 }
 
-// restoredState is everything hooks bring back from an earlier run.
+// restoredState is everything that the Stored... hooks return.
 type restoredState struct {
 	clients       []StoredClient
 	subscriptions []StoredSubscription
@@ -85,8 +81,8 @@ type restoredState struct {
 	sysInfo       *Stats
 }
 
-// restore loads what an earlier run left, before the first connection. All
-// hooks are asked before anything is changed, so that an error changes nothing.
+// restore loads state from the Stored... hooks before the first connection. All hooks are called before
+// anything is applied, so that an error changes nothing.
 func (s *Server) restore() error {
 	set := s.hooks.Load()
 	var all restoredState
@@ -115,7 +111,7 @@ func (s *Server) restore() error {
 	return nil
 }
 
-// firstStored asks hooks in order; the first that has anything wins.
+// firstStored calls hooks in order and returns the first non-empty result.
 func firstStored[T any](event string, hooks []func() ([]T, error)) ([]T, error) {
 	for _, hook := range hooks {
 		list, err := hook()
@@ -166,8 +162,8 @@ func (s *Server) restoreAll(all *restoredState) {
 	}
 }
 
-// restoreClient makes an offline session. One whose time ran out while the
-// server was down is marked as over; it ends when everything is restored.
+// restoreClient creates an offline session. One that expired while the server was down is marked as ending,
+// and ends once everything is restored.
 func (s *Server) restoreClient(from *StoredClient) *session {
 	if from.ClientID == "" {
 		return nil
@@ -175,8 +171,9 @@ func (s *Server) restoreClient(from *StoredClient) *session {
 	return s.restoreOffline(from, nil, from.DisconnectedAt.IsZero())
 }
 
-// restoreOffline is restoreClient for a session with its backlog, nil if it has
-// none. interrupted says that it had a connection until the server ended.
+// restoreOffline creates and registers an offline session with backlog b, which may be nil. interrupted means
+// that its client was connected until the server stopped. It returns nil if the ClientID already has a
+// session.
 func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool) *session {
 	sess := s.newSession(from.ClientID, from.Username)
 	sess.backlog = b
@@ -188,7 +185,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	for _, id := range from.Received {
 		sess.addReceived(id, receipt{stored: true})
 	}
-	sess.mu.Lock() // the server may serve, and a client find it
+	sess.mu.Lock() // the server may be serving, so a client could find the session
 	defer sess.mu.Unlock()
 	if !s.registry.add(sess) {
 		return nil
@@ -202,9 +199,9 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	if from.Will != nil {
 		delay := s.willDelay(from.Will, false)
 		will = sess.offlineWill(from.Will, from.Listener, from.Remote, since+instant(delay))
-		if interrupted || delay == 0 { // without a delay it would have been published before
+		if interrupted || delay == 0 { // without a delay, only an interruption explains why it is unpublished
 			will.due = max(will.due, s.clock.after(s.options.WillRestartDelay))
-			will.client.ending = ErrInterrupted // it may return, and withdraws the Will then
+			will.client.ending = ErrInterrupted // the client may reconnect, which cancels the Will
 		}
 	}
 	s.stats.offline.Add(1)
@@ -227,16 +224,16 @@ func (s *Server) restoreSubscription(from *StoredSubscription) bool {
 	return true
 }
 
-// loadSubscription re-creates a subscription from an earlier run.
+// loadSubscription recreates a stored subscription.
 func (s *Server) loadSubscription(sess *session, from *StoredSubscription) {
 	sub := newSubscription(from.Subscription, from.QoS, nil)
 	sub.id = from.SubscriptionID
 	sub.newest = from.RetainedUntil
 	sub.prefix, sub.replay = s.prefixOf(sub.filter), newReplay(from.Replay)
-	_ = sess.claimExclusive(sub.filter) // those that an older release has granted to several stay
+	_ = sess.claimExclusive(sub.filter) // if an older release granted it to several sessions, all keep it
 	sess.mu.Lock()
 	defer sess.unlock()
-	sub.at = sess.disconnectedAt // its own time is not stored
+	sub.at = sess.disconnectedAt // the subscription's own time is not stored
 	s.addSubscription(sess, sub, false)
 	if from.RetainedUntil > 0 {
 		sess.addCursor(s.retained.resume(sub, from.RetainedAfter))
@@ -274,7 +271,7 @@ func (s *Server) restoreInflight(from *StoredMessage) bool {
 			s.stats.restored.Add(-1)
 			return false
 		}
-		d.state = awaitAck // it was sent, at a time that is not known
+		d.state = awaitAck // it was sent, at an unknown time
 		if from.Released {
 			d.state = awaitRel
 		}
@@ -283,7 +280,7 @@ func (s *Server) restoreInflight(from *StoredMessage) bool {
 	case m.expired(s.clock.now()):
 		s.stats.undelivered(DropExpired, 1, sess)
 	default:
-		sess.enqueueLocked(d, sess.limitsFor(&d, &publication{admitted: true})) // an earlier run has let it in
+		sess.enqueueLocked(d, sess.limitsFor(&d, &publication{admitted: true})) // it was accepted before the restart
 	}
 	return true
 }

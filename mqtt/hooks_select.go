@@ -6,22 +6,20 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Subscribers are the receivers of one message, as OnSelectSubscribers sees and
-// may change them.
+// Subscribers lists the receivers of one message. OnSelectSubscribers may modify it.
 type Subscribers struct {
-	// Subscriptions are the receiving clients by ClientID, with what they were
-	// granted. Deleting one withholds the message from that client.
+	// Subscriptions holds the receiving clients by ClientID, with their granted options. Deleting an entry
+	// withholds the message from that client.
 	Subscriptions map[string]packets.Subscription
-	// Shared are the shared subscriptions that match, by full filter, with the
-	// ClientIDs of their members. Deleting one withholds the message from that
-	// subscription.
+	// Shared holds the matching shared subscriptions by full filter, with the ClientIDs of their subscribers.
+	// Deleting an entry withholds the message from that subscription.
 	Shared map[string][]string
-	// SharedSelected says which member of a shared subscription gets the
-	// message; a filter that is not in it is left to the server's strategy.
+	// SharedSelected specifies, by full filter, the ClientID that receives the message for a shared
+	// subscription. For filters that are not listed, the server's strategy chooses.
 	SharedSelected map[string]string
 }
 
-// selected is the route that remains of rt after hooks have changed it.
+// selected returns rt as modified by the OnSelectSubscribers hooks.
 func (in *inbound) selected(set *hookSet, rt *route, pk *packets.Publish) *route {
 	if set.onSelectSubscribers == nil {
 		return rt
@@ -70,7 +68,7 @@ func (in *inbound) selectSubscribers(set *hookSet, rt *route, pk *packets.Publis
 	return selected
 }
 
-// selectSubscriber turns a shared subscription into the one member a hook chose.
+// selectSubscriber resolves a shared subscription to the subscriber that a hook chose, if any.
 func (rc receiver) selectSubscriber(subs *Subscribers, topic string) receiver {
 	chosen, ok := subs.SharedSelected[rc.group.entry.filter]
 	if !ok {

@@ -6,10 +6,10 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// The strings of a decoded PUBLISH are views of the buffer that was read. Hook authors rely on
-// strings being immutable, so hooks get copies.
+// The strings of a decoded PUBLISH point into the read buffer, which is reused. Hook authors expect strings
+// to be immutable, so hooks get copies.
 
-// seesMessages reports whether a hook gets the PUBLISH of a publisher on its way.
+// seesMessages reports whether any hook receives incoming PUBLISH packets.
 func (set *hookSet) seesMessages() bool {
 	return set.onPublish != nil || set.onPublished != nil || set.onRouted != nil ||
 		set.onSelectSubscribers != nil || set.onRetainMessage != nil
@@ -25,8 +25,7 @@ func decodeForHooks(first byte, body []byte, v packets.Version) (packets.Packet,
 	return pk, err
 }
 
-// copyStrings replaces the strings among the properties of a PUBLISH by copies. That takes one
-// allocation if there are any.
+// copyStrings replaces the strings in the properties of a PUBLISH with copies, using at most one allocation.
 func copyStrings(p *packets.Properties) {
 	size := len(p.ContentType) + len(p.ResponseTopic)
 	for _, u := range p.User {

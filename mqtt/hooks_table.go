@@ -8,15 +8,14 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// hookSet holds hooks and their methods, a slice per event, nil when nobody listens. A
-// published set never changes: the next set shares its slices' memory and only appends
-// to them.
+// hookSet holds the hooks and their methods, with one slice per event that is nil if no hook handles it. An
+// installed set is immutable: the next set shares the slices' memory and only appends to them.
 type hookSet struct {
 	hooks      []any
-	generation uint64 // of the server's hooks
-	selective  bool   // some choose their clients, by onlyFor
+	generation uint64 // incremented each time the server's hooks change
+	selective  bool   // not all hooks apply to all clients, see selectFor
 	onlyFor    []func(*Client) bool
-	subsets    *sync.Map // sets of those that concern a client, by what choose finds
+	subsets    *sync.Map // cache of the subsets for particular clients, keyed by the results of OnlyFor
 
 	onAccept             []func(net.Conn) bool
 	onStarting           []func()
@@ -26,8 +25,8 @@ type hookSet struct {
 	logins               []func(*Client, string, []byte) bool
 	authenticators       []func(*Client, *packets.Connect) (Decision, error)
 	aclCheckers          []func(*Client, string, bool) (Decision, error)
-	allowsByDefault      bool // what they leave undecided, see HookFuncs.OnConnect
-	hasAllowList         bool // one of them returns a bool: it can only name what is allowed
+	allowsByDefault      bool // allow topics that no ACL checker decides, see HookFuncs.OnConnect
+	hasAllowList         bool // an ACL checker returns a bool, so it can only list what is allowed
 	deliveryCheckers     []func(*Client, string) func(string) bool
 	onAccessDecided      []func(*Client, string, bool, error)
 	onReadmit            []func(*Client) error
@@ -74,15 +73,15 @@ type hookSet struct {
 	storedSysInfo        []func() (*Stats, error)
 }
 
-// event is one row of the table of events: its method name, and how a hook's
-// method of that name joins a set; join is false if its type does not fit.
+// event is one row of the event table: a method name, and a function that adds a hook's method of that name
+// to a set. add returns false if the method has the wrong signature.
 type event struct {
 	name string
 	want string
 	add  func(set *hookSet, hook any) bool
 }
 
-// on makes a row for interface I whose method becomes a function of type F.
+// on returns the row for interface I, whose method is stored as a function of type F.
 func on[I, F any](name string, field func(*hookSet) *[]F, method func(I) F) event {
 	return event{name, signature[I](), func(set *hookSet, hook any) bool {
 		h, ok := hook.(I)

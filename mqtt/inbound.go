@@ -13,48 +13,49 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// inbound reads one connection: it cuts the bytes into control packets and
-// handles them. It belongs to the connection's goroutine.
+// inbound is the reader of one connection: it splits the input into control packets and handles them. It is
+// owned by the connection's goroutine.
 type inbound struct {
 	router
 	client            *Client
-	link              *link  // nil for a client
-	buf               []byte // what was read and not yet handled
-	maximumPacketSize int    // packet size in bytes
+	link              *link  // nil unless the connection is a link to a peer
+	buf               []byte // input that has been read but not yet handled
+	maximumPacketSize int    // in bytes
 	handle            func(*inbound, byte, []byte, []byte) error
 
 	aliases     inboundAliases
 	publish     packets.Publish // reused for every PUBLISH
-	ackBatch    []shortAck      // acknowledgements in a row, not yet handled
-	ackBuf      []byte          // acknowledgements to the client, not yet queued
-	groupedAcks pendingAck      // those that wait for a ride, not yet in acks; without a ride there are none
+	ackBatch    []shortAck      // consecutive acknowledgements from the client, not yet handled
+	ackBuf      []byte          // encoded acknowledgements to the client, not yet queued
+	groupedAcks pendingAck      // PUBACKs that wait for an ack group and are not yet in acks; empty if its ackGroup is nil
 	propertyBuf []byte          // encoded properties, reused for every PUBLISH
-	// reserved is what a large packet being handled counts against the memory budget, in bytes.
+	// reserved is the number of bytes that the large packet being handled has charged against the memory
+	// budget.
 	reserved int64
-	// unroutedID is the packet identifier of a QoS 2 PUBLISH until that is routed; 0 if there is none.
-	// It is here since run needs it when a hook has panicked.
+	// unroutedID is the packet identifier of a QoS 2 PUBLISH that has been recorded but not yet routed, or 0.
+	// run needs it to clean up after a hook panics.
 	unroutedID uint16
-	// changingSubscriptions reports whether publishers wait for a SUBSCRIBE or UNSUBSCRIBE in progress.
+	// changingSubscriptions reports whether publishers are waiting for this reader's SUBSCRIBE or
+	// UNSUBSCRIBE, see arrivals.
 	changingSubscriptions bool
-	// joinedShare reports whether the current SUBSCRIBE made a shared subscription.
+	// joinedShare reports whether the current SUBSCRIBE added a shared subscription.
 	joinedShare     bool
-	claimed         claimAnswers // what the other members know about the ClientID of the CONNECT
-	acks            *ackQueue    // acknowledgements that wait for the store, nil if there never were any
+	claimed         claimAnswers // what peers reported about the CONNECT's ClientID
+	acks            *ackQueue    // acknowledgements that wait for the store; nil until first needed
 	auth            *authExchange
-	ticket          *wakeTicket // among those that the parker woke, nil if it did not
-	epoch           uint64      // of access when the CONNECT came
-	resumeAt        instant     // when it may read again, after a hook asked for a pause; 0 now
-	preConnectBytes int         // what reservePreConnect has counted
+	ticket          *wakeTicket // position among the connections that the parker woke, or nil
+	epoch           uint64      // Server.accessEpoch when the CONNECT arrived
+	resumeAt        instant     // end of the pause that an OnRead hook requested; 0 if not paused
+	preConnectBytes int         // the amount that reservePreConnect has charged
 }
 
 func (in *inbound) session() *session { return in.client.session.Load() }
 
-// inboundPool are readers for reuse. When many clients connect at once, readers
-// would otherwise give the garbage collector as much work as all long-lived
-// data.
+// inboundPool recycles readers. During a connection storm they would otherwise cause as much garbage
+// collection work as all long-lived data.
 var inboundPool = sync.Pool{New: func() any { return new(inbound) }}
 
-// newInbound makes the reader of a connection.
+// newInbound returns a reader for a connection.
 func (s *Server) newInbound(c *Client) *inbound {
 	in, _ := inboundPool.Get().(*inbound) // the pool holds nothing else
 	in.router = router{server: s, self: c.session.Load(), shard: c.shard}
@@ -66,15 +67,14 @@ func (s *Server) newInbound(c *Client) *inbound {
 	return in
 }
 
-// recycle gives the reader back for reuse: nobody else refers to it.
+// recycle returns the reader to the pool. Nothing else may refer to it.
 func (in *inbound) recycle() {
 	in.releaseMemory()
 	*in = inbound{}
 	inboundPool.Put(in)
 }
 
-// serve reads until the connection is over, or parked: then another goroutine
-// takes over later.
+// serve reads until the connection ends or is parked. After parking, another goroutine resumes reading later.
 func (in *inbound) serve() {
 	c, s := in.client, in.server
 	err := in.run()
@@ -87,19 +87,19 @@ func (in *inbound) serve() {
 		in.proxy(to)
 		return
 	}
-	in.flush() // after a panic in the middle of a batch, others wait for what it has
+	in.flush() // after a panic in the middle of a batch, receivers still need their output
 	in.releasePreConnect()
 	s.guard(func() { in.teardown(err) })
 	c.endInputWait() // a hook may have panicked
 	if c.parkable {
 		s.parker.Load().remove(c)
 	}
-	_ = c.conn.Close() // whatever was to be said has been said
+	_ = c.conn.Close() // everything has been sent
 	s.untrack(c)
 	in.recycle()
 }
 
-// run reads until the connection ends and returns why; nil after DISCONNECT.
+// run reads until the connection ends or is parked, and returns the reason.
 func (in *inbound) run() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -128,12 +128,12 @@ func (in *inbound) run() (err error) {
 	}
 }
 
-// handleIdle parks a silent connection if it can be. It was woken by a read deadline, which is
-// lifted; stop and awaitInput set it again after recording their reason. Or its socket is bare
-// and dry: then it stays awake if that happens often.
+// handleIdle parks an idle connection if possible. The reader gets here in one of two ways. Either a read
+// deadline woke it; the deadline is cleared, and stop and awaitInput set it again after recording their
+// reason. Or a bare socket ran out of input; if that happens too often, the connection stays awake.
 func (in *inbound) handleIdle(silence error) error {
 	c := in.client
-	for asked := true; asked; asked = c.inputWait.Load() != nil { // stop and awaitInput may come before there is somebody to wake
+	for asked := true; asked; asked = c.inputWait.Load() != nil { // stop and awaitInput may run before there is a reader to wake
 		if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
 			return err
 		}
@@ -166,13 +166,14 @@ func isTimeout(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout() && !errors.Is(err, net.ErrClosed)
 }
 
-// read handles every packet that is complete, until something is in the way.
+// read reads and handles packets until an error or a timeout occurs.
 func (in *inbound) read() (err error) {
 	in.buf, err = in.client.transport.Serve(in.buf, in.onData)
 	return err
 }
 
-// onData handles what was read, and returns when the connection may be read again.
+// onData is the transport's callback for new input. It handles the input, and returns when the connection may
+// be read again.
 func (in *inbound) onData(buf []byte, fresh int) ([]byte, error) {
 	in.buf = buf
 	err := in.processInput(fresh)
@@ -188,15 +189,15 @@ func (in *inbound) onData(buf []byte, fresh int) ([]byte, error) {
 	return buf, err
 }
 
-// processInput handles the complete packets in in.buf and keeps the rest. Every
-// receiver they touched is flushed at the end, and so is the client itself.
+// processInput handles the complete packets in in.buf and keeps the remainder. It then flushes every receiver
+// that they touched, and the client itself.
 func (in *inbound) processInput(fresh int) error {
 	c := in.client
 	in.now = in.server.clock.now()
 	silence := time.Duration(in.now) - time.Duration(c.lastReceived.Swap(int64(in.now)))
 	in.traffic.bytesIn += int64(fresh)
 	if in.session() == nil {
-		in.buf = buffer.Shrink(in.buf) // authentication may wait for long
+		in.buf = buffer.Shrink(in.buf) // authentication may block for a long time
 		if err := in.reservePreConnect(len(in.buf)); err != nil {
 			return err
 		}
@@ -216,7 +217,7 @@ func (in *inbound) processInput(fresh int) error {
 		in.releasePreConnect()
 	}
 	if len(in.touched) > 0 {
-		runtime.Gosched() // what other readers append to the same receivers leaves in the same write
+		runtime.Gosched() // lets other readers append to the same receivers, so that one write carries more
 	}
 	in.flush()
 	c.flush()
@@ -229,9 +230,9 @@ func (in *inbound) processInput(fresh int) error {
 	return err
 }
 
-// handleBatch handles the complete packets in b, unless another connection has taken over:
-// that one waits for the end of this batch, see Client.awaitHandled. The caller
-// passes how long the connection was silent before the batch.
+// handleBatch handles the complete packets in b, unless another connection has taken over the session. A
+// connection that takes over waits for the batch to end, see Client.awaitHandled. silence is how long the
+// connection was idle before the batch.
 func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err error) {
 	in.changingSubscriptions = in.server.arrivals.enter(packets.Type(b[0]>>4), silence, in.ticket)
 	defer in.endSubscriptionChange()
@@ -252,8 +253,8 @@ func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err e
 	return used, err
 }
 
-// endSubscriptionChange lets publishers go on: what a SUBSCRIBE or UNSUBSCRIBE asked for is done,
-// but for the store.
+// endSubscriptionChange releases the publishers that wait for this reader. Its SUBSCRIBE or UNSUBSCRIBE has
+// taken effect in memory, though perhaps not yet in the store.
 func (in *inbound) endSubscriptionChange() {
 	if in.changingSubscriptions {
 		in.changingSubscriptions = false
@@ -273,11 +274,10 @@ func (in *inbound) keepUnused(used int) {
 	}
 }
 
-// pauseSlice is how often a reader that is paused checks whether its connection
-// is ending.
+// pauseSlice is how often a paused reader checks whether its connection is closing.
 const pauseSlice = 250 * time.Millisecond
 
-// runReadHooks asks the OnRead hooks how long to pause reading the connection.
+// runReadHooks calls the OnRead hooks and schedules the longest pause that they request.
 func (in *inbound) runReadHooks(set *hookSet, publishes, bytes int) {
 	var longest time.Duration
 	for _, hook := range set.onRead {
@@ -288,8 +288,8 @@ func (in *inbound) runReadHooks(set *hookSet, publishes, bytes int) {
 	}
 }
 
-// awaitPause waits until the connection may be read again. A client that is not read
-// is not silent, so its Keep Alive does not run out.
+// awaitPause waits until the connection may be read again. The pause does not count against the client's Keep
+// Alive.
 func (in *inbound) awaitPause() {
 	if in.resumeAt == 0 {
 		return

@@ -8,33 +8,33 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// arrivals keeps an order between connections that the specification does not ask for but users
-// expect: someone who subscribes on one connection and then, without waiting for the SUBACK, publishes
-// on another wants the message. When goroutines become ready together, Go starts the newest first, so
-// a PUBLISH that ends a silence first yields to connections that became readable with it, then waits
-// for those woken before it and for readers that are handling a SUBSCRIBE or UNSUBSCRIBE, though not
-// for the store. Both are bounded, and a connection that publishes all the time is not held up.
+// arrivals provides an ordering between connections that the specification does not require but users expect.
+// Someone who subscribes on one connection and then publishes on another, without waiting for the SUBACK,
+// expects to get the message. But when goroutines become ready together, Go runs the newest first. So the
+// first PUBLISH after an idle period yields to connections that became readable at the same time. It then
+// waits for connections woken before it, and for readers that are handling a SUBSCRIBE or UNSUBSCRIBE, though
+// not for their commits. Both waits are bounded, and a connection that publishes continuously is not delayed.
 type arrivals struct {
 	changing atomic.Int32 // readers handling a SUBSCRIBE or UNSUBSCRIBE
 }
 
 const (
-	// quietAfter is the silence after which a PUBLISH yields.
+	// quietAfter is the idle time after which a PUBLISH yields.
 	quietAfter = 100 * time.Microsecond
-	// maximumYields bounds its waiting: a hook may hold up a SUBSCRIBE for long.
+	// maximumYields limits the wait, since a hook may block a SUBSCRIBE for a long time.
 	maximumYields = 100
-	// yieldsPerPause is how often a yield is replaced by a pause of quietAfter.
+	// yieldsPerPause is the number of yields after which one is replaced by a sleep of quietAfter.
 	yieldsPerPause = 20
 )
 
-// wakeTicket is the place of a connection among those that the parker woke.
+// wakeTicket is a connection's position among those that the parker woke.
 type wakeTicket struct {
-	previous *wakeTicket // nil once this one is taken
+	previous *wakeTicket // nil once this one has started
 	started  atomic.Bool
 }
 
-// markStarted says that the connection has begun to handle what it was woken for, or
-// will not. Its reader calls it; nil is nobody's turn.
+// markStarted records that the connection has started handling its input, or never will. The connection's
+// reader calls it; t may be nil.
 func (t *wakeTicket) markStarted() {
 	if t != nil {
 		t.previous = nil
@@ -42,14 +42,14 @@ func (t *wakeTicket) markStarted() {
 	}
 }
 
-// previousStarted reports whether the one woken just before has taken its turn, as it does only
-// after those before it unless they are slow.
+// previousStarted reports whether the connection woken just before this one has started. That implies that
+// all earlier ones have too, unless they were too slow.
 func (t *wakeTicket) previousStarted() bool {
 	return t == nil || t.previous == nil || t.previous.started.Load()
 }
 
-// enter is called before a batch that begins with a packet of type t, with the caller's turn,
-// if any. If it returns true the caller must call leave, after the batch or sooner.
+// enter is called before a batch that starts with a packet of type t. ticket may be nil. If enter returns
+// true, the caller must call leave, at the end of the batch or sooner.
 func (a *arrivals) enter(t packets.Type, silence time.Duration, ticket *wakeTicket) (changes bool) {
 	defer ticket.markStarted()
 	switch {

@@ -6,18 +6,18 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// authExchange is an enhanced authentication under way [MQTT-4.12.0-2].
+// authExchange is an enhanced authentication in progress [MQTT-4.12.0-2].
 type authExchange struct {
 	connect *packets.Connect // nil when a connected client re-authenticates
 }
 
-// beginAuth starts the exchange a CONNECT with an Authentication Method asks for.
+// beginAuth starts enhanced authentication for a CONNECT with an Authentication Method.
 func (in *inbound) beginAuth(pk *packets.Connect) error {
 	in.auth = &authExchange{connect: pk}
 	return in.continueAuth(pk.Properties.AuthenticationData)
 }
 
-// continueAuth gives the client's data to the authenticators and sends their answer.
+// continueAuth passes the client's data to the authenticators and sends their response.
 func (in *inbound) continueAuth(data []byte) error {
 	c := in.client
 	reply, decision, err := in.askAuthenticators(data)
@@ -35,7 +35,7 @@ func (in *inbound) continueAuth(data []byte) error {
 		return c.appendPacket(authPacket(packets.CodeContinueAuthentication, *c.authMethod, reply)) // [MQTT-4.12.0-2]
 	case AuthDeny:
 		return packets.ErrNotAuthorized
-	default: // nobody knows the method
+	default: // no hook supports the method
 		return protocolErrorf(packets.ErrBadAuthenticationMethod, "the authentication method %q is not supported here", *c.authMethod) // [MQTT-4.12.0-1]
 	}
 }
@@ -52,7 +52,7 @@ func (in *inbound) askAuthenticators(data []byte) ([]byte, AuthDecision, error) 
 	return nil, AuthPass, nil
 }
 
-// countAuthDecision counts the outcome of an exchange; one still in progress has none.
+// countAuthDecision counts the outcome of an exchange, if it has finished.
 func (in *inbound) countAuthDecision(decision AuthDecision, err error) {
 	switch {
 	case err != nil || decision == AuthDeny:
@@ -62,8 +62,7 @@ func (in *inbound) countAuthDecision(decision AuthDecision, err error) {
 	}
 }
 
-// authenticated completes the exchange: by CONNACK, or by AUTH to a client that
-// was connected already.
+// authenticated completes the exchange with a CONNACK or, for a reauthentication, with an AUTH.
 func (in *inbound) authenticated(reply []byte) error {
 	pk := in.auth.connect
 	in.auth = nil

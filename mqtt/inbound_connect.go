@@ -36,8 +36,7 @@ func (in *inbound) handleFirst(first byte, body, _ []byte) error {
 	return err
 }
 
-// refuseOtherProtocol answers a client that sends HTTP or TLS to an MQTT port, and names the
-// right port.
+// refuseOtherProtocol answers a client that sends HTTP or TLS to an MQTT port, and names the right port.
 func (in *inbound) refuseOtherProtocol() error {
 	detected := wrongport.Of(in.buf)
 	if detected != wrongport.HTTP && detected != wrongport.TLS {
@@ -68,7 +67,7 @@ func (c *Client) identify(pk *packets.Connect) {
 	c.connectedAt = time.Now()
 	c.authMethod = nil
 	if pk.Properties.AuthenticationMethod != "" {
-		method := pk.Properties.AuthenticationMethod // pk is not kept
+		method := pk.Properties.AuthenticationMethod // copy it, since pk is not kept
 		c.authMethod = &method
 	}
 	c.responseInfo = pk.Properties.RequestResponseInformation == 1
@@ -86,7 +85,7 @@ func (c *Client) identify(pk *packets.Connect) {
 	}
 }
 
-// connect checks a CONNECT, has it authenticated and establishes the session.
+// connect validates a CONNECT, authenticates the client and establishes the session.
 func (in *inbound) connect(pk *packets.Connect) error {
 	c, s := in.client, in.server
 	if c.isCollector {
@@ -117,7 +116,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 			return err
 		}
 	}
-	if c.username != pk.Username { // a hook may name the client, by its certificate for example
+	if c.username != pk.Username { // a hook may set the user name, for example from the certificate
 		c.username = pk.Username
 		c.hookCache.Store(nil)
 		set = c.hooks()
@@ -135,7 +134,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 	return in.establishSession(pk, nil)
 }
 
-// checkConnect refuses what needs no hook to be refused.
+// checkConnect runs the checks that need no hook, and assigns a ClientID if the client sent none.
 func (c *Client) checkConnect(pk *packets.Connect) error {
 	capabilities, maximumQoS := &c.server.options.Capabilities, c.server.options.maximumQoS(c.listener)
 	switch {
@@ -172,13 +171,13 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 	return nil
 }
 
-// replaces reports whether a client takes the place of one that is connected.
+// replaces reports whether a client with this ID would take over an existing connection.
 func (s *Server) replaces(clientID string) bool {
 	_, connected := s.Client(clientID)
 	return connected
 }
 
-// newClientID makes an identifier that nobody else has [MQTT-3.1.3-6].
+// newClientID generates a unique ClientID [MQTT-3.1.3-6].
 func newClientID() string {
 	var b [11]byte
 	_, _ = rand.Read(b[:]) // crypto/rand never fails
@@ -193,7 +192,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		notify(c, pk)
 	}
 	if reason := c.endingReason(); reason != nil {
-		return reason // a hook closed the connection, or the time for the CONNECT is over
+		return reason // a hook closed the connection, or the CONNECT timeout expired
 	}
 	c.sessionExpiry = s.sessionExpiry(c, pk)
 	if c.sessionExpiry > 0 && s.options.Store != nil {
@@ -207,7 +206,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		return err
 	}
 	if will := c.will.Load(); will != nil {
-		own := *will // without the rest of the CONNECT, which would stay with it
+		own := *will // copy it, so that it does not keep the whole CONNECT reachable
 		c.will.Store(&own)
 	}
 	if will := c.will.Load(); will != nil && s.options.Store != nil {
@@ -244,7 +243,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		set.notifyEstablished(c, pk)
 		return nil
 	}
-	if a.present { // the rules or its address may have changed since it subscribed
+	if a.present { // the ACL or the client's address may have changed since it subscribed
 		s.recheckDeliveries(set, c)
 	}
 	s.recheckSince(c, in.epoch)
@@ -254,16 +253,16 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 	return nil
 }
 
-// notifyEstablished notifies hooks of a connection that has a session, as it does for
-// every connection whose end they will see.
+// notifyEstablished calls the OnSessionEstablished hooks. They must be called for every connection that
+// OnDisconnect will report.
 func (set *hookSet) notifyEstablished(c *Client, pk *packets.Connect) {
 	for _, notify := range set.onSessionEstablished {
 		notify(c, pk)
 	}
 }
 
-// checkConnackSize refuses, before a session is touched, a client whose Maximum Packet
-// Size leaves no room for what it must be told [MQTT-3.1.2-24].
+// checkConnackSize rejects a client whose Maximum Packet Size is too small for the CONNACK [MQTT-3.1.2-24].
+// It runs before any session is touched.
 func (c *Client) checkConnackSize(ack *packets.Connack) error {
 	if c.maximumPacketSize == 0 {
 		return nil
@@ -275,8 +274,8 @@ func (c *Client) checkConnackSize(ack *packets.Connack) error {
 	return err
 }
 
-// sessionExpiry is the Session Expiry Interval in force. A persistent session
-// of 3.x lives as long as the server allows.
+// sessionExpiry returns the effective Session Expiry Interval. An MQTT 3.x persistent session gets the
+// server's maximum.
 func (s *Server) sessionExpiry(c *Client, pk *packets.Connect) uint32 {
 	if c.isCollector {
 		return expiryNever
@@ -291,7 +290,7 @@ func (s *Server) sessionExpiry(c *Client, pk *packets.Connect) uint32 {
 	return maximum
 }
 
-// limitKeepAlive applies the server's Keep Alive to v5 clients, which are told
+// limitKeepAlive applies the server's Keep Alive to MQTT 5.0 clients, which learn it from the CONNACK
 // [MQTT-3.2.2-21].
 func (s *Server) limitKeepAlive(c *Client) {
 	if c.version == packets.V5 && !c.isCollector && s.exceedsKeepAlive(c.keepAlive) {
@@ -305,7 +304,7 @@ func (s *Server) exceedsKeepAlive(keepAlive uint16) bool {
 	return limit > 0 && (keepAlive == 0 || keepAlive > limit)
 }
 
-// watchKeepAlive replaces the CONNECT time-out by the Keep Alive.
+// watchKeepAlive replaces the CONNECT timeout with the Keep Alive timeout.
 func (s *Server) watchKeepAlive(c *Client) {
 	if c.keepAlive == 0 {
 		s.deadlines.stop(&c.deadline)
@@ -314,7 +313,8 @@ func (s *Server) watchKeepAlive(c *Client) {
 	s.deadlines.set(&c.deadline, s.clock.now()+c.keepAliveTimeout())
 }
 
-// connack accepts the client and tells a v5 client the server's limits and features.
+// connack builds the CONNACK for an accepted client. For MQTT 5.0 it announces the server's limits and
+// features.
 func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packets.Connack {
 	ack := new(packets.Connack)
 	if pk.Version != packets.V5 {
@@ -333,7 +333,7 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 		p.ServerKeepAlive = c.keepAlive
 	}
 	p.ReceiveMaximum = capabilities.ReceiveMaximum
-	if size := s.options.packetSize(c.listener); size < maxPacketSize { // else there is no limit but the protocol's
+	if size := s.options.packetSize(c.listener); size < maxPacketSize { // otherwise only the protocol's limit applies
 		p.MaximumPacketSize = min(size, maximumAnnouncedSize) // [MQTT-3.2.2-15]
 	}
 	p.TopicAliasMaximum = capabilities.TopicAliasMaximum
@@ -351,7 +351,7 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 		{capabilities.SharedSubAvailable, packets.PropSharedSubscriptionAvailable},
 	} {
 		if feature.availability == Unavailable {
-			p.Set(feature.property) // marked and zero: not available
+			p.Set(feature.property) // present with the value 0: not available
 		}
 	}
 	if info := s.options.ResponseInformation; info != "" && (c.responseInfo || capabilities.Compatibilities.AlwaysReturnResponseInfo) {
@@ -366,8 +366,8 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 	return ack
 }
 
-// refuseConnect answers a CONNECT that is refused, if its version has a code
-// for the reason, and returns the reason [MQTT-3.1.4-2].
+// refuseConnect sends the CONNACK for a rejected CONNECT, if the protocol version has a code for the reason,
+// and returns the reason [MQTT-3.1.4-2].
 func (in *inbound) refuseConnect(err error) error {
 	c := in.client
 	for _, notify := range c.hooks().onConnectRefused {
@@ -384,17 +384,17 @@ func (in *inbound) refuseConnect(err error) error {
 		if code != packets.ErrUseAnotherServer && code != packets.ErrServerMoved {
 			ack.Properties.ServerReference = ""
 		}
-	case code == packets.ErrUnsupportedProtocolVersion: // whoever asks for an unknown version gets 3.1.1's answer [MQTT311-3.1.2-2]
+	case code == packets.ErrUnsupportedProtocolVersion: // an unknown version gets a 3.1.1 CONNACK [MQTT311-3.1.2-2]
 		c.version = packets.V311
 	case code == packets.ErrMalformedPacket || code == packets.ErrProtocolError || code == packets.ErrImplementationSpecific:
 		return err // 3.x has no return code for it: the connection is closed
 	}
-	_ = c.appendPacket(ack) // a client that takes no packets gets none
+	_ = c.appendPacket(ack) // the connection is closed either way
 	return err
 }
 
-// publicReason is what a refused client may know. Access rules are
-// confidential, so their details stay in the log.
+// publicReason returns the Reason String for a rejected client. Details of authentication and ACL failures
+// are confidential and go only to the log.
 func publicReason(err error) string {
 	switch code := codeFor(err); code {
 	case packets.ErrBadUsernameOrPassword, packets.ErrNotAuthorized, packets.ErrBanned:

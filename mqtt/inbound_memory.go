@@ -5,8 +5,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// reservePartial counts what has come of a packet that is not complete, and refuses a large one
-// while memory is short.
+// reservePartial charges the received part of an incomplete large packet against the memory budget, and
+// rejects the packet if memory is short.
 func (in *inbound) reservePartial(size int) error {
 	if size <= buffer.Large {
 		return nil
@@ -18,8 +18,8 @@ func (in *inbound) reservePartial(size int) error {
 	return nil
 }
 
-// handleLarge handles a large packet. Its memory is counted before it is allocated: the buffer,
-// and what decoding makes of many small parts.
+// handleLarge handles a large packet. Before decoding, it charges the buffer and the decoded size, which can
+// be much greater if the packet has many small parts.
 func (in *inbound) handleLarge(first byte, body, frame []byte) error {
 	in.releaseMemory()
 	takes := cap(in.buf) + packets.DecodedSize(first, body, in.client.version)
@@ -32,10 +32,10 @@ func (in *inbound) handleLarge(first byte, body, frame []byte) error {
 	return err
 }
 
-// subscriptionSize is about what a subscription takes, with its place in the index.
+// subscriptionSize is the approximate memory of a subscription, including its index entry.
 const subscriptionSize = 300
 
-// reserveSubscriptions counts what the subscriptions of a SUBSCRIBE take if they are many.
+// reserveSubscriptions charges the memory for a SUBSCRIBE with many filters.
 func (in *inbound) reserveSubscriptions(filters int) error {
 	if takes := filters * subscriptionSize; takes > buffer.Large && !in.reserve(takes) {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory for %d subscriptions, which take %d bytes", filters, takes)
@@ -43,8 +43,8 @@ func (in *inbound) reserveSubscriptions(filters int) error {
 	return nil
 }
 
-// reserve counts n more bytes against the memory budget until release, and reports whether the
-// client may take them: within the budget, or because it resendsAll.
+// reserve charges n more bytes against the memory budget until releaseMemory. It reports whether the client
+// may use them, because they fit or because it is exempt (see resendsAll).
 func (in *inbound) reserve(n int) bool {
 	s := in.server
 	if s.options.MemoryBudget == 0 {
@@ -54,11 +54,11 @@ func (in *inbound) reserve(n int) bool {
 	return s.stats.held.Load()+s.stats.reading.Add(int64(n)) <= s.options.MemoryBudget || in.client.resendsAll()
 }
 
-// resendsAll reports whether the client is a collector or a member: if its connection ended, everything in
-// flight on it would come again.
+// resendsAll reports whether the client is a collector or a link. Closing such a connection to save memory
+// would not help, since everything in flight on it would be resent.
 func (c *Client) resendsAll() bool { return c.isCollector || c.isLink() }
 
-// releaseMemory gives back what reserve has taken.
+// releaseMemory undoes reserve.
 func (in *inbound) releaseMemory() {
 	if in.reserved != 0 {
 		in.server.stats.reading.Add(-in.reserved)
@@ -66,11 +66,11 @@ func (in *inbound) releaseMemory() {
 	}
 }
 
-// maximumIdleUserProperties is how many User Properties a connection keeps room for.
+// maximumIdleUserProperties is how many User Properties a connection keeps capacity for between batches.
 const maximumIdleUserProperties = 64
 
-// dropLargeBuffers drops what is kept for the next PUBLISH if the last ones were unusual: a silent
-// connection would hold their buffer and their many parts.
+// dropLargeBuffers discards the reusable PUBLISH buffers after unusually large packets, so that an idle
+// connection does not hold on to them.
 func (in *inbound) dropLargeBuffers() {
 	if cap(in.buf) > buffer.Burst || cap(in.publish.Properties.User) > maximumIdleUserProperties || cap(in.propertyBuf) > buffer.Large {
 		in.publish, in.propertyBuf = packets.Publish{}, nil

@@ -8,8 +8,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// handlePackets handles the complete packets at the start of b and returns how many
-// bytes they had.
+// handlePackets handles the complete packets at the start of b and returns the number of bytes consumed.
 func (in *inbound) handlePackets(b []byte) (used int, err error) {
 	if in.session() == nil {
 		if err := detectOtherProtocol(b); err != nil {
@@ -46,7 +45,7 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 		if len(frame) > buffer.Large {
 			handle = (*inbound).handleLarge
 		}
-		if err := handle(in, first, frame[n:], frame); err != nil && !errors.Is(err, errOutboundClosed) { // nobody reads an answer then
+		if err := handle(in, first, frame[n:], frame); err != nil && !errors.Is(err, errOutboundClosed) { // a reply that cannot be queued is no error: nobody would read it
 			return used, withCode(err)
 		}
 		if in.client.stopReason() != nil {
@@ -79,7 +78,7 @@ func (in *inbound) handleConnected(first byte, body, frame []byte) error {
 		return in.handlePublish(&in.publish, frame)
 	}
 	if t != packets.TypePubrel {
-		in.queueAcks() // answers leave in the order of what they answer
+		in.queueAcks() // replies are sent in the order of the requests
 	}
 	pk, err := packets.Decode(first, body, c.version)
 	if err != nil {
@@ -88,7 +87,7 @@ func (in *inbound) handleConnected(first byte, body, frame []byte) error {
 	return in.dispatch(pk)
 }
 
-// handleObserved handles a packet that hooks want to see.
+// handleObserved is the slow path for packets that OnPacketRead or OnPacketProcessed hooks must see.
 func (in *inbound) handleObserved(set *hookSet, first byte, body []byte) error {
 	pk, err := decodeForHooks(first, body, in.client.version)
 	if err != nil {
@@ -163,8 +162,8 @@ var otherProtocols = []struct{ start, says string }{
 	{"GET ", "an HTTP request: MQTT over WebSocket has a port of its own"},
 }
 
-// detectOtherProtocol immediately refuses a peer that does not speak MQTT. If parsed as
-// packets, some of that input would be waited on until the CONNECT timeout.
+// detectOtherProtocol immediately rejects a peer that does not speak MQTT. Parsed as MQTT, some of that input
+// would look like an incomplete packet and hang until the CONNECT timeout.
 func detectOtherProtocol(b []byte) error {
 	for _, p := range otherProtocols {
 		if bytes.HasPrefix(b, []byte(p.start)) {

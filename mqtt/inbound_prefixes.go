@@ -7,10 +7,12 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// plain is the subscription's filter without $exclusive/ or $history/ and its time. $share stays.
+// plain returns the subscription's filter without an $exclusive/ or $history/<time>/ prefix. A $share prefix
+// stays.
 func (sub *subscription) plain() string { return sub.filter[sub.prefix:] }
 
-// indexKey identifies the subscription among those with its plain filter, of which a session may have several.
+// indexKey identifies the subscription among those with the same plain filter. A session may have several,
+// with different prefixes.
 func (sub *subscription) indexKey() uint64 {
 	if sub.prefix == 0 {
 		return sub.session.key
@@ -19,10 +21,10 @@ func (sub *subscription) indexKey() uint64 {
 		session uint64
 		prefix  string
 	}
-	return maphash.Comparable(hashSeed, identity{sub.session.key, sub.filter[:sub.prefix]}) | 1<<63 // which no session's key has
+	return maphash.Comparable(hashSeed, identity{sub.session.key, sub.filter[:sub.prefix]}) | 1<<63 // no session key has the top bit set
 }
 
-// prefixOf returns the length of what a filter has before its plain one.
+// prefixOf returns the length of the prefix that plain strips from a filter.
 func (s *Server) prefixOf(filter string) uint16 {
 	p := s.Prefixes().ParseFilter(filter)
 	if p.Shared() || p.Topic == "" {
@@ -31,7 +33,7 @@ func (s *Server) prefixOf(filter string) uint16 {
 	return uint16(len(p.Prefix))
 }
 
-// filterRequest is what a client asks of one filter beyond the specification.
+// filterRequest is one filter of a SUBSCRIBE, with the extensions that it requests: exclusivity or history.
 type filterRequest struct {
 	plain     packets.Subscription
 	prefix    uint16
@@ -39,10 +41,10 @@ type filterRequest struct {
 	replay    *replay // nil: no history
 }
 
-// parseFilterRequest reads the prefix of a filter, and the User Property that asks for history.
+// parseFilterRequest parses a filter's prefix, and the User Property that requests history.
 func (c *Client) parseFilterRequest(wanted packets.Subscription, properties *packets.Properties) (w filterRequest, err error) {
 	s := c.server
-	if w.plain = wanted; c.isCollector || topics.ValidFilter(wanted.Filter) != nil { // grant refuses it
+	if w.plain = wanted; c.isCollector || topics.ValidFilter(wanted.Filter) != nil { // grant rejects an invalid filter
 		return w, nil
 	}
 	prefixes := s.Prefixes()

@@ -9,8 +9,8 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// subscribe handles SUBSCRIBE: each filter gets its own answer, in order
-// [MQTT-3.8.4-5] [MQTT-3.8.4-6], and retained messages follow the SUBACK.
+// subscribe handles SUBSCRIBE. Each filter gets its own Reason Code, in order [MQTT-3.8.4-5] [MQTT-3.8.4-6],
+// and retained messages follow the SUBACK.
 func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	c := in.client
 	defer in.releaseMemory()
@@ -24,7 +24,7 @@ func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	if c.version == packets.V31 {
 		acceptAll(ack, pk)
 	}
-	if !in.awaitMembers(ack) || !in.checkLeaseOrStop() { // retained messages follow, which another server may have replaced
+	if !in.awaitMembers(ack) || !in.checkLeaseOrStop() { // retained messages follow, and are stale if another server has taken over
 		return nil
 	}
 	if err := c.appendPacket(ack); err != nil {
@@ -35,8 +35,8 @@ func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	return nil
 }
 
-// requestSharedIfJoined requests the messages queued for other members of the shared subscriptions just
-// made. They follow the SUBACK.
+// requestSharedIfJoined requests the messages queued for offline subscribers of the shared subscriptions just
+// joined. They follow the SUBACK.
 func (in *inbound) requestSharedIfJoined() {
 	if in.joinedShare {
 		in.joinedShare = false
@@ -44,8 +44,7 @@ func (in *inbound) requestSharedIfJoined() {
 	}
 }
 
-// acceptAll hides refusals in a SUBACK, for which MQTT 3.1 has no code: a filter
-// that is refused is answered as if it were granted.
+// acceptAll reports rejected filters as granted, since MQTT 3.1 has no failure code in SUBACK.
 func acceptAll(ack *packets.Suback, pk *packets.Subscribe) {
 	for i, code := range ack.Codes {
 		if code.Failed() {
@@ -54,8 +53,7 @@ func acceptAll(ack *packets.Suback, pk *packets.Subscribe) {
 	}
 }
 
-// applySubscribe makes the subscriptions that are granted and returns the
-// answer to the client.
+// applySubscribe adds the subscriptions that are granted, and returns the SUBACK.
 func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error) {
 	c, s := in.client, in.server
 	if err := c.checkSubscribe(pk); err != nil {
@@ -104,7 +102,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		in.joinedShare = in.joinedShare || shared
 	}
 	switch err := in.addSubscriptions(granted); {
-	case unknownOutcome(err), err != nil && c.version == packets.V31: // which could not be told, and is right to try again
+	case unknownOutcome(err), err != nil && c.version == packets.V31: // no code can express this, so disconnect and let the client retry
 		return nil, storeRefusal(err)
 	case err != nil:
 		err = storeRefusal(err)
@@ -126,7 +124,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 	return ack, nil
 }
 
-// reasonList gathers why filters are refused, as far as a client is told.
+// reasonList builds the Reason String for rejected filters, up to its maximum length.
 type reasonList struct{ text string }
 
 func (r *reasonList) add(filter string, err error) {
@@ -153,11 +151,11 @@ func newSubscription(wanted packets.Subscription, qos byte, ids []uint32) *subsc
 	return sub
 }
 
-// subscriptionQuota is how many more subscriptions a session may have, during one SUBSCRIBE.
+// subscriptionQuota tracks how many more subscriptions a session may add during one SUBSCRIBE.
 type subscriptionQuota struct {
 	session *session
 	left    int
-	ample   bool                // left is enough for all of them
+	ample   bool                // left covers all filters of the SUBSCRIBE
 	taken   map[string]struct{} // filters of this SUBSCRIBE that were counted
 }
 
@@ -168,7 +166,7 @@ func (s *session) subscriptionQuota(wanted int) *subscriptionQuota {
 	return &subscriptionQuota{session: s, left: left, ample: left >= wanted || s.collector != nil}
 }
 
-// take counts a filter to which the session has no subscription yet.
+// take charges one subscription, unless the session already has the filter.
 func (p *subscriptionQuota) take(filter string) error {
 	if p.ample {
 		return nil
@@ -191,7 +189,7 @@ func (p *subscriptionQuota) take(filter string) error {
 	return protocolErrorf(packets.ErrQuotaExceeded, "this client has reached its limit of %d subscriptions", maximum)
 }
 
-// checkSubscribe finds errors that end the connection instead of failing one filter.
+// checkSubscribe returns the errors that close the connection instead of failing one filter.
 func (c *Client) checkSubscribe(pk *packets.Subscribe) error {
 	if c.inline {
 		return nil
@@ -208,7 +206,7 @@ func (c *Client) checkSubscribe(pk *packets.Subscribe) error {
 	return nil
 }
 
-// grant decides on one filter and returns the maximum QoS granted.
+// grant authorizes one filter and returns the maximum QoS granted.
 func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) {
 	capabilities := &c.server.options.Capabilities
 	if err := topics.ValidFilter(wanted.Filter); err != nil {
@@ -216,7 +214,7 @@ func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) 
 	}
 	_, filter, shared := topics.SplitShare(wanted.Filter)
 	switch {
-	case c.isCollector && shared: // members of a group get one message, not what collectors are told
+	case c.isCollector && shared: // messages for shared subscriptions lack the collector metadata
 		return 0, packets.ErrSharedSubscriptionsNotSupported
 	case c.isCollector:
 		return wanted.QoS, nil
@@ -244,7 +242,7 @@ func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) 
 	return qos, nil
 }
 
-// subackCode is the Reason Code of a refused filter for this client.
+// subackCode returns the Reason Code that this client gets for a rejected filter.
 func (c *Client) subackCode(err error) packets.Code {
 	code := codeFor(err)
 	if code == packets.ErrNotAuthorized && c.server.options.Capabilities.Compatibilities.ObscureNotAuthorized {
@@ -262,9 +260,8 @@ func (in *inbound) unsubscribe(pk *packets.Unsubscribe) error {
 	return in.client.appendPacket(ack)
 }
 
-// addSubscriptions makes those granted, and returns when they are stored if
-// the session is durable. With an error none of them stays; if its outcome is
-// unknown, some may be there after a crash.
+// addSubscriptions adds the granted subscriptions and, for a durable session, waits until they are stored. On
+// error all of them are reverted. If the outcome of the commit is unknown, some may reappear after a crash.
 func (in *inbound) addSubscriptions(granted []*subscription) error {
 	s, sess := in.server, in.session()
 	if sess.backlog == nil || len(granted) == 0 {
@@ -284,7 +281,7 @@ func (in *inbound) addSubscriptions(granted []*subscription) error {
 		return nil
 	}
 	var undone storeChanges
-	for i, sub := range slices.Backward(granted) { // a filter may be there twice
+	for i, sub := range slices.Backward(granted) { // in reverse, since a filter may occur twice
 		if before[i] != nil {
 			s.subscribe(sess, before[i].clone(), &undone)
 		} else {
@@ -299,8 +296,8 @@ func (in *inbound) addSubscriptions(granted []*subscription) error {
 	return err
 }
 
-// sameSubscriptions reports whether the session had the same subscriptions before, as when
-// its client resubscribes on every reconnect. The store has them.
+// sameSubscriptions reports whether the session already had identical subscriptions, as when its client
+// resubscribes on every reconnect. They are then already stored.
 func sameSubscriptions(before, granted []*subscription) bool {
 	for i, sub := range granted {
 		old := before[i]
@@ -317,8 +314,7 @@ func (s *session) subscriptionTo(filter string) *subscription {
 	return s.subscriptions.get(filter)
 }
 
-// awaitStore makes the reader wait until changes are stored; its output for
-// others is flushed first.
+// awaitStore flushes pending output and blocks the reader until changes are stored.
 func (in *inbound) awaitStore(changes *storeChanges) error {
 	in.endSubscriptionChange()
 	in.flush()
@@ -326,8 +322,8 @@ func (in *inbound) awaitStore(changes *storeChanges) error {
 	return in.server.await(changes, in.client.durability())
 }
 
-// applyUnsubscribe ends subscriptions and returns the answer to the client, or
-// an error if there is none for it.
+// applyUnsubscribe removes subscriptions and returns the UNSUBACK. An error means that no UNSUBACK can be
+// sent.
 func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe) (ack *packets.Unsuback, err error) {
 	c, s := in.client, in.server
 	set := c.hooks()
@@ -353,10 +349,9 @@ func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe) (ack *packets.Unsub
 	return ack, err
 }
 
-// finishUnsubscribe ends an UNSUBSCRIBE whose removals could not be stored: they hold
-// for now, but not for sure after a restart. 3.x has no code for that, and no
-// version has one for an unknown outcome, so the connection ends without an
-// UNSUBACK.
+// finishUnsubscribe handles a failure to store an UNSUBSCRIBE. The subscriptions are removed for now, but may
+// return after a restart. MQTT 3.x has no code for that, and no version has one for an unknown outcome, so in
+// those cases the connection is closed without an UNSUBACK.
 func (in *inbound) finishUnsubscribe(pk *packets.Unsubscribe, ack *packets.Unsuback, err error) error {
 	if err == nil {
 		return nil

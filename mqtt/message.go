@@ -7,30 +7,30 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Message is an Application Message that outlives the packet which brought it:
-// it is queued, in flight or retained. It is immutable; receivers share it.
+// Message is an Application Message that outlives its PUBLISH packet because it is queued, in flight or
+// retained. It is immutable and shared by its receivers.
 type Message struct {
 	// Topic is the Topic Name.
 	Topic string
 	// Payload must not be changed.
 	Payload []byte
-	// QoS is the publisher's; receivers get it capped at their granted QoS.
+	// QoS is the QoS of the PUBLISH. Each receiver gets it capped at its granted QoS.
 	QoS byte
 	// Retain reports whether the publisher set the RETAIN flag.
 	Retain bool
-	// version is the stamp that it has among members; it takes no more than the padding.
+	// version is the message's versionID among members. It fits into the struct's padding.
 	version [6]byte
-	// Origin is the ClientID of the publisher, "inline" for the program itself.
+	// Origin is the ClientID of the publisher, or "inline" for the embedding program.
 	Origin string
 
 	// properties are the encoded v5 properties forwarded unchanged, without
 	// their length and without expiry, alias and subscription identifiers.
 	properties []byte
-	// expires is when the message ends, on the server's clock; 0: never.
+	// expires is when the message expires; 0 means never.
 	expires instant
 }
 
-// size is what the message is counted as in queue limits, in bytes.
+// size returns the number of bytes that the message counts against queue limits.
 func (m *Message) size() int64 { return messageSize(m.Topic, m.Payload, m.properties) }
 
 func messageSize(topic string, payload, properties []byte) int64 {
@@ -84,9 +84,9 @@ func secondsLeft(expires, now instant) uint32 {
 	return uint32((time.Duration(expires-now) + time.Second - 1) / time.Second)
 }
 
-// appendForwarded appends to dst the properties of a PUBLISH that go on to the
-// receivers unaltered [MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16]
-// [MQTT-3.3.2-17] [MQTT-3.3.2-18] [MQTT-3.3.2-20], without their length.
+// appendForwarded appends to dst the properties of a PUBLISH that are forwarded to the receivers unaltered
+// [MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-18] [MQTT-3.3.2-20], without
+// their length.
 func appendForwarded(dst []byte, p packets.Properties) ([]byte, error) {
 	p.Unset(packets.PropMessageExpiryInterval)
 	p.Unset(packets.PropTopicAlias)

@@ -7,13 +7,13 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// preConnectLimit is the total input that connections without a session may hold: a CONNECT that is
-// not complete, or one whose password is being verified and what came behind it. If Go has a
-// memory limit, it is at most a sixteenth of that. What fits a small buffer does not count: each
-// connection may have one.
+// preConnectLimit returns the total input that connections without a session may buffer: incomplete CONNECTs,
+// and CONNECTs being authenticated along with the input behind them. If Go has a memory limit, the result is
+// at most a sixteenth of it. Input that fits into a small buffer is not counted, since every connection may
+// have one.
 func preConnectLimit(largest uint32) int {
 	const most = 32 << 20
-	limit := debug.SetMemoryLimit(-1) // changes nothing
+	limit := debug.SetMemoryLimit(-1) // only reads the limit
 	return max(int(min(limit/16, most)), 4*int(largest))
 }
 
@@ -22,7 +22,7 @@ var (
 	errPreConnectLimit   = protocolErrorf(packets.ErrServerBusy, "too many connections have a large, incomplete CONNECT pending")
 )
 
-// reservePreConnect counts what a connection without a session holds now.
+// reservePreConnect charges the input that a connection without a session has buffered.
 func (in *inbound) reservePreConnect(bytes int) error {
 	more := bytes - in.preConnectBytes
 	if bytes <= buffer.Small || more <= 0 {

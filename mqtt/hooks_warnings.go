@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// hookWarningLog is where the server warns that its hooks do not work as they appear to. The
-// warning must be seen even if no Logger is set.
+// hookWarningLog returns the logger for warnings about misconfigured hooks. They must be visible even if no
+// Logger is set.
 func hookWarningLog(opts *Options) *slog.Logger {
 	if opts != nil && opts.Logger != nil {
 		return opts.Logger
@@ -45,7 +45,7 @@ func (s *Server) warnAboutHooks() {
 	}
 }
 
-// decidesInOrder reports whether a hook may refuse clients or topics unless an earlier one allows them.
+// decidesInOrder reports whether a hook can deny clients or topics only if no earlier hook has allowed them.
 func decidesInOrder(hook any) bool {
 	switch h := hook.(type) {
 	case HookFuncs:
@@ -58,5 +58,6 @@ func decidesInOrder(hook any) bool {
 	return false
 }
 
-// isAllowHook reports whether a hook is an auth.AllowHook, whose package imports this one.
+// isAllowHook reports whether a hook is an auth.AllowHook. It compares the type name because that package
+// imports this one.
 func isAllowHook(hook any) bool { return fmt.Sprintf("%T", hook) == "*auth.AllowHook" }

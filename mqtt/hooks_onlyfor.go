@@ -6,19 +6,17 @@ import (
 	"sync/atomic"
 )
 
-// OnlyFor lets a hook choose its clients: it is not called for any other client
-// and adds no cost for them. Events that are not about a client, such as
-// OnStarted, are still delivered.
+// OnlyFor restricts a hook to certain clients. The hook is not called for other clients and adds no cost for
+// them. Events that are not about a client, such as OnStarted, are still delivered.
 type OnlyFor interface {
-	// OnlyFor is asked at the first event of a client after its CONNECT, or after
-	// hooks were added or removed, and the answer holds until then. A session
-	// without a connection is a client without address. It is called from many
-	// goroutines, and with locks held: it must return promptly, based on the
+	// OnlyFor is called at a client's first event after its CONNECT, and again after hooks are added or
+	// removed. The result is cached in between. An offline session is represented by a client without an
+	// address. OnlyFor is called from many goroutines, with locks held: it must return promptly, based on the
 	// client's identity, and must not call the server.
 	OnlyFor(c *Client) bool
 }
 
-// hooks returns the hooks that concern the client.
+// hooks returns the hooks that apply to the client.
 func (c *Client) hooks() (set *hookSet) {
 	if set = c.server.hooks.Load(); set.selective {
 		set = c.selectHooks(set)
@@ -26,7 +24,7 @@ func (c *Client) hooks() (set *hookSet) {
 	return
 }
 
-// selectHooks returns those of a set that concern the client.
+// selectHooks returns the subset of set that applies to the client.
 func (c *Client) selectHooks(set *hookSet) *hookSet {
 	if mine := c.hookCache.Load(); mine != nil && mine.generation == set.generation {
 		return mine
@@ -34,7 +32,7 @@ func (c *Client) selectHooks(set *hookSet) *hookSet {
 	return set.selectFor(c, &c.hookCache)
 }
 
-// hooks returns the hooks that concern the session's client. s.mu is held.
+// hooks returns the hooks that apply to the session's client. s.mu is held.
 func (s *session) hooks() (set *hookSet) {
 	if set = s.server.hooks.Load(); set.selective {
 		set = s.selectHooks(set)
@@ -52,8 +50,7 @@ func (s *session) selectHooks(set *hookSet) *hookSet {
 	return set.selectFor(s.offlineClient(), &s.hookCache)
 }
 
-// selectFor asks the selective hooks whether they want the client, and caches the
-// result.
+// selectFor calls OnlyFor on the hooks that implement it, and returns and caches the resulting subset.
 func (set *hookSet) selectFor(c *Client, chosen *atomic.Pointer[hookSet]) *hookSet {
 	found := make([]byte, 1+len(set.onlyFor))
 	if c.isCollector {
@@ -80,15 +77,15 @@ func (set *hookSet) selectFor(c *Client, chosen *atomic.Pointer[hookSet]) *hookS
 		}
 		mine, _ = set.subsets.LoadOrStore(string(found), some)
 	}
-	some, _ := mine.(*hookSet) // choices holds nothing else
+	some, _ := mine.(*hookSet) // subsets holds nothing else
 	chosen.Store(some)
 	return some
 }
 
-// skipped is the key in choices of the server's own hooks without one.
+// skipped is the key in subsets for the inline client's hooks minus one hook.
 type skipped struct{ hook any }
 
-// hooksWithout returns the hooks that concern the server's own client, except one.
+// hooksWithout returns the hooks that apply to the server's inline client, except for the given one.
 func (s *Server) hooksWithout(hook any) (*hookSet, error) {
 	all := s.hooks.Load()
 	if !canCompare(hook) || all.subsets == nil {
@@ -106,7 +103,7 @@ func (s *Server) hooksWithout(hook any) (*hookSet, error) {
 		}
 		rest, _ = all.subsets.LoadOrStore(skipped{hook}, joined)
 	}
-	set, _ := rest.(*hookSet) // choices holds nothing else
+	set, _ := rest.(*hookSet) // subsets holds nothing else
 	return set, nil
 }
 
@@ -114,7 +111,7 @@ func errUnknownHook(hook any) error {
 	return fmt.Errorf("%w: %T; add a pointer, and name the same pointer", ErrNoSuchHook, hook)
 }
 
-// without is the set without some of the selective hooks, given by number.
+// without returns the set minus the OnlyFor hooks whose index in onlyFor is unwanted.
 func (set *hookSet) without(unwanted func(chooser int) bool) *hookSet {
 	chooser := -1
 	hooks := slices.DeleteFunc(slices.Clone(set.hooks), func(hook any) bool {
@@ -126,7 +123,7 @@ func (set *hookSet) without(unwanted func(chooser int) bool) *hookSet {
 	})
 	some, err := newHookSet(hooks)
 	if err != nil {
-		return set // they joined once, so they do again
+		return set // cannot happen: these hooks were added successfully before
 	}
 	some.generation = set.generation
 	return some
