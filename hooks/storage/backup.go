@@ -32,13 +32,13 @@ const (
 	backupData     = "store"
 )
 
-// Backup copies a store that is in use into dir, which must not exist yet, reads
-// the copy back and records its contents. Everything that was done before the
-// call is in the backup, whole transactions only. It is complete when dir
-// exists: until then it has a temporary name, and after an error nothing is left
-// behind. The error matches errors.ErrUnsupported if the engine cannot copy
-// itself. Damaged records are copied as they are; the manifest counts them.
-// Reading back slows down while the rest of the program is busy.
+// Backup copies a live store into dir, which must not exist yet, then reads the copy back and records its
+// contents in a manifest. The backup contains every transaction that completed before the call, and no
+// partial one. It is built under a temporary name, so dir exists only once it is complete; after an error
+// nothing is left behind.
+//
+// The error matches errors.ErrUnsupported if the engine cannot make snapshots. Damaged records are copied as
+// they are, and counted in the manifest. Reading back is throttled while the rest of the program is busy.
 func Backup(source kv.Snapshotter, dir, engine string, open OpenDir) (*Manifest, error) {
 	m, err := backup(source, filepath.Clean(dir), engine, open)
 	if err != nil {
@@ -72,7 +72,7 @@ func backup(source kv.Snapshotter, dir, engine string, open OpenDir) (m *Manifes
 	return m, err
 }
 
-// pacedKV is read at a pace that leaves the processors to the broker.
+// pacedKV throttles reads, to leave CPU time for the broker.
 type pacedKV struct {
 	kv.KV
 	pace *yield.Pace
@@ -193,7 +193,7 @@ func makePartial(dir string) (string, error) {
 	return os.MkdirTemp(filepath.Dir(dir), filepath.Base(dir)+partialMark)
 }
 
-// partialMark separates the name of an unfinished directory from a number.
+// partialMark separates the name of an unfinished directory from its random suffix.
 const partialMark = ".partial-"
 
 // RemovePartial removes what Backup and Restore left in the directory parent when
@@ -218,7 +218,7 @@ func RemovePartial(parent string) (removed []string, err error) {
 	return removed, err
 }
 
-// finishPartial gives a complete directory its name.
+// finishPartial renames a complete directory to its final name.
 func finishPartial(partial, dir string) error {
 	if err := os.Chmod(partial, 0o750); err != nil { //nolint:gosec // a directory; the engines use the same mode
 		return err

@@ -17,7 +17,7 @@ const (
 	bodyKnown      = 1<<7 - 1
 )
 
-// appendBody appends a message. The payload takes what is left of the record.
+// appendBody appends a message. The payload fills the rest of the record.
 func appendBody(dst []byte, b *mqtt.StoredBody) []byte {
 	flags := b.QoS & 3
 	if b.Retain {
@@ -73,28 +73,28 @@ func (d *decoder) body(b *mqtt.StoredBody) error {
 		d.err = errFlags
 	}
 	payload := d.remaining()
-	if d.err != nil || d.skims {
+	if d.err != nil || d.validateOnly {
 		return d.err
 	}
-	// One allocation for two: there may be millions of messages.
+	// Two fields share each allocation, since there may be millions of messages.
 	var text strings.Builder
 	text.Grow(len(topic) + len(origin))
 	text.Write(topic)
 	text.Write(origin)
 	b.Topic, b.Origin = text.String()[:len(topic)], text.String()[len(topic):]
-	kept := append(make([]byte, 0, len(properties)+len(payload)), properties...)
-	kept = append(kept, payload...)
+	buf := append(make([]byte, 0, len(properties)+len(payload)), properties...)
+	buf = append(buf, payload...)
 	if n := len(properties); n > 0 {
-		b.Properties = kept[:n:n]
+		b.Properties = buf[:n:n]
 	}
-	if n := len(properties); len(kept) > n {
-		b.Payload = kept[n:]
+	if n := len(properties); len(buf) > n {
+		b.Payload = buf[n:]
 	}
 	return nil
 }
 
-// receiver is one session's claim to a shared body.
-type receiver struct{ session, place uint64 }
+// receiver identifies one queue entry that refers to a shared body.
+type receiver struct{ session, seq uint64 }
 
 // appendReceivers appends the receivers of a body. Sessions are delta encoded,
 // since those of a fan-out lie close together.
@@ -112,7 +112,7 @@ func appendReceivers(dst []byte, to []mqtt.StoredReference) []byte {
 // receivers calls f for each receiver in a record until f returns false.
 func (d *decoder) receivers(f func(receiver) bool) error {
 	n, session := d.uvarint(), uint64(0)
-	if n > uint64(len(d.rest))/2 { // each takes two bytes at least
+	if n > uint64(len(d.rest))/2 { // each takes at least two bytes
 		return errShort
 	}
 	for range n {

@@ -10,16 +10,16 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Inventory is what a store holds.
+// Inventory summarizes the contents of a store.
 type Inventory struct {
 	FormatVersion uint64              `json:"format_version"`
 	Records       map[Kind]KindCounts `json:"records"`
-	// Shared and Released are how many of the references name a body, and how
-	// many have none any more.
+	// Shared counts the references to a shared body. Released counts the references whose message was
+	// released after PUBREC.
 	Shared   int64 `json:"shared_references"`
 	Released int64 `json:"released_references"`
-	// Unneeded are bodies that no reference names, and Orphans the records of
-	// sessions that do not exist. The broker removes or ignores them.
+	// Unneeded counts the unreferenced bodies, and Orphans the records of sessions that do not exist. The
+	// broker removes or ignores them.
 	Unneeded int64 `json:"unneeded_bodies"`
 	Orphans  int64 `json:"orphans"`
 	Damaged  int64 `json:"damaged"`
@@ -33,7 +33,7 @@ type KindCounts struct {
 	Bytes   int64 `json:"bytes"` // of keys and values
 }
 
-// Problem is something that is wrong in a store.
+// Problem describes a damaged or inconsistent record.
 type Problem struct {
 	Key  []byte // of the record, or where a damaged block begins
 	Kind Kind
@@ -41,12 +41,12 @@ type Problem struct {
 	Loss string // what is lost as a result
 }
 
-// Error names the record, what is wrong with it and what that means.
+// Error names the record, the problem and its consequence.
 func (p *Problem) Error() string {
 	return fmt.Sprintf("%s record, key %q: %v: %s", p.Kind, p.Key, p.Err, p.Loss)
 }
 
-// Unwrap returns what is wrong.
+// Unwrap returns Err.
 func (p *Problem) Unwrap() error { return p.Err }
 
 // Check reads every record of an engine, verifies its checksum, its contents and
@@ -55,10 +55,10 @@ func (p *Problem) Unwrap() error { return p.Err }
 func Check(store kv.KV, name string, report func(*Problem)) (*Inventory, error) {
 	c := checker{store: store, report: report, digest: sha256.New(), found: &Inventory{Records: map[Kind]KindCounts{}}}
 	var err error
-	if c.sessions, err = numbers(store, name, prefixSession); err != nil { // session records sort before them
+	if c.sessions, err = numbers(store, name, prefixSession); err != nil { // collected first, because other records sort before session records
 		return nil, fmt.Errorf("check store %s: %w", name, err)
 	}
-	err = records(store, name, skimmer(), func(key, value []byte, r *Record, err error) bool {
+	err = records(store, name, validatingDecoder(), func(key, value []byte, r *Record, err error) bool {
 		c.record(key, value, r, err)
 		return c.failed == nil
 	})
@@ -72,7 +72,7 @@ func Check(store kv.KV, name string, report func(*Problem)) (*Inventory, error) 
 	return c.found, nil
 }
 
-// checker goes through a store.
+// checker holds the state of a Check.
 type checker struct {
 	store    kv.KV
 	report   func(*Problem)
@@ -84,8 +84,7 @@ type checker struct {
 	failed   error // the store cannot be read
 }
 
-// numbers returns the numbers that are keys of one kind, whether or not their records
-// can be read.
+// numbers returns the numbers in the keys with a prefix, whether or not their records can be read.
 func numbers(store kv.KV, name string, prefix byte) (map[uint64]bool, error) {
 	found := map[uint64]bool{}
 	from, to := prefixRange(prefix)
@@ -162,7 +161,7 @@ func (c *checker) reference(key []byte, r *Record) {
 		return
 	}
 	c.key = appendNumberKey(c.key[:0], prefixBody, r.SharedBody)
-	if !c.there(c.key) {
+	if !c.exists(c.key) {
 		c.problem(key, r.Kind, fmt.Errorf("body %d is missing", r.SharedBody), losses[prefixReference])
 	}
 }
@@ -171,7 +170,7 @@ func (c *checker) reference(key []byte, r *Record) {
 func (c *checker) receivers(r *Record) {
 	for _, to := range r.Receivers {
 		c.key = appendReferenceKey(c.key[:0], to.Session, to.Place)
-		if !c.there(c.key) {
+		if !c.exists(c.key) {
 			continue
 		}
 		if id, err := sharedIn(c.value); err != nil || id == r.Number {
@@ -181,9 +180,8 @@ func (c *checker) receivers(r *Record) {
 	c.found.Unneeded++
 }
 
-// there reports whether a key exists, whether or not it can be read, and puts
-// its value into c.value.
-func (c *checker) there(key []byte) bool {
+// exists reports whether a key exists, whether or not it can be read, and puts its value into c.value.
+func (c *checker) exists(key []byte) bool {
 	value, err := c.store.Get(key, c.value[:0])
 	_, damaged := errors.AsType[*kv.CorruptError](err)
 	switch {

@@ -18,15 +18,15 @@ var (
 	errKeyShape = errors.New("key has a wrong length")
 )
 
-// newerFormatError says that a newer release wrote a record.
+// newerFormatError means that a newer release wrote a record.
 type newerFormatError byte
 
 func (e newerFormatError) Error() string {
 	return fmt.Sprintf("record in format %d, this release reads format %d", byte(e), format)
 }
 
-// openRecord checks the seal and the format of a record and returns a decoder of what
-// is inside, whose slices are views into value.
+// openRecord verifies the checksum and the format of a record, and returns a decoder for its contents. The
+// decoder's slices are views into value.
 func openRecord(value []byte) (decoder, error) {
 	record, err := kv.Unseal(value)
 	switch {
@@ -47,8 +47,8 @@ func openRecord(value []byte) (decoder, error) {
 type decoder struct {
 	rest []byte
 	err  error
-	// skims says that messages are only checked: their topics, properties and payloads are not copied.
-	skims bool
+	// validateOnly skips copying the topics, properties and payloads of messages.
+	validateOnly bool
 }
 
 func (d *decoder) fail() { d.rest, d.err = nil, errShort }
@@ -83,7 +83,7 @@ func (d *decoder) varint() int64 {
 	return v
 }
 
-// bytes returns a view of a field with its length in front.
+// bytes returns a view of a length-prefixed field.
 func (d *decoder) bytes() []byte {
 	size := d.uvarint()
 	if size > uint64(len(d.rest)) {

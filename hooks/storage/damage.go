@@ -28,10 +28,10 @@ var losses = map[byte]string{
 
 // damageLog rate limits log lines about damage.
 type damageLog struct {
-	mu     sync.Mutex
-	since  time.Time
-	said   int
-	unsaid int
+	mu         sync.Mutex
+	since      time.Time
+	logged     int
+	suppressed int
 }
 
 // The limit: lines per period.
@@ -41,25 +41,25 @@ const (
 )
 
 // due reports whether to log now, and how many lines were suppressed.
-func (l *damageLog) due(now time.Time) (unsaid int, ok bool) {
+func (l *damageLog) due(now time.Time) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.since) >= damagePeriod {
-		l.since, l.said = now, 0
+		l.since, l.logged = now, 0
 	}
-	if l.said == damageLines {
-		l.unsaid++
+	if l.logged == damageLines {
+		l.suppressed++
 		return 0, false
 	}
-	l.said++
-	unsaid, l.unsaid = l.unsaid, 0
-	return unsaid, true
+	l.logged++
+	suppressed, l.suppressed = l.suppressed, 0
+	return suppressed, true
 }
 
 // damaged counts and logs a record that cannot be read. key may be nil.
 func (s *Store) damaged(key []byte, err error) {
 	s.counters.corruptions.Add(1)
-	unsaid, ok := s.damage.due(time.Now())
+	suppressed, ok := s.damage.due(time.Now())
 	if !ok {
 		return
 	}
@@ -67,25 +67,24 @@ func (s *Store) damaged(key []byte, err error) {
 	if len(key) > 0 {
 		loss = losses[key[0]]
 	}
-	s.log.Error("store record cannot be read", "key", fmt.Sprintf("%q", key), "err", err, "loss", loss, "not_logged", unsaid)
+	s.log.Error("store record cannot be read", "key", fmt.Sprintf("%q", key), "err", err, "loss", loss, "not_logged", suppressed)
 }
 
-// reader is what reading needs of an engine or its committer.
+// reader is the read interface of an engine or its committer.
 type reader interface {
 	Get(key, dst []byte) ([]byte, error)
 	Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) error
 }
 
-// walker reads around damage.
+// walker iterates over a store, skipping damaged records and blocks.
 type walker struct {
 	name    string // of the store
 	from    reader
 	damaged func(key []byte, err error)
 }
 
-// walk calls f for each key with from <= key < to that the engine can read, in
-// order, until f returns false. Damage that the engine meets is reported and
-// stepped over.
+// walk calls f for each key with from <= key < to that the engine can read, in order, until f returns false.
+// Damage is reported and skipped.
 func (w *walker) walk(from, to []byte, f func(key, value []byte) bool) error {
 	from = bytes.Clone(from)
 	for {
@@ -102,7 +101,7 @@ func (w *walker) walk(from, to []byte, f func(key, value []byte) bool) error {
 			from = append(last, 0)
 		}
 		w.damaged(from, damage)
-		if from, err = w.beyond(from, to, last != nil); err != nil || from == nil {
+		if from, err = w.skipDamage(from, to, last != nil); err != nil || from == nil {
 			return err
 		}
 	}

@@ -8,25 +8,25 @@ import (
 // fullness tracks whether writes that need space are being refused, and when
 // that was logged.
 type fullness struct {
-	full atomic.Bool
-	said atomic.Int64 // nanoseconds since 1970
+	full     atomic.Bool
+	loggedAt atomic.Int64 // nanoseconds since 1970
 }
 
-// fullSilence is how long logging is suppressed for a store that fills up
+// fullLogInterval is how long logging is suppressed for a store that fills up
 // repeatedly, as happens when clients alternately consume and send a little.
-const fullSilence = time.Minute
+const fullLogInterval = time.Minute
 
-// refused notes that a commit found no space. err names the store and the cure.
-func (s *Store) refused(err error) {
+// markFull records that a commit was rejected for lack of space. err names the store and the remedy.
+func (s *Store) markFull(err error) {
 	f := &s.fullness
-	now, said := time.Now().UnixNano(), f.said.Load()
-	if !f.full.Swap(true) && now-said > int64(fullSilence) && f.said.CompareAndSwap(said, now) {
+	now, loggedAt := time.Now().UnixNano(), f.loggedAt.Load()
+	if !f.full.Swap(true) && now-loggedAt > int64(fullLogInterval) && f.loggedAt.CompareAndSwap(loggedAt, now) {
 		s.log.Error("store is full: writes that need space are refused, everything else continues", "err", err)
 	}
 }
 
-// fitted notes that a commit which needs space found some.
-func (s *Store) fitted() {
+// markNotFull records that a commit that needs space has succeeded.
+func (s *Store) markNotFull() {
 	if s.fullness.full.Swap(false) {
 		s.log.Info("store has space again")
 	}

@@ -69,7 +69,7 @@ func decodeAgain(prefix byte, value []byte) ([]byte, error) {
 	case prefixReceivers:
 		var to []mqtt.StoredReference
 		err := d.receivers(func(r receiver) bool {
-			to = append(to, mqtt.StoredReference{Session: r.session, Place: r.place})
+			to = append(to, mqtt.StoredReference{Session: r.session, Place: r.seq})
 			return true
 		})
 		return appendReceivers(nil, to), err
@@ -161,16 +161,16 @@ func FuzzKeys(f *testing.F) {
 	f.Add(uint64(0), uint64(1), uint64(0))
 	f.Add(uint64(255), uint64(256), uint64(1))
 	f.Add(^uint64(0), ^uint64(0), ^uint64(0))
-	f.Fuzz(func(t *testing.T, session, other, place uint64) {
-		key := appendReferenceKey(nil, session, place)
+	f.Fuzz(func(t *testing.T, session, other, seq uint64) {
+		key := appendReferenceKey(nil, session, seq)
 		from, to := appendNumberKey(nil, prefixReference, session), appendEnd(nil, prefixReference, session)
 		if bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0 {
 			t.Errorf("%x is not between %x and %x", key, from, to)
 		}
-		if numberIn(key) != session || placeIn(key) != place {
-			t.Errorf("%x has %d and %d", key, numberIn(key), placeIn(key))
+		if numberIn(key) != session || seqIn(key) != seq {
+			t.Errorf("%x has %d and %d", key, numberIn(key), seqIn(key))
 		}
-		next := appendReferenceKey(nil, other, place)
+		next := appendReferenceKey(nil, other, seq)
 		if (session < other) != (bytes.Compare(key, next) < 0) {
 			t.Errorf("%d and %d sort as %x and %x", session, other, key, next)
 		}
@@ -191,25 +191,25 @@ func FuzzTracker(f *testing.F) {
 		left := map[uint64]int{}
 		id := uint64(0)
 		for i := 0; i+1 < len(steps); i += 2 {
-			session, place := uint64(steps[i]&3), uint64(steps[i+1]&7)
+			session, seq := uint64(steps[i]&3), uint64(steps[i+1]&7)
 			if steps[i]&4 == 0 {
 				id++
 				var to []mqtt.StoredReference
 				for k := range uint64(steps[i]>>3&3) + 1 {
-					to = append(to, mqtt.StoredReference{Session: session + k, Place: place})
-					delete(left, needed[spot{session + k, place}]) // replaced: the sweep's
-					needed[spot{session + k, place}] = id
+					to = append(to, mqtt.StoredReference{Session: session + k, Place: seq})
+					delete(left, needed[spot{session + k, seq}]) // replaced: the sweep's
+					needed[spot{session + k, seq}] = id
 				}
 				left[id] = len(to)
 				tr.add(id, to)
 				continue
 			}
-			s := settlement{session, place, place + 1}
+			s := removedRange{session, seq, seq + 1}
 			if steps[i]&8 != 0 {
 				s.from = 0
 			}
 			tr.mu.Lock()
-			tr.settleLocked([]settlement{s}, func(gone uint64) {
+			tr.releaseLocked([]removedRange{s}, func(gone uint64) {
 				for at, body := range needed {
 					taken := at.session == s.session && at.place >= s.from && at.place < s.to
 					if body == gone && !taken {

@@ -10,22 +10,22 @@ import (
 // The first byte of a key gives the kind of its record. Numbers in keys are
 // eight bytes, big-endian, so that keys sort as the numbers do.
 const (
-	prefixBody         = 'm' // body
-	prefixReceivers    = 'w' // body: who needs it
-	prefixReference    = 'q' // session, place
+	prefixBody         = 'm' // body number
+	prefixReceivers    = 'w' // body number; lists the references to that body
+	prefixReference    = 'q' // session, sequence number
 	prefixSession      = 's' // session
 	prefixSubscription = 'u' // session, filter
 	prefixReceived     = 'i' // session, packet identifier in two bytes
 	prefixRetained     = 'r' // topic
-	prefixDeleted      = 'd' // session whose queue is still to be removed
+	prefixDeleted      = 'd' // session whose records are still to be purged
 	prefixVersion      = 'v'
 	prefixTotals       = 't'
 	prefixSessions     = 'n' // first unused session number
 	prefixNote         = 'N' // notebook, key
 )
 
-// ignorable reports whether a release that does not know the kind of a key may serve without
-// its record: such kinds are capital letters.
+// ignorable reports whether a release that does not know a key's kind may run without its record. The
+// prefixes of such kinds are capital letters.
 func ignorable(key []byte) bool { return key[0] >= 'A' && key[0] <= 'Z' }
 
 var (
@@ -34,16 +34,16 @@ var (
 	keySessions = []byte{prefixSessions}
 )
 
-// longText is the length at which a string in a key is replaced by its hash.
-// A zero byte, which no topic and no filter contains, marks the hash.
-const longText = 16 << 10
+// hashedKeyLength is the length at which a string in a key is replaced by its hash. A zero byte, which no
+// topic or filter contains, marks the hash.
+const hashedKeyLength = 16 << 10
 
 func appendNumberKey(dst []byte, prefix byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, prefix), n)
 }
 
-func appendReferenceKey(dst []byte, session, place uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendNumberKey(dst, prefixReference, session), place)
+func appendReferenceKey(dst []byte, session, seq uint64) []byte {
+	return binary.BigEndian.AppendUint64(appendNumberKey(dst, prefixReference, session), seq)
 }
 
 func appendReceivedKey(dst []byte, session uint64, packetID uint16) []byte {
@@ -59,7 +59,7 @@ func appendRetainedKey(dst []byte, topic string) []byte {
 }
 
 func appendText(dst []byte, text string) []byte {
-	if len(text) < longText {
+	if len(text) < hashedKeyLength {
 		return append(dst, text...)
 	}
 	sum := sha256.Sum256([]byte(text))
@@ -79,8 +79,7 @@ func appendEnd(dst []byte, prefix byte, session uint64) []byte {
 	return dst // not reached: no prefix is 0xff
 }
 
-// numberIn returns the number after the prefix of a key; it has at least nine
-// bytes.
+// numberIn returns the number after the prefix of a key, which must have at least nine bytes.
 func numberIn(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }
 
 const (

@@ -16,7 +16,7 @@ import (
 // are deleted. Sessions without a ClientID have ended; all of them are returned.
 func (s *Store) Load() (*mqtt.StoredState, error) {
 	var state *mqtt.StoredState
-	var retained parts[mqtt.StoredBody]
+	var retained chunkedList[mqtt.StoredBody]
 	err := s.LoadParts(
 		func(rest *mqtt.StoredState) { state = rest },
 		func(body *mqtt.StoredBody) { retained.add(*body) })
@@ -34,7 +34,7 @@ func (s *Store) LoadParts(rest func(*mqtt.StoredState), retained func(*mqtt.Stor
 	var failed error
 	var wg sync.WaitGroup
 	wg.Go(func() { failed = l.loadRetained(retained) })
-	err := inTurn(l.loadSessions, l.loadSubscriptions, l.loadReceived, l.loadTotals, l.loadMark)
+	err := runSteps(l.loadSessions, l.loadSubscriptions, l.loadReceived, l.loadTotals, l.loadMark)
 	if err == nil {
 		rest(l.state)
 	}
@@ -47,8 +47,8 @@ func (s *Store) LoadParts(rest func(*mqtt.StoredState), retained func(*mqtt.Stor
 	return nil
 }
 
-// inTurn runs steps in order until one fails.
-func inTurn(steps ...func() error) error {
+// runSteps runs steps in order until one fails.
+func runSteps(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -57,8 +57,8 @@ func inTurn(steps ...func() error) error {
 	return nil
 }
 
-// Used reports whether a server has used the store, or an import was completed: whether
-// it has a PutTotals.
+// Used reports whether a server has used the store or an import was completed, that is, whether PutTotals has
+// been committed.
 func (s *Store) Used() (bool, error) {
 	_, err := s.committer.Get(keyTotals, nil)
 	if errors.Is(err, kv.ErrNotFound) {
@@ -81,11 +81,11 @@ func (s *Store) Empty() (bool, error) {
 	return true, nil
 }
 
-// loader gathers the state.
+// loader holds the state of a Load.
 type loader struct {
 	store    *Store
 	state    *mqtt.StoredState
-	sessions map[uint64]string // ClientIDs of those returned
+	sessions map[uint64]string // the ClientIDs of the loaded sessions
 	stale    []uint64
 	mark     uint64
 }
@@ -99,7 +99,7 @@ func (l *loader) scan(prefix byte, f func(key []byte, d decoder) error) error {
 }
 
 func (l *loader) loadSessions() error {
-	var parts parts[mqtt.StoredSession]
+	var parts chunkedList[mqtt.StoredSession]
 	err := l.scan(prefixSession, func(key []byte, d decoder) error {
 		if len(key) != numberKeySize {
 			return errKeyShape
@@ -133,7 +133,7 @@ func (l *loader) loadSessions() error {
 }
 
 func (l *loader) loadSubscriptions() error {
-	var parts parts[mqtt.StoredSubscription]
+	var parts chunkedList[mqtt.StoredSubscription]
 	err := l.scan(prefixSubscription, func(key []byte, d decoder) error {
 		if len(key) < numberKeySize {
 			return errKeyShape
@@ -179,24 +179,24 @@ func (l *loader) loadRetained(f func(*mqtt.StoredBody)) error {
 	})
 }
 
-// parts gathers a list whose length is not known: copying a large one over and
-// over as it grows took most of the time of loading it.
-type parts[T any] struct {
+// chunkedList collects a list of unknown length in chunks. Copying a large slice repeatedly as it grew took
+// most of the load time.
+type chunkedList[T any] struct {
 	full [][]T
 	last []T
 }
 
-const partSize = 4096
+const chunkSize = 4096
 
-func (p *parts[T]) add(x T) {
-	if len(p.last) == partSize {
+func (p *chunkedList[T]) add(x T) {
+	if len(p.last) == chunkSize {
 		p.full = append(p.full, p.last)
-		p.last = make([]T, 0, partSize)
+		p.last = make([]T, 0, chunkSize)
 	}
 	p.last = append(p.last, x)
 }
 
-func (p *parts[T]) joined() []T { return slices.Concat(append(p.full, p.last)...) }
+func (p *chunkedList[T]) joined() []T { return slices.Concat(append(p.full, p.last)...) }
 
 func (l *loader) loadTotals() error {
 	return l.scan(prefixTotals, func(_ []byte, d decoder) (err error) {
@@ -205,14 +205,14 @@ func (l *loader) loadTotals() error {
 	})
 }
 
-// farAhead is added to the highest session number if the mark is damaged.
-const farAhead = 1 << 32
+// markSafetyGap is added to the highest session number if the high-water mark is damaged.
+const markSafetyGap = 1 << 32
 
 func (l *loader) loadMark() error {
 	mark, err := l.storedMark()
 	if damage, ok := errors.AsType[*damagedMarkError](err); ok {
 		l.store.damaged(keySessions, damage.error)
-		l.mark += farAhead
+		l.mark += markSafetyGap
 	} else if err != nil {
 		return err
 	}
@@ -224,10 +224,10 @@ func (l *loader) loadMark() error {
 	return nil
 }
 
-// damagedMarkError says that the mark exists but cannot be read.
+// damagedMarkError means that the high-water mark exists but cannot be read.
 type damagedMarkError struct{ error }
 
-// storedMark returns the mark, 0 if there is none.
+// storedMark returns the high-water mark of session numbers, or 0 if there is none.
 func (l *loader) storedMark() (mark uint64, err error) {
 	value, err := l.store.committer.Get(keySessions, nil)
 	if errors.Is(err, kv.ErrNotFound) {
@@ -248,7 +248,7 @@ func (l *loader) storedMark() (mark uint64, err error) {
 	return mark, nil
 }
 
-// deleteSessions removes sessions that are not to be returned.
+// deleteSessions deletes sessions that newer ones have replaced.
 func (s *Store) deleteSessions(stale []uint64) {
 	for part := range slices.Chunk(stale, 1000) {
 		t := s.Begin()

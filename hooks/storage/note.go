@@ -7,20 +7,21 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Note is a record of a notebook, for people and tools.
+// Note is a decoded notebook record, for inspection tools. A notebook is a key-value bucket; see
+// mqtt.Notebook.
 type Note struct {
 	Notebook string `json:"notebook"`
 	Key      []byte `json:"key"`
 	Value    []byte `json:"value"`
 }
 
-// appendNoteKey appends the key of a note. The name is length-prefixed, so that no
-// notebook's keys lie among those of another.
+// appendNoteKey appends the store key of a notebook record. The name is length-prefixed, so that the keys of
+// different notebooks never interleave.
 func appendNoteKey(dst []byte, notebook, key string) []byte {
 	return append(appendField(append(dst, prefixNote), notebook), key...)
 }
 
-// noteRange returns the keys of the store between which the notes with from <= key < to lie.
+// noteRange returns the range of store keys for a notebook's records with from <= key < to.
 func noteRange(notebook, from, to string) (first, end []byte) {
 	first, end = appendNoteKey(nil, notebook, from), appendNoteKey(nil, notebook, to)
 	if to == "" {
@@ -29,17 +30,18 @@ func noteRange(notebook, from, to string) (first, end []byte) {
 	return first, end
 }
 
-// IsNote reports whether a key is that of a note.
+// IsNote reports whether a key belongs to a notebook record.
 func IsNote(key []byte) bool { return len(key) > 0 && key[0] == prefixNote }
 
-// RunEnd returns the first key after the run that a key is in, nil if there is none. A run is a kind of record,
-// a notebook, or the messages of one history. Each grows by itself, so an engine may do well to keep them apart.
+// RunEnd returns the first key after the run that contains key, or nil if there is none. A run is a
+// contiguous key range: one kind of record, one notebook, or the messages of one history. Each grows
+// independently, so an engine may benefit from keeping them in separate files.
 func RunEnd(key []byte) []byte {
 	n := min(1, len(key))
 	if len(key) > 1 && key[0] == prefixNote && key[1] < 0x80 && len(key) >= 2+int(key[1]) {
 		n = 2 + int(key[1])
 		if i := bytes.IndexByte(key[n:], 0); i >= 0 && string(key[2:n]) == "messages" {
-			n = min(len(key), n+i+2) // its name, 0, and whether they are messages or figures
+			n = min(len(key), n+i+2) // the history's name, a zero byte, and a byte that selects messages or statistics
 		}
 	}
 	return kv.PrefixEnd(key[:n])
@@ -73,7 +75,7 @@ func (t *tx) DeleteNotes(notebook, from, to string) {
 	t.batch.DeleteRange(noteRange(notebook, from, to))
 }
 
-// decodeNote parses the key of a note, and returns the note with its value.
+// decodeNote parses the key of a notebook record, and returns it with its value.
 func decodeNote(key, value []byte) (*Note, error) {
 	d := decoder{rest: key[1:]}
 	notebook := d.bytes()

@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Options configure a Store. The zero value is valid.
+// Options configures a Store. The zero value is valid.
 type Options struct {
 	// Name identifies the store in messages: engine and location. "store" if empty.
 	Name string
@@ -15,13 +15,11 @@ type Options struct {
 	Logger *slog.Logger
 	// Commit tunes the group committer. Its OnState is called in addition to the store's.
 	Commit kv.Options
-	// SweepAfter is how long after New the store looks for message bodies that
-	// nobody needs any more, and the minimum time between two such sweeps
-	// unless the store is full; default 1 min.
+	// SweepAfter is the delay from New to the first sweep, the garbage collection of unreferenced message
+	// bodies. It is also the minimum time between two sweeps, unless the store is full. Default 1 min.
 	SweepAfter time.Duration
-	// TrackedReferences bounds how many references to shared bodies are
-	// remembered, so that a body is deleted with the last of them; the sweep
-	// finds the others. Default 262,144, at most about 16 MiB.
+	// TrackedReferences limits how many references to shared bodies are counted in memory, so that a body can
+	// be deleted with its last reference; the sweep finds the others. Default 262,144, at most about 16 MiB.
 	TrackedReferences int
 }
 

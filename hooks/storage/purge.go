@@ -6,44 +6,43 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// purge removes what belonged to deleted sessions in the background: a session
-// may have millions of messages. Until then nobody asks for it, since session
-// numbers are not reused.
+// purge removes the records of deleted sessions in the background, because a session may have millions of
+// messages. Nothing reads them in the meantime, since session numbers are not reused.
 type purge struct {
 	wake chan struct{} // capacity 1
 }
 
-// note schedules the removal of sessions whose deletion has been committed.
-func (p *purge) note() {
+// schedule wakes the purge after the deletion of a session has been committed.
+func (p *purge) schedule() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
 	}
 }
 
-// The number of keys in one portion of a purge, and the pause after it.
+// The number of keys in one purge batch, and the pause after it.
 const (
-	purgePortion = 2000
-	purgePause   = 20 * time.Millisecond
-	purgeDelay   = time.Second      // after it was asked for
-	purgeAgain   = 10 * time.Second // after an error
+	purgeBatchKeys  = 2000
+	purgePause      = 20 * time.Millisecond
+	purgeDelay      = time.Second      // after it was scheduled
+	purgeRetryDelay = 10 * time.Second // after an error
 )
 
-// purgeSessionCost is how many keys a session counts for besides its own. Looking for them takes
-// time also where there are none, and Close waits for a portion.
+// purgeSessionCost is how many keys a session counts as in addition to its own. Looking for keys takes time
+// even if there are none, and Close waits for the current batch.
 const purgeSessionCost = 4
 
-// runPurge is started by New and ends at Close.
+// runPurge is started by New and stopped by Close.
 func (s *Store) runPurge() {
 	for delay := purgeDelay; s.pause(delay); {
 		var err error
 		for more := true; more; {
-			if more, err = s.purgePortion(); err != nil || more && !s.pause(purgePause) {
+			if more, err = s.purgeBatch(); err != nil || more && !s.pause(purgePause) {
 				break
 			}
 		}
 		if err != nil {
-			delay = purgeAgain
+			delay = purgeRetryDelay
 			continue
 		}
 		delay = purgeDelay
@@ -55,18 +54,18 @@ func (s *Store) runPurge() {
 	}
 }
 
-// purgePortion removes one portion and reports whether there may be more.
-func (s *Store) purgePortion() (more bool, err error) {
+// purgeBatch removes one batch of keys, and reports whether there may be more.
+func (s *Store) purgeBatch() (more bool, err error) {
 	p := purgePass{store: s}
 	from, to := prefixRange(prefixDeleted)
-	err = s.committer.Range(from, to, false, func(note, _ []byte) bool {
+	err = s.committer.Range(from, to, false, func(tombstone, _ []byte) bool {
 		more = true
-		return p.session(note)
+		return p.session(tombstone)
 	})
 	if err != nil || p.failed != nil || !more {
 		return false, firstOf(err, p.failed)
 	}
-	defer s.sweep.noteRemoval()
+	defer s.sweep.recordRemoval()
 	return true, s.await(&p.batch, kv.Lazy)
 }
 
@@ -77,7 +76,7 @@ func firstOf(a, b error) error {
 	return b
 }
 
-// purgePass gathers one portion.
+// purgePass collects the deletions for one batch.
 type purgePass struct {
 	store  *Store
 	batch  kv.Batch
@@ -85,27 +84,27 @@ type purgePass struct {
 	failed error
 }
 
-// session removes what the note is about, and the note if that was all. It
-// reports whether there is room for another one.
-func (p *purgePass) session(note []byte) bool {
-	if len(note) == numberKeySize {
-		session := numberIn(note)
+// session removes the records of the session that a tombstone names, and the tombstone too if none is left.
+// It reports whether the batch has room for another session.
+func (p *purgePass) session(tombstone []byte) bool {
+	if len(tombstone) == numberKeySize {
+		session := numberIn(tombstone)
 		for _, prefix := range []byte{prefixSubscription, prefixReceived, prefixReference} {
 			if !p.remove(appendNumberKey(nil, prefix, session), appendEnd(nil, prefix, session)) {
 				return false
 			}
 		}
 	}
-	p.batch.Delete(note)
+	p.batch.Delete(tombstone)
 	p.keys += purgeSessionCost
-	return p.keys < purgePortion
+	return p.keys < purgeBatchKeys
 }
 
 // remove removes a range, key by key if it is small: an engine may delete a
 // range at once, but reads get slower with each recently deleted range. It
 // reports whether the range is now empty.
 func (p *purgePass) remove(from, to []byte) bool {
-	room := purgePortion - p.keys
+	room := purgeBatchKeys - p.keys
 	p.failed = p.store.committer.Range(from, to, false, func(key, _ []byte) bool {
 		p.keys++
 		room--

@@ -16,7 +16,7 @@ func (s *Store) Queue(session, from, to uint64, f func(*mqtt.StoredDelivery) boo
 		if len(key) != referenceKeySize {
 			return true, errKeyShape
 		}
-		delivery := &mqtt.StoredDelivery{Reference: mqtt.StoredReference{Session: session, Place: placeIn(key)}}
+		delivery := &mqtt.StoredDelivery{Reference: mqtt.StoredReference{Session: session, Place: seqIn(key)}}
 		id, err := d.delivery(delivery)
 		if err != nil {
 			return true, err
@@ -42,7 +42,7 @@ func (s *Store) Queue(session, from, to uint64, f func(*mqtt.StoredDelivery) boo
 func (s *Store) QueueEnds(session uint64) (first, last mqtt.StoredReference, err error) {
 	from, to := appendNumberKey(nil, prefixReference, session), appendEnd(nil, prefixReference, session)
 	err = s.records.scan(from, to, func(key []byte, d decoder) (bool, error) {
-		err := d.end1(key, &first)
+		err := d.queueEnd(key, &first)
 		return err != nil, err
 	})
 	if err != nil || first.Place == 0 && first.Session == 0 {
@@ -51,18 +51,18 @@ func (s *Store) QueueEnds(session uint64) (first, last mqtt.StoredReference, err
 	err = s.committer.Range(from, to, true, func(key, value []byte) bool {
 		d, bad := openRecord(value)
 		if bad == nil {
-			bad = d.end1(key, &last)
+			bad = d.queueEnd(key, &last)
 		}
 		return bad != nil
 	})
 	if _, damaged := errors.AsType[*kv.CorruptError](err); damaged {
-		err = s.records.scan(from, to, func(key []byte, d decoder) (bool, error) { return true, d.end1(key, &last) })
+		err = s.records.scan(from, to, func(key []byte, d decoder) (bool, error) { return true, d.queueEnd(key, &last) })
 	}
 	return first, last, err
 }
 
-// end1 reads the reference of key without its message.
-func (d *decoder) end1(key []byte, r *mqtt.StoredReference) error {
+// queueEnd decodes the reference at key, without its message.
+func (d *decoder) queueEnd(key []byte, r *mqtt.StoredReference) error {
 	if len(key) != referenceKeySize {
 		return errKeyShape
 	}
@@ -70,15 +70,15 @@ func (d *decoder) end1(key []byte, r *mqtt.StoredReference) error {
 	if _, err := d.reference(&got); err != nil {
 		return err
 	}
-	got.Session, got.Place = numberIn(key), placeIn(key)
+	got.Session, got.Place = numberIn(key), seqIn(key)
 	*r = got
 	return nil
 }
 
-// placeIn returns the place in the key of a reference.
-func placeIn(key []byte) uint64 { return binary.BigEndian.Uint64(key[numberKeySize:]) }
+// seqIn returns the sequence number in the key of a reference.
+func seqIn(key []byte) uint64 { return binary.BigEndian.Uint64(key[numberKeySize:]) }
 
-// bodyReader reads shared bodies for one Queue.
+// bodyReader reads the shared bodies for one call of Queue.
 type bodyReader struct {
 	store      *Store
 	key, value []byte
@@ -88,7 +88,7 @@ type bodyReader struct {
 // reference has been removed meanwhile; found is false then. An error means that
 // the store cannot be read at all.
 func (r *bodyReader) read(reference []byte, id uint64, body *mqtt.StoredBody) (found bool, err error) {
-	if r.store.held.find(id, body) {
+	if r.store.bodies.find(id, body) {
 		return true, nil
 	}
 	r.key = appendNumberKey(r.key[:0], prefixBody, id)
@@ -102,7 +102,7 @@ func (r *bodyReader) read(reference []byte, id uint64, body *mqtt.StoredBody) (f
 			r.store.damaged(r.key, err)
 			return false, nil
 		}
-		r.store.held.add(id, body)
+		r.store.bodies.add(id, body)
 		return true, nil
 	}
 	_, damaged := errors.AsType[*kv.CorruptError](err)

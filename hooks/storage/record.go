@@ -36,13 +36,12 @@ var kinds = map[byte]Kind{
 	prefixNote: KindNote,
 }
 
-// Record is one record with its contents, for people and tools. Only the fields
-// that its kind has are set.
+// Record is a decoded record, for inspection tools. Only the fields of its kind are set.
 type Record struct {
 	Kind         Kind                     `json:"kind"`
 	Key          string                   `json:"key"` // hexadecimal
 	Bytes        int                      `json:"bytes"`
-	Number       uint64                   `json:"number,omitempty"` // session, body, version or mark
+	Number       uint64                   `json:"number,omitempty"` // session number, body number, format version or high-water mark
 	Place        uint64                   `json:"place,omitempty"`
 	PacketID     uint16                   `json:"packet_id,omitempty"`
 	Session      *mqtt.StoredSession      `json:"session,omitempty"`
@@ -57,22 +56,22 @@ type Record struct {
 	Note         *Note                    `json:"note,omitempty"`
 }
 
-// Receiver is one of the places at which a shared body is queued.
+// Receiver is a queue entry that refers to a shared body. Place is its sequence number in the session's
+// queue.
 type Receiver struct {
 	Session uint64 `json:"session"`
 	Place   uint64 `json:"place"`
 }
 
-// DecodeRecord parses a key and its value. An error says what is wrong with
-// them; kind and key of the result are set regardless.
+// DecodeRecord parses a key and its value. The result's Kind and Key are set even on error.
 func DecodeRecord(key, value []byte) (*Record, error) {
 	r := &Record{Key: hex.EncodeToString(key)}
 	return r, r.read(key, value, false)
 }
 
-// read fills in an empty record, but for its key. If it skims, it finds the same errors and
-// leaves out Message and Reference.
-func (r *Record) read(key, value []byte, skims bool) error {
+// read fills in an empty record, except for its Key. With validateOnly it finds the same errors, but leaves
+// out Message and Reference.
+func (r *Record) read(key, value []byte, validateOnly bool) error {
 	r.Kind, r.Bytes = KindUnknown, len(key)+len(value)
 	if len(key) == 0 {
 		return errKeyShape
@@ -102,11 +101,11 @@ func (r *Record) read(key, value []byte, skims bool) error {
 		r.Note, err = decodeNote(key, d.rest)
 		return err
 	}
-	d.skims = skims
+	d.validateOnly = validateOnly
 	return r.readContents(d)
 }
 
-// keySizes are the lengths of keys of fixed length.
+// keySizes holds the lengths of fixed-length keys.
 var keySizes = map[Kind]int{
 	KindSession: numberKeySize, KindReceived: receivedKeySize, KindReference: referenceKeySize, KindBody: numberKeySize,
 	KindReceivers: numberKeySize, KindDeleted: numberKeySize, KindTotals: 1, KindVersion: 1, KindSessions: 1,
@@ -122,7 +121,7 @@ func (r *Record) readKey(key []byte) error {
 	}
 	switch r.Kind {
 	case KindReference:
-		r.Place = placeIn(key)
+		r.Place = seqIn(key)
 	case KindReceived:
 		r.PacketID = packetIDIn(key)
 	default:
@@ -141,14 +140,14 @@ func (r *Record) readContents(d decoder) (err error) {
 	case KindReference:
 		return r.readReference(d)
 	case KindBody, KindRetained:
-		if d.skims {
+		if d.validateOnly {
 			return d.body(new(mqtt.StoredBody))
 		}
 		r.Message = new(mqtt.StoredBody)
 		return d.body(r.Message)
 	case KindReceivers:
 		return d.receivers(func(to receiver) bool {
-			r.Receivers = append(r.Receivers, Receiver{to.session, to.place})
+			r.Receivers = append(r.Receivers, Receiver{to.session, to.seq})
 			return true
 		})
 	case KindTotals:
@@ -168,7 +167,7 @@ func (r *Record) readReference(d decoder) (err error) {
 	if r.SharedBody, err = d.delivery(&delivery); err != nil {
 		return err
 	}
-	if r.Released = delivery.Released; d.skims {
+	if r.Released = delivery.Released; d.validateOnly {
 		return nil
 	}
 	r.Reference = new(delivery.Reference)
@@ -186,9 +185,9 @@ func Records(store kv.KV, name string, f func(key, value []byte, r *Record, err 
 	return records(store, name, DecodeRecord, f)
 }
 
-// skimmer returns a DecodeRecord that skims, and uses one Record again and again. The garbage
-// of a backup's check would have the broker's whole heap collected.
-func skimmer() func(key, value []byte) (*Record, error) {
+// validatingDecoder returns a variant of DecodeRecord that only validates, and reuses one Record. Otherwise
+// the garbage from checking a backup would trigger collections of the broker's whole heap.
+func validatingDecoder() func(key, value []byte) (*Record, error) {
 	r := new(Record)
 	return func(key, value []byte) (*Record, error) {
 		*r = Record{}

@@ -11,7 +11,7 @@ import (
 // a wrong byte.
 func TestSkimmingFindsTheSame(t *testing.T) {
 	t.Parallel()
-	skim := skimmer()
+	skim := validatingDecoder()
 	facts := func(r *Record, err error) string {
 		return fmt.Sprint(r.Kind, r.Bytes, r.Number, r.Place, r.SharedBody, r.Released, err)
 	}

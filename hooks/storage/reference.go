@@ -13,7 +13,7 @@ var errFlags = errors.New("record has flags that do not exist")
 const (
 	kindInline   = 0 // the message itself
 	kindShared   = 1 // the number of a body
-	kindReleased = 2 // nothing: PUBREC came
+	kindReleased = 2 // nothing: PUBREC has arrived
 )
 
 // The other flags of a reference; the QoS is in bits 2 and 3.
@@ -25,7 +25,7 @@ const (
 	referenceKnown  = 1<<7 - 1
 )
 
-// appendReference appends a reference up to what its kind adds.
+// appendReference appends the part of a reference that all kinds share.
 func appendReference(dst []byte, kind byte, r *mqtt.StoredReference) []byte {
 	flags := kind | r.QoS&3<<referenceQoS
 	if r.Retain {
@@ -98,8 +98,7 @@ func appendSharedReference(dst []byte, r *mqtt.StoredReference, body uint64) []b
 	return binary.AppendUvarint(appendReference(dst, kindShared, r), body)
 }
 
-// sharedIn returns the number of the body that a record of a reference names, 0
-// if it names none.
+// sharedIn returns the number of the shared body in an encoded reference, or 0 if it has none.
 func sharedIn(value []byte) (uint64, error) {
 	d, err := openRecord(value)
 	if err != nil {

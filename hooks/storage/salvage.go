@@ -11,8 +11,8 @@ import (
 // because its session or its message is lost. The copy can be opened as a store.
 func Salvage(from, to kv.KV, name string, lost func(*Problem)) (copied *Inventory, err error) {
 	s := salvager{from: from, to: to}
-	version := uint64(formatVersion) // if its record is lost: no older release may take the copy for its own
-	if s.sessions, err = wholeSessions(from, name); err != nil {
+	version := uint64(formatVersion) // if its record is lost, no older release may open the copy
+	if s.sessions, err = readableSessions(from, name); err != nil {
 		return nil, fmt.Errorf("salvage store %s: %w", name, err)
 	}
 	if s.deleted, err = numbers(from, name, prefixDeleted); err != nil {
@@ -23,7 +23,7 @@ func Salvage(from, to kv.KV, name string, lost func(*Problem)) (copied *Inventor
 			return true
 		}
 		if err == nil {
-			err = s.belongs(r)
+			err = s.checkParents(r)
 		}
 		if err != nil {
 			loss := "unknown"
@@ -43,7 +43,7 @@ func Salvage(from, to kv.KV, name string, lost func(*Problem)) (copied *Inventor
 	if err == nil {
 		err = s.failed
 	}
-	if err == nil { // the version comes last: a store that lacks anything does not open
+	if err == nil { // write the version last, so that an incomplete copy does not open
 		s.batch.Put(keyVersion, kv.SealFrom(versionRecord(version), 0))
 		s.flush()
 		err = s.failed
@@ -64,8 +64,8 @@ func (s *salvager) leftover(r *Record) bool {
 	}
 }
 
-// belongs returns nil if what a record refers to is there.
-func (s *salvager) belongs(r *Record) error {
+// checkParents returns an error if the session or the body that a record refers to is lost.
+func (s *salvager) checkParents(r *Record) error {
 	switch r.Kind {
 	case KindSubscription, KindReceived, KindReference:
 		if !s.sessions[r.Number] {
@@ -89,8 +89,8 @@ func (s *salvager) belongs(r *Record) error {
 	return nil
 }
 
-// wholeSessions are the numbers of sessions that can be read.
-func wholeSessions(from kv.KV, name string) (map[uint64]bool, error) {
+// readableSessions returns the numbers of the sessions that can be read.
+func readableSessions(from kv.KV, name string) (map[uint64]bool, error) {
 	known := map[uint64]bool{}
 	first, end := prefixRange(prefixSession)
 	w := walker{name: name, from: from, damaged: func([]byte, error) {}}
@@ -103,7 +103,7 @@ func wholeSessions(from kv.KV, name string) (map[uint64]bool, error) {
 	return known, err
 }
 
-// salvager writes in portions.
+// salvager copies records in batches.
 type salvager struct {
 	from, to kv.KV
 	sessions map[uint64]bool // that can be read
@@ -112,11 +112,11 @@ type salvager struct {
 	failed   error
 }
 
-const salvagePortion = 1 << 20 // bytes
+const salvageBatchSize = 1 << 20 // bytes
 
 func (s *salvager) put(key, value []byte) {
 	s.batch.Put(key, value)
-	if s.batch.Size() >= salvagePortion {
+	if s.batch.Size() >= salvageBatchSize {
 		s.flush()
 	}
 }

@@ -21,8 +21,8 @@ const (
 	sessionKnown        = 1<<6 - 1
 )
 
-// appendSession appends a session's record. An error says that its Will cannot
-// be sent, and so cannot be stored.
+// appendSession appends a session's record. An error means that its Will cannot be encoded, and so cannot be
+// stored.
 func appendSession(dst []byte, s *mqtt.StoredSession) ([]byte, error) {
 	flags := byte(0)
 	if !s.DisconnectedAt.IsZero() {
@@ -124,7 +124,7 @@ func appendSubscription(dst []byte, s *mqtt.StoredSubscription) []byte {
 	return append(dst, s.Filter...)
 }
 
-// appendReplay appends 0 for one that is over, else 1 and how far it is.
+// appendReplay appends 0 for a finished replay, and otherwise 1 and its position.
 func appendReplay(dst []byte, r *mqtt.StoredReplay) []byte {
 	if !r.Running {
 		return append(dst, 0)

@@ -6,7 +6,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// counters are the store's own statistics.
+// counters holds the store's own statistics.
 type counters struct {
 	sessions              atomic.Int64
 	enqueued, dequeued    atomic.Uint64
@@ -14,14 +14,14 @@ type counters struct {
 	corruptions           atomic.Uint64
 }
 
-// Stats are a store's statistics. Counters count since New.
+// Stats holds a store's statistics. Counters start at New.
 type Stats struct {
 	SessionsLoaded    int64  // by Load
 	Enqueued          uint64 // references
 	Dequeued          uint64 // references, one by one; those removed in ranges are not counted
 	SharedBodies      uint64 // bodies for two or more receivers
 	SharedDeleted     uint64 // of those, deleted with their last reference
-	TrackedReferences int64  // now
+	TrackedReferences int64  // current value
 	SweepPasses       uint64
 	SweepExamined     uint64 // bodies
 	SweepDeleted      uint64 // bodies

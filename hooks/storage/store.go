@@ -13,10 +13,29 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Store is an mqtt.Store over one engine. After the engine has failed and is
-// open again, everything whose commit returned an error is in the store whole or
-// not at all; the server must rewrite whatever of that it still holds, and may
-// do so under the same numbers.
+// Layout. Every record has a one-byte key prefix for its kind (keys.go), and its value carries a format byte
+// and a checksum (codec.go). A session's queue is a series of references, keyed by session number and
+// sequence number. A message for one session is stored inside its reference. A message for several is stored
+// once, as a shared body, together with a list of its receivers.
+//
+// Commit path.
+//
+//   - A tx (tx.go) encodes each operation into a kv.Batch.
+//   - Commit adds what follows from the operations: the deletion of shared bodies that lose their last
+//     reference (tracker.go), and a new high-water mark for session numbers.
+//   - The kv.Committer joins the batch with others, applies them in one write, and syncs if any of them
+//     requires it.
+//   - tx.finished runs on the committer's goroutine, in commit order, and calls the server's callback.
+//
+// Cleanup is asynchronous. Deleting a session writes a tombstone, and purge.go removes its records later.
+// sweep.go collects the shared bodies that the tracker has missed.
+//
+// Reads (load.go, queue.go) go directly to the engine. They skip and count damaged records instead of failing
+// (damage.go). check.go, salvage.go and backup.go serve the offline tools.
+
+// Store is an mqtt.Store on one engine. After the engine has failed and been reopened, each transaction whose
+// commit returned an error is in the store either completely or not at all. The server must rewrite whatever
+// of that it still holds, and may reuse the same numbers.
 type Store struct {
 	opts      Options
 	log       *slog.Logger
@@ -29,15 +48,15 @@ type Store struct {
 	purge     purge
 	sweep     sweep
 	fullness  fullness
-	held      heldBodies
+	bodies    bodyCache
 
 	rangeDeletes bool          // DeleteRange is cheap
 	raised       atomic.Bool   // formatVersion is known to be stored
 	nextBody     atomic.Uint64 // the last number given to a body
 
 	markMu      sync.Mutex
-	highestMark uint64        // the highest ever written
-	sessionMark atomic.Uint64 // known to be stored: numbers below it may be used
+	highestMark uint64        // the highest session mark ever written
+	sessionMark atomic.Uint64 // the stored high-water mark; session numbers below it may be used
 
 	stateMu sync.Mutex
 	failure error
@@ -98,7 +117,7 @@ func (s *Store) prepare() error {
 	if err := s.committer.With(func(store kv.KV) { s.rangeDeletes = kv.DeletesRanges(store) }); err != nil {
 		return err
 	}
-	// Ordered by time, and above anything an earlier run has used.
+	// Body numbers are ordered by time, and above any that an earlier run has used.
 	last := uint64(time.Now().UnixMicro())
 	for _, prefix := range []byte{prefixBody, prefixReceivers} {
 		from, to := prefixRange(prefix)
@@ -118,14 +137,14 @@ func (s *Store) prepare() error {
 func (s *Store) onState(err error) {
 	if err != nil {
 		// Their state may include writes that failed.
-		s.tracker.forget()
-		s.forgetMark()
+		s.tracker.reset()
+		s.resetMark()
 	}
 	s.stateMu.Lock()
 	before, watch := s.failure, s.watch
 	if errors.Is(before, mqtt.ErrStoreLost) {
 		s.stateMu.Unlock()
-		return // nothing matters after that
+		return // that state is final
 	}
 	if errors.Is(err, kv.ErrFenced) {
 		err = fmt.Errorf("%w: %w", mqtt.ErrStoreLost, err)
@@ -135,7 +154,7 @@ func (s *Store) onState(err error) {
 	if s.opts.Commit.OnState != nil {
 		s.opts.Commit.OnState(err)
 	}
-	again := err != nil && before != nil && err.Error() == before.Error() // another attempt to open it
+	again := err != nil && before != nil && err.Error() == before.Error() // another failed attempt to reopen it
 	if watch != nil && !again {
 		watch(err)
 	}
@@ -158,8 +177,8 @@ func (s *Store) Err() error {
 // Pending implements mqtt.Store.
 func (s *Store) Pending() int64 { return s.committer.Pending() }
 
-// Waits returns how long the engine's current write has been running, 0 if there is none. A
-// hung disk returns no error, and acknowledgements wait for it.
+// Waits returns how long the engine's current write has been running, 0 if there is none. A hung disk returns
+// no error, and acknowledgments wait for it.
 func (s *Store) Waits() time.Duration { return s.committer.Waits() }
 
 // Full reports whether writes that need space are refused for lack of it.
@@ -169,8 +188,8 @@ func (s *Store) Full() bool { return s.fullness.full.Load() }
 // machine that the engine stores on.
 func (s *Store) Synced() bool { return s.Durability() == kv.Disk }
 
-// Durability returns what mqtt.StoreSynced really means with this engine now:
-// kv.Volatile for one that keeps nothing on a disk.
+// Durability returns what mqtt.StoreSynced currently guarantees with this engine: kv.Volatile for one that
+// keeps nothing on disk.
 func (s *Store) Durability() kv.Durability {
 	d := kv.Volatile
 	if err := s.committer.With(func(store kv.KV) { d = kv.DurabilityOf(store) }); err != nil {
@@ -179,9 +198,9 @@ func (s *Store) Durability() kv.Durability {
 	return d
 }
 
-// Snapshot writes a consistent copy of the store into dir, which must not exist
-// yet, while the store is in use: everything that was done before the call is in
-// it. The error matches errors.ErrUnsupported if the engine cannot.
+// Snapshot writes a consistent copy of the live store into dir, which must not exist yet. It contains every
+// transaction that completed before the call. The error matches errors.ErrUnsupported if the engine cannot
+// make snapshots.
 func (s *Store) Snapshot(dir string) error { return s.committer.Snapshot(dir) }
 
 // Close implements mqtt.Store.
@@ -193,10 +212,10 @@ func (s *Store) Close() error {
 
 // commitFailed translates the committer's error for the server.
 func (s *Store) commitFailed(err error) error {
-	s.tracker.forget()
-	s.forgetMark()
+	s.tracker.reset()
+	s.resetMark()
 	if errors.Is(err, kv.ErrNoSpace) {
-		s.refused(err)
+		s.markFull(err)
 		s.sweep.hurry()
 		return fmt.Errorf("%w: %w", mqtt.ErrStoreFull, err)
 	}
@@ -206,9 +225,9 @@ func (s *Store) commitFailed(err error) error {
 	return err
 }
 
-// forgetMark causes the next session number to be recorded again. The lock makes
-// it wait for a submit that has yet to report what it recorded.
-func (s *Store) forgetMark() {
+// resetMark makes the next session write store the high-water mark again. The lock makes it wait for a submit
+// that has yet to publish the mark it wrote.
+func (s *Store) resetMark() {
 	s.markMu.Lock()
 	defer s.markMu.Unlock()
 	s.sessionMark.Store(0)

@@ -9,8 +9,8 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// sweep deletes shared bodies that no reference names any more, in the order of
-// their numbers. It finds what the tracker has forgotten.
+// sweep is the garbage collector for shared bodies. It deletes the unreferenced ones that the tracker has
+// dropped, in the order of their numbers.
 type sweep struct {
 	passes, examined, deleted atomic.Uint64
 
@@ -18,8 +18,8 @@ type sweep struct {
 	wake    chan struct{} // capacity 1: the store is full and needs a pass now
 }
 
-// noteRemoval records that the removal of references has been committed.
-func (w *sweep) noteRemoval() {
+// recordRemoval records that the removal of references has been committed.
+func (w *sweep) recordRemoval() {
 	if !w.removed.Load() {
 		w.removed.Store(true)
 	}
@@ -37,17 +37,17 @@ func (w *sweep) hurry() {
 	}
 }
 
-// Limits of one portion of a sweep, in bodies and in receivers looked up, and
-// the pause after it as a multiple of the time it took.
+// The limits of one sweep batch, in bodies and in receivers looked up, and the pause after it as a multiple
+// of the time it took.
 const (
-	sweepPortion   = 256
-	sweepReceivers = 4096
-	sweepShare     = 9
-	sweepLongest   = time.Hour   // between two sweeps
-	sweepDelay     = time.Second // before a sweep that a full store has asked for
+	sweepBatchBodies = 256
+	sweepReceivers   = 4096
+	sweepShare       = 9
+	maxSweepInterval = time.Hour   // between two sweeps
+	sweepDelay       = time.Second // before a sweep that a full store has asked for
 )
 
-// runSweep is started by New and ends at Close.
+// runSweep is started by New and stopped by Close.
 func (s *Store) runSweep() {
 	wait := s.opts.SweepAfter
 	alive := 1 // bodies the tracker does not know; unknown before the first sweep
@@ -72,28 +72,26 @@ func (s *Store) runSweep() {
 		var err error
 		if alive, deleted, err = s.sweepAll(sweepShare); err != nil {
 			alive = max(alive, 1)
-			s.sweep.noteRemoval() // still to be swept
+			s.sweep.recordRemoval() // still to be swept
 		}
-		if wait = min(2*wait, sweepLongest); deleted > 0 {
+		if wait = min(2*wait, maxSweepInterval); deleted > 0 {
 			wait = s.opts.SweepAfter
 		}
 	}
 }
 
-// Sweep immediately checks every message shared by several sessions and deletes
-// those that nobody needs. It returns how many remain and how many it deleted.
-// The store does so by itself, rarely and slowly; Sweep is for tools and tests
-// that cannot wait.
+// Sweep runs a full garbage collection now: it checks every message that is shared by several sessions, and
+// deletes the unreferenced ones. It returns how many remain and how many it deleted. The store does this
+// automatically, rarely and slowly; Sweep is for tools and tests that cannot wait.
 func (s *Store) Sweep() (kept, deleted int, err error) { return s.sweepAll(0) }
 
-// sweepAll is one pass. After each portion it leaves the store alone for share
-// times as long as that took.
+// sweepAll runs one full pass. After each batch it pauses for share times as long as the batch took.
 func (s *Store) sweepAll(share time.Duration) (alive, deleted int, err error) {
 	from, to := prefixRange(prefixReceivers)
 	for {
 		began := time.Now()
 		p := sweepPass{store: s}
-		if err := p.look(from, to); err != nil {
+		if err := p.scan(from, to); err != nil {
 			return alive, deleted, err
 		}
 		if err := p.deleteUnneeded(); err != nil {
@@ -113,31 +111,31 @@ func (s *Store) sweepAll(share time.Duration) (alive, deleted int, err error) {
 	}
 }
 
-// sweepPass is one portion.
+// sweepPass is the state of one batch.
 type sweepPass struct {
-	store       *Store
-	seen, asked int
-	alive       int
-	unneeded    []uint64
-	next        uint64 // where the next portion begins, 0 if there is none
-	key, value  []byte
+	store         *Store
+	seen, lookups int
+	alive         int
+	unneeded      []uint64
+	next          uint64 // where the next batch begins; 0 if there is none
+	key, value    []byte
 }
 
-func (p *sweepPass) look(from, to []byte) error {
+func (p *sweepPass) scan(from, to []byte) error {
 	var failed error
 	err := p.store.records.scan(from, to, func(key []byte, d decoder) (bool, error) {
 		if len(key) != numberKeySize {
 			return true, errKeyShape
 		}
 		id := numberIn(key)
-		if p.seen == sweepPortion || p.asked >= sweepReceivers {
+		if p.seen == sweepBatchBodies || p.lookups >= sweepReceivers {
 			p.next = id
 			return false, nil
 		}
 		p.seen++
 		needed, err := false, error(nil)
 		bad := d.receivers(func(r receiver) bool {
-			p.asked++
+			p.lookups++
 			needed, err = p.refers(r, id)
 			return !needed && err == nil
 		})
@@ -163,7 +161,7 @@ func (p *sweepPass) look(from, to []byte) error {
 // refers reports whether the receiver's reference exists and names the body.
 // One that cannot be read is assumed to.
 func (p *sweepPass) refers(r receiver, id uint64) (bool, error) {
-	p.key = appendReferenceKey(p.key[:0], r.session, r.place)
+	p.key = appendReferenceKey(p.key[:0], r.session, r.seq)
 	var err error
 	p.value, err = p.store.committer.Get(p.key, p.value[:0])
 	if errors.Is(err, kv.ErrNotFound) {
@@ -193,12 +191,12 @@ func (p *sweepPass) deleteUnneeded() error {
 	return p.store.await(&b, kv.Lazy)
 }
 
-// Compact removes what nobody needs any more and lets the engine give the space
-// back, as far as it can. The store may be in use meanwhile.
+// Compact removes all garbage, and lets the engine release as much space as it can. The store may be in use
+// meanwhile.
 func (s *Store) Compact() error {
 	for more := true; more; {
 		var err error
-		if more, err = s.purgePortion(); err != nil {
+		if more, err = s.purgeBatch(); err != nil {
 			return fmt.Errorf("compact store %s: %w", s.opts.Name, err)
 		}
 	}

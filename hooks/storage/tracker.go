@@ -9,42 +9,40 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// tracker remembers who still needs the shared bodies of this run, so that a
-// body is deleted together with the last reference to it. It is an
-// optimization, not authoritative: it forgets what is old, and all of it when a
-// commit fails. Bodies it has forgotten are left to the sweep.
+// tracker counts the references to the shared bodies written in this run, so that a body is deleted together
+// with its last reference. It is an optimization, not authoritative: it drops old entries, and all of them
+// when a commit fails. The bodies it has dropped are left to the sweep.
 type tracker struct {
-	limit int          // references in a generation
-	held  atomic.Int64 // references in both
+	limit int          // references per generation
+	held  atomic.Int64 // references in both generations
 
 	mu         sync.Mutex
 	young, old generation
-	lost       int // bodies forgotten while somebody needed them
+	lost       int // bodies that were dropped while still referenced
 }
 
-// generation is what was enqueued in one stretch of time.
+// generation holds the references that were enqueued during one period.
 type generation struct {
 	references int
 	bodies     int
-	sessions   map[uint64][]claim // in order of place
+	sessions   map[uint64][]claim // ordered by sequence number
 }
 
-// claim is one session's need of a body.
+// claim is one session's reference to a body.
 type claim struct {
-	place uint64
-	body  *sharedBody
+	seq  uint64
+	body *sharedBody
 }
 
 type sharedBody struct {
 	id   uint64
-	left int // claims
+	left int // remaining claims
 }
 
-// settlement is what a transaction takes from the tracker when it is committed:
-// claims of a session in a range of places.
-type settlement struct{ session, from, to uint64 }
+// removedRange is a range of sequence numbers that a transaction removes from a session's queue.
+type removedRange struct{ session, from, to uint64 }
 
-// add notes a body and its receivers.
+// add starts tracking a body and its receivers.
 func (t *tracker) add(id uint64, to []mqtt.StoredReference) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,7 +64,7 @@ func (t *tracker) add(id uint64, to []mqtt.StoredReference) {
 	t.countLocked()
 }
 
-// ageLocked forgets the old generation. t.mu is held.
+// ageLocked drops the old generation. The caller holds t.mu.
 func (t *tracker) ageLocked() {
 	t.lost += t.old.bodies
 	t.old, t.young = t.young, generation{}
@@ -74,8 +72,8 @@ func (t *tracker) ageLocked() {
 
 func (t *tracker) countLocked() { t.held.Store(int64(t.young.references + t.old.references)) }
 
-// forget leaves everything to the sweep.
-func (t *tracker) forget() {
+// reset drops all entries, which leaves their bodies to the sweep.
+func (t *tracker) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.ageLocked()
@@ -83,7 +81,7 @@ func (t *tracker) forget() {
 	t.countLocked()
 }
 
-// takeLost returns how many bodies were forgotten since the last call.
+// takeLost returns how many bodies were dropped since the last call.
 func (t *tracker) takeLost() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,13 +90,13 @@ func (t *tracker) takeLost() int {
 	return n
 }
 
-// empty reports whether there is nothing to settle.
+// empty reports whether no reference is tracked.
 func (t *tracker) empty() bool { return t.held.Load() == 0 }
 
-// settleLocked takes claims away and calls gone for each body that nobody needs
-// any more. t.mu is held, and the caller keeps it until its transaction is in
-// the queue: a later one that takes the last claim must not overtake it.
-func (t *tracker) settleLocked(list []settlement, gone func(id uint64)) {
+// releaseLocked removes the claims in the ranges, and calls gone for each body that loses its last one. The
+// caller holds t.mu until its transaction is queued, so that a later transaction that removes the last claim
+// cannot overtake it.
+func (t *tracker) releaseLocked(list []removedRange, gone func(id uint64)) {
 	for _, s := range list {
 		t.young.take(s, gone)
 		t.old.take(s, gone)
@@ -106,16 +104,16 @@ func (t *tracker) settleLocked(list []settlement, gone func(id uint64)) {
 	t.countLocked()
 }
 
-func byPlace(c claim, place uint64) int { return cmp.Compare(c.place, place) }
+func bySeq(c claim, seq uint64) int { return cmp.Compare(c.seq, seq) }
 
-// insert keeps claims in order; they nearly always arrive that way. A place
-// that is reused, after a failure, belongs to the newer body.
+// insert keeps claims sorted; they nearly always arrive in order. A sequence number that is reused after a
+// failure belongs to the newer body.
 func (g *generation) insert(session uint64, c claim) {
 	list := g.sessions[session]
 	i := len(list)
-	if i > 0 && list[i-1].place >= c.place {
+	if i > 0 && list[i-1].seq >= c.seq {
 		found := false
-		if i, found = slices.BinarySearchFunc(list, c.place, byPlace); found {
+		if i, found = slices.BinarySearchFunc(list, c.seq, bySeq); found {
 			list[i] = c
 			return
 		}
@@ -124,13 +122,13 @@ func (g *generation) insert(session uint64, c claim) {
 	g.references++
 }
 
-func (g *generation) take(s settlement, gone func(id uint64)) {
+func (g *generation) take(s removedRange, gone func(id uint64)) {
 	list := g.sessions[s.session]
 	if len(list) == 0 {
 		return
 	}
-	i, _ := slices.BinarySearchFunc(list, s.from, byPlace)
-	j, _ := slices.BinarySearchFunc(list, s.to, byPlace)
+	i, _ := slices.BinarySearchFunc(list, s.from, bySeq)
+	j, _ := slices.BinarySearchFunc(list, s.to, bySeq)
 	if i >= j {
 		return
 	}

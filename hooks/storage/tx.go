@@ -8,25 +8,25 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// tx is a transaction. Those that are done go back to the store's pool with
-// their memory, so that a typical one allocates nothing.
+// tx is a transaction. Finished transactions return to the store's pool with their buffers, so that a typical
+// one allocates nothing.
 type tx struct {
 	store   *Store
 	batch   kv.Batch
 	key     []byte
 	key2    []byte
 	value   []byte
-	settled []settlement
-	session uint64 // the highest number put
+	removed []removedRange
+	session uint64 // the highest session number written
 	err     error  // a record could not be encoded
 	raises  bool   // it writes formatVersion
 	purges  bool   // it deletes a session
 	done    func(error)
-	finish  func(error) // t.finished, made once
+	finish  func(error) // t.finished, bound once
 }
 
-// keptSize is the size up to which a transaction's memory is kept.
-const keptSize = 256 << 10
+// maxPooledSize is the largest transaction that returns to the pool.
+const maxPooledSize = 256 << 10
 
 // Begin implements mqtt.Store.
 func (s *Store) Begin() mqtt.StoreTx {
@@ -39,15 +39,15 @@ func (s *Store) Begin() mqtt.StoreTx {
 }
 
 func (t *tx) recycle() {
-	if t.batch.Size() > keptSize || cap(t.value) > keptSize {
+	if t.batch.Size() > maxPooledSize || cap(t.value) > maxPooledSize {
 		return
 	}
 	t.batch.Reset()
-	t.settled, t.session, t.err, t.done, t.raises, t.purges = t.settled[:0], 0, nil, nil, false, false
+	t.removed, t.session, t.err, t.done, t.raises, t.purges = t.removed[:0], 0, nil, nil, false, false
 	t.store.pool.Put(t)
 }
 
-// put seals t.value and puts it under t.key.
+// put adds the checksum to t.value, and writes it under t.key.
 func (t *tx) put() {
 	t.value = kv.SealFrom(t.value, 0)
 	t.batch.Put(t.key, t.value)
@@ -78,9 +78,9 @@ func (t *tx) DeleteSession(session uint64) {
 	t.batch.Delete(t.key)
 	t.key = appendNumberKey(t.key[:0], prefixDeleted, session)
 	t.value = kv.SealFrom(append(t.value[:0], format), 0)
-	t.batch.Note(t.key, t.value) // the rest goes in the background
+	t.batch.Note(t.key, t.value) // a tombstone; the other records are purged in the background
 	t.purges = true
-	t.settled = append(t.settled, settlement{session, 0, math.MaxUint64})
+	t.removed = append(t.removed, removedRange{session, 0, math.MaxUint64})
 }
 
 // ResetSession implements mqtt.StoreTx.
@@ -133,8 +133,8 @@ func (t *tx) DeleteReceived(session uint64, packetID uint16) {
 	t.batch.Delete(t.key)
 }
 
-// Enqueue implements mqtt.StoreTx. One receiver has the message in its
-// reference; several share a body.
+// Enqueue implements mqtt.StoreTx. For one receiver the message is stored inside the reference; several
+// receivers share a body.
 func (t *tx) Enqueue(body *mqtt.StoredBody, to []mqtt.StoredReference) {
 	t.store.counters.enqueued.Add(uint64(len(to)))
 	switch len(to) {
@@ -166,27 +166,27 @@ func (t *tx) enqueueShared(body *mqtt.StoredBody, to []mqtt.StoredReference) {
 }
 
 // Release implements mqtt.StoreTx.
-func (t *tx) Release(session, place, total uint64) {
-	t.key = appendReferenceKey(t.key[:0], session, place)
+func (t *tx) Release(session, seq, total uint64) {
+	t.key = appendReferenceKey(t.key[:0], session, seq)
 	t.value = appendReference(t.value[:0], kindReleased, &mqtt.StoredReference{Total: total})
 	t.put()
-	t.settled = append(t.settled, settlement{session, place, place + 1})
+	t.removed = append(t.removed, removedRange{session, seq, seq + 1})
 }
 
 // Dequeue implements mqtt.StoreTx.
-func (t *tx) Dequeue(session, place uint64) {
+func (t *tx) Dequeue(session, seq uint64) {
 	t.store.counters.dequeued.Add(1)
-	t.key = appendReferenceKey(t.key[:0], session, place)
+	t.key = appendReferenceKey(t.key[:0], session, seq)
 	t.batch.Delete(t.key)
-	t.settled = append(t.settled, settlement{session, place, place + 1})
+	t.removed = append(t.removed, removedRange{session, seq, seq + 1})
 }
 
 // DequeueBefore implements mqtt.StoreTx.
-func (t *tx) DequeueBefore(session, place uint64) {
+func (t *tx) DequeueBefore(session, seq uint64) {
 	t.key = appendReferenceKey(t.key[:0], session, 0)
-	t.key2 = appendReferenceKey(t.key2[:0], session, place)
+	t.key2 = appendReferenceKey(t.key2[:0], session, seq)
 	t.batch.DeleteRange(t.key, t.key2)
-	t.settled = append(t.settled, settlement{session, 0, place})
+	t.removed = append(t.removed, removedRange{session, 0, seq})
 }
 
 // Retain implements mqtt.StoreTx.
@@ -224,28 +224,28 @@ func (t *tx) Commit(level mqtt.StoreLevel, done func(error)) {
 	t.done = done
 	if t.err != nil {
 		t.batch.Reset() // write nothing, but complete in order
-		t.settled, t.session = t.settled[:0], 0
+		t.removed, t.session = t.removed[:0], 0
 	}
 	if !t.submit(levels[level]) {
 		t.finished(kv.ErrClosed)
 	}
 }
 
-// submit hands the batch over, with what follows from it. Locks are held until
-// it is in the queue, so that no later transaction overtakes it.
+// submit passes the batch to the committer, after adding the writes that follow from it. Locks are held until
+// it is queued, so that no later transaction overtakes it.
 func (t *tx) submit(level kv.Level) bool {
 	s := t.store
 	if t.session > 0 && t.session >= s.sessionMark.Load() {
 		s.markMu.Lock()
 		defer s.markMu.Unlock()
 		if mark, raised := t.raiseMarkLocked(); raised {
-			defer s.sessionMark.Store(mark) // whoever sees it is queued after us
+			defer s.sessionMark.Store(mark) // a transaction that sees the new mark is queued after this one
 		}
 	}
-	if len(t.settled) > 0 && !s.tracker.empty() {
+	if len(t.removed) > 0 && !s.tracker.empty() {
 		s.tracker.mu.Lock()
 		defer s.tracker.mu.Unlock()
-		s.tracker.settleLocked(t.settled, t.deleteBody)
+		s.tracker.releaseLocked(t.removed, t.deleteBody)
 	}
 	return s.committer.Offer(&t.batch, level, t.finish)
 }
@@ -258,11 +258,11 @@ func (t *tx) deleteBody(id uint64) {
 	t.batch.Delete(t.key)
 }
 
-// markStep is how many session numbers are set aside at once.
+// markStep is how many session numbers are reserved at once.
 const markStep = 1024
 
-// raiseMarkLocked adds a new bound on used session numbers, with headroom so
-// that this is rarely needed. s.markMu is held.
+// raiseMarkLocked adds a new high-water mark for session numbers to the batch, with headroom so that this is
+// rarely needed. The caller holds s.markMu.
 func (t *tx) raiseMarkLocked() (mark uint64, raised bool) {
 	s := t.store
 	if t.session < s.sessionMark.Load() {
@@ -279,16 +279,16 @@ func (t *tx) raiseMarkLocked() (mark uint64, raised bool) {
 func (t *tx) finished(err error) {
 	if err == nil {
 		if err = t.err; err == nil && t.raises {
-			t.store.noteRaised()
+			t.store.markRaised()
 		}
 		if t.purges {
-			t.store.purge.note()
+			t.store.purge.schedule()
 		}
-		if len(t.settled) > 0 {
-			t.store.sweep.noteRemoval()
+		if len(t.removed) > 0 {
+			t.store.sweep.recordRemoval()
 		}
 		if t.store.fullness.full.Load() && t.batch.Grows() && !t.store.committer.Full() {
-			t.store.fitted()
+			t.store.markNotFull()
 		}
 	} else {
 		err = t.store.commitFailed(err)

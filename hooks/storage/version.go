@@ -9,8 +9,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// The versions of keys and records together. A store begins with oldestVersion, the oldest that
-// this release reads, and gets formatVersion with the first record that needs it: see tx.RaiseFormat.
+// The format versions of the store as a whole. A new store has oldestVersion, the oldest that this release
+// reads, and is raised to formatVersion with the first record that needs it; see tx.RaiseFormat.
 const (
 	formatVersion = 2
 	oldestVersion = 1
@@ -56,7 +56,7 @@ func (t *tx) RaiseFormat() {
 	t.batch.Put(keyVersion, kv.SealFrom(versionRecord(formatVersion), 0))
 }
 
-func (s *Store) noteRaised() {
+func (s *Store) markRaised() {
 	if !s.raised.Swap(true) {
 		s.log.Info("store format raised: releases that read only older formats refuse this store from now on", "format", formatVersion)
 	}
@@ -100,7 +100,7 @@ func decodeVersion(value []byte) (uint64, error) {
 	return version, d.err
 }
 
-// appendMark appends the number of prefixSessions.
+// appendMark appends the record for prefixSessions, the high-water mark.
 func appendMark(dst []byte, mark uint64) []byte {
 	return binary.AppendUvarint(append(dst, format), mark)
 }

@@ -29,9 +29,9 @@ func (s *Store) Apply(b *kv.Batch, _ bool) error {
 		return err
 	}
 	err := health.Guard(func() error {
-		err := s.whole(b)
+		err := s.applyWhole(b)
 		if errors.Is(err, badger.ErrTxnTooBig) {
-			return s.inPieces(b)
+			return s.applyInPieces(b)
 		}
 		return err
 	})
@@ -41,8 +41,8 @@ func (s *Store) Apply(b *kv.Batch, _ bool) error {
 	return nil
 }
 
-// whole applies b in one transaction.
-func (s *Store) whole(b *kv.Batch) error {
+// applyWhole applies b in one transaction.
+func (s *Store) applyWhole(b *kv.Batch) error {
 	txn := s.db.NewTransaction(true)
 	defer txn.Discard()
 	// Badger keeps keys and values until the commit; b does not change meanwhile.
@@ -86,9 +86,9 @@ func deleteRange(txn *badger.Txn, from, to []byte) error {
 	return nil
 }
 
-// inPieces writes b as one redo record and then applies it: redo finishes what
-// a crash has left half done.
-func (s *Store) inPieces(b *kv.Batch) error {
+// applyInPieces writes b as one redo record and then applies it. After a crash, redo finishes what was left
+// half done.
+func (s *Store) applyInPieces(b *kv.Batch) error {
 	err := s.db.Update(func(txn *badger.Txn) error { return txn.Set(redoKey, b.AppendTo(nil)) })
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ var redoKey = []byte{redoPrefix}
 // collectEvery is how often the value log is garbage collected.
 const collectEvery = 5 * time.Minute
 
-// Options configure a Store. Zero fields mean the default.
+// Options configures a Store. Zero fields mean the default.
 type Options struct {
 	Dir       string // required; created if missing
 	CacheSize int64  // block cache in bytes; 16 MiB
@@ -67,7 +67,7 @@ type Store struct {
 	mu      sync.Mutex // one Apply at a time; guards space
 	space   *space.Guard
 	copying atomic.Uint64       // bytes that Snapshot may still write
-	ctx     context.Context     // until Close
+	ctx     context.Context     // canceled by Close
 	stop    *context.CancelFunc // behind a pointer, to keep Store comparable
 	wg      sync.WaitGroup
 
@@ -111,7 +111,7 @@ func openDB(o Options) (db *badger.DB, err error) {
 		WithBlockCacheSize(o.CacheSize).
 		WithNumCompactors(2).
 		WithLogger(nil)
-	if err := room(o.Dir, leastReserve); err != nil {
+	if err := room(o.Dir, minReserve); err != nil {
 		return nil, err
 	}
 	err = health.Guard(func() error { db, err = badger.Open(engine); return err })
@@ -137,7 +137,7 @@ func damage(dir string, key []byte, err error) error {
 	return err
 }
 
-// collect is started by Open and ends at Close.
+// collect garbage collects the value log periodically. It is started by Open and stopped by Close.
 func (s *Store) collect() {
 	ticker := time.NewTicker(collectEvery)
 	defer ticker.Stop()
@@ -216,7 +216,7 @@ func dataKey(key []byte) []byte {
 	return append(append(make([]byte, 0, len(key)+1), dataPrefix), key...)
 }
 
-// commonPrefix is what all keys from one key up to another begin with.
+// commonPrefix returns the prefix that all keys in [from, to) share.
 func commonPrefix(from, to []byte) []byte {
 	n := 0
 	for n < min(len(from), len(to)) && from[n] == to[n] {
@@ -280,10 +280,10 @@ func (s *Store) Snapshot(dir string) error {
 	defer batch.Cancel()
 	defer s.copying.Store(0)
 	var failed error
-	unasked := copyStep // check the free space right away
+	unchecked := copyStep // check the free space right away
 	err = s.Range(nil, nil, false, func(k, v []byte) bool {
-		if unasked += len(k) + len(v); unasked > copyStep {
-			if failed, unasked = s.roomForCopy(target, dir), 0; failed != nil {
+		if unchecked += len(k) + len(v); unchecked > copyStep {
+			if failed, unchecked = s.roomForCopy(target, dir), 0; failed != nil {
 				return false
 			}
 		}

@@ -5,8 +5,8 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// NewStore opens the store in o.Dir for a broker: give it to mqtt.Options.Store.
-// The errors are those of Open and of storage.New.
+// NewStore opens the store in o.Dir for use as mqtt.Options.Store. The errors are those of Open and of
+// storage.New.
 func NewStore(o Options, so storage.Options) (*storage.Store, error) {
 	if so.Name == "" {
 		so.Name = "badger " + o.Dir
@@ -14,7 +14,7 @@ func NewStore(o Options, so storage.Options) (*storage.Store, error) {
 	return storage.New(func() (kv.KV, error) { return engineOf(Open(o)) }, so)
 }
 
-// engineOf keeps a nil pointer from becoming an engine.
+// engineOf converts the result to kv.KV without wrapping a nil pointer in the interface.
 func engineOf(s *Store, err error) (kv.KV, error) {
 	if err != nil {
 		return nil, err

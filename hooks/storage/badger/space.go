@@ -19,7 +19,7 @@ import (
 // log, and the tables that replace those of the first two levels.
 const (
 	defaultReserve = 32 << 20
-	leastReserve   = 8 << 20 // for files that grow in steps and are counted late
+	minReserve     = 8 << 20 // for files that grow in steps and are counted late
 	copyStep       = 1 << 20 // a copy rechecks the free space after this many bytes
 )
 
@@ -30,14 +30,14 @@ func (s *Store) disk(reserve int64) space.Disk {
 	if reserve == 0 {
 		reserve = defaultReserve
 	}
-	beside := uint64(max(reserve, leastReserve))
+	extra := uint64(max(reserve, minReserve))
 	return space.Disk{
 		Store:  s.dir,
 		Copies: 3, // in a log, and twice if it is written in pieces
 		Free:   func() (uint64, error) { return space.Free(s.dir) },
 		Reserve: func() (store, remove uint64) {
 			tables := s.toWrite()
-			return tables + beside, tables + max(beside/4, leastReserve)
+			return tables + extra, tables + max(extra/4, minReserve)
 		},
 	}
 }
@@ -56,9 +56,9 @@ func toWrite(db *badger.DB, dir string) uint64 {
 	return bytes
 }
 
-// room refuses a disk on which Badger could not write a table for each log, as it does
-// when it is opened or closed, plus the given amount.
-func room(dir string, beside uint64) error { return space.Room(dir, space.Used(dir, logSuffix)+beside) }
+// room returns an error unless the disk has space for a table for each log, which Badger writes when it is
+// opened or closed, plus the given amount.
+func room(dir string, extra uint64) error { return space.Room(dir, space.Used(dir, logSuffix)+extra) }
 
 // roomForCopy aborts a copy in dir long before the store would have to refuse batches
 // because of it.
@@ -73,7 +73,7 @@ func (s *Store) roomForCopy(db *badger.DB, dir string) error {
 func (s *Store) collectValues(share float64) {
 	for {
 		free, err := space.Free(s.dir)
-		if err == nil && free < s.toWrite()+leastReserve+min(space.Used(s.dir, ".vlog"), 1<<30) {
+		if err == nil && free < s.toWrite()+minReserve+min(space.Used(s.dir, ".vlog"), 1<<30) {
 			return
 		}
 		if s.db.RunValueLogGC(share) != nil { // nothing more to reclaim
@@ -82,7 +82,7 @@ func (s *Store) collectValues(share float64) {
 	}
 }
 
-// reclaim makes room on a full disk.
+// reclaim frees space on a full disk.
 func (s *Store) reclaim(context.Context) {
 	if err := s.compact(); err != nil && time.Since(s.reclaimLogged) > time.Minute {
 		s.reclaimLogged = time.Now()
@@ -119,10 +119,10 @@ const entryOverhead = 32
 // canCompact reports whether free bytes are enough for compact. One small table may overlap all others,
 // so a single step of Flatten may rewrite every live key before it deletes any file.
 func (s *Store) canCompact(free uint64) bool {
-	if free < s.toWrite()+leastReserve {
+	if free < s.toWrite()+minReserve {
 		return false
 	}
-	needed := uint64(2 * leastReserve) // the tables at both ends of a step may still have deleted keys
+	needed := uint64(2 * minReserve) // the tables at both ends of a step may still have deleted keys
 	if needed+space.Used(s.dir, ".sst")+space.Used(s.dir, logSuffix) <= free {
 		return true
 	}

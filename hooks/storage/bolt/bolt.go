@@ -1,6 +1,6 @@
-// Package bolt is the kv engine over bbolt: one file, the most boring of all formats, and half
-// to a quarter of the default engine's speed. It is for stores that must be one file, or small.
-// Only cmd/linnet/internal/serve and users of the library import it.
+// Package bolt is the kv engine over bbolt: one file, a simple and stable format, and half to a quarter of
+// the default engine's speed. It is for stores that must be one file, or small. Only
+// cmd/linnet/internal/serve and users of the library import it.
 package bolt
 
 import (
@@ -25,7 +25,7 @@ const fileName = "linnet.bolt"
 
 var bucketName = []byte("kv")
 
-// Options configure a Store.
+// Options configures a Store.
 type Options struct {
 	Dir string // required; created if missing. The store is one file in it.
 
@@ -89,8 +89,7 @@ func (s *Store) hasBucket() (there bool) {
 	return err == nil && there
 }
 
-// disk describes the disk that the reserve is measured on. Removing makes room in the
-// file, not on the disk.
+// disk describes the disk that the reserve is measured on. Deleting frees space in the file, not on the disk.
 func (s *Store) disk(reserve uint64) space.Disk {
 	return space.Disk{
 		Store:   s.path,
@@ -199,11 +198,10 @@ func (s *Store) Get(key, dst []byte) ([]byte, error) {
 	return got, nil
 }
 
-// Range implements kv.KV. It reads in portions and calls fn between its
-// transactions: one that is kept open would block the writer when the file
-// grows, and a second one inside fn would then block forever.
+// Range implements kv.KV. It reads in chunks and calls fn between its transactions: one that is kept open
+// would block the writer when the file grows, and a second one inside fn would then block forever.
 func (s *Store) Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) error {
-	p := portion{from: bytes.Clone(from), to: bytes.Clone(to), reverse: reverse}
+	p := rangeChunk{from: bytes.Clone(from), to: bytes.Clone(to), reverse: reverse}
 	for more := true; more; {
 		p.reset()
 		if err := s.view(func(bucket *bbolt.Bucket) error { more = p.read(bucket.Cursor()); return nil }); err != nil {

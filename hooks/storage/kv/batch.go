@@ -6,7 +6,7 @@ import (
 	"iter"
 )
 
-// Kind tells what an Op does.
+// Kind is the type of an Op.
 type Kind byte
 
 // The three operations of a Batch.
@@ -41,8 +41,8 @@ func (b *Batch) Put(key, value []byte) {
 	}
 }
 
-// Note is Put for a few bytes without which other records could not be removed:
-// they do not count for Grows.
+// Note is like Put, for small bookkeeping records that are needed to remove other records, such as
+// tombstones. They do not count for Grows, so a full store accepts them.
 func (b *Batch) Note(key, value []byte) { b.add(Put, key, value) }
 
 // Delete removes key if it is there.

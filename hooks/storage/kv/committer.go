@@ -10,7 +10,20 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Level says what a submission waits for.
+// Group commit works as follows.
+//
+//   - Submit copies a batch into the last group of the queue (group.go), and wakes the run goroutine unless
+//     the submission is lazy.
+//   - Under concurrent load, run first waits briefly for the group to fill (commit_delay.go).
+//   - run applies the oldest group with one Apply, synced if any submission requires it. New submissions
+//     meanwhile collect in the next group.
+//   - run calls each submission's done function, in order.
+//
+// If the disk is full, the group is applied again without the submissions that add data (commitRemovals). Any
+// other write error fails the engine handle, which is closed and reopened in the background (failHandle).
+// Readers use the current handle directly (handle.go).
+
+// Level is the durability that a submission waits for.
 type Level uint8
 
 const (
@@ -19,13 +32,12 @@ const (
 	// Written submissions are done when the engine has them, and wait for no
 	// sync: they survive a process crash, but maybe not a machine crash.
 	Written
-	// Lazy submissions do not trigger a write: they ride along with the next
-	// non-lazy one, or are written without a sync after Options.LazyDelay or
-	// LazyBytes. A crash may lose those that were written alone.
+	// Lazy submissions do not trigger a write: they are written with the next non-lazy one, or are written
+	// without a sync after Options.LazyDelay or LazyBytes. A crash may lose those that were written alone.
 	Lazy
 )
 
-// Options configure a Committer. Zero fields mean the default.
+// Options configures a Committer. Zero fields mean the default.
 type Options struct {
 	MaxBatch    int           // submissions in one Apply; 4096
 	MaxBytes    int           // bytes in one Apply, unless one submission is larger; 1 MiB
@@ -69,10 +81,10 @@ type Committer struct {
 
 	unsynced bool  // owned by run: something was applied but not synced
 	barrier  Batch // makes an engine sync, and changes nothing
-	company  company
+	delay    commitDelay
 
 	mu        sync.Mutex
-	queue     []*group // in order of submission; the last one gathers
+	queue     []*group // in submission order; the last one is being filled
 	free      []*group // a few empty groups for reuse
 	lazyTimer *time.Timer
 	lazyDue   bool
@@ -99,7 +111,7 @@ func NewCommitter(open func() (KV, error), opts Options) (*Committer, error) {
 	c.handle.set(store, nil)
 	c.lazyTimer = time.AfterFunc(time.Hour, c.lazyTimeout)
 	c.lazyTimer.Stop()
-	c.company.full = make(chan struct{}, 1)
+	c.delay.full = make(chan struct{}, 1)
 	c.wg.Go(c.run)
 	return c, nil
 }
@@ -126,31 +138,30 @@ func (o *Options) fill() {
 	}
 }
 
-// Submit hands b over and returns at once; b is copied and may be reused. done,
-// which may be nil, is called exactly once, on the Committer's goroutine, with
-// the result; it must not block and must not call Close, but may call Submit.
-// After Close it is called with ErrClosed before Submit returns.
+// Submit queues b and returns at once; b is copied and may be reused. done, which may be nil, is called
+// exactly once, on the Committer's goroutine, with the result. It must not block and must not call Close, but
+// may call Submit. After Close it is called with ErrClosed before Submit returns.
 //
-// Submit never pushes back: the caller must watch Pending and stop reading from
-// its clients while it is too high.
+// Submit applies no backpressure: the caller must watch Pending and stop reading from its clients while it is
+// too high.
 func (c *Committer) Submit(b *Batch, level Level, done func(error)) {
 	if !c.Offer(b, level, done) && done != nil {
 		done(ErrClosed)
 	}
 }
 
-// Offer is Submit for a caller who holds a lock that done may want: after Close
-// it returns false and does not call done.
+// Offer is like Submit, for a caller that holds a lock that done may need. After Close it returns false and
+// does not call done.
 func (c *Committer) Offer(b *Batch, level Level, done func(error)) bool {
 	c.mu.Lock()
 	if c.closing {
 		c.mu.Unlock()
 		return false
 	}
-	g := c.gatheringLocked(b.Size())
+	g := c.openGroupLocked(b.Size())
 	g.add(b, level, done)
 	c.pending.Add(int64(b.Size()))
-	wake := c.noteLocked(g, level)
+	wake := c.scheduleLocked(g, level)
 	c.mu.Unlock()
 	if wake {
 		c.signal()
@@ -188,9 +199,8 @@ func (c *Committer) Close() error {
 	return c.closeErr
 }
 
-// gatheringLocked returns the group that takes a submission of size bytes. c.mu
-// is held.
-func (c *Committer) gatheringLocked(size int) *group {
+// openGroupLocked returns the group to add a submission of size bytes to. The caller holds c.mu.
+func (c *Committer) openGroupLocked(size int) *group {
 	if n := len(c.queue); n > 0 {
 		g := c.queue[n-1]
 		if len(g.waiters) < c.opts.MaxBatch && g.batch.Size()+size <= c.opts.MaxBytes {
@@ -208,12 +218,12 @@ func (c *Committer) gatheringLocked(size int) *group {
 	return g
 }
 
-// noteLocked reports whether the loop must be woken for the submission just
-// added to g, and arms the timer for the first lazy one. c.mu is held.
-func (c *Committer) noteLocked(g *group, level Level) bool {
+// scheduleLocked reports whether the loop must be woken for the submission just added to g, and arms the
+// timer for the first lazy one. The caller holds c.mu.
+func (c *Committer) scheduleLocked(g *group, level Level) bool {
 	if c.urgent {
-		c.company.came(len(c.queue), g.awaited)
-		return false // it has been woken and has not looked yet
+		c.delay.submitted(len(c.queue), g.awaited)
+		return false // the loop has already been woken
 	}
 	if level != Lazy || len(c.queue) > 1 || g.batch.Size() >= c.opts.LazyBytes {
 		c.urgent = true
@@ -249,12 +259,12 @@ func (c *Committer) run() {
 		select {
 		case <-c.wake:
 		case err := <-c.handle.fenced():
-			_ = c.condemn(err) // reported to OnState and to later submitters
+			_ = c.failHandle(err) // reported to OnState and to later submitters
 		}
 		for g := c.next(); g != nil; g = c.next() {
 			began := time.Now()
 			c.commit(g)
-			c.company.note(g, time.Since(began))
+			c.delay.record(g, time.Since(began))
 			c.recycle(g)
 		}
 		c.mu.Lock()
@@ -267,9 +277,9 @@ func (c *Committer) run() {
 	}
 }
 
-// next waits for company and takes what is to be written, nil if that is nothing.
+// next returns the next group to write, after the commit delay, or nil if there is none.
 func (c *Committer) next() *group {
-	c.awaitCompany()
+	c.awaitGroup()
 	return c.take()
 }
 
@@ -294,8 +304,8 @@ func (c *Committer) take() *group {
 	return g
 }
 
-// stillUrgentLocked reports whether the groups left must be written at once, and
-// arms the timer if they are lazy. c.mu is held.
+// stillUrgentLocked reports whether the groups left must be written at once, and arms the timer if they are
+// lazy. The caller holds c.mu.
 func (c *Committer) stillUrgentLocked() bool {
 	switch {
 	case len(c.queue) == 0:
@@ -364,9 +374,8 @@ func (c *Committer) commitRemovals(g *group, refusal error) {
 	}
 }
 
-// replacement is how many bytes larger a record may be than the one it replaces on a
-// full disk.
-const replacement = 8 << 10
+// maxReplacementGrowth is how many bytes larger a record may be than the one it replaces on a full disk.
+const maxReplacementGrowth = 8 << 10
 
 // replaces reports whether the operations put no record that is new or much larger.
 func (c *Committer) replaces(operations []byte) bool {
@@ -376,14 +385,14 @@ func (c *Committer) replaces(operations []byte) bool {
 			continue
 		}
 		var err error
-		if old, err = c.Get(op.Key, old[:0]); err != nil || len(op.Value) > len(old)+replacement {
+		if old, err = c.Get(op.Key, old[:0]); err != nil || len(op.Value) > len(old)+maxReplacementGrowth {
 			return false
 		}
 	}
 	return true
 }
 
-// apply writes b to the current handle; the first failure condemns it.
+// apply writes b to the current handle, and fails the handle on the first write error.
 func (c *Committer) apply(b *Batch, durable bool) error {
 	store, err := c.handle.writer()
 	if err != nil {
@@ -406,12 +415,12 @@ func (c *Committer) apply(b *Batch, durable bool) error {
 	if err == nil || Refused(err) {
 		return err
 	}
-	return c.condemn(err)
+	return c.failHandle(err)
 }
 
-// condemn ends the use of the current handle, and returns the error that everybody gets
-// from now on.
-func (c *Committer) condemn(err error) error {
+// failHandle stops using the current handle, closes and reopens it in the background, and returns the error
+// that all callers get until then.
+func (c *Committer) failHandle(err error) error {
 	store, _ := c.handle.writer() // still healthy at this point
 	if !errors.Is(err, ErrFailed) {
 		err = fmt.Errorf("%w: %w", ErrFailed, err)
@@ -430,8 +439,7 @@ func (c *Committer) condemn(err error) error {
 	return err
 }
 
-// reopen is started by condemn; it ends when the store is open again or lost, or the
-// Committer is done.
+// reopen is started by failHandle. It returns when the store is open again or lost, or the Committer is done.
 func (c *Committer) reopen() {
 	pauses := retry.Pauses{First: c.opts.ReopenAfter, Longest: c.opts.ReopenMax}
 	for pauses.Wait(c.done) {
@@ -467,8 +475,8 @@ func (c *Committer) reopened(store KV) {
 	}
 }
 
-// end closes the store after the last group. No lock is held while it waits for
-// readers, who may call Submit.
+// end closes the store after the last group. No lock is held while it waits for readers, which may call
+// Submit.
 func (c *Committer) end() {
 	c.mu.Lock()
 	c.closed = true
@@ -476,7 +484,7 @@ func (c *Committer) end() {
 	c.mu.Unlock()
 	store, err := c.handle.writer()
 	c.handle.fail(ErrClosed)
-	if err == nil { // else reopen owns the store
+	if err == nil { // otherwise failHandle closes the store
 		c.handle.drain()
 		err = store.Close()
 	}

@@ -33,8 +33,8 @@ var (
 	ErrChecksum = errors.New("record checksum does not match")
 )
 
-// Refused reports whether err says that a batch was turned away before anything
-// was written, so that the store is still healthy.
+// Refused reports whether err means that a batch was rejected before anything was written, so that the store
+// is still healthy.
 func Refused(err error) bool {
 	return errors.Is(err, ErrNoSpace) || errors.Is(err, ErrKey)
 }

@@ -7,16 +7,16 @@ import "time"
 type group struct {
 	batch   Batch
 	waiters []waiter
-	size    int       // bytes submitted, those refused included
-	sync    bool      // somebody waits for the disk
+	size    int       // bytes submitted, including rejected submissions
+	sync    bool      // at least one submission has the level Sync
 	awaited int       // submissions that are not lazy
-	since   time.Time // when the first one came
+	since   time.Time // when the first submission arrived
 }
 
 // waiter is one submission: its part of the batch and its callback.
 type waiter struct {
 	done       func(error)
-	err        error // refused before it was joined
+	err        error // the batch was invalid, and was not added
 	start, end int   // its bytes in group.batch.buf
 	ops        int
 	grows      bool

@@ -6,9 +6,8 @@ import (
 	"sync"
 )
 
-// handle is the store a Committer uses now: it changes when a failed store is
-// reopened. Readers inside are counted, so that a handle is closed only when
-// the last one has left it.
+// handle is the store that a Committer currently uses; it changes when a failed store is reopened. Active
+// readers are counted, so that a store is closed only after the last one has left.
 type handle struct {
 	mu      sync.Mutex
 	store   KV

@@ -11,22 +11,19 @@ package kv
 // A layer with longer names must shorten them (by a hash).
 const MaxKey = 32<<10 - 256
 
-// KV is an ordered map from keys to values that survives what its engine
-// promises to survive. All methods may be called from any goroutine, except
-// that Apply has one caller at a time (the Committer is that caller).
+// KV is an ordered map from keys to values with the durability that its engine provides. All methods may be
+// called from any goroutine, except that Apply has one caller at a time (the Committer is that caller).
 //
 // After Close every method returns an error that matches ErrClosed.
 type KV interface {
-	// Apply makes all of b visible at once, or nothing of it. Operations take
-	// effect in the order in which they were put into b. A nil error means that b
-	// survives the end of this process, however it ends. With durable, b and
-	// everything applied before it also survive a crash of the machine; without
-	// durable, such a crash may lose b and whatever follows it, but never b
-	// alone. An empty batch does nothing.
+	// Apply applies b atomically. Operations take effect in the order in which they were added to b. A nil
+	// error means that b survives the exit or crash of this process. With durable, b and everything applied
+	// before it also survive an operating system crash or power loss. Without durable, such a crash may lose
+	// b and whatever follows it, but never b alone. An empty batch does nothing.
 	//
-	// b is neither kept nor changed. An error for which Refused is true says
-	// that nothing happened and the store works; after any other error the
-	// outcome is unknown and the handle must be closed and reopened.
+	// b is neither retained nor modified. An error for which Refused is true means that nothing happened and
+	// the store still works. After any other error the outcome is unknown, and the handle must be closed and
+	// reopened.
 	Apply(b *Batch, durable bool) error
 
 	// Get appends the value of key to dst and returns the extended slice. It
@@ -67,7 +64,7 @@ type Stater interface {
 	Stats() Stats
 }
 
-// Stats are an engine's statistics; what it does not know is zero.
+// Stats holds an engine's statistics. Unknown values are zero.
 type Stats struct {
 	DiskBytes        uint64 // files, or the server's memory
 	MemoryBytes      uint64 // caches and write buffers
@@ -101,7 +98,7 @@ func DeletesRanges(store KV) bool {
 type Durability uint8
 
 const (
-	// Volatile data is lost when the process, or the server it uses, ends.
+	// Volatile data is lost when the process, or the server it uses, exits.
 	Volatile Durability = iota
 	// Disk data survives a crash of the machine.
 	Disk

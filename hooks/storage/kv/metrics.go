@@ -19,7 +19,7 @@ type Histogram struct {
 // Upper returns the bound below which the values of bucket i lie.
 func (Histogram) Upper(i int) uint64 { return 1 << i }
 
-// CommitterStats are the Committer's statistics since it was started.
+// CommitterStats holds the Committer's statistics since it was started.
 type CommitterStats struct {
 	Commits     uint64 // Apply calls
 	Submissions uint64
@@ -35,7 +35,7 @@ type CommitterStats struct {
 	BatchSize  Histogram // submissions per Apply
 }
 
-// Stats returns the current statistics; they are read one by one.
+// Stats returns the current statistics; they are not an atomic snapshot.
 func (c *Committer) Stats() CommitterStats {
 	n := &c.counters
 	return CommitterStats{

@@ -77,7 +77,7 @@ func (s *Store) Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) 
 	return nil
 }
 
-// Close forgets everything.
+// Close discards all data.
 func (s *Store) Close() error {
 	if s.gate.Close() {
 		s.root.Store(nil)

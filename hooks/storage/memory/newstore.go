@@ -5,8 +5,8 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// NewStore returns an empty store for a broker that is to forget everything when
-// it ends: give it to mqtt.Options.Store.
+// NewStore returns an empty in-memory store for use as mqtt.Options.Store. Its contents are lost when the
+// broker exits.
 func NewStore(so storage.Options) (*storage.Store, error) {
 	if so.Name == "" {
 		so.Name = "memory"

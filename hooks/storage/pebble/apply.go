@@ -46,18 +46,18 @@ func (s *Store) Apply(b *kv.Batch, durable bool) error {
 	return nil
 }
 
-// abandonBatch condemns the handle for err: there is no way to reliably empty a
-// batch.
+// abandonBatch fails the handle with err, because there is no way to reliably empty a batch.
 func (s *Store) abandonBatch(err error) error {
 	s.fence.fail(err)
 	s.batch, s.indexed = nil, nil
 	return s.fence.err()
 }
 
-// fillBatch returns b as a Pebble batch, an indexed one if that is needed.
+// fillBatch converts b to a Pebble batch, an indexed one if that is needed.
 //
-// Notes are added after the other keys, but before the next range is deleted, which has the same effect. The write buffer
-// needs no search for a key that follows the one before, as those of a queue do, and a history has a note between any two.
+// Notebook records are added after the other keys, but before the next range deletion, which has the same
+// effect. The memtable needs no search for a key that follows the previous one, as those of a queue do, and a
+// history would otherwise put a notebook record between any two.
 func (s *Store) fillBatch(b *kv.Batch) (batch *pebble.Batch, err error) {
 	batch = s.batch
 	for op := range b.Ops() {
@@ -69,13 +69,13 @@ func (s *Store) fillBatch(b *kv.Batch) (batch *pebble.Batch, err error) {
 				batch = s.indexed
 			}
 			if err == nil {
-				err = s.addNotes(batch)
+				err = s.addDeferred(batch)
 			}
 			if err == nil {
 				err = deleteRange(batch, op.Key, op.Value)
 			}
 		case storage.IsNote(op.Key):
-			s.notes = append(s.notes, op)
+			s.deferred = append(s.deferred, op)
 		default:
 			err = add(batch, op)
 		}
@@ -83,25 +83,26 @@ func (s *Store) fillBatch(b *kv.Batch) (batch *pebble.Batch, err error) {
 			return nil, err
 		}
 	}
-	return batch, s.addNotes(batch)
+	return batch, s.addDeferred(batch)
 }
 
-// addNotes adds those that fillBatch has put off.
-func (s *Store) addNotes(batch *pebble.Batch) error {
-	for _, op := range s.notes {
+// addDeferred adds the notebook records that fillBatch has deferred.
+func (s *Store) addDeferred(batch *pebble.Batch) error {
+	for _, op := range s.deferred {
 		if err := add(batch, op); err != nil {
 			return err
 		}
 	}
-	clear(s.notes) // they are views of the caller's batch
-	if s.notes = s.notes[:0]; cap(s.notes) > keptNotes {
-		s.notes = nil
+	clear(s.deferred) // they are views of the caller's batch
+	if s.deferred = s.deferred[:0]; cap(s.deferred) > maxDeferredCapacity {
+		s.deferred = nil
 	}
 	return nil
 }
 
-// keptNotes is for how many notes a Store keeps room: more than the usual commit has.
-const keptNotes = 8 << 10
+// maxDeferredCapacity is the largest buffer for deferred records that a Store retains: more than a typical
+// commit needs.
+const maxDeferredCapacity = 8 << 10
 
 // add adds a Put or a Delete.
 func add(batch *pebble.Batch, op kv.Op) error {
@@ -135,7 +136,7 @@ func deleteRange(batch *pebble.Batch, from, to []byte) error {
 		size += value.Len()
 		large = len(ends) > rangeKeys || size > rangeBytes
 	}
-	if it.Close() != nil || large { // damage is no reason not to delete
+	if it.Close() != nil || large { // a damaged range can still be deleted
 		return batch.DeleteRange(from, to, nil)
 	}
 	start := 0
@@ -171,8 +172,8 @@ func (s *Store) commit(batch *pebble.Batch, durable bool) error {
 	return s.fence.err()
 }
 
-// write is started by Open and ends at Close, or is held by the fence. It owns a
-// batch between receiving it and sending the result.
+// write is started by Open and stopped by Close, unless the fence blocks it. It owns a batch between
+// receiving it and sending the result.
 func (s *Store) write() {
 	defer close(s.writer)
 	level := pebble.Sync

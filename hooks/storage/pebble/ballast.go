@@ -20,7 +20,7 @@ type ballast struct {
 	size int64
 
 	mu   sync.Mutex
-	held bool // or the attempt failed
+	held bool // the file exists, or creating it has failed
 }
 
 func newBallast(o Options) *ballast {

@@ -12,11 +12,11 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// deadRanges are the deleted ranges of notes that have not been compacted yet, such as the oldest
-// messages of a history. Left to itself, Pebble keeps them until their tombstones reach the last level,
-// by which time the store has three times the size of its contents.
+// deadRanges tracks the deleted ranges of notebook records that have not been compacted yet, such as the
+// oldest messages of a history. Left to itself, Pebble keeps them until their tombstones reach the last
+// level, by which time the store has three times the size of its contents.
 type deadRanges struct {
-	wake chan struct{} // holds one: a range was added
+	wake chan struct{} // capacity 1; signaled when a range is added
 
 	mu    sync.Mutex
 	byRun map[string]keySpan // one span covers all ranges of a run, see storage.RunEnd
@@ -27,14 +27,14 @@ type keySpan struct{ from, to string }
 const (
 	// A span is compacted when it takes this many bytes, and this fraction of the store.
 	deadBytes, deadFraction = 8 << 20, 16
-	// deadPause is how many times as long as a compaction took the next one has to wait: a span may also
+	// deadPause is the pause after a compaction, as a multiple of the time it took, because a span may also
 	// contain many live keys.
 	deadPause = 4
 	// maximumDeadRuns bounds the memory for a program with very many notebooks.
 	maximumDeadRuns = 256
 )
 
-// add notes the ranges that a committed batch has deleted.
+// add records the ranges that a committed batch has deleted.
 func (d *deadRanges) add(b *kv.Batch) {
 	for op := range b.Ops() {
 		if op.Kind == kv.DeleteRange && storage.IsNote(op.Key) && string(op.Key) < string(op.Value) {
@@ -58,7 +58,7 @@ func (d *deadRanges) extend(run string, span keySpan) {
 	}
 }
 
-// compactDeadRanges runs from Open until ctx ends. It may be held by the fence.
+// compactDeadRanges runs from Open until ctx is canceled. The fence may block it forever.
 func (s *Store) compactDeadRanges(ctx context.Context) {
 	d := &s.dead
 	for {
@@ -73,7 +73,7 @@ func (s *Store) compactDeadRanges(ctx context.Context) {
 		d.mu.Unlock()
 		for run, span := range spans {
 			size, err := s.db.EstimateDiskUsage([]byte(span.from), []byte(span.to))
-			if err != nil || size < max(deadBytes, s.db.Metrics().DiskSpaceUsage()/deadFraction) || s.fence.spare.short() {
+			if err != nil || size < max(deadBytes, s.db.Metrics().DiskSpaceUsage()/deadFraction) || s.fence.compactions.outOfSpace() {
 				continue // a full disk is left to reclaim
 			}
 			d.mu.Lock()

@@ -56,21 +56,21 @@ func syncParents(files vfs.FS, dir string) error {
 	return nil
 }
 
-// hint says what an operator can do about err, "" if we do not know or err says it.
+// hint returns a suggested fix for err, or "" if there is none or err already contains it.
 func hint(err error) string {
-	cure := ""
+	advice := ""
 	switch {
 	case errors.Is(err, syscall.EROFS):
-		cure = " (mount the file system writable or choose another directory)"
+		advice = " (mount the file system writable or choose another directory)"
 	case errors.Is(err, fs.ErrPermission):
-		cure = " (give linnet's user write permission or choose another directory)"
+		advice = " (give linnet's user write permission or choose another directory)"
 	case errors.Is(err, syscall.ENOSPC):
-		cure = " (free some space on this disk)"
+		advice = " (free some space on this disk)"
 	}
-	if strings.Contains(err.Error(), cure) {
+	if strings.Contains(err.Error(), advice) {
 		return ""
 	}
-	return cure
+	return advice
 }
 
 const versionMarker = "marker.format-version."
@@ -135,8 +135,8 @@ func manifest(files vfs.FS, dir string) string {
 	return "the manifest"
 }
 
-// damagedFile finds the file in the text of err; failing that the manifest,
-// which is the only one that is read without being named.
+// damagedFile extracts the name of the damaged file from err. It falls back to the manifest, the only file
+// whose errors do not name it.
 func damagedFile(files vfs.FS, dir string, err error) string {
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil && info.Path != "" {
 		return info.Path

@@ -11,16 +11,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// events is Pebble's logger and listener. No event ends the process.
+// events is Pebble's logger and listener. No event exits the process.
 type events struct {
 	log   *slog.Logger
 	fence *fence
 
 	corruptions, background atomic.Uint64
 
-	mu    sync.Mutex
-	last  time.Time // when repeats were last logged
-	quiet int       // repeats not logged since
+	mu         sync.Mutex
+	last       time.Time // when repeats were last logged
+	suppressed int       // repeats not logged since
 }
 
 // Infof drops Pebble's chatter.
@@ -33,8 +33,7 @@ func (e *events) Errorf(format string, args ...any) {
 	}
 }
 
-// Fatalf condemns the handle and returns: the caller's own write can no longer
-// get through the fence.
+// Fatalf fails the handle and returns: the caller's own write can no longer get through the fence.
 func (e *events) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	e.log.Error("store engine gives up", "err", err)
@@ -54,7 +53,7 @@ func (e *events) listener() *pebble.EventListener {
 		},
 		CompactionEnd: func(info pebble.CompactionInfo) {
 			if noRoom := errors.Is(info.Err, errNoRoom); noRoom || info.Err == nil {
-				e.fence.spare.ended(!noRoom)
+				e.fence.compactions.ended(!noRoom)
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
@@ -74,10 +73,10 @@ func (e *events) due() (notLogged int, ok bool) {
 	defer e.mu.Unlock()
 	now := time.Now()
 	if now.Sub(e.last) < 10*time.Second {
-		e.quiet++
+		e.suppressed++
 		return 0, false
 	}
-	notLogged = e.quiet
-	e.last, e.quiet = now, 0
+	notLogged = e.suppressed
+	e.last, e.suppressed = now, 0
 	return notLogged, true
 }

@@ -16,21 +16,21 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// fence is the file system Pebble writes through. The first failed write or sync
-// inside the store's directory is its last: the goroutine that made it, and
-// every other that tries to write later, is blocked forever. So Pebble never
-// sees a write error, which it could only answer by ending the process (its
-// Fatalf, its panics in WAL rotation) or by going on with a log it cannot trust,
-// and an abandoned handle cannot touch files that a new one has opened. The
-// price is the memory of the abandoned handle; failures are rare and reopening
-// backs off.
+// fence is the file system that Pebble writes through. It stops all writing at the first failed write or sync
+// inside the store's directory: the goroutine that made the call, and every other that tries to write later,
+// is blocked forever.
+//
+// So Pebble never sees a write error, to which it could only respond by exiting the process (its Fatalf, its
+// panics in WAL rotation) or by continuing with a log that it cannot trust. And an abandoned handle cannot
+// touch files that a new one has opened. The price is the memory of the abandoned handle; failures are rare,
+// and reopening backs off.
 type fence struct {
 	vfs.FS
 	dir  string
 	real bool // the files are those of the operating system
 
-	relaxed atomic.Bool // see logFile
-	spare   spare
+	relaxed     atomic.Bool // see logFile
+	compactions compactionGuard
 
 	down   chan struct{} // closed at the first failure
 	once   sync.Once
@@ -46,11 +46,11 @@ type fence struct {
 func newFence(o Options) *fence {
 	return &fence{
 		FS: o.FS, dir: filepath.Clean(o.Dir), real: o.FS == vfs.Default, down: make(chan struct{}), files: map[*file]struct{}{},
-		spare: spare{bytes: uint64(max(o.Reserve, 0)) / 4, closing: make(chan struct{}), pauses: retry.Pauses{First: firstPause, Longest: longestPause}},
+		compactions: compactionGuard{bytes: uint64(max(o.Reserve, 0)) / 4, closing: make(chan struct{}), pauses: retry.Pauses{First: minBackoff, Longest: maxBackoff}},
 	}
 }
 
-// fail condemns the handle; the first reason stays.
+// fail marks the handle as failed. The first reason is kept.
 func (f *fence) fail(reason error) {
 	f.once.Do(func() {
 		err := fmt.Errorf("%w: %w", kv.ErrFailed, reason)
@@ -59,7 +59,7 @@ func (f *fence) fail(reason error) {
 	})
 }
 
-// err returns why the handle is condemned, nil if it is healthy.
+// err returns why the handle has failed, or nil if it is healthy.
 func (f *fence) err() error {
 	if reason := f.reason.Load(); reason != nil {
 		return *reason
@@ -67,7 +67,7 @@ func (f *fence) err() error {
 	return nil
 }
 
-// end waits for writes under way and lets no other begin.
+// end waits for the writes in progress, and lets no other begin.
 func (f *fence) end() {
 	f.mu.Lock()
 	f.ended = true
@@ -91,7 +91,7 @@ func (f *fence) write(op, path string, do func() error) error {
 	f.mu.RLock()
 	if f.ended || f.err() != nil {
 		f.mu.RUnlock()
-		select {} // held forever
+		select {} // blocks forever
 	}
 	err := do()
 	f.mu.RUnlock()
@@ -102,15 +102,15 @@ func (f *fence) write(op, path string, do func() error) error {
 		err = fmt.Errorf("%s %s: %w", op, path, err)
 	}
 	f.fail(fmt.Errorf("%w%s", err, hint(err)))
-	select {} // held forever
+	select {} // blocks forever
 }
 
-// try is write for operations whose failure Pebble knows how to live with.
+// try is like write, for operations whose failure Pebble handles.
 func (f *fence) try(do func() error) error {
 	f.mu.RLock()
 	if f.ended || f.err() != nil {
 		f.mu.RUnlock()
-		select {} // held forever
+		select {} // blocks forever
 	}
 	defer f.mu.RUnlock()
 	return do()
@@ -150,7 +150,7 @@ func (f *fence) create(op, name string, create func() (vfs.File, error)) (opened
 // Create is a write.
 func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if c == compaction {
-		f.spare.rest()
+		f.compactions.wait()
 	}
 	created, err := f.create("create", name, func() (vfs.File, error) {
 		file, err := f.FS.Create(name, c)
@@ -211,8 +211,7 @@ func (f *fence) MkdirAll(dir string, perm fs.FileMode) error {
 	return f.try(func() error { return f.FS.MkdirAll(dir, perm) })
 }
 
-// Lock gives Pebble nothing to hold: the Store holds the real lock, and releases
-// it only when the fence has ended.
+// Lock is a no-op. The Store holds the real lock, and releases it only when the fence has ended.
 func (f *fence) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 // Unwrap returns the file system behind the fence.
@@ -225,43 +224,43 @@ type file struct {
 	path  string
 }
 
-func (x *file) Write(p []byte) (n int, err error) {
-	err = x.fence.write("write", x.path, func() error { n, err = x.File.Write(p); return err })
+func (w *file) Write(p []byte) (n int, err error) {
+	err = w.fence.write("write", w.path, func() error { n, err = w.File.Write(p); return err })
 	return n, err
 }
 
-func (x *file) WriteAt(p []byte, off int64) (n int, err error) {
-	err = x.fence.write("write", x.path, func() error { n, err = x.File.WriteAt(p, off); return err })
+func (w *file) WriteAt(p []byte, off int64) (n int, err error) {
+	err = w.fence.write("write", w.path, func() error { n, err = w.File.WriteAt(p, off); return err })
 	return n, err
 }
 
-func (x *file) Sync() error { return x.fence.write("sync", x.path, x.File.Sync) }
+func (w *file) Sync() error { return w.fence.write("sync", w.path, w.File.Sync) }
 
-func (x *file) SyncData() error { return x.fence.write("sync", x.path, x.File.SyncData) }
+func (w *file) SyncData() error { return w.fence.write("sync", w.path, w.File.SyncData) }
 
-func (x *file) SyncTo(length int64) (full bool, err error) {
-	err = x.fence.write("sync", x.path, func() error { full, err = x.File.SyncTo(length); return err })
+func (w *file) SyncTo(length int64) (full bool, err error) {
+	err = w.fence.write("sync", w.path, func() error { full, err = w.File.SyncTo(length); return err })
 	return full, err
 }
 
-func (x *file) Preallocate(offset, length int64) error {
-	return x.fence.try(func() error { return x.File.Preallocate(offset, length) })
+func (w *file) Preallocate(offset, length int64) error {
+	return w.fence.try(func() error { return w.File.Preallocate(offset, length) })
 }
 
-func (x *file) Close() error {
-	if log, ok := x.File.(*logFile); ok {
-		if err := x.fence.write("sync", x.path, log.finish); err != nil {
+func (w *file) Close() error {
+	if log, ok := w.File.(*logFile); ok {
+		if err := w.fence.write("sync", w.path, log.finish); err != nil {
 			return err
 		}
 	}
-	x.fence.filesMu.Lock()
-	_, ours := x.fence.files[x]
-	delete(x.fence.files, x)
-	x.fence.filesMu.Unlock()
+	w.fence.filesMu.Lock()
+	_, ours := w.fence.files[w]
+	delete(w.fence.files, w)
+	w.fence.filesMu.Unlock()
 	if !ours {
-		return errors.New("file " + x.path + " is closed already")
+		return errors.New("file " + w.path + " is closed already")
 	}
-	return x.File.Close()
+	return w.File.Close()
 }
 
 var _ vfs.FS = (*fence)(nil)

@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/internal/asidesync"
 )
 
-// logStep is how many zeros are written ahead in a log.
+// logStep is how many bytes of zeros are preallocated at a time in a write-ahead log.
 const logStep = 256 << 10
 
 var zeros [logStep]byte
@@ -46,7 +46,7 @@ func (f *fence) asLog(file vfs.File, err error) (vfs.File, error) {
 
 // Write writes p after what was written before.
 func (l *logFile) Write(p []byte) (int, error) {
-	l.chunks = promise(l.chunks[:0], p, l.synced)
+	l.chunks = fixSyncOffsets(l.chunks[:0], p, l.synced)
 	n, err := l.File.Write(l.chunks)
 	l.end += int64(n)
 	if err == nil && l.end > l.size { // p comes first: there may be room for nothing else

@@ -16,25 +16,24 @@ import (
 
 // A Pebble log consists of chunks, each with a header:
 //
-//	checksum 4 | size of the payload 2 | kind 1 | number of the log 4 | synced 8
+//	checksum 4 | payload size 2 | kind 1 | log number 4 | sync offset 8
 //
-// synced is a promise: the log was on the disk up to there when the chunk was
-// written. Where a log cannot be read, a later chunk that promises more
-// distinguishes damage from an interrupted write.
+// The sync offset is how much of the log was on disk when the chunk was written. If a part of a log cannot be
+// read, a later chunk with a higher sync offset distinguishes damage from an interrupted write.
 const (
-	chunkHeader  = 19
-	chunkKind    = 6 // offset; the checksum covers everything from here on
-	chunkLog     = 7
-	chunkSynced  = 11
-	firstPromise = 9 // the kinds of chunks that have one
-	lastPromise  = 12
+	chunkHeader   = 19
+	chunkKind     = 6 // offset; the checksum covers everything from here on
+	chunkLog      = 7
+	chunkSynced   = 11
+	firstSyncKind = 9 // the chunk kinds that have a sync offset
+	lastSyncKind  = 12
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// chunkOf returns the chunk that p begins with, nil if there is none with a promise.
+// chunkOf returns the chunk at the start of p, or nil if there is none with a sync offset.
 func chunkOf(p []byte) []byte {
-	if len(p) < chunkHeader || p[chunkKind] < firstPromise || p[chunkKind] > lastPromise {
+	if len(p) < chunkHeader || p[chunkKind] < firstSyncKind || p[chunkKind] > lastSyncKind {
 		return nil
 	}
 	size := chunkHeader + int(binary.LittleEndian.Uint16(p[4:]))
@@ -48,10 +47,10 @@ func checksum(chunk []byte) uint32 {
 	return bits.RotateLeft32(crc32.Checksum(chunk[chunkKind:], castagnoli), 17) + 0xa282ead8
 }
 
-// promise appends the chunks in p to buf, with a corrected promise: Pebble 2.1 undercounts
-// when it writes a lot at once, and then mistakes damage for the end of the log. An
-// incomplete chunk is left as it is: a backup may copy one while it is being written.
-func promise(buf, p []byte, synced int64) []byte {
+// fixSyncOffsets appends the chunks in p to buf, with corrected sync offsets. Pebble 2.1 undercounts when it
+// writes a lot at once, and then mistakes damage for the end of the log. An incomplete chunk is left as it
+// is: a backup may copy one while it is being written.
+func fixSyncOffsets(buf, p []byte, synced int64) []byte {
 	from := len(buf)
 	buf = append(buf, p...)
 	for rest := buf[from:]; ; {
@@ -81,7 +80,7 @@ func checkLog(o Options) error {
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	end := readRecords(f, number)
-	if goesOn(f, number, end) {
+	if syncedBeyond(f, number, end) {
 		return openError(o, &kv.CorruptError{File: name, Err: fmt.Errorf("it is unreadable at byte %d, but more data follows", end)})
 	}
 	return roomFor(o, uint64(end)+openingSpace)
@@ -90,8 +89,8 @@ func checkLog(o Options) error {
 // openingSpace is what opening a store writes besides the records of its log.
 const openingSpace = 1 << 20
 
-// roomFor refuses a store whose disk has no room for the table that Pebble builds from the
-// log: the fence would hold that attempt, with all that it has read, forever.
+// roomFor refuses a store whose disk has no room for the table that Pebble builds from the log: the fence
+// would block that attempt, with all that it has read, forever.
 func roomFor(o Options, needed uint64) error {
 	disk, err := o.FS.GetDiskUsage(o.Dir)
 	if err != nil || disk.AvailBytes >= needed {
@@ -114,9 +113,9 @@ func newestLog(o Options) (name string, number uint64) {
 	return name, number
 }
 
-// goesOn reports whether a log which can be read up to end was on the disk beyond that. It
-// goes from header to header: the bytes in between come from others.
-func goesOn(log io.ReaderAt, number uint64, end int64) bool {
+// syncedBeyond reports whether a log that can be read up to end had been synced beyond that point. It follows
+// the chunk headers, because the payloads between them contain clients' data.
+func syncedBeyond(log io.ReaderAt, number uint64, end int64) bool {
 	block := make([]byte, logBlock)
 	for at := end / logBlock * logBlock; ; at += logBlock {
 		n, _ := log.ReadAt(block, at) // less at the end of the log

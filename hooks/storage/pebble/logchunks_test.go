@@ -11,7 +11,7 @@ func TestPromise(t *testing.T) {
 	t.Parallel()
 	chunk := make([]byte, chunkHeader+100)
 	binary.LittleEndian.PutUint16(chunk[4:], 100)
-	chunk[chunkKind] = firstPromise
+	chunk[chunkKind] = firstSyncKind
 	binary.LittleEndian.PutUint32(chunk, checksum(chunk))
 	torn := append([]byte(nil), chunk...)
 	torn[len(torn)-1]++
@@ -20,7 +20,7 @@ func TestPromise(t *testing.T) {
 		chunk []byte
 		whole bool
 	}{{"whole", chunk, true}, {"torn", torn, false}} {
-		got := promise(nil, test.chunk, 7)
+		got := fixSyncOffsets(nil, test.chunk, 7)
 		if whole := binary.LittleEndian.Uint32(got) == checksum(got); whole != test.whole {
 			t.Errorf("%s: its checksum is valid: %v", test.name, whole)
 		}

@@ -7,10 +7,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/record"
 )
 
-// warnOfManifest logs a warning if the end of the list of files cannot be read.
-// Pebble treats that as a write interrupted by a power cut, which is harmless:
-// what that write listed is still in the logs. If the file was damaged later,
-// what it listed is lost, and nobody else would report it.
+// warnOfManifest logs a warning if the end of the manifest cannot be read. Pebble treats that as a write
+// interrupted by a power cut, which is harmless: what that write listed is still in the logs. If the file was
+// damaged later, what it listed is lost, and nobody else would report it.
 func warnOfManifest(o Options) {
 	name := manifest(o.FS, o.Dir)
 	f, err := o.FS.Open(path.Join(o.Dir, path.Base(name)))
@@ -28,8 +27,7 @@ func warnOfManifest(o Options) {
 	}
 }
 
-// readRecords returns the offset up to which a list of files, or the log with the
-// given number, can be read.
+// readRecords returns the offset up to which a manifest, or the log with the given number, can be read.
 func readRecords(in io.Reader, number uint64) (read int64) {
 	r := newLogReader(record.NewReader, in, number)
 	for {

@@ -16,7 +16,7 @@ import (
 // footers with a checksum.
 const formatVersion = pebble.FormatTableFormatV6
 
-// Options configure a Store. Zero fields mean the default.
+// Options configures a Store. Zero fields mean the default.
 type Options struct {
 	Dir          string // required; created if missing
 	CacheSize    int64  // block cache in bytes; 16 MiB
@@ -94,15 +94,14 @@ func (o Options) engine(f *fence, events *events) *pebble.Options {
 		opts.MaxManifestFileSize = int64(min(o.MaximumBytes/32+1, 128<<20))
 	}
 	if o.Sequential {
-		opts.L0CompactionThreshold = 2                                           // each table goes down alone, so it is moved; several would be rewritten
+		opts.L0CompactionThreshold = 2                                           // each table is compacted alone, so it is moved down; several would be rewritten
 		opts.Experimental.DisableIngestAsFlushable = func() bool { return true } // Trim leaves the write-ahead log alone
 	}
 	return opts
 }
 
-// tableEnd ends tables where a run of keys ends. What is only
-// ever added at the end of its run, such as queues, is then in tables that overlap no
-// others, and less of it is rewritten.
+// tableEnd splits tables where a run of keys ends; see storage.RunEnd. Append-only data such as queues is
+// then in tables that overlap no others, and less of it is rewritten.
 func tableEnd(start []byte) (policy pebble.SpanPolicy, end []byte, err error) {
 	return policy, storage.RunEnd(start), nil
 }

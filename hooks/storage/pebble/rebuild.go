@@ -40,7 +40,7 @@ type rebuilder struct {
 	to     *Store
 	lost   func(string)
 	seed   maphash.Seed
-	newest map[uint64]uint64 // hash of a key to the highest number
+	newest map[uint64]uint64 // the highest sequence number, by key hash
 	ranges []deletedRange
 	batch  kv.Batch
 	err    error
@@ -57,7 +57,7 @@ func (b *rebuilder) run() error {
 		return err
 	}
 	slices.Sort(names)
-	b.each(names, b.note)
+	b.each(names, b.index)
 	b.lost = func(string) {} // already reported
 	b.each(names, b.write)
 	b.flush()
@@ -80,7 +80,7 @@ func (b *rebuilder) each(names []string, f func(kind pebble.InternalKeyKind, key
 	}
 }
 
-func (b *rebuilder) note(kind pebble.InternalKeyKind, key, value []byte, number uint64) {
+func (b *rebuilder) index(kind pebble.InternalKeyKind, key, value []byte, number uint64) {
 	if kind == pebble.InternalKeyKindRangeDelete {
 		b.ranges = append(b.ranges, deletedRange{slices.Clone(key), slices.Clone(value), number})
 		return

@@ -149,14 +149,14 @@ func (s *logScan) run() error {
 	return nil
 }
 
-// emptyFrom reports whether there are only zeros: space set aside for the log.
+// emptyFrom reports whether the rest of the log is only preallocated zeros.
 func (s *logScan) emptyFrom(start, size int64) bool {
 	rest, err := io.ReadAll(io.NewSectionReader(s.in, start, size-start))
 	return err == nil && len(bytes.Trim(rest, "\x00")) == 0
 }
 
-// section keeps what can be read from start on. It returns where the last batch
-// ends, and whether the log ends there as it should.
+// section passes the batches that can be read from start on to keep. It returns where the last batch ends,
+// and whether the log ends there cleanly.
 func (s *logScan) section(start, size int64) (good int64, ended bool, err error) {
 	r := newLogReader(record.NewReader, io.NewSectionReader(s.in, start, size-start), s.number)
 	for {

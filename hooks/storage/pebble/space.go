@@ -42,13 +42,13 @@ func (s *Store) Room(b *kv.Batch) error {
 	return s.space.Refuse(b)
 }
 
-// mostLayers is how many tables may overlap on a full disk, where compactions do not merge
-// them. Pebble stalls every write, even removals, at 12.
-const mostLayers = 8
+// maxSublevels is how many L0 tables may overlap on a full disk, where compactions do not merge them. Pebble
+// stalls every write, even removals, at 12.
+const maxSublevels = 8
 
-// reclaim drops what was removed. It may be held by the fence.
+// reclaim compacts deleted data away. The fence may block it forever.
 func (s *Store) reclaim(ctx context.Context) {
-	if s.fence.spare.short() && s.db.Metrics().Levels[0].Sublevels >= mostLayers {
+	if s.fence.compactions.outOfSpace() && s.db.Metrics().Levels[0].Sublevels >= maxSublevels {
 		return // each attempt adds a table; Pebble itself tries again when there is room
 	}
 	err := s.compact(ctx)

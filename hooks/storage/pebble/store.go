@@ -16,6 +16,19 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
+// Store wraps Pebble so that a failing or full disk never takes the process down:
+//
+//   - Every file operation goes through the fence (fence.go), which blocks Pebble's goroutines forever at the
+//     first write error. Any Pebble call that may write therefore runs on its own goroutine, while the caller
+//     also watches fence.down (apply.go, runFenced).
+//   - A space.Guard rejects writes before the disk is full. A ballast file keeps space for deletions
+//     (ballast.go), and compactions stop short of the reserve (compaction_guard.go).
+//   - The write-ahead log is preallocated (log.go), and checked at Open so that damage is not mistaken for a
+//     torn tail (logchunks.go).
+//
+// salvage.go and rebuild.go recover a store that no longer opens. deadranges.go and trim.go release the space
+// of deleted ranges early.
+
 // Store is a kv.KV in a directory of its own.
 type Store struct {
 	opts   Options
@@ -25,16 +38,16 @@ type Store struct {
 	lock   *pebble.Lock
 	gate   gate.Gate
 	space  *space.Guard
-	// ballast is space for when the disk is full.
+	// ballast reserves space for when the disk is full.
 	ballast *ballast
 
-	mu      sync.Mutex // one Apply at a time; guards the batches
-	batch   *pebble.Batch
-	indexed *pebble.Batch      // for batches that delete ranges
-	notes   []kv.Op            // see fillBatch
-	work    chan *pebble.Batch // to writer; unbuffered
-	results chan error         // from writer; capacity 1, in case the caller has gone
-	writer  chan struct{}      // closed when the writer has ended
+	mu       sync.Mutex // one Apply at a time; guards the batches
+	batch    *pebble.Batch
+	indexed  *pebble.Batch      // for batches that delete ranges
+	deferred []kv.Op            // see fillBatch
+	work     chan *pebble.Batch // to writer; unbuffered
+	results  chan error         // from writer; capacity 1, in case the caller has gone
+	writer   chan struct{}      // closed when the writer has returned
 
 	trimming sync.Mutex // one Trim at a time; taken before mu
 
@@ -86,9 +99,9 @@ func openLocked(o Options, lock *pebble.Lock) (*Store, error) {
 }
 
 func openOnce(o Options, lock *pebble.Lock) (*Store, error) {
-	spare := newBallast(o)
+	reserve := newBallast(o)
 	f := newFence(o)
-	f.FS = vfs.OnDiskFull(o.FS, func() { spare.release() }) // and tries again
+	f.FS = vfs.OnDiskFull(o.FS, func() { reserve.release() }) // the write is then retried
 	e := &events{log: o.Logger, fence: f}
 	db, err := openEngine(o, f, e)
 	if err != nil {
@@ -98,7 +111,7 @@ func openOnce(o Options, lock *pebble.Lock) (*Store, error) {
 	s := &Store{
 		opts: o, db: db, fence: f, events: e, lock: lock, batch: db.NewBatch(), indexed: db.NewIndexedBatch(),
 		work: make(chan *pebble.Batch), results: make(chan error, 1), writer: make(chan struct{}),
-		ballast: spare, reclaimer: make(chan struct{}),
+		ballast: reserve, reclaimer: make(chan struct{}),
 		dead: deadRanges{wake: make(chan struct{}, 1), byRun: make(map[string]keySpan)},
 	}
 	s.space = space.NewGuard(s.disk())
@@ -115,8 +128,7 @@ func openOnce(o Options, lock *pebble.Lock) (*Store, error) {
 	return s, nil
 }
 
-// openEngine runs Pebble's Open on another goroutine, since the fence may hold
-// it forever.
+// openEngine runs Pebble's Open on another goroutine, since the fence may block it forever.
 func openEngine(o Options, f *fence, e *events) (*pebble.DB, error) {
 	type opened struct {
 		db  *pebble.DB
@@ -214,10 +226,10 @@ func (s *Store) Close() error {
 	return errors.Join(s.shut(), s.lock.Close())
 }
 
-// shut closes or abandons the engine; nobody is inside and the lock is held.
+// shut closes or abandons the engine. No call is in progress, and the directory lock is held.
 func (s *Store) shut() error {
 	close(s.work) // nobody sends: the gate is closed
-	close(s.fence.spare.closing)
+	close(s.fence.compactions.closing)
 	s.stop()
 	var err error
 	if s.fence.err() == nil {
@@ -231,7 +243,7 @@ func (s *Store) shut() error {
 	return err
 }
 
-// closeEngine closes Pebble on another goroutine, since the fence may hold it forever.
+// closeEngine closes Pebble on another goroutine, since the fence may block it forever.
 func (s *Store) closeEngine() error {
 	result := make(chan error, 1)
 	go func() { //arch:ok ends with Pebble's Close, or is held by the fence
@@ -256,7 +268,7 @@ func (s *Store) Snapshot(dir string) error {
 	if s.fence.inside(dir) {
 		return fmt.Errorf("snapshot store %s: %s lies inside it", s.opts.Dir, dir)
 	}
-	return s.aside("snapshot", func() error {
+	return s.runFenced("snapshot", func() error {
 		if s.opts.Replica { // it has no log to copy
 			if err := s.db.Flush(); err != nil {
 				return err
@@ -268,16 +280,16 @@ func (s *Store) Snapshot(dir string) error {
 
 // Compact implements kv.Compacter.
 func (s *Store) Compact() error {
-	return s.aside("compact", func() error { return s.compact(context.Background()) })
+	return s.runFenced("compact", func() error { return s.compact(context.Background()) })
 }
 
 // Flush returns when all that was applied before is in tables on the disk. A store with
 // a log never needs this.
-func (s *Store) Flush() error { return s.aside("flush", s.db.Flush) }
+func (s *Store) Flush() error { return s.runFenced("flush", s.db.Flush) }
 
-// aside runs, on another goroutine, work that may take long or be held by the
-// fence forever.
-func (s *Store) aside(what string, do func() error) error {
+// runFenced runs do on another goroutine, because it may take long or be blocked by the fence forever. It
+// returns early if the store fails.
+func (s *Store) runFenced(what string, do func() error) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -303,8 +315,8 @@ func (s *Store) compact(ctx context.Context) error {
 // Stats implements kv.Stater.
 func (s *Store) Stats() kv.Stats {
 	var m *pebble.Metrics
-	read := func() error { m = s.db.Metrics(); return nil } // it waits for a write that a disk may hold forever
-	if s.aside("read the figures of", read) != nil {
+	read := func() error { m = s.db.Metrics(); return nil } // it waits for a write, which may hang forever
+	if s.runFenced("read the figures of", read) != nil {
 		return kv.Stats{}
 	}
 	return kv.Stats{

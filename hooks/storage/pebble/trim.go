@@ -23,22 +23,22 @@ func (s *Store) Trim(from, to []byte) error {
 	if b.Err() != nil || string(from) >= string(to) || !s.mayExcise(to) {
 		return s.Apply(&b, true)
 	}
-	before, err := s.neighbours(from, to)
-	if err != nil || before[1] == "" { // damage is no reason not to delete; without a later key a new one may come meanwhile
+	before, err := s.neighbors(from, to)
+	if err != nil || before[1] == "" { // a damaged range can still be deleted; without a later key, a new one may be added meanwhile
 		return s.Apply(&b, true)
 	}
 	if err := s.excise(from, to); err != nil {
 		return err
 	}
-	if after, err := s.neighbours(from, to); err != nil || after != before {
+	if after, err := s.neighbors(from, to); err != nil || after != before {
 		s.fence.fail(errors.Join(fmt.Errorf("trim store %s: a table could not be read, and keys beside the range may be lost", s.opts.Dir), err))
 	}
 	return s.fence.err()
 }
 
-// neighbours returns the keys of the run next to a range. Pebble 2.1 looks for them to cut their tables, and
-// drops a whole table if that read fails (determineRightTableBounds in its excise.go).
-func (s *Store) neighbours(from, to []byte) (keys [2]string, err error) {
+// neighbors returns the keys of the run on either side of a range. Pebble 2.1 looks for them to cut their
+// tables, and drops a whole table if that read fails (determineRightTableBounds in its excise.go).
+func (s *Store) neighbors(from, to []byte) (keys [2]string, err error) {
 	err = errors.Join(
 		s.Range(from[:1], from, true, func(k, _ []byte) bool { keys[0] = string(k); return false }),
 		s.Range(to, storage.RunEnd(to), false, func(k, _ []byte) bool { keys[1] = string(k); return false }),
@@ -47,16 +47,16 @@ func (s *Store) neighbours(from, to []byte) (keys [2]string, err error) {
 }
 
 func (s *Store) excise(from, to []byte) error {
-	return s.aside("trim", func() error {
+	return s.runFenced("trim", func() error {
 		if err := s.db.Excise(context.Background(), pebble.KeyRange{Start: from, End: to}); err != nil {
-			s.fence.fail(err) // nobody knows what is left
+			s.fence.fail(err) // the state of the store is unknown
 		}
 		return nil
 	})
 }
 
-// mayExcise reports whether the keys before to have left the write buffer, since later ones have, and
-// the disk has room. Otherwise Pebble would hold all writes until a flush that may have none.
+// mayExcise reports whether the keys before to have left the write buffer, since later ones have, and the
+// disk has room. Otherwise Pebble would stall all writes for a flush that may have no space.
 func (s *Store) mayExcise(to []byte) bool {
 	var grows kv.Batch
 	grows.Put(to, nil)
@@ -64,7 +64,7 @@ func (s *Store) mayExcise(to []byte) bool {
 		return false
 	}
 	var later uint64
-	err := s.aside("look into", func() (err error) {
+	err := s.runFenced("look into", func() (err error) {
 		later, err = s.db.EstimateDiskUsage(to, storage.RunEnd(to))
 		return err
 	})

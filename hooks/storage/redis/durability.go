@@ -8,11 +8,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Durability returns kv.Disk if the server keeps an append-only file and syncs it
-// before it answers: with appendfsync always, or with everysec because Apply waits
-// for that sync (WAITAOF, where it can be trusted). Otherwise, or if the server
-// does not say, it returns kv.Volatile. The server's settings are rechecked on
-// each heartbeat.
+// Durability returns kv.Disk if the server keeps an append-only file and syncs it before it answers: with
+// appendfsync always, or with everysec because Apply waits for that sync (WAITAOF, where it can be trusted).
+// Otherwise, or if the server does not reveal its settings, it returns kv.Volatile. The server's settings are
+// rechecked on each heartbeat.
 func (s *Store) Durability() kv.Durability {
 	if s.synced.Load() {
 		return kv.Disk
@@ -46,7 +45,7 @@ func (s *Store) warnEviction() {
 	}
 }
 
-func (s *Store) askDurability(ctx context.Context) error {
+func (s *Store) checkDurability(ctx context.Context) error {
 	// Hosted servers forbid these commands, so nothing is known about them.
 	settings, err := s.client.ConfigGet(ctx, "*append*").Result()
 	if err != nil && ctx.Err() != nil {

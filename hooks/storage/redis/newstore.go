@@ -11,15 +11,13 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// NewStore takes over the store under o.Prefix for a broker: give it to
-// mqtt.Options.Store. An empty Owner defaults to a name unique to this process, and a
-// nil Logger to so.Logger. The errors are those of Open and of storage.New; while
-// another broker has the store they match kv.ErrLocked. If the previous owner has died,
+// NewStore takes over the store under o.Prefix for use as mqtt.Options.Store. An empty Owner defaults to a
+// name unique to this process, and a nil Logger to so.Logger. The errors are those of Open and of
+// storage.New; while another broker has the store they match kv.ErrLocked. If the previous owner has died,
 // NewStore waits for its Lease to expire.
 //
-// When the server has lost what was stored, or another broker has taken the store over, it
-// is lost to this one (mqtt.ErrStoreLost). A new call to NewStore starts from whatever is
-// there.
+// When the server has lost what was stored, or another broker has taken the store over, it is lost to this
+// one (mqtt.ErrStoreLost). A new call to NewStore starts from whatever is there.
 func NewStore(o Options, so storage.Options) (*storage.Store, error) {
 	if o.Owner == "" {
 		host, err := os.Hostname()
@@ -40,7 +38,7 @@ func NewStore(o Options, so storage.Options) (*storage.Store, error) {
 	}
 	var last *Store
 	return storage.New(func() (kv.KV, error) {
-		s, err := openInTurn(o, last)
+		s, err := openAfterLease(o, last)
 		if err != nil {
 			return nil, err // never return a nil pointer as an engine
 		}
@@ -50,14 +48,14 @@ func NewStore(o Options, so storage.Options) (*storage.Store, error) {
 }
 
 const (
-	turnPause = 100 * time.Millisecond // between checks of another owner's lease
-	turnLimit = time.Minute            // for a lease that never expires
+	leasePollInterval = 100 * time.Millisecond // between checks of another owner's lease
+	leaseWaitLimit    = time.Minute            // for a lease that never expires
 )
 
-// openInTurn is like open, but a broker that has not had the store yet waits for the
-// lease of a dead owner to expire, so that a restart after a crash succeeds on the first
-// attempt. An owner that renews its lease is alive.
-func openInTurn(o Options, last *Store) (*Store, error) {
+// openAfterLease is like open, but a broker that has not had the store yet waits for the lease of a dead
+// owner to expire, so that a restart after a crash succeeds on the first attempt. An owner that renews its
+// lease is alive.
+func openAfterLease(o Options, last *Store) (*Store, error) {
 	s, err := open(o, last)
 	first, locked := errors.AsType[*lockedError](err)
 	if !locked || last != nil {
@@ -66,8 +64,8 @@ func openInTurn(o Options, last *Store) (*Store, error) {
 	if o.Logger != nil {
 		o.Logger.Info("waiting for the store: another broker holds it, or died recently", "owner", first.owner)
 	}
-	for deadline := time.Now().Add(turnLimit); time.Now().Before(deadline); {
-		<-time.After(turnPause)
+	for deadline := time.Now().Add(leaseWaitLimit); time.Now().Before(deadline); {
+		<-time.After(leasePollInterval)
 		s, err = open(o, nil)
 		if now, locked := errors.AsType[*lockedError](err); !locked || *now != *first {
 			return s, err

@@ -1,14 +1,16 @@
-// Package redis is the kv engine over a Redis server (6.2 or later; Valkey too):
-// for brokers without a disk of their own. What an acknowledgement guarantees
-// depends on the server's settings, see Store.Durability; a failover to a replica
-// may lose what was acknowledged. Only cmd/linnet/internal/serve and users of the
+// Package redis is the kv engine over a Redis server (6.2 or later; Valkey too), for brokers without a disk
+// of their own. What an acknowledgment guarantees depends on the server's settings; see Store.Durability. A
+// failover to a replica may lose what was acknowledged. Only cmd/linnet/internal/serve and users of the
 // library import it.
 //
-// Under one prefix there are five keys, on one slot of a Redis Cluster and so on one of
-// its servers, which is found when the store is opened: {p}:k, a sorted set of all
-// keys; {p}:v, a hash of the values; {p}:fence, a token for the last opening and who
-// opened it; {p}:owner, who has it open, with a time to live; {p}:beat, how often that
-// was renewed.
+// A store consists of five keys under one prefix. They are in one slot of a Redis Cluster, and so on one of
+// its servers, which is found when the store is opened:
+//
+//	{p}:k      a sorted set of all keys
+//	{p}:v      a hash of the values
+//	{p}:fence  the fencing token of the last Open, and its owner
+//	{p}:owner  the lease: the current owner, with a time to live
+//	{p}:beat   the heartbeat counter: how often the lease was renewed
 package redis
 
 import (
@@ -30,7 +32,7 @@ import (
 	"github.com/linnetmq/linnet/internal/redisurl"
 )
 
-// Options configure a Store. Zero fields mean the default.
+// Options configures a Store. Zero fields mean the default.
 type Options struct {
 	// URL has the form redis://user:password@host:6379/0, rediss:// or unix://. Comma-separated
 	// hosts are servers of a Redis Cluster, or Sentinels if ?master_name= follows. Required.
@@ -85,15 +87,14 @@ func (o Options) fill() (Options, *redisurl.Servers, error) {
 	return o, servers, nil
 }
 
-// Store is a kv.KV in a Redis server. Two brokers on one prefix are kept apart:
-// each opening has its own token, and the server refuses the batches of all but the
-// last one (kv.ErrFenced).
+// Store is a kv.KV in a Redis server. It prevents two brokers from writing to one prefix: each Open has its
+// own fencing token, and the server rejects the batches of all but the latest (kv.ErrFenced).
 type Store struct {
 	opts   Options
 	client *redis.Client
 	names  []string     // {p}:k, {p}:v, {p}:fence, {p}:owner, {p}:beat
-	token  string       // identifies this opening
-	beat   atomic.Int64 // the last one known
+	token  string       // the fencing token
+	beat   atomic.Int64 // the last known heartbeat counter
 	gate   gate.Gate
 	health health.Health
 
@@ -110,13 +111,12 @@ type Store struct {
 	wg     sync.WaitGroup
 }
 
-// Open takes the store over. The error matches kv.ErrLocked while another owner
-// holds the lease; then try again later.
+// Open acquires the store's lease. The error matches kv.ErrLocked while another owner holds it; then try
+// again later.
 func Open(o Options) (*Store, error) { return open(o, nil) }
 
-// open is like Open; last, if not nil, is this broker's previous opening of the store. The
-// error matches kv.ErrFenced if the server has lost that data, or if another broker has had
-// the store since.
+// open is like Open; last, if not nil, is this broker's previous handle for the store. The error matches
+// kv.ErrFenced if the server has lost that data, or if another broker has had the store since.
 func open(o Options, last *Store) (*Store, error) {
 	o, servers, err := o.fill()
 	if err != nil {
@@ -142,12 +142,12 @@ func open(o Options, last *Store) (*Store, error) {
 	return s, nil
 }
 
-// maximumMoves is how often connect follows a cluster that is being changed.
+// maximumMoves is how many cluster redirections connect follows.
 const maximumMoves = 5
 
-// connect takes the lease: from the master that Sentinels name, in a Redis Cluster from the server
-// that has our keys. An opening stays with that server; after a failover it fails, and the next
-// one finds the new server.
+// connect acquires the lease from the master that the Sentinels name or, in a Redis Cluster, from the server
+// that has the store's keys. A handle stays with that server; after a failover it fails, and the next one
+// finds the new server.
 func (s *Store) connect(servers *redisurl.Servers) error {
 	ctx, cancel := s.timeout()
 	defer cancel()
@@ -178,7 +178,7 @@ func (s *Store) timeout() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), s.opts.Timeout)
 }
 
-// acquire takes the lease, and fences all earlier openings.
+// acquire takes the lease, and fences all earlier handles.
 func (s *Store) acquire() error {
 	ctx, cancel := s.timeout()
 	defer cancel()
@@ -194,11 +194,11 @@ func (s *Store) acquire() error {
 	if reply[2] != 0 {
 		s.opts.Logger.Error("the Redis server evicted records of the store because its memory was full; the broker continues with the rest: set maxmemory-policy noeviction", "store", s.name())
 	}
-	return s.askDurability(ctx)
+	return s.checkDurability(ctx)
 }
 
-// heartbeat is started by Open and ends at Close. It renews the lease and
-// checks whether the server's settings have changed.
+// heartbeat is started by Open and stopped by Close. It renews the lease and checks whether the server's
+// settings have changed.
 func (s *Store) heartbeat(ctx context.Context) {
 	ticker := time.NewTicker(s.opts.Lease / 3)
 	defer ticker.Stop()
@@ -215,8 +215,8 @@ func (s *Store) heartbeat(ctx context.Context) {
 			s.lastError.Store(&err)
 			return
 		}
-		// Other errors are left for Apply to find: unless another owner appears,
-		// this opening remains the last one even after the lease expires.
+		// Other errors are left for Apply to find: unless another owner appears, this token remains valid
+		// even after the lease expires.
 		s.lastError.Store(&err)
 	}
 }
@@ -229,7 +229,7 @@ func (s *Store) renew(ctx context.Context) error {
 		return replyError(err)
 	}
 	s.beat.Store(beat)
-	return s.askDurability(ctx)
+	return s.checkDurability(ctx)
 }
 
 // Apply implements kv.KV: one script, and so all or nothing.
@@ -359,8 +359,7 @@ func (s *Store) page(low, high string, reverse bool) (keys []string, values []an
 
 func (s *Store) enter() error { return s.gate.EnterUnless(s.health.Err) }
 
-// Close gives the lease back, so that the next owner need not wait, unless the
-// store has failed.
+// Close releases the lease, so that the next owner need not wait, unless the store has failed.
 func (s *Store) Close() error {
 	if !s.gate.Close() {
 		return nil

@@ -13,25 +13,24 @@ import (
 // In all scripts KEYS are {p}:k, {p}:v, {p}:fence, {p}:owner and {p}:beat. Redis
 // runs each as a whole and logs its writes as one transaction.
 
-// checkBeat refuses a broker that knows of later beats than the server, which has
-// come back with older data. One may be missing: a failover, or a power cut with
+// checkBeat rejects a broker whose heartbeat counter is ahead of the server's, which means that the server
+// has come back with older data. One missing heartbeat is tolerated: a failover, or a power cut with
 // appendfsync everysec, loses the last moments, which is no reason to stop.
 const checkBeat = `
 local beat = redis.call('GET', KEYS[5]) or 0
 if beat + 1 < tonumber(ARGV[4]) then return redis.error_reply('LINNETLOST ' .. beat) end
 `
 
-// checkWhole refuses to continue with partial data: a server whose memory is full
-// evicts our index or our records if its maxmemory-policy says so. Their counts then
-// differ.
-const checkWhole = `
+// checkComplete refuses to continue with partial data. A server whose memory is full may evict the index or
+// the records, depending on its maxmemory-policy. Their counts then differ.
+const checkComplete = `
 local records = redis.call('HLEN', KEYS[2])
 if redis.call('ZCARD', KEYS[1]) ~= records then return redis.error_reply('LINNETLOST ' .. records) end
 `
 
-// makeWhole rebuilds the index from the records that are left, for a broker that does
-// not know the earlier contents.
-const makeWhole = `
+// rebuildIndex rebuilds the index from the records that are left, for a broker that does not know the earlier
+// contents.
+const rebuildIndex = `
 local records = redis.call('HLEN', KEYS[2])
 local removed = redis.call('ZCARD', KEYS[1]) ~= records
 if removed and ARGV[4] ~= '0' then return redis.error_reply('LINNETLOST ' .. records) end
@@ -44,10 +43,9 @@ end
 // A server whose memory is full refuses only the first write of a script, and only if that
 // stores something. So a script that must free space anyway starts with a removal.
 
-// acquireScript: ARGV owner, lease in ms, name of this opening, last beat known, 0 for
-// a broker that has not had the store yet. One that has had it may only continue with
-// the data it left. Returns the new beat, the number of records, and 1 if some had been
-// removed.
+// acquireScript takes the lease. ARGV: owner, lease in ms, fencing token, and the last known heartbeat, or 0
+// for a broker that has not had the store yet. One that has had it may only continue with the data it left.
+// It returns the new heartbeat, the number of records, and 1 if some had been evicted.
 var acquireScript = redis.NewScript(checkBeat + `
 local fence = redis.call('GET', KEYS[3])
 if ARGV[4] ~= '0' and string.match(fence or '', ' (.*)') ~= ARGV[1] then
@@ -55,7 +53,7 @@ if ARGV[4] ~= '0' and string.match(fence or '', ' (.*)') ~= ARGV[1] then
 end
 local owner = redis.call('GET', KEYS[4])
 if owner and owner ~= ARGV[1] then return redis.error_reply('LINNETLOCKED ' .. beat .. ' ' .. owner) end
-` + makeWhole + `
+` + rebuildIndex + `
 redis.call('DEL', KEYS[4])
 redis.call('SET', KEYS[3], ARGV[3])
 redis.call('SET', KEYS[4], ARGV[1], 'PX', ARGV[2])
@@ -66,23 +64,22 @@ local fence = redis.call('GET', KEYS[3])
 if fence ~= ARGV[1] then return redis.error_reply('LINNETFENCED ' .. tostring(fence)) end
 `
 
-// renewScript: ARGV name of the opening, owner, lease in ms, last beat known.
-// Returns the new beat.
-var renewScript = redis.NewScript(checkFence + checkBeat + checkWhole + `
+// renewScript renews the lease. ARGV: fencing token, owner, lease in ms, last known heartbeat. It returns the
+// new heartbeat.
+var renewScript = redis.NewScript(checkFence + checkBeat + checkComplete + `
 redis.call('DEL', KEYS[4])
 redis.call('SET', KEYS[4], ARGV[2], 'PX', ARGV[3])
 return redis.call('INCR', KEYS[5])`)
 
-// releaseScript: ARGV name of the opening.
+// releaseScript releases the lease. ARGV: fencing token.
 var releaseScript = redis.NewScript(checkFence + `
 redis.call('DEL', KEYS[4])
 return 1`)
 
-// applyScript: ARGV name of the opening, operations as encode writes them, how many
-// records there must be (both keys may be gone), and 1 if the operations need no room. One
-// string rather than an argument each, since Redis limits their number. Returns the number
-// of records.
-var applyScript = redis.NewScript(checkFence + checkWhole + `
+// applyScript applies a batch. ARGV: fencing token, the operations as encode writes them, the expected number
+// of records (both keys may have been evicted), and 1 if the operations need no space. The operations are one
+// string because Redis limits the number of arguments. It returns the number of records.
+var applyScript = redis.NewScript(checkFence + checkComplete + `
 if records ~= tonumber(ARGV[3]) then return redis.error_reply('LINNETLOST ' .. records) end
 if ARGV[4] == '1' then redis.call('HDEL', KEYS[2], '') end
 local ops, pos = ARGV[2], 1
@@ -129,7 +126,7 @@ func encode(dst []byte, b *kv.Batch) []byte {
 var errLost = fmt.Errorf("%w: the server has lost the store's data, as one with appendonly no does when it stops, "+
 	"and one with maxmemory-policy allkeys-... when its memory is full", kv.ErrFenced)
 
-// lockedError says who has the store, and its last beat.
+// lockedError names the store's current owner and its last heartbeat.
 type lockedError struct{ beat, owner string }
 
 func (e *lockedError) Error() string {

@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-func testWhole(t *testing.T, store mqtt.Store) {
+func testAtomic(t *testing.T, store mqtt.Store) {
 	commit(t, store, func(tx mqtt.StoreTx) {
 		tx.PutSession(&mqtt.StoredSession{Session: 1, ClientID: "a"})
 		tx.DeleteSession(1)
@@ -19,7 +19,7 @@ func testWhole(t *testing.T, store mqtt.Store) {
 		tx.Dequeue(2, 1)
 		tx.Enqueue(message(2), []mqtt.StoredReference{reference(2, 2)})
 	})
-	wantPlaces(t, store, 2, 2)
+	wantSeqs(t, store, 2, 2)
 	if got := load(t, store).Sessions; len(got) != 1 || got[0].Session != 2 {
 		t.Errorf("sessions %+v", got)
 	}
@@ -33,7 +33,7 @@ func testWhole(t *testing.T, store mqtt.Store) {
 	if err := <-result; err == nil {
 		t.Error("a will that cannot be sent was stored")
 	}
-	wantPlaces(t, store, 2, 2)
+	wantSeqs(t, store, 2, 2)
 }
 
 func testOrder(t *testing.T, store mqtt.Store) {
@@ -67,8 +67,8 @@ func testDiscard(t *testing.T, store mqtt.Store) {
 	tx.Retain(message(1))
 	tx.Discard()
 	commit(t, store, func(tx mqtt.StoreTx) { tx.Enqueue(message(2), []mqtt.StoredReference{reference(1, 2)}) })
-	wantPlaces(t, store, 1, 2)
-	wantPlaces(t, store, 2)
+	wantSeqs(t, store, 1, 2)
+	wantSeqs(t, store, 2)
 	if got := load(t, store).Retained; len(got) > 0 {
 		t.Errorf("retained %v", got)
 	}
@@ -116,7 +116,7 @@ func testEnded(t *testing.T, store mqtt.Store) {
 	}
 	commit(t, store, func(mqtt.StoreTx) {})
 	for session := range uint64(3) {
-		wantPlaces(t, store, session+1, 1)
+		wantSeqs(t, store, session+1, 1)
 	}
 }
 
@@ -133,8 +133,8 @@ func testReopen(t *testing.T, open Open) {
 			tx.Retain(&retained[i])
 		}
 		tx.PutReceived(2, 5)
-		for place := range uint64(5) {
-			tx.Enqueue(message(int(place)), []mqtt.StoredReference{reference(1, place+1), reference(2, place+1)})
+		for seq := range uint64(5) {
+			tx.Enqueue(message(int(seq)), []mqtt.StoredReference{reference(1, seq+1), reference(2, seq+1)})
 		}
 	})
 	for round := range 3 {
@@ -150,12 +150,12 @@ func testReopen(t *testing.T, open Open) {
 		if len(state.Retained) != len(retained) || len(state.Received) != 1 {
 			t.Errorf("%d retained, %d received", len(state.Retained), len(state.Received))
 		}
-		wantPlaces(t, store, 1, []uint64{1, 2, 3, 4, 5}[round+1:]...)
-		wantPlaces(t, store, 2, 1, 2, 3, 4, 5)
+		wantSeqs(t, store, 1, []uint64{1, 2, 3, 4, 5}[round+1:]...)
+		wantSeqs(t, store, 2, 1, 2, 3, 4, 5)
 		if got := queue(t, store, 2, 3, 4); len(got) != 1 || !reflect.DeepEqual(got[0].Body, *message(2)) {
 			t.Errorf("delivery 3 is %+v", got)
 		}
-		// New messages do not take the place of old ones.
+		// New messages must not overwrite old ones.
 		commit(t, store, func(tx mqtt.StoreTx) {
 			tx.Enqueue(message(77), []mqtt.StoredReference{reference(3, uint64(round)+1), reference(4, uint64(round)+1)})
 		})
@@ -192,7 +192,7 @@ func testNextSession(t *testing.T, open Open) {
 	}
 }
 
-func testTwins(t *testing.T, open Open) {
+func testDuplicateSessions(t *testing.T, open Open) {
 	dir := t.TempDir()
 	store := open(t, dir)
 	commit(t, store, func(tx mqtt.StoreTx) {
@@ -212,8 +212,8 @@ func testTwins(t *testing.T, open Open) {
 			t.Errorf("subscriptions %+v", state.Subscriptions)
 		}
 		commit(t, store, func(mqtt.StoreTx) {})
-		wantPlaces(t, store, 5, 1)
-		wantPlaces(t, store, 6, 1)
+		wantSeqs(t, store, 5, 1)
+		wantSeqs(t, store, 6, 1)
 		if err := store.Close(); err != nil {
 			t.Fatalf("Close: %v", err)
 		}

@@ -10,24 +10,24 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-func reference(session, place uint64) mqtt.StoredReference {
-	return mqtt.StoredReference{Session: session, Place: place, Total: place * 100, QoS: 1}
+func reference(session, seq uint64) mqtt.StoredReference {
+	return mqtt.StoredReference{Session: session, Place: seq, Total: seq * 100, QoS: 1}
 }
 
 func message(n int) *mqtt.StoredBody {
 	return &mqtt.StoredBody{Topic: fmt.Sprint("t/", n), Payload: fmt.Append(nil, "payload ", n), QoS: 1, Origin: "p"}
 }
 
-func places(list []*mqtt.StoredDelivery) (got []uint64) {
+func seqs(list []*mqtt.StoredDelivery) (got []uint64) {
 	for _, d := range list {
 		got = append(got, d.Reference.Place)
 	}
 	return got
 }
 
-func wantPlaces(t *testing.T, store mqtt.Store, session uint64, want ...uint64) {
+func wantSeqs(t *testing.T, store mqtt.Store, session uint64, want ...uint64) {
 	t.Helper()
-	if got := places(queue(t, store, session, 0, math.MaxUint64)); !slices.Equal(got, want) {
+	if got := seqs(queue(t, store, session, 0, math.MaxUint64)); !slices.Equal(got, want) {
 		t.Errorf("session %d has the places %v, want %v", session, got, want)
 	}
 	first, last, err := store.QueueEnds(session)
@@ -75,9 +75,9 @@ func testQueue(t *testing.T, store mqtt.Store) {
 			t.Errorf("delivery %d: %.300v", i, fmt.Sprintf("%+v", d))
 		}
 	}
-	wantPlaces(t, store, 7, 1, 2, 255, 256, 1<<40)
-	wantPlaces(t, store, 8, 1)
-	if got := places(queue(t, store, 7, 2, 256)); !slices.Equal(got, []uint64{2, 255}) {
+	wantSeqs(t, store, 7, 1, 2, 255, 256, 1<<40)
+	wantSeqs(t, store, 8, 1)
+	if got := seqs(queue(t, store, 7, 2, 256)); !slices.Equal(got, []uint64{2, 255}) {
 		t.Errorf("from 2 to 256: %v", got)
 	}
 	n := 0
@@ -89,8 +89,8 @@ func testQueue(t *testing.T, store mqtt.Store) {
 		tx.Dequeue(7, 256)
 		tx.Dequeue(7, 3)
 	})
-	wantPlaces(t, store, 7, 2, 255, 1<<40)
-	wantPlaces(t, store, 8, 1)
+	wantSeqs(t, store, 7, 2, 255, 1<<40)
+	wantSeqs(t, store, 8, 1)
 }
 
 func testShared(t *testing.T, store mqtt.Store) {
@@ -130,33 +130,33 @@ func testShared(t *testing.T, store mqtt.Store) {
 		t.Errorf("the last one has lost its message: %v", got)
 	}
 	commit(t, store, func(tx mqtt.StoreTx) { tx.Dequeue(last.Session, last.Place) })
-	wantPlaces(t, store, last.Session)
+	wantSeqs(t, store, last.Session)
 }
 
 func testRelease(t *testing.T, store mqtt.Store) {
 	commit(t, store, func(tx mqtt.StoreTx) {
-		for place := range uint64(3) {
-			tx.Enqueue(message(int(place)), []mqtt.StoredReference{reference(1, place+1)})
+		for seq := range uint64(3) {
+			tx.Enqueue(message(int(seq)), []mqtt.StoredReference{reference(1, seq+1)})
 		}
 	})
 	commit(t, store, func(tx mqtt.StoreTx) {
 		tx.Release(1, 1, 100)
 		tx.Release(1, 3, 300)
 	})
-	wantPlaces(t, store, 1, 1, 2, 3)
+	wantSeqs(t, store, 1, 1, 2, 3)
 	for i, d := range queue(t, store, 1, 0, math.MaxUint64) {
 		if released := i != 1; d.Released != released || (d.Body.Topic == "") != released || d.Reference.Total != uint64(i+1)*100 {
 			t.Errorf("delivery %d: %+v", i, d)
 		}
 	}
 	commit(t, store, func(tx mqtt.StoreTx) { tx.Dequeue(1, 1) })
-	wantPlaces(t, store, 1, 2, 3)
+	wantSeqs(t, store, 1, 2, 3)
 }
 
 func testDequeueBefore(t *testing.T, store mqtt.Store) {
 	commit(t, store, func(tx mqtt.StoreTx) {
-		for place := range uint64(600) {
-			tx.Enqueue(message(int(place)), []mqtt.StoredReference{reference(1, place+1), reference(2, place+1)})
+		for seq := range uint64(600) {
+			tx.Enqueue(message(int(seq)), []mqtt.StoredReference{reference(1, seq+1), reference(2, seq+1)})
 		}
 	})
 	commit(t, store, func(tx mqtt.StoreTx) {
@@ -164,12 +164,12 @@ func testDequeueBefore(t *testing.T, store mqtt.Store) {
 		tx.DequeueBefore(2, 0)
 		tx.DequeueBefore(3, 100)
 	})
-	wantPlaces(t, store, 1, 598, 599, 600)
+	wantSeqs(t, store, 1, 598, 599, 600)
 	if got := queue(t, store, 2, 0, math.MaxUint64); len(got) != 600 || got[599].Body.Topic != "t/599" {
 		t.Errorf("the other session has %d deliveries", len(got))
 	}
 	commit(t, store, func(tx mqtt.StoreTx) { tx.DequeueBefore(1, math.MaxUint64) })
-	wantPlaces(t, store, 1)
+	wantSeqs(t, store, 1)
 }
 
 func testDeleteSession(t *testing.T, store mqtt.Store) {
@@ -188,7 +188,7 @@ func testDeleteSession(t *testing.T, store mqtt.Store) {
 		state.Subscriptions[0].Session != 2 || state.Received[0].Session != 2 {
 		t.Errorf("left: %+v", state)
 	}
-	wantPlaces(t, store, 2, 1)
+	wantSeqs(t, store, 2, 1)
 	if state.NextSession <= 2 {
 		t.Errorf("NextSession = %d", state.NextSession)
 	}

@@ -21,7 +21,7 @@ func will() *packets.Will {
 	return w
 }
 
-// sessions are records with all fields set and with none.
+// sessions returns sample records, with all fields set and with none.
 func sessions() []mqtt.StoredSession {
 	return []mqtt.StoredSession{
 		{Session: 1, ClientID: "nothing"},
@@ -194,7 +194,7 @@ func testReceived(t *testing.T, store mqtt.Store) {
 	}
 }
 
-// bodies are messages with all fields set and with none.
+// bodies returns sample messages, with all fields set and with none.
 func bodies() []mqtt.StoredBody {
 	return []mqtt.StoredBody{
 		{Topic: "nothing"},

@@ -20,14 +20,14 @@ import (
 // is nil. Both are closed at the end. The same seed plays the same history.
 func History(t testing.TB, seed uint64, steps int, got, want mqtt.Store, reopen func() mqtt.Store) {
 	t.Helper()
-	h := &history{t: t, rng: rand.New(rand.NewPCG(seed, 1)), stores: [2]mqtt.Store{got, want}, reopen: reopen, places: map[uint64]uint64{}}
+	h := &history{t: t, rng: rand.New(rand.NewPCG(seed, 1)), stores: [2]mqtt.Store{got, want}, reopen: reopen, seqs: map[uint64]uint64{}}
 	for h.step = 0; h.step < steps && !t.Failed(); h.step++ {
 		switch p := h.rng.IntN(100); {
 		case p < 70:
 			h.transaction()
 		case p < 94:
 			session := h.session()
-			h.compareQueue(session, h.place(session), h.place(session))
+			h.compareQueue(session, h.seq(session), h.seq(session))
 		case p < 98:
 			h.compareState()
 		default:
@@ -42,17 +42,17 @@ func History(t testing.TB, seed uint64, steps int, got, want mqtt.Store, reopen 
 	}
 }
 
-// history keeps to what a server does: numbers of sessions and places only grow,
-// and a session that was deleted is never used again.
+// history generates only what a server would do: session numbers and sequence numbers only grow, and a
+// deleted session is never used again.
 type history struct {
 	t      testing.TB
 	rng    *rand.Rand
 	step   int
 	stores [2]mqtt.Store
 	reopen func() mqtt.Store
-	last   uint64            // session
-	alive  []uint64          // sessions
-	places map[uint64]uint64 // the last place of each
+	last   uint64            // the last session number
+	alive  []uint64          // the live sessions
+	seqs   map[uint64]uint64 // the last sequence number of each session
 }
 
 // both is a transaction on both stores.
@@ -64,7 +64,7 @@ func (b both) do(f func(mqtt.StoreTx)) {
 	}
 }
 
-// session returns one that may be used, a new one if there is none.
+// session returns a random live session, or a new one if there is none.
 func (h *history) session() uint64 {
 	if len(h.alive) == 0 {
 		return h.newSession()
@@ -81,8 +81,8 @@ func (h *history) newSession() uint64 {
 // fewSessions is how many live at a time, so that changes overlap with earlier ones.
 const fewSessions = 5
 
-// place returns one that the session may have used, or is about to.
-func (h *history) place(session uint64) uint64 { return h.rng.Uint64N(h.places[session] + 3) }
+// seq returns a sequence number that the session may have used, or is about to.
+func (h *history) seq(session uint64) uint64 { return h.rng.Uint64N(h.seqs[session] + 3) }
 
 func (h *history) filter() string { return fmt.Sprint("f/", h.rng.IntN(4), "/#") }
 func (h *history) topic() string {
@@ -104,8 +104,8 @@ func (h *history) body() *mqtt.StoredBody {
 }
 
 func (h *history) reference(session uint64) mqtt.StoredReference {
-	h.places[session] += 1 + uint64(h.rng.IntN(2))
-	r := mqtt.StoredReference{Session: session, Place: h.places[session], Total: uint64(h.step), QoS: byte(h.rng.IntN(3)), Retain: h.rng.IntN(2) == 0}
+	h.seqs[session] += 1 + uint64(h.rng.IntN(2))
+	r := mqtt.StoredReference{Session: session, Place: h.seqs[session], Total: uint64(h.step), QoS: byte(h.rng.IntN(3)), Retain: h.rng.IntN(2) == 0}
 	if h.rng.IntN(4) == 0 {
 		r.IDs, r.Share = []uint32{1, uint32(h.step) + 1}, "$share/g/t"
 	}
@@ -170,7 +170,7 @@ func (h *history) change(b both) {
 	case p < 60:
 		h.enqueue(b)
 	default:
-		h.consume(b, session, h.place(session))
+		h.consume(b, session, h.seq(session))
 	}
 }
 
@@ -195,15 +195,15 @@ func (h *history) enqueue(b both) {
 	b.do(func(tx mqtt.StoreTx) { tx.Enqueue(body, to) })
 }
 
-func (h *history) consume(b both, session, place uint64) {
+func (h *history) consume(b both, session, seq uint64) {
 	switch h.rng.IntN(5) {
 	case 0:
 		total := uint64(h.step)
-		if place > 0 && place <= h.places[session] {
-			b.do(func(tx mqtt.StoreTx) { tx.Release(session, place, total) })
+		if seq > 0 && seq <= h.seqs[session] {
+			b.do(func(tx mqtt.StoreTx) { tx.Release(session, seq, total) })
 		}
 	case 1:
-		before := min(place, h.rng.Uint64N(h.places[session]+3)) // more often few than many
+		before := min(seq, h.rng.Uint64N(h.seqs[session]+3)) // biased toward small ranges
 		b.do(func(tx mqtt.StoreTx) { tx.DequeueBefore(session, before) })
 	case 2:
 		body := h.body()
@@ -213,19 +213,19 @@ func (h *history) consume(b both, session, place uint64) {
 		topic := h.topic()
 		b.do(func(tx mqtt.StoreTx) { tx.Unretain(topic) })
 	default:
-		b.do(func(tx mqtt.StoreTx) { tx.Dequeue(session, place) })
+		b.do(func(tx mqtt.StoreTx) { tx.Dequeue(session, seq) })
 	}
 }
 
-// settle waits until everything committed so far is done.
-func (h *history) settle() {
+// flush waits until everything committed so far is done.
+func (h *history) flush() {
 	for _, store := range h.stores {
 		commit(h.t, store, func(mqtt.StoreTx) {})
 	}
 }
 
 func (h *history) compareQueue(session, from, to uint64) {
-	h.settle()
+	h.flush()
 	limit := h.rng.IntN(30)
 	var lists [2][]*mqtt.StoredDelivery
 	var ends [2][2]mqtt.StoredReference
@@ -242,7 +242,7 @@ func (h *history) compareQueue(session, from, to uint64) {
 		}
 	}
 	if !reflect.DeepEqual(lists[0], lists[1]) {
-		h.t.Errorf("step %d: Queue(%d, %d, %d): places %v, want %v", h.step, session, from, to, places(lists[0]), places(lists[1]))
+		h.t.Errorf("step %d: Queue(%d, %d, %d): places %v, want %v", h.step, session, from, to, seqs(lists[0]), seqs(lists[1]))
 	}
 	for k := range 2 {
 		if got, want := ends[0][k], ends[1][k]; !reflect.DeepEqual(got, want) {
@@ -252,7 +252,7 @@ func (h *history) compareQueue(session, from, to uint64) {
 }
 
 func (h *history) compareState() {
-	h.settle()
+	h.flush()
 	got, want := load(h.t, h.stores[0]), load(h.t, h.stores[1])
 	equalSessions(h.t, got.Sessions, want.Sessions)
 	for _, state := range []*mqtt.StoredState{got, want} {

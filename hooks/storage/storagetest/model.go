@@ -16,14 +16,14 @@ import (
 // loses its data at Close.
 func NewModel() mqtt.Store {
 	return &model{
-		sessions: map[uint64]mqtt.StoredSession{}, subscriptions: map[place[string]]mqtt.StoredSubscription{},
-		received: map[place[uint16]]bool{}, queued: map[place[uint64]]mqtt.StoredDelivery{}, retained: map[string]mqtt.StoredBody{},
+		sessions: map[uint64]mqtt.StoredSession{}, subscriptions: map[sessionKey[string]]mqtt.StoredSubscription{},
+		received: map[sessionKey[uint16]]bool{}, queued: map[sessionKey[uint64]]mqtt.StoredDelivery{}, retained: map[string]mqtt.StoredBody{},
 	}
 }
 
-// place is where a session keeps something: a filter, a packet identifier or a
-// place in its queue.
-type place[K comparable] struct {
+// sessionKey identifies an item of a session: a filter, a packet identifier or a sequence number in its
+// queue.
+type sessionKey[K comparable] struct {
 	session uint64
 	at      K
 }
@@ -32,13 +32,13 @@ type model struct {
 	mu            sync.Mutex
 	closed        bool
 	sessions      map[uint64]mqtt.StoredSession
-	subscriptions map[place[string]]mqtt.StoredSubscription
-	received      map[place[uint16]]bool
-	queued        map[place[uint64]]mqtt.StoredDelivery
+	subscriptions map[sessionKey[string]]mqtt.StoredSubscription
+	received      map[sessionKey[uint16]]bool
+	queued        map[sessionKey[uint64]]mqtt.StoredDelivery
 	retained      map[string]mqtt.StoredBody
 	at            time.Time
 	totals        *mqtt.Stats
-	used          uint64 // the highest number of a session
+	used          uint64 // the highest session number
 }
 
 var errModelClosed = errors.New("the model is closed")
@@ -61,7 +61,7 @@ func (m *model) Load() (*mqtt.StoredState, error) {
 	if m.closed {
 		return nil, errModelClosed
 	}
-	m.dropTwins()
+	m.dropDuplicates()
 	state := &mqtt.StoredState{At: m.at, Totals: m.totals, NextSession: m.used + 1}
 	for _, s := range m.sessions {
 		state.Sessions = append(state.Sessions, s)
@@ -83,8 +83,8 @@ func (m *model) Load() (*mqtt.StoredState, error) {
 	return state, nil
 }
 
-// dropTwins leaves each client its newest session.
-func (m *model) dropTwins() {
+// dropDuplicates keeps only the newest session of each client.
+func (m *model) dropDuplicates() {
 	newest := map[string]uint64{}
 	for number, s := range m.sessions {
 		newest[s.ClientID] = max(newest[s.ClientID], number)
@@ -98,13 +98,13 @@ func (m *model) dropTwins() {
 
 func (m *model) deleteSession(session uint64) {
 	m.resetSession(session, nil)
-	maps.DeleteFunc(m.queued, func(at place[uint64], _ mqtt.StoredDelivery) bool { return at.session == session })
+	maps.DeleteFunc(m.queued, func(at sessionKey[uint64], _ mqtt.StoredDelivery) bool { return at.session == session })
 }
 
 func (m *model) resetSession(session uint64, received []uint16) {
 	delete(m.sessions, session)
-	maps.DeleteFunc(m.subscriptions, func(at place[string], _ mqtt.StoredSubscription) bool { return at.session == session })
-	maps.DeleteFunc(m.received, func(at place[uint16], _ bool) bool {
+	maps.DeleteFunc(m.subscriptions, func(at sessionKey[string], _ mqtt.StoredSubscription) bool { return at.session == session })
+	maps.DeleteFunc(m.received, func(at sessionKey[uint16], _ bool) bool {
 		return at.session == session && !slices.Contains(received, at.at)
 	})
 }
@@ -148,7 +148,7 @@ func (m *model) QueueEnds(session uint64) (first, last mqtt.StoredReference, err
 	return first, last, err
 }
 
-// modelTx is a list of what is to be done.
+// modelTx is a list of deferred operations.
 type modelTx struct {
 	m     *model
 	steps []func()
@@ -176,17 +176,17 @@ func (t *modelTx) Commit(_ mqtt.StoreLevel, done func(error)) {
 }
 
 func (t *modelTx) PutSession(s *mqtt.StoredSession) {
-	kept := *s
+	clone := *s
 	if s.Will != nil {
 		if _, err := s.Will.Properties.Append(nil, packets.TypeWill); err != nil {
 			t.err = err
 		}
 		w := *s.Will
-		kept.Will = &w
+		clone.Will = &w
 	}
 	t.add(func() {
-		t.m.sessions[kept.Session] = kept
-		t.m.used = max(t.m.used, kept.Session)
+		t.m.sessions[clone.Session] = clone
+		t.m.used = max(t.m.used, clone.Session)
 	})
 }
 
@@ -202,50 +202,54 @@ func (t *modelTx) ResetSession(session uint64, received ...uint16) {
 }
 
 func (t *modelTx) PutSubscription(session uint64, sub *mqtt.StoredSubscription) {
-	kept := *sub
-	t.add(func() { t.m.subscriptions[place[string]{session, kept.Filter}] = kept })
+	clone := *sub
+	t.add(func() { t.m.subscriptions[sessionKey[string]{session, clone.Filter}] = clone })
 }
 
 func (t *modelTx) DeleteSubscription(session uint64, filter string) {
-	t.add(func() { delete(t.m.subscriptions, place[string]{session, filter}) })
+	t.add(func() { delete(t.m.subscriptions, sessionKey[string]{session, filter}) })
 }
 
 func (t *modelTx) PutReceived(session uint64, packetID uint16) {
-	t.add(func() { t.m.received[place[uint16]{session, packetID}] = true })
+	t.add(func() { t.m.received[sessionKey[uint16]{session, packetID}] = true })
 }
 
 func (t *modelTx) DeleteReceived(session uint64, packetID uint16) {
-	t.add(func() { delete(t.m.received, place[uint16]{session, packetID}) })
+	t.add(func() { delete(t.m.received, sessionKey[uint16]{session, packetID}) })
 }
 
 func (t *modelTx) Enqueue(body *mqtt.StoredBody, to []mqtt.StoredReference) {
-	kept := copied(body)
+	clone := copied(body)
 	for _, ref := range to {
 		ref.IDs = slices.Clone(ref.IDs)
 		t.add(func() {
-			t.m.queued[place[uint64]{ref.Session, ref.Place}] = mqtt.StoredDelivery{Reference: ref, Body: kept}
+			t.m.queued[sessionKey[uint64]{ref.Session, ref.Place}] = mqtt.StoredDelivery{Reference: ref, Body: clone}
 		})
 	}
 }
 
 func (t *modelTx) Release(session, at, total uint64) {
 	ref := mqtt.StoredReference{Session: session, Place: at, Total: total}
-	t.add(func() { t.m.queued[place[uint64]{session, at}] = mqtt.StoredDelivery{Reference: ref, Released: true} })
+	t.add(func() {
+		t.m.queued[sessionKey[uint64]{session, at}] = mqtt.StoredDelivery{Reference: ref, Released: true}
+	})
 }
 
 func (t *modelTx) Dequeue(session, at uint64) {
-	t.add(func() { delete(t.m.queued, place[uint64]{session, at}) })
+	t.add(func() { delete(t.m.queued, sessionKey[uint64]{session, at}) })
 }
 
 func (t *modelTx) DequeueBefore(session, before uint64) {
 	t.add(func() {
-		maps.DeleteFunc(t.m.queued, func(at place[uint64], _ mqtt.StoredDelivery) bool { return at.session == session && at.at < before })
+		maps.DeleteFunc(t.m.queued, func(at sessionKey[uint64], _ mqtt.StoredDelivery) bool {
+			return at.session == session && at.at < before
+		})
 	})
 }
 
 func (t *modelTx) Retain(body *mqtt.StoredBody) {
-	kept := copied(body)
-	t.add(func() { t.m.retained[kept.Topic] = kept })
+	clone := copied(body)
+	t.add(func() { t.m.retained[clone.Topic] = clone })
 }
 
 func (t *modelTx) Unretain(topic string) { t.add(func() { delete(t.m.retained, topic) }) }
@@ -256,7 +260,7 @@ func (t *modelTx) PutTotals(at time.Time, totals *mqtt.Stats) {
 
 // copied returns a body with its own slices; empty ones are nil.
 func copied(b *mqtt.StoredBody) mqtt.StoredBody {
-	kept := *b
-	kept.Payload, kept.Properties = append([]byte(nil), b.Payload...), append([]byte(nil), b.Properties...)
-	return kept
+	clone := *b
+	clone.Payload, clone.Properties = append([]byte(nil), b.Payload...), append([]byte(nil), b.Properties...)
+	return clone
 }

@@ -1,6 +1,6 @@
-// Package storagetest is the suite that every mqtt.Store passes: Run checks the
-// contract, History plays a random history on a store and on NewModel and compares
-// what they answer. Tests of stores inside and outside this module may use it.
+// Package storagetest is the suite that every mqtt.Store passes: Run checks the contract, History plays a
+// random history on a store and on NewModel and compares their results. Tests of stores inside and outside
+// this module may use it.
 package storagetest
 
 import (
@@ -24,7 +24,7 @@ func Run(t *testing.T, open Open) {
 	})
 	t.Run("reopen keeps everything", func(t *testing.T) { t.Parallel(); testReopen(t, open) })
 	t.Run("numbers of sessions are not used again", func(t *testing.T) { t.Parallel(); testNextSession(t, open) })
-	t.Run("the newest session of a client stays", func(t *testing.T) { t.Parallel(); testTwins(t, open) })
+	t.Run("the newest session of a client stays", func(t *testing.T) { t.Parallel(); testDuplicateSessions(t, open) })
 }
 
 // historySteps is the length of a history.
@@ -61,7 +61,7 @@ func RunVolatile(t *testing.T, open Open) {
 		{"dequeue before", testDequeueBefore},
 		{"delete session", testDeleteSession},
 		{"ended sessions", testEnded},
-		{"a transaction is whole", testWhole},
+		{"a transaction is whole", testAtomic},
 		{"commits are done in order", testOrder},
 		{"discard", testDiscard},
 		{"close", testClose},
@@ -100,7 +100,7 @@ func load(t testing.TB, store mqtt.Store) *mqtt.StoredState {
 	return state
 }
 
-// queue lists a session's deliveries with from <= place < to.
+// queue lists a session's deliveries with from <= sequence number < to.
 func queue(t testing.TB, store mqtt.Store, session, from, to uint64) (list []*mqtt.StoredDelivery) {
 	t.Helper()
 	err := store.Queue(session, from, to, func(d *mqtt.StoredDelivery) bool {

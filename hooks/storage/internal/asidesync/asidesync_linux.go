@@ -26,19 +26,19 @@ func Data(fd uintptr) (done bool, err error) {
 	return syncer.sync(fd)
 }
 
-// syncer is for one file at a time.
+// syncer syncs one file at a time.
 var syncer queue
 
 // queue is a kernel asynchronous I/O context, in which at most one request is in flight.
 // An eventfd notifies Go's poller when it completes.
 type queue struct {
-	busy    sync.Mutex
-	failed  bool // it cannot be used any more
-	context uintptr
-	fd      int32
-	event   *os.File // nil until the first use
-	raw     syscall.RawConn
-	ended   func(fd uintptr) bool
+	busy     sync.Mutex
+	failed   bool // it cannot be used any more
+	context  uintptr
+	fd       int32
+	event    *os.File // nil until the first use
+	raw      syscall.RawConn
+	pollFunc func(fd uintptr) bool
 
 	request request
 	result  result
@@ -65,8 +65,8 @@ type result struct {
 }
 
 const (
-	opDataSync    = 3 // IOCB_CMD_FDSYNC, since Linux 4.18
-	tellByEventFD = 1 // IOCB_FLAG_RESFD
+	opDataSync   = 3 // IOCB_CMD_FDSYNC, since Linux 4.18
+	flagResultFD = 1 // IOCB_FLAG_RESFD
 )
 
 func (q *queue) open() error {
@@ -82,18 +82,18 @@ func (q *queue) open() error {
 	if err = errors.Join(err, event.SetReadDeadline(time.Time{})); err != nil { // Go's poller cannot wait on it
 		return errors.Join(err, event.Close())
 	}
-	q.fd, q.event, q.raw, q.ended = int32(fd), event, raw, q.hasEnded
+	q.fd, q.event, q.raw, q.pollFunc = int32(fd), event, raw, q.poll
 	return nil
 }
 
 func (q *queue) sync(fd uintptr) (done bool, err error) {
-	q.request = request{operation: opDataSync, fd: uint32(fd), flags: tellByEventFD, eventFD: q.fd}
+	q.request = request{operation: opDataSync, fd: uint32(fd), flags: flagResultFD, eventFD: q.fd}
 	list := &q.request
 	if _, _, errno := syscall.RawSyscall(syscall.SYS_IO_SUBMIT, q.context, 1, uintptr(unsafe.Pointer(&list))); errno != 0 { //nolint:gosec // the same
 		return false, nil
 	}
 	q.err = nil
-	if err := errors.Join(q.raw.Read(q.ended), q.err); err != nil {
+	if err := errors.Join(q.raw.Read(q.pollFunc), q.err); err != nil {
 		q.failed = true // unknown what is still in flight
 		return false, nil
 	}
@@ -103,8 +103,9 @@ func (q *queue) sync(fd uintptr) (done bool, err error) {
 	return true, nil
 }
 
-// hasEnded is called when the request may have completed, and once right after it is submitted.
-func (q *queue) hasEnded(uintptr) bool {
+// poll checks whether the request has completed. It is called right after submission, and whenever the
+// eventfd is readable.
+func (q *queue) poll(uintptr) bool {
 	var now syscall.Timespec
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_IO_GETEVENTS, q.context, 0, 1,
 		uintptr(unsafe.Pointer(&q.result)), uintptr(unsafe.Pointer(&now)), 0) //nolint:gosec // the same

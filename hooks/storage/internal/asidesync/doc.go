@@ -1,4 +1,4 @@
-// Package asidesync waits for the disk without tying up one of Go's processors.
-// fdatasync holds its goroutine's processor until the runtime notices, and if that is
-// the only one, nothing else runs meanwhile.
+// Package asidesync syncs a file with Linux asynchronous I/O, without tying up one of the Go scheduler's
+// processors (Ps). A blocking fdatasync holds its P until the runtime notices, and with GOMAXPROCS=1 nothing
+// else runs meanwhile.
 package asidesync

@@ -9,15 +9,15 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Gate admits calls until it is closed. The zero value is open.
+// Gate lets calls in until it is closed. The zero value is open.
 type Gate struct {
 	mu     sync.Mutex
 	inside int
 	closed bool
-	empty  chan struct{} // made by Close, closed by the last one out
+	empty  chan struct{} // created by Close; closed when the last call leaves
 }
 
-// Enter reports whether the caller may go on; if so it must call Leave.
+// Enter reports whether the caller may proceed; if so it must call Leave.
 func (g *Gate) Enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -41,7 +41,7 @@ func (g *Gate) EnterUnless(failure func() error) error {
 	return err
 }
 
-// Leave ends what Enter began.
+// Leave ends a call that Enter has let in.
 func (g *Gate) Leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -51,8 +51,8 @@ func (g *Gate) Leave() {
 	}
 }
 
-// Close admits no more calls and returns when all have left. It reports
-// whether this was the first call; later ones return at once.
+// Close rejects further calls and returns when all have left. It reports whether this was the first call;
+// later ones return at once.
 func (g *Gate) Close() bool {
 	g.mu.Lock()
 	if g.closed {

@@ -16,8 +16,8 @@ type Health struct {
 	failure atomic.Pointer[error]
 }
 
-// Fail marks the store as failed for reason, unless it has already failed,
-// and returns the error that everybody gets from now on.
+// Fail marks the store as failed for reason, unless it has already failed, and returns the error that all
+// callers get from now on.
 func (h *Health) Fail(reason error) error {
 	if !errors.Is(reason, kv.ErrFailed) {
 		reason = fmt.Errorf("%w: %w", kv.ErrFailed, reason)

@@ -16,8 +16,8 @@ import (
 
 // The free space is rechecked after this many bytes or this much time.
 const (
-	askBytes = 1 << 20
-	askTime  = 250 * time.Millisecond
+	checkBytes    = 1 << 20
+	checkInterval = 250 * time.Millisecond
 )
 
 // Disk is an engine's description of its files.
@@ -33,8 +33,8 @@ type Disk struct {
 	// refused, and those below which even removals are, although only they free space.
 	Reserve func() (store, remove uint64)
 
-	// Hold makes the engine set space aside for removals, if it has not yet; Release gives
-	// it back, and reports whether there was any. Both are nil for an engine that cannot.
+	// Hold makes the engine reserve space for removals, if it has not yet. Release frees that space, and
+	// reports whether there was any. Both are nil for an engine that cannot do this.
 	Hold    func()
 	Release func() bool
 
@@ -43,35 +43,35 @@ type Disk struct {
 	Used    func() uint64 // bytes of the store; needed with Maximum
 }
 
-// Guard decides whether a batch may be written. The engine's lock for writers guards it.
+// Guard decides whether a batch may be written. It is protected by the engine's write lock.
 type Guard struct {
 	disk          Disk
 	unknown       bool // the free space is unknown
 	free, used    uint64
 	store, remove uint64 // the reserve
-	asked         time.Time
-	since         int  // bytes applied since
+	checkedAt     time.Time
+	since         int  // bytes applied since the last check
 	removed       bool // something was removed since Reclaim last ran
 
 	full chan struct{} // signals Reclaim; capacity 1
 }
 
-// NewGuard returns a Guard of a disk.
+// NewGuard returns a Guard for a disk.
 func NewGuard(d Disk) *Guard { return &Guard{disk: d, full: make(chan struct{}, 1)} }
 
 // Refuse returns kv.ErrNoSpace if b must not be written now.
 func (g *Guard) Refuse(b *kv.Batch) error {
-	if err := g.ask(b.Size()); err != nil {
+	if err := g.refresh(b.Size()); err != nil {
 		return err
 	}
-	err := g.lacking(b.Grows(), b.Size())
+	err := g.checkSpace(b.Grows(), b.Size())
 	if err != nil && !b.Grows() && g.disk.Release != nil && g.disk.Release() {
-		if err = g.ask(0); err == nil {
-			err = g.lacking(false, b.Size())
+		if err = g.refresh(0); err == nil {
+			err = g.checkSpace(false, b.Size())
 		}
 	}
 	if err != nil {
-		g.wantSpace()
+		g.requestReclaim()
 		return err
 	}
 	g.removed = g.removed || b.Removes()
@@ -82,12 +82,12 @@ func (g *Guard) Refuse(b *kv.Batch) error {
 // follower, so this is what triggers Reclaim when it is full.
 func (g *Guard) Applied(b *kv.Batch) {
 	g.removed = g.removed || b.Removes()
-	if g.removed && g.ask(0) == nil && g.lacking(true, 0) != nil {
-		g.wantSpace()
+	if g.removed && g.refresh(0) == nil && g.checkSpace(true, 0) != nil {
+		g.requestReclaim()
 	}
 }
 
-func (g *Guard) lacking(grows bool, size int) error {
+func (g *Guard) checkSpace(grows bool, size int) error {
 	if g.disk.Maximum > 0 && g.used+uint64(g.since) > g.disk.Maximum && grows {
 		return fmt.Errorf("store %s: its files have %d bytes, the maximum is %d; let clients take what is queued, delete sessions nobody uses, or raise the maximum: %w",
 			g.disk.Store, g.used, g.disk.Maximum, kv.ErrNoSpace)
@@ -103,11 +103,11 @@ func (g *Guard) lacking(grows bool, size int) error {
 	return nil
 }
 
-// ask refreshes the free space if the value is old, or on every batch if little was free.
-func (g *Guard) ask(size int) error {
+// refresh updates the free space if the value is old, or on every batch if little was free.
+func (g *Guard) refresh(size int) error {
 	g.since += size
 	now := time.Now()
-	if g.since < askBytes && now.Sub(g.asked) < askTime && (g.unknown || g.store == 0 || g.free > 2*g.store) {
+	if g.since < checkBytes && now.Sub(g.checkedAt) < checkInterval && (g.unknown || g.store == 0 || g.free > 2*g.store) {
 		return nil
 	}
 	if g.disk.Maximum > 0 {
@@ -123,12 +123,12 @@ func (g *Guard) ask(size int) error {
 			g.disk.Hold()
 		}
 	}
-	g.asked, g.since = now, 0
+	g.checkedAt, g.since = now, 0
 	return nil
 }
 
-// wantSpace triggers Reclaim if anything was removed since the last time.
-func (g *Guard) wantSpace() {
+// requestReclaim triggers Reclaim if anything was removed since the last time.
+func (g *Guard) requestReclaim() {
 	if !g.removed {
 		return
 	}
@@ -159,11 +159,11 @@ func Used(dir, suffix string) (bytes uint64) {
 	return bytes
 }
 
-// reclaimShare is how much of the time is left to others between two rounds of Reclaim.
+// reclaimShare is the pause between two rounds of Reclaim, as a multiple of the time a round took.
 const reclaimShare = 10
 
-// Reclaim calls compact whenever a full store asks for it, until ctx ends: engines drop
-// what was removed only where more is written, which is refused then.
+// Reclaim calls compact whenever a full store requests it, until ctx is done. Engines normally drop deleted
+// data only as more is written, and a full store rejects writes.
 func (g *Guard) Reclaim(ctx context.Context, compact func(context.Context)) {
 	for {
 		select {

@@ -97,9 +97,9 @@ func TestHold(t *testing.T) {
 		Reserve: func() (store, remove uint64) { return reserve, reserve / 4 },
 		Hold:    func() { held = free },
 	})
-	for _, left := range []uint64{3 * reserve, reserve + 2*askBytes} {
+	for _, left := range []uint64{3 * reserve, reserve + 2*checkBytes} {
 		free = left
-		if err := g.Refuse(storing(askBytes)); err != nil {
+		if err := g.Refuse(storing(checkBytes)); err != nil {
 			t.Error(err)
 		}
 	}

@@ -22,10 +22,9 @@ import (
 // OpenFiles opens the store in dir as Open does, or returns why it cannot be opened.
 type OpenFiles func(dir string) (kv.KV, error)
 
-// RunFiles checks what an engine with files on this machine promises when there is trouble:
-// the process is killed, the disk is full, the store is opened twice, closed or copied while
-// it is written to. An engine that cannot tolerate others filling the disk while it writes
-// passes resting, which reports whether it is currently writing nothing in dir; other
+// RunFiles tests the failure behavior of an engine that uses local files: the process is killed, the disk is
+// full, or the store is opened twice, closed or copied during writes. An engine that cannot tolerate others
+// filling the disk while it writes passes resting, which reports whether it is currently idle in dir. Other
 // engines pass nil.
 func RunFiles(t *testing.T, open OpenFiles, resting func(dir string) bool) {
 	for _, test := range []struct {
@@ -43,10 +42,10 @@ func RunFiles(t *testing.T, open OpenFiles, resting func(dir string) bool) {
 	}
 }
 
-// victimDir tells this test's binary that it is the process to be killed.
+// victimDir is the environment variable that makes the test binary act as the process to be killed.
 const victimDir = "KVTEST_VICTIM_DIR"
 
-// testLocked: a store has one owner, and the error for a second one names the store.
+// testLocked checks that a store has one owner, and that the error for a second one names the store.
 func testLocked(t *testing.T, open OpenFiles) {
 	dir := t.TempDir()
 	store := mustOpen(t, open, dir)
@@ -56,7 +55,7 @@ func testLocked(t *testing.T, open OpenFiles) {
 	mustClose(t, store)
 }
 
-// testCopy: a snapshot has the store as it was, and replaces nothing.
+// testCopy checks that a snapshot captures the store's state, and never overwrites a directory.
 func testCopy(t *testing.T, open OpenFiles) {
 	store := mustOpen(t, open, filepath.Join(t.TempDir(), "store"))
 	source, ok := store.(kv.Snapshotter)
@@ -89,11 +88,10 @@ func testCopy(t *testing.T, open OpenFiles) {
 	mustClose(t, snapshot)
 }
 
-// testKilled: a non-durable Apply still survives a kill, even if nothing is written
-// after it.
+// testKilled checks that a non-durable Apply survives a kill, even if nothing is written after it.
 func testKilled(t *testing.T, open OpenFiles) {
 	if dir := os.Getenv(victimDir); dir != "" {
-		rest(t, open, dir)
+		runVictim(t, open, dir)
 		return
 	}
 	dir := filepath.Join(t.TempDir(), "store")
@@ -104,7 +102,7 @@ func testKilled(t *testing.T, open OpenFiles) {
 	only := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 	victim := exec.CommandContext(t.Context(), program, "-test.run="+only) //nolint:gosec // this test's own binary
 	victim.Env = append(victim.Environ(), victimDir+"="+dir)
-	life, err := victim.StdinPipe() // it ends with this process
+	life, err := victim.StdinPipe() // the victim exits when this process does
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,25 +113,25 @@ func testKilled(t *testing.T, open OpenFiles) {
 	if err := victim.Start(); err != nil {
 		t.Fatal(err)
 	}
-	said, _ := bufio.NewReader(out).ReadString('\n')
-	if err := victim.Process.Kill(); err != nil || said != "applied\n" {
+	line, _ := bufio.NewReader(out).ReadString('\n')
+	if err := victim.Process.Kill(); err != nil || line != "applied\n" {
 		rest, _ := io.ReadAll(out)
-		t.Fatalf("%v; the process said %s%s", err, said, rest)
+		t.Fatalf("%v; the process said %s%s", err, line, rest)
 	}
 	_, _ = victim.Wait(), life.Close() // it was killed
 	store := mustOpen(t, open, dir)
-	for i := range restKeys {
+	for i := range victimKeys {
 		wantValue(t, store, fmt.Sprint("k", i), "v")
 	}
 	mustClose(t, store)
 }
 
-const restKeys = 3
+const victimKeys = 3
 
-// rest is the process that testKilled kills.
-func rest(t *testing.T, open OpenFiles, dir string) {
+// runVictim is the process that testKilled kills.
+func runVictim(t *testing.T, open OpenFiles, dir string) {
 	store := mustOpen(t, open, dir)
-	for i := range restKeys {
+	for i := range victimKeys {
 		if err := store.Apply(fill(fmt.Sprint("k", i), "v"), i == 0); err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +167,7 @@ func testFullDisk(t *testing.T, open OpenFiles, resting func(dir string) bool) {
 		t.Fatal(err)
 	}
 	if resting != nil {
-		awaitRest(t, dir, resting)
+		awaitIdle(t, dir, resting)
 	}
 	ballast := fillUp(t, disk)
 	for i := range 20 {
@@ -196,17 +194,17 @@ func testFullDisk(t *testing.T, open OpenFiles, resting func(dir string) bool) {
 		t.Fatalf("Submit of a removal: %v", err)
 	}
 	until(t, "room for new records", func() bool { return submit(c, fill("new", string(value))) == nil })
-	mustEnd(t, c)
+	mustCloseCommitter(t, c)
 	c = mustCommit(t, open, dir)
 	if got, err := c.Get([]byte("new"), nil); err != nil || !bytes.Equal(got, value) {
 		t.Errorf("after a restart: %d bytes, %v", len(got), err)
 	}
-	mustEnd(t, c)
+	mustCloseCommitter(t, c)
 }
 
-// awaitRest waits until a store is idle and its files have not changed for a second:
-// reclaiming space on a full disk starts by itself.
-func awaitRest(t *testing.T, dir string, resting func(dir string) bool) {
+// awaitIdle waits until a store is idle and its files have not changed for a second: reclaiming space on a
+// full disk starts by itself.
+func awaitIdle(t *testing.T, dir string, resting func(dir string) bool) {
 	t.Helper()
 	before, same := "", 0
 	until(t, "rest", func() bool {
@@ -267,12 +265,12 @@ func testRestarts(t *testing.T, open OpenFiles) {
 		}
 		wait := load(c, round)
 		until(t, "load", func() bool { return c.Stats().Submissions > 200 })
-		mustEnd(t, c)
+		mustCloseCommitter(t, c)
 		rounds = append(rounds, wait())
 	}
 }
 
-// wantAll expects what load wrote in a round.
+// wantAll checks for the records that load wrote in a round.
 func wantAll(t *testing.T, c *kv.Committer, round int, writers []int) {
 	t.Helper()
 	for writer, n := range writers {
@@ -298,11 +296,11 @@ func testSnapshot(t *testing.T, open OpenFiles) {
 	if err := c.Snapshot(copied); err != nil {
 		t.Errorf("Snapshot: %v", err)
 	}
-	mustEnd(t, c)
+	mustCloseCommitter(t, c)
 	wait()
 	c = mustCommit(t, open, copied)
 	wantAll(t, c, 0, before)
-	mustEnd(t, c)
+	mustCloseCommitter(t, c)
 }
 
 func submit(c *kv.Committer, b *kv.Batch) error {
@@ -320,7 +318,7 @@ func mustCommit(t *testing.T, open OpenFiles, dir string) *kv.Committer {
 	return c
 }
 
-func mustEnd(t *testing.T, c *kv.Committer) {
+func mustCloseCommitter(t *testing.T, c *kv.Committer) {
 	t.Helper()
 	if err := c.Close(); err != nil {
 		t.Errorf("Close: %v", err)
@@ -343,7 +341,7 @@ func mustClose(t *testing.T, store kv.KV) {
 	}
 }
 
-// until waits for what happens on other goroutines.
+// until polls until ok returns true.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !ok(); <-time.After(10 * time.Millisecond) {

@@ -43,7 +43,7 @@ type history struct {
 	got, want kv.KV
 }
 
-// key is short and made of few bytes, so that operations collide.
+// key returns a short key from a small alphabet, so that operations collide.
 func (h *history) key() []byte {
 	k := make([]byte, 1+h.rng.IntN(4))
 	for i := range k {
@@ -52,7 +52,7 @@ func (h *history) key() []byte {
 	return k
 }
 
-// bound is a key or, at times, none.
+// bound returns a key, or sometimes nil.
 func (h *history) bound() []byte {
 	if h.rng.IntN(5) == 0 {
 		return nil

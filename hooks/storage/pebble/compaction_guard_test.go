@@ -73,7 +73,7 @@ func TestCompactionLeavesSpace(t *testing.T) {
 		}
 		return n, err
 	}
-	if n, err := written("1.sst", compaction); !errors.Is(err, errNoRoom) || n < askBytes || n > 2*askBytes+64<<10 {
+	if n, err := written("1.sst", compaction); !errors.Is(err, errNoRoom) || n < checkBytes || n > 2*checkBytes+64<<10 {
 		t.Errorf("a compaction has written %d bytes, %v", n, err)
 	}
 	if n, err := written("2.sst", "pebble-memtable-flush"); err != nil || f.err() != nil {
@@ -85,22 +85,22 @@ func TestCompactionLeavesSpace(t *testing.T) {
 func TestPausesOfCompactions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := spare{closing: make(chan struct{}), pauses: retry.Pauses{First: firstPause, Longest: longestPause}}
+		s := compactionGuard{closing: make(chan struct{}), pauses: retry.Pauses{First: minBackoff, Longest: maxBackoff}}
 		rests := func(want time.Duration) {
 			t.Helper()
 			began := time.Now()
-			s.rest()
+			s.wait()
 			if got := time.Since(began); got != want {
 				t.Errorf("the pause is %v, want %v", got, want)
 			}
 		}
 		rests(0)
-		for pause := firstPause; pause < longestPause; pause *= 2 {
+		for pause := minBackoff; pause < maxBackoff; pause *= 2 {
 			s.ended(false)
 			rests(pause)
 		}
 		s.ended(false)
-		rests(longestPause)
+		rests(maxBackoff)
 		s.ended(false)
 		s.ended(true)
 		rests(0)

@@ -6,31 +6,31 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Limits of one portion of a Range, in pairs and in bytes.
+// The limits of one chunk of a Range, in pairs and in bytes.
 const (
-	portionPairs = 512
-	portionBytes = 256 << 10
+	chunkPairs = 512
+	chunkBytes = 256 << 10
 )
 
-// portion is what one transaction of a Range has read, and where the next one continues.
-type portion struct {
-	from, to []byte // what is left
+// rangeChunk holds what one transaction of a Range has read, and where the next one continues.
+type rangeChunk struct {
+	from, to []byte // the remaining range
 	reverse  bool
 	buf      []byte
 	ends     []int // of key, value, key, value in buf
 }
 
-func (p *portion) reset() { p.buf, p.ends = p.buf[:0], p.ends[:0] }
+func (p *rangeChunk) reset() { p.buf, p.ends = p.buf[:0], p.ends[:0] }
 
-// read fills the portion and reports whether there is more.
-func (p *portion) read(c *bbolt.Cursor) bool {
+// read fills the chunk and reports whether there is more.
+func (p *rangeChunk) read(c *bbolt.Cursor) bool {
 	k, v := p.first(c)
 	for k != nil && p.inside(k) {
 		p.buf = append(p.buf, k...)
 		p.ends = append(p.ends, len(p.buf))
 		p.buf = append(p.buf, v...)
 		p.ends = append(p.ends, len(p.buf))
-		if len(p.ends) >= 2*portionPairs || len(p.buf) >= portionBytes {
+		if len(p.ends) >= 2*chunkPairs || len(p.buf) >= chunkBytes {
 			p.advance(bytes.Clone(k))
 			return true
 		}
@@ -43,7 +43,7 @@ func (p *portion) read(c *bbolt.Cursor) bool {
 	return false
 }
 
-func (p *portion) first(c *bbolt.Cursor) (k, v []byte) {
+func (p *rangeChunk) first(c *bbolt.Cursor) (k, v []byte) {
 	switch {
 	case !p.reverse && len(p.from) == 0:
 		return c.First()
@@ -58,12 +58,12 @@ func (p *portion) first(c *bbolt.Cursor) (k, v []byte) {
 	return c.Prev()
 }
 
-func (p *portion) inside(k []byte) bool {
+func (p *rangeChunk) inside(k []byte) bool {
 	return bytes.Compare(k, p.from) >= 0 && (len(p.to) == 0 || bytes.Compare(k, p.to) < 0)
 }
 
-// advance takes what has been read, up to last, off the range.
-func (p *portion) advance(last []byte) {
+// advance removes the keys up to and including last from the remaining range.
+func (p *rangeChunk) advance(last []byte) {
 	if p.reverse {
 		p.to = last
 	} else {
@@ -71,9 +71,8 @@ func (p *portion) advance(last []byte) {
 	}
 }
 
-// visit calls fn for each pair until it returns false, and reports whether it
-// never did.
-func (p *portion) visit(fn func(k, v []byte) bool) bool {
+// visit calls fn for each pair. It stops and reports false if fn returns false.
+func (p *rangeChunk) visit(fn func(k, v []byte) bool) bool {
 	start := 0
 	for i := 0; i < len(p.ends); i += 2 {
 		mid, end := p.ends[i], p.ends[i+1]

@@ -8,12 +8,11 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// beyond finds where a range becomes readable again after the engine hits damage
-// at from. It returns the lowest key worth searching for, nil if there is none.
-// Engines lose whole blocks of keys, so it moves away from the damage in growing
-// strides and then narrows down the last one. near says whether from is a key or
-// follows one; if not, the search begins at the common prefix of the other keys.
-func (w *walker) beyond(from, to []byte, near bool) ([]byte, error) {
+// skipDamage finds where a range becomes readable again after the engine has hit damage at from. It returns
+// the lowest key worth searching for, or nil if there is none. Engines lose whole blocks of keys, so it uses
+// an exponential search followed by a binary search. near is set if from is a key or directly follows one;
+// otherwise the search begins at the common prefix of the other keys.
+func (w *walker) skipDamage(from, to []byte, near bool) ([]byte, error) {
 	other, err := w.lastReadable(from, to)
 	if err != nil {
 		return nil, err
@@ -52,7 +51,7 @@ func (w *walker) readable(at, to []byte) (bool, error) {
 	return err == nil, err
 }
 
-// search treats keys as numbers of size bytes.
+// search looks for the end of a damaged block. It treats keys as numbers of size bytes.
 type search struct {
 	*walker
 	size int
@@ -89,7 +88,7 @@ func (s *search) run(from []byte) ([]byte, error) {
 	return s.key(high), nil
 }
 
-// stride returns a number that is damaged and a higher one that is not.
+// stride doubles its step until it finds a readable key, and returns the last unreadable number and that one.
 func (s *search) stride(start, end *big.Int) (low, high *big.Int, err error) {
 	low = start
 	for step := new(big.Int).Set(one); ; step.Lsh(step, 1) {
@@ -109,7 +108,7 @@ func (s *search) number(key []byte) *big.Int {
 	return new(big.Int).SetBytes(append(bytes.Clone(key), make([]byte, s.size-len(key))...))
 }
 
-// key omits trailing zeros: what follows still sorts after it.
+// key converts a number to a key. It omits trailing zeros, so that all following keys still sort after it.
 func (s *search) key(n *big.Int) []byte {
 	return bytes.TrimRight(n.FillBytes(make([]byte, s.size)), "\x00")
 }

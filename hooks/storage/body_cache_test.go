@@ -13,9 +13,9 @@ import (
 // keep it.
 func TestLargeBodiesAreShared(t *testing.T) {
 	t.Parallel()
-	var held heldBodies
+	var held bodyCache
 	read := func() *mqtt.StoredBody {
-		record := append([]byte("properties"), bytes.Repeat([]byte("p"), worthHolding)...)
+		record := append([]byte("properties"), bytes.Repeat([]byte("p"), minCachedPayload)...)
 		return &mqtt.StoredBody{Topic: "t", Properties: record[:10:10], Payload: record[10:]}
 	}
 	first, second, small := read(), read(), &mqtt.StoredBody{Payload: []byte("small")}
@@ -27,7 +27,7 @@ func TestLargeBodiesAreShared(t *testing.T) {
 		t.Fatal("the large one is not found, or the small one is")
 	}
 	for _, body := range []*mqtt.StoredBody{second, &found} {
-		if &body.Payload[0] != &first.Payload[0] || len(body.Payload) != worthHolding {
+		if &body.Payload[0] != &first.Payload[0] || len(body.Payload) != minCachedPayload {
 			t.Error("the payload is not the first one's")
 		}
 		if body.Topic != "t" || string(body.Properties) != "properties" {
