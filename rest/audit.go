@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
 // auditRecord collects the attributes for the audit log line of one request.
@@ -65,16 +67,14 @@ func (h *Handler) audit(r *http.Request, rec *auditRecord, who *identity, status
 		}
 	}
 	now := time.Now() // the same in both logs, so that the next start can match their entries
-	h.changes.add(changeOf(now, fields))
+	h.recorder.AddChange(now, fields)
 	outcome := slog.LevelInfo
 	if status >= http.StatusBadRequest {
 		outcome = slog.LevelWarn
 	}
 	if ctx := context.WithoutCancel(r.Context()); h.auditLog.Enabled(ctx, outcome) {
-		line := slog.NewRecord(now, outcome, changeMessage, 0)
+		line := slog.NewRecord(now, outcome, recorder.ChangeMessage, 0)
 		line.AddAttrs(attrs...)
 		_ = h.auditLog.Handler().Handle(ctx, line) // slog.Logger ignores this error too
 	}
 }
-
-const changeMessage = "change by the management api"

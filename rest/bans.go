@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/rest/internal/compat"
 )
 
 // Ban blocks the clients that match all of its non-empty criteria; at least one
@@ -44,8 +46,6 @@ type removeBanInput struct {
 	Network  string `query:"network" maxLength:"100"`
 }
 
-const noBans = "this server has no list of bans"
-
 func (h *Handler) banOperations(a huma.API) {
 	bans := &editable{version: func(huma.Context) (string, error) {
 		if h.options.Bans == nil {
@@ -79,7 +79,7 @@ func (h *Handler) addBan(ctx context.Context, in *addBanInput) (*struct{}, error
 	b := in.Body
 	auditBan(ctx, &b)
 	if h.options.Bans == nil {
-		return nil, huma.Error501NotImplemented(noBans)
+		return nil, huma.Error501NotImplemented(compat.ErrNoBans.Error())
 	}
 	if !b.Until.IsZero() && !b.Until.After(time.Now()) {
 		return nil, huma.Error422UnprocessableEntity("the ban has already expired: set until to a future time, or omit it")
@@ -92,7 +92,7 @@ func (h *Handler) removeBan(ctx context.Context, in *removeBanInput) (*struct{},
 	b := Ban{ClientID: in.ClientID, Username: in.Username, Network: in.Network}
 	auditBan(ctx, &b)
 	if h.options.Bans == nil {
-		return nil, huma.Error501NotImplemented(noBans)
+		return nil, huma.Error501NotImplemented(compat.ErrNoBans.Error())
 	}
 	found, err := h.options.Bans.Remove(b)
 	if err == nil && !found {
@@ -104,4 +104,40 @@ func (h *Handler) removeBan(ctx context.Context, in *removeBanInput) (*struct{},
 func auditBan(ctx context.Context, b *Ban) {
 	addAudit(ctx, slog.String("client_id", b.ClientID), slog.String("username", b.Username), slog.String("network", b.Network),
 		slog.Time("until", b.Until), slog.String("ban_reason", b.Reason))
+}
+
+// blacklist adapts Options.Bans, which may be nil, to comqtt's blacklist routes.
+type blacklist struct{ bans Bans }
+
+// List returns the client identifiers of the bans that have no other criterion.
+func (l blacklist) List() (clientIDs []string) {
+	if l.bans == nil {
+		return nil
+	}
+	for _, b := range l.bans.List() {
+		if b.ClientID != "" && b.Username == "" && b.Network == "" {
+			clientIDs = append(clientIDs, b.ClientID)
+		}
+	}
+	return clientIDs
+}
+
+// Add bans a client identifier permanently.
+func (l blacklist) Add(ctx context.Context, clientID string) error {
+	b := Ban{ClientID: clientID}
+	auditBan(ctx, &b)
+	if l.bans == nil {
+		return compat.ErrNoBans
+	}
+	return l.bans.Add(b)
+}
+
+// Remove deletes the ban of a client identifier.
+func (l blacklist) Remove(ctx context.Context, clientID string) (found bool, err error) {
+	b := Ban{ClientID: clientID}
+	auditBan(ctx, &b)
+	if l.bans == nil {
+		return false, compat.ErrNoBans
+	}
+	return l.bans.Remove(b)
 }

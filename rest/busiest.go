@@ -2,45 +2,16 @@ package rest
 
 import (
 	"context"
-	"math"
-	"math/bits"
-	"math/rand/v2"
 	"net/http"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
-
-// busyTopicView holds the message rates of one topic.
-type busyTopicView struct {
-	Topic         string  `json:"topic"`
-	ReceivedRate  float64 `json:"received_rate" doc:"Messages per second; a lower bound if there are more than 1024 topics."`
-	RoutedRate    float64 `json:"routed_rate" doc:"Receivers that they went to, per second."`
-	ReceivedBytes float64 `json:"received_bytes_rate" doc:"Their payloads, per second."`
-}
-
-// busiestTopics lists the topics with the most messages.
-type busiestTopics struct {
-	Seconds   float64         `json:"seconds" doc:"The period that the rates cover: at most the last five seconds, weighted toward the latest. The first response has 0 and no topics: counting starts with it, and stops 30 s after the last one."`
-	SampledOf int             `json:"sampled_of" doc:"One in this many messages is currently counted, chosen at random; up to 10,000 per second, all are."`
-	Topics    []busyTopicView `json:"topics" nullable:"false"`
-}
 
 type busiestInput struct {
 	Limit int    `query:"limit" minimum:"1" maximum:"100" default:"10" doc:"How many to return at most."`
 	Sort  string `query:"sort" enum:"received,routed,bytes" default:"received" doc:"The rate to sort by, among the 1024 topics with the most messages."`
-}
-
-// topicSortKeys maps the values of the sort parameter to sort keys.
-var topicSortKeys = map[string]func(*sketchEntry) float64{
-	"received": (*sketchEntry).messages,
-	"routed":   func(h *sketchEntry) float64 { return h.routed },
-	"bytes":    func(h *sketchEntry) float64 { return h.bytes },
 }
 
 func (h *Handler) busiestOperations(a huma.API) {
@@ -49,124 +20,11 @@ func (h *Handler) busiestOperations(a huma.API) {
 		summary:     "List the topics with the most messages",
 		description: "Messages are counted only while this list is being polled, so ask again after a second. Topics longer than 1 KiB are left out.",
 		errors:      []int{http.StatusServiceUnavailable},
-	}, func(_ context.Context, in *busiestInput) (*body[busiestTopics], error) {
-		c, err := h.series.topicSampler.poll(time.Now())
+	}, func(_ context.Context, in *busiestInput) (*body[traffic.BusiestTopics], error) {
+		result, err := h.traffic.BusiestTopics(in.Limit, in.Sort)
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		return respond(c.busiest(time.Now(), in.Limit, topicSortKeys[in.Sort])), nil
+		return respond(result), nil
 	})
 }
-
-// topicSampler counts messages per topic. It installs its hook only while it is being polled, so it costs
-// nothing otherwise.
-type topicSampler struct {
-	server  *mqtt.Server
-	mu      sync.Mutex
-	polled  time.Time
-	counter *topicCounter // nil while idle
-}
-
-// samplerIdleTimeout is how long sampling continues after the last request.
-const samplerIdleTimeout = 30 * time.Second
-
-// poll returns the active counter, and starts one if there is none.
-func (s *topicSampler) poll(now time.Time) (*topicCounter, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.polled = now; s.counter != nil {
-		return s.counter, nil
-	}
-	c := &topicCounter{at: now}
-	if err := s.server.AddHook(c, nil); err != nil {
-		return nil, err
-	}
-	s.counter = c
-	return c, nil
-}
-
-// tick decays the counts, or stops an idle sampler. It is called every second.
-func (s *topicSampler) tick(now time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.counter == nil:
-	case now.Sub(s.polled) < samplerIdleTimeout:
-		s.counter.tick(now)
-	default:
-		_ = s.server.RemoveHook(s.counter) // a closed server has already removed it
-		s.counter = nil
-	}
-}
-
-const (
-	// countedPerSecond is the approximate message rate above which only a sample is counted.
-	countedPerSecond = 10_000
-	// maximumTopicLength is the length of the longest topic that is counted.
-	maximumTopicLength = 1024
-	// decayPerSecond is the factor by which counts shrink every second.
-	decayPerSecond = 0.8
-)
-
-// topicCounter is the hook that counts messages per topic.
-type topicCounter struct {
-	mask atomic.Uint32 // one in mask+1 messages is counted, with that weight
-
-	mu       sync.Mutex
-	sketch   sketch
-	last     *lastValues // nil until the last values are requested
-	at       time.Time   // time of the last tick
-	seconds  float64     // time observed up to the last tick, decayed like the counts
-	counted  int         // messages sampled since the last tick
-	messages float64     // estimate of all messages since the last tick
-}
-
-// ID names the hook.
-func (*topicCounter) ID() string { return "busiest-topics" }
-
-// OnRouted counts a message. Sampling is random, because every nth message could always hit the same topic.
-func (c *topicCounter) OnRouted(_ *mqtt.Client, pk *packets.Publish, receivers int) {
-	mask := c.mask.Load()
-	if rand.Uint32()&mask != 0 || len(pk.Topic) > maximumTopicLength {
-		return
-	}
-	n := float64(mask) + 1
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.sketch.add(pk.Topic, n, n*float64(receivers), n*float64(len(pk.Payload)))
-	if c.last != nil {
-		c.last.record(pk, n)
-	}
-	c.messages += n
-	if c.counted++; c.counted%countedPerSecond == 0 { // the rate is higher than expected
-		c.mask.Store(2*mask + 1)
-	}
-}
-
-func (c *topicCounter) tick(now time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	took := now.Sub(c.at).Seconds()
-	rate := uint32(min(c.messages/max(took, 1e-3), math.MaxInt32))
-	c.mask.Store(1<<bits.Len32(rate/countedPerSecond) - 1)
-	c.sketch.decay(decayPerSecond)
-	if c.last != nil {
-		c.last.decay(decayPerSecond)
-	}
-	c.seconds = (c.seconds + took) * decayPerSecond
-	c.at, c.counted, c.messages = now, 0, 0
-}
-
-func (c *topicCounter) busiest(now time.Time, limit int, by func(*sketchEntry) float64) busiestTopics {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	seconds := c.seconds + max(0, now.Sub(c.at).Seconds())
-	out := busiestTopics{Seconds: oneDecimal(seconds), SampledOf: int(c.mask.Load()) + 1, Topics: []busyTopicView{}}
-	for _, h := range c.sketch.top(limit, by) {
-		rate := func(n float64) float64 { return oneDecimal(n / max(seconds, 1e-3)) }
-		out.Topics = append(out.Topics, busyTopicView{Topic: h.topic, ReceivedRate: rate(h.messages()), RoutedRate: rate(h.routed), ReceivedBytes: rate(h.bytes)})
-	}
-	return out
-}
-
-var _ mqtt.OnRouted = (*topicCounter)(nil)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
 // The busiest clients are found among all, however many there are, by what came
@@ -17,7 +18,7 @@ func TestBusiestClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
 		h := newGmqtt(t, s)
-		clients := make([]*mqtttest.Client, 12*maximumBusyClients)
+		clients := make([]*mqtttest.Client, 12*traffic.MaximumBusyClients)
 		for i := range clients {
 			clients[i] = mqtttest.Dial(t, s, mqtttest.Connect(fmt.Sprint("client", i)))
 			clients[i].Publish("t", "", 0, false)
@@ -58,12 +59,12 @@ func TestBusiestClients(t *testing.T) {
 		expect("", "0 s: ") // within the same second
 		<-time.After(2 * time.Second)
 		expect("?limit=3", "2 s: client700 4.5 0; client3 3 0; reader 0 1; ")
-		if got := askJSON[busiestClients](t, h, "/api/v1/stats/clients?limit=100"); len(got.Clients) != maximumBusyClients {
+		if got := askJSON[busiestClients](t, h, "/api/v1/stats/clients?limit=100"); len(got.Clients) != traffic.MaximumBusyClients {
 			t.Errorf("%d clients", len(got.Clients))
 		}
 		<-time.After(2 * time.Second)
 		expect("", "2 s: ")
-		<-time.After(samplerIdleTimeout + 2*time.Second)
+		<-time.After(traffic.IdleTimeout + 2*time.Second)
 		expect("", "0 s: ")
 	})
 }

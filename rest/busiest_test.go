@@ -9,7 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
-	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
 // The busiest topics are counted from the first question on, and no longer when
@@ -31,8 +31,8 @@ func TestBusiestTopics(t *testing.T) {
 				}
 			}
 		}
-		ask := func(query string) (got busiestTopics, text string) {
-			got = askJSON[busiestTopics](t, h, "/api/v1/topics/busiest"+query)
+		ask := func(query string) (got traffic.BusiestTopics, text string) {
+			got = askJSON[traffic.BusiestTopics](t, h, "/api/v1/topics/busiest"+query)
 			for _, topic := range got.Topics {
 				text += fmt.Sprintf("%s %v %v %v; ", topic.Topic, topic.ReceivedRate, topic.RoutedRate, topic.ReceivedBytes)
 			}
@@ -45,7 +45,7 @@ func TestBusiestTopics(t *testing.T) {
 		publish("unheard", 20, 1)
 		publish("often", 10, 2)
 		publish("big/1", 1, 1000)
-		publish(strings.Repeat("l", maximumTopicLength+1), 3, 1)
+		publish(strings.Repeat("l", traffic.MaximumTopicLength+1), 3, 1)
 		<-time.After(400 * time.Millisecond) // before the next sample
 		got, text := ask("")
 		if text != "unheard 50 0 50; often 25 25 50; big/1 2.5 2.5 2500; " || got.Seconds != 0.4 {
@@ -70,12 +70,8 @@ func TestBusiestTopics(t *testing.T) {
 		if _, text := ask(""); strings.Contains(text, "unheard") {
 			t.Errorf("long ago: %s", text)
 		}
-		counting := func() bool {
-			h.series.topicSampler.mu.Lock()
-			defer h.series.topicSampler.mu.Unlock()
-			return h.series.topicSampler.counter != nil
-		}
-		<-time.After(samplerIdleTimeout - 2*time.Second)
+		counting := h.traffic.CountsTopics
+		<-time.After(traffic.IdleTimeout - 2*time.Second)
 		if !counting() {
 			t.Error("it ended while it was asked for")
 		}
@@ -87,40 +83,4 @@ func TestBusiestTopics(t *testing.T) {
 			t.Errorf("begun anew: %+v", got)
 		}
 	})
-}
-
-// Of very many messages it counts a sample, whose figures are about right.
-func TestBusiestTopicsOfVeryMany(t *testing.T) {
-	t.Parallel()
-	now := time.Now()
-	c := &topicCounter{at: now}
-	second := func(messages int) {
-		for i := range messages {
-			topic := "often"
-			if i%4 == 3 { // in turn
-				topic = "rare"
-			}
-			c.OnRouted(nil, &packets.Publish{Topic: topic}, 2)
-		}
-		now = now.Add(time.Second)
-		c.tick(now)
-	}
-	for range 30 {
-		second(200_000)
-	}
-	if n := c.mask.Load() + 1; n != 32 {
-		t.Errorf("one of %d, want 32", n)
-	}
-	got := c.busiest(now, 2, topicSortKeys["received"])
-	for i, want := range []float64{150_000, 50_000} {
-		topic := got.Topics[i]
-		if r := topic.ReceivedRate; r < 0.9*want || r > 1.1*want || topic.RoutedRate < 1.99*r || topic.RoutedRate > 2.01*r {
-			t.Errorf("%s: %v per second, %v routed", topic.Topic, r, topic.RoutedRate)
-		}
-	}
-	second(100)
-	second(100)
-	if n := c.mask.Load() + 1; n != 1 {
-		t.Errorf("one of %d of a few", n)
-	}
 }

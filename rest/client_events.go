@@ -6,6 +6,8 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/format"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
 // clientEvent is a lifecycle event of a client.
@@ -26,27 +28,14 @@ type clientEvent struct {
 // clientEvents is a hook that sends client lifecycle events to streams, and records closed and refused
 // connections. It does not run per message.
 type clientEvents struct {
+	recorder *recorder.Recorder
+
 	mu    sync.RWMutex
 	feeds map[*feed]struct{}
-
-	ended, refused *journal[connectionView]
-	clients        clientLog
-	open           *openConnections
 }
 
-func newClientEvents() *clientEvents {
-	ce := &clientEvents{feeds: make(map[*feed]struct{}), ended: newJournal[connectionView]("ended", recentLimit), refused: newJournal[connectionView]("refused", recentLimit)}
-	ce.open = newOpenConnections(ce.record)
-	return ce
-}
-
-func (ce *clientEvents) record(v *connectionEnd) {
-	ce.clients.add(v)
-	if v.Refused {
-		ce.refused.add(v.connectionView)
-	} else {
-		ce.ended.add(v.connectionView)
-	}
+func newClientEvents(r *recorder.Recorder) *clientEvents {
+	return &clientEvents{recorder: r, feeds: make(map[*feed]struct{})}
 }
 
 // ID names the hook.
@@ -72,7 +61,7 @@ func (ce *clientEvents) broadcast(event string, cl *mqtt.Client, fill func(*clie
 		return
 	}
 	e := clientEvent{
-		Event: event, At: time.Now(), ClientID: cl.ID(), Username: cl.Username(), Listener: cl.Listener(), Protocol: protocol(cl.Version()),
+		Event: event, At: time.Now(), ClientID: cl.ID(), Username: cl.Username(), Listener: cl.Listener(), Protocol: format.Protocol(cl.Version()),
 	}
 	if cl.Conn() != nil {
 		e.Remote = cl.RemoteAddr()
@@ -88,17 +77,14 @@ func (ce *clientEvents) broadcast(event string, cl *mqtt.Client, fill func(*clie
 // OnSessionEstablished reports a connection.
 func (ce *clientEvents) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
 	if !cl.Inline() {
-		ce.open.add(cl)
+		ce.recorder.Connected(cl)
 	}
 	ce.broadcast("connected", cl, nil)
 }
 
 // OnDisconnect reports the end of a connection.
 func (ce *clientEvents) OnDisconnect(cl *mqtt.Client, err error, expire bool) {
-	over := viewConnection(cl, err)
-	over.ConnectedAt, over.Ended = optionalTime(cl.ConnectedAt()), expire
-	ce.open.remove(cl)
-	ce.record(&connectionEnd{over, causeOf(err)})
+	ce.recorder.Disconnected(cl, err, expire)
 	ce.broadcast("disconnected", cl, func(e *clientEvent) {
 		e.Ended = expire
 		if err != nil {
@@ -109,9 +95,7 @@ func (ce *clientEvents) OnDisconnect(cl *mqtt.Client, err error, expire bool) {
 
 // OnConnectRefused records a refused connection.
 func (ce *clientEvents) OnConnectRefused(cl *mqtt.Client, err error) {
-	refused := viewConnection(cl, err)
-	refused.Refused = true
-	ce.record(&connectionEnd{refused, causeOf(err)})
+	ce.recorder.Refused(cl, err)
 }
 
 // OnSubscribed reports the filters that were granted.

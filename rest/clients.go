@@ -13,6 +13,8 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/fanout"
+	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
 // clientView describes a session and its connection, if any.
@@ -59,9 +61,9 @@ type clientView struct {
 
 func (h *Handler) viewClient(s *mqtt.SessionInfo) clientView {
 	v := clientView{
-		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: protocol(s.Version), Member: h.memberName(),
+		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: format.Protocol(s.Version), Member: h.memberName(),
 		Remote: s.Remote, Listener: s.Listener, CleanStart: s.CleanStart, KeepAlive: int(s.KeepAlive / time.Second),
-		ConnectedAt: optionalTime(s.ConnectedAt), DisconnectedAt: optionalTime(s.DisconnectedAt), ExpiresAt: optionalTime(s.ExpiresAt),
+		ConnectedAt: format.OptionalTime(s.ConnectedAt), DisconnectedAt: format.OptionalTime(s.DisconnectedAt), ExpiresAt: format.OptionalTime(s.ExpiresAt),
 		Subscriptions: s.Subscriptions, Queued: s.Queued, QueuedMaximum: s.QueuedMaximum,
 		QueuedBytes: s.QueuedBytes, QueuedBytesMaximum: s.QueuedBytesMaximum,
 		Durability: s.Durability,
@@ -76,32 +78,12 @@ func (h *Handler) viewClient(s *mqtt.SessionInfo) clientView {
 	return v
 }
 
-func protocol(v packets.Version) string {
-	switch v {
-	case packets.V31:
-		return "3.1"
-	case packets.V311:
-		return "3.1.1"
-	case packets.V5:
-		return "5.0"
-	}
-	return ""
-}
-
-// optionalTime returns a pointer to t, or nil if t is zero.
-func optionalTime(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return &t
-}
-
 // clientPage is a page of clients.
 type clientPage struct {
-	Clients []clientView    `json:"clients" nullable:"false"`
-	Next    string          `json:"next,omitzero" doc:"The cursor of the next page; missing at the end. A page may be short, and even empty, with more to come."`
-	Total   *int            `json:"total,omitempty" doc:"The total number; only with a sort, which scans all of them."`
-	Partial []memberFailure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Clients []clientView     `json:"clients" nullable:"false"`
+	Next    string           `json:"next,omitzero" doc:"The cursor of the next page; missing at the end. A page may be short, and even empty, with more to come."`
+	Total   *int             `json:"total,omitempty" doc:"The total number; only with a sort, which scans all of them."`
+	Partial []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
 }
 
 // ClientSelection selects sessions. It is exported for the same reason as PageInput.
@@ -247,7 +229,7 @@ func (h *Handler) listClients(ctx context.Context, in *listClientsInput) (*body[
 		}
 	}
 	q.Order = sessionOrders[in.Sort]
-	page, err := h.sessions(ctx, q)
+	page, err := h.scans.Sessions(ctx, q)
 	if err != nil {
 		return nil, problemOf(err)
 	}

@@ -37,7 +37,7 @@ func TestComqttRoutes(t *testing.T) {
 		t.Errorf("%d online", got)
 	}
 	want[map[string]any](a, 200, "GET", "/api/v1/mqtt/config", "")
-	want[comqttPublish](a, 200, "POST", "/api/v1/mqtt/message", `{"topic_name":"t","payload":"hi","qos":1}`)
+	want[map[string]any](a, 200, "POST", "/api/v1/mqtt/message", `{"topic_name":"t","payload":"hi","qos":1}`)
 	if pk := c.Message(); string(pk.Payload) != "hi" {
 		t.Errorf("%+v", pk)
 	}
@@ -104,7 +104,18 @@ func TestComqttTreeIsBounded(t *testing.T) {
 	if err := a.server.Publish(strings.Repeat("/", 20_000), []byte("x"), true, 0); err != nil {
 		t.Fatal(err)
 	}
-	if text := want[string](a, 400, "GET", "/api/v1/mqtt/topics", ""); text != errComqttTooMany.Error() {
+	if text := want[string](a, 400, "GET", "/api/v1/mqtt/topics", ""); text != "there are too many to list at once: ask /api/v1 page by page" {
 		t.Error(text)
 	}
+}
+
+// comqttClientItem has the fields of a client that the tests check.
+type comqttClientItem struct {
+	ID              string   `json:"id"`
+	Online          bool     `json:"online"`
+	Username        string   `json:"username"`
+	TopicFilters    []string `json:"topic_filters"`
+	ProtocolVersion byte     `json:"protocol_version"`
+	ConnectedAt     int64    `json:"connected_at"`
+	KeepAlive       int      `json:"keepalive"`
 }

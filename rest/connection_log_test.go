@@ -74,17 +74,3 @@ func TestEndedAreShort(t *testing.T) {
 		t.Errorf("kept are %d bytes of the name, %d of the user name, and %.40s... of %d", len(e.ClientID), len(e.Username), e.Reason, len(e.Reason))
 	}
 }
-
-func TestRecentIsBounded(t *testing.T) {
-	t.Parallel()
-	x := newJournal[int]("n", recentLimit)
-	for i := range recentLimit + 5 {
-		x.add(i)
-	}
-	if list := x.list(nil); len(list) != recentLimit || list[0] != 5 || list[recentLimit-1] != recentLimit+4 {
-		t.Errorf("%d are kept, from %d to %d", len(list), list[0], list[len(list)-1])
-	}
-	if got := truncate(strings.Repeat("n", 70_000)); len(got) > 1100 {
-		t.Errorf("a name of %d bytes is kept", len(got))
-	}
-}

@@ -12,13 +12,13 @@ import (
 
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/internal/format"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
 // failedLogins records requests with invalid credentials. They have their own limits, so that a flood of them
 // cannot push the changes made by administrators out of a list or a file.
 type failedLogins struct {
-	list *journal[failedLoginView]
-
 	mu       sync.Mutex
 	logged   ratelimit.Bucket
 	unlogged int
@@ -27,19 +27,9 @@ type failedLogins struct {
 // failedLoginLogRate limits the audit log lines about failed logins to about 10 MB a day.
 var failedLoginLogRate = ratelimit.Rate{PerSecond: 1.0 / 3, Burst: 20}
 
-// failedLoginView is a request without valid credentials.
-type failedLoginView struct {
-	At     time.Time `json:"at"`
-	Name   string    `json:"name,omitzero" doc:"Who the caller claimed to be: a user name, or the readable part of an API key; missing without a login."`
-	From   string    `json:"from" doc:"Address of the caller."`
-	Method string    `json:"method"`
-	Path   string    `json:"path"`
-	Status int       `json:"status" doc:"401, or 429 after too many failures."`
-}
-
 // failedLoginList lists requests without valid credentials.
 type failedLoginList struct {
-	Refused []failedLoginView `json:"refused" nullable:"false" doc:"The newest first."`
+	Refused []recorder.FailedLogin `json:"refused" nullable:"false" doc:"The newest first."`
 }
 
 type failedLoginsInput struct {
@@ -52,18 +42,17 @@ func (h *Handler) failedLoginOperations(a huma.API) {
 		summary:     "List recent failed logins to this API",
 		description: "The last 1000, including changes requested without a login. The audit log records 20 a minute.",
 	}, func(_ context.Context, in *failedLoginsInput) (*body[failedLoginList], error) {
-		h.persister.awaitLoaded()
-		return respond(failedLoginList{h.failedLogins.list.newest(in.Limit)}), nil
+		return respond(failedLoginList{h.recorder.FailedLogins(in.Limit)}), nil
 	})
 }
 
 // recordFailedLogin records a request that was rejected for its credentials.
 func (h *Handler) recordFailedLogin(r *http.Request, name string, status int) {
-	v := failedLoginView{
-		At: time.Now(), Name: truncate(redactSecret(name)), From: h.remoteAddr(r),
-		Method: textfile.Excerpt(r.Method, 20), Path: truncate(r.URL.EscapedPath()), Status: status,
+	v := recorder.FailedLogin{
+		At: time.Now(), Name: format.Truncate(redactSecret(name)), From: h.remoteAddr(r),
+		Method: textfile.Excerpt(r.Method, 20), Path: format.Truncate(r.URL.EscapedPath()), Status: status,
 	}
-	h.failedLogins.list.add(v)
+	h.recorder.AddFailedLogin(v)
 	if unlogged, log := h.failedLogins.mayLog(v.At); log {
 		h.auditLog.LogAttrs(context.WithoutCancel(r.Context()), slog.LevelWarn, "login refused by the management api",
 			slog.String("who", "nobody"), slog.String("name", v.Name), slog.String("from", v.From),

@@ -18,6 +18,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
 // ask serves a request without a network, so that it works in fake time.
@@ -228,7 +229,16 @@ func TestGmqttPages(t *testing.T) {
 	}
 	for _, tt := range tests {
 		w := ask(t, h, http.MethodGet, "/clients"+tt.query, nil)
-		var got gmqttPageOf[gmqttClient]
+		var got struct {
+			List []struct {
+				ClientID string `json:"client_id"`
+			} `json:"list"`
+			Page         int `json:"page"`
+			PageSize     int `json:"page_size"`
+			CurrentCount int `json:"current_count"`
+			TotalCount   int `json:"total_count"`
+			TotalPage    int `json:"total_page"`
+		}
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
 			t.Fatal(err)
 		}
@@ -245,7 +255,7 @@ func TestCostlyListingsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
 		h := newGmqtt(t, s)
-		done, ok := h.scans.acquire(t.Context())
+		done, ok := h.scans.Acquire(t.Context())
 		if !ok {
 			t.Fatal("the first has to wait")
 		}
@@ -254,7 +264,7 @@ func TestCostlyListingsTakeTurns(t *testing.T) {
 			"/api/v1/subscriptions": 503, "/api/v1/mqtt/clients": 503, "/api/v1/clients": 200, "/api/v1/subscriptions?client_id=c": 200,
 		} {
 			began := time.Now()
-			if w := ask(t, h, http.MethodGet, path, nil); w.Code != status || (status == 503) != (time.Since(began) == scanTimeout) {
+			if w := ask(t, h, http.MethodGet, path, nil); w.Code != status || (status == 503) != (time.Since(began) == scan.Timeout) {
 				t.Errorf("%s: %d after %v", path, w.Code, time.Since(began))
 			}
 		}
@@ -264,3 +274,13 @@ func TestCostlyListingsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// The error messages of gmqtt.
+const (
+	textQoS      = "invalid Qos,only support qos0 | qos1 | qos2"
+	textTopic    = "invalid topic name"
+	textFilter   = "invalid topic filter"
+	textUTF8     = "invalid utf-8 string"
+	textClientID = "invalid clientID"
+	textRetain   = "invalid retain,use true or false"
+)

@@ -23,6 +23,10 @@ import (
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/compat"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
+	"github.com/linnetmq/linnet/rest/internal/scan"
+	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
 // Handler serves the API. Create one with New, and call Close when done.
@@ -38,13 +42,12 @@ type Handler struct {
 	routed      http.Handler // mux, with compression
 	api         huma.API
 	events      *clientEvents
-	series      *series
-	changes     *changeLog
-	persister   *persister
+	recorder    *recorder.Recorder
+	traffic     *traffic.Monitor
 
 	failedLogins failedLogins
 
-	scans     *scanLimiter
+	scans     *scan.Limiter
 	streams   atomic.Int64 // open streams
 	traces    atomic.Int64 // open streams that are traces
 	streamIDs atomic.Uint32
@@ -65,11 +68,10 @@ func New(o Options) (*Handler, error) {
 	h := &Handler{
 		server: o.Server, options: o, log: o.Logger, auditLog: o.Audit, credentials: newCredentials(&o), throttle: newThrottle(),
 		origins: http.NewCrossOriginProtection(), mux: http.NewServeMux(),
-		events: newClientEvents(), series: newSeries(o.Server), scans: newScanLimiter(), changes: newChangeLog(o.AuditFile),
-		failedLogins: failedLogins{list: newJournal[failedLoginView]("login", recentLimit)},
+		scans: scan.NewLimiter(o.Server), traffic: traffic.NewMonitor(o.Server),
 	}
-	h.persister = newPersister(o.Server, o.Logger,
-		h.series.minutes, h.series.hours, h.changes, h.failedLogins.list, h.events.ended, h.events.refused, h.events.open, &h.events.clients)
+	h.recorder = recorder.New(recorder.Options{Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, OnSample: h.traffic.Tick})
+	h.events = newClientEvents(h.recorder)
 	if h.auditLog == nil {
 		h.auditLog = o.Logger
 	}
@@ -83,8 +85,7 @@ func New(o Options) (*Handler, error) {
 	}
 	ctx, end := context.WithCancel(context.Background())
 	h.done, h.cancel = ctx.Done(), end
-	h.tasks.Go(func() { h.series.run(h.done, h.persister.saveSoon) })
-	h.tasks.Go(func() { h.persister.run(ctx) })
+	h.tasks.Go(func() { h.recorder.Run(ctx) })
 	return h, nil
 }
 
@@ -95,9 +96,7 @@ func (h *Handler) Close() {
 		h.cancel()
 		h.tasks.Wait()
 		_ = h.server.RemoveHook(h.events) // a closed server has already removed it
-		h.series.close()
-		h.events.open.stop()
-		h.persister.close()
+		h.recorder.Close()
 	})
 }
 
@@ -111,8 +110,13 @@ func (h *Handler) routes() {
 		h.mux.Handle(profilePath, h.requireScope(ScopeAdmin, h.options.Profiles.ServeHTTP))
 	}
 	h.mux.HandleFunc("GET /api/v1/try", h.serveTry)
-	h.gmqttRoutes()
-	h.comqttRoutes()
+	compat.Register(compat.Options{
+		Server: h.server, Scans: h.scans, Blacklist: blacklist{h.options.Bans}, Config: h.options.Config, MaximumBody: maximumMessageBody,
+		Audit: addAudit, WriteText: writeText,
+		Handle: func(pattern, scope string, handler http.HandlerFunc) {
+			h.mux.HandleFunc(pattern, h.requireScope(Scope(scope), handler))
+		},
+	})
 	h.registerV1()
 }
 

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 	"github.com/linnetmq/linnet/test/dirsync"
 	"github.com/linnetmq/linnet/test/proxytest"
 )
@@ -350,7 +351,7 @@ func TestStrangersAreNotedApart(t *testing.T) {
 			return w.Body.String()
 		}
 		ask("DELETE", "/api/v1/retained/message?topic=a", AdminUser, testSecret)
-		for range recentLimit {
+		for range recorder.RecentLimit {
 			ask("DELETE", "/api/v1/clients/c", "", "")
 		}
 		ask("GET", "/api/v1/clients", "mallory", "guess")
@@ -381,7 +382,7 @@ func TestStrangersAreNotedApart(t *testing.T) {
 		}
 		lines := func() int { return strings.Count(audit.String(), "\n") }
 		if n := lines(); n != 21 || strings.Contains(audit.String(), "hush") {
-			t.Errorf("%d lines about one change and %d strangers", n, recentLimit+3)
+			t.Errorf("%d lines about one change and %d strangers", n, recorder.RecentLimit+3)
 		}
 		<-time.After(time.Minute)
 		ask("GET", "/api/v1/clients", "mallory", "guess")

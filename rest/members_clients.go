@@ -12,21 +12,22 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/fanout"
 )
 
 // findOnPeers looks up a client whose session is not on this member.
 func (h *Handler) findOnPeers(ctx context.Context, clientID string) (*body[clientView], error) {
 	path := "/clients/" + strings.ReplaceAll(url.PathEscape(clientID), ".", "%2E") // unescaped dots could be resolved as path segments
-	found, missing := gather[clientView](ctx, h, h.peerNames(ctx), path)
+	found, missing := fanout.Gather[clientView](ctx, h.queryMember, h.peerNames(ctx), path)
 	if len(found) > 0 {
-		return respond(found[0].body), nil
+		return respond(found[0].Body), nil
 	}
 	if len(missing) == 0 {
 		return nil, problemOf(mqtt.ErrNoSession)
 	}
 	parts := []string{"the members that answer have no session with this client identifier"}
 	for _, o := range missing {
-		parts = append(parts, o.text())
+		parts = append(parts, o.String())
 	}
 	return nil, huma.Error503ServiceUnavailable(strings.Join(parts, "; "))
 }
@@ -44,21 +45,22 @@ func (h *Handler) problemOfClient(ctx context.Context, clientID string, err erro
 	return huma.Error404NotFound("its session is at member " + found.Body.Member + ": make changes at that member's own management API")
 }
 
-func (p clientPage) list() listPage[clientView] {
-	return listPage[clientView]{entries: p.Clients, next: p.Next, total: p.Total}
+// Page implements fanout.Pager.
+func (p clientPage) Page() fanout.Page[clientView] {
+	return fanout.Page[clientView]{Entries: p.Clients, Next: p.Next, Total: p.Total}
 }
 
 func (h *Handler) listClientsOfAll(ctx context.Context, in *listClientsInput, peers []string) (*body[clientPage], error) {
-	l := listing[clientPage, clientView]{PageInput: in.PageInput, path: "/clients", query: url.Values{
+	l := fanout.Listing[clientPage, clientView]{Cursor: in.Cursor, Limit: in.Limit, Path: "/clients", Query: url.Values{
 		"sort": {in.Sort}, "search": {in.Search}, "username": {in.Username}, "listener": {in.Listener}, "address": {in.Address}, "connected": {in.Connected},
 	}}
 	if in.Sort != "" {
-		l.compare = func(a, b clientView) int {
+		l.Compare = func(a, b clientView) int {
 			return cmp.Or(cmp.Compare(a.rank(sessionOrders[in.Sort]), b.rank(sessionOrders[in.Sort])), strings.Compare(a.ClientID, b.ClientID))
 		}
 	}
-	p, err := l.fetchAll(ctx, h, peers)
-	return respond(clientPage{Clients: p.entries, Next: p.next, Total: p.total, Partial: p.partial}), err
+	p, err := fetchFromAll(ctx, h, &l, peers)
+	return respond(clientPage{Clients: p.Entries, Next: p.Next, Total: p.Total, Partial: p.Partial}), err
 }
 
 // rank returns a client's sort key, matching the order that its own member uses.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/linnetmq/linnet/rest/internal/fanout"
 )
 
 // MemberHeader is the request header that names the member that should handle the request.
@@ -75,7 +77,7 @@ func (h *Handler) proxyToPeer(w *response, r *http.Request, who *identity) {
 	case errors.Is(err, ErrNoMember):
 		h.writeError(w, r, &httpError{http.StatusNotFound, err.Error()})
 	default:
-		h.writeError(w, r, &httpError{http.StatusBadGateway, memberFailure{Member: member, Reason: err.Error()}.text()})
+		h.writeError(w, r, &httpError{http.StatusBadGateway, fanout.Failure{Member: member, Reason: err.Error()}.String()})
 	}
 }
 

@@ -3,16 +3,18 @@ package rest
 import (
 	"context"
 	"reflect"
+
+	"github.com/linnetmq/linnet/rest/internal/fanout"
 )
 
 // addPeerStats adds the statistics of the peers to those of this member.
 func (h *Handler) addPeerStats(ctx context.Context, sum *statsView, peers []string) {
 	own := *sum
-	parts, missing := gather[statsView](ctx, h, peers, "/stats")
+	parts, missing := fanout.Gather[statsView](ctx, h.queryMember, peers, "/stats")
 	sum.Members, sum.Partial = []string{h.memberName()}, missing
 	for i := range parts {
-		addStats(reflect.ValueOf(sum).Elem(), reflect.ValueOf(&parts[i].body).Elem())
-		sum.Members = append(sum.Members, parts[i].member)
+		addStats(reflect.ValueOf(sum).Elem(), reflect.ValueOf(&parts[i].Body).Elem())
+		sum.Members = append(sum.Members, parts[i].Member)
 	}
 	// Uptime is not additive, and every member has all retained messages.
 	sum.UptimeSeconds, sum.Retained, sum.RetainedBytes = own.UptimeSeconds, own.Retained, own.RetainedBytes

@@ -5,21 +5,24 @@ import (
 	"context"
 	"net/url"
 	"strings"
+
+	"github.com/linnetmq/linnet/rest/internal/fanout"
 )
 
-func (p subscriptionPage) list() listPage[subscriptionView] {
-	return listPage[subscriptionView]{entries: p.Subscriptions, next: p.Next, total: p.Total}
+// Page implements fanout.Pager.
+func (p subscriptionPage) Page() fanout.Page[subscriptionView] {
+	return fanout.Page[subscriptionView]{Entries: p.Subscriptions, Next: p.Next, Total: p.Total}
 }
 
 func (h *Handler) listSubscriptionsOfAll(ctx context.Context, in *listSubscriptionsInput, peers []string) (*body[subscriptionPage], error) {
-	l := listing[subscriptionPage, subscriptionView]{PageInput: in.PageInput, path: "/subscriptions", query: url.Values{
+	l := fanout.Listing[subscriptionPage, subscriptionView]{Cursor: in.Cursor, Limit: in.Limit, Path: "/subscriptions", Query: url.Values{
 		"client_id": {in.ClientID}, "filter": {in.Filter}, "topic": {in.Topic}, "search": {in.Search}, "sort": {in.Sort},
 	}}
 	if in.Sort != "" {
-		l.compare = func(a, b subscriptionView) int {
+		l.Compare = func(a, b subscriptionView) int {
 			return cmp.Or(a.At.Compare(b.At), strings.Compare(a.ClientID, b.ClientID), strings.Compare(a.Filter, b.Filter))
 		}
 	}
-	p, err := l.fetchAll(ctx, h, peers)
-	return respond(subscriptionPage{Subscriptions: p.entries, Next: p.next, Total: p.total, Partial: p.partial}), err
+	p, err := fetchFromAll(ctx, h, &l, peers)
+	return respond(subscriptionPage{Subscriptions: p.Entries, Next: p.Next, Total: p.Total, Partial: p.Partial}), err
 }

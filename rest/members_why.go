@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/fanout"
 )
 
 // addMember adds the facts that only this member knows to a diagnosis.
@@ -49,10 +50,10 @@ func (f *finding) isAboutLink() bool { return f.Check == "link" || f.Check == "s
 // combineDiagnoses merges the diagnoses of all members. The publisher's member provides the publisher's
 // permissions and the state of the link, and the receiver's member everything else.
 func (h *Handler) combineDiagnoses(ctx context.Context, in *whyInput, own *whyView, peers []string) whyView {
-	parts, missing := gather[whyView](ctx, h, peers, "/why?"+url.Values{
+	parts, missing := fanout.Gather[whyView](ctx, h.queryMember, peers, "/why?"+url.Values{
 		"client_id": {in.ClientID}, "topic": {in.Topic}, "publisher": {in.Publisher}, "qos": {strconv.Itoa(int(in.QoS))}, "size": {strconv.Itoa(in.Size)},
 	}.Encode())
-	parts = slices.Insert(parts, 0, memberResult[whyView]{h.memberName(), *own})
+	parts = slices.Insert(parts, 0, fanout.Result[whyView]{Member: h.memberName(), Body: *own})
 	to := firstMatch(parts, func(v *whyView) bool { return v.Member != "" })
 	from := firstMatch(parts, func(v *whyView) bool { return v.PublisherMember != "" })
 	if from.Member != "" {
@@ -74,27 +75,27 @@ func (h *Handler) combineDiagnoses(ctx context.Context, in *whyInput, own *whyVi
 		d.mergeReceiver(parts, to)
 	}
 	for _, o := range missing {
-		d.findings = append(d.findings, finding{Check: "member", Member: o.Member, Text: "this answer lacks " + o.text()})
+		d.findings = append(d.findings, finding{Check: "member", Member: o.Member, Text: "this answer lacks " + o.String()})
 	}
 	out.Verdict, out.Findings = d.verdict(), d.findings
 	return out
 }
 
 // firstMatch returns the first diagnosis that matches, or this member's if none does.
-func firstMatch(parts []memberResult[whyView], match func(*whyView) bool) *whyView {
-	return &parts[max(0, slices.IndexFunc(parts, func(p memberResult[whyView]) bool { return match(&p.body) }))].body
+func firstMatch(parts []fanout.Result[whyView], match func(*whyView) bool) *whyView {
+	return &parts[max(0, slices.IndexFunc(parts, func(p fanout.Result[whyView]) bool { return match(&p.Body) }))].Body
 }
 
 // mergeLinks adds the problems on the links to the receiver's member. They affect the verdict only if the
 // publisher's member is known.
-func (d *diagnosis) mergeLinks(parts []memberResult[whyView], v *whyView) {
+func (d *diagnosis) mergeLinks(parts []fanout.Result[whyView], v *whyView) {
 	mayLeadThere := func(f finding) bool {
-		return f.Member == v.Member || v.Member == "" && slices.ContainsFunc(v.Partial, func(o memberFailure) bool { return o.Member == f.Member })
+		return f.Member == v.Member || v.Member == "" && slices.ContainsFunc(v.Partial, func(o fanout.Failure) bool { return o.Member == f.Member })
 	}
 	crosses, free := v.Member != "" && v.PublisherMember != "" && v.Member != v.PublisherMember, true
 	for _, p := range parts {
-		for _, f := range p.body.Findings {
-			if !f.isAboutLink() || !mayLeadThere(f) || v.PublisherMember != "" && v.PublisherMember != p.member {
+		for _, f := range p.Body.Findings {
+			if !f.isAboutLink() || !mayLeadThere(f) || v.PublisherMember != "" && v.PublisherMember != p.Member {
 				continue
 			}
 			d.findings, free = append(d.findings, f), false
@@ -109,7 +110,7 @@ func (d *diagnosis) mergeLinks(parts []memberResult[whyView], v *whyView) {
 }
 
 // mergeReceiver adds the findings of the receiver's member.
-func (d *diagnosis) mergeReceiver(parts []memberResult[whyView], to *whyView) {
+func (d *diagnosis) mergeReceiver(parts []fanout.Result[whyView], to *whyView) {
 	for _, f := range to.Findings {
 		if f.Check != "publisher" && !f.isAboutLink() {
 			d.findings = append(d.findings, f)
@@ -119,8 +120,8 @@ func (d *diagnosis) mergeReceiver(parts []memberResult[whyView], to *whyView) {
 	d.uncertain = to.Verdict == "perhaps"
 	d.queued = d.queued || to.Verdict == "queued"
 	for _, p := range parts {
-		if p.body.Member != "" && p.member != to.Member && !strings.HasPrefix(d.in.ClientID, mqtt.CollectorPrefix) {
-			d.findings = append(d.findings, finding{Check: "member", Member: p.member, Text: "member " + p.member + " has a session with this client identifier, too: if both stay, delete one"})
+		if p.Body.Member != "" && p.Member != to.Member && !strings.HasPrefix(d.in.ClientID, mqtt.CollectorPrefix) {
+			d.findings = append(d.findings, finding{Check: "member", Member: p.Member, Text: "member " + p.Member + " has a session with this client identifier, too: if both stay, delete one"})
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/format"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -100,7 +101,7 @@ func (h *Handler) listHistories(context.Context, *struct{}) (*body[messageHistor
 	out := messageHistoryList{Histories: []messageHistoryView{}}
 	for _, info := range h.server.MessageHistories() {
 		out.Histories = append(out.Histories, messageHistoryView{
-			Name: info.Name, Filters: append([]string{}, info.Filters...), Messages: info.Messages, Bytes: info.Bytes, Oldest: optionalTime(info.Oldest),
+			Name: info.Name, Filters: append([]string{}, info.Filters...), Messages: info.Messages, Bytes: info.Bytes, Oldest: format.OptionalTime(info.Oldest),
 			MaximumAge: info.MaximumAge.Seconds(), MaximumBytes: info.MaximumBytes, MaximumMessages: info.MaximumMessages,
 		})
 	}
@@ -173,10 +174,10 @@ func viewHistoryLine(m *mqtt.HistoryMessage) *historyLine {
 	return &historyLine{m.At.Format(mqtt.HistoryTimeLayout), receivedView{MessageView: viewMessage(pk), Publisher: m.Origin}}
 }
 
-// historyWriter returns the Content-Type of a format and a function that writes one message in it. w must
+// historyWriter returns the Content-Type of the named format and a function that writes one message in it. w must
 // remember its first error, as a bufio.Writer does.
-func historyWriter(format string, w io.Writer) (kind string, write func(*historyLine) error) {
-	if format != "csv" {
+func historyWriter(name string, w io.Writer) (kind string, write func(*historyLine) error) {
+	if name != "csv" {
 		enc := json.NewEncoder(w)
 		enc.SetEscapeHTML(false)
 		return ndjson, func(m *historyLine) error { return enc.Encode(m) }

@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
 // What a message costs in processor time, publisher and subscriber included, while
@@ -24,12 +25,16 @@ func BenchmarkObservers(b *testing.B) {
 		{"another topic watched", watching("other/#")},
 		{"its topic watched", watching("bench/#")},
 		{"busiest topics", func(b *testing.B, s *mqtttest.Server) {
-			x := &topicSampler{server: s.Server}
-			c, err := x.poll(time.Now())
-			if err != nil {
+			m, began := traffic.NewMonitor(s.Server), time.Now()
+			if _, err := m.BusiestTopics(1, "received"); err != nil {
 				b.Fatal(err)
 			}
-			c.mask.Store(63) // as after a second of so many messages
+			for range 500_000 { // one second of a busy broker, after which one message in 64 is counted
+				if err := s.Publish("bench/topic", nil, false, 0); err != nil {
+					b.Fatal(err)
+				}
+			}
+			m.Tick(began.Add(time.Second))
 		}},
 		{"trace of another client", tracing(traceInput{ClientID: "nobody"})},
 		{"trace of another topic", tracing(traceInput{Topic: "other/#"})},

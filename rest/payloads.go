@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
 // Payloads decodes binary payloads for display. It is safe for concurrent use.
@@ -28,7 +30,7 @@ type timedPayloads interface {
 }
 
 // preview decodes a payload as of its time, if that is known.
-func preview(by Payloads, p *encodedPayload) (format string, json []byte, err error) {
+func preview(by Payloads, p *encodedPayload) (used string, json []byte, err error) {
 	if timed, ok := by.(timedPayloads); ok && !p.At.IsZero() {
 		return timed.PreviewAt(p.At, p.FromHistory, p.Format, p.Topic, p.ContentType, p.PayloadBase64)
 	}
@@ -97,11 +99,11 @@ func (h *Handler) payloadOperations(a huma.API) {
 func decode(by Payloads, list []encodedPayload) []decodedPayload {
 	all, size := make([]decodedPayload, len(list)), 0
 	for i, p := range list {
-		format, json, err := preview(by, &p)
-		all[i].Format = format
+		used, json, err := preview(by, &p)
+		all[i].Format = used
 		switch {
 		case err != nil:
-			all[i].Error = truncate(err.Error())
+			all[i].Error = format.Truncate(err.Error())
 		case size+len(json) > maximumDecoded:
 			all[i].Error = "the answer would be longer than 8 MiB"
 		default:

@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
 // ndjson is the media type for newline-delimited JSON.
@@ -113,7 +114,7 @@ func (h *Handler) retainedStreams(a huma.API) {
 
 func viewRetained(m mqtt.RetainedMessage) receivedView {
 	pk := m.Packet()
-	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, ExpiresAt: optionalTime(m.ExpiresAt)}
+	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, ExpiresAt: format.OptionalTime(m.ExpiresAt)}
 }
 
 func (h *Handler) listRetained(_ context.Context, in *listRetainedInput) (*body[retainedPage], error) {

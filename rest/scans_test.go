@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
 // Where there are many sessions, equal listings that look at all of them share an
@@ -17,7 +18,7 @@ import (
 func TestEqualListingsShareAnAnswer(t *testing.T) {
 	t.Parallel()
 	const one, other = "/api/v1/clients?search=client-0000001", "/api/v1/clients?search=CLIENT-0000001&connected=false"
-	for _, sessions := range []int{manySessions + 1, manySessions - 1} {
+	for _, sessions := range []int{scan.ManySessions + 1, scan.ManySessions - 1} {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(sessions))
 			h := newGmqtt(t, s)
@@ -30,16 +31,16 @@ func TestEqualListingsShareAnAnswer(t *testing.T) {
 			if err := s.DeleteSession("client-0000001"); err != nil {
 				t.Fatal(err)
 			}
-			if shared := lists(one); shared != (sessions > manySessions) {
+			if shared := lists(one); shared != (sessions > scan.ManySessions) {
 				t.Errorf("%d sessions: shared %v", sessions, shared)
 			}
 			if lists(other) {
 				t.Error("another listing shares the answer")
 			}
-			<-time.After(sharedFor)
+			<-time.After(scan.SharedFor)
 			synctest.Wait()
-			if lists(one) || kept(h) > 1 {
-				t.Errorf("the answer is shared for too long, or kept: %d", kept(h))
+			if lists(one) || h.scans.Shared() > 1 {
+				t.Errorf("the answer is shared for too long, or kept: %d", h.scans.Shared())
 			}
 		})
 	}
@@ -51,16 +52,16 @@ func TestEqualListingsShareAnAnswer(t *testing.T) {
 func TestListingsWaitForTheSame(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(manySessions))
+		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(scan.ManySessions))
 		h := newGmqtt(t, s)
-		done, _ := h.scans.acquire(t.Context())
+		done, _ := h.scans.Acquire(t.Context())
 		const path = "/api/v1/subscriptions?sort=at"
 		codes := make(chan int, 3)
 		for range cap(codes) {
 			go func() { codes <- ask(t, h, http.MethodGet, path, nil).Code }()
 		}
 		synctest.Wait()
-		if n := kept(h); n != 1 {
+		if n := h.scans.Shared(); n != 1 {
 			t.Errorf("%d scans wait", n)
 		}
 		for range cap(codes) {
@@ -75,30 +76,23 @@ func TestListingsWaitForTheSame(t *testing.T) {
 	})
 }
 
-// kept is how many answers are shared now.
-func kept(h *Handler) int {
-	h.scans.mu.Lock()
-	defer h.scans.mu.Unlock()
-	return len(h.scans.shared)
-}
-
 // The number of answers that are shared is bounded.
 func TestSharedAnswersAreFew(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(manySessions))
+		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(scan.ManySessions))
 		h := newGmqtt(t, s)
-		for i := range 2 * maximumShared {
+		for i := range 2 * scan.MaximumShared {
 			if w := ask(t, h, http.MethodGet, fmt.Sprintf("/api/v1/clients?search=%d", i), nil); w.Code != http.StatusOK {
 				t.Fatal(w.Code)
 			}
 		}
-		if n := kept(h); n != maximumShared {
+		if n := h.scans.Shared(); n != scan.MaximumShared {
 			t.Errorf("%d answers are kept", n)
 		}
-		<-time.After(sharedFor)
+		<-time.After(scan.SharedFor)
 		synctest.Wait()
-		if n := kept(h); n != 0 {
+		if n := h.scans.Shared(); n != 0 {
 			t.Errorf("%d answers are kept for too long", n)
 		}
 	})

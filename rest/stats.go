@@ -8,6 +8,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/fanout"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
 // statsView holds the server's statistics. Its counters are totals since startup.
@@ -55,8 +57,8 @@ type statsView struct {
 	Goroutines  int64 `json:"goroutines"`
 	Panics      int64 `json:"panics"`
 
-	Members []string        `json:"members,omitempty" nullable:"false" doc:"With all_members: those whose figures are summed, beginning with the one that answers."`
-	Partial []memberFailure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Members []string         `json:"members,omitempty" nullable:"false" doc:"With all_members: those whose figures are summed, beginning with the one that answers."`
+	Partial []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
 }
 
 type statsInput struct {
@@ -105,8 +107,8 @@ func viewStats(s *mqtt.Stats) statsView {
 
 // seriesView is a time series of statistics, oldest first.
 type seriesView struct {
-	ResolutionSeconds int         `json:"resolution_seconds"`
-	Points            []pointView `json:"points" nullable:"false"`
+	ResolutionSeconds int              `json:"resolution_seconds"`
+	Points            []recorder.Point `json:"points" nullable:"false"`
 }
 
 type seriesInput struct {
@@ -134,9 +136,6 @@ func (h *Handler) statsOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		if every > time.Second {
-			h.persister.awaitLoaded()
-		}
-		return respond(seriesView{ResolutionSeconds: int(every / time.Second), Points: h.series.since(every, in.Since)}), nil
+		return respond(seriesView{ResolutionSeconds: int(every / time.Second), Points: h.recorder.Series(every, in.Since)}), nil
 	})
 }

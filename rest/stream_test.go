@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
 // events reads a stream of Server-Sent Events.
@@ -241,11 +242,9 @@ func TestSeries(t *testing.T) {
 		if got.ResolutionSeconds != 1 || len(got.Points) < 55 || len(got.Points) > 62 || got.Points[0].ClientsConnected != 1 || got.Points[0].MessagesReceived != 0 {
 			t.Errorf("%d points by %d s, the first %+v", len(got.Points), got.ResolutionSeconds, got.Points[:1])
 		}
-		h.series.mu.Lock()
-		if n := len(h.series.seconds.samples); n != secondsLimit {
+		if n := len(h.recorder.Series(time.Second, time.Time{})); n != 3600 {
 			t.Errorf("%d seconds are kept", n)
 		}
-		h.series.mu.Unlock()
 		w = ask(t, h, http.MethodGet, "/api/v1/stats/series?resolution=1m", nil)
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
 			t.Fatal(err)
@@ -277,7 +276,7 @@ func TestLatencyInSeries(t *testing.T) {
 		c.Send(&packets.Puback{PacketID: m.PacketID})
 		c.Ping()
 		<-time.After(time.Minute)
-		measured := func(query string) (list []pointView) {
+		measured := func(query string) (list []recorder.Point) {
 			for _, p := range askJSON[seriesView](t, h, "/api/v1/stats/series"+query).Points {
 				if p.HandOver.Samples+p.Acknowledgement.Samples > 0 {
 					list = append(list, p)
@@ -289,7 +288,7 @@ func TestLatencyInSeries(t *testing.T) {
 		if len(seconds) != 2 || seconds[1].At.Sub(seconds[0].At) != time.Second || seconds[0].Acknowledgement.Samples != 0 || seconds[1].HandOver.Samples != 0 {
 			t.Fatalf("%+v", seconds)
 		}
-		for _, p := range append(measured("?resolution=1m"), pointView{HandOver: seconds[0].HandOver, Acknowledgement: seconds[1].Acknowledgement}) {
+		for _, p := range append(measured("?resolution=1m"), recorder.Point{HandOver: seconds[0].HandOver, Acknowledgement: seconds[1].Acknowledgement}) {
 			if l := p.HandOver; l.Samples != 1 || l.P50 <= 0 || l.P99 > 2e-6 {
 				t.Errorf("handed over: %+v", l)
 			}

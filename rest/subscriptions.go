@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/fanout"
 )
 
 // subscriptionView is one subscription.
@@ -43,7 +44,7 @@ type subscriptionPage struct {
 	Subscriptions []subscriptionView `json:"subscriptions" nullable:"false"`
 	Next          string             `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
 	Total         *int               `json:"total,omitempty" doc:"How many there are in all, if that is known."`
-	Partial       []memberFailure    `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Partial       []fanout.Failure   `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
 }
 
 type listSubscriptionsInput struct {
@@ -122,7 +123,7 @@ func (h *Handler) listSubscriptions(ctx context.Context, in *listSubscriptionsIn
 	if in.Sort == "at" {
 		q.Order = mqtt.SubscriptionsByTime
 	}
-	page, err := h.subscriptions(ctx, q)
+	page, err := h.scans.Subscriptions(ctx, q)
 	if err != nil {
 		return nil, problemOf(err)
 	}

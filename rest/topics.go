@@ -53,8 +53,8 @@ func (h *Handler) topicOperations(a huma.API) {
 func (h *Handler) viewLevel(l *mqtt.TopicLevel) levelView {
 	v := levelView{Name: l.Name, Path: l.Path, Subscriptions: l.Subscriptions, Retained: l.Retained, More: l.More}
 	for _, filter := range []string{l.Path + "/#", l.Path} {
-		if r, watched := h.series.topics.of(filter); watched {
-			v.ReceivedRate, v.RoutedRate = &r.received, &r.routed
+		if r, watched := h.traffic.Rates(filter); watched {
+			v.ReceivedRate, v.RoutedRate = &r.Received, &r.Routed
 			break
 		}
 	}

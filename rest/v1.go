@@ -16,6 +16,9 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/fanout"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
+	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
 // apiVersion is the version of the routes, not of the program.
@@ -101,15 +104,16 @@ func (h *Handler) registerV1() {
 // releasedSchemaNames holds the schema names that differ from the name of their Go type.
 // Generated clients use these names, so they must not change.
 var releasedSchemaNames = map[reflect.Type]string{
-	reflect.TypeFor[connectionView]():      "Ended",
-	reflect.TypeFor[connectionList]():      "EndedList",
-	reflect.TypeFor[memberFailure]():       "Omission",
-	reflect.TypeFor[publishResult]():       "Published",
-	reflect.TypeFor[failedLoginView]():     "Stranger",
-	reflect.TypeFor[failedLoginList]():     "StrangerList",
-	reflect.TypeFor[clientSummaryView]():   "Visitor",
-	reflect.TypeFor[clientSummaryList]():   "VisitorList",
-	reflect.TypeFor[subscriptionRequest](): "WantedSubscription",
+	reflect.TypeFor[recorder.Connection]():    "Ended",
+	reflect.TypeFor[connectionList]():         "EndedList",
+	reflect.TypeFor[fanout.Failure]():         "Omission",
+	reflect.TypeFor[recorder.ReasonStats]():   "Reason",
+	reflect.TypeFor[publishResult]():          "Published",
+	reflect.TypeFor[recorder.FailedLogin]():   "Stranger",
+	reflect.TypeFor[failedLoginList]():        "StrangerList",
+	reflect.TypeFor[recorder.ClientSummary](): "Visitor",
+	reflect.TypeFor[clientSummaryList]():      "VisitorList",
+	reflect.TypeFor[subscriptionRequest]():    "WantedSubscription",
 }
 
 // schemaName returns the name of a type in the OpenAPI document. By default it is the name of the
@@ -187,7 +191,7 @@ func problemOf(err error) error {
 		return huma.Error404NotFound(err.Error())
 	case errors.Is(err, mqtt.ErrNotConnected), errors.Is(err, mqtt.ErrManyWatches):
 		return huma.Error409Conflict(err.Error())
-	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, errTooManyTraces), errors.Is(err, errBusy),
+	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, errTooManyTraces), errors.Is(err, scan.ErrBusy),
 		errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown), errors.Is(err, mqtt.ErrMemberAway):
 		return huma.Error503ServiceUnavailable(err.Error())
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
-	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
 func TestTopicValues(t *testing.T) {
@@ -24,8 +24,8 @@ func TestTopicValues(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		ask := func(query string) (got busyLevels, text string) {
-			got = askJSON[busyLevels](t, h, "/api/v1/topics/values"+query)
+		ask := func(query string) (got traffic.BusyLevels, text string) {
+			got = askJSON[traffic.BusyLevels](t, h, "/api/v1/topics/values"+query)
 			for _, l := range got.Levels {
 				text += fmt.Sprintf("%s %d %v", l.Path, l.Topics, l.ReceivedRate)
 				if l.Value != nil && l.Value.Payload != nil {
@@ -44,10 +44,10 @@ func TestTopicValues(t *testing.T) {
 		}
 		publish("home/kitchen/light", []byte("on"))
 		publish("home/hall", []byte{0xff, 1})
-		publish("zoo", []byte(strings.Repeat("ä", valueBytes))) // two bytes each, of which the first one is cut at an odd place
-		publish("zoo2", []byte("x"+strings.Repeat("ä", valueBytes)))
+		publish("zoo", []byte(strings.Repeat("ä", 256))) // two bytes each, of which the first one is cut at an odd place
+		publish("zoo2", []byte("x"+strings.Repeat("ä", 256)))
 		<-time.After(400 * time.Millisecond) // before the next sample
-		if _, text := ask(""); text != "home 3 15; zoo 1 2.5 "+strings.Repeat("ä", valueBytes/2)+"; zoo2 1 2.5 x"+strings.Repeat("ä", valueBytes/2-1)+"; " {
+		if _, text := ask(""); text != "home 3 15; zoo 1 2.5 "+strings.Repeat("ä", 256/2)+"; zoo2 1 2.5 x"+strings.Repeat("ä", 256/2-1)+"; " {
 			t.Errorf("first levels: %s", text)
 		}
 		if _, text := ask("?prefix=home/"); text != "home/hall 1 2.5; home/kitchen 2 12.5 3; " {
@@ -56,29 +56,11 @@ func TestTopicValues(t *testing.T) {
 		if got, text := ask("?limit=1"); got.LeftOut != 2 || !strings.HasPrefix(text, "home ") {
 			t.Errorf("one level: %d left out, %s", got.LeftOut, text)
 		}
-		<-time.After(samplerIdleTimeout + 2*time.Second)
+		<-time.After(traffic.IdleTimeout + 2*time.Second)
 		if got, text := ask(""); got.Seconds != 0 || text != "" {
 			t.Errorf("after nobody has asked for long: %s", text)
 		}
 	})
-}
-
-func TestTopicValuesAreBounded(t *testing.T) {
-	t.Parallel()
-	x := lastValues{byTopic: make(map[string]*lastValue)}
-	for i := range maximumValueTopics + 1 {
-		x.record(&packets.Publish{Topic: fmt.Sprint("t/", i)}, 1)
-	}
-	if len(x.byTopic) != maximumValueTopics || !x.full {
-		t.Errorf("%d topics, full %t", len(x.byTopic), x.full)
-	}
-	x = lastValues{byTopic: make(map[string]*lastValue)}
-	for i := range maximumValueTopics {
-		x.record(&packets.Publish{Topic: fmt.Sprint(strings.Repeat("l", maximumTopicLength), i)}, 1)
-	}
-	if x.bytes > maximumValueBytes || !x.full {
-		t.Errorf("%d bytes, full %t", x.bytes, x.full)
-	}
 }
 
 func TestSampler(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -58,8 +57,8 @@ func (h *Handler) watchOperations(a huma.API) {
 				Routed: t.Routed, RoutedBytes: t.RoutedBytes, Unmatched: t.Unmatched, Refused: t.Refused, Dropped: t.Dropped,
 				QueueFull: t.QueueFull, Lost: t.Lost,
 			}
-			r, _ := h.series.topics.of(t.Filter) // zero in the first second
-			v.ReceivedRate, v.RoutedRate, v.ReceivedMinRate, v.RoutedMinRate = r.received, r.routed, r.receivedMinute, r.routedMinute
+			r, _ := h.traffic.Rates(t.Filter) // zero in the first second
+			v.ReceivedRate, v.RoutedRate, v.ReceivedMinRate, v.RoutedMinRate = r.Received, r.Routed, r.ReceivedMinute, r.RoutedMinute
 			out.Watched = append(out.Watched, v)
 		}
 		return respond(out), nil
@@ -87,76 +86,3 @@ func (h *Handler) watchOperations(a huma.API) {
 		return nil, nil
 	})
 }
-
-// topicRates computes the message rates of watched filters over the last minute.
-type topicRates struct {
-	mu       sync.Mutex
-	byFilter map[string]*topicRing
-}
-
-// topicRing holds samples of one filter, the newest last.
-type topicRing struct {
-	since   time.Time
-	samples []topicSample
-}
-
-type topicSample struct {
-	at               time.Time
-	received, routed int64
-}
-
-// minuteSamples is the number of samples that span one minute.
-const minuteSamples = 61
-
-// takeSample adds a sample for each watched filter, and drops the filters that are no longer watched.
-func (tr *topicRates) takeSample(at time.Time, list []mqtt.TopicTraffic) {
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	next := make(map[string]*topicRing, len(list))
-	for i := range list {
-		t := &list[i]
-		r := tr.byFilter[t.Filter]
-		if r == nil || !r.since.Equal(t.Since) {
-			r = &topicRing{since: t.Since, samples: []topicSample{{at: t.Since}}}
-		}
-		if len(r.samples) == minuteSamples {
-			r.samples = append(r.samples[:0], r.samples[1:]...)
-		}
-		r.samples = append(r.samples, topicSample{at, sum(t.Received), sum(t.Routed)})
-		next[t.Filter] = r
-	}
-	tr.byFilter = next
-}
-
-func sum(byQoS [3]int64) int64 { return byQoS[0] + byQoS[1] + byQoS[2] }
-
-// rates are messages per second.
-type rates struct{ received, routed, receivedMinute, routedMinute float64 }
-
-// of returns the rates of a filter; known is false if it was not being watched at the last sample.
-func (tr *topicRates) of(filter string) (r rates, known bool) {
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	ring := tr.byFilter[filter]
-	if ring == nil {
-		return r, false
-	}
-	return ring.rates(), true
-}
-
-func (r *topicRing) rates() rates {
-	n := len(r.samples) // at least two, because a zero sample marks the start
-	last, before, oldest := &r.samples[n-1], &r.samples[n-2], &r.samples[0]
-	second, minute := last.at.Sub(before.at), last.at.Sub(oldest.at)
-	return rates{
-		received: perSecond(second, last.received-before.received), routed: perSecond(second, last.routed-before.routed),
-		receivedMinute: perSecond(minute, last.received-oldest.received), routedMinute: perSecond(minute, last.routed-oldest.routed),
-	}
-}
-
-// perSecond returns a rate, rounded to one decimal place.
-func perSecond(took time.Duration, n int64) float64 {
-	return oneDecimal(float64(n) / max(took.Seconds(), 1e-3))
-}
-
-func oneDecimal(f float64) float64 { return float64(int64(f*10+0.5)) / 10 }

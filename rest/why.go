@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/fanout"
 )
 
 type whyInput struct {
@@ -38,10 +39,10 @@ type whyView struct {
 	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may give it to another client, or the session may be at a member that has not answered."`
 	Findings []finding `json:"findings" nullable:"false"`
 
-	Member          string          `json:"member,omitzero" doc:"The member that has the receiver's session, where several share the load."`
-	Durable         bool            `json:"durable,omitzero" doc:"With member: whether that session outlives its connection."`
-	PublisherMember string          `json:"publisher_member,omitzero" doc:"The member that has the publisher's session."`
-	Partial         []memberFailure `json:"partial,omitempty" nullable:"false" doc:"Members that have not answered."`
+	Member          string           `json:"member,omitzero" doc:"The member that has the receiver's session, where several share the load."`
+	Durable         bool             `json:"durable,omitzero" doc:"With member: whether that session outlives its connection."`
+	PublisherMember string           `json:"publisher_member,omitzero" doc:"The member that has the publisher's session."`
+	Partial         []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"Members that have not answered."`
 }
 
 func (h *Handler) whyOperations(a huma.API) {

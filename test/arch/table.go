@@ -69,7 +69,13 @@ var doors = []door{
 	{packages: "dashboard", may: []string{"internal/manual", "mqtt", "rest"}, modules: []string{"github.com/klauspost/compress/gzhttp"}},
 	{packages: "rest/adapt", may: append([]string{"hooks/auth", "hooks/auth/passwd", "hooks/bridge", "hooks/limits", "hooks/rules", "rest/adapt/ruleview", "rest"}, core...)},
 	{packages: "rest/adapt/ruleview", may: []string{"hooks/bridge", "hooks/rules", "packets", "rest", "topics"}},
-	{packages: "rest", may: append([]string{"internal/client", "internal/quote", "internal/ratelimit", "internal/retry", "internal/textfile", "internal/wholefile"}, core...), modules: []string{"**"}},
+	{packages: "rest/internal/compat", may: append([]string{"rest/internal/scan"}, core...)},
+	{packages: "rest/internal/fanout", may: []string{"internal/retry"}},
+	{packages: "rest/internal/format", may: []string{"internal/textfile", "packets"}},
+	{packages: "rest/internal/recorder", may: []string{"internal/textfile", "mqtt", "packets", "rest/internal/format"}},
+	{packages: "rest/internal/scan", may: []string{"mqtt"}},
+	{packages: "rest/internal/traffic", may: append([]string{"rest/internal/format"}, core...)},
+	{packages: "rest", may: append([]string{"rest/internal/*", "internal/client", "internal/quote", "internal/ratelimit", "internal/textfile", "internal/wholefile"}, core...), modules: []string{"**"}},
 
 	// The program: each room imports only those below it.
 	{packages: "cmd/linnet", may: []string{"cmd/linnet/internal/commands"}},

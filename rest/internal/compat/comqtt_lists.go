@@ -1,4 +1,4 @@
-package rest
+package compat
 
 import (
 	"errors"
@@ -7,14 +7,15 @@ import (
 	"slices"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
 // comqttLists registers the comqtt routes that list filters, topics and retained messages. The first two are
 // not paginated in comqtt, so their size is limited here.
-func (h *Handler) comqttLists(at string) {
-	h.mux.HandleFunc("GET "+at+"/subscriptions", h.requireScope(ScopeInspect, comqttScan(h, "subscriptions", h.comqttSubscriptions)))
-	h.mux.HandleFunc("GET "+at+"/topics", h.requireScope(ScopeInspect, comqttScan(h, "topics", h.comqttTopics)))
-	h.mux.HandleFunc("GET "+at+"/retained", h.requireScope(ScopeRead, h.comqttRetained))
+func (h *handlers) comqttLists(at string) {
+	h.Handle("GET "+at+"/subscriptions", scopeInspect, comqttScan(h, "subscriptions", h.comqttSubscriptions))
+	h.Handle("GET "+at+"/topics", scopeInspect, comqttScan(h, "topics", h.comqttTopics))
+	h.Handle("GET "+at+"/retained", scopeRead, h.comqttRetained)
 }
 
 const (
@@ -27,14 +28,14 @@ const (
 var errComqttTooMany = errors.New("there are too many to list at once: ask /api/v1 page by page")
 
 // comqttScan returns a handler that runs list under the scan limiter, since it visits every subscription.
-func comqttScan[T any](h *Handler, key string, list func() (T, error)) http.HandlerFunc {
+func comqttScan[T any](h *handlers, key string, list func() (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		all, err := runScan(r.Context(), h.scans, "comqtt "+key, h.server.SessionCount() >= manySessions, list)
+		all, err := scan.Run(r.Context(), h.Scans, "comqtt "+key, h.Server.SessionCount() >= scan.ManySessions, list)
 		if err != nil {
 			comqttError(w, listingStatus(err), err.Error())
 			return
 		}
-		writeJSON(w, all)
+		h.writeJSON(w, all)
 	}
 }
 
@@ -44,10 +45,10 @@ type comqttFilter struct {
 }
 
 // comqttSubscriptions counts the subscriptions of each filter.
-func (h *Handler) comqttSubscriptions() ([]comqttFilter, error) {
+func (h *handlers) comqttSubscriptions() ([]comqttFilter, error) {
 	counts, bytes := map[string]int{}, 0
 	for q := (mqtt.SubscriptionQuery{Limit: 1000}); ; {
-		page, err := h.server.Subscriptions(q)
+		page, err := h.Server.Subscriptions(q)
 		if err != nil {
 			return nil, err
 		}
@@ -80,8 +81,8 @@ type comqttLevel struct {
 	Children        []*comqttLevel `json:"children"`
 }
 
-func (h *Handler) comqttTopics() (*comqttLevel, error) {
-	t := comqttTree{server: h.server}
+func (h *handlers) comqttTopics() (*comqttLevel, error) {
+	t := comqttTree{server: h.Server}
 	root := &comqttLevel{}
 	return root, t.fill(root, "")
 }
@@ -139,12 +140,12 @@ type comqttRetainedItem struct {
 // comqttRetainedKey identifies a listing of retained messages, so that identical requests can share a result.
 type comqttRetainedKey struct{ page, size int }
 
-func (h *Handler) comqttRetained(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) comqttRetained(w http.ResponseWriter, r *http.Request) {
 	p := comqttPages(r)
-	got, err := runScan(r.Context(), h.scans, comqttRetainedKey{p.page, p.size}, h.server.Stats().Retained >= manySessions,
+	got, err := scan.Run(r.Context(), h.Scans, comqttRetainedKey{p.page, p.size}, h.Server.Stats().Retained >= scan.ManySessions,
 		func() (comqttPage[comqttRetainedItem], error) {
 			page := comqttPage[comqttRetainedItem]{Items: []comqttRetainedItem{}, Page: p.page, PageSize: p.size}
-			err := h.server.EachRetained("#", func(m mqtt.RetainedMessage) bool {
+			err := h.Server.EachRetained("#", func(m mqtt.RetainedMessage) bool {
 				if page.Total++; page.Total > p.offset() && len(page.Items) < p.size {
 					page.Items = append(page.Items, comqttRetainedItem{m.Topic, string(m.Payload), m.QoS, m.Origin})
 				}
@@ -156,5 +157,5 @@ func (h *Handler) comqttRetained(w http.ResponseWriter, r *http.Request) {
 		comqttError(w, listingStatus(err), err.Error())
 		return
 	}
-	writeJSON(w, got)
+	h.writeJSON(w, got)
 }

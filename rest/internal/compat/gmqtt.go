@@ -1,8 +1,7 @@
-package rest
+package compat
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -16,16 +15,16 @@ import (
 )
 
 // gmqttRoutes registers the routes of gmqtt's restapi plugin.
-func (h *Handler) gmqttRoutes() {
-	h.mux.HandleFunc("GET /clients", h.requireScope(ScopeInspect, h.gmqttClients))
-	h.mux.HandleFunc("GET /client/{id}", h.requireScope(ScopeInspect, h.gmqttClient))
-	h.mux.HandleFunc("GET /sessions", h.requireScope(ScopeInspect, h.gmqttSessions))
-	h.mux.HandleFunc("GET /session/{id}", h.requireScope(ScopeInspect, h.gmqttSession))
-	h.mux.HandleFunc("GET /subscriptions", h.requireScope(ScopeInspect, h.gmqttSubscriptions))
-	h.mux.HandleFunc("GET /subscriptions/{id}", h.requireScope(ScopeInspect, h.gmqttSubscriptions))
-	h.mux.HandleFunc("POST /publish", h.requireScope(ScopePublish, h.gmqttPublish))
-	h.mux.HandleFunc("POST /subscribe", h.requireScope(ScopeAdmin, h.gmqttSubscribe))
-	h.mux.HandleFunc("POST /unsubscribe", h.requireScope(ScopeAdmin, h.gmqttUnsubscribe))
+func (h *handlers) gmqttRoutes() {
+	h.Handle("GET /clients", scopeInspect, h.gmqttClients)
+	h.Handle("GET /client/{id}", scopeInspect, h.gmqttClient)
+	h.Handle("GET /sessions", scopeInspect, h.gmqttSessions)
+	h.Handle("GET /session/{id}", scopeInspect, h.gmqttSession)
+	h.Handle("GET /subscriptions", scopeInspect, h.gmqttSubscriptions)
+	h.Handle("GET /subscriptions/{id}", scopeInspect, h.gmqttSubscriptions)
+	h.Handle("POST /publish", scopePublish, h.gmqttPublish)
+	h.Handle("POST /subscribe", scopeAdmin, h.gmqttSubscribe)
+	h.Handle("POST /unsubscribe", scopeAdmin, h.gmqttUnsubscribe)
 }
 
 // The error messages of gmqtt.
@@ -100,67 +99,67 @@ func asGmqttSubscription(s *mqtt.SubscriptionInfo) gmqttSubscription {
 	return gmqttSubscription{s.ClientID, s.QoS, s.Filter, s.At}
 }
 
-func (h *Handler) gmqttClients(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) gmqttClients(w http.ResponseWriter, r *http.Request) {
 	connected := true
 	h.gmqttSessionList(w, r, mqtt.SessionQuery{Connected: &connected}, func(list []mqtt.SessionInfo, p gmqttPages) any {
 		return gmqttPage(p, list, asGmqttClient)
 	})
 }
 
-func (h *Handler) gmqttSessions(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) gmqttSessions(w http.ResponseWriter, r *http.Request) {
 	h.gmqttSessionList(w, r, mqtt.SessionQuery{}, func(list []mqtt.SessionInfo, p gmqttPages) any {
 		return gmqttPage(p, list, asGmqttSession)
 	})
 }
 
 // gmqttSessionList lists sessions in order of connection time.
-func (h *Handler) gmqttSessionList(w http.ResponseWriter, r *http.Request, q mqtt.SessionQuery, page func([]mqtt.SessionInfo, gmqttPages) any) {
+func (h *handlers) gmqttSessionList(w http.ResponseWriter, r *http.Request, q mqtt.SessionQuery, page func([]mqtt.SessionInfo, gmqttPages) any) {
 	p := readPages(r)
 	q.Order, q.Limit = mqtt.SessionsByConnectedAt, p.size
 	for {
 		q.Offset = p.offset()
-		got, err := h.sessions(r.Context(), q)
+		got, err := h.Scans.Sessions(r.Context(), q)
 		if err != nil {
-			writeText(w, listingStatus(err), err.Error())
+			h.WriteText(w, listingStatus(err), err.Error())
 			return
 		}
 		if p.total = got.Total; !p.clampPage() {
-			writeJSON(w, page(got.Sessions, p))
+			h.writeJSON(w, page(got.Sessions, p))
 			return
 		}
 	}
 }
 
-func (h *Handler) gmqttClient(w http.ResponseWriter, r *http.Request) {
-	info, ok := h.server.Session(r.PathValue("id"))
+func (h *handlers) gmqttClient(w http.ResponseWriter, r *http.Request) {
+	info, ok := h.Server.Session(r.PathValue("id"))
 	if !ok || !info.Connected {
-		writeText(w, http.StatusNotFound, "Client Not Found")
+		h.WriteText(w, http.StatusNotFound, "Client Not Found")
 		return
 	}
-	writeJSON(w, asGmqttClient(&info))
+	h.writeJSON(w, asGmqttClient(&info))
 }
 
-func (h *Handler) gmqttSession(w http.ResponseWriter, r *http.Request) {
-	info, ok := h.server.Session(r.PathValue("id"))
+func (h *handlers) gmqttSession(w http.ResponseWriter, r *http.Request) {
+	info, ok := h.Server.Session(r.PathValue("id"))
 	if !ok {
-		writeText(w, http.StatusNotFound, "Session Not Found")
+		h.WriteText(w, http.StatusNotFound, "Session Not Found")
 		return
 	}
-	writeJSON(w, asGmqttSession(&info))
+	h.writeJSON(w, asGmqttSession(&info))
 }
 
-func (h *Handler) gmqttSubscriptions(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) gmqttSubscriptions(w http.ResponseWriter, r *http.Request) {
 	p := readPages(r)
 	q := mqtt.SubscriptionQuery{Order: mqtt.SubscriptionsByTime, Limit: p.size, ClientID: r.PathValue("id")}
 	for {
 		q.Offset = p.offset()
-		got, err := h.subscriptions(r.Context(), q)
+		got, err := h.Scans.Subscriptions(r.Context(), q)
 		if err != nil {
-			writeText(w, listingStatus(err), err.Error())
+			h.WriteText(w, listingStatus(err), err.Error())
 			return
 		}
 		if p.total = got.Total; !p.clampPage() {
-			writeJSON(w, gmqttPage(p, got.Subscriptions, asGmqttSubscription))
+			h.writeJSON(w, gmqttPage(p, got.Subscriptions, asGmqttSubscription))
 			return
 		}
 	}
@@ -215,8 +214,8 @@ func gmqttPage[In, Out any](p gmqttPages, list []In, as func(*In) Out) gmqttPage
 }
 
 // gmqttForm parses the form of a POST, with a size limit. If that fails, it sends an error and returns false.
-func gmqttForm(w http.ResponseWriter, r *http.Request) bool {
-	r.Body = http.MaxBytesReader(w, r.Body, maximumMessageBody)
+func (h *handlers) gmqttForm(w http.ResponseWriter, r *http.Request) bool {
+	r.Body = http.MaxBytesReader(w, r.Body, h.MaximumBody)
 	if r.Form != nil {
 		return true
 	}
@@ -225,11 +224,11 @@ func gmqttForm(w http.ResponseWriter, r *http.Request) bool {
 		err = nil
 	}
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		writeText(w, http.StatusRequestEntityTooLarge, "the form is too large")
+		h.WriteText(w, http.StatusRequestEntityTooLarge, "the form is too large")
 		return false
 	}
 	if err != nil {
-		writeText(w, http.StatusBadRequest, textForm)
+		h.WriteText(w, http.StatusBadRequest, textForm)
 		return false
 	}
 	return true
@@ -251,110 +250,100 @@ func formClientID(r *http.Request) (string, bool) {
 	return "", false
 }
 
-func (h *Handler) gmqttPublish(w http.ResponseWriter, r *http.Request) {
-	if !gmqttForm(w, r) {
+func (h *handlers) gmqttPublish(w http.ResponseWriter, r *http.Request) {
+	if !h.gmqttForm(w, r) {
 		return
 	}
 	qos, ok := formQoS(r)
 	if !ok {
-		writeText(w, http.StatusBadRequest, textQoS)
+		h.WriteText(w, http.StatusBadRequest, textQoS)
 		return
 	}
 	topic := r.PostFormValue("topic")
 	if topics.ValidName(topic) != nil {
-		writeText(w, http.StatusBadRequest, textTopic)
+		h.WriteText(w, http.StatusBadRequest, textTopic)
 		return
 	}
 	retain, err := strconv.ParseBool(cmp.Or(r.PostFormValue("retain"), "false"))
 	if err != nil {
-		writeText(w, http.StatusBadRequest, textRetain)
+		h.WriteText(w, http.StatusBadRequest, textRetain)
 		return
 	}
-	addAudit(r.Context(), slog.String("topic", topic))
+	h.Audit(r.Context(), slog.String("topic", topic))
 	pk := &packets.Publish{Topic: topic, Payload: []byte(r.PostFormValue("payload")), Retain: retain, QoS: qos}
-	if err := h.server.PublishExternal(pk); err != nil {
-		writeText(w, http.StatusBadRequest, err.Error())
+	if err := h.Server.PublishExternal(pk); err != nil {
+		h.WriteText(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	gmqttDone(w)
+	h.gmqttDone(w)
 }
 
-func (h *Handler) gmqttSubscribe(w http.ResponseWriter, r *http.Request) {
-	if !gmqttForm(w, r) {
+func (h *handlers) gmqttSubscribe(w http.ResponseWriter, r *http.Request) {
+	if !h.gmqttForm(w, r) {
 		return
 	}
 	qos, ok := formQoS(r)
 	if !ok {
-		writeText(w, http.StatusBadRequest, textQoS)
+		h.WriteText(w, http.StatusBadRequest, textQoS)
 		return
 	}
-	filter, clientID, ok := formFilter(w, r)
+	filter, clientID, ok := h.formFilter(w, r)
 	if !ok {
 		return
 	}
-	codes, err := h.server.SubscribeClient(clientID, []packets.Subscription{{Filter: filter, QoS: qos}}, 0)
+	codes, err := h.Server.SubscribeClient(clientID, []packets.Subscription{{Filter: filter, QoS: qos}}, 0)
 	switch {
 	case errors.Is(err, mqtt.ErrNoSession): // succeeds without effect, as in gmqtt
 	case err != nil:
-		writeText(w, http.StatusBadRequest, err.Error())
+		h.WriteText(w, http.StatusBadRequest, err.Error())
 		return
 	case codes[0].Failed():
-		writeText(w, http.StatusForbidden, codes[0].Error())
+		h.WriteText(w, http.StatusForbidden, codes[0].Error())
 		return
 	}
-	gmqttDone(w)
+	h.gmqttDone(w)
 }
 
-func (h *Handler) gmqttUnsubscribe(w http.ResponseWriter, r *http.Request) {
-	if !gmqttForm(w, r) {
+func (h *handlers) gmqttUnsubscribe(w http.ResponseWriter, r *http.Request) {
+	if !h.gmqttForm(w, r) {
 		return
 	}
-	filter, clientID, ok := formFilter(w, r)
+	filter, clientID, ok := h.formFilter(w, r)
 	if !ok {
 		return
 	}
-	_, err := h.server.UnsubscribeClient(clientID, []string{filter})
+	_, err := h.Server.UnsubscribeClient(clientID, []string{filter})
 	if err != nil && !errors.Is(err, mqtt.ErrNoSession) {
-		writeText(w, http.StatusBadRequest, err.Error())
+		h.WriteText(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	gmqttDone(w)
+	h.gmqttDone(w)
 }
 
 // formFilter reads the topic filter and the client identifier. If either is invalid, it sends an error and ok
 // is false.
-func formFilter(w http.ResponseWriter, r *http.Request) (filter, clientID string, ok bool) {
+func (h *handlers) formFilter(w http.ResponseWriter, r *http.Request) (filter, clientID string, ok bool) {
 	filter = r.PostFormValue("topic")
 	if !utf8.ValidString(filter) {
-		writeText(w, http.StatusBadRequest, textUTF8)
+		h.WriteText(w, http.StatusBadRequest, textUTF8)
 		return "", "", false
 	}
 	if topics.ValidFilter(filter) != nil {
-		writeText(w, http.StatusBadRequest, textFilter)
+		h.WriteText(w, http.StatusBadRequest, textFilter)
 		return "", "", false
 	}
 	if clientID, ok = formClientID(r); !ok {
-		writeText(w, http.StatusBadRequest, textClientID)
+		h.WriteText(w, http.StatusBadRequest, textClientID)
 		return "", "", false
 	}
-	addAudit(r.Context(), slog.String("client_id", clientID), slog.String("filter", filter))
+	h.Audit(r.Context(), slog.String("client_id", clientID), slog.String("filter", filter))
 	return filter, clientID, true
 }
 
 // gmqttDone sends gmqtt's success response.
-func gmqttDone(w http.ResponseWriter) {
-	writeJSON(w, struct {
+func (h *handlers) gmqttDone(w http.ResponseWriter) {
+	h.writeJSON(w, struct {
 		Code   int   `json:"code"`
 		Result []int `json:"result"`
 	}{Result: []int{}})
-}
-
-func writeJSON(w http.ResponseWriter, v any) {
-	b, err := json.Marshal(v)
-	if err != nil {
-		writeText(w, http.StatusInternalServerError, "the answer has no encoding")
-		return
-	}
-	w.Header().Set("Content-Type", "application/json; charset=utf-8")
-	_, _ = w.Write(b) // the client is gone, so there is nobody to report the error to
 }

@@ -1,9 +1,8 @@
-package rest
+package recorder
 
 import (
 	"cmp"
 	"container/list"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // clientClass classifies the clients in the connection log. Each class is a separate LRU list, so a client
@@ -37,13 +35,13 @@ const (
 
 // clientRecord is the connection history of one client.
 type clientRecord struct {
-	ClientID    string           `json:"client_id"`
-	Class       clientClass      `json:"standing"`
-	Seen        time.Time        `json:"seen"` // time of its last disconnect, or of its last refusal if it never connected
-	Connections int64            `json:"connections,omitzero"`
-	Refusals    int64            `json:"refusals,omitzero"`
-	Reasons     []reasonCount    `json:"reasons"`        // newest first
-	Ends        []connectionView `json:"ends,omitempty"` // newest first, without ClientID
+	ClientID    string        `json:"client_id"`
+	Class       clientClass   `json:"standing"`
+	Seen        time.Time     `json:"seen"` // time of its last disconnect, or of its last refusal if it never connected
+	Connections int64         `json:"connections,omitzero"`
+	Refusals    int64         `json:"refusals,omitzero"`
+	Reasons     []reasonCount `json:"reasons"`        // newest first
+	Ends        []Connection  `json:"ends,omitempty"` // newest first, without ClientID
 
 	element *list.Element // in the LRU list of its class
 	stored  bool          // the notebook has a record for it
@@ -52,28 +50,7 @@ type clientRecord struct {
 // reasonCount counts a client's disconnects or refusals that have the same cause.
 type reasonCount struct {
 	Cause string `json:"cause,omitzero"`
-	reasonView
-}
-
-// connectionEnd is a closed or refused connection with its cause.
-type connectionEnd struct {
-	connectionView
-	cause string
-}
-
-// causeOf reduces an error to its stable part, without details such as ports and durations.
-func causeOf(err error) string {
-	if err == nil {
-		return ""
-	}
-	if code, ok := errors.AsType[packets.Code](err); ok {
-		return code.Error()
-	}
-	text := err.Error()
-	if i := strings.LastIndex(text, ": "); i >= 0 {
-		text = text[i+2:]
-	}
-	return textfile.Excerpt(text, 60)
+	ReasonStats
 }
 
 // clientLog holds the latest closed and refused connections of each client. It is a dataset.
@@ -85,7 +62,7 @@ type clientLog struct {
 	dirty   map[string]struct{} // clients whose record must be written, or deleted if it was evicted
 	// Slices of an evicted record, reused by the next new one: one-time clients are common.
 	spareReasons []reasonCount
-	spareEnds    []connectionView
+	spareEnds    []Connection
 }
 
 func (l *clientLog) add(v *connectionEnd) {
@@ -108,7 +85,7 @@ func (l *clientLog) addLocked(v *connectionEnd) {
 		l.records[r.ClientID] = r
 	}
 	l.dirty[r.ClientID] = struct{}{}
-	e := v.connectionView
+	e := v.Connection
 	e.ClientID, e.Username, e.Reason = "", textfile.Excerpt(e.Username, 100), textfile.Excerpt(e.Reason, 200)
 	r.count(&e, v.cause)
 	if e.Refused && r.Class != neverConnected { // anyone can cause a refusal under its identifier
@@ -128,14 +105,14 @@ func (l *clientLog) addLocked(v *connectionEnd) {
 }
 
 // count adds a closed or refused connection.
-func (r *clientRecord) count(e *connectionView, cause string) {
+func (r *clientRecord) count(e *Connection, cause string) {
 	if e.Refused {
 		r.Refusals++
 	} else {
 		r.Connections++
 		r.Ends = slices.Insert(r.Ends[:min(len(r.Ends), maximumEnds-1)], 0, *e)
 	}
-	t := reasonCount{cause, reasonView{
+	t := reasonCount{cause, ReasonStats{
 		Refused: e.Refused, Reason: e.Reason, Count: 1, First: e.At, Last: e.At, Username: e.Username, Remote: e.Remote, Listener: e.Listener,
 	}}
 	alike := 0
@@ -151,6 +128,20 @@ func (r *clientRecord) count(e *connectionView, cause string) {
 		return alike >= maximumReasons
 	})
 	r.Reasons = slices.Insert(r.Reasons, 0, t)
+}
+
+// connections returns the client's last closed connections, and its last refusal for each reason.
+func (r *clientRecord) connections() []Connection {
+	all := slices.Clone(r.Ends)
+	for _, t := range r.Reasons {
+		if t.Refused {
+			all = append(all, Connection{At: t.Last, Username: t.Username, Remote: t.Remote, Listener: t.Listener, Refused: true, Reason: t.Reason})
+		}
+	}
+	for i := range all {
+		all[i].ClientID = r.ClientID
+	}
+	return all
 }
 
 // touchLocked makes a record the most recent of its class, and evicts the oldest if the class is full.
@@ -233,7 +224,7 @@ func (l *clientLog) record(clientID string) (r clientRecord, ok bool) {
 
 // find returns up to limit clients that have a matching reason, newest first and with only those reasons. It
 // also returns the total number of matching clients.
-func (l *clientLog) find(limit int, match func(clientID string, r *reasonView) bool) (found []clientSummaryView, total int) {
+func (l *clientLog) find(limit int, match func(clientID string, r *ReasonStats) bool) (found []ClientSummary, total int) {
 	type hit struct {
 		clientID string
 		last     time.Time
@@ -244,18 +235,18 @@ func (l *clientLog) find(limit int, match func(clientID string, r *reasonView) b
 	var hits []hit
 	for _, r := range all {
 		l.mu.Lock()
-		if i := slices.IndexFunc(r.Reasons, func(t reasonCount) bool { return match(r.ClientID, &t.reasonView) }); i >= 0 {
+		if i := slices.IndexFunc(r.Reasons, func(t reasonCount) bool { return match(r.ClientID, &t.ReasonStats) }); i >= 0 {
 			hits = append(hits, hit{r.ClientID, r.Reasons[i].Last})
 		}
 		l.mu.Unlock()
 	}
 	slices.SortFunc(hits, func(a, b hit) int { return cmp.Or(b.last.Compare(a.last), strings.Compare(a.clientID, b.clientID)) })
-	found = []clientSummaryView{}
+	found = []ClientSummary{}
 	for _, h := range hits[:min(limit, len(hits))] {
 		r, _ := l.record(h.clientID) // empty if it was evicted in the meantime
-		v := clientSummaryView{ClientID: h.clientID, Last: h.last, Admitted: r.Class != neverConnected, Connections: r.Connections, Refusals: r.Refusals}
+		v := ClientSummary{ClientID: h.clientID, Last: h.last, Admitted: r.Class != neverConnected, Connections: r.Connections, Refusals: r.Refusals}
 		for i := range r.Reasons {
-			if reason := &r.Reasons[i].reasonView; match(h.clientID, reason) {
+			if reason := &r.Reasons[i].ReasonStats; match(h.clientID, reason) {
 				v.Reasons = append(v.Reasons, *reason)
 			}
 		}

@@ -1,4 +1,4 @@
-package rest
+package recorder
 
 import (
 	"context"
@@ -11,7 +11,8 @@ import (
 
 const (
 	notebookName = "history" // name of the notebook
-	saveInterval = 30 * time.Second
+	// SaveInterval is the longest time between two saves.
+	SaveInterval = 30 * time.Second
 	// storeTimeout is how long Close waits for the last save, and how long a request waits for the initial
 	// load.
 	storeTimeout = 3 * time.Second
@@ -55,7 +56,7 @@ func (p *persister) run(ctx context.Context) {
 		p.log.Warn("statistics, changes and connections from before this start could not be loaded", "err", err)
 	}
 	close(p.loaded)
-	tick := time.NewTicker(saveInterval)
+	tick := time.NewTicker(SaveInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -63,7 +64,7 @@ func (p *persister) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		case <-p.wake:
-			tick.Reset(saveInterval)
+			tick.Reset(SaveInterval)
 		}
 		p.save(ctx)
 	}

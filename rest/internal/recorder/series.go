@@ -1,4 +1,4 @@
-package rest
+package recorder
 
 import (
 	"math"
@@ -6,18 +6,16 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
 // series records statistics for the last hour by the second, for the last day by the minute, and for the last
 // month by the hour. The minutes and hours are datasets.
 type series struct {
-	server       *mqtt.Server
-	topics       topicRates
-	topicSampler topicSampler
+	server   *mqtt.Server
+	onSample func(time.Time)
 
-	clientSampler clientSampler
-
-	minutes, hours *journal[pointView]
+	minutes, hours *journal[Point]
 
 	mu      sync.Mutex
 	seconds ring
@@ -36,14 +34,14 @@ type sample struct {
 	connected, offline, subscriptions, retained                    int64
 	inflight, queued, queuedBytes, memory                          int64
 	messagesIn, messagesOut, dropped, packetsIn, bytesIn, bytesOut int64
-	handOver, acknowledgement                                      latency // since the previous sample
+	handOver, acknowledgement                                      Latency // since the previous sample
 }
 
-func newSeries(s *mqtt.Server) *series {
+func newSeries(s *mqtt.Server, onSample func(time.Time)) *series {
 	return &series{
-		server: s, topicSampler: topicSampler{server: s}, clientSampler: clientSampler{server: s},
+		server: s, onSample: onSample,
 		seconds: ring{capacity: secondsLimit}, minute: ring{capacity: 2},
-		minutes: newJournal[pointView]("minute", minutesLimit), hours: newJournal[pointView]("hour", hoursLimit),
+		minutes: newJournal[Point]("minute", minutesLimit), hours: newJournal[Point]("hour", hoursLimit),
 	}
 }
 
@@ -76,9 +74,7 @@ func (ts *series) takeSample(least time.Duration) bool {
 		messagesIn: st.MessagesReceived, messagesOut: st.MessagesSent, dropped: st.MessagesDropped,
 		packetsIn: st.PacketsReceived, bytesIn: st.BytesReceived, bytesOut: st.BytesSent,
 	}
-	ts.topics.takeSample(st.Time, ts.server.Watched())
-	ts.topicSampler.tick(st.Time)
-	ts.clientSampler.tick(st.Time)
+	ts.onSample(st.Time)
 	timings := ts.server.Timings()
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -93,7 +89,7 @@ func (ts *series) takeSample(least time.Duration) bool {
 	}
 	ts.minutes.add(ts.minute.at(1).point(ts.minute.at(0)))
 	hour := s.at.Truncate(time.Hour)
-	within := func(p *pointView) bool { return p.At.Truncate(time.Hour).Equal(hour) }
+	within := func(p *Point) bool { return p.At.Truncate(time.Hour).Equal(hour) }
 	ts.hours.put(summary(ts.minutes.list(within)), within)
 	return true
 }
@@ -129,8 +125,8 @@ func (r *ring) last() *sample {
 }
 
 // points returns a point for each sample after since.
-func (r *ring) points(since time.Time) []pointView {
-	list := []pointView{}
+func (r *ring) points(since time.Time) []Point {
+	list := []Point{}
 	for i := 1; i < len(r.samples); i++ {
 		if s := r.at(i); s.at.After(since) {
 			list = append(list, s.point(r.at(i-1)))
@@ -139,8 +135,8 @@ func (r *ring) points(since time.Time) []pointView {
 	return list
 }
 
-// pointView holds the statistics at one moment, and the rates since the previous point.
-type pointView struct {
+// Point holds the statistics at one moment, and the rates since the previous point.
+type Point struct {
 	At               time.Time `json:"at"`
 	Seconds          float64   `json:"seconds" doc:"The period that it covers, ending with at. There are no points for times when the broker was not running."`
 	ClientsConnected int64     `json:"clients_connected"`
@@ -159,25 +155,25 @@ type pointView struct {
 	BytesReceived    float64   `json:"bytes_received_rate"`
 	BytesSent        float64   `json:"bytes_sent_rate"`
 
-	HandOver        latency `json:"hand_over" doc:"From the arrival of a PUBLISH until the operating system has accepted it for a connected receiver; with QoS 1 and 2 this includes time in a queue."`
-	Acknowledgement latency `json:"acknowledgement" doc:"From the arrival of a PUBLISH until a receiver has acknowledged it."`
+	HandOver        Latency `json:"hand_over" doc:"From the arrival of a PUBLISH until the operating system has accepted it for a connected receiver; with QoS 1 and 2 this includes time in a queue."`
+	Acknowledgement Latency `json:"acknowledgement" doc:"From the arrival of a PUBLISH until a receiver has acknowledged it."`
 }
 
-// latency summarizes the message latencies between two points.
-type latency struct {
+// Latency summarizes the message latencies between two points.
+type Latency struct {
 	Samples uint64  `json:"samples" doc:"How many were measured: one in 64 of the PUBLISH packets of each connection, and of the deliveries of each session."`
 	P50     float64 `json:"p50_seconds" doc:"The median, estimated from power-of-two buckets; 0 without samples."`
 	P99     float64 `json:"p99_seconds"`
 }
 
-func latencySince(now, before *mqtt.Histogram) latency {
+func latencySince(now, before *mqtt.Histogram) Latency {
 	h := now.Since(before)
-	return latency{Samples: h.Count(), P50: h.Quantile(0.5).Seconds(), P99: h.Quantile(0.99).Seconds()}
+	return Latency{Samples: h.Count(), P50: h.Quantile(0.5).Seconds(), P99: h.Quantile(0.99).Seconds()}
 }
 
-func (s *sample) point(before *sample) pointView {
-	rate := func(now, then int64) float64 { return perSecond(s.at.Sub(before.at), now-then) }
-	return pointView{
+func (s *sample) point(before *sample) Point {
+	rate := func(now, then int64) float64 { return format.PerSecond(s.at.Sub(before.at), now-then) }
+	return Point{
 		At: s.at, ClientsConnected: s.connected, SessionsOffline: s.offline, Subscriptions: s.subscriptions,
 		Retained: s.retained, Inflight: s.inflight, Queued: s.queued, QueuedBytes: s.queuedBytes, MemoryBytes: s.memory,
 		MessagesReceived: rate(s.messagesIn, before.messagesIn), MessagesSent: rate(s.messagesOut, before.messagesOut),
@@ -189,8 +185,8 @@ func (s *sample) point(before *sample) pointView {
 }
 
 // summary combines one or more points into one, with their time-weighted means and the worst p99.
-func summary(points []pointView) pointView {
-	sum := pointView{At: points[len(points)-1].At}
+func summary(points []Point) Point {
+	sum := Point{At: points[len(points)-1].At}
 	for i := range points {
 		p := &points[i]
 		sum.Seconds += p.Seconds
@@ -214,19 +210,19 @@ func summary(points []pointView) pointView {
 		*levels[j] = int64(math.Round(means[j]))
 	}
 	for _, rate := range rates {
-		*rate = oneDecimal(*rate)
+		*rate = format.OneDecimal(*rate)
 	}
-	sum.Seconds = oneDecimal(sum.Seconds)
+	sum.Seconds = format.OneDecimal(sum.Seconds)
 	return sum
 }
 
 // averagedFields returns pointers to the fields that summary averages.
-func (p *pointView) averagedFields() (levels []*int64, rates []*float64) {
+func (p *Point) averagedFields() (levels []*int64, rates []*float64) {
 	return []*int64{&p.ClientsConnected, &p.SessionsOffline, &p.Subscriptions, &p.Retained, &p.Inflight, &p.Queued, &p.QueuedBytes, &p.MemoryBytes},
 		[]*float64{&p.MessagesReceived, &p.MessagesSent, &p.MessagesDropped, &p.PacketsReceived, &p.BytesReceived, &p.BytesSent}
 }
 
-func (l *latency) add(more latency) {
+func (l *Latency) add(more Latency) {
 	if more.Samples > 0 {
 		l.Samples += more.Samples
 		l.P50 += (more.P50 - l.P50) * float64(more.Samples) / float64(l.Samples)
@@ -235,8 +231,8 @@ func (l *latency) add(more latency) {
 }
 
 // since returns the points after a time, at the given resolution.
-func (ts *series) since(every time.Duration, at time.Time) []pointView {
-	after := func(p *pointView) bool { return p.At.After(at) }
+func (ts *series) since(every time.Duration, at time.Time) []Point {
+	after := func(p *Point) bool { return p.At.After(at) }
 	switch {
 	case every >= time.Hour:
 		return ts.hours.list(after)

@@ -1,4 +1,4 @@
-package rest
+package recorder
 
 import (
 	"encoding/json"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
 const (
@@ -47,7 +48,7 @@ func newOpenConnections(end func(*connectionEnd)) *openConnections {
 }
 
 func (o *openConnections) add(cl *mqtt.Client) {
-	id := truncate(cl.ID())
+	id := format.Truncate(cl.ID())
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.clients) < classLimits[regular] || o.clients[id].client != nil {
@@ -57,7 +58,7 @@ func (o *openConnections) add(cl *mqtt.Client) {
 }
 
 func (o *openConnections) remove(cl *mqtt.Client) {
-	id := truncate(cl.ID())
+	id := format.Truncate(cl.ID())
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.clients[id].client == cl {
@@ -81,7 +82,7 @@ func (o *openConnections) load(book *mqtt.Notebook) error {
 	if alive.Stopped {
 		reason = "the broker was shut down or restarted"
 	}
-	return errors.Join(err, readNotes(book, openPrefix, func(e *connectionView) {
+	return errors.Join(err, readNotes(book, openPrefix, func(e *Connection) {
 		if e.Reason = reason; alive.At.After(e.At) {
 			e.At = alive.At
 		}
@@ -108,7 +109,7 @@ func (o *openConnections) unsaved() []mqtt.Note {
 		if o.stored[id] != p.number {
 			o.stored[id] = p.number
 			e := viewConnection(p.client, nil)
-			e.ConnectedAt = optionalTime(p.client.ConnectedAt())
+			e.ConnectedAt = format.OptionalTime(p.client.ConnectedAt())
 			notes = append(notes, jsonNote(openPrefix+id, &e))
 		}
 	}

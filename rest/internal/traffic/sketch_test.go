@@ -1,4 +1,4 @@
-package rest
+package traffic
 
 import (
 	"fmt"
@@ -23,8 +23,8 @@ func TestSketchOfFewTopics(t *testing.T) {
 	if second := list[1]; second.messages() != 7 || second.topic != "t/1000" {
 		t.Errorf("the second is %+v", second)
 	}
-	if limit := x.top(1, topicSortKeys["routed"]); limit[0].routed != 14 {
-		t.Errorf("most routed: %+v", limit[0])
+	if top := x.top(1, topicSortKeys["routed"]); top[0].routed != 14 {
+		t.Errorf("most routed: %+v", top[0])
 	}
 }
 

@@ -7,9 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"runtime"
-	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -22,6 +19,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
 // host is what stays when a broker ends: a store and an audit log.
@@ -127,13 +125,13 @@ func (m *host) visitors(query string) string {
 
 func (m *host) notes(prefix string) (n int) {
 	m.t.Helper()
-	if err := readNotes(m.server.Notebook(notebookName), prefix, func(*any) { n++ }); err != nil {
+	if err := m.server.Notebook("history").Range(prefix, prefix+"\xff", func(string, []byte) bool { n++; return true }); err != nil {
 		m.t.Fatal(err)
 	}
 	return n
 }
 
-func TestHistorySurvives(t *testing.T) {
+func TestRecordedDataSurvives(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		kill    bool
@@ -185,7 +183,7 @@ func TestHistorySurvives(t *testing.T) {
 
 // A flood of refused clients, also under a real client's name, or of those that come once, pushes
 // out nothing of a regular client; and the store has no more than memory.
-func TestStrangersPushOutNobody(t *testing.T) {
+func TestFloodsEvictNoRegularClient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newHost(t)
@@ -196,7 +194,7 @@ func TestStrangersPushOutNobody(t *testing.T) {
 		flood := func(round int, refused bool) {
 			for i := range 1200 {
 				<-time.After(time.Millisecond)
-				m.api.events.record(&connectionEnd{connectionView: connectionView{At: time.Now(), ClientID: fmt.Sprint(round, "-", i), Refused: refused, Ended: true}})
+				m.api.recorder.AddConnection(&recorder.Connection{At: time.Now(), ClientID: fmt.Sprint(round, "-", i), Refused: refused, Ended: true}, nil)
 			}
 			<-time.After(time.Minute)
 		}
@@ -225,67 +223,10 @@ func TestStrangersPushOutNobody(t *testing.T) {
 		if ends := askJSON[connectionList](t, m.api, "/api/v1/connections/ended?client_id=boiler").Connections; len(ends) != 3 || !ends[0].Refused {
 			t.Errorf("ends: %+v", ends)
 		}
-		if clients, refused := m.notes(recordPrefix), m.notes("refused/"); clients != 2001 || refused != recentLimit {
+		if clients, refused := m.notes("client/"), m.notes("refused/"); clients != 2001 || refused != recorder.RecentLimit {
 			t.Errorf("the store has %d clients and %d refusals", clients, refused)
 		}
 	})
-}
-
-// A connection that lasts is noted once, and its note is replaced or deleted with it.
-func TestNotesOfConnections(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m := newHost(t)
-		expect := func(want string) {
-			t.Helper()
-			synctest.Wait()
-			var got []string
-			for _, n := range m.api.events.open.unsaved() {
-				if id, ok := strings.CutPrefix(n.Key, openPrefix); ok {
-					got = append(got, fmt.Sprint(id, " ", n.Value != nil))
-				}
-			}
-			if strings.Join(got, ", ") != want {
-				t.Errorf("%q, want %q", got, want)
-			}
-		}
-		m.visit("brief")
-		mqtttest.Dial(t, m.server, mqtttest.Connect("a"))
-		expect("a true")
-		expect("")
-		again := mqtttest.Dial(t, m.server, mqtttest.Connect("a"))
-		expect("a true")
-		again.Disconnect(packets.CodeSuccess)
-		expect("a false")
-		expect("")
-	})
-}
-
-// Once the lists are full, a client that comes once takes little new memory, and inherits nothing.
-func TestPassingClientsAreCheap(t *testing.T) { // not parallel: it counts what the process allocates
-	x := newClientEvents()
-	if err := x.clients.load(mqtt.New(nil).Notebook(notebookName)); err != nil {
-		t.Fatal(err)
-	}
-	const warm, counted = 2000, 10_000
-	var before, after runtime.MemStats
-	for i := range warm + counted {
-		if i == warm {
-			runtime.ReadMemStats(&before)
-		}
-		id := strconv.Itoa(i)
-		x.record(&connectionEnd{connectionView{ClientID: id, Username: id, Ended: true}, id})
-	}
-	runtime.ReadMemStats(&after)
-	each := (after.TotalAlloc - before.TotalAlloc) / counted
-	if t.Logf("%d bytes for each", each); each > 400 {
-		t.Error("want at most 400")
-	}
-	for id, r := range x.clients.records {
-		if len(r.Reasons) != 1 || len(r.Ends) != 1 || r.Reasons[0].Username != id || r.Ends[0].Username != id {
-			t.Fatalf("%+v", r)
-		}
-	}
 }
 
 // What is kept of a refused login has no secret, and is short.
@@ -298,7 +239,7 @@ func TestRefusedLoginsAreFitToKeep(t *testing.T) {
 			r := httptest.NewRequestWithContext(t.Context(), strings.Repeat("X", 8000), "/api/v1/stats", nil)
 			r.SetBasicAuth(name, "")
 			m.api.ServeHTTP(httptest.NewRecorder(), r)
-			if got := m.api.failedLogins.list.newest(1)[0]; got.Name != want || len(got.Method) > 100 {
+			if got := m.api.recorder.FailedLogins(1)[0]; got.Name != want || len(got.Method) > 100 {
 				t.Errorf("name %q, want %q; a method of %d bytes", got.Name, want, len(got.Method))
 			}
 		}
@@ -322,23 +263,8 @@ func TestSealedLoginEndsWhenLocal(t *testing.T) {
 	}
 }
 
-func TestRecordIsBounded(t *testing.T) {
-	t.Parallel()
-	var r clientRecord
-	for i := range 30 {
-		r.count(&connectionView{Refused: i >= 10}, causeOf(fmt.Errorf("read tcp 127.0.0.1:%d: cause %d", i, i/2)))
-	}
-	var causes []string
-	for _, t := range r.Reasons {
-		causes = append(causes, fmt.Sprint(t.Cause, "x", t.Count))
-	}
-	if got := strings.ReplaceAll(strings.Join(causes, " "), "cause ", ""); got != "14x2 13x2 12x2 11x2 4x2 3x2 2x2 1x2" || len(r.Ends) != maximumEnds {
-		t.Errorf("%s, and %d ends", got, len(r.Ends))
-	}
-}
-
 // What a store did not take comes when it does again, and the log says so once.
-func TestHistoryWaitsForStore(t *testing.T) {
+func TestRecorderWaitsForStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newHost(t)
@@ -351,7 +277,7 @@ func TestHistoryWaitsForStore(t *testing.T) {
 			t.Errorf("%d notes, and the log: %s", m.notes(""), &m.log)
 		}
 		m.refusing.Store(false)
-		<-time.After(saveInterval)
+		<-time.After(recorder.SaveInterval)
 		m.restart(true)
 		if got := m.visitors(""); got != "c 1; b 1; a 1" || m.notes("minute/") != 3 {
 			t.Errorf("%s, and %d minutes", got, m.notes("minute/"))
@@ -366,12 +292,12 @@ func TestChangesOfAuditLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newHost(t)
 		line := func(second int, fields string) string {
-			return fmt.Sprintf(`{"time":"1999-12-31T10:00:00.%06dZ","level":"INFO","msg":%q,"who":"ann","status":204,"took":7,%s}`+"\n", second, changeMessage, fields)
+			return fmt.Sprintf(`{"time":"1999-12-31T10:00:00.%06dZ","level":"INFO","msg":%q,"who":"ann","status":204,"took":7,%s}`+"\n", second, recorder.ChangeMessage, fields)
 		}
 		text := `o":"cut"}` + "\n" + line(1, `"operation":"setLogLevel","path":"/api/v1/log-level","level":"debug"`) +
 			line(2, `"operation":"addBan","path":"/api/v1/bans","client_id":"Noisy","username":"","until":"0001-01-01T00:00:00Z"`) +
 			`{"time":"1999-12-31T10:00:01Z","level":"INFO","msg":"login","who":"ann"}` + "\n"
-		for i := range recentLimit + 1 {
+		for i := range recorder.RecentLimit + 1 {
 			text += line(3+i, `"operation":"publish","path":"/api/v1/publish"`)
 		}
 		if err := os.WriteFile(m.audit, []byte(text), 0o600); err != nil {
@@ -394,37 +320,4 @@ func TestChangesOfAuditLog(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestSummary(t *testing.T) {
-	t.Parallel()
-	got := summary([]pointView{
-		{Seconds: 60, ClientsConnected: 100, MessagesReceived: 10, Dropped: 1, HandOver: latency{3, 1, 2}},
-		{Seconds: 20, ClientsConnected: 20, MessagesReceived: 50, Dropped: 2, HandOver: latency{1, 5, 9}},
-	})
-	if want := (pointView{Seconds: 80, ClientsConnected: 80, MessagesReceived: 20, Dropped: 3, HandOver: latency{4, 2, 9}}); got != want {
-		t.Errorf("got %+v\nwant %+v", got, want)
-	}
-}
-
-// A journal goes round in the notebook, over restarts and with entries that came while it was read.
-func TestJournalGoesRound(t *testing.T) {
-	t.Parallel()
-	book := mqtt.New(nil).Notebook("test")
-	n := 0
-	for _, more := range []int{2, 0, 1, 3, 9, 1} {
-		x := newJournal[int]("n", 4)
-		for range more {
-			n++
-			x.add(-n)
-			x.put(n, func(*int) bool { return true })
-		}
-		if err := x.load(book); err != nil {
-			t.Fatal(err)
-		}
-		want := slices.DeleteFunc([]int{n - 3, n - 2, n - 1, n}, func(v int) bool { return v < 1 })
-		if err := book.Write(t.Context(), x.unsaved()...); err != nil || !slices.Equal(x.list(nil), want) || len(x.unsaved()) > 0 {
-			t.Errorf("%v, want %v; %v", x.list(nil), want, err)
-		}
-	}
 }

@@ -1,11 +1,14 @@
-package rest
+package compat
 
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -13,18 +16,18 @@ import (
 
 // comqttRoutes registers the comqtt routes that have an equivalent here. As in comqtt, errors are JSON
 // strings.
-func (h *Handler) comqttRoutes() {
+func (h *handlers) comqttRoutes() {
 	const at = "/api/v1/mqtt"
-	h.mux.HandleFunc("GET "+at+"/config", h.requireScope(ScopeAdmin, h.comqttConfig))
-	h.mux.HandleFunc("GET "+at+"/stat/overall", h.requireScope(ScopeInspect, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, h.server.Stats()) }))
-	h.mux.HandleFunc("GET "+at+"/stat/online", h.requireScope(ScopeInspect, func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, h.server.Stats().ClientsConnected)
-	}))
-	h.mux.HandleFunc("GET "+at+"/clients", h.requireScope(ScopeInspect, h.comqttClients))
-	h.mux.HandleFunc("GET "+at+"/clients/{id}", h.requireScope(ScopeInspect, h.comqttClient))
-	h.mux.HandleFunc("POST "+at+"/clients/{id}/disconnect", h.requireScope(ScopeAdmin, h.comqttDisconnect))
-	h.mux.HandleFunc("DELETE "+at+"/retained/{topic...}", h.requireScope(ScopeAdmin, h.comqttDeleteRetained))
-	h.mux.HandleFunc("POST "+at+"/message", h.requireScope(ScopePublish, h.comqttMessage))
+	h.Handle("GET "+at+"/config", scopeAdmin, h.comqttConfig)
+	h.Handle("GET "+at+"/stat/overall", scopeInspect, func(w http.ResponseWriter, _ *http.Request) { h.writeJSON(w, h.Server.Stats()) })
+	h.Handle("GET "+at+"/stat/online", scopeInspect, func(w http.ResponseWriter, _ *http.Request) {
+		h.writeJSON(w, h.Server.Stats().ClientsConnected)
+	})
+	h.Handle("GET "+at+"/clients", scopeInspect, h.comqttClients)
+	h.Handle("GET "+at+"/clients/{id}", scopeInspect, h.comqttClient)
+	h.Handle("POST "+at+"/clients/{id}/disconnect", scopeAdmin, h.comqttDisconnect)
+	h.Handle("DELETE "+at+"/retained/{topic...}", scopeAdmin, h.comqttDeleteRetained)
+	h.Handle("POST "+at+"/message", scopePublish, h.comqttMessage)
 	h.comqttLists(at)
 	h.comqttBlacklist(at)
 }
@@ -44,7 +47,7 @@ type comqttClientItem struct {
 	KeepAlive       int      `json:"keepalive"`
 }
 
-func (h *Handler) comqttItem(s *mqtt.SessionInfo) comqttClientItem {
+func (h *handlers) comqttItem(s *mqtt.SessionInfo) comqttClientItem {
 	v := comqttClientItem{
 		ID: s.ClientID, IP: s.Remote, Online: s.Connected, Username: s.Username, TopicFilters: []string{},
 		ProtocolVersion: byte(s.Version), SessionClean: s.CleanStart, InflightCount: s.Inflight,
@@ -53,7 +56,7 @@ func (h *Handler) comqttItem(s *mqtt.SessionInfo) comqttClientItem {
 	if !s.ConnectedAt.IsZero() {
 		v.ConnectedAt = s.ConnectedAt.Unix()
 	}
-	page, err := h.server.Subscriptions(mqtt.SubscriptionQuery{ClientID: s.ClientID, Limit: 1000})
+	page, err := h.Server.Subscriptions(mqtt.SubscriptionQuery{ClientID: s.ClientID, Limit: 1000})
 	if err != nil {
 		return v // fails only for an empty client identifier, which no session has
 	}
@@ -64,19 +67,19 @@ func (h *Handler) comqttItem(s *mqtt.SessionInfo) comqttClientItem {
 	return v
 }
 
-func (h *Handler) comqttConfig(w http.ResponseWriter, _ *http.Request) {
-	if h.options.Config != nil {
-		writeJSON(w, h.options.Config())
+func (h *handlers) comqttConfig(w http.ResponseWriter, _ *http.Request) {
+	if h.Config != nil {
+		h.writeJSON(w, h.Config())
 		return
 	}
-	o := h.server.Options()
+	o := h.Server.Options()
 	o.Logger = nil
-	writeJSON(w, o)
+	h.writeJSON(w, o)
 }
 
-func (h *Handler) comqttClients(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) comqttClients(w http.ResponseWriter, r *http.Request) {
 	p := comqttPages(r)
-	got, err := h.sessions(r.Context(), mqtt.SessionQuery{
+	got, err := h.Scans.Sessions(r.Context(), mqtt.SessionQuery{
 		Order: mqtt.SessionsByClientID, Offset: p.offset(), Limit: p.size, Search: r.URL.Query().Get("search"),
 	})
 	if err != nil {
@@ -87,7 +90,7 @@ func (h *Handler) comqttClients(w http.ResponseWriter, r *http.Request) {
 	for i := range got.Sessions {
 		items[i] = h.comqttItem(&got.Sessions[i])
 	}
-	writeJSON(w, comqttPage[comqttClientItem]{items, got.Total, p.page, p.size})
+	h.writeJSON(w, comqttPage[comqttClientItem]{items, got.Total, p.page, p.size})
 }
 
 // comqttPage is a page of a list.
@@ -106,19 +109,19 @@ func comqttPages(r *http.Request) gmqttPages {
 	return p
 }
 
-func (h *Handler) comqttClient(w http.ResponseWriter, r *http.Request) {
-	info, ok := h.server.Session(r.PathValue("id"))
+func (h *handlers) comqttClient(w http.ResponseWriter, r *http.Request) {
+	info, ok := h.Server.Session(r.PathValue("id"))
 	if !ok {
 		comqttError(w, http.StatusNotFound, mqtt.ErrNoSession.Error())
 		return
 	}
-	writeJSON(w, h.comqttItem(&info))
+	h.writeJSON(w, h.comqttItem(&info))
 }
 
-func (h *Handler) comqttDisconnect(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) comqttDisconnect(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
-	addAudit(r.Context(), slog.String("client_id", id))
-	err := h.server.Disconnect(id, packets.ErrAdministrativeAction, "")
+	h.Audit(r.Context(), slog.String("client_id", id))
+	err := h.Server.Disconnect(id, packets.ErrAdministrativeAction, "")
 	if errors.Is(err, mqtt.ErrNoSession) || errors.Is(err, mqtt.ErrNotConnected) {
 		comqttError(w, http.StatusNotFound, err.Error())
 		return
@@ -127,20 +130,20 @@ func (h *Handler) comqttDisconnect(w http.ResponseWriter, r *http.Request) {
 		comqttError(w, http.StatusInternalServerError, err.Error())
 		return
 	}
-	writeJSON(w, map[string]string{"id": id})
+	h.writeJSON(w, map[string]string{"id": id})
 }
 
-func (h *Handler) comqttDeleteRetained(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) comqttDeleteRetained(w http.ResponseWriter, r *http.Request) {
 	topic := r.PathValue("topic")
-	addAudit(r.Context(), slog.String("topic", topic))
-	cleared, err := h.server.ClearRetained(topic)
+	h.Audit(r.Context(), slog.String("topic", topic))
+	cleared, err := h.Server.ClearRetained(topic)
 	switch {
 	case err != nil:
 		comqttError(w, http.StatusBadRequest, err.Error())
 	case !cleared:
 		comqttError(w, http.StatusNotFound, "this topic has no retained message")
 	default:
-		writeJSON(w, map[string]string{"topic": topic})
+		h.writeJSON(w, map[string]string{"topic": topic})
 	}
 }
 
@@ -152,21 +155,21 @@ type comqttPublish struct {
 	QoS       byte   `json:"qos"`
 }
 
-func (h *Handler) comqttMessage(w http.ResponseWriter, r *http.Request) {
-	m, err := readComqttMessage(http.MaxBytesReader(w, r.Body, maximumMessageBody))
+func (h *handlers) comqttMessage(w http.ResponseWriter, r *http.Request) {
+	m, err := readComqttMessage(http.MaxBytesReader(w, r.Body, h.MaximumBody))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		comqttError(w, http.StatusRequestEntityTooLarge, "the message is too large")
 		return
 	}
 	if err == nil {
-		addAudit(r.Context(), slog.String("topic", m.TopicName))
-		err = h.server.PublishExternal(&packets.Publish{Topic: m.TopicName, Payload: []byte(m.Payload), Retain: m.Retain, QoS: m.QoS})
+		h.Audit(r.Context(), slog.String("topic", m.TopicName))
+		err = h.Server.PublishExternal(&packets.Publish{Topic: m.TopicName, Payload: []byte(m.Payload), Retain: m.Retain, QoS: m.QoS})
 	}
 	if err != nil {
 		comqttError(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	writeJSON(w, m)
+	h.writeJSON(w, m)
 }
 
 func comqttError(w http.ResponseWriter, status int, text string) {
@@ -177,4 +180,25 @@ func comqttError(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = w.Write(b) // the client is gone, so there is nobody to report the error to
+}
+
+// queryInt returns an integer query parameter, or 0 if it is missing or invalid.
+func queryInt(r *http.Request, name string) int {
+	n, err := strconv.Atoi(r.URL.Query().Get(name))
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// readComqttMessage reads the body of comqtt's POST message.
+func readComqttMessage(body io.Reader) (m comqttPublish, err error) {
+	text, err := io.ReadAll(body)
+	if err != nil {
+		return m, fmt.Errorf("read the message: %w", err)
+	}
+	if err := json.Unmarshal(text, &m); err != nil {
+		return m, fmt.Errorf("the message is no JSON of the expected kind: %w", err)
+	}
+	return m, nil
 }

@@ -1,4 +1,4 @@
-package rest
+package recorder
 
 import (
 	"cmp"
@@ -10,8 +10,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// recentLimit is the capacity of each list of recent events.
-const recentLimit = 1000
+// RecentLimit is the capacity of each list of recent events.
+const RecentLimit = 1000
 
 // journal is a ring buffer of the latest entries of one kind. It is a dataset. Entries are numbered and
 // rotate through a fixed set of notebook keys, so nothing ever needs to be deleted.

@@ -1,0 +1,83 @@
+package recorder
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/format"
+)
+
+// Connection describes a connection that was closed or refused.
+type Connection struct {
+	At          time.Time  `json:"at"`
+	ClientID    string     `json:"client_id"`
+	Username    string     `json:"username,omitzero"`
+	Remote      string     `json:"remote,omitzero"`
+	Listener    string     `json:"listener,omitzero"`
+	Protocol    string     `json:"protocol,omitzero"`
+	ConnectedAt *time.Time `json:"connected_at,omitempty" doc:"Missing if it was refused."`
+	Refused     bool       `json:"refused,omitzero" doc:"The client was not let in."`
+	Reason      string     `json:"reason,omitzero" doc:"Why; missing after a DISCONNECT of the client."`
+	Ended       bool       `json:"session_ended,omitzero" doc:"The session ended with the connection."`
+}
+
+// ReasonStats counts the connections of one client that were closed, or refused, for one reason.
+type ReasonStats struct {
+	Refused  bool      `json:"refused" doc:"The client was not let in."`
+	Reason   string    `json:"reason,omitzero" doc:"From the latest occurrence, as are user name, address and listener; missing after a DISCONNECT from the client."`
+	Count    int64     `json:"count"`
+	First    time.Time `json:"first"`
+	Last     time.Time `json:"last"`
+	Username string    `json:"username,omitzero"`
+	Remote   string    `json:"remote,omitzero"`
+	Listener string    `json:"listener,omitzero"`
+}
+
+// ClientSummary summarizes the past connections of one client.
+type ClientSummary struct {
+	ClientID    string        `json:"client_id"`
+	Last        time.Time     `json:"last"`
+	Admitted    bool          `json:"admitted" doc:"At least one of its past connections was accepted."`
+	Connections int64         `json:"connections" doc:"How many have ended."`
+	Refusals    int64         `json:"refusals"`
+	Reasons     []ReasonStats `json:"reasons" nullable:"false" doc:"The matching reasons, latest first; four are kept for ended connections, and four for refusals."`
+}
+
+// viewConnection describes a connection that is closed or refused now.
+func viewConnection(cl *mqtt.Client, err error) Connection {
+	e := Connection{
+		At: time.Now(), ClientID: format.Truncate(cl.ID()), Username: format.Truncate(cl.Username()), Listener: cl.Listener(), Protocol: format.Protocol(cl.Version()),
+	}
+	if cl.Conn() != nil {
+		e.Remote = cl.RemoteAddr()
+	}
+	if err != nil {
+		e.Reason = format.Truncate(err.Error())
+	}
+	return e
+}
+
+// connectionEnd is a closed or refused connection with its cause.
+type connectionEnd struct {
+	Connection
+	cause string
+}
+
+// causeOf reduces an error to its stable part, without details such as ports and durations.
+func causeOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	if code, ok := errors.AsType[packets.Code](err); ok {
+		return code.Error()
+	}
+	text := err.Error()
+	if i := strings.LastIndex(text, ": "); i >= 0 {
+		text = text[i+2:]
+	}
+	return textfile.Excerpt(text, 60)
+}

@@ -1,0 +1,174 @@
+// Package recorder keeps the recent past of a broker for the management API: statistics over time,
+// closed and refused connections, changes made through the API, and failed logins.
+//
+// All data lives in memory, in structures of bounded size, so recording never waits for the store:
+//
+//   - series.go samples the statistics every second, and aggregates them by minute and by hour.
+//   - journal.go is the ring buffer behind each list of recent entries.
+//   - client_log.go summarizes the connections of each client, in LRU lists.
+//   - open_connections.go lets the next start record the connections that a crash cut off.
+//   - changes.go holds the changes, and completes them from the audit log after a crash.
+//
+// Each of these is a dataset, which persister.go loads from the server's notebook at startup and
+// saves in the background. The keys and JSON names in that notebook are a storage format and must
+// not change. The package knows nothing about HTTP, but the struct tags of its exported types also
+// define their OpenAPI schemas.
+package recorder
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/format"
+)
+
+// Options configure a Recorder. All fields except AuditFile are required.
+type Options struct {
+	Server *mqtt.Server
+	Logger *slog.Logger
+	// AuditFile is the audit log in JSON. Changes at its end that the store lacks are loaded too.
+	AuditFile string
+	// OnSample is called every second, with the time of the sample.
+	OnSample func(time.Time)
+}
+
+// Recorder holds the recorded data of one server. It is safe for concurrent use. Methods that read
+// persisted data wait a few seconds at most for the initial load.
+type Recorder struct {
+	series         *series
+	changes        *changeLog
+	failedLogins   *journal[FailedLogin]
+	ended, refused *journal[Connection]
+	clients        clientLog
+	open           *openConnections
+	persister      *persister
+}
+
+// FailedLogin is a request without valid credentials.
+type FailedLogin struct {
+	At     time.Time `json:"at"`
+	Name   string    `json:"name,omitzero" doc:"Who the caller claimed to be: a user name, or the readable part of an API key; missing without a login."`
+	From   string    `json:"from" doc:"Address of the caller."`
+	Method string    `json:"method"`
+	Path   string    `json:"path"`
+	Status int       `json:"status" doc:"401, or 429 after too many failures."`
+}
+
+// New returns a Recorder. It accepts entries immediately, but loads and saves nothing until Run.
+func New(o Options) *Recorder {
+	r := &Recorder{
+		series: newSeries(o.Server, o.OnSample), changes: newChangeLog(o.AuditFile),
+		failedLogins: newJournal[FailedLogin]("login", RecentLimit),
+		ended:        newJournal[Connection]("ended", RecentLimit), refused: newJournal[Connection]("refused", RecentLimit),
+	}
+	r.open = newOpenConnections(r.record)
+	r.persister = newPersister(o.Server, o.Logger,
+		r.series.minutes, r.series.hours, r.changes, r.failedLogins, r.ended, r.refused, r.open, &r.clients)
+	return r
+}
+
+// Run loads the stored data, then takes samples and saves periodically until ctx is done.
+func (r *Recorder) Run(ctx context.Context) {
+	var sampling sync.WaitGroup
+	defer sampling.Wait()
+	sampling.Go(func() { r.series.run(ctx.Done(), r.persister.saveSoon) })
+	r.persister.run(ctx)
+}
+
+// Close records a clean shutdown and saves one last time. It must be called after Run has returned.
+func (r *Recorder) Close() {
+	r.series.close()
+	r.open.stop()
+	r.persister.close()
+}
+
+// Connected tracks an open connection, so that its end is recorded even after a crash.
+func (r *Recorder) Connected(cl *mqtt.Client) { r.open.add(cl) }
+
+// Disconnected records a closed connection. err is nil after a DISCONNECT from the client.
+func (r *Recorder) Disconnected(cl *mqtt.Client, err error, sessionEnded bool) {
+	c := viewConnection(cl, err)
+	c.ConnectedAt, c.Ended = format.OptionalTime(cl.ConnectedAt()), sessionEnded
+	r.open.remove(cl)
+	r.AddConnection(&c, err)
+}
+
+// Refused records a refused connection.
+func (r *Recorder) Refused(cl *mqtt.Client, err error) {
+	c := viewConnection(cl, err)
+	c.Refused = true
+	r.AddConnection(&c, err)
+}
+
+// AddConnection records a closed or refused connection. A client's connections are grouped by the
+// kind of err.
+func (r *Recorder) AddConnection(c *Connection, err error) {
+	r.record(&connectionEnd{*c, causeOf(err)})
+}
+
+func (r *Recorder) record(end *connectionEnd) {
+	r.clients.add(end)
+	if end.Refused {
+		r.refused.add(end.Connection)
+	} else {
+		r.ended.add(end.Connection)
+	}
+}
+
+// AddChange records a change from the time and the fields of its audit log line. It takes ownership
+// of fields.
+func (r *Recorder) AddChange(at time.Time, fields map[string]string) {
+	r.changes.add(changeOf(at, fields))
+}
+
+// AddFailedLogin records a request without valid credentials.
+func (r *Recorder) AddFailedLogin(l FailedLogin) { r.failedLogins.add(l) }
+
+// Series returns the points after since, oldest first. The resolution is a second, a minute or an hour.
+func (r *Recorder) Series(resolution time.Duration, since time.Time) []Point {
+	if resolution > time.Second {
+		r.persister.awaitLoaded()
+	}
+	return r.series.since(resolution, since)
+}
+
+// Connections returns the matching closed and refused connections, newest first. If clientID is not
+// empty, it returns only those of that client, including older ones from the client's own record.
+func (r *Recorder) Connections(clientID string, match func(*Connection) bool) []Connection {
+	r.persister.awaitLoaded()
+	clientID = format.Truncate(clientID)
+	selected := func(c *Connection) bool { return (clientID == "" || c.ClientID == clientID) && match(c) }
+	list := append(r.ended.list(selected), r.refused.list(selected)...)
+	if record, ok := r.clients.record(clientID); ok && clientID != "" {
+		for _, c := range record.connections() {
+			if match(&c) && !slices.ContainsFunc(list, func(have Connection) bool { return have.At.Equal(c.At) && have.Refused == c.Refused }) {
+				list = append(list, c)
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Connection) int { return b.At.Compare(a.At) })
+	return list
+}
+
+// Clients returns up to limit clients that have a matching reason, newest first and with only those
+// reasons. It also returns the total number of matching clients.
+func (r *Recorder) Clients(limit int, match func(clientID string, reason *ReasonStats) bool) (found []ClientSummary, total int) {
+	r.persister.awaitLoaded()
+	return r.clients.find(limit, match)
+}
+
+// Changes returns the matching changes, newest first.
+func (r *Recorder) Changes(match func(*Change) bool) []Change {
+	r.persister.awaitLoaded()
+	return r.changes.list(match)
+}
+
+// FailedLogins returns the latest failed logins up to limit, newest first.
+func (r *Recorder) FailedLogins(limit int) []FailedLogin {
+	r.persister.awaitLoaded()
+	return r.failedLogins.newest(limit)
+}

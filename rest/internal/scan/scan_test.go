@@ -1,0 +1,42 @@
+package scan
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestRunSharesResults(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, runs := NewLimiter(nil), 0
+		expect := func(key string, share bool, want int) {
+			t.Helper()
+			got, err := Run(t.Context(), l, key, share, func() (int, error) { runs++; return runs, nil })
+			if got != want || err != nil {
+				t.Errorf("key %s, share %t: %d, %v; want %d", key, share, got, err, want)
+			}
+		}
+		expect("a", true, 1)
+		expect("a", true, 1)
+		expect("b", true, 2)
+		expect("a", false, 3)
+		<-time.After(SharedFor)
+		synctest.Wait()
+		expect("a", true, 4)
+	})
+}
+
+func TestRunTimesOut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, began := NewLimiter(nil), time.Now()
+		release, _ := l.Acquire(t.Context())
+		defer release()
+		_, err := Run(t.Context(), l, "a", true, func() (int, error) { return 0, nil })
+		if !errors.Is(err, ErrBusy) || time.Since(began) != Timeout || l.Shared() != 0 {
+			t.Errorf("%v after %v, with %d shared results", err, time.Since(began), l.Shared())
+		}
+	})
+}

@@ -1,0 +1,153 @@
+package traffic
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/format"
+	"github.com/linnetmq/linnet/topics"
+)
+
+// Value is the last message of a topic.
+type Value struct {
+	At            time.Time `json:"at"`
+	Payload       *string   `json:"payload,omitempty" nullable:"false" doc:"The start of the payload, if it is text (UTF-8): at most 256 bytes."`
+	PayloadBase64 []byte    `json:"payload_base64,omitempty" nullable:"false" doc:"The start of the payload, if it is not text."`
+	Bytes         int       `json:"bytes" doc:"The size of the whole payload."`
+	QoS           byte      `json:"qos"`
+	Retain        bool      `json:"retain,omitzero"`
+}
+
+// BusyLevel is one level in the tree of active topics.
+type BusyLevel struct {
+	Name         string  `json:"name"`
+	Path         string  `json:"path" doc:"The topic that ends with this level."`
+	Topics       int     `json:"topics" doc:"Topics that received messages, at this level and below."`
+	ReceivedRate float64 `json:"received_rate" doc:"Messages per second on all of them."`
+	Value        *Value  `json:"value,omitempty" doc:"The last message on the topic itself, if one came."`
+}
+
+// BusyLevels lists the levels of active topics under one prefix.
+type BusyLevels struct {
+	Seconds   float64     `json:"seconds" doc:"The period that the rates cover, as in listBusiestTopics. The first response has no levels: messages are recorded from then on, until 30 s after the last request."`
+	SampledOf int         `json:"sampled_of" doc:"One in this many messages is currently recorded, chosen at random; up to 10,000 per second, all are."`
+	Full      bool        `json:"full" doc:"There are more topics than can be recorded: 20,000, or 16 MiB of topics and payloads."`
+	LeftOut   int         `json:"left_out" doc:"Levels beyond the limit: those with the fewest messages."`
+	Levels    []BusyLevel `json:"levels" nullable:"false" doc:"In alphabetical order."`
+}
+
+// Limits on the last-value cache.
+const (
+	maximumValueTopics = 20_000
+	maximumValueBytes  = 16 << 20
+	valueBytes         = 256 // per payload
+)
+
+// lastValues caches the last message of each topic.
+type lastValues struct {
+	byTopic map[string]*lastValue
+	bytes   int
+	full    bool
+}
+
+type lastValue struct {
+	at       time.Time
+	count    float64 // decayed message count
+	payload  []byte  // a copy of the start of the payload
+	size     int
+	qos      byte
+	retained bool
+}
+
+// record caches a message. Because of sampling, it represents n messages.
+func (lv *lastValues) record(pk *packets.Publish, n float64) {
+	v := lv.byTopic[pk.Topic]
+	if v == nil {
+		size := len(pk.Topic) + valueBytes
+		if lv.full = len(lv.byTopic) >= maximumValueTopics || lv.bytes+size > maximumValueBytes; lv.full {
+			return
+		}
+		v = new(lastValue)
+		lv.byTopic[strings.Clone(pk.Topic)] = v
+		lv.bytes += size
+	}
+	v.at, v.size, v.qos, v.retained = time.Now(), len(pk.Payload), pk.QoS, pk.Retain
+	v.payload = append(v.payload[:0], pk.Payload[:min(len(pk.Payload), valueBytes)]...)
+	v.count += n
+}
+
+func (lv *lastValues) decay(by float64) {
+	for _, v := range lv.byTopic {
+		v.count *= by
+	}
+}
+
+func (v *lastValue) view() *Value {
+	out := &Value{At: v.at, Bytes: v.size, QoS: v.qos, Retain: v.retained}
+	if head := trimPartialRune(v.payload, v.size); utf8.Valid(head) {
+		out.Payload = new(string(head))
+	} else {
+		out.PayloadBase64 = slices.Clone(head)
+	}
+	return out
+}
+
+// trimPartialRune removes an incomplete UTF-8 character from the end of a truncated payload. size is the
+// length of the whole payload.
+func trimPartialRune(head []byte, size int) []byte {
+	if len(head) == size {
+		return head
+	}
+	for n := range utf8.UTFMax {
+		if shorter := head[:max(0, len(head)-n)]; utf8.Valid(shorter) {
+			return shorter
+		}
+	}
+	return head
+}
+
+// values returns the levels under a prefix. The first call starts caching messages.
+func (c *topicCounter) values(now time.Time, prefix string, limit int) BusyLevels {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := BusyLevels{SampledOf: int(c.mask.Load()) + 1, Levels: []BusyLevel{}}
+	if c.last == nil {
+		c.last = &lastValues{byTopic: make(map[string]*lastValue)}
+		return out
+	}
+	seconds := c.seconds + max(0, now.Sub(c.at).Seconds())
+	out.Seconds, out.Full = format.OneDecimal(seconds), c.last.full
+	levels := make(map[string]*BusyLevel)
+	for topic, v := range c.last.byTopic {
+		below, ok := strings.CutPrefix(topic, prefix)
+		if !ok {
+			continue
+		}
+		name := topics.FirstLevel(below)
+		level := levels[name]
+		if level == nil {
+			level = &BusyLevel{Name: name, Path: prefix + name}
+			levels[name] = level
+		}
+		level.Topics++
+		level.ReceivedRate += v.count / max(seconds, 1e-3)
+		if name == below {
+			level.Value = v.view()
+		}
+	}
+	for _, level := range levels {
+		level.ReceivedRate = format.OneDecimal(level.ReceivedRate)
+		out.Levels = append(out.Levels, *level)
+	}
+	slices.SortFunc(out.Levels, func(a, b BusyLevel) int {
+		return cmp.Or(cmp.Compare(b.ReceivedRate, a.ReceivedRate), cmp.Compare(a.Name, b.Name))
+	})
+	out.LeftOut = max(0, len(out.Levels)-limit)
+	out.Levels = out.Levels[:min(limit, len(out.Levels))]
+	slices.SortFunc(out.Levels, func(a, b BusyLevel) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
