@@ -14,8 +14,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Options say what is shown beyond the type and the names of each packet. The
-// zero value shows neither payloads, pings nor passwords.
+// Options selects what is logged beyond the type and the names of each packet. The zero value shows neither
+// payloads, pings nor passwords.
 type Options struct {
 	// ShowPacketData shows every field of a packet, payloads included.
 	ShowPacketData bool
@@ -35,15 +35,15 @@ type Options struct {
 // Packets are shown as later hooks see them, so add it first to see what clients
 // sent and last to see what other hooks made of it.
 type Hook struct {
-	made    bool // by New
+	made    bool // it was created by New
 	options Options
 	log     *slog.Logger
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "debug" }
 
-// New makes a hook for mqtt.Options.Hooks or AddHook.
+// New creates a hook for mqtt.Options.Hooks or AddHook.
 func New(o Options) (*Hook, error) {
 	h := new(Hook)
 	if err := h.Init(&o); err != nil {
@@ -53,7 +53,8 @@ func New(o Options) (*Hook, error) {
 	return h, nil
 }
 
-// Init is superseded by New. For a Hook made with new it takes *Options from AddHook, or nil.
+// Init is superseded by New. For a Hook allocated with new, it receives the *Options passed to AddHook, or
+// nil.
 func (h *Hook) Init(config any) error {
 	if h.made && config == nil {
 		return nil
@@ -115,7 +116,7 @@ func (h *Hook) OnDisconnect(cl *mqtt.Client, err error, expire bool) {
 	h.log.Debug("client disconnected", "client_id", cl.ID(), "session_ended", expire, "err", err)
 }
 
-// OnSubscribed logs the answer to each filter.
+// OnSubscribed logs the reason code for each filter.
 func (h *Hook) OnSubscribed(cl *mqtt.Client, pk *packets.Subscribe, codes []packets.Code) {
 	for i, sub := range pk.Subscriptions {
 		h.log.Debug("subscribed", "client_id", cl.ID(), "filter", sub.Filter, "reason_code", byte(codes[i]))

@@ -62,7 +62,7 @@ func numbers(codes []packets.Code) []string {
 	return list
 }
 
-// secrets are the credentials in a packet.
+// secrets returns the credentials in a packet.
 func secrets(pk packets.Packet) []slog.Attr {
 	switch pk := pk.(type) {
 	case *packets.Connect:
@@ -77,8 +77,7 @@ func secrets(pk packets.Packet) []slog.Attr {
 	return nil
 }
 
-// data writes every field of a packet that is not zero, secrets only if they
-// are asked for.
+// data formats every nonzero field of a packet. Secrets are hidden unless ShowPasswords is set.
 func (h *Hook) data(pk packets.Packet) string {
 	var b strings.Builder
 	h.write(&b, reflect.ValueOf(pk).Elem())

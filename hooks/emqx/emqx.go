@@ -1,6 +1,6 @@
-// Package emqx has hooks for clients that were written for EMQX 5. Hook gives them $queue/
-// subscriptions, automatic subscriptions, and the figures and events below $SYS/brokers.
-// Rewriter rewrites topics. Neither admits anybody, and access rules apply to both.
+// Package emqx provides compatibility hooks for clients that were written for EMQX 5. Hook provides $queue/
+// subscriptions, automatic subscriptions, and the statistics and events under $SYS/brokers. Rewriter rewrites
+// topics. Neither authenticates clients, and ACL rules apply to both.
 package emqx
 
 import (
@@ -19,27 +19,27 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// DefaultNode is the name that EMQX has unless it is given another.
+// DefaultNode is EMQX's default node name.
 const DefaultNode = "emqx@127.0.0.1"
 
-// Options configure a Hook.
+// Options configures a Hook.
 type Options struct {
 	// Node is the level after $SYS/brokers; default DefaultNode.
 	Node string
-	// Events are published below $SYS/brokers/NODE/clients/CLIENTID: any of connected,
-	// disconnected, subscribed and unsubscribed. nil means the first two. Put
-	// auth.EMQXEvents into auth.Options.Private, so that only a rule lets clients read them.
+	// Events are published under $SYS/brokers/NODE/clients/CLIENTID: any of connected, disconnected,
+	// subscribed and unsubscribed. nil means the first two. Put auth.EMQXEvents into auth.Options.Private, so
+	// that only a rule lets clients read them.
 	Events []string
-	// Subscriptions are made for each client that connects, as if it had asked for them.
-	// In a filter ${clientid}, ${username}, ${host} and ${port} stand for the client's. A
-	// subscription is left out if such a value is empty or has + # or / in it, since it could then match
-	// the topics of other clients. That is logged, at most once a minute.
+	// Subscriptions are added automatically for each client that connects. In a filter, ${clientid},
+	// ${username}, ${host} and ${port} are replaced with the client's values. A subscription is skipped if
+	// such a value is empty or contains +, # or /, since it could then match the topics of other clients.
+	// That is logged, at most once a minute.
 	Subscriptions []packets.Subscription
-	// Logger logs what could not be done; nil discards.
+	// Logger logs failures; nil discards.
 	Logger *slog.Logger
 }
 
-// Hook is what clients of EMQX expect of a broker. The zero value has the default Options.
+// Hook emulates the EMQX features that its clients expect. The zero value has the default Options.
 type Hook struct {
 	options Options
 	server  *mqtt.Server
@@ -51,7 +51,7 @@ type Hook struct {
 	loggedAt time.Time // of that line
 }
 
-// New makes a hook for mqtt.Options.Hooks or AddHook. An error names the option that is wrong.
+// New creates a hook for mqtt.Options.Hooks or AddHook. An error names the invalid option.
 func New(o Options) (*Hook, error) {
 	if o.Node != "" && !isLevel(o.Node) {
 		return nil, fmt.Errorf("emqx: node %q: a name has no + # or /", o.Node)
@@ -74,7 +74,7 @@ func New(o Options) (*Hook, error) {
 
 func isLevel(text string) bool { return topics.ValidName(text) == nil && topics.Levels(text) == 1 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "emqx" }
 
 // Attach receives the server.
@@ -95,7 +95,7 @@ func shared(filter string) string {
 	return filter
 }
 
-// OnSubscribe makes shared subscriptions of those to $queue/.
+// OnSubscribe converts $queue/ subscriptions to shared subscriptions.
 func (*Hook) OnSubscribe(_ *mqtt.Client, pk *packets.Subscribe) *packets.Subscribe {
 	for i := range pk.Subscriptions {
 		sub := &pk.Subscriptions[i]
@@ -106,7 +106,7 @@ func (*Hook) OnSubscribe(_ *mqtt.Client, pk *packets.Subscribe) *packets.Subscri
 	return pk
 }
 
-// OnUnsubscribe ends them.
+// OnUnsubscribe converts $queue/ filters in the same way.
 func (*Hook) OnUnsubscribe(_ *mqtt.Client, pk *packets.Unsubscribe) *packets.Unsubscribe {
 	for i, filter := range pk.Filters {
 		pk.Filters[i] = shared(filter)
@@ -114,7 +114,7 @@ func (*Hook) OnUnsubscribe(_ *mqtt.Client, pk *packets.Unsubscribe) *packets.Uns
 	return pk
 }
 
-// OnSessionEstablished makes the automatic subscriptions, and then announces the client.
+// OnSessionEstablished adds the automatic subscriptions, and then announces the client.
 func (h *Hook) OnSessionEstablished(c *mqtt.Client, pk *packets.Connect) {
 	if subs := h.subscriptionsOf(c); len(subs) > 0 {
 		if _, err := h.server.SubscribeClient(c.ID(), subs, 0); err != nil && !errors.Is(err, mqtt.ErrNoSession) {

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// events are those of clients, with the fields that EMQX gives them.
+// events lists the client events. Their payloads have the same fields as in EMQX.
 // https://docs.emqx.com/en/emqx/latest/observability/mqtt-system-topics.html
 var events = []string{"connected", "disconnected", "subscribed", "unsubscribed"}
 
@@ -22,15 +22,15 @@ var noWildcards = strings.NewReplacer("+", "%2B", "#", "%23")
 
 func (h *Hook) wants(event string) bool { return slices.Contains(h.options.Events, event) }
 
-// tell publishes an event, with the fields that all have.
-func (h *Hook) tell(c *mqtt.Client, event string, f fields) {
+// publishEvent publishes an event, adding the fields that all events have.
+func (h *Hook) publishEvent(c *mqtt.Client, event string, f fields) {
 	f["clientid"], f["username"], f["protocol"], f["ts"] = c.ID(), c.Username(), "mqtt", time.Now().UnixMilli()
 	if c.Username() == "" {
 		f["username"] = "undefined"
 	}
 	payload, err := json.Marshal(f)
 	if err == nil {
-		err = h.server.Publish(h.below("clients/"+noWildcards.Replace(c.ID())+"/"+event), payload, false, 0)
+		err = h.server.Publish(h.nodeTopic("clients/"+noWildcards.Replace(c.ID())+"/"+event), payload, false, 0)
 	}
 	h.warn(err, "client_id", c.ID())
 }
@@ -54,11 +54,11 @@ func (h *Hook) connected(c *mqtt.Client, pk *packets.Connect) {
 		f := connectionOf(c)
 		f["keepalive"], f["clean_start"] = int(c.KeepAlive().Seconds()), c.CleanStart()
 		f["expiry_interval"] = int64(pk.Properties.SessionExpiryInterval) * 1000
-		h.tell(c, "connected", f)
+		h.publishEvent(c, "connected", f)
 	}
 }
 
-// reasons are EMQX's words for why a connection has ended.
+// reasons maps reason codes to EMQX's disconnect reasons.
 var reasons = map[packets.Code]string{
 	packets.ErrSessionTakenOver:     "takenover",
 	packets.ErrKeepAliveTimeout:     "keepalive_timeout",
@@ -66,7 +66,7 @@ var reasons = map[packets.Code]string{
 	packets.ErrNotAuthorized:        "not_authorized",
 }
 
-// OnDisconnect announces that a client has gone.
+// OnDisconnect announces that a client has disconnected.
 func (h *Hook) OnDisconnect(c *mqtt.Client, err error, _ bool) {
 	if !h.wants("disconnected") {
 		return
@@ -83,7 +83,7 @@ func (h *Hook) OnDisconnect(c *mqtt.Client, err error, _ bool) {
 	default:
 		f["reason"] = "internal_error"
 	}
-	h.tell(c, "disconnected", f)
+	h.publishEvent(c, "disconnected", f)
 }
 
 // OnSubscribed announces the subscriptions that were granted.
@@ -92,16 +92,16 @@ func (h *Hook) OnSubscribed(c *mqtt.Client, pk *packets.Subscribe, codes []packe
 	for i, sub := range pk.Subscriptions {
 		if h.wants("subscribed") && !c.Inline() && !codes[i].Failed() {
 			options := fields{"qos": int(codes[i]), "nl": number[sub.NoLocal], "rap": number[sub.RetainAsPublished], "rh": sub.RetainHandling}
-			h.tell(c, "subscribed", fields{"topic": sub.Filter, "subopts": options})
+			h.publishEvent(c, "subscribed", fields{"topic": sub.Filter, "subopts": options})
 		}
 	}
 }
 
-// OnUnsubscribed announces the subscriptions that a client has ended.
+// OnUnsubscribed announces the subscriptions that a client has removed.
 func (h *Hook) OnUnsubscribed(c *mqtt.Client, pk *packets.Unsubscribe) {
 	for _, filter := range pk.Filters {
 		if h.wants("unsubscribed") && !c.Inline() && pk.PacketID != 0 {
-			h.tell(c, "unsubscribed", fields{"topic": filter})
+			h.publishEvent(c, "unsubscribed", fields{"topic": filter})
 		}
 	}
 }

@@ -12,12 +12,11 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Rewrite is a rule that gives a topic another name.
-// https://docs.emqx.com/en/emqx/latest/messaging/mqtt-topic-rewrite.html
+// Rewrite is a topic rewrite rule. https://docs.emqx.com/en/emqx/latest/messaging/mqtt-topic-rewrite.html
 type Rewrite struct {
-	// Publish and Subscribe say which packets it is for. UNSUBSCRIBE goes with SUBSCRIBE.
+	// Publish and Subscribe select the packets that the rule applies to. Subscribe includes UNSUBSCRIBE.
 	Publish, Subscribe bool
-	// Filter says which topics. Only the first rule whose Filter matches is tried.
+	// Filter selects the topics. Only the first rule whose Filter matches is tried.
 	Filter string
 	// Match is a regular expression. A topic that it does not match stays as it is.
 	Match string
@@ -26,8 +25,8 @@ type Rewrite struct {
 	To string
 }
 
-// Rewriter rewrites the topics and filters of clients. Access rules see a topic that is
-// published before it is rewritten, and a filter afterwards. Add it after a Hook.
+// Rewriter rewrites the topics and filters of clients. ACL rules see a topic that is published before it is
+// rewritten, and a filter afterwards. Add it after a Hook.
 type Rewriter struct {
 	publish, subscribe []rewrite
 	prefixes           topics.Prefixes
@@ -38,7 +37,7 @@ type rewrite struct {
 	match *regexp.Regexp
 }
 
-// NewRewriter makes a hook for mqtt.Options.Hooks or AddHook. An error names the rule that is wrong.
+// NewRewriter creates a hook for mqtt.Options.Hooks or AddHook. An error names the invalid rule.
 func NewRewriter(rules []Rewrite) (*Rewriter, error) {
 	w := &Rewriter{prefixes: topics.AllPrefixes &^ topics.QueuePrefix}
 	for _, rule := range rules {
@@ -59,7 +58,7 @@ func NewRewriter(rules []Rewrite) (*Rewriter, error) {
 	return w, nil
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Rewriter) ID() string { return "emqx-rewrite" }
 
 // Attach receives the server, which knows the topic prefixes that are enabled.
@@ -96,7 +95,7 @@ func apply(rules []rewrite, c *mqtt.Client, topic string) string {
 	return topic
 }
 
-// OnPublish rewrites the topic. It refuses one that would become the server's own.
+// OnPublish rewrites the topic. It rejects a message whose new topic is reserved or invalid.
 func (w *Rewriter) OnPublish(c *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 	topic := apply(w.publish, c, pk.Topic)
 	if topic == pk.Topic {

@@ -15,24 +15,24 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// Ban keeps clients out. It applies to clients that match all of its
-// criteria. An empty criterion matches everybody; at least one must be set.
+// Ban blocks clients from connecting. It applies to clients that match all of its criteria. An empty
+// criterion matches everybody; at least one must be set.
 type Ban struct {
 	ClientID string `json:"client_id,omitempty"`
 	Username string `json:"username,omitempty"`
 	// Network is an address, or a network such as 10.0.0.0/8.
 	Network string `json:"network,omitempty"`
-	// Until is when it ends; zero is never.
+	// Until is when the ban expires; zero means never.
 	Until time.Time `json:"until,omitzero"`
 	// Reason is for the operator.
 	Reason string `json:"reason,omitempty"`
-	// Created is when it was made.
+	// Created is when the ban was created.
 	Created time.Time `json:"created,omitzero"`
 	// Automatic bans are created by the server and do not survive a restart.
 	Automatic bool `json:"automatic,omitempty"`
 }
 
-// key identifies a ban: adding another with the same criteria replaces it.
+// banKey identifies a ban. Adding another with the same criteria replaces it.
 type banKey struct {
 	clientID, username string
 	network            netip.Prefix
@@ -72,10 +72,10 @@ func parseNetwork(s string) (netip.Prefix, error) {
 type Bans struct {
 	path string
 
-	mu       sync.Mutex
-	bans     map[banKey]*Ban
-	changed  []func()  // change callbacks
-	nextTidy time.Time // expired ones are removed now and then
+	mu        sync.Mutex
+	bans      map[banKey]*Ban
+	changed   []func()  // change callbacks
+	nextPrune time.Time // when expired bans are next removed
 
 	writing sync.Mutex // one file at a time; taken before mu
 }
@@ -129,12 +129,11 @@ func (b *Bans) Add(ban Ban) error {
 	if ban.Automatic {
 		return nil
 	}
-	b.tell()
+	b.notify()
 	return b.write()
 }
 
-// Remove ends the ban with the criteria of the one given; found is false if
-// there is none.
+// Remove lifts the ban with the criteria of the one given; found is false if there is none.
 func (b *Bans) Remove(ban Ban) (found bool, err error) {
 	k, err := ban.key()
 	if err != nil {
@@ -157,7 +156,7 @@ func (b *Bans) List() []Ban {
 	defer b.mu.Unlock()
 	list := []Ban{}
 	for _, ban := range b.bans {
-		if ban.holds(now) {
+		if ban.active(now) {
 			list = append(list, *ban)
 		}
 	}
@@ -170,7 +169,7 @@ func (b *Bans) List() []Ban {
 	return list
 }
 
-// Find returns a ban that keeps the client out. addr need not be valid.
+// Find returns a ban that applies to the client. addr need not be valid.
 func (b *Bans) Find(clientID, username string, addr netip.Addr) (ban Ban, banned bool) {
 	return b.find(clientID, username, addr, true)
 }
@@ -183,7 +182,7 @@ func (b *Bans) find(clientID, username string, addr netip.Addr, automatic bool) 
 	if len(b.bans) == 0 {
 		return ban, false
 	}
-	b.tidyLocked(now)
+	b.pruneLocked(now)
 	networks := []netip.Prefix{{}}
 	if addr.IsValid() {
 		addr = addr.Unmap().WithZone("")
@@ -195,7 +194,7 @@ func (b *Bans) find(clientID, username string, addr netip.Addr, automatic bool) 
 	for _, id := range [...]string{clientID, ""} {
 		for _, user := range [...]string{username, ""} {
 			for _, network := range networks {
-				if found := b.bans[banKey{id, user, network}]; found != nil && found.holds(now) && (automatic || !found.Automatic) {
+				if found := b.bans[banKey{id, user, network}]; found != nil && found.active(now) && (automatic || !found.Automatic) {
 					return *found, true
 				}
 			}
@@ -204,7 +203,7 @@ func (b *Bans) find(clientID, username string, addr netip.Addr, automatic bool) 
 	return ban, false
 }
 
-func (b *Ban) holds(now time.Time) bool { return b.Until.IsZero() || now.Before(b.Until) }
+func (b *Ban) active(now time.Time) bool { return b.Until.IsZero() || now.Before(b.Until) }
 
 func (b *Bans) put(ban Ban) error {
 	k, err := ban.key()
@@ -226,14 +225,14 @@ func (b *Bans) put(ban Ban) error {
 	return nil
 }
 
-// tidyLocked removes expired bans, once a minute.
-func (b *Bans) tidyLocked(now time.Time) {
-	if now.Before(b.nextTidy) {
+// pruneLocked removes expired bans, once a minute.
+func (b *Bans) pruneLocked(now time.Time) {
+	if now.Before(b.nextPrune) {
 		return
 	}
-	b.nextTidy = now.Add(time.Minute)
+	b.nextPrune = now.Add(time.Minute)
 	for k, ban := range b.bans {
-		if !ban.holds(now) {
+		if !ban.active(now) {
 			delete(b.bans, k)
 		}
 	}
@@ -246,11 +245,11 @@ func (b *Bans) onChange(f func()) {
 	b.changed = append(b.changed, f)
 }
 
-func (b *Bans) tell() {
+func (b *Bans) notify() {
 	b.mu.Lock()
-	tell := slices.Clone(b.changed)
+	callbacks := slices.Clone(b.changed)
 	b.mu.Unlock()
-	for _, f := range tell {
+	for _, f := range callbacks {
 		f()
 	}
 }

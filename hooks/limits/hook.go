@@ -18,7 +18,7 @@ import (
 // Hook enforces the limits of its Options. Create it with New, and add it
 // before the access control hooks.
 type Hook struct {
-	made     bool // by New
+	fromNew  bool // it was created by New
 	options  Options
 	log      *slog.Logger
 	server   *mqtt.Server
@@ -26,14 +26,14 @@ type Hook struct {
 	ownRates map[string]*rates          // by listener
 	flapping *ratelimit.Counter[uint64] // by the hash of a banKey, whose names may be long
 
-	mu    sync.Mutex
-	taken map[place]int // established connections
+	mu     sync.Mutex
+	counts map[quotaKey]int // established connections
 }
 
 var hashSeed = maphash.MakeSeed()
 
-// place is what connections are counted for: one field is set.
-type place struct {
+// quotaKey identifies what connections are counted for. Exactly one field is set.
+type quotaKey struct {
 	user     string
 	listener string
 	address  netip.Prefix
@@ -42,41 +42,41 @@ type place struct {
 // connection is the hook's state for a client. It belongs to the client's
 // goroutine until the connection is established; then Hook.mu guards addr.
 type connection struct {
-	addr     netip.Addr
-	user     string
-	takeover [3]bool // the places in which it replaces a connection already counted
-	counted  bool
-	coming   uint64   // the key that flapping counted it under
-	paid     *account // nil without rate limits
+	addr        netip.Addr
+	user        string
+	takeover    [3]bool // the quotas in which it replaces a connection that is already counted
+	counted     bool
+	flappingKey uint64   // the key that flapping counted it under
+	account     *account // nil without rate limits
 }
 
 // Detach keeps nothing. A delayed message was charged when it was accepted, so it gets a new account when it is due.
 func (*connection) Detach() any { return nil }
 
-// places returns the places that cl's connection counts against.
-func (c *connection) places(cl *mqtt.Client) [3]place {
-	return [3]place{{user: c.user}, {listener: cl.Listener()}, {address: ratelimit.Visitor(c.addr)}}
+// quotaKeys returns the quotas that cl's connection counts against.
+func (c *connection) quotaKeys(cl *mqtt.Client) [3]quotaKey {
+	return [3]quotaKey{{user: c.user}, {listener: cl.Listener()}, {address: ratelimit.Visitor(c.addr)}}
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "limits" }
 
-// New makes a hook for mqtt.Options.Hooks or AddHook. It fails for invalid options.
+// New creates a hook for mqtt.Options.Hooks or AddHook. It fails for invalid options.
 func New(o Options) (*Hook, error) {
 	h := new(Hook)
 	if err := h.Init(&o); err != nil {
 		return nil, err
 	}
-	h.made = true
+	h.fromNew = true
 	return h, nil
 }
 
-// Init is superseded by New. For a Hook made with new it takes *Options from AddHook.
+// Init is superseded by New. For a Hook allocated with new, it receives the *Options passed to AddHook.
 func (h *Hook) Init(config any) error {
-	if h.made && config == nil {
+	if h.fromNew && config == nil {
 		return nil
 	}
-	if h.made {
+	if h.fromNew {
 		return errors.New("it has its options from New: add it without a configuration")
 	}
 	o, ok := config.(*Options)
@@ -92,7 +92,7 @@ func (h *Hook) Init(config any) error {
 	f := h.options.Flapping
 	often := ratelimit.Rate{PerSecond: float64(f.Count) / f.Window.Seconds(), Burst: float64(f.Count)}
 	h.flapping = ratelimit.NewCounter[uint64](often, h.options.Remember)
-	h.taken = make(map[place]int)
+	h.counts = make(map[quotaKey]int)
 	return nil
 }
 
@@ -129,7 +129,7 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	c := h.connection(cl)
 	c.user = pk.Username // an earlier hook may have set the user name
 	if ban, banned := h.options.Bans.Find(cl.ID(), pk.Username, c.addr); banned {
-		return &packets.Error{Code: packets.ErrBanned, Detail: ban.words()}
+		return &packets.Error{Code: packets.ErrBanned, Detail: ban.describe()}
 	}
 	if from := ratelimit.Visitor(c.addr); from.IsValid() && !h.ratesAt(cl.Listener()).connects.Take(from, time.Now()) {
 		return &packets.Error{Code: packets.ErrConnectionRateExceeded, Detail: "too many connects from this address"}
@@ -139,22 +139,22 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	defer h.mu.Unlock()
 	if replaces {
 		if before, ok := old.Value(h).(*connection); ok {
-			replaced := before.places(old)
-			for i, p := range c.places(cl) {
+			replaced := before.quotaKeys(old)
+			for i, p := range c.quotaKeys(cl) {
 				c.takeover[i] = p == replaced[i]
 			}
 		}
 	}
-	for i, p := range c.places(cl) {
-		if limit := h.limit(p); limit > 0 && !c.takeover[i] && h.taken[p] >= limit {
-			return &packets.Error{Code: packets.ErrQuotaExceeded, Detail: p.words(limit)}
+	for i, p := range c.quotaKeys(cl) {
+		if limit := h.limit(p); limit > 0 && !c.takeover[i] && h.counts[p] >= limit {
+			return &packets.Error{Code: packets.ErrQuotaExceeded, Detail: p.describe(limit)}
 		}
 	}
 	return nil
 }
 
-// words describes the ban for the operator.
-func (b *Ban) words() string {
+// describe describes the ban for the operator.
+func (b *Ban) describe() string {
 	words := []string{"banned"}
 	for _, w := range [][2]string{{"client ID", b.ClientID}, {"user name", b.Username}, {"network", b.Network}} {
 		if w[1] != "" {
@@ -167,8 +167,8 @@ func (b *Ban) words() string {
 	return strings.Join(words, ", ")
 }
 
-// words describes the limit. The client may see the text.
-func (p place) words(limit int) string {
+// describe describes the limit. The client may see the text.
+func (p quotaKey) describe(limit int) string {
 	switch {
 	case p.user != "":
 		return fmt.Sprintf("%d connections of this user name, no more are allowed", limit)
@@ -178,8 +178,8 @@ func (p place) words(limit int) string {
 	return fmt.Sprintf("%d connections from this address, no more are allowed", limit)
 }
 
-// limit is how many connections a place may have, 0 for unlimited.
-func (h *Hook) limit(p place) int {
+// limit returns the connection limit for a key, or 0 for unlimited.
+func (h *Hook) limit(p quotaKey) int {
 	switch {
 	case p.user != "":
 		return h.options.ConnectionsPerUser
@@ -201,7 +201,7 @@ func (h *Hook) connection(cl *mqtt.Client) *connection {
 	}
 	c := &connection{addr: cl.RemoteIP(), user: cl.Username()}
 	if r := h.ratesAt(cl.Listener()); r.limited() {
-		c.paid = &account{rates: r}
+		c.account = &account{rates: r}
 	}
 	cl.SetValue(h, c)
 	return c
@@ -222,7 +222,7 @@ func (h *Hook) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) {
 	criteria, err := ban.key()
 	key := maphash.Comparable(hashSeed, criteria)
 	if err != nil || h.flapping.Take(key, now) {
-		h.connection(cl).coming = key
+		h.connection(cl).flappingKey = key
 		return
 	}
 	_ = h.server.DisconnectClient(cl, packets.ErrConnectionRateExceeded) // it is connected
@@ -241,13 +241,13 @@ func (h *Hook) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
 	over := 0
 	h.mu.Lock()
 	c.counted = true
-	for i, p := range c.places(cl) {
+	for i, p := range c.quotaKeys(cl) {
 		limit := h.limit(p)
 		if limit == 0 {
 			continue
 		}
-		h.taken[p]++
-		if h.taken[p] > limit && !c.takeover[i] {
+		h.counts[p]++
+		if h.counts[p] > limit && !c.takeover[i] {
 			over = limit
 		}
 	}
@@ -257,12 +257,12 @@ func (h *Hook) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
 	}
 }
 
-// OnDisconnect releases the places. A client that the server could not serve has to
-// reconnect, which does not count as flapping.
+// OnDisconnect releases the connection's quotas. A client that the server could not serve has to reconnect,
+// which does not count as flapping.
 func (h *Hook) OnDisconnect(cl *mqtt.Client, reason error, _ bool) {
 	c := h.connection(cl)
 	if errors.Is(reason, packets.ErrServerUnavailable) {
-		h.flapping.Add(c.coming, -1, time.Now())
+		h.flapping.Add(c.flappingKey, -1, time.Now())
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -270,32 +270,33 @@ func (h *Hook) OnDisconnect(cl *mqtt.Client, reason error, _ bool) {
 		return
 	}
 	c.counted = false
-	for _, p := range c.places(cl) {
+	for _, p := range c.quotaKeys(cl) {
 		if h.limit(p) > 0 {
 			h.release(p)
 		}
 	}
 }
 
-// release gives back a place. h.mu is held.
-func (h *Hook) release(p place) {
-	if h.taken[p]--; h.taken[p] <= 0 {
-		delete(h.taken, p)
+// release decrements a connection count. The caller holds h.mu.
+func (h *Hook) release(p quotaKey) {
+	if h.counts[p]--; h.counts[p] <= 0 {
+		delete(h.counts, p)
 	}
 }
 
 // OnReadmit refuses clients that have been banned meanwhile, or have moved to an address that is banned or full.
 func (h *Hook) OnReadmit(cl *mqtt.Client) error {
 	if ban, banned := h.options.Bans.Find(cl.ID(), cl.Username(), cl.RemoteIP()); banned {
-		return fmt.Errorf("%w: %s", packets.ErrAdministrativeAction, ban.words())
+		return fmt.Errorf("%w: %s", packets.ErrAdministrativeAction, ban.describe())
 	}
-	return h.follow(cl)
+	return h.updateAddress(cl)
 }
 
-// OnRevocationCheck refuses what a banned client has left behind. An automatic ban only slows down its reconnects.
+// OnRevocationCheck revokes what a banned client has left behind, such as delayed messages. An automatic ban
+// only slows down its reconnects.
 func (h *Hook) OnRevocationCheck(cl *mqtt.Client) error {
 	if ban, banned := h.options.Bans.find(cl.ID(), cl.Username(), cl.Remote().Addr(), false); banned {
-		return &packets.Error{Code: packets.ErrNotAuthorized, Detail: ban.words()}
+		return &packets.Error{Code: packets.ErrNotAuthorized, Detail: ban.describe()}
 	}
 	return nil
 }

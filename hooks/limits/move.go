@@ -6,23 +6,23 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// follow counts a connection for the address that it has now, which with QUIC may be another than at
-// its CONNECT. It fails if that address has no place left.
-func (h *Hook) follow(cl *mqtt.Client) error {
+// updateAddress counts a connection against its current address, which can change with QUIC connection
+// migration. It fails if that address is at its limit.
+func (h *Hook) updateAddress(cl *mqtt.Client) error {
 	c := h.connection(cl)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := cl.RemoteIP()
-	from, to := place{address: ratelimit.Visitor(c.addr)}, place{address: ratelimit.Visitor(now)}
+	from, to := quotaKey{address: ratelimit.Visitor(c.addr)}, quotaKey{address: ratelimit.Visitor(now)}
 	limit := h.limit(to)
 	if from == to || !c.counted || limit == 0 || h.limit(from) == 0 {
 		return nil
 	}
-	if h.taken[to] >= limit {
-		return &packets.Error{Code: packets.ErrQuotaExceeded, Detail: to.words(limit)}
+	if h.counts[to] >= limit {
+		return &packets.Error{Code: packets.ErrQuotaExceeded, Detail: to.describe(limit)}
 	}
 	h.release(from)
-	h.taken[to]++
+	h.counts[to]++
 	c.addr = now
 	return nil
 }

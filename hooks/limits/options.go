@@ -10,20 +10,20 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// TooFast says what happens to a client that publishes faster than its rate.
+// TooFast is the policy for a client that exceeds its publish rate.
 type TooFast byte
 
 const (
 	// Throttle reads less from the client, so that nothing is lost.
 	Throttle TooFast = iota
-	// Reject refuses the message: PUBACK or PUBREC 0x97. QoS 0 is dropped, and
-	// 3.x clients are disconnected for QoS 1 and 2, since they cannot be told.
+	// Reject refuses the message: PUBACK or PUBREC 0x97. QoS 0 is dropped, and 3.x clients are disconnected
+	// for QoS 1 and 2, since MQTT 3 has no negative acknowledgment.
 	Reject
-	// Disconnect ends the connection with 0x96.
+	// Disconnect closes the connection with 0x96.
 	Disconnect
 )
 
-// Options configure a Hook. A zero value means no limit.
+// Options configures a Hook. A zero value means no limit.
 type Options struct {
 	// ConnectionsPerUser, PerAddress and PerListener bound connections. An IPv6
 	// address is counted by its /64. Clients without a user name or without an
@@ -39,7 +39,7 @@ type Options struct {
 	Messages, Bytes Rate
 	// ListenerRates overrides the rates for the clients of individual listeners, by ID.
 	ListenerRates map[string]Rates
-	// TooFast says what happens above these rates; default Throttle.
+	// TooFast is the policy above these rates; default Throttle.
 	TooFast TooFast
 
 	// TopicLevels and TopicBytes bound topics and filters, without $share.

@@ -13,12 +13,12 @@ import (
 // throttle enforces the message and byte rates by pausing reads.
 type throttle struct{ h *Hook }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*throttle) ID() string { return "limits-throttle" }
 
-// OnRead blocks until the rates allow what the client has sent.
+// OnRead charges what the client has sent, and returns how long to pause reading.
 func (t *throttle) OnRead(cl *mqtt.Client, publishes, bytes int) time.Duration {
-	c := t.h.connection(cl).paid
+	c := t.h.connection(cl).account
 	if c == nil {
 		return 0
 	}
@@ -33,12 +33,12 @@ func (t *throttle) OnRead(cl *mqtt.Client, publishes, bytes int) time.Duration {
 // rateLimit enforces the rates by refusing messages, or by ending the connection.
 type rateLimit struct{ h *Hook }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*rateLimit) ID() string { return "limits-rate" }
 
 // OnPublish refuses a message that exceeds the rate.
 func (l *rateLimit) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
-	if cl.Inline() || l.admits(cl, pk) {
+	if cl.Inline() || l.allows(cl, pk) {
 		return pk, nil
 	}
 	if l.h.options.TooFast == Disconnect {
@@ -54,9 +54,9 @@ func (l *rateLimit) OnDelay(cl *mqtt.Client, pk *packets.Publish) error {
 	return err
 }
 
-// admits takes from both rates, or from none.
-func (l *rateLimit) admits(cl *mqtt.Client, pk *packets.Publish) bool {
-	c := l.h.connection(cl).paid
+// allows charges a message to both rates, or to neither, and reports whether it is within them.
+func (l *rateLimit) allows(cl *mqtt.Client, pk *packets.Publish) bool {
+	c := l.h.connection(cl).account
 	if c == nil {
 		return true
 	}
@@ -78,7 +78,7 @@ func (l *rateLimit) admits(cl *mqtt.Client, pk *packets.Publish) bool {
 // that nobody may subscribe to.
 type topicLimit struct{ h *Hook }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*topicLimit) ID() string { return "limits-topics" }
 
 // OnACLCheck refuses, or leaves the decision to others.

@@ -50,7 +50,7 @@ type account struct {
 	messages, bytes ratelimit.Bucket
 }
 
-// makeRates takes the rates from the options.
+// makeRates builds the rate limits from the options.
 func (h *Hook) makeRates() {
 	o := &h.options
 	connects := func(r Rate) *ratelimit.Counter[netip.Prefix] {

@@ -1,12 +1,10 @@
-// Package notices tells subscribers when clients connect and disconnect, by
-// publishing a message to $SYS/broker/connection/clients/<clientID> with the
-// JSON object
+// Package notices publishes presence events. When a client connects or disconnects, it publishes a message to
+// $SYS/broker/connection/clients/<clientID> with the JSON object
 //
 //	{"clientID":"client001","online":true,"timestamp":"2018-10-25T09:32:32Z"}
 //
-// No client can publish there. Package auth lets nobody read it unless a rule
-// allows it, and a rule for "#" does not. Notices never contain passwords or
-// payloads.
+// No client can publish there. Package auth lets nobody read it unless a rule allows it, and a rule for "#"
+// does not. The events never contain passwords or payloads.
 package notices
 
 import (
@@ -23,11 +21,10 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Prefix is what the topics of notices begin with; the ClientID follows.
+// Prefix, followed by a ClientID, is the topic of that client's presence events.
 const Prefix = "$SYS/broker/connection/clients/"
 
-// Options configure a Hook. The zero value sends what hmq sent: QoS 0, not
-// retained, three fields.
+// Options configures a Hook. The zero value sends what hmq sent: QoS 0, not retained, three fields.
 type Options struct {
 	// QoS of the notices; receivers get at most the QoS they subscribed with.
 	QoS byte
@@ -40,7 +37,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Notice is the payload.
+// Notice is the payload of a presence event.
 type Notice struct {
 	ClientID string `json:"clientID"`
 	Online   bool   `json:"online"`
@@ -52,38 +49,39 @@ type Notice struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Hook sends notices. The zero value works.
+// Hook publishes presence events. The zero value works.
 type Hook struct {
-	made    bool // by New
+	fromNew bool // it was created by New
 	options Options
 	log     *slog.Logger
 
-	failures, complained atomic.Int64 // how many so far; the Unix time of the last log line
-	server               *mqtt.Server
+	failures, loggedAt atomic.Int64 // how many so far; the Unix time of the last log line
+	server             *mqtt.Server
 
 	mu      sync.Mutex
 	current map[string]*mqtt.Client // the connection of each ClientID
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "notices" }
 
-// New makes a hook for mqtt.Options.Hooks or AddHook. An error names the option that is wrong.
+// New creates a hook for mqtt.Options.Hooks or AddHook. An error names the invalid option.
 func New(o Options) (*Hook, error) {
 	h := new(Hook)
 	if err := h.Init(&o); err != nil {
 		return nil, fmt.Errorf("notices: %w", err)
 	}
-	h.made = true
+	h.fromNew = true
 	return h, nil
 }
 
-// Init is superseded by New. For a Hook made with new it takes *Options from AddHook, or nil.
+// Init is superseded by New. For a Hook allocated with new, it receives the *Options passed to AddHook, or
+// nil.
 func (h *Hook) Init(config any) error {
-	if h.made && config == nil {
+	if h.fromNew && config == nil {
 		return nil
 	}
-	if h.made {
+	if h.fromNew {
 		return errors.New("it has its options from New: add it without a configuration")
 	}
 	switch o := config.(type) {
@@ -112,25 +110,24 @@ func (h *Hook) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
 	h.mu.Lock()
 	h.current[cl.ID()] = cl
 	h.mu.Unlock()
-	h.tell(cl, true, nil)
+	h.publish(cl, true, nil)
 }
 
-// successorTime is how long a connection that took over may need to be established.
-const successorTime = 5 * time.Second
+// takeoverTimeout is how long a connection that took over a session may need to be established.
+const takeoverTimeout = 5 * time.Second
 
-// OnDisconnect announces that a client is offline, unless another connection
-// with its ClientID took over. That one may fail, in which case its end would
-// never be announced.
+// OnDisconnect announces that a client is offline. After a session takeover it waits first, and announces
+// that only if the new connection was not established.
 func (h *Hook) OnDisconnect(cl *mqtt.Client, err error, _ bool) {
 	if code, _ := errors.AsType[packets.Code](err); code == packets.ErrSessionTakenOver {
-		time.AfterFunc(successorTime, func() { h.left(cl, err) })
+		time.AfterFunc(takeoverTimeout, func() { h.announceOffline(cl, err) })
 		return
 	}
-	h.left(cl, err)
+	h.announceOffline(cl, err)
 }
 
-// left announces that a client is offline if it has had no other connection since.
-func (h *Hook) left(cl *mqtt.Client, err error) {
+// announceOffline announces that a client is offline if it has had no other connection since.
+func (h *Hook) announceOffline(cl *mqtt.Client, err error) {
 	h.mu.Lock()
 	last := h.current[cl.ID()] == cl
 	if last {
@@ -140,23 +137,23 @@ func (h *Hook) left(cl *mqtt.Client, err error) {
 	if !last {
 		return
 	}
-	h.tell(cl, false, err)
+	h.publish(cl, false, err)
 	// A connection that arrived during this publish may have been announced first.
 	h.mu.Lock()
 	next := h.current[cl.ID()]
 	h.mu.Unlock()
 	if next != nil {
-		h.tell(next, true, nil)
+		h.publish(next, true, nil)
 	}
 }
 
-// Topic is where the notices of a client go: '+' and '#', which no topic may
-// contain, are written %2B and %23.
+// Topic returns the topic of a client's presence events. '+' and '#', which no topic may contain, are written
+// %2B and %23.
 func Topic(clientID string) string {
 	return Prefix + strings.NewReplacer("+", "%2B", "#", "%23").Replace(clientID)
 }
 
-func (h *Hook) tell(cl *mqtt.Client, online bool, reason error) {
+func (h *Hook) publish(cl *mqtt.Client, online bool, reason error) {
 	n := Notice{ClientID: cl.ID(), Online: online, Timestamp: time.Now().UTC().Format(time.RFC3339)}
 	if h.options.Username {
 		n.Username = cl.Username()
@@ -172,13 +169,13 @@ func (h *Hook) tell(cl *mqtt.Client, online bool, reason error) {
 		err = h.server.Publish(Topic(cl.ID()), payload, h.options.Retain, h.options.QoS)
 	}
 	if err != nil && !errors.Is(err, mqtt.ErrServerClosed) {
-		h.complain(cl, err)
+		h.logFailure(cl, err)
 	}
 }
 
-// complain logs a failure, at most one a second: a whole fleet may connect at once.
-func (h *Hook) complain(cl *mqtt.Client, err error) {
-	if failures, now := h.failures.Add(1), time.Now().Unix(); h.complained.Swap(now) != now {
+// logFailure logs a failure, at most once a second: a whole fleet may connect at once.
+func (h *Hook) logFailure(cl *mqtt.Client, err error) {
+	if failures, now := h.failures.Add(1), time.Now().Unix(); h.loggedAt.Swap(now) != now {
 		h.log.Warn("notice of a client could not be sent", "client_id", cl.ID(), "err", err, "failures", failures)
 	}
 }

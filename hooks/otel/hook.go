@@ -19,10 +19,10 @@ import (
 // tracerName is the instrumentation scope of the spans.
 const tracerName = "github.com/linnetmq/linnet/hooks/otel"
 
-// Options configure a Hook.
+// Options configures a Hook.
 type Options struct {
-	// Provider makes the spans and decides which are recorded. It must be set,
-	// and whoever made it shuts it down, after the server.
+	// Provider creates the spans and decides which are recorded. It is required. The caller shuts it down,
+	// after the server.
 	Provider trace.TracerProvider
 	// Filters select messages by topic; empty: all of them.
 	Filters []string
@@ -33,24 +33,24 @@ type Options struct {
 type Hook struct {
 	tracer   trace.Tracer
 	filters  []string
-	received open[passage] // not routed yet
-	sent     open[flight]  // not acknowledged yet
+	received openSpans[receiveKey]  // not routed yet
+	sent     openSpans[deliveryKey] // not acknowledged yet
 }
 
-// passage is a message on its way through the broker. A client may have several:
-// one that it sends, its Will, and what is injected on its behalf.
-type passage struct {
+// receiveKey identifies a message that is being routed. A client may have several: one that it sends, its
+// Will, and what is injected on its behalf.
+type receiveKey struct {
 	publisher *mqtt.Client
 	packet    *packets.Publish // reused by the publisher's connection for each message
 }
 
-// flight is a message of QoS 1 or 2 on its way to a client.
-type flight struct {
+// deliveryKey identifies an in-flight QoS 1 or 2 message to a client.
+type deliveryKey struct {
 	clientID string
 	packetID uint16
 }
 
-// New makes a hook.
+// New creates a hook.
 func New(o Options) (*Hook, error) {
 	if o.Provider == nil {
 		return nil, errors.New("otel: options: Provider is nil")
@@ -61,20 +61,20 @@ func New(o Options) (*Hook, error) {
 		}
 	}
 	h := &Hook{tracer: o.Provider.Tracer(tracerName), filters: slices.Clone(o.Filters)}
-	h.received.patience = time.Minute
+	h.received.timeout = time.Minute
 	return h, nil
 }
 
 // refused is the end status of the span of a message that is not published.
 const refused = "a hook or the broker has refused the message"
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "otel" }
 
 // Stop ends the spans that are still open.
 func (h *Hook) Stop() error {
-	h.received.endThose(func(passage) bool { return true }, "the broker has stopped")
-	h.sent.endThose(func(flight) bool { return true }, "the broker has stopped")
+	h.received.endMatching(func(receiveKey) bool { return true }, "the broker has stopped")
+	h.sent.endMatching(func(deliveryKey) bool { return true }, "the broker has stopped")
 	return nil
 }
 
@@ -88,7 +88,7 @@ func (h *Hook) wants(topic string) bool {
 // with the next message on the same connection, with the connection, or after a
 // minute.
 func (h *Hook) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
-	key := passage{cl, pk}
+	key := receiveKey{cl, pk}
 	h.received.end(key, refused) // the one before, if it has not ended
 	if !h.wants(pk.Topic) {
 		return pk, nil
@@ -111,12 +111,12 @@ func (h *Hook) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Publish
 
 // OnPublished ends the span: the message went to its receivers.
 func (h *Hook) OnPublished(cl *mqtt.Client, pk *packets.Publish) {
-	h.received.end(passage{cl, pk}, "")
+	h.received.end(receiveKey{cl, pk}, "")
 }
 
 // OnDisconnect ends the spans of messages that were refused.
 func (h *Hook) OnDisconnect(cl *mqtt.Client, _ error, _ bool) {
-	h.received.endThose(func(p passage) bool { return p.publisher == cl }, refused)
+	h.received.endMatching(func(p receiveKey) bool { return p.publisher == cl }, refused)
 }
 
 // OnPacketEncode begins the span of a delivery, and puts its context into the
@@ -131,7 +131,7 @@ func (h *Hook) OnPacketEncode(cl *mqtt.Client, pk packets.Packet) packets.Packet
 	if !sampled(ctx) || !h.wants(p.Topic) {
 		return pk
 	}
-	key := flight{cl.ID(), p.PacketID}
+	key := deliveryKey{cl.ID(), p.PacketID}
 	if span := h.sent.find(key); span != nil && p.Dup {
 		span.AddEvent("sent again")
 		inject(trace.ContextWithSpan(context.Background(), span), &p.Properties)
@@ -150,12 +150,12 @@ func (h *Hook) OnPacketEncode(cl *mqtt.Client, pk packets.Packet) packets.Packet
 
 // OnQosComplete ends the span of a delivery that was acknowledged.
 func (h *Hook) OnQosComplete(cl *mqtt.Client, pk *packets.Publish) {
-	h.sent.end(flight{cl.ID(), pk.PacketID}, "")
+	h.sent.end(deliveryKey{cl.ID(), pk.PacketID}, "")
 }
 
 // OnQosDropped ends the span of a delivery that will never be acknowledged.
 func (h *Hook) OnQosDropped(cl *mqtt.Client, pk *packets.Publish) {
-	h.sent.end(flight{cl.ID(), pk.PacketID}, "dropped without acknowledgement")
+	h.sent.end(deliveryKey{cl.ID(), pk.PacketID}, "dropped without acknowledgement")
 }
 
 // describe returns the attributes of a message, using the names from

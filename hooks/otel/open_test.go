@@ -16,7 +16,7 @@ func TestSpansThatWaitInVain(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ended := tracetest.NewInMemoryExporter()
 			tracer := sdk.NewTracerProvider(sdk.WithSyncer(ended)).Tracer("")
-			o := open[int]{patience: patience}
+			o := openSpans[int]{timeout: patience}
 			begin := func(key int) {
 				_, span := tracer.Start(t.Context(), "s")
 				o.begin(key, span, "in vain")

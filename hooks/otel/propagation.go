@@ -16,8 +16,8 @@ const (
 	tracestate  = "tracestate"
 )
 
-// carrier reads and writes the User Properties of a message. Of properties with
-// the same name the first counts.
+// carrier is the propagation.TextMapCarrier for a message's User Properties. If a name repeats, the first one
+// applies.
 type carrier struct{ properties *packets.Properties }
 
 // Get returns a property, "" if it is missing.
@@ -51,8 +51,7 @@ func (c carrier) index(key string) int {
 	return slices.IndexFunc(c.properties.User, func(u packets.UserProperty) bool { return u.Key == key })
 }
 
-// remote is the context that a message carries, empty if it has none or one that
-// is malformed.
+// remote returns the trace context that a message carries, or an empty context if it is missing or malformed.
 func remote(p *packets.Properties) context.Context {
 	ctx := context.Background()
 	if (carrier{p}).index(traceparent) < 0 {

@@ -1,13 +1,13 @@
-// Package sparkplug has a hook that makes the broker a "Sparkplug Aware MQTT Server", as section 10.1.4
-// of Sparkplug 3.0 defines it.
+// Package sparkplug provides a hook that makes the broker a "Sparkplug Aware MQTT Server", as defined in
+// section 10.1.4 of Sparkplug 3.0.
 //
-// The newest NBIRTH of each edge node and DBIRTH of each device is a retained message at
-// $sparkplug/certificates/ and its own topic, and an NDEATH gets the time of its delivery as its
-// timestamp. Clients cannot publish below $sparkplug. To read a certificate, they need the right to
-// read both its topic and the birth's. For the birth, mqtt.DeliveryChecker hooks such as that of
-// hooks/auth are asked; a hook that has only OnACLCheck must guard $sparkplug itself.
+// The newest NBIRTH of each edge node and DBIRTH of each device is retained under $sparkplug/certificates/
+// followed by its own topic, and an NDEATH gets the time of its delivery as its timestamp. Clients cannot
+// publish under $sparkplug. To read a certificate, they need permission to read both its topic and the
+// birth's. The birth's topic is checked by mqtt.DeliveryChecker hooks, such as that of hooks/auth; a hook
+// that has only OnACLCheck must guard $sparkplug itself.
 //
-// The hook knows topics and the first field of a payload, and nothing of metrics.
+// The hook uses only topics and the first field of a payload, and knows nothing about metrics.
 package sparkplug
 
 import (
@@ -21,32 +21,32 @@ import (
 
 const (
 	namespace    = "spBv1.0"
-	own          = "$sparkplug"
-	certificates = own + "/certificates/"
+	reservedRoot = "$sparkplug"
+	certificates = reservedRoot + "/certificates/"
 )
 
-// Options configure a Hook. There are none yet.
+// Options configures a Hook. There are none yet.
 type Options struct{}
 
 // Hook makes the broker aware of Sparkplug. The zero value works. One Hook is for one server.
 type Hook struct{ server *mqtt.Server }
 
-// New makes a hook for mqtt.Options.Hooks or AddHook. It returns an error like the constructors
-// of other hooks, though all Options are valid.
+// New creates a hook for mqtt.Options.Hooks or AddHook. It returns an error like the constructors of other
+// hooks, though all Options are valid.
 func New(Options) (*Hook, error) { return new(Hook), nil }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "sparkplug" }
 
 // Attach receives the server, which publishes the certificates and keeps others from forging them.
 func (h *Hook) Attach(s *mqtt.Server) {
 	h.server = s
-	s.ReserveTopics(own, "topics under "+own+" are the server's own")
+	s.ReserveTopics(reservedRoot, "topics under "+reservedRoot+" are the server's own")
 }
 
 // OnPublish sets the timestamp of an NDEATH. That is usually a Will Message, written when its node connected.
 func (*Hook) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
-	if is(pk.Topic, namespace+"/+/NDEATH/+") {
+	if matches(pk.Topic, namespace+"/+/NDEATH/+") {
 		stamped := *pk
 		stamped.Payload = withTimestamp(pk.Payload, time.Now())
 		return &stamped, nil
@@ -54,9 +54,9 @@ func (*Hook) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, e
 	return pk, nil
 }
 
-// OnPublished keeps a birth as a certificate.
+// OnPublished retains a birth message as a certificate.
 func (h *Hook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
-	if !is(pk.Topic, namespace+"/+/NBIRTH/+") && !is(pk.Topic, namespace+"/+/DBIRTH/+/+") {
+	if !matches(pk.Topic, namespace+"/+/NBIRTH/+") && !matches(pk.Topic, namespace+"/+/DBIRTH/+/+") {
 		return
 	}
 	if len(pk.Payload) == 0 {
@@ -68,8 +68,8 @@ func (h *Hook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
 	}
 }
 
-// is matches a topic against a filter of the namespace, and is quick for all other topics.
-func is(topic, filter string) bool {
+// matches matches a topic against a filter in the Sparkplug namespace, and is fast for all other topics.
+func matches(topic, filter string) bool {
 	return strings.HasPrefix(topic, namespace) && topics.Match(filter, topic)
 }
 

@@ -9,8 +9,8 @@ import (
 // timestampField is the number of Payload.timestamp in sparkplug_b.proto: milliseconds since 1970, UTC.
 const timestampField = 1
 
-// withTimestamp returns a copy of a payload with another timestamp, and all other fields as they are.
-// What is empty, or no Protobuf message with such a field, is returned itself.
+// withTimestamp returns a copy of a payload with a new timestamp and all other fields unchanged. A payload
+// that is empty, is not valid Protobuf, or has another type in that field is returned as it is.
 func withTimestamp(payload []byte, now time.Time) []byte {
 	if len(payload) == 0 {
 		return payload

@@ -1,17 +1,16 @@
-// Package tenants has a hook that keeps the topics of tenants apart. What a client of the
-// tenant "acme" calls sensors/1 is acme/sensors/1 in the broker, and it can name nothing
-// outside of acme/. That holds for messages, Will Messages, retained messages, subscriptions,
-// and Response Topics. Prefixes stay in front: $share/g/sensors/1 is $share/g/acme/sensors/1, and
-// likewise for $queue, $exclusive, $history and $delayed.
+// Package tenants provides a hook for multi-tenancy, which gives each tenant its own topic namespace. The
+// topic sensors/1 of a client of the tenant "acme" is acme/sensors/1 in the broker, and the client cannot
+// address anything outside of acme/. That applies to messages, Will Messages, retained messages,
+// subscriptions and Response Topics. Prefixes stay in front: $share/g/sensors/1 is $share/g/acme/sensors/1,
+// and likewise for $queue, $exclusive, $history and $delayed.
 //
-// Everything but the client sees the long names: access rules, hooks, the management API,
-// bridges, and the program's own Publish and SubscribeFunc. So the program receives from all
-// tenants at +/sensors/#.
+// Everything but the client sees the full names: ACL rules, hooks, the management API, bridges, and the
+// program's own Publish and SubscribeFunc. So the program receives from all tenants at +/sensors/#.
 //
-// Client identifiers are not kept apart: a session belongs to the user name that created it,
-// and another user who gives that identifier is refused. So give the clients of different
-// tenants different user names. Otherwise a client is refused while another tenant's client is
-// connected with its identifier, and deletes the session that such a client has left behind.
+// Client identifiers are not namespaced: a session belongs to the user name that created it, and another user
+// who sends that identifier is rejected. So give the clients of different tenants different user names.
+// Otherwise a client is rejected while another tenant's client is connected with its identifier, and deletes
+// the session that such a client has left behind.
 //
 // Tenants cannot read $SYS, nor publish to other topics that begin with $.
 package tenants
@@ -27,7 +26,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Options configure a Hook. With the zero value every user is a tenant.
+// Options configures a Hook. With the zero value every user is a tenant.
 type Options struct {
 	// Of returns the tenant of a client that has logged in; if Of is nil, that is its user
 	// name. The client is refused unless the tenant is a single Topic Name level and does
@@ -38,19 +37,18 @@ type Options struct {
 	Except func(c *mqtt.Client) bool
 }
 
-// Hook keeps tenants apart. Add it before the server starts serving, and before hooks with
-// OnPacketRead. It admits nobody: that is for other hooks. The zero value has the default
-// Options.
+// Hook isolates tenants. Add it before the server starts serving, and before hooks with OnPacketRead. It does
+// not authenticate clients; other hooks must do that. The zero value has the default Options.
 type Hook struct {
 	options Options
 	server  atomic.Pointer[mqtt.Server]
 }
 
-// New makes a hook for mqtt.Options.Hooks or AddHook. It returns an error like the constructors
-// of other hooks, though all Options are valid.
+// New creates a hook for mqtt.Options.Hooks or AddHook. It returns an error like the constructors of other
+// hooks, though all Options are valid.
 func New(o Options) (*Hook, error) { return &Hook{options: o}, nil }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "tenants" }
 
 // Attach receives the server, whose sessions must not pass from one tenant to another.
@@ -133,7 +131,7 @@ func (p prefix) isReachedBy(sub mqtt.SubscriptionInfo) bool {
 	return first == "+" || first == "#" || first+"/" == string(p)
 }
 
-// OnPacketRead gives the topics of a packet their long names.
+// OnPacketRead adds the tenant's prefix to the topics of a packet.
 func (h *Hook) OnPacketRead(c *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
 	p := h.prefix(c)
 	if p == "" {
@@ -204,7 +202,7 @@ func (h *Hook) OnDeliveryCheck(c *mqtt.Client, _ string) func(topic string) bool
 	return func(topic string) bool { return len(topic) > len(p) && strings.HasPrefix(topic, string(p)) }
 }
 
-// OnPacketEncode gives the topics of a message their short names.
+// OnPacketEncode removes the tenant's prefix from the topics of a message.
 func (h *Hook) OnPacketEncode(c *mqtt.Client, pk packets.Packet) packets.Packet {
 	if m, ok := pk.(*packets.Publish); ok {
 		p := h.prefix(c)

@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Notice is one event as it is posted.
+// Notice is one event in the body of a webhook request.
 type Notice struct {
 	Event    Event     `json:"event"`
 	At       time.Time `json:"at"`
@@ -59,7 +59,7 @@ type Hook struct {
 	done   sync.WaitGroup
 }
 
-// New makes a hook and starts its goroutine.
+// New creates a hook and starts its goroutine.
 func New(o Options) (*Hook, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -78,7 +78,7 @@ func New(o Options) (*Hook, error) {
 	return h, nil
 }
 
-// Figures count events since the hook was made.
+// Figures holds the hook's statistics: event counts since it was created.
 type Figures struct {
 	Posted  int64 // accepted by the receiver
 	Dropped int64 // the queue was full
@@ -91,17 +91,17 @@ func (h *Hook) Figures() Figures {
 	return Figures{h.posted.Load(), h.dropped.Load(), h.failed.Load(), len(h.queue)}
 }
 
-// ID names the hook.
+// ID returns the hook's ID.
 func (*Hook) ID() string { return "webhook" }
 
-// stopPatience is how long Stop waits for queued events to be sent.
-const stopPatience = 5 * time.Second
+// stopTimeout is how long Stop waits for queued events to be sent.
+const stopTimeout = 5 * time.Second
 
 // Stop sends the queued events, for up to five seconds, and stops the hook.
 func (h *Hook) Stop() error {
 	h.once.Do(func() {
 		close(h.stop)
-		timer := time.AfterFunc(stopPatience, h.cancel)
+		timer := time.AfterFunc(stopTimeout, h.cancel)
 		h.done.Wait()
 		timer.Stop()
 		h.cancel()

@@ -23,8 +23,8 @@ import (
 // Event names what is posted.
 type Event string
 
-// The events. Started says that the broker is starting, however it last stopped, and that no
-// client is connected.
+// The event kinds. Started means that the broker is starting, whether after a clean shutdown or a crash, and
+// that no client is connected.
 const (
 	Started      Event = "started"
 	Connected    Event = "connected"
@@ -34,7 +34,7 @@ const (
 	Published    Event = "published"
 )
 
-// Options configure a Hook. A zero field selects the default.
+// Options configures a Hook. A zero field selects the default.
 type Options struct {
 	// URL is where batches are posted; http or https.
 	URL string

@@ -7,8 +7,8 @@ import (
 	"github.com/linnetmq/linnet/internal/eventpost"
 )
 
-// run posts batches until Stop, and then what is still queued. It is started
-// by New; cancelling ctx ends it at once.
+// run sends batches until Stop, and then what is still queued. It is started by New; canceling ctx stops it
+// at once.
 func (h *Hook) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		var first Notice
@@ -55,15 +55,15 @@ func (h *Hook) post(ctx context.Context, notices []Notice) {
 		events[i] = eventpost.Event{Notice: n, Done: func(err error) {
 			left--
 			h.bytes.Add(-n.size)
-			h.settle(n, err)
+			h.recordResult(n, err)
 		}}
 	}
 	h.sender.Deliver(ctx, (*link)(h), events)
 	h.failed.Add(left)
 }
 
-// settle counts an event that is finished with.
-func (h *Hook) settle(n *Notice, err error) {
+// recordResult counts a finished event.
+func (h *Hook) recordResult(n *Notice, err error) {
 	if err == nil {
 		h.posted.Add(1)
 		return

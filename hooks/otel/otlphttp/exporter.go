@@ -24,7 +24,7 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Options configure an Exporter. A zero field selects the default.
+// Options configures an Exporter. A zero field selects the default.
 type Options struct {
 	// Endpoint is the URL of the collector, like http://localhost:4318. /v1/traces is added
 	// if it has no path, or if the collector does not know the path without that.
@@ -73,12 +73,12 @@ func New(o Options) (*Exporter, error) {
 	return e, nil
 }
 
-// The pauses before a batch is sent again.
+// The retry policy for a batch.
 const (
-	attempts     = 5
-	firstPause   = 500 * time.Millisecond
-	longestPause = 5 * time.Second
-	longestWait  = time.Minute // if the collector asks for longer with Retry-After
+	attempts      = 5
+	minBackoff    = 500 * time.Millisecond
+	maxBackoff    = 5 * time.Second
+	maxRetryAfter = time.Minute // the maximum Retry-After that is honored
 )
 
 // ExportSpans sends a batch. If the collector is unavailable or busy, it retries
@@ -93,7 +93,7 @@ func (e *Exporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) 
 	if err != nil {
 		return fmt.Errorf("otlphttp: encode: %w", err)
 	}
-	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
+	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
 	for attempt := 1; ; attempt++ {
 		after, again, err := e.send(ctx, body)
 		if err == nil {
@@ -152,7 +152,7 @@ func (e *Exporter) post(ctx context.Context, to *url.URL, body []byte) (after ti
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		again = true
 	}
-	return retry.After(resp.Header, time.Now(), longestWait), again, fmt.Errorf("the collector answers %s", resp.Status)
+	return retry.After(resp.Header, time.Now(), maxRetryAfter), again, fmt.Errorf("the collector answers %s", resp.Status)
 }
 
 var _ trace.SpanExporter = (*Exporter)(nil)

@@ -9,46 +9,46 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// below returns a topic of this node.
-func (h *Hook) below(topic string) string { return "$SYS/brokers/" + h.options.Node + "/" + topic }
+// nodeTopic returns a topic under this node's prefix.
+func (h *Hook) nodeTopic(topic string) string { return "$SYS/brokers/" + h.options.Node + "/" + topic }
 
-// OnSysInfoTick publishes the figures that Linnet has, by EMQX's names.
+// OnSysInfoTick publishes Linnet's statistics under EMQX's names.
 // https://docs.emqx.com/en/emqx/latest/observability/mqtt-system-topics.html
 func (h *Hook) OnSysInfoTick(st *mqtt.Stats) {
 	publish := func(topic, value string, retain bool) {
 		h.warn(h.server.Publish(topic, []byte(value), retain, 0), "topic", topic)
 	}
-	figures, first := h.counts(st)
-	addMetrics(figures, st)
+	stats, first := h.counts(st)
+	addMetrics(stats, st)
 	if first {
 		publish("$SYS/brokers", h.options.Node, true)
-		publish(h.below("version"), st.Version, true)
-		publish(h.below("sysdescr"), "Linnet", true)
+		publish(h.nodeTopic("version"), st.Version, true)
+		publish(h.nodeTopic("sysdescr"), "Linnet", true)
 	}
-	publish(h.below("datetime"), st.Time.Format(time.RFC3339Nano), false)
-	for topic, n := range figures {
-		publish(h.below(topic), strconv.FormatInt(n, 10), false)
+	publish(h.nodeTopic("datetime"), st.Time.Format(time.RFC3339Nano), false)
+	for topic, n := range stats {
+		publish(h.nodeTopic(topic), strconv.FormatInt(n, 10), false)
 	}
 }
 
-// counts returns what there is now, and the most that any round has seen.
-func (h *Hook) counts(st *mqtt.Stats) (figures map[string]int64, first bool) {
+// counts returns the current gauges and their peak values.
+func (h *Hook) counts(st *mqtt.Stats) (stats map[string]int64, first bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if first = h.peaks == nil; first {
 		h.peaks = map[string]int64{}
 	}
 	h.peaks["live_connections"] = st.ClientsMaximum
-	figures = map[string]int64{"uptime": st.Uptime.Milliseconds()}
+	stats = map[string]int64{"uptime": st.Uptime.Milliseconds()}
 	sessions := st.ClientsConnected + st.ClientsDisconnected // EMQX counts each as a connection
 	for name, n := range map[string]int64{
 		"connections": sessions, "channels": sessions, "sessions": sessions, "live_connections": st.ClientsConnected,
 		"subscriptions": st.Subscriptions, "subscribers": st.Subscriptions, "suboptions": st.Subscriptions, "retained": st.Retained,
 	} {
 		h.peaks[name] = max(h.peaks[name], n)
-		figures["stats/"+name+"/count"], figures["stats/"+name+"/max"] = n, h.peaks[name]
+		stats["stats/"+name+"/count"], stats["stats/"+name+"/max"] = n, h.peaks[name]
 	}
-	return figures, first
+	return stats, first
 }
 
 // addMetrics adds the totals.
