@@ -50,20 +50,20 @@ func (explain explainer) rule(q AccessQuestion) string {
 	return a.Rule
 }
 
-func (h *Handler) accessOperations(a huma.API) {
+func (api *diagnosisAPI) accessOperations(a huma.API) {
 	register(a, operation{
 		id: "explainAccess", method: http.MethodGet, path: "/access/explain", scope: ScopeAdmin, tag: "access",
 		summary: "Show which access rule decides what a client may do, and why", description: "The client need not exist.",
 		errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *AccessQuestion) (*body[AccessAnswer], error) {
-		if h.options.Explain == nil {
+		if api.explain == nil {
 			return nil, huma.Error501NotImplemented("the access rules of this server cannot be asked")
 		}
-		v, err := h.options.Explain(ctx, *in)
+		v, err := api.explain(ctx, *in)
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		v.Steps, v.UnlikeMembers = append([]AccessStep{}, v.Steps...), h.peersWithOtherAccess()
+		v.Steps, v.UnlikeMembers = append([]AccessStep{}, v.Steps...), api.members.peersWithOtherAccess()
 		return respond(v), nil
 	})
 }

@@ -33,28 +33,28 @@ type alarmList struct {
 	Past   []Alarm `json:"past" nullable:"false" doc:"What was wrong before, the latest first."`
 }
 
-func (h *Handler) alarmOperations(a huma.API) {
+func (api *nodeAPI) alarmOperations(a huma.API) {
 	register(a, operation{
 		id: "listAlarms", method: http.MethodGet, path: "/alarms", scope: ScopeInspect, tag: "node",
 		summary: "List what is wrong, since when, and what helps",
 	}, func(context.Context, *struct{}) (*body[alarmList], error) {
 		list := alarmList{Alarms: []Alarm{}, Past: []Alarm{}}
-		if h.options.Alarms != nil {
-			list.Alarms = append(list.Alarms, h.options.Alarms.Active()...)
-			list.Past = append(list.Past, h.options.Alarms.Past()...)
+		if api.options.Alarms != nil {
+			list.Alarms = append(list.Alarms, api.options.Alarms.Active()...)
+			list.Past = append(list.Past, api.options.Alarms.Past()...)
 		}
 		return respond(list), nil
 	})
 }
 
-func (h *Handler) health() healthView {
-	v := healthView{Reasons: h.notReady(), Warnings: []string{}, Alarms: []string{}}
+func (api *nodeAPI) health() healthView {
+	v := healthView{Reasons: api.notReady(), Warnings: []string{}, Alarms: []string{}}
 	v.Ready = len(v.Reasons) == 0
-	if h.options.Warnings != nil {
-		v.Warnings = append(v.Warnings, h.options.Warnings()...)
+	if api.options.Warnings != nil {
+		v.Warnings = append(v.Warnings, api.options.Warnings()...)
 	}
-	if h.options.Alarms != nil {
-		for _, alarm := range h.options.Alarms.Active() {
+	if api.options.Alarms != nil {
+		for _, alarm := range api.options.Alarms.Active() {
 			if !slices.Contains(v.Reasons, alarm.Text) {
 				v.Warnings = append(v.Warnings, alarm.Text)
 			}

@@ -4,11 +4,27 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/internal/format"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
+
+// auditor writes changes and failed logins to the audit log and to the recorder. Failed logins have
+// their own limits, so that a flood of them cannot push the changes out of a list or a file.
+type auditor struct {
+	log        *slog.Logger
+	recorder   *recorder.Recorder
+	remoteAddr func(*http.Request) string
+
+	mu       sync.Mutex
+	logged   ratelimit.Bucket // lines about failed logins
+	unlogged int              // failed logins since the last line
+}
 
 // auditRecord collects the attributes for the audit log line of one request.
 type auditRecord struct {
@@ -39,19 +55,19 @@ func isChange(r *http.Request) bool {
 }
 
 // logRequest records a request if it asked for a change or failed to log in.
-func (h *Handler) logRequest(r *http.Request, rec *auditRecord, who *identity, status int, began time.Time) {
+func (a *auditor) logRequest(r *http.Request, rec *auditRecord, who *identity, status int, began time.Time) {
 	refused := status == http.StatusUnauthorized || status == http.StatusTooManyRequests
 	switch {
 	case who.name != "" && isChange(r) && !rec.readOnly:
-		h.audit(r, rec, who, status, began)
+		a.logChange(r, rec, who, status, began)
 	case who.name == "" && refused && (hasCredentials(r) || isChange(r)):
-		h.recordFailedLogin(r, claimedName(r), status)
+		a.recordFailedLogin(r, claimedName(r), status)
 	}
 }
 
-// audit writes the audit line for a requested change.
-func (h *Handler) audit(r *http.Request, rec *auditRecord, who *identity, status int, began time.Time) {
-	path, from := r.URL.EscapedPath(), h.remoteAddr(r)
+// logChange writes the audit line for a requested change.
+func (a *auditor) logChange(r *http.Request, rec *auditRecord, who *identity, status int, began time.Time) {
+	path, from := r.URL.EscapedPath(), a.remoteAddr(r)
 	attrs := []slog.Attr{
 		slog.String("who", who.name), slog.String("from", from),
 		slog.String("method", r.Method), slog.String("path", path), slog.Int("status", status),
@@ -61,20 +77,82 @@ func (h *Handler) audit(r *http.Request, rec *auditRecord, who *identity, status
 	attrs = append(attrs, rec.attrs...)
 	rec.mu.Unlock()
 	fields := make(map[string]string, len(attrs))
-	for _, a := range attrs {
-		if fields[a.Key] = a.Value.String(); a.Value.Kind() == slog.KindTime {
-			fields[a.Key] = a.Value.Time().Format(time.RFC3339Nano)
+	for _, attr := range attrs {
+		if fields[attr.Key] = attr.Value.String(); attr.Value.Kind() == slog.KindTime {
+			fields[attr.Key] = attr.Value.Time().Format(time.RFC3339Nano)
 		}
 	}
 	now := time.Now() // the same in both logs, so that the next start can match their entries
-	h.recorder.AddChange(now, fields)
+	a.recorder.AddChange(now, fields)
 	outcome := slog.LevelInfo
 	if status >= http.StatusBadRequest {
 		outcome = slog.LevelWarn
 	}
-	if ctx := context.WithoutCancel(r.Context()); h.auditLog.Enabled(ctx, outcome) {
+	if ctx := context.WithoutCancel(r.Context()); a.log.Enabled(ctx, outcome) {
 		line := slog.NewRecord(now, outcome, recorder.ChangeMessage, 0)
 		line.AddAttrs(attrs...)
-		_ = h.auditLog.Handler().Handle(ctx, line) // slog.Logger ignores this error too
+		_ = a.log.Handler().Handle(ctx, line) // slog.Logger ignores this error too
 	}
+}
+
+// failedLoginLogRate limits the audit log lines about failed logins to about 10 MB a day.
+var failedLoginLogRate = ratelimit.Rate{PerSecond: 1.0 / 3, Burst: 20}
+
+// recordFailedLogin records a request that was rejected for its credentials.
+func (a *auditor) recordFailedLogin(r *http.Request, name string, status int) {
+	v := recorder.FailedLogin{
+		At: time.Now(), Name: format.Truncate(redactSecret(name)), From: a.remoteAddr(r),
+		Method: textfile.Excerpt(r.Method, 20), Path: format.Truncate(r.URL.EscapedPath()), Status: status,
+	}
+	a.recorder.AddFailedLogin(v)
+	if unlogged, log := a.mayLog(v.At); log {
+		a.log.LogAttrs(context.WithoutCancel(r.Context()), slog.LevelWarn, "login refused by the management api",
+			slog.String("who", "nobody"), slog.String("name", v.Name), slog.String("from", v.From),
+			slog.String("method", v.Method), slog.String("path", v.Path), slog.Int("status", status), slog.Int("suppressed", unlogged))
+	}
+}
+
+// mayLog reports whether another line may be written, and how many were skipped since the last.
+func (a *auditor) mayLog(now time.Time) (unlogged int, log bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.logged.Take(failedLoginLogRate, 1, now) {
+		a.unlogged++
+		return 0, false
+	}
+	unlogged, a.unlogged = a.unlogged, 0
+	return unlogged, true
+}
+
+// claimedName returns the name that a request claims, without any part of a password or key secret.
+func claimedName(r *http.Request) string {
+	name, text, basic := r.BasicAuth()
+	if token, ok := bearer(r); ok {
+		text = token
+	}
+	if strings.HasPrefix(text, tokenPrefix) {
+		return keyName(text)
+	}
+	if basic {
+		return name
+	}
+	return ""
+}
+
+// keyName returns the public part of an API key.
+func keyName(token string) string {
+	id, _, _ := strings.Cut(strings.TrimPrefix(token, tokenPrefix), "_")
+	return "key " + id[:min(len(id), 2*keyIDBytes)]
+}
+
+// redactSecret hides a key or secret that was sent as the user name, as by "curl -u KEY:". This keeps it out
+// of the audit log, the store and its backups.
+func redactSecret(name string) string {
+	switch text := strings.TrimSpace(name); {
+	case strings.HasPrefix(text, tokenPrefix) && strings.Count(text, "_") > 1:
+		return keyName(text)
+	case newPassword(text).random:
+		return "(a secret)"
+	}
+	return name
 }

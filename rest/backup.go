@@ -23,18 +23,18 @@ type backupInput struct {
 	}
 }
 
-func (h *Handler) backupOperations(a huma.API) {
+func (api *nodeAPI) backupOperations(a huma.API) {
 	register(a, operation{
 		id: "backup", method: http.MethodPost, path: "/backup", scope: ScopeAdmin, tag: "node",
 		summary:     "Copy the store while the server runs, and verify the copy",
 		description: "Everything that was acknowledged before the call is in it.",
 		errors:      []int{http.StatusConflict, http.StatusNotImplemented, http.StatusServiceUnavailable},
-	}, h.backup)
+	}, api.backup)
 }
 
-func (h *Handler) backup(ctx context.Context, in *backupInput) (*body[Backup], error) {
+func (api *nodeAPI) backup(ctx context.Context, in *backupInput) (*body[Backup], error) {
 	addAudit(ctx, slog.String("name", in.Body.Name))
-	if h.options.Backup == nil {
+	if api.options.Backup == nil {
 		return nil, huma.Error501NotImplemented("this server keeps nothing that could be copied")
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the backup continues if the caller disconnects
@@ -43,12 +43,12 @@ func (h *Handler) backup(ctx context.Context, in *backupInput) (*body[Backup], e
 	defer cancel()
 	watcher.Go(func() {
 		select {
-		case <-h.done:
+		case <-api.done:
 			cancel()
 		case <-ctx.Done():
 		}
 	})
-	made, err := h.options.Backup(ctx, in.Body.Name)
+	made, err := api.options.Backup(ctx, in.Body.Name)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return nil, huma.Error503ServiceUnavailable("the server is shutting down: no backup was made")

@@ -35,7 +35,7 @@ func TestBackupOutlastsItsRequest(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := a.handler.backup(ctx, new(backupInput)); err != nil {
+	if _, err := a.handler.node.backup(ctx, new(backupInput)); err != nil {
 		t.Error(err)
 	}
 }

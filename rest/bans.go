@@ -46,20 +46,25 @@ type removeBanInput struct {
 	Network  string `query:"network" maxLength:"100"`
 }
 
-func (h *Handler) banOperations(a huma.API) {
+// banAPI implements the operations for bans.
+type banAPI struct {
+	bans Bans
+}
+
+func (api *banAPI) register(a huma.API) {
 	bans := &editable{version: func(huma.Context) (string, error) {
-		if h.options.Bans == nil {
+		if api.bans == nil {
 			return "", nil
 		}
 		// Automatic bans appear all the time and are not edits, so they do not change the ETag.
-		return versionOf(slices.DeleteFunc(slices.Clone(h.options.Bans.List()), func(b Ban) bool { return b.Automatic }))
+		return versionOf(slices.DeleteFunc(slices.Clone(api.bans.List()), func(b Ban) bool { return b.Automatic }))
 	}}
 	register(a, operation{
 		id: "listBans", method: http.MethodGet, path: "/bans", scope: ScopeInspect, tag: "bans", summary: "List the bans in force", edits: bans,
 	}, func(context.Context, *struct{}) (*body[banList], error) {
 		list := banList{Bans: []Ban{}}
-		if h.options.Bans != nil {
-			list.Bans = append(list.Bans, h.options.Bans.List()...)
+		if api.bans != nil {
+			list.Bans = append(list.Bans, api.bans.List()...)
 		}
 		return respond(list), nil
 	})
@@ -67,34 +72,34 @@ func (h *Handler) banOperations(a huma.API) {
 		id: "addBan", method: http.MethodPost, path: "/bans", scope: ScopeAdmin, tag: "bans", edits: bans,
 		summary: "Ban clients, and disconnect those that are connected", description: "Replaces a ban with the same criteria.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented},
-	}, h.addBan)
+	}, api.addBan)
 	register(a, operation{
 		id: "removeBan", method: http.MethodDelete, path: "/bans", scope: ScopeAdmin, tag: "bans", edits: bans,
 		summary: "End the ban with exactly these criteria",
 		errors:  []int{http.StatusNotFound, http.StatusNotImplemented},
-	}, h.removeBan)
+	}, api.removeBan)
 }
 
-func (h *Handler) addBan(ctx context.Context, in *addBanInput) (*struct{}, error) {
+func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*struct{}, error) {
 	b := in.Body
 	auditBan(ctx, &b)
-	if h.options.Bans == nil {
+	if api.bans == nil {
 		return nil, huma.Error501NotImplemented(compat.ErrNoBans.Error())
 	}
 	if !b.Until.IsZero() && !b.Until.After(time.Now()) {
 		return nil, huma.Error422UnprocessableEntity("the ban has already expired: set until to a future time, or omit it")
 	}
 	b.Created, b.Automatic = time.Time{}, false
-	return nil, problemOf(h.options.Bans.Add(b))
+	return nil, problemOf(api.bans.Add(b))
 }
 
-func (h *Handler) removeBan(ctx context.Context, in *removeBanInput) (*struct{}, error) {
+func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}, error) {
 	b := Ban{ClientID: in.ClientID, Username: in.Username, Network: in.Network}
 	auditBan(ctx, &b)
-	if h.options.Bans == nil {
+	if api.bans == nil {
 		return nil, huma.Error501NotImplemented(compat.ErrNoBans.Error())
 	}
-	found, err := h.options.Bans.Remove(b)
+	found, err := api.bans.Remove(b)
 	if err == nil && !found {
 		return nil, huma.Error404NotFound("there is no ban with exactly these criteria")
 	}

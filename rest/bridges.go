@@ -70,13 +70,26 @@ type bridgeInput struct {
 // bridgeTryTimeout limits a connection attempt.
 const bridgeTryTimeout = 20 * time.Second
 
-func (h *Handler) bridgeOperations(a huma.API) {
+// bridgeAPI implements the operations for bridges, their dead-letter queues, and sources.
+type bridgeAPI struct {
+	bridges Bridges
+	refused Refused
+	sources Sources
+}
+
+func (api *bridgeAPI) register(a huma.API) {
+	api.bridgeOperations(a)
+	api.refusedOperations(a)
+	api.sourceOperations(a)
+}
+
+func (api *bridgeAPI) bridgeOperations(a huma.API) {
 	register(a, operation{
 		id: "listBridges", method: http.MethodGet, path: "/bridges", scope: ScopeInspect, tag: "bridges", summary: "List bridges to other systems",
 	}, func(ctx context.Context, _ *struct{}) (*body[bridgeList], error) {
 		list := bridgeList{Bridges: []Bridge{}}
-		if h.options.Bridges != nil {
-			list.Bridges = append(list.Bridges, h.options.Bridges.List()...)
+		if api.bridges != nil {
+			list.Bridges = append(list.Bridges, api.bridges.List()...)
 		}
 		if !identityOf(ctx).may(ScopeRead) {
 			for i := range list.Bridges {
@@ -90,13 +103,13 @@ func (h *Handler) bridgeOperations(a huma.API) {
 		summary: "Pause forwarding until the bridge is resumed", description: "Messages wait meanwhile. The pause ends when the broker stops.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*struct{}, error) {
-		return nil, h.withBridge(ctx, in, Bridges.Pause)
+		return nil, api.withBridge(ctx, in, Bridges.Pause)
 	})
 	register(a, operation{
 		id: "resumeBridge", method: http.MethodPost, path: "/bridges/{name}/resume", scope: ScopeAdmin, tag: "bridges",
 		summary: "Resume forwarding", status: http.StatusNoContent, errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*struct{}, error) {
-		return nil, h.withBridge(ctx, in, Bridges.Resume)
+		return nil, api.withBridge(ctx, in, Bridges.Resume)
 	})
 	register(a, operation{
 		id: "tryBridge", method: http.MethodPost, path: "/bridges/{name}/try", scope: ScopeAdmin, tag: "bridges",
@@ -105,7 +118,7 @@ func (h *Handler) bridgeOperations(a huma.API) {
 		errors:      []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*body[BridgeAttempt], error) {
 		var result BridgeAttempt
-		err := h.withBridge(ctx, in, func(all Bridges, name string) (err error) {
+		err := api.withBridge(ctx, in, func(all Bridges, name string) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, bridgeTryTimeout)
 			defer cancel()
 			result, err = all.Try(ctx, name)
@@ -116,10 +129,10 @@ func (h *Handler) bridgeOperations(a huma.API) {
 }
 
 // withBridge calls f for the bridge that a request names.
-func (h *Handler) withBridge(ctx context.Context, in *bridgeInput, f func(Bridges, string) error) error {
+func (api *bridgeAPI) withBridge(ctx context.Context, in *bridgeInput, f func(Bridges, string) error) error {
 	addAudit(ctx, slog.String("bridge", in.Name))
-	if h.options.Bridges == nil {
+	if api.bridges == nil {
 		return problemOf(ErrNoBridge)
 	}
-	return problemOf(f(h.options.Bridges, in.Name))
+	return problemOf(f(api.bridges, in.Name))
 }

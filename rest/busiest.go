@@ -14,14 +14,14 @@ type busiestInput struct {
 	Sort  string `query:"sort" enum:"received,routed,bytes" default:"received" doc:"The rate to sort by, among the 1024 topics with the most messages."`
 }
 
-func (h *Handler) busiestOperations(a huma.API) {
+func (api *trafficAPI) busiestOperations(a huma.API) {
 	register(a, operation{
 		id: "listBusiestTopics", method: http.MethodGet, path: "/topics/busiest", scope: ScopeInspect, tag: "topics",
 		summary:     "List the topics with the most messages",
 		description: "Messages are counted only while this list is being polled, so ask again after a second. Topics longer than 1 KiB are left out.",
 		errors:      []int{http.StatusServiceUnavailable},
 	}, func(_ context.Context, in *busiestInput) (*body[traffic.BusiestTopics], error) {
-		result, err := h.traffic.BusiestTopics(in.Limit, in.Sort)
+		result, err := api.traffic.BusiestTopics(in.Limit, in.Sort)
 		if err != nil {
 			return nil, problemOf(err)
 		}

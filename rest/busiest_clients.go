@@ -25,18 +25,18 @@ type busiestClientsInput struct {
 	Limit int `query:"limit" minimum:"1" maximum:"100" default:"10" doc:"How many to return at most."`
 }
 
-func (h *Handler) busiestClientOperations(a huma.API) {
+func (api *trafficAPI) busiestClientOperations(a huma.API) {
 	register(a, operation{
 		id: "listBusiestClients", method: http.MethodGet, path: "/stats/clients", scope: ScopeInspect, tag: "stats",
 		summary:     "List the clients with the most messages",
 		description: "Scans all connections, at most once a second, and compares with the previous scan, so ask again after a second.",
 	}, func(_ context.Context, in *busiestClientsInput) (*body[busiestClients], error) {
-		list, seconds := h.traffic.BusiestClients()
+		list, seconds := api.traffic.BusiestClients()
 		out := busiestClients{Seconds: format.OneDecimal(seconds), Clients: []busyClientView{}}
 		for _, c := range list[:min(in.Limit, len(list))] {
-			if info, ok := h.server.Session(c.ClientID); ok {
+			if info, ok := api.server.Session(c.ClientID); ok {
 				rate := func(n int64) float64 { return format.OneDecimal(float64(n) / seconds) }
-				out.Clients = append(out.Clients, busyClientView{rate(c.Received), rate(c.Sent), h.viewClient(&info)})
+				out.Clients = append(out.Clients, busyClientView{rate(c.Received), rate(c.Sent), viewClient(&info, api.members.name())})
 			}
 		}
 		return respond(out), nil

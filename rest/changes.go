@@ -22,14 +22,14 @@ type changesInput struct {
 	Limit     int       `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
 }
 
-func (h *Handler) changeOperations(a huma.API) {
+func (api *logAPI) changeOperations(a huma.API) {
 	register(a, operation{
 		id: "listChanges", method: http.MethodGet, path: "/changes", scope: ScopeAdmin, tag: "node",
 		summary:     "List recent changes made through this API, and who made them",
 		description: "The last 1000, including those from before a restart, and separately the last 1000 that published messages or lacked the scope. The audit log has all of them.",
 	}, func(_ context.Context, in *changesInput) (*body[changeList], error) {
 		search := newSearch(in.Search)
-		list := h.recorder.Changes(func(c *recorder.Change) bool {
+		list := api.recorder.Changes(func(c *recorder.Change) bool {
 			found := search.in(c.Who, c.From, c.Operation, c.Path)
 			for _, detail := range c.Details {
 				found = found || search.in(detail)

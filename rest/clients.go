@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/fanout"
 	"github.com/linnetmq/linnet/rest/internal/format"
+	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
 // clientView describes a session and its connection, if any.
@@ -59,9 +60,9 @@ type clientView struct {
 	MessagesSent     int64 `json:"messages_sent"`
 }
 
-func (h *Handler) viewClient(s *mqtt.SessionInfo) clientView {
+func viewClient(s *mqtt.SessionInfo, member string) clientView {
 	v := clientView{
-		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: format.Protocol(s.Version), Member: h.memberName(),
+		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: format.Protocol(s.Version), Member: member,
 		Remote: s.Remote, Listener: s.Listener, CleanStart: s.CleanStart, KeepAlive: int(s.KeepAlive / time.Second),
 		ConnectedAt: format.OptionalTime(s.ConnectedAt), DisconnectedAt: format.OptionalTime(s.DisconnectedAt), ExpiresAt: format.OptionalTime(s.ExpiresAt),
 		Subscriptions: s.Subscriptions, Queued: s.Queued, QueuedMaximum: s.QueuedMaximum,
@@ -151,23 +152,35 @@ type disconnectInput struct {
 	}
 }
 
-func (h *Handler) clientOperations(a huma.API) {
+// clientAPI implements the operations for clients and their subscriptions.
+type clientAPI struct {
+	server  *mqtt.Server
+	scans   *scan.Limiter
+	members *memberSet
+}
+
+func (api *clientAPI) register(a huma.API) {
+	api.clientOperations(a)
+	api.subscriptionOperations(a)
+}
+
+func (api *clientAPI) clientOperations(a huma.API) {
 	register(a, operation{
 		id: "listClients", method: http.MethodGet, path: "/clients", scope: ScopeInspect, tag: "clients",
 		summary:     "List clients",
 		description: "Lists sessions, each with its connection, if any. A session that exists throughout the listing appears exactly once.",
 		errors:      []int{http.StatusServiceUnavailable},
-	}, h.listClients)
+	}, api.listClients)
 	register(a, operation{
 		id: "getClient", method: http.MethodGet, path: "/clients/{client_id}", scope: ScopeInspect, tag: "clients",
 		summary: "Describe one client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		description: "It is found at whichever member has its session. 503: it was not found, but a member has not answered.",
 	}, func(ctx context.Context, in *ClientInput) (*body[clientView], error) {
-		info, ok := h.server.Session(in.ClientID)
+		info, ok := api.server.Session(in.ClientID)
 		if !ok {
-			return h.findOnPeers(ctx, in.ClientID)
+			return api.findOnPeers(ctx, in.ClientID)
 		}
-		return respond(h.viewClient(&info)), nil
+		return respond(viewClient(&info, api.members.name())), nil
 	})
 	register(a, operation{
 		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: ScopeAdmin, tag: "clients",
@@ -177,7 +190,7 @@ func (h *Handler) clientOperations(a huma.API) {
 	}, func(ctx context.Context, in *disconnectInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID), slog.Int("reason_code", in.Body.ReasonCode))
 		code := packets.Code(in.Body.ReasonCode)
-		return nil, h.problemOfClient(ctx, in.ClientID, h.server.Disconnect(in.ClientID, code, in.Body.Reason))
+		return nil, api.problemOfClient(ctx, in.ClientID, api.server.Disconnect(in.ClientID, code, in.Body.Reason))
 	})
 	register(a, operation{
 		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: ScopeAdmin, tag: "clients",
@@ -186,16 +199,16 @@ func (h *Handler) clientOperations(a huma.API) {
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID))
-		return nil, h.problemOfClient(ctx, in.ClientID, h.server.DeleteSession(in.ClientID))
+		return nil, api.problemOfClient(ctx, in.ClientID, api.server.DeleteSession(in.ClientID))
 	})
 	register(a, operation{
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
 		summary:     "Delete the sessions that match a selection",
 		description: "Like deleteClient, page by page: repeat the request with the cursor until there is none. At least one of search, username, listener, address and connected is required.",
-	}, h.deleteClients)
+	}, api.deleteClients)
 }
 
-func (h *Handler) deleteClients(ctx context.Context, in *deleteClientsInput) (*body[deletedPage], error) {
+func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput) (*body[deletedPage], error) {
 	if in.ClientSelection == (ClientSelection{}) {
 		return nil, huma.Error422UnprocessableEntity("say which sessions to delete: by search, username, listener, address or connected")
 	}
@@ -203,13 +216,13 @@ func (h *Handler) deleteClients(ctx context.Context, in *deleteClientsInput) (*b
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	page, err := h.server.Sessions(q)
+	page, err := api.server.Sessions(q)
 	if err != nil {
 		return nil, problemOf(err)
 	}
 	out := deletedPage{Next: page.Next}
 	for i := range page.Sessions {
-		if h.server.DeleteSession(page.Sessions[i].ClientID) == nil { // an error means that the session is already gone
+		if api.server.DeleteSession(page.Sessions[i].ClientID) == nil { // an error means that the session is already gone
 			out.Deleted++
 		}
 	}
@@ -218,18 +231,18 @@ func (h *Handler) deleteClients(ctx context.Context, in *deleteClientsInput) (*b
 	return respond(out), nil
 }
 
-func (h *Handler) listClients(ctx context.Context, in *listClientsInput) (*body[clientPage], error) {
+func (api *clientAPI) listClients(ctx context.Context, in *listClientsInput) (*body[clientPage], error) {
 	q, err := in.query(in.PageInput)
 	if err != nil {
 		return nil, problemOf(err)
 	}
 	if in.AllMembers {
-		if peers := h.peerNames(ctx); len(peers) > 0 {
-			return h.listClientsOfAll(ctx, in, peers)
+		if peers := api.members.peers(ctx); len(peers) > 0 {
+			return api.listClientsOfAll(ctx, in, peers)
 		}
 	}
 	q.Order = sessionOrders[in.Sort]
-	page, err := h.scans.Sessions(ctx, q)
+	page, err := api.scans.Sessions(ctx, q)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -238,7 +251,7 @@ func (h *Handler) listClients(ctx context.Context, in *listClientsInput) (*body[
 		out.Total = &page.Total
 	}
 	for i := range page.Sessions {
-		out.Clients[i] = h.viewClient(&page.Sessions[i])
+		out.Clients[i] = viewClient(&page.Sessions[i], api.members.name())
 	}
 	return respond(out), nil
 }

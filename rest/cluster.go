@@ -69,15 +69,27 @@ type transferInput struct {
 	Machine string `query:"machine" maxLength:"300" doc:"Address of the new leader; missing: any machine that can lead."`
 }
 
-func (h *Handler) clusterOperations(a huma.API) {
+// clusterAPI implements the operations for the cluster and the members.
+type clusterAPI struct {
+	cluster     Cluster
+	memberState func() MembersState
+	leave       func() error
+}
+
+func (api *clusterAPI) register(a huma.API) {
+	api.clusterOperations(a)
+	api.memberOperations(a)
+}
+
+func (api *clusterAPI) clusterOperations(a huma.API) {
 	register(a, operation{
 		id: "getCluster", method: http.MethodGet, path: "/cluster", scope: ScopeInspect, tag: "cluster",
 		summary: "Describe the machines of the cluster, and what is wrong with them",
 	}, func(context.Context, *struct{}) (*body[ClusterState], error) {
-		if h.options.Cluster == nil {
+		if api.cluster == nil {
 			return respond(ClusterState{Machines: []ClusterMachine{}, Problems: []string{}}), nil
 		}
-		return respond(h.options.Cluster.State()), nil
+		return respond(api.cluster.State()), nil
 	})
 	register(a, operation{
 		id: "addMachine", method: http.MethodPost, path: "/cluster/machines", scope: ScopeAdmin, tag: "cluster",
@@ -87,14 +99,14 @@ func (h *Handler) clusterOperations(a huma.API) {
 		if _, _, err := net.SplitHostPort(in.Body.Address); err != nil {
 			return nil, huma.Error422UnprocessableEntity("the address must be host:port: " + err.Error())
 		}
-		return nil, h.withCluster(ctx, in.Body.Address, Cluster.Add)
+		return nil, api.withCluster(ctx, in.Body.Address, Cluster.Add)
 	})
 	register(a, operation{
 		id: "removeMachine", method: http.MethodDelete, path: "/cluster/machines/{address}", scope: ScopeAdmin, tag: "cluster",
 		summary: "Remove a machine from the cluster permanently", description: "It can rejoin only with an empty data directory.",
 		status: http.StatusNoContent, errors: []int{http.StatusConflict, http.StatusNotFound},
 	}, func(ctx context.Context, in *machineInput) (*struct{}, error) {
-		return nil, h.withCluster(ctx, in.Address, Cluster.Remove)
+		return nil, api.withCluster(ctx, in.Address, Cluster.Remove)
 	})
 	register(a, operation{
 		id: "transferCluster", method: http.MethodPost, path: "/cluster/transfer", scope: ScopeAdmin, tag: "cluster",
@@ -102,7 +114,7 @@ func (h *Handler) clusterOperations(a huma.API) {
 		errors: []int{http.StatusConflict, http.StatusNotFound},
 	}, func(ctx context.Context, in *transferInput) (*body[ClusterSuccessor], error) {
 		var next ClusterSuccessor
-		err := h.withCluster(ctx, in.Machine, func(c Cluster, ctx context.Context, address string) (err error) {
+		err := api.withCluster(ctx, in.Machine, func(c Cluster, ctx context.Context, address string) (err error) {
 			next.Machine, err = c.Transfer(ctx, address)
 			return err
 		})
@@ -113,11 +125,11 @@ func (h *Handler) clusterOperations(a huma.API) {
 var errNoCluster = errors.New("this broker is in no cluster: its configuration has no cluster.address")
 
 // withCluster calls f for a node, and converts its error to a response.
-func (h *Handler) withCluster(ctx context.Context, machine string, f func(Cluster, context.Context, string) error) error {
+func (api *clusterAPI) withCluster(ctx context.Context, machine string, f func(Cluster, context.Context, string) error) error {
 	addAudit(ctx, slog.String("machine", machine))
 	err := errNoCluster
-	if h.options.Cluster != nil {
-		err = f(h.options.Cluster, ctx, machine)
+	if api.cluster != nil {
+		err = f(api.cluster, ctx, machine)
 	}
 	switch {
 	case err == nil:

@@ -36,27 +36,38 @@ type clientSummariesInput struct {
 	Limit    int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
 }
 
-func (h *Handler) connectionLogOperations(a huma.API) {
+// logAPI implements the operations for the logs of connections, changes and failed logins.
+type logAPI struct {
+	recorder *recorder.Recorder
+}
+
+func (api *logAPI) register(a huma.API) {
+	api.connectionLogOperations(a)
+	api.changeOperations(a)
+	api.failedLoginOperations(a)
+}
+
+func (api *logAPI) connectionLogOperations(a huma.API) {
 	register(a, operation{
 		id: "listEndedConnections", method: http.MethodGet, path: "/connections/ended", scope: ScopeInspect, tag: "clients",
 		summary:     "List recently ended connections, and why they ended",
 		description: "The last 1000 that ended and the last 1000 that were refused, including those from before a restart. With client_id, also the last five of that client, and its last refusal for each reason.",
-	}, h.listEnded)
+	}, api.listEnded)
 	register(a, operation{
 		id: "listConnectionsByClient", method: http.MethodGet, path: "/connections/clients", scope: ScopeInspect, tag: "clients",
 		summary:     "List how connections ended or were refused, by client and reason",
 		description: "Includes those from before a restart. The broker keeps the last 10,000 regular clients, 1000 that connected once and briefly, and 1000 that were never let in.",
 	}, func(_ context.Context, in *clientSummariesInput) (*body[clientSummaryList], error) {
 		search, only := newSearch(in.Search), format.Truncate(in.ClientID)
-		found, total := h.recorder.Clients(in.Limit, func(clientID string, r *recorder.ReasonStats) bool {
+		found, total := api.recorder.Clients(in.Limit, func(clientID string, r *recorder.ReasonStats) bool {
 			return (only == "" || clientID == only) && matchesBool(in.Refused, r.Refused) && search.in(clientID, r.Username, r.Remote, r.Reason)
 		})
 		return respond(clientSummaryList{found, total}), nil
 	})
 }
 
-func (h *Handler) listEnded(_ context.Context, in *connectionsInput) (*body[connectionList], error) {
-	list := h.recorder.Connections(in.ClientID, func(c *recorder.Connection) bool { return matchesBool(in.Refused, c.Refused) })
+func (api *logAPI) listEnded(_ context.Context, in *connectionsInput) (*body[connectionList], error) {
+	list := api.recorder.Connections(in.ClientID, func(c *recorder.Connection) bool { return matchesBool(in.Refused, c.Refused) })
 	return respond(connectionList{list[:min(in.Limit, len(list))]}), nil
 }
 

@@ -52,12 +52,17 @@ type delayedInput struct {
 // delayedPageBytes limits the total payload size of a page.
 const delayedPageBytes = 4 << 20
 
-func (h *Handler) delayedOperations(a huma.API) {
+// delayedAPI implements the operations for delayed messages.
+type delayedAPI struct {
+	server *mqtt.Server
+}
+
+func (api *delayedAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listDelayed", method: http.MethodGet, path: "/delayed", scope: ScopeRead, tag: "delayed",
 		summary: "List delayed messages that wait",
 	}, func(_ context.Context, in *listDelayedInput) (*body[delayedPage], error) {
-		page, err := h.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
+		page, err := api.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
 		return respond(page), problemOf(err)
 	})
 	register(a, operation{
@@ -65,7 +70,7 @@ func (h *Handler) delayedOperations(a huma.API) {
 		summary: "Delete a delayed message", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *delayedInput) (*struct{}, error) {
 		addAudit(ctx, slog.Int64("id", in.ID))
-		deleted, err := h.server.DeleteDelayed(ctx, in.ID)
+		deleted, err := api.server.DeleteDelayed(ctx, in.ID)
 		if err == nil && deleted == 0 {
 			return nil, huma.Error404NotFound("no delayed message has this ID: it may have been published already")
 		}
@@ -75,10 +80,10 @@ func (h *Handler) delayedOperations(a huma.API) {
 		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: ScopeAdmin, tag: "delayed",
 		summary:     "Delete delayed messages by topic or publisher",
 		description: "At least one of filter, publisher and username is required. Page by page: repeat the request with the cursor until there is none.", errors: []int{http.StatusServiceUnavailable},
-	}, h.clearDelayed)
+	}, api.clearDelayed)
 }
 
-func (h *Handler) delayedPage(filter string, from *DelayedPublisherInput, in PageInput) (page delayedPage, err error) {
+func (api *delayedAPI) delayedPage(filter string, from *DelayedPublisherInput, in PageInput) (page delayedPage, err error) {
 	if err := validatePlainFilter(filter); filter != "" && err != nil {
 		return page, err
 	}
@@ -90,9 +95,9 @@ func (h *Handler) delayedPage(filter string, from *DelayedPublisherInput, in Pag
 		}
 		due = time.Unix(0, nanoseconds)
 	}
-	page = delayedPage{Messages: []delayedView{}, Total: h.server.DelayedStats().Messages}
+	page = delayedPage{Messages: []delayedView{}, Total: api.server.DelayedStats().Messages}
 	bytes := 0
-	err = h.server.DelayedMessages(due, id, func(m *mqtt.DelayedMessage) bool {
+	err = api.server.DelayedMessages(due, id, func(m *mqtt.DelayedMessage) bool {
 		if filter != "" && !topics.Match(filter, m.Publish.Topic) || !from.selects(m) {
 			return true
 		}
@@ -107,11 +112,11 @@ func (h *Handler) delayedPage(filter string, from *DelayedPublisherInput, in Pag
 	return page, err
 }
 
-func (h *Handler) clearDelayed(ctx context.Context, in *listDelayedInput) (*body[deletedPage], error) {
+func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (*body[deletedPage], error) {
 	if in.Filter == "" && in.DelayedPublisherInput == (DelayedPublisherInput{}) {
 		return nil, huma.Error422UnprocessableEntity("give a filter, a publisher or a username")
 	}
-	page, err := h.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
+	page, err := api.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -119,7 +124,7 @@ func (h *Handler) clearDelayed(ctx context.Context, in *listDelayedInput) (*body
 	for i := range page.Messages {
 		ids[i] = page.Messages[i].ID
 	}
-	deleted, err := h.server.DeleteDelayed(ctx, ids...)
+	deleted, err := api.server.DeleteDelayed(ctx, ids...)
 	addAudit(ctx, slog.String("filter", in.Filter), slog.String("publisher", in.Publisher), slog.String("username", in.Username), slog.Int("deleted", deleted))
 	return respond(deletedPage{Deleted: deleted, Next: page.Next}), problemOf(err)
 }

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,7 +16,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -31,29 +31,28 @@ import (
 
 // Handler serves the API. Create one with New, and call Close when done.
 type Handler struct {
-	server      *mqtt.Server
-	options     Options
-	log         *slog.Logger
-	auditLog    *slog.Logger
+	server  *mqtt.Server
+	options Options
+	log     *slog.Logger
+
 	credentials *credentials
 	throttle    *ratelimit.Counter[throttleKey] // failed logins
 	origins     *http.CrossOriginProtection
-	mux         *http.ServeMux
-	routed      http.Handler // mux, with compression
-	api         huma.API
-	events      *clientEvents
-	recorder    *recorder.Recorder
-	traffic     *traffic.Monitor
+	auditor     *auditor
 
-	failedLogins failedLogins
+	mux     *http.ServeMux
+	routed  http.Handler // mux, with compression
+	api     huma.API
+	node    *nodeAPI
+	streams *streamAPI
 
-	scans     *scan.Limiter
-	streams   atomic.Int64 // open streams
-	traces    atomic.Int64 // open streams that are traces
-	streamIDs atomic.Uint32
+	members  *memberSet
+	events   *clientEvents
+	recorder *recorder.Recorder
+	traffic  *traffic.Monitor
+	scans    *scan.Limiter
 
-	done   <-chan struct{}    // closed by Close; terminates the streams
-	cancel context.CancelFunc // closes done
+	cancel context.CancelFunc // terminates streams, backups and the recorder
 	once   sync.Once
 	tasks  sync.WaitGroup
 }
@@ -65,26 +64,30 @@ func New(o Options) (*Handler, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithCancel(context.Background())
 	h := &Handler{
-		server: o.Server, options: o, log: o.Logger, auditLog: o.Audit, credentials: newCredentials(&o), throttle: newThrottle(),
+		server: o.Server, options: o, log: o.Logger, credentials: newCredentials(&o), throttle: newThrottle(),
 		origins: http.NewCrossOriginProtection(), mux: http.NewServeMux(),
-		scans: scan.NewLimiter(o.Server), traffic: traffic.NewMonitor(o.Server),
+		scans: scan.NewLimiter(o.Server), traffic: traffic.NewMonitor(o.Server), cancel: cancel,
 	}
 	h.recorder = recorder.New(recorder.Options{Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, OnSample: h.traffic.Tick})
 	h.events = newClientEvents(h.recorder)
-	if h.auditLog == nil {
-		h.auditLog = o.Logger
+	h.auditor = &auditor{log: cmp.Or(o.Audit, o.Logger), recorder: h.recorder, remoteAddr: h.remoteAddr}
+	h.members = &memberSet{server: o.Server, state: o.Members, ask: o.AskMember, answer: h.AnswerMember}
+	h.node = &nodeAPI{server: o.Server, options: &h.options, done: ctx.Done()}
+	h.streams = &streamAPI{
+		server: o.Server, log: o.Logger, keys: o.Keys, payloads: o.Payloads, explain: o.Explain, connect: o.Connect,
+		events: h.events, members: h.members, auditor: h.auditor, done: ctx.Done(),
 	}
 	h.routes()
 	var err error
-	if h.routed, err = compressed(h.mux); err != nil {
+	if h.routed, err = compressed(h.mux); err == nil {
+		err = h.server.AddHook(h.events, nil)
+	}
+	if err != nil {
+		cancel()
 		return nil, fmt.Errorf("rest: %w", err)
 	}
-	if err := h.server.AddHook(h.events, nil); err != nil {
-		return nil, fmt.Errorf("rest: %w", err)
-	}
-	ctx, end := context.WithCancel(context.Background())
-	h.done, h.cancel = ctx.Done(), end
 	h.tasks.Go(func() { h.recorder.Run(ctx) })
 	return h, nil
 }
@@ -101,15 +104,15 @@ func (h *Handler) Close() {
 }
 
 func (h *Handler) routes() {
-	h.mux.HandleFunc("GET /healthz", h.healthz)
-	h.mux.HandleFunc("GET /readyz", h.readyz)
+	h.mux.HandleFunc("GET /healthz", h.node.healthz)
+	h.mux.HandleFunc("GET /readyz", h.node.readyz)
 	if h.options.Metrics != nil {
 		h.mux.Handle("GET /metrics", h.requireScope(ScopeMetrics, h.options.Metrics.ServeHTTP))
 	}
 	if h.options.Profiles != nil {
 		h.mux.Handle(profilePath, h.requireScope(ScopeAdmin, h.options.Profiles.ServeHTTP))
 	}
-	h.mux.HandleFunc("GET /api/v1/try", h.serveTry)
+	h.mux.HandleFunc("GET /api/v1/try", h.streams.serveTry)
 	compat.Register(compat.Options{
 		Server: h.server, Scans: h.scans, Blacklist: blacklist{h.options.Bans}, Config: h.options.Config, MaximumBody: maximumMessageBody,
 		Audit: addAudit, WriteText: writeText,
@@ -144,28 +147,28 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	who, rec := &identity{}, &auditRecord{}
 	defer h.recoverPanic(out, r)
-	defer func() { h.logRequest(r, rec, who, out.code(), began) }()
+	defer func() { h.auditor.logRequest(r, rec, who, out.code(), began) }()
 	if refusal := h.authenticate(out, r, &who); refusal != nil {
-		h.writeError(out, r, refusal)
+		writeError(out, r, refusal)
 		return
 	}
 	out.unlimited = isChange(r) || strings.HasPrefix(r.URL.Path, profilePath)
 	if h.options.Away != "" && !isPublicPath(r.URL.Path) && !slices.Contains(standbyPaths, r.URL.Path) {
 		header.Set("Retry-After", "1")
-		h.writeError(out, r, &httpError{http.StatusServiceUnavailable, h.options.Away + `: "linnet cluster status" and /api/v1/cluster say more`})
+		writeError(out, r, &httpError{http.StatusServiceUnavailable, h.options.Away + `: "linnet cluster status" and /api/v1/cluster say more`})
 		return
 	}
 	ctx := context.WithValue(withIdentity(r.Context(), who), auditKey, rec)
 	r = r.WithContext(ctx)
 	if _, pattern := h.mux.Handler(r); pattern == "" && isV1Path(r.URL.Path) {
-		h.writeError(out, r, h.noRoute(out, r))
+		writeError(out, r, h.noRoute(out, r))
 		return
 	}
-	if h.isForPeer(r) {
+	if h.members.isForPeer(r) {
 		h.proxyToPeer(out, r, who)
 		return
 	}
-	h.markLocalChange(header, r)
+	h.members.markLocalChange(header, r)
 	h.routed.ServeHTTP(out, r)
 }
 
@@ -266,7 +269,7 @@ func addrOf(text string) netip.Addr {
 func (h *Handler) requireScope(scope Scope, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !identityOf(r.Context()).may(scope) {
-			h.writeError(w, r, &httpError{http.StatusForbidden, missingScope(scope)})
+			writeError(w, r, &httpError{http.StatusForbidden, missingScope(scope)})
 			return
 		}
 		next(w, r)
@@ -294,7 +297,7 @@ type problem struct {
 }
 
 // writeError sends a problem document, or plain text on routes outside /api/.
-func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, why *httpError) {
+func writeError(w http.ResponseWriter, r *http.Request, why *httpError) {
 	if !isV1Path(r.URL.Path) {
 		writeText(w, why.status, why.text)
 		return
@@ -327,9 +330,9 @@ func (h *Handler) recoverPanic(w *response, r *http.Request) {
 	if p == http.ErrAbortHandler { //nolint:errorlint,err113 // recover returns the very value
 		panic(p)
 	}
-	err := h.logPanic(r, p)
+	err := logPanic(h.log, r, p)
 	if w.status == 0 {
-		h.writeError(w, r, &httpError{http.StatusInternalServerError, err.Error()})
+		writeError(w, r, &httpError{http.StatusInternalServerError, err.Error()})
 	}
 }
 
@@ -337,8 +340,8 @@ func (h *Handler) recoverPanic(w *response, r *http.Request) {
 var errInternal = errors.New("internal server error; see the server's log")
 
 // logPanic logs a recovered panic with its stack, and returns errInternal.
-func (h *Handler) logPanic(r *http.Request, p any) error {
-	h.log.Error("panic in the management api", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+func logPanic(log *slog.Logger, r *http.Request, p any) error {
+	log.Error("panic in the management api", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
 	return errInternal
 }
 

@@ -32,37 +32,42 @@ type keyInput struct {
 	ID string `path:"id" maxLength:"64"`
 }
 
-func (h *Handler) keyOperations(a huma.API) {
+// keyAPI implements the operations for API keys.
+type keyAPI struct {
+	keys *Keys
+}
+
+func (api *keyAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listKeys", method: http.MethodGet, path: "/keys", scope: ScopeAdmin, tag: "keys", summary: "List API keys",
 	}, func(context.Context, *struct{}) (*body[keyList], error) {
 		list := keyList{Keys: []Key{}}
-		if h.options.Keys != nil {
-			list.Keys = h.options.Keys.List()
+		if api.keys != nil {
+			list.Keys = api.keys.List()
 		}
 		return respond(list), nil
 	})
 	register(a, operation{
 		id: "createKey", method: http.MethodPost, path: "/keys", scope: ScopeAdmin, tag: "keys", summary: "Create an API key",
 		status: http.StatusCreated, errors: []int{http.StatusNotImplemented},
-	}, h.createKey)
+	}, api.createKey)
 	register(a, operation{
 		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: ScopeAdmin, tag: "keys",
 		summary: "Revoke an API key at once", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *keyInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("key", in.ID))
-		if h.options.Keys == nil {
+		if api.keys == nil {
 			return nil, problemOf(ErrNoSuchKey)
 		}
-		return nil, problemOf(h.options.Keys.Revoke(in.ID))
+		return nil, problemOf(api.keys.Revoke(in.ID))
 	})
 }
 
-func (h *Handler) createKey(ctx context.Context, in *createKeyInput) (*body[newKey], error) {
-	if h.options.Keys == nil {
+func (api *keyAPI) createKey(ctx context.Context, in *createKeyInput) (*body[newKey], error) {
+	if api.keys == nil {
 		return nil, huma.Error501NotImplemented("API keys are switched off: they need a file to be stored in")
 	}
-	key, token, err := h.options.Keys.Create(in.Body.Name, in.Body.Scopes, in.Body.Expires)
+	key, token, err := api.keys.Create(in.Body.Name, in.Body.Scopes, in.Body.Expires)
 	if err != nil {
 		return nil, problemOf(err)
 	}

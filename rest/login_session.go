@@ -51,13 +51,13 @@ func (h *Handler) LogIn(r *http.Request, username, password string) (*Login, err
 	who, wait := h.identify(request)
 	switch {
 	case wait > 0:
-		h.recordFailedLogin(r, username, http.StatusTooManyRequests)
+		h.auditor.recordFailedLogin(r, username, http.StatusTooManyRequests)
 		return nil, &ThrottledError{wait}
 	case who == nil:
-		h.recordFailedLogin(r, username, http.StatusUnauthorized)
+		h.auditor.recordFailedLogin(r, username, http.StatusUnauthorized)
 		return nil, ErrWrongLogin
 	}
-	h.auditLog.LogAttrs(r.Context(), slog.LevelInfo, "login", slog.String("who", who.name), slog.String("from", h.remoteAddr(r)), slog.Bool("ok", true))
+	h.auditor.log.LogAttrs(r.Context(), slog.LevelInfo, "login", slog.String("who", who.name), slog.String("from", h.remoteAddr(r)), slog.Bool("ok", true))
 	return &Login{who: who, keys: h.options.Keys}, nil
 }
 

@@ -78,15 +78,15 @@ type MemberLink struct {
 	RoundTrip    float64   `json:"round_trip_seconds"`
 }
 
-func (h *Handler) memberOperations(a huma.API) {
+func (api *clusterAPI) memberOperations(a huma.API) {
 	register(a, operation{
 		id: "getMembers", method: http.MethodGet, path: "/members", scope: ScopeInspect, tag: "cluster",
 		summary: "Describe the members that share the load, their figures, and what is wrong with them",
 	}, func(context.Context, *struct{}) (*body[MembersState], error) {
-		if h.options.Members == nil {
+		if api.memberState == nil {
 			return respond(MembersState{Members: []Member{}}), nil
 		}
-		return respond(h.options.Members()), nil
+		return respond(api.memberState()), nil
 	})
 	register(a, operation{
 		id: "leaveMembers", method: http.MethodPost, path: "/members/leave", scope: ScopeAdmin, tag: "cluster",
@@ -95,9 +95,9 @@ func (h *Handler) memberOperations(a huma.API) {
 			"shows it as leaving, with no sessions left, no link has waiting or unanswered messages, and no other member is joining. All members must be linked.",
 		status: http.StatusAccepted, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(context.Context, *struct{}) (*struct{}, error) {
-		if h.options.Leave == nil {
+		if api.leave == nil {
 			return nil, huma.Error409Conflict("this broker is no member")
 		}
-		return nil, problemOf(h.options.Leave())
+		return nil, problemOf(api.leave())
 	})
 }

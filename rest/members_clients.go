@@ -16,9 +16,9 @@ import (
 )
 
 // findOnPeers looks up a client whose session is not on this member.
-func (h *Handler) findOnPeers(ctx context.Context, clientID string) (*body[clientView], error) {
+func (api *clientAPI) findOnPeers(ctx context.Context, clientID string) (*body[clientView], error) {
 	path := "/clients/" + strings.ReplaceAll(url.PathEscape(clientID), ".", "%2E") // unescaped dots could be resolved as path segments
-	found, missing := fanout.Gather[clientView](ctx, h.queryMember, h.peerNames(ctx), path)
+	found, missing := fanout.Gather[clientView](ctx, api.members.query, api.members.peers(ctx), path)
 	if len(found) > 0 {
 		return respond(found[0].Body), nil
 	}
@@ -34,11 +34,11 @@ func (h *Handler) findOnPeers(ctx context.Context, clientID string) (*body[clien
 
 // problemOfClient is like problemOf, for a change to a client. If the session is on a peer, the error names
 // that peer.
-func (h *Handler) problemOfClient(ctx context.Context, clientID string, err error) error {
+func (api *clientAPI) problemOfClient(ctx context.Context, clientID string, err error) error {
 	if !errors.Is(err, mqtt.ErrNoSession) {
 		return problemOf(err)
 	}
-	found, err := h.findOnPeers(ctx, clientID)
+	found, err := api.findOnPeers(ctx, clientID)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (p clientPage) Page() fanout.Page[clientView] {
 	return fanout.Page[clientView]{Entries: p.Clients, Next: p.Next, Total: p.Total}
 }
 
-func (h *Handler) listClientsOfAll(ctx context.Context, in *listClientsInput, peers []string) (*body[clientPage], error) {
+func (api *clientAPI) listClientsOfAll(ctx context.Context, in *listClientsInput, peers []string) (*body[clientPage], error) {
 	l := fanout.Listing[clientPage, clientView]{Cursor: in.Cursor, Limit: in.Limit, Path: "/clients", Query: url.Values{
 		"sort": {in.Sort}, "search": {in.Search}, "username": {in.Username}, "listener": {in.Listener}, "address": {in.Address}, "connected": {in.Connected},
 	}}
@@ -59,7 +59,7 @@ func (h *Handler) listClientsOfAll(ctx context.Context, in *listClientsInput, pe
 			return cmp.Or(cmp.Compare(a.rank(sessionOrders[in.Sort]), b.rank(sessionOrders[in.Sort])), strings.Compare(a.ClientID, b.ClientID))
 		}
 	}
-	p, err := fetchFromAll(ctx, h, &l, peers)
+	p, err := fetchFromAll(ctx, api.members, &l, peers)
 	return respond(clientPage{Clients: p.Entries, Next: p.Next, Total: p.Total, Partial: p.Partial}), err
 }
 

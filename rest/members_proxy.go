@@ -30,9 +30,9 @@ var memberOnlyPaths = []string{
 
 // markLocalChange sets MemberOnlyHeader if this broker is a member and the request's change does not reach
 // its peers.
-func (h *Handler) markLocalChange(header http.Header, r *http.Request) {
+func (ms *memberSet) markLocalChange(header http.Header, r *http.Request) {
 	under := func(path string) bool { return r.URL.Path == path || strings.HasPrefix(r.URL.Path, path+"/") }
-	if name := h.memberName(); name != "" && isChange(r) && slices.ContainsFunc(memberOnlyPaths, under) {
+	if name := ms.name(); name != "" && isChange(r) && slices.ContainsFunc(memberOnlyPaths, under) {
 		header.Set(MemberOnlyHeader, name)
 	}
 }
@@ -52,18 +52,18 @@ type MemberQuestion struct {
 var ErrNoMember = errors.New("there is no member with this name: /api/v1/members lists them")
 
 // isForPeer reports whether a request is addressed to another member.
-func (h *Handler) isForPeer(r *http.Request) bool {
+func (ms *memberSet) isForPeer(r *http.Request) bool {
 	name := r.Header.Get(MemberHeader)
-	return name != "" && (h.options.Members == nil || h.options.Members().Member != name)
+	return name != "" && (ms.state == nil || ms.state().Member != name)
 }
 
 // proxyToPeer forwards a request to another member. Changes are not forwarded, because they belong in the
 // audit log of the member that makes them, under a login that it knows.
 func (h *Handler) proxyToPeer(w *response, r *http.Request, who *identity) {
-	q := h.questionOf(who, r.URL.RequestURI())
+	q := h.members.questionOf(who, r.URL.RequestURI())
 	q.Accept = r.Header.Get("Accept")
 	if r.Method != http.MethodGet {
-		h.writeError(w, r, &httpError{http.StatusForbidden, "only questions are passed on to another member: make changes at its own management API"})
+		writeError(w, r, &httpError{http.StatusForbidden, "only questions are passed on to another member: make changes at its own management API"})
 		return
 	}
 	member, err := r.Header.Get(MemberHeader), ErrNoMember
@@ -75,15 +75,15 @@ func (h *Handler) proxyToPeer(w *response, r *http.Request, who *identity) {
 	case w.status != 0:
 		panic(http.ErrAbortHandler) // so that the client does not mistake a partial response for a complete one
 	case errors.Is(err, ErrNoMember):
-		h.writeError(w, r, &httpError{http.StatusNotFound, err.Error()})
+		writeError(w, r, &httpError{http.StatusNotFound, err.Error()})
 	default:
-		h.writeError(w, r, &httpError{http.StatusBadGateway, fanout.Failure{Member: member, Reason: err.Error()}.String()})
+		writeError(w, r, &httpError{http.StatusBadGateway, fanout.Failure{Member: member, Reason: err.Error()}.String()})
 	}
 }
 
 // questionOf builds the request that is forwarded to a peer.
-func (h *Handler) questionOf(who *identity, uri string) MemberQuestion {
-	return MemberQuestion{URI: uri, Scope: forwardedScope(who), Who: who.name + " at member " + h.memberName()}
+func (ms *memberSet) questionOf(who *identity, uri string) MemberQuestion {
+	return MemberQuestion{URI: uri, Scope: forwardedScope(who), Who: who.name + " at member " + ms.name()}
 }
 
 // forwardedScope returns the widest read scope of an identity, or "" if it has none.

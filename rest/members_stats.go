@@ -8,10 +8,10 @@ import (
 )
 
 // addPeerStats adds the statistics of the peers to those of this member.
-func (h *Handler) addPeerStats(ctx context.Context, sum *statsView, peers []string) {
+func (api *statsAPI) addPeerStats(ctx context.Context, sum *statsView, peers []string) {
 	own := *sum
-	parts, missing := fanout.Gather[statsView](ctx, h.queryMember, peers, "/stats")
-	sum.Members, sum.Partial = []string{h.memberName()}, missing
+	parts, missing := fanout.Gather[statsView](ctx, api.members.query, peers, "/stats")
+	sum.Members, sum.Partial = []string{api.members.name()}, missing
 	for i := range parts {
 		addStats(reflect.ValueOf(sum).Elem(), reflect.ValueOf(&parts[i].Body).Elem())
 		sum.Members = append(sum.Members, parts[i].Member)

@@ -15,9 +15,9 @@ func (f *feed) reportMissing(failure fanout.Failure) {
 }
 
 // tracePeers starts the same trace on the peers.
-func (h *Handler) tracePeers(ctx context.Context, t *trace) (stop func()) {
+func (api *streamAPI) tracePeers(ctx context.Context, t *trace) (stop func()) {
 	q := url.Values{"client_id": {t.in.ClientID}, "username": {t.in.Username}, "ip": {t.in.IP}, "topic": {t.in.Topic}, "seconds": {"3600"}}
-	r := fanout.Relay{Query: h.queryMember, URI: "/trace?" + q.Encode(), Missing: t.feed.reportMissing, Finished: traceIsOver}
+	r := fanout.Relay{Query: api.members.query, URI: "/trace?" + q.Encode(), Missing: t.feed.reportMissing, Finished: traceIsOver}
 	r.Event = func(member, name string, data []byte) {
 		var s traceStep
 		switch {
@@ -27,16 +27,16 @@ func (h *Handler) tracePeers(ctx context.Context, t *trace) (stop func()) {
 			t.emit(s)
 		}
 	}
-	return r.Start(ctx, h.peerNames(ctx))
+	return r.Start(ctx, api.members.peers(ctx))
 }
 
 // relayPeerEvents adds the client events of the peers to a feed.
-func (h *Handler) relayPeerEvents(ctx context.Context, in *eventsInput, f *feed) (stop func()) {
+func (api *streamAPI) relayPeerEvents(ctx context.Context, in *eventsInput, f *feed) (stop func()) {
 	q := url.Values{"client_id": {in.ClientID}}
 	if len(in.Event) > 0 {
 		q.Set("event", strings.Join(in.Event, ","))
 	}
-	r := fanout.Relay{Query: h.queryMember, URI: "/events?" + q.Encode(), Missing: f.reportMissing, Reconnect: true}
+	r := fanout.Relay{Query: api.members.query, URI: "/events?" + q.Encode(), Missing: f.reportMissing, Reconnect: true}
 	r.Event = func(member, name string, data []byte) {
 		var e clientEvent
 		if json.Unmarshal(data, &e) == nil && e.Event != "" {
@@ -44,5 +44,5 @@ func (h *Handler) relayPeerEvents(ctx context.Context, in *eventsInput, f *feed)
 			f.offer(name, e, 128+len(data))
 		}
 	}
-	return r.Start(ctx, h.peerNames(ctx))
+	return r.Start(ctx, api.members.peers(ctx))
 }

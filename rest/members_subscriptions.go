@@ -14,7 +14,7 @@ func (p subscriptionPage) Page() fanout.Page[subscriptionView] {
 	return fanout.Page[subscriptionView]{Entries: p.Subscriptions, Next: p.Next, Total: p.Total}
 }
 
-func (h *Handler) listSubscriptionsOfAll(ctx context.Context, in *listSubscriptionsInput, peers []string) (*body[subscriptionPage], error) {
+func (api *clientAPI) listSubscriptionsOfAll(ctx context.Context, in *listSubscriptionsInput, peers []string) (*body[subscriptionPage], error) {
 	l := fanout.Listing[subscriptionPage, subscriptionView]{Cursor: in.Cursor, Limit: in.Limit, Path: "/subscriptions", Query: url.Values{
 		"client_id": {in.ClientID}, "filter": {in.Filter}, "topic": {in.Topic}, "search": {in.Search}, "sort": {in.Sort},
 	}}
@@ -23,6 +23,6 @@ func (h *Handler) listSubscriptionsOfAll(ctx context.Context, in *listSubscripti
 			return cmp.Or(a.At.Compare(b.At), strings.Compare(a.ClientID, b.ClientID), strings.Compare(a.Filter, b.Filter))
 		}
 	}
-	p, err := fetchFromAll(ctx, h, &l, peers)
+	p, err := fetchFromAll(ctx, api.members, &l, peers)
 	return respond(subscriptionPage{Subscriptions: p.Entries, Next: p.Next, Total: p.Total, Partial: p.Partial}), err
 }

@@ -49,11 +49,11 @@ func (f *finding) isAboutLink() bool { return f.Check == "link" || f.Check == "s
 
 // combineDiagnoses merges the diagnoses of all members. The publisher's member provides the publisher's
 // permissions and the state of the link, and the receiver's member everything else.
-func (h *Handler) combineDiagnoses(ctx context.Context, in *whyInput, own *whyView, peers []string) whyView {
-	parts, missing := fanout.Gather[whyView](ctx, h.queryMember, peers, "/why?"+url.Values{
+func (api *diagnosisAPI) combineDiagnoses(ctx context.Context, in *whyInput, own *whyView, peers []string) whyView {
+	parts, missing := fanout.Gather[whyView](ctx, api.members.query, peers, "/why?"+url.Values{
 		"client_id": {in.ClientID}, "topic": {in.Topic}, "publisher": {in.Publisher}, "qos": {strconv.Itoa(int(in.QoS))}, "size": {strconv.Itoa(in.Size)},
 	}.Encode())
-	parts = slices.Insert(parts, 0, fanout.Result[whyView]{Member: h.memberName(), Body: *own})
+	parts = slices.Insert(parts, 0, fanout.Result[whyView]{Member: api.members.name(), Body: *own})
 	to := firstMatch(parts, func(v *whyView) bool { return v.Member != "" })
 	from := firstMatch(parts, func(v *whyView) bool { return v.PublisherMember != "" })
 	if from.Member != "" {
@@ -128,11 +128,11 @@ func (d *diagnosis) mergeReceiver(parts []fanout.Result[whyView], to *whyView) {
 
 // peersWithOtherAccess returns the peers whose access settings differ from this member's, or cannot be
 // compared.
-func (h *Handler) peersWithOtherAccess() (names []string) {
-	if h.options.Members == nil {
+func (ms *memberSet) peersWithOtherAccess() (names []string) {
+	if ms.state == nil {
 		return nil
 	}
-	all := h.options.Members().Members
+	all := ms.state().Members
 	here := slices.IndexFunc(all, func(m Member) bool { return m.Link == nil })
 	for i := range all {
 		m := &all[i]

@@ -68,11 +68,17 @@ type deletedHistory struct {
 	Deleted int64 `json:"deleted"`
 }
 
-func (h *Handler) messageHistoryOperations(a huma.API) {
+// historyAPI implements the operations for message histories.
+type historyAPI struct {
+	server   *mqtt.Server
+	payloads Payloads
+}
+
+func (api *historyAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listHistories", method: http.MethodGet, path: "/histories", scope: ScopeInspect, tag: "history",
 		summary: "List the histories that keep messages",
-	}, h.listHistories)
+	}, api.listHistories)
 	read := operation{
 		id: "readHistory", method: http.MethodGet, path: "/history", scope: ScopeRead, tag: "history",
 		summary: "Read the messages that were kept",
@@ -81,25 +87,25 @@ func (h *Handler) messageHistoryOperations(a huma.API) {
 	}
 	op, lines := read.describe(a), &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}, "text/csv": {Schema: lines}}}}
-	huma.Register(a, op, h.readHistory)
+	huma.Register(a, op, api.readHistory)
 	register(a, operation{
 		id: "deleteHistory", method: http.MethodDelete, path: "/history", scope: ScopeAdmin, tag: "history",
 		summary:     "Delete the past of the topics that a filter matches",
 		description: "Retained messages stay, as do those that are queued for a session.", errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *deleteHistoryInput) (*body[deletedHistory], error) {
-		deleted, err := h.server.DeleteMessageHistory(ctx, in.Filter)
+		deleted, err := api.server.DeleteMessageHistory(ctx, in.Filter)
 		addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
 		return respond(deletedHistory{deleted}), problemOf(err)
 	})
 	register(a, operation{
 		id: "getHistoryCurve", method: http.MethodGet, path: "/history/curve", scope: ScopeRead, tag: "history",
 		summary: "Get the course of a number in the messages that were kept of a topic",
-	}, h.getHistoryCurve)
+	}, api.getHistoryCurve)
 }
 
-func (h *Handler) listHistories(context.Context, *struct{}) (*body[messageHistoryList], error) {
+func (api *historyAPI) listHistories(context.Context, *struct{}) (*body[messageHistoryList], error) {
 	out := messageHistoryList{Histories: []messageHistoryView{}}
-	for _, info := range h.server.MessageHistories() {
+	for _, info := range api.server.MessageHistories() {
 		out.Histories = append(out.Histories, messageHistoryView{
 			Name: info.Name, Filters: append([]string{}, info.Filters...), Messages: info.Messages, Bytes: info.Bytes, Oldest: format.OptionalTime(info.Oldest),
 			MaximumAge: info.MaximumAge.Seconds(), MaximumBytes: info.MaximumBytes, MaximumMessages: info.MaximumMessages,
@@ -138,7 +144,7 @@ func validatePlainFilter(filter string) error {
 	return nil
 }
 
-func (h *Handler) readHistory(_ context.Context, in *readHistoryInput) (*huma.StreamResponse, error) {
+func (api *historyAPI) readHistory(_ context.Context, in *readHistoryInput) (*huma.StreamResponse, error) {
 	q, err := in.query(in.Filter)
 	if q.Last = in.Last; err != nil {
 		return nil, err
@@ -150,7 +156,7 @@ func (h *Handler) readHistory(_ context.Context, in *readHistoryInput) (*huma.St
 		kind, write := historyWriter(in.Format, b)
 		w.Header().Set("Content-Type", kind)
 		written := 0
-		err := h.server.ReadMessageHistory(ctx.Context(), q, func(m *mqtt.HistoryMessage) bool {
+		err := api.server.ReadMessageHistory(ctx.Context(), q, func(m *mqtt.HistoryMessage) bool {
 			written++
 			return write(viewHistoryLine(m)) == nil && written != in.Limit
 		})
@@ -159,7 +165,7 @@ func (h *Handler) readHistory(_ context.Context, in *readHistoryInput) (*huma.St
 			if errors.Is(err, mqtt.ErrHistoryTopics) {
 				refused.status = http.StatusUnprocessableEntity
 			}
-			h.writeError(w, r, refused)
+			writeError(w, r, refused)
 			return
 		}
 		if err = errors.Join(err, b.Flush(), out.err); err != nil {

@@ -45,7 +45,7 @@ const (
 	curvePayload     = 64 << 10
 )
 
-func (h *Handler) getHistoryCurve(ctx context.Context, in *curveInput) (*body[curveView], error) {
+func (api *historyAPI) getHistoryCurve(ctx context.Context, in *curveInput) (*body[curveView], error) {
 	if err := topics.ValidName(in.Topic); err != nil {
 		return nil, huma.Error422UnprocessableEntity("topic: " + err.Error())
 	}
@@ -54,24 +54,24 @@ func (h *Handler) getHistoryCurve(ctx context.Context, in *curveInput) (*body[cu
 		return nil, err
 	}
 	c := curve{curveView: curveView{Field: in.Field, Fields: []string{}, Points: []curvePoint{}}, parts: in.Points, end: cmp.Or(q.To, time.Now())}
-	err = h.server.ReadMessageHistory(ctx, q, func(m *mqtt.HistoryMessage) bool {
+	err = api.server.ReadMessageHistory(ctx, q, func(m *mqtt.HistoryMessage) bool {
 		c.Messages++
-		eachNumber(h.valueOf(m), "", func(field string, n float64) { c.add(m.At, field, n) })
+		eachNumber(api.valueOf(m), "", func(field string, n float64) { c.add(m.At, field, n) })
 		return true
 	})
 	return respond(c.curveView), problemOf(err)
 }
 
 // valueOf decodes a payload as JSON or in the binary format of its topic. It returns nil if neither works.
-func (h *Handler) valueOf(m *mqtt.HistoryMessage) (value any) {
+func (api *historyAPI) valueOf(m *mqtt.HistoryMessage) (value any) {
 	text := m.Payload
 	if len(text) > curvePayload {
 		return nil
 	}
-	if h.options.Payloads != nil {
+	if api.payloads != nil {
 		properties, _ := m.Properties()
 		p := encodedPayload{Topic: m.Topic, ContentType: properties.ContentType, PayloadBase64: text, At: m.At, FromHistory: true}
-		if format, decoded, err := preview(h.options.Payloads, &p); format != "" && err == nil {
+		if format, decoded, err := preview(api.payloads, &p); format != "" && err == nil {
 			text = decoded
 		}
 	}

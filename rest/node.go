@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // nodeView describes the running process and its host.
@@ -62,57 +64,64 @@ type configView struct {
 	Config any `json:"config"`
 }
 
-func (h *Handler) nodeOperations(a huma.API) {
+// nodeAPI implements the operations for this node: health, configuration, restarts and backups.
+type nodeAPI struct {
+	server  *mqtt.Server
+	options *Options
+	done    <-chan struct{} // closed when the Handler closes
+}
+
+func (api *nodeAPI) register(a huma.API) {
 	register(a, operation{
 		id: "getNode", method: http.MethodGet, path: "/node", scope: ScopeInspect, tag: "node", summary: "Describe this node",
-	}, func(context.Context, *struct{}) (*body[nodeView], error) { return respond(h.node()), nil })
+	}, func(context.Context, *struct{}) (*body[nodeView], error) { return respond(api.node()), nil })
 	register(a, operation{
 		id: "getHealth", method: http.MethodGet, path: "/health", scope: ScopeMetrics, tag: "node",
 		summary: "Check whether the node is ready, and if not, why",
 	}, func(context.Context, *struct{}) (*body[healthView], error) {
-		return respond(h.health()), nil
+		return respond(api.health()), nil
 	})
 	register(a, operation{
 		id: "getConfig", method: http.MethodGet, path: "/config", scope: ScopeAdmin, tag: "node",
 		summary: "Get the configuration in force", description: "Secrets are left out.",
 	}, func(context.Context, *struct{}) (*body[configView], error) {
-		if h.options.Config != nil {
-			return respond(configView{h.options.Config()}), nil
+		if api.options.Config != nil {
+			return respond(configView{api.options.Config()}), nil
 		}
-		return respond(configView{h.server.Options()}), nil
+		return respond(configView{api.server.Options()}), nil
 	})
 	register(a, operation{
 		id: "reload", method: http.MethodPost, path: "/reload", scope: ScopeAdmin, tag: "node",
 		summary: "Reload the configuration", description: "On an error nothing changes.", errors: []int{http.StatusConflict, http.StatusNotImplemented},
-	}, h.reload)
-	h.alarmOperations(a)
-	h.restartOperations(a)
-	h.levelOperations(a)
-	h.backupOperations(a)
-	h.storeOperations(a)
+	}, api.reload)
+	api.alarmOperations(a)
+	api.restartOperations(a)
+	api.levelOperations(a)
+	api.backupOperations(a)
+	api.storeOperations(a)
 }
 
-func (h *Handler) levelOperations(a huma.API) {
+func (api *nodeAPI) levelOperations(a huma.API) {
 	setting := &editable{version: func(huma.Context) (string, error) {
-		if h.options.LogLevel == nil {
+		if api.options.LogLevel == nil {
 			return "", nil
 		}
-		return h.options.LogLevel.Level().String(), nil
+		return api.options.LogLevel.Level().String(), nil
 	}}
 	register(a, operation{
 		id: "getLogLevel", method: http.MethodGet, path: "/log-level", scope: ScopeInspect, tag: "node",
 		summary: "Get the log level", errors: []int{http.StatusNotImplemented}, edits: setting,
 	}, func(context.Context, *struct{}) (*body[levelSetting], error) {
-		if h.options.LogLevel == nil {
+		if api.options.LogLevel == nil {
 			return nil, huma.Error501NotImplemented("the level of this log cannot be changed")
 		}
-		return respond(levelSetting{strings.ToLower(h.options.LogLevel.Level().String())}), nil
+		return respond(levelSetting{strings.ToLower(api.options.LogLevel.Level().String())}), nil
 	})
 	register(a, operation{
 		id: "setLogLevel", method: http.MethodPut, path: "/log-level", scope: ScopeAdmin, tag: "node",
 		summary: "Set the log level until the next start", errors: []int{http.StatusNotImplemented}, edits: setting,
 	}, func(ctx context.Context, in *levelInput) (*body[levelSetting], error) {
-		if h.options.LogLevel == nil {
+		if api.options.LogLevel == nil {
 			return nil, huma.Error501NotImplemented("the level of this log cannot be changed")
 		}
 		addAudit(ctx, slog.String("level", in.Body.Level))
@@ -120,26 +129,26 @@ func (h *Handler) levelOperations(a huma.API) {
 		if err := level.UnmarshalText([]byte(in.Body.Level)); err != nil {
 			return nil, huma.Error422UnprocessableEntity(err.Error())
 		}
-		h.options.LogLevel.Set(level)
+		api.options.LogLevel.Set(level)
 		return respond(in.Body), nil
 	})
 }
 
-func (h *Handler) reload(ctx context.Context, _ *struct{}) (*body[Reloaded], error) {
-	if h.options.Reload == nil {
+func (api *nodeAPI) reload(ctx context.Context, _ *struct{}) (*body[Reloaded], error) {
+	if api.options.Reload == nil {
 		return nil, huma.Error501NotImplemented("this server cannot read its configuration again: restart it")
 	}
-	done, err := h.options.Reload(ctx)
+	done, err := api.options.Reload(ctx)
 	if err != nil {
 		return nil, huma.Error409Conflict(err.Error()) // the request itself is valid
 	}
 	return respond(done), nil
 }
 
-func (h *Handler) node() nodeView {
+func (api *nodeAPI) node() nodeView {
 	v := nodeView{
-		Version: h.options.Version, GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
-		PID: os.Getpid(), CPUs: runtime.GOMAXPROCS(0), Started: h.server.Stats().Started, Listeners: []listenerView{},
+		Version: api.options.Version, GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+		PID: os.Getpid(), CPUs: runtime.GOMAXPROCS(0), Started: api.server.Stats().Started, Listeners: []listenerView{},
 	}
 	v.Hostname, _ = os.Hostname() // "" on error
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -149,10 +158,10 @@ func (h *Handler) node() nodeView {
 			}
 		}
 	}
-	for _, l := range h.server.Listeners() {
+	for _, l := range api.server.Listeners() {
 		view := listenerView{ID: l.ID(), Protocol: l.Protocol(), Address: l.Address()}
-		if h.options.Expires != nil {
-			view.CertificateExpires = h.options.Expires(l.ID())
+		if api.options.Expires != nil {
+			view.CertificateExpires = api.options.Expires(l.ID())
 		}
 		v.Listeners = append(v.Listeners, view)
 	}
@@ -160,33 +169,33 @@ func (h *Handler) node() nodeView {
 }
 
 // notReady returns the reasons why the broker is not ready for clients.
-func (h *Handler) notReady() []string {
+func (api *nodeAPI) notReady() []string {
 	reasons := []string{}
 	select {
-	case <-h.done:
+	case <-api.done:
 		reasons = append(reasons, "the server is shutting down")
 	default:
 	}
-	if h.options.Away != "" {
-		reasons = append(reasons, h.options.Away)
+	if api.options.Away != "" {
+		reasons = append(reasons, api.options.Away)
 	}
-	if err := h.server.Crowded(); err != nil {
+	if err := api.server.Crowded(); err != nil {
 		reasons = append(reasons, "new clients are refused: "+err.Error())
 	}
-	if h.options.NotReady != nil {
-		reasons = append(reasons, h.options.NotReady()...)
+	if api.options.NotReady != nil {
+		reasons = append(reasons, api.options.NotReady()...)
 	}
 	return reasons
 }
 
 // healthz is the liveness probe.
-func (h *Handler) healthz(w http.ResponseWriter, _ *http.Request) {
+func (api *nodeAPI) healthz(w http.ResponseWriter, _ *http.Request) {
 	writeText(w, http.StatusOK, "ok\n")
 }
 
 // readyz is the readiness probe. It needs no login, so it gives no reasons; getHealth does.
-func (h *Handler) readyz(w http.ResponseWriter, _ *http.Request) {
-	if len(h.notReady()) > 0 {
+func (api *nodeAPI) readyz(w http.ResponseWriter, _ *http.Request) {
+	if len(api.notReady()) > 0 {
 		writeText(w, http.StatusServiceUnavailable, "not ready\n")
 		return
 	}

@@ -37,14 +37,6 @@ func preview(by Payloads, p *encodedPayload) (used string, json []byte, err erro
 	return by.Preview(p.Format, p.Topic, p.ContentType, p.PayloadBase64)
 }
 
-// decodeTime returns receivedView.DecodeAt for a message that is published now.
-func (h *Handler) decodeTime(topic string) time.Time {
-	if timed, ok := h.options.Payloads.(timedPayloads); ok {
-		return timed.DecodeTime(topic)
-	}
-	return time.Time{}
-}
-
 // encodedPayload is a payload to decode.
 type encodedPayload struct {
 	Topic         string `json:"topic,omitempty" maxLength:"65535"`
@@ -77,13 +69,18 @@ type decodedPayloads struct {
 // payload.
 const maximumDecoded = 8 << 20
 
-func (h *Handler) payloadOperations(a huma.API) {
+// payloadAPI implements the operations for binary payloads.
+type payloadAPI struct {
+	payloads Payloads
+}
+
+func (api *payloadAPI) register(a huma.API) {
 	slot := make(chan struct{}, 1) // decoding uses a lot of memory, so only one request decodes at a time
 	register(a, operation{
 		id: "decodePayloads", method: http.MethodPost, path: "/payloads/decode", scope: ScopeRead, tag: "topics", readOnly: true,
 		summary: "Read CBOR, MessagePack, Protobuf or Sparkplug B as JSON", maxBody: 2 << 20, errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *decodeInput) (*body[decodedPayloads], error) {
-		if h.options.Payloads == nil {
+		if api.payloads == nil {
 			return nil, huma.Error501NotImplemented("this server decodes no payloads")
 		}
 		select {
@@ -92,7 +89,7 @@ func (h *Handler) payloadOperations(a huma.API) {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		return respond(decodedPayloads{decode(h.options.Payloads, in.Body.Payloads)}), nil
+		return respond(decodedPayloads{decode(api.payloads, in.Body.Payloads)}), nil
 	})
 }
 

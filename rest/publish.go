@@ -47,14 +47,19 @@ const (
 
 const publishRules = "Access rules do not apply, hooks do. As for clients, topics below $SYS are the broker's own, and a packet has at most capabilities.maximum_packet_size."
 
-func (h *Handler) publishOperations(a huma.API) {
+// publishAPI implements the operations for publishing.
+type publishAPI struct {
+	server *mqtt.Server
+}
+
+func (api *publishAPI) register(a huma.API) {
 	register(a, operation{
 		id: "publish", method: http.MethodPost, path: "/publish", scope: ScopePublish, tag: "publish",
 		summary: "Publish a message", description: publishRules,
 		errors: []int{http.StatusRequestEntityTooLarge}, maxBody: maximumMessageBody,
 	}, func(ctx context.Context, in *publishInput) (*body[publishResult], error) {
 		addAudit(ctx, slog.String("topic", in.Body.Topic))
-		p, err := h.publish(&in.Body)
+		p, err := api.publish(&in.Body)
 		if err != nil {
 			return nil, problemOf(err)
 		}
@@ -68,7 +73,7 @@ func (h *Handler) publishOperations(a huma.API) {
 		out := bulkResult{Results: make([]publishResult, len(in.Body.Messages))}
 		for i := range in.Body.Messages {
 			var err error
-			if out.Results[i], err = h.publish(&in.Body.Messages[i]); err != nil {
+			if out.Results[i], err = api.publish(&in.Body.Messages[i]); err != nil {
 				out.Results[i].Error = err.Error()
 				out.Failed++
 			}
@@ -78,14 +83,14 @@ func (h *Handler) publishOperations(a huma.API) {
 	})
 }
 
-func (h *Handler) publish(m *MessageView) (publishResult, error) {
+func (api *publishAPI) publish(m *MessageView) (publishResult, error) {
 	p := publishResult{Topic: m.Topic}
 	pk, err := m.packet()
 	if err == nil {
-		if page, err := h.server.Subscriptions(mqtt.SubscriptionQuery{Topic: m.Topic, Limit: 1}); err == nil {
+		if page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{Topic: m.Topic, Limit: 1}); err == nil {
 			p.Subscriptions = page.Total
 		}
-		err = h.server.PublishExternal(pk)
+		err = api.server.PublishExternal(pk)
 	}
 	p.OK = err == nil
 	return p, err

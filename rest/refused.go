@@ -100,41 +100,41 @@ const (
 	refusedPageBytes = 4 << 20 // payload bytes after which a page is cut off
 )
 
-func (h *Handler) refusedOperations(a huma.API) {
+func (api *bridgeAPI) refusedOperations(a huma.API) {
 	notFound := []int{http.StatusNotFound}
 	register(a, operation{
 		id: "countRefused", method: http.MethodGet, path: "/refused", scope: ScopeInspect, tag: "bridges",
 		summary: "Count the refused messages of bridges, rules and webhooks",
-	}, h.countRefused)
+	}, api.countRefused)
 	register(a, operation{
 		id: "listRefused", method: http.MethodGet, path: "/bridges/{name}/refused", scope: ScopeRead, tag: "bridges",
 		summary: "List the messages that the target of a bridge has refused", errors: notFound,
-	}, h.listRefused)
+	}, api.listRefused)
 	register(a, operation{
 		id: "getRefused", method: http.MethodGet, path: "/bridges/{name}/refused/{id}", scope: ScopeRead, tag: "bridges",
 		summary: "Get a refused message", errors: notFound,
-	}, h.getRefused)
+	}, api.getRefused)
 	register(a, operation{
 		id: "resendRefused", method: http.MethodPost, path: "/bridges/{name}/refused/resend", scope: ScopeAdmin, tag: "bridges",
 		summary: "Send refused messages again", errors: notFound,
 		description: "They join the bridge's queue, behind those that wait. One that is refused again gets a new ID.",
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[refusedDone], error) {
-		return h.withRefused(ctx, in, Refused.Resend)
+		return api.withRefused(ctx, in, Refused.Resend)
 	})
 	register(a, operation{
 		id: "deleteRefused", method: http.MethodDelete, path: "/bridges/{name}/refused", scope: ScopeAdmin, tag: "bridges",
 		summary: "Delete refused messages", errors: notFound,
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[refusedDone], error) {
-		return h.withRefused(ctx, in, Refused.Delete)
+		return api.withRefused(ctx, in, Refused.Delete)
 	})
 }
 
-func (h *Handler) countRefused(context.Context, *struct{}) (*body[refusedCounts], error) {
+func (api *bridgeAPI) countRefused(context.Context, *struct{}) (*body[refusedCounts], error) {
 	counts := refusedCounts{Bridges: []RefusedCount{}}
-	if h.options.Refused == nil {
+	if api.refused == nil {
 		return respond(counts), nil
 	}
-	for _, c := range h.options.Refused.Counts() {
+	for _, c := range api.refused.Counts() {
 		if c.Messages > 0 || c.Discarded > 0 {
 			counts.Bridges = append(counts.Bridges, c)
 		}
@@ -142,20 +142,20 @@ func (h *Handler) countRefused(context.Context, *struct{}) (*body[refusedCounts]
 	return respond(counts), nil
 }
 
-func (h *Handler) eachRefused(name string, from uint64, f func(*RefusedMessage) bool) error {
-	if h.options.Refused == nil {
+func (api *bridgeAPI) eachRefused(name string, from uint64, f func(*RefusedMessage) bool) error {
+	if api.refused == nil {
 		return problemOf(ErrNoBridge)
 	}
-	return problemOf(h.options.Refused.Each(name, from, f))
+	return problemOf(api.refused.Each(name, from, f))
 }
 
-func (h *Handler) listRefused(_ context.Context, in *listRefusedInput) (*body[refusedPage], error) {
+func (api *bridgeAPI) listRefused(_ context.Context, in *listRefusedInput) (*body[refusedPage], error) {
 	from, err := strconv.ParseUint(in.Cursor, 10, 64)
 	if err != nil && in.Cursor != "" {
 		return nil, huma.Error422UnprocessableEntity("invalid cursor: use the value of next from the previous page")
 	}
 	page, size := refusedPage{Messages: []refusedView{}}, 0
-	err = h.eachRefused(in.Name, from, func(m *RefusedMessage) bool {
+	err = api.eachRefused(in.Name, from, func(m *RefusedMessage) bool {
 		if len(page.Messages) == in.Limit || size >= refusedPageBytes {
 			page.Next = strconv.FormatUint(m.ID, 10)
 			return false
@@ -169,9 +169,9 @@ func (h *Handler) listRefused(_ context.Context, in *listRefusedInput) (*body[re
 	return respond(page), err
 }
 
-func (h *Handler) getRefused(_ context.Context, in *getRefusedInput) (*body[refusedView], error) {
+func (api *bridgeAPI) getRefused(_ context.Context, in *getRefusedInput) (*body[refusedView], error) {
 	var found *RefusedMessage
-	if err := h.eachRefused(in.Name, in.ID, func(m *RefusedMessage) bool { found = m; return false }); err != nil {
+	if err := api.eachRefused(in.Name, in.ID, func(m *RefusedMessage) bool { found = m; return false }); err != nil {
 		return nil, err
 	}
 	if found == nil || found.ID != in.ID {
@@ -198,14 +198,14 @@ func viewRefused(m *RefusedMessage, preview bool) refusedView {
 }
 
 // withRefused calls f for the dead letters that a request selects.
-func (h *Handler) withRefused(ctx context.Context, in *chooseRefusedInput, f func(Refused, context.Context, string, []uint64) (int, error)) (*body[refusedDone], error) {
+func (api *bridgeAPI) withRefused(ctx context.Context, in *chooseRefusedInput, f func(Refused, context.Context, string, []uint64) (int, error)) (*body[refusedDone], error) {
 	switch {
 	case in.All == (len(in.IDs) > 0):
 		return nil, huma.Error422UnprocessableEntity("choose messages by either id or all=true")
-	case h.options.Refused == nil:
+	case api.refused == nil:
 		return nil, problemOf(ErrNoBridge)
 	}
-	n, err := f(h.options.Refused, ctx, in.Name, in.IDs)
+	n, err := f(api.refused, ctx, in.Name, in.IDs)
 	addAudit(ctx, slog.String("bridge", in.Name), slog.Int("messages", n))
 	if err != nil && n > 0 {
 		err = fmt.Errorf("after %d messages: %w", n, err)

@@ -14,20 +14,20 @@ type Successor struct {
 
 // restartOperations registers the operations that replace this server with a new one. The new server is up
 // when /node reports a different start time.
-func (h *Handler) restartOperations(a huma.API) {
+func (api *nodeAPI) restartOperations(a huma.API) {
 	register(a, operation{
 		id: "restart", method: http.MethodPost, path: "/restart", scope: ScopeAdmin, tag: "node",
 		summary:     "Restart with the current configuration",
 		description: "Clients are disconnected, and those that connect wait meanwhile. If the configuration has a mistake, nothing changes.",
 		errors:      []int{http.StatusConflict, http.StatusNotImplemented},
 	}, func(ctx context.Context, _ *struct{}) (*body[Successor], error) {
-		if h.options.Restart == nil {
+		if api.options.Restart == nil {
 			return nil, huma.Error501NotImplemented("this server cannot restart itself: restart the process")
 		}
-		if err := h.options.Restart(ctx); err != nil {
+		if err := api.options.Restart(ctx); err != nil {
 			return nil, huma.Error409Conflict(err.Error()) // the request itself is valid
 		}
-		return respond(Successor{h.options.Version}), nil
+		return respond(Successor{api.options.Version}), nil
 	})
 	register(a, operation{
 		id: "upgrade", method: http.MethodPost, path: "/upgrade", scope: ScopeAdmin, tag: "node",
@@ -35,10 +35,10 @@ func (h *Handler) restartOperations(a huma.API) {
 		description: "Clients are disconnected, and those that connect wait meanwhile. If the new program fails to serve, this one continues.",
 		errors:      []int{http.StatusConflict, http.StatusNotImplemented},
 	}, func(ctx context.Context, _ *struct{}) (*body[Successor], error) {
-		if h.options.Upgrade == nil {
+		if api.options.Upgrade == nil {
 			return nil, huma.Error501NotImplemented("this server cannot hand over: restart its program")
 		}
-		version, err := h.options.Upgrade(ctx)
+		version, err := api.options.Upgrade(ctx)
 		if err != nil {
 			return nil, huma.Error409Conflict(err.Error()) // the request itself is valid
 		}

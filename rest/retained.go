@@ -56,16 +56,22 @@ type importResult struct {
 	Stored int `json:"stored" doc:"Messages stored."`
 }
 
-func (h *Handler) retainedOperations(a huma.API) {
+// retainedAPI implements the operations for retained messages.
+type retainedAPI struct {
+	server *mqtt.Server
+	log    *slog.Logger
+}
+
+func (api *retainedAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listRetained", method: http.MethodGet, path: "/retained", scope: ScopeRead, tag: "retained",
 		summary: "List retained messages",
-	}, h.listRetained)
+	}, api.listRetained)
 	register(a, operation{
 		id: "getRetained", method: http.MethodGet, path: "/retained/message", scope: ScopeRead, tag: "retained",
 		summary: "Get the retained message of a topic", errors: []int{http.StatusNotFound},
 	}, func(_ context.Context, in *retainedInput) (*body[receivedView], error) {
-		m, ok := h.server.RetainedMessage(in.Topic)
+		m, ok := api.server.RetainedMessage(in.Topic)
 		if !ok {
 			return nil, huma.Error404NotFound("this topic has no retained message")
 		}
@@ -76,16 +82,16 @@ func (h *Handler) retainedOperations(a huma.API) {
 		summary:     "Clear the retained message of a topic",
 		description: "Publishes an empty retained message, as a client would. Subscribers of the topic receive it.",
 		errors:      []int{http.StatusNotFound},
-	}, h.deleteRetained)
+	}, api.deleteRetained)
 	register(a, operation{
 		id: "clearRetained", method: http.MethodDelete, path: "/retained", scope: ScopeAdmin, tag: "retained",
 		summary:     "Clear the retained messages that a filter matches",
 		description: "Like deleteRetained, page by page: repeat the request with the cursor until there is none.",
-	}, h.clearRetained)
-	h.retainedStreams(a)
+	}, api.clearRetained)
+	api.retainedStreams(a)
 }
 
-func (h *Handler) retainedStreams(a huma.API) {
+func (api *retainedAPI) retainedStreams(a huma.API) {
 	lines := &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	export := operation{
 		id: "exportRetained", method: http.MethodGet, path: "/retained/export", scope: ScopeRead, tag: "retained",
@@ -93,7 +99,7 @@ func (h *Handler) retainedStreams(a huma.API) {
 	}
 	op := export.describe(a)
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}}}}
-	huma.Register(a, op, h.exportRetained)
+	huma.Register(a, op, api.exportRetained)
 
 	imports := operation{
 		id: "importRetained", method: http.MethodPost, path: "/retained/import", scope: ScopeAdmin, tag: "retained",
@@ -108,7 +114,7 @@ func (h *Handler) retainedStreams(a huma.API) {
 		Content:     map[string]*huma.MediaType{"application/json": {Schema: huma.SchemaFromType(a.OpenAPI().Components.Schemas, typeOf[importResult]())}},
 	}}
 	huma.Register(a, op, func(_ context.Context, _ *struct{}) (*huma.StreamResponse, error) {
-		return &huma.StreamResponse{Body: func(ctx huma.Context) { h.importRetained(a, ctx) }}, nil
+		return &huma.StreamResponse{Body: func(ctx huma.Context) { api.importRetained(a, ctx) }}, nil
 	})
 }
 
@@ -117,8 +123,8 @@ func viewRetained(m mqtt.RetainedMessage) receivedView {
 	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, ExpiresAt: format.OptionalTime(m.ExpiresAt)}
 }
 
-func (h *Handler) listRetained(_ context.Context, in *listRetainedInput) (*body[retainedPage], error) {
-	page, err := h.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: in.Cursor, Limit: in.Limit})
+func (api *retainedAPI) listRetained(_ context.Context, in *listRetainedInput) (*body[retainedPage], error) {
+	page, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: in.Cursor, Limit: in.Limit})
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -129,9 +135,9 @@ func (h *Handler) listRetained(_ context.Context, in *listRetainedInput) (*body[
 	return respond(out), nil
 }
 
-func (h *Handler) deleteRetained(ctx context.Context, in *retainedInput) (*struct{}, error) {
+func (api *retainedAPI) deleteRetained(ctx context.Context, in *retainedInput) (*struct{}, error) {
 	addAudit(ctx, slog.String("topic", in.Topic))
-	cleared, err := h.server.ClearRetained(in.Topic)
+	cleared, err := api.server.ClearRetained(in.Topic)
 	if err == nil && !cleared {
 		err = huma.Error404NotFound("this topic has no retained message")
 		return nil, err
@@ -139,14 +145,14 @@ func (h *Handler) deleteRetained(ctx context.Context, in *retainedInput) (*struc
 	return nil, problemOf(err)
 }
 
-func (h *Handler) clearRetained(ctx context.Context, in *deleteRetainedInput) (*body[deletedPage], error) {
-	page, err := h.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: in.Cursor, Limit: in.Limit})
+func (api *retainedAPI) clearRetained(ctx context.Context, in *deleteRetainedInput) (*body[deletedPage], error) {
+	page, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: in.Cursor, Limit: in.Limit})
 	if err != nil {
 		return nil, problemOf(err)
 	}
 	out := deletedPage{Next: page.Next}
 	for _, m := range page.Messages {
-		cleared, err := h.server.ClearRetained(m.Topic)
+		cleared, err := api.server.ClearRetained(m.Topic)
 		if err != nil {
 			return nil, problemOf(err)
 		}
@@ -158,8 +164,8 @@ func (h *Handler) clearRetained(ctx context.Context, in *deleteRetainedInput) (*
 	return respond(out), nil
 }
 
-func (h *Handler) exportRetained(_ context.Context, in *exportInput) (*huma.StreamResponse, error) {
-	if _, err := h.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, Limit: 1}); err != nil {
+func (api *retainedAPI) exportRetained(_ context.Context, in *exportInput) (*huma.StreamResponse, error) {
+	if _, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, Limit: 1}); err != nil {
 		return nil, problemOf(err)
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
@@ -169,7 +175,7 @@ func (h *Handler) exportRetained(_ context.Context, in *exportInput) (*huma.Stre
 		b := bufio.NewWriterSize(out, 64<<10)
 		enc := json.NewEncoder(b)
 		enc.SetEscapeHTML(false)
-		err := h.server.EachRetained(in.Filter, func(m mqtt.RetainedMessage) bool {
+		err := api.server.EachRetained(in.Filter, func(m mqtt.RetainedMessage) bool {
 			return ctx.Context().Err() == nil && enc.Encode(viewRetained(m)) == nil
 		})
 		if err = errors.Join(err, b.Flush(), out.err); err != nil {
@@ -200,7 +206,7 @@ func (p *deadlineWriter) Write(b []byte) (int, error) {
 
 const maximumLine = 16 << 20
 
-func (h *Handler) importRetained(a huma.API, ctx huma.Context) {
+func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 	r, w := humago.Unwrap(ctx)
 	control := http.NewResponseController(w)
 	lines := bufio.NewScanner(&deadlineReader{r.Body, control})
@@ -208,10 +214,10 @@ func (h *Handler) importRetained(a huma.API, ctx huma.Context) {
 	x := newImporter(func(pk *packets.Publish) (err error) {
 		defer func() { // recoverPanic does not cover the goroutines of an import
 			if p := recover(); p != nil {
-				err = h.logPanic(r, p)
+				err = logPanic(api.log, r, p)
 			}
 		}()
-		return h.server.PublishExternal(pk)
+		return api.server.PublishExternal(pk)
 	})
 	for n := 1; !x.failed() && lines.Scan(); n++ {
 		if len(bytes.TrimSpace(lines.Bytes())) == 0 {

@@ -68,10 +68,10 @@ type changeRuleInput struct {
 	}
 }
 
-func (h *Handler) ruleFileOperations(a huma.API) {
+func (api *ruleAPI) ruleFileOperations(a huma.API) {
 	const about = "The configuration file is changed in the lines of this rule alone, and reloaded. 409 says why that is not possible."
 	rule := &editable{version: func(ctx huma.Context) (string, error) {
-		if found := h.writtenRule(ctx.Param("name")); found != nil {
+		if found := api.writtenRule(ctx.Param("name")); found != nil {
 			return versionOf(found.Text)
 		}
 		return "", nil
@@ -79,37 +79,37 @@ func (h *Handler) ruleFileOperations(a huma.API) {
 	register(a, operation{
 		id: "listWrittenRules", method: http.MethodGet, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
 		summary: "List the rules as the configuration file has them",
-	}, func(context.Context, *struct{}) (*body[WrittenRules], error) { return respond(h.writtenRules()), nil })
+	}, func(context.Context, *struct{}) (*body[WrittenRules], error) { return respond(api.writtenRules()), nil })
 	register(a, operation{
 		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
 		summary: "Add a rule", description: about, status: http.StatusCreated, errors: []int{http.StatusConflict},
 	}, func(ctx context.Context, in *addRuleInput) (*body[WrittenRule], error) {
 		rule.mu.Lock()
 		defer rule.mu.Unlock()
-		return h.changeRule(ctx, RuleChange{Text: in.Body.Text, Enabled: in.Body.Enabled})
+		return api.changeRule(ctx, RuleChange{Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
 		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
 		summary: "Change a rule, or switch it on or off", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
 	}, func(ctx context.Context, in *changeRuleInput) (*body[WrittenRule], error) {
-		return h.changeRule(ctx, RuleChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
+		return api.changeRule(ctx, RuleChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
 		id: "deleteRule", method: http.MethodDelete, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
 		summary: "Delete a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
 	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
-		_, err := h.changeRule(ctx, RuleChange{Name: in.Name, Delete: true})
+		_, err := api.changeRule(ctx, RuleChange{Name: in.Name, Delete: true})
 		return nil, err
 	})
 }
 
 const noRuleFile = "this server does not take its rules from a file"
 
-func (h *Handler) writtenRules() WrittenRules {
-	if h.options.RuleFile == nil {
+func (api *ruleAPI) writtenRules() WrittenRules {
+	if api.ruleFile == nil {
 		return WrittenRules{ReadOnly: noRuleFile, Rules: []WrittenRule{}}
 	}
-	all := h.options.RuleFile.Read()
+	all := api.ruleFile.Read()
 	all.Rules = append([]WrittenRule{}, all.Rules...)
 	for i := range all.Rules {
 		version, _ := versionOf(all.Rules[i].Text) // strings always encode
@@ -119,8 +119,8 @@ func (h *Handler) writtenRules() WrittenRules {
 }
 
 // writtenRule returns the rule with the given name, or nil.
-func (h *Handler) writtenRule(name string) *WrittenRule {
-	for _, r := range h.writtenRules().Rules {
+func (api *ruleAPI) writtenRule(name string) *WrittenRule {
+	for _, r := range api.writtenRules().Rules {
 		if r.Name == name {
 			return &r
 		}
@@ -129,14 +129,14 @@ func (h *Handler) writtenRule(name string) *WrittenRule {
 }
 
 // changeRule applies a change, and adds the old and the new text to the audit log.
-func (h *Handler) changeRule(ctx context.Context, c RuleChange) (*body[WrittenRule], error) {
-	if h.options.RuleFile == nil {
+func (api *ruleAPI) changeRule(ctx context.Context, c RuleChange) (*body[WrittenRule], error) {
+	if api.ruleFile == nil {
 		return nil, huma.Error409Conflict(noRuleFile)
 	}
-	if before := h.writtenRule(c.Name); before != nil {
+	if before := api.writtenRule(c.Name); before != nil {
 		addAudit(ctx, slog.String("before", before.Text))
 	}
-	name, err := h.options.RuleFile.Change(c)
+	name, err := api.ruleFile.Change(c)
 	switch {
 	case errors.Is(err, ErrNoRule):
 		return nil, huma.Error404NotFound(err.Error())
@@ -147,7 +147,7 @@ func (h *Handler) changeRule(ctx context.Context, c RuleChange) (*body[WrittenRu
 	case c.Delete:
 		return nil, nil
 	}
-	after := h.writtenRule(name)
+	after := api.writtenRule(name)
 	if after == nil {
 		return nil, huma.Error409Conflict("somebody has changed the file at the same moment: read it again")
 	}

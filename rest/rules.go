@@ -161,13 +161,24 @@ type ruleOutcomes struct {
 
 type ruleTrial struct{ Body RuleMessage }
 
-func (h *Handler) ruleOperations(a huma.API) {
+// ruleAPI implements the operations for the rule engine.
+type ruleAPI struct {
+	rules    Rules
+	ruleFile RuleFile
+}
+
+func (api *ruleAPI) register(a huma.API) {
+	api.ruleOperations(a)
+	api.ruleFileOperations(a)
+}
+
+func (api *ruleAPI) ruleOperations(a huma.API) {
 	register(a, operation{
 		id: "listRules", method: http.MethodGet, path: "/rules", scope: ScopeAdmin, tag: "rules", summary: "List rules, with some of the last messages and why they passed or not",
 	}, func(context.Context, *struct{}) (*body[ruleList], error) {
 		list := ruleList{Rules: []Rule{}}
-		if h.options.Rules != nil {
-			list.Rules = append(list.Rules, h.options.Rules.List()...)
+		if api.rules != nil {
+			list.Rules = append(list.Rules, api.rules.List()...)
 		}
 		return respond(list), nil
 	})
@@ -177,8 +188,8 @@ func (h *Handler) ruleOperations(a huma.API) {
 		description: "Nothing is published. State that a rule keeps from earlier messages is ignored.",
 	}, func(_ context.Context, in *ruleTrial) (*body[ruleOutcomes], error) {
 		all := ruleOutcomes{Outcomes: []RuleOutcome{}}
-		if h.options.Rules != nil {
-			all.Outcomes = append(all.Outcomes, h.options.Rules.Try(in.Body)...)
+		if api.rules != nil {
+			all.Outcomes = append(all.Outcomes, api.rules.Try(in.Body)...)
 		}
 		return respond(all), nil
 	})
@@ -188,7 +199,7 @@ func (h *Handler) ruleOperations(a huma.API) {
 		description: "Nothing is published. Mistakes in the rule are part of the answer.",
 	}, func(ctx context.Context, in *struct{ Body RuleTrial }) (*body[RuleTrialResult], error) {
 		result := RuleTrialResult{Mistakes: []RuleMistake{}, Outcomes: []RuleOutcome{}}
-		if rules, ok := h.options.Rules.(RuleTrier); ok {
+		if rules, ok := api.rules.(RuleTrier); ok {
 			came := rules.Trial(ctx, in.Body)
 			result.Mistakes, result.Outcomes = append(result.Mistakes, came.Mistakes...), append(result.Outcomes, came.Outcomes...)
 		} else {

@@ -40,13 +40,13 @@ type sourceList struct {
 	Sources []Source `json:"sources" nullable:"false" doc:"In the order of the configuration."`
 }
 
-func (h *Handler) sourceOperations(a huma.API) {
+func (api *bridgeAPI) sourceOperations(a huma.API) {
 	register(a, operation{
 		id: "listSources", method: http.MethodGet, path: "/sources", scope: ScopeInspect, tag: "bridges", summary: "List sources, which take messages from other systems",
 	}, func(ctx context.Context, _ *struct{}) (*body[sourceList], error) {
 		list := sourceList{Sources: []Source{}}
-		if h.options.Sources != nil {
-			list.Sources = append(list.Sources, h.options.Sources.List()...)
+		if api.sources != nil {
+			list.Sources = append(list.Sources, api.sources.List()...)
 		}
 		if !identityOf(ctx).may(ScopeRead) {
 			for i := range list.Sources {

@@ -116,15 +116,22 @@ type seriesInput struct {
 	Since      time.Time `query:"since" doc:"Only points after this time."`
 }
 
-func (h *Handler) statsOperations(a huma.API) {
+// statsAPI implements the operations for statistics.
+type statsAPI struct {
+	server   *mqtt.Server
+	recorder *recorder.Recorder
+	members  *memberSet
+}
+
+func (api *statsAPI) register(a huma.API) {
 	register(a, operation{
 		id: "getStats", method: http.MethodGet, path: "/stats", scope: ScopeInspect, tag: "stats", summary: "Get the current statistics",
 	}, func(ctx context.Context, in *statsInput) (*body[statsView], error) {
-		v := viewStats(h.server.Stats())
-		v.BudgetBytes = h.server.Options().MemoryBudget
+		v := viewStats(api.server.Stats())
+		v.BudgetBytes = api.server.Options().MemoryBudget
 		if in.AllMembers {
-			if peers := h.peerNames(ctx); len(peers) > 0 {
-				h.addPeerStats(ctx, &v, peers)
+			if peers := api.members.peers(ctx); len(peers) > 0 {
+				api.addPeerStats(ctx, &v, peers)
 			}
 		}
 		return respond(v), nil
@@ -136,6 +143,6 @@ func (h *Handler) statsOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		return respond(seriesView{ResolutionSeconds: int(every / time.Second), Points: h.recorder.Series(every, in.Since)}), nil
+		return respond(seriesView{ResolutionSeconds: int(every / time.Second), Points: api.recorder.Series(every, in.Since)}), nil
 	})
 }

@@ -31,13 +31,13 @@ type StoreState struct {
 	DiskTotalBytes int64  `json:"disk_total_bytes,omitzero" doc:"The size of that disk."`
 }
 
-func (h *Handler) storeOperations(a huma.API) {
+func (api *nodeAPI) storeOperations(a huma.API) {
 	register(a, operation{
 		id: "getStore", method: http.MethodGet, path: "/store", scope: ScopeInspect, tag: "node", summary: "Get the state of the store",
 	}, func(context.Context, *struct{}) (*body[StoreState], error) {
-		if h.options.Store == nil {
+		if api.options.Store == nil {
 			return respond(StoreState{Engine: "none"}), nil
 		}
-		return respond(h.options.Store()), nil
+		return respond(api.options.Store()), nil
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -85,16 +87,39 @@ type eventsInput struct {
 	Event    []string `query:"event" maxItems:"5" enum:"connected,disconnected,subscribed,unsubscribed,session_expired" nullable:"false" doc:"Only these events, separated by commas."`
 }
 
-func (h *Handler) streamOperations(a huma.API) {
+// streamAPI implements the operations for streams of events, messages and traces, and the test client.
+type streamAPI struct {
+	server   *mqtt.Server
+	log      *slog.Logger
+	keys     *Keys
+	payloads Payloads
+	explain  explainer
+	connect  func(context.Context) (net.Conn, error)
+	events   *clientEvents
+	members  *memberSet
+	auditor  *auditor
+	done     <-chan struct{} // closed when the Handler closes
+
+	open      atomic.Int64 // open streams
+	traces    atomic.Int64 // open streams that are traces
+	streamIDs atomic.Uint32
+}
+
+func (api *streamAPI) register(a huma.API) {
+	api.streamOperations(a)
+	api.traceOperations(a)
+}
+
+func (api *streamAPI) streamOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "streamEvents", method: http.MethodGet, path: "/events", scope: ScopeInspect, tag: "streams",
 		summary:     "Watch clients come and go",
 		description: streamDescription + " It covers all members that share the load; an event \"partial\" names a member whose events are missing until it is back, and the reason.",
-	}, typeSchema[clientEvent](a), h.streamEvents)
+	}, typeSchema[clientEvent](a), api.streamEvents)
 	registerStream(a, operation{
 		id: "streamMessages", method: http.MethodGet, path: "/messages", scope: ScopeRead, tag: "streams",
 		summary: "Watch messages", description: streamDescription + " Where several members share the load it has the messages of all, but only its own $SYS topics.",
-	}, typeSchema[receivedView](a), h.streamMessages)
+	}, typeSchema[receivedView](a), api.streamMessages)
 }
 
 const streamDescription = "A stream of Server-Sent Events whose data is JSON. It begins with an event \"ready\", from which on nothing is " +
@@ -115,14 +140,14 @@ func registerStream[I any](a huma.API, op operation, data *huma.Schema, f func(c
 	huma.Register(a, described, f)
 }
 
-func (h *Handler) streamEvents(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
-	own := h.memberName()
-	return h.stream(func(f *feed) (stop func(), err error) {
-		h.events.join(f)
-		stopPeers := h.relayPeerEvents(ctx, in, f)
+func (api *streamAPI) streamEvents(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
+	own := api.members.name()
+	return api.stream(func(f *feed) (stop func(), err error) {
+		api.events.join(f)
+		stopPeers := api.relayPeerEvents(ctx, in, f)
 		return func() {
 			stopPeers()
-			h.events.leave(f)
+			api.events.leave(f)
 		}, nil
 	}, nil, func(e *feedEvent) bool {
 		life, ok := e.data.(clientEvent)
@@ -134,31 +159,31 @@ func (h *Handler) streamEvents(ctx context.Context, in *eventsInput) (*huma.Stre
 	})
 }
 
-func (h *Handler) streamMessages(_ context.Context, in *messagesInput) (*huma.StreamResponse, error) {
-	if _, err := h.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, Limit: 1}); err != nil {
+func (api *streamAPI) streamMessages(_ context.Context, in *messagesInput) (*huma.StreamResponse, error) {
+	if _, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, Limit: 1}); err != nil {
 		return nil, huma.Error422UnprocessableEntity(fmt.Sprintf("filter %q: %v", in.Filter, err))
 	}
 	limit := &messageLimiter{perSecond: in.Most}
 	begin := func(f *feed) (stop func(), err error) {
-		id := int(h.streamIDs.Add(1)) + 1<<30 // above the IDs that an embedding application uses
-		err = h.server.Subscribe(in.Filter, id, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
+		id := int(api.streamIDs.Add(1)) + 1<<30 // above the IDs that an embedding application uses
+		err = api.server.Subscribe(in.Filter, id, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
 			if pk.Retain || f.stopped.Load() { // retained messages are sent below, at the reader's pace
 				return
 			}
-			if h.options.Payloads != nil {
-				h.options.Payloads.Witness(pk.Topic, pk.Payload)
+			if api.payloads != nil {
+				api.payloads.Witness(pk.Topic, pk.Payload)
 			}
 			if skipped, wanted := limit.allow(time.Now()); wanted {
-				f.offer("message", receivedView{MessageView: viewMessage(pk.Clone()), Skipped: skipped, DecodeAt: h.decodeTime(pk.Topic)}, 256+len(pk.Topic)+2*len(pk.Payload))
+				f.offer("message", receivedView{MessageView: viewMessage(pk.Clone()), Skipped: skipped, DecodeAt: api.decodeTime(pk.Topic)}, 256+len(pk.Topic)+2*len(pk.Payload))
 			}
 		})
-		return func() { _ = h.server.Unsubscribe(in.Filter, id) }, err // it never fails
+		return func() { _ = api.server.Unsubscribe(in.Filter, id) }, err // it never fails
 	}
 	var first func(*eventWriter) error
 	if in.Retained {
-		first = func(w *eventWriter) error { return h.sendRetained(w, in.Filter) }
+		first = func(w *eventWriter) error { return api.sendRetained(w, in.Filter) }
 	}
-	return h.stream(begin, first, nil)
+	return api.stream(begin, first, nil)
 }
 
 // messageLimiter allows a fixed number of messages per second.
@@ -190,9 +215,9 @@ func (l *messageLimiter) allow(now time.Time) (skipped int, wanted bool) {
 	return skipped, true
 }
 
-func (h *Handler) sendRetained(w *eventWriter, filter string) error {
+func (api *streamAPI) sendRetained(w *eventWriter, filter string) error {
 	var failed error
-	err := h.server.EachRetained(filter, func(m mqtt.RetainedMessage) bool {
+	err := api.server.EachRetained(filter, func(m mqtt.RetainedMessage) bool {
 		if failed = w.event("message", viewRetained(m)); failed == nil && w.buf.Len() > 32<<10 {
 			failed = w.flush()
 		}
@@ -207,29 +232,29 @@ func (h *Handler) sendRetained(w *eventWriter, filter string) error {
 // stream responds with the events that begin routes into a feed, until the reader disconnects or falls
 // behind, or the handler closes. If first is not nil, it writes before the feed is read. If wanted is not
 // nil, it filters the events.
-func (h *Handler) stream(begin func(*feed) (stop func(), err error), first func(*eventWriter) error, wanted func(*feedEvent) bool) (*huma.StreamResponse, error) {
-	if h.streams.Add(1) > maximumStreams {
-		h.streams.Add(-1)
+func (api *streamAPI) stream(begin func(*feed) (stop func(), err error), first func(*eventWriter) error, wanted func(*feedEvent) bool) (*huma.StreamResponse, error) {
+	if api.open.Add(1) > maximumStreams {
+		api.open.Add(-1)
 		return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("there are %d streams already", maximumStreams))
 	}
 	f := newFeed()
 	stop, err := begin(f)
 	if err != nil {
-		h.streams.Add(-1)
+		api.open.Add(-1)
 		return nil, problemOf(err)
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
-		defer h.streams.Add(-1)
+		defer api.open.Add(-1)
 		defer stop()
 		_, rw := humago.Unwrap(ctx)
 		rw.Header().Set("Content-Type", "text/event-stream")
 		rw.Header().Set("X-Accel-Buffering", "no") // nginx would buffer the stream: ngx_http_proxy_module, proxy_buffering
 		w := &eventWriter{w: rw, control: http.NewResponseController(rw)}
-		h.serveFeed(ctx.Context(), w, f, first, wanted)
+		api.serveFeed(ctx.Context(), w, f, first, wanted)
 	}}, nil
 }
 
-func (h *Handler) serveFeed(ctx context.Context, w *eventWriter, f *feed, first func(*eventWriter) error, wanted func(*feedEvent) bool) {
+func (api *streamAPI) serveFeed(ctx context.Context, w *eventWriter, f *feed, first func(*eventWriter) error, wanted func(*feedEvent) bool) {
 	if w.event("ready", struct{}{}) != nil || w.flush() != nil {
 		return
 	}
@@ -242,14 +267,14 @@ func (h *Handler) serveFeed(ctx context.Context, w *eventWriter, f *feed, first 
 		select {
 		case <-ctx.Done():
 			return
-		case <-h.done:
+		case <-api.done:
 			w.cut("the server is shutting down")
 			return
 		case <-f.done:
 			w.cut(f.reason)
 			return
 		case <-beat.C:
-			if !h.options.Keys.stillValid(identityOf(ctx)) {
+			if !api.keys.stillValid(identityOf(ctx)) {
 				w.cut(errKeyInvalid.Error())
 				return
 			}
@@ -304,4 +329,12 @@ func (w *eventWriter) flush() error {
 func (w *eventWriter) cut(reason string) {
 	_ = w.event("cut", map[string]string{"reason": reason}) // a map of strings always encodes
 	_ = w.flush()                                           // the stream closes either way
+}
+
+// decodeTime returns receivedView.DecodeAt for a message that is published now.
+func (api *streamAPI) decodeTime(topic string) time.Time {
+	if timed, ok := api.payloads.(timedPayloads); ok {
+		return timed.DecodeTime(topic)
+	}
+	return time.Time{}
 }

@@ -149,17 +149,17 @@ func TestStreamsEndWithTheHandler(t *testing.T) {
 func TestTooManyStreams(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
-	a.handler.streams.Store(maximumStreams)
+	a.handler.streams.open.Store(maximumStreams)
 	if status, text := a.text("GET", "/api/v1/events", ""); status != 503 {
 		t.Errorf("%d %s", status, text)
 	}
 	if status, text := a.text("GET", "/api/v1/trace?client_id=c", ""); status != 503 {
 		t.Errorf("a trace: %d %s", status, text)
 	}
-	if n := a.handler.streams.Load(); n != maximumStreams {
+	if n := a.handler.streams.open.Load(); n != maximumStreams {
 		t.Errorf("%d streams are counted", n)
 	}
-	if n := a.handler.traces.Load(); n != 0 {
+	if n := a.handler.streams.traces.Load(); n != 0 {
 		t.Errorf("%d traces are counted", n)
 	}
 }
@@ -396,7 +396,7 @@ func TestTrace(t *testing.T) {
 		t.Errorf("%q %s", name, data)
 	}
 	a.awaitNoTraces(t)
-	a.handler.traces.Store(maximumTraces)
+	a.handler.streams.traces.Store(maximumTraces)
 	if got, _ := a.text("GET", "/api/v1/trace?client_id=c", ""); got != 503 {
 		t.Errorf("too many traces: %d", got)
 	}
@@ -405,7 +405,7 @@ func TestTrace(t *testing.T) {
 // awaitNoTraces waits until the traces whose streams have ended are over.
 func (a *testAPI) awaitNoTraces(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(mqtttest.Patience); a.handler.traces.Load() != 0; runtime.Gosched() {
+	for end := time.Now().Add(mqtttest.Patience); a.handler.streams.traces.Load() != 0; runtime.Gosched() {
 		if time.Now().After(end) {
 			t.Fatal("traces that ended are still there")
 		}

@@ -95,35 +95,35 @@ type filterResults struct {
 	Results []filterResult `json:"results" nullable:"false"`
 }
 
-func (h *Handler) subscriptionOperations(a huma.API) {
+func (api *clientAPI) subscriptionOperations(a huma.API) {
 	register(a, operation{
 		id: "listSubscriptions", method: http.MethodGet, path: "/subscriptions", scope: ScopeInspect, tag: "subscriptions",
 		summary: "List subscriptions", description: "Select by client_id, by topic, by both, or by filter.",
 		errors: []int{http.StatusServiceUnavailable},
-	}, h.listSubscriptions)
+	}, api.listSubscriptions)
 	register(a, operation{
 		id: "subscribeClient", method: http.MethodPost, path: "/clients/{client_id}/subscribe", scope: ScopeAdmin, tag: "subscriptions",
 		summary:     "Subscribe on behalf of a client",
 		description: "The client need not be connected. Access rules apply as if it had subscribed itself.",
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
-	}, h.subscribeClient)
+	}, api.subscribeClient)
 	register(a, operation{
 		id: "unsubscribeClient", method: http.MethodPost, path: "/clients/{client_id}/unsubscribe", scope: ScopeAdmin, tag: "subscriptions",
 		summary: "Unsubscribe on behalf of a client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
-	}, h.unsubscribeClient)
+	}, api.unsubscribeClient)
 }
 
-func (h *Handler) listSubscriptions(ctx context.Context, in *listSubscriptionsInput) (*body[subscriptionPage], error) {
+func (api *clientAPI) listSubscriptions(ctx context.Context, in *listSubscriptionsInput) (*body[subscriptionPage], error) {
 	if in.AllMembers {
-		if peers := h.peerNames(ctx); len(peers) > 0 {
-			return h.listSubscriptionsOfAll(ctx, in, peers)
+		if peers := api.members.peers(ctx); len(peers) > 0 {
+			return api.listSubscriptionsOfAll(ctx, in, peers)
 		}
 	}
 	q := mqtt.SubscriptionQuery{After: in.Cursor, Limit: in.Limit, ClientID: in.ClientID, Filter: in.Filter, Topic: in.Topic, Search: in.Search}
 	if in.Sort == "at" {
 		q.Order = mqtt.SubscriptionsByTime
 	}
-	page, err := h.scans.Subscriptions(ctx, q)
+	page, err := api.scans.Subscriptions(ctx, q)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -133,12 +133,12 @@ func (h *Handler) listSubscriptions(ctx context.Context, in *listSubscriptionsIn
 	}
 	for i := range page.Subscriptions {
 		out.Subscriptions[i] = viewSubscription(&page.Subscriptions[i])
-		out.Subscriptions[i].Member = h.memberName()
+		out.Subscriptions[i].Member = api.members.name()
 	}
 	return respond(out), nil
 }
 
-func (h *Handler) subscribeClient(ctx context.Context, in *subscribeInput) (*body[filterResults], error) {
+func (api *clientAPI) subscribeClient(ctx context.Context, in *subscribeInput) (*body[filterResults], error) {
 	subs := make([]packets.Subscription, len(in.Body.Subscriptions))
 	filters := make([]string, len(subs))
 	for i, w := range in.Body.Subscriptions {
@@ -149,18 +149,18 @@ func (h *Handler) subscribeClient(ctx context.Context, in *subscribeInput) (*bod
 		}
 	}
 	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", filters))
-	codes, err := h.server.SubscribeClient(in.ClientID, subs, in.Body.SubscriptionID)
+	codes, err := api.server.SubscribeClient(in.ClientID, subs, in.Body.SubscriptionID)
 	if err != nil {
-		return nil, h.problemOfClient(ctx, in.ClientID, err)
+		return nil, api.problemOfClient(ctx, in.ClientID, err)
 	}
 	return respond(results(filters, codes, grantedText)), nil
 }
 
-func (h *Handler) unsubscribeClient(ctx context.Context, in *unsubscribeInput) (*body[filterResults], error) {
+func (api *clientAPI) unsubscribeClient(ctx context.Context, in *unsubscribeInput) (*body[filterResults], error) {
 	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", in.Body.Filters))
-	codes, err := h.server.UnsubscribeClient(in.ClientID, in.Body.Filters)
+	codes, err := api.server.UnsubscribeClient(in.ClientID, in.Body.Filters)
 	if err != nil {
-		return nil, h.problemOfClient(ctx, in.ClientID, err)
+		return nil, api.problemOfClient(ctx, in.ClientID, err)
 	}
 	return respond(results(in.Body.Filters, codes, packets.Code.String)), nil
 }

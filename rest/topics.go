@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
 // levelView is one level of the topic tree.
@@ -32,28 +33,43 @@ type listTopicsInput struct {
 	Prefix string `query:"prefix" maxLength:"65535" doc:"The prefix of the levels, with its trailing slash; missing for the top level." example:"home/"`
 }
 
-func (h *Handler) topicOperations(a huma.API) {
+// trafficAPI implements the operations for the topic tree and live traffic.
+type trafficAPI struct {
+	server  *mqtt.Server
+	traffic *traffic.Monitor
+	members *memberSet
+}
+
+func (api *trafficAPI) register(a huma.API) {
+	api.topicOperations(a)
+	api.watchOperations(a)
+	api.busiestOperations(a)
+	api.valueOperations(a)
+	api.busiestClientOperations(a)
+}
+
+func (api *trafficAPI) topicOperations(a huma.API) {
 	register(a, operation{
 		id: "listTopics", method: http.MethodGet, path: "/topics", scope: ScopeInspect, tag: "topics",
 		summary:     "List one level of topics",
 		description: "The tree formed by the filters of subscriptions and the topics of retained messages, one level at a time.",
 	}, func(_ context.Context, in *listTopicsInput) (*body[levelPage], error) {
-		page, err := h.server.TopicLevels(mqtt.TopicQuery{Prefix: in.Prefix, After: in.Cursor, Limit: in.Limit})
+		page, err := api.server.TopicLevels(mqtt.TopicQuery{Prefix: in.Prefix, After: in.Cursor, Limit: in.Limit})
 		if err != nil {
 			return nil, problemOf(err)
 		}
 		out := levelPage{Levels: make([]levelView, len(page.Levels)), Next: page.Next}
 		for i, l := range page.Levels {
-			out.Levels[i] = h.viewLevel(&l)
+			out.Levels[i] = api.viewLevel(&l)
 		}
 		return respond(out), nil
 	})
 }
 
-func (h *Handler) viewLevel(l *mqtt.TopicLevel) levelView {
+func (api *trafficAPI) viewLevel(l *mqtt.TopicLevel) levelView {
 	v := levelView{Name: l.Name, Path: l.Path, Subscriptions: l.Subscriptions, Retained: l.Retained, More: l.More}
 	for _, filter := range []string{l.Path + "/#", l.Path} {
-		if r, watched := h.traffic.Rates(filter); watched {
+		if r, watched := api.traffic.Rates(filter); watched {
 			v.ReceivedRate, v.RoutedRate = &r.Received, &r.Routed
 			break
 		}

@@ -70,18 +70,18 @@ type trace struct {
 // ID names the hook.
 func (*trace) ID() string { return "trace" }
 
-func (h *Handler) traceOperations(a huma.API) {
+func (api *streamAPI) traceOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "trace", method: http.MethodGet, path: "/trace", scope: ScopeInspect, tag: "why",
 		summary: "Watch every packet and decision about a client or topic",
 		description: streamDescription + " Select by client, user, address or topic; all that are given must fit. A trace by topic alone looks at every message and slows the broker while it runs; there are four at most." +
 			" It covers all members that share the load; an event \"partial\" names a member whose steps are missing, and the reason.",
-	}, typeSchema[traceStep](a), h.streamTrace)
+	}, typeSchema[traceStep](a), api.streamTrace)
 }
 
 var errTooManyTraces = fmt.Errorf("there are %d traces already", maximumTraces)
 
-func (h *Handler) streamTrace(ctx context.Context, in *traceInput) (*huma.StreamResponse, error) {
+func (api *streamAPI) streamTrace(ctx context.Context, in *traceInput) (*huma.StreamResponse, error) {
 	switch {
 	case in.ClientID == "" && in.Username == "" && in.IP == "" && in.Topic == "":
 		return nil, huma.Error422UnprocessableEntity("say what to trace: client_id, username, ip or topic")
@@ -90,28 +90,28 @@ func (h *Handler) streamTrace(ctx context.Context, in *traceInput) (*huma.Stream
 	case in.Payload && !identityOf(ctx).may(ScopeAdmin):
 		return nil, huma.Error403Forbidden("payloads: " + missingScope(ScopeAdmin))
 	}
-	h.log.Info("trace", "who", identityOf(ctx).name, "client_id", in.ClientID, "username", in.Username, "ip", in.IP, "topic", in.Topic, "payload", in.Payload)
+	api.log.Info("trace", "who", identityOf(ctx).name, "client_id", in.ClientID, "username", in.Username, "ip", in.IP, "topic", in.Topic, "payload", in.Payload)
 	addAudit(ctx, slog.String("client_id", in.ClientID))
 	begin := func(f *feed) (stop func(), err error) {
-		if h.traces.Add(1) > maximumTraces {
-			h.traces.Add(-1)
+		if api.traces.Add(1) > maximumTraces {
+			api.traces.Add(-1)
 			return nil, errTooManyTraces
 		}
-		t := &trace{server: h.server, explain: h.options.Explain, member: h.memberName(), in: in, feed: f}
-		if err := h.server.AddHook(t, nil); err != nil {
-			h.traces.Add(-1)
+		t := &trace{server: api.server, explain: api.explain, member: api.members.name(), in: in, feed: f}
+		if err := api.server.AddHook(t, nil); err != nil {
+			api.traces.Add(-1)
 			return nil, err
 		}
-		stopPeers := h.tracePeers(ctx, t)
+		stopPeers := api.tracePeers(ctx, t)
 		timer := time.AfterFunc(time.Duration(in.Seconds)*time.Second, func() { f.stop(traceIsOver) })
 		return func() {
 			timer.Stop()
 			stopPeers()
-			_ = h.server.RemoveHook(t) // a closed server has already removed it
-			h.traces.Add(-1)
+			_ = api.server.RemoveHook(t) // a closed server has already removed it
+			api.traces.Add(-1)
 		}, nil
 	}
-	return h.stream(begin, nil, nil)
+	return api.stream(begin, nil, nil)
 }
 
 // OnlyFor reports whether the trace covers a client.
@@ -217,11 +217,11 @@ func (s *traceStep) acknowledges(id uint16, code packets.Code) {
 }
 
 func codesText(codes []packets.Code) string {
-	texts := make([]string, len(codes))
+	names := make([]string, len(codes))
 	for i, code := range codes {
-		texts[i] = grantedText(code)
+		names[i] = grantedText(code)
 	}
-	return strings.Join(texts, ", ")
+	return strings.Join(names, ", ")
 }
 
 // OnPacketRead reports what a client sent.

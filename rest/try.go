@@ -56,7 +56,7 @@ type tryMessage struct {
 
 // testClient is an MQTT client that a browser controls through a WebSocket.
 type testClient struct {
-	handler *Handler
+	api     *streamAPI
 	request *http.Request
 	who     *identity
 	conn    net.Conn
@@ -69,26 +69,26 @@ type testClient struct {
 
 // serveTry runs an MQTT 5.0 test client for as long as its WebSocket is open. The browser controls it with
 // JSON messages.
-func (h *Handler) serveTry(w http.ResponseWriter, r *http.Request) {
+func (api *streamAPI) serveTry(w http.ResponseWriter, r *http.Request) {
 	who := identityOf(r.Context())
 	switch {
-	case h.options.Connect == nil:
-		h.writeError(w, r, &httpError{http.StatusNotImplemented, "this server has no connection for it"})
+	case api.connect == nil:
+		writeError(w, r, &httpError{http.StatusNotImplemented, "this server has no connection for it"})
 		return
 	case !who.may(ScopeRead) && !who.may(ScopePublish):
-		h.writeError(w, r, &httpError{http.StatusForbidden, missingScope(ScopeRead) + " or " + string(ScopePublish)})
+		writeError(w, r, &httpError{http.StatusForbidden, missingScope(ScopeRead) + " or " + string(ScopePublish)})
 		return
 	case !isSameOrigin(r):
-		h.writeError(w, r, &httpError{http.StatusForbidden, "a WebSocket that a page of another site opens is refused; a proxy must pass on the Host header"})
+		writeError(w, r, &httpError{http.StatusForbidden, "a WebSocket that a page of another site opens is refused; a proxy must pass on the Host header"})
 		return
 	case !strings.EqualFold(r.Header.Get("Upgrade"), "websocket"):
 		w.Header().Set("Upgrade", "websocket")
-		h.writeError(w, r, &httpError{http.StatusUpgradeRequired, "this is a WebSocket"})
+		writeError(w, r, &httpError{http.StatusUpgradeRequired, "this is a WebSocket"})
 		return
 	}
-	defer h.streams.Add(-1)
-	if h.streams.Add(1) > maximumStreams {
-		h.writeError(w, r, &httpError{http.StatusServiceUnavailable, fmt.Sprintf("there are %d streams already", maximumStreams)})
+	defer api.open.Add(-1)
+	if api.open.Add(1) > maximumStreams {
+		writeError(w, r, &httpError{http.StatusServiceUnavailable, fmt.Sprintf("there are %d streams already", maximumStreams)})
 		return
 	}
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
@@ -96,9 +96,9 @@ func (h *Handler) serveTry(w http.ResponseWriter, r *http.Request) {
 		return // UpgradeHTTP has sent the error
 	}
 	defer conn.Close()
-	t := &testClient{handler: h, request: r, who: who, conn: conn, limit: messageLimiter{perSecond: tryMessagesPerSecond}}
+	t := &testClient{api: api, request: r, who: who, conn: conn, limit: messageLimiter{perSecond: tryMessagesPerSecond}}
 	if err := t.run(r.Context()); err != nil && !errors.Is(err, io.EOF) {
-		h.log.Debug("a try ended", "who", who.name, "err", err)
+		api.log.Debug("a try ended", "who", who.name, "err", err)
 	}
 }
 
@@ -115,7 +115,7 @@ func isSameOrigin(r *http.Request) bool {
 
 // run handles requests until the browser or the broker disconnects, or ctx is done.
 func (t *testClient) run(ctx context.Context) error {
-	server := t.handler.server
+	server := t.api.server
 	t.guard.clientID, t.guard.prefixes = TryPrefix+rand.Text()[:12], server.Prefixes()
 	if !t.who.may(ScopeAdmin) {
 		if err := server.AddHook(&t.guard, nil); err != nil {
@@ -123,7 +123,7 @@ func (t *testClient) run(ctx context.Context) error {
 		}
 		defer func() { _ = server.RemoveHook(&t.guard) }() // a closed server has already removed it
 	}
-	conn, err := t.handler.options.Connect(ctx)
+	conn, err := t.api.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (t *testClient) run(ctx context.Context) error {
 		if err := json.Unmarshal(text, &request); err != nil {
 			return fmt.Errorf("request: %w", err)
 		}
-		if !t.handler.options.Keys.stillValid(t.who) {
+		if !t.api.keys.stillValid(t.who) {
 			return errKeyInvalid
 		}
 		if err := t.send(t.handle(ctx, &request)); err != nil {
@@ -166,12 +166,12 @@ func (t *testClient) watch(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.handler.done:
+		case <-t.api.done:
 			return
 		case <-t.client.Done():
 			return
 		case <-beat.C:
-			if _, err := t.Write(ws.CompiledPing); err != nil || !t.handler.options.Keys.stillValid(t.who) {
+			if _, err := t.Write(ws.CompiledPing); err != nil || !t.api.keys.stillValid(t.who) {
 				return
 			}
 		}
@@ -276,7 +276,7 @@ func (t *testClient) publish(ctx context.Context, m *MessageView) (err error) {
 			status = http.StatusUnprocessableEntity
 		}
 		rec := &auditRecord{attrs: []slog.Attr{slog.String("operation", "try"), slog.String("topic", m.Topic)}}
-		t.handler.audit(t.request, rec, t.who, status, began)
+		t.api.auditor.logChange(t.request, rec, t.who, status, began)
 	}()
 	if !t.who.may(ScopePublish) {
 		return errors.New(missingScope(ScopePublish))

@@ -151,7 +151,7 @@ func TestStreamEndsWithKey(t *testing.T) {
 	t.Parallel()
 	endsWithKey(t, func(ctx context.Context, t *testing.T, h *Handler) {
 		r := httptest.NewRecorder()
-		h.serveFeed(ctx, &eventWriter{w: r, control: http.NewResponseController(r)}, newFeed(), nil, nil)
+		h.streams.serveFeed(ctx, &eventWriter{w: r, control: http.NewResponseController(r)}, newFeed(), nil, nil)
 		if text := r.Body.String(); !strings.Contains(text, errKeyInvalid.Error()) {
 			t.Errorf("the last event does not say why: %s", text)
 		}
@@ -165,7 +165,7 @@ func TestTryEndsWithKey(t *testing.T) {
 		browser, conn := net.Pipe()
 		var running sync.WaitGroup
 		running.Go(func() {
-			_ = (&testClient{handler: h, who: identityOf(ctx), conn: conn}).run(ctx) // it ends with an error
+			_ = (&testClient{api: h.streams, who: identityOf(ctx), conn: conn}).run(ctx) // it ends with an error
 		})
 		defer running.Wait()
 		last := time.Now()

@@ -68,11 +68,16 @@ const (
 	minimumPasswordLength = 8
 )
 
-func (h *Handler) userOperations(a huma.API) {
+// userAPI implements the operations for the password file.
+type userAPI struct {
+	userFile UserFile
+}
+
+func (api *userAPI) register(a huma.API) {
 	failures := []int{http.StatusNotImplemented}
 	missing := []int{http.StatusNotImplemented, http.StatusNotFound}
 	user := &editable{version: func(ctx huma.Context) (string, error) {
-		found, err := h.user(ctx.Param("username"))
+		found, err := api.user(ctx.Param("username"))
 		if found == nil {
 			return "", err
 		}
@@ -82,60 +87,60 @@ func (h *Handler) userOperations(a huma.API) {
 		id: "listUsers", method: http.MethodGet, path: "/users", scope: ScopeAdmin, tag: "users",
 		summary: "List the users of the password file", errors: failures,
 	}, func(context.Context, *struct{}) (*body[userList], error) {
-		users, err := h.users()
+		users, err := api.users()
 		return respond(userList{append([]User{}, users...)}), err
 	})
 	register(a, operation{
 		id: "getUser", method: http.MethodGet, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
 		summary: "Get a user", errors: missing, edits: user,
-	}, h.getUser)
+	}, api.getUser)
 	register(a, operation{
 		id: "addUser", method: http.MethodPost, path: "/users", scope: ScopeAdmin, tag: "users",
 		summary: "Add a user", status: http.StatusNoContent, errors: []int{http.StatusNotImplemented, http.StatusConflict},
 	}, func(ctx context.Context, in *addUserInput) (*struct{}, error) {
 		user.mu.Lock()
 		defer user.mu.Unlock()
-		return nil, h.setPassword(ctx, in.Body.Username, in.Body.Password, false)
+		return nil, api.setPassword(ctx, in.Body.Username, in.Body.Password, false)
 	})
 	register(a, operation{
 		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: ScopeAdmin, tag: "users",
 		summary: "Change the password of a user", description: "Connections that logged in with the old password are closed.",
 		status: http.StatusNoContent, errors: missing, edits: user,
 	}, func(ctx context.Context, in *setPasswordInput) (*struct{}, error) {
-		return nil, h.setPassword(ctx, in.Username, in.Body.Password, true)
+		return nil, api.setPassword(ctx, in.Username, in.Body.Password, true)
 	})
 	register(a, operation{
 		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
 		summary:     "Add a user, or change the password of an existing one",
 		description: "Connections that logged in with the old password are closed. Accepts a password of any length: for passwords that people type, use addUser and setPassword.",
 		status:      http.StatusNoContent, errors: failures, edits: user,
-	}, h.setUser)
+	}, api.setUser)
 	register(a, operation{
 		id: "deleteUser", method: http.MethodDelete, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
 		summary: "Delete a user", description: "The user's connections end. Sessions stay, for whoever gets the user name next: deleteClients with username ends them.",
 		errors: missing, edits: user,
-	}, h.deleteUser)
+	}, api.deleteUser)
 }
 
-func (h *Handler) users() ([]User, error) {
-	if h.options.UserFile == nil {
+func (api *userAPI) users() ([]User, error) {
+	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
-	users, err := h.options.UserFile.List()
+	users, err := api.userFile.List()
 	return users, problemOf(err)
 }
 
 // user returns the user with the given name, or nil.
-func (h *Handler) user(name string) (*User, error) {
-	users, err := h.users()
+func (api *userAPI) user(name string) (*User, error) {
+	users, err := api.users()
 	if i := slices.IndexFunc(users, func(u User) bool { return u.Username == name }); i >= 0 && err == nil {
 		return &users[i], nil
 	}
 	return nil, err
 }
 
-func (h *Handler) getUser(_ context.Context, in *UserInput) (*body[User], error) {
-	found, err := h.user(in.Username)
+func (api *userAPI) getUser(_ context.Context, in *UserInput) (*body[User], error) {
+	found, err := api.user(in.Username)
 	if found == nil {
 		return nil, cmp.Or[error](err, huma.Error404NotFound(noSuchUser))
 	}
@@ -144,9 +149,9 @@ func (h *Handler) getUser(_ context.Context, in *UserInput) (*body[User], error)
 
 // setPassword sets a user's password; exists specifies whether the user must already exist or must be new.
 // The length is checked here and not by the schema, whose error would echo the password.
-func (h *Handler) setPassword(ctx context.Context, name, password string, exists bool) error {
+func (api *userAPI) setPassword(ctx context.Context, name, password string, exists bool) error {
 	addAudit(ctx, slog.String("username", name))
-	found, err := h.user(name)
+	found, err := api.user(name)
 	switch {
 	case err != nil:
 		return err
@@ -157,26 +162,26 @@ func (h *Handler) setPassword(ctx context.Context, name, password string, exists
 	case utf8.RuneCountInString(password) < minimumPasswordLength:
 		return huma.Error422UnprocessableEntity(fmt.Sprintf("the password is too short: it needs %d characters or more", minimumPasswordLength))
 	}
-	_, err = h.options.UserFile.Set(name, password)
+	_, err = api.userFile.Set(name, password)
 	return problemOf(err)
 }
 
-func (h *Handler) setUser(ctx context.Context, in *setUserInput) (*struct{}, error) {
+func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*struct{}, error) {
 	addAudit(ctx, slog.String("username", in.Username))
-	if h.options.UserFile == nil {
+	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
-	replaced, err := h.options.UserFile.Set(in.Username, in.Body.Password)
+	replaced, err := api.userFile.Set(in.Username, in.Body.Password)
 	addAudit(ctx, slog.Bool("replaced", replaced))
 	return nil, problemOf(err)
 }
 
-func (h *Handler) deleteUser(ctx context.Context, in *UserInput) (*struct{}, error) {
+func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*struct{}, error) {
 	addAudit(ctx, slog.String("username", in.Username))
-	if h.options.UserFile == nil {
+	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
-	found, err := h.options.UserFile.Delete(in.Username)
+	found, err := api.userFile.Delete(in.Username)
 	if err == nil && !found {
 		return nil, huma.Error404NotFound(noSuchUser)
 	}

@@ -21,29 +21,29 @@ import (
 	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
-// apiVersion is the version of the routes, not of the program.
+// apiVersion is the version of the API, not of the broker.
 const apiVersion = "1.0.0"
 
-// operation is what an operation of /api/v1 is registered with.
+// operation describes an operation of /api/v1.
 type operation struct {
 	id          string
 	method      string
-	path        string // below /api/v1
+	path        string // relative to /api/v1
 	scope       Scope
 	tag         string
 	summary     string
 	description string
-	status      int // of success; 0: 200, or 204 without a body
+	status      int // on success; 0 means 200, or 204 without a body
 	errors      []int
 	// maxBody is in bytes; 0 means 1 MiB.
 	maxBody int64
-	// edits is what it reads or changes, if two people may change that at once.
+	// edits is the resource that the operation reads or changes, if it supports ETag and If-Match.
 	edits *editable
-	// readOnly says that it changes nothing though it is a POST, so that it is not audited.
+	// readOnly marks a POST that changes nothing, so that it is not audited.
 	readOnly bool
 }
 
-// registerV1 registers the operations of /api/v1 and the document that describes them.
+// registerV1 registers the operations of /api/v1 and their OpenAPI document.
 func (h *Handler) registerV1() {
 	c := huma.DefaultConfig("Linnet management API", apiVersion)
 	c.Info.Description = "See and steer a running Linnet broker. Log in by basic auth, or by an API key as bearer token."
@@ -66,39 +66,37 @@ func (h *Handler) registerV1() {
 			return f.Unmarshal(text, v)
 		}}
 	}
-	a := humago.New(h.mux, c)
-	h.api = a
-	h.clientOperations(a)
-	h.connectionLogOperations(a)
-	h.subscriptionOperations(a)
-	h.topicOperations(a)
-	h.watchOperations(a)
-	h.busiestOperations(a)
-	h.valueOperations(a)
-	h.payloadOperations(a)
-	h.retainedOperations(a)
-	h.messageHistoryOperations(a)
-	h.delayedOperations(a)
-	h.publishOperations(a)
-	h.statsOperations(a)
-	h.busiestClientOperations(a)
-	h.nodeOperations(a)
-	h.keyOperations(a)
-	h.changeOperations(a)
-	h.failedLoginOperations(a)
-	h.banOperations(a)
-	h.bridgeOperations(a)
-	h.refusedOperations(a)
-	h.ruleOperations(a)
-	h.sourceOperations(a)
-	h.ruleFileOperations(a)
-	h.clusterOperations(a)
-	h.memberOperations(a)
-	h.userOperations(a)
-	h.accessOperations(a)
-	h.streamOperations(a)
-	h.whyOperations(a)
-	h.traceOperations(a)
+	h.api = humago.New(h.mux, c)
+	for _, group := range h.operationGroups() {
+		group.register(h.api)
+	}
+}
+
+// operationGroup is a set of related operations, with the dependencies that they need.
+type operationGroup interface{ register(huma.API) }
+
+func (h *Handler) operationGroups() []operationGroup {
+	o := &h.options
+	return []operationGroup{
+		&clientAPI{server: o.Server, scans: h.scans, members: h.members},
+		&logAPI{recorder: h.recorder},
+		&statsAPI{server: o.Server, recorder: h.recorder, members: h.members},
+		&trafficAPI{server: o.Server, traffic: h.traffic, members: h.members},
+		&payloadAPI{payloads: o.Payloads},
+		&retainedAPI{server: o.Server, log: h.log},
+		&historyAPI{server: o.Server, payloads: o.Payloads},
+		&delayedAPI{server: o.Server},
+		&publishAPI{server: o.Server},
+		h.node,
+		&keyAPI{keys: o.Keys},
+		&banAPI{bans: o.Bans},
+		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, sources: o.Sources},
+		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
+		&clusterAPI{cluster: o.Cluster, memberState: o.Members, leave: o.Leave},
+		&userAPI{userFile: o.UserFile},
+		&diagnosisAPI{server: o.Server, explain: o.Explain, members: h.members},
+		h.streams,
+	}
 }
 
 // releasedSchemaNames holds the schema names that differ from the name of their Go type.
@@ -128,10 +126,10 @@ func schemaName(t reflect.Type, hint string) string {
 	return strings.TrimSuffix(huma.DefaultSchemaNamer(t, hint), "View")
 }
 
-// largeBodyTimeout is how long a body above the usual size may take to come.
+// largeBodyTimeout is the time allowed for receiving a body if the size limit is raised.
 const largeBodyTimeout = 5 * time.Minute
 
-// register adds an operation that asks for a scope.
+// register registers an operation, with a check of its scope.
 func register[I, O any](a huma.API, op operation, f func(context.Context, *I) (*O, error)) {
 	if _, has := reflect.TypeFor[I]().FieldByName("Body"); has {
 		op.errors = append(op.errors, http.StatusBadRequest, http.StatusUnsupportedMediaType)
@@ -141,7 +139,7 @@ func register[I, O any](a huma.API, op operation, f func(context.Context, *I) (*
 
 func (op *operation) describe(a huma.API) huma.Operation {
 	scope := op.scope
-	var reading time.Duration // 0 is huma's own: 5 s
+	var reading time.Duration // 0 selects huma's default of 5 s
 	if op.maxBody > 0 {
 		reading = largeBodyTimeout
 	}
@@ -171,11 +169,11 @@ func (op *operation) describe(a huma.API) huma.Operation {
 	return described
 }
 
-// writeProblem answers with an error outside of an operation's function.
+// writeProblem sends an error from a middleware, outside an operation's function.
 func writeProblem(a huma.API, ctx huma.Context, err error) {
 	p, ok := errors.AsType[huma.StatusError](err)
 	if !ok {
-		p, _ = errors.AsType[huma.StatusError](problemOf(err)) // it always is one
+		p, _ = errors.AsType[huma.StatusError](problemOf(err)) // problemOf always returns a StatusError
 	}
 	_ = huma.WriteErr(a, ctx, p.GetStatus(), p.Error()) // the client is gone, so there is nobody to report the error to
 }
@@ -204,14 +202,14 @@ func problemOf(err error) error {
 	return huma.Error422UnprocessableEntity(err.Error())
 }
 
-// PageInput is what every listing takes. It is exported because huma reads the
+// PageInput holds the pagination parameters. It is exported because huma reads the
 // fields of embedded structs only if those structs are exported.
 type PageInput struct {
 	Cursor string `query:"cursor" maxLength:"100000" doc:"The value of next from the previous page; missing for the first page."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
 }
 
-// body is an answer with a JSON body.
+// body is a response with a JSON body.
 type body[T any] struct{ Body T }
 
 func respond[T any](v T) *body[T] { return &body[T]{Body: v} }

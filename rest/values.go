@@ -15,7 +15,7 @@ type valuesInput struct {
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"200" doc:"How many to return at most; those with the most messages are chosen."`
 }
 
-func (h *Handler) valueOperations(a huma.API) {
+func (api *trafficAPI) valueOperations(a huma.API) {
 	register(a, operation{
 		id: "listTopicValues", method: http.MethodGet, path: "/topics/values", scope: ScopeRead, tag: "topics",
 		summary:     "List the last messages of topics, one level at a time",
@@ -25,7 +25,7 @@ func (h *Handler) valueOperations(a huma.API) {
 		if in.Prefix != "" && !strings.HasSuffix(in.Prefix, "/") {
 			return nil, huma.Error422UnprocessableEntity("the prefix must end with a slash")
 		}
-		result, err := h.traffic.Values(in.Prefix, in.Limit)
+		result, err := api.traffic.Values(in.Prefix, in.Limit)
 		if err != nil {
 			return nil, problemOf(err)
 		}

@@ -45,19 +45,19 @@ type unwatchInput struct {
 	Filter string `query:"filter" required:"true" minLength:"1" maxLength:"65535"`
 }
 
-func (h *Handler) watchOperations(a huma.API) {
+func (api *trafficAPI) watchOperations(a huma.API) {
 	register(a, operation{
 		id: "listWatched", method: http.MethodGet, path: "/topics/watched", scope: ScopeInspect, tag: "topics",
 		summary: "List the traffic of watched filters",
 	}, func(context.Context, *struct{}) (*body[watchedList], error) {
 		out := watchedList{Watched: []watchedView{}}
-		for _, t := range h.server.Watched() {
+		for _, t := range api.server.Watched() {
 			v := watchedView{
 				Filter: t.Filter, Since: t.Since, Received: t.Received, ReceivedBytes: t.ReceivedBytes,
 				Routed: t.Routed, RoutedBytes: t.RoutedBytes, Unmatched: t.Unmatched, Refused: t.Refused, Dropped: t.Dropped,
 				QueueFull: t.QueueFull, Lost: t.Lost,
 			}
-			r, _ := h.traffic.Rates(t.Filter) // zero in the first second
+			r, _ := api.traffic.Rates(t.Filter) // zero in the first second
 			v.ReceivedRate, v.RoutedRate, v.ReceivedMinRate, v.RoutedMinRate = r.Received, r.Routed, r.ReceivedMinute, r.RoutedMinute
 			out.Watched = append(out.Watched, v)
 		}
@@ -70,7 +70,7 @@ func (h *Handler) watchOperations(a huma.API) {
 		status:      http.StatusNoContent, errors: []int{http.StatusConflict},
 	}, func(ctx context.Context, in *watchInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("filter", in.Body.Filter))
-		return nil, problemOf(h.server.Watch(in.Body.Filter))
+		return nil, problemOf(api.server.Watch(in.Body.Filter))
 	})
 	register(a, operation{
 		id: "unwatchTopics", method: http.MethodDelete, path: "/topics/watched", scope: ScopeAdmin, tag: "topics",
@@ -80,7 +80,7 @@ func (h *Handler) watchOperations(a huma.API) {
 		if err := mqtt.ValidWatch(in.Filter); err != nil {
 			return nil, problemOf(err)
 		}
-		if !h.server.Unwatch(in.Filter) {
+		if !api.server.Unwatch(in.Filter) {
 			return nil, huma.Error404NotFound("this filter is not watched")
 		}
 		return nil, nil

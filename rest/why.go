@@ -45,24 +45,36 @@ type whyView struct {
 	Partial         []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"Members that have not answered."`
 }
 
-func (h *Handler) whyOperations(a huma.API) {
+// diagnosisAPI implements the operations for ACL decisions and undelivered messages.
+type diagnosisAPI struct {
+	server  *mqtt.Server
+	explain explainer
+	members *memberSet
+}
+
+func (api *diagnosisAPI) register(a huma.API) {
+	api.whyOperations(a)
+	api.accessOperations(a)
+}
+
+func (api *diagnosisAPI) whyOperations(a huma.API) {
 	register(a, operation{
 		id: "why", method: http.MethodGet, path: "/why", scope: ScopeInspect, tag: "why",
 		summary: "Check whether a message would reach a client now, and what prevents it",
 	}, func(ctx context.Context, in *whyInput) (*body[whyView], error) {
 		// Few subscriptions of one client match one topic, however many other clients there are.
-		page, err := h.server.Subscriptions(mqtt.SubscriptionQuery{ClientID: in.ClientID, Topic: in.Topic, Limit: 10_000})
+		page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{ClientID: in.ClientID, Topic: in.Topic, Limit: 10_000})
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		d := diagnosis{server: h.server, explain: h.options.Explain, in: in, member: h.memberName()}
+		d := diagnosis{server: api.server, explain: api.explain, in: in, member: api.members.name()}
 		d.run(page.Subscriptions)
 		v := whyView{Verdict: d.verdict(), Findings: d.findings}
 		if d.member != "" {
 			d.addMember(&v)
 		}
-		if peers := h.peerNames(ctx); len(peers) > 0 {
-			v = h.combineDiagnoses(ctx, in, &v, peers)
+		if peers := api.members.peers(ctx); len(peers) > 0 {
+			v = api.combineDiagnoses(ctx, in, &v, peers)
 		}
 		return respond(v), nil
 	})
