@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/hooks/auth/internal/glance"
+	"github.com/linnetmq/linnet/hooks/auth/internal/cachecheck"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
@@ -160,7 +160,7 @@ func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool
 // allowCacheCheck reports whether a password may be compared with the cached one. A Source may have no guard
 // that counts failures, so only a correct password is refunded.
 func (s *Source) allowCacheCheck(who string) (refund func(), ok bool) {
-	return glance.Take(s.cacheChecks, maphash.String(cacheCheckSeed, who), time.Now())
+	return cachecheck.Take(s.cacheChecks, maphash.String(cacheCheckSeed, who), time.Now())
 }
 
 var cacheCheckSeed = maphash.MakeSeed()

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/hooks/auth/internal/glance"
+	"github.com/linnetmq/linnet/hooks/auth/internal/cachecheck"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
@@ -134,7 +134,7 @@ func New(backend Backend, o Options) (*Source, error) {
 	s := &Source{
 		o: o, backend: backend, log: o.Logger, users: map[string]*entry{}, notify: func() {},
 		hashing: ratelimit.NewQueue(max(1, runtime.GOMAXPROCS(0)/2)), querying: ratelimit.NewQueue(concurrentLogins),
-		cacheChecks: ratelimit.NewCounter[uint64](ratelimit.Rate{PerSecond: 1 / glance.Every.Seconds(), Burst: glance.Burst}, maxTrackedUsers),
+		cacheChecks: ratelimit.NewCounter[uint64](ratelimit.Rate{PerSecond: 1 / cachecheck.Every.Seconds(), Burst: cachecheck.Burst}, maxTrackedUsers),
 		wake:        make(chan struct{}, 1), changed: make(chan struct{}, 1), pingNow: make(chan struct{}, 1),
 	}
 	if s.log == nil {

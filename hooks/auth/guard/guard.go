@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/hooks/auth/internal/glance"
+	"github.com/linnetmq/linnet/hooks/auth/internal/cachecheck"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
@@ -130,7 +130,7 @@ func New(o Options) (*Guard, error) {
 	setDefault(&o.Workers, max(1, runtime.GOMAXPROCS(0)/2))
 	setDefault(&o.Queue, math.MaxInt)
 	setDefault(&o.PerAddress, Rate{50, time.Second / 5})
-	setDefault(&o.PerUser, Rate{glance.Burst, glance.Every})
+	setDefault(&o.PerUser, Rate{cachecheck.Burst, cachecheck.Every})
 	setDefault(&o.PerPair, Rate{10, 2 * time.Second})
 	setDefault(&o.Remember, 1<<16)
 	setDefault(&o.Delay, time.Second)

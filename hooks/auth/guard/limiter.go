@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/hooks/auth/internal/glance"
+	"github.com/linnetmq/linnet/hooks/auth/internal/cachecheck"
 	"github.com/linnetmq/linnet/internal/boundedmap"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
@@ -70,9 +70,9 @@ func (l *limiter) allowCacheCheck(who login, now time.Time) (refund func(), ok b
 	known := l.pairs.Find(p) != nil
 	l.mu.Unlock()
 	if known {
-		return glance.Take(l.pairChecks, p, now)
+		return cachecheck.Take(l.pairChecks, p, now)
 	}
-	return glance.Take(l.userChecks, p.user, now)
+	return cachecheck.Take(l.userChecks, p.user, now)
 }
 
 // failed counts a wrong password, unless there were too many before.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/linnetmq/linnet/hooks/storage/internal/asidesync"
+	"github.com/linnetmq/linnet/hooks/storage/internal/asyncsync"
 )
 
 // logStep is how many bytes of zeros are preallocated at a time in a write-ahead log.
@@ -82,11 +82,11 @@ func (l *logFile) finish() error {
 	return err
 }
 
-// syncData uses asidesync when Go has one processor; with more, that costs more time
+// syncData uses asyncsync when Go has one processor; with more, that costs more time
 // than it saves.
 func (l *logFile) syncData() error {
 	if l.real && runtime.GOMAXPROCS(0) == 1 {
-		if done, err := asidesync.Data(l.Fd()); done {
+		if done, err := asyncsync.Data(l.Fd()); done {
 			return err
 		}
 	}

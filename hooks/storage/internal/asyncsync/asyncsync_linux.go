@@ -1,4 +1,4 @@
-package asidesync
+package asyncsync
 
 import (
 	"errors"

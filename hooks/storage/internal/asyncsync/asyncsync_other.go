@@ -1,6 +1,6 @@
 //go:build !linux
 
-package asidesync
+package asyncsync
 
 // Data reports false: it is not supported here.
 func Data(uintptr) (done bool, err error) { return false, nil }

@@ -1,8 +1,8 @@
-// Package glance rate-limits cached credential checks, in which a password is compared with a cached correct
+// Package cachecheck rate-limits cached credential checks, in which a password is compared with a cached correct
 // one. If no quick success follows, an attacker knows that the guess was wrong, and need not wait for the
 // hash after which it would count as a failure. These checks are therefore limited too; further logins wait
 // for their hash.
-package glance
+package cachecheck
 
 import (
 	"time"
