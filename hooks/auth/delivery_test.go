@@ -94,7 +94,7 @@ func TestErrorAboutADelivery(t *testing.T) {
 
 // Rules that are added while clients are connected, from a source that cannot tell yet, drop
 // nothing that waits.
-func TestSourceAddedWhileItIsAway(t *testing.T) {
+func TestSourceAddedWhileItIsDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)
@@ -155,7 +155,7 @@ func TestQuestionsThatCannotWait(t *testing.T) {
 
 // A Will from before a restart was allowed when it came: it is published though nobody can
 // tell now, unless a rule denies it.
-func TestWillWhileASourceIsAway(t *testing.T) {
+func TestWillWhileASourceIsDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store, err := memory.NewStore(storage.Options{})

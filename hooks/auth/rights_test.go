@@ -80,7 +80,7 @@ func TestRights(t *testing.T) {
 }
 
 // Rows that are not valid never widen anything.
-func TestRightsWithMistakes(t *testing.T) {
+func TestInvalidPermissions(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name   string

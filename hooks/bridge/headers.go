@@ -21,8 +21,8 @@ const (
 )
 
 var (
-	qosTexts    = [...]string{"0", "1", "2"}
-	retainTexts = map[bool]string{false: "false", true: "true"}
+	qosStrings    = [...]string{"0", "1", "2"}
+	retainStrings = map[bool]string{false: "false", true: "true"}
 )
 
 // Headers yields the message's metadata as name-value pairs. User Properties keep their names, which may
@@ -46,7 +46,7 @@ func (m *Message) Headers() iter.Seq2[string, string] {
 		rest := about[:]
 		if m.Event == Published {
 			rest = rest[1:]
-			if !yield(topicHeader, m.Topic) || !yield(qosHeader, qosTexts[min(m.QoS, 2)]) || !yield(retainHeader, retainTexts[m.Retain]) {
+			if !yield(topicHeader, m.Topic) || !yield(qosHeader, qosStrings[min(m.QoS, 2)]) || !yield(retainHeader, retainStrings[m.Retain]) {
 				return
 			}
 		}

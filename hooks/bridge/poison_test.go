@@ -157,7 +157,7 @@ func TestSuspects(t *testing.T) {
 }
 
 // A target that fails everything is away: nothing is put aside, and it is not pestered.
-func TestOutagePutsNothingAside(t *testing.T) {
+func TestOutageDeadLettersNothing(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		to, want := newService(), ""
 		for i := range 200 {
@@ -295,7 +295,7 @@ func TestSuspectIsDiscardedIfNoneIsWanted(t *testing.T) {
 }
 
 // A suspect that nothing follows holds up nobody, and waits for a witness.
-func TestSuspectWaitsForWitness(t *testing.T) {
+func TestSuspectWaitsForProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: newService()})
 		s := mqtttest.NewServer(t, b)
@@ -333,7 +333,7 @@ func TestSuspectReplacesNoLaterRetainedMessage(t *testing.T) {
 }
 
 // Started says that no client is connected, so it must not be the last word on one that is.
-func TestWitnessComesAgainBehindStarted(t *testing.T) {
+func TestProbeIsResentBehindStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to := newService()
 		to.fails = failing("", 8)

@@ -148,7 +148,7 @@ func (all Places) Parse(text string, syntax Syntax) (*Template, error) {
 	return t, nil
 }
 
-// sampleValue returns the stand-in for a placeholder when a template is validated as JSON. Inside quotes it
+// sampleValue returns the substitute for a placeholder when a template is validated as JSON. Inside quotes it
 // is string content. Elsewhere it is an array, which cannot merge with adjacent characters or be a member
 // name; with a number, "1${qos}" would be valid.
 func sampleValue(length int, quoted bool) string {

@@ -270,7 +270,7 @@ func TestOtherPlaces(t *testing.T) {
 	}
 }
 
-func TestTemplateMistakes(t *testing.T) {
+func TestTemplateErrors(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"größe ${payload":          "column 7: this ${ has no }",

@@ -8,19 +8,19 @@ import (
 // such as SQL parameters.
 type Value struct{ part part }
 
-// Values splits a template: texts[i] precedes values[i], and the last text follows them
+// Values splits a template: literals[i] precedes values[i], and the last literal follows them
 // all.
-func (t *Template) Values() (texts []string, values []Value) {
+func (t *Template) Values() (literals []string, values []Value) {
 	for _, p := range t.parts {
-		texts = append(texts, p.text)
+		literals = append(literals, p.text)
 		if p.field != noField {
 			values = append(values, Value{p})
 		}
 	}
-	if len(texts) == len(values) {
-		texts = append(texts, "")
+	if len(literals) == len(values) {
+		literals = append(literals, "")
 	}
-	return texts, values
+	return literals, values
 }
 
 // Of evaluates the placeholder for a message. It returns a bool, a time.Time, or a number or string as

@@ -82,7 +82,7 @@ func TestConnectionLimits(t *testing.T) {
 	}
 }
 
-func TestLimitsOfOneVisitor(t *testing.T) {
+func TestLimitsOfOneAddress(t *testing.T) {
 	t.Parallel()
 	for _, v := range proxytest.Visitors {
 		for name, tt := range map[string]struct {
@@ -360,7 +360,7 @@ func (h *unready) OnSubscribed(c *mqtt.Client, _ *packets.Subscribe, _ []packets
 
 // Clients that the server sends away, as it cannot tell what they may do, come again and again
 // without being banned.
-func TestSentAwayIsNoFlapping(t *testing.T) {
+func TestUnavailableIsNotFlapping(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := memory(t, limits.Options{Flapping: limits.Flapping{Count: 3, Window: time.Minute, Ban: time.Hour}})

@@ -173,7 +173,7 @@ func TestShortcutsHaveTimesOfTheirOwn(t *testing.T) {
 }
 
 // Whether a rule comes first and reads a message, or later and uses its sieve, it decides alike.
-func TestSieveDecidesAsTheExpression(t *testing.T) {
+func TestPrefilterDecidesAsTheExpression(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conditions := []string{
 			"payload.a > 1", "payload.a >= 1.5", "payload.a < -1", "payload.a == 1", "payload.a != 1", "payload.a == 'x'", "payload.a != 'x'", "payload.a <= 'x'",

@@ -79,11 +79,11 @@ func (c *compiler) name(name string, is types.Type, atEnd bool) int {
 	return len(c.precomputed) - 1
 }
 
-// visitor adapts a function to ast.Visitor. It is called for a node's children first.
-type visitor func(*ast.Node)
+// walkFunc adapts a function to ast.Visitor. It is called for a node's children first.
+type walkFunc func(*ast.Node)
 
 // Visit implements ast.Visitor.
-func (v visitor) Visit(node *ast.Node) { v(node) }
+func (v walkFunc) Visit(node *ast.Node) { v(node) }
 
 // compile compiles an expression whose result must be of the given kind; reflect.Invalid allows any. Errors
 // include the position.
@@ -93,7 +93,7 @@ func (c *compiler) compile(option, text string, kind reflect.Kind) (*expression,
 		return nil, c.explained(text, err)
 	}
 	c.option, c.source, c.lets = option, tree.Source, make(map[string]bool)
-	ast.Walk(&tree.Node, visitor(func(node *ast.Node) {
+	ast.Walk(&tree.Node, walkFunc(func(node *ast.Node) {
 		if n, ok := (*node).(*ast.VariableDeclaratorNode); ok {
 			c.lets[n.Name] = true
 			if n.Name == "payload" || n.Name == "topic" { // their parts are read from the message, see member
@@ -101,7 +101,7 @@ func (c *compiler) compile(option, text string, kind reflect.Kind) (*expression,
 			}
 		}
 	}))
-	if ast.Walk(&tree.Node, visitor(c.replace)); c.err != nil {
+	if ast.Walk(&tree.Node, walkFunc(c.replace)); c.err != nil {
 		return nil, c.err
 	}
 	x, gives, err := c.build(tree.Node)
@@ -119,7 +119,7 @@ var kindNames = map[reflect.Kind]string{reflect.Bool: "true or false", reflect.S
 func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 	x := &expression{site: &site{option: c.option, source: c.source, node: node, operands: []ast.Node{node}}}
 	env, config := types.Map{}, conf.CreateNew()
-	ast.Walk(&node, visitor(func(node *ast.Node) {
+	ast.Walk(&node, walkFunc(func(node *ast.Node) {
 		n, ok := (*node).(*ast.IdentifierNode)
 		if !ok || c.lets[n.Value] {
 			return
@@ -222,7 +222,7 @@ func (c *compiler) member(n *ast.MemberNode) bool {
 // argument compiles an argument as a separate expression, which is evaluated before the rest.
 func (c *compiler) argument(n ast.Node) (*expression, error) {
 	borrows := false
-	ast.Walk(&n, visitor(func(node *ast.Node) {
+	ast.Walk(&n, walkFunc(func(node *ast.Node) {
 		switch n := (*node).(type) {
 		case *ast.PointerNode:
 			borrows = true

@@ -216,7 +216,7 @@ func TestNoRejectPublish(t *testing.T) {
 }
 
 // Rules that publish in a circle take each message once.
-func TestCircle(t *testing.T) {
+func TestLoopDetection(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		s := mqtttest.NewServerWith(t, options,
 			mustHook(t, publishing(t, "there", "a/#", "b/x", rules.Options{})),

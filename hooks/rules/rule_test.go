@@ -126,7 +126,7 @@ func joined(payloads [][]byte) string {
 	return strings.Join(texts, "|")
 }
 
-func TestMistakes(t *testing.T) {
+func TestValidationErrors(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		o    rules.Options

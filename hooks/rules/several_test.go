@@ -169,7 +169,7 @@ func TestUnwantedMessageHidesNoRefusal(t *testing.T) {
 }
 
 // A target that cannot be opened closes those before it.
-func TestSeveralWithMistake(t *testing.T) {
+func TestSeveralWithError(t *testing.T) {
 	t.Parallel()
 	one, two := &held{}, &held{opens: errors.New("no such option")}
 	if err := rules.Several(one, two).Open(bridgetest.NewLink()); !errors.Is(err, two.opens) || !one.closed {

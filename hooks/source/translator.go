@@ -95,14 +95,14 @@ func (t *translator) parseTopic() (err error) {
 	if t.topic, err = parseStrict(t.options.Origin.Places(), text, syntax); err != nil {
 		return err
 	}
-	texts, _ := t.topic.Values()
+	literals, _ := t.topic.Values()
 	if len(t.topic.values) == 0 {
-		return t.allows(texts[0], strconv.Quote)
+		return t.allows(literals[0], strconv.Quote)
 	}
-	if _, fixed := topics.Level(texts[0], 1); !fixed && len(t.options.Within) == 0 {
+	if _, fixed := topics.Level(literals[0], 1); !fixed && len(t.options.Within) == 0 {
 		return errors.New("its first level comes from the records: list the allowed topics under within, like [devices/#]")
 	}
-	return validTopic(strings.Join(texts, "x"), strconv.Quote)
+	return validTopic(strings.Join(literals, "x"), strconv.Quote)
 }
 
 // quoted marks a topic in an error as data from a record, which not every API key may see.

@@ -279,9 +279,9 @@ func TestReceiverIsMended(t *testing.T) {
 	}
 }
 
-// TestStopWhileAway ends a server whose receiver is away in one way or another. That takes five
+// TestStopWhileDown ends a server whose receiver is away in one way or another. That takes five
 // seconds, and each event is counted.
-func TestStopWhileAway(t *testing.T) {
+func TestStopWhileDown(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]transport{
 		"it hangs": func(request *http.Request) (*http.Response, error) {

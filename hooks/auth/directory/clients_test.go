@@ -150,7 +150,7 @@ func TestDeliveryToUnread(t *testing.T) {
 
 // Another password counts for connected clients after Refresh at the latest, and at once
 // when somebody comes with it.
-func TestPasswordTakenAway(t *testing.T) {
+func TestPasswordRevoked(t *testing.T) {
 	t.Parallel()
 	for name, within := range map[string]time.Duration{"refresh": time.Minute, "login": time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -173,7 +173,7 @@ func TestPasswordTakenAway(t *testing.T) {
 
 // A client that comes while the Backend is away, and is forgotten, gets its messages when the
 // Backend is back. Who returns to no session may come in.
-func TestReturnWhileAway(t *testing.T) {
+func TestReturnWhileDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := auth.Rights{Filters: auth.Filters{"#": auth.ReadWrite}}

@@ -16,7 +16,7 @@ import (
 
 // A right that is taken away counts at once after a reload, also for what waits in a queue,
 // and else after Refresh at the latest.
-func TestRightTakenAwayCountsForQueues(t *testing.T) {
+func TestRevokedPermissionAppliesToQueues(t *testing.T) {
 	t.Parallel()
 	for name, within := range map[string]time.Duration{"reload": 0, "refresh": time.Minute} {
 		t.Run(name, func(t *testing.T) {

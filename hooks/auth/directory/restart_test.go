@@ -84,7 +84,7 @@ func TestRulesThatDecideAlone(t *testing.T) {
 
 // A Will that was allowed at the login is published though the service is away, which has not been
 // asked about it for hours.
-func TestWillWhileServiceIsAway(t *testing.T) {
+func TestWillWhileServiceIsDown(t *testing.T) {
 	t.Parallel()
 	for name, away := range map[string]bool{"away": true, "it denies by then": false} {
 		t.Run(name, func(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 )
 
 // A service that takes connections but answers nothing is away until it answers.
-func TestSilentServiceIsAway(t *testing.T) {
+func TestSilentServiceIsDown(t *testing.T) {
 	t.Parallel()
 	var silent atomic.Bool
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

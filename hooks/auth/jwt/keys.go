@@ -175,13 +175,13 @@ func (k *keySet) request(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the answer is %s", resp.Status)
 	}
-	var texts struct {
+	var rawKeys struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&texts); err != nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&rawKeys); err != nil {
 		return nil, fmt.Errorf("the answer: %w", err)
 	}
-	set, ignored := keysOf(texts.Keys)
+	set, ignored := keysOf(rawKeys.Keys)
 	if len(set.Keys) == 0 && ignored != nil {
 		return nil, fmt.Errorf("the answer: %w", ignored)
 	}
@@ -193,10 +193,10 @@ func (k *keySet) request(ctx context.Context) (*jose.JSONWebKeySet, error) {
 }
 
 // keysOf parses the keys that it can. Keys of unknown types do not invalidate the set: RFC 7517, section 5.
-func keysOf(texts []json.RawMessage) (set *jose.JSONWebKeySet, ignored error) {
+func keysOf(rawKeys []json.RawMessage) (set *jose.JSONWebKeySet, ignored error) {
 	set = new(jose.JSONWebKeySet)
 	var errs []error
-	for i, text := range texts {
+	for i, text := range rawKeys {
 		var key jose.JSONWebKey
 		if err := json.Unmarshal(text, &key); err != nil {
 			errs = append(errs, fmt.Errorf("keys[%d]: %w", i, err))

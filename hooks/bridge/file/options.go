@@ -72,8 +72,8 @@ func (o *Options) templates() (name, line *bridge.Template, err error) {
 	if name, err = bridge.ParseTemplate(o.Name, bridge.URL); err != nil {
 		return nil, nil, fmt.Errorf("name: %w", err)
 	}
-	texts, _ := name.Values()
-	if strings.ContainsAny(strings.Join(texts, ""), `/\:*?"<>|`+"\x00") {
+	literals, _ := name.Values()
+	if strings.ContainsAny(strings.Join(literals, ""), `/\:*?"<>|`+"\x00") {
 		return nil, nil, fmt.Errorf("name: %q: write the directory in directory; names have none of / \\ : * ? \" < > |", o.Name)
 	}
 	if o.Payload == "" {

@@ -172,9 +172,9 @@ func TestOldAndTornFiles(t *testing.T) {
 	}
 }
 
-// TestDirectoryAway has a file in the place of the directory, then the directory, which is
+// TestDirectoryUnavailable has a file in the place of the directory, then the directory, which is
 // removed later.
-func TestDirectoryAway(t *testing.T) {
+func TestDirectoryUnavailable(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "d")
 	if err := os.WriteFile(dir, nil, 0o600); err != nil {

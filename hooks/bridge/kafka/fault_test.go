@@ -49,8 +49,8 @@ func wantNumbered(t *testing.T, c *kfake.Cluster, topic string, n int) {
 	}
 }
 
-// TestKafkaAway begins without Kafka, and restarts it.
-func TestKafkaAway(t *testing.T) {
+// TestKafkaDown begins without Kafka, and restarts it.
+func TestKafkaDown(t *testing.T) {
 	t.Parallel()
 	dir, number := t.TempDir(), testport.Number(t)
 	first := cluster(t, kfake.NumBrokers(1), kfake.DataDir(dir), kfake.Ports(number))
@@ -263,9 +263,9 @@ func TestAdvertisedAddress(t *testing.T) {
 	link.AwaitDown(t, fmt.Sprint(port), "does not answer", "advertised.listeners")
 }
 
-// TestCloseWhileAway has messages that nobody takes: Close ends in time, frees who waits
+// TestCloseWhileDown has messages that nobody takes: Close ends in time, frees who waits
 // in Send, and leaves them to the queue.
-func TestCloseWhileAway(t *testing.T) {
+func TestCloseWhileDown(t *testing.T) {
 	t.Parallel()
 	c := cluster(t)
 	target, link := open(t, c, kafka.Options{})

@@ -183,7 +183,7 @@ func TestStalledPartition(t *testing.T) {
 
 // A new client would store again what the old one sent without an answer. So one is kept that
 // merely waits for Kafka.
-func TestNoStallWhileAway(t *testing.T) {
+func TestNoStallWhileDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		k := newStalling(t, 1, 0)

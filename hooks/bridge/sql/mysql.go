@@ -35,7 +35,7 @@ func newMySQL(address string, s *statement) (*mySQL, error) {
 	}
 	server.Config.MaxAllowedPacket = 0                                // use the server's limit
 	server.Config.Params = map[string]string{"time_zone": "'+00:00'"} // the zone in which the driver writes times
-	m := &mySQL{server: server, text: strings.Join(s.texts, "?"), statement: s}
+	m := &mySQL{server: server, text: strings.Join(s.literals, "?"), statement: s}
 	if before, row, after, ok := splitRow(m.text); ok {
 		m.before, m.row, m.after = before, row, after
 	}

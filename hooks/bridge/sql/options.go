@@ -41,7 +41,7 @@ const (
 // statement is an SQL statement with placeholders.
 type statement struct {
 	template *bridge.Template
-	texts    []string // around the values
+	literals []string // around the values
 	values   []bridge.Value
 }
 
@@ -54,11 +54,11 @@ func parse(text string) (*statement, error) {
 		return nil, fmt.Errorf("statement: %w", err)
 	}
 	s := &statement{template: t}
-	s.texts, s.values = t.Values()
+	s.literals, s.values = t.Values()
 	if len(s.values) == 0 {
 		return nil, errors.New("statement: it takes nothing from the message: write values like ${topic} and ${payload}")
 	}
-	if inside, at := quoted(s.texts); inside {
+	if inside, at := quoted(s.literals); inside {
 		return nil, fmt.Errorf("statement: value %d stands between quotes or in a comment: write it without, it becomes a parameter", at+1)
 	}
 	return s, nil

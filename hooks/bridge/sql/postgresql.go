@@ -41,7 +41,7 @@ func newPostgreSQL(address string, s *statement) (*postgreSQL, error) {
 		return nil, fmt.Errorf("url: %w", err)
 	}
 	var text strings.Builder
-	for i, part := range s.texts {
+	for i, part := range s.literals {
 		if i > 0 {
 			text.WriteString("$" + strconv.Itoa(i))
 		}

@@ -34,7 +34,7 @@ var subquery = regexp.MustCompile(`(?i)\b(SELECT|TABLE)\b`)
 // findArrays returns nil for a statement that must be run for each row, and for a server that
 // only speaks PostgreSQL's protocol and does not understand this.
 func (p *postgreSQL) findArrays(ctx context.Context) *arrays {
-	before, row, after, ok := splitRow(strings.Join(p.statement.texts, "?"))
+	before, row, after, ok := splitRow(strings.Join(p.statement.literals, "?"))
 	if !ok || strings.Count(row, "?") != len(p.types) || subquery.MatchString(before+row) {
 		return nil
 	}
@@ -43,14 +43,14 @@ func (p *postgreSQL) findArrays(ctx context.Context) *arrays {
 	if names.Err != nil || len(names.Rows) != len(p.types) {
 		return nil
 	}
-	texts := strings.Split(row[1:len(row)-1], "?")
-	list, parameters, columns := texts[0], make([]string, len(p.types)), make([]string, len(p.types))
+	literals := strings.Split(row[1:len(row)-1], "?")
+	list, parameters, columns := literals[0], make([]string, len(p.types)), make([]string, len(p.types))
 	for i, oid := range p.types {
 		parameters[i], columns[i] = fmt.Sprintf("$%d::text[]", i+1), fmt.Sprint("linnet_", i+1)
 		if oid == byteaType {
 			parameters[i] = fmt.Sprintf("$%d::bytea[]", i+1)
 		}
-		list += fmt.Sprintf("CAST(%s AS %s)%s", columns[i], names.Rows[i][0], texts[i+1])
+		list += fmt.Sprintf("CAST(%s AS %s)%s", columns[i], names.Rows[i][0], literals[i+1])
 	}
 	text := fmt.Sprintf("%s SELECT %s FROM unnest(%s) AS linnet(%s) %s",
 		before[:strings.LastIndexAny(before, "Vv")], list, strings.Join(parameters, ", "), strings.Join(columns, ", "), after)

@@ -40,11 +40,11 @@ func (s *scanner) next(text string) (n int, plain bool) {
 	return 1, true
 }
 
-// quoted reports whether a placeholder between the texts is inside quotes or a comment, and returns its
+// quoted reports whether a placeholder between the literals is inside quotes or a comment, and returns its
 // index.
-func quoted(texts []string) (inside bool, at int) {
+func quoted(literals []string) (inside bool, at int) {
 	var s scanner
-	for i, text := range texts[:len(texts)-1] {
+	for i, text := range literals[:len(literals)-1] {
 		for text != "" {
 			n, _ := s.next(text)
 			text = text[n:]

@@ -232,8 +232,8 @@ func TestRowsRefusedLate(t *testing.T) {
 	}
 }
 
-// TestServerAway kills the server under load. A unique key leaves each row once.
-func TestServerAway(t *testing.T) {
+// TestServerDown kills the server under load. A unique key leaves each row once.
+func TestServerDown(t *testing.T) {
 	t.Parallel()
 	for _, s := range testdb.All()[:2] { // of its own
 		t.Run(s.Name, func(t *testing.T) {

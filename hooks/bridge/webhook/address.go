@@ -23,12 +23,12 @@ func parseAddress(text string) (*address, error) {
 	if err != nil {
 		return nil, err
 	}
-	texts, values := t.Values()
-	_, afterScheme, _ := strings.Cut(texts[0], "://")
+	literals, values := t.Values()
+	_, afterScheme, _ := strings.Cut(literals[0], "://")
 	if len(values) > 0 && !strings.ContainsAny(afterScheme, "/?") { //arch:ok a URL
 		return nil, errors.New("messages must not choose the host: write places only in the path and the query")
 	}
-	sample := strings.Join(texts, "x")
+	sample := strings.Join(literals, "x")
 	u, err := hosts.ParseHTTP(sample)
 	if err != nil {
 		return nil, err

@@ -84,8 +84,8 @@ var (
 	constant     = regexp.MustCompile(`^(-?[0-9]+[iu]|-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?|true|false)$`)
 )
 
-func parseEach(texts []string, parse func(string) (pair, error)) (all []pair, _ error) {
-	for _, text := range texts {
+func parseEach(items []string, parse func(string) (pair, error)) (all []pair, _ error) {
+	for _, text := range items {
 		p, err := parse(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", text, err)

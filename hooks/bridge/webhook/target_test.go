@@ -160,7 +160,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-func TestReceiverAway(t *testing.T) {
+func TestReceiverDown(t *testing.T) {
 	t.Parallel()
 	r := newReceiver(t, func(w http.ResponseWriter, request int, _ []events.Notice) {
 		if request <= 2 { // the batch, and the empty one that asks about the login

@@ -30,7 +30,7 @@ func commit(t *testing.T, c *kv.Committer, key string) {
 }
 
 // Those who wait for each answer share syncs, though they come one after the other.
-func TestCommitterWaitsForCompany(t *testing.T) {
+func TestCommitDelay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const submitters = 20

@@ -48,7 +48,7 @@ func checksum(chunk []byte) uint32 {
 }
 
 // fixSyncOffsets appends the chunks in p to buf, with corrected sync offsets. Pebble 2.1 undercounts when it
-// writes a lot at once, and then mistakes damage for the end of the log. An incomplete chunk is left as it
+// writes a lot at once, and then treats damage as the end of the log. An incomplete chunk is left as it
 // is: a backup may copy one while it is being written.
 func fixSyncOffsets(buf, p []byte, synced int64) []byte {
 	from := len(buf)

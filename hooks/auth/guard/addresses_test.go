@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/test/proxytest"
 )
 
-func TestFailuresOfOneVisitor(t *testing.T) {
+func TestFailuresOfOneAddress(t *testing.T) {
 	t.Parallel()
 	for _, v := range proxytest.Visitors {
 		t.Run(v.Name, func(t *testing.T) {
