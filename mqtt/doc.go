@@ -26,9 +26,9 @@
 //
 // The embedding program uses [Server.Publish] and [Server.SubscribeFunc], without a connection.
 //
-// Hooks decide who may connect, publish and subscribe, change packets and see what happens. A hook is a
-// [HookFuncs], or a value with methods of this package's On... interfaces, such as [OnPublished]. Without a
-// hook that admits clients, nobody can connect.
+// Hooks authenticate clients, authorize publishing and subscribing, modify packets and observe events. A hook
+// is a [HookFuncs], or a value with methods of this package's On... interfaces, such as [OnPublished].
+// Without a hook that admits clients, nobody can connect.
 //
 // The package knows nothing of files, configuration formats, databases or HTTP: packages listeners,
 // hooks/..., rest and metrics add them from outside.

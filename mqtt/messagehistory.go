@@ -18,43 +18,45 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Message histories keep what was published, for those who ask later.
+// A message history stores published messages, so that subscribers and programs can read them later. A
+// message is appended in its publisher's commit, under a strictly increasing sequence timestamp (seqTime).
 //
-//	messagehistory.go          what is kept, and the marks that put it in order
+//	messagehistory.go          appending, and sequence timestamps
 //	messagehistory_records.go  segments and their records in the store
 //	messagehistory_read.go     queries, and the last messages of each topic
-//	messagehistory_sweep.go    reading in the order of time
-//	messagehistory_replay.go   a subscription that gets old messages, then live ones
-//	messagehistory_trim.go     bounds, and deleting
-//	messagehistory_limits.go   the memory of readers, and a clock that was ahead
-//	messagehistory_members.go  what members ask each other
-//	messagehistory_catchup.go  fetching from a member what its link has not brought
+//	messagehistory_iterator.go merging segments in time order
+//	messagehistory_replay.go   subscriptions that get old messages, then live ones
+//	messagehistory_trim.go     retention, compaction and deletion
+//	messagehistory_limits.go   reader memory, and a clock that was ahead
+//	messagehistory_members.go  requests between members
+//	messagehistory_catchup.go  fetching missed messages from a peer
 
-// MessageHistory has the server keep the messages of some topics in its Store, in the commit of their
-// publisher. Subscribers ask for them with the User Property "history" or with a filter that begins with
-// $history/, programs with [Server.ReadMessageHistory].
+// MessageHistory makes the server record the messages of some topics in its Store, in the publisher's commit.
+// Subscribers request them with the User Property "history" or with a filter that begins with $history/.
+// Programs use [Server.ReadMessageHistory].
 type MessageHistory struct {
-	// Name identifies its messages in the Store.
+	// Name identifies the history in the Store.
 	Name string
-	// Filters choose the topics. A message is kept once, by the first history that has a filter for it.
+	// Filters select the topics. A message is recorded once, by the first history with a matching filter.
 	Filters []string
-	// MaximumAge is how long a message is kept; 0 means no limit.
+	// MaximumAge is the retention time; 0 means no limit.
 	MaximumAge time.Duration
-	// MaximumBytes bounds its records, before the Store compresses them; default 1 GiB. The oldest go
-	// first, a sixteenth at most at a time.
+	// MaximumBytes limits the size of the records before the Store compresses them; default 1 GiB. The oldest
+	// are deleted first, at most a sixteenth of the limit at a time.
 	MaximumBytes int64
-	// MaximumMessages is how many messages of each topic are kept; 0 means no limit. Older ones are removed
-	// in the background, and can be read until then.
+	// MaximumMessages is how many messages are kept per topic; 0 means no limit. Older ones are deleted in
+	// the background, and can be read until then.
 	MaximumMessages int
 }
 
-// MessageHistoryInfo describes a MessageHistory at one moment.
+// MessageHistoryInfo is a snapshot of a MessageHistory.
 type MessageHistoryInfo struct {
-	// MessageHistory has no Filters if only the Store knows it: it is not read, and stays until it is deleted.
+	// MessageHistory has no Filters if the history exists only in the Store and not in the options. Such a
+	// history is not read, and stays until it is deleted.
 	MessageHistory
-	// Messages and Bytes are what it holds.
+	// Messages and Bytes are the number and size of its records.
 	Messages, Bytes int64
-	// Oldest is a time before which it has nothing, zero if it is empty.
+	// Oldest is a lower bound on the time of its messages; zero if it is empty.
 	Oldest time.Time
 	// Kept counts the messages stored since the server started.
 	Kept int64
@@ -91,9 +93,9 @@ func validPlainFilter(filter string) error {
 	return topics.ValidFilter(filter)
 }
 
-// seqTime is when a message was kept, in microseconds since 1970, and its place in the order of all that are:
-// each is later than the one before, even if the clock was set back. The time of a message is the mark that
-// it got at the member where it was published.
+// seqTime is a sequence timestamp: the time at which a message was appended, in microseconds since 1970. It
+// is strictly increasing across all histories of a server, even if the clock is set back. The time of a
+// message is the seqTime that it got on the member where it was published.
 type seqTime int64
 
 const maxSeqTime seqTime = math.MaxInt64 - 1
@@ -102,26 +104,26 @@ func seqTimeOf(t time.Time) seqTime { return seqTime(max(0, microsecondsOf(t))) 
 
 func (at seqTime) time() time.Time { return dateOf(int64(at/1e6), int64(at%1e6)*1e3) }
 
-// messageHistories are all those of a server.
+// messageHistories holds all histories of a server.
 type messageHistories struct {
 	server *Server
 	bucket *Notebook
-	active []*messageHistory // those of the options
+	active []*messageHistory // the configured histories
 	links  historyLinks
 
-	readSlots chan struct{} // has one for each scan under way, so that half of the processors are left to others
-	writeSlot chan struct{} // has one while segments are summed up, trimmed or deleted
-	wake      chan struct{} // holds one: a segment was closed
-	deletions atomic.Int64  // counts deletions: what was read before one is read again
-	unstored  atomic.Int64  // counts the messages whose commit has failed
+	readSlots chan struct{} // semaphore for scans, which leaves half of the CPUs to other work
+	writeSlot chan struct{} // semaphore held while segments are sealed, trimmed or deleted
+	wake      chan struct{} // capacity 1; signals that a segment was closed
+	deletions atomic.Int64  // counts deletions; pages read before one must be read again
+	unstored  atomic.Int64  // counts the messages whose commit failed
 	refused   atomic.Int64  // see MessageHistoryStats
-	tailBytes atomic.Int64  // of all tailMemory
+	tailBytes atomic.Int64  // sum of all tailMemory
 
 	mu        sync.Mutex
-	all       []*messageHistory // the active ones, and those that only the store knows
-	last      seqTime           // the latest that was given
-	corrected seqTime           // the latest time that correctTime gave; 0 while marks are the time
-	pending   []pendingAppend   // in order; the first one's commit is not over
+	all       []*messageHistory // the active histories, then those that exist only in the store
+	last      seqTime           // the latest seqTime issued
+	corrected seqTime           // the latest time that correctTime issued; 0 while seqTimes match the clock
+	pending   []pendingAppend   // in order; the first one's commit has not finished
 }
 
 type pendingAppend struct {
@@ -129,19 +131,19 @@ type pendingAppend struct {
 	done bool
 }
 
-// messageHistory is one of them. The lock of its owner guards what changes.
+// messageHistory is one history. owner.mu guards its mutable fields.
 type messageHistory struct {
 	MessageHistory
 	owner    *messageHistories
-	prefix   string      // of its keys
-	segments []*segment  // by their first marks
-	open     [2]*segment // those of them that take messages, or nil: one for those in time, one for late ones
+	prefix   string      // prefix of its keys
+	segments []*segment  // sorted by first
+	open     [2]*segment // the segments that accept messages, or nil: one for on-time messages, one for late ones
 	appended int64
 
-	// Of the goroutine that trims.
-	compactedAt  int64   // kept, when topics were last cut to MaximumMessages; -1 before
-	compactAfter instant // not again before
-	compactParts uint64  // how many passes it takes to stay within MaximumHistoryTopics
+	// Used only by the maintenance goroutine.
+	compactedAt  int64   // value of appended at the last compaction; -1 before the first
+	compactAfter instant // earliest time for the next compaction
+	compactParts uint64  // number of passes that compaction needs to stay within MaximumHistoryTopics
 }
 
 func (hs *messageHistories) init(s *Server) {
@@ -161,7 +163,7 @@ func (hs *messageHistories) newHistory(options MessageHistory) *messageHistory {
 	return &messageHistory{MessageHistory: options, owner: hs, prefix: options.Name + "\x00", compactedAt: -1, compactParts: 1}
 }
 
-// match returns the history that keeps a topic, nil if none does.
+// match returns the history that records a topic, or nil if there is none.
 func (hs *messageHistories) match(topic string) *messageHistory {
 	for _, h := range hs.active {
 		for _, filter := range h.Filters {
@@ -173,9 +175,9 @@ func (hs *messageHistories) match(topic string) *messageHistory {
 	return nil
 }
 
-// appendToHistory adds the publication to its commit if a history keeps its topic, and returns its receivers.
-// Nothing refuses it after this. A subscription that was made before the mark expects the message from its
-// publisher, so to may lack some.
+// appendToHistory adds the publication to its commit if a history records its topic, and returns its
+// receivers. Nothing may reject the message after this. A history subscription created before the message got
+// its seqTime expects it from the publisher, so such subscriptions are added if to predates them.
 func (in *inbound) appendToHistory(pub *publication, rt, to *route, from provenance) *route {
 	if !in.appendRecord(rt.history, pub, from) || rt.generation == in.server.index.Generation(rt.topic) {
 		return to
@@ -183,7 +185,8 @@ func (in *inbound) appendToHistory(pub *publication, rt, to *route, from provena
 	return to.withReplays(in.lookup(rt.topic))
 }
 
-// appendRecord is appendToHistory without receivers. h is the history of the topic, and it reports whether there is one.
+// appendRecord adds the publication's history record to its commit. h is the topic's history; if it is nil,
+// appendRecord does nothing and returns false.
 func (in *inbound) appendRecord(h *messageHistory, pub *publication, from provenance) bool {
 	if h == nil {
 		return false
@@ -204,10 +207,10 @@ func (in *inbound) appendRecord(h *messageHistory, pub *publication, from proven
 	return true
 }
 
-// recordOverhead is what a record seldom exceeds beside its payload and properties.
+// recordOverhead is a typical upper bound on a record's size apart from payload and properties.
 const recordOverhead = 128
 
-// withReplays returns the route with those receivers of a newer one that asked for history and are not in it.
+// withReplays returns a copy of the route plus the history subscriptions that only the newer route has.
 func (rt *route) withReplays(newer *route) *route {
 	joined := &route{topic: rt.topic, receivers: slices.Clip(rt.receivers), collectors: rt.collectors, denied: rt.denied}
 	for _, rc := range newer.receivers {
@@ -218,7 +221,7 @@ func (rt *route) withReplays(newer *route) *route {
 	return joined
 }
 
-// allocate gives a message of some size its segment and its mark, which is pending until settle.
+// allocate assigns a segment and a seqTime to a message. The seqTime is pending until committed is called.
 func (h *messageHistory) allocate(size int64, from provenance) (seg, at seqTime) {
 	hs := h.owner
 	now := seqTimeOf(hs.server.clock.wallNow())
@@ -232,7 +235,7 @@ func (h *messageHistory) allocate(size int64, from provenance) (seg, at seqTime)
 	return open.first, hs.last
 }
 
-// committed notes that the commit of a message is over.
+// committed records that the commit of a message has finished.
 func (h *messageHistory) committed(note *internalRecord, stored bool) {
 	hs := h.owner
 	seg, _, at, _ := h.parseKey(note.key)
@@ -255,31 +258,32 @@ func (h *messageHistory) committed(note *internalRecord, stored bool) {
 	}
 }
 
-// latest returns the last mark that was given.
+// latest returns the latest seqTime issued.
 func (hs *messageHistories) latest() seqTime {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	return hs.last
 }
 
-// advanceTo makes sure that no mark up to at is given from now on.
+// advanceTo ensures that all future seqTimes are greater than at.
 func (hs *messageHistories) advanceTo(at seqTime) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	hs.last = max(hs.last, at)
 }
 
-// isCommitted reports whether all messages up to a mark that was given have been routed, and are in the store or never will be.
+// isCommitted reports whether all messages up to an issued seqTime have been routed, and their commits have
+// finished.
 func (hs *messageHistories) isCommitted(until seqTime) bool {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	return len(hs.pending) == 0 || hs.pending[0].at > until
 }
 
-// awaitCommitted waits until isCommitted is true. Its empty commit hurries those that nobody waits for.
+// awaitCommitted waits until isCommitted is true. Its empty commit flushes the lazy commits ahead of it.
 func (hs *messageHistories) awaitCommitted(ctx context.Context, until seqTime) error {
 	for s := hs.server; !hs.isCommitted(until); {
-		_ = s.await(new(storeChanges), DurabilityOS) // failed commits are over, too
+		_ = s.await(new(storeChanges), DurabilityOS) // a failed commit has finished too
 		if !hs.isCommitted(until) && !s.wait(time.Millisecond) {
 			return ErrServerClosed
 		}
@@ -290,7 +294,7 @@ func (hs *messageHistories) awaitCommitted(ctx context.Context, until seqTime) e
 	return nil
 }
 
-// acquire waits for a place in one of the channels that limit who works; the caller gives it back.
+// acquire takes a slot of a semaphore. The caller releases it by receiving from the channel.
 func (hs *messageHistories) acquire(ctx context.Context, slots chan struct{}) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -305,7 +309,7 @@ func (hs *messageHistories) acquire(ctx context.Context, slots chan struct{}) er
 	}
 }
 
-// MessageHistories describes those of the options, and then those that only the Store knows.
+// MessageHistories describes the configured histories, followed by those that exist only in the Store.
 func (s *Server) MessageHistories() []MessageHistoryInfo {
 	hs := &s.histories
 	hs.mu.Lock()
@@ -328,17 +332,17 @@ func (s *Server) MessageHistories() []MessageHistoryInfo {
 	return list
 }
 
-// HistoryProperty is the User Property of a SUBSCRIBE that asks for earlier messages, and HistoryTimeProperty
-// the first User Property of each of them: when it was published, by RFC 3339.
+// HistoryProperty is the User Property with which a SUBSCRIBE requests earlier messages. HistoryTimeProperty
+// is the first User Property of each such message, and holds its publication time in RFC 3339 format.
 const (
 	HistoryProperty     = "history"
 	HistoryTimeProperty = "at"
 )
 
-// HistoryTimeLayout formats the time of a message that was kept. Times in UTC sort as texts.
+// HistoryTimeLayout is the format of a recorded message's time. Times in UTC sort correctly as strings.
 const HistoryTimeLayout = "2006-01-02T15:04:05.000000Z07:00"
 
-// withTime returns forwarded properties with HistoryTimeProperty before them.
+// withTime prepends HistoryTimeProperty to encoded properties.
 func withTime(properties []byte, at seqTime) []byte {
 	text := at.time().Format(HistoryTimeLayout)
 	b := make([]byte, 0, 5+len(HistoryTimeProperty)+len(text)+len(properties))

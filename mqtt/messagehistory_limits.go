@@ -17,11 +17,12 @@ var ErrHistoryTopics = errors.New("too many topics for a request for the last me
 // errHistoryBusy makes a subscriber wait until other readers have finished.
 var errHistoryBusy = fmt.Errorf("%w: other readers of the history use their share of the memory budget", packets.ErrServerBusy)
 
-// MessageHistoryStats are the counters that all histories share.
+// MessageHistoryStats are the counters shared by all histories.
 type MessageHistoryStats struct {
-	// Refused counts the requests and subscriptions that ended with ErrHistoryTopics.
+	// Refused counts the requests and subscriptions that failed with ErrHistoryTopics.
 	Refused int64
-	// ClockLead is how far the timestamps that messages get now are ahead of the wall clock, after that was set back.
+	// ClockLead is how far the timestamps of new messages are ahead of the wall clock, after the clock was
+	// set back.
 	ClockLead time.Duration
 }
 
@@ -40,14 +41,14 @@ func (s *Server) MessageHistoryStats() MessageHistoryStats {
 // tailOverhead estimates the memory of one topic in a reader's tails, apart from its name.
 const tailOverhead = 160
 
-// tailMemory is what one reader's tails count against the memory budget.
+// tailMemory is the memory that one reader's tails charge against the memory budget.
 type tailMemory struct {
 	owner *messageHistories
 	bytes atomic.Int64
 	stop  func() bool
 }
 
-// newTailMemory returns an empty reservation that ends with ctx at the latest.
+// newTailMemory returns an empty reservation that is released when ctx ends, at the latest.
 func (hs *messageHistories) newTailMemory(ctx context.Context) *tailMemory {
 	m := &tailMemory{owner: hs}
 	m.stop = context.AfterFunc(ctx, m.reset)
@@ -77,8 +78,8 @@ func (m *tailMemory) release() {
 	}
 }
 
-// refuseReplay ends a subscription whose history cannot be read completely. Its SUBACK has been sent, so
-// the only way to tell the client is to disconnect it.
+// refuseReplay removes a subscription whose history cannot be read completely. Its SUBACK has been sent, so
+// the only way to notify the client is to disconnect it.
 func (s *session) refuseReplay(c *Client, filter string, err error) {
 	server := s.server
 	server.histories.refused.Add(1)
@@ -89,16 +90,17 @@ func (s *session) refuseReplay(c *Client, filter string, err error) {
 	c.stop(protocolErrorf(packets.ErrQuotaExceeded, "history: %v", err))
 }
 
-// Marks never decrease, so after the wall clock is set back they are ahead of it until it catches up. Beyond
-// maximumClockLead that would take too long: messages then get a time of their own, as those of other members
-// do. A clock before earliestDate is itself wrong, as on a device that starts in 1970.
+// seqTimes never decrease, so after the wall clock is set back they run ahead until it catches up. Beyond
+// maximumClockLead that would take too long: messages then get a time separate from their seqTime, like
+// messages from peers. A clock before earliestDate is assumed to be wrong itself, as on a device that boots
+// in 1970.
 const (
 	maximumClockLead = seqTime(24 * time.Hour / time.Microsecond)
 	earliestDate     = seqTime(1_767_225_600 * 1e6) // 2026-01-01
 )
 
-// wasFarAheadLocked reports whether messages get a time apart from their marks. Members cannot do that: they fetch
-// from each other by time. x.mu is held.
+// wasFarAheadLocked reports whether messages get a time separate from their seqTime. Members cannot do that,
+// because they fetch from each other by time. hs.mu is held.
 func (hs *messageHistories) wasFarAheadLocked(now seqTime) bool {
 	return hs.server.members == nil && now >= earliestDate && (hs.last-now > maximumClockLead || hs.corrected > 0 && hs.last > now)
 }

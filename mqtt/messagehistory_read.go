@@ -15,31 +15,31 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// HistoryQuery chooses messages of the MessageHistories.
+// HistoryQuery selects messages from the message histories.
 type HistoryQuery struct {
 	// Filter is a Topic Filter, without $share.
 	Filter string
-	// From and To choose those with From <= At < To. Zero means no bound.
+	// From and To select messages with From <= At < To. Zero means unbounded.
 	From, To time.Time
-	// Last, if not 0, chooses the latest so many of each topic among those. If that covers too many
-	// topics, the query fails with ErrHistoryTopics before it returns any message.
+	// Last, if not 0, narrows the selection to the last Last messages of each topic. If that covers too many
+	// topics, the query fails with ErrHistoryTopics before returning any message.
 	Last int
 }
 
 // MaximumHistoryTopics is the default of Capabilities.MaximumHistoryTopics.
 const MaximumHistoryTopics = 250_000
 
-// HistoryMessage is a message that was kept.
+// HistoryMessage is a message read from a history.
 type HistoryMessage struct {
 	Message
-	// At is when it was published, to the microsecond. No two messages that were published at one
-	// server have the same, and a later one has an earlier time only if the clock was set back by more than a day.
+	// At is when the message was published, to the microsecond. It is unique among the messages published at
+	// one server, and increases unless the clock was set back by more than a day.
 	At time.Time
 }
 
-// ParseHistoryQuery reads how far back somebody asks, as in the User Property "history": a time before now
-// like 90s, 1h30m or 7d; a date by RFC 3339, or a day in UTC like 2026-12-21; or a number, for the last so
-// many of each topic. It sets From or Last.
+// ParseHistoryQuery parses a value of the User Property "history". That is a duration before now, such as
+// 90s, 1h30m or 7d; an RFC 3339 time, or a day in UTC such as 2026-12-21; or the number of messages per
+// topic. It sets From or Last.
 func ParseHistoryQuery(text string, now time.Time) (HistoryQuery, error) {
 	if n, err := strconv.ParseUint(text, 10, 30); err == nil && n > 0 {
 		return HistoryQuery{Last: int(n)}, nil
@@ -55,7 +55,7 @@ func ParseHistoryQuery(text string, now time.Time) (HistoryQuery, error) {
 	return HistoryQuery{}, fmt.Errorf("%.40q is not a time like 1h or 7d, a date like 2026-12-21T10:00:00Z, or a number of messages", text)
 }
 
-// parseAge is time.ParseDuration with days, and without negative results.
+// parseAge is time.ParseDuration with support for days. It rejects negative durations.
 func parseAge(text string) (time.Duration, bool) {
 	if days, rest, found := strings.Cut(text, "d"); found {
 		n, err := strconv.ParseUint(days, 10, 16)
@@ -68,9 +68,9 @@ func parseAge(text string) (time.Duration, bool) {
 	return d, err == nil && d >= 0
 }
 
-// ReadMessageHistory calls f for the messages that were kept before the call and match q, oldest first, until
-// f returns false. Access rules do not apply. f may keep what it gets, and may take its time: nobody waits for it.
-// A member first fetches what it has missed from those that are linked, unless they hang.
+// ReadMessageHistory calls f for the messages that match q and were recorded before the call, oldest first,
+// until f returns false. ACLs do not apply. f may keep the message and may be slow; it blocks nothing else. A
+// member first fetches the messages it has missed from its connected peers, unless they are unresponsive.
 func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(*HistoryMessage) bool) error {
 	if err := validPlainFilter(q.Filter); err != nil {
 		return fmt.Errorf("read the history of %.200q: %w", q.Filter, err)
@@ -108,31 +108,33 @@ func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(
 	return nil
 }
 
-// historyReader finds the messages of a filter. One goroutine uses it at a time.
+// historyReader reads the messages that match a filter. It is not safe for concurrent use.
 //
-// Its order is that of places. A message that was kept before the reader began has its time for a place. A later one
-// has its mark, as a live subscriber gets it: it may have been on its way from a member while the reader passed its time.
+// It returns messages in order of their position. For a message recorded before the reader began, that is its
+// time. For a later one it is its seqTime, the order in which a live subscriber sees it, because the message
+// may still have been in transit from a peer when the reader passed its time.
 type historyReader struct {
 	owner   *messageHistories
 	sources []*messageHistory
 	filter  string // "" for all topics
-	member  string // where the messages were published, "" for anywhere
+	member  string // only messages published at this member; "" for all
 	began   seqTime
-	iter    *mergeIterator // of the last page
+	iter    *mergeIterator // the iterator that produced the last page
 
-	// Of the messages up to lastUntil only the last so many of each topic are wanted, if last is not 0.
+	// If last is not 0, only the last messages of each topic up to lastUntil are returned, at most last per
+	// topic.
 	last      int
 	lastUntil seqTime
-	tails     map[string]topicTail       // nil until they are found
-	earliest  seqTime                    // of the tails
-	surplus   bool                       // there are messages before the tails
-	memory    atomic.Pointer[tailMemory] // of the tails
+	tails     map[string]topicTail       // nil until findTails has run
+	earliest  seqTime                    // earliest position in the tails
+	surplus   bool                       // there are older messages than those in the tails
+	memory    atomic.Pointer[tailMemory] // charged for the tails
 
-	// If parts is not 0, the reader is only for the topics whose hash leaves the remainder part.
+	// If parts is not 0, the reader covers only the topics whose hash modulo parts equals part.
 	part, parts uint64
 }
 
-// release gives back the reader's share of the memory budget; r may be nil. Any goroutine may call it.
+// release returns the reader's share of the memory budget; r may be nil. Any goroutine may call it.
 func (r *historyReader) release() {
 	if r != nil {
 		r.memory.Swap(nil).release()
@@ -143,13 +145,13 @@ func (r *historyReader) isInPart(topic string) bool {
 	return r.parts == 0 || maphash.String(hashSeed, topic)%r.parts == r.part
 }
 
-// topicTail are the last messages of a topic.
+// topicTail describes the last messages of a topic.
 type topicTail struct {
 	from     seqTime
 	messages int
 }
 
-// positionedMessage is a message with its place.
+// positionedMessage is a message with its position.
 type positionedMessage struct {
 	at      seqTime
 	message *Message
@@ -172,14 +174,15 @@ func (r *historyReader) positionOf(record *historyRecord) seqTime {
 	return record.at
 }
 
-// page returns the first messages with after < place <= until, and the place up to which that is all of them.
-// It reads little more than a segment of each history, so it may find none and yet not reach until.
+// page returns the first messages with after < position <= until, and the position up to which the result is
+// complete. It reads little more than one segment of each history, so it may return no message without
+// reaching until.
 func (r *historyReader) page(ctx context.Context, after, until seqTime) (messages []foundMessage, reached seqTime, err error) {
 	if err := r.owner.awaitCommitted(ctx, max(until, r.began)); err != nil {
 		return nil, after, err
 	}
 	if after < r.began {
-		until = min(until, r.began) // which does not change, so the sweep goes on
+		until = min(until, r.began) // began is constant, so the iterator can be reused
 	}
 	if r.last > 0 && after < r.lastUntil {
 		if err := r.findTails(ctx, after); err != nil {
@@ -197,7 +200,7 @@ func (r *historyReader) page(ctx context.Context, after, until seqTime) (message
 	return messages, r.iter.reached, nil
 }
 
-// expiredUntil returns the latest time that is too old.
+// expiredUntil returns the latest time that is past the retention limit.
 func (h *messageHistory) expiredUntil() seqTime {
 	if h.MaximumAge == 0 {
 		return 0
@@ -205,8 +208,8 @@ func (h *messageHistory) expiredUntil() seqTime {
 	return seqTimeOf(h.owner.server.clock.wallNow().Add(-h.MaximumAge))
 }
 
-// scan calls f for the messages of a segment that are for the reader and have not expired. It may leave out those
-// with a place up to after.
+// scan calls f for the unexpired messages of a segment that match the reader. It may skip those with a
+// position up to after.
 func (r *historyReader) scan(ctx context.Context, h *messageHistory, seg, after seqTime, f func(*historyRecord)) error {
 	hs := r.owner
 	if err := hs.acquire(ctx, hs.readSlots); err != nil {
@@ -222,13 +225,14 @@ func (r *historyReader) scan(ctx context.Context, h *messageHistory, seg, after 
 	})
 }
 
-// matches reports whether a message is for the reader. A copy is no live message.
+// matches reports whether the reader selects a record. A copy fetched from a peer after the reader began is
+// skipped, since it is not a live message.
 func (r *historyReader) matches(record *historyRecord) bool {
 	return (record.at <= r.began || record.flags&flagCopied == 0) && (r.member == "" || r.member == record.member) &&
 		(r.filter == "" || topics.Match(r.filter, record.topic)) && r.isInPart(record.topic) && r.isInTail(record)
 }
 
-// isInTail reports whether a message is among the last of its topic, if these have been found.
+// isInTail reports whether a record is among the last of its topic. It returns true before findTails has run.
 func (r *historyReader) isInTail(record *historyRecord) bool {
 	pos := r.positionOf(record)
 	if r.tails == nil || pos > r.lastUntil {
@@ -238,8 +242,8 @@ func (r *historyReader) isInTail(record *historyRecord) bool {
 	return found && pos >= tail.from
 }
 
-// findTails finds, once, where the last messages after a place begin. It goes back through all
-// segments, unless the filter has no wildcard.
+// findTails determines, once, where the last messages of each topic start. It scans all segments backward
+// down to after, unless the filter has no wildcard.
 func (r *historyReader) findTails(ctx context.Context, after seqTime) (err error) {
 	if r.tails != nil {
 		return nil

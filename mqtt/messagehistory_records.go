@@ -10,45 +10,46 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// A history is a row of segments, each with the messages of a stretch of time. Within a segment the records
-// are sorted by topic, then by time. So a message costs its publisher one record; a topic is found with one
-// seek in each segment; the order of time takes sorting a segment at most; and the oldest messages are one
-// range of keys. The keys, in the notebook "messages":
+// A history is a sequence of segments, each holding the messages of a time range. Within a segment, records
+// are sorted by topic and then by time. So a message costs its publisher one record, a topic takes one seek
+// per segment, reading in time order sorts at most one segment at a time, and the oldest messages form one
+// key range. The keys, in the notebook "messages", are:
 //
-//	name 0 'm' segment topic 0 mark   a message
-//	name 0 's' segment                 the figures of a segment that is closed, so that a start need not read it
+//	name 0 'm' segment topic 0 seqTime   a message
+//	name 0 's' segment                   the totals of a sealed segment, so that startup need not scan it
 const messagesNotebook = "messages"
 
-// segment is named by the mark with which it began.
+// segment holds the totals of one segment, which is identified by its first seqTime.
 type segment struct {
 	first, last      seqTime
-	earliest, latest seqTime // of the times of its messages
-	began            seqTime // the time of the first of them, while it is open
+	earliest, latest seqTime // range of its messages' times
+	began            seqTime // time of its first message, while it is open
 	messages, bytes  int64
-	sealed           bool // the store has its figures
+	sealed           bool // its totals are in the store
 }
 
-// A segment is closed at this size, or when it has its share of the history's bytes or age.
+// A segment is closed at this size, or when it reaches its share of the history's size or age limit.
 const (
 	segmentMessages = 32 << 10
 	segmentBytes    = 4 << 20
 	minimumSegments = 16
 )
 
-// A message is late if it comes from a member this long after its time. Late ones have segments of their own, so that
-// they are removed when their time has come. So two segments can be open, but only among the last openSegments.
+// A message is late if it arrives from a peer more than lateness after its time. Late messages go to separate
+// segments, so that they expire on time. So two segments can be open at once, but only among the last
+// openSegments.
 const (
 	lateness     = clockLead
 	openSegments = 4
 )
 
-// isFull reports whether a message of some time needs a new segment.
+// isFull reports whether a message with the given time needs a new segment.
 func (h *messageHistory) isFull(seg *segment, time seqTime) bool {
 	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, h.MaximumBytes/minimumSegments) ||
 		h.MaximumAge > 0 && int64(time-seg.began) >= h.MaximumAge.Microseconds()/minimumSegments
 }
 
-// segmentLocked returns the open segment for a message with a mark and a time. The owner's lock is held.
+// segmentLocked returns the open segment for a message, starting a new one if needed. owner.mu is held.
 func (h *messageHistory) segmentLocked(at, time seqTime) *segment {
 	open := &h.open[0]
 	if at-time > lateness {
@@ -69,7 +70,7 @@ func (h *messageHistory) segmentLocked(at, time seqTime) *segment {
 	return *open
 }
 
-// closeLocked closes the chosen ones of the open segments. The owner's lock is held.
+// closeLocked closes the open segments for which chosen returns true. owner.mu is held.
 func (h *messageHistory) closeLocked(chosen func(*segment) bool) {
 	for i, seg := range h.open {
 		if seg != nil && chosen(seg) {
@@ -78,19 +79,19 @@ func (h *messageHistory) closeLocked(chosen func(*segment) bool) {
 	}
 }
 
-// count adds a message to the figures.
+// count adds a message to the totals.
 func (seg *segment) count(at, time seqTime, size int64) {
 	seg.last, seg.earliest, seg.latest = max(seg.last, at), min(seg.earliest, time), max(seg.latest, time)
 	seg.messages++
 	seg.bytes += size
 }
 
-// indexLocked returns the place of the first segment that begins at a mark or later. The owner's lock is held.
+// indexLocked returns the index of the first segment that starts at or after a seqTime. owner.mu is held.
 func (h *messageHistory) indexLocked(at seqTime) int {
 	return sort.Search(len(h.segments), func(i int) bool { return h.segments[i].first >= at })
 }
 
-// topicInKey is how much of a topic is in the key. The rest is in the value.
+// topicInKey is the maximum number of topic bytes in the key. The rest goes into the value.
 const topicInKey = 1024
 
 func keyPart(topic string) string { return topic[:min(len(topic), topicInKey)] }
@@ -105,7 +106,7 @@ func (h *messageHistory) messageKey(seg seqTime, topic string, at seqTime) strin
 	return string(appendOrdered(key, int64(at)))
 }
 
-// segmentKey is the key before all messages of a segment.
+// segmentKey returns the key that precedes all messages of a segment.
 func (h *messageHistory) segmentKey(seg seqTime) string {
 	return string(appendOrdered([]byte(h.prefix+"m"), int64(seg)))
 }
@@ -114,7 +115,7 @@ func (h *messageHistory) totalsKey(seg seqTime) string {
 	return string(appendOrdered([]byte(h.prefix+"s"), int64(seg)))
 }
 
-// parseKey takes the key of a message apart.
+// parseKey decodes the key of a message.
 func (h *messageHistory) parseKey(key string) (seg seqTime, topic string, at seqTime, ok bool) {
 	if len(key) <= h.keySize("") {
 		return 0, "", 0, false
@@ -124,11 +125,11 @@ func (h *messageHistory) parseKey(key string) (seg seqTime, topic string, at seq
 	return seqTime(orderedIn(key)), key[orderedSize : end-1], seqTime(orderedIn(key[end:])), true
 }
 
-// The bits of a message's first byte.
+// Flags in the first byte of a record.
 const (
 	flagQoSMask = 3
 	flagRetain  = 4
-	// A message of a history may have these, too: see provenance.
+	// See provenance for these two.
 	flagForeign = 8
 	flagCopied  = 16
 )
@@ -154,7 +155,7 @@ func (s *Server) encodeHistoryRecord(dst []byte, pub *publication, from provenan
 	return append(dst, pub.payload...)
 }
 
-// historyRecord is a message as it is found in the store. Its slices are views.
+// historyRecord is a decoded message record. Its slices point into the store's buffer.
 type historyRecord struct {
 	key                         string
 	size                        int64
@@ -162,11 +163,11 @@ type historyRecord struct {
 	topic                       string
 	member                      string // where it was published
 	flags                       byte
-	expires                     int64 // as the store has it
+	expires                     int64 // in stored form, see clock.stored
 	origin, properties, payload []byte
 }
 
-// parse reads a record, and reports whether it is one of a message.
+// parse decodes a record, and reports whether it is a valid message record.
 func (r *historyRecord) parse(h *messageHistory, key string, value []byte) (ok bool) {
 	if _, r.topic, r.at, ok = h.parseKey(key); !ok {
 		return false
@@ -189,8 +190,8 @@ func (r *historyRecord) parse(h *messageHistory, key string, value []byte) (ok b
 	return !fields.short
 }
 
-// each calls f for the messages of a segment that may match a filter, by topic and then by time; with ""
-// for all. For a single topic it may leave out those up to the mark after.
+// each calls f for the messages of a segment that may match a filter ("" for all), ordered by topic and then
+// by time. For a single topic it may skip those with a seqTime up to after.
 func (h *messageHistory) each(seg seqTime, filter string, after seqTime, f func(*historyRecord)) error {
 	from, to := h.keysOf(seg, filter, after)
 	var r historyRecord
@@ -202,7 +203,7 @@ func (h *messageHistory) each(seg seqTime, filter string, after seqTime, f func(
 	})
 }
 
-// keysOf returns the range that each reads.
+// keysOf returns the key range that each reads.
 func (h *messageHistory) keysOf(seg seqTime, filter string, after seqTime) (from, to string) {
 	stem, exact := topics.Stem(filter)
 	from = h.segmentKey(seg) + keyPart(stem)
@@ -210,9 +211,9 @@ func (h *messageHistory) keysOf(seg seqTime, filter string, after seqTime) (from
 	case exact && stem != "":
 		return h.messageKey(seg, stem, after+1), from + "\x01"
 	case stem != "" && len(stem) < topicInKey:
-		return from, from + "0" // which follows the slash
+		return from, from + "0" // '0' is the byte after '/'
 	}
-	return from, from + "\xff" // which is in no topic
+	return from, from + "\xff" // 0xFF occurs in no topic
 }
 
 func (h *messageHistory) totalsRecord(seg segment) Note {
@@ -220,7 +221,7 @@ func (h *messageHistory) totalsRecord(seg segment) Note {
 	return Note{Key: h.totalsKey(seg.first), Value: value}
 }
 
-// lastOf returns the latest mark in some segments.
+// lastOf returns the latest seqTime in the segments.
 func lastOf(segments []*segment) (last seqTime) {
 	for _, seg := range segments {
 		last = max(last, seg.last)
@@ -228,7 +229,7 @@ func lastOf(segments []*segment) (last seqTime) {
 	return last
 }
 
-// load finds the histories in the store, and their segments.
+// load reads the histories and their segments from the store.
 func (hs *messageHistories) load() error {
 	for from := ""; ; {
 		key, err := hs.bucket.firstKey(from, "")
@@ -271,7 +272,7 @@ func (hs *messageHistories) loadHistory(name string) error {
 	return nil
 }
 
-// loadSegments reads the figures of closed segments, and counts the messages of those that follow.
+// loadSegments reads the totals of sealed segments, and scans the segments after them to compute theirs.
 func (h *messageHistory) loadSegments() (segments []*segment, err error) {
 	var next seqTime
 	err = h.owner.bucket.Range(h.totalsKey(0), h.totalsKey(maxSeqTime), func(key string, value []byte) bool {
@@ -279,7 +280,7 @@ func (h *messageHistory) loadSegments() (segments []*segment, err error) {
 		seg := &segment{last: seqTime(fields.number()), earliest: seqTime(fields.number()), messages: fields.number(), bytes: fields.number(), sealed: true}
 		if len(key) == len(h.prefix)+1+orderedSize && !fields.short {
 			seg.first = seqTime(orderedIn(key[len(h.prefix)+1:]))
-			seg.latest = seg.last - seqTime(fields.number()) // which may be missing
+			seg.latest = seg.last - seqTime(fields.number()) // older releases did not write this field
 			segments, next = append(segments, seg), seg.first+1
 		}
 		return true

@@ -8,52 +8,55 @@ import (
 	"time"
 )
 
-// replay is what a subscription has that asked for history. While it runs, all messages that a history keeps
-// come by it, and those of other topics as usual:
+// replay is the state of a subscription that requested history. While it runs, it delivers all recorded
+// messages for the subscription; messages on other topics are delivered as usual.
 //
-//  1. It reads the history page by page, and fills the session's queue whenever that is empty.
-//  2. Publishers leave their messages with it. It holds a few, and notes of the others that it must read as far.
-//  3. When it has read that far it queues those that it holds, and is over, in one step under the session's lock.
+//  1. It reads the history page by page, and refills the session's queue whenever that is empty.
+//  2. Publishers hand it their messages. It holds a few in memory; for the others it extends the range that
+//     it must read.
+//  3. When it has read that range, it queues the held messages and finishes, in one step under the session's
+//     lock.
 //
-// A message up to the mark that was read has been routed, since its commit is over. So each later one is either
-// held or comes live: there is no gap, and nothing comes twice. A durable session stores how far it is in the
-// commit that queues the messages. The session's lock guards what changes.
+// Every message up to the seqTime that was read has been routed, since its commit has finished. So each later
+// one is either held or delivered live: there is no gap and no duplicate. A durable session stores its
+// position in the commit that queues the messages. The session's lock guards the mutable fields.
 type replay struct {
-	sub     *subscription // the current one: a client that subscribes again keeps its replay
+	sub     *subscription // the current subscription: resubscribing keeps the replay
 	running atomic.Bool
-	after   atomic.Int64 // the place up to which the session has got everything
+	after   atomic.Int64 // the position up to which everything has been queued
 
-	// See historyReader. began is notBegun while this member catches up.
+	// See historyReader. began is notBegun while this member catches up with its peers.
 	last  int
 	began atomic.Int64
 
-	until     seqTime // it must read up to here
+	until     seqTime // the position up to which it must read
 	held      []positionedMessage
 	heldBytes int64
 
 	reader    *historyReader
-	busy      bool                // a goroutine reads for it, or waits for its commit
-	page      []positionedMessage // with their times among the properties
-	reached   seqTime             // of the page
-	deletions int64               // before the page was read
+	busy      bool                // a goroutine is reading for it, or waiting for its commit
+	page      []positionedMessage // with HistoryTimeProperty added
+	reached   seqTime             // the position that page reaches
+	deletions int64               // the history's deletion count before page was read
 }
 
 const notBegun = -1
 
-// StoredReplay is what a Store keeps of a subscription that has asked for history.
+// StoredReplay is the stored state of a subscription that requested history.
 type StoredReplay struct {
 	// Asked is false for all other subscriptions.
 	Asked bool
-	// Running reports whether old messages are still to come: those after After.
+	// Running reports whether old messages remain to be delivered: those after After.
 	Running bool
-	// After and LastUntil are times in microseconds since 1970. LastUntil is when old messages end, -1 if that is not known yet.
+	// After and LastUntil are times in microseconds since 1970. LastUntil is the end of the old messages, or
+	// -1 if that is not known yet.
 	After int64
-	// Last, if not 0, says that of the messages up to LastUntil only the latest so many of each topic are wanted.
+	// Last, if not 0, limits the messages up to LastUntil to the last Last of each topic.
 	Last      int
 	LastUntil int64
 }
 
-// stored may be called without the session's lock; r may be nil.
+// stored returns the replay's stored form. It may be called without the session's lock; r may be nil.
 func (r *replay) stored() StoredReplay {
 	if r == nil || !r.running.Load() {
 		return StoredReplay{Asked: r != nil}
@@ -61,7 +64,7 @@ func (r *replay) stored() StoredReplay {
 	return StoredReplay{Asked: true, Running: true, After: r.after.Load(), Last: r.last, LastUntil: r.began.Load()}
 }
 
-// newReplay returns nil if no history was asked for.
+// newReplay restores a replay. It returns nil if no history was requested.
 func newReplay(from StoredReplay) *replay {
 	if !from.Asked {
 		return nil
@@ -73,7 +76,7 @@ func newReplay(from StoredReplay) *replay {
 	return r
 }
 
-// newRequestedReplay begins where a subscriber says.
+// newRequestedReplay creates a replay from the value that a subscriber sent.
 func (s *Server) newRequestedReplay(since string) (*replay, error) {
 	q, err := ParseHistoryQuery(since, s.clock.wallNow())
 	if err != nil {
@@ -82,7 +85,7 @@ func (s *Server) newRequestedReplay(since string) (*replay, error) {
 	hs := &s.histories
 	behind := hs.links.isBehind()
 	if behind {
-		hs.advanceTo(seqTimeOf(s.clock.wallNow())) // older messages are still to come
+		hs.advanceTo(seqTimeOf(s.clock.wallNow())) // older messages are still being fetched
 	}
 	start := hs.latest()
 	after := min(max(0, seqTimeOf(q.From)-1), start)
@@ -92,7 +95,8 @@ func (s *Server) newRequestedReplay(since string) (*replay, error) {
 	return newReplay(StoredReplay{Asked: true, Running: true, After: int64(after), Last: q.Last, LastUntil: int64(start)}), nil
 }
 
-// inheritReplay sees to it that a subscription which replaces old gets only what that has not had. s.mu is held.
+// inheritReplay ensures that a subscription that replaces old does not receive history a second time. The
+// session's lock is held.
 func (sub *subscription) inheritReplay(old *subscription) {
 	switch {
 	case old == nil:
@@ -103,22 +107,23 @@ func (sub *subscription) inheritReplay(old *subscription) {
 	}
 }
 
-// startReplay is called once publishers can find the subscription: those with a later mark will. s.mu is held.
+// startReplay is called once the subscription is in the index, so that every publisher with a later seqTime
+// sees it. s.mu is held.
 func (s *session) startReplay(sub *subscription) {
 	r, hs := sub.replay, &s.server.histories
 	isNew := r.sub == nil
 	if r.sub = sub; !isNew || !r.running.Load() {
 		return
 	}
-	hs.advanceTo(seqTime(max(r.after.Load(), r.began.Load()))) // those of an earlier run
+	hs.advanceTo(seqTime(max(r.after.Load(), r.began.Load()))) // they may date from before a restart
 	r.until = hs.latest()
 	s.enqueueReplay(r)
 }
 
-// replayQueue holds the replays of a session, which run one after the other.
+// replayQueue holds the replays of a session, which run one at a time.
 type replayQueue struct{ list []*replay }
 
-// first returns the one whose turn it is, nil if there is none. q may be nil.
+// first returns the current replay, or nil if there is none. q may be nil.
 func (q *replayQueue) first() *replay {
 	if q == nil || len(q.list) == 0 {
 		return nil
@@ -126,8 +131,8 @@ func (q *replayQueue) first() *replay {
 	return q.list[0]
 }
 
-// enqueueReplay puts r at the end of the session's queue. It takes out those that were unsubscribed only when they
-// are the majority, so that many filters take linear time. s.mu is held.
+// enqueueReplay appends r to the session's replays. Unsubscribed ones are removed only once they are the
+// majority, so that many filters take linear time. s.mu is held.
 func (s *session) enqueueReplay(r *replay) {
 	if s.replays == nil {
 		s.replays = new(replayQueue)
@@ -143,11 +148,12 @@ func (s *session) enqueueReplay(r *replay) {
 
 func (s *session) hasReplay(r *replay) bool { return s.subscriptions.get(r.sub.filter) == r.sub }
 
-// replayQoS is the QoS at which a subscription that asked for history gets what is kept. Only QoS 1 leaves
-// no gap when a connection is lost, and keeps its order with the rest.
+// replayQoS returns the QoS at which a history subscription receives a recorded message. It is at least 1 if
+// that was granted, because QoS 0 could leave a gap when the connection is lost, and is not ordered with the
+// rest.
 func replayQoS(published, granted byte) byte { return min(max(published, 1), granted) }
 
-// intercept is given a kept message by its publisher, and reports whether the replay will deliver it.
+// intercept is called by the publisher of a recorded message, and reports whether the replay will deliver it.
 func (r *replay) intercept(s *session, pub *publication) bool {
 	if !r.running.Load() {
 		return false
@@ -157,7 +163,7 @@ func (r *replay) intercept(s *session, pub *publication) bool {
 	if !r.running.Load() {
 		return false
 	}
-	pub.router.traffic.matched-- // it counts when it is queued
+	pub.router.traffic.matched-- // counted when it is queued
 	mustBeStored := pub.sentQoS == 2 && s.backlog != nil
 	if s.replays.first() != r || s.client == nil || mustBeStored || len(r.held) >= s.replayBatch() || r.heldBytes >= pageBytes {
 		r.until = max(r.until, pub.historyTime)
@@ -169,7 +175,7 @@ func (r *replay) intercept(s *session, pub *publication) bool {
 	return true
 }
 
-// releaseHeld leaves the messages that are held to the history.
+// releaseHeld drops the held messages, which will be read from the history instead.
 func (r *replay) releaseHeld() {
 	for _, m := range r.held {
 		r.until = max(r.until, m.at)
@@ -177,7 +183,7 @@ func (r *replay) releaseHeld() {
 	r.held, r.heldBytes = nil, 0
 }
 
-// suspendReplay frees the memory of a replay whose connection is gone. s.mu is held.
+// suspendReplay frees the memory of a replay whose client has disconnected. s.mu is held.
 func (s *session) suspendReplay() {
 	if r := s.replays.first(); r != nil {
 		r.releaseHeld()
@@ -186,11 +192,11 @@ func (s *session) suspendReplay() {
 	}
 }
 
-// replayBatch is how many messages a replay queues at a time, which leaves room for others.
+// replayBatch returns how many messages a replay queues at a time, leaving room for others.
 func (s *session) replayBatch() int { return max(1, min(maximumLoaded, s.ownLimits().messages/2)) }
 
-// advanceReplay takes the next step of the session's first replay if nothing is queued, and reports whether it is
-// worth trying to send again. s.mu is held.
+// advanceReplay runs the next step of the session's current replay if nothing is queued, and reports whether
+// the caller should try sending again. s.mu is held.
 func (s *session) advanceReplay(c *Client) bool {
 	r := s.replays.first()
 	if r == nil || r.busy || s.hasQueued() || c.Ending() {
@@ -219,14 +225,15 @@ func (s *session) advanceReplay(c *Client) bool {
 		held := slices.DeleteFunc(r.held, func(m positionedMessage) bool { return m.at <= after })
 		r.reader.release()
 		r.held, r.reader = nil, nil
-		s.qos0Waits.Store(true) // until all that is queued has left
+		s.qos0Waits.Store(true) // until the queue has drained
 		r.running.Store(false)
 		s.queueReplayed(r, held, after)
 	}
 	return true
 }
 
-// firstOf returns about n messages: those with the same place, from several members, are not parted.
+// firstOf returns the first n messages, or a few more so as not to split messages from several members that
+// share a position.
 func firstOf(page []positionedMessage, n int) []positionedMessage {
 	for n < len(page) && page[n].at == page[n-1].at {
 		n++
@@ -234,8 +241,8 @@ func firstOf(page []positionedMessage, n int) []positionedMessage {
 	return page[:min(n, len(page))]
 }
 
-// inBackground has a replay rest while work runs without the lock. The function that it returns is called with
-// the lock. s.mu is held.
+// inBackground pauses a replay while work runs on another goroutine without the lock. The function that work
+// returns is then called with the lock held. s.mu is held.
 func (s *session) inBackground(r *replay, work func() (finish func(), err error)) {
 	r.busy = true
 	s.server.spawn(func() {
@@ -256,7 +263,7 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 	})
 }
 
-// beginReplay waits until this member has caught up. s.mu is held.
+// beginReplay starts the replay once this member has caught up with its peers. s.mu is held.
 func (s *session) beginReplay(c *Client, r *replay) {
 	hs := &s.server.histories
 	s.inBackground(r, func() (func(), error) {
@@ -273,7 +280,7 @@ func (s *session) beginReplay(c *Client, r *replay) {
 	})
 }
 
-// readReplay fetches the next page that has something. s.mu is held.
+// readReplay fetches the next non-empty page. s.mu is held.
 func (s *session) readReplay(c *Client, r *replay, after seqTime) {
 	hs := &s.server.histories
 	if r.reader == nil {
@@ -303,7 +310,7 @@ func (s *session) readReplay(c *Client, r *replay, after seqTime) {
 	})
 }
 
-// queueReplayed queues those of the messages that the subscription may have. before is how far the replay was
+// queueReplayed queues the messages that the subscription may receive. before is the replay's position
 // without them. s.mu is held.
 func (s *session) queueReplayed(r *replay, messages []positionedMessage, before seqTime) {
 	sub, ids := r.sub, r.sub.ids()
@@ -325,7 +332,7 @@ func (s *session) queueReplayed(r *replay, messages []positionedMessage, before 
 			s.enqueueLocked(d, queueLimits{messages: maximumLoaded + MaximumMembers, bytes: 1 << 40})
 			continue
 		}
-		d.storeFirst = true // so that all of them or none are sent
+		d.storeFirst = true // so that either all of them are sent or none
 		rt.addReference(s, &d)
 		rt.txn.enqueue(s.server, m)
 		s.pushDurable(d)
@@ -337,7 +344,8 @@ func (s *session) queueReplayed(r *replay, messages []positionedMessage, before 
 	}
 }
 
-// storedWithCursor is the record of a subscription, with the retained messages that it has yet to get. s.mu is held.
+// storedWithCursor returns the stored form of a subscription, including its retained cursor if it has one.
+// s.mu is held.
 func (s *session) storedWithCursor(sub *subscription) *StoredSubscription {
 	for _, cur := range s.cursors {
 		if cur.sub == sub && cur.isStored() {
@@ -347,8 +355,8 @@ func (s *session) storedWithCursor(sub *subscription) *StoredSubscription {
 	return sub.stored()
 }
 
-// awaitReplayStored has the replay rest until messages are in the session's backlog. If that fails it goes back to
-// before them. s.mu is held.
+// awaitReplayStored pauses the replay until messages are stored in the session's backlog. If that fails, it
+// rewinds to before. s.mu is held.
 func (s *session) awaitReplayStored(r *replay, messages []positionedMessage, before seqTime, result func() error) {
 	s.inBackground(r, func() (func(), error) {
 		err := result()

@@ -13,12 +13,13 @@ import (
 
 const (
 	trimInterval = 10 * time.Second
-	// compactBackoff is how many times as long as it took to cut the topics of a history nobody does that again.
+	// compactBackoff limits per-topic compaction to about 5% of the time: after a pass that took d, the next
+	// waits at least 20 * d.
 	compactBackoff = 20
 )
 
-// maintain is started by Serve, where there are histories, and ends with the server. It keeps them within
-// their bounds, and stores the figures of segments that were closed.
+// maintain enforces the retention limits and seals closed segments. Serve starts it if there are histories,
+// and it exits when the server stops.
 func (hs *messageHistories) maintain() {
 	ticker := time.NewTicker(trimInterval)
 	defer ticker.Stop()
@@ -49,8 +50,8 @@ func (h *messageHistory) maintain(ctx context.Context) error {
 	return errors.Join(h.compact(ctx), h.seal(ctx))
 }
 
-// closedSegments returns the segments that take no more messages, once the commits of those they have are over, and the
-// first mark of those that do. An open one is closed first if it has no time after closeUntil.
+// closedSegments returns the segments that accept no more messages, after waiting for their commits, and the
+// first seqTime of the open ones. It first closes any open segment that has no message later than closeUntil.
 func (h *messageHistory) closedSegments(ctx context.Context, closeUntil seqTime) (segments []*segment, firstOpen seqTime, err error) {
 	hs := h.owner
 	hs.mu.Lock()
@@ -68,7 +69,7 @@ func (h *messageHistory) closedSegments(ctx context.Context, closeUntil seqTime)
 	return segments, firstOpen, hs.awaitCommitted(ctx, lastOf(segments))
 }
 
-// trim removes the segments with the oldest messages, as far as they are too old or too much.
+// trim deletes the oldest segments while the history exceeds its age or size limit.
 func (h *messageHistory) trim(ctx context.Context) error {
 	hs, expired := h.owner, h.expiredUntil()
 	segments, _, err := h.closedSegments(ctx, expired)
@@ -92,7 +93,7 @@ func (h *messageHistory) trim(ctx context.Context) error {
 	return h.drop(ctx, segments[:n]...)
 }
 
-// drop removes closed segments. Neighbors go as one range.
+// drop deletes closed segments. Adjacent ones are deleted as one key range.
 func (h *messageHistory) drop(ctx context.Context, segments ...*segment) error {
 	hs, doomed := h.owner, make(map[*segment]bool)
 	for _, seg := range segments {
@@ -125,8 +126,8 @@ func (h *messageHistory) drop(ctx context.Context, segments ...*segment) error {
 	return nil
 }
 
-// seal stores the figures of the closed segments that have none yet. A start looks for segments without figures only
-// behind the last with some, so those behind an open one have to wait.
+// seal stores the totals of the closed segments that are not sealed yet. Startup looks for unsealed segments
+// only after the last sealed one, so segments that follow an open one must wait.
 func (h *messageHistory) seal(ctx context.Context) error {
 	segments, firstOpen, err := h.closedSegments(ctx, 0)
 	segments = slices.DeleteFunc(segments, func(seg *segment) bool { return seg.sealed || seg.first > firstOpen })
@@ -144,7 +145,8 @@ func (h *messageHistory) seal(ctx context.Context) error {
 	return err
 }
 
-// compact cuts each topic to MaximumMessages, if messages have come since it last did. That reads the whole history.
+// compact trims each topic to MaximumMessages, if messages were appended since the last time. It reads the
+// whole history.
 func (h *messageHistory) compact(ctx context.Context) error {
 	hs := h.owner
 	hs.mu.Lock()
@@ -163,7 +165,7 @@ func (h *messageHistory) compact(ctx context.Context) error {
 	for part := uint64(0); part < h.compactParts; {
 		switch err := h.compactPart(ctx, until, part); {
 		case errors.Is(err, ErrHistoryTopics) && h.compactParts < maximumCompactParts:
-			h.compactParts *= 2 // this part is now the first of two
+			h.compactParts *= 2 // the current part is split in two; retry its first half
 		case err != nil:
 			return err
 		default:
@@ -174,10 +176,10 @@ func (h *messageHistory) compact(ctx context.Context) error {
 	return nil
 }
 
-// maximumCompactParts bounds the passes over a history with very many topics.
+// maximumCompactParts limits the number of passes over a history with very many topics.
 const maximumCompactParts = 1 << 10
 
-// compactPart is thin for as many topics as a reader may hold in memory.
+// compactPart compacts one hash partition of the topics, small enough for a reader's memory limit.
 func (h *messageHistory) compactPart(ctx context.Context, until seqTime, part uint64) error {
 	reader := &historyReader{
 		owner: h.owner, sources: []*messageHistory{h}, began: until, last: h.MaximumMessages, lastUntil: until, part: part, parts: h.compactParts,
@@ -190,7 +192,8 @@ func (h *messageHistory) compactPart(ctx context.Context, until seqTime, part ui
 	return err
 }
 
-// remove deletes the chosen messages among those that may match a filter, and counts them.
+// remove deletes the messages that may match a filter and for which chosen returns true, and returns their
+// number.
 func (h *messageHistory) remove(ctx context.Context, filter string, chosen func(*historyRecord) bool) (removed int64, err error) {
 	segments, _, err := h.closedSegments(ctx, maxSeqTime)
 	if err != nil {
@@ -205,7 +208,7 @@ func (h *messageHistory) remove(ctx context.Context, filter string, chosen func(
 	return removed, nil
 }
 
-// removeIn is remove for one closed segment. Messages that are neighbors go as one range.
+// removeIn is remove for one closed segment. Adjacent messages are deleted as one key range.
 func (h *messageHistory) removeIn(ctx context.Context, seg *segment, filter string, chosen func(*historyRecord) bool) (removed int64, err error) {
 	hs := h.owner
 	if err := hs.acquire(ctx, hs.readSlots); err != nil {
@@ -242,7 +245,7 @@ func (h *messageHistory) removeIn(ctx context.Context, seg *segment, filter stri
 		}
 	}
 	if err = hs.bucket.commit(ctx, write); errors.Is(err, ErrStoreFull) && seg.sealed {
-		seg.sealed = false // a full store takes only removals: seal stores the figures later
+		seg.sealed = false // a full store accepts only deletions; seal writes the totals later
 		err = hs.bucket.commit(ctx, write)
 	}
 	if err != nil {
@@ -257,22 +260,23 @@ func (h *messageHistory) removeIn(ctx context.Context, seg *segment, filter stri
 	return removed, err
 }
 
-// isEmpty asks the store: after a commit of unknown outcome the figures may be too low.
+// isEmpty checks the store, since the totals may be too low after a commit with an unknown outcome.
 func (h *messageHistory) isEmpty(seg *segment) bool {
 	key, err := h.owner.bucket.firstKey(h.segmentKey(seg.first), h.segmentKey(seg.first+1))
 	return err == nil && key == ""
 }
 
-// DeleteMessageHistory deletes what all histories have kept of the topics that match a filter, and returns how many
-// messages that were, also after an error. Retained messages stay, as do those that are queued for a session.
+// DeleteMessageHistory deletes the messages on topics that match a filter from all histories. It returns the
+// number deleted, even after an error. Retained messages and messages queued for a session are not affected.
 //
-// The other members delete theirs, too. If one is away the error matches ErrMemberAway: call it again when that is back.
+// The other members delete their copies too. If one is unreachable, the error matches ErrMemberAway; call
+// again once it is back.
 func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (deleted int64, err error) {
 	hs := &s.histories
 	if err = errors.Join(validPlainFilter(filter), s.prepare()); err == nil {
 		deleted, err = hs.deleteEverywhere(ctx, filter)
 	}
-	if err == nil && s.members != nil { // one may have fetched from another that had yet to delete
+	if err == nil && s.members != nil { // again: a member may have fetched from one that had not deleted yet
 		var fetched int64
 		fetched, err = hs.deleteEverywhere(ctx, filter)
 		deleted += fetched
@@ -283,7 +287,7 @@ func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (delet
 	return deleted, nil
 }
 
-// deleteEverywhere deletes here, then at the other members.
+// deleteEverywhere deletes locally, then on all peers.
 func (hs *messageHistories) deleteEverywhere(ctx context.Context, filter string) (deleted int64, err error) {
 	if deleted, err = hs.delete(ctx, filter); err != nil {
 		return deleted, err
@@ -291,7 +295,7 @@ func (hs *messageHistories) deleteEverywhere(ctx context.Context, filter string)
 	return deleted, hs.links.deleteAtMembers(ctx, filter)
 }
 
-// delete is DeleteMessageHistory for this member alone.
+// delete deletes the matching messages on this member only.
 func (hs *messageHistories) delete(ctx context.Context, filter string) (deleted int64, err error) {
 	if err = hs.links.awaitFetched(ctx); err == nil {
 		err = hs.acquire(ctx, hs.writeSlot)
@@ -301,7 +305,7 @@ func (hs *messageHistories) delete(ctx context.Context, filter string) (deleted 
 	}
 	defer func() { <-hs.writeSlot }()
 	defer hs.deletions.Add(1)
-	for _, h := range hs.all { // which does not change once the store is loaded
+	for _, h := range hs.all { // immutable once the store is loaded
 		n, err := h.remove(ctx, filter, func(r *historyRecord) bool { return topics.Match(filter, r.topic) })
 		if deleted += n; err != nil {
 			return deleted, err

@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// Notebook holds records that a hook or the program keeps for itself, in the order of their
-// keys. They are in the server's Store if that is a NoteStore, as those of hooks/storage are, so
-// they survive a restart, are included in backups and are on all machines of a cluster.
-// Otherwise they are in memory. The server does not limit their number.
+// Notebook is an ordered key-value bucket for the private records of a hook or the embedding program. If the
+// server's Store is a NoteStore, as those of hooks/storage are, the records are stored there: they survive a
+// restart, are included in backups and are replicated to all nodes of a cluster. Otherwise they are in
+// memory. The server does not limit their number.
 //
-// Its methods may be called from any goroutine, even before Serve, and until the last hook has stopped.
+// Its methods may be called from any goroutine, from before Serve until the last hook has stopped.
 type Notebook struct {
 	name     string
-	readOnly bool         // it is one of the server's own
-	stored   NoteStore    // nil: they are in memory
-	memory   *memoryNotes // nil: they are stored
+	readOnly bool         // the server itself uses this name
+	stored   NoteStore    // nil if the records are in memory
+	memory   *memoryNotes // nil if the records are stored
 }
 
 // Note is a record of a Notebook.
@@ -28,11 +28,10 @@ type Note struct {
 	Value []byte
 }
 
-// MaximumNoteKey is the length in bytes of the longest key of a Note, and of the longest name
-// of a Notebook.
+// MaximumNoteKey is the maximum length in bytes of a Note's key and of a Notebook's name.
 const MaximumNoteKey = 4 << 10
 
-// NoteStore is a Store that keeps Notebooks. Its transactions are NoteTx.
+// NoteStore is a Store that supports Notebooks. Its transactions implement NoteTx.
 type NoteStore interface {
 	Store
 	// Notes calls f for the records of a notebook with from <= key < to, in order, until f
@@ -50,8 +49,9 @@ type NoteTx interface {
 	DeleteNotes(notebook, from, to string)
 }
 
-// Notebook returns the notebook with a name, which is empty until something is written to it. The server's own
-// can only be read: "delayed", "exclusive", "messages", "messages-from", and those that begin with "members/".
+// Notebook returns the notebook with the given name, which is empty until something is written to it. The
+// server's internal notebooks are read-only: "delayed", "exclusive", "messages", "messages-from", and those
+// that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
 	n := s.internalNotebook(name)
 	n.readOnly = strings.HasPrefix(name, "members/") ||
@@ -59,7 +59,7 @@ func (s *Server) Notebook(name string) *Notebook {
 	return n
 }
 
-// checkWrite returns why notes cannot be written, or nil.
+// checkWrite returns an error if the notebook is read-only or a key is invalid.
 func (n *Notebook) checkWrite(notes []Note) error {
 	if n.readOnly {
 		return fmt.Errorf("write notebook %s: the server uses this name itself: choose another", n.name)
@@ -82,9 +82,9 @@ func (s *Server) internalNotebook(name string) *Notebook {
 // Durable reports whether the records are in the Store, not in memory.
 func (n *Notebook) Durable() bool { return n.stored != nil }
 
-// Write stores all of the notes or none, and returns when they and all earlier commits of the
-// server are on the disk. After an error that matches ErrStoreFull or ErrStoreDown nothing has
-// changed; after any other, such as that of ctx, the notes may be found later.
+// Write stores the notes atomically, and returns when they and all earlier commits of the server are on disk.
+// After an error that matches ErrStoreFull or ErrStoreDown, nothing has changed. After any other error, such
+// as that of ctx, the notes may or may not have been stored.
 func (n *Notebook) Write(ctx context.Context, notes ...Note) error {
 	if err := n.checkWrite(notes); err != nil {
 		return err
@@ -100,8 +100,8 @@ func (n *Notebook) Write(ctx context.Context, notes ...Note) error {
 	})
 }
 
-// DeleteRange removes the records with from <= key < to; an empty to means no upper bound. It returns
-// as Write does.
+// DeleteRange deletes the records with from <= key < to; an empty to means no upper bound. Durability and
+// errors are as for Write.
 func (n *Notebook) DeleteRange(ctx context.Context, from, to string) error {
 	if err := n.checkWrite(nil); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (n *Notebook) DeleteRange(ctx context.Context, from, to string) error {
 	return n.commit(ctx, func(tx NoteTx) { tx.DeleteNotes(n.name, from, to) })
 }
 
-// Get returns a copy of the value of a key, nil if there is none.
+// Get returns a copy of the value for a key, or nil if there is none.
 func (n *Notebook) Get(key string) (value []byte, err error) {
 	err = n.Range(key, key+"\x00", func(_ string, found []byte) bool {
 		value = append([]byte{}, found...)

@@ -10,15 +10,15 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Batch publishes messages that are stored in one commit with notes, see Notebook.Publish.
+// Batch publishes messages that are committed atomically with notes. See Notebook.Publish.
 type Batch struct{ in *inbound }
 
-// errRollingBack is why nothing can be published with notes for a moment.
+// errRollingBack means that Notebook.Publish is briefly unavailable while a failed commit is rolled back.
 var errRollingBack = fmt.Errorf("%w: what a failed commit has left is being removed", ErrStoreDown)
 
-// Ready waits until the server serves. It returns nil if Notebook.Publish can be tried, and no notebook
-// has anything of one that failed. Otherwise the store is in trouble, or the error is ErrServerClosed
-// or that of ctx.
+// Ready blocks until the server is serving. It returns nil if Notebook.Publish can be attempted and no
+// notebook holds records of a failed one. Otherwise it returns the store's error, ErrServerClosed, or the
+// error of ctx.
 func (s *Server) Ready(ctx context.Context) error {
 	select {
 	case <-s.serving:
@@ -34,7 +34,7 @@ func (s *Server) Ready(ctx context.Context) error {
 	switch limited, ok := s.options.Store.(interface{ Full() bool }); {
 	case s.options.Store == nil:
 		return nil
-	case ok && limited.Full(): // receivers in memory would get the messages at each attempt
+	case ok && limited.Full(): // in-memory receivers would get the messages again on each attempt
 		return ErrStoreFull
 	case s.repair.rollingBack.Load():
 		return errRollingBack
@@ -42,15 +42,16 @@ func (s *Server) Ready(ctx context.Context) error {
 	return s.options.Store.Err()
 }
 
-// Publish calls fill, which publishes messages as c and returns notes, and stores both in one commit.
-// So a program that takes messages from another system knows after a crash which ones it has. c is an
-// inline client of NewClient. The server must serve: ask Server.Ready first, and again after an
-// error, before the notebook is read.
+// Publish calls fill, which publishes messages as c and returns notes, and stores both in one commit. A
+// program that imports messages from another system can thus store its offset with them, and knows after a
+// crash which ones it has. c is an inline client from NewClient. The server must be serving: call
+// Server.Ready first, and again after an error before reading the notebook.
 //
-// nil means that all is on the disk. After an error the messages are taken back, as far as their
-// receivers do not have them: durable sessions get none of QoS 2 before the commit, except with
-// DurabilityNone. The notes that were written are deleted with them, so their keys must be new;
-// those that were deleted may stay so. With an invalid key no note is written, but the messages stay published.
+// A nil result means that everything is on disk. After an error the messages are rolled back, except where
+// receivers already have them. Durable sessions receive no QoS 2 message before the commit, except with
+// DurabilityNone. The notes that were written are deleted by the rollback, so their keys must be new; notes
+// that were deleted may stay deleted. If a key is invalid, no note is written, but the messages stay
+// published.
 func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 	if err := n.checkWrite(nil); err != nil {
 		return err
@@ -80,7 +81,7 @@ func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 	return written.commit(in)
 }
 
-// publishInMemory ends Publish for a notebook in memory.
+// publishInMemory finishes Publish for a notebook in memory.
 func (n *Notebook) publishInMemory(in *inbound, notes []Note) error {
 	if in.hasChanges() {
 		if err := new(batchRecords).commit(in); err != nil {
@@ -91,8 +92,8 @@ func (n *Notebook) publishInMemory(in *inbound, notes []Note) error {
 	return nil
 }
 
-// Publish publishes a message, or refuses it as PublishExternal does. The packet's slices may be
-// reused after the call.
+// Publish publishes a message, with the same checks as PublishExternal. The packet's slices may be reused
+// after the call.
 func (b *Batch) Publish(pk *packets.Publish) error {
 	in, copied := b.in, *pk
 	if err := errors.Join(topics.ValidName(pk.Topic), in.checkCapabilities(pk)); err != nil {
@@ -111,8 +112,8 @@ func (b *Batch) Publish(pk *packets.Publish) error {
 	return nil
 }
 
-// Crowded reports whether a subscriber that is connected has no room for a message of QoS 1 or 2, so
-// that it is worth waiting.
+// Crowded reports whether a connected subscriber has no room in its queue for this QoS 1 or 2 message, so
+// that the caller should wait before publishing it.
 func (b *Batch) Crowded(pk *packets.Publish) bool {
 	if pk.QoS == 0 || topics.ValidName(pk.Topic) != nil {
 		return false
@@ -126,15 +127,16 @@ func (b *Batch) Crowded(pk *packets.Publish) bool {
 	})
 }
 
-// batchRecords are the notes that a commit writes beside messages. If its outcome is unknown they are removed
-// with these, see undo: alone they would say that the messages are there.
+// batchRecords lists the records written in the same commit as a batch of messages, such as a Kafka offset.
+// If the commit's outcome is unknown, both are rolled back. A surviving offset would otherwise skip messages
+// that were never stored.
 type batchRecords struct {
 	notebook string
 	keys     []string
-	done     chan struct{} // closed when the commit is over, and what it has left is noted to be undone
+	done     chan struct{} // closed when the commit has finished and any rollback is scheduled
 }
 
-// commit commits what in has gathered, and waits for the result.
+// commit commits the changes collected by in, and waits for the result.
 func (b *batchRecords) commit(in *inbound) error {
 	b.done = make(chan struct{})
 	in.txn.batch = b
@@ -148,14 +150,14 @@ func (b *batchRecords) commit(in *inbound) error {
 	}
 }
 
-// finish lets commit return; x may be nil.
+// finish releases the goroutine waiting in commit; b may be nil.
 func (b *batchRecords) finish() {
 	if b != nil {
 		close(b.done)
 	}
 }
 
-// remove adds their removal to a transaction; x may be nil.
+// remove adds the deletion of the records to a transaction; b may be nil.
 func (b *batchRecords) remove(tx StoreTx) {
 	if notes, ok := tx.(NoteTx); ok && b != nil {
 		for _, key := range b.keys {

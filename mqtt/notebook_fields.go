@@ -2,14 +2,15 @@ package mqtt
 
 import "encoding/binary"
 
-// The server's own notes, those of message histories and delayed messages, are made of these fields.
+// These functions encode the fields of the server's internal records, such as message histories and delayed
+// messages.
 
-// appendField appends a length and as many bytes.
+// appendField appends a length-prefixed byte string.
 func appendField[T string | []byte](dst []byte, field T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(field))), field...)
 }
 
-// appendNumbers appends what fieldReader.number reads.
+// appendNumbers appends unsigned varints.
 func appendNumbers(dst []byte, numbers ...int64) []byte {
 	for _, n := range numbers {
 		dst = binary.AppendUvarint(dst, uint64(n))
@@ -17,15 +18,16 @@ func appendNumbers(dst []byte, numbers ...int64) []byte {
 	return dst
 }
 
-// appendOrdered appends a number that is not negative so that keys sort as the numbers do.
+// appendOrdered appends a non-negative number in big-endian form, so that keys sort numerically.
 func appendOrdered(dst []byte, n int64) []byte { return binary.BigEndian.AppendUint64(dst, uint64(n)) }
 
 const orderedSize = 8
 
-// orderedIn reads what appendOrdered wrote at the beginning of key.
+// orderedIn decodes the number that appendOrdered wrote at the start of key.
 func orderedIn(key string) int64 { return int64(binary.BigEndian.Uint64([]byte(key[:orderedSize]))) }
 
-// fieldReader takes a value apart. What it returns are views, and zero once the value has proved too short.
+// fieldReader decodes a record's value. The slices it returns alias the input. After truncated input it sets
+// short and returns zero values.
 type fieldReader struct {
 	rest  []byte
 	short bool
@@ -52,18 +54,18 @@ func (r *fieldReader) field() []byte {
 	return field
 }
 
-// internalRecord is a note that the server writes in the commit of a publisher.
+// internalRecord identifies a record that the server writes in a publisher's commit.
 type internalRecord struct {
 	notebook string
 	key      string
 	size     int64
 	owner    interface {
-		// committed is called by the store when the commit is over. It must not block.
+		// committed is called by the store when the commit has finished. It must not block.
 		committed(note *internalRecord, stored bool)
 	}
 }
 
-// putInternalRecord adds a note to what the publication changes in the store, which is a NoteStore.
+// putInternalRecord adds a record to the publication's transaction. The store must be a NoteStore.
 func (r *router) putInternalRecord(note internalRecord, value []byte) {
 	st := r.begin()
 	if tx, ok := st.tx.(NoteTx); ok {
@@ -73,7 +75,7 @@ func (r *router) putInternalRecord(note internalRecord, value []byte) {
 	st.records = append(st.records, note)
 }
 
-// internalRecords are those of one commit.
+// internalRecords lists the records of one commit.
 type internalRecords []internalRecord
 
 func (notes internalRecords) committed(err error) {
@@ -82,7 +84,8 @@ func (notes internalRecords) committed(err error) {
 	}
 }
 
-// remove adds their removal to a transaction: their publisher was not acknowledged, and will send them again.
+// remove adds the deletion of the records to a transaction. Their publisher was not acknowledged and will
+// resend the messages.
 func (notes internalRecords) remove(tx StoreTx) {
 	if noteTx, ok := tx.(NoteTx); ok {
 		for _, note := range notes {

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// memoryNotebooks are the notebooks of a server whose store keeps none.
+// memoryNotebooks holds the notebooks of a server without a NoteStore.
 type memoryNotebooks struct {
 	mu     sync.Mutex
 	byName map[string]*memoryNotes
@@ -25,11 +25,11 @@ func (b *memoryNotebooks) open(name string) *memoryNotes {
 	return b.byName[name]
 }
 
-// memoryNotes are the records of one of them. They are sorted and split into pages, so that
-// a change moves only the records of one page.
+// memoryNotes holds the records of one in-memory notebook. They are sorted and split into pages, so that an
+// update moves only the records of one page.
 type memoryNotes struct {
 	mu    sync.Mutex
-	pages [][]Note // none is empty; a Value is replaced, never changed
+	pages [][]Note // no page is empty; values are replaced, never modified
 }
 
 const notesPerPage = 256
@@ -90,7 +90,7 @@ func (m *memoryNotes) deleteRange(from, to string) {
 	}
 }
 
-// each calls f without the lock.
+// each calls f for the records in a range, without holding the lock.
 func (m *memoryNotes) each(from, to string, f func(key string, value []byte) bool) {
 	for {
 		note, found := m.first(from, to)
@@ -110,7 +110,7 @@ func (m *memoryNotes) first(from, to string) (Note, bool) {
 	return Note{}, false
 }
 
-// findLocked returns where the first record with at least that key is; page is len(m.pages) if there is none.
+// findLocked returns the position of the first record at or after key; page is len(m.pages) if there is none.
 func (m *memoryNotes) findLocked(key string) (page, i int, found bool) {
 	page, _ = slices.BinarySearchFunc(m.pages, key, func(notes []Note, key string) int { return compareNoteKey(notes[len(notes)-1], key) })
 	if page < len(m.pages) {

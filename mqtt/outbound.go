@@ -13,24 +13,39 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// outbound is what waits to be written to one Network Connection. Anybody may
-// append under its lock; only the holder of writing writes, without the lock.
-// Bytes leave in the order in which they were appended.
+// Output to a connection has no dedicated goroutine in the common case:
+//
+//  1. Publishers and the connection's own reader append encoded packets to its outbound buffer, under
+//     outbound.mu (outbound_publish.go, outbound_packets.go). Large payloads are referenced instead of copied
+//     (outbound_payloads.go).
+//  2. A publisher's router remembers the receivers it touched, and flushes each once at the end of its batch
+//     (outbound_flush.go).
+//  3. A flush writes without blocking. Whoever sets outbound.writing is the only writer, and also writes what
+//     others append meanwhile.
+//  4. If the kernel does not accept everything, a writer goroutine takes over with blocking writes, and exits
+//     when the buffer is empty.
+//
+// So a slow subscriber never blocks a publisher. Its buffer is limited by
+// Capabilities.MaximumClientWritesPending: above half of that, QoS 1 and 2 messages stay in the session's
+// queue, and above the limit QoS 0 messages are dropped.
+
+// outbound is the write buffer of one Network Connection. Any goroutine may append under mu. Only the
+// goroutine that set writing writes, without the lock. Bytes are sent in the order they were appended.
 type outbound struct {
 	mu      sync.Mutex
-	output      // appended, not yet handed to the transport
-	pending int // bytes in load and of the write under way
+	output      // appended, not yet passed to the transport
+	pending int // bytes in output plus those of the write in progress
 	// pendingHint mirrors pending for readers without the lock; it may lag by hintStep.
 	pendingHint      atomic.Int64
 	writing          bool
-	closed           bool // nothing is accepted any more: DISCONNECT or the end
-	starved          bool // the session waits for room
-	transportPending bool // the transport has bytes of its own to write
-	listed           bool // for the next joint flush
+	closed           bool // no more appends: DISCONNECT is queued or the connection has ended
+	starved          bool // the session is waiting for room in the buffer
+	transportPending bool // the transport has buffered bytes of its own to write
+	listed           bool // it is on the flushCoalescer's list
 	drained          chan struct{}
 
-	// lastRouter appended last: it will flush, so it need not note this
-	// receiver again.
+	// lastRouter is the router that appended last. It has this client on its touched list already, and need
+	// not add it again.
 	lastRouter *router
 
 	sampledAt        instant // arrival time of the oldest sampled PUBLISH in buf, 0 if none
@@ -38,22 +53,21 @@ type outbound struct {
 
 	aliases aliasTable
 
-	bytes    int64 // appended since the connection began
+	bytes    int64 // total appended on this connection
 	messages int64 // PUBLISH packets among them
 }
 
 var errOutboundClosed = errors.New("the connection is closing")
 
-// hintStep is the number of bytes by which pending must grow for pendingHint to follow. An
-// atomic store waits until the packet just copied is in memory: done for every 64-byte
-// packet, it took a tenth of the time.
+// hintStep is how far pending must grow before pendingHint is updated. An atomic store waits for the
+// preceding copy to reach memory; doing one for every 64-byte packet cost a tenth of the CPU time.
 const hintStep = 1024
 
-// maximumRounds bounds how long a flush by one publisher writes for others
-// that keep appending; then a writer goroutine takes over.
+// maximumRounds limits how many writes one flush makes for other goroutines that keep appending. After that a
+// writer goroutine takes over.
 const maximumRounds = 4
 
-// growLocked returns the buffer with room for n bytes. o.mu is held.
+// growLocked returns the buffer with capacity for n more bytes. o.mu is held.
 func (o *outbound) growLocked(n int) []byte {
 	if o.buf == nil {
 		o.buf = buffer.Borrow(max(n, 1))
@@ -77,19 +91,19 @@ func (o *outbound) countLocked(n int) {
 	}
 }
 
-// flush writes what is queued as far as the kernel accepts it without blocking.
-// The rest is left to a writer goroutine that ends when the queue is empty.
+// flush writes as much of the buffer as the kernel accepts without blocking. The rest is left to a writer
+// goroutine, which exits when the buffer is empty.
 func (c *Client) flush() { c.flushFor(nil) }
 
-// flushFor is flush by a publisher, r, who may have lent some of it.
+// flushFor flushes on behalf of router r, whose read buffer the output may borrow from. r may be nil.
 func (c *Client) flushFor(r *router) {
 	if l, some := c.out.begin(r); some {
 		c.writeOut(l, r)
 	}
 }
 
-// begin takes out what is queued; the caller must write until the queue is empty. It returns
-// false if there is nothing, or if another goroutine writes.
+// begin makes the caller the writer and returns the buffered output. The caller must then write until the
+// buffer is empty. It returns false if there is nothing to write, or if another goroutine is writing.
 func (o *outbound) begin(r *router) (l output, some bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -104,7 +118,7 @@ func (o *outbound) begin(r *router) (l output, some bool) {
 	return o.takeLocked(r), true
 }
 
-// writeOut writes what was taken out, and what was queued meanwhile.
+// writeOut writes l, and then whatever was appended meanwhile.
 func (c *Client) writeOut(l output, r *router) {
 	for round := 1; ; round++ {
 		n, all, err := c.tryWrite(l)
@@ -147,8 +161,8 @@ func (c *Client) tryWrite(l output) (n int, all bool, err error) {
 	return n, true, nil
 }
 
-// afterWrite is told that n bytes of l were written, and whether those were all. It
-// returns true if there are more in the queue, which the caller has to write.
+// afterWrite handles the result of a nonblocking write of l: n bytes were written, and all reports whether
+// that was everything. It returns true if more has been appended, which the caller must write.
 func (c *Client) afterWrite(l output, n int, all bool, err error) (more bool) {
 	if err != nil {
 		l.release()
@@ -175,15 +189,15 @@ func (c *Client) afterWrite(l output, n int, all bool, err error) (more bool) {
 	return false
 }
 
-// takeFor is takeLocked for a caller without the lock.
+// takeFor locks o.mu and calls takeLocked.
 func (o *outbound) takeFor(r *router) output {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.takeLocked(r)
 }
 
-// takeLocked takes the queued bytes out; what r has lent stays lent. o.mu and o.writing
-// are held.
+// takeLocked removes and returns the buffered output. Payloads borrowed from a router other than r are copied
+// first. o.mu is held, and the caller is the writer.
 func (o *outbound) takeLocked(r *router) output {
 	if o.external != nil && o.external.owner != r {
 		o.copyBorrowed(nil)
@@ -199,7 +213,7 @@ func (o *outbound) emptyLocked() bool {
 	return len(o.buf) == 0 && o.external == nil && !o.transportPending
 }
 
-// flushTransport writes what the transport has of its own.
+// flushTransport writes the bytes that the transport itself has buffered.
 func (c *Client) flushTransport() {
 	c.out.mu.Lock()
 	c.out.transportPending = true
@@ -207,8 +221,8 @@ func (c *Client) flushTransport() {
 	c.flush()
 }
 
-// idleAndUnlock notes that nobody writes: the queue is empty. It unlocks o.mu and
-// reports whether the session waits for room.
+// idleAndUnlock gives up the writer role once the buffer is empty. It unlocks o.mu, and reports whether the
+// session is waiting for room.
 func (c *Client) idleAndUnlock() (starved bool) {
 	o := &c.out
 	o.writing = false
@@ -222,9 +236,8 @@ func (c *Client) idleAndUnlock() (starved bool) {
 	return starved
 }
 
-// startWriter starts the goroutine that writes what the kernel did not take. The caller holds
-// o.writing and passes it on. It ends when the queue is empty or the
-// connection fails; Server.Close waits for it.
+// startWriter passes the caller's writer role to a goroutine that writes what the kernel did not accept. The
+// goroutine exits when the buffer is empty or the connection fails, and Server.Close waits for it.
 func (c *Client) startWriter(l output, written int) {
 	if !c.server.spawn(func() { c.writeRest(l, written) }) {
 		c.writeFailed(ErrServerClosed)
@@ -255,7 +268,7 @@ func (c *Client) writeRest(l output, written int) {
 	}
 }
 
-// writeAll writes what follows the first written bytes of l.
+// writeAll writes l from offset written on, blocking as needed.
 func (c *Client) writeAll(l output, written int) error {
 	if l.external == nil {
 		return c.transport.WriteAll(l.buf[written:])
@@ -273,11 +286,11 @@ func (c *Client) writeAll(l output, written int) error {
 	return nil
 }
 
-// writeFailed ends the connection after a write error. o.writing is held.
+// writeFailed closes the connection after a write error. The caller is the writer.
 func (c *Client) writeFailed(err error) {
 	o := &c.out
 	closed := errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.ErrClosedPipe)
-	if closed { // before pending is 0, which would look like room
+	if closed { // before pending is reset, which would look like free room
 		c.setPeerClosed(err)
 	} else {
 		c.setEnding(err)
@@ -292,8 +305,8 @@ func (c *Client) writeFailed(err error) {
 	switch {
 	case !closed:
 		c.kill(err)
-	case c.conn != nil: // nothing else tells the reader of a reset that came before its last read
-		_ = c.conn.SetReadDeadline(time.Now()) // an error means that the connection is gone already
+	case c.conn != nil: // the reader would not notice a reset that arrived before its last read
+		_ = c.conn.SetReadDeadline(time.Now()) // an error means the connection is already closed
 		c.wake(nil)
 	}
 }
@@ -307,8 +320,7 @@ func (o *outbound) isDrained() bool {
 	return !o.writing && o.emptyLocked()
 }
 
-// closeAndDrain accepts no more packets, and waits at most for d until all that is queued
-// was written.
+// closeAndDrain stops accepting packets, and waits up to d for the buffer to be written.
 func (c *Client) closeAndDrain(d time.Duration) {
 	o := &c.out
 	o.mu.Lock()
@@ -331,9 +343,8 @@ func (c *Client) closeAndDrain(d time.Duration) {
 	}
 }
 
-// checkUnreadReplies detects a client that sends requests but does not read the
-// replies: MaximumClientWritesPending limits messages from others, but not
-// replies.
+// checkUnreadReplies returns an error for a client that sends requests but does not read the replies.
+// MaximumClientWritesPending limits only messages from others, not replies.
 func (c *Client) checkUnreadReplies() error {
 	capabilities := &c.server.options.Capabilities
 	limit := 2*int64(capabilities.MaximumClientWritesPending) + int64(capabilities.MaximumPacketSize)

@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/internal/socket"
 )
 
-// touchLocked notes a receiver for the flush. c.out.mu is held.
+// touchLocked adds a receiver to the list for the next flush. c.out.mu is held.
 func (r *router) touchLocked(c *Client) {
 	if c.out.lastRouter != r {
 		c.out.lastRouter = r
@@ -17,8 +17,7 @@ func (r *router) touchLocked(c *Client) {
 	}
 }
 
-// touchAndUnlock notes a receiver for the flush and unlocks its queue; one that
-// has a lot queued is flushed at once.
+// touchAndUnlock calls touchLocked and unlocks c.out.mu. A receiver with a large buffer is flushed at once.
 func (r *router) touchAndUnlock(c *Client) {
 	o := &c.out
 	r.touchLocked(c)
@@ -29,18 +28,17 @@ func (r *router) touchAndUnlock(c *Client) {
 	}
 }
 
-// flushIfLarge flushes a receiver that has a lot queued.
+// flushIfLarge flushes a receiver now if its buffer is large, and otherwise with the next flush.
 func (r *router) flushIfLarge(c *Client) {
 	c.out.mu.Lock()
 	r.touchAndUnlock(c)
 }
 
-// flush writes what the touched receivers have queued, without blocking, and
-// commits the counters.
+// flush writes the buffers of the touched receivers without blocking, and publishes the router's counters.
 func (r *router) flush() {
 	r.sendAllBatches()
 	r.closeAckGroup()
-	if len(r.touched) >= coalesceMinimum && !r.hasBorrowers { // a goroutine that writes for others copies lent payloads
+	if len(r.touched) >= coalesceMinimum && !r.hasBorrowers { // another goroutine would have to copy borrowed payloads
 		r.server.coalescer.flush(r.server, r.touched, r.offloadsWrites())
 	} else {
 		flushEach(r.touched, r)
@@ -62,17 +60,16 @@ type batchedWrite struct {
 var batchedWritePool = sync.Pool{New: func() any { return new(batchedWrite) }}
 
 const (
-	// batchedWriteSize is the number of clients per joint write. The first waits for
-	// the last.
+	// batchedWriteSize is the number of clients per batched write. The first one's data waits until the last
+	// is added.
 	batchedWriteSize = 32
-	// batchedWriteBytes is the most bytes a client may have queued for a joint write
-	// to pay off.
+	// batchedWriteBytes is the largest buffer for which a batched write pays off.
 	batchedWriteBytes = 4 << 10
 )
 
-// flushEach flushes clients, to some of whom r may have lent something.
+// flushEach flushes clients, whose output may borrow from r's read buffer.
 func flushEach(clients []*Client, r *router) {
-	if len(clients) < 2 { // as after most batches
+	if len(clients) < 2 { // the common case
 		for _, c := range clients {
 			c.flushFor(r)
 		}
@@ -91,7 +88,7 @@ func flushEach(clients []*Client, r *router) {
 	batchedWritePool.Put(w)
 }
 
-// add reports false if c must be written to separately.
+// add adds a client's output to the batch. It returns false if the output must be written separately.
 func (w *batchedWrite) add(c *Client, l output) bool {
 	if l.external != nil || len(l.buf) > batchedWriteBytes || !w.batch.Add(c.transport, l.buf) {
 		return false
@@ -100,8 +97,7 @@ func (w *batchedWrite) add(c *Client, l output) bool {
 	return true
 }
 
-// write performs the writes that were added. What a socket does not take is
-// left to a writer.
+// write performs the batched writes. What a socket does not accept is left to a writer goroutine.
 func (w *batchedWrite) write(r *router) {
 	w.batch.Write(func(i int, buf []byte, n int, err error) {
 		c := w.clients[i]
@@ -113,30 +109,30 @@ func (w *batchedWrite) write(r *router) {
 	w.clients = w.clients[:0]
 }
 
-// flushCoalescer writes for publishers whose batch touched many receivers. They
-// list those receivers, each once, and one of them writes for all: what others
-// append meanwhile to a receiver that is still on the list leaves in the same
-// write. Without it a receiver of ten publishers gets ten small writes.
+// flushCoalescer merges the flushes of publishers whose batch touched many receivers. They add those
+// receivers to a shared list, each at most once, and one publisher writes for all. Whatever others append to
+// a receiver while it is on the list goes out in the same write. Without this, a subscriber to ten publishers
+// would get ten small writes.
 type flushCoalescer struct {
 	mu      sync.Mutex
 	list    []*Client
-	next    int // of list: whose turn it is
-	writers int // goroutines that write what is listed
+	next    int // index in list of the next client to write to
+	writers int // goroutines that are working on the list
 }
 
 const (
-	// coalesceMinimum is how many receivers a batch must have touched for them to
-	// be listed. Fewer are written to at once.
+	// coalesceMinimum is how many receivers a batch must touch to use the coalescer. Fewer are written to
+	// directly.
 	coalesceMinimum = 8
-	// coalesceMaximum bounds how many may be listed before a batch adds its own. A
-	// publisher that finds more writes to its receivers itself, which holds it up.
+	// coalesceMaximum limits the length of the list. A publisher that finds it full writes to its receivers
+	// itself, which applies backpressure.
 	coalesceMaximum = 4096
 	// coalesceChunk is how many receivers a writer takes from the list at a time.
 	coalesceChunk = 16
 )
 
-// flush gets the clients' queues written, by the caller or by an active writer.
-// It uses the slice. A caller that is urgent starts a writer instead of being one.
+// flush ensures that the clients' buffers are written, by the caller or by an active writer. It overwrites
+// the slice. An urgent caller starts a writer goroutine instead of writing itself.
 func (j *flushCoalescer) flush(s *Server, clients []*Client, urgent bool) {
 	if j.full() {
 		flushEach(clients, nil)
@@ -150,7 +146,7 @@ func (j *flushCoalescer) flush(s *Server, clients []*Client, urgent bool) {
 		}
 	}
 	if budget := j.add(clients[:n]); budget > 0 && (urgent || j.write(budget)) && !s.spawn(j.writeAll) {
-		j.writeAll() // the server stops; what was sent before is to arrive
+		j.writeAll() // the server is stopping, but the output must still be sent
 	}
 }
 
@@ -160,16 +156,16 @@ func (j *flushCoalescer) full() bool {
 	return len(j.list)-j.next >= coalesceMaximum
 }
 
-// add lists the clients. If the budget it returns is above 0, the caller must
-// write to that many listed clients.
+// add appends the clients to the list. If the returned budget is positive, the caller has become a writer and
+// must flush that many listed clients.
 func (j *flushCoalescer) add(clients []*Client) (budget int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.list)+len(clients) > cap(j.list) && j.next >= len(j.list)/2 { // a busy list is never empty
+	if len(j.list)+len(clients) > cap(j.list) && j.next >= len(j.list)/2 { // compact here, since a busy list never becomes empty
 		j.list, j.next = slices.Delete(j.list, 0, j.next), 0
 	}
 	j.list = append(j.list, clients...)
-	if j.writers >= max(1, runtime.GOMAXPROCS(0)/2) { // the other processors are for publishers
+	if j.writers >= max(1, runtime.GOMAXPROCS(0)/2) { // leave the other CPUs to publishers
 		return 0
 	}
 	if budget = len(j.list) - j.next; budget > 0 {
@@ -178,8 +174,8 @@ func (j *flushCoalescer) add(clients []*Client) (budget int) {
 	return budget
 }
 
-// write writes to listed clients: to about budget of them, then it returns true
-// and the caller must see to the rest; false when the list is empty.
+// write flushes about budget listed clients. It returns true if some remain, which the caller must arrange to
+// have written.
 func (j *flushCoalescer) write(budget int) (more bool) {
 	var turn [coalesceChunk]*Client
 	for {
@@ -203,8 +199,8 @@ func (j *flushCoalescer) writeAll() {
 	}
 }
 
-// take moves the clients whose turn it is to turn, at most budget of them, and
-// returns how many they are. If the list is empty the caller writes no more.
+// take moves the next clients from the list to turn, at most budget of them, and returns their number. If the
+// list is empty, the caller stops being a writer.
 func (j *flushCoalescer) take(turn *[coalesceChunk]*Client, budget int) (n int, empty bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -220,8 +216,7 @@ func (j *flushCoalescer) take(turn *[coalesceChunk]*Client, budget int) (n int, 
 	return n, false
 }
 
-// enlist notes that the connection is on the list of receivers to write to, and
-// reports whether it was not.
+// enlist marks the connection as being on the coalescer's list, and reports whether it was not already.
 func (o *outbound) enlist() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -237,11 +232,11 @@ func (o *outbound) unlist() {
 	o.mu.Unlock()
 }
 
-// parallelFlushMinimum is the number of clients at which two goroutines share the writing.
+// parallelFlushMinimum is the number of clients at which flushAll uses two goroutines.
 const parallelFlushMinimum = 8
 
-// flushAll gets the clients' queues written. If there are many, the last ones do not
-// wait for all the others: they are likely to wait for nothing else.
+// flushAll flushes clients. If there are many, it splits them between two goroutines to reduce the latency of
+// the last ones.
 func (s *Server) flushAll(clients []*Client) {
 	mine, others := clients, clients[:len(clients)/2]
 	if len(clients) >= parallelFlushMinimum && s.spawn(func() { flushEach(others, nil) }) {

@@ -34,13 +34,11 @@ func (c *Client) appendPacket(pk packets.Packet) (err error) {
 	return err
 }
 
-// encode appends a packet's encoding to dst. Where the packet would exceed the
-// client's Maximum Packet Size, what only explains it is left out: its User
-// Properties if that is enough, else its Reason String, else both
-// [MQTT-3.4.2-2] [MQTT-3.4.2-3] [MQTT-3.5.2-2] [MQTT-3.5.2-3] [MQTT-3.6.2-2]
-// [MQTT-3.6.2-3] [MQTT-3.7.2-2] [MQTT-3.7.2-3] [MQTT-3.9.2-1] [MQTT-3.9.2-2]
-// [MQTT-3.11.2-1] [MQTT-3.11.2-2] [MQTT-3.14.2-3] [MQTT-3.14.2-4]
-// [MQTT-3.15.2-2] [MQTT-3.15.2-3].
+// encode appends a packet's encoding to dst. Where the packet would exceed the client's Maximum Packet Size,
+// optional properties are left out: its User Properties if that is enough, else its Reason String, else both
+// [MQTT-3.4.2-2] [MQTT-3.4.2-3] [MQTT-3.5.2-2] [MQTT-3.5.2-3] [MQTT-3.6.2-2] [MQTT-3.6.2-3] [MQTT-3.7.2-2]
+// [MQTT-3.7.2-3] [MQTT-3.9.2-1] [MQTT-3.9.2-2] [MQTT-3.11.2-1] [MQTT-3.11.2-2] [MQTT-3.14.2-3]
+// [MQTT-3.14.2-4] [MQTT-3.15.2-2] [MQTT-3.15.2-3].
 func (c *Client) encode(dst []byte, pk packets.Packet) ([]byte, error) {
 	b, err := pk.Append(dst, c.version)
 	p := optionalProperties(pk)
@@ -65,8 +63,8 @@ func (c *Client) exceeds(b []byte) bool {
 	return c.maximumPacketSize > 0 && len(b) > int(c.maximumPacketSize)
 }
 
-// optionalProperties returns the properties of a packet whose Reason String and User
-// Properties are for information only; nil for one that has no such properties.
+// optionalProperties returns the properties of a packet whose Reason String and User Properties are purely
+// informational, or nil for other packets.
 func optionalProperties(pk packets.Packet) *packets.Properties {
 	switch pk := pk.(type) {
 	case *packets.Connack:
@@ -109,11 +107,11 @@ func (c *Client) appendBytes(t packets.Type, b []byte) error {
 	} else {
 		c.server.stats.sent(c.shard, t, 1, len(b))
 	}
-	o.closed = t == packets.TypeDisconnect // nothing follows it [MQTT-3.14.4-1]
+	o.closed = t == packets.TypeDisconnect // nothing may follow a DISCONNECT [MQTT-3.14.4-1]
 	return nil
 }
 
-// appendFinalRaw queues the last bytes for a client that speaks no MQTT.
+// appendFinalRaw queues a final reply for a client that does not speak MQTT.
 func (o *outbound) appendFinalRaw(b []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -123,8 +121,8 @@ func (o *outbound) appendFinalRaw(b []byte) {
 	}
 }
 
-// closeOnPanic, deferred around hooks that are called for this client on
-// somebody else's goroutine, ends this client's connection and no other.
+// closeOnPanic is deferred around hooks that are called for this client on another client's goroutine. After
+// a panic it closes this client's connection only.
 func (c *Client) closeOnPanic(err *error) {
 	if p := recover(); p != nil {
 		c.server.panicked(p)
@@ -142,7 +140,7 @@ func (set *hookSet) encodePacket(c *Client, pk packets.Packet) packets.Packet {
 	return pk
 }
 
-// wantsSent reports whether anything observes every outgoing packet.
+// wantsSent reports whether any hook observes every outgoing packet.
 func (set *hookSet) wantsSent() bool {
 	return set.onPacketEncode != nil || set.onPacketSent != nil
 }

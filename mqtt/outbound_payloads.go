@@ -7,22 +7,22 @@ import (
 	"github.com/linnetmq/linnet/internal/buffer"
 )
 
-// Large payloads are not copied into the queues of receivers. Those of Messages are
-// immutable, so a queue refers to them until they are written. Others are lent: they are
-// written from the publisher's read buffer, until it flushes. What the kernel does not
-// take then is copied, once for all receivers if it is large.
+// Large payloads are not copied into the receivers' buffers. The payload of a Message is immutable, so a
+// buffer refers to it until it is written. Other payloads are borrowed: they are written straight from the
+// publisher's read buffer, which stays valid until the publisher flushes. Whatever the kernel does not accept
+// by then is copied, once for all receivers if it is large.
 
 const (
-	// minimumBorrowed is the size at which lending a payload costs less than copying it. Copies
-	// for many receivers do not fit into the processor's cache, and cost more.
+	// minimumBorrowed is the size from which borrowing a payload is cheaper than copying it. With many
+	// receivers the threshold is lower, because the copies no longer fit into the CPU cache.
 	minimumBorrowed       = 8 << 10
 	minimumBorrowedByMany = 512
 	manyReceivers         = 100
-	// minimumShared is the size at which receivers that read slowly share one copy.
+	// minimumShared is the size from which slow receivers share one copy.
 	minimumShared = 16 << 10
 )
 
-// setBorrowThreshold sets the size at which the payload is lent, by the number of receivers.
+// setBorrowThreshold sets the minimum size for borrowing, based on the number of receivers.
 func (pub *publication) setBorrowThreshold(receivers int) {
 	switch {
 	case !pub.inReadBuffer:
@@ -34,12 +34,12 @@ func (pub *publication) setBorrowThreshold(receivers int) {
 	}
 }
 
-// mayBorrow reports whether n bytes of the publication, which may be nil, are to be lent.
+// mayBorrow reports whether n bytes of the publication should be borrowed instead of copied; pub may be nil.
 func (pub *publication) mayBorrow(n int) bool {
 	return pub != nil && pub.borrowThreshold > 0 && n >= pub.borrowThreshold
 }
 
-// copyOf returns a copy of what r has lent, the same one until the flush.
+// copyOf returns a copy of a payload borrowed from r. It returns the same copy until the next flush.
 func (r *router) copyOf(b []byte) []byte {
 	if copied, ok := r.copies[&b[0]]; ok && len(copied) == len(b) {
 		return copied
@@ -52,27 +52,27 @@ func (r *router) copyOf(b []byte) []byte {
 	return copied
 }
 
-// output is what is to be written: a buffer, and payloads to insert between its bytes.
+// output is data to write: a buffer, and external payloads to insert at offsets in it.
 type output struct {
 	buf      []byte
 	external *payloads // nil if there are none
 }
 
-// payloads are the payloads of a load, in order.
+// payloads lists the external payloads of an output, in order.
 type payloads struct {
-	owner   *router // of those that are lent, nil if none is
+	owner   *router // owns the read buffer of the borrowed payloads; nil if there are none
 	list    []payload
-	size    int      // bytes of all
-	scratch [][]byte // for parts
+	size    int      // total bytes
+	scratch [][]byte // reused by parts
 }
 
 var payloadsPool = sync.Pool{New: func() any { return new(payloads) }}
 
-// payload is inserted at offset at in the buffer.
+// payload is a slice that is inserted at offset at of the buffer.
 type payload struct {
 	at       int
 	b        []byte
-	borrowed bool // b changes after the lender's flush
+	borrowed bool // b is valid only until its owner's flush
 }
 
 func (l *output) size() int {
@@ -82,7 +82,7 @@ func (l *output) size() int {
 	return len(l.buf) + l.external.size
 }
 
-// put adds a payload behind buf, which becomes the buffer.
+// put adds a payload at the end of buf, which is the output's buffer.
 func (l *output) put(buf []byte, p payload) {
 	if l.external == nil {
 		l.external, _ = payloadsPool.Get().(*payloads) // the pool holds nothing else
@@ -92,7 +92,7 @@ func (l *output) put(buf []byte, p payload) {
 	l.external.size += len(p.b)
 }
 
-// release gives back what the load has borrowed.
+// release returns the output's memory to the pools.
 func (l *output) release() {
 	buffer.GiveBack(l.buf)
 	if l.external != nil {
@@ -107,8 +107,8 @@ func (p *payloads) release() {
 	payloadsPool.Put(p)
 }
 
-// copyBorrowed copies what is lent: large payloads to memory that all receivers share, if the
-// caller r is the lender, and everything else into the buffer.
+// copyBorrowed copies the borrowed payloads. If the caller r is their owner, large ones go to memory that all
+// receivers share. Everything else is copied into the buffer.
 func (l *output) copyBorrowed(r *router) {
 	p := l.external
 	if p == nil || p.owner == nil {
@@ -163,8 +163,8 @@ func (l *output) parts() [][]byte {
 	return parts
 }
 
-// borrowLocked queues buf (the queue's content plus what was appended so far) followed by b,
-// which r lends. It reports false, and does nothing, if b must be copied. o.mu is held.
+// borrowLocked queues buf (the buffer, with any new bytes appended) followed by b, which is borrowed from r.
+// It returns false, and does nothing, if b must be copied. o.mu is held.
 func (c *Client) borrowLocked(r *router, buf, b []byte) bool {
 	o := &c.out
 	if o.external != nil && o.external.owner != nil && o.external.owner != r {
@@ -180,8 +180,7 @@ func (c *Client) borrowLocked(r *router, buf, b []byte) bool {
 	return true
 }
 
-// putLocked queues buf (the queue's content plus what was appended) followed by a
-// payload. o.mu is held.
+// putLocked queues buf (the buffer, with any new bytes appended) followed by a payload. o.mu is held.
 func (o *outbound) putLocked(buf []byte, p payload) {
 	o.setBufferLocked(buf)
 	o.put(buf, p)

@@ -9,7 +9,7 @@ import (
 type outgoing struct {
 	topic           string
 	payload         []byte
-	immutable       bool   // payload stays as it is: it is a Message's
+	immutable       bool   // payload belongs to a Message and never changes
 	properties      []byte // forwarded, encoded
 	subscriptionIDs []uint32
 	expiry          uint32
@@ -30,7 +30,7 @@ func (pub *publication) outgoing(subscriptionIDs []uint32, retain bool, clock cl
 	return out
 }
 
-// outgoing is the PUBLISH for this delivery at a time.
+// outgoing returns the PUBLISH for this delivery at the given time.
 func (d *delivery) outgoing(now instant) outgoing {
 	out := outgoing{
 		topic: d.msg.Topic, payload: d.msg.Payload, immutable: true, properties: d.msg.properties, subscriptionIDs: d.subscriptionIDs,
@@ -42,8 +42,8 @@ func (d *delivery) outgoing(now instant) outgoing {
 	return out
 }
 
-// append appends the encoding without intermediate packets: the topic,
-// payload and properties were checked when the message came in.
+// append encodes the PUBLISH directly, without validation: the topic, payload and properties were validated
+// on arrival.
 func (out *outgoing) append(dst []byte, v packets.Version) []byte {
 	return append(out.appendHead(dst, v), out.payload...)
 }
@@ -122,7 +122,7 @@ func (c *Client) refusesSize(out *outgoing) bool {
 	return c.maximumPacketSize > 0 && out.size(c.version) > int(c.maximumPacketSize)
 }
 
-// packet is the same as a typed packet, for hooks. It shares the slices.
+// packet converts the PUBLISH to a packets.Publish for hooks. It shares the slices.
 func (out *outgoing) packet() *packets.Publish {
 	pk := &packets.Publish{
 		Topic: out.topic, Payload: out.payload, QoS: out.qos, Dup: out.dup, Retain: out.retain, PacketID: out.packetID,
@@ -156,8 +156,8 @@ func varintSize(n uint32) int {
 	return size
 }
 
-// appendPublish queues a PUBLISH, by its Topic Alias if the receiver allows
-// aliases, and reports whether the queue was open. The router of pub, which may be nil, notes the receiver.
+// appendPublish queues a PUBLISH, using a Topic Alias if the receiver allows it, and reports whether the
+// buffer was still open. If pub is not nil, its router will flush the receiver.
 func (c *Client) appendPublish(out *outgoing, pub *publication) (ok bool) {
 	o := &c.out
 	o.mu.Lock()
@@ -206,8 +206,7 @@ func (c *Client) useAliasLocked(out *outgoing) {
 	}
 }
 
-// encodeLocked queues a PUBLISH of size bytes, whose payload may stay where it is. o.mu is
-// held.
+// encodeLocked queues a PUBLISH of size bytes, without copying the payload if possible. o.mu is held.
 func (c *Client) encodeLocked(out *outgoing, pub *publication, size int) {
 	o, n := &c.out, len(out.payload)
 	if out.immutable && n >= minimumShared {
@@ -229,7 +228,7 @@ func (c *Client) encodeLocked(out *outgoing, pub *publication, size int) {
 // Alias Maximum is reached [MQTT-3.3.2-9], or maximumAliasBytes.
 type aliasTable struct {
 	maximum uint16
-	bytes   uint32 // about what byTopic holds
+	bytes   uint32 // approximate memory of byTopic
 	byTopic map[string]uint16
 }
 
@@ -254,13 +253,13 @@ func (t *aliasTable) aliasFor(topic string) (alias uint16, known bool) {
 	return alias, false
 }
 
-// maximumAliasBytes bounds the topics remembered for one client's aliases,
-// which a client's Topic Alias Maximum of 65,535 alone would not.
+// maximumAliasBytes limits the memory for one client's outbound aliases. A Topic Alias Maximum of 65,535
+// alone would allow too much.
 const maximumAliasBytes = 256 << 10
 
 func aliasBytes(topic string) uint32 { return uint32(len(topic)) + 48 }
 
-// removeNewest takes back the alias given last, which the receiver was not told.
+// removeNewest revokes the most recent alias, which was never sent to the receiver.
 func (t *aliasTable) removeNewest(topic string) {
 	delete(t.byTopic, topic)
 	t.bytes -= aliasBytes(topic)

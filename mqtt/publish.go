@@ -8,12 +8,12 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// handlePublish handles a PUBLISH from the client, step by step. frame is the
-// packet as it was read, nil if it was not read from the wire.
+// handlePublish handles a PUBLISH from the client. frame is the packet's original encoding, or nil if it was
+// not read from the wire.
 func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 	in.traffic.qosIn[pk.QoS&3]++
 	pub := publication{router: &in.router, from: in.client, packetID: pk.PacketID, sentQoS: pk.QoS}
-	pub.inReadBuffer = frame != nil // else it may be a hook's own
+	pub.inReadBuffer = frame != nil // otherwise a hook may own the payload
 	pub.mayPassThrough = pk.QoS == 1
 	duplicate, err := in.validate(&pub, pk)
 	if duplicate || err != nil {
@@ -34,8 +34,8 @@ func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 	return nil
 }
 
-// validate gives a PUBLISH its Topic Name and finds what the client must not send;
-// again reports that it is a duplicate.
+// validate resolves the Topic Alias of a PUBLISH and checks for protocol violations. duplicate reports a QoS
+// 2 retransmission of a message that was already received.
 func (in *inbound) validate(pub *publication, pk *packets.Publish) (duplicate bool, err error) {
 	if pk.Properties.TopicAlias != 0 {
 		if err := in.aliases.resolve(pk, in.server.options.Capabilities.TopicAliasMaximum, in.intern); err != nil {
@@ -50,14 +50,14 @@ func (in *inbound) validate(pub *publication, pk *packets.Publish) (duplicate bo
 
 func (in *inbound) intern(topic string) string { return in.lookup(topic).topic }
 
-// inboundAliases are the Topic Aliases a publisher has set on its connection.
-// Only its reader touches them.
+// inboundAliases holds the Topic Aliases that a publisher has set on its connection. Only its reader uses
+// them.
 type inboundAliases struct {
 	topics []string
 }
 
-// resolve gives a packet with an alias its Topic Name if it has none, and
-// remembers the alias if it has both. intern returns a string that may be kept.
+// resolve fills in the Topic Name of a packet that has only an alias, or records the alias if the packet has
+// both. intern returns a string that may be kept.
 func (a *inboundAliases) resolve(pk *packets.Publish, maximum uint16, intern func(string) string) error {
 	alias := pk.Properties.TopicAlias
 	if alias > maximum { // [MQTT-3.3.2-8] [MQTT-3.3.2-9]
@@ -78,7 +78,7 @@ func (a *inboundAliases) resolve(pk *packets.Publish, maximum uint16, intern fun
 	return nil
 }
 
-// checkCapabilities finds what the server told the client not to send.
+// checkCapabilities rejects a PUBLISH that uses a feature the server has declared unavailable.
 func (in *inbound) checkCapabilities(pk *packets.Publish) error {
 	capabilities := &in.server.options.Capabilities
 	if pk.QoS > 0 && !in.client.inline {
@@ -95,8 +95,8 @@ func (in *inbound) checkCapabilities(pk *packets.Publish) error {
 	return nil
 }
 
-// checkPayloadSize returns an error for a payload that is larger than clients may publish. The
-// connection stays: no client was told of this limit.
+// checkPayloadSize returns an error for a payload above MaximumPayloadSize. The connection stays open, since
+// clients cannot be informed of this limit.
 func (c *Capabilities) checkPayloadSize(payload []byte) error {
 	if limit := c.MaximumPayloadSize; limit > 0 && uint64(len(payload)) > uint64(limit) {
 		return protocolErrorf(packets.ErrPacketTooLarge, "a payload of %d bytes; at most %d are allowed", len(payload), limit)
@@ -104,11 +104,10 @@ func (c *Capabilities) checkPayloadSize(payload []byte) error {
 	return nil
 }
 
-// distribute asks for permission, lets hooks change the message, keeps it if
-// it is to be retained and sends it to its receivers.
+// distribute authorizes a message, runs the OnPublish hooks and passes the result to fanOut, or to delay.
 func (in *inbound) distribute(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
 	if frame != nil && in.client.version == packets.V5 && set.seesMessages() {
-		copyStrings(&pk.Properties) // the topic is the route's
+		copyStrings(&pk.Properties) // the topic is already the route's copy
 	}
 	pub.sampled = in.sampleNext()
 	if !in.client.inline || in.client.isCollector {
@@ -136,7 +135,8 @@ func (in *inbound) distribute(set *hookSet, pub *publication, rt *route, pk *pac
 	return in.fanOut(set, pub, rt, pk, frame)
 }
 
-// fanOut is the part of distribute that follows access rules and OnPublish hooks.
+// fanOut takes an authorized message through admission, retention, history and routing, and returns the
+// number of receivers.
 func (in *inbound) fanOut(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
 	pub.topic, pub.payload, pub.qos, pub.retain, pub.originID = pk.Topic, pk.Payload, pk.QoS, pk.Retain, in.client.clientID
 	if err := in.applyProperties(pub, pk, frame); err != nil {
@@ -177,8 +177,7 @@ func (in *inbound) fanOut(set *hookSet, pub *publication, rt *route, pk *packets
 	return receivers, nil
 }
 
-// runPublishHooks lets OnPublish hooks change the message, and returns the route of the
-// topic that it has then.
+// runPublishHooks lets the OnPublish hooks modify the message, and returns the route for its resulting topic.
 func (in *inbound) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish, sampled bool) (*route, *packets.Publish, error) {
 	start := in.startHookTimer(sampled)
 	pk, err := set.publish(in.client, pk)
@@ -202,14 +201,14 @@ func (in *inbound) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish,
 	return rt, pk, nil
 }
 
-// applyProperties fills in what the packet's topic, properties and encoding mean for the
-// receivers.
+// applyProperties sets the publication's durability, expiry and forwarded properties, and its frame if the
+// original encoding can be reused.
 func (in *inbound) applyProperties(pub *publication, pk *packets.Publish, frame []byte) error {
 	if max(pk.QoS, pub.sentQoS) > 0 && in.server.options.Store != nil {
 		pub.durability = in.server.durabilityOf(in.client, pk.Topic)
 	}
 	maximum := in.server.options.Capabilities.MaximumMessageExpiryInterval
-	if in.client.version != packets.V5 && frame != nil || pk.Properties.Empty(packets.TypePublish) { // those of older clients are from hooks
+	if in.client.version != packets.V5 && frame != nil || pk.Properties.Empty(packets.TypePublish) { // an MQTT 3.x packet has properties only if a hook added them
 		if maximum > 0 {
 			pub.expires = in.server.clock.after(time.Duration(maximum) * time.Second)
 		} else if pk.QoS == 0 && !pk.Retain && !pk.Dup && frame != nil {
@@ -232,9 +231,8 @@ func (in *inbound) applyProperties(pub *publication, pk *packets.Publish, frame 
 	return err
 }
 
-// admit refuses a message of QoS 1 or 2 for receivers whose queues cannot be opened or,
-// where the policy says so, are full. One that was sent at QoS 0 goes to the others: its
-// publisher would not learn of a refusal.
+// admit rejects a QoS 1 or 2 message if a receiver's queue cannot be opened, or is full and its policy is
+// RejectPublish. A message sent at QoS 0 is never rejected, since its publisher would not find out.
 func (in *inbound) admit(to *route, pub *publication) error {
 	if pub.due {
 		return in.admitDue(to, pub)
@@ -250,7 +248,7 @@ func (in *inbound) admit(to *route, pub *publication) error {
 	return in.admitByPolicy(to, pub)
 }
 
-// admitByPolicy refuses a message for a full queue whose policy is RejectPublish.
+// admitByPolicy rejects a message for a full queue whose policy is RejectPublish.
 func (in *inbound) admitByPolicy(to *route, pub *publication) error {
 	if in.server.options.Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size()) || in.server.members.anyFull(to, pub.size())) {
 		return errReceiverFull()
@@ -268,10 +266,9 @@ func errReceiverFull() error {
 	return protocolErrorf(packets.ErrQuotaExceeded, "the queue of a receiver is full")
 }
 
-// openQueues opens the queues of all receivers that will be given a message. If one
-// cannot be, the message must be given to nobody: its acknowledgement would say
-// that all receivers have it, and if it were resent after a refusal the others
-// would get it twice.
+// openQueues opens the stored queues of all receivers of a message. If one fails, nobody may get the message:
+// an acknowledgement would claim that all receivers have it, and after a rejection the others would get the
+// resent copy as a duplicate.
 func (rt *route) openQueues() error {
 	for i := range rt.receivers {
 		var err error
@@ -302,10 +299,10 @@ func (rt *route) anyFull(size int64) bool {
 	return false
 }
 
-// notifyPublished calls the hooks that watch what was published.
+// notifyPublished calls the OnPublished and OnRouted hooks.
 func (in *inbound) notifyPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
 	if set.onPublished != nil {
-		in.sendAllBatches() // what the hooks publish must not overtake it on the way to a member
+		in.sendAllBatches() // what the hooks publish must not overtake this message on the way to a peer
 		start := in.startHookTimer(sampled)
 		for _, notify := range set.onPublished {
 			notify(in.client, pk)
@@ -330,9 +327,9 @@ func (set *hookSet) publish(c *Client, pk *packets.Publish) (*packets.Publish, e
 	return pk, nil
 }
 
-// publishFor publishes on behalf of a client on a goroutine other than its own: Will
-// Messages, injected packets, publishing from Go. set has the hooks that see it. It returns
-// without waiting for the store; wait does that, and is nil if there is nothing to wait for.
+// publishFor publishes on behalf of a client from a goroutine other than its reader, for Will Messages,
+// injected packets and the Go API. set holds the hooks to call. It does not wait for the store; the returned
+// function does, and is nil if there is nothing to wait for.
 func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish) (wait func() error, err error) {
 	in := &inbound{router: router{server: s, self: c.session.Load(), now: s.clock.now()}, client: c}
 	defer in.flush()
@@ -350,8 +347,8 @@ func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish) (wait 
 	return in.commitPublished(&pub), nil
 }
 
-// commitPublished commits what a message of a client changed in the store, and returns a
-// function that waits for the commit, nil if there is nothing to wait for.
+// commitPublished commits the changes of a publication, and returns a function that waits for the commit, or
+// nil if there is nothing to wait for.
 func (in *inbound) commitPublished(pub *publication) (wait func() error) {
 	if pub.sentQoS == 0 {
 		return nil

@@ -46,7 +46,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 	}
 }
 
-// ackType is the type of the packet that answers a PUBLISH of QoS 1 or 2.
+// ackType returns the type of the packet that acknowledges a QoS 1 or 2 PUBLISH.
 func (pub *publication) ackType() packets.Type {
 	if pub.sentQoS == 2 {
 		return packets.TypePubrec // [MQTT-4.3.3-8]
@@ -54,10 +54,9 @@ func (pub *publication) ackType() packets.Type {
 	return packets.TypePuback // [MQTT-4.3.2-4]
 }
 
-// refuse answers a PUBLISH that goes nowhere. A v5 publisher gets the Reason
-// Code. A v3 publisher gets an ordinary acknowledgement [MQTT311-3.3.5-2], or is
-// disconnected, so that it sends the message again, if a queue was full or could not be
-// opened, or a hook had nobody to ask.
+// refuse answers a rejected PUBLISH. An MQTT 5.0 publisher gets the Reason Code. An MQTT 3.x publisher gets
+// an ordinary acknowledgement [MQTT311-3.3.5-2], unless the cause is temporary: a full or unreadable queue,
+// or an unavailable authorization backend. It is then disconnected, so that it resends the message.
 func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	c := in.client
 	in.unroutedID = 0
@@ -91,7 +90,7 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	return nil
 }
 
-// refusalReason says how a refused PUBLISH is counted.
+// refusalReason returns the reason under which a rejected PUBLISH is counted.
 func refusalReason(err error) DropReason {
 	switch code := codeFor(err); {
 	case errors.Is(err, errNoRoomRetained):
@@ -109,8 +108,8 @@ func refusalReason(err error) DropReason {
 	}
 }
 
-// acknowledge answers a PUBLISH or PUBREL, in the order received [MQTT-4.6.0-2]
-// [MQTT-4.6.0-3]. The answers to one batch are queued in one piece.
+// acknowledge answers a PUBLISH or PUBREL, in the order received [MQTT-4.6.0-2] [MQTT-4.6.0-3]. The
+// acknowledgements for one batch are queued together.
 func (in *inbound) acknowledge(a pendingAck) {
 	c := in.client
 	if in.groupedAcks.ackGroup != nil {
@@ -134,7 +133,7 @@ func (in *inbound) acknowledge(a pendingAck) {
 	}
 }
 
-// queueAcks queues the acknowledgements gathered.
+// queueAcks moves the batched acknowledgements to the outbound buffer.
 func (in *inbound) queueAcks() {
 	if in.builders != nil {
 		in.sendUnawaited()
@@ -158,11 +157,12 @@ func (in *inbound) queueAcks() {
 	in.ackBuf = in.ackBuf[:0]
 }
 
-// errServerReplaced is the end reason of connections to a server that another has replaced.
+// errServerReplaced is the close reason for connections to a server that has lost its lease.
 var errServerReplaced = protocolErrorf(packets.ErrServerShuttingDown, "another server has taken over")
 
-// checkLeaseOrStop reports whether what was done so far may be acknowledged without the store. If
-// not, it ends the connection: the client sends it again, to the active server.
+// checkLeaseOrStop reports whether the server is still the active one, so that it may send acknowledgements
+// that do not depend on the store. If not, it closes the connection, and the client resends to the active
+// server.
 func (in *inbound) checkLeaseOrStop() bool {
 	err := in.server.options.checkLease()
 	if err != nil {
@@ -171,17 +171,17 @@ func (in *inbound) checkLeaseOrStop() bool {
 	return err == nil
 }
 
-// deferAck has an acknowledgement wait for the commit that follows.
+// deferAck queues an acknowledgement that waits for the next commit.
 func (in *inbound) deferAck(a pendingAck) {
-	in.queueAcks() // what is gathered comes first
+	in.queueAcks() // earlier acknowledgements go first
 	if in.acks == nil {
 		in.acks = &ackQueue{client: in.client, room: make(chan struct{}, 1)}
 	}
 	in.acks.push(a)
 }
 
-// queueBehind puts an acknowledgement behind those that wait; false if none does. In that case
-// it may be sent at once, so this is when to check that the server is still active.
+// queueBehind queues an acknowledgement behind those that are waiting, and returns false if none is. A queued
+// one can be sent without any further check, so the lease is checked here.
 func (in *inbound) queueBehind(a pendingAck) bool {
 	if in.acks == nil || in.acks.isIdle() {
 		return false
@@ -193,7 +193,7 @@ func (in *inbound) queueBehind(a pendingAck) bool {
 
 // awaitRoom blocks the reader while too many acknowledgements are pending.
 func (in *inbound) awaitRoom() {
-	if in.acks == nil || in.acks.len() < maximumPendingAcks || in.client.isLink() { // which has its window, and must answer pings
+	if in.acks == nil || in.acks.len() < maximumPendingAcks || in.client.isLink() { // a link is limited by its window, and must keep answering pings
 		return
 	}
 	in.flush()
@@ -207,50 +207,49 @@ func (in *inbound) awaitRoom() {
 	}
 }
 
-// ackQueue holds the acknowledgements to one client that wait for the store or for members,
-// and those that are queued behind them: they are sent in the order of what
-// they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
+// ackQueue holds one client's acknowledgements that wait for the store or for peers, and those queued behind
+// them. They are sent in the order of the packets that they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 type ackQueue struct {
 	client    *Client
-	room      chan struct{} // holds one: there may be room again
-	scheduled atomic.Bool   // the completer is to look at it, see poke
+	room      chan struct{} // capacity 1; signals that there may be room again
+	scheduled atomic.Bool   // the completer has been asked to resolve it, see poke
 
 	mu      sync.Mutex
 	list    []pendingAck
 	head    int
 	more    int  // the sum of pendingAck.more
-	marked  int  // those before it are ready
-	sending bool // resolve sends some at this moment
-	closed  bool // a refusal ends the connection: nothing more is acknowledged on it
+	marked  int  // the entries before this index are ready
+	sending bool // a call to resolve is sending
+	closed  bool // a failure is closing the connection, so nothing more is acknowledged
 
-	taken []pendingAck // of the resolve that has set leaving
+	taken []pendingAck // the entries that the sending call has taken
 }
 
 // pendingAck is a PUBACK, PUBREC or PUBCOMP.
 type pendingAck struct {
 	t         packets.Type
-	ready     bool // it waits only for its ride and those before it
-	duplicate bool // of a PUBREC: for a PUBLISH whose first copy may wait for the store still
+	ready     bool // it waits only for its ack group and for earlier entries
+	duplicate bool // a PUBREC for a retransmission whose original may not be stored yet
 	code      packets.Code
 	id        uint16
-	ackSlot   uint8     // in its ride
-	more      uint8     // so many PUBACKs like it follow, each with the next identifier and seat
-	reason    string    // the Reason String of a refused PUBLISH, or empty
-	failure   error     // why it could not be stored, nil if it was
-	ackGroup  *ackGroup // nil if it waits for no member
+	ackSlot   uint8     // index in its ack group
+	more      uint8     // number of PUBACKs that follow, with consecutive identifiers and slots
+	reason    string    // the Reason String for a rejected PUBLISH, or empty
+	failure   error     // the commit's error, nil on success
+	ackGroup  *ackGroup // nil if it waits for no peer
 }
 
-// maximumPendingAcks bounds what one publisher has waiting for the store: its
-// reader waits then.
+// maximumPendingAcks limits the acknowledgements of one publisher that wait for the store. At the limit, its
+// reader blocks.
 const maximumPendingAcks = 4096
 
-// push appends a. If it is ready, that happens only if others wait before it;
-// ok reports whether it did.
+// push appends a, and reports whether it did. A ready acknowledgement is appended only if something is ahead
+// of it.
 func (q *ackQueue) push(a pendingAck) (ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if a.ready && q.closed {
-		return true // it will be sent again, behind what was refused
+		return true // the client will resend the packet, after the one that failed
 	}
 	if a.ready && a.ackGroup == nil && q.head == len(q.list) && !q.sending {
 		return false
@@ -265,20 +264,20 @@ func (q *ackQueue) len() int {
 	return len(q.list) - q.head + q.more
 }
 
-// isIdle reports whether the queue can be ignored: nothing waits in it, nothing is
-// being sent, and no refusal ends the connection.
+// isIdle reports whether the queue can be bypassed: it is empty, nothing is being sent, and no failure is
+// closing the connection.
 func (q *ackQueue) isIdle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.head == len(q.list) && !q.sending && !q.closed
 }
 
-// resolve answers the next n that are not ready, and the ready ones behind
-// them. Commits are done in the order of their acknowledgements, on one
-// goroutine. Hooks may see what is sent, so that no lock is held meanwhile.
+// resolve marks the next n waiting acknowledgements as ready, with the commit's result, and sends all that
+// can be sent. Commits complete in the order of their acknowledgements, on one goroutine. No lock is held
+// while sending, since hooks may observe the packets.
 //
-// The reader of a link calls it too, for rides. Whoever finds another at work leaves
-// the sending to that one. Each caller flushes.
+// Link readers also call it, when ack groups complete. If another call is already sending, that call sends
+// the new entries too. Every caller must flush the client.
 func (q *ackQueue) resolve(n int, err error) {
 	for taken, over := q.take(n, err); len(taken) > 0; taken, over = q.takeMore() {
 		for i := range taken {
@@ -294,8 +293,8 @@ func (q *ackQueue) resolve(n int, err error) {
 	}
 }
 
-// take makes the next n ready that are not, and returns those that may go, unless others are
-// leaving. Until takeMore finds none, nothing overtakes them.
+// take marks the next n waiting entries as ready, and returns those that can be sent, unless another call is
+// sending. Nothing can overtake them until takeMore returns none.
 func (q *ackQueue) take(n int, err error) (taken []pendingAck, over bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -311,14 +310,14 @@ func (q *ackQueue) take(n int, err error) (taken []pendingAck, over bool) {
 	return q.takeLocked(), q.closed
 }
 
-// takeMore is for the caller that has sent what it was given.
+// takeMore returns the next entries to the caller that has sent the previous ones.
 func (q *ackQueue) takeMore() (taken []pendingAck, over bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.takeLocked(), q.closed
 }
 
-// takeLocked removes those that may go. q.mu is held.
+// takeLocked removes the entries that can be sent. q.mu is held.
 func (q *ackQueue) takeLocked() []pendingAck {
 	for q.taken = q.taken[:0]; q.head < len(q.list); q.head++ {
 		a := &q.list[q.head]
@@ -344,15 +343,14 @@ func (q *ackQueue) close() {
 	q.closed = true
 }
 
-// sendDeferredAck sends an acknowledgement that waited, unless the connection is over
-// for it.
+// sendDeferredAck sends an acknowledgement whose commit has finished, unless an earlier failure is closing
+// the connection (over).
 //
-// One whose message was not stored is a refusal: a v5 client gets the Reason
-// Code, a v3 client, which has no code for it, is disconnected, so that it sends
-// the message again. So is a QoS 2 publisher when the outcome of the commit is
-// unknown: its resend, with DUP, is matched against the store by packet
-// identifier, and after a refusal that identifier could be reused for another
-// message. Then ends is true, and later packets must not be acknowledged.
+// If the commit failed, an MQTT 5.0 client gets a Reason Code. An MQTT 3.x client, for which there is no such
+// code, is disconnected so that it resends the message. So is a QoS 2 publisher if the outcome is unknown:
+// its retransmission is matched against the store by packet identifier, and after a rejection it could reuse
+// that identifier for another message. In those cases ends is true, and later packets must not be
+// acknowledged.
 func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 	reason := c.updateReceipt(a)
 	if over {
@@ -362,7 +360,7 @@ func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 		c.appendAcks(a.t, a.id, 1+int(a.more), a.code, a.reason)
 		return false
 	}
-	if c.server.storeLost() != nil { // the server that goes on with the store gets the packet again
+	if c.server.storeLost() != nil { // the client will resend to the server that takes over the store
 		c.server.spawn(func() { c.stop(errServerReplaced) })
 		return true
 	}
@@ -385,7 +383,7 @@ func (c *Client) appendAck(t packets.Type, id uint16, code packets.Code, reason 
 	c.appendAcks(t, id, 1, code, reason)
 }
 
-// appendAcks is appendAck for n packet identifiers in a row.
+// appendAcks queues acknowledgements for n consecutive packet identifiers.
 func (c *Client) appendAcks(t packets.Type, id uint16, n int, code packets.Code, reason string) {
 	if reason != "" || c.hooks().wantsSent() {
 		for i := range uint16(n) {
@@ -406,7 +404,7 @@ func (c *Client) appendAcks(t packets.Type, id uint16, n int, code packets.Code,
 	o.mu.Unlock()
 }
 
-// appendFullAck is appendAck for an acknowledgement with a Reason String, or that hooks see.
+// appendFullAck is the slow path for an acknowledgement that has a Reason String or that hooks observe.
 func (c *Client) appendFullAck(t packets.Type, id uint16, code packets.Code, reason string) {
 	pk := ackPacket(t, id, code)
 	optionalProperties(pk).ReasonString = reason

@@ -7,19 +7,17 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// receipt is what a session knows of a QoS 2 PUBLISH until its PUBREL comes.
+// receipt is a session's state for an incoming QoS 2 PUBLISH until its PUBREL arrives.
 type receipt struct {
-	contentHash uint64 // of the message, 0 if that was not needed
-	stored      bool   // the store has the packet identifier, if the session is durable
-	released    bool   // PUBREL came, but could not be stored
-	// earlier is what became of the copy before this one, which could not be stored; nil if
-	// there was none.
+	contentHash uint64 // hash of topic and payload; 0 if not needed
+	stored      bool   // the packet identifier is in the store, if the session is durable
+	released    bool   // PUBREL arrived, but its commit failed
+	// earlier describes the previous attempt, which could not be stored; nil if there was none.
 	earlier *failedAttempt
 }
 
-// receive notes the packet identifier of a QoS 2 PUBLISH; again reports whether it
-// was noted before, so that the message is not delivered a second time
-// [MQTT-4.3.3-10].
+// receive records the packet identifier of a QoS 2 PUBLISH. duplicate reports whether it was already
+// recorded, in which case the message must not be delivered again [MQTT-4.3.3-10].
 func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate bool, err error) {
 	sess := in.session()
 	if sess == nil {
@@ -31,7 +29,7 @@ func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate boo
 	}
 	sess.mu.Lock()
 	_, duplicate = sess.received[pk.PacketID]
-	duplicate = duplicate && (pk.Dup || sess.peer == nil) // a member has dropped the one that had the identifier
+	duplicate = duplicate && (pk.Dup || sess.peer == nil) // without DUP, a peer has dropped the earlier message with this identifier
 	full := !duplicate && sess.peer == nil && in.client.version == packets.V5 && len(sess.received) >= int(in.server.options.Capabilities.ReceiveMaximum)
 	if !duplicate && !full {
 		in.unroutedID = pk.PacketID
@@ -51,8 +49,8 @@ func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate boo
 	return duplicate, nil
 }
 
-// storeReceived stores the packet identifier of a QoS 2 PUBLISH together with
-// the effects of its message, and removes what an earlier copy may have left.
+// storeReceived adds the packet identifier of a QoS 2 PUBLISH to the message's transaction, along with the
+// rollback of an earlier attempt if one is pending.
 func (in *inbound) storeReceived(sess *session, pub *publication) {
 	st, id := in.begin(), pub.packetID
 	st.tx.PutReceived(sess.backlog.sessionID, id)
@@ -65,9 +63,8 @@ func (in *inbound) storeReceived(sess *session, pub *publication) {
 	}
 }
 
-// releasePacketID frees the packet identifier of a QoS 2 PUBLISH that was not accepted, which may
-// come again if its publisher did not learn that. free is false if the store may have an
-// earlier copy.
+// releasePacketID frees the packet identifier of a rejected QoS 2 PUBLISH. The message may be retransmitted
+// if the publisher misses the rejection. free is false if the store may still hold an earlier attempt.
 func (in *inbound) releasePacketID(pub *publication) (free bool) {
 	sess := in.session()
 	if sess == nil || pub.sentQoS != 2 {
@@ -86,17 +83,17 @@ func (in *inbound) pubrel(pk *packets.Pubrel) error {
 	return nil
 }
 
-// deleteReceived removes a packet identifier from the store: PUBCOMP waits for that, else
-// a message that uses it again could be swallowed after a crash. One that is not known
-// may be there still, if the first PUBREL came on an earlier connection.
+// deleteReceived deletes a packet identifier from the store. PUBCOMP must wait for that, or after a crash a
+// new message with the same identifier could be discarded as a duplicate. Even an unknown identifier may
+// still be stored, if the first PUBREL arrived on an earlier connection.
 func (in *inbound) deleteReceived(id uint16) {
 	if b := in.session().backlog; b != nil {
 		in.begin().tx.DeleteReceived(b.sessionID, id)
 	}
 }
 
-// sendPubcomp answers a PUBREL [MQTT-4.3.3-11], and returns how many answers wait for
-// the commit that follows.
+// sendPubcomp answers a PUBREL [MQTT-4.3.3-11]. It returns 1 if the PUBCOMP waits for the next commit,
+// otherwise 0.
 func (in *inbound) sendPubcomp(id uint16, known bool) (waiting int) {
 	code := packets.CodeSuccess
 	if !known {
@@ -111,8 +108,8 @@ func (in *inbound) sendPubcomp(id uint16, known bool) (waiting int) {
 	return 0
 }
 
-// commitReleases commits the removals of the PUBRELs just handled, for which the
-// given number of answers wait.
+// commitReleases commits the deletions for the PUBRELs just handled. waiting is the number of PUBCOMPs that
+// depend on the commit.
 func (in *inbound) commitReleases(waiting int) {
 	if !in.hasChanges() {
 		return
@@ -121,22 +118,22 @@ func (in *inbound) commitReleases(waiting int) {
 	in.awaitRoom()
 }
 
-// failedAttempt is what became of a QoS 2 PUBLISH that could not be stored. Those whose
-// sessions are not durable have the message already: they get no other copy of it.
+// failedAttempt records a QoS 2 PUBLISH that could not be stored. Receivers without a durable session already
+// have the message, and must not get the retransmission.
 type failedAttempt struct {
-	contentHash uint64        // after a refusal, its packet identifier may come to mean another message
-	groups      []*shareGroup // members that were sent it from memory already have it
+	contentHash uint64        // after a rejection, the packet identifier may be reused for another message
+	groups      []*shareGroup // shared subscriptions whose subscriber got it from memory
 }
 
 var hashSeed = maphash.MakeSeed()
 
-// hashContent tells messages apart that come under the same packet identifier.
+// hashContent distinguishes messages that arrive with the same packet identifier.
 func hashContent(pk *packets.Publish) uint64 {
 	return maphash.String(hashSeed, pk.Topic) ^ bits.RotateLeft64(maphash.Bytes(hashSeed, pk.Payload), 1)
 }
 
-// addReceived notes a packet identifier until PUBREL comes. s.mu is held, or nobody
-// else knows the session yet.
+// addReceived records a packet identifier until its PUBREL arrives. s.mu is held, or the session is not
+// shared yet.
 func (s *session) addReceived(id uint16, r receipt) {
 	if s.received == nil {
 		s.received = make(map[uint16]receipt)
@@ -144,8 +141,7 @@ func (s *session) addReceived(id uint16, r receipt) {
 	s.received[id] = r
 }
 
-// markReceivedStored notes that the store has a packet identifier, if PUBREL has not
-// come yet.
+// markReceivedStored records that a packet identifier is in the store, unless its PUBREL has already arrived.
 func (s *session) markReceivedStored(id uint16) {
 	if s.backlog == nil {
 		return
@@ -158,7 +154,7 @@ func (s *session) markReceivedStored(id uint16) {
 	delete(s.failedAttempts, id)
 }
 
-// markReceivedFailed forgets the packet identifier of a QoS 2 PUBLISH that could not be stored.
+// markReceivedFailed replaces the receipt of a QoS 2 PUBLISH that could not be stored with a failedAttempt.
 func (s *session) markReceivedFailed(id uint16) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -168,16 +164,14 @@ func (s *session) markReceivedFailed(id uint16) {
 	delete(s.received, id)
 }
 
-// recordAttempt notes the shared subscriptions that have a QoS 2 PUBLISH already, should it
-// not be stored.
+// recordAttempt records the shared subscriptions that already have a QoS 2 PUBLISH, in case its commit fails.
 func (s *session) recordAttempt(id uint16, groups []*shareGroup) {
 	s.mu.Lock()
 	defer s.unlock()
 	s.recordAttemptLocked(id, groups)
 }
 
-// recordAttemptLocked notes who has received the current PUBLISH with a packet identifier. s.mu
-// is held.
+// recordAttemptLocked implements recordAttempt. s.mu is held.
 func (s *session) recordAttemptLocked(id uint16, groups []*shareGroup) {
 	if s.failedAttempts == nil {
 		s.failedAttempts = make(map[uint16]failedAttempt)
@@ -194,7 +188,7 @@ func (s *session) hasFailedAttempt(id uint16) bool {
 	return given && !entry
 }
 
-// removeReceived forgets the packet identifier and reports whether it was noted.
+// removeReceived removes a packet identifier and reports whether it was recorded.
 func (s *session) removeReceived(id uint16) bool {
 	s.mu.Lock()
 	defer s.unlock()
@@ -203,8 +197,8 @@ func (s *session) removeReceived(id uint16) bool {
 	return known
 }
 
-// withdrawReceived forgets the packet identifier of a PUBLISH that went nowhere. It may come
-// again, and receivers of an earlier copy still have the message.
+// withdrawReceived removes the packet identifier of a PUBLISH that was not routed. It restores the record of
+// an earlier failed attempt, whose receivers still have the message.
 func (s *session) withdrawReceived(id uint16) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -214,8 +208,8 @@ func (s *session) withdrawReceived(id uint16) {
 	delete(s.received, id)
 }
 
-// removeIfReleased forgets a packet identifier that an earlier PUBREL has left noted, since
-// it failed just before. Any other already belongs to the next message.
+// removeIfReleased removes a packet identifier that is recorded only because the commit of an earlier PUBREL
+// failed. Otherwise the identifier already belongs to the next message.
 func (s *session) removeIfReleased(id uint16) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -224,7 +218,7 @@ func (s *session) removeIfReleased(id uint16) {
 	}
 }
 
-// pendingRollback returns what is to be undone of a packet identifier, nil if nothing.
+// pendingRollback returns the rollback that is pending for a packet identifier, or nil.
 func (s *session) pendingRollback(id uint16) *rollback {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -234,8 +228,8 @@ func (s *session) pendingRollback(id uint16) *rollback {
 	return s.backlog.rollbacks[id]
 }
 
-// acceptDuplicate acknowledges a QoS 2 PUBLISH that came before, whose first PUBREC may still
-// wait for the store.
+// acceptDuplicate acknowledges the retransmission of a QoS 2 PUBLISH. The PUBREC for the original may still
+// be waiting for the store.
 func (in *inbound) acceptDuplicate(id uint16) {
 	a := pendingAck{t: packets.TypePubrec, id: id}
 	if in.session().backlog == nil {
@@ -248,16 +242,15 @@ func (in *inbound) acceptDuplicate(id uint16) {
 	in.commit(in.client.durability().level(), in.acks, 1)
 }
 
-// updateReceipt brings the session's QoS 2 packet identifiers in line with what became
-// of a in the store, and returns why a must not be sent, nil if it must. After a failure
-// they are as if its packet had not come. That of a refused PUBLISH was freed when it was
-// refused: by now it may be the next copy's.
+// updateReceipt applies the result of a's commit to the session's QoS 2 state, and returns an error if a must
+// not be sent. After a failure, the state is as if the packet had never arrived. The identifier of a rejected
+// PUBLISH is left alone: it was freed on rejection, and may belong to the next attempt by now.
 func (c *Client) updateReceipt(a *pendingAck) error {
 	sess := c.session.Load()
 	switch {
 	case sess == nil || a.t == packets.TypePuback:
 	case a.duplicate:
-		if a.failure == nil && sess.hasFailedAttempt(a.id) { // the first copy was not stored
+		if a.failure == nil && sess.hasFailedAttempt(a.id) { // the original was not stored
 			return storeRefusal(ErrStoreDown)
 		}
 	case a.failure == nil:

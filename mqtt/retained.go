@@ -14,25 +14,23 @@ type retained struct {
 	mu     sync.RWMutex
 	tree   topicTree
 	seq    uint64
-	bytes  atomic.Int64 // of all messages; changed under mu
+	bytes  atomic.Int64 // total size of all messages; changed under mu
 }
 
-// retainedMessage is one topic's retained message, with a sequence number: seq
-// tells a cursor whether it was there when the subscription was made, and
-// whether it still is.
+// retainedMessage is the retained message of one topic. From seq, a cursor can tell whether the message
+// existed when its subscription was created, and whether it is still current.
 type retainedMessage struct {
 	message  *Message
-	seq      atomic.Uint64 // gone once it is replaced or cleared
+	seq      atomic.Uint64 // seqRemoved once it is replaced or cleared
 	deadline *deadline     // nil if it does not expire
 	server   *Server
 }
 
-// seqRemoved is the seq of a message that is no longer retained: later than any cursor.
+// seqRemoved is the seq of a message that is no longer retained. It is later than every cursor.
 const seqRemoved = math.MaxUint64
 
-// retain makes the message its topic's retained message, if there is memory for it,
-// and returns who gets it now: the receivers in rt, the topic's route, that hooks
-// leave in place.
+// retain stores the message as its topic's retained message, if the memory budget allows it. It returns the
+// receivers to route it to: to, or an updated route if subscriptions have changed since rt was looked up.
 func (in *inbound) retain(set *hookSet, rt, to *route, pub *publication, pk *packets.Publish) (*route, error) {
 	s, c := in.server, in.client
 	if !s.mayRetain(pub.asMessage()) {
@@ -49,25 +47,24 @@ func (in *inbound) retain(set *hookSet, rt, to *route, pub *publication, pk *pac
 	for _, notify := range set.onRetainMessage {
 		notify(c, pk, result)
 	}
-	// Subscriptions made before it was stored expect it from here.
+	// Subscriptions created before the message was retained expect it from the publisher.
 	if now := in.lookupBefore(pk.Topic, seq); now != rt {
 		return in.selected(set, now, pk), nil
 	}
 	return to, nil
 }
 
-// getsReasonCode reports whether the publisher is told when its message is refused.
+// getsReasonCode reports whether the publisher learns of a rejection.
 func (pub *publication) getsReasonCode() bool {
 	c := pub.from
-	return c.inline || c.version == packets.V5 && pub.sentQoS > 0 && !c.Ending() // then it is its Will
+	return c.inline || c.version == packets.V5 && pub.sentQoS > 0 && !c.Ending() // a closing client publishes only its Will
 }
 
-// set stores m as the retained message of its topic, or clears it if the
-// payload is empty [MQTT-3.3.1-6] [MQTT-3.3.1-7]. The result is that of the
-// OnRetainMessage event: 1 stored, -1 cleared, 0 nothing to clear. seq is its
-// sequence number, 0 if it is not stored: cursors begun later send it.
+// set stores m as the retained message of its topic, or clears it if the payload is empty [MQTT-3.3.1-6]
+// [MQTT-3.3.1-7]. The result is as for OnRetainMessage: 1 stored, -1 cleared, 0 nothing to clear. seq is the
+// message's sequence number, or 0 if it was not stored. Cursors created later will send it.
 //
-// The store is told; changes, if not nil, gets the result.
+// The change is committed to the store; changes, if not nil, receives the result.
 func (r *retained) set(m *Message, changes *storeChanges) (result int64, seq uint64) {
 	if members := r.server.members; members != nil && !isSystemTopic(m.Topic) {
 		return members.retainNew(m, changes)
@@ -75,7 +72,7 @@ func (r *retained) set(m *Message, changes *storeChanges) (result int64, seq uin
 	return r.replace(m, changes)
 }
 
-// replace is set without regard to other members.
+// replace is set without the versioning that members need.
 func (r *retained) replace(m *Message, changes *storeChanges) (result int64, seq uint64) {
 	if len(m.Payload) == 0 {
 		return r.clear(m.Topic, changes), 0
@@ -83,8 +80,7 @@ func (r *retained) replace(m *Message, changes *storeChanges) (result int64, seq
 	return r.put(m, func(seq uint64) { r.server.storeRetained(m, seq, changes) })
 }
 
-// put is set for a message with a payload; store is called in the order of the
-// changes.
+// put inserts a message with a payload. store is called under the lock, so that commits are in order.
 func (r *retained) put(m *Message, store func(seq uint64)) (result int64, seq uint64) {
 	entry := &retainedMessage{message: m, server: r.server}
 	if m.expires != 0 {
@@ -105,10 +101,10 @@ func (r *retained) put(m *Message, store func(seq uint64)) (result int64, seq ui
 	return 1, seq
 }
 
-// load puts in a message from the store, which has them nearly in order, unless it has
-// expired.
+// load inserts a message from the store unless it has expired. It is fastest if topics arrive nearly in
+// order.
 func (r *retained) load(from *StoredBody) (expired bool) {
-	both := new(struct { // in one piece, since there may be millions
+	both := new(struct { // one allocation, since there may be millions
 		entry   retainedMessage
 		message Message
 	})
@@ -121,7 +117,7 @@ func (r *retained) load(from *StoredBody) (expired bool) {
 		}
 		entry.deadline = &deadline{owner: entry}
 	}
-	seq := max(1, from.Seq) // one without a place was there before all subscriptions
+	seq := max(1, from.Seq) // a message without a sequence number predates all subscriptions
 	entry.seq.Store(seq)
 	r.mu.Lock()
 	r.seq = max(r.seq, seq)
@@ -139,7 +135,7 @@ func (r *retained) clear(topic string, changes *storeChanges) int64 {
 	r.mu.Lock()
 	old := r.tree.delete(topic)
 	r.bytes.Add(-old.size())
-	r.server.deleteRetained(topic, changes) // which may have one that could not be removed before
+	r.server.deleteRetained(topic, changes) // even if old is nil: an earlier deletion may have failed
 	r.mu.Unlock()
 	if old == nil {
 		return 0
@@ -164,7 +160,7 @@ func (s *Server) storeRetained(m *Message, seq uint64, changes *storeChanges) {
 	s.commitRetained(tx, m.Topic, changes)
 }
 
-// deleteRetained removes one from the store. The retained tree is locked.
+// deleteRetained deletes a retained message from the store. The retained tree is locked.
 func (s *Server) deleteRetained(topic string, changes *storeChanges) {
 	if s.options.Store == nil || isSystemTopic(topic) {
 		return
@@ -178,8 +174,7 @@ func (s *Server) commitRetained(tx StoreTx, topic string, changes *storeChanges)
 	s.commitChange(tx, changes, func() { s.repair.addTopic(topic) })
 }
 
-// invalidate hides a message from cursors that found it before it was replaced or
-// cleared; e may be nil.
+// invalidate hides a replaced or cleared message from cursors that have already fetched it; e may be nil.
 func (e *retainedMessage) invalidate() {
 	if e == nil {
 		return
@@ -204,7 +199,7 @@ func (e *retainedMessage) expire(instant) {
 	}
 	r.mu.Unlock()
 	if notify := e.server.hooks.Load().onRetainedExpired; gone && notify != nil {
-		e.server.spawn(func() { // hooks may block; deadlines must not
+		e.server.spawn(func() { // hooks must not block the timer goroutine
 			for _, f := range notify {
 				f(topic)
 			}
@@ -212,7 +207,7 @@ func (e *retainedMessage) expire(instant) {
 	}
 }
 
-// size is what the message is counted as; e may be nil.
+// size returns the message's accounted size; e may be nil.
 func (e *retainedMessage) size() int64 {
 	if e == nil {
 		return 0

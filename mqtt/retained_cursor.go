@@ -6,27 +6,26 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// retainedCursor walks the retained messages that match a new subscription as
-// fast as its session can take them: a million of them cost the memory of a few.
+// retainedCursor iterates over the retained messages that match a new subscription, as fast as its session
+// can send them. A million matches need only the memory of a few.
 type retainedCursor struct {
 	sub        *subscription
 	filter     string
-	prefix     string // what every match begins with
-	parent     string // the one topic without that prefix which may match
+	prefix     string // common prefix of all matches
+	parent     string // the only topic without that prefix that can match
 	exact      bool   // only parent matches
 	last       string // the last topic examined
-	everything bool   // everything below the prefix matches
+	everything bool   // everything under the prefix matches
 	begun      bool
 	ended      bool               // nothing follows last
-	newest     uint64             // messages stored later were delivered as they came
-	found      []*retainedMessage // matches before last, of which
-	next       int                // those from next on were not taken yet
-	queued     string             // the topic of the last one that went to the store
+	newest     uint64             // messages with a later seq were routed live
+	found      []*retainedMessage // matches up to last
+	next       int                // index in found of the next match to return
+	queued     string             // topic of the last match that was added to the backlog
 }
 
-// cursor starts a walk for a subscription that put makes known to publishers,
-// atomically: the cursor delivers what was stored before, and what is stored
-// later is routed to the subscription.
+// cursor creates a cursor and, atomically with that, calls put to add the subscription to the index. The
+// cursor delivers the messages retained before that point, and later ones are routed to the subscription.
 func (r *retained) cursor(sub *subscription, filter string, put func()) *retainedCursor {
 	cur := newCursor(sub, filter)
 	r.mu.RLock()
@@ -57,8 +56,8 @@ const (
 	scanBudget = 512
 )
 
-// take returns the next match; nil if it must be called again to look further,
-// or, with done, if there is none.
+// take returns the next match. It returns nil if the caller should call again to keep scanning or, with done
+// set, if there are no more matches.
 func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool) {
 	if cur.next == len(cur.found) && !cur.ended {
 		cur.advance(r, now)
@@ -73,7 +72,7 @@ func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool
 	return nil, cur.ended
 }
 
-// advance finds the next matches.
+// advance scans for the next matches.
 func (cur *retainedCursor) advance(r *retained, now instant) {
 	if cur.found == nil {
 		n := lookahead
@@ -101,9 +100,9 @@ func (cur *retainedCursor) collect(r *retained) {
 	cur.begun, cur.ended = true, len(cur.found) < lookahead
 }
 
-// keepMatches keeps the collected messages that match and have not expired. It reads the messages
-// in three passes, since neighbors in the tree are scattered in memory: the processor fetches those
-// of one pass together, and stalls once, not 64 times.
+// keepMatches filters found down to the messages that match and have not expired. It makes three passes
+// because neighbors in the tree are scattered in memory: the CPU overlaps the cache misses of one pass, and
+// stalls once instead of 64 times.
 func (cur *retainedCursor) keepMatches(now instant) {
 	var messages [lookahead]*Message
 	var names [lookahead]string
@@ -129,23 +128,23 @@ func (cur *retainedCursor) keepMatches(now instant) {
 	cur.found = kept
 }
 
-// What the store keeps of a cursor: a subscription's pending retained messages
-// survive a restart. QoS 0 is not stored, as elsewhere.
+// A durable session stores its cursors, so that pending retained messages survive a restart. As elsewhere,
+// QoS 0 is not stored.
 
-// isStored reports whether the record of the cursor's subscription has it; cur may be nil.
+// isStored reports whether the cursor is stored with its subscription; cur may be nil.
 func (cur *retainedCursor) isStored() bool {
 	return cur != nil && cur.newest > 0 && cur.sub.qos > 0
 }
 
-// stored is what the store keeps of the subscription while the cursor walks.
+// stored returns the stored form of the subscription, including the cursor's position.
 func (cur *retainedCursor) stored() *StoredSubscription {
 	r := cur.sub.stored()
 	r.RetainedUntil, r.RetainedAfter = cur.newest, cur.queued
 	return r
 }
 
-// resume continues a subscription's cursor from an earlier run: after a topic, ""
-// if it had not begun. sub.newest is as it was.
+// resume recreates a subscription's cursor after a restart. It continues after the given topic, or from the
+// start if that is "". sub.newest must already be restored.
 func (r *retained) resume(sub *subscription, after string) *retainedCursor {
 	r.mu.Lock()
 	r.seq = max(r.seq, sub.newest)

@@ -25,12 +25,12 @@ func (s *session) addCursor(cur *retainedCursor) {
 func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 	cur := s.cursors[0]
 	sub := cur.sub
-	if !c.hasRoomWithin(min(buffer.Large, int(s.server.options.Capabilities.MaximumClientWritesPending)/2)) || // a burst, not a backlog
+	if !c.hasRoomWithin(min(buffer.Large, int(s.server.options.Capabilities.MaximumClientWritesPending)/2)) || // allow a burst, but no backlog
 		(sub.qos > 0 && !s.windowHasRoom(c)) {
 		return false, false
 	}
 	if b := s.backlog; b != nil && sub.qos > 0 && (b.spilled > 0 || b.loaded.len >= minimumLoaded) {
-		return false, true // its turn comes after the backlog has made progress
+		return false, true // wait until the backlog has drained somewhat
 	}
 	m, done := cur.take(&s.server.retained, now)
 	replaced := s.subscriptions.get(sub.filter) != sub
@@ -40,17 +40,17 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 		}
 		s.cursors[0] = nil
 		if s.cursors = s.cursors[1:]; len(s.cursors) == 0 {
-			s.cursors = nil // an empty slice of it would keep the array
+			s.cursors = nil // an empty slice would keep the array reachable
 		}
 		return false, true
 	}
-	if m != nil && sub.replay != nil && s.server.histories.match(m.Topic) != nil { // it comes with the history
+	if m != nil && sub.replay != nil && s.server.histories.match(m.Topic) != nil { // the replay delivers it
 		return false, true
 	}
 	if m == nil || s.collector != nil && !s.collector.wantsRetained(m) {
 		return false, true
 	}
-	if c.Ending() { // the check may have held it back
+	if c.Ending() { // the delivery check may have called HoldBack
 		cur.next--
 		return false, false
 	}
@@ -65,16 +65,15 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 	return true, s.sendLocked(c, d, nil)
 }
 
-// retainedPace spreads the sending of retained messages over time: a million of them
-// would keep a core busy, and their receiver another, and others would wait for the
-// kernel to give one back. After a burst the session pauses for as long as the burst
-// took, or longer if many are streaming, so that together they take half of the
-// machine at most. The session's other messages do not wait. It does not pause while
-// no other client is active.
+// retainedPace throttles the sending of retained messages. A million of them would saturate one core for the
+// server and another for the receiver, and other clients would wait for CPU time. So after each burst the
+// session pauses for as long as the burst took, or longer if many sessions are streaming, which limits them
+// all to half of the machine. The session's other messages are not delayed, and there are no pauses while no
+// other client is active.
 type retainedPace struct {
-	spent    time.Duration // of the burst
-	others   int64         // the highest count seen of bytes from other clients
-	activeAt instant       // when that grew, or another session streamed
+	spent    time.Duration // duration of the current burst
+	others   int64         // highest total seen of bytes received from other clients
+	activeAt instant       // when that total last grew, or another session streamed
 }
 
 // burstTime is how long a session sends before it pauses. The runtime rounds
@@ -90,8 +89,8 @@ func (s *session) isStreaming() bool {
 	return len(s.cursors) > 0 && !s.streamPaused && !s.cursorsWait()
 }
 
-// recordStreaming counts the time spent sending since the given moment, and starts a
-// pause after a full burst. s.mu is held.
+// recordStreaming adds the time since the given instant to the burst, and starts a pause after a full burst.
+// s.mu is held.
 func (s *session) recordStreaming(since instant) {
 	now := s.server.clock.now()
 	s.pace.spent += time.Duration(now - since)
@@ -100,7 +99,7 @@ func (s *session) recordStreaming(since instant) {
 	}
 	spent := s.pace.spent
 	s.pace.spent = 0
-	if s.isAlone(now) && runtime.GOMAXPROCS(0) > 1 { // a single processor would poll for packets only after the burst
+	if s.isAlone(now) && runtime.GOMAXPROCS(0) > 1 { // a single CPU would poll for packets only after the burst
 		return
 	}
 	pausing := s.server.pausing.Add(1)
@@ -116,7 +115,7 @@ func (s *session) recordStreaming(since instant) {
 func (s *session) isAlone(now instant) bool {
 	others := s.server.stats.allReceived()
 	if s.client != nil {
-		others -= s.client.received.bytes.Load() // which may be ahead, so others seem fewer for a moment
+		others -= s.client.received.bytes.Load() // this may be ahead of the total, which briefly undercounts the others
 	}
 	if s.server.streamer.Swap(s.key) != s.key || others > s.pace.others {
 		s.pace.others, s.pace.activeAt = max(others, s.pace.others), now
@@ -124,7 +123,7 @@ func (s *session) isAlone(now instant) bool {
 	return now-s.pace.activeAt > instant(aloneAfter)
 }
 
-// pause is the goroutine of a pause: it ends with it, or with the server.
+// pause runs on its own goroutine. It sleeps for d, or until the server stops, and then resumes sending.
 func (s *session) pause(d time.Duration) {
 	s.server.wait(d)
 	s.server.pausing.Add(-1)
@@ -134,13 +133,13 @@ func (s *session) pause(d time.Duration) {
 	s.sendWaiting()
 }
 
-// cursorsWait reports whether the next retained message must be stored before it is
-// sent, and the store is down: it would be lost. s.mu is held.
+// cursorsWait reports whether streaming must wait because the next retained message has to be stored and the
+// store is down. s.mu is held.
 func (s *session) cursorsWait() bool {
 	return s.backlog != nil && s.cursors[0].isStored() && s.server.repair.down.Load()
 }
 
-// storeCursors writes all cursors to the store again. s.mu is held.
+// storeCursors rewrites all cursors to the store. s.mu is held.
 func (s *session) storeCursors(tx StoreTx) {
 	for _, cur := range s.cursors {
 		if cur.isStored() && s.subscriptions.get(cur.sub.filter) == cur.sub {
@@ -160,14 +159,14 @@ func (s *session) sendRetainedDurable(c *Client, d delivery, cur *retainedCursor
 	}
 	level := s.storeLevel()
 	ref, body := b.assign(&d), s.server.storedBody(d.msg)
-	body.Properties = d.msg.properties // without a stamp: this is no second copy of the message
+	body.Properties = d.msg.properties // without its version: this is not a duplicate of the live message
 	tx := s.server.options.Store.Begin()
 	tx.Enqueue(&body, []StoredReference{ref})
 	cur.queued = d.msg.Topic
 	tx.PutSubscription(b.sessionID, cur.stored())
 	d.storeFirst = d.qos == 2 && level != StoreLazy
 	if !d.storeFirst {
-		level = StoreLazy // nobody waits for it
+		level = StoreLazy // nothing waits for this commit
 	}
 	tx.Commit(level, (&commit{server: s.server, commitEffects: commitEffects{deliveries: []durableDelivery{{s, d.seq}}}}).done)
 	if b.idle() && !s.mustWait(&d) && s.window.hasFree(packetIDFor(d.seq)) {

@@ -1,9 +1,8 @@
 package mqtt
 
-// topicTree is an ordered map from Topic Names to retained messages: a B-tree
-// whose order puts a topic directly before everything below it, so that the
-// matches of a filter are found by seeking from one to the next, and a walk can
-// be continued from the last topic seen. It has no lock.
+// topicTree is an ordered map from Topic Names to retained messages. It is a B-tree in which each topic sorts
+// directly before its descendants, so that the matches of a filter are contiguous and a scan can resume from
+// the last topic seen. It does no locking.
 type topicTree struct {
 	root *treeNode
 	len  int
@@ -37,7 +36,7 @@ func orderOf(c byte) int {
 	return int(c)
 }
 
-// search returns the place of the first item not before topic, and whether it is topic.
+// search returns the index of the first item that is not before topic, and whether that item is topic.
 func (n *treeNode) search(topic string) (int, bool) {
 	lo, hi := 0, len(n.items)
 	for lo < hi {
@@ -68,12 +67,12 @@ func (t *topicTree) get(topic string) *retainedMessage {
 // put stores m and returns what it replaces, nil if nothing.
 func (t *topicTree) put(m *retainedMessage) (old *retainedMessage) { return t.insert(m, false) }
 
-// append is put for topics that come in order, or nearly so: it looks at the end first.
+// append is put, optimized for topics that arrive in order: it checks the end first.
 func (t *topicTree) append(m *retainedMessage) (old *retainedMessage) {
 	return t.insert(m, t.root != nil && topicLess(t.root.last().message.Topic, m.message.Topic))
 }
 
-// insert is put; last says whether the topic comes after all others.
+// insert implements put. last reports whether the topic sorts after all others.
 func (t *topicTree) insert(m *retainedMessage, last bool) (old *retainedMessage) {
 	if t.root == nil {
 		t.root = &treeNode{}
@@ -119,7 +118,7 @@ func (n *treeNode) insert(m *retainedMessage, last bool) *retainedMessage {
 func (n *treeNode) split() (item *retainedMessage, right *treeNode) {
 	at := treeMinimum
 	if n.items[len(n.items)-1] != nil && n.children == nil {
-		at = len(n.items) - len(n.items)/4 - 1 // topics often come in order: leave the left one fuller
+		at = len(n.items) - len(n.items)/4 - 1 // topics often arrive in order, so leave the left node fuller
 	}
 	item = n.items[at]
 	right = &treeNode{items: append(make([]*retainedMessage, 0, treeMaximum), n.items[at+1:]...)}
@@ -188,9 +187,8 @@ func (n *treeNode) delete(topic string) *retainedMessage {
 	return n.children[i].delete(topic)
 }
 
-// fill makes sure that child i can lose an item: it borrows from a neighbour
-// or merges with one. It returns -1 if the items of n moved and the search must
-// be done again.
+// fill ensures that child i can lose an item, by borrowing from or merging with a sibling. It returns -1 if
+// the items of n have moved and the search must be repeated.
 func (n *treeNode) fill(i int) int {
 	child := n.children[i]
 	if len(child.items) > treeMinimum/2 {
@@ -251,8 +249,8 @@ func (n *treeNode) last() *retainedMessage {
 	return n.items[len(n.items)-1]
 }
 
-// collect appends to list, up to its capacity, the messages whose topics are not
-// before the one given, or, with after set, come after it, in order.
+// collect appends messages to list in order, up to its capacity. It starts at topic or, if after is set, just
+// after it.
 func (t *topicTree) collect(topic string, after bool, list []*retainedMessage) []*retainedMessage {
 	if t.root == nil {
 		return list
@@ -280,7 +278,7 @@ func (n *treeNode) collect(topic string, after bool, list []*retainedMessage) []
 	return list
 }
 
-// all is collect from the first message.
+// all appends the messages of the subtree to list, up to its capacity.
 func (n *treeNode) all(list []*retainedMessage) []*retainedMessage {
 	if n.children == nil {
 		return appendFitting(list, n.items)

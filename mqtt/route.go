@@ -7,94 +7,106 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// router carries publications from one goroutine to their receivers. It holds no
-// per-publication state.
+// Routing takes a PUBLISH to its receivers, entirely on the publisher's goroutine:
+//
+//  1. router.lookup returns the topic's route: the matching subscriptions, merged into one receiver per
+//     session. Each router caches its routes until the topic index changes (route_topic.go).
+//  2. inbound.distribute authorizes the message and runs the hooks, and inbound.fanOut handles admission,
+//     retention and history (publish.go).
+//  3. publication.route visits each receiver. QoS 0 goes straight to the outbound buffer of a connected
+//     client. QoS 1 and 2 go through its session, which sends or queues the message. Shared subscriptions,
+//     peers and collectors have their own steps.
+//  4. The caller commits what the receivers added to the router's transaction (store_commit.go), and flushes
+//     the connections it touched (outbound.go).
+//
+// A publication lives on the stack and points into the read buffer, so QoS 0 needs no allocation. It is
+// copied into a Message, once for all receivers, only if it must outlive the call.
+
+// router delivers the publications of one goroutine to their receivers. It holds no per-publication state.
 type router struct {
-	// For as long as the goroutine publishes.
+	// Valid for the lifetime of the router.
 	server        *Server
 	self          *session  // the publisher, for No Local; nil if none
-	shard         uint32    // of the counters
-	count         uint32    // PUBLISHes
-	lastTimestamp time.Time // arrival time of the last publication, as reported to collectors
+	shard         uint32    // selects the shard of the statistics counters
+	count         uint32    // PUBLISH packets seen, for sampling
+	lastTimestamp time.Time // timestamp of the last publication, as reported to collectors
 
-	last       *route // routes of the topics it saw, see lookup
+	last       *route // last and routes cache the routes of recent topics, see lookup
 	routes     map[string]*route
-	routeBytes int // bytes of routes
+	routeBytes int // approximate memory of routes
 	matched    []*subscription
 
-	collectorScratch collectorScratch // used again for each publication
+	collectorScratch collectorScratch // reused for each publication
 
-	// Until the next flush.
+	// Valid until the next flush.
 	now          instant // arrival time of the last read, 0 if unknown
 	touched      []*Client
 	traffic      traffic
 	tally        watchTally
-	hasBorrowers bool             // the queues of receivers refer to what was read: flush before it changes
-	copies       map[*byte][]byte // of large payloads that were lent, by their first byte
+	hasBorrowers bool             // receivers' buffers point into the read buffer, so flush before reusing it
+	copies       map[*byte][]byte // copies of large borrowed payloads, keyed by their first byte
 
-	builders *batchBuilder // the first of its convoys, nil if it has none
-	ackGroup *ackGroup     // that still takes riders, nil if none does
-	wall     int64         // wallNow, for leases
-	wallAt   instant       // the value of now for which that was read
+	builders *batchBuilder // list of the outbound batches being built for peers, or nil
+	ackGroup *ackGroup     // the open ack group, or nil
+	wall     int64         // cached result of wallNow, for leases
+	wallAt   instant       // the value of now when wall was read
 
-	// Until the next commit.
+	// Valid until the next commit.
 	txn *txBuilder
 }
 
-// publication is one PUBLISH on its way through the router: the per-publication state, created
-// anew each time. Its byte slices are views into the packet; asMessage makes the copy that may
-// outlive it.
+// publication is the state of one PUBLISH while it is routed. Its byte slices point into the packet;
+// asMessage makes a copy that can outlive it.
 type publication struct {
-	router *router // that carries it
+	router *router // the router that delivers it
 	from   *Client // the publisher
 
-	// What the publisher sent, which is what gets acknowledged, however hooks change it.
+	// As sent by the publisher. The acknowledgement uses these, whatever hooks change.
 	packetID uint16
 	sentQoS  byte
-	repeated bool          // a resend of one that could not be stored but that others received
-	groups   []*shareGroup // shared subscriptions that already have it: a member got it from memory
+	repeated bool          // a retransmission of a message that could not be stored, but reached some receivers
+	groups   []*shareGroup // shared subscriptions whose subscriber already got it from memory
 
-	// What the receivers get.
+	// As delivered to the receivers.
 	qos         byte
 	retain      bool
-	durability  Durability // of QoS 1 and 2, which may have to be stored before they are sent
-	topic       string     // may be kept
+	durability  Durability // for QoS 1 and 2, which may have to be stored before they are sent
+	topic       string     // safe to keep
 	payload     []byte
 	properties  []byte // forwarded, encoded
 	originID    string
 	expires     instant
-	historyTime seqTime // 0 if no history keeps it
+	historyTime seqTime // 0 if no history records it
 	message     *Message
-	queued      *Message // the queued copy, if that must expire sooner
+	queued      *Message // the copy for durable queues, if that must expire sooner
 
-	// frame is the packet's own encoding if a QoS 0 receiver of frameOf gets the
-	// very same bytes; otherwise nil.
+	// frame is the packet's original encoding, if QoS 0 receivers with protocol version frameOf can be sent
+	// the same bytes; otherwise nil.
 	frame   []byte
 	frameOf packets.Version
 
-	// How it is carried.
-	sampled         bool        // it is measured
-	admitted        bool        // it found room, so its publisher is not refused any more
-	due             bool        // it was delayed, and can wait longer
-	needsNoStore    bool        // it is due, and needs no store
-	storeFull       bool        // it is due while nothing can be stored
-	isMove          bool        // it leaves the queue of a session
-	inReadBuffer    bool        // the payload is where it was read, and stays there until the next flush
-	borrowThreshold int         // the size at which it is lent, 0 if it is not
+	// How it is handled.
+	sampled         bool        // it is timed for the statistics
+	admitted        bool        // it passed admit, so it can no longer be rejected
+	due             bool        // it is a delayed message, which can be postponed
+	needsNoStore    bool        // it is a delayed message that writes nothing to the store
+	storeFull       bool        // it is a delayed message, and the store is full
+	isMove          bool        // it is being moved from another session's queue
+	inReadBuffer    bool        // the payload is in the read buffer, and stays valid until the next flush
+	borrowThreshold int         // minimum size for borrowing the payload; 0 disables borrowing
 	tally           *watchTally // nil if its topic is not watched
 
 	mayRepublish, hasRepublishes bool // see republishInline
 
-	// Among members.
-	arrived        bool      // it came by a link
-	mayPassThrough bool      // its acknowledgement can wait for a ride
-	ackSlot        ackSlot   // in that ride
-	toMembers      *route    // of its topic, if it is forwarded to them
-	retained       versionID // with which it was, else 0
+	// For members.
+	arrived        bool      // it arrived over a link from a peer
+	mayPassThrough bool      // its PUBACK may wait for an ack group
+	ackSlot        ackSlot   // its slot in that ack group
+	toMembers      *route    // the topic's route, if it is forwarded to peers
+	retained       versionID // the version under which it was retained, or 0
 }
 
-// route sends the publication to everyone who subscribes to its topic and
-// returns their number. The caller flushes.
+// route delivers the publication to all receivers of a route, and returns their number. The caller flushes.
 func (pub *publication) route(rt *route) int {
 	r, n := pub.router, 0
 	pub.setBorrowThreshold(len(rt.receivers))
@@ -180,10 +192,10 @@ func (pub *publication) deliver(rc *receiver) {
 	pub.dropFor(rc.session, DropNotConnected)
 }
 
-// size is that of the Message that keeps it.
+// size returns the accounted size that the publication has as a Message.
 func (pub *publication) size() int64 { return messageSize(pub.topic, pub.payload, pub.properties) }
 
-// asMessage returns the publication as a Message, made once.
+// asMessage returns the publication as a Message, which is allocated on first use.
 func (pub *publication) asMessage() *Message {
 	if pub.message != nil {
 		return pub.message
@@ -197,8 +209,8 @@ func (pub *publication) asMessage() *Message {
 	return m
 }
 
-// asMessageFor returns the publication as a Message for s. In the durable session of a client it
-// expires after MaximumDurableQueueAge at the latest.
+// asMessageFor returns the publication as a Message for s. For a client's durable session, its expiry is
+// capped at MaximumDurableQueueAge.
 func (pub *publication) asMessageFor(s *session) *Message {
 	m, age := pub.asMessage(), s.server.options.Capabilities.MaximumDurableQueueAge
 	if age == 0 || !s.durable() || s.collector != nil || s.peer != nil {
@@ -215,7 +227,7 @@ func (pub *publication) asMessageFor(s *session) *Message {
 	return pub.queued
 }
 
-// stored returns what the store keeps of the publication in queues.
+// stored returns the Message to write to the stored queues.
 func (pub *publication) stored() *Message {
 	if pub.queued != nil {
 		return pub.queued
@@ -277,7 +289,7 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 	r.flushIfLarge(c)
 }
 
-// sendQoS0Observed is sendQoS0 with hooks that see packets leave.
+// sendQoS0Observed is the slow path of sendQoS0, for hooks that observe sent or dropped packets.
 func (pub *publication) sendQoS0Observed(c *Client, rc *receiver, retain bool) {
 	r, set := pub.router, c.hooks()
 	out := pub.outgoing(rc.subscriptionIDs, retain, r.server.clock)
@@ -320,7 +332,7 @@ func (c *Client) wouldDrop(out *outgoing) (DropReason, bool) {
 	return 0, false
 }
 
-// deliverShared gives the publication to one member of a shared subscription.
+// deliverShared delivers the publication to one subscriber of a shared subscription.
 func (pub *publication) deliverShared(g *shareGroup) bool {
 	m := g.pick(pub, pub.originID, pub.topic, pub.qos, candidates{size: pub.size()})
 	if m == nil {
@@ -333,8 +345,8 @@ func (pub *publication) deliverShared(g *shareGroup) bool {
 	return true
 }
 
-// recordGroupDelivery notes a shared subscription whose member gets a QoS 2 message from memory,
-// in case the publisher sends it again. qos is that of the delivery.
+// recordGroupDelivery records a shared subscription whose subscriber gets a QoS 2 message from memory, in
+// case the publisher retransmits it. qos is that of the delivery.
 func (pub *publication) recordGroupDelivery(g *shareGroup, member *session, qos byte) {
 	stored := qos > 0 && member.backlog != nil
 	if self := pub.router.self; pub.sentQoS == 2 && !stored && self != nil && self.backlog != nil {
@@ -342,9 +354,8 @@ func (pub *publication) recordGroupDelivery(g *shareGroup, member *session, qos 
 	}
 }
 
-// redispatch gives a message that a member of a shared subscription could not
-// complete to another member [MQTT-4.8.2-6]. A queued message reaches a durable
-// session once it is stored there.
+// redispatch passes a message that one subscriber of a shared subscription could not complete to another
+// [MQTT-4.8.2-6]. A durable session sends it only after it is stored there.
 func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) (taken bool) {
 	r, s := pub.router, pub.router.server
 	among.size = d.msg.size()
@@ -370,7 +381,7 @@ func (pub *publication) countDropped(reason DropReason, owner *session) {
 	pub.router.server.stats.undelivered(reason, 1, owner)
 }
 
-// dropFor drops the publication for a session that does not get to see it.
+// dropFor drops the publication for one session, and notifies hooks.
 func (pub *publication) dropFor(s *session, reason DropReason) {
 	pub.countDropped(reason, s)
 	if s.server.hooks.Load().onPublishDropped == nil {

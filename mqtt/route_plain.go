@@ -2,10 +2,10 @@ package mqtt
 
 import "github.com/linnetmq/linnet/packets"
 
-// Most PUBLISHes that leave are plain: a topic and a small payload. They are encoded straight from their
-// publication, without an outgoing. See bench/members.
+// Most outgoing PUBLISH packets are plain: a topic and a small payload, without properties. This fast path
+// encodes them straight from the publication, without building an outgoing. bench/members measures it.
 
-// plainOverhead is the most that a plain PUBLISH has besides its topic and payload.
+// plainOverhead is the maximum size of a plain PUBLISH apart from its topic and payload.
 const plainOverhead = 5 + 2 + 2 + 1
 
 // isPlainFor reports whether the publication is plain for a connection, and not too large.
@@ -15,7 +15,7 @@ func (pub *publication) isPlainFor(c *Client, subscriptionIDs []uint32) bool {
 		(c.maximumPacketSize == 0 || uint64(len(pub.topic)+n+plainOverhead) <= uint64(c.maximumPacketSize))
 }
 
-// appendPlainLocked queues such a publication in an open queue. c.out.mu is held.
+// appendPlainLocked encodes a plain publication into an open outbound buffer. c.out.mu is held.
 func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, packetID uint16) {
 	o, first, size := &c.out, byte(packets.TypePublish)<<4|qos<<1, 2+len(pub.topic)+len(pub.payload)
 	if retain {
@@ -41,7 +41,7 @@ func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, pack
 	pub.router.traffic.countOut(c, qos, whole)
 }
 
-// sendPlain queues such a publication as a delivery that is in the window.
+// sendPlain sends a plain publication for a delivery that is already in the window.
 func (pub *publication) sendPlain(c *Client, d *delivery) {
 	o := &c.out
 	o.mu.Lock()

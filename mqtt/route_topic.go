@@ -11,32 +11,31 @@ import (
 type receiver struct {
 	session           *session
 	inline            *inlineSubscription
-	group             *shareGroup // a shared subscription; if session is set too, that is the member
-	replay            *replay     // of a subscription that asked for history, which is combined with no other
+	group             *shareGroup // a shared subscription; if session is set too, it is the chosen subscriber
+	replay            *replay     // set for a history subscription, which is never merged with others
 	subscriptionIDs   []uint32
 	qos               byte
 	retainAsPublished bool   // Retain As Published
-	newest            uint64 // the latest of its subscriptions'
+	newest            uint64 // the highest subscription.newest of its subscriptions
 }
 
-// route is the cached answer of the topic index for one topic and publisher.
+// route is the cached result of an index lookup, for one topic and publisher.
 type route struct {
 	topic      string
 	generation uint64
 	receivers  []receiver
-	collectors []receiver      // those of the receivers that are the program's own
-	denied     []*session      // their subscriptions match, but may not have the topic's messages
-	plan       *collectorPlan  // nil until it is needed
-	shared     bool            // fill has found a shared subscription
-	watched    *watchList      // nil: it is not watched
-	history    *messageHistory // nil: none keeps the topic
+	collectors []receiver      // the receivers that are collectors; they are not in receivers
+	denied     []*session      // sessions whose subscriptions match, but whose ACL denies the topic
+	plan       *collectorPlan  // built on first use
+	shared     bool            // a shared subscription matches
+	watched    *watchList      // nil if the topic is not watched
+	history    *messageHistory // nil if no history records the topic
 
-	wanted, wantedAt uint32 // the other members that want it, and as of which generation of their filters
+	wanted, wantedAt uint32 // the peers that subscribe to the topic, and the generation of their filters at that time
 	wantedSince      uint64 // see peerFilters.changes
 }
 
-// lookup returns the receivers of a topic. The topic string of a cached route
-// may be kept; a topic not seen before is copied.
+// lookup returns the route for a topic. The route's topic string is a copy and may be kept.
 func (r *router) lookup(topic string) *route {
 	rt := r.last
 	if rt == nil || rt.topic != topic {
@@ -52,9 +51,9 @@ func (r *router) lookup(topic string) *route {
 	return rt
 }
 
-// find asks the index, and retries if the index changes meanwhile: it may have missed a
-// subscription that was just replaced. After four attempts the next lookup finds the
-// route outdated.
+// find queries the index, and retries if the index changed meanwhile, since the query may have missed a
+// subscription that was being replaced. After four attempts it returns a route that the next lookup will find
+// outdated.
 func (r *router) find(topic string) *route {
 	r.traffic.searched++
 	index := &r.server.index
@@ -73,7 +72,7 @@ func (r *router) find(topic string) *route {
 	return rt
 }
 
-// cache caches a route, replacing an older one for its topic.
+// cache stores a route, replacing an older one for its topic. A full cache is cleared.
 func (r *router) cache(rt *route) {
 	r.last = rt
 	if old := r.routes[rt.topic]; old != nil {
@@ -88,30 +87,29 @@ func (r *router) cache(rt *route) {
 	r.routeBytes += size
 }
 
-// maximumRoutes and maximumRouteBytes bound the routes a connection remembers.
+// maximumRoutes and maximumRouteBytes limit the route cache of one connection.
 const (
 	maximumRoutes     = 1024
 	maximumRouteBytes = 1 << 20
 )
 
-// size is about what remembering the route costs, in bytes.
+// size returns the approximate memory of the route, in bytes.
 func (rt *route) size() int {
 	return len(rt.topic) + (len(rt.receivers)+len(rt.collectors))*int(unsafe.Sizeof(receiver{})) + len(rt.denied)*8 + int(unsafe.Sizeof(*rt))
 }
 
-// fill finds the receivers among the matching subscriptions.
+// fill builds the receivers from the matching subscriptions.
 func (rt *route) fill(subs []*subscription, self *session) {
 	rt.receivers, rt.denied = mergeSubscriptions(subs, self, rt.topic)
 	rt.receivers, rt.collectors = splitCollectors(rt.receivers)
 	rt.shared = slices.ContainsFunc(subs, func(sub *subscription) bool { return sub.group != nil })
 }
 
-// mergeSubscriptions joins the matching subscriptions of each session into one receiver with
-// the highest QoS [MQTT-3.3.4-2], all Subscription Identifiers [MQTT-3.3.4-3]
-// [MQTT-3.3.4-4] and without the subscriptions that do not want their own messages
-// [MQTT-3.8.3-3] or may not receive the topic; sessions that have only such
-// subscriptions are denied it. Members of shared subscriptions are checked when
-// one is picked.
+// mergeSubscriptions merges each session's matching subscriptions into one receiver, with the highest QoS
+// [MQTT-3.3.4-2] and all Subscription Identifiers [MQTT-3.3.4-3] [MQTT-3.3.4-4]. It skips the publisher's own
+// No Local subscriptions [MQTT-3.8.3-3], and subscriptions whose ACL denies the topic. Sessions that have
+// only denied subscriptions are returned in denied. Subscribers of shared subscriptions are checked later,
+// when one is picked.
 func mergeSubscriptions(subs []*subscription, self *session, topic string) (receivers []receiver, denied []*session) {
 	receivers = make([]receiver, 0, len(subs))
 	var indexes map[*session]int
@@ -174,9 +172,8 @@ func onlyDenied(denied []*session, receivers []receiver) []*session {
 	})
 }
 
-// lookupBefore is lookup for a message that has just been stored as the retained
-// one with sequence number seq. It omits the subscriptions made since, which get
-// it as a retained message.
+// lookupBefore returns the route for a message that has just been retained with sequence number seq. It omits
+// the subscriptions created since, which get the message from their retained cursor.
 func (r *router) lookupBefore(topic string, seq uint64) *route {
 	rt := r.lookup(topic)
 	isNewer := func(rc receiver) bool { return rc.newest >= seq }

@@ -8,27 +8,27 @@ import (
 	"sync"
 )
 
-// mergeIterator merges segments into pages, in the order of a reader's places. Segments overlap in time where they are of
-// several histories, or have messages that came late from a member. So it remembers the next place in each, and
-// scans a segment again only if that is on the page.
+// mergeIterator merges segments into pages, ordered by the reader's positions. Segments overlap in time if
+// they belong to different histories, or hold late messages from a peer. So the iterator tracks the next
+// position in each, and rescans a segment only if that position falls on the current page.
 type mergeIterator struct {
 	reader       *historyReader
 	mode         iterMode
-	after, until seqTime // it finds the places with after < place <= until
+	after, until seqTime // it covers after < position <= until
 	reached      seqTime // the step up to which it has returned everything
-	spans        []*span // by next
-	ahead        int     // how many of them were last preloaded
+	spans        []*span // sorted by next
+	ahead        int     // number of spans in the last preload
 }
 
 type iterMode byte
 
 const (
 	inOrder      iterMode = iota
-	keysInOrder           // in order, without the messages themselves
-	keysBackward          // the latest first
+	keysInOrder           // in order, without message bodies
+	keysBackward          // newest first, without message bodies
 )
 
-// span is the part of a segment that a sweep has yet to return. next and last are steps.
+// span is the part of a segment that an iterator has yet to return. next and last are steps.
 type span struct {
 	history    *messageHistory
 	segment    seqTime
@@ -36,7 +36,7 @@ type span struct {
 	preloaded  bool
 }
 
-// foundMessage is a message on a page. Its time and its member identify it.
+// foundMessage is a message on a page. Its time and member identify it.
 type foundMessage struct {
 	positionedMessage // at is its step
 	time              seqTime
@@ -81,7 +81,8 @@ func (it *mergeIterator) addSpans(h *messageHistory) {
 	}
 }
 
-// step is a place, or backward its mirror image between after and until: steps rise either way.
+// step maps a position to the iteration order. Going backward it mirrors the position between after and
+// until, so that steps always increase.
 func (it *mergeIterator) step(pos seqTime) seqTime {
 	if it.mode == keysBackward {
 		return it.after + 1 + (it.until - pos)
@@ -91,7 +92,7 @@ func (it *mergeIterator) step(pos seqTime) seqTime {
 
 func (it *mergeIterator) exhausted() bool { return it.reached >= it.until }
 
-// page returns the next messages, which may be none. After an error the sweep is of no use.
+// page returns the next messages, possibly none. After an error the iterator must not be used.
 func (it *mergeIterator) page(ctx context.Context) ([]foundMessage, error) {
 	var page historyPage
 	var scanned []*span
@@ -120,15 +121,17 @@ func (it *mergeIterator) page(ctx context.Context) ([]foundMessage, error) {
 	return page.messages, nil
 }
 
-// Few topics have a few messages in each of many segments, so their reader mostly waits for the disk. A sweep
-// therefore asks for the beginnings of its next spans all at once, and then finds them in the store's cache.
+// A narrow filter matches a few messages in each of many segments, so its reader mostly waits for the disk.
+// The iterator therefore prefetches the beginnings of its next spans in parallel, which brings them into the
+// store's cache.
 const (
-	preloadSpans = 64      // at a time
-	preloadBytes = 4 << 10 // of each
+	preloadSpans = 64      // per preload
+	preloadBytes = 4 << 10 // per span
 	preloaders   = 8
 )
 
-// preload does that if the next span needs it. It begins with few, since the sweep may not get far.
+// preload prefetches if the next span has not been prefetched. It starts with few spans, since the reader may
+// stop early.
 func (it *mergeIterator) preload(ctx context.Context) error {
 	if it.spans[0].preloaded || len(it.spans) == 1 {
 		return nil
@@ -141,7 +144,7 @@ func (it *mergeIterator) preload(ctx context.Context) error {
 	it.ahead = min(max(2, 2*it.ahead), preloadSpans)
 	spans := it.spans[:min(it.ahead, len(it.spans))]
 	var wg sync.WaitGroup
-	for part := range slices.Chunk(spans, (len(spans)+preloaders-1)/preloaders) { // neighbors share a table
+	for part := range slices.Chunk(spans, (len(spans)+preloaders-1)/preloaders) { // adjacent spans share a table file
 		wg.Go(func() {
 			for _, s := range part {
 				s.preload(it.reader.filter)
@@ -159,13 +162,13 @@ func (s *span) preload(filter string) {
 	s.preloaded = true
 	from, to := s.history.keysOf(s.segment, filter, 0)
 	left := preloadBytes
-	_ = s.history.owner.bucket.Range(from, to, func(key string, value []byte) bool { // the scan meets the error again
+	_ = s.history.owner.bucket.Range(from, to, func(key string, value []byte) bool { // the scan reports any error
 		left -= len(key) + len(value)
 		return left > 0
 	})
 }
 
-// scan adds to a page what a span has for it.
+// scan adds a span's messages to a page.
 func (it *mergeIterator) scan(ctx context.Context, s *span, page *historyPage) error {
 	r, after := it.reader, it.reached
 	if it.mode == keysBackward {
@@ -189,7 +192,7 @@ func (it *mergeIterator) scan(ctx context.Context, s *span, page *historyPage) e
 	return err
 }
 
-// message returns a copy.
+// message returns a copy of the record as a Message.
 func (r *historyRecord) message(clock clock) *Message {
 	m, b := newMessage(len(r.payload) + len(r.properties))
 	b = append(append(b, r.payload...), r.properties...)
@@ -204,17 +207,17 @@ func (r *historyRecord) message(clock clock) *Message {
 	return m
 }
 
-// pageBytes is about how much a reader holds at a time.
+// pageBytes is the approximate size of a page.
 const pageBytes = 1 << 20
 
-// historyPage gathers the earliest of the messages that it is given in any order.
+// historyPage collects the earliest of the messages added to it, in any order.
 type historyPage struct {
 	messages []foundMessage
 	bytes    int64
 	until    seqTime // later ones are left to the next page
 }
 
-// size is what it counts on a page, which holds a whole segment of bare ones.
+// size returns what the message counts toward pageBytes. Without bodies, a whole segment fits on a page.
 func (m *foundMessage) size() int64 {
 	if m.message == nil {
 		return pageBytes / (2 * segmentMessages)
@@ -229,8 +232,8 @@ func (p *historyPage) add(m foundMessage) {
 	}
 }
 
-// truncate sorts the messages and keeps those that fit, one at least. A message that a member has sent twice is kept
-// once. Those with the same step stay together.
+// truncate sorts the messages and keeps those that fit, at least one. It removes duplicates that a peer sent
+// twice, and never splits messages with the same step.
 func (p *historyPage) truncate() {
 	slices.SortFunc(p.messages, func(a, b foundMessage) int { return a.compare(&b) })
 	p.messages = slices.CompactFunc(p.messages, func(a, b foundMessage) bool { return a.member != "" && a.compare(&b) == 0 })
