@@ -28,7 +28,7 @@
 //
 // Hooks authenticate clients, authorize publishing and subscribing, modify packets and observe events. A hook
 // is a [HookFuncs], or a value with methods of this package's On... interfaces, such as [OnPublished].
-// Without a hook that admits clients, nobody can connect.
+// Without a hook that accepts clients, nobody can connect.
 //
 // The package knows nothing of files, configuration formats, databases or HTTP: packages listeners,
 // hooks/..., rest and metrics add them from outside.

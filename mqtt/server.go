@@ -16,17 +16,17 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Server is an MQTT broker. Make one with New.
+// Server is an MQTT broker. Create one with New.
 type Server struct {
 	options            Options
-	invalid            error // what New found wrong; Serve returns it
+	invalid            error // the configuration error that New found; Serve returns it
 	log                *slog.Logger
 	hookWarningLog     *slog.Logger // log, or standard error if log is the discarding default
 	limitedInfo        *limitedLog
 	limitedWarnings    *limitedLog
 	limitedErrors      *limitedLog
-	connectionLog      *limitedLog // of clients that connect and disconnect
-	unauthenticatedLog *limitedLog // of connections that end without a session
+	connectionLog      *limitedLog // for connects and disconnects
+	unauthenticatedLog *limitedLog // for connections that close without a session
 
 	reserved atomic.Pointer[map[string]error] // by first level, see ReserveTopics
 	clock    clock
@@ -35,12 +35,12 @@ type Server struct {
 	hooks           atomic.Pointer[hookSet]
 	registry        *registry
 	collectors      collectors
-	members         *Members // nil if there are none
+	members         *Members // nil unless the server is a member
 	index           topics.Index[uint64, *subscription]
 	watches         watches
 	shares          shares
 	redistributor   redistributor
-	busyThreshold   queueLimits // see Capabilities.much
+	busyThreshold   queueLimits // see Capabilities.busyThreshold
 	retained        retained
 	notebooks       memoryNotebooks
 	histories       messageHistories
@@ -51,52 +51,52 @@ type Server struct {
 	stats           counters
 	timings         timings
 	completer       completer
-	lastSessionID   atomic.Uint64 // number of the newest session in the store
+	lastSessionID   atomic.Uint64 // the highest session number used in the store
 	pendingWills    pendingWills
 	repair          storeRepair
 	coalescer       flushCoalescer
 	keys            atomic.Uint64
-	pausing         atomic.Int32  // sessions that pause in sending retained messages
-	streamer        atomic.Uint64 // key of the session that sent a burst of them last
+	pausing         atomic.Int32  // number of sessions that are pausing between bursts of retained messages
+	streamer        atomic.Uint64 // key of the session that sent the last such burst
 	memoryTight     atomic.Bool   // the memory budget is nearly exhausted
-	memoryExhausted atomic.Bool   // it is exhausted: nothing that is held may grow
+	memoryExhausted atomic.Bool   // it is exhausted: no queue or buffer may grow
 
-	warnedFull atomic.Bool // the log has said that all queues together are full
+	warnedFull atomic.Bool // the warning that all queues together are full has been logged
 	inline     *Client
 
-	accessEpoch atomic.Uint64 // counts RecheckAccess
+	accessEpoch atomic.Uint64 // incremented by RecheckAccess
 	// These two override those in options, which are their initial values.
 	maximumClients       atomic.Int64
 	maximumSessionExpiry atomic.Uint32
 
 	arrivals     arrivals
-	serving      chan struct{} // closed when the server serves
+	serving      chan struct{} // closed when the server starts serving
 	stoppingAt   time.Time     // set before stopping is closed
-	stopping     chan struct{} // closed when it begins to stop
-	done         chan struct{} // closed when the server stops
-	loading      sync.Mutex    // held while the store is read
+	stopping     chan struct{} // closed when shutdown begins
+	done         chan struct{} // closed when background goroutines must exit
+	loading      sync.Mutex    // held while the store is loaded
 	storeLoaded  atomic.Bool
 	deferredLoad deferredLoad  // written before storeLoaded, then owned by Serve
-	stopped      chan struct{} // closed when it has stopped
+	stopped      chan struct{} // closed when shutdown is complete
 	goroutines   *crew.Crew    // every goroutine of the server
 	parkOnce     sync.Once
 	parker       atomic.Pointer[parker] // nil until the first raw socket
-	spawnMu      sync.RWMutex           // lets finishClose wait without a goroutine slipping in
+	spawnMu      sync.RWMutex           // keeps spawn from starting a goroutine while finishClose waits for them
 	noSpawn      bool
 
 	pendingListenersMu sync.Mutex
-	pendingListeners   []Listener // those of Options.Listeners that are not added yet
+	pendingListeners   []Listener // Options.Listeners that have not been added yet
 
 	mu         sync.Mutex
 	state      serverState
 	listeners  []Listener
-	binding    map[string]struct{}  // the IDs of those that AddListener is about to bind
-	clients    map[*Client]struct{} // connections, also those before CONNECT
-	connecting map[string]int64     // those without a session, by listener
-	drained    chan struct{}        // closed when the last client has gone, while stopping
+	binding    map[string]struct{}  // IDs of the listeners that AddListener is binding
+	clients    map[*Client]struct{} // all connections, including those before CONNECT
+	connecting map[string]int64     // number of connections without a session, by listener
+	drained    chan struct{}        // closed during shutdown, when the last client is gone
 
 	arriving        ratelimit.Places // connections without a session, by address
-	preConnectBytes ratelimit.Places // bytes that they have sent, see inbound.reservePreConnect
+	preConnectBytes ratelimit.Places // bytes that they have buffered, see inbound.reservePreConnect
 
 	inlineMu   sync.Mutex
 	inlineSubs map[inlineKey]*inlineSubscription
@@ -112,9 +112,9 @@ const (
 	stateClosed
 )
 
-// New makes a server. A nil Options means all defaults. It refuses every client
-// unless a hook admits it, such as [HookFuncs.OnLogin] or auth.AllowHook. Invalid
-// options and hooks are reported by AddListener, Serve and Run.
+// New creates a server. A nil Options selects all defaults. The server rejects every client unless a hook
+// accepts it, such as [HookFuncs.OnLogin] or auth.AllowHook. Invalid options and hooks are reported by
+// AddListener, Serve and Run.
 func New(opts *Options) *Server {
 	s := &Server{
 		registry:   newRegistry(),
@@ -162,7 +162,8 @@ func New(opts *Options) *Server {
 	return s
 }
 
-// adoptOptions takes hooks and listeners out of the options: they belong to this server alone.
+// adoptOptions moves the hooks and listeners from the options into the server, so that Options does not
+// return them.
 func (s *Server) adoptOptions() {
 	hooks := s.options.Hooks
 	s.pendingListeners = slices.Clone(s.options.Listeners)
@@ -176,7 +177,7 @@ func (s *Server) adoptOptions() {
 
 func (s *Server) nextKey() uint64 { return s.keys.Add(1) }
 
-// Options returns a copy of the options in force, defaults filled in, without Hooks and Listeners.
+// Options returns a copy of the effective options, with defaults filled in and without Hooks and Listeners.
 func (s *Server) Options() Options {
 	options := s.options
 	options.Capabilities.MaximumClients = s.maximumClients.Load()
@@ -184,9 +185,8 @@ func (s *Server) Options() Options {
 	return options
 }
 
-// Serve starts the server and returns at once; the listeners' connections are
-// served until Shutdown or Close. Run blocks instead. After an error Serve may be
-// tried again; Close gives up and closes the store.
+// Serve starts the server and returns immediately; connections are served until Shutdown or Close. Use Run to
+// block instead. After an error, either retry Serve or call Close to close the store.
 func (s *Server) Serve() error {
 	if s.invalid != nil {
 		return s.invalid
@@ -213,8 +213,7 @@ func (s *Server) Serve() error {
 	return nil
 }
 
-// restoreOnce loads what an earlier run left. After an error Serve may be tried
-// again.
+// restoreOnce restores the state from before the restart. After an error, Serve may be retried.
 func (s *Server) restoreOnce() error {
 	s.mu.Lock()
 	state := s.state
@@ -279,10 +278,9 @@ func (s *Server) serveLocked() error {
 	return nil
 }
 
-// Run serves until ctx ends, then shuts down, giving clients five seconds to receive their last
-// messages, or half a second with a Store. If the server stops on its own because its store is
-// lost, the error matches ErrStoreLost. After any error call Close: if the server could not
-// start, its store is still open.
+// Run serves until ctx is canceled, then shuts down, giving clients five seconds to receive their last
+// messages, or half a second with a Store. If the server stops by itself because its store is lost, the error
+// matches ErrStoreLost. Call Close after any error: if the server could not start, its store is still open.
 func (s *Server) Run(ctx context.Context) error {
 	if err := s.Serve(); err != nil {
 		return err
@@ -298,9 +296,9 @@ func (s *Server) Run(ctx context.Context) error {
 
 const shutdownTimeout = 5 * time.Second
 
-// prepare runs before the program itself publishes or subscribes. Before Serve it reads
-// the store and starts the existing collectors, so that they and the sessions of an
-// earlier run miss nothing. It fails when the server is closed.
+// prepare runs before the program publishes or subscribes. If Serve has not been called yet, it loads the
+// store and starts the collectors, so that they and the stored sessions miss nothing. It fails if the server
+// is closed.
 func (s *Server) prepare() error {
 	s.mu.Lock()
 	state := s.state
@@ -329,7 +327,7 @@ func (s *Server) isClosed() bool {
 	return s.state == stateClosed
 }
 
-// connections returns all connections, also those before CONNECT.
+// connections returns all connections, including those before CONNECT.
 func (s *Server) connections() []*Client {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -340,7 +338,7 @@ func (s *Server) connections() []*Client {
 	return list
 }
 
-// DisconnectClient ends a client's connection with a Reason Code.
+// DisconnectClient closes a client's connection with a Reason Code.
 func (s *Server) DisconnectClient(c *Client, code packets.Code) error {
 	if c == nil || c.conn == nil {
 		return errors.New("mqtt: disconnect: the client has no connection")
@@ -371,8 +369,7 @@ func (s *Server) spawn(f func()) bool {
 	return true
 }
 
-// guard calls f, which may run hooks, and survives its panic; ok reports whether
-// there was none.
+// guard calls f, which may run hooks, and recovers from a panic. It returns false if f panicked.
 func (s *Server) guard(f func()) (ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -388,7 +385,7 @@ func (s *Server) panicked(p any) {
 	s.log.Error("panic in a hook or in the server", "panic", p, "stack", string(debug.Stack()))
 }
 
-// wait waits, and returns false at once when the server stops.
+// wait sleeps for d. It returns false immediately if the server stops.
 func (s *Server) wait(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

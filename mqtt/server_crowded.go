@@ -2,8 +2,8 @@ package mqtt
 
 import "github.com/linnetmq/linnet/packets"
 
-// Crowded returns why the server refuses new clients for lack of room, with the Reason Code that
-// they get; nil if it does not.
+// Crowded returns an error if the server is rejecting new clients for lack of capacity, with the Reason Code
+// that they get. Otherwise it returns nil.
 func (s *Server) Crowded() error {
 	if s.memoryTight.Load() {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory")

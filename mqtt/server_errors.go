@@ -11,14 +11,13 @@ import (
 // ErrServerClosed is returned by methods of a server that was shut down.
 var ErrServerClosed = errors.New("mqtt: server closed")
 
-// protocolErrorf makes an error with a Reason Code for the peer, and a plain
-// description for the peer and the operator.
+// protocolErrorf returns an error with a Reason Code for the client, and a description for the client and the
+// operator.
 func protocolErrorf(code packets.Code, format string, args ...any) error {
 	return &packets.Error{Code: code, Detail: fmt.Sprintf(format, args...)}
 }
 
-// codeFor is the one place where an error becomes a Reason Code: its own if it
-// carries one, else 0x83.
+// codeFor maps an error to a Reason Code: the one it carries, or 0x83. No other function does this mapping.
 func codeFor(err error) packets.Code {
 	if code, ok := errors.AsType[packets.Code](err); ok {
 		return code
@@ -26,8 +25,7 @@ func codeFor(err error) packets.Code {
 	return packets.ErrImplementationSpecific
 }
 
-// withCode gives an internal error, such as a hook's, the Reason Code that the
-// client is told.
+// withCode wraps an internal error, such as a hook's, with the Reason Code to send to the client.
 func withCode(err error) error {
 	if _, ok := errors.AsType[packets.Code](err); ok {
 		return err
@@ -35,8 +33,8 @@ func withCode(err error) error {
 	return fmt.Errorf("%w: %w", codeFor(err), err)
 }
 
-// reasonString is what a peer is told about an error: the detail of a protocol
-// error, or the text of its Reason Code. Internal errors leak nothing.
+// reasonString returns the Reason String for an error: the detail of a protocol error, or the name of its
+// Reason Code. Internal errors are never exposed.
 func reasonString(err error) string {
 	if pe, ok := errors.AsType[*packets.Error](err); ok && pe.Detail != "" {
 		return truncateReason(pe.Detail)
@@ -44,8 +42,7 @@ func reasonString(err error) string {
 	return codeFor(err).Error()
 }
 
-// reasonFor is the Reason String that the client gets for an error, empty if it asked for
-// none.
+// reasonFor returns the Reason String for an error, or "" if the client has declined Reason Strings.
 func (c *Client) reasonFor(err error) string {
 	if !c.problemInformation {
 		return ""
@@ -53,11 +50,10 @@ func (c *Client) reasonFor(err error) string {
 	return reasonString(err)
 }
 
-// maximumReason bounds Reason Strings in bytes: they may quote client input,
-// such as refused filters.
+// maximumReason limits Reason Strings, in bytes, since they may quote client input such as rejected filters.
 const maximumReason = 1000
 
-// truncateReason is the beginning of a long text.
+// truncateReason shortens text to maximumReason bytes, at a character boundary.
 func truncateReason(text string) string {
 	if len(text) <= maximumReason {
 		return text

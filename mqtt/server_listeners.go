@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// Listener brings connections to a Server. Implementations need not know this
-// package; those of package listeners do not.
+// Listener accepts connections for a Server. Implementations need not import this package, and those in
+// package listeners do not.
 type Listener interface {
 	// ID names the listener, unique within a server.
 	ID() string
@@ -18,18 +18,17 @@ type Listener interface {
 	Address() string
 	// Protocol is "tcp", "tls", "ws", "wss", "unix", "memory" or a custom name.
 	Protocol() string
-	// Listen binds the address. Its error names the address and the fix.
+	// Listen binds the address. Its error should name the address and suggest a fix.
 	Listen(log *slog.Logger) error
-	// Serve accepts until Close and calls establish for every connection, each
-	// on a goroutine of its own; establish returns when the connection is over.
-	// Serve returns when all of them have returned, nil after Close.
+	// Serve accepts connections until Close, and calls establish for each on its own goroutine. establish
+	// returns when the connection has closed or no longer needs that goroutine. Serve returns after all those
+	// calls have returned; its result is nil after Close.
 	Serve(establish func(net.Conn) error) error
-	// Close stops accepting. It may be called twice and does not end
-	// connections that were established.
+	// Close stops accepting. It may be called twice, and does not close established connections.
 	Close(ctx context.Context) error
 }
 
-// ErrListenerIDExists is returned by AddListener for an ID that is taken.
+// ErrListenerIDExists is returned by AddListener for an ID that is already in use.
 var ErrListenerIDExists = errors.New("mqtt: a listener with this ID exists already")
 
 // AddListener binds the listener's address. Its connections are served once
@@ -59,7 +58,7 @@ func (s *Server) AddListener(l Listener) error {
 	return err
 }
 
-// addPendingListeners adds those of the options. After an error it may be tried again.
+// addPendingListeners adds the listeners from the options. After an error it may be retried.
 func (s *Server) addPendingListeners() error {
 	s.pendingListenersMu.Lock()
 	defer s.pendingListenersMu.Unlock()
@@ -71,8 +70,7 @@ func (s *Server) addPendingListeners() error {
 	return nil
 }
 
-// reserveListenerID reserves a listener's ID while it binds, which can be slow, so that
-// the rest of the server need not wait.
+// reserveListenerID reserves a listener's ID, so that the slow bind can run without holding s.mu.
 func (s *Server) reserveListenerID(id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,8 +85,7 @@ func (s *Server) reserveListenerID(id string) error {
 	return nil
 }
 
-// finishBind records the result of binding a listener. It fails if the server has
-// stopped meanwhile.
+// finishBind records the result of binding a listener. It fails if the server has stopped meanwhile.
 func (s *Server) finishBind(l Listener, failed error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,9 +110,8 @@ func (s *Server) Listeners() []Listener {
 	return slices.Clone(s.listeners)
 }
 
-// siblingPort is the port of the first listener with the given protocol that clients of another
-// listener can also reach, because it is bound to the same host or to all addresses. Without one it is
-// "".
+// siblingPort returns the port of the first listener with the given protocol that clients of here can also
+// reach, because it is bound to the same host or to all addresses. It returns "" if there is none.
 func (s *Server) siblingPort(here Listener, protocol string) string {
 	own, _, _ := net.SplitHostPort(here.Address()) // "" for a Unix socket, whose clients have no ports
 	for _, l := range s.Listeners() {
@@ -127,7 +123,7 @@ func (s *Server) siblingPort(here Listener, protocol string) string {
 	return ""
 }
 
-// listener is the one with an ID, nil if it is gone.
+// listener returns the listener with an ID, or nil.
 func (s *Server) listener(id string) Listener {
 	for _, l := range s.Listeners() {
 		if l.ID() == id {

@@ -13,9 +13,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// limitedLog bounds the log of events that clients can cause at any rate: a fixed number of
-// lines per period; the rest are counted and reported later. Each level has its own, so that
-// less important lines cannot use up the budget of warnings.
+// limitedLog rate-limits log lines that clients can trigger. It allows a fixed number per period, counts the
+// rest and reports the count later. Each level has its own, so that less important lines cannot use up the
+// budget for warnings.
 type limitedLog struct {
 	log     *slog.Logger
 	clock   clock
@@ -24,15 +24,14 @@ type limitedLog struct {
 	summary string // the message that reports suppressed lines
 
 	mu         sync.Mutex
-	current    int64 // which period it is
+	current    int64 // number of the current period
 	lines      int
 	suppressed int
 }
 
 const linesPerPeriod = 20
 
-// allows reports whether the caller may log a line; it may not once too many
-// were logged in this period.
+// allows reports whether the caller may log a line in the current period.
 func (l *limitedLog) allows() bool {
 	now := int64(l.clock.now()) / int64(l.period)
 	l.mu.Lock()
@@ -53,7 +52,7 @@ func (l *limitedLog) allows() bool {
 	return !tooMany
 }
 
-// logEnd tells the operator about connections that have ended.
+// logEnd logs the end of a connection.
 func (c *Client) logEnd(reason error, connected bool) {
 	code, bad := errors.AsType[packets.Code](reason)
 	bad = bad && code != packets.ErrSessionTakenOver && code != packets.ErrServerShuttingDown && code != packets.ErrAdministrativeAction
@@ -79,14 +78,14 @@ func (c *Client) logEnd(reason error, connected bool) {
 	}
 }
 
-// logRefused tells the operator which filter is refused to the client, and why.
+// logRefused logs a rejected filter and the reason.
 func (c *Client) logRefused(what, filter string, err error) {
 	if c.server.limitedInfo.allows() {
 		c.server.log.Info(what, "client_id", c.clientID, "username", c.username, "filter", filter, "err", err) //nolint:sloglint // one of two constants
 	}
 }
 
-// endAttributes is what the log says of the end of a connection.
+// endAttributes returns the log attributes for the end of a connection.
 func (c *Client) endAttributes(reason error) []any {
 	return []any{"client_id", c.clientID, "username", c.username, "remote", c.RemoteAddr(), "listener", c.listener, "err", reason}
 }
@@ -96,8 +95,8 @@ func isNormalClose(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// logsConnections reports whether a client that connects or disconnects is logged now. Beyond
-// linesPerPeriod per second, only a count is logged.
+// logsConnections reports whether a connect or disconnect may be logged now. Beyond linesPerPeriod per
+// second, only a count is logged.
 func (s *Server) logsConnections() bool {
 	return s.log.Enabled(context.Background(), slog.LevelInfo) && s.connectionLog.allows()
 }
@@ -116,7 +115,7 @@ func (c *Client) logDisconnected(reason error) {
 	}
 }
 
-// describeEnd says in words how a connection ended.
+// describeEnd describes how a connection ended, for the log.
 func describeEnd(reason error) string {
 	switch {
 	case reason == nil || errors.Is(reason, errDisconnected):

@@ -7,8 +7,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// watchMemory compares, a few times a second, what clients' queues and buffers
-// hold with the budget. It is started by Serve and ends with the server.
+// watchMemory compares memory use with the budget several times a second. Serve starts it, and it exits when
+// the server stops.
 func (s *Server) watchMemory() {
 	timer := time.NewTimer(memoryInterval)
 	defer timer.Stop()
@@ -25,8 +25,8 @@ func (s *Server) watchMemory() {
 	}
 }
 
-// pauseAfter is how long to pause after periodic work that took a while, as it does
-// with a million connections, so that it takes a twentieth of a core at most.
+// pauseAfter returns the pause after periodic work, so that the work uses at most a twentieth of a core even
+// with a million connections.
 func pauseAfter(least, took time.Duration) time.Duration { return max(least, 20*took) }
 
 const (
@@ -34,9 +34,8 @@ const (
 	slowReading    = 10 * time.Millisecond
 )
 
-// checkMemory counts what is held: a message once for each receiver, the bytes
-// that wait for each connection, retained messages, what hooks have counted,
-// and large packets being handled.
+// checkMemory sums the accounted memory and updates the pressure flags. It counts each message once per
+// receiver, outbound buffers, retained messages, memory charged by hooks, and large packets being handled.
 func (s *Server) checkMemory() {
 	held := s.queueMemory() + s.longLivedMemory() + s.delayed.memoryUsage() + s.histories.tailBytes.Load()
 	for _, c := range s.connections() {
@@ -56,16 +55,15 @@ func (s *Server) checkMemory() {
 	}
 }
 
-// maximumQueueMemory is how many bytes of queues may be in memory before durable sessions
-// leave all they can to the store: each then has one message, or minimumLoadedBytes of
-// messages, in flight and none waiting in memory. Other sessions count too, but have
-// nowhere else to keep theirs.
+// maximumQueueMemory is the total queue memory at which durable sessions spill as much as they can. Each then
+// has one message, or minimumLoadedBytes of messages, in flight and none queued in memory. Other sessions
+// count toward the total, but cannot spill.
 const maximumQueueMemory = 256 << 20
 
-// queuesFillMemory reports whether all queues together have as much in memory as they should.
+// queuesFillMemory reports whether the queues together have reached maximumQueueMemory.
 func (s *Server) queuesFillMemory() bool { return s.queueMemory() >= maximumQueueMemory }
 
-// queueMemory is what queues and windows have in memory, a message once for each receiver.
+// queueMemory returns the bytes in all queues and in-flight windows, counting a message once per receiver.
 func (s *Server) queueMemory() int64 {
 	held := s.stats.queuedBytes.Load()
 	for i := range s.stats.shards {
@@ -74,9 +72,8 @@ func (s *Server) queueMemory() int64 {
 	return held
 }
 
-// queuesFull reports whether the queues of all sessions hold as much as they may
-// together. The log reports this once, and not again until usage has dropped to
-// half.
+// queuesFull reports whether all queues together have reached MaximumQueuedMessages. It logs that once, and
+// again only after usage has dropped to half.
 func (s *Server) queuesFull() bool {
 	full := s.atMaximumQueued()
 	switch limit := s.options.Capabilities.MaximumQueuedMessages; {
@@ -93,17 +90,16 @@ func (s *Server) atMaximumQueued() bool {
 	return limit > 0 && s.allQueued() >= limit
 }
 
-// allQueued leaves out what waits for other members: that has limits of its own.
+// allQueued returns the number of queued messages, excluding those for peers, which have their own limits.
 func (s *Server) allQueued() int64 {
 	return s.stats.queued.Load() + s.stats.spilled.Load() - s.members.queued()
 }
 
-// errNoRoomRetained refuses a message that would be retained beyond the budget.
+// errNoRoomRetained rejects a retained message that would exceed the memory budget.
 var errNoRoomRetained = protocolErrorf(packets.ErrQuotaExceeded, "there is no memory for another retained message")
 
-// mayRetain reports whether the memory budget lets m become its topic's retained
-// message. Such messages may take three quarters of it, so that they alone do
-// not shut clients out, and may grow only while memory is not short.
+// mayRetain reports whether the memory budget allows retaining m. Retained messages may use three quarters of
+// the budget, so that they alone cannot lock clients out, and may not grow while memory is tight.
 func (s *Server) mayRetain(m *Message) bool {
 	if s.options.MemoryBudget == 0 || len(m.Payload) == 0 {
 		return true
@@ -112,8 +108,7 @@ func (s *Server) mayRetain(m *Message) bool {
 	return growth <= 0 || !s.memoryTight.Load() && s.longLivedMemory()+growth <= s.options.MemoryBudget/4*3
 }
 
-// pendingLimit is how many bytes may wait for a connection before QoS 0 messages to
-// it are dropped.
+// pendingLimit returns the outbound buffer size above which QoS 0 messages to a connection are dropped.
 func (s *Server) pendingLimit() int {
 	limit := int(s.options.Capabilities.MaximumClientWritesPending)
 	if s.memoryExhausted.Load() {
@@ -122,7 +117,7 @@ func (s *Server) pendingLimit() int {
 	return limit
 }
 
-// throttle makes a reader wait a little while memory is short.
+// throttle delays a reader while the store is behind or memory is tight.
 func (s *Server) throttle() {
 	s.awaitPending()
 	if !s.memoryTight.Load() {

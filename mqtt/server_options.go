@@ -10,8 +10,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Options configure a Server. The zero value of every field means its default.
-// New copies the struct; later changes have no effect.
+// Options configure a Server. For every field, the zero value selects the default. New copies the struct;
+// later changes have no effect.
 type Options struct {
 	// Hooks are added by New, in this order, as by [Server.AddHook] without a configuration.
 	// Serve and Run return the error if one cannot be added.
@@ -29,8 +29,8 @@ type Options struct {
 	// held.
 	Logger *slog.Logger
 
-	// SysTopicResendInterval is the period of the $SYS topics in seconds;
-	// default 10, negative switches them off.
+	// SysTopicResendInterval is the publishing interval of the $SYS topics in seconds; default 10. A negative
+	// value disables them.
 	SysTopicResendInterval int64
 
 	// ClientNetReadBufferSize is how many bytes are read from a connection at a time
@@ -38,25 +38,25 @@ type Options struct {
 	// use.
 	ClientNetReadBufferSize int
 
-	// ClientNetWriteBufferSize is the number of bytes gathered for a client
-	// before they are written in the middle of a batch; default 256 KiB.
+	// ClientNetWriteBufferSize is the number of buffered bytes at which a client is flushed before the end of
+	// a batch; default 256 KiB.
 	ClientNetWriteBufferSize int
 
 	// InlineClient is accepted for source compatibility. Publishing and
 	// subscribing from Go is always possible.
 	InlineClient bool
 
-	// ConnectTimeout bounds the time from accepting a connection to its
-	// CONNECT being complete; default 10 s. See also Client.PauseConnectTimeout.
+	// ConnectTimeout limits the time from accepting a connection until its CONNECT is complete; default 10 s.
+	// See also Client.PauseConnectTimeout.
 	ConnectTimeout time.Duration
 
-	// ArrivingPerAddress bounds the connections per address (per /64 network for IPv6) that have
-	// no accepted CONNECT yet. Further ones are closed at once. 0 means no limit. See also the
-	// field of that name in listeners.Config.
+	// ArrivingPerAddress limits the connections per address (per /64 network for IPv6) that have not
+	// completed their CONNECT. Further ones are closed immediately. 0 means no limit. See also the field of
+	// that name in listeners.Config.
 	ArrivingPerAddress int
 
-	// MaximumConnectPacketSize bounds packets before the CONNECT is accepted,
-	// in bytes; default 64 KiB.
+	// MaximumConnectPacketSize limits the packet size until the CONNECT is accepted, in bytes; default 64
+	// KiB.
 	MaximumConnectPacketSize uint32
 
 	// RetryInterval is the time after which an unacknowledged PUBLISH or
@@ -64,54 +64,54 @@ type Options struct {
 	// Zero, the default, never resends; MQTT 5.0 forbids it [MQTT-4.4.0-1].
 	RetryInterval time.Duration
 
-	// ServerKeepAlive, in seconds, replaces longer or absent Keep Alive values of
-	// MQTT 5.0 clients and is sent to them; 0 accepts what they ask for.
+	// ServerKeepAlive, in seconds, overrides longer or absent Keep Alive values of MQTT 5.0 clients, and is
+	// sent to them in the CONNACK. 0 accepts any value.
 	ServerKeepAlive uint16
 
-	// SharedStrategy picks the member of a shared subscription; default RoundRobin.
+	// SharedStrategy picks the subscriber of a shared subscription that receives a message; default
+	// RoundRobin.
 	SharedStrategy ShareStrategy
 
-	// SessionsOpenToAnyUser lets a client resume a session that another user
-	// name created. By default it is refused with 0x87.
+	// SessionsOpenToAnyUser lets a client resume a session that was created under another user name. By
+	// default it is rejected with 0x87.
 	SessionsOpenToAnyUser bool
 
-	// WillRestartDelay is how long clients may take to come back after a restart or a crash
-	// of the server, before their Will Messages are published; default one minute. It needs
-	// a Store, which holds these Will Messages, except for connections that ended with
-	// ErrInterrupted. A client's Will Delay Interval applies instead if it is longer.
+	// WillRestartDelay is how long clients have to reconnect after a server restart or crash before their
+	// Will Messages are published; default one minute. It requires a Store to hold those Will Messages,
+	// except for connections that ended with ErrInterrupted. A client's Will Delay Interval applies instead
+	// if it is longer.
 	WillRestartDelay time.Duration
 
-	// MemoryBudget bounds the total bytes held by the queues, windows and outbound
-	// buffers of all clients, by retained messages, and by incoming packets over 64
-	// KiB. A queued message counts once for each receiver. A large packet counts as
-	// its buffer plus the most that it can take once decoded; if that does not fit,
-	// its client is disconnected with 0x97. Retained messages beyond three quarters
-	// of the budget are refused: MQTT 5.0 publishers at QoS 1 and 2 get 0x97, and
-	// messages from others are delivered but not retained. Near the budget (7/8),
-	// new connections and large packets are refused and readers are slowed. At the
-	// budget, no queue grows (its policy decides what happens), each session has
-	// one message in flight at a time, and QoS 0 messages are dropped for
-	// connections with 64 KiB pending. Hooks add their own memory with
-	// Server.CountMemory. 0 means no budget.
+	// MemoryBudget limits the total bytes in all queues, in-flight windows and outbound buffers, in retained
+	// messages, and in incoming packets over 64 KiB. 0 means no budget. A queued message counts once per
+	// receiver. Hooks add their own memory with Server.CountMemory.
+	//
+	// A large packet counts as its buffer plus its maximum decoded size; if that does not fit, its client is
+	// disconnected with 0x97. Retained messages beyond three quarters of the budget are rejected: MQTT 5.0
+	// publishers at QoS 1 and 2 get 0x97, and messages from others are delivered but not retained.
+	//
+	// At 7/8 of the budget, new connections and large packets are rejected and readers are throttled. At the
+	// budget, no queue grows (its policy applies), each session has one message in flight at a time, and QoS
+	// 0 messages are dropped for connections with 64 KiB pending.
 	MemoryBudget int64
 
-	// ResponseInformation is given to v5 clients that ask for it, as the basis
-	// of their response topics.
+	// ResponseInformation is sent to MQTT 5.0 clients that request it, as the basis for their response
+	// topics.
 	ResponseInformation string
 
-	// ServerReference names another server when a hook refuses a client with 0x9C
-	// or 0x9D.
+	// ServerReference is the server to which clients are redirected when a hook rejects them with 0x9C or
+	// 0x9D.
 	ServerReference string
 
-	// Store keeps sessions that outlive their connection, with what is queued for
-	// them, and retained messages; package hooks/storage provides implementations.
-	// nil keeps everything in memory. The server closes it when it has stopped.
+	// Store persists durable sessions with their queues, and retained messages. Package hooks/storage
+	// provides implementations. nil keeps everything in memory. The server closes the Store when it stops.
 	Store Store
 
-	// Members makes the server one of several that behave as one broker; nil if it is alone.
+	// Members makes the server one of several that act as one broker; nil for a standalone server.
 	Members *MembersOptions
 
-	// MessageHistories keep the messages of some topics for those who ask later. They need a Store.
+	// MessageHistories record the messages of some topics, so that they can be read later. They require a
+	// Store.
 	MessageHistories []MessageHistory `json:",omitempty"`
 
 	// ListenerPacketSize lowers Capabilities.MaximumPacketSize for clients of a
@@ -122,36 +122,35 @@ type Options struct {
 	// its ID, to 0 or 1.
 	ListenerMaximumQoS map[string]byte
 
-	// Durability says what an acknowledgement waits for when it promises that
-	// something is kept in Store; default DurabilityFsync.
+	// Durability specifies how safely data must be written to the Store before it is acknowledged; default
+	// DurabilityFsync.
 	Durability Durability
-	// ListenerDurability overrides it for clients of a listener, by its ID.
+	// ListenerDurability overrides Durability for the clients of a listener, by its ID.
 	ListenerDurability map[string]Durability
 	// TopicDurability overrides both for messages; the first match wins.
 	TopicDurability []TopicDurability
-	// AnnounceDurability tells v5 clients with sessions in Store which durability
-	// applies to them, in the user property "durability" of CONNACK.
+	// AnnounceDurability reports the effective durability to MQTT 5.0 clients with stored sessions, in the
+	// User Property "durability" of the CONNACK.
 	AnnounceDurability bool
 
-	// Lease is only for programs that run a cluster. It reports whether this server is still
-	// the active one, in setups where another may replace it without its noticing, for example
-	// after the machine was paused. It is called after messages have been handed on (once per
-	// batch) and before acknowledging those that need not be stored, and before a SUBACK, since
-	// retained messages follow it. It may block until it knows. If it returns false, no
-	// acknowledgement is sent and the connection ends. nil means the server is always active.
+	// Lease is only for programs that run a cluster. It reports whether this server is still the active one,
+	// in setups where another can take over unnoticed, for example while the machine is paused. It is called
+	// once per batch, after messages have been routed and before acknowledging those that need not be stored.
+	// It is also called before a SUBACK, since retained messages follow. It may block until it knows the
+	// answer. If it returns false, no acknowledgement is sent and the connection is closed. nil means that
+	// the server is always active.
 	Lease func() bool `json:"-"`
 
-	// WallClock is only for programs that run a cluster. It returns the time by which the
-	// Store's sessions and messages expire when another server takes them over: servers on
-	// different machines must agree on it. It is called under locks, and must not block. nil
-	// means time.Now.
+	// WallClock is only for programs that run a cluster. It returns the time used for the expiry of stored
+	// sessions and messages, on which all nodes that may take over the Store must agree. It is called under
+	// locks and must not block. nil means time.Now.
 	WallClock func() time.Time `json:"-"`
 
 	// Version is shown in $SYS/broker/version and in Stats.
 	Version string
 }
 
-// checkLease returns an error if another server has taken this one's place.
+// checkLease returns an error if another server has taken over.
 func (o *Options) checkLease() error {
 	if o.Lease == nil || o.Lease() {
 		return nil
@@ -159,20 +158,20 @@ func (o *Options) checkLease() error {
 	return errServerReplaced
 }
 
-// Availability says whether a feature is offered; the zero value is the default.
+// Availability specifies whether a feature is enabled; the zero value selects the default.
 type Availability byte
 
 const (
-	// Available offers the feature, which is the default.
+	// Available enables the feature, which is the default.
 	Available Availability = 1
-	// Unavailable refuses it and says so in CONNACK.
+	// Unavailable disables the feature, and announces that in the CONNACK.
 	Unavailable Availability = 2
 )
 
-// QoS0Only as Capabilities.MaximumQos offers QoS 0 only.
+// QoS0Only, as the value of Capabilities.MaximumQos, allows only QoS 0.
 const QoS0Only byte = 0xFF
 
-// Capabilities are limits of the protocol. An unset field keeps its default.
+// Capabilities are protocol limits and features. An unset field keeps its default.
 type Capabilities struct {
 	// MaximumSessionExpiryInterval caps the session expiry in seconds, and is
 	// the lifetime of persistent sessions of 3.x clients; default 4294967295 (never).
@@ -180,93 +179,90 @@ type Capabilities struct {
 	// MaximumMessageExpiryInterval caps the lifetime of every message in seconds; 0
 	// means no cap.
 	MaximumMessageExpiryInterval int64
-	// ReceiveMaximum bounds the QoS 1 and 2 PUBLISHes of a client that are
-	// not yet acknowledged; default 1024.
+	// ReceiveMaximum limits a client's unacknowledged QoS 1 and 2 PUBLISH packets; default 1024.
 	ReceiveMaximum uint16
-	// MaximumInflight bounds those sent to a client, together with the client's own
-	// Receive Maximum; default 65,535. Beyond 1,024, more are sent only while all
-	// in flight total less than MaximumClientWritesPending. For a durable session
-	// in a Store, more are sent only while they total less than 4 MiB.
+	// MaximumInflight limits the unacknowledged messages sent to a client, together with the client's own
+	// Receive Maximum; default 65,535. Beyond 1,024, more are sent only while those in flight total less than
+	// MaximumClientWritesPending. For a durable session in a Store, more are sent only while they total less
+	// than 4 MiB.
 	MaximumInflight uint16
 	// MaximumQos is 1 or 2 (default), or QoS0Only.
 	MaximumQos byte
-	// MaximumPacketSize bounds packets from clients, in bytes; default 16 MiB.
+	// MaximumPacketSize limits packets from clients, in bytes; default 16 MiB.
 	MaximumPacketSize uint32
-	// MaximumPayloadSize bounds the payloads of messages from clients, Wills included, in
-	// bytes. A larger one reaches nobody, and its publisher stays connected: MQTT 5.0 has no
-	// way to announce this limit. With 0, the default, only MaximumPacketSize applies.
+	// MaximumPayloadSize limits the payloads from clients, including Wills, in bytes. A larger message is
+	// rejected, but its publisher stays connected, since MQTT 5.0 has no way to announce this limit. With 0,
+	// the default, only MaximumPacketSize applies.
 	MaximumPayloadSize uint32
-	// TopicAliasMaximum bounds inbound aliases; default 32.
+	// TopicAliasMaximum limits inbound Topic Aliases; default 32.
 	TopicAliasMaximum uint16
-	// NoTopicAliases refuses inbound topic aliases altogether.
+	// NoTopicAliases disables inbound Topic Aliases.
 	NoTopicAliases bool
-	// RetainAvailable, WildcardSubAvailable, SubIDAvailable and
-	// SharedSubAvailable switch features off when Unavailable.
+	// RetainAvailable, WildcardSubAvailable, SubIDAvailable and SharedSubAvailable disable their features
+	// when set to Unavailable.
 	RetainAvailable      Availability
 	WildcardSubAvailable Availability
 	SubIDAvailable       Availability
 	SharedSubAvailable   Availability
-	// ExclusiveSubAvailable lets one session at a time subscribe to a filter like $exclusive/a/b, which
-	// matches as a/b does. DelayedAvailable has a message to $delayed/60/a/b published to a/b after 60
-	// seconds. When Unavailable, these are ordinary topics.
+	// ExclusiveSubAvailable lets only one session at a time subscribe to a filter like $exclusive/a/b, which
+	// matches the same topics as a/b. With DelayedAvailable, a message to $delayed/60/a/b is published to a/b
+	// after 60 seconds. When Unavailable, these are ordinary topics.
 	ExclusiveSubAvailable Availability
 	DelayedAvailable      Availability
-	// MaximumDelayedMessages and MaximumDelayedBytes bound the delayed messages that wait; default
-	// 100,000 and 64 MiB. Publishers of more are refused with 0x97.
+	// MaximumDelayedMessages and MaximumDelayedBytes limit the pending delayed messages; default 100,000 and
+	// 64 MiB. Further ones are rejected with 0x97.
 	MaximumDelayedMessages int
 	MaximumDelayedBytes    int64
-	// MaximumDelayedMessagesPerPublisher and MaximumDelayedBytesPerPublisher bound those of one user name or,
-	// for clients without one, of one ClientID; 0 means no limit.
+	// MaximumDelayedMessagesPerPublisher and MaximumDelayedBytesPerPublisher limit the delayed messages per
+	// user name or, for clients without one, per ClientID; 0 means no limit.
 	MaximumDelayedMessagesPerPublisher int
 	MaximumDelayedBytesPerPublisher    int64
-	// MaximumHistoryTopics bounds the topics of one request for the last messages of each, and so its
-	// memory, about 200 bytes for each topic; default 250,000.
+	// MaximumHistoryTopics limits the topics in one request for the last messages of each topic, which needs
+	// about 200 bytes of memory per topic; default 250,000.
 	MaximumHistoryTopics int
 	// AssignedClientIDPrefix is the prefix of the identifiers assigned to clients that have none.
 	AssignedClientIDPrefix string
 	// MinimumProtocolVersion is 3 (MQTT 3.1, default), 4 (3.1.1) or 5 (5.0).
 	MinimumProtocolVersion byte
-	// MaximumClients bounds connections that have completed CONNECT; 0 means no limit.
+	// MaximumClients limits the connections that have completed CONNECT; 0 means no limit.
 	MaximumClients int64
-	// MaximumSubscriptionsPerClient bounds the subscriptions of a session; more are
-	// refused with 0x97 (0x80 for 3.x clients). Default 1,000,000: it only guards
-	// against runaway clients, and a gateway may subscribe to each of its devices.
+	// MaximumSubscriptionsPerClient limits the subscriptions of a session; more are rejected with 0x97 (0x80
+	// for 3.x clients). The default of 1,000,000 only guards against runaway clients, since a gateway may
+	// subscribe for each of its devices.
 	MaximumSubscriptionsPerClient int
-	// MaximumClientWritesPending bounds the bytes that wait for a slow connection:
-	// above half the limit, QoS 1 and 2 and retained messages wait in its session;
-	// above the limit, QoS 0 messages to it are dropped. Default 4 MiB.
+	// MaximumClientWritesPending limits the outbound buffer of a slow connection, in bytes; default 4 MiB.
+	// Above half the limit, QoS 1 and 2 and retained messages stay queued in its session. Above the limit,
+	// QoS 0 messages to it are dropped.
 	MaximumClientWritesPending int32
-	// MaximumQueueMessages and MaximumQueueBytes bound the queue of a session
-	// that ends with its connection; default 1,000 and 64 MiB.
+	// MaximumQueueMessages and MaximumQueueBytes limit the queue of a session that ends with its connection;
+	// default 1,000 and 64 MiB.
 	MaximumQueueMessages int
 	MaximumQueueBytes    int64
-	// MaximumDurableQueueMessages and MaximumDurableQueueBytes bound the queue
-	// of a session that outlives its connection; default 100,000 and 256 MiB.
+	// MaximumDurableQueueMessages and MaximumDurableQueueBytes limit the queue of a durable (persistent)
+	// session; default 100,000 and 256 MiB.
 	MaximumDurableQueueMessages int
 	MaximumDurableQueueBytes    int64
-	// MaximumDurableQueueAge bounds how long a message of QoS 1 or 2 may wait for
-	// such a session, in addition to its own expiry: the Message Expiry Interval is
-	// capped at this value for those receivers. 0, the default, means no limit.
+	// MaximumDurableQueueAge limits how long a QoS 1 or 2 message may stay queued for a durable session, by
+	// capping its Message Expiry Interval for those receivers. 0, the default, means no limit.
 	MaximumDurableQueueAge time.Duration
-	// MaximumQueuedMessages bounds the total number of messages in all session
-	// queues used since startup. At the limit, a non-empty queue takes no more and
-	// QueuePolicy decides; an empty one still takes one. 0, the default, means no
-	// limit.
+	// MaximumQueuedMessages limits the total number of messages in all session queues used since startup. At
+	// the limit, a non-empty queue counts as full and QueuePolicy applies; an empty queue still accepts one
+	// message. 0, the default, means no limit.
 	MaximumQueuedMessages int64
-	// QueuePolicy says what happens at those bounds; default DropNewest.
+	// QueuePolicy specifies what happens at those limits; default DropNewest.
 	QueuePolicy QueuePolicy
-	// QueueQoS0Messages keeps QoS 0 messages for offline durable sessions.
+	// QueueQoS0Messages queues QoS 0 messages for offline durable sessions.
 	QueueQoS0Messages bool
-	// Compatibilities bend the protocol for clients that need it.
+	// Compatibilities relax the protocol for clients that need it.
 	Compatibilities Compatibilities
 }
 
-// Compatibilities are deviations some clients need, all off by default.
+// Compatibilities are deviations from the specification that some clients need. All are off by default.
 type Compatibilities struct {
-	// ObscureNotAuthorized answers refused SUBSCRIBEs with 0x80 instead of 0x87.
+	// ObscureNotAuthorized answers unauthorized subscriptions with 0x80 instead of 0x87.
 	ObscureNotAuthorized bool
-	// PassiveClientDisconnect leaves it to a v5 client to close the
-	// connection after the server sent DISCONNECT, for up to two seconds.
+	// PassiveClientDisconnect waits up to two seconds for an MQTT 5.0 client to close the connection after
+	// the server has sent DISCONNECT.
 	PassiveClientDisconnect bool
 	// AlwaysReturnResponseInfo sends Response Information to clients that did
 	// not ask for it.
@@ -278,31 +274,29 @@ type Compatibilities struct {
 	NoInheritedPropertiesOnAck bool
 	// LongClientIDs lets client identifiers of MQTT 3.1 be longer than 23 bytes.
 	LongClientIDs bool
-	// RefuseEmptyClientIDs refuses clients that ask to be assigned an identifier.
+	// RefuseEmptyClientIDs rejects clients that ask the server to assign a ClientID.
 	RefuseEmptyClientIDs bool
-	// RefuseLongKeepAlive refuses MQTT 3 clients whose Keep Alive is longer than
-	// ServerKeepAlive, or absent: unlike 5.0 clients, they cannot be told to use
-	// another.
+	// RefuseLongKeepAlive rejects MQTT 3 clients whose Keep Alive is absent or longer than ServerKeepAlive.
+	// Unlike with MQTT 5.0, the server cannot override it.
 	RefuseLongKeepAlive bool
-	// MosquittoSys publishes messages/received, messages/sent and uptime below $SYS/broker
-	// as Mosquitto does: the first two count all packets, and uptime includes its unit.
+	// MosquittoSys publishes messages/received, messages/sent and uptime under $SYS/broker as Mosquitto does:
+	// the first two count all packets, and uptime includes its unit.
 	MosquittoSys bool
 }
 
-// QueuePolicy says what happens when a session's queue is full. QoS 0 messages
-// in the queue are evicted first in any case.
+// QueuePolicy specifies what happens when a session's queue is full. Queued QoS 0 messages are always evicted
+// first.
 type QueuePolicy byte
 
 const (
 	// DropNewest drops the arriving message.
 	DropNewest QueuePolicy = iota
-	// DropOldest drops the message that has waited longest, or the new one if the
-	// oldest is still being stored.
+	// DropOldest drops the oldest queued message, or the new one if the oldest is still being stored.
 	DropOldest
 	// DisconnectSlow disconnects the client (0x97) and drops the message.
 	DisconnectSlow
-	// RejectPublish refuses the PUBLISH as a whole with 0x97 before anything is
-	// routed or stored; 3.x publishers of QoS 1 and 2 are disconnected.
+	// RejectPublish rejects the whole PUBLISH with 0x97 before anything is routed or stored. MQTT 3.x
+	// publishers of QoS 1 and 2 are disconnected.
 	RejectPublish
 )
 
@@ -318,7 +312,7 @@ func (o *Options) withDefaults() (Options, error) {
 	setDefault(&out.ClientNetReadBufferSize, 256<<10)
 	setDefault(&out.ClientNetWriteBufferSize, 256<<10)
 	setDefault(&out.ConnectTimeout, 10*time.Second)
-	setDefault(&out.WillRestartDelay, time.Minute) // devices find their network again after a power cut
+	setDefault(&out.WillRestartDelay, time.Minute) // gives devices time to rejoin the network after a power outage
 	setDefault(&out.MaximumConnectPacketSize, 64<<10)
 	out.Capabilities.setDefaults()
 	return out, out.validate()
@@ -352,7 +346,7 @@ func (c *Capabilities) setDefaults() {
 	setDefault(&c.MaximumDurableQueueBytes, 256<<20)
 }
 
-// maximumQoS is the highest QoS that clients of a listener get.
+// maximumQoS returns the highest QoS allowed for the clients of a listener.
 func (o *Options) maximumQoS(listener string) byte {
 	if qos, ok := o.ListenerMaximumQoS[listener]; ok {
 		return qos
@@ -414,8 +408,8 @@ func (o *Options) packetSize(listener string) uint32 {
 // bytes of fixed header and 268,435,455 bytes after it.
 const maxPacketSize = 268_435_455 + 5
 
-// maximumAnnouncedSize is the largest Maximum Packet Size that clients accept. Some, such as
-// Eclipse Paho for Python, refuse a CONNACK with more.
+// maximumAnnouncedSize is the largest Maximum Packet Size that all clients accept. Some, such as Eclipse Paho
+// for Python, reject a CONNACK with a larger value.
 const maximumAnnouncedSize = 268_435_455
 
 // expiryNever is the Session Expiry Interval of a session that does not expire
@@ -434,15 +428,15 @@ func setDefault[T comparable](field *T, value T) {
 // It may be called from any goroutine.
 func (s *Server) SetMaximumClients(n int64) { s.maximumClients.Store(max(n, 0)) }
 
-// atClientLimit reports whether all connections are taken, and how many there are.
+// atClientLimit returns the connection limit, and whether it has been reached.
 func (s *Server) atClientLimit() (limit int64, full bool) {
 	limit = s.maximumClients.Load()
 	return limit, limit > 0 && s.stats.connected.Load() >= limit
 }
 
-// SetMaximumSessionExpiry changes Capabilities.MaximumSessionExpiryInterval at run time, in
-// seconds; 0 means never. It applies to all sessions: those that have been without a
-// connection for longer expire at once. It may be called from any goroutine.
+// SetMaximumSessionExpiry changes Capabilities.MaximumSessionExpiryInterval at run time, in seconds; 0 means
+// never. It applies to all sessions: those that have been offline for longer expire immediately. It may be
+// called from any goroutine.
 func (s *Server) SetMaximumSessionExpiry(seconds uint32) {
 	setDefault(&seconds, expiryNever)
 	if s.maximumSessionExpiry.Swap(seconds) == seconds {

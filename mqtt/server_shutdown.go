@@ -10,19 +10,17 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Shutdown stops accepting, waits until every client has received its pending
-// messages, and closes. Each v5 client is told that the server is shutting down
-// (0x8B) once nothing is pending for it, or when it has acknowledged nothing
-// for three seconds; all others are told shortly before the deadline of ctx.
-// The error is ctx's if connections had to be cut.
+// Shutdown stops accepting connections, waits until every client has received its pending messages, and
+// closes the server. Each MQTT 5.0 client is sent a DISCONNECT (0x8B) once nothing is pending for it, or once
+// it has acknowledged nothing for three seconds. The remaining clients are disconnected shortly before the
+// deadline of ctx. If connections had to be aborted, Shutdown returns the error of ctx.
 //
-// With a Store all of that takes half a second at most: messages for durable sessions
-// are kept for the next server, and other clients are waiting for that server to start.
+// With a Store, all of this takes at most half a second: messages for durable sessions are persisted, and
+// other clients are waiting for the next server to start.
 //
-// A call while another is under way waits for that one; if its own ctx ends
-// first, it cuts the connections that are left. A call after the end returns
-// nil at once. A hook must not wait for a shutdown that waits for the hook: it
-// may call Shutdown or Close on a goroutine of its own.
+// A concurrent call waits for the first one, and aborts the remaining connections if its own ctx ends first.
+// A call after the server has stopped returns nil immediately. Shutdown waits for hooks, so a hook must call
+// Shutdown or Close on a separate goroutine.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	if s.state >= stateStopping {
@@ -57,23 +55,22 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// Stopping returns a channel that is closed when the server begins to stop: by Shutdown, by
-// Close, or by itself when its store is lost (ErrStoreLost). Shutdown waits until it has
-// stopped.
+// Stopping returns a channel that is closed when the server starts to shut down, because of Shutdown, Close,
+// or a lost store (ErrStoreLost). Call Shutdown to wait until it has stopped.
 func (s *Server) Stopping() <-chan struct{} { return s.stopping }
 
-// endWithoutStore is started when the store is lost: connected clients must find
-// another server, or this one's successor, and need not receive what is pending here.
+// endWithoutStore shuts the server down after its store is lost. Clients must reconnect to its successor, so
+// their pending messages are not drained.
 func (s *Server) endWithoutStore() {
 	for _, c := range s.connections() {
 		c.stop(packets.ErrServerShuttingDown)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), noticeTime)
 	defer cancel()
-	_ = s.Shutdown(ctx) // connections that were cut have been told
+	_ = s.Shutdown(ctx) // aborted connections have already been sent a DISCONNECT
 }
 
-// storeLost returns the error with which the store was lost, nil if it was not.
+// storeLost returns the store's error if it matches ErrStoreLost, otherwise nil.
 func (s *Server) storeLost() error {
 	if s.options.Store == nil {
 		return nil
@@ -84,7 +81,7 @@ func (s *Server) storeLost() error {
 	return nil
 }
 
-// drainContext ends when clients have had their time to receive pending messages.
+// drainContext returns a context that ends when clients have run out of time to receive pending messages.
 func (s *Server) drainContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.options.Store == nil {
 		return context.WithCancel(ctx)
@@ -93,20 +90,20 @@ func (s *Server) drainContext(ctx context.Context) (context.Context, context.Can
 }
 
 const (
-	// drainTimeoutWithStore is how long all clients together may delay the end of a server with a store.
+	// drainTimeoutWithStore is how long clients may delay the shutdown of a server with a store.
 	drainTimeoutWithStore = 500 * time.Millisecond
 	// disconnectInterval is the time between checks for clients with nothing left
 	// to receive.
 	disconnectInterval = 50 * time.Millisecond
-	// disconnectSilence is how long a client may acknowledge nothing and still be waited for.
+	// disconnectSilence is how long shutdown waits for a client that acknowledges nothing.
 	disconnectSilence = 3 * time.Second
 	// noticeTime is the most time reserved at the end for notifying the remaining clients.
 	noticeTime = time.Second
 )
 
-// disconnectClients ends the connection of each client when it has received its
-// pending messages: nothing may follow a DISCONNECT [MQTT-3.14.4-1]. It returns
-// when all are told, which is before ctx ends if that has a deadline.
+// disconnectClients disconnects each client once it has received its pending messages, since nothing may
+// follow a DISCONNECT [MQTT-3.14.4-1]. It returns when all have been disconnected, which is before the
+// deadline of ctx if there is one.
 func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{}) {
 	start, unfinished := s.clock.now(), 0
 	left := s.connections()
@@ -151,7 +148,8 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 	}
 }
 
-// untilNotice is how long clients may take messages before ctx ends.
+// untilNotice returns how long clients may keep receiving before they must be disconnected to meet the
+// deadline of ctx.
 func untilNotice(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -161,36 +159,35 @@ func untilNotice(ctx context.Context) time.Duration {
 	return left - min(left/10, noticeTime)
 }
 
-// hasUndelivered reports whether something waits for the client, or for its acknowledgement.
+// hasUndelivered reports whether the client has queued or unacknowledged messages.
 func (c *Client) hasUndelivered() bool {
 	sess := c.session.Load()
 	if c.isCollector {
-		return !c.Ending() // it knows that it is to leave
+		return !c.Ending() // a collector watches Stopping and disconnects by itself
 	}
 	return sess != nil && !c.Ending() && (!c.out.isDrained() || sess.hasUndelivered())
 }
 
-// isStored reports whether the next server has what waits for the client.
+// isStored reports whether the client's pending messages survive a restart.
 func (c *Client) isStored() bool {
 	sess := c.session.Load()
 	return sess != nil && sess.backlog != nil
 }
 
-// hasUndelivered reports whether messages wait for the client, or for its acknowledgement.
+// hasUndelivered reports whether the session has queued or unacknowledged messages.
 func (s *session) hasUndelivered() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.hasQueued() || s.window.used > 0 || len(s.cursors) > 0
 }
 
-// isSilent reports whether the client has read all that was sent, as far as the
-// transport knows, and has been silent for a long time, counted from the given moment at
-// the earliest.
+// isSilent reports whether the client's outbound buffer is drained and the client has sent nothing for
+// disconnectSilence, counted from the given instant at the earliest.
 func (c *Client) isSilent(from instant) bool {
 	return c.out.isDrained() && c.server.clock.now()-max(from, instant(c.lastReceived.Load())) >= instant(disconnectSilence)
 }
 
-// awaitStopped waits for a Shutdown under way, and hurries it when ctx ends.
+// awaitStopped waits for a Shutdown in progress, and aborts the remaining connections when ctx ends.
 func (s *Server) awaitStopped(ctx context.Context) error {
 	err := wait(ctx, s.stopped)
 	if err != nil {
@@ -215,15 +212,15 @@ func wait(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// killAll ends all connections that are left, without sending anything.
+// killAll closes all remaining connections without sending anything.
 func (s *Server) killAll() {
 	for _, c := range s.connections() {
 		c.kill(ErrServerClosed)
 	}
 }
 
-// Close ends all connections at once and closes, even if a Shutdown is waiting
-// for them. A second call is harmless.
+// Close aborts all connections and closes the server, even if a Shutdown is waiting for them. A second call
+// is harmless.
 func (s *Server) Close() error {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -233,7 +230,8 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// finishClose cuts what is left, waits for every goroutine and stops the hooks.
+// finishClose aborts the remaining connections, waits for every goroutine, stops the hooks and closes the
+// store.
 func (s *Server) finishClose() {
 	s.killAll()
 	close(s.done)
@@ -254,22 +252,20 @@ func (s *Server) finishClose() {
 	s.closeStore()
 }
 
-// LeaveIdle is for a program that is about to shut this server down and to start the next
-// one in its place. It releases the connections of idle clients from the server but keeps
-// them open, so that the clients do not all reconnect at once. The returned function
-// disconnects them, spread evenly over a period, or immediately if one sends something. The
-// program calls it on a goroutine of its own; it returns when all are disconnected.
+// LeaveIdle is for a program that is about to replace this server with a new one. It detaches the connections
+// of idle clients from the server but keeps them open, so that the clients do not all reconnect at once. The
+// returned function disconnects them, spread evenly over a period, or immediately if one sends something.
+// Call it on a separate goroutine; it returns when all are disconnected.
 //
-// A client is idle if it has nothing to send, receive or miss: its session is in the
-// store or has no subscriptions. On systems that cannot poll such connections, no client
-// counts as idle.
+// A client is idle if it has nothing to send or receive, and cannot miss messages because its session is
+// stored or has no subscriptions. On systems that cannot poll such connections, no client counts as idle.
 func (s *Server) LeaveIdle() (clients int, disconnect func(over time.Duration)) {
 	left := socket.NewUnserved()
 	if left == nil {
 		return 0, func(time.Duration) {}
 	}
 	bye := packets.Disconnect{Code: packets.ErrServerShuttingDown}
-	encoded, _ := bye.Append(nil, packets.V5) // it is valid
+	encoded, _ := bye.Append(nil, packets.V5) // cannot fail for this packet
 	for _, c := range s.connections() {
 		if !c.isIdle() {
 			continue
@@ -285,7 +281,7 @@ func (s *Server) LeaveIdle() (clients int, disconnect func(over time.Duration)) 
 	return left.Len(), left.End
 }
 
-// isIdle reports whether the client is idle and can miss nothing.
+// isIdle reports whether LeaveIdle may detach the client.
 func (c *Client) isIdle() bool {
 	sess := c.session.Load()
 	if sess == nil || !c.parked.Load() || c.hasUndelivered() {

@@ -7,9 +7,9 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Prefixes returns the topic prefixes that the server interprets; with its options, the others are ordinary
-// levels. A hook that checks or changes topics uses it to find the real topic. $queue/ is never
-// among them: the hook of package emqx turns it into $share/.
+// Prefixes returns the topic prefixes that the server interprets with its current options; others are
+// ordinary topic levels. A hook that checks or rewrites topics uses it to find the real topic. $queue/ is
+// never included, because the hook in package emqx rewrites it to $share/.
 func (s *Server) Prefixes() topics.Prefixes {
 	set := topics.SharePrefix
 	if s.options.Capabilities.ExclusiveSubAvailable != Unavailable {
@@ -24,9 +24,9 @@ func (s *Server) Prefixes() topics.Prefixes {
 	return set
 }
 
-// ReserveTopics refuses messages from clients and from PublishExternal whose topic has the given first
-// level, which must begin with $. That includes delayed messages and topics that a hook has rewritten.
-// The publisher gets 0x87 and the reason. Inline clients, including bridges, may still publish there.
+// ReserveTopics rejects messages from clients and from PublishExternal whose topic has the given first level,
+// which must begin with $. That includes delayed messages and topics rewritten by a hook. The publisher gets
+// 0x87 and the reason. Inline clients, including bridges, may still publish there.
 func (s *Server) ReserveTopics(firstLevel, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

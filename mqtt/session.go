@@ -8,65 +8,81 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
+// A session holds a client's subscriptions and the QoS 1 and 2 state in both directions. A message for it is
+// a delivery, which is first queued and then in flight until the client acknowledges it. One mutex,
+// session.mu, guards all of that. Hooks must not run under it, so code that holds it defers them with later,
+// and unlock runs them in order.
+//
+//	session_registry.go       finding or creating the session for a ClientID
+//	session_attach.go         attaching and detaching connections; expiry
+//	session_subscriptions.go  subscriptions and the topic index
+//	session_deliver.go        accepting a delivery from a publisher
+//	session_queue.go          the in-memory queue (for the stored one, see durable.go)
+//	session_limits.go         queue limits and flow control
+//	session_send.go           sending and resending
+//	session_window.go         the in-flight window
+//	session_acks.go           acknowledgements from the client
+//	session_end.go            ending a session
+
 // session is the state of a client that may survive its Network Connection. A
 // new connection attaches to the same session, under its lock; nothing is copied.
 type session struct {
 	server   *Server
-	key      uint64 // identifies it in the topic index
+	key      uint64 // identifies the session in the topic index
 	clientID string
-	username string // its owner, "" until a connection has a name; changed by attach, with the registry's lock too
+	username string // its owner, "" until a connection has a user name; attach changes it, also holding the registry's lock
 
-	// online mirrors client for readers without the lock, from startSending on.
+	// online mirrors client for lock-free readers. It is set by startSending, after the CONNACK.
 	online atomic.Pointer[Client]
-	// qos0Waits reports whether QoS 0 messages are in the queue or on their way from
-	// there: later ones must not overtake them.
+	// qos0Waits reports whether QoS 0 messages are queued or on their way out of the queue. Later ones must
+	// not overtake them.
 	qos0Waits atomic.Bool
-	// queueLevel mirrors how much waits, from unlock on.
+	// queueLevel approximates the queue length for lock-free readers. unlock updates it.
 	queueLevel atomic.Uint32
 
 	mu               sync.Mutex
 	version          packets.Version // of the last connection
-	ending           bool            // it ends with the connection that just left; nobody may attach
+	ending           bool            // it ends with the connection that just detached; nobody may attach
 	ended            bool
-	offlineCounted   bool // it is among the offline sessions in Stats
-	runningCallbacks bool // a goroutine is running the calls in after
+	offlineCounted   bool // it is counted as offline in Stats
+	runningCallbacks bool // a goroutine is running callbacks
 	retainedNext     bool
-	streamPaused     bool          // sending retained messages
-	pubrelsSentEarly bool          // the PUBRELs in resend were sent before their turn
-	warnedFull       bool          // the log says that the queue is full
+	streamPaused     bool          // pausing between bursts of retained messages
+	pubrelsSentEarly bool          // the PUBRELs in resend have been sent ahead of blocked PUBLISH packets
+	warnedFull       bool          // the warning about a full queue has been logged
 	expiry           atomic.Uint32 // Session Expiry Interval in seconds; changes under mu
 	client           *Client       // the current Network Connection, nil when offline
 	subscriptions    subscriptionSet
 	queue            queue
 	window           window
-	inflightBytes    int64                    // of what is in the window
-	outstanding      int                      // of the window, all that need not be sent again on this connection
-	resend           []uint16                 // identifiers to send again on this connection, in order
-	received         map[uint16]receipt       // by packet identifier, of the client's QoS 2 PUBLISHes awaiting PUBREL
-	failedAttempts   map[uint16]failedAttempt // by packet identifier, of those that could not be stored
+	inflightBytes    int64                    // total size of the deliveries in the window
+	outstanding      int                      // deliveries in the window that count against this connection's Receive Maximum
+	resend           []uint16                 // packet identifiers to resend on this connection, in order
+	received         map[uint16]receipt       // the client's QoS 2 messages that await PUBREL, by packet identifier
+	failedAttempts   map[uint16]failedAttempt // the client's QoS 2 messages that could not be stored, by packet identifier
 	cursors          []*retainedCursor        // retained messages still to be sent
 	pace             retainedPace
-	replays          *replayQueue // nil until it asks for history
+	replays          *replayQueue // nil until the session requests history
 	will             *delayedWill // waits for its Will Delay Interval
-	callbacks        []func()     // calls of hooks, made by unlock
+	callbacks        []func()     // deferred hook calls, run by unlock
 	tally            tally
 
-	hookCache atomic.Pointer[hookSet] // like a Client's, for when there is none
-	backlog   *backlog                // of a durable session in the store, else nil; never changes
+	hookCache atomic.Pointer[hookSet] // like Client.hookCache, for when the session is offline
+	backlog   *backlog                // nil unless the session is in the store; never changes
 
-	collector *Collector // the collector that owns the session, nil for a client's; never changes
-	dedup     *dedupSet  // nil unless its client may have a second session at another member
-	peer      *peer      // the other member that it is for, nil for a client's; never changes
+	collector *Collector // the collector that owns the session, or nil; never changes
+	dedup     *dedupSet  // nil unless its client may have a second session on a peer
+	peer      *peer      // the peer whose queue this session is, or nil; never changes
 
-	deadline       deadline               // session expiry or will delay, whichever is first
-	expiresAt      instant                // when the offline session expires, 0 never
-	disconnectedAt instant                // when its last connection ended, 0 while there was none
-	lost           atomic.Pointer[losses] // nil while it has lost nothing
-	// connectedAt is the time of its last CONNECT, in microseconds since 1970. Only members keep it across a restart.
+	deadline       deadline               // session expiry or Will delay, whichever is first
+	expiresAt      instant                // when the offline session expires; 0 means never
+	disconnectedAt instant                // when its last connection ended; 0 if it never had one
+	lost           atomic.Pointer[losses] // nil until a message is dropped
+	// connectedAt is the time of its last CONNECT, in microseconds since 1970. Only members persist it.
 	connectedAt int64
-	// deliveryTime is how long messages take to be acknowledged, a moving average.
+	// deliveryTime is the moving average of the acknowledgement latency.
 	deliveryTime instant
-	ackedAt      instant // when the client acknowledged a message last
+	ackedAt      instant // when the client last acknowledged a message
 }
 
 func (s *Server) newSession(clientID, username string) *session {
@@ -82,14 +98,12 @@ func (s *Server) newSession(clientID, username string) *session {
 // s.mu is held.
 func (s *session) later(f func()) { s.callbacks = append(s.callbacks, f) }
 
-// unlock releases the lock and makes the calls that were put off, one caller
-// at a time, so that their order is that of the events. The connection is
-// flushed after them.
+// unlock commits pending changes, releases the lock and runs the deferred callbacks. Only one goroutine runs
+// callbacks at a time, so that they run in the order of the events. The connection is flushed afterward.
 func (s *session) unlock() { s.unlockFor(nil) }
 
-// unlockFor is unlock for a router, which flushes at the end of its batch:
-// packets that hooks have seen sent wait for that flush too, instead of getting
-// their own write.
+// unlockFor is unlock for a router, which flushes at the end of its batch. Packets that the callbacks append
+// then wait for that flush instead of getting their own write.
 func (s *session) unlockFor(r *router) {
 	if s.backlog != nil && s.backlog.tx != nil {
 		s.commitLocked()
@@ -129,8 +143,8 @@ func (s *session) unlockFor(r *router) {
 	s.mu.Unlock()
 }
 
-// resumeDirectQoS0 lets QoS 0 messages bypass the session again, once those that waited
-// are in the outbound queue and not only out of the session's. s.mu is held.
+// resumeDirectQoS0 lets QoS 0 messages bypass the session again, once all queued ones have reached the
+// outbound buffer. s.mu is held.
 func (s *session) resumeDirectQoS0() {
 	if s.queue.qos0 == 0 && s.qos0Waits.Load() {
 		s.qos0Waits.Store(false)
@@ -142,15 +156,14 @@ var errHookPanic = errors.New("a hook panicked")
 // durable reports whether the session outlives its connection.
 func (s *session) durable() bool { return s.expiry.Load() > 0 }
 
-// discardLocked drops a delivery that left the queue.
+// discardLocked drops a delivery that was taken from the queue.
 func (s *session) discardLocked(d delivery, reason DropReason) {
 	s.countQueued(-1, d)
 	s.discardUncounted(d, reason)
 }
 
-// discardUncounted drops a delivery: one of a shared subscription whose member
-// is gone is given to another, all others are counted and reported to
-// observers.
+// discardUncounted drops a delivery that is not counted as queued. One from a shared subscription whose
+// subscriber is gone goes to another subscriber. All others are counted as dropped and reported to hooks.
 func (s *session) discardUncounted(d delivery, reason DropReason) {
 	if d.group != nil && reason == DropSessionEnded && !s.sentEarlier(&d) {
 		if s.isStored(&d) {
@@ -175,7 +188,7 @@ func (s *session) notifyDropped(d delivery, reason DropReason) {
 	if notify == nil || d.msg == zeroCopyPlaceholder {
 		return
 	}
-	c, gone := s.observedClient(), d // a copy of its own: without hooks d stays off the heap
+	c, gone := s.observedClient(), d // copy d, so that it escapes to the heap only if there are hooks
 	s.later(func() {
 		for _, f := range notify {
 			f(c, gone.packet(s.server.clock.now()), reason)
@@ -183,12 +196,12 @@ func (s *session) notifyDropped(d delivery, reason DropReason) {
 	})
 }
 
-// notify notifies the observers of a QoS flow.
+// notify schedules calls to the given hooks for a delivery.
 func (s *session) notify(d delivery, notify []func(*Client, *packets.Publish)) {
 	if notify == nil || d.msg == zeroCopyPlaceholder {
 		return
 	}
-	c, copied := s.observedClient(), d // a copy of its own: without hooks d stays off the heap
+	c, copied := s.observedClient(), d // copy d, so that it escapes to the heap only if there are hooks
 	s.later(func() {
 		for _, f := range notify {
 			f(c, copied.packet(s.server.clock.now()))
@@ -196,8 +209,8 @@ func (s *session) notify(d delivery, notify []func(*Client, *packets.Publish)) {
 	})
 }
 
-// observedClient is the client hooks are told about: the current one, or one
-// without a connection that has the session's identity. s.mu is held.
+// observedClient returns the client to pass to hooks: the current one, or a client without a connection that
+// has the session's identity. s.mu is held.
 func (s *session) observedClient() *Client {
 	if s.client != nil {
 		return s.client

@@ -23,8 +23,8 @@ func (in *inbound) pubcomp(pk *packets.Pubcomp) error {
 	return nil
 }
 
-// acknowledged handles PUBACK, PUBREC and PUBCOMP from the client: it moves the delivery on
-// and reports whether the identifier was known. r is the router of the client's own reader.
+// acknowledged advances a delivery for a PUBACK, PUBREC or PUBCOMP from the client, and reports whether the
+// packet identifier was known. r is the router of the client's reader.
 func (s *session) acknowledged(c *Client, r *router, t packets.Type, id uint16, code packets.Code) (known bool) {
 	s.mu.Lock()
 	if s.client != c {
@@ -72,7 +72,7 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 		d.state = awaitCmp
 		s.appendPubrel(c, id, packets.CodeSuccess)
 	case t == packets.TypePubcomp && d.qos == 2 && (d.state == awaitCmp || d.state == awaitRel):
-		// The client took the message with its PUBREC. That it no longer knows the packet identifier is not an error
+		// The client accepted the message with its PUBREC. An unknown packet identifier is not an error
 		// during recovery (MQTT 5.0, 3.7.2.1).
 		s.completeLocked(d, packets.CodeSuccess)
 	default:
@@ -90,7 +90,7 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 		s.outstanding--
 	}
 	if code.Failed() {
-		gone.group = nil // refused messages are discarded [MQTT-4.8.2-6]
+		gone.group = nil // rejected messages are discarded [MQTT-4.8.2-6]
 		s.server.stats.refuse(code)
 		s.discardUncounted(gone, DropRefused)
 		return
@@ -100,19 +100,18 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 	s.notify(gone, s.hooks().onQosComplete)
 }
 
-// shortAck is a successful PUBACK, PUBREC, PUBREL or PUBCOMP from the client in
-// its short form. Those that come in a row are handled together.
+// shortAck is a successful PUBACK, PUBREC, PUBREL or PUBCOMP from the client, in its two-byte form.
+// Consecutive ones are handled as a batch.
 type shortAck struct {
 	packet packets.Type
-	known  bool // of a PUBREL: its packet identifier was in use
+	known  bool // for a PUBREL: its packet identifier was in use
 	id     uint16
 }
 
-// maximumAckBatch bounds the steps that one lock is held for.
+// maximumAckBatch limits the acknowledgements handled under one lock acquisition.
 const maximumAckBatch = 256
 
-// batchAck takes a packet that is nothing but an acknowledgement, and reports
-// whether it was one.
+// batchAck adds a packet to the batch if it is a shortAck, and reports whether it was.
 func (in *inbound) batchAck(first byte, body []byte) bool {
 	if len(body) != 2 {
 		return false
@@ -133,14 +132,14 @@ func (in *inbound) batchAck(first byte, body []byte) bool {
 	return true
 }
 
-// handleAckBatch handles the steps gathered, under one lock, and answers PUBRELs.
+// handleAckBatch handles the batched acknowledgements under one lock, and answers the PUBRELs.
 func (in *inbound) handleAckBatch() {
 	if len(in.ackBatch) == 0 {
 		return
 	}
 	current, waiting := in.session().advanceAll(in.client, in.ackBatch), 0
 	for _, ack := range in.ackBatch {
-		if ack.packet == packets.TypePubrel && current { // else it is sent again, and answered, on the new connection
+		if ack.packet == packets.TypePubrel && current { // otherwise the client resends it on the new connection
 			in.deleteReceived(ack.id)
 			waiting += in.sendPubcomp(ack.id, ack.known)
 		}
@@ -149,8 +148,8 @@ func (in *inbound) handleAckBatch() {
 	in.ackBatch = in.ackBatch[:0]
 }
 
-// advanceAll advances the flows of the steps and sends what that makes room for.
-// It returns false, and does nothing, if c was replaced.
+// advanceAll applies a batch of acknowledgements, and sends what they make room for. It returns false, and
+// does nothing, if c has been replaced.
 func (s *session) advanceAll(c *Client, acks []shortAck) (current bool) {
 	s.mu.Lock()
 	if s.client != c { // a replaced connection is ignored

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// attach makes c the session's Network Connection and returns what it replaces. What
-// was in flight will be sent again on it.
+// attach makes c the session's Network Connection and returns what it replaces. Messages in flight will be
+// resent on it.
 func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.mu.Lock()
 	defer s.unlock()
@@ -18,7 +18,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.client, s.connectedAt = c, microsecondsOf(c.connectedAt)
 	if s.username == "" {
 		s.username = c.username
-		s.hookCache.Store(nil) // hooks may select by it
+		s.hookCache.Store(nil) // OnlyFor may depend on the user name
 	}
 	s.setOnline(nil) // new messages are queued until startSending
 	s.version = c.version
@@ -43,15 +43,14 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.server.deadlines.stop(&s.deadline)
 	if s.backlog != nil {
 		s.backlog.will, s.backlog.disconnectedAt = nil, time.Time{}
-		if expiry > 0 { // else storeWill writes a record for it
+		if expiry > 0 { // otherwise storeWill writes a separate record
 			s.backlog.will = c.storableWill(c.will.Load())
 		}
 	}
 	return before
 }
 
-// setExpiry sets the Session Expiry Interval, in seconds, if c is still the
-// session's connection.
+// setExpiry sets the Session Expiry Interval, in seconds, if c is still the session's connection.
 func (s *session) setExpiry(c *Client, expiry uint32) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -71,8 +70,8 @@ func (s *session) startSending(c *Client) {
 	s.requestShared()
 }
 
-// beginDetach queues new messages from now on, if c is still the session's connection, and
-// reports whether the session ends with it, or has ended.
+// beginDetach makes new messages queue up, if c is still the session's connection. It reports whether the
+// session ends with c, or has already ended.
 func (s *session) beginDetach(c *Client) (ends bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -83,8 +82,8 @@ func (s *session) beginDetach(c *Client) (ends bool) {
 	return !s.durable()
 }
 
-// detach ends c's hold on the session, if it still has one. It returns whether
-// the session must end now.
+// detach removes c from the session. held reports whether c was still attached, and end whether the session
+// must end now.
 func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -105,7 +104,7 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 		s.dedup.lastPacketAt = instant(c.lastReceived.Load())
 	}
 	s.expiresAt = s.expiryFrom(now)
-	s.setWill(cmp.Or(will, s.will)) // a merge may have brought one meanwhile
+	s.setWill(cmp.Or(will, s.will)) // a session merge may have added a Will meanwhile
 	s.scheduleLocked()
 	if _, more := s.redistributeLoaded(make(readinessCache)); more {
 		s.server.redistributor.add(s, true)
@@ -114,8 +113,8 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	return true, false
 }
 
-// setWill holds a Will Message (nil if none) until its delay passes or the session
-// ends, whichever comes first [MQTT-3.1.2-8]. s.mu is held.
+// setWill keeps a Will Message (nil for none) until its delay passes or the session ends, whichever is first
+// [MQTT-3.1.2-8]. s.mu is held.
 func (s *session) setWill(will *delayedWill) {
 	if will != nil && s.expiresAt != 0 {
 		will.due = min(will.due, s.expiresAt)
@@ -123,7 +122,7 @@ func (s *session) setWill(will *delayedWill) {
 	s.will = will
 }
 
-// cancelRestartWill withdraws a Will Message that is pending only because a restart interrupted the client.
+// cancelRestartWill cancels a Will Message that is pending only because a restart interrupted the client.
 func (s *session) cancelRestartWill() {
 	s.mu.Lock()
 	will := s.will
@@ -133,8 +132,8 @@ func (s *session) cancelRestartWill() {
 	}
 }
 
-// expiryFrom returns when a session expires that lost its connection at since, 0 for
-// never. The server's maximum applies to all sessions, including older ones.
+// expiryFrom returns when a session that went offline at since expires, or 0 for never. The server's current
+// maximum applies to all sessions, including older ones.
 func (s *session) expiryFrom(since instant) instant {
 	seconds := min(s.expiry.Load(), s.server.maximumSessionExpiry.Load())
 	if seconds == expiryNever || s.collector != nil || s.peer != nil {
@@ -154,7 +153,7 @@ func (s *session) scheduleLocked() {
 	}
 }
 
-// expire is called by the deadline: the will is due, or the session has expired.
+// expire is the timer callback: the Will is due, or the session has expired.
 func (s *session) expire(now instant) {
 	s.mu.Lock()
 	if s.ended || s.client != nil {
@@ -173,7 +172,7 @@ func (s *session) expire(now instant) {
 	if will == nil && !ends {
 		return
 	}
-	s.server.spawn(func() { // hooks may block, which deadlines may not
+	s.server.spawn(func() { // hooks must not block the timer goroutine
 		if will != nil {
 			s.publishDelayedWill(will)
 		}
@@ -183,8 +182,8 @@ func (s *session) expire(now instant) {
 	})
 }
 
-// publishDelayedWill publishes a Will Message whose time has come. The session has it until
-// then: a client that returns meanwhile waits for it, and a crash does not lose it.
+// publishDelayedWill publishes a Will Message that is due. The session keeps the Will until then, so that a
+// reconnecting client waits for it and a crash does not lose it.
 func (s *session) publishDelayedWill(will *delayedWill) {
 	if s.holdWill() {
 		return
@@ -199,7 +198,7 @@ func (s *session) publishDelayedWill(will *delayedWill) {
 	}
 }
 
-// limitExpiry applies the server's maximum to a session without a connection.
+// limitExpiry applies the server's maximum expiry to an offline session.
 func (s *session) limitExpiry() {
 	s.mu.Lock()
 	defer s.unlock()

@@ -5,22 +5,21 @@ package mqtt
 type delivery struct {
 	msg             *Message
 	subscriptionIDs []uint32    // Subscription Identifiers; shared, not changed
-	group           *shareGroup // the shared subscription it came by, nil if none
-	seq             uint64      // order of sending within the session, or its place in the backlog
-	receivedAt      instant     // when it came to the server, see arrived
+	group           *shareGroup // the shared subscription it arrived through, or nil
+	seq             uint64      // sequence number in the backlog, or else the order of sending within the session
+	receivedAt      instant     // see arrivalTime
 	packetID        uint16
 	qos             byte // granted
 	retain          bool // RETAIN flag to send
 	fromRetained    bool // it is a retained message sent for a new subscription
-	storeFirst      bool // it must be in the store before it is sent
+	storeFirst      bool // it must be stored before it is sent
 	resends         uint8
 	state           inflightState
 }
 
-// arrivalTime is when the delivery came to the server, 0 if that is not known.
-// While the delivery is queued, came holds it inverted, which marks the
-// delivery as queued and therefore counted. If RetryInterval is set, it becomes
-// the send time once the delivery is sent.
+// arrivalTime returns when the message arrived at the server, or 0 if that is unknown. While the delivery is
+// queued, receivedAt holds the bitwise complement, which marks it as queued and counted. If RetryInterval is
+// set, receivedAt becomes the send time once the delivery is sent.
 func (d *delivery) arrivalTime() instant {
 	if d.queued() {
 		return ^d.receivedAt
@@ -30,9 +29,8 @@ func (d *delivery) arrivalTime() instant {
 
 func (d *delivery) queued() bool { return d.receivedAt < 0 }
 
-// deliver takes one message for the session: it is sent now if the window and
-// the connection have room and nothing waits before it, else it is queued. The
-// caller flushes the connection, which the router notes.
+// deliver accepts a message for the session. It is sent at once if the window and the connection have room
+// and nothing is queued ahead of it; otherwise it is queued. The caller's router flushes the connection.
 func (s *session) deliver(pub *publication, d delivery) {
 	if s.backlog != nil && d.qos > 0 {
 		s.deliverDurable(pub, d)
@@ -62,29 +60,28 @@ func (s *session) deliver(pub *publication, d delivery) {
 	}
 }
 
-// A session that ends with its connection sends nothing again: no later
-// connection resumes it. So what it sends at once needs no copy, only its place
-// in the window until it is acknowledged.
+// A session that ends with its connection never resends, since no later connection can resume it. So a
+// message that it sends at once needs no copy, only a slot in the window until it is acknowledged.
 
-// zeroCopyPlaceholder is the placeholder in the window for the message of such a session.
-// Hooks do not get to see it.
+// zeroCopyPlaceholder represents such a message in the window. Hooks never see it.
 var zeroCopyPlaceholder = &Message{}
 
-// sendZeroCopy sends a QoS 1 or 2 publication without copying it, if it will
-// never be resent; ok is false if it must be delivered as a Message.
+// sendZeroCopy sends a QoS 1 or 2 publication without copying it, if it will never be resent. It returns
+// false if the publication must be delivered as a Message.
 func (s *session) sendZeroCopy(pub *publication, rc *receiver, qos byte, retain bool) (ok bool) {
 	if s.backlog != nil || s.server.options.RetryInterval != 0 {
 		return false
 	}
 	s.mu.Lock()
-	c := s.online.Load() // sendInbound asks the same: a function for both slows one broker
+	c := s.online.Load() // sendInbound repeats this condition: a shared function measurably slows this path
 	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.runningCallbacks && len(s.callbacks) == 0 &&
 		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) && s.transmitZeroCopy(c, pub, rc, qos, retain)
 	s.unlock()
 	return ok
 }
 
-// transmitZeroCopy is the part of sendZeroCopy for a connection that has room. s.mu is held.
+// transmitZeroCopy adds the placeholder to the window and encodes the PUBLISH. The connection has room. s.mu
+// is held.
 func (s *session) transmitZeroCopy(c *Client, pub *publication, rc *receiver, qos byte, retain bool) bool {
 	var out *outgoing
 	if !pub.isPlainFor(c, rc.subscriptionIDs) {
@@ -108,13 +105,12 @@ func (s *session) transmitZeroCopy(c *Client, pub *publication, rc *receiver, qo
 	return true
 }
 
-// wantsMessages reports whether hooks may want to see a message on its way to a
-// client after it was sent, or as it is sent.
+// wantsMessages reports whether any hook may need a message's content while or after it is sent.
 func (h *hookSet) wantsMessages() bool {
 	return h.wantsSent() || h.onQosPublish != nil || h.onQosComplete != nil || h.onQosDropped != nil || h.onPublishDropped != nil
 }
 
-// enqueueLocked queues d within the limits, and reports whether it found no room.
+// enqueueLocked queues d within the limits, and reports whether it was dropped because the queue is full.
 func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 	if d.qos > 0 && s.client != nil && s.window.used == packetIDCount {
 		s.notify(d, s.hooks().onPacketIDExhausted)

@@ -10,7 +10,7 @@ import (
 func (s *Server) disconnected(c *Client, reason error) {
 	s.registry.beginLeave(c)
 	defer s.registry.endLeave(c)
-	s.stats.connected.Add(-1) // before it leaves: a client that comes back finds its old connection, or room
+	s.stats.connected.Add(-1) // before it detaches: a reconnecting client must find either its old connection or a free slot
 	sess := c.session.Load()
 	held, ends := c.leave(sess)
 	if held && ends {
@@ -20,7 +20,7 @@ func (s *Server) disconnected(c *Client, reason error) {
 		s.registry.remove(sess)
 		s.endSession(sess, nil)
 	}
-	if c.will.Load() == nil { // else it waits for the client's return
+	if c.will.Load() == nil { // otherwise the Will is waiting for the client to reconnect
 		s.deleteWill(c)
 	}
 	ends = ends || !held && sess.hasEnded()
@@ -38,10 +38,10 @@ func (s *session) hasEnded() bool {
 	return s.ended
 }
 
-// endSession ends a session that the registry no longer has: the connection it
-// may still have is told that another took over, and its delayed Will Message
-// is published [MQTT-3.1.2-8]. It returns that connection, or the one that left the
-// Will Message, nil if there is none. The store is told; changes, if not nil, gets the result.
+// endSession ends a session that has been removed from the registry. Its connection, if any, is closed as
+// taken over, and its delayed Will Message is published [MQTT-3.1.2-8]. It returns that connection, or the
+// one that left the Will, or nil. The change is committed to the store; changes, if not nil, receives the
+// result.
 func (s *Server) endSession(sess *session, changes *storeChanges) *Client {
 	c, will := sess.end(changes)
 	if c != nil {
@@ -75,18 +75,17 @@ func (s *session) notifyExpired() {
 	}
 }
 
-// end empties the session for good. It returns the connection it had, nil if
-// none, and a Will Message that was still delayed. What it held of shared
-// subscriptions goes to other members.
+// end permanently empties the session. It returns its connection and its delayed Will Message, either of
+// which may be nil. Its messages from shared subscriptions go to other subscribers.
 //
-// Publishers that still have the session among their receivers wait for its
-// lock, so a large session is emptied bit by bit.
+// Publishers that still have the session in a cached route wait for its lock, so a large session is emptied
+// in small steps.
 func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
 	c, will, subscriptions, first := s.markEnded()
 	if !first {
 		return nil, nil
 	}
-	subscriptions.all(s.server.removeSubscription) // before anything goes to other members
+	subscriptions.all(s.server.removeSubscription) // before any message is reassigned
 	s.notifyUnsubscribed(&subscriptions)
 	s.dropSpilled()
 	for s.dropSome() {
@@ -95,7 +94,7 @@ func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
 	return c, will
 }
 
-// notifyUnsubscribed tells hooks of the subscriptions that ended with the session.
+// notifyUnsubscribed reports the subscriptions that ended with the session to hooks.
 func (s *session) notifyUnsubscribed(gone *subscriptionSet) {
 	set := s.server.hooks.Load()
 	if set.onUnsubscribed == nil || gone.len() == 0 {
@@ -108,9 +107,8 @@ func (s *session) notifyUnsubscribed(gone *subscriptionSet) {
 	}
 }
 
-// markEnded marks the session as ended: nothing is added to it any more. first is
-// false if it was already marked. Its connection may still handle a packet, so
-// received is kept.
+// markEnded marks the session as ended, so that nothing more is added to it. first is false if it was already
+// marked. Its connection may still be handling a packet, so received is kept.
 func (s *session) markEnded() (c *Client, will *delayedWill, subs subscriptionSet, first bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -132,8 +130,8 @@ func (s *session) markEnded() (c *Client, will *delayedWill, subs subscriptionSe
 	return c, will, subs, true
 }
 
-// dropSome drops some of what an ended session has queued, and finally what is
-// in flight; more reports whether it must be called again.
+// dropSome drops a bounded part of an ended session's queue, and finally its in-flight messages. more reports
+// whether it must be called again.
 func (s *session) dropSome() (more bool) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -154,7 +152,7 @@ func (s *session) dropSome() (more bool) {
 	}
 	for _, d := range s.window.ordered() {
 		if d.qos == 2 {
-			d.group = nil // sent to this member, so to nobody else [MQTT-4.8.2-5]
+			d.group = nil // already sent to this subscriber, so it must go to no other [MQTT-4.8.2-5]
 		}
 		gone := *d
 		s.window.remove(d)

@@ -4,8 +4,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// limits returns the limits for one more message. A message that moves leaves
-// another session's queue, so the total does not grow.
+// limits returns the effective limits for adding a message. If moves is set, the message comes from another
+// session's queue, so the server-wide limits do not apply.
 func (s *session) limits(moves bool) queueLimits {
 	limits := s.ownLimits()
 	if s.dedup != nil {
@@ -23,17 +23,17 @@ func (s *session) limits(moves bool) queueLimits {
 	return limits
 }
 
-// limitsFor are the limits for d, a delivery of pub.
+// limitsFor returns the limits for d, a delivery of pub.
 func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	limits := s.limits(pub.isMove)
-	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to refuse it
-	if pub.arrived && s.backlog == nil && s.server.memoryExhausted.Load() {       // another member may have much more
+	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
+	if pub.arrived && s.backlog == nil && s.server.memoryExhausted.Load() {       // the peer may have a large backlog to send
 		limits.admitted = false
 	}
 	return limits
 }
 
-// ownLimits are the limits of the session, whatever others hold.
+// ownLimits returns the session's configured limits, ignoring server-wide ones.
 func (s *session) ownLimits() queueLimits {
 	c := &s.server.options.Capabilities
 	if s.peer != nil {
@@ -50,8 +50,7 @@ func (s *session) ownLimits() queueLimits {
 	return queueLimits{messages: c.MaximumQueueMessages, bytes: c.MaximumQueueBytes, policy: c.QueuePolicy}
 }
 
-// memoryQueueLimits is what limits leave to the queue alone, which shares them with the
-// backlog. s.mu is held.
+// memoryQueueLimits returns the part of limits that the backlog leaves to the in-memory queue. s.mu is held.
 func (s *session) memoryQueueLimits(limits queueLimits) queueLimits {
 	if b := s.backlog; b != nil {
 		limits.messages -= b.len()
@@ -60,8 +59,8 @@ func (s *session) memoryQueueLimits(limits queueLimits) queueLimits {
 	return limits
 }
 
-// full reports whether a message of QoS 1 or 2 does not fit, after expired ones were
-// dropped. A queue that cannot be read is not full: the delivery will say why.
+// full reports whether a QoS 1 or 2 message does not fit, even after dropping expired ones. A queue that
+// cannot be opened is not full: delivering to it reports that error.
 func (s *session) full(size int64, moves bool) bool {
 	s.mu.Lock()
 	defer s.unlock()
@@ -81,7 +80,7 @@ func (s *session) full(size int64, moves bool) bool {
 	return !fits()
 }
 
-// refuses is like full, for a publisher that is refused because of it.
+// refuses is like full, and also logs the warning, since the publisher will be rejected.
 func (s *session) refuses(size int64) bool {
 	if !s.full(size, false) {
 		return false
@@ -92,7 +91,7 @@ func (s *session) refuses(size int64) bool {
 	return true
 }
 
-// queued counts the messages that wait. s.mu is held.
+// queued returns the number of queued messages. s.mu is held.
 func (s *session) queued() int {
 	if s.backlog != nil {
 		return s.queue.len + s.backlog.len()
@@ -100,7 +99,7 @@ func (s *session) queued() int {
 	return s.queue.len
 }
 
-// queuedBytes is the size of the messages that wait. s.mu is held.
+// queuedBytes returns the size of the queued messages. s.mu is held.
 func (s *session) queuedBytes() int64 {
 	if s.backlog != nil {
 		return s.queue.bytes + s.backlog.bytes()
@@ -108,7 +107,7 @@ func (s *session) queuedBytes() int64 {
 	return s.queue.bytes
 }
 
-// hasQueued reports whether messages wait. s.mu is held.
+// hasQueued reports whether any message is queued. s.mu is held.
 func (s *session) hasQueued() bool {
 	return s.queue.len > 0 || s.backlog != nil && !s.backlog.idle()
 }
@@ -118,17 +117,16 @@ func (s *session) hasQueued() bool {
 func (s *session) hasRoom(c *Client) bool { return s.windowHasRoom(c) && c.hasRoom() }
 
 const (
-	// inflightOfAnySize is how many messages may be in flight regardless of their size,
-	// unless they can stay in the store.
+	// inflightOfAnySize is how many messages may be in flight regardless of their size, for a session without
+	// a backlog.
 	inflightOfAnySize = 1024
-	// maximumInflightBytes is how much is in flight to a session whose queue is in the store.
+	// maximumInflightBytes limits the bytes in flight for a session with a backlog.
 	maximumInflightBytes = 4 << 20
 )
 
-// windowHasRoom reports whether the window has a free slot. One slot is always allowed,
-// so that acknowledgements keep things moving, and no more while the memory budget is
-// exhausted. Beyond a count that a client may always have, the total size in flight is
-// limited to what may be pending for its connection.
+// windowHasRoom reports whether another message may be in flight. One is always allowed, so that the session
+// makes progress, and only one while the memory budget is exhausted. Beyond inflightOfAnySize messages, their
+// total size is limited to MaximumClientWritesPending.
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
 	switch {
@@ -147,15 +145,15 @@ func (s *session) windowHasRoom(c *Client) bool {
 	return s.inflightBytes < int64(s.server.options.Capabilities.MaximumClientWritesPending)
 }
 
-// hasRoom reports whether the connection's outbound queue takes more of what can
-// wait; the other half of it is for QoS 0 messages, which cannot. If not, the
-// connection resumes its session when it has drained.
+// hasRoom reports whether the outbound buffer is at most half full, and so accepts messages that could stay
+// queued. The other half is reserved for QoS 0 messages, which cannot. If it returns false, the session is
+// resumed when the buffer has drained.
 func (c *Client) hasRoom() bool {
 	return c.hasRoomWithin(int(c.server.options.Capabilities.MaximumClientWritesPending) / 2)
 }
 
-// hasRoomWithin is hasRoom with another limit in bytes. A connection that is
-// ending has no room: queued messages are kept for the next one.
+// hasRoomWithin is hasRoom with an explicit limit in bytes. A closing connection has no room, so that queued
+// messages are kept for the next one.
 func (c *Client) hasRoomWithin(limit int) bool {
 	o := &c.out
 	if c.Ending() {
@@ -173,16 +171,15 @@ func (c *Client) hasRoomWithin(limit int) bool {
 	return false
 }
 
-// overflowed ends the connection of a session whose queue is full, where the
-// policy says so; c is nil if it has none. A collector has a policy of its own, without
-// that. No lock is held.
+// overflowed disconnects a client whose queue is full, if the policy is DisconnectSlow; c may be nil.
+// Collectors and links have their own policies. The caller must hold no lock.
 func (c *Client) overflowed() {
 	if c != nil && !c.isCollector && !c.isLink() && c.server.options.Capabilities.QueuePolicy == DisconnectSlow {
 		c.stop(protocolErrorf(packets.ErrQuotaExceeded, "the queue of this session is full"))
 	}
 }
 
-// warnFull logs that the queue is full, once until it has drained to half. s.mu is held.
+// warnFull logs that the queue is full, and not again until it has drained to half. s.mu is held.
 func (s *session) warnFull() {
 	if s.warnedFull || !s.server.limitedWarnings.allows() {
 		return
@@ -203,26 +200,25 @@ func (s *session) warnFull() {
 		"client_id", s.clientID, "key", key, "limit", limit)
 }
 
-// resetFullWarning notes that a message found room; a queue that is half empty is not full any
-// more. s.mu is held.
+// resetFullWarning rearms the warning once the queue has drained to half. s.mu is held.
 func (s *session) resetFullWarning() {
 	if !s.warnedFull {
 		return
 	}
 	limits := s.ownLimits()
-	if s.peer != nil { // it begins to drop at half
+	if s.peer != nil { // a peer's queue starts dropping at half of its limit
 		limits.messages, limits.bytes = limits.messages/2, limits.bytes/2
 	}
 	s.warnedFull = s.queued() > limits.messages/2 || s.queuedBytes() > limits.bytes/2
 }
 
-// limitReached returns the limit that the queue has reached, and the key that sets it in the
-// configuration of linnet. s.mu is held.
+// limitReached returns the limit that the queue has reached, and the name of the linnet option that sets it.
+// s.mu is held.
 func (s *session) limitReached() (key string, limit int64) {
 	limits, kind := s.ownLimits(), "queues."
 	switch {
 	case s.collector != nil:
-		kind = "queue." // of the bridge
+		kind = "queue." // an option of the bridge
 	case s.durable():
 		kind = "queues.durable_"
 	}
@@ -238,15 +234,15 @@ func (s *session) limitReached() (key string, limit int64) {
 	return kind + "maximum_bytes", limits.bytes
 }
 
-// Levels of how much waits for a session, for readers without its lock.
+// Values of session.queueLevel.
 const (
 	levelEmpty = uint32(iota)
 	levelSome
-	levelBusy // so much that others should take new messages
+	levelBusy // other subscribers of a shared subscription should get new messages
 )
 
-// updateQueueLevel updates that level; for an offline session what was in flight counts, too.
-// s.mu is held.
+// updateQueueLevel updates queueLevel. For an offline session, unacknowledged messages count too. s.mu is
+// held.
 func (s *session) updateQueueLevel() {
 	level := levelEmpty
 	if n := s.queued(); n > 0 {
@@ -265,8 +261,8 @@ func (s *session) updateQueueLevel() {
 	}
 }
 
-// busyThreshold returns the queue length and size at which a session counts as busy: as much as
-// memory holds of a queue, and little enough for any queue to have room left.
+// busyThreshold returns the queue length and size at which a session counts as busy. It is at most what a
+// backlog keeps in memory, and low enough that every queue still has room.
 func (c *Capabilities) busyThreshold() queueLimits {
 	return queueLimits{
 		messages: min(maximumLoaded, c.MaximumQueueMessages, c.MaximumDurableQueueMessages),

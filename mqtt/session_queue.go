@@ -1,18 +1,17 @@
 package mqtt
 
-// queue holds the deliveries that wait for a session, oldest first. It is
-// bounded by messages and bytes, and knows nothing of locks, clocks or clients.
+// queue is a session's in-memory FIFO of deliveries, limited by count and bytes. It knows nothing of locks,
+// clocks or clients.
 //
-// Deliveries have places, numbers that only grow. One that leaves before its
-// turn leaves a hole, so that making room in a full queue costs no walk
-// through it.
+// It is a ring buffer addressed by increasing positions. Removing a delivery from the middle leaves a hole,
+// so that making room in a full queue needs no scan.
 type queue struct {
-	ring     []delivery // by place modulo its length, a power of two
-	first    uint64     // place of the oldest delivery
-	next     uint64     // place of the delivery to come
-	qos0From uint64     // no QoS 0 delivery is before this place
+	ring     []delivery // indexed by position modulo its length, a power of two
+	first    uint64     // position of the oldest delivery
+	next     uint64     // position of the next delivery
+	qos0From uint64     // there is no QoS 0 delivery before this position
 	bytes    int64
-	len      int // deliveries, without holes
+	len      int // number of deliveries, not counting holes
 	qos0     int // how many of them are QoS 0
 	expiries *expiries
 }
@@ -21,18 +20,17 @@ type queueLimits struct {
 	messages int
 	bytes    int64
 	policy   QueuePolicy
-	admitted bool // the message is added regardless, after making what room can be made
+	admitted bool // add the message even if no room can be made
 }
 
-// allow reports whether a message of size bytes may join others. One that is larger than
-// the limit is allowed only in an empty queue.
+// allow reports whether a message of size bytes fits into a queue with the given contents. A message larger
+// than the byte limit fits only into an empty queue.
 func (l queueLimits) allow(messages int, bytes, size int64) bool {
 	return messages < l.messages && (bytes+size <= l.bytes || messages == 0)
 }
 
-// push appends d. If the limits do not allow it, it makes room: expired
-// messages go first, then QoS 0 ones, then what the policy says. dropped is
-// called for each delivery removed; ok is false if d itself was not taken.
+// push appends d, making room if needed: it evicts expired messages first, then QoS 0 messages, then applies
+// the policy. dropped is called for each delivery removed. ok is false if d itself was dropped.
 func (q *queue) push(d delivery, limits queueLimits, now instant, dropped func(delivery, DropReason)) (ok bool) {
 	fits := func() bool { return limits.allow(q.len, q.bytes, d.msg.size()) }
 	if !fits() {
@@ -73,7 +71,7 @@ func (q *queue) append(d delivery) {
 
 func (q *queue) at(pos uint64) *delivery { return &q.ring[pos&uint64(len(q.ring)-1)] }
 
-// makeSpace closes the holes of a full ring, if they are many, or doubles it.
+// makeSpace compacts a full ring if it has many holes, and otherwise doubles it.
 func (q *queue) makeSpace() {
 	if holes := len(q.ring) - q.len; holes*4 > len(q.ring) {
 		q.closeHoles()
@@ -114,7 +112,7 @@ func (q *queue) peek() *delivery {
 // pop removes the oldest delivery.
 func (q *queue) pop() delivery { return q.take(q.first) }
 
-// take removes the delivery at a place. The oldest place is never a hole.
+// take removes the delivery at a position. It keeps first pointing at a delivery, never at a hole.
 func (q *queue) take(pos uint64) delivery {
 	d := *q.at(pos)
 	*q.at(pos) = delivery{}
@@ -153,16 +151,14 @@ func (q *queue) dropWhere(drop func(*delivery) bool, dropped func(delivery)) {
 	}
 }
 
-// expiries finds those deliveries of a full queue that have expired: a heap,
-// the earliest first. It is made when a queue is full for the first time, since
-// most never are. What leaves the queue in another way stays in the heap until
-// its time comes, or until such entries are the majority and the heap is
-// discarded.
+// expiries is a min-heap for finding the expired deliveries of a full queue. It is built when a queue first
+// becomes full, since most never do. Entries for deliveries that left the queue otherwise stay in the heap
+// until they expire, or until they are the majority and the heap is discarded.
 type expiries struct{ heap []expiry }
 
 type expiry struct {
 	at  instant
-	pos uint64 // in the queue
+	pos uint64 // position in the queue
 }
 
 // dropExpired removes the deliveries that have expired, the earliest first.

@@ -7,8 +7,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// registry finds sessions by ClientID. Whether a CONNECT resumes, replaces or
-// makes a session is decided here, under the shard's lock.
+// registry maps ClientIDs to sessions. It decides, under the shard's lock, whether a CONNECT resumes,
+// replaces or creates a session.
 type registry struct {
 	seed   maphash.Seed
 	shards [registryShards]registryShard
@@ -21,7 +21,7 @@ const registryShards = 1024
 type registryShard struct {
 	mu       sync.Mutex
 	sessions map[string]*session
-	tickets  map[string]*connectTicket // by ClientID, the last CONNECT in the queue
+	tickets  map[string]*connectTicket // by ClientID, the last CONNECT in its wait queue
 	leaving  map[string]*Client        // by ClientID, a connection whose end is being reported to hooks
 }
 
@@ -39,10 +39,10 @@ func (r *registry) find(clientID string) *session {
 	return sh.sessions[clientID]
 }
 
-// attachment is what became of a CONNECT.
+// attachment is the result of registry.attach.
 type attachment struct {
 	session *session // nil if the CONNECT must wait
-	holder  *Client  // the connection that it waits for, nil if it only waits for its turn
+	holder  *Client  // the connection to wait for; nil if it only has to queue behind other CONNECTs
 	present bool     // the session existed and is resumed
 	ended   *session // the session that Clean Start discards, nil if none
 	replaced
@@ -52,15 +52,14 @@ type attachment struct {
 type replaced struct {
 	old    *Client      // its connection, nil if none
 	expiry uint32       // in seconds
-	will   *delayedWill // that the connection cancels, nil if none
+	will   *delayedWill // the delayed Will that the new connection cancels, or nil
 }
 
-// attach gives c the session of its ClientID: the stored one, unless Clean
-// Start is set [MQTT-3.1.2-4] [MQTT-3.1.2-5] or it ends with the connection
-// that c replaces [MQTT-3.1.2-23], or a new one [MQTT-3.1.2-6]. The
-// caller ends the discarded session and the replaced connection, and waits for
-// neither under a lock. The first try is made without a turn: if the attachment has no
-// session then, the caller waits for its turn and for the holder before it tries again.
+// attach gives c the session for its ClientID. That is the existing one [MQTT-3.1.2-5], unless Clean Start is
+// set [MQTT-3.1.2-4] or the session ends with the connection that c replaces [MQTT-3.1.2-23]; otherwise it is
+// a new one [MQTT-3.1.2-6]. The caller ends the discarded session and the replaced connection, without
+// holding a lock. The first attempt passes no ticket. If it returns no session, the caller gets a ticket and
+// waits for the holder before retrying.
 func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTicket) (attachment, error) {
 	sh := r.shard(c.clientID)
 	sh.mu.Lock()
@@ -70,7 +69,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 	if existing != nil && existing.isEnding() {
 		existing = nil
 	}
-	// A session that began without a user name protects nobody: attach gives it to the first user who takes it.
+	// A session created without a user name has no owner. The first user to resume it becomes the owner.
 	if existing != nil && existing.username != "" && existing.username != c.username && !s.options.SessionsOpenToAnyUser {
 		a.holder = existing.current()
 		return a, protocolErrorf(packets.ErrNotAuthorized, "the session of this client identifier belongs to another user: delete it, or let any user resume it")
@@ -78,7 +77,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 	if leaving := sh.leaving[c.clientID]; leaving != nil && !at.isTimedOut() || at == nil && sh.tickets[c.clientID] != nil {
 		return attachment{holder: leaving}, nil
 	}
-	if c.isCollector && !s.collectors.isRegistered(c.clientID) { // Remove looks for its session after that
+	if c.isCollector && !s.collectors.isRegistered(c.clientID) { // Remove unregisters first, then looks for the session
 		return a, protocolErrorf(packets.ErrClientIdentifierNotValid, "the collector was removed")
 	}
 	if existing != nil {
@@ -86,7 +85,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 			return attachment{holder: holder}, nil
 		}
 		if cleanStart || !existing.durable() {
-			if existing.backlog != nil && s.options.Store.Err() != nil { // it would come back
+			if existing.backlog != nil && s.options.Store.Err() != nil { // it cannot be deleted, and would reappear after a restart
 				return a, storeUnavailable(s.options.Store.Err())
 			}
 			a.ended = existing
@@ -108,17 +107,17 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 	return a, nil
 }
 
-// connectTicket is the place of a CONNECT in the queue of its ClientID, which it joins if it must
-// wait for another connection. Only the first in the queue attaches.
+// connectTicket is a CONNECT's position in the wait queue for its ClientID, which it joins if it must wait
+// for another connection. Only the head of the queue may attach.
 type connectTicket struct {
 	shard    *registryShard
 	clientID string
-	done     chan struct{} // closed when the next may go
-	awaited  *Client       // the connection whose input was waited for
+	done     chan struct{} // closed when the next CONNECT may proceed
+	awaited  *Client       // the connection whose input it has waited for
 	timedOut bool          // it has waited long enough
 }
 
-// awaitTurn joins the queue of a ClientID, and returns when those before have left it.
+// awaitTurn joins the wait queue for a ClientID, and returns when all earlier CONNECTs have left it.
 func (r *registry) awaitTurn(clientID string) *connectTicket {
 	p := &connectTicket{shard: r.shard(clientID), clientID: clientID, done: make(chan struct{})}
 	p.shard.mu.Lock()
@@ -147,8 +146,8 @@ func (p *connectTicket) isTimedOut() bool { return p != nil && p.timedOut }
 
 func (p *connectTicket) hasAwaited(c *Client) bool { return p != nil && (p.awaited == c || p.timedOut) }
 
-// beginLeave records a connection before it is detached from its session, so that the next
-// one with its ClientID waits until left is called, when hooks know of its end.
+// beginLeave records a connection that is about to detach from its session. The next CONNECT with its
+// ClientID waits until endLeave, when hooks have been notified.
 func (r *registry) beginLeave(c *Client) {
 	sh := r.shard(c.clientID)
 	sh.mu.Lock()
@@ -168,7 +167,7 @@ func (r *registry) endLeave(c *Client) {
 	}
 }
 
-// add puts in a session restored from an earlier run, unless there is one.
+// add inserts a restored session, unless its ClientID already has one.
 func (r *registry) add(sess *session) bool {
 	sh := r.shard(sess.clientID)
 	sh.mu.Lock()
@@ -183,7 +182,7 @@ func (r *registry) add(sess *session) bool {
 	return true
 }
 
-// remove forgets a session unless its ClientID has another by now.
+// remove removes a session, unless it has already been replaced.
 func (r *registry) remove(sess *session) {
 	sh := r.shard(sess.clientID)
 	sh.mu.Lock()
@@ -193,9 +192,8 @@ func (r *registry) remove(sess *session) {
 	}
 }
 
-// removeOffline forgets a session if it is still the one for its ClientID and
-// has expired, even if a connection came and went since that was detected; gone
-// is false if it must stay.
+// removeOffline removes a session if it is still registered and has expired. It rechecks the expiry, since a
+// client may have connected in the meantime. gone is false if the session stays.
 func (r *registry) removeOffline(sess *session) (gone bool) {
 	sh := r.shard(sess.clientID)
 	sh.mu.Lock()
@@ -232,7 +230,7 @@ func (r *registry) each(f func(*session) bool) {
 	}
 }
 
-// appendShard appends the sessions of one shard, whose lock is held for that only.
+// appendShard appends the sessions of one shard to list, locking it only for that.
 func (r *registry) appendShard(list []*session, i int) []*session {
 	sh := &r.shards[i]
 	sh.mu.Lock()

@@ -7,10 +7,10 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// pumpBudget bounds how much a pump sends before it releases the lock to others.
+// pumpBudget limits how many messages a pump sends per lock acquisition.
 const pumpBudget = 256
 
-// pump sends what waits, as far as there is room. The caller flushes.
+// pump sends queued messages while there is room. The caller flushes.
 func (s *session) pump(c *Client) {
 	for more := true; more; {
 		s.mu.Lock()
@@ -19,10 +19,9 @@ func (s *session) pump(c *Client) {
 	}
 }
 
-// pumpLocked sends what waits to c: first it resends what an earlier connection
-// left unacknowledged, in its order [MQTT-4.6.0-1], then the queue and the
-// retained messages for new subscriptions, alternately. It returns true if its
-// budget ran out with work left.
+// pumpLocked sends pending messages to c. It first resends what an earlier connection left unacknowledged, in
+// the original order [MQTT-4.6.0-1]. It then alternates between the queue and the retained messages for new
+// subscriptions. It returns true if it ran out of budget with work left.
 func (s *session) pumpLocked(c *Client) (more bool) {
 	if s.dedup.hasFlows() {
 		s.sendFlows(c)
@@ -68,7 +67,7 @@ func (s *session) resendNext(c *Client) bool {
 	switch {
 	case d == nil:
 	case d.state == awaitStore:
-		return false // PUBREL comes when it is stored
+		return false // the PUBREL is sent once the PUBREC is stored
 	case d.state == awaitRel:
 		d.state = awaitCmp
 		s.appendPubrel(c, d.packetID, packets.CodeSuccess)
@@ -86,8 +85,8 @@ func (s *session) resendNext(c *Client) bool {
 	return true
 }
 
-// resendReleases sends the PUBRELs that are queued behind a PUBLISH without
-// room: they need none, and what they finish makes room for it.
+// resendReleases sends the PUBRELs that are stuck behind a PUBLISH for which there is no room. They need no
+// room themselves, and completing their flows frees some.
 func (s *session) resendReleases(c *Client) {
 	if s.pubrelsSentEarly {
 		return
@@ -104,8 +103,7 @@ func (s *session) resendReleases(c *Client) {
 	})
 }
 
-// sendQueued sends the oldest queued message, and reports whether it is worth
-// trying the next.
+// sendQueued sends the oldest queued message, and reports whether the caller should try the next.
 func (s *session) sendQueued(c *Client) bool {
 	if s.backlog != nil && s.sendDurable(c) {
 		return true
@@ -126,8 +124,8 @@ func (s *session) sendQueued(c *Client) bool {
 	return s.sendLocked(c, d, nil)
 }
 
-// resume lets the session send what waited for room. It may take a while, so it
-// runs on a writer's goroutine and never on that of a publisher.
+// resume sends the messages that were waiting for room in the outbound buffer. It may take a while, so it
+// runs on a writer goroutine and never on a publisher's.
 func (c *Client) resume() {
 	if s := c.session.Load(); s != nil {
 		s.pump(c)
@@ -135,9 +133,8 @@ func (c *Client) resume() {
 	}
 }
 
-// sendLocked sends d on c. pub is the publication that it comes with, nil if it has waited.
-// The caller has checked that there is room for it. It returns false when no packet
-// identifier was free and d went back to the queue.
+// sendLocked sends d on c. pub is the publication being routed, or nil if d was queued. The caller has
+// checked that there is room. It returns false if no packet identifier was free and d went back to the queue.
 func (s *session) sendLocked(c *Client, d delivery, pub *publication) bool {
 	d.receivedAt = d.arrivalTime()
 	if d.qos == 0 {
@@ -146,7 +143,7 @@ func (s *session) sendLocked(c *Client, d delivery, pub *publication) bool {
 	}
 	d.state = awaitAck
 	slot, dup := s.enterWindow(d)
-	if slot == nil { // not while what is in flight counts against Receive Maximum
+	if slot == nil { // cannot happen while in-flight messages count against Receive Maximum
 		s.enqueueLocked(d, s.ownLimits())
 		return false
 	}
@@ -156,8 +153,8 @@ func (s *session) sendLocked(c *Client, d delivery, pub *publication) bool {
 	return true
 }
 
-// enterWindow gives d a packet identifier and a place in the window. dup reports whether
-// it may have been sent before, by an earlier run.
+// enterWindow assigns d a packet identifier and a slot in the window. dup reports whether it may have been
+// sent before the restart.
 func (s *session) enterWindow(d delivery) (slot *delivery, dup bool) {
 	b := s.backlog
 	if b == nil {
@@ -214,7 +211,7 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	switch sent := c.appendPublish(&out, pub); {
 	case d.qos > 0:
 	case sent:
-		if pub == nil { // else its router counts what it has sent
+		if pub == nil { // otherwise the router counts it
 			s.tally.completed++
 		}
 	default:
@@ -222,8 +219,8 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	}
 }
 
-// recordSendTime notes when d is sent, if it may be sent again. It returns the
-// time now if the message expires or may be sent again, else 1, which nobody reads.
+// recordSendTime records when d is sent, if it may be retried. It returns the current time if the message
+// expires or may be retried. Otherwise it skips reading the clock and returns a dummy value.
 func (s *session) recordSendTime(d *delivery) instant {
 	retries := s.server.options.RetryInterval != 0
 	if d.msg.expires == 0 && !retries {
@@ -249,7 +246,7 @@ func (s *session) tooLarge(d *delivery) {
 	s.discardUncounted(gone, DropTooLarge)
 }
 
-// withdrawUnsent takes a delivery out of the window that was about to be sent.
+// withdrawUnsent removes a delivery that was about to be sent from the window.
 func (s *session) withdrawUnsent(d *delivery) {
 	gone := *d
 	s.window.remove(d)
@@ -258,9 +255,8 @@ func (s *session) withdrawUnsent(d *delivery) {
 	s.countInflight(-1, gone)
 }
 
-// unsendable drops a delivery that hooks made too large for the client
-// [MQTT-3.1.2-25]. One that the connection did not take for another reason is sent
-// again on the next.
+// unsendable drops a delivery that hooks made too large for the client [MQTT-3.1.2-25]. One that failed for
+// another reason is resent on the next connection.
 func (s *session) unsendable(c *Client, id uint16, err error) {
 	if unsentReason(err) != DropTooLarge {
 		return
@@ -282,8 +278,8 @@ func (s *session) appendPubrel(c *Client, id uint16, code packets.Code) {
 	c.appendAck(packets.TypePubrel, id, code, "")
 }
 
-// runRetries sends unacknowledged packets again to connected 3.x clients, where
-// the option asks for it. It is started by Serve and ends with the server.
+// runRetries resends unacknowledged packets to connected MQTT 3.x clients, if RetryInterval is set. Serve
+// starts it, and it exits when the server stops.
 func (s *Server) runRetries() {
 	ticker := time.NewTicker(max(s.options.RetryInterval/4, time.Millisecond))
 	defer ticker.Stop()
@@ -326,7 +322,7 @@ func (s *session) retry(c *Client, before instant) {
 	}
 }
 
-// sendWaiting sends what waits, if there is a connection.
+// sendWaiting sends and flushes queued messages, if the session is online.
 func (s *session) sendWaiting() {
 	if c := s.online.Load(); c != nil {
 		s.pump(c)

@@ -9,30 +9,29 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// subscription is one entry of the topic index: of a session, of a Go handler,
-// or of a shared subscription, whose members are subscriptions themselves.
+// subscription is an entry of the topic index. It belongs to a session, to a Go handler, or to a shared
+// subscription, whose subscribers are subscriptions themselves.
 type subscription struct {
 	session *session
 	inline  *inlineSubscription
 	group   *shareGroup
-	replay  *replay // nil unless it asked for history
+	replay  *replay // nil unless it requested history
 	filter  string  // as the client wrote it, with $share
-	prefix  uint16  // the length of what plain leaves out
+	prefix  uint16  // length of the prefix that plain strips
 
 	qos               byte
 	noLocal           bool
 	retainAsPublished bool
 	retainHandling    byte
 	id                uint32       // Subscription Identifier, 0 none
-	groupIndex        atomic.Int32 // among the members of its group
+	groupIndex        atomic.Int32 // its index in the group's subscriberTable
 
 	check atomic.Pointer[deliveryCheck] // nil: everything may be delivered
-	at    instant                       // of the last SUBSCRIBE
-	since instant                       // the same, but replacing a subscription of QoS 1 or 2 does not change it
+	at    instant                       // time of the last SUBSCRIBE
+	since instant                       // like at, but unchanged when a QoS 1 or 2 subscription is replaced
 
-	// newest is the last retained message stored before the subscription: messages
-	// up to it come through the cursor, not as they are published; 0 if there is no
-	// cursor.
+	// newest is the seq of the last message retained before the subscription. Messages up to it are delivered
+	// by the cursor instead of being routed. It is 0 if there is no cursor.
 	newest uint64
 }
 
@@ -43,8 +42,8 @@ func (sub *subscription) ids() []uint32 {
 	return []uint32{sub.id}
 }
 
-// clone is a subscription of a durable session as it was asked for, to be made once
-// more: publishers may still read sub itself.
+// clone returns a fresh copy of a durable session's subscription, for adding it again. sub itself cannot be
+// reused, since publishers may still be reading it.
 func (sub *subscription) clone() *subscription {
 	cloned := newSubscription(sub.stored().Subscription, sub.qos, sub.ids())
 	cloned.prefix, cloned.replay = sub.prefix, sub.replay
@@ -52,10 +51,9 @@ func (sub *subscription) clone() *subscription {
 	return cloned
 }
 
-// subscribe makes or replaces a subscription of the session [MQTT-3.8.4-3] and
-// starts sending it the retained messages it asks for [MQTT-3.3.1-9]
-// [MQTT-3.3.1-10] [MQTT-3.3.1-11]; never to shared subscriptions. The store is
-// told; changes, if not nil, gets the result.
+// subscribe adds or replaces a subscription of the session [MQTT-3.8.4-3], and starts sending the retained
+// messages that it requests [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]. Shared subscriptions get none.
+// The change is committed to the store; changes, if not nil, receives the result.
 func (s *Server) subscribe(sess *session, sub *subscription, changes *storeChanges) {
 	sess.mu.Lock()
 	defer sess.unlock()
@@ -75,7 +73,7 @@ func (s *Server) subscribe(sess *session, sub *subscription, changes *storeChang
 	s.commitChange(tx, changes, nil)
 }
 
-// stored is what the store keeps of the subscription.
+// stored returns the stored form of the subscription.
 func (sub *subscription) stored() *StoredSubscription {
 	return &StoredSubscription{
 		ClientID: sub.session.clientID, Session: sub.session.backlog.sessionID, SubscriptionID: sub.id, Replay: sub.replay.stored(),
@@ -86,9 +84,9 @@ func (sub *subscription) stored() *StoredSubscription {
 	}
 }
 
-// addSubscription adds a subscription to its session and to the index. fresh says whether
-// the client asks for it now, and so for retained messages, which come by the
-// cursor returned; nil if none do. sess.mu is held.
+// addSubscription adds a subscription to its session and to the index. fresh is true for a new SUBSCRIBE and
+// false for a restored subscription. It returns the cursor for its retained messages, or nil if it gets none.
+// sess.mu is held.
 func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *retainedCursor {
 	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.now())
 	share, filter, shared := topics.SplitShare(sub.plain())
@@ -135,8 +133,8 @@ func (s *Server) joinShare(share, filter string, sub, old *subscription) {
 	}
 }
 
-// unsubscribe removes a session's subscription and reports whether it existed.
-// The store is told; changes, if not nil, gets the result.
+// unsubscribe removes a session's subscription and reports whether it existed. The change is committed to the
+// store; changes, if not nil, receives the result.
 func (s *Server) unsubscribe(sess *session, filter string, changes *storeChanges) bool {
 	sess.mu.Lock()
 	defer sess.unlock()
@@ -144,7 +142,7 @@ func (s *Server) unsubscribe(sess *session, filter string, changes *storeChanges
 	if sub != nil {
 		s.removeSubscription(sub)
 	}
-	if sess.backlog != nil && (sub != nil || s.repair.dirty.Load()) { // which the store may still have
+	if sess.backlog != nil && (sub != nil || s.repair.dirty.Load()) { // after a failed commit, the store may still have it
 		tx := s.options.Store.Begin()
 		tx.DeleteSubscription(sess.backlog.sessionID, filter)
 		s.commitChange(tx, changes, nil)
@@ -152,8 +150,8 @@ func (s *Server) unsubscribe(sess *session, filter string, changes *storeChanges
 	return sub != nil
 }
 
-// removeSubscription takes a subscription out of the index. Its session's lock
-// is held, or the session has ended and given it away.
+// removeSubscription removes a subscription from the index. Its session's lock is held, or the session has
+// ended and no longer lists it.
 func (s *Server) removeSubscription(sub *subscription) {
 	s.stats.subscriptions.Add(-1)
 	s.members.count(sub, -1)
@@ -173,7 +171,7 @@ func (s *Server) removeSubscription(sub *subscription) {
 // sessions have few: those are kept in a list, which takes a tenth of a map's
 // memory.
 type subscriptionSet struct {
-	list  []*subscription // while byName is nil
+	list  []*subscription // used while named is nil
 	named map[string]*subscription
 }
 

@@ -10,20 +10,20 @@ type inflightState byte
 
 const (
 	unused     inflightState = iota
-	unsent                   // taken over from an earlier connection, to be sent again
-	awaitAck                 // PUBLISH sent: PUBACK or PUBREC must come
-	awaitRel                 // PUBREC came on an earlier connection: PUBREL to be sent again
-	awaitCmp                 // PUBREL sent: PUBCOMP must come
-	awaitStore               // PUBREC came and is being stored: PUBREL to be sent then
+	unsent                   // carried over from an earlier connection, to be resent
+	awaitAck                 // PUBLISH sent; awaiting PUBACK or PUBREC
+	awaitRel                 // PUBREC arrived on an earlier connection; PUBREL must be resent
+	awaitCmp                 // PUBREL sent; awaiting PUBCOMP
+	awaitStore               // PUBREC arrived and is being stored; PUBREL follows
 )
 
 // window holds the deliveries in flight to one session, found by packet
 // identifier. The client's own packet identifiers are a separate namespace
 // [MQTT-2.2.1-5] and are not here.
 type window struct {
-	slots    []delivery           // by packetID modulo their number, a power of two
-	used     int32                // with those in convoys, which have no slots
-	overflow map[uint16]*delivery // a few that are in flight for long, out of the way of others
+	slots    []delivery           // indexed by packetID modulo the length, a power of two
+	used     int32                // includes deliveries in outbound batches, which have no slots
+	overflow map[uint16]*delivery // a few long-lived deliveries, moved out of slots to avoid collisions
 	nextID   uint16
 	seq      uint64
 }
@@ -31,13 +31,13 @@ type window struct {
 const (
 	firstSlots        = 4
 	allSlots          = 1 << 16
-	overflowThreshold = 1 << 10 // from here on, what is in the way is set aside if little is in flight
+	overflowThreshold = 1 << 10 // from this size on, a mostly empty window resolves collisions through overflow instead of growing
 	maximumOverflow   = 1 << 10
 	packetIDCount     = 1<<16 - 1 // number of packet identifiers
 )
 
-// add stores d under a free packet identifier and returns its place, valid
-// until the next add; nil if all 65,535 are in use.
+// add stores d under a free packet identifier and returns its slot, which is valid until the next add. It
+// returns nil if all 65,535 identifiers are in use.
 func (w *window) add(d delivery) *delivery {
 	if w.slots == nil {
 		w.slots = make([]delivery, firstSlots)
@@ -67,9 +67,9 @@ func (w *window) put(d delivery, id uint16) *delivery {
 	return slot
 }
 
-// hasFree reports whether keep may use an identifier, and makes its slot free. A client that
-// leaves a few messages unacknowledged still gets others, whose identifiers are sequential
-// and soon collide with the slots of those few.
+// hasFree reports whether addDurable may use a packet identifier, and frees its slot if so. A client that
+// leaves a few messages unacknowledged keeps receiving others, whose sequential identifiers soon collide with
+// the slots of those few.
 func (w *window) hasFree(id uint16) bool {
 	if w.slots == nil {
 		w.slots = make([]delivery, firstSlots)
@@ -91,7 +91,7 @@ func (w *window) hasFree(id uint16) bool {
 	return true
 }
 
-// moveToOverflow frees the slot of d, if there is room aside.
+// moveToOverflow frees the slot of d, unless overflow is full.
 func (w *window) moveToOverflow(d *delivery) bool {
 	maps.DeleteFunc(w.overflow, func(_ uint16, old *delivery) bool { return old.state == unused })
 	if len(w.overflow) == maximumOverflow {
@@ -106,8 +106,8 @@ func (w *window) moveToOverflow(d *delivery) bool {
 	return true
 }
 
-// addDurable stores d under the identifier of its place in the backlog, for which
-// hasFree has found a slot.
+// addDurable stores d under the packet identifier for its backlog sequence number. hasFree must have returned
+// true for it.
 func (w *window) addDurable(d delivery) *delivery {
 	d.packetID = packetIDFor(d.seq)
 	slot := w.slot(d.packetID)
@@ -126,7 +126,7 @@ func (w *window) makeFree(id uint16) {
 	}
 }
 
-// restore stores d under an identifier that an earlier run gave it.
+// restore stores d under the packet identifier that it had before the restart.
 func (w *window) restore(d delivery, id uint16) {
 	w.makeFree(id)
 	w.put(d, id)
@@ -159,7 +159,7 @@ func (w *window) find(id uint16) *delivery {
 	return nil
 }
 
-// all calls f for each delivery in flight, in no order.
+// all calls f for each delivery in flight, in no particular order.
 func (w *window) all(f func(*delivery)) {
 	for i := range w.slots {
 		if w.slots[i].state != unused {

@@ -8,35 +8,51 @@ import (
 	"sync/atomic"
 )
 
-// ShareStrategy picks the member of a shared subscription that gets a message.
-// Connected members are preferred.
+// A shared subscription ($share/name/filter) delivers each message to one of its subscribers. The topic index
+// holds a single entry for it, the shareGroup, and the publisher picks the subscriber without taking a lock
+// (shareGroup.pick). Connected subscribers with room in their queue are preferred. If none is connected, a
+// QoS 1 or 2 message is queued for an offline one.
+//
+// A queued message is not bound to its subscriber. When that subscriber goes offline or its session ends, or
+// another one connects, the message moves to a connected subscriber. The exception is a QoS 2 message that
+// may have been sent [MQTT-4.8.2-4].
+//
+//	share.go               groups, and picking a subscriber
+//	share_subscribers.go   the lock-free table of a group's subscribers
+//	share_connected.go     a cache of the connected ones
+//	share_redistribute.go  deciding which queued messages move
+//	share_move.go          moving one message, atomically in the store
+//	member_share.go        groups with subscribers on several members
+
+// ShareStrategy picks the subscriber of a shared subscription that receives a message. Connected subscribers
+// are preferred.
 type ShareStrategy byte
 
 const (
-	// RoundRobin takes members in turn.
+	// RoundRobin rotates through the subscribers.
 	RoundRobin ShareStrategy = iota
-	// Random picks a member at random.
+	// Random picks a subscriber at random.
 	Random
-	// Sticky stays with one member until it leaves.
+	// Sticky stays with one subscriber until it leaves.
 	Sticky
-	// HashClient gives all messages of a publisher to the same member.
+	// HashClient sends all messages from a publisher to the same subscriber.
 	HashClient
-	// HashTopic gives all messages of a topic to the same member.
+	// HashTopic sends all messages on a topic to the same subscriber.
 	HashTopic
 )
 
-// shareGroup is one shared subscription: a ShareName and a filter with the
-// subscriptions of its members. It is a single entry in the topic index.
+// shareGroup is one shared subscription: a ShareName and a filter, with the subscriptions of its subscribers.
+// It is a single entry in the topic index.
 type shareGroup struct {
 	key    uint64
 	share  string
 	filter string
 	entry  *subscription // its entry in the topic index
-	id     uint64        // the same at all members; 48 bits
+	id     uint64        // 48 bits, identical on all members
 
-	peers     atomic.Int64 // how many of its subscriptions are those of other members
+	peers     atomic.Int64 // how many of its subscribers represent peers
 	placement atomic.Pointer[placement]
-	nextHere  atomic.Uint64 // like next, for messages from other members
+	nextHere  atomic.Uint64 // like next, for messages from peers
 
 	subscribers    subscriberTable // changed under shares.mu
 	connectedCache atomic.Pointer[connectedSubscribers]
@@ -47,14 +63,14 @@ type shareGroup struct {
 // shares holds the shared subscriptions by their full filter.
 type shares struct {
 	seed            maphash.Seed
-	connectionEpoch atomic.Uint64 // incremented when a session's connection starts or stops getting messages
+	connectionEpoch atomic.Uint64 // incremented whenever any session goes online or offline
 
 	mu     sync.Mutex
 	groups map[string]*shareGroup
 }
 
-// join adds a member, replacing old if its session has such a subscription
-// already; first reports whether the group is new.
+// join adds a subscriber, replacing old if its session is already subscribed. first reports whether the group
+// is new.
 func (sh *shares) join(full string, sub, old *subscription, make func() *shareGroup) (g *shareGroup, first bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -73,7 +89,7 @@ func (sh *shares) join(full string, sub, old *subscription, make func() *shareGr
 	return g, first
 }
 
-// leave removes a member; empty reports whether it was the last.
+// leave removes a subscriber; empty reports whether it was the last.
 func (sh *shares) leave(full string, sub *subscription) (empty bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -95,18 +111,18 @@ func (sh *shares) find(full string) *shareGroup {
 	return sh.groups[full]
 }
 
-// readiness is what connected members can do for one that is offline.
+// readiness describes whether connected subscribers can take over a message from an offline one.
 type readiness byte
 
 const (
-	noneReady  readiness = iota // none is connected that may have the message
-	readyLater                  // all of those are busy
+	noneReady  readiness = iota // no connected subscriber may receive the message
+	readyLater                  // all that may receive it are busy
 	readyNow
 )
 
-// ready returns what connected members other than a session can do for a message now; their
-// sessions must be durable if that is asked for. It starts at an arbitrary member, so that
-// it need not skip over earlier ones.
+// ready reports whether a connected subscriber other than except can take a message now. If durable is set,
+// only those with a backlog count. It starts at a random subscriber, to avoid scanning the same busy ones
+// every time.
 func (g *shareGroup) ready(except *session, durable bool, topic string) (best readiness) {
 	slots := g.connected(&except.server.shares)
 	if len(slots) == 0 {
@@ -126,7 +142,7 @@ func (g *shareGroup) ready(except *session, durable bool, topic string) (best re
 	return best
 }
 
-// isChecked reports whether access rules may keep topics from a member.
+// isChecked reports whether any subscriber has a delivery check.
 func (g *shareGroup) isChecked() bool {
 	slots := g.subscribers.slots()
 	for i := range slots {
@@ -137,7 +153,7 @@ func (g *shareGroup) isChecked() bool {
 	return false
 }
 
-// hasOnlineSubscriber reports whether a member other than the given session is connected.
+// hasOnlineSubscriber reports whether a subscriber other than the given session is connected.
 func (g *shareGroup) hasOnlineSubscriber(except *session) bool {
 	slots := g.connected(&except.server.shares)
 	for i := range slots {
@@ -148,22 +164,22 @@ func (g *shareGroup) hasOnlineSubscriber(except *session) bool {
 	return false
 }
 
-// hasBacklog reports whether the store has what comes by the subscription.
+// hasBacklog reports whether the subscription's messages are stored.
 func (sub *subscription) hasBacklog() bool { return sub.session.backlog != nil && sub.qos > 0 }
 
-// candidates are the members of a shared subscription that may get a message.
+// candidates restricts which subscribers of a shared subscription may receive a message.
 type candidates struct {
-	except    *session // not this one
-	durable   bool     // the store must have what they get
-	connected bool     // and not busy: another member keeps the message for them
-	fitting   bool     // connected, and the message is not too large for them
-	size      int64    // of the message
+	except    *session // exclude this session
+	durable   bool     // only subscribers with a backlog
+	connected bool     // only those that are connected and not busy; otherwise the message stays where it is
+	fitting   bool     // only those that are connected and accept a packet of this size
+	size      int64    // size of the message
 }
 
-// pick chooses the member for a message: a connected one if there is any, else one whose
-// session can keep it (QoS 1 and 2 only); nil if there is none. Members with room in their
-// queues go first: only if all are full does one drop something according to the policy.
-// A member whose Maximum Packet Size is too small leaves the message to a connected one that can receive it.
+// pick chooses the subscriber for a message: a connected one if there is any, else one whose session can
+// queue it (QoS 1 and 2 only), else nil. Subscribers with room in their queue are preferred, so the queue
+// policy applies only if all are full. If the message exceeds a subscriber's Maximum Packet Size, it goes to
+// a connected one that can receive it.
 func (g *shareGroup) pick(pub *publication, origin, topic string, qos byte, among candidates) *subscription {
 	m := g.pickAmong(pub, origin, topic, qos, among)
 	if m == nil || m.fitsPacketSize(among.size) {
@@ -173,7 +189,8 @@ func (g *shareGroup) pick(pub *publication, origin, topic string, qos byte, amon
 	return cmp.Or(g.pickAmong(pub, origin, topic, qos, among), m)
 }
 
-// fitsPacketSize reports whether a message surely fits into the Maximum Packet Size of the member's client.
+// fitsPacketSize reports whether a message is certain to fit into the Maximum Packet Size of the subscriber's
+// client.
 func (sub *subscription) fitsPacketSize(size int64) bool {
 	const packetOverhead = plainOverhead + 16 // with a Subscription Identifier, a Topic Alias and an expiry
 	c := sub.session.online.Load()
@@ -182,7 +199,7 @@ func (sub *subscription) fitsPacketSize(size int64) bool {
 
 func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte, among candidates) *subscription {
 	moves := pub.isMove
-	again := moves || among.except != nil // another session had it
+	again := moves || among.except != nil // the message comes from another session
 	able := func(m *subscription) bool {
 		if m.session == among.except || again && m.session.isEnding() { // two ending sessions would pass it back and forth forever
 			return false
@@ -227,7 +244,7 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 	}
 }
 
-// chooseWithRoom is choose among those whose queue is not full.
+// chooseWithRoom chooses among the subscribers whose queue is not full.
 func (g *shareGroup) chooseWithRoom(c *choice, able, hasRoom func(*subscription) bool) *subscription {
 	m := g.choose(c, able)
 	if m == nil || hasRoom(m) {
@@ -236,12 +253,13 @@ func (g *shareGroup) chooseWithRoom(c *choice, able, hasRoom func(*subscription)
 	return g.choose(c, func(m *subscription) bool { return able(m) && hasRoom(m) })
 }
 
-// busy reports whether so much waits for the member that others should get what can wait.
+// busy reports whether the subscriber's queue is so long that movable messages should go to others.
 func (sub *subscription) busy() bool {
 	return sub.qos > 0 && sub.session.queueLevel.Load() == levelBusy
 }
 
-// hasRoom reports whether the member's queue takes a message. No session's lock is held.
+// hasRoom reports whether the subscriber's queue has room for a message. The caller must hold no session
+// lock.
 func (sub *subscription) hasRoom(size int64, moves bool) bool {
 	sess := sub.session
 	if sess.peer.isFullFor(sub.group) {
@@ -250,7 +268,7 @@ func (sub *subscription) hasRoom(size int64, moves bool) bool {
 	return sub.qos == 0 || sess.queueLevel.Load() == levelEmpty || !sess.full(size, moves)
 }
 
-// openQueue succeeds if there is a member that can take messages.
+// openQueue succeeds if the queue of at least one subscriber can be opened.
 func (g *shareGroup) openQueue() (err error) {
 	slots := g.subscribers.slots()
 	for i := range slots {
@@ -265,13 +283,12 @@ func (g *shareGroup) openQueue() (err error) {
 	return err
 }
 
-// full reports whether none of the members that could have a message of QoS 1 or 2 has
-// room for it.
+// full reports whether no eligible subscriber has room for a QoS 1 or 2 message.
 func (g *shareGroup) full(topic string, size int64) bool {
 	return g.fullAmong(topic, size, func(*subscription) bool { return true })
 }
 
-// fullAmong is full for some of the members.
+// fullAmong is like full, but considers only the subscribers for which counts returns true.
 func (g *shareGroup) fullAmong(topic string, size int64, counts func(*subscription) bool) (full bool) {
 	slots := g.subscribers.slots()
 	for i := range slots {
@@ -291,13 +308,13 @@ func (g *shareGroup) fullAmong(topic string, size int64, counts func(*subscripti
 // choice is the input to the strategies for one message.
 type choice struct {
 	server        *Server
-	start         uint64 // whose turn it is
+	start         uint64 // index at which the search starts
 	origin, topic string
-	connected     bool // only members that are connected can be chosen
-	arrived       bool // the message came by a link
+	connected     bool // only connected subscribers are eligible
+	arrived       bool // the message arrived over a link
 }
 
-// start returns whose turn it is, once for each message.
+// start returns the index at which the search starts. It is called once per message.
 func (g *shareGroup) start(strategy ShareStrategy, arrived bool) uint64 {
 	switch strategy {
 	case RoundRobin:
@@ -351,7 +368,7 @@ func (g *shareGroup) chooseLocal(c *choice, able func(*subscription) bool) *subs
 	return m
 }
 
-// roundRobin asks some members, beginning with the one whose turn it is.
+// roundRobin returns the first eligible subscriber from start on, examining at most limit slots.
 func roundRobin(slots []atomic.Pointer[subscription], start uint64, limit int, able func(*subscription) bool) *subscription {
 	for i := range uint64(min(limit, len(slots))) {
 		if m := slots[(start+i)%uint64(len(slots))].Load(); m != nil && able(m) {
@@ -361,7 +378,8 @@ func roundRobin(slots []atomic.Pointer[subscription], start uint64, limit int, a
 	return nil
 }
 
-// rendezvous hashing: a member that joins or leaves moves only its own keys.
+// rendezvous picks a subscriber by rendezvous hashing, so that one joining or leaving moves only its own
+// keys.
 func rendezvous(seed maphash.Seed, slots []atomic.Pointer[subscription], key string, able func(*subscription) bool) *subscription {
 	var best *subscription
 	var top uint64

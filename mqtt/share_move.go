@@ -1,53 +1,51 @@
 package mqtt
 
-// Messages of shared subscriptions that leave a session for another member.
+// This file moves a message of a shared subscription from one subscriber's session to another's.
 
-// move is such a message on its way. The store has it at one of the places it
-// had, if at any; the transaction that stores it at the new one removes it from
-// all of them, so that a crash finds it once.
+// move is a message being moved. If it is stored at all, it is at one of its sources. The transaction that
+// stores it at the destination deletes it from all of them, so that exactly one copy survives a crash.
 type move struct {
 	delivery  delivery
 	from      *session
 	sources   []durableDelivery
-	connected bool // only a connected member is better than the one that has it
-	lost      bool // no session has it: it could not be stored, or waits until the store has it nowhere
+	connected bool // move it only to a connected subscriber
+	lost      bool // no session has it: its commit failed, or it waits until it is deleted from the store
 }
 
-// maximumMoves bounds the messages that wait in memory for a store that is down.
+// maximumMoves limits the failed moves that are kept in memory while the store is down.
 const maximumMoves = 10_000
 
-// sentEarlier reports whether an earlier run may have sent a QoS 2 message to this
-// session. Then it must not go to another member of its shared subscription
-// [MQTT-4.8.2-4] [MQTT-4.8.2-5].
+// sentEarlier reports whether a QoS 2 message may have been sent to this session before the restart. It must
+// then not go to another subscriber [MQTT-4.8.2-4] [MQTT-4.8.2-5].
 func (s *session) sentEarlier(d *delivery) bool {
 	return s.backlog != nil && d.qos == 2 && d.seq < s.backlog.sentBefore
 }
 
-// commitPending reports whether a delivery might still fail to be stored: then its
-// publisher sends it again, and no other member may have it as well. s.mu is held.
+// commitPending reports whether a delivery's commit could still fail. Its publisher would then resend it, so
+// it must not move yet. s.mu is held.
 func (s *session) commitPending(d *delivery) bool {
 	return s.backlog != nil && d.qos > 0 && !s.backlog.commitDone(d.seq)
 }
 
-// isStored reports whether the store has a delivery in this session's queue. s.mu is held.
+// isStored reports whether a delivery is stored in this session's backlog. s.mu is held.
 func (s *session) isStored(d *delivery) bool {
 	return s.backlog != nil && d.qos > 0 && d.seq > 0 && s.backlog.commitDone(d.seq)
 }
 
-// needsDurable reports whether a delivery that leaves this session may only go to another
-// durable one. That is so for QoS 2: a crash just after it was sent to another would find
-// it here still, and it would be sent twice.
+// needsDurable reports whether a delivery may move only to another durable session. That applies to QoS 2:
+// after a crash just after sending it to a non-durable subscriber, it would still be stored here and be
+// delivered twice.
 func (s *session) needsDurable(d *delivery) bool { return s.backlog != nil && d.msg.QoS == 2 }
 
-// reassign gives a delivery that is stored here to another member. s.mu is held.
+// reassign starts moving a stored delivery to another subscriber. s.mu is held.
 func (s *session) reassign(d delivery) {
 	m := &move{delivery: d, from: s, sources: []durableDelivery{{s, d.seq}}, connected: !s.ended}
 	s.backlog.moving.add(d.seq)
 	s.later(func() { s.server.move(m) })
 }
 
-// reassignCommitted gives a delivery whose commit is done to another member, if its session
-// lost its connection in the meantime. s.mu is held.
+// reassignCommitted moves a delivery whose commit has just finished to another subscriber, if its session
+// went offline in the meantime. s.mu is held.
 func (s *session) reassignCommitted(seq uint64) {
 	b := s.backlog
 	d, waited := b.pendingShared[seq]
@@ -75,18 +73,17 @@ func (s *session) reassignCommitted(seq uint64) {
 	}
 }
 
-// unspill counts a delivery that leaves though the store alone has it. s.mu is held.
+// unspill updates the counts for a spilled delivery that leaves the backlog. s.mu is held.
 func (s *session) unspill() {
-	if s.backlog.spilled == 0 { // fewer were expected
+	if s.backlog.spilled == 0 { // the estimate was too low
 		s.server.stats.restored.Add(1)
 		return
 	}
 	s.countSpilled(-1)
 }
 
-// move gives a message to another member; if there is none, the one that had it
-// keeps it. A stored message is sent only once its move is stored: nobody would
-// resend it if a crash left it nowhere.
+// move passes a message to another subscriber, or back to its source if there is none. A stored message is
+// sent only after the move is committed, since nobody would resend it if a crash lost it.
 func (s *Server) move(m *move) {
 	r := router{server: s}
 	pub := publication{router: &r, isMove: true}
@@ -96,16 +93,16 @@ func (s *Server) move(m *move) {
 	switch {
 	case pub.redispatch(g, d, candidates{except: m.from, durable: bound, connected: m.connected}):
 	case s.returnToSource(m):
-		if m.connected { // the intended taker has become busy, for now
+		if m.connected { // the intended subscriber has become busy, so retry later
 			s.redistributor.add(m.from, true)
 		}
 		return
-	case m.connected && len(m.sources) == 0 && m.from.mayReceive(g, d.msg.Topic): // it goes on waiting in memory
-		pub.admitted = true // where it was
+	case m.connected && len(m.sources) == 0 && m.from.mayReceive(g, d.msg.Topic): // it stays queued in memory
+		pub.admitted = true // it returns to the queue that it came from
 		m.from.deliver(&pub, delivery{msg: d.msg, subscriptionIDs: d.subscriptionIDs, qos: d.qos, retain: d.retain, group: g, receivedAt: d.arrivalTime()})
 		s.redistributor.add(m.from, true)
-	case pub.redispatch(g, d, candidates{durable: bound}): // it is back already
-	case bound: // no member is durable any more: any other may have it once the store no longer does
+	case pub.redispatch(g, d, candidates{durable: bound}): // the source may have reconnected
+	case bound: // no durable subscriber is left: any other may have it once it is deleted from the store
 		m.lost = true
 	default:
 		s.stats.undelivered(unassignedReason(&d, s.clock.now()), 1, m.from)
@@ -117,16 +114,15 @@ func (s *Server) move(m *move) {
 	r.flush()
 }
 
-// mayReceive reports whether access rules let the session have a message of a shared
-// subscription.
+// mayReceive reports whether the ACL lets the session receive a message through a shared subscription.
 func (s *session) mayReceive(g *shareGroup, topic string) bool {
 	sub := s.subscriptionTo(g.entry.filter)
 	return sub == nil || sub.delivers(topic)
 }
 
-// finishMove ends a move whose transaction is done. If nothing was changed because the
-// store was full or down, the message stays where it was; if its location is
-// unknown, it is moved again from wherever that may be when the store works again.
+// finishMove handles the result of a move's commit. If nothing changed because the store was full or down,
+// the message stays at its source. If the outcome is unknown, the move is retried from all possible locations
+// once the store has recovered.
 func (s *Server) finishMove(m *move, err error) {
 	if err == nil || !m.lost {
 		for _, k := range m.sources {
@@ -150,7 +146,7 @@ func (s *Server) finishMove(m *move, err error) {
 	}
 }
 
-// unassignedReason is why no member took a delivery.
+// unassignedReason returns the drop reason for a delivery that no subscriber took.
 func unassignedReason(d *delivery, now instant) DropReason {
 	if d.msg.expired(now) {
 		return DropExpired
@@ -158,8 +154,7 @@ func unassignedReason(d *delivery, now instant) DropReason {
 	return DropNoMember
 }
 
-// retryMoves makes the moves that failed, before anything else writes what is known
-// of their places.
+// retryMoves retries the failed moves. It must run before the sessions' queues are rewritten.
 func (s *Server) retryMoves() {
 	for _, m := range s.repair.takeMoves() {
 		s.stats.spilled.Add(-1)
@@ -167,11 +162,12 @@ func (s *Server) retryMoves() {
 	}
 }
 
-// isOnlyAtSource reports whether the store surely has the message where it was, and nowhere else.
+// isOnlyAtSource reports whether the message is certain to be stored at its original location and nowhere
+// else.
 func (m *move) isOnlyAtSource() bool { return len(m.sources) == 1 && m.sources[0].session == m.from }
 
-// returnToSource lets the session that had a message keep it, if the store surely has
-// it there. It reports false if the session must not have it any more.
+// returnToSource cancels a move, leaving the message with its offline source session. It returns false if the
+// message may be stored elsewhere, or if that session has reconnected or ended.
 func (s *Server) returnToSource(m *move) bool {
 	if !m.isOnlyAtSource() {
 		return false
@@ -182,13 +178,13 @@ func (s *Server) returnToSource(m *move) bool {
 	if sess.client != nil || sess.ended {
 		return false
 	}
-	sess.spill() // it may have been read to make room
+	sess.spill() // the backlog may have been loaded to make room
 	sess.cancelMove(m.sources[0].seq)
 	return true
 }
 
-// leaveForLater leaves an ended session's message in the store, until its queue is read
-// again. It reports false if the store may not have it there alone.
+// leaveForLater leaves an ended session's message in the store until its queue is read again. It returns
+// false if the message may also be stored elsewhere, or if the session has not ended.
 func (s *Server) leaveForLater(m *move) bool {
 	if !m.isOnlyAtSource() {
 		return false
@@ -209,7 +205,7 @@ func (s *Server) leaveForLater(m *move) bool {
 	return true
 }
 
-// cancelMove has the session keep a delivery in the store that was to move. s.mu is held.
+// cancelMove returns a moving delivery to the spilled part of the backlog. s.mu is held.
 func (s *session) cancelMove(seq uint64) {
 	b := s.backlog
 	delete(b.moving, seq)
@@ -218,8 +214,8 @@ func (s *session) cancelMove(seq uint64) {
 	s.countSpilled(1)
 }
 
-// finishMoveOut notes that what was at a place has left: the store has nothing there
-// any more or, with an error, must be told again.
+// finishMoveOut records that a delivery has moved away. If err is not nil, the store may still have it here,
+// so its deletion is scheduled again.
 func (s *session) finishMoveOut(seq uint64, err error) {
 	s.mu.Lock()
 	defer s.unlock()

@@ -7,19 +7,18 @@ import (
 	"time"
 )
 
-// redistributor moves messages that wait for offline members of shared subscriptions to
-// connected ones: when a member goes offline, when another one connects or subscribes, and
-// when the connected ones have taken what they had. One goroutine looks at the offline
-// sessions, one after the other, and ends when there are none.
+// redistributor moves the queued messages of offline subscribers of shared subscriptions to connected ones.
+// It runs when a subscriber goes offline, when another connects or subscribes, and when busy subscribers have
+// caught up. One goroutine visits the offline sessions in turn, and exits when none is left.
 type redistributor struct {
 	server *Server
-	wake   chan struct{} // holds one: there is something to do now
+	wake   chan struct{} // capacity 1; signals new work
 
 	mu      sync.Mutex
 	running bool
-	groups  map[*shareGroup]struct{} // a member has connected: the offline ones may have messages for it
+	groups  map[*shareGroup]struct{} // groups in which a subscriber has connected
 	now     map[*session]struct{}
-	later   map[*session]struct{} // when connected members are less busy; kept separately, as there may be very many
+	later   map[*session]struct{} // to retry when subscribers are less busy; kept separately, as there may be very many
 }
 
 const (
@@ -40,7 +39,7 @@ func (r *redistributor) add(sess *session, later bool) {
 	r.startLocked(!later)
 }
 
-// addGroups does the same for all offline members of shared subscriptions.
+// addGroups schedules all offline subscribers of the groups for redistribution.
 func (r *redistributor) addGroups(groups []*shareGroup) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -70,8 +69,7 @@ func (r *redistributor) startLocked(now bool) {
 	}
 }
 
-// run is started when there is a session to look at. It ends when there is none, or with
-// the server.
+// run is started on demand. It exits when no work is left, or when the server stops.
 func (r *redistributor) run() {
 	pause := redistributePause
 	timer := time.NewTimer(pause)
@@ -107,7 +105,7 @@ func (r *redistributor) run() {
 	}
 }
 
-// take returns the sessions to look at, with those that were to wait if their time has come.
+// take returns the sessions to visit, including the postponed ones if due is set.
 func (r *redistributor) take(due bool) []*session {
 	r.mu.Lock()
 	groups, sessions := r.groups, r.now
@@ -136,13 +134,13 @@ func (r *redistributor) finished() bool {
 	return !r.running
 }
 
-// mayHaveShared reports whether the session is offline and something may wait for it.
+// mayHaveShared reports whether the session is offline and may have queued messages.
 func (s *session) mayHaveShared() bool {
 	return s.online.Load() == nil && (s.queueLevel.Load() != levelEmpty || s.backlog != nil && !s.backlog.opened.Load())
 }
 
-// requestShared asks for what waits for other members of the shared subscriptions of a session,
-// if that is connected.
+// requestShared asks the redistributor for the messages of offline subscribers in the session's shared
+// subscriptions, if the session is online.
 func (s *session) requestShared() {
 	s.mu.Lock()
 	var groups []*shareGroup
@@ -159,8 +157,9 @@ func (s *session) requestShared() {
 	}
 }
 
-// scheduleRedistribution notes a message that waits in memory for an offline member though others
-// are connected. reassignCommitted takes care of those in a store.
+// scheduleRedistribution is called after a message was given to the subscriber. If it was queued in memory
+// for an offline session although others are connected, the session is scheduled for redistribution.
+// reassignCommitted handles stored messages.
 func (sub *subscription) scheduleRedistribution(qos byte, topic string) {
 	sess := sub.session
 	if qos == 0 || sess.backlog != nil || sess.online.Load() != nil {
@@ -171,8 +170,8 @@ func (sub *subscription) scheduleRedistribution(qos byte, topic string) {
 	}
 }
 
-// redistribute moves what waits for an offline session to connected members of its shared
-// subscriptions, as far as those are not busy. more reports whether there is more for them.
+// redistribute moves an offline session's messages to connected subscribers of its shared subscriptions,
+// until those are busy. more reports whether messages remain for them.
 func (s *session) redistribute() (moved, more bool) {
 	s.mu.Lock()
 	if s.client != nil || s.ended {
@@ -201,7 +200,7 @@ func (s *session) redistribute() (moved, more bool) {
 			return true
 		case readyLater:
 			more = true
-			return !moved // what follows may be for others, who are looked for when these take nothing
+			return !moved // later messages may be for other groups; scan for those only if nothing moved
 		case readyNow:
 		}
 		s.mu.Lock()
@@ -212,14 +211,13 @@ func (s *session) redistribute() (moved, more bool) {
 			moved = true
 		}
 		s.unlock()
-		more = more || offline && outdated // it is read anew
+		more = more || offline && outdated // the backlog changed, so it must be read again
 		return offline && !outdated
 	})
 	return moved, more || !complete && s.server.options.Store.Err() != nil
 }
 
-// readinessCache holds the shared subscriptions with no member that can take more for now,
-// whatever the topic.
+// readinessCache remembers, during one pass, the groups in which no subscriber is ready for any topic.
 type readinessCache map[readinessKey]readiness
 
 type readinessKey struct {
@@ -227,10 +225,10 @@ type readinessKey struct {
 	durable bool
 }
 
-// ready returns what connected members can do for a delivery of s.
+// ready reports whether connected subscribers can take a delivery of s.
 func (r readinessCache) ready(s *session, d *delivery) readiness {
 	if d.msg.expired(s.server.clock.now()) {
-		return noneReady // whoever has it drops it
+		return noneReady // its current session drops it
 	}
 	o := readinessKey{d.group, s.needsDurable(d)}
 	if known, is := r[o]; is {
@@ -243,9 +241,9 @@ func (r readinessCache) ready(s *session, d *delivery) readiness {
 	return ready
 }
 
-// redistributeLoaded is redistribute for what an offline session has in memory: messages not sent yet, and QoS 1
-// messages without PUBACK. QoS 2 messages that were sent stay [MQTT-4.8.2-4]. more reports
-// whether there is more for them. s.mu is held.
+// redistributeLoaded redistributes an offline session's messages in memory: unsent ones, and QoS 1 messages
+// without a PUBACK. QoS 2 messages that were sent stay [MQTT-4.8.2-4]. more reports whether messages remain.
+// s.mu is held.
 func (s *session) redistributeLoaded(cache readinessCache) (moved, more bool) {
 	given := 0
 	elsewhere := func(d *delivery) bool {

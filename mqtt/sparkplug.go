@@ -12,7 +12,7 @@ import (
 // later. The server does not decode payloads, but it gives Sparkplug messages timestamps that are
 // in order across connections, and reports them to the hook that records the births.
 
-// birthRecorder is that hook. It is not part of the public API.
+// birthRecorder is the hook that records Sparkplug births. It is not part of the public API.
 type birthRecorder interface {
 	// RecordSparkplug is called with each birth before it is routed, and with each other Sparkplug message that
 	// a collector or a history gets. It must not block.
@@ -65,7 +65,7 @@ func (s *Server) isRecordedBirth(topic string) bool {
 		(topics.Match(birthFilters[0], topic) || topics.Match(birthFilters[1], topic))
 }
 
-// report completes an arrival and gives it to the recorder.
+// report fills in the remaining fields of an arrival and passes it to the recorder.
 func (pub *publication) report(a sparkplugArrival) {
 	if a.Topic, a.Payload = pub.topic, pub.payload; a.Member == "" && pub.from != nil {
 		a.ConnectedAt = pub.from.connectedAt
@@ -89,7 +89,7 @@ func (pub *publication) recordBirth(from provenance) {
 		pub.report(sparkplugArrival{At: at.time(), InHistory: true, Member: from.member, Late: from.member != "" && from.time != maxSeqTime})
 	}
 	if pub.sentQoS > 0 && !pub.arrived && s.options.Store != nil {
-		r.begin() // commits are ordered, so the acknowledgement follows that of the recorder
+		r.begin() // commits are ordered, so the acknowledgement waits for the recorder's commit too
 	}
 }
 
@@ -109,8 +109,8 @@ func (pub *publication) recordAppended(from provenance) {
 	}
 }
 
-// sparkplugTimestamp returns a time after those of all earlier Sparkplug messages, and of the router's
-// own messages, unless the clock was set back.
+// sparkplugTimestamp returns a time later than that of all earlier Sparkplug messages and of the router's own
+// messages, unless the clock was set back.
 func (r *router) sparkplugTimestamp() time.Time {
 	rec := r.server.births.Load()
 	rec.mu.Lock()

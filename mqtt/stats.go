@@ -10,8 +10,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Stats is a snapshot of the server's statistics. Counters count since the
-// server was made.
+// Stats is a snapshot of the server's statistics. Counters start when the server is created.
 type Stats struct {
 	Version             string        `json:"version"`
 	Started             time.Time     `json:"started"`
@@ -28,20 +27,19 @@ type Stats struct {
 	MessagesReceived  int64            `json:"messages_received"`
 	MessagesSent      int64            `json:"messages_sent"`
 	MessagesDropped   int64            `json:"messages_dropped"`
-	// LostByDeletedClients is the part of MessagesDropped that is in no session's
-	// SessionInfo.Dropped: the session has ended, or the message had no owner, such as
-	// one for a shared subscription without a member that could take it.
+	// LostByDeletedClients is the part of MessagesDropped that appears in no SessionInfo.Dropped. Either the
+	// session has ended, or the message belonged to none, such as one for a shared subscription without an
+	// eligible subscriber.
 	LostByDeletedClients int64 `json:"lost_by_deleted_clients"`
 	Retained             int64 `json:"retained"`
 	Inflight             int64 `json:"inflight"`
 	InflightDropped      int64 `json:"inflight_dropped"`
 	RetainedBytes        int64 `json:"retained_bytes"`
-	// Queued counts the messages that wait in queues, including stored queues that
-	// have been used since startup; QueuedBytes are those in memory.
+	// Queued counts the queued messages, including those in stored queues that have been used since startup.
+	// QueuedBytes is the size of those in memory.
 	Queued      int64 `json:"queued"`
 	QueuedBytes int64 `json:"queued_bytes"`
-	// HeldBytes is what Options.MemoryBudget bounds, measured a moment ago; 0
-	// without a budget.
+	// HeldBytes is the memory counted against Options.MemoryBudget at the last check; 0 without a budget.
 	HeldBytes       int64 `json:"held_bytes"`
 	Subscriptions   int64 `json:"subscriptions"`
 	PacketsReceived int64 `json:"packets_received"`
@@ -49,10 +47,9 @@ type Stats struct {
 	MemoryAlloc     int64 `json:"memory_alloc"`
 	Threads         int64 `json:"threads"`
 	Panics          int64 `json:"panics"`
-	// Dropped counts by reason the deliveries that did not arrive and the PUBLISHes
-	// that were refused. MessagesDropped is their sum, excluding "not_connected".
-	// Refused counts what the server refused by Reason Code: connections, packets,
-	// subscriptions, publishes.
+	// Dropped counts dropped deliveries and rejected PUBLISH packets, by reason. MessagesDropped is their
+	// sum, excluding "not_connected". Refused counts rejected connections, packets, subscriptions and
+	// publishes, by Reason Code.
 	Dropped map[string]int64 `json:"dropped"`
 	Refused map[string]int64 `json:"refused"`
 	// Received and Sent count packets by type.
@@ -64,16 +61,15 @@ type Stats struct {
 	// ReceivedByQoS and SentByQoS count PUBLISH packets.
 	ReceivedByQoS [3]int64 `json:"received_by_qos"`
 	SentByQoS     [3]int64 `json:"sent_by_qos"`
-	// RoutesRemembered counts topics whose receivers a connection knew from an
-	// earlier PUBLISH, RoutesSearched those it had to look up.
+	// RoutesRemembered counts hits in the connections' route caches, and RoutesSearched counts misses, which
+	// need a lookup in the topic index.
 	RoutesRemembered int64 `json:"routes_remembered"`
 	RoutesSearched   int64 `json:"routes_searched"`
-	// Allowed and Denied count decisions about access by action: "connect",
-	// "publish" and "subscribe". Messages withheld from receivers are counted in
-	// Deliveries.
+	// Allowed and Denied count access decisions by action: "connect", "publish" and "subscribe". Messages
+	// withheld from receivers are counted in Deliveries.
 	Allowed map[string]int64 `json:"allowed"`
 	Denied  map[string]int64 `json:"denied"`
-	// Deliveries say what became of messages on their way to receivers.
+	// Deliveries accounts for the outcome of every delivery.
 	Deliveries Deliveries `json:"deliveries"`
 }
 
@@ -85,18 +81,18 @@ type counters struct {
 	connected, maximum, total, offline atomic.Int64
 	inflightDropped                    atomic.Int64
 	queued, queuedBytes, held          atomic.Int64
-	reading                            atomic.Int64 // bytes that large packets being handled take, as far as the memory budget counts them
-	spilled                            atomic.Int64 // queued in the store alone
+	reading                            atomic.Int64 // bytes charged against the memory budget for large packets being handled
+	spilled                            atomic.Int64 // deliveries queued in the store only
 	subscriptions, panics              atomic.Int64
 	shared                             atomic.Int64 // subscriptions that are shared
 	expired, sockets                   atomic.Int64 // sessions that expired, connections accepted
-	dropped                            losses       // PUBLISHes
-	lost                               losses       // deliveries
-	ownerless                          losses       // of both, the losses that belong to no existing session
-	restored                           atomic.Int64 // deliveries of an earlier run
+	dropped                            losses       // rejected PUBLISH packets
+	lost                               losses       // dropped deliveries
+	ownerless                          losses       // the part of dropped and lost that belongs to no existing session
+	restored                           atomic.Int64 // deliveries from before the restart
 	allowed, denied                    [decideActions]atomic.Int64
 	refused                            [256]atomic.Int64
-	base                               Stats // totals of earlier runs
+	base                               Stats // totals from before the restart
 }
 
 const counterShards = 8
@@ -113,16 +109,16 @@ type counterShard struct {
 	_                            [64]byte
 }
 
-// traffic gathers what one reader counts during a batch; add applies it.
+// traffic accumulates one reader's counts during a batch; counters.add applies them.
 type traffic struct {
 	bytesIn           int64
-	bytesOut          int64      // of PUBLISHes
-	in, out           [16]volume // PUBLISHes that leave are in qosOut and bytesOut
+	bytesOut          int64      // PUBLISH packets only
+	in, out           [16]volume // outgoing PUBLISH packets are in qosOut and bytesOut instead
 	qosIn, qosOut     [4]int32
 	matched           int32
-	completed         int32 // without what is in qosOut for QoS 0
-	searched          int32 // routes
-	denied, unchecked int32 // of the PUBLISHes in qosIn: refused, and not authorized by anybody
+	completed         int32 // excluding the QoS 0 deliveries in qosOut
+	searched          int32 // route cache misses
+	denied, unchecked int32 // of the packets in qosIn: those denied, and those that never reached an ACL check
 }
 
 // volume is a number of packets and their size.
@@ -165,8 +161,8 @@ func (c *counters) add(shard uint32, t *traffic) {
 	*t = traffic{}
 }
 
-// addRoutes counts what became of the PUBLISHes of a batch. The usual outcome
-// is not counted one by one.
+// addRoutes counts the routing and ACL results of a batch. Cache hits and allowed packets are derived by
+// subtraction, so that the common case needs no counting.
 func (s *counterShard) addRoutes(t *traffic, publishes int32) {
 	if t.matched != 0 {
 		s.matched.Add(int64(t.matched))
@@ -188,7 +184,7 @@ func (s *counterShard) addRoutes(t *traffic, publishes int32) {
 	}
 }
 
-// action is what a client asks permission for.
+// action is an operation that needs permission.
 type action int
 
 const (
@@ -200,8 +196,7 @@ const (
 
 func (a action) String() string { return [...]string{"connect", "publish", "subscribe"}[a] }
 
-// decide counts a decision about access; an error is a refusal. PUBLISHes are
-// counted in the batch.
+// decide counts an access decision; an error is a denial. PUBLISH packets are counted per batch instead.
 func (c *counters) decide(a action, err error) {
 	if err == nil {
 		c.allowed[a].Add(1)
@@ -210,7 +205,7 @@ func (c *counters) decide(a action, err error) {
 	}
 }
 
-// fillDecisions writes the decisions about access into st.
+// fillDecisions writes the access decisions into st.
 func (c *counters) fillDecisions(st *Stats) {
 	st.Allowed, st.Denied = make(map[string]int64), make(map[string]int64)
 	for a := range action(decideActions) {
@@ -312,8 +307,7 @@ func (c *counters) fill(st *Stats) {
 	st.addBase(&c.base)
 }
 
-// fillDropped writes what did not arrive into st, and with it where all
-// deliveries are.
+// fillDropped writes the drop counts and the delivery totals into st.
 func (c *counters) fillDropped(st *Stats) {
 	d := &st.Deliveries
 	d.Restored, d.Inflight, d.Queued = c.restored.Load(), st.Inflight, st.Queued
@@ -334,14 +328,14 @@ func (c *counters) fillDropped(st *Stats) {
 	}
 }
 
-// addBase continues the totals of an earlier run.
+// addBase adds the totals from before the restart.
 func (st *Stats) addBase(base *Stats) {
 	st.BytesReceived += base.BytesReceived
 	st.BytesSent += base.BytesSent
 	st.MessagesReceived += base.MessagesReceived
 	st.MessagesSent += base.MessagesSent
 	st.MessagesDropped += base.MessagesDropped
-	st.LostByDeletedClients += base.MessagesDropped // its sessions count anew
+	st.LostByDeletedClients += base.MessagesDropped // per-session counts restart at zero
 	st.PacketsReceived += base.PacketsReceived
 	st.PacketsSent += base.PacketsSent
 	st.ClientsMaximum = max(st.ClientsMaximum, base.ClientsMaximum)
@@ -371,8 +365,8 @@ func (s *Server) Stats() *Stats {
 	return st
 }
 
-// heapInUse is the memory of the heap's objects with the gaps between them.
-// Unlike runtime.ReadMemStats, it does not stop the world.
+// heapInUse returns the size of the heap's objects plus fragmentation. Unlike runtime.ReadMemStats, it does
+// not stop the world.
 func heapInUse() int64 {
 	samples := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}}
 	metrics.Read(samples)

@@ -4,39 +4,36 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Deliveries say what became of messages on their way to receivers. One delivery
-// is one message for one receiver whose subscriptions match it, however many
-// match: a session, a shared subscription, or a subscription of this process; a
-// retained message for a new subscription is one too. A delivery that moves to
-// another member of a shared subscription is still the same delivery.
+// Deliveries accounts for the outcome of every delivery. A delivery is one message for one receiver (a
+// session, a shared subscription or an in-process subscription), however many of its subscriptions match. A
+// retained message for a new subscription is a delivery too. A delivery that moves to another subscriber of a
+// shared subscription is counted only once.
 //
-// When nothing is on its way,
+// When no message is being routed,
 //
 //	Matched + Restored = Completed + Inflight + Queued + Expired + all of Dropped
 //
-// holds exactly. Under traffic it is off by what publishers are currently handling.
+// holds exactly. Under load it is off by the messages that publishers are currently handling.
 type Deliveries struct {
-	// Matched deliveries began in this run.
+	// Matched counts the deliveries created since the server started.
 	Matched int64 `json:"matched"`
-	// Restored ones were left by an earlier run. Those that wait in the store are
-	// estimated when their session is needed for the first time, and corrected as
-	// they are read.
+	// Restored counts those from before the restart. Stored queues are estimated when their session is first
+	// used, and corrected as they are read.
 	Restored int64 `json:"restored"`
-	// Completed ones were acknowledged (QoS 1 and 2) or handed to their connection
-	// (QoS 0).
+	// Completed counts those that were acknowledged (QoS 1 and 2) or passed to their connection (QoS 0).
 	Completed int64 `json:"completed"`
 	// Inflight and Queued are current counts.
 	Inflight int64 `json:"inflight"`
 	Queued   int64 `json:"queued"`
-	// Expired ones waited longer than their Message Expiry Interval.
+	// Expired counts those that were queued for longer than their Message Expiry Interval.
 	Expired int64 `json:"expired"`
-	// Dropped are the others that did not arrive, by reason.
+	// Dropped counts the others that did not arrive, by reason.
 	Dropped map[string]int64 `json:"dropped"`
-	// Resent counts what was sent more than once, which ends no delivery.
+	// Resent counts retransmissions, which do not complete a delivery.
 	Resent int64 `json:"resent"`
 }
 
-// Unaccounted is the difference between the two sides of the equation.
+// Unaccounted returns the difference between the two sides of the equation.
 func (d *Deliveries) Unaccounted() int64 {
 	n := d.Matched + d.Restored - d.Completed - d.Inflight - d.Queued - d.Expired
 	for _, dropped := range d.Dropped {
@@ -45,9 +42,8 @@ func (d *Deliveries) Unaccounted() int64 {
 	return n
 }
 
-// tally is what the holder of a session's lock has counted; unlock applies it.
-// So acknowledgements that come in a row cost one update of the server's
-// counters.
+// tally accumulates counts under a session's lock, and unlock applies them. A batch of acknowledgements thus
+// costs one update of the server's counters.
 type tally struct {
 	inflightBytes                        int64
 	inflight, matched, completed, resent int32
@@ -92,13 +88,13 @@ func (s *session) countQueued(n int64, d delivery) {
 	}
 }
 
-// countSpilled counts deliveries that the store alone has. s.mu is held.
+// countSpilled adds n to the number of deliveries that are in the store only. s.mu is held.
 func (s *session) countSpilled(n int) {
 	s.backlog.spilled += n
 	s.server.stats.spilled.Add(int64(n))
 }
 
-// countQoS0 counts a QoS 0 delivery that a hook has seen sent.
+// countQoS0 counts the outcome of a QoS 0 delivery that was sent through hooks.
 func (s *session) countQoS0(err error) {
 	if err == nil {
 		s.server.stats.shards[s.key%counterShards].completed.Add(1)
@@ -107,7 +103,7 @@ func (s *session) countQoS0(err error) {
 	s.server.stats.undelivered(unsentReason(err), 1, s)
 }
 
-// unsentReason is why a connection did not take a packet.
+// unsentReason returns the drop reason for a packet that a connection did not accept.
 func unsentReason(err error) DropReason {
 	if codeFor(err) == packets.ErrPacketTooLarge {
 		return DropTooLarge
@@ -115,7 +111,7 @@ func unsentReason(err error) DropReason {
 	return DropNotConnected
 }
 
-// DropReason says why a message did not reach a receiver.
+// DropReason is the reason why a message did not reach a receiver.
 type DropReason byte
 
 const (
@@ -128,19 +124,18 @@ const (
 	// DropTooLarge: it exceeds the receiver's Maximum Packet Size, or the PUBLISH
 	// exceeds Capabilities.MaximumPayloadSize.
 	DropTooLarge
-	// DropSessionEnded: its session ended while it waited.
+	// DropSessionEnded: its session ended while it was queued.
 	DropSessionEnded
-	// DropRefused: the receiver refused it by a Reason Code of 0x80 or above.
+	// DropRefused: the receiver rejected it with a Reason Code of 0x80 or above.
 	DropRefused
-	// DropNoMember: a shared subscription had no member to take it.
+	// DropNoMember: a shared subscription had no eligible subscriber.
 	DropNoMember
 	// DropNotAuthorized: the publisher, or the receiver, is not authorized.
 	DropNotAuthorized
 	// DropByHook: a hook rejected it.
 	DropByHook
-	// DropNotRetained: the memory budget had no room for another retained message.
-	// Publishers that can be told were refused; other publishers' messages went to
-	// current subscribers.
+	// DropNotRetained: the memory budget had no room for another retained message. Publishers that can
+	// receive a Reason Code were rejected; messages from others were delivered to current subscribers only.
 	DropNotRetained
 	// DropNotStored: it could not be written to the store.
 	DropNotStored
@@ -151,7 +146,7 @@ const (
 	dropReasons = iota
 )
 
-// String names the reason as metrics and logs do.
+// String returns the name used in metrics and logs.
 func (r DropReason) String() string {
 	return [...]string{
 		"queue_full", "slow_connection", "expired", "too_large", "session_ended",

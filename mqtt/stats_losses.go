@@ -2,10 +2,10 @@ package mqtt
 
 import "sync/atomic"
 
-// Losses are numbers of messages that did not arrive, by reason.
+// Losses counts dropped messages by reason.
 type Losses struct{ n [dropReasons]int64 }
 
-// ByReason names the reasons as Stats.Dropped does. It is nil if there are none.
+// ByReason returns the counts under the same names as Stats.Dropped, or nil if there are none.
 func (l Losses) ByReason() map[string]int64 {
 	if l == (Losses{}) {
 		return nil
@@ -19,7 +19,7 @@ func (l Losses) ByReason() map[string]int64 {
 	return named
 }
 
-// Total is their sum.
+// Total returns the sum over all reasons.
 func (l Losses) Total() (sum int64) {
 	for _, n := range l.n {
 		sum += n
@@ -30,7 +30,7 @@ func (l Losses) Total() (sum int64) {
 // losses are the live counters. DropNotConnected does not count as a loss.
 type losses [dropReasons]atomic.Int64
 
-// now may be called for nil: nothing was lost.
+// now returns a snapshot; l may be nil.
 func (l *losses) now() (now Losses) {
 	if l != nil {
 		for i := range l {
@@ -40,9 +40,8 @@ func (l *losses) now() (now Losses) {
 	return now
 }
 
-// drop counts a PUBLISH that was refused, of a client with the session owner, and
-// undelivered counts deliveries to owner. A nil owner stands for everybody who has no
-// session (any more).
+// drop counts a rejected PUBLISH from the client of owner; undelivered counts dropped deliveries to owner.
+// owner is nil if there is no session.
 func (c *counters) drop(reason DropReason, owner *session) {
 	c.dropped[reason].Add(1)
 	c.attribute(owner, reason, 1)
@@ -53,7 +52,7 @@ func (c *counters) undelivered(reason DropReason, n int64, owner *session) {
 	c.attribute(owner, reason, n)
 }
 
-// attribute gives every loss an owner.
+// attribute adds a loss to the counters of its session, or to ownerless.
 func (c *counters) attribute(owner *session, reason DropReason, n int64) {
 	if reason == DropNotConnected {
 		return
@@ -81,7 +80,7 @@ func (s *session) losses() Losses {
 	return Losses{}
 }
 
-// disown keeps what a session has lost when it ends, and whatever is still counted for it.
+// disown moves an ending session's losses to ownerless, and redirects later ones there.
 func (c *counters) disown(s *session) {
 	l := s.lost.Swap(&c.ownerless)
 	if l == nil || l == &c.ownerless {

@@ -8,9 +8,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// runSys publishes the $SYS topics at the interval of the options. It is
-// started by Serve and ends with the server. With a store the first intervals are
-// shorter: after a restart or a failover clients come back within seconds.
+// runSys publishes the $SYS topics periodically. Serve starts it, and it exits when the server stops. With a
+// store the first intervals are shorter, because clients reconnect within seconds after a restart or a
+// failover.
 func (s *Server) runSys() {
 	interval := time.Duration(s.options.SysTopicResendInterval) * time.Second
 	pause := interval
@@ -46,8 +46,8 @@ func (s *Server) publishSys(loads *sysLoads) {
 	}
 }
 
-// publishSystem publishes a retained message of the server itself. Hooks see it
-// when it goes to a client, not as a PUBLISH: none came.
+// publishSystem publishes a retained message from the server itself. It bypasses the publish hooks; delivery
+// hooks still see it.
 func (in *inbound) publishSystem(pk *packets.Publish) {
 	pub := publication{router: &in.router, from: in.client, retain: true, topic: pk.Topic, payload: pk.Payload, originID: in.client.clientID}
 	_, seq := in.server.retained.set(pub.asMessage(), nil)
@@ -82,12 +82,12 @@ func sysTopics(st *Stats) []sysTopic {
 	}
 }
 
-// The $SYS topics that Mosquitto has and others read, with Mosquitto's names and
-// meanings (mosquitto(8), "Broker Status").
+// The remaining $SYS topics have Mosquitto's names and meanings, for tools that read them (mosquitto(8),
+// "Broker Status").
 
-// sysLoads are averages over some minutes, computed when the figures are published.
+// sysLoads holds moving averages over several minutes, updated each time the topics are published.
 type sysLoads struct {
-	at       time.Duration // uptime when they were computed, 0 before
+	at       time.Duration // uptime at the last update; 0 before the first
 	heap     int64         // peak usage
 	counted  [loadKinds]int64
 	averages [loadKinds][3]float64
@@ -105,7 +105,7 @@ var loadPeriods = [3]struct {
 	duration time.Duration
 }{{"1min", time.Minute}, {"5min", 5 * time.Minute}, {"15min", 15 * time.Minute}}
 
-// topics returns the figures that Stats and the averages give.
+// topics updates the averages and returns the Mosquitto-compatible topics.
 func (l *sysLoads) topics(s *Server, st *Stats) (rows []sysTopic) {
 	l.heap = max(l.heap, st.MemoryAlloc)
 	shared, stored := s.stats.shared.Load(), st.Retained+st.Queued+st.Inflight
@@ -134,7 +134,7 @@ func (l *sysLoads) topics(s *Server, st *Stats) (rows []sysTopic) {
 	} {
 		rows = append(rows, sysTopic{f.topic, strconv.FormatInt(f.value, 10)})
 	}
-	if l.at == 0 { // an earlier run's counts are not current load
+	if l.at == 0 { // counts from before the restart are not current load
 		l.counted = loadsOf(&s.stats.base, 0)
 	}
 	l.update(st.Uptime, loadsOf(st, s.stats.sockets.Load()))

@@ -18,8 +18,8 @@ const (
 	firstBucket      = 10 // 2^10 ns are about a microsecond
 )
 
-// Upper returns the bound below which the durations of bucket i lie, about 1 us
-// for the first one; the last bucket also holds all longer ones.
+// Upper returns the exclusive upper bound of bucket i, about 1 us for the first. The last bucket also holds
+// all longer durations.
 func (Histogram) Upper(i int) time.Duration { return 1 << (firstBucket + i) }
 
 // Count returns how many durations were counted.
@@ -30,7 +30,7 @@ func (h Histogram) Count() (n uint64) {
 	return n
 }
 
-// Since returns what was counted after an earlier reading of the same histogram.
+// Since returns the difference from an earlier reading of the same histogram.
 func (h Histogram) Since(before *Histogram) Histogram {
 	for i := range h.Counts {
 		h.Counts[i] -= before.Counts[i]
@@ -60,9 +60,8 @@ func (h Histogram) Quantile(part float64) time.Duration {
 	return 0
 }
 
-// Timings are how long things take. They are sampled: one in 64 of each
-// connection's PUBLISHes, one in 64 of each session's deliveries, and all calls
-// that do not come with a message.
+// Timings are latency histograms. They sample one in 64 of each connection's PUBLISH packets, one in 64 of
+// each session's deliveries, and all hook calls that are not per message.
 type Timings struct {
 	// HandOver is the time from the arrival of a PUBLISH until the operating system
 	// has accepted it for a connected receiver; for QoS 1 and 2 that includes
@@ -75,7 +74,7 @@ type Timings struct {
 	Hooks map[string]Histogram
 }
 
-// Timings returns how long things took since the server was made.
+// Timings returns the latencies measured since the server was created.
 func (s *Server) Timings() *Timings {
 	live := &s.timings
 	t := &Timings{HandOver: live.handOver.read(), Acknowledgement: live.acknowledgement.read(), Hooks: make(map[string]Histogram)}
@@ -89,7 +88,7 @@ func (s *Server) Timings() *Timings {
 // power of two.
 const sampleInterval = 64
 
-// timings are the live figures.
+// timings holds the live histograms.
 type timings struct {
 	handOver, acknowledgement histogram
 	hooks                     [hookCalls]histogram
@@ -111,7 +110,7 @@ func (h hookCall) String() string {
 	return [...]string{"OnConnectAuthenticate", "OnACLCheck", "OnPublish", "OnPublished", "OnSubscribe"}[h]
 }
 
-// histogram is a Histogram that is written and read at the same time.
+// histogram is a Histogram that is safe for concurrent use.
 type histogram struct {
 	counts [histogramBuckets]atomic.Uint64
 	sum    atomic.Int64
@@ -138,7 +137,7 @@ func (r *router) sampleNext() bool {
 	return r.count%sampleInterval == 1
 }
 
-// sample is when a QoS 0 PUBLISH came, if it is one to measure.
+// sample returns the arrival time of a sampled publication, or 0.
 func (pub *publication) sample() instant {
 	if pub.sampled {
 		return pub.router.now
@@ -146,7 +145,7 @@ func (pub *publication) sample() instant {
 	return 0
 }
 
-// startHookTimer starts the clock for hooks that are called for a PUBLISH, if that is measured.
+// startHookTimer returns the start time for timing the hooks of a sampled PUBLISH, or 0.
 func (r *router) startHookTimer(sampled bool) instant {
 	if !sampled {
 		return 0
@@ -154,14 +153,14 @@ func (r *router) startHookTimer(sampled bool) instant {
 	return r.server.clock.now()
 }
 
-// observeHooks counts what hooks took since startHookTimer.
+// observeHooks records the time that hooks took since the given instant, unless that is 0.
 func (s *Server) observeHooks(call hookCall, since instant) {
 	if since != 0 {
 		s.timings.hooks[call].observe(s.clock.now() - since)
 	}
 }
 
-// sample is when a delivery came, if it is one to measure.
+// sample returns the arrival time of a sampled delivery, or 0.
 func (d *delivery) sample() instant {
 	if isSampled(d.packetID) {
 		return d.receivedAt
@@ -171,15 +170,15 @@ func (d *delivery) sample() instant {
 
 func isSampled(packetID uint16) bool { return packetID%sampleInterval == 1 }
 
-// recordSampleLocked notes that bytes to measure are in the buffer. o.mu is held.
+// recordSampleLocked records that the buffer holds a sampled message. o.mu is held.
 func (o *outbound) recordSampleLocked(since instant) {
 	if since != 0 && o.sampledAt == 0 {
 		o.sampledAt = since
 	}
 }
 
-// observeWriteLocked measures what was written, if there was anything to measure. o.mu
-// and o.writing are held.
+// observeWriteLocked records the latency of the write that just finished, if it held a sampled message. o.mu
+// is held, and the caller is the writer.
 func (c *Client) observeWriteLocked() {
 	if o := &c.out; o.writingSampledAt != 0 {
 		c.server.timings.handOver.observe(c.server.clock.now() - o.writingSampledAt)
@@ -207,8 +206,8 @@ func (s *session) observeAck(receivedAt instant, id uint16) {
 	}
 }
 
-// slowness is how long a connected client takes to acknowledge messages: the
-// recent average, or how long pending ones have waited. s.mu is held.
+// slowness returns a connected client's acknowledgement latency: the moving average, or the age of the oldest
+// pending message if that is greater. s.mu is held.
 func (s *session) slowness(now instant) time.Duration {
 	if s.client == nil {
 		return 0
@@ -227,10 +226,10 @@ func (s *session) slowness(now instant) time.Duration {
 	return time.Duration(max(s.deliveryTime, now-oldest))
 }
 
-// silence is how long a connected client has acknowledged nothing though messages are in
-// flight. s.mu is held.
+// silence returns how long a connected client has acknowledged nothing while messages are in flight. s.mu is
+// held.
 func (s *session) silence(now instant) time.Duration {
-	if s.client == nil || s.collector != nil || s.peer != nil || s.window.used == 0 { // what a bridge waits for is its own concern
+	if s.client == nil || s.collector != nil || s.peer != nil || s.window.used == 0 { // a bridge may be waiting for its target, and reports that itself
 		return 0
 	}
 	since := now

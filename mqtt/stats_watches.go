@@ -20,34 +20,30 @@ var ErrManyWatches = fmt.Errorf("mqtt: no more than %d filters can be watched", 
 // TopicTraffic counts the messages whose topic a watched filter matches.
 type TopicTraffic struct {
 	Filter string
-	// Since is when the server began to watch.
+	// Since is when the watch was added.
 	Since time.Time
-	// Received counts by QoS the messages that were not refused, ReceivedBytes their
-	// payloads.
+	// Received counts the accepted messages by QoS, and ReceivedBytes their payload bytes.
 	Received      [3]int64
 	ReceivedBytes int64
-	// Routed counts by QoS the deliveries that they caused, RoutedBytes their
-	// payloads.
+	// Routed counts the resulting deliveries by QoS, and RoutedBytes their payload bytes.
 	Routed      [3]int64
 	RoutedBytes int64
-	// Unmatched counts the messages that no subscription matched, Refused those that
-	// were not accepted, and Dropped what did not reach a receiver's queue or
-	// connection: at QoS 0 because the receiver is offline, is not reading or does
-	// not accept packets of that size, at any QoS because access rules withhold it
-	// or a shared subscription has nobody to take it.
+	// Unmatched counts the messages that no subscription matched, and Refused those that were rejected.
+	// Dropped counts the deliveries that never reached a receiver's queue or connection: at QoS 0 because the
+	// receiver is offline, is too slow or does not accept packets of that size, and at any QoS because the
+	// ACL denies them or a shared subscription has no eligible subscriber.
 	Unmatched, Refused, Dropped int64
-	// QueueFull counts the deliveries for which a receiver's queue had no room, or
-	// that were dropped to make room for others, and Lost those that began but
-	// failed to arrive for another reason: they expired, were too large or refused,
-	// or their session ended. In-flight deliveries of a session that ends with its
-	// connection are not counted.
+	// QueueFull counts the deliveries that found a full queue or were evicted from one. Lost counts those
+	// that were accepted but failed to arrive for another reason: they expired, were too large or were
+	// rejected, or their session ended. In-flight deliveries of a session that ends with its connection are
+	// not counted.
 	QueueFull, Lost int64
 }
 
-// watches are the filters whose traffic is counted. Routes remember which of
-// them match their topic, so that messages on others cost nothing.
+// watches holds the filters whose traffic is counted. Each route caches the watches that match its topic, so
+// that other topics cost nothing.
 type watches struct {
-	mu    sync.Mutex // for changes
+	mu    sync.Mutex // serializes updates
 	index topics.Index[struct{}, *watch]
 }
 
@@ -68,20 +64,19 @@ type watchShard struct {
 	_                           [40]byte
 }
 
-// watchList are the watches of one topic.
+// watchList holds the watches that match one topic.
 type watchList struct{ watches []*watch }
 
-// watchTally is what a router has counted for one topic and not yet applied, so
-// that messages that come in a row cost one update.
+// watchTally accumulates a router's counts for one topic, so that consecutive messages cost one update.
 type watchTally struct {
-	list                        *watchList // nil: nothing
+	list                        *watchList // nil if the tally is empty
 	received, routed            [4]int64   // QoS 3 never occurs, but is a valid index
 	receivedBytes, routedBytes  int64
 	unmatched, refused, dropped int64
 }
 
-// Watch starts counting the messages whose topic the filter matches. A filter
-// that is already watched keeps its counts; a $share prefix makes no sense here.
+// Watch starts counting the messages whose topic matches filter, which must not have a $share prefix. A
+// filter that is already watched keeps its counts.
 func (s *Server) Watch(filter string) error {
 	if err := ValidWatch(filter); err != nil {
 		return err
@@ -100,7 +95,7 @@ func (s *Server) Watch(filter string) error {
 	return nil
 }
 
-// ValidWatch returns nil if Watch accepts the filter, otherwise what is wrong with it.
+// ValidWatch returns an error if Watch would reject the filter as invalid.
 func ValidWatch(filter string) error {
 	if err := topics.ValidFilter(filter); err != nil {
 		return fmt.Errorf("watch %q: %w", filter, err)
@@ -111,8 +106,7 @@ func ValidWatch(filter string) error {
 	return nil
 }
 
-// Unwatch forgets a filter and what was counted; watched is false if it was not
-// being watched.
+// Unwatch stops counting for a filter and discards its counts; watched is false if it was not being watched.
 func (s *Server) Unwatch(filter string) (watched bool) {
 	ws := &s.watches
 	ws.mu.Lock()
@@ -123,7 +117,7 @@ func (s *Server) Unwatch(filter string) (watched bool) {
 	return watched
 }
 
-// Watched returns what was counted, in the order of the filters.
+// Watched returns the counts of all watched filters, sorted by filter.
 func (s *Server) Watched() []TopicTraffic {
 	list := []TopicTraffic{}
 	s.watches.index.Filters(func(filter string, _ int) bool {
@@ -147,7 +141,7 @@ func (ws *watches) matching(topic string) *watchList {
 	return nil
 }
 
-// lost counts a delivery that ends without having arrived.
+// lost counts a delivery that was dropped after it had been accepted.
 func (ws *watches) lost(m *Message, reason DropReason) {
 	if ws.index.Len() == 0 || m == zeroCopyPlaceholder {
 		return
@@ -218,8 +212,8 @@ func addTo(counter *atomic.Int64, n int64) {
 	}
 }
 
-// routeWatched is route for a publication on a watched topic. to is the route of
-// its topic as hooks and retained messages left it.
+// routeWatched routes a publication on a watched topic, and counts it. to is the route after hooks and
+// retention have adjusted it.
 func (pub *publication) routeWatched(list *watchList, to *route) (receivers int) {
 	t := pub.router.tallyOf(list)
 	t.received[pub.qos&3]++
@@ -256,7 +250,7 @@ func (t *watchTally) countDropped() {
 	}
 }
 
-// countRefused counts a PUBLISH that was refused.
+// countRefused counts a rejected PUBLISH.
 func (r *router) countRefused(list *watchList) {
 	if list != nil {
 		r.tallyOf(list).refused++

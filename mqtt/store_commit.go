@@ -7,54 +7,56 @@ import (
 	"sync"
 )
 
-// A commit, from a PUBLISH to its acknowledgement:
+// The commit path takes a PUBLISH to the disk, and then acknowledges it:
 //
-//  1. What the message changes is gathered in the router's storing: each durable session
-//     that gets it adds a reference (addReference), the publisher's own one the packet
-//     identifier of QoS 2 (inbound.storeReceived).
-//  2. router.commit hands that to the store as one transaction and returns at once. The
-//     acknowledgement waits in the client's ackQueue.
-//  3. The store writes the transaction, together with others, and calls commit.done, in
-//     the order of the commits.
-//  4. The completer goes on, on a goroutine of its own (Server.complete): sessions learn
-//     that their deliveries are stored, acknowledgements are sent, and what had to wait
-//     for the store goes on.
+//  1. While the message is routed, its changes are collected in one transaction (router.txn). Each durable
+//     receiver adds a reference (router.addReference), and the body is added once for all of them. A durable
+//     QoS 2 publisher adds its packet identifier (inbound.storeReceived).
+//  2. router.commit submits the transaction to the store and returns immediately, so the reader can handle
+//     the next packet. The PUBACK or PUBREC waits in the client's ackQueue.
+//  3. The store writes the transaction, batched with others, and calls commit.done, in commit order.
+//  4. The completer goroutine takes over (Server.complete). It tells each session that its delivery is
+//     stored, sends the acknowledgements, and resumes the sessions that were waiting for the store.
 //
-// What changes under a lock, such as a session, a subscription or a retained message, is
-// committed one by one under that lock (commitChange). A caller that must wait for such
-// changes gathers their results in storeChanges, and commits one more, empty transaction
+// A commit has one of three outcomes. It succeeded; or it changed nothing, and the packet is rejected; or its
+// outcome is unknown, and it is rolled back (store_rollback.go). After any failure, store_repair.go rewrites
+// the state that the store may have missed.
+//
+// State that changes under a lock, such as a session, a subscription or a retained message, is committed
+// separately under that lock (commitChange), so that the store sees changes in order. A caller that must wait
+// for such changes collects their results in a storeChanges, and then waits for one more, empty commit
 // (await).
 
-// txBuilder gathers what one publication changes in the store.
+// txBuilder collects the changes that one publication makes to the store.
 type txBuilder struct {
 	tx   StoreTx
-	refs []StoredReference // to the publication, in the queues of sessions
+	refs []StoredReference // references to the current message, until enqueue adds them to tx
 	commitEffects
 }
 
-// commitEffects is what depends on the result of a commit.
+// commitEffects lists everything that depends on the result of a commit.
 type commitEffects struct {
-	deliveries []durableDelivery // whose references it has
-	changes    *storeChanges     // made on the way, under other locks
-	err        error             // why a queue could not be opened
-	waiting    chan error        // of somebody who waits for it, or nil
-	move       *move             // the message leaves one session for another with it
-	records    internalRecords   // of histories and delayed messages
-	batch      *batchRecords     // it is that of a Batch
-	ackSlots   []ackSlot         // of the riders that it stores
+	deliveries []durableDelivery // the deliveries that it stores
+	changes    *storeChanges     // related changes that were committed separately, under other locks
+	err        error             // set if a queue could not be opened; later, the commit's result
+	waiting    chan error        // receives the result, if not nil
+	move       *move             // the move that it performs, or nil
+	records    internalRecords   // history entries and delayed messages
+	batch      *batchRecords     // set if it is the commit of a Batch
+	ackSlots   []ackSlot         // of the pass-through deliveries that it stores
 
-	publisher *session // whose packet identifier of a QoS 2 PUBLISH it notes, nil if none
+	publisher *session // the session whose QoS 2 packet identifier (id) it stores, or nil
 	id        uint16
-	rollback  *rollback // what it undoes of an earlier copy
+	rollback  *rollback // the rollback of an earlier attempt that it includes, or nil
 }
 
-// durableDelivery is a delivery whose reference is on its way to the store.
+// durableDelivery identifies a delivery in a session's backlog.
 type durableDelivery struct {
 	session *session
 	seq     uint64
 }
 
-// begin returns what gathers changes, with a transaction.
+// begin returns the router's txBuilder, starting a transaction if none is open.
 func (r *router) begin() *txBuilder {
 	if r.txn == nil {
 		r.txn = new(txBuilder)
@@ -65,10 +67,10 @@ func (r *router) begin() *txBuilder {
 	return r.txn
 }
 
-// hasChanges reports whether something is to be committed.
+// hasChanges reports whether a transaction is open.
 func (r *router) hasChanges() bool { return r.txn != nil && r.txn.tx != nil }
 
-// enqueue adds the publication itself to the references gathered.
+// enqueue adds the message body and the collected references to the transaction.
 func (st *txBuilder) enqueue(s *Server, m *Message) {
 	body := s.storedBody(m)
 	st.tx.Enqueue(&body, st.refs)
@@ -76,7 +78,7 @@ func (st *txBuilder) enqueue(s *Server, m *Message) {
 	st.refs = st.refs[:0]
 }
 
-// storedBody is what the store keeps of a message; its slices are the message's.
+// storedBody returns the stored form of a message. It shares the message's slices.
 func (s *Server) storedBody(m *Message) StoredBody {
 	body := StoredBody{
 		Topic: m.Topic, Payload: m.Payload, Properties: m.properties, Origin: m.Origin, QoS: m.QoS, Retain: m.Retain,
@@ -90,8 +92,8 @@ func (s *Server) storedBody(m *Message) StoredBody {
 	return body
 }
 
-// commit hands the changes gathered to the store. When they are done, or have
-// failed, the next answers in acks, which may be nil, are sent.
+// commit submits the open transaction. When it finishes, the next ackCount acknowledgements in acks, which
+// may be nil, are resolved.
 func (r *router) commit(level StoreLevel, acks *ackQueue, ackCount int) {
 	st := r.txn
 	c := &commit{server: r.server, acks: acks, ackCount: ackCount, commitEffects: st.commitEffects}
@@ -102,7 +104,7 @@ func (r *router) commit(level StoreLevel, acks *ackQueue, ackCount int) {
 	tx.Commit(level, c.done)
 }
 
-// commitAwaited is commit for somebody who waits for the result on a channel.
+// commitAwaited submits the open transaction, and returns a channel that receives the result.
 func (r *router) commitAwaited(level StoreLevel) <-chan error {
 	result := make(chan error, 1)
 	st := r.txn
@@ -111,8 +113,8 @@ func (r *router) commitAwaited(level StoreLevel) <-chan error {
 	return result
 }
 
-// changes returns what gathers the changes that one publication makes under
-// other locks; nil if they are not stored. The commit that follows waits for them.
+// changes returns the collector for changes that the publication commits separately, under other locks, or
+// nil if they are not stored. The router's next commit includes their results.
 func (r *router) changes(topic string) *storeChanges {
 	if r.server.options.Store == nil || isSystemTopic(topic) {
 		return nil
@@ -124,20 +126,20 @@ func (r *router) changes(topic string) *storeChanges {
 	return st.changes
 }
 
-// commitRemaining commits what is left over when nobody waits for it: without it, the
-// sessions would wait for the places they gave.
+// commitRemaining lazily commits an open transaction that nothing waits for. Otherwise the sessions would
+// wait forever for the sequence numbers they assigned.
 func (r *router) commitRemaining() {
 	if !r.hasChanges() {
 		return
 	}
-	if len(r.txn.refs) > 0 { // a panic came in between
+	if len(r.txn.refs) > 0 { // a panic interrupted the routing
 		clear(r.txn.refs)
 		r.txn.refs = r.txn.refs[:0]
 	}
 	r.commit(StoreLazy, nil, 0)
 }
 
-// commitMove commits what move made.
+// commitMove commits the changes of a move.
 func (r *router) commitMove(m *move) {
 	if !r.hasChanges() {
 		return
@@ -150,34 +152,33 @@ func (r *router) commitMove(m *move) {
 	r.commit(level, nil, 0)
 }
 
-// commit is a transaction on its way to the store, and what follows when it is
-// there.
+// commit is a submitted transaction, with the work to do when it finishes.
 type commit struct {
 	server *Server
 	commitEffects
 	acks        *ackQueue
-	ackCount    int  // how many in acks wait for it
-	resolveOnly bool // it is no commit: rides that acks waits for are over
+	ackCount    int  // number of entries in acks that wait for it
+	resolveOnly bool // not a real commit: ack groups that acks waits for have completed
 
-	session *session // whose PUBRELs follow on client, nil if none
+	session *session // the session whose PUBRELs are then sent on client, or nil
 	client  *Client
 	pubrels []uint16
 
-	uncertain  []durableDelivery // those of deliveries whose outcome is unknown
-	rolledBack []*rollback       // what it has undone, if it is for that alone
+	uncertain  []durableDelivery // the deliveries whose outcome is unknown
+	rolledBack []*rollback       // the rollbacks that it performs, if it is a rollback commit
 }
 
-// isAwaited reports whether somebody waits for its result.
+// isAwaited reports whether an acknowledgement or a caller waits for the result.
 func (c *commit) isAwaited() bool { return c.ackCount > 0 || c.waiting != nil }
 
-// done is called by the store.
+// done is the store's completion callback.
 func (c *commit) done(err error) {
 	c.err = worstError(c.err, err)
 	if c.changes != nil {
 		c.err = worstError(c.err, c.changes.err)
 	}
 	if c.err != nil && (err == nil || c.rollback != nil) && !unknownOutcome(c.err) {
-		c.err = fmt.Errorf("some of it may be stored: %s", c.err.Error()) // which does not match ErrStoreDown any more
+		c.err = fmt.Errorf("some of it may be stored: %s", c.err.Error()) // no longer matches ErrStoreDown or ErrStoreFull, so the outcome counts as unknown
 	}
 	c.server.recordStoreResult(err)
 	c.records.committed(err)
@@ -187,10 +188,10 @@ func (c *commit) done(err error) {
 	c.server.completer.add(c)
 }
 
-// completer finishes commits on a goroutine of its own, so that the store can
-// go on with the next ones meanwhile. It keeps their order.
+// completer finishes commits in order on its own goroutine, so that the store can continue with the next
+// ones.
 type completer struct {
-	wake chan struct{} // holds one
+	wake chan struct{} // capacity 1
 
 	mu   sync.Mutex
 	list []*commit
@@ -214,7 +215,7 @@ func (p *completer) take(spare []*commit) []*commit {
 	return list
 }
 
-// run is started by Serve, where there is a store, and ends with the server.
+// run is the completer's goroutine. Serve starts it if there is a store, and it exits when the server stops.
 func (p *completer) run(s *Server) {
 	var spare []*commit
 	for {
@@ -230,8 +231,8 @@ func (p *completer) run(s *Server) {
 	}
 }
 
-// complete does what waited for commits. Sessions that may go on are pumped
-// and clients flushed once for all of them.
+// complete runs the effects of finished commits. Each affected session is pumped, and each client flushed,
+// once for the whole list.
 func (s *Server) complete(list []*commit) {
 	pump := make(map[*session]struct{})
 	flush := make(map[*Client]struct{})
@@ -271,21 +272,21 @@ func (s *Server) complete(list []*commit) {
 	s.flushAll(slices.Collect(maps.Keys(flush)))
 }
 
-// storeChanges are changes committed one by one, in the order in which they
-// happen under their owners' locks. Somebody waits for all of them at the end.
+// storeChanges collects the results of changes that are committed separately, each under its owner's lock, so
+// that a caller can wait for all of them.
 type storeChanges struct {
 	err    error
-	stored bool // some of them were stored
+	stored bool // at least one succeeded
 }
 
-// done is called by the store for each of them, in order.
+// done is the store's completion callback for each change, in order.
 func (p *storeChanges) done(err error) {
 	p.err = worstError(p.err, err)
 	p.stored = p.stored || err == nil
 }
 
-// worstError returns the error that weighs more against an acknowledgement, nil if
-// there is none.
+// worstError returns the more severe of two errors, either of which may be nil. An unknown outcome is the
+// most severe.
 func worstError(a, b error) error {
 	if a == nil || unknownOutcome(b) && !unknownOutcome(a) {
 		return b
@@ -293,8 +294,8 @@ func worstError(a, b error) error {
 	return a
 }
 
-// commitChange commits one change; changes may be nil if nobody waits. missed, if
-// not nil, notes what to store again when this failed.
+// commitChange lazily commits one change. changes may be nil if nobody waits for it. onFailure, if not nil,
+// is called if the commit fails, to schedule a repair.
 func (s *Server) commitChange(tx StoreTx, changes *storeChanges, onFailure func()) {
 	tx.Commit(StoreLazy, func(err error) {
 		if err != nil && onFailure != nil {
@@ -307,8 +308,8 @@ func (s *Server) commitChange(tx StoreTx, changes *storeChanges, onFailure func(
 	})
 }
 
-// await waits until all changes are done, as durably as d asks, and returns
-// what went wrong.
+// await waits until all earlier commits have reached durability d, and returns the worst error among changes
+// and its own commit.
 func (s *Server) await(changes *storeChanges, d Durability) error {
 	if d == DurabilityNone {
 		return nil
@@ -320,7 +321,7 @@ func (s *Server) await(changes *storeChanges, d Durability) error {
 	return <-result
 }
 
-// commitLazily commits changes whose loss costs nothing but work.
+// commitLazily commits changes whose loss would only cause extra work.
 func (s *Server) commitLazily(tx StoreTx) { tx.Commit(StoreLazy, s.recordStoreResult) }
 
 func (s *Server) recordStoreResult(err error) {

@@ -6,19 +6,16 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Durability says how safely data must be stored before the acknowledgement
-// that promises to keep it is sent. That covers messages for sessions that
-// outlive their connection, retained messages, sessions and their
-// subscriptions. It has no effect without Options.Store.
+// Durability specifies how safely data must be stored before it is acknowledged. It covers durable sessions
+// with their subscriptions and messages, and retained messages. It has no effect without Options.Store.
 type Durability byte
 
 const (
-	// DurabilityFsync: it is on the disk and survives a crash of the machine.
+	// DurabilityFsync: the data is on disk and survives a power failure or kernel crash.
 	DurabilityFsync Durability = iota
-	// DurabilityOS: it is handed to the operating system and survives a crash
-	// of the server.
+	// DurabilityOS: the data has been passed to the operating system and survives a crash of the server.
 	DurabilityOS
-	// DurabilityNone: it is stored soon; the acknowledgement waits for nothing.
+	// DurabilityNone: the data is stored soon, and the acknowledgement does not wait for it.
 	DurabilityNone
 )
 
@@ -60,9 +57,8 @@ func (o *Options) validateDurability() error {
 	return nil
 }
 
-// DurabilityOf returns, in a word, what an acknowledgement to a listener's
-// clients waits for when it promises to keep something: "fsync", "os" or "none",
-// and "memory" without a store. TopicDurability rules take precedence.
+// DurabilityOf returns the effective durability for the clients of a listener: "fsync", "os" or "none", or
+// "memory" without a store. TopicDurability rules take precedence for messages.
 func (s *Server) DurabilityOf(listener string) string {
 	if s.options.Store == nil {
 		return "memory"
@@ -77,8 +73,7 @@ func (s *Server) listenerDurability(listener string) Durability {
 	return s.options.Durability
 }
 
-// durability is what applies to a client's session: that of its listener, or
-// the server's.
+// durability returns the durability of a client's session: its listener's, or the server's.
 func (c *Client) durability() Durability {
 	if c.isLink() {
 		return c.server.members.durability
@@ -86,7 +81,7 @@ func (c *Client) durability() Durability {
 	return c.server.listenerDurability(c.listener)
 }
 
-// strictestDurability is that of the listener which promises most.
+// strictestDurability returns the strongest durability of any listener.
 func (o *Options) strictestDurability() Durability {
 	strictest := o.Durability
 	for _, d := range o.ListenerDurability {
@@ -95,8 +90,8 @@ func (o *Options) strictestDurability() Durability {
 	return strictest
 }
 
-// effectiveDurability is d, or DurabilityOS if the store itself promises no more: it may be
-// in a server that does not sync what it is given.
+// effectiveDurability returns d, lowered to DurabilityOS if the store cannot guarantee more, such as a
+// database server that does not sync its writes.
 func (s *Server) effectiveDurability(d Durability) Durability {
 	store, says := s.options.Store.(interface{ Synced() bool })
 	if d == DurabilityFsync && says && !store.Synced() {
@@ -105,8 +100,8 @@ func (s *Server) effectiveDurability(d Durability) Durability {
 	return d
 }
 
-// durabilityOf is what applies to a message from a client: the first rule that
-// matches the topic, or the client's.
+// durabilityOf returns the durability for a message from a client: that of the first rule that matches the
+// topic, or else the client's.
 func (s *Server) durabilityOf(c *Client, topic string) Durability {
 	for i := range s.options.TopicDurability {
 		if rule := &s.options.TopicDurability[i]; topics.Match(rule.Filter, topic) {

@@ -5,25 +5,25 @@ import (
 	"fmt"
 )
 
-// FormatTx is a transaction of a Store whose format has versions, as those of hooks/storage have.
+// FormatTx is a transaction of a Store with a versioned format, such as those of hooks/storage.
 type FormatTx interface {
 	StoreTx
-	// RaiseFormat has the commit mark the store with the newest format, so that releases which
-	// would lose or misread its records refuse to open it. It costs nothing once that is done.
+	// RaiseFormat makes the commit mark the store with the newest format version, so that releases that would
+	// lose or misread its records refuse to open it. It costs nothing once the store is marked.
 	RaiseFormat()
 }
 
-// raiseFormat is called with every transaction that writes what only the newest format has.
+// raiseFormat must be called for every transaction that writes data which only the newest format supports.
 func raiseFormat(tx StoreTx) {
 	if versioned, ok := tx.(FormatTx); ok {
 		versioned.RaiseFormat()
 	}
 }
 
-// RaiseStoreFormat marks the Store with its newest format, so that older releases refuse to open it, and
-// returns when that is on the disk. It is for a program that is about to store what they must not
-// serve without. It waits until the server serves: an upgrade that fails earlier leaves a store with
-// which the old release can go on. Without a Store that has versions it does nothing.
+// RaiseStoreFormat marks the Store with its newest format version, so that older releases refuse to open it,
+// and returns when that is on disk. Call it before storing data that older releases must not ignore. It waits
+// until the server is serving, so that an upgrade that fails earlier leaves a store that the old release can
+// still use. It does nothing without a versioned Store.
 func (s *Server) RaiseStoreFormat(ctx context.Context) error {
 	if s.options.Store == nil {
 		return nil
@@ -41,7 +41,7 @@ func (s *Server) RaiseStoreFormat(ctx context.Context) error {
 
 // commitSynced commits tx and waits until it is on the disk, or ctx ends.
 func commitSynced(ctx context.Context, tx StoreTx) error {
-	result := make(chan error, 1) // the store does not wait for a caller who has given up
+	result := make(chan error, 1) // buffered, so that the store never blocks on a caller that has given up
 	tx.Commit(StoreSynced, func(err error) { result <- err })
 	select {
 	case err := <-result:

@@ -9,10 +9,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// What the server as a whole has in its store.
+// This file loads and closes the store, and has the store operations that concern the server as a whole.
 
-// storeRefusal is the answer to what could not be stored: 0x97 if there is no
-// space, else 0x80.
+// storeRefusal returns the protocol error for a failed commit: 0x97 if the store is full, otherwise 0x80.
 func storeRefusal(err error) error {
 	if errors.Is(err, ErrStoreFull) {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server's storage is full")
@@ -20,8 +19,8 @@ func storeRefusal(err error) error {
 	return protocolErrorf(packets.ErrUnspecified, "the server could not store it")
 }
 
-// storeUnavailable refuses a durable session. What is wrong with the store, and
-// where it is, goes only to the log.
+// storeUnavailable returns the protocol error that rejects a durable session. Details of the store failure go
+// only to the log.
 func storeUnavailable(err error) error {
 	if errors.Is(err, ErrStoreFull) {
 		return protocolErrorf(packets.ErrServerUnavailable, "the server has no space for sessions now")
@@ -29,13 +28,12 @@ func storeUnavailable(err error) error {
 	return protocolErrorf(packets.ErrServerUnavailable, "the server cannot store sessions now")
 }
 
-// storeSession returns when the store has the CONNECT's changes to sessions. With an
-// error the client must be refused; it has no session then. A session that the store
-// has already needs no space to be resumed: what changed in its record is written
-// later. changes has what ended already.
+// storeSession stores a CONNECT's changes to sessions and waits for the commit. On error the client has no
+// session and must be rejected. A stored session can be resumed even if the store is full; its record is then
+// updated later. changes already includes the sessions that the CONNECT ended.
 func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) error {
 	waits := a.session.backlog != nil || a.ended != nil && a.ended.backlog != nil
-	if !a.present && s.retryErase(c.clientID, changes) { // else an earlier one may come back
+	if !a.present && s.retryErase(c.clientID, changes) { // otherwise an earlier session could reappear after a restart
 		waits = true
 	}
 	if !waits {
@@ -56,7 +54,7 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 		a.session.setExpiry(c, a.expiry)
 	}
 	if a.will != nil {
-		a.will.client.will.Store(a.will.will) // takeOver has withdrawn it
+		a.will.client.will.Store(a.will.will) // takeOver has canceled it
 	}
 	if held, end := a.session.detach(c, a.will); held && (end || !a.present) {
 		s.registry.remove(a.session)
@@ -70,7 +68,7 @@ func (s *Server) closeStore() {
 	if s.options.Store == nil {
 		return
 	}
-	if s.storeLoaded.Load() { // else the store knows better
+	if s.storeLoaded.Load() { // otherwise keep the stored totals
 		s.completeRemaining()
 		s.storeTotals()
 	}
@@ -79,17 +77,16 @@ func (s *Server) closeStore() {
 	}
 }
 
-// completeRemaining removes from the store what was acknowledged before its commit was over:
-// the next run would send it again. Nothing else runs any more.
+// completeRemaining deletes deliveries that were acknowledged before their commit finished, which would
+// otherwise be resent after the restart. All other goroutines have exited.
 func (s *Server) completeRemaining() {
 	if s.await(new(storeChanges), DurabilityOS) == nil {
 		s.complete(s.completer.take(nil))
 	}
 }
 
-// lastSeen is the time stored for a running server, or for the end of its connections. All
-// connections that the server ends itself share one timestamp, by which the next run recognizes
-// them.
+// lastSeen returns the time to store as the server's last sign of life, or as a session's disconnect time.
+// All connections closed by a shutdown share one timestamp, by which they are recognized after the restart.
 func (s *Server) lastSeen() time.Time {
 	select {
 	case <-s.stopping:
@@ -99,7 +96,7 @@ func (s *Server) lastSeen() time.Time {
 	}
 }
 
-// storeTotals tells the store that the server is alive, and its totals.
+// storeTotals stores the statistics and the time at which the server was last alive.
 func (s *Server) storeTotals() {
 	tx := s.options.Store.Begin()
 	var totals Stats
@@ -108,17 +105,16 @@ func (s *Server) storeTotals() {
 	s.commitLazily(tx)
 }
 
-// deferredLoad is what an earlier run left to be done, which waits for Serve since it concerns
-// hooks.
+// deferredLoad is cleanup work found by loadStore. It waits for Serve, because it calls hooks.
 type deferredLoad struct {
-	expired []*session // their time ran out while the server was down
-	ended   []*session // others are to get some of their messages
+	expired []*session // sessions that expired while the server was down
+	ended   []*session // ended sessions that still have shared messages to reassign
 }
 
-// loadStore loads what the store has from an earlier run, once: for Serve, or for the
-// first publish or subscribe before it. Queues are opened when they are needed.
+// loadStore loads the stored state once, for Serve or for the first publish or subscribe before it. Queues
+// are opened on demand.
 func (s *Server) loadStore() error {
-	if s.options.Store == nil || s.storeLoaded.Load() { // a logger that publishes over MQTT gets here with the log's last line
+	if s.options.Store == nil || s.storeLoaded.Load() { // checked before locking: a logger that publishes over MQTT reenters here
 		return nil
 	}
 	s.loading.Lock()
@@ -173,7 +169,7 @@ func (s *Server) loadStore() error {
 	return nil
 }
 
-// finishLoad does what loadStore left to Serve.
+// finishLoad does the work that loadStore deferred to Serve.
 func (s *Server) finishLoad() {
 	s.startRestartDelay()
 	left := s.deferredLoad
@@ -182,7 +178,7 @@ func (s *Server) finishLoad() {
 		s.sessionExpired(sess)
 	}
 	for _, sess := range left.ended {
-		s.spawn(func() { sess.end(nil) }) // it may have much to leave
+		s.spawn(func() { sess.end(nil) }) // it may have many messages to reassign
 	}
 }
 
@@ -229,7 +225,7 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 	return sessions
 }
 
-// unloadSessions undoes loadSessions: Serve may be tried again.
+// unloadSessions undoes loadSessions, so that Serve can be retried.
 func (s *Server) unloadSessions(sessions map[uint64]*session) {
 	for _, sess := range sessions {
 		s.registry.remove(sess)
@@ -238,16 +234,15 @@ func (s *Server) unloadSessions(sessions map[uint64]*session) {
 	}
 }
 
-// loadSession makes an offline session of one in the store. One that had a connection when
-// the server crashed is taken to have lost it when the server was last known to be alive,
-// and may have been sent all of its queue. One that a stopping server ended has the time of
-// the stop.
+// loadSession creates an offline session from its record. A session that was connected when the server
+// crashed is assumed to have disconnected when the server was last known to be alive (lived), and its whole
+// queue may have been sent. One that a shutdown disconnected has the time of that shutdown.
 func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 	since, sent := from.DisconnectedAt, from.SentBefore
 	if since.IsZero() {
 		since, sent = lived, ^uint64(0)
 	}
-	if strings.HasPrefix(from.ClientID, MemberPrefix) { // a link does not wait for the store to learn of it
+	if strings.HasPrefix(from.ClientID, MemberPrefix) { // a link starts sending without waiting for its session record to be stored
 		sent = ^uint64(0)
 	}
 	b := newBacklog(from.Session)
@@ -260,11 +255,10 @@ func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 	}, b, since.Equal(lived))
 }
 
-// maximumStorePending is how many bytes may be on their way to the store before
-// readers wait.
+// maximumStorePending is the number of uncommitted bytes at which readers are paused.
 const maximumStorePending = 64 << 20
 
-// awaitPending makes a reader wait while too much is on its way to the store.
+// awaitPending blocks a reader while the store has too many uncommitted bytes.
 func (s *Server) awaitPending() {
 	if s.options.Store == nil || s.options.Store.Pending() <= maximumStorePending {
 		return

@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// storeRepair is what must be written again after the store has failed, so that it has
-// the state that the server has in memory.
+// storeRepair tracks what must be rewritten after a store failure, so that the store matches the server's
+// memory again.
 type storeRepair struct {
-	dirty       atomic.Bool   // something is to be written again
+	dirty       atomic.Bool   // something must be rewritten
 	down        atomic.Bool   // the store has failed
-	rollingBack atomic.Bool   // there are undos
-	wake        chan struct{} // holds one: the store has recovered
+	rollingBack atomic.Bool   // rollbacks is not empty
+	wake        chan struct{} // capacity 1; signals that the store has recovered
 
 	mu        sync.Mutex
-	topics    map[string]struct{}    // of retained messages
-	ended     map[string][]*session  // by ClientID, those whose end the store may not know of
-	unread    []*session             // that have ended, and whose queue is still to be read for others
-	moves     []*move                // to be made again
-	rollbacks map[*rollback]struct{} // what the store may have and must not
-	// willRecords are those that the store may have though their Will Messages are settled.
+	topics    map[string]struct{}    // topics whose retained message must be rewritten
+	ended     map[string][]*session  // by ClientID, ended sessions that may still be stored
+	unread    []*session             // ended sessions whose queue must still be read, to reassign shared messages
+	moves     []*move                // failed moves to retry
+	rollbacks map[*rollback]struct{} // pending rollbacks
+	// willRecords lists the records of published or canceled Will Messages that may still be stored.
 	willRecords []uint64
 }
 
@@ -36,8 +36,8 @@ func (r *storeRepair) addTopic(topic string) {
 	r.topics[topic] = struct{}{}
 }
 
-// addEnded notes a session that ended, and that the store may still have.
-// It returns the number of the attempt to tell it.
+// addEnded records an ended session that may still be stored, and returns the number of this attempt to
+// delete it.
 func (r *storeRepair) addEnded(sess *session) (attempt int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,8 +51,7 @@ func (r *storeRepair) addEnded(sess *session) (attempt int) {
 	return sess.backlog.eraseAttempts
 }
 
-// markErased notes that the store knows that it has ended, unless a later attempt is
-// on its way.
+// markErased records that the store knows the session has ended, unless a later attempt is in progress.
 func (r *storeRepair) markErased(sess *session, attempt int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,15 +64,14 @@ func (r *storeRepair) markErased(sess *session, attempt int) {
 	}
 }
 
-// endedOf returns the sessions of a ClientID that the store may still have though
-// they ended.
+// endedOf returns the ended sessions of a ClientID that may still be stored.
 func (r *storeRepair) endedOf(clientID string) []*session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.ended[clientID])
 }
 
-// addUnread notes an ended session whose queue is to be read when that is possible.
+// addUnread records an ended session whose queue must be read once the store has recovered.
 func (r *storeRepair) addUnread(sess *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,15 +86,14 @@ func (r *storeRepair) takeUnread() (sessions []*session) {
 	return sessions
 }
 
-// allEnded returns the ClientIDs of all such sessions.
+// allEnded returns the ClientIDs of all ended sessions that may still be stored.
 func (r *storeRepair) allEnded() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Collect(maps.Keys(r.ended))
 }
 
-// addMove notes a message that must be moved again; false means that there is no
-// room for more.
+// addMove records a move to retry. It returns false if there are too many.
 func (r *storeRepair) addMove(again *move) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,11 +120,10 @@ func (r *storeRepair) takeTopics() (topics []string) {
 	return topics
 }
 
-// markStoreDirty notes that something was not stored that should be.
+// markStoreDirty records that a commit failed, so that repairStore runs.
 func (s *Server) markStoreDirty() { s.repair.dirty.Store(true) }
 
-// storeChanged is called by the store when it fails, when it cannot be opened for
-// another reason, and when it has recovered.
+// storeChanged is called by the store when it fails, when its error changes, and when it recovers.
 func (s *Server) storeChanged(err error) {
 	s.repair.down.Store(err != nil)
 	if errors.Is(err, ErrStoreLost) {
@@ -153,9 +149,8 @@ const (
 	maximumRepairPause = time.Minute
 )
 
-// maintainStore is started by Serve, where there is a store: it writes the totals
-// and the time now and then, and repairs the store, at once when one that had failed
-// has recovered. It ends with the server.
+// maintainStore periodically writes the totals, and repairs the store as soon as it has recovered from a
+// failure. Serve starts it if there is a store, and it exits when the server stops.
 func (s *Server) maintainStore() {
 	var repaired instant
 	pause := repairPause
@@ -177,8 +172,7 @@ func (s *Server) maintainStore() {
 	}
 }
 
-// awaitMaintenance waits until there is something to do; false means that the server
-// has stopped.
+// awaitMaintenance waits for the next interval or for a recovery. It returns false if the server has stopped.
 func (s *Server) awaitMaintenance() bool {
 	timer := time.NewTimer(maintainInterval)
 	defer timer.Stop()
@@ -191,7 +185,7 @@ func (s *Server) awaitMaintenance() bool {
 	return true
 }
 
-// repairStore writes everything that may be wrong in the store.
+// repairStore rewrites everything that may be out of date in the store.
 func (s *Server) repairStore() {
 	start, n := time.Now(), 0
 	s.repair.dirty.Store(false)
@@ -223,8 +217,8 @@ func (s *Server) repairStore() {
 		"sessions", n, "retained", len(topics), "took", time.Since(start).Round(time.Millisecond))
 }
 
-// retryErase removes sessions of a ClientID that the store may still have though
-// they ended, and reports whether there were any.
+// retryErase deletes the ended sessions of a ClientID that may still be stored, and reports whether there
+// were any.
 func (s *Server) retryErase(clientID string, changes *storeChanges) bool {
 	ended := s.repair.endedOf(clientID)
 	for _, sess := range ended {
@@ -233,7 +227,7 @@ func (s *Server) retryErase(clientID string, changes *storeChanges) bool {
 	return len(ended) > 0
 }
 
-// rewrite writes what the store must have of a topic.
+// rewrite stores or deletes a topic's retained message to match memory.
 func (r *retained) rewrite(topic string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -244,9 +238,8 @@ func (r *retained) rewrite(topic string) {
 	}
 }
 
-// rewrite writes what the store must have of the session, except messages:
-// either it has those, or they were never acknowledged. PUBRELs that wait for
-// their PUBREC to be stored wait for this.
+// rewrite stores the session's state again, except for message bodies: those are either stored or were never
+// acknowledged. PUBRELs that wait for their PUBREC to be stored are sent after this commit.
 func (s *session) rewrite() {
 	s.mu.Lock()
 	defer s.unlock()
@@ -269,8 +262,8 @@ func (s *session) rewrite() {
 	}
 }
 
-// rewriteQueue removes from the store what the session's queue no longer has,
-// and records which in-flight messages got their PUBREC. s.mu is held.
+// rewriteQueue deletes the stored deliveries that the session no longer has, and records which in-flight
+// messages got their PUBREC. s.mu is held.
 func (s *session) rewriteQueue(tx StoreTx) {
 	b := s.backlog
 	has := make(map[uint64]struct{}, int(s.window.used)+b.loaded.len)
@@ -296,7 +289,7 @@ func (s *session) rewriteQueue(tx StoreTx) {
 	for seq := range b.moving {
 		has[seq] = struct{}{}
 	}
-	for seq := range b.uncertain { // undo removes it
+	for seq := range b.uncertain { // the rollback deletes it
 		has[seq] = struct{}{}
 	}
 	for seq := range b.removed {
@@ -308,7 +301,7 @@ func (s *session) rewriteQueue(tx StoreTx) {
 		oldest = min(oldest, seq)
 	}
 	tx.DequeueBefore(b.sessionID, oldest)
-	for seq := oldest; seq < end; seq++ { // no more than there are packet identifiers
+	for seq := oldest; seq < end; seq++ { // bounded by the number of packet identifiers
 		if _, is := has[seq]; !is {
 			tx.Dequeue(b.sessionID, seq)
 		}

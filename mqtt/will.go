@@ -8,20 +8,20 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A Will Message is published by whoever comes first, while the client's handling lock is
-// held: the connection's reader at its end, before it detaches from the session; the
-// connection that replaces it, before its CONNACK; or the end of the Will Delay Interval,
-// while the session still has the Will. Client.will is nil from then on. So whoever finds
-// the client in a session and locks it knows that a Will that is due has been published.
+// A Will Message is published under the client's handling lock, by whichever comes first: the connection's
+// reader when it stops, before it detaches from the session; the connection that takes over, before its
+// CONNACK; or the timer of the Will Delay Interval, while the session still holds the Will. Client.will is
+// nil from then on. So any goroutine that finds the client in a session and takes that lock knows that a due
+// Will has been published.
 
-// delayedWill is a Will Message on its way: its publisher's connection is gone.
+// delayedWill is a Will Message that waits for its delay after the connection has ended.
 type delayedWill struct {
-	client *Client // whose will it is
+	client *Client // the client that set it
 	will   *packets.Will
 	due    instant
 }
 
-// offlineWill is that of a connection which this run has not had.
+// offlineWill returns the delayedWill of a connection from before the restart.
 func (s *session) offlineWill(will *packets.Will, listener string, remote Remote, due instant) *delayedWill {
 	c := s.offlineClient()
 	c.listener = listener
@@ -30,7 +30,7 @@ func (s *session) offlineWill(will *packets.Will, listener string, remote Remote
 	return &delayedWill{client: c, will: will, due: max(1, due)}
 }
 
-// leave takes c, whose connection is over, from its session. The results are detach's.
+// leave detaches c, whose connection has ended, from its session. The results are those of detach.
 func (c *Client) leave(sess *session) (held, ends bool) {
 	c.handling.Lock()
 	defer c.handling.Unlock()
@@ -41,15 +41,14 @@ func (c *Client) leave(sess *session) (held, ends bool) {
 		return sess.detach(c, nil)
 	}
 	held, ends = sess.detach(c, c.resolveWill(ends))
-	if !held && sess.hasEnded() { // perhaps only just now
+	if !held && sess.hasEnded() { // it may have ended just now
 		c.resolveWill(true)
 	}
 	return held, ends
 }
 
-// awaitHandled waits until c, which was stopped or is gone, has handled its last packet, and
-// until its Will Message is published if that is due. A delayed one is withdrawn and
-// returned. A hook of c must not call it.
+// awaitHandled waits until c, which is stopped or gone, has handled its last packet, and publishes its Will
+// Message if that is due. A delayed Will is canceled and returned. A hook of c must not call it.
 func (c *Client) awaitHandled(due bool) *delayedWill {
 	c.handling.Lock()
 	defer c.handling.Unlock()
@@ -58,12 +57,12 @@ func (c *Client) awaitHandled(due bool) *delayedWill {
 	return delayed
 }
 
-// resolveWill publishes the Will Message of a connection that ended without a DISCONNECT
-// that removes it [MQTT-3.1.2-8] [MQTT-3.1.2-10]. One with a Will Delay Interval is
-// returned, unless it is due already. c.handling is held.
+// resolveWill publishes the Will Message of a connection that ended without a normal DISCONNECT
+// [MQTT-3.1.2-8] [MQTT-3.1.2-10]. A Will with a delay is returned instead, unless due is set. c.handling is
+// held.
 func (c *Client) resolveWill(due bool) *delayedWill {
 	will := c.will.Load()
-	if will == nil || c.session.Load() == nil { // the CONNECT was refused
+	if will == nil || c.session.Load() == nil { // the CONNECT was rejected
 		return nil
 	}
 	if delay := c.server.willDelay(will, c.mayReturn()); delay > 0 && !due {
@@ -74,21 +73,21 @@ func (c *Client) resolveWill(due bool) *delayedWill {
 	return nil
 }
 
-// ErrInterrupted is only for programs that run a cluster. The Read of a connection that is
-// relayed by another machine returns it when the relay, not the client, has ended. Its Will
-// Message waits for at least Options.WillRestartDelay.
+// ErrInterrupted is only for programs that run a cluster. Read on a connection that another node proxies
+// returns it when the proxy, not the client, has failed. The client's Will Message is then delayed by at
+// least Options.WillRestartDelay.
 var ErrInterrupted = hangup.ErrInterrupted
 
-// mayReturn reports whether the connection has ended through no doing of the client, who
-// is about to connect again. A server without a store cannot wait for that when it stops.
+// mayReturn reports whether the server side ended the connection, so that the client is expected to
+// reconnect. A server without a store cannot wait for that when it shuts down.
 func (c *Client) mayReturn() bool {
 	reason := c.endingReason()
 	return errors.Is(reason, ErrInterrupted) || errors.Is(reason, errMerging) || c.Value(suspendedKey{}) != nil ||
 		c.server.options.Store != nil && (errors.Is(reason, packets.ErrServerShuttingDown) || errors.Is(reason, ErrServerClosed))
 }
 
-// willDelay is how long a Will Message waits for its client to return: as long as the client says,
-// and at least the restart delay if a restart cut its connection.
+// willDelay returns how long a Will Message waits for its client to reconnect: the Will Delay Interval, and
+// at least WillRestartDelay if mayReturn is set.
 func (s *Server) willDelay(will *packets.Will, mayReturn bool) time.Duration {
 	delay := time.Duration(will.Properties.WillDelayInterval) * time.Second
 	if mayReturn {
@@ -97,8 +96,8 @@ func (s *Server) willDelay(will *packets.Will, mayReturn bool) time.Duration {
 	return delay
 }
 
-// storableWill is a client's Will as the store keeps it. After a restart there is no
-// connection, so rules about the connection are also checked when the Will arrives.
+// storableWill returns the Will to store, or nil if the ACL denied it at CONNECT. It is checked that early
+// because rules about the connection cannot be evaluated after a restart.
 func (c *Client) storableWill(will *packets.Will) *packets.Will {
 	if c.willDenied {
 		return nil
@@ -106,9 +105,8 @@ func (c *Client) storableWill(will *packets.Will) *packets.Will {
 	return will
 }
 
-// publishWill publishes a Will Message as if its client had sent it: access
-// rules and hooks apply. A hook that panics stops the Will and nothing else,
-// since it may run on another client's goroutine.
+// publishWill publishes a Will Message as if its client had sent it, so ACLs and hooks apply. A hook that
+// panics cancels only the Will, since it may run on another client's goroutine.
 func (s *Server) publishWill(c *Client, will *packets.Will) {
 	s.guard(func() { s.runWill(c, will) })
 }

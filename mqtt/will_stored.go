@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// Will Messages of connections whose sessions are not durable. The store has them while
-// the connection lasts, else a crash of the server would leave a retained "online" of
-// clients that never come back. No CONNECT waits for that. After a restart they are
-// published when their clients have not returned in time, as MQTT 5.0, 3.1.2.5 allows.
+// This file persists the Will Messages of connections without a durable session. Otherwise a server crash
+// would leave a retained "online" status for clients that never reconnect. The CONNECT does not wait for that
+// commit. After a restart, the Wills of clients that do not reconnect in time are published, as MQTT 5.0,
+// 3.1.2.5 allows.
 
-// willRecord is the record of a Will Message in the store, kept as a value of its client:
+// willRecord identifies a Will Message's record in the store. It is kept among the client's values, since
 // most clients have none.
 type willRecord struct {
 	mu     sync.Mutex
-	number uint64 // 0 when it is removed
+	number uint64 // 0 once it has been deleted
 }
 
 type willRecordKey struct{}
@@ -26,7 +26,7 @@ func (c *Client) willRecord() *willRecord {
 	return r
 }
 
-// storeWill has the store keep the Will Message of a connection that was accepted.
+// storeWill stores the Will Message of an accepted connection without a durable session.
 func (s *Server) storeWill(c *Client) {
 	if s.options.Store == nil || c.sessionExpiry > 0 || c.storableWill(c.will.Load()) == nil {
 		return
@@ -39,8 +39,8 @@ func (s *Server) addWillRecord(c *Client) {
 	s.writeWill(c)
 }
 
-// writeWill writes the record of c, if it has one. It looks like that of a session that
-// ends with its connection.
+// writeWill writes the Will record of c, if it has one. It is stored as a session with a Session Expiry
+// Interval of 0.
 func (s *Server) writeWill(c *Client) {
 	r, will := c.willRecord(), c.will.Load()
 	if r == nil || will == nil {
@@ -65,8 +65,7 @@ func isWillRecord(from *StoredSession) bool {
 	return from.ClientID != "" && from.SessionExpiryInterval == 0 && from.DisconnectedAt.IsZero() && from.Will != nil
 }
 
-// deleteWill removes the record, if there is one, when the Will Message is published or
-// withdrawn.
+// deleteWill deletes the record, if there is one, once the Will Message has been published or canceled.
 func (s *Server) deleteWill(c *Client) {
 	r := c.willRecord()
 	if r == nil {
@@ -85,27 +84,27 @@ func (s *Server) removeWillRecord(number uint64) {
 	tx.DeleteSession(number)
 	s.members.putConnectTime(tx, number, 0)
 	tx.Commit(StoreLazy, func(err error) {
-		if err != nil { // a Will Message that was withdrawn must not come back
+		if err != nil { // a canceled Will must not reappear after a restart
 			s.repair.addWillRecord(number)
 		}
 	})
 }
 
-// pendingWills are clients whose sessions and connections are over, and whose Will Messages wait for
-// their return: those that were connected when an earlier run ended, or whose relay was interrupted.
+// pendingWills holds the Will Messages that wait for a client without a session to reconnect: clients that
+// were connected when the server last stopped, or whose proxy was interrupted.
 type pendingWills struct {
-	nonEmpty atomic.Bool // there are any
+	nonEmpty atomic.Bool // lets CONNECTs skip the lock when there are none
 	mu       sync.Mutex
 	byID     map[string]pendingWill // by ClientID
-	// watched reports whether publishPendingWills runs, or is about to.
+	// watched reports whether publishPendingWills is running or about to start.
 	watched bool
 	wake    chan struct{} // capacity 1; makes publishPendingWills check again
-	next    instant       // when it will check otherwise
+	next    instant       // when it will next check by itself
 }
 
 type pendingWill struct {
 	client    *Client
-	due       instant // 0 for one from the store, until the server serves
+	due       instant // 0 for a Will loaded from the store, until the server is serving
 	postponed bool    // see expectReturn
 }
 
@@ -117,7 +116,7 @@ func (a *pendingWills) add(c *Client, due instant) {
 	a.nonEmpty.Store(true)
 }
 
-// addPendingWill notes a client from its record.
+// addPendingWill adds a Will Message loaded from the store.
 func (s *Server) addPendingWill(from *StoredSession) {
 	sess := s.newSession(from.ClientID, from.Username)
 	sess.version = from.Version
@@ -131,7 +130,7 @@ func (s *Server) addPendingWill(from *StoredSession) {
 	s.pendingWills.add(c, 0)
 }
 
-// awaitReturn notes a client whose session ends with its connection.
+// awaitReturn delays the Will of a client whose session ends with its connection, by WillRestartDelay.
 func (s *Server) awaitReturn(c *Client) {
 	if c.will.Load() != nil {
 		s.publishWillAt(c, s.clock.after(s.options.WillRestartDelay))
@@ -149,7 +148,7 @@ func (s *Server) publishWillAt(c *Client, due instant) {
 	}
 }
 
-// startRestartDelay starts the time that the clients of an earlier run have to return.
+// startRestartDelay starts the WillRestartDelay for the Wills loaded from the store.
 func (s *Server) startRestartDelay() {
 	a, due := &s.pendingWills, s.clock.after(s.options.WillRestartDelay)
 	a.mu.Lock()
@@ -162,8 +161,7 @@ func (s *Server) startRestartDelay() {
 	s.watchPendingWillsLocked()
 }
 
-// watchPendingWillsLocked makes sure that the Will Messages are published on time.
-// s.pendingWills.mu is held.
+// watchPendingWillsLocked starts publishPendingWills if needed. s.pendingWills.mu is held.
 func (s *Server) watchPendingWillsLocked() {
 	if a := &s.pendingWills; len(a.byID) > 0 && !a.watched {
 		a.wake = make(chan struct{}, 1)
@@ -171,9 +169,8 @@ func (s *Server) watchPendingWillsLocked() {
 	}
 }
 
-// resolvePendingWill withdraws the Will Message that an earlier connection of the client has left
-// in the store, or publishes it if another user had that connection. If it is being published,
-// it waits for that to finish.
+// resolvePendingWill cancels the pending Will of an earlier connection with c's ClientID, or publishes it if
+// that connection belonged to another user. If the Will is being published, it waits for that to finish.
 func (s *Server) resolvePendingWill(c *Client) {
 	if !s.pendingWills.nonEmpty.Load() {
 		return
@@ -190,11 +187,11 @@ func (s *Server) resolvePendingWill(c *Client) {
 	s.deleteWill(earlier)
 }
 
-// willBatch is how many clients the other members are asked about at a time.
+// willBatch is how many clients the peers are asked about at a time.
 const willBatch = 256
 
-// publishPendingWills publishes the Will Messages of clients that do not return in time.
-// Those that are left when the server stops wait for its next start.
+// publishPendingWills publishes the Will Messages of clients that do not reconnect in time. Those still
+// pending when the server stops stay stored for the next start.
 func (s *Server) publishPendingWills() {
 	for s.awaitPendingWill() {
 		if s.members.awaitsReports() {
@@ -221,7 +218,7 @@ func (s *Server) publishPendingWills() {
 	}
 }
 
-// overdue returns the clients that have not returned in time.
+// overdue returns the clients that have not reconnected in time.
 func (a *pendingWills) overdue(now instant) (clients []*Client) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -283,7 +280,7 @@ func (c *Client) publishLastWill() {
 	c.resolveWill(true)
 }
 
-// addWillRecord notes a record that the store may still have.
+// addWillRecord records a Will record whose deletion failed.
 func (m *storeRepair) addWillRecord(number uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -2,13 +2,11 @@ package mqtt
 
 import "sync/atomic"
 
-// subscriberTable are the subscriptions of one shared subscription, in no order. They
-// are changed under a lock, at a cost independent of their number, and read
-// without one.
+// subscriberTable holds the subscribers of one shared subscription, in no particular order. Updates take
+// constant time under a lock, and reads are lock-free.
 //
-// They fill the first slots of a table; one that leaves is replaced by the
-// last. A reader may see one twice while that happens, and may miss one only if
-// changes was incremented meanwhile.
+// Subscribers occupy the first slots, and a removed one is replaced by the last. A concurrent reader may see
+// a subscriber twice, and can miss one only if changes was incremented meanwhile.
 type subscriberTable struct {
 	table   atomic.Pointer[[]atomic.Pointer[subscription]]
 	len     atomic.Int64
@@ -17,7 +15,7 @@ type subscriberTable struct {
 
 const smallestTable = 4
 
-// slots returns the places, some of which may be empty by now.
+// slots returns the occupied slots, some of which may be emptied concurrently.
 func (t *subscriberTable) slots() []atomic.Pointer[subscription] {
 	n := int(t.len.Load())
 	table := t.table.Load()
@@ -39,7 +37,7 @@ func (t *subscriberTable) all() []*subscription {
 	return list
 }
 
-// has reports whether m is a member.
+// has reports whether m is in the table.
 func (t *subscriberTable) has(m *subscription) bool {
 	for {
 		before := t.changes.Load()
@@ -53,7 +51,7 @@ func (t *subscriberTable) has(m *subscription) bool {
 	}
 }
 
-// put adds a member, replacing old if that is a member. The lock is held.
+// put adds m, replacing old if that is not nil. The lock is held.
 func (t *subscriberTable) put(m, old *subscription) {
 	defer t.changes.Add(1)
 	if old != nil {
@@ -72,7 +70,7 @@ func (t *subscriberTable) put(m, old *subscription) {
 	t.len.Store(int64(n + 1))
 }
 
-// remove takes a member out and returns how many are left. The lock is held.
+// remove removes m and returns the number of remaining subscribers. The lock is held.
 func (t *subscriberTable) remove(m *subscription) (left int) {
 	defer t.changes.Add(1)
 	left = int(t.len.Load()) - 1
@@ -90,8 +88,8 @@ func (t *subscriberTable) remove(m *subscription) (left int) {
 	return left
 }
 
-// resize moves the members to a table of another size. Readers of the old table
-// see the members as of this moment. The lock is held.
+// resize copies the subscribers to a table of another size. Readers of the old table see a snapshot. The lock
+// is held.
 func (t *subscriberTable) resize(size int) *[]atomic.Pointer[subscription] {
 	table := make([]atomic.Pointer[subscription], size)
 	slots := t.slots()

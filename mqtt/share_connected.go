@@ -2,18 +2,18 @@ package mqtt
 
 import "sync/atomic"
 
-// fewSubscribers is the size up to which members are checked one by one for a connection.
+// fewSubscribers is the group size up to which scanning all subscribers is cheaper than the cache.
 const fewSubscribers = 8
 
-// connectedSubscribers are the members of a shared subscription that were connected when comings and
-// changes had these values. While those are unchanged, nobody else is connected.
+// connectedSubscribers caches which subscribers of a shared subscription are connected. It is valid until the
+// connection epoch or the table's change count changes.
 type connectedSubscribers struct {
 	connectionEpoch, changes uint64
 	slots                    []atomic.Pointer[subscription]
 }
 
-// connected returns the places of all members that are connected, and maybe of some that are
-// not. Thousands that are offline cost a message nothing.
+// connected returns the slots of all connected subscribers, and possibly some offline ones. Thousands of
+// offline subscribers thus add no cost per message.
 func (g *shareGroup) connected(sh *shares) []atomic.Pointer[subscription] {
 	epoch, changes := sh.connectionEpoch.Load(), g.subscribers.changes.Load()
 	slots := g.subscribers.slots()
@@ -37,7 +37,7 @@ func (g *shareGroup) connected(sh *shares) []atomic.Pointer[subscription] {
 	return p.slots
 }
 
-// setOnline says who gets the session's messages now, nil if nobody. s.mu is held.
+// setOnline sets the connection that receives the session's messages, or nil. s.mu is held.
 func (s *session) setOnline(c *Client) {
 	old := s.online.Swap(c)
 	if old != c {

@@ -1,23 +1,22 @@
 package mqtt
 
-// rollback is what a commit of unknown outcome may have left in the store. It is there
-// whole or not at all, and must be removed as a whole: a crash that found only the
-// packet identifier would swallow the copy that its publisher sends again, one
-// that found only the references would deliver it twice [MQTT-4.3.3-10].
+// rollback lists what a commit with an unknown outcome may have written. The commit was atomic, and the
+// rollback must be too. If only the QoS 2 packet identifier survived a crash, the publisher's retransmission
+// would be discarded as a duplicate. If only the references survived, the message would be delivered twice
+// [MQTT-4.3.3-10].
 type rollback struct {
 	deliveries []durableDelivery
-	publisher  *session // whose packet identifier may be noted, nil if none
+	publisher  *session // the session whose packet identifier (id) may be stored, or nil
 	id         uint16
 	records    internalRecords
-	batch      *batchRecords // nil if there are no notes
-	// storeRepair.mu guards places, too. away: its transaction is on its way.
-	// merged: that of a later copy is, and removes all but the packet identifier,
-	// which is its own.
+	batch      *batchRecords // nil unless it was the commit of a Batch
+	// storeRepair.mu guards these and deliveries. inFlight means that the rollback's own commit is in
+	// progress. merged means that the commit of a retransmission performs it, keeping the packet identifier,
+	// which it now owns.
 	inFlight, merged bool
 }
 
-// scheduleRollback schedules u to be undone, along with more places: at once, or when the store
-// works again.
+// scheduleRollback adds deliveries to u and runs it, immediately or once the store has recovered.
 func (s *Server) scheduleRollback(u *rollback, deliveries ...durableDelivery) {
 	s.repair.addRollback(u, deliveries...)
 	if !s.repair.down.Load() {
@@ -25,7 +24,7 @@ func (s *Server) scheduleRollback(u *rollback, deliveries ...durableDelivery) {
 	}
 }
 
-// addRollback notes u, with more places, to be undone.
+// addRollback adds deliveries to u and marks it as pending.
 func (r *storeRepair) addRollback(u *rollback, deliveries ...durableDelivery) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,14 +37,14 @@ func (r *storeRepair) addRollback(u *rollback, deliveries ...durableDelivery) {
 	r.rollingBack.Store(true)
 }
 
-// addRecords adds notes to what u is to remove.
+// addRecords adds records for u to delete.
 func (r *storeRepair) addRecords(u *rollback, notes internalRecords) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u.records = append(u.records, notes...)
 }
 
-// merge has the transaction of a later copy do what is to be undone.
+// merge adds the rollback to the transaction of a retransmission.
 func (r *storeRepair) merge(u *rollback, tx StoreTx) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,14 +53,14 @@ func (r *storeRepair) merge(u *rollback, tx StoreTx) {
 	u.dequeue(tx)
 }
 
-// retryRollback notes that the transaction has failed.
+// retryRollback marks u as pending again after its commit failed.
 func (r *storeRepair) retryRollback(u *rollback) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u.inFlight = false
 }
 
-// removeRollback notes that nothing of u is left.
+// removeRollback forgets a rollback that has succeeded.
 func (r *storeRepair) removeRollback(u *rollback) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,12 +75,12 @@ func (u *rollback) dequeue(tx StoreTx) {
 	}
 }
 
-// runRollbacks removes what commits of unknown outcome may have left, in a transaction
-// that even a full store takes. Until it is done it is tried again by maintainStore.
+// runRollbacks commits the pending rollbacks. The transaction only deletes, so even a full store accepts it.
+// maintainStore retries until it succeeds.
 func (s *Server) runRollbacks() {
 	r := &s.repair
 	r.mu.Lock()
-	defer r.mu.Unlock() // a copy that is merged later comes after it
+	defer r.mu.Unlock() // orders this commit before that of any retransmission merged later
 	tx, c := s.options.Store.Begin(), &commit{server: s}
 	for u := range r.rollbacks {
 		if u.inFlight || u.merged {
@@ -103,7 +102,7 @@ func (s *Server) runRollbacks() {
 	tx.Commit(StoreSynced, c.done) // deliveries wait for it
 }
 
-// finishRollbacks notes how the transaction of undo went.
+// finishRollbacks handles the result of a commit from runRollbacks.
 func (s *Server) finishRollbacks(c *commit, pump map[*session]struct{}) {
 	for _, u := range c.rolledBack {
 		if c.err != nil {
@@ -114,7 +113,7 @@ func (s *Server) finishRollbacks(c *commit, pump map[*session]struct{}) {
 	}
 }
 
-// rolledBack notes that the store has nothing of u any more, and which sessions may go on.
+// rolledBack records that u has succeeded, and adds the sessions that may resume sending to pump.
 func (s *Server) rolledBack(u *rollback, pump map[*session]struct{}) {
 	s.repair.removeRollback(u)
 	for _, k := range u.deliveries {
@@ -130,7 +129,8 @@ func (s *Server) rolledBack(u *rollback, pump map[*session]struct{}) {
 	}
 }
 
-// rollBackIfUnknown notes what a commit that is over has left to be undone, or has undone.
+// rollBackIfUnknown schedules a rollback for a finished commit whose outcome is unknown. For a successful
+// commit that included a rollback, it completes that rollback.
 func (s *Server) rollBackIfUnknown(c *commit, pump map[*session]struct{}) {
 	u := c.rollback
 	switch {
@@ -153,7 +153,7 @@ func (s *Server) rollBackIfUnknown(c *commit, pump map[*session]struct{}) {
 	s.scheduleRollback(u, c.uncertain...)
 }
 
-// clearUncertain notes that the store has no reference at a place of unknown outcome.
+// clearUncertain records that a delivery with an unknown outcome has been deleted from the store.
 func (s *session) clearUncertain(seq uint64) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -161,7 +161,7 @@ func (s *session) clearUncertain(seq uint64) {
 	s.backlog.markDeleted(seq)
 }
 
-// addRollback notes what is to be undone of a packet identifier.
+// addRollback records the pending rollback for a packet identifier.
 func (b *backlog) addRollback(u *rollback) {
 	if b.rollbacks == nil {
 		b.rollbacks = make(map[uint16]*rollback)
@@ -169,8 +169,8 @@ func (b *backlog) addRollback(u *rollback) {
 	b.rollbacks[u.id] = u
 }
 
-// uncertainIDs are the packet identifiers that the store may or may not have: commits
-// in progress and pending undos take care of them. s.mu is held.
+// uncertainIDs returns the QoS 2 packet identifiers that may or may not be stored. Commits in progress and
+// pending rollbacks take care of them. s.mu is held.
 func (s *session) uncertainIDs() map[uint16]struct{} {
 	uncertain := make(map[uint16]struct{})
 	for id, r := range s.received {
