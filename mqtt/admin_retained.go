@@ -72,7 +72,7 @@ func (s *Server) Retained(q RetainedQuery) (RetainedPage, error) {
 	var last string
 	limit, bytes := pageSize(q.Limit), 0
 	for range scanRounds + limit {
-		m, done := cur.take(&s.retained, s.clock.now())
+		m, done := cur.take(&s.retained, s.clock.Now())
 		if done {
 			return page, nil
 		}
@@ -98,7 +98,7 @@ func (s *Server) EachRetained(filter string, f func(RetainedMessage) bool) error
 		return err
 	}
 	for {
-		m, done := cur.take(&s.retained, s.clock.now())
+		m, done := cur.take(&s.retained, s.clock.Now())
 		if done || m != nil && !f(s.retainedMessage(m)) {
 			return nil
 		}
@@ -111,7 +111,7 @@ func (s *Server) RetainedMessage(topic string) (m RetainedMessage, ok bool) {
 	s.retained.mu.RLock()
 	defer s.retained.mu.RUnlock()
 	e := s.retained.tree.get(topic)
-	if e == nil || e.message.expired(s.clock.now()) {
+	if e == nil || e.message.expired(s.clock.Now()) {
 		return m, false
 	}
 	return s.retainedMessage(e.message), true
@@ -149,7 +149,7 @@ func (s *Server) retainedCursor(filter string) (*retainedCursor, error) {
 func (s *Server) retainedMessage(m *Message) RetainedMessage {
 	r := RetainedMessage{Message: m}
 	if m.expires != 0 {
-		r.ExpiresAt = s.clock.wall(m.expires)
+		r.ExpiresAt = s.clock.Wall(m.expires)
 	}
 	return r
 }

@@ -294,11 +294,11 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 		at.N = -s.losses().Total()
 	case SessionsByDeliveryTime:
 		s.mu.Lock()
-		at.N = -int64(s.slowness(s.server.clock.now()))
+		at.N = -int64(s.slowness(s.server.clock.Now()))
 		s.mu.Unlock()
 	case SessionsBySilence:
 		s.mu.Lock()
-		at.N = -int64(s.silence(s.server.clock.now()))
+		at.N = -int64(s.silence(s.server.clock.Now()))
 		s.mu.Unlock()
 	case SessionsByClientID:
 	}
@@ -319,15 +319,15 @@ func (s *session) info() SessionInfo {
 		Inflight:   int(s.window.used), InflightMaximum: int(s.server.options.Capabilities.MaximumInflight),
 		InflightReceived: len(s.received), Lost: s.losses(),
 	}
-	clock := s.server.clock
+	clk := s.server.clock
 	info.Dropped = info.Lost.Total()
-	info.DeliveryTime, info.Silence = s.slowness(clock.now()), s.silence(clock.now())
+	info.DeliveryTime, info.Silence = s.slowness(clk.Now()), s.silence(clk.Now())
 	if c == nil && s.disconnectedAt != 0 {
-		info.DisconnectedAt = clock.wall(s.disconnectedAt)
+		info.DisconnectedAt = clk.Wall(s.disconnectedAt)
 	}
 	info.Durability = s.durability()
 	if c == nil && s.expiresAt != 0 {
-		info.ExpiresAt = clock.wall(s.expiresAt)
+		info.ExpiresAt = clk.Wall(s.expiresAt)
 	}
 	s.mu.Unlock()
 	if c != nil {

@@ -232,7 +232,7 @@ func (sub *subscription) info(s *Server) SubscriptionInfo {
 			Filter: sub.filter, QoS: sub.qos, NoLocal: sub.noLocal,
 			RetainAsPublished: sub.retainAsPublished, RetainHandling: sub.retainHandling,
 		},
-		SubscriptionID: sub.id, ShareName: share, At: s.clock.wall(sub.at),
+		SubscriptionID: sub.id, ShareName: share, At: s.clock.Wall(sub.at),
 		Prefix: sub.filter[:sub.prefix], Replaying: sub.replay != nil && sub.replay.running.Load(),
 	}
 	if sub.session == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -50,7 +51,7 @@ type Client struct {
 
 	lastReceived atomic.Int64 // instant at which bytes were last received
 	received     received
-	deadline     deadline                  // CONNECT timeout, then Keep Alive
+	deadline     clock.Timer               // CONNECT timeout, then Keep Alive
 	inputWait    atomic.Pointer[inputWait] // shared by CONNECTs that wait for this connection, see client_takeover.go
 	shard        uint32                    // selects the shard of the statistics counters
 

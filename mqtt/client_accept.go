@@ -36,7 +36,7 @@ func (s *Server) establish(listener string, conn net.Conn) error {
 	if c.parkable {
 		s.parker.Load().markAwake(c)
 	}
-	s.deadlines.set(&c.deadline, s.clock.after(s.options.ConnectTimeout))
+	s.deadlines.Set(&c.deadline, s.clock.After(s.options.ConnectTimeout))
 	s.newInbound(c).serve()
 	return nil
 }
@@ -70,7 +70,7 @@ func (s *Server) newClient(conn net.Conn, listener string) *Client {
 		}
 	}
 	c.shard = uint32(s.nextKey())
-	c.deadline.owner = c
+	c.deadline.Owner = (*clientTimer)(c)
 	return c
 }
 

@@ -117,7 +117,7 @@ func (c *Client) expire(now instant) {
 	}
 	due := instant(c.lastReceived.Load()) + c.keepAliveTimeout()
 	if now < due {
-		c.server.deadlines.set(&c.deadline, due)
+		c.server.deadlines.Set(&c.deadline, due)
 		return
 	}
 	c.server.spawn(func() { // stop may call hooks, which must not block the timer goroutine
@@ -176,7 +176,7 @@ func (in *inbound) teardown(err error) {
 		reason = ending
 	}
 	c.setEnding(reason)
-	s.deadlines.retire(&c.deadline)
+	s.deadlines.Retire(&c.deadline)
 	buffer.GiveBack(in.buf)
 	in.buf = nil
 	in.releaseMemory()

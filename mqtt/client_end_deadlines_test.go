@@ -17,7 +17,7 @@ func TestConnectDeadlineDueTooLate(t *testing.T) {
 		defer s.Close()
 		c := s.newClient(nil, "l")
 		c.session.Store(s.newSession("c", ""))
-		c.expire(s.clock.now() + instant(time.Hour))
+		c.expire(s.clock.Now() + instant(time.Hour))
 		synctest.Wait()
 		if reason := c.endingReason(); reason != nil {
 			t.Errorf("ended: %v", reason)

@@ -138,7 +138,7 @@ func (s *Server) PublishTo(clientID string, pk *packets.Publish) error {
 
 // publishToSession publishes to a single session. Its results are those of publishFor.
 func (s *Server) publishToSession(sess *session, pk *packets.Publish) (wait func() error, err error) {
-	in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
+	in := &inbound{router: router{server: s, now: s.clock.Now()}, client: s.inline}
 	defer in.flush()
 	defer in.commitRemaining()
 	pub := publication{router: &in.router, from: s.inline, sentQoS: pk.QoS, qos: pk.QoS, topic: strings.Clone(pk.Topic), payload: pk.Payload}
@@ -210,7 +210,7 @@ func (s *Server) subscribeInline(key inlineKey, handler InlineHandler) error {
 		d := delivery{msg: m, qos: m.QoS, retain: true}
 		s.stats.shards[0].matched.Add(1)
 		s.stats.shards[0].completed.Add(1)
-		handler(s.inline, i.sub, d.packet(s.clock.now()).Clone())
+		handler(s.inline, i.sub, d.packet(s.clock.Now()).Clone())
 		return true
 	})
 	s.members.awaitAdvertised(nil)

@@ -170,13 +170,13 @@ func (p *parker) scanLoop() {
 			return
 		case <-timer.C:
 		}
-		begin := p.server.clock.now()
+		begin := p.server.clock.Now()
 		asked := 0
 		awake, asked = p.requestParkAll(awake, begin)
 		if p.releaseMemory(asked) {
 			awake = nil
 		}
-		timer.Reset(pauseAfter(parkInterval, time.Duration(p.server.clock.now()-begin)))
+		timer.Reset(pauseAfter(parkInterval, time.Duration(p.server.clock.Now()-begin)))
 	}
 }
 
@@ -274,7 +274,7 @@ func (c *Client) requestPark(before instant) (asked bool) {
 // may already be reading.
 func (in *inbound) park() bool {
 	c, sess := in.client, in.session()
-	c.recordPark(in.server.clock.now())
+	c.recordPark(in.server.clock.Now())
 	p := in.server.parker.Load()
 	t, ok := c.transport.(parkable)
 	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil || in.acks != nil && !in.acks.isIdle() {

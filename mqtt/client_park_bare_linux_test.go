@@ -91,14 +91,13 @@ func TestSilentConnectionsAreParkedAndEnd(t *testing.T) {
 func bringForward(t *testing.T, s *Server, c *Client, most time.Duration) {
 	t.Helper()
 	eventually(t, "its deadline is set", func() bool {
-		s.deadlines.mu.Lock()
-		defer s.deadlines.mu.Unlock()
-		if left := time.Duration(c.deadline.at - s.clock.now()); left > most {
+		at, set := s.deadlines.When(&c.deadline)
+		if left := time.Duration(at - s.clock.Now()); left > most {
 			t.Fatalf("it may stay for %v, want %v at most", left, most)
 		}
-		return c.deadline.index > 0
+		return set
 	})
-	s.deadlines.set(&c.deadline, s.clock.now())
+	s.deadlines.Set(&c.deadline, s.clock.Now())
 }
 
 // A CONNECT that comes byte by byte, and what follows it, is read whole.
@@ -230,7 +229,7 @@ func TestRareClientsStayBare(t *testing.T) {
 	p := dialPeer(t, addr, packets.Connect{ClientID: "p", CleanStart: true})
 	c := park(t, s, "p")
 	for range 3 {
-		c.parkedAt.Store(int64(s.clock.now() - instant(time.Hour)))
+		c.parkedAt.Store(int64(s.clock.Now() - instant(time.Hour)))
 		p.send(&packets.Pingreq{})
 		p.expect(packets.TypePingresp)
 		eventually(t, "it to be parked again", c.parked.Load)
@@ -238,17 +237,17 @@ func TestRareClientsStayBare(t *testing.T) {
 			t.Error("its socket was opened")
 		}
 	}
-	c.parkedAt.Store(int64(s.clock.now() + instant(time.Hour)))
+	c.parkedAt.Store(int64(s.clock.Now() + instant(time.Hour)))
 	for range maximumShortParks {
 		p.send(&packets.Pingreq{})
 		p.expect(packets.TypePingresp)
 		eventually(t, "it to be parked again", c.parked.Load)
-		c.parkedAt.Store(int64(s.clock.now() + instant(time.Hour)))
+		c.parkedAt.Store(int64(s.clock.Now() + instant(time.Hour)))
 	}
 	p.send(&packets.Pingreq{})
 	p.expect(packets.TypePingresp)
 	eventually(t, "its socket to be opened", func() bool { return isOpen(c) })
-	c.parkedAt.Store(int64(s.clock.now()))
+	c.parkedAt.Store(int64(s.clock.Now()))
 	park(t, s, "p")
 	if isOpen(c) {
 		t.Error("it was parked with an open socket")

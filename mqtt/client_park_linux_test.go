@@ -103,7 +103,7 @@ func park(t *testing.T, s *Server, clientID string) *Client {
 		t.Fatalf("%s is not connected", clientID)
 	}
 	eventually(t, clientID+" parks", func() bool {
-		c.requestPark(s.clock.now() + 1)
+		c.requestPark(s.clock.Now() + 1)
 		return c.parked.Load()
 	})
 	return c
@@ -118,7 +118,7 @@ func Park(t *testing.T, s *Server, clientID string) {
 // AskToPark asks every connection to park.
 func AskToPark(s *Server) {
 	for _, c := range s.connections() {
-		c.requestPark(s.clock.now() + 1)
+		c.requestPark(s.clock.Now() + 1)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestParkedConnectionGoesOn(t *testing.T) {
 	}
 	c, _ := s.Client("p")
 	eventually(t, "half a packet wakes", func() bool { return !c.parked.Load() })
-	before := s.clock.now()
+	before := s.clock.Now()
 	c.requestPark(before + 1)
 	eventually(t, "the attempt is noted", func() bool { return instant(c.parkedAt.Load()) > before })
 	if _, err := p.Write([]byte{0}); err != nil {
@@ -193,7 +193,7 @@ func TestParkedConnectionEnds(t *testing.T) {
 		}, packets.ErrSessionTakenOver},
 		{"by its keep alive", func(_ *testing.T, s *Server, _ string, _ *socketPeer) {
 			c, _ := s.Client("p")
-			c.expire(s.clock.now() + instant(time.Hour))
+			c.expire(s.clock.Now() + instant(time.Hour))
 		}, packets.ErrKeepAliveTimeout},
 		{"by shutdown", func(t *testing.T, s *Server, _ string, _ *socketPeer) {
 			var wg sync.WaitGroup
@@ -342,13 +342,13 @@ func TestParkedConnectionsCannotBeWaitedFor(t *testing.T) {
 	for _, p := range peers {
 		p.expect(packets.TypePingresp)
 	}
-	before := s.clock.now()
+	before := s.clock.Now()
 	b.requestPark(before + 1)
 	peers["b"].send(&packets.Pingreq{}) // answered by the goroutine that did not park
 	peers["b"].expect(packets.TypePingresp)
 	late := dialPeer(t, addr, packets.Connect{ClientID: "late", CleanStart: true})
 	c, _ := s.Client("late")
-	c.requestPark(s.clock.now() + 1)
+	c.requestPark(s.clock.Now() + 1)
 	late.send(&packets.Pingreq{})
 	late.expect(packets.TypePingresp)
 	if a.parked.Load() || b.parked.Load() || c.parked.Load() {

@@ -94,7 +94,7 @@ func (s *Server) takeOver(c *Client, a *attachment, until time.Time, changes *st
 		a.old.stop(protocolErrorf(packets.ErrSessionTakenOver, "another connection uses this client identifier"))
 		a.will = a.old.awaitHandled(false)
 		a.old.awaitInput(until)
-	case a.will != nil && a.will.client.awaitHandled(a.will.due <= s.clock.now()) == nil:
+	case a.will != nil && a.will.client.awaitHandled(a.will.due <= s.clock.Now()) == nil:
 		a.will = nil
 	}
 }
@@ -200,7 +200,7 @@ type tookOverKey struct{}
 // recordTakeover records that c replaces old, and warns about takeover loops. Two clients with the same
 // ClientID disconnect each other forever, and neither can see why.
 func (c *Client) recordTakeover(old *Client) {
-	now := c.server.clock.now()
+	now := c.server.clock.Now()
 	c.SetValue(tookOverKey{}, now)
 	before, ok := old.Value(tookOverKey{}).(instant)
 	if ok && now-before < instant(takeoverLoopTime) && c.server.limitedWarnings.allows() {

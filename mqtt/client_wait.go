@@ -39,5 +39,5 @@ func (c *Client) expireConnect() {
 		c.stop(errConnectTimeout)
 		return
 	}
-	c.server.deadlines.set(&c.deadline, c.server.clock.after(c.server.options.ConnectTimeout))
+	c.server.deadlines.Set(&c.deadline, c.server.clock.After(c.server.options.ConnectTimeout))
 }

@@ -228,7 +228,7 @@ func (c *Collector) Add(pk *packets.Publish, about Collected) error {
 	if sess == nil || c.isRemoved() {
 		return ErrNoSession
 	}
-	in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
+	in := &inbound{router: router{server: s, now: s.clock.Now()}, client: s.inline}
 	defer in.flush()
 	defer in.commitRemaining()
 	pub := publication{router: &in.router, qos: 1, durability: DurabilityNone, topic: strings.Clone(pk.Topic), payload: pk.Payload}
@@ -304,7 +304,7 @@ func (cs *collectorScratch) nextTimestamp(pub *publication) time.Time {
 	case r.now != 0 && r.now == cs.receivedAt: // same read as the previous message, so skip reading the clock
 		r.lastTimestamp = r.lastTimestamp.Add(time.Microsecond)
 	default:
-		r.lastTimestamp, cs.receivedAt = r.server.clock.timestampAfter(r.lastTimestamp), r.now
+		r.lastTimestamp, cs.receivedAt = r.server.clock.TimestampAfter(r.lastTimestamp), r.now
 	}
 	return r.lastTimestamp
 }
@@ -314,7 +314,7 @@ func (cs *collectorScratch) nextTimestamp(pub *publication) time.Time {
 func (c *Collector) nextTimestamp() time.Time {
 	c.timestampMu.Lock()
 	defer c.timestampMu.Unlock()
-	c.lastTimestamp = c.server.clock.timestampAfter(c.lastTimestamp)
+	c.lastTimestamp = c.server.clock.TimestampAfter(c.lastTimestamp)
 	return c.lastTimestamp
 }
 
@@ -325,7 +325,7 @@ func (cs *collectorScratch) asPacket(pub *publication) *packets.Publish {
 		cs.packet.Properties = decodeForwarded(pub.properties)
 	}
 	if pub.retain && pub.expires != 0 { // for collectors that mirror retained messages
-		left := time.Duration(pub.expires - pub.router.server.clock.now())
+		left := time.Duration(pub.expires - pub.router.server.clock.Now())
 		cs.packet.Properties.MessageExpiryInterval = uint32(min(max(1, (left+time.Second-1)/time.Second), 1<<32-1))
 	}
 	return &cs.packet

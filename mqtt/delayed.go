@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -125,7 +127,7 @@ func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, se
 	}
 	note := internalRecord{notebook: delayedNotebook, key: entry.key, owner: &s.delayed}
 	if memory := s.delayed.bucket.memory; memory != nil {
-		memory.write([]Note{{Key: note.key, Value: value}})
+		memory.Apply(putNotes([]Note{{Key: note.key, Value: value}}))
 		s.delayed.committed(&note, true)
 		return nil
 	}
@@ -140,17 +142,17 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	if err != nil || len(when) > 10 {
 		return 0, date, fmt.Errorf("%.20q is neither a number of seconds nor a Unix time of ten digits", when)
 	}
-	now := s.clock.wallNow()
-	if date = dateOf(int64(seconds), 0); len(when) < 10 {
+	now := s.clock.WallNow()
+	if date = clock.Date(int64(seconds), 0); len(when) < 10 {
 		date = now.Add(time.Duration(seconds) * time.Second)
 	}
 	switch {
 	case date.Sub(now) > MaximumDelay:
 		return 0, date, fmt.Errorf("it may wait for %d seconds at most", MaximumDelay/time.Second)
 	case len(when) < 10 || !date.After(now):
-		return s.clock.after(max(0, date.Sub(now))), date, nil
+		return s.clock.After(max(0, date.Sub(now))), date, nil
 	}
-	return s.clock.restored(nanosecondsOf(date)), date, nil // identical for all messages with this date, which preserves their order
+	return s.clock.Restored(clock.Nanoseconds(date)), date, nil // identical for all messages with this date, which preserves their order
 }
 
 // committed schedules a message whose commit is over, or gives its room back.
@@ -160,7 +162,7 @@ func (dm *delayedMessages) committed(note *internalRecord, stored bool) {
 	}
 	dm.mu.Lock()
 	defer dm.mu.Unlock()
-	if entry := dm.byID[orderedIn(note.key[orderedSize:])]; stored {
+	if entry := dm.byID[bucket.Ordered(note.key[bucket.OrderedSize:])]; stored {
 		dm.scheduleLocked(entry)
 	} else {
 		dm.stats.Refused++
@@ -186,9 +188,9 @@ func (dm *delayedMessages) load() error {
 		if len(key) < delayedKeySize {
 			return true
 		}
-		switch id := orderedIn(key[orderedSize:]); {
+		switch id := bucket.Ordered(key[bucket.OrderedSize:]); {
 		case len(key) == delayedKeySize && dm.byID[id] == nil: // Serve may be tried again
-			entry := &delayedEntry{id: id, key: key, size: int64(len(key) + len(value)), due: dm.server.clock.restored(orderedIn(key))}
+			entry := &delayedEntry{id: id, key: key, size: int64(len(key) + len(value)), due: dm.server.clock.Restored(bucket.Ordered(key))}
 			if m, ok := parseDelayed(key, value); ok {
 				entry.owner, entry.stream = delayedOwnerOf(m.ClientID, m.Username, m.inline), streamOf(m.ClientID, m.Publish.Topic)
 			}
@@ -214,7 +216,7 @@ func (s *Server) DelayedStats() DelayedStats {
 func (s *Server) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage) bool) error {
 	from := ""
 	if !due.IsZero() {
-		from = string(appendOrdered(appendOrdered(nil, nanosecondsOf(due)), id+1))
+		from = string(bucket.AppendOrdered(bucket.AppendOrdered(nil, clock.Nanoseconds(due)), id+1))
 	}
 	return s.delayed.bucket.Range(from, "", func(key string, value []byte) bool {
 		m, ok := parseDelayed(key, value)

@@ -65,7 +65,7 @@ func (dm *delayedMessages) run() {
 
 // takeDue takes what is due from the schedule. If nothing is, wait is the time until something will be, 0 if nothing waits.
 func (dm *delayedMessages) takeDue() (due []*delayedEntry, wait time.Duration) {
-	now := dm.server.clock.now()
+	now := dm.server.clock.Now()
 	dm.mu.Lock()
 	defer dm.mu.Unlock()
 	for bytes := int64(0); len(dm.schedule) > 0 && dm.schedule[0].due <= now && len(due) < dueMessages && bytes < dueBytes; {
@@ -168,7 +168,7 @@ func (dm *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, e
 		return notes
 	}
 	if storeFull || !slices.ContainsFunc(messages, func(m *DelayedMessage) bool { return m != nil }) {
-		in := &inbound{router: router{server: s, now: s.clock.now()}, client: s.inline}
+		in := &inbound{router: router{server: s, now: s.clock.Now()}, client: s.inline}
 		fill(&Batch{in})
 		in.commitRemaining()
 		in.flush()
@@ -235,9 +235,9 @@ func (dm *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage,
 	case err == nil:
 		return nil
 	case errors.Is(err, errDueNeedsRoom), errors.Is(err, errDueNeedsStore):
-		dm.postponed[entry.stream] = s.clock.after(min(time.Second*time.Duration(1+int(entry.postponements)/4), dueRetry))
+		dm.postponed[entry.stream] = s.clock.After(min(time.Second*time.Duration(1+int(entry.postponements)/4), dueRetry))
 	case errors.Is(err, packets.ErrServerUnavailable), errors.Is(err, errQueueClosed): // such as an access source that is down
-		dm.postponed[delayedStream{client: entry.stream.client}] = s.clock.after(dueRetry)
+		dm.postponed[delayedStream{client: entry.stream.client}] = s.clock.After(dueRetry)
 	default:
 		b.in.countRefused(b.in.lookup(topic).watched)
 		s.stats.drop(refusalReason(err), nil)

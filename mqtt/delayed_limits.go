@@ -3,6 +3,8 @@ package mqtt
 import (
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -62,15 +64,15 @@ func (dm *delayedMessages) checkLimitsLocked(entry *delayedEntry) error {
 
 // admit gives an entry its ID and its key, or refuses it.
 func (dm *delayedMessages) admit(entry *delayedEntry, date time.Time) error {
-	now := dm.server.clock.wallNow()
+	now := dm.server.clock.WallNow()
 	dm.mu.Lock()
 	defer dm.mu.Unlock()
 	if err := dm.checkLimitsLocked(entry); err != nil {
 		dm.stats.Refused++
 		return err
 	}
-	entry.id = max(dm.lastID+1, microsecondsOf(now)) // so that no ID of an earlier run comes again
-	entry.key = string(appendOrdered(appendOrdered(nil, nanosecondsOf(date)), entry.id))
+	entry.id = max(dm.lastID+1, clock.Microseconds(now)) // so that no ID of an earlier run comes again
+	entry.key = string(bucket.AppendOrdered(bucket.AppendOrdered(nil, clock.Nanoseconds(date)), entry.id))
 	dm.addLocked(entry)
 	return nil
 }

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
 const (
 	delayedNotebook = "delayed"
-	delayedKeySize  = 2 * orderedSize
+	delayedKeySize  = 2 * bucket.OrderedSize
 	delayedInline   = 8   // a bit beside those of flagsOf
 	publishedSuffix = "p" // makes the key of a message that of the note that it is published
 )
@@ -42,9 +44,9 @@ func appendDelayed(dst []byte, c *Client, pk *packets.Publish, sentTo string) ([
 	encoded, err := properties.Append(nil, packets.TypePublish)
 	dst = append(dst, flags, byte(c.version))
 	for _, text := range []string{pk.Topic, sentTo, c.clientID, c.username, c.listener, c.Remote().String()} {
-		dst = appendField(dst, text)
+		dst = bucket.AppendField(dst, text)
 	}
-	return append(appendField(dst, encoded), pk.Payload...), err
+	return append(bucket.AppendField(dst, encoded), pk.Payload...), err
 }
 
 // parseDelayed reads a record into a message that refers to nothing of it.
@@ -52,19 +54,19 @@ func parseDelayed(key string, value []byte) (m *DelayedMessage, ok bool) {
 	if len(key) != delayedKeySize {
 		return nil, false
 	}
-	m = &DelayedMessage{Due: dateOf(0, orderedIn(key)), ID: orderedIn(key[orderedSize:])}
-	fields, pk := fieldReader{rest: bytes.Clone(value)}, &m.Publish
-	flags := byte(fields.number())
+	m = &DelayedMessage{Due: clock.Date(0, bucket.Ordered(key)), ID: bucket.Ordered(key[bucket.OrderedSize:])}
+	fields, pk := bucket.Reader{Rest: bytes.Clone(value)}, &m.Publish
+	flags := byte(fields.Number())
 	pk.QoS, pk.Retain, m.inline = min(flags&flagQoSMask, 2), flags&flagRetain != 0, flags&delayedInline != 0
-	m.version = packets.Version(fields.number())
+	m.version = packets.Version(fields.Number())
 	var remote string
 	for _, text := range []*string{&pk.Topic, &m.sentTo, &m.ClientID, &m.Username, &m.Listener, &remote} {
-		*text = string(fields.field())
+		*text = string(fields.Field())
 	}
 	m.Remote, _ = ParseRemote(remote) // one that cannot be read matches no rule about addresses
-	_, err := pk.Properties.Decode(fields.field(), packets.TypePublish)
-	pk.Payload = fields.rest
-	return m, err == nil && !fields.short
+	_, err := pk.Properties.Decode(fields.Field(), packets.TypePublish)
+	pk.Payload = fields.Rest
+	return m, err == nil && !fields.Short
 }
 
 // publisher returns a client without a connection that represents the original publisher.

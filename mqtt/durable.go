@@ -135,7 +135,7 @@ func (s *session) makeRoom(d *delivery, limits queueLimits) bool {
 // expireDurable drops the expired deliveries in memory and, if that does not make room, the oldest expired
 // ones in the store. s.mu is held; it may be released briefly.
 func (s *session) expireDurable(fits func() bool) {
-	b, now := s.backlog, s.server.clock.now()
+	b, now := s.backlog, s.server.clock.Now()
 	b.loaded.dropExpired(now, s.dropDurable)
 	if b.expires != 0 && b.expires <= now && !fits() && s.loadOldest() {
 		b.loaded.dropExpired(now, s.dropDurable)
@@ -291,7 +291,7 @@ func (s *session) sendDurable(c *Client) bool {
 	if next == nil || !c.hasRoom() {
 		return false
 	}
-	if next.msg.expires != 0 && next.msg.expired(s.server.clock.now()) { // [MQTT-3.3.2-5]
+	if next.msg.expires != 0 && next.msg.expired(s.server.clock.Now()) { // [MQTT-3.3.2-5]
 		s.dropDurable(b.loaded.pop(), DropExpired)
 		return true
 	}

@@ -81,7 +81,7 @@ func (s *session) eraseLocked(changes *storeChanges) {
 	s.server.members.putConnectTime(tx, b.sessionID, 0)
 	if b.endedInStore = b.hasSharedMessages(); b.endedInStore {
 		tx.ResetSession(b.sessionID)
-		tx.PutSession(&StoredSession{Session: b.sessionID, SentBefore: b.sent, DisconnectedAt: s.server.clock.wallNow()})
+		tx.PutSession(&StoredSession{Session: b.sessionID, SentBefore: b.sent, DisconnectedAt: s.server.clock.WallNow()})
 	} else {
 		b.erased = true
 		tx.DeleteSession(b.sessionID)

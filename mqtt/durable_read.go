@@ -172,7 +172,7 @@ func (s *Server) readStored(m *Message, body *StoredBody) {
 	}
 	m.extractVersion()
 	if body.ExpiresAt != 0 {
-		m.expires = max(1, s.clock.restored(body.ExpiresAt))
+		m.expires = max(1, s.clock.Restored(body.ExpiresAt))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -88,7 +89,7 @@ func (s *Server) claimExclusive(filter string, claim *exclusiveClaim) (other *ex
 	}
 	ex.claims[strings.Clone(filter)] = claim
 	if claim.listener != "" {
-		claim.session.storeExclusiveOrigin(filter, appendField(appendField(appendField(nil, claim.session.clientID), claim.listener), claim.remote.String()))
+		claim.session.storeExclusiveOrigin(filter, bucket.AppendField(bucket.AppendField(bucket.AppendField(nil, claim.session.clientID), claim.listener), claim.remote.String()))
 	}
 	return nil
 }
@@ -124,9 +125,9 @@ func (s *Server) offlineHolder(filter string, claim *exclusiveClaim) *Client {
 	sess, listener, remote := claim.session, claim.listener, claim.remote
 	if listener == "" {
 		value, _ := s.Notebook(exclusiveNotebook).Get(exclusiveKey(filter)) // on error the origin is unknown
-		if fields := (fieldReader{rest: value}); value != nil && string(fields.field()) == sess.clientID {
-			listener = string(fields.field())
-			remote, _ = ParseRemote(string(fields.field())) // an invalid address matches no address rule
+		if fields := (bucket.Reader{Rest: value}); value != nil && string(fields.Field()) == sess.clientID {
+			listener = string(fields.Field())
+			remote, _ = ParseRemote(string(fields.Field())) // an invalid address matches no address rule
 		}
 	}
 	sess.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -190,24 +191,24 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	if !s.registry.add(sess) {
 		return nil
 	}
-	since := s.clock.now()
+	since := s.clock.Now()
 	if !from.DisconnectedAt.IsZero() {
-		since = min(since, s.clock.at(from.DisconnectedAt))
+		since = min(since, s.clock.At(from.DisconnectedAt))
 	}
-	sess.disconnectedAt, sess.connectedAt = since, microsecondsOf(s.clock.wall(since))
+	sess.disconnectedAt, sess.connectedAt = since, clock.Microseconds(s.clock.Wall(since))
 	var will *delayedWill
 	if from.Will != nil {
 		delay := s.willDelay(from.Will, false)
 		will = sess.offlineWill(from.Will, from.Listener, from.Remote, since+instant(delay))
 		if interrupted || delay == 0 { // without a delay, only an interruption explains why it is unpublished
-			will.due = max(will.due, s.clock.after(s.options.WillRestartDelay))
+			will.due = max(will.due, s.clock.After(s.options.WillRestartDelay))
 			will.client.ending = ErrInterrupted // the client may reconnect, which cancels the Will
 		}
 	}
 	s.stats.offline.Add(1)
 	sess.offlineCounted = true
 	sess.expiresAt = sess.expiryFrom(since)
-	sess.ending = sess.expiresAt != 0 && sess.expiresAt <= s.clock.now()
+	sess.ending = sess.expiresAt != 0 && sess.expiresAt <= s.clock.Now()
 	sess.setWill(will)
 	if !sess.ending {
 		sess.scheduleLocked()
@@ -245,7 +246,7 @@ func (s *Server) restoreRetained(from *StoredMessage) bool {
 	if !ok || len(m.Payload) == 0 {
 		return false
 	}
-	if m.expired(s.clock.now()) {
+	if m.expired(s.clock.Now()) {
 		s.stats.drop(DropExpired, nil)
 		return true
 	}
@@ -277,7 +278,7 @@ func (s *Server) restoreInflight(from *StoredMessage) bool {
 		}
 		sess.window.restore(d, from.PacketID)
 		sess.countInflight(1, d)
-	case m.expired(s.clock.now()):
+	case m.expired(s.clock.Now()):
 		s.stats.undelivered(DropExpired, 1, sess)
 	default:
 		sess.enqueueLocked(d, sess.limitsFor(&d, &publication{admitted: true})) // it was accepted before the restart
@@ -298,7 +299,7 @@ func (s *Server) restoreMessage(from *StoredMessage) (*Message, bool) {
 		Origin: from.Origin, properties: properties,
 	}
 	if !from.ExpiresAt.IsZero() {
-		m.expires = max(1, s.clock.at(from.ExpiresAt))
+		m.expires = max(1, s.clock.At(from.ExpiresAt))
 	}
 	return m, true
 }

@@ -143,7 +143,7 @@ func (in *inbound) handleIdle(silence error) error {
 		if !in.releaseInputWait(0) {
 			return nil
 		}
-		often := errors.Is(silence, socket.ErrDry) && c.parksTooOften(in.server.clock.now())
+		often := errors.Is(silence, socket.ErrDry) && c.parksTooOften(in.server.clock.Now())
 		if !often && in.park() {
 			return errParked
 		}
@@ -193,7 +193,7 @@ func (in *inbound) onData(buf []byte, fresh int) ([]byte, error) {
 // that they touched, and the client itself.
 func (in *inbound) processInput(fresh int) error {
 	c := in.client
-	in.now = in.server.clock.now()
+	in.now = in.server.clock.Now()
 	silence := time.Duration(in.now) - time.Duration(c.lastReceived.Swap(int64(in.now)))
 	in.traffic.bytesIn += int64(fresh)
 	if in.session() == nil {
@@ -284,7 +284,7 @@ func (in *inbound) runReadHooks(set *hookSet, publishes, bytes int) {
 		longest = max(longest, hook(in.client, publishes, bytes))
 	}
 	if longest > 0 {
-		in.resumeAt = in.server.clock.after(longest)
+		in.resumeAt = in.server.clock.After(longest)
 	}
 }
 
@@ -300,7 +300,7 @@ func (in *inbound) awaitPause() {
 		in.buf = nil
 	}
 	for !c.Ending() {
-		now := s.clock.now()
+		now := s.clock.Now()
 		c.lastReceived.Store(int64(now))
 		if c.inputWait.Load() != nil && c.hasNoInput() { // a CONNECT waiting for this connection need not wait out the pause
 			in.releaseInputWait(0)

@@ -18,7 +18,7 @@ func TestSubscribeOnOneConnectionComesBeforePublishOnAnother(t *testing.T) {
 		{"waiting", func(t *testing.T, s *Server, clientID string) {
 			c, _ := s.Client(clientID)
 			eventually(t, clientID+" is quiet", func() bool {
-				return s.clock.now()-instant(c.lastReceived.Load()) > instant(2*quietAfter)
+				return s.clock.Now()-instant(c.lastReceived.Load()) > instant(2*quietAfter)
 			})
 		}},
 		{"parked", func(t *testing.T, s *Server, clientID string) { park(t, s, clientID) }},

@@ -124,7 +124,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 	if c.authMethod != nil {
 		return in.beginAuth(pk)
 	}
-	start := s.clock.now()
+	start := s.clock.Now()
 	err = set.authenticate(c, pk)
 	s.observeHooks(hookAuthenticate, start)
 	s.stats.decide(decideConnect, err)
@@ -307,10 +307,10 @@ func (s *Server) exceedsKeepAlive(keepAlive uint16) bool {
 // watchKeepAlive replaces the CONNECT timeout with the Keep Alive timeout.
 func (s *Server) watchKeepAlive(c *Client) {
 	if c.keepAlive == 0 {
-		s.deadlines.stop(&c.deadline)
+		s.deadlines.Stop(&c.deadline)
 		return
 	}
-	s.deadlines.set(&c.deadline, s.clock.now()+c.keepAliveTimeout())
+	s.deadlines.Set(&c.deadline, s.clock.Now()+c.keepAliveTimeout())
 }
 
 // connack builds the CONNACK for an accepted client. For MQTT 5.0 it announces the server's limits and

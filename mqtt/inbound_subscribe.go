@@ -62,7 +62,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 	epoch := s.accessEpoch.Load()
 	set := c.hooks()
 	if set.onSubscribe != nil {
-		start := s.clock.now()
+		start := s.clock.Now()
 		pk = set.changeSubscribe(c, pk)
 		s.observeHooks(hookSubscribe, start)
 	}
@@ -223,7 +223,7 @@ func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) 
 	case capabilities.WildcardSubAvailable == Unavailable && strings.ContainsAny(filter, "+#"):
 		return 0, packets.ErrWildcardSubscriptionsNotSupported
 	case !c.inline:
-		start := c.server.clock.now()
+		start := c.server.clock.Now()
 		err := set.decideAccess(c, filter, false)
 		c.server.observeHooks(hookACL, start)
 		c.server.stats.decide(decideSubscribe, err)

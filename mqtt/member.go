@@ -350,7 +350,7 @@ func (p *peer) start() {
 	}
 	p.bit = 1 << bits.TrailingZeros32(^taken)
 	m.mu.Lock()
-	p.since, p.lastPingAt = s.clock.now(), s.clock.now()
+	p.since, p.lastPingAt = s.clock.Now(), s.clock.Now()
 	m.mu.Unlock()
 	slices.SortFunc(all, func(a, b *peer) int { return strings.Compare(a.name, b.name) })
 	m.peers.Store(&all)
@@ -392,7 +392,7 @@ func (m *Members) queued() (n int64) {
 // run closes m.ready and does the periodic maintenance. It is started by Serve and ends with the server.
 func (m *Members) run() {
 	s := m.server
-	began, isNew, ready := s.clock.now(), !s.retained.hasAny(), false
+	began, isNew, ready := s.clock.Now(), !s.retained.hasAny(), false
 	m.mu.Lock()
 	for _, p := range m.byName {
 		p.lastPingAt = began // the previous process may have just granted a lease
@@ -409,7 +409,7 @@ func (m *Members) run() {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
 	for {
-		if !ready && m.isReady(s.clock.now()-began >= instant(peerTimeout), isNew) {
+		if !ready && m.isReady(s.clock.Now()-began >= instant(peerTimeout), isNew) {
 			ready = true
 			close(m.ready)
 		}
@@ -488,7 +488,7 @@ func (m *Members) Status() []MemberStatus {
 func (p *peer) status() MemberStatus {
 	m, sess := p.members, p.session
 	st := MemberStatus{
-		Name: p.name, Known: p.lease.Load().covers(m.server.clock.now(), wallNow()),
+		Name: p.name, Known: p.lease.Load().covers(m.server.clock.Now(), wallNow()),
 		Sent: p.sent.Load(), Received: p.received.Load(), Dropped: sess.losses().Total(),
 	}
 	sess.mu.Lock()
@@ -498,7 +498,7 @@ func (p *peer) status() MemberStatus {
 	sess.unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	st.Linked, st.Since, st.Err = p.link != nil, m.server.clock.wall(p.since), p.err
+	st.Linked, st.Since, st.Err = p.link != nil, m.server.clock.Wall(p.since), p.err
 	if st.Linked {
 		st.RoundTrip, st.Stalled = p.link.roundTrip, p.link.stalled.Load()
 	}

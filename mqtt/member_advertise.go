@@ -106,7 +106,7 @@ func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 	case shared: // no idle period: peers would keep sending us the group's messages
 		delete(m.localFilters.byName, filter)
 	default:
-		f.idleSince = m.server.clock.now()
+		f.idleSince = m.server.clock.Now()
 		m.localFilters.byName[filter] = f
 		if m.localFilters.idle = append(m.localFilters.idle, idleFilter{filter, f.idleSince}); len(m.localFilters.idle) > maximumIdle {
 			m.expireOldest()
@@ -121,7 +121,7 @@ func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 func (m *Members) expireIdle() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	before := m.server.clock.now() - instant(idleTime)
+	before := m.server.clock.Now() - instant(idleTime)
 	for len(m.localFilters.idle) > 0 && m.localFilters.idle[0].since <= before {
 		m.expireOldest()
 	}
@@ -347,7 +347,7 @@ func (m *Members) awaitAdvertised(interrupted func() bool) bool {
 		}
 		progress := m.filtersAcked
 		m.mu.Unlock()
-		left := time.Duration(last - s.clock.now())
+		left := time.Duration(last - s.clock.Now())
 		if left <= 0 {
 			return true
 		}

@@ -278,7 +278,7 @@ func (l *link) abandonClaims() {
 // tracking the connection.
 func (in *inbound) proxy(to *proxyError) {
 	c, s := in.client, in.server
-	s.deadlines.retire(&c.deadline)
+	s.deadlines.Retire(&c.deadline)
 	buffer.GiveBack(in.buf)
 	in.releasePreConnect()
 	in.recycle()

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -127,12 +128,12 @@ func (m *Members) recordConflicts(c *Client, a *attachment, answers claimAnswers
 			continue
 		}
 		d := &conflict{
-			Member: p.name, ClientID: c.clientID, ConnectedAt: microsecondsOf(c.connectedAt),
+			Member: p.name, ClientID: c.clientID, ConnectedAt: clock.Microseconds(c.connectedAt),
 			pendingChanges: pendingChanges{Owner: owner, Clean: c.cleanStart}, stored: m.server.options.Store != nil,
 		}
 		switch {
 		case !a.present:
-			d.Since, d.DiscardedAt = microsecondsOf(m.server.clock.wallNow()), answers.discard.forOwner(owner).DiscardedAt
+			d.Since, d.DiscardedAt = clock.Microseconds(m.server.clock.WallNow()), answers.discard.forOwner(owner).DiscardedAt
 			if c.cleanStart {
 				d.DiscardedAt = d.ConnectedAt
 			} else if old != nil {
@@ -336,7 +337,7 @@ func (l *link) resolve(sess *session, own *conflict, theirs *sessionInfo, clean 
 		sess.renew(theirs)
 		l.prepareTarget(sess, theirs)
 		if !sess.hasOverflowed() { // otherwise it lacks some messages that its filters match, so the merge must move everything
-			ours.Filters = sess.queueingFiltersSince(m.server.clock.atMicroseconds(theirs.Since))
+			ours.Filters = sess.queueingFiltersSince(m.server.clock.AtMicroseconds(theirs.Since))
 		}
 	case !stays && own == nil: // otherwise the resolution of our own record ends the session
 		l.yield(sess)
@@ -410,7 +411,7 @@ func (s *session) renew(by *sessionInfo) {
 	}
 	if s.client == nil && !s.ended && !s.ending {
 		s.expiry.Store(max(s.expiry.Load(), by.Expiry))
-		s.disconnectedAt = s.server.clock.now()
+		s.disconnectedAt = s.server.clock.Now()
 		s.expiresAt = s.expiryFrom(s.disconnectedAt)
 		s.scheduleLocked()
 		if s.backlog != nil {

@@ -1,6 +1,10 @@
 package mqtt
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
+)
 
 // Members compare the times of a client's CONNECTs to decide which of its Wills is valid, and whether it has
 // discarded a session. A session's record has no room for that time, so a member stores it beside the record.
@@ -60,7 +64,7 @@ func (m *Members) restoreConnectTimes(all connectTimes, sessions map[uint64]*ses
 	s.pendingWills.mu.Lock()
 	for _, p := range s.pendingWills.byID {
 		if r := p.client.willRecord(); r != nil && all[r.number] != 0 {
-			p.client.connectedAt = dateOfMicroseconds(all[r.number])
+			p.client.connectedAt = clock.FromMicroseconds(all[r.number])
 			delete(all, r.number)
 		}
 	}
@@ -81,6 +85,6 @@ func (s *session) restoreConnectTime(at int64) {
 	defer s.mu.Unlock()
 	s.connectedAt = at
 	if s.will != nil {
-		s.will.client.connectedAt = dateOfMicroseconds(at)
+		s.will.client.connectedAt = clock.FromMicroseconds(at)
 	}
 }

@@ -134,7 +134,7 @@ func (l *link) sendDegradedPage(from uint64) (next uint64, err error) {
 			flags |= metaSent
 		}
 		d.subscriptionIDs, d.qos = metadata(d.subscriptionIDs).withFlags(flags).with(d.seq), 0
-		if !d.msg.expired(s.server.clock.now()) && !l.sendUnqueued(&d) {
+		if !d.msg.expired(s.server.clock.Now()) && !l.sendUnqueued(&d) {
 			break
 		}
 	}

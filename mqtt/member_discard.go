@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // A client can discard its session while the member that has it is unreachable. The conflict record therefore outlives
@@ -24,7 +26,7 @@ func (m *Members) recordSessionEnd(c *Client) {
 	for _, p := range *m.peers.Load() {
 		if old := p.conflicts.get(c.clientID); old != nil {
 			d := *old // a resolution of the old record no longer applies
-			d.DiscardedAt, d.sent = microsecondsOf(c.connectedAt), false
+			d.DiscardedAt, d.sent = clock.Microseconds(c.connectedAt), false
 			p.conflicts.unsent[c.clientID] = &d
 			m.storeConflict(&d, nil)
 		}

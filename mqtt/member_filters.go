@@ -127,7 +127,7 @@ func (x *lease) covers(at instant, wall int64) bool {
 // old by the time it is read.
 func (l *link) ping() {
 	m := l.members
-	now := m.server.clock.now()
+	now := m.server.clock.Now()
 	m.mu.Lock()
 	l.pings = append(l.pings, lease{from: now, until: now + instant(leaseTime), untilWall: wallNow() + int64(leaseTime)})
 	m.mu.Unlock()
@@ -137,7 +137,7 @@ func (l *link) ping() {
 // renewLease handles a PINGRESP. The peer sends it after all filters that it had when the PINGREQ arrived.
 func (l *link) renewLease() error {
 	m := l.members
-	now := m.server.clock.now()
+	now := m.server.clock.Now()
 	m.mu.Lock()
 	if len(l.pings) == 0 {
 		m.mu.Unlock()

@@ -69,7 +69,7 @@ func (l *link) isSettledLocked() bool {
 // members. A backlog that arrived earlier would fill their queues with those messages. After a restart or an
 // isolation, members that are not linked yet get peerTimeout to appear. m.mu is held.
 func (m *Members) readyForBacklogsLocked() bool {
-	late := m.server.clock.now()-m.rejoinedAt >= instant(peerTimeout)
+	late := m.server.clock.Now()-m.rejoinedAt >= instant(peerTimeout)
 	for _, p := range *m.peers.Load() {
 		if p.link == nil && !late || p.link != nil && !p.link.isSettledLocked() {
 			return false

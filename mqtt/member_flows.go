@@ -3,6 +3,7 @@ package mqtt
 import (
 	"slices"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -122,20 +123,20 @@ func (s *Server) flowMessageOf(d *delivery) *flowMessage {
 		return nil
 	}
 	if d.msg.expires != 0 {
-		x.ExpiresAt = microsecondsOf(s.clock.wall(d.msg.expires))
+		x.ExpiresAt = clock.Microseconds(s.clock.Wall(d.msg.expires))
 	}
 	return x
 }
 
-func (x *flowMessage) packet(packetID uint16, clock clock) *packets.Publish {
+func (x *flowMessage) packet(packetID uint16, clk clock.Clock) *packets.Publish {
 	d := delivery{
 		msg:      &Message{Topic: x.Topic, Payload: x.Payload, properties: x.Properties},
 		packetID: packetID, qos: 2, retain: x.Retain, subscriptionIDs: x.IDs,
 	}
 	if x.ExpiresAt != 0 {
-		d.msg.expires = max(1, clock.atMicroseconds(x.ExpiresAt))
+		d.msg.expires = max(1, clk.AtMicroseconds(x.ExpiresAt))
 	}
-	pk := d.packet(clock.now())
+	pk := d.packet(clk.Now())
 	pk.Dup = true
 	return pk
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // Before a provisional session is merged, its in-flight state is sent to the target session: the dedup set,
@@ -59,7 +61,7 @@ type stateTransfers struct {
 // scheduleInflightState blocks a merge until its in-flight state has been sent, or sent again. Members.mu is
 // held.
 func (l *link) scheduleInflightState(d *conflict) {
-	d.stateSentOn, d.stateDueSince = nil, l.members.server.clock.now()
+	d.stateSentOn, d.stateDueSince = nil, l.members.server.clock.Now()
 	l.stateTransfers.due = append(l.stateTransfers.due, d)
 	signal(l.stateTransfers.wake)
 }
@@ -116,7 +118,7 @@ func (l *link) transferInflightState(d *conflict) bool {
 	goesOn, owedSince, number := m.merging[d.ClientID] == d, d.stateDueSince, d.TransferID
 	m.mu.Unlock()
 	if sess := m.server.registry.find(d.ClientID); sess != nil && goesOn {
-		x := sess.exportInflightState(d, m.server.clock.now()-owedSince >= instant(inflightStateTimeout))
+		x := sess.exportInflightState(d, m.server.clock.Now()-owedSince >= instant(inflightStateTimeout))
 		if x == nil {
 			return false
 		}
@@ -159,7 +161,7 @@ func (s *session) exportInflightState(d *conflict, late bool) *bequest {
 	}
 	x.Will, x.Subscribes = s.exportWill(d), d.Leaves && s.subscriptions.len() > 0
 	own := s.openDedupSet(false)
-	x.targetAddress, x.LastPacketAt = d.Target.addressFor(s.username), microsecondsOf(s.server.clock.wall(own.lastPacketAt))
+	x.targetAddress, x.LastPacketAt = d.Target.addressFor(s.username), clock.Microseconds(s.server.clock.Wall(own.lastPacketAt))
 	x.Extra, x.ConnectedAt = own.unrecorded, s.connectedAt
 	x.Extra.add(int(s.window.used), s.inflightBytes)
 	if !d.Leaves { // otherwise the target session is new, and has as much room as this one
@@ -211,7 +213,7 @@ func (s *session) importInflightState(x *bequest) {
 	if s.ended {
 		return
 	}
-	own, clock := s.openDedupSet(true), s.server.clock
+	own, clk := s.openDedupSet(true), s.server.clock
 	isNew := x.TransferID != 0 && x.TransferID != own.TransferID
 	if isNew {
 		own.TransferID = x.TransferID
@@ -225,9 +227,9 @@ func (s *session) importInflightState(x *bequest) {
 	if x.isBefore(s.connectedAt) && s.client == nil {
 		x.Will = nil // the client has connected since, here or at a third member
 	}
-	switch c, heardAt := s.client, clock.atMicroseconds(x.LastPacketAt); {
+	switch c, heardAt := s.client, clk.AtMicroseconds(x.LastPacketAt); {
 	case !isNew:
-	case c != nil && (clock.at(c.connectedAt) >= heardAt || x.isBefore(microsecondsOf(c.connectedAt))):
+	case c != nil && (clk.At(c.connectedAt) >= heardAt || x.isBefore(clock.Microseconds(c.connectedAt))):
 		s.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *flow) bool { return s.window.find(f.PacketID) != nil })))
 		s.later(s.sendWaiting)
 	case c == nil && own.lastPacketAt > heardAt:

@@ -83,7 +83,7 @@ func (p *peer) newLink(conn net.Conn) (*link, error) {
 	c.clientID, c.inline, c.parkable = p.session.clientID, true, false
 	c.version, c.frameVersion = packets.V5, packets.V5
 	c.receiveMaximum, c.maximumPacketSize, c.sessionExpiry = linkWindow, maxPacketSize, expiryNever
-	c.lastReceived.Store(int64(s.clock.now()))
+	c.lastReceived.Store(int64(s.clock.Now()))
 	c.session.Store(p.session)
 	if t, ok := c.transport.(parkable); ok {
 		if err := t.Unpark(); err != nil {
@@ -94,7 +94,7 @@ func (p *peer) newLink(conn net.Conn) (*link, error) {
 		return nil, errors.Join(err, c.conn.Close())
 	}
 	return &link{
-		peer: p, client: c, startedAt: s.clock.now(),
+		peer: p, client: c, startedAt: s.clock.Now(),
 		wake: make(chan struct{}, 1), done: make(chan struct{}), digests: make(chan digestRequest, 1), merges: make(chan struct{}, 1),
 		stateTransfers: stateTransfers{wake: make(chan struct{}, 1), allKnown: make(chan struct{})},
 	}, nil
@@ -184,9 +184,9 @@ func (l *link) up() {
 	m.linkCount++
 	l.number = m.linkCount
 	if !slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.link != nil }) {
-		m.rejoinedAt = m.server.clock.now()
+		m.rejoinedAt = m.server.clock.Now()
 	}
-	l.link, l.since, l.err = l, m.server.clock.now(), nil
+	l.link, l.since, l.err = l, m.server.clock.Now(), nil
 	l.startFullSync()
 	wanted := l.configured
 	m.mu.Unlock()
@@ -211,7 +211,7 @@ func (l *link) down() {
 	sess.detach(c, nil)
 	reason := c.endingReason()
 	m.mu.Lock()
-	l.link, l.since, l.err = nil, m.server.clock.now(), reason
+	l.link, l.since, l.err = nil, m.server.clock.Now(), reason
 	l.abandonClaims()
 	l.stateTransfers.releaseWaiters()
 	m.updateAssignIDsLocked()
@@ -377,7 +377,7 @@ func (l *link) controlLoop() {
 // peer.
 func (l *link) checkHealth() {
 	c, s := l.client, l.members.server
-	now := s.clock.now()
+	now := s.clock.Now()
 	switch {
 	case now-instant(c.lastReceived.Load()) >= instant(peerTimeout):
 		c.kill(fmt.Errorf("nothing came for %s", peerTimeout))
@@ -398,6 +398,6 @@ func (l *link) checkHealth() {
 // clients and for messages in flight.
 func (c *Client) delaysShutdown(since instant) bool {
 	s := c.server
-	return !c.Ending() && s.clock.now()-since < instant(peerTimeout) &&
+	return !c.Ending() && s.clock.Now()-since < instant(peerTimeout) &&
 		(s.stats.connected.Load() > 0 || c.hasUndelivered())
 }

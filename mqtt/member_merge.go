@@ -386,10 +386,10 @@ func (s *session) removeMoved(list []delivery) {
 // they had queued for this member by then has arrived. It returns the unreachable third members that it
 // stopped waiting for, and whether the link is still up.
 func (l *link) barrier(peers []*peer) (missing []string, ok bool) {
-	number, clock := l.members.nextBarrier(), l.members.server.clock
+	number, clk := l.members.nextBarrier(), l.members.server.clock
 	var again [MaximumMembers]instant
 	ok = l.await(func() bool {
-		done, now := true, clock.now()
+		done, now := true, clk.Now()
 		missing = missing[:0]
 		for i, p := range peers {
 			switch away := p.isUnreachable(); {

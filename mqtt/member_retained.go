@@ -110,11 +110,11 @@ func (l *link) syncRetained(dialed bool) {
 		case theirs := <-l.digests:
 			l.answerDigest(theirs)
 		case <-timer.C:
-			began := s.clock.now()
+			began := s.clock.Now()
 			if l.needsResync.Swap(false) {
 				l.sendDigest(s.retained.digest(), true)
 			}
-			timer.Reset(pauseAfter(resyncInterval, time.Duration(s.clock.now()-began)))
+			timer.Reset(pauseAfter(resyncInterval, time.Duration(s.clock.Now()-began)))
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (l *link) sendUnqueued(d *delivery) bool {
 			return false
 		}
 	}
-	out := d.outgoing(s.clock.now())
+	out := d.outgoing(s.clock.Now())
 	return c.refusesSize(&out) || c.appendPublish(&out, nil)
 }
 

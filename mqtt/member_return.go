@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -35,7 +36,7 @@ type suspensionDetector struct {
 func (m *Members) checkSuspension() suspensionDetector {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	x, now, wall := &m.suspension, m.server.clock.now(), wallNow()
+	x, now, wall := &m.suspension, m.server.clock.Now(), wallNow()
 	switch {
 	case x.checkedWall == 0:
 		x.wokeAt, x.staleUntil = now, now
@@ -53,7 +54,7 @@ func (m *Members) awaitsReports() bool {
 		return false
 	}
 	wokeAt := m.checkSuspension().wokeAt
-	if m.server.clock.now()-wokeAt >= instant(m.server.options.WillRestartDelay) {
+	if m.server.clock.Now()-wokeAt >= instant(m.server.options.WillRestartDelay) {
 		return false
 	}
 	m.mu.Lock()
@@ -68,7 +69,7 @@ func (m *Members) awaitsReports() bool {
 
 // mayHaveMissedReturn reports whether the client of a connection may have returned at another member unnoticed. m may be nil.
 func (m *Members) mayHaveMissedReturn(c *Client) bool {
-	return m.awaitsReports() && m.server.clock.at(c.connectedAt) < m.checkSuspension().staleUntil
+	return m.awaitsReports() && m.server.clock.At(c.connectedAt) < m.checkSuspension().staleUntil
 }
 
 // errAbandoned refuses a CONNECT whose client has stopped waiting for the answer.
@@ -78,7 +79,7 @@ var errAbandoned = protocolErrorf(packets.ErrServerUnavailable, "the client stop
 // it would take over the connection that the client has made at another member in the meantime. A client that still waits
 // has sent nothing more, so any further input is treated as the end of the connection.
 func (m *Members) isAbandoned(c *Client) bool {
-	if staleUntil := m.checkSuspension().staleUntil; m.server.clock.now() >= staleUntil {
+	if staleUntil := m.checkSuspension().staleUntil; m.server.clock.Now() >= staleUntil {
 		return false
 	}
 	more, known := c.transport.Unread()
@@ -113,7 +114,7 @@ func (s *session) holdWill() bool {
 	if server.options.Store != nil && !will.client.willDenied {
 		server.addWillRecord(will.client)
 	}
-	server.publishWillAt(will.client, server.clock.now())
+	server.publishWillAt(will.client, server.clock.Now())
 	s.will = nil
 	s.save(nil)
 	s.scheduleLocked()
@@ -127,7 +128,7 @@ func (s *Server) expectReturn(clientID string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	p, pending := a.byID[clientID]
-	if until := s.clock.after(returnGrace); pending && !p.postponed && p.due < until {
+	if until := s.clock.After(returnGrace); pending && !p.postponed && p.due < until {
 		a.byID[clientID] = pendingWill{client: p.client, due: until, postponed: true}
 	}
 	return pending
@@ -161,7 +162,7 @@ func (l *link) cancelWills(theirs *sessionInfo) (removed bool) {
 		return false
 	}
 	isEarlier := func(c *Client) bool { // a merge may already have brought the Will of the reported connection itself
-		return m.isOpenTo(c.username, theirs.Owner) && microsecondsOf(c.connectedAt) < returnedAt
+		return m.isOpenTo(c.username, theirs.Owner) && clock.Microseconds(c.connectedAt) < returnedAt
 	}
 	if sess := s.registry.find(theirs.ClientID); sess != nil && sess.peer == nil && sess.collector == nil {
 		sess.cancelWill(isEarlier)

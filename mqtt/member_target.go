@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -59,7 +60,7 @@ func (x unsubscribed) with(filters []string, at time.Time) unsubscribed {
 			}
 			size += advertisedSize(filter)
 		}
-		more[filter] = microsecondsOf(at)
+		more[filter] = clock.Microseconds(at)
 	}
 	return more
 }
@@ -76,7 +77,7 @@ func (m *Members) recordUnsubscribe(clientID string, filters []string, changes *
 	if m == nil {
 		return
 	}
-	now := m.server.clock.wallNow()
+	now := m.server.clock.WallNow()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range *m.peers.Load() {
@@ -109,7 +110,7 @@ func (s *session) infoFor(d *conflict) *sessionInfo {
 func (l *link) prepareTarget(sess *session, from *sessionInfo) {
 	m, s := l.members, l.members.server
 	for filter, at := range from.Unsubscribed {
-		if sub := sess.subscriptionTo(filter); sub != nil && sub.at <= s.clock.atMicroseconds(at) {
+		if sub := sess.subscriptionTo(filter); sub != nil && sub.at <= s.clock.AtMicroseconds(at) {
 			s.unsubscribe(sess, filter, nil)
 		}
 	}
@@ -124,7 +125,7 @@ func (l *link) prepareTarget(sess *session, from *sessionInfo) {
 	if _, is := l.mergeTargets.byID[sess.clientID]; !is {
 		l.mergeTargets.byID[sess.clientID] = nil
 	}
-	l.mergeTargets.lastActivity = s.clock.now()
+	l.mergeTargets.lastActivity = s.clock.Now()
 	if sess.durable() {
 		l.stateTransfers.expect(sess.clientID)
 	}

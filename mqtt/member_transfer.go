@@ -85,7 +85,7 @@ func (x *transferRecord) size() int64 {
 // enqueue adds transfer records to the peer's queue, and waits until they are stored.
 func (p *peer) enqueue(records ...*transferRecord) error {
 	s := p.members.server
-	r := router{server: s, now: s.clock.now()}
+	r := router{server: s, now: s.clock.Now()}
 	for _, x := range records {
 		pub := publication{
 			router: &r, topic: topicTransfer, payload: append(append(asJSON(x), '\n'), x.payload...), expires: x.expires,

@@ -50,7 +50,7 @@ func (m *Message) fingerprint() uint32 {
 }
 
 func (m *Members) versionNow() versionID {
-	return versionID(max(0, m.server.clock.wallNow().UnixNano()) / int64(versionUnit)) //arch:ok members compare it
+	return versionID(max(0, m.server.clock.WallNow().UnixNano()) / int64(versionUnit)) //arch:ok members compare it
 }
 
 // latest returns a topic's retained message and its version, or nil and the version of its tombstone.
@@ -178,7 +178,7 @@ func (m *Members) loadTombstones() {
 // to have received them.
 func (m *Members) pruneTombstones() {
 	const interval = instant(tombstoneTTL / 6)
-	x, now := &m.tombstones, m.server.clock.now()
+	x, now := &m.tombstones, m.server.clock.Now()
 	if now-x.prunedAt < interval {
 		return
 	}

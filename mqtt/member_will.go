@@ -3,6 +3,7 @@ package mqtt
 import (
 	"math/rand/v2"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -56,7 +57,7 @@ func (w *delayedWill) detach() *transferredWill {
 		return nil
 	}
 	_, head, _, _ := packets.ScanHeader(b) // we encoded it ourselves
-	return &transferredWill{b[head:], c.listener, c.Remote().String(), microsecondsOf(c.server.clock.wall(w.due)), c.mayReturn()}
+	return &transferredWill{b[head:], c.listener, c.Remote().String(), clock.Microseconds(c.server.clock.Wall(w.due)), c.mayReturn()}
 }
 
 // forwardWill gives the Will Message of a connected client to the durable session that it will resume at the peer. It is for
@@ -70,14 +71,14 @@ func (l *link) forwardWill(sess *session, to *sessionInfo) {
 	if will == nil {
 		return
 	}
-	x := (&delayedWill{client: c, will: will, due: s.clock.after(s.willDelay(will, true))}).detach()
+	x := (&delayedWill{client: c, will: will, due: s.clock.After(s.willDelay(will, true))}).detach()
 	if x == nil {
 		return
 	}
 	x.Interrupted = true
-	heardAt := microsecondsOf(s.clock.wall(instant(c.lastReceived.Load())))
+	heardAt := clock.Microseconds(s.clock.Wall(instant(c.lastReceived.Load())))
 	l.sendControl(topicInflightState, true, asJSON(&bequest{
-		targetAddress: to.addressFor(c.username), TransferID: rand.Uint64() | 1, LastPacketAt: heardAt, ConnectedAt: microsecondsOf(c.connectedAt), Will: x,
+		targetAddress: to.addressFor(c.username), TransferID: rand.Uint64() | 1, LastPacketAt: heardAt, ConnectedAt: clock.Microseconds(c.connectedAt), Will: x,
 	}))
 }
 
@@ -92,8 +93,8 @@ func (s *session) importWill(x *transferredWill, connectedAt int64) {
 		s.will.client.will.Store(nil)
 	}
 	remote, _ := ParseRemote(x.Remote) // an unknown address matches no ACL rule on addresses
-	will := s.offlineWill(&pk.Will, x.Listener, remote, s.server.clock.atMicroseconds(x.Due))
-	will.client.connectedAt = dateOfMicroseconds(connectedAt)
+	will := s.offlineWill(&pk.Will, x.Listener, remote, s.server.clock.AtMicroseconds(x.Due))
+	will.client.connectedAt = clock.FromMicroseconds(connectedAt)
 	if x.Interrupted {
 		will.client.ending = ErrInterrupted
 	}

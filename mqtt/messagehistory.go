@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -100,9 +101,9 @@ type seqTime int64
 
 const maxSeqTime seqTime = math.MaxInt64 - 1
 
-func seqTimeOf(t time.Time) seqTime { return seqTime(max(0, microsecondsOf(t))) }
+func seqTimeOf(t time.Time) seqTime { return seqTime(max(0, clock.Microseconds(t))) }
 
-func (at seqTime) time() time.Time { return dateOf(int64(at/1e6), int64(at%1e6)*1e3) }
+func (at seqTime) time() time.Time { return clock.Date(int64(at/1e6), int64(at%1e6)*1e3) }
 
 // messageHistories holds all histories of a server.
 type messageHistories struct {
@@ -224,7 +225,7 @@ func (rt *route) withReplays(newer *route) *route {
 // allocate assigns a segment and a seqTime to a message. The seqTime is pending until committed is called.
 func (h *messageHistory) allocate(size int64, from provenance) (seg, at seqTime) {
 	hs := h.owner
-	now := seqTimeOf(hs.server.clock.wallNow())
+	now := seqTimeOf(hs.server.clock.WallNow())
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	hs.last = max(hs.last+1, now, from.lowerBound(now))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -46,7 +47,7 @@ type peerHistoryState struct {
 }
 
 func (st peerHistoryState) append(dst []byte) []byte {
-	return appendNumbers(dst, int64(st.latest), st.unsent, st.next, st.dropped)
+	return bucket.AppendNumbers(dst, int64(st.latest), st.unsent, st.next, st.dropped)
 }
 
 func (l *link) state() peerHistoryState {
@@ -125,7 +126,7 @@ func (c *catchUp) round(ctx context.Context) error {
 // storeCheckpoint stores the time up to which we have the peer's messages, and whether this member is still
 // new.
 func (c *catchUp) storeCheckpoint(ctx context.Context, until seqTime, stillNew bool) error {
-	value := appendNumbers(nil, int64(until))
+	value := bucket.AppendNumbers(nil, int64(until))
 	if stillNew {
 		value = append(value, 1)
 	}
@@ -145,11 +146,11 @@ func (c *catchUp) advance() {
 func (c *catchUp) firstPageRequest(until seqTime) (q pageRequest, err error) {
 	q.until = until
 	err = c.histories.links.checkpoints.Range("", "", func(member string, value []byte) bool {
-		fields := fieldReader{rest: value}
-		if has := seqTime(fields.number()); member == c.name {
+		fields := bucket.Reader{Rest: value}
+		if has := seqTime(fields.Number()); member == c.name {
 			q.after = has
 		}
-		if stillNew := fields.number() != 0; !stillNew {
+		if stillNew := fields.Number() != 0; !stillNew {
 			q.member = c.name
 		}
 		return true
@@ -158,7 +159,7 @@ func (c *catchUp) firstPageRequest(until seqTime) (q pageRequest, err error) {
 }
 
 // request sends a history request with a timeout. It fails while the store rejects writes.
-func (c *catchUp) request(ctx context.Context, question []byte) (*fieldReader, error) {
+func (c *catchUp) request(ctx context.Context, question []byte) (*bucket.Reader, error) {
 	if c.histories.server.storeRefuses() {
 		return nil, errors.New("the store takes no messages")
 	}
@@ -172,20 +173,20 @@ func (c *catchUp) requestState(ctx context.Context) (peerHistoryState, error) {
 	if err != nil {
 		return peerHistoryState{}, err
 	}
-	return peerHistoryState{seqTime(fields.number()), fields.number(), fields.number(), fields.number()}, nil
+	return peerHistoryState{seqTime(fields.Number()), fields.Number(), fields.Number(), fields.Number()}, nil
 }
 
 // awaitQueue returns the peer's state once everything that it had queued at that time has arrived.
 func (c *catchUp) awaitQueue(ctx context.Context) (peerHistoryState, error) {
-	clock := c.histories.server.clock
+	clk := c.histories.server.clock
 	first, err := c.requestState(ctx)
-	for st, deadline := first, clock.after(catchUpTimeout); err == nil && st.unsent < first.next; {
-		if clock.now() > deadline || !c.pause(queuePollInterval) {
+	for st, deadline := first, clk.After(catchUpTimeout); err == nil && st.unsent < first.next; {
+		if clk.Now() > deadline || !c.pause(queuePollInterval) {
 			return first, errors.New("its queue for this member does not advance")
 		}
 		before := st.unsent
 		if st, err = c.requestState(ctx); st.unsent > before {
-			deadline = clock.after(catchUpTimeout)
+			deadline = clk.After(catchUpTimeout)
 			c.advance()
 		}
 	}
@@ -200,12 +201,12 @@ type pageRequest struct {
 }
 
 func (q pageRequest) encode() []byte {
-	return append(appendNumbers(nil, pageRequestKind, int64(q.after), int64(q.until)), q.member...)
+	return append(bucket.AppendNumbers(nil, pageRequestKind, int64(q.after), int64(q.until)), q.member...)
 }
 
-func readPageRequest(fields *fieldReader) pageRequest {
-	q := pageRequest{after: seqTime(fields.number()), until: seqTime(fields.number())}
-	q.member = string(fields.rest)
+func readPageRequest(fields *bucket.Reader) pageRequest {
+	q := pageRequest{after: seqTime(fields.Number()), until: seqTime(fields.Number())}
+	q.member = string(fields.Rest)
 	return q
 }
 
@@ -223,7 +224,7 @@ func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 	if reached < q.until {
 		l.history.reader.Store(reader)
 	}
-	dst, now := appendNumbers(dst, int64(reached)), s.clock.now()
+	dst, now := bucket.AppendNumbers(dst, int64(reached)), s.clock.Now()
 	for _, found := range page {
 		m, left := found.message, int64(0)
 		if isSystemTopic(m.Topic) { // each member has its own $SYS
@@ -232,24 +233,24 @@ func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 		if m.expires != 0 {
 			left = max(1, int64(m.expires-now))
 		}
-		dst = appendNumbers(dst, int64(found.time), int64(flagsOf(m.QoS, m.Retain)), left)
-		dst = appendField(appendField(appendField(dst, found.member), m.Topic), m.Origin)
-		dst = appendField(appendField(dst, m.properties), m.Payload)
+		dst = bucket.AppendNumbers(dst, int64(found.time), int64(flagsOf(m.QoS, m.Retain)), left)
+		dst = bucket.AppendField(bucket.AppendField(bucket.AppendField(dst, found.member), m.Topic), m.Origin)
+		dst = bucket.AppendField(bucket.AppendField(dst, m.properties), m.Payload)
 	}
 	return dst, err
 }
 
 // readCopy decodes one message that appendPage wrote.
-func readCopy(fields *fieldReader, pub *publication) (from provenance, err error) {
-	from = provenance{time: seqTime(fields.number()), copied: true}
-	flags := byte(fields.number())
-	if left := fields.number(); left > 0 {
+func readCopy(fields *bucket.Reader, pub *publication) (from provenance, err error) {
+	from = provenance{time: seqTime(fields.Number()), copied: true}
+	flags := byte(fields.Number())
+	if left := fields.Number(); left > 0 {
 		pub.expires = pub.router.now + instant(left)
 	}
 	pub.qos, pub.retain = min(flags&flagQoSMask, 2), flags&flagRetain != 0
-	from.member, pub.topic, pub.originID = string(fields.field()), string(fields.field()), string(fields.field())
-	pub.properties, pub.payload = fields.field(), fields.field()
-	if fields.short || from.time <= 0 || from.member == "" || topics.ValidName(pub.topic) != nil {
+	from.member, pub.topic, pub.originID = string(fields.Field()), string(fields.Field()), string(fields.Field())
+	pub.properties, pub.payload = fields.Field(), fields.Field()
+	if fields.Short || from.time <= 0 || from.member == "" || topics.ValidName(pub.topic) != nil {
 		return from, errUnexpected("message of a history")
 	}
 	return from, nil
@@ -265,13 +266,13 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 		return err
 	}
 	known := knownMessages{sweep: own.newIterator(q.after, own.began, keysInOrder)}
-	began, fetched := x.server.clock.now(), 0
+	began, fetched := x.server.clock.Now(), 0
 	for q.after < q.until {
 		fields, err := c.request(ctx, q.encode())
 		if err != nil {
 			return err
 		}
-		reached := seqTime(fields.number())
+		reached := seqTime(fields.Number())
 		if reached <= q.after {
 			return errUnexpected("page of a history")
 		}
@@ -286,18 +287,18 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 	}
 	if fetched > 0 {
 		x.server.log.Info("history fetched from a member", "member", c.name, "messages", fetched,
-			"took", time.Duration(x.server.clock.now()-began).Round(time.Millisecond))
+			"took", time.Duration(x.server.clock.Now()-began).Round(time.Millisecond))
 	}
 	return nil
 }
 
 // recordMissing stores the messages of a page that are not yet known, and returns their number.
-func (c *catchUp) recordMissing(ctx context.Context, page *fieldReader, known *knownMessages) (kept int, err error) {
+func (c *catchUp) recordMissing(ctx context.Context, page *bucket.Reader, known *knownMessages) (kept int, err error) {
 	s := c.histories.server
-	in := &inbound{router: router{server: s, now: s.clock.now()}}
+	in := &inbound{router: router{server: s, now: s.clock.Now()}}
 	var pubs []publication
 	var from []provenance
-	for len(page.rest) > 0 { // record nothing in this loop: readers would wait for the commit
+	for len(page.Rest) > 0 { // record nothing in this loop: readers would wait for the commit
 		pub := publication{router: &in.router}
 		p, err := readCopy(page, &pub)
 		if err != nil {

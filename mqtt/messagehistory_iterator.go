@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // mergeIterator merges segments into pages, ordered by the reader's positions. Segments overlap in time if
@@ -193,7 +195,7 @@ func (it *mergeIterator) scan(ctx context.Context, s *span, page *historyPage) e
 }
 
 // message returns a copy of the record as a Message.
-func (r *historyRecord) message(clock clock) *Message {
+func (r *historyRecord) message(clk clock.Clock) *Message {
 	m, b := newMessage(len(r.payload) + len(r.properties))
 	b = append(append(b, r.payload...), r.properties...)
 	n := len(r.payload)
@@ -202,7 +204,7 @@ func (r *historyRecord) message(clock clock) *Message {
 		properties: b[n:],
 	}
 	if r.expires != 0 {
-		m.expires = clock.restored(r.expires)
+		m.expires = clk.Restored(r.expires)
 	}
 	return m
 }

@@ -28,7 +28,7 @@ type MessageHistoryStats struct {
 
 // MessageHistoryStats returns the current counters.
 func (s *Server) MessageHistoryStats() MessageHistoryStats {
-	hs, now := &s.histories, seqTimeOf(s.clock.wallNow())
+	hs, now := &s.histories, seqTimeOf(s.clock.WallNow())
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	stats := MessageHistoryStats{Refused: hs.refused.Load()}
@@ -107,7 +107,7 @@ func (hs *messageHistories) wasFarAheadLocked(now seqTime) bool {
 
 // correctTime returns the provenance of a message that is published here.
 func (hs *messageHistories) correctTime() provenance {
-	now := seqTimeOf(hs.server.clock.wallNow())
+	now := seqTimeOf(hs.server.clock.WallNow())
 	hs.mu.Lock()
 	if !hs.wasFarAheadLocked(now) {
 		hs.corrected = 0

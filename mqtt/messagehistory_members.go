@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 )
 
 // Each member records the messages of all members, so a history can be read without a peer. The messages
@@ -128,7 +130,7 @@ func (x *historyLinks) fallBehind() (caughtUp func()) {
 	})
 }
 
-func (x *historyLinks) advance() { x.advanced.Store(int64(x.server.clock.now())) }
+func (x *historyLinks) advance() { x.advanced.Store(int64(x.server.clock.Now())) }
 
 // awaited returns a channel that is closed when this member has caught up, or nil if it is not behind.
 func (x *historyLinks) awaited() <-chan struct{} {
@@ -148,7 +150,7 @@ func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration
 	}
 	err := x.await(ctx, m.Ready(), nil)
 	for caughtUp := x.awaited(); err == nil && caughtUp != nil; caughtUp = x.awaited() {
-		left := patience - time.Duration(x.server.clock.now()-instant(x.advanced.Load()))
+		left := patience - time.Duration(x.server.clock.Now()-instant(x.advanced.Load()))
 		if left <= 0 {
 			break
 		}
@@ -214,7 +216,7 @@ func (p *peer) deleteHistory(ctx context.Context, filter string) (unlinked strin
 	if err != nil {
 		return "", err
 	}
-	return string(fields.rest), nil
+	return string(fields.Rest), nil
 }
 
 // anyUnlinked returns the name of a peer whose link is down, or "".
@@ -251,7 +253,7 @@ type historyRequests struct {
 }
 
 // requestHistory sends a request, and returns the fields of the peer's response.
-func (l *link) requestHistory(ctx context.Context, question []byte) (*fieldReader, error) {
+func (l *link) requestHistory(ctx context.Context, question []byte) (*bucket.Reader, error) {
 	t, answer := &l.history, make(chan []byte, 1)
 	t.mu.Lock()
 	if t.asked++; t.waiting == nil {
@@ -261,12 +263,12 @@ func (l *link) requestHistory(ctx context.Context, question []byte) (*fieldReade
 	t.waiting[number] = answer
 	t.mu.Unlock()
 	defer t.take(number)
-	l.sendControl(topicHistory, true, append(appendNumbers(nil, number), question...))
+	l.sendControl(topicHistory, true, append(bucket.AppendNumbers(nil, number), question...))
 	l.client.flush()
 	select {
 	case b := <-answer:
-		fields := &fieldReader{rest: b}
-		if failure := fields.field(); len(failure) > 0 {
+		fields := &bucket.Reader{Rest: b}
+		if failure := fields.Field(); len(failure) > 0 {
 			return nil, errors.New(string(failure))
 		}
 		return fields, nil
@@ -288,19 +290,19 @@ func (t *historyRequests) take(number int64) chan<- []byte {
 
 // handleHistory handles a request or a response, without blocking the link's reader.
 func (l *link) handleHistory(b []byte, isQuestion bool) {
-	fields := &fieldReader{rest: bytes.Clone(b)}
-	number := fields.number()
+	fields := &bucket.Reader{Rest: bytes.Clone(b)}
+	number := fields.Number()
 	if !isQuestion {
 		if answer := l.history.take(number); answer != nil {
-			answer <- fields.rest
+			answer <- fields.Rest
 		}
 		return
 	}
 	l.members.server.spawn(func() {
-		head := appendNumbers(nil, number)
-		answer, err := l.answerHistory(appendField(head, ""), fields)
+		head := bucket.AppendNumbers(nil, number)
+		answer, err := l.answerHistory(bucket.AppendField(head, ""), fields)
 		if err != nil {
-			answer = appendField(head, err.Error())
+			answer = bucket.AppendField(head, err.Error())
 		}
 		l.sendControl(topicHistory, false, answer)
 		l.client.flush()
@@ -308,15 +310,15 @@ func (l *link) handleHistory(b []byte, isQuestion bool) {
 }
 
 // answerHistory appends the fields of the response to a request.
-func (l *link) answerHistory(dst []byte, question *fieldReader) ([]byte, error) {
-	switch kind := question.number(); {
-	case question.short:
+func (l *link) answerHistory(dst []byte, question *bucket.Reader) ([]byte, error) {
+	switch kind := question.Number(); {
+	case question.Short:
 	case kind == stateRequestKind:
 		return l.state().append(dst), nil
 	case kind == pageRequestKind:
 		return l.appendPage(dst, readPageRequest(question))
-	case kind == deleteRequestKind && validPlainFilter(string(question.rest)) == nil:
-		s, filter := l.members.server, string(question.rest)
+	case kind == deleteRequestKind && validPlainFilter(string(question.Rest)) == nil:
+		s, filter := l.members.server, string(question.Rest)
 		unlinked := l.members.anyUnlinked() // checked first, because delete waits only for links that are up
 		deleted, err := s.histories.delete(l.client.Context(), filter)
 		s.log.Info("history deleted as a member has asked", "member", l.name, "filter", filter, "deleted", deleted)

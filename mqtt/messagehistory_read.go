@@ -205,7 +205,7 @@ func (h *messageHistory) expiredUntil() seqTime {
 	if h.MaximumAge == 0 {
 		return 0
 	}
-	return seqTimeOf(h.owner.server.clock.wallNow().Add(-h.MaximumAge))
+	return seqTimeOf(h.owner.server.clock.WallNow().Add(-h.MaximumAge))
 }
 
 // scan calls f for the unexpired messages of a segment that match the reader. It may skip those with a
@@ -216,10 +216,10 @@ func (r *historyReader) scan(ctx context.Context, h *messageHistory, seg, after 
 		return err
 	}
 	defer func() { <-hs.readSlots }()
-	clock, expired := hs.server.clock, h.expiredUntil()
-	now := clock.now()
+	clk, expired := hs.server.clock, h.expiredUntil()
+	now := clk.Now()
 	return h.each(seg, r.filter, max(after, expired), func(record *historyRecord) {
-		if record.time > expired && (record.expires == 0 || clock.restored(record.expires) > now) && r.matches(record) {
+		if record.time > expired && (record.expires == 0 || clk.Restored(record.expires) > now) && r.matches(record) {
 			f(record)
 		}
 	})

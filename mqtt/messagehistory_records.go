@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -97,22 +98,22 @@ const topicInKey = 1024
 func keyPart(topic string) string { return topic[:min(len(topic), topicInKey)] }
 
 func (h *messageHistory) keySize(topic string) int {
-	return len(h.prefix) + 1 + orderedSize + len(keyPart(topic)) + 1 + orderedSize
+	return len(h.prefix) + 1 + bucket.OrderedSize + len(keyPart(topic)) + 1 + bucket.OrderedSize
 }
 
 func (h *messageHistory) messageKey(seg seqTime, topic string, at seqTime) string {
 	key := append(append(make([]byte, 0, 128), h.prefix...), 'm')
-	key = append(append(appendOrdered(key, int64(seg)), keyPart(topic)...), 0)
-	return string(appendOrdered(key, int64(at)))
+	key = append(append(bucket.AppendOrdered(key, int64(seg)), keyPart(topic)...), 0)
+	return string(bucket.AppendOrdered(key, int64(at)))
 }
 
 // segmentKey returns the key that precedes all messages of a segment.
 func (h *messageHistory) segmentKey(seg seqTime) string {
-	return string(appendOrdered([]byte(h.prefix+"m"), int64(seg)))
+	return string(bucket.AppendOrdered([]byte(h.prefix+"m"), int64(seg)))
 }
 
 func (h *messageHistory) totalsKey(seg seqTime) string {
-	return string(appendOrdered([]byte(h.prefix+"s"), int64(seg)))
+	return string(bucket.AppendOrdered([]byte(h.prefix+"s"), int64(seg)))
 }
 
 // parseKey decodes the key of a message.
@@ -121,8 +122,8 @@ func (h *messageHistory) parseKey(key string) (seg seqTime, topic string, at seq
 		return 0, "", 0, false
 	}
 	key = key[len(h.prefix)+1:]
-	end := len(key) - orderedSize
-	return seqTime(orderedIn(key)), key[orderedSize : end-1], seqTime(orderedIn(key[end:])), true
+	end := len(key) - bucket.OrderedSize
+	return seqTime(bucket.Ordered(key)), key[bucket.OrderedSize : end-1], seqTime(bucket.Ordered(key[end:])), true
 }
 
 // Flags in the first byte of a record.
@@ -145,12 +146,12 @@ func flagsOf(qos byte, retain bool) byte {
 func (s *Server) encodeHistoryRecord(dst []byte, pub *publication, from provenance) []byte {
 	var expires int64
 	if pub.expires != 0 {
-		expires = s.clock.stored(pub.expires)
+		expires = s.clock.Stored(pub.expires)
 	}
-	dst = appendField(append(dst, flagsOf(pub.qos, pub.retain)|from.flags()), pub.topic[len(keyPart(pub.topic)):])
-	dst = appendField(appendField(binary.AppendUvarint(dst, uint64(expires)), pub.originID), pub.properties)
+	dst = bucket.AppendField(append(dst, flagsOf(pub.qos, pub.retain)|from.flags()), pub.topic[len(keyPart(pub.topic)):])
+	dst = bucket.AppendField(bucket.AppendField(binary.AppendUvarint(dst, uint64(expires)), pub.originID), pub.properties)
 	if from.hasTime() {
-		dst = appendField(binary.AppendUvarint(dst, uint64(from.time)), from.member)
+		dst = bucket.AppendField(binary.AppendUvarint(dst, uint64(from.time)), from.member)
 	}
 	return append(dst, pub.payload...)
 }
@@ -172,22 +173,22 @@ func (r *historyRecord) parse(h *messageHistory, key string, value []byte) (ok b
 	if _, r.topic, r.at, ok = h.parseKey(key); !ok {
 		return false
 	}
-	fields := fieldReader{rest: value}
-	r.key, r.size, r.flags = key, int64(len(key)+len(value)), byte(fields.number())
-	if rest := fields.field(); len(rest) > 0 {
+	fields := bucket.Reader{Rest: value}
+	r.key, r.size, r.flags = key, int64(len(key)+len(value)), byte(fields.Number())
+	if rest := fields.Field(); len(rest) > 0 {
 		r.topic += string(rest)
 	}
-	r.expires, r.origin, r.properties = fields.number(), fields.field(), fields.field()
+	r.expires, r.origin, r.properties = fields.Number(), fields.Field(), fields.Field()
 	if r.flags&flagForeign == 0 {
 		r.time, r.member = r.at, h.owner.links.name
 	} else {
-		r.time = min(r.at, seqTime(fields.number()))
-		if member := fields.field(); r.member != string(member) {
+		r.time = min(r.at, seqTime(fields.Number()))
+		if member := fields.Field(); r.member != string(member) {
 			r.member = string(member)
 		}
 	}
-	r.payload = fields.rest
-	return !fields.short
+	r.payload = fields.Rest
+	return !fields.Short
 }
 
 // each calls f for the messages of a segment that may match a filter ("" for all), ordered by topic and then
@@ -217,7 +218,7 @@ func (h *messageHistory) keysOf(seg seqTime, filter string, after seqTime) (from
 }
 
 func (h *messageHistory) totalsRecord(seg segment) Note {
-	value := appendNumbers(nil, int64(seg.last), int64(seg.earliest), max(0, seg.messages), max(0, seg.bytes), int64(seg.last-seg.latest))
+	value := bucket.AppendNumbers(nil, int64(seg.last), int64(seg.earliest), max(0, seg.messages), max(0, seg.bytes), int64(seg.last-seg.latest))
 	return Note{Key: h.totalsKey(seg.first), Value: value}
 }
 
@@ -276,11 +277,11 @@ func (hs *messageHistories) loadHistory(name string) error {
 func (h *messageHistory) loadSegments() (segments []*segment, err error) {
 	var next seqTime
 	err = h.owner.bucket.Range(h.totalsKey(0), h.totalsKey(maxSeqTime), func(key string, value []byte) bool {
-		fields := fieldReader{rest: value}
-		seg := &segment{last: seqTime(fields.number()), earliest: seqTime(fields.number()), messages: fields.number(), bytes: fields.number(), sealed: true}
-		if len(key) == len(h.prefix)+1+orderedSize && !fields.short {
-			seg.first = seqTime(orderedIn(key[len(h.prefix)+1:]))
-			seg.latest = seg.last - seqTime(fields.number()) // older releases did not write this field
+		fields := bucket.Reader{Rest: value}
+		seg := &segment{last: seqTime(fields.Number()), earliest: seqTime(fields.Number()), messages: fields.Number(), bytes: fields.Number(), sealed: true}
+		if len(key) == len(h.prefix)+1+bucket.OrderedSize && !fields.Short {
+			seg.first = seqTime(bucket.Ordered(key[len(h.prefix)+1:]))
+			seg.latest = seg.last - seqTime(fields.Number()) // older releases did not write this field
 			segments, next = append(segments, seg), seg.first+1
 		}
 		return true

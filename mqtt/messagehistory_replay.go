@@ -78,14 +78,14 @@ func newReplay(from StoredReplay) *replay {
 
 // newRequestedReplay creates a replay from the value that a subscriber sent.
 func (s *Server) newRequestedReplay(since string) (*replay, error) {
-	q, err := ParseHistoryQuery(since, s.clock.wallNow())
+	q, err := ParseHistoryQuery(since, s.clock.WallNow())
 	if err != nil {
 		return nil, err
 	}
 	hs := &s.histories
 	behind := hs.links.isBehind()
 	if behind {
-		hs.advanceTo(seqTimeOf(s.clock.wallNow())) // older messages are still being fetched
+		hs.advanceTo(seqTimeOf(s.clock.WallNow())) // older messages are still being fetched
 	}
 	start := hs.latest()
 	after := min(max(0, seqTimeOf(q.From)-1), start)
@@ -314,7 +314,7 @@ func (s *session) readReplay(c *Client, r *replay, after seqTime) {
 // without them. s.mu is held.
 func (s *session) queueReplayed(r *replay, messages []positionedMessage, before seqTime) {
 	sub, ids := r.sub, r.sub.ids()
-	rt := &router{server: s.server, now: s.server.clock.now()}
+	rt := &router{server: s.server, now: s.server.clock.Now()}
 	if s.backlog != nil {
 		if err := s.openQueueLocked(); err != nil {
 			s.awaitReplayStored(r, messages, before, func() error { return err })

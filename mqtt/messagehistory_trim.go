@@ -152,12 +152,12 @@ func (h *messageHistory) compact(ctx context.Context) error {
 	hs.mu.Lock()
 	appended, until := h.appended, hs.last
 	hs.mu.Unlock()
-	start := hs.server.clock.now()
+	start := hs.server.clock.Now()
 	if h.MaximumMessages == 0 || appended == h.compactedAt || start < h.compactAfter {
 		return nil
 	}
 	defer func() {
-		h.compactAfter = hs.server.clock.after(max(trimInterval/2, compactBackoff*time.Duration(hs.server.clock.now()-start)))
+		h.compactAfter = hs.server.clock.After(max(trimInterval/2, compactBackoff*time.Duration(hs.server.clock.Now()-start)))
 	}()
 	if err := hs.awaitCommitted(ctx, until); err != nil {
 		return err

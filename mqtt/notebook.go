@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 )
 
 // Notebook is an ordered key-value bucket for the private records of a hook or the embedding program. If the
@@ -15,9 +18,9 @@ import (
 // Its methods may be called from any goroutine, from before Serve until the last hook has stopped.
 type Notebook struct {
 	name     string
-	readOnly bool         // the server itself uses this name
-	stored   NoteStore    // nil if the records are in memory
-	memory   *memoryNotes // nil if the records are stored
+	readOnly bool           // the server itself uses this name
+	stored   NoteStore      // nil if the records are in memory
+	memory   *bucket.Memory // nil if the records are stored
 }
 
 // Note is a record of a Notebook.
@@ -89,15 +92,15 @@ func (n *Notebook) Write(ctx context.Context, notes ...Note) error {
 	if err := n.checkWrite(notes); err != nil {
 		return err
 	}
-	if n.stored == nil {
-		n.memory.write(notes)
-		return nil
-	}
-	return n.commit(ctx, func(tx NoteTx) {
+	return n.bucket().Update(ctx, putNotes(notes))
+}
+
+func putNotes(notes []Note) func(bucket.Writer) {
+	return func(w bucket.Writer) {
 		for _, note := range notes {
-			tx.PutNote(n.name, note)
+			w.Put(note.Key, note.Value)
 		}
-	})
+	}
 }
 
 // DeleteRange deletes the records with from <= key < to; an empty to means no upper bound. Durability and
@@ -106,29 +109,18 @@ func (n *Notebook) DeleteRange(ctx context.Context, from, to string) error {
 	if err := n.checkWrite(nil); err != nil {
 		return err
 	}
-	if n.stored == nil {
-		n.memory.deleteRange(from, to)
-		return nil
-	}
-	return n.commit(ctx, func(tx NoteTx) { tx.DeleteNotes(n.name, from, to) })
+	return n.bucket().Update(ctx, func(w bucket.Writer) { w.DeleteRange(from, to) })
 }
 
 // Get returns a copy of the value for a key, or nil if there is none.
-func (n *Notebook) Get(key string) (value []byte, err error) {
-	err = n.Range(key, key+"\x00", func(_ string, found []byte) bool {
-		value = append([]byte{}, found...)
-		return false
-	})
-	return value, err
-}
+func (n *Notebook) Get(key string) (value []byte, err error) { return bucket.Get(n.bucket(), key) }
 
 // Range calls f for the records with from <= key < to, in order, until f returns false. An empty
 // to means no upper bound. value is valid until f returns, and must not be changed. f may read
 // the notebook, but not change it.
 func (n *Notebook) Range(from, to string, f func(key string, value []byte) bool) error {
 	if n.stored == nil {
-		n.memory.each(from, to, f)
-		return nil
+		return n.memory.Range(from, to, f)
 	}
 	if err := n.stored.Notes(n.name, from, to, f); err != nil {
 		return fmt.Errorf("read notebook %s: %w", n.name, err)
@@ -151,4 +143,49 @@ func (n *Notebook) commit(ctx context.Context, fill func(NoteTx)) error {
 		return fmt.Errorf("write notebook %s: %w", n.name, err)
 	}
 	return nil
+}
+
+// bucket returns the notebook as a bucket, which is writable even if the notebook is read-only.
+func (n *Notebook) bucket() bucket.Bucket {
+	if n.stored == nil {
+		return n.memory
+	}
+	return storedBucket{n}
+}
+
+// storedBucket adapts a notebook in the store to bucket.Bucket.
+type storedBucket struct{ *Notebook }
+
+func (b storedBucket) Update(ctx context.Context, f func(bucket.Writer)) error {
+	return b.commit(ctx, func(tx NoteTx) { f(noteWriter{tx, b.name}) })
+}
+
+// noteWriter adapts one notebook's part of a transaction to bucket.Writer.
+type noteWriter struct {
+	tx       NoteTx
+	notebook string
+}
+
+func (w noteWriter) Put(key string, value []byte) {
+	w.tx.PutNote(w.notebook, Note{Key: key, Value: value})
+}
+
+func (w noteWriter) DeleteRange(from, to string) { w.tx.DeleteNotes(w.notebook, from, to) }
+
+// memoryNotebooks holds the notebooks of a server without a NoteStore.
+type memoryNotebooks struct {
+	mu     sync.Mutex
+	byName map[string]*bucket.Memory
+}
+
+func (b *memoryNotebooks) open(name string) *bucket.Memory {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.byName == nil {
+		b.byName = make(map[string]*bucket.Memory)
+	}
+	if b.byName[name] == nil {
+		b.byName[name] = new(bucket.Memory)
+	}
+	return b.byName[name]
 }

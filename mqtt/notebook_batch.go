@@ -58,7 +58,7 @@ func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 	}
 	s := c.server
 	s.throttle()
-	in := &inbound{router: router{server: s, now: s.clock.now()}, client: c}
+	in := &inbound{router: router{server: s, now: s.clock.Now()}, client: c}
 	defer in.flush()
 	defer in.commitRemaining()
 	notes := fill(&Batch{in})
@@ -88,7 +88,7 @@ func (n *Notebook) publishInMemory(in *inbound, notes []Note) error {
 			return err
 		}
 	}
-	n.memory.write(notes)
+	n.memory.Apply(putNotes(notes))
 	return nil
 }
 

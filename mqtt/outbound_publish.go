@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -22,10 +23,10 @@ type outgoing struct {
 	sample          instant // arrival time if it is sampled, else 0
 }
 
-func (pub *publication) outgoing(subscriptionIDs []uint32, retain bool, clock clock) outgoing {
+func (pub *publication) outgoing(subscriptionIDs []uint32, retain bool, clk clock.Clock) outgoing {
 	out := outgoing{topic: pub.topic, payload: pub.payload, properties: pub.properties, subscriptionIDs: subscriptionIDs, retain: retain}
 	if pub.expires != 0 {
-		out.hasExpiry, out.expiry = true, secondsLeft(pub.expires, clock.now())
+		out.hasExpiry, out.expiry = true, secondsLeft(pub.expires, clk.Now())
 	}
 	return out
 }

@@ -210,7 +210,7 @@ func (in *inbound) applyProperties(pub *publication, pk *packets.Publish, frame 
 	maximum := in.server.options.Capabilities.MaximumMessageExpiryInterval
 	if in.client.version != packets.V5 && frame != nil || pk.Properties.Empty(packets.TypePublish) { // an MQTT 3.x packet has properties only if a hook added them
 		if maximum > 0 {
-			pub.expires = in.server.clock.after(time.Duration(maximum) * time.Second)
+			pub.expires = in.server.clock.After(time.Duration(maximum) * time.Second)
 		} else if pk.QoS == 0 && !pk.Retain && !pk.Dup && frame != nil {
 			pub.frame, pub.frameOf = frame, in.client.frameVersion
 		}
@@ -221,9 +221,9 @@ func (in *inbound) applyProperties(pub *publication, pk *packets.Publish, frame 
 		if maximum > 0 {
 			seconds = min(seconds, maximum)
 		}
-		pub.expires = in.server.clock.after(time.Duration(seconds) * time.Second)
+		pub.expires = in.server.clock.After(time.Duration(seconds) * time.Second)
 	} else if maximum > 0 {
-		pub.expires = in.server.clock.after(time.Duration(maximum) * time.Second)
+		pub.expires = in.server.clock.After(time.Duration(maximum) * time.Second)
 	}
 	forward, err := appendForwarded(in.propertyBuf[:0], pk.Properties)
 	in.propertyBuf = forward
@@ -331,7 +331,7 @@ func (set *hookSet) publish(c *Client, pk *packets.Publish) (*packets.Publish, e
 // injected packets and the Go API. set holds the hooks to call. It does not wait for the store; the returned
 // function does, and is nil if there is nothing to wait for.
 func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish) (wait func() error, err error) {
-	in := &inbound{router: router{server: s, self: c.session.Load(), now: s.clock.now()}, client: c}
+	in := &inbound{router: router{server: s, self: c.session.Load(), now: s.clock.Now()}, client: c}
 	defer in.flush()
 	defer in.commitRemaining()
 	if err := in.checkCapabilities(pk); err != nil {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -22,7 +23,7 @@ type retained struct {
 type retainedMessage struct {
 	message  *Message
 	seq      atomic.Uint64 // seqRemoved once it is replaced or cleared
-	deadline *deadline     // nil if it does not expire
+	deadline *clock.Timer  // nil if it does not expire
 	server   *Server
 }
 
@@ -84,7 +85,7 @@ func (r *retained) replace(m *Message, changes *storeChanges) (result int64, seq
 func (r *retained) put(m *Message, store func(seq uint64)) (result int64, seq uint64) {
 	entry := &retainedMessage{message: m, server: r.server}
 	if m.expires != 0 {
-		entry.deadline = &deadline{owner: entry}
+		entry.deadline = &clock.Timer{Owner: entry}
 	}
 	r.mu.Lock()
 	r.seq++
@@ -96,7 +97,7 @@ func (r *retained) put(m *Message, store func(seq uint64)) (result int64, seq ui
 	r.mu.Unlock()
 	old.invalidate()
 	if entry.deadline != nil {
-		r.server.deadlines.set(entry.deadline, m.expires)
+		r.server.deadlines.Set(entry.deadline, m.expires)
 	}
 	return 1, seq
 }
@@ -112,10 +113,10 @@ func (r *retained) load(from *StoredBody) (expired bool) {
 	r.server.readStored(m, from)
 	entry.message, entry.server = m, r.server
 	if m.expires != 0 {
-		if m.expired(r.server.clock.now()) {
+		if m.expired(r.server.clock.Now()) {
 			return true
 		}
-		entry.deadline = &deadline{owner: entry}
+		entry.deadline = &clock.Timer{Owner: entry}
 	}
 	seq := max(1, from.Seq) // a message without a sequence number predates all subscriptions
 	entry.seq.Store(seq)
@@ -126,7 +127,7 @@ func (r *retained) load(from *StoredBody) (expired bool) {
 	r.mu.Unlock()
 	old.invalidate()
 	if entry.deadline != nil {
-		r.server.deadlines.set(entry.deadline, m.expires)
+		r.server.deadlines.Set(entry.deadline, m.expires)
 	}
 	return false
 }
@@ -181,12 +182,12 @@ func (e *retainedMessage) invalidate() {
 	}
 	e.seq.Store(seqRemoved)
 	if e.deadline != nil {
-		e.server.deadlines.retire(e.deadline)
+		e.server.deadlines.Retire(e.deadline)
 	}
 }
 
-// expire removes the message if it is still its topic's retained message.
-func (e *retainedMessage) expire(instant) {
+// Expire removes the message if it is still its topic's retained message.
+func (e *retainedMessage) Expire(instant) {
 	r := &e.server.retained
 	topic := e.message.Topic
 	e.server.members.expired(e.message)
@@ -232,7 +233,7 @@ func (r *retained) count() int {
 // lock is held during a call.
 func (r *retained) each(cur *retainedCursor, f func(*Message) bool) {
 	for {
-		m, done := cur.take(r, r.server.clock.now())
+		m, done := cur.take(r, r.server.clock.Now())
 		if done || (m != nil && !f(m)) {
 			return
 		}

@@ -85,7 +85,7 @@ func TestStreamingAloneDoesNotPause(t *testing.T) {
 		}
 		check := func(when string, alone bool) {
 			t.Helper()
-			if is := sess.isAlone(s.clock.now()); is != alone {
+			if is := sess.isAlone(s.clock.Now()); is != alone {
 				t.Errorf("%s: alone %v, want %v", when, is, alone)
 			}
 		}
@@ -104,7 +104,7 @@ func TestStreamingAloneDoesNotPause(t *testing.T) {
 		check("when somebody else says something", false)
 		<-time.After(aloneAfter + 1)
 		check("when that is long ago", true)
-		other.isAlone(s.clock.now())
+		other.isAlone(s.clock.Now())
 		check("when another session streams", false)
 	})
 }

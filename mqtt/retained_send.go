@@ -92,7 +92,7 @@ func (s *session) isStreaming() bool {
 // recordStreaming adds the time since the given instant to the burst, and starts a pause after a full burst.
 // s.mu is held.
 func (s *session) recordStreaming(since instant) {
-	now := s.server.clock.now()
+	now := s.server.clock.Now()
 	s.pace.spent += time.Duration(now - since)
 	if s.pace.spent < burstTime || len(s.cursors) == 0 {
 		return

@@ -218,7 +218,7 @@ func (pub *publication) asMessageFor(s *session) *Message {
 	}
 	if pub.queued == nil {
 		pub.queued = m
-		if until := s.server.clock.after(age); m.expires == 0 || until < m.expires {
+		if until := s.server.clock.After(age); m.expires == 0 || until < m.expires {
 			shorter := *m
 			shorter.expires = until
 			pub.queued = &shorter
@@ -360,7 +360,7 @@ func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) 
 	r, s := pub.router, pub.router.server
 	among.size = d.msg.size()
 	m := g.pick(pub, d.msg.Origin, d.msg.Topic, d.msg.QoS, among)
-	if m == nil || d.msg.expired(s.clock.now()) {
+	if m == nil || d.msg.expired(s.clock.Now()) {
 		return false
 	}
 	qos := min(d.msg.QoS, m.qos)

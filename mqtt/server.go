@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/crew"
 	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -29,7 +30,7 @@ type Server struct {
 	unauthenticatedLog *limitedLog // for connections that close without a session
 
 	reserved atomic.Pointer[map[string]error] // by first level, see ReserveTopics
-	clock    clock
+	clock    clock.Clock
 	started  time.Time
 
 	hooks           atomic.Pointer[hookSet]
@@ -47,7 +48,7 @@ type Server struct {
 	births          atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
 	delayed         delayedMessages
 	exclusives      exclusives
-	deadlines       *deadlines
+	deadlines       *clock.Timers
 	stats           counters
 	timings         timings
 	completer       completer
@@ -131,7 +132,7 @@ func New(opts *Options) *Server {
 	}
 	s.hooks.Store(new(hookSet))
 	s.options, s.invalid = opts.withDefaults()
-	s.clock = newClock(s.options.WallClock)
+	s.clock = clock.New(s.options.WallClock)
 	s.arriving.Each = s.options.ArrivingPerAddress
 	s.preConnectBytes.All = preConnectLimit(s.options.MaximumConnectPacketSize)
 	s.SetMaximumClients(s.options.Capabilities.MaximumClients)
@@ -148,7 +149,7 @@ func New(opts *Options) *Server {
 	s.retained.server = s
 	s.histories.init(s)
 	s.delayed.init(s)
-	s.deadlines = newDeadlines(s.clock)
+	s.deadlines = clock.NewTimers(s.clock)
 	s.completer.wake = make(chan struct{}, 1)
 	s.repair.wake = make(chan struct{}, 1)
 	s.inline = s.NewClient(nil, "local", "inline", true)
@@ -251,7 +252,7 @@ func (s *Server) serveLocked() error {
 	}
 	s.state = stateServing
 	close(s.serving)
-	s.goroutines.Go(func() { s.deadlines.run(s.done) })
+	s.goroutines.Go(func() { s.deadlines.Run(s.done) })
 	if s.options.Store != nil {
 		s.goroutines.Go(func() { s.completer.run(s) })
 		s.goroutines.Go(s.maintainStore)

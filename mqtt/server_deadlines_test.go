@@ -3,6 +3,8 @@ package mqtt
 import (
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // Nothing that comes after the end of a connection or session, such as a
@@ -14,18 +16,23 @@ func TestDeadlinesForgetWhatEnded(t *testing.T) {
 	c := s.newClient(nil, "l")
 	c.keepAlive = 60
 	c.session.Store(s.newSession("c", ""))
-	c.lastReceived.Store(int64(s.clock.now()))
-	s.deadlines.set(&c.deadline, s.clock.now())
-	s.deadlines.retire(&c.deadline)
-	c.expire(s.clock.now()) // it was on its way
+	c.lastReceived.Store(int64(s.clock.Now()))
+	s.deadlines.Set(&c.deadline, s.clock.Now())
+	s.deadlines.Retire(&c.deadline)
+	c.expire(s.clock.Now()) // it was on its way
 	s.watchKeepAlive(c)
 
-	m := &Message{Topic: "t", Payload: []byte("x"), expires: s.clock.after(time.Hour)}
+	m := &Message{Topic: "t", Payload: []byte("x"), expires: s.clock.After(time.Hour)}
 	s.retained.set(m, nil)
 	e := s.retained.tree.get("t")
 	s.retained.clear("t", nil)
-	s.deadlines.set(e.deadline, m.expires) // set is late
-	if n := len(s.deadlines.heap); n != 0 {
-		t.Errorf("%d deadlines are set", n)
+	s.deadlines.Set(e.deadline, m.expires) // set is late
+	for name, timer := range map[string]*clock.Timer{"client": &c.deadline, "retained message": e.deadline} {
+		if _, set := s.deadlines.When(timer); set {
+			t.Errorf("the deadline of the %s is set", name)
+		}
 	}
 }
+
+// SetWallClock simulates setting the wall clock of a server.
+func SetWallClock(s *Server, by time.Duration) { s.clock.Shift(by) }

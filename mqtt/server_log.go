@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -18,7 +19,7 @@ import (
 // budget for warnings.
 type limitedLog struct {
 	log     *slog.Logger
-	clock   clock
+	clock   clock.Clock
 	level   slog.Level
 	period  time.Duration
 	summary string // the message that reports suppressed lines
@@ -33,7 +34,7 @@ const linesPerPeriod = 20
 
 // allows reports whether the caller may log a line in the current period.
 func (l *limitedLog) allows() bool {
-	now := int64(l.clock.now()) / int64(l.period)
+	now := int64(l.clock.Now()) / int64(l.period)
 	l.mu.Lock()
 	silent := 0
 	if now != l.current {

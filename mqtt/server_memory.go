@@ -18,9 +18,9 @@ func (s *Server) watchMemory() {
 			return
 		case <-timer.C:
 		}
-		begin := s.clock.now()
+		begin := s.clock.Now()
 		s.checkMemory()
-		took := time.Duration(s.clock.now() - begin)
+		took := time.Duration(s.clock.Now() - begin)
 		timer.Reset(pauseAfter(memoryInterval, took))
 	}
 }

@@ -28,7 +28,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return s.awaitStopped(ctx)
 	}
 	s.state = stateStopping
-	s.stoppingAt = s.clock.wallNow()
+	s.stoppingAt = s.clock.WallNow()
 	close(s.stopping)
 	drained := make(chan struct{})
 	if len(s.clients) == 0 {
@@ -105,7 +105,7 @@ const (
 // follow a DISCONNECT [MQTT-3.14.4-1]. It returns when all have been disconnected, which is before the
 // deadline of ctx if there is one.
 func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{}) {
-	start, unfinished := s.clock.now(), 0
+	start, unfinished := s.clock.Now(), 0
 	left := s.connections()
 	disconnect := func(last bool) {
 		left = slices.DeleteFunc(left, func(c *Client) bool {
@@ -184,7 +184,7 @@ func (s *session) hasUndelivered() bool {
 // isSilent reports whether the client's outbound buffer is drained and the client has sent nothing for
 // disconnectSilence, counted from the given instant at the earliest.
 func (c *Client) isSilent(from instant) bool {
-	return c.out.isDrained() && c.server.clock.now()-max(from, instant(c.lastReceived.Load())) >= instant(disconnectSilence)
+	return c.out.isDrained() && c.server.clock.Now()-max(from, instant(c.lastReceived.Load())) >= instant(disconnectSilence)
 }
 
 // awaitStopped waits for a Shutdown in progress, and aborts the remaining connections when ctx ends.

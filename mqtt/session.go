@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -74,7 +75,7 @@ type session struct {
 	dedup     *dedupSet  // nil unless its client may have a second session on a peer
 	peer      *peer      // the peer whose queue this session is, or nil; never changes
 
-	deadline       deadline               // session expiry or Will delay, whichever is first
+	deadline       clock.Timer            // session expiry or Will delay, whichever is first
 	expiresAt      instant                // when the offline session expires; 0 means never
 	disconnectedAt instant                // when its last connection ended; 0 if it never had one
 	lost           atomic.Pointer[losses] // nil until a message is dropped
@@ -90,7 +91,7 @@ func (s *Server) newSession(clientID, username string) *session {
 	if sess.peer == nil {
 		sess.collector = s.collectorOf(clientID)
 	}
-	sess.deadline.owner = sess
+	sess.deadline.Owner = sess
 	return sess
 }
 
@@ -191,7 +192,7 @@ func (s *session) notifyDropped(d delivery, reason DropReason) {
 	c, gone := s.observedClient(), d // copy d, so that it escapes to the heap only if there are hooks
 	s.later(func() {
 		for _, f := range notify {
-			f(c, gone.packet(s.server.clock.now()), reason)
+			f(c, gone.packet(s.server.clock.Now()), reason)
 		}
 	})
 }
@@ -204,7 +205,7 @@ func (s *session) notify(d delivery, notify []func(*Client, *packets.Publish)) {
 	c, copied := s.observedClient(), d // copy d, so that it escapes to the heap only if there are hooks
 	s.later(func() {
 		for _, f := range notify {
-			f(c, copied.packet(s.server.clock.now()))
+			f(c, copied.packet(s.server.clock.Now()))
 		}
 	})
 }

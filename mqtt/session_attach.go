@@ -3,6 +3,8 @@ package mqtt
 import (
 	"cmp"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // attach makes c the session's Network Connection and returns what it replaces. Messages in flight will be
@@ -15,7 +17,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 		s.server.stats.offline.Add(-1)
 	}
 	s.offlineCounted = false
-	s.client, s.connectedAt = c, microsecondsOf(c.connectedAt)
+	s.client, s.connectedAt = c, clock.Microseconds(c.connectedAt)
 	if s.username == "" {
 		s.username = c.username
 		s.hookCache.Store(nil) // OnlyFor may depend on the user name
@@ -40,7 +42,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 		}
 	}
 	s.will, s.expiresAt = nil, 0 // a new connection cancels a delayed Will [MQTT-3.1.3-9]
-	s.server.deadlines.stop(&s.deadline)
+	s.server.deadlines.Stop(&s.deadline)
 	if s.backlog != nil {
 		s.backlog.will, s.backlog.disconnectedAt = nil, time.Time{}
 		if expiry > 0 { // otherwise storeWill writes a separate record
@@ -99,7 +101,7 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	}
 	s.offlineCounted = true
 	s.server.stats.offline.Add(1)
-	now := s.server.clock.now()
+	now := s.server.clock.Now()
 	if s.disconnectedAt = now; s.dedup != nil {
 		s.dedup.lastPacketAt = instant(c.lastReceived.Load())
 	}
@@ -127,7 +129,7 @@ func (s *session) cancelRestartWill() {
 	s.mu.Lock()
 	will := s.will
 	s.mu.Unlock()
-	if will != nil && will.client.mayReturn() && will.due > s.server.clock.now() {
+	if will != nil && will.client.mayReturn() && will.due > s.server.clock.Now() {
 		will.client.withdrawWill()
 	}
 }
@@ -149,12 +151,12 @@ func (s *session) scheduleLocked() {
 		at = s.will.due
 	}
 	if at != 0 {
-		s.server.deadlines.set(&s.deadline, at)
+		s.server.deadlines.Set(&s.deadline, at)
 	}
 }
 
-// expire is the timer callback: the Will is due, or the session has expired.
-func (s *session) expire(now instant) {
+// Expire is the timer callback: the Will is due, or the session has expired.
+func (s *session) Expire(now instant) {
 	s.mu.Lock()
 	if s.ended || s.client != nil {
 		s.mu.Unlock()

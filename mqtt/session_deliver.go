@@ -115,7 +115,7 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 	if d.qos > 0 && s.client != nil && s.window.used == packetIDCount {
 		s.notify(d, s.hooks().onPacketIDExhausted)
 	}
-	ok := s.queue.push(d, s.memoryQueueLimits(limits), s.server.clock.now(), func(gone delivery, reason DropReason) {
+	ok := s.queue.push(d, s.memoryQueueLimits(limits), s.server.clock.Now(), func(gone delivery, reason DropReason) {
 		if gone.msg == d.msg && !gone.queued() {
 			s.discardUncounted(gone, reason)
 			return

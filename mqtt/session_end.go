@@ -124,7 +124,7 @@ func (s *session) markEnded() (c *Client, will *delayedWill, subs subscriptionSe
 	c, will = s.client, s.will
 	s.client, s.will = nil, nil
 	s.setOnline(nil)
-	s.server.deadlines.retire(&s.deadline)
+	s.server.deadlines.Retire(&s.deadline)
 	subs, s.subscriptions = s.subscriptions, subscriptionSet{}
 	s.cursors, s.resend, s.replays = nil, nil, nil
 	return c, will, subs, true

@@ -75,7 +75,7 @@ func (s *session) full(size int64, moves bool) bool {
 	if s.backlog != nil {
 		s.expireDurable(fits)
 	} else {
-		s.queue.dropExpired(s.server.clock.now(), s.discardLocked)
+		s.queue.dropExpired(s.server.clock.Now(), s.discardLocked)
 	}
 	return !fits()
 }

@@ -203,7 +203,7 @@ func (r *registry) removeOffline(sess *session) (gone bool) {
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	if sess.client != nil || sess.expiresAt == 0 || sess.expiresAt > sess.server.clock.now() {
+	if sess.client != nil || sess.expiresAt == 0 || sess.expiresAt > sess.server.clock.Now() {
 		return false
 	}
 	delete(sh.sessions, sess.clientID)

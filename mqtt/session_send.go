@@ -34,7 +34,7 @@ func (s *session) pumpLocked(c *Client) (more bool) {
 	}
 	var now instant
 	if s.isStreaming() {
-		now = s.server.clock.now()
+		now = s.server.clock.Now()
 		defer s.recordStreaming(now)
 	}
 	for budget := pumpBudget; budget > 0; budget-- {
@@ -112,7 +112,7 @@ func (s *session) sendQueued(c *Client) bool {
 	if next == nil || !c.hasRoom() {
 		return false
 	}
-	if next.msg.expires != 0 && next.msg.expired(s.server.clock.now()) { // [MQTT-3.3.2-5]
+	if next.msg.expires != 0 && next.msg.expired(s.server.clock.Now()) { // [MQTT-3.3.2-5]
 		s.discardLocked(s.queue.pop(), DropExpired)
 		return true
 	}
@@ -226,7 +226,7 @@ func (s *session) recordSendTime(d *delivery) instant {
 	if d.msg.expires == 0 && !retries {
 		return 1
 	}
-	now := s.server.clock.now()
+	now := s.server.clock.Now()
 	if retries {
 		d.receivedAt = now
 	}
@@ -291,7 +291,7 @@ func (s *Server) runRetries() {
 		}
 		s.registry.each(func(sess *session) bool {
 			if c := sess.online.Load(); c != nil && c.version != packets.V5 {
-				sess.retry(c, s.clock.now()-instant(s.options.RetryInterval))
+				sess.retry(c, s.clock.Now()-instant(s.options.RetryInterval))
 				c.flush()
 			}
 			return true
@@ -315,7 +315,7 @@ func (s *session) retry(c *Client, before instant) {
 			d.resends++
 			s.transmit(c, d, true, nil)
 		case awaitCmp:
-			d.receivedAt = s.server.clock.now()
+			d.receivedAt = s.server.clock.Now()
 			s.appendPubrel(c, d.packetID, packets.CodeSuccess)
 		case unused, unsent, awaitRel, awaitStore: // not sent on this connection
 		}

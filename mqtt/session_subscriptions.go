@@ -88,7 +88,7 @@ func (sub *subscription) stored() *StoredSubscription {
 // false for a restored subscription. It returns the cursor for its retained messages, or nil if it gets none.
 // sess.mu is held.
 func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *retainedCursor {
-	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.now())
+	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.Now())
 	share, filter, shared := topics.SplitShare(sub.plain())
 	old := sess.subscriptions.put(sub)
 	if sub.since = sub.at; old != nil && old.qos > 0 {

@@ -105,7 +105,7 @@ func (s *Server) move(m *move) {
 	case bound: // no durable subscriber is left: any other may have it once it is deleted from the store
 		m.lost = true
 	default:
-		s.stats.undelivered(unassignedReason(&d, s.clock.now()), 1, m.from)
+		s.stats.undelivered(unassignedReason(&d, s.clock.Now()), 1, m.from)
 	}
 	for _, k := range m.sources {
 		r.begin().tx.Dequeue(k.session.backlog.sessionID, k.seq)

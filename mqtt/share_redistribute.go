@@ -75,7 +75,7 @@ func (r *redistributor) run() {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	for due := true; ; {
-		start, moved := r.server.clock.now(), false
+		start, moved := r.server.clock.Now(), false
 		for _, sess := range r.take(due) {
 			some, more := sess.redistribute()
 			moved = moved || some
@@ -86,7 +86,7 @@ func (r *redistributor) run() {
 		if r.finished() {
 			return
 		}
-		switch took := time.Duration(r.server.clock.now() - start); {
+		switch took := time.Duration(r.server.clock.Now() - start); {
 		case moved:
 			pause = redistributePause
 			timer.Reset(max(pause, took))
@@ -227,7 +227,7 @@ type readinessKey struct {
 
 // ready reports whether connected subscribers can take a delivery of s.
 func (r readinessCache) ready(s *session, d *delivery) readiness {
-	if d.msg.expired(s.server.clock.now()) {
+	if d.msg.expired(s.server.clock.Now()) {
 		return noneReady // its current session drops it
 	}
 	o := readinessKey{d.group, s.needsDurable(d)}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -81,7 +82,7 @@ func (pub *publication) recordBirth(from provenance) {
 	}
 	pub.report(sparkplugArrival{At: r.sparkplugTimestamp(), Member: from.member})
 	if rec := &s.histories; rec.active != nil {
-		now := seqTimeOf(s.clock.wallNow())
+		now := seqTimeOf(s.clock.WallNow())
 		rec.mu.Lock()
 		rec.last = max(rec.last+1, now, from.lowerBound(now))
 		at := from.timeOf(rec.last)
@@ -115,8 +116,8 @@ func (r *router) sparkplugTimestamp() time.Time {
 	rec := r.server.births.Load()
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	rec.lastTimestamp = r.server.clock.timestampAfter(rec.lastTimestamp)
-	if ahead := r.lastTimestamp.Sub(rec.lastTimestamp); ahead >= 0 && ahead < clockStep {
+	rec.lastTimestamp = r.server.clock.TimestampAfter(rec.lastTimestamp)
+	if ahead := r.lastTimestamp.Sub(rec.lastTimestamp); ahead >= 0 && ahead < clock.Step {
 		rec.lastTimestamp = r.lastTimestamp.Add(time.Microsecond)
 	}
 	r.lastTimestamp = rec.lastTimestamp

@@ -150,13 +150,13 @@ func (r *router) startHookTimer(sampled bool) instant {
 	if !sampled {
 		return 0
 	}
-	return r.server.clock.now()
+	return r.server.clock.Now()
 }
 
 // observeHooks records the time that hooks took since the given instant, unless that is 0.
 func (s *Server) observeHooks(call hookCall, since instant) {
 	if since != 0 {
-		s.timings.hooks[call].observe(s.clock.now() - since)
+		s.timings.hooks[call].observe(s.clock.Now() - since)
 	}
 }
 
@@ -181,7 +181,7 @@ func (o *outbound) recordSampleLocked(since instant) {
 // is held, and the caller is the writer.
 func (c *Client) observeWriteLocked() {
 	if o := &c.out; o.writingSampledAt != 0 {
-		c.server.timings.handOver.observe(c.server.clock.now() - o.writingSampledAt)
+		c.server.timings.handOver.observe(c.server.clock.Now() - o.writingSampledAt)
 		o.writingSampledAt = 0
 	}
 }

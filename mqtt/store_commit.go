@@ -84,7 +84,7 @@ func (s *Server) storedBody(m *Message) StoredBody {
 		Topic: m.Topic, Payload: m.Payload, Properties: m.properties, Origin: m.Origin, QoS: m.QoS, Retain: m.Retain,
 	}
 	if m.expires != 0 {
-		body.ExpiresAt = s.clock.stored(m.expires)
+		body.ExpiresAt = s.clock.Stored(m.expires)
 	}
 	if m.QoS > 0 && m.versionID() != 0 {
 		body.Properties = m.propertiesWithVersion()

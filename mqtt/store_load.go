@@ -92,7 +92,7 @@ func (s *Server) lastSeen() time.Time {
 	case <-s.stopping:
 		return s.stoppingAt
 	default:
-		return s.clock.wallNow()
+		return s.clock.WallNow()
 	}
 }
 

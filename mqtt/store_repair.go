@@ -162,7 +162,7 @@ func (s *Server) maintainStore() {
 		if s.repair.rollingBack.Load() {
 			s.runRollbacks()
 		}
-		now := s.clock.now()
+		now := s.clock.Now()
 		if !s.repair.dirty.Load() {
 			pause = repairPause
 		} else if repaired == 0 || now-repaired >= instant(pause) {

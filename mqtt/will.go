@@ -66,7 +66,7 @@ func (c *Client) resolveWill(due bool) *delayedWill {
 		return nil
 	}
 	if delay := c.server.willDelay(will, c.mayReturn()); delay > 0 && !due {
-		return &delayedWill{client: c, will: will, due: c.server.clock.after(delay)}
+		return &delayedWill{client: c, will: will, due: c.server.clock.After(delay)}
 	}
 	c.will.Store(nil)
 	c.server.publishWill(c, will)

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // This file persists the Will Messages of connections without a durable session. Otherwise a server crash
@@ -56,7 +58,7 @@ func (s *Server) writeWill(c *Client) {
 		Session: r.number, ClientID: c.clientID, Username: c.username, Version: c.version,
 		Will: will, Listener: c.listener, Remote: c.Remote(),
 	})
-	s.members.putConnectTime(tx, r.number, microsecondsOf(c.connectedAt))
+	s.members.putConnectTime(tx, r.number, clock.Microseconds(c.connectedAt))
 	s.commitLazily(tx)
 }
 
@@ -133,7 +135,7 @@ func (s *Server) addPendingWill(from *StoredSession) {
 // awaitReturn delays the Will of a client whose session ends with its connection, by WillRestartDelay.
 func (s *Server) awaitReturn(c *Client) {
 	if c.will.Load() != nil {
-		s.publishWillAt(c, s.clock.after(s.options.WillRestartDelay))
+		s.publishWillAt(c, s.clock.After(s.options.WillRestartDelay))
 	}
 }
 
@@ -150,7 +152,7 @@ func (s *Server) publishWillAt(c *Client, due instant) {
 
 // startRestartDelay starts the WillRestartDelay for the Wills loaded from the store.
 func (s *Server) startRestartDelay() {
-	a, due := &s.pendingWills, s.clock.after(s.options.WillRestartDelay)
+	a, due := &s.pendingWills, s.clock.After(s.options.WillRestartDelay)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, p := range a.byID {
@@ -201,7 +203,7 @@ func (s *Server) publishPendingWills() {
 			continue
 		}
 		published := 0
-		for clients := range slices.Chunk(s.pendingWills.overdue(s.clock.now()), willBatch) {
+		for clients := range slices.Chunk(s.pendingWills.overdue(s.clock.Now()), willBatch) {
 			s.members.cancelReturned(clients)
 			for _, c := range clients {
 				if c.will.Load() != nil {
@@ -256,7 +258,7 @@ func (s *Server) awaitPendingWill() bool {
 	for _, p := range a.byID {
 		a.next = min(a.next, p.due)
 	}
-	timer, wake := time.NewTimer(time.Duration(a.next-s.clock.now())), a.wake
+	timer, wake := time.NewTimer(time.Duration(a.next-s.clock.Now())), a.wake
 	a.mu.Unlock()
 	defer timer.Stop()
 	select {

@@ -27,9 +27,9 @@ var wallTimes = map[string]bool{
 }
 
 // goByMonotonicTime are the packages whose timers must not mind who sets the
-// wall clock, without the one file that knows it.
+// wall clock, without the one package that knows it.
 func goByMonotonicTime(name string) bool {
-	return name != "mqtt/server_clock.go" && (strings.HasPrefix(name, "mqtt/") || strings.HasPrefix(name, "hooks/limits/"))
+	return !strings.HasPrefix(name, "mqtt/internal/clock/") && (strings.HasPrefix(name, "mqtt/") || strings.HasPrefix(name, "hooks/limits/"))
 }
 
 // sourceComplaints returns what is wrong with one source file that is not a
@@ -64,7 +64,7 @@ func sourceComplaints(name string, src []byte) ([]string, error) {
 				complain(n, "only package topics takes topics apart")
 			}
 			if goByMonotonicTime(name) && leavesMonotonicTime(n) {
-				complain(n, "timers go by the monotonic clock; mqtt/server_clock.go alone knows the wall clock")
+				complain(n, "timers go by the monotonic clock; mqtt/internal/clock alone knows the wall clock")
 			}
 		}
 		return true

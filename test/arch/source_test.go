@@ -55,7 +55,7 @@ func TestSourceComplaints(t *testing.T) {
 		{"a topic split at home", "topics/a.go", `_ = strings.Split(topic, "/")`, ""},
 		{"a time without its monotonic part", "mqtt/a.go", `_ = t.Round(0)`, "mqtt/a.go:3: timers go by the monotonic clock"},
 		{"a deadline in seconds since 1970", "hooks/limits/a.go", `until = time.Now().Unix() + 60`, "timers go by"},
-		{"a wall clock time at home", "mqtt/server_clock.go", `_ = t.UnixNano()`, ""},
+		{"a wall clock time at home", "mqtt/internal/clock/clock.go", `_ = t.UnixNano()`, ""},
 		{"a wall clock time elsewhere", "rest/a.go", `_ = t.UnixNano()`, ""},
 		{"a wall clock time that is shown", "mqtt/a.go", `_ = t.Unix() //arch:ok it is shown`, ""},
 		{"a duration in milliseconds", "mqtt/a.go", `_ = time.Since(t).Round(time.Millisecond)`, ""},

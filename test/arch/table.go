@@ -25,7 +25,9 @@ var core = []string{"mqtt", "packets", "topics"}
 var doors = []door{
 	{packages: "packets"},
 	{packages: "topics"},
-	{packages: "mqtt", may: []string{"internal/hangup", "packets", "topics", "internal/buffer", "internal/crew", "internal/loopback", "internal/ratelimit", "internal/socket", "internal/wrongport"}},
+	{packages: "mqtt/internal/bucket"},
+	{packages: "mqtt/internal/clock"},
+	{packages: "mqtt", may: []string{"mqtt/internal/*", "internal/hangup", "packets", "topics", "internal/buffer", "internal/crew", "internal/loopback", "internal/ratelimit", "internal/socket", "internal/wrongport"}},
 	{packages: "listeners", may: []string{"internal/yield", "internal/hangup", "internal/bare", "internal/crew", "internal/loopback", "internal/origin", "internal/ratelimit", "internal/retry", "internal/wrongport"}, modules: []string{"github.com/gobwas/ws"}},
 	{packages: "listeners/coap", may: append([]string{"internal/boundedmap", "internal/client", "internal/datagram", "internal/ratelimit"}, core...), modules: []string{"github.com/plgd-dev/go-coap/v3", "github.com/pion"}},
 	{packages: "listeners/quic", may: []string{"internal/datagram", "internal/ratelimit", "mqtt"}, modules: []string{"github.com/quic-go/quic-go"}},

@@ -1,4 +1,4 @@
-package mqtt
+package bucket
 
 import (
 	"fmt"
@@ -9,11 +9,11 @@ import (
 )
 
 // Random changes across many pages give the same records as a map.
-func TestMemoryNotesAgainstAMap(t *testing.T) {
+func TestMemoryAgainstAMap(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	key := func(n int) string { return fmt.Sprintf("%05d", n) }
-	var notes memoryNotes
+	var m Memory
 	model := map[string]string{}
 	for step := range 20_000 {
 		n := random.IntN(5000)
@@ -23,20 +23,20 @@ func TestMemoryNotesAgainstAMap(t *testing.T) {
 			if n > 4500 {
 				to = ""
 			}
-			notes.deleteRange(key(n), to)
+			m.Apply(func(w Writer) { w.DeleteRange(key(n), to) })
 			maps.DeleteFunc(model, func(k, _ string) bool { return k >= key(n) && (to == "" || k < to) })
 		case action < 300:
-			notes.write([]Note{{Key: key(n)}})
+			m.Apply(func(w Writer) { w.Put(key(n), nil) })
 			delete(model, key(n))
 		default:
-			notes.write([]Note{{Key: key(n), Value: []byte(key(step))}})
+			m.Apply(func(w Writer) { w.Put(key(n), []byte(key(step))) })
 			model[key(n)] = key(step)
 		}
 		if step%1000 != 999 {
 			continue
 		}
 		var keys []string
-		notes.each("", "", func(k string, value []byte) bool {
+		_ = m.Range("", "", func(k string, value []byte) bool {
 			keys = append(keys, k)
 			return string(value) == model[k]
 		})

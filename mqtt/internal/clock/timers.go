@@ -1,0 +1,142 @@
+package clock
+
+import (
+	"container/heap"
+	"sync"
+	"time"
+)
+
+// Timer calls its owner at a set instant, for example at the end of a Keep Alive, a session, a Will Delay
+// Interval or a retained message. It costs a heap entry, but no goroutine or runtime timer. The zero value is
+// stopped; set Owner before first use.
+type Timer struct {
+	at    Instant
+	index int // position in the heap plus one; 0 if stopped; or retired
+	Owner interface{ Expire(now Instant) }
+}
+
+// retired is the index of a timer that can no longer be set.
+const retired = -1
+
+// Timers runs timers on a single goroutine, so their owners must not block. Its lock is a leaf lock.
+type Timers struct {
+	clock Clock
+	wake  chan struct{} // capacity 1; signals that the earliest timer has changed
+
+	mu   sync.Mutex
+	heap timerHeap
+}
+
+// NewTimers returns an empty set of timers. They fire only while Run is running.
+func NewTimers(c Clock) *Timers {
+	return &Timers{clock: c, wake: make(chan struct{}, 1)}
+}
+
+// Set starts or reschedules a timer, unless it is retired.
+func (ts *Timers) Set(t *Timer, at Instant) {
+	ts.mu.Lock()
+	if t.index == retired {
+		ts.mu.Unlock()
+		return
+	}
+	t.at = at
+	if t.index > 0 {
+		heap.Fix(&ts.heap, t.index-1)
+	} else {
+		heap.Push(&ts.heap, t)
+	}
+	first := ts.heap[0] == t
+	ts.mu.Unlock()
+	if first {
+		select {
+		case ts.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Stop cancels a timer. Its owner may already be running.
+func (ts *Timers) Stop(t *Timer) {
+	ts.mu.Lock()
+	if t.index > 0 {
+		heap.Remove(&ts.heap, t.index-1)
+	}
+	ts.mu.Unlock()
+}
+
+// When returns the instant at which a timer will fire; ok is false if it is not set.
+func (ts *Timers) When(t *Timer) (at Instant, ok bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return t.at, t.index > 0
+}
+
+// Retire cancels a timer permanently. Call it when the owner ends, so that a concurrent or late Set cannot keep
+// the owner in memory.
+func (ts *Timers) Retire(t *Timer) {
+	ts.mu.Lock()
+	if t.index > 0 {
+		heap.Remove(&ts.heap, t.index-1)
+	}
+	t.index = retired
+	ts.mu.Unlock()
+}
+
+// Run fires the timers until done is closed.
+func (ts *Timers) Run(done <-chan struct{}) {
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for {
+		timer.Reset(ts.expireDue())
+		select {
+		case <-done:
+			return
+		case <-ts.wake:
+		case <-timer.C:
+		}
+	}
+}
+
+// expireDue fires the timers that are due, and returns the time until the next one.
+func (ts *Timers) expireDue() time.Duration {
+	for {
+		now := ts.clock.Now()
+		ts.mu.Lock()
+		if len(ts.heap) == 0 {
+			ts.mu.Unlock()
+			return time.Hour
+		}
+		first := ts.heap[0]
+		if wait := time.Duration(first.at - now); wait > 0 {
+			ts.mu.Unlock()
+			return min(wait, time.Hour)
+		}
+		heap.Pop(&ts.heap)
+		ts.mu.Unlock()
+		first.Owner.Expire(now)
+	}
+}
+
+type timerHeap []*Timer
+
+func (h timerHeap) Len() int           { return len(h) }
+func (h timerHeap) Less(i, j int) bool { return h[i].at < h[j].at }
+func (h timerHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i+1, j+1
+}
+
+func (h *timerHeap) Push(x any) {
+	t, _ := x.(*Timer) // nothing else is pushed
+	*h = append(*h, t)
+	t.index = len(*h)
+}
+
+func (h *timerHeap) Pop() any {
+	old := *h
+	t := old[len(old)-1]
+	old[len(old)-1] = nil
+	*h = old[:len(old)-1]
+	t.index = 0
+	return t
+}
