@@ -143,7 +143,7 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 		return 0, date, fmt.Errorf("%.20q is neither a number of seconds nor a Unix time of ten digits", when)
 	}
 	now := s.clock.WallNow()
-	if date = clock.Date(int64(seconds), 0); len(when) < 10 {
+	if date = clock.FromUnix(int64(seconds), 0); len(when) < 10 {
 		date = now.Add(time.Duration(seconds) * time.Second)
 	}
 	switch {

@@ -54,7 +54,7 @@ func parseDelayed(key string, value []byte) (m *DelayedMessage, ok bool) {
 	if len(key) != delayedKeySize {
 		return nil, false
 	}
-	m = &DelayedMessage{Due: clock.Date(0, bucket.Ordered(key)), ID: bucket.Ordered(key[bucket.OrderedSize:])}
+	m = &DelayedMessage{Due: clock.FromUnix(0, bucket.Ordered(key)), ID: bucket.Ordered(key[bucket.OrderedSize:])}
 	fields, pk := bucket.Reader{Rest: bytes.Clone(value)}, &m.Publish
 	flags := byte(fields.Number())
 	pk.QoS, pk.Retain, m.inline = min(flags&flagQoSMask, 2), flags&flagRetain != 0, flags&delayedInline != 0

@@ -103,7 +103,7 @@ const maxSeqTime seqTime = math.MaxInt64 - 1
 
 func seqTimeOf(t time.Time) seqTime { return seqTime(max(0, clock.Microseconds(t))) }
 
-func (at seqTime) time() time.Time { return clock.Date(int64(at/1e6), int64(at%1e6)*1e3) }
+func (at seqTime) time() time.Time { return clock.FromUnix(int64(at/1e6), int64(at%1e6)*1e3) }
 
 // messageHistories holds all histories of a server.
 type messageHistories struct {

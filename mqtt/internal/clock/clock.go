@@ -98,8 +98,8 @@ func Microseconds(date time.Time) int64 { return date.UnixMicro() }
 // Clock.AtMicroseconds.
 func FromMicroseconds(n int64) time.Time { return time.UnixMicro(n) }
 
-// Date returns the time since 1970, in UTC.
-func Date(seconds, nanoseconds int64) time.Time { return time.Unix(seconds, nanoseconds).UTC() }
+// FromUnix converts a time since 1970 to a date in UTC.
+func FromUnix(seconds, nanoseconds int64) time.Time { return time.Unix(seconds, nanoseconds).UTC() }
 
 // Step is the drift between the two clocks above which the wall clock is assumed to have been set.
 const Step = time.Second
