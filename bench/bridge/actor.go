@@ -1,14 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -16,11 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
 // roles are what this program does in processes of their own, so that their CPU time is
@@ -35,27 +33,17 @@ var payload = []byte(`{"temp":21.5,"humidity":48.25,"battery":3.71,"state":"char
 
 // actor is a process with a role.
 type actor struct {
-	*exec.Cmd
-	lines *bufio.Reader
+	*brokerproc.Process
 	ready time.Time
 }
 
 // start returns when it is ready.
 func start(ctx context.Context, role string, port, n int) (*actor, error) {
-	program, err := os.Executable()
+	p, err := brokerproc.StartSelf(ctx, "-role", role, "-port", strconv.Itoa(port), "-n", strconv.Itoa(n))
 	if err != nil {
 		return nil, err
 	}
-	a := &actor{Cmd: exec.CommandContext(ctx, program, "-role", role, "-port", strconv.Itoa(port), "-n", strconv.Itoa(n))} //nolint:gosec // this program
-	a.Stderr = os.Stderr
-	out, err := a.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	a.lines = bufio.NewReader(out)
-	if err := a.Start(); err != nil {
-		return nil, err
-	}
+	a := &actor{Process: p}
 	a.ready, err = a.time()
 	return a, err
 }
@@ -73,7 +61,7 @@ func (a *actor) received() (first, last time.Time, err error) {
 
 func (a *actor) time() (time.Time, error) {
 	var ns int64
-	_, err := fmt.Fscanln(a.lines, &ns)
+	_, err := fmt.Fscanln(a.Stdout, &ns)
 	return time.Unix(0, ns), err
 }
 
@@ -88,7 +76,7 @@ func publish(ctx context.Context, out io.Writer, port, n int) error {
 	var all [clients]net.Conn
 	for i := range all {
 		var err error
-		if all[i], err = connect(ctx, port); err != nil {
+		if all[i], err = rawclient.Dial(ctx, "tcp", fmt.Sprint("127.0.0.1:", port), &packets.Connect{Version: packets.V311, CleanStart: true}); err != nil {
 			return err
 		}
 		defer all[i].Close()
@@ -140,22 +128,6 @@ func publishFrom(conn net.Conn, topic string, n int) error {
 		}
 	}
 	return nil
-}
-
-// connect returns a connection that is a client's, as soon as the broker is there.
-func connect(ctx context.Context, port int) (conn net.Conn, err error) {
-	for range 100 {
-		if conn, err = new(net.Dialer).DialContext(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-			_, _, err = client.Handshake(ctx, conn, &packets.Connect{Version: packets.V311, CleanStart: true})
-			return conn, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-	return nil, err
 }
 
 // serveMQTT is the other broker.

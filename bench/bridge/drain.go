@@ -1,24 +1,23 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
 // draining compares how fast a bridge empties its queue with the slower of two: an MQTT
@@ -139,7 +138,7 @@ func (d *draining) profile(ctx context.Context, b *broker, name string) <-chan e
 
 // broker is a Linnet with its default store.
 type broker struct {
-	process     *exec.Cmd
+	process     *brokerproc.Process
 	dir         string
 	port, admin int
 	release     func() // the ports
@@ -157,12 +156,12 @@ func (d *draining) start(ctx context.Context, settings string) (b *broker, err e
 	if settings != "" {
 		text += fmt.Sprintf("bridges: [{name: other, queue: {maximum_messages: %d}, %s}]\n", d.n, settings)
 	}
-	b.process, err = (&bridging{program: d.linnet, args: []string{"--data", "data"}}).start(ctx, b.dir, "linnet.yaml", text)
+	b.process, err = (&bridging{program: d.linnet, args: []string{"--data", "data"}}).start(ctx, b.port, b.dir, "linnet.yaml", text)
 	return b, err
 }
 
 func (b *broker) end() {
-	_, _ = b.process.Process.Kill(), b.process.Wait() // it keeps nothing of use
+	_ = b.process.Kill() // it may have exited already
 	_ = os.RemoveAll(b.dir)
 	b.release()
 }
@@ -233,72 +232,44 @@ func (b *broker) resume(ctx context.Context, n int) error {
 	return b.awaitBridge(ctx, func(is *rest.Bridge) bool { return is.Forwarded >= int64(n) && is.Waiting == 0 })
 }
 
-// session connects as the subscriber, and sends more with the CONNECT.
-func (b *broker) session(ctx context.Context, more []byte) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", b.port))
+// session connects as the durable subscriber.
+func (b *broker) session(ctx context.Context) (*rawclient.Conn, error) {
+	conn, err := rawclient.Dial(ctx, "tcp", fmt.Sprint("127.0.0.1:", b.port), &packets.Connect{Version: packets.V311, ClientID: "subscriber"})
 	if err != nil {
 		return nil, err
 	}
-	hello, _ := (&packets.Connect{Version: packets.V311, ClientID: "subscriber"}).Append(nil, packets.V311) // which can be encoded
-	_, err = conn.Write(append(hello, more...))
-	return conn, errors.Join(err, conn.SetDeadline(time.Now().Add(2*time.Minute)))
+	return conn, conn.SetDeadline(time.Now().Add(2 * time.Minute))
 }
 
-// subscribe leaves a durable session with a subscription.
+// subscribe creates a durable session with a subscription, and disconnects.
 func (b *broker) subscribe(ctx context.Context) error {
-	first, err := connect(ctx, b.port) // which waits for the broker
-	if err != nil {
-		return err
-	}
-	first.Close()
-	request, _ := (&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "bench/#", QoS: 1}}}).Append(nil, packets.V311) // which can be encoded
-	conn, err := b.session(ctx, request)
+	conn, err := b.session(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	const connackAndSuback = 4 + 5 // bytes
-	_, err = io.ReadFull(conn, make([]byte, connackAndSuback))
-	return err
+	return conn.Request(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "bench/#", QoS: 1}}})
 }
 
-// receive takes n messages, and acknowledges at once all that have come together.
+// receive reads n messages. Those that arrive together are acknowledged in one write.
 func (b *broker) receive(ctx context.Context, n int) error {
-	conn, err := b.session(ctx, nil)
+	conn, err := b.session(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	out := bufio.NewWriterSize(conn, 64<<10)
-	reader := packets.NewReader(bufio.NewReaderSize(flushing{conn, out}, 64<<10), 0)
-	reader.SetVersion(packets.V311)
-	for {
-		pk, err := reader.ReadPacket()
-		if err != nil {
-			return err
-		}
-		switch pk := pk.(type) {
+	conn.BufferReads(64 << 10)
+	for err == nil {
+		var pk packets.Packet
+		switch pk, err = conn.ReadPacket(); pk := pk.(type) {
 		case *packets.Publish:
-			answer := packets.AppendAck(out.AvailableBuffer(), packets.TypePuback, packets.V311, pk.PacketID, packets.CodeSuccess)
-			if n--; n == 0 { // its answer says that the broker has read all
-				answer, _ = new(packets.Pingreq).Append(answer, packets.V311)
+			err = conn.Send(&packets.Puback{PacketID: pk.PacketID})
+			if n--; n == 0 && err == nil { // the PINGRESP proves that the broker has read all PUBACKs
+				err = conn.Send(new(packets.Pingreq))
 			}
-			_, _ = out.Write(answer) // Flush has the error
 		case *packets.Pingresp:
 			return nil
 		}
 	}
-}
-
-// flushing sends what is buffered before it waits for more.
-type flushing struct {
-	in  io.Reader
-	out *bufio.Writer
-}
-
-func (f flushing) Read(b []byte) (int, error) {
-	if err := f.out.Flush(); err != nil {
-		return 0, err
-	}
-	return f.in.Read(b)
+	return err
 }

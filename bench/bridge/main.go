@@ -18,11 +18,13 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
+	"time"
 
+	"github.com/linnetmq/linnet/test/brokerproc"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -144,7 +146,7 @@ func (b *bridging) measure(ctx context.Context, n int, away bool) (figures strin
 	if b.to == "kafka" {
 		file = "linnet.yaml"
 	}
-	broker, err := b.start(ctx, dir, file, fmt.Sprintf(configurations[b.to], here, there))
+	broker, err := b.start(ctx, here, dir, file, fmt.Sprintf(configurations[b.to], here, there))
 	if err != nil {
 		return "", err
 	}
@@ -167,18 +169,14 @@ func (b *bridging) measure(ctx context.Context, n int, away bool) (figures strin
 	if away {
 		began = first // a bridge looks for the other side now and then
 	}
-	if err := broker.Process.Signal(os.Interrupt); err != nil {
-		return "", err
-	}
-	_ = broker.Wait() // the signal may be its exit code
-	each := func(p *os.ProcessState) float64 {
-		return float64((p.UserTime() + p.SystemTime()).Microseconds()) / float64(n)
-	}
+	_ = broker.Stop(os.Interrupt, time.Minute) // the signal may be its exit status
+	each := func(p *brokerproc.Process) float64 { return float64(p.CPUTime().Microseconds()) / float64(n) }
 	return fmt.Sprintf("%8.0f/s %15s %7.1f us %7.1f us %7.1f us", float64(n)/last.Sub(began).Seconds(), "",
-		each(broker.ProcessState), each(other.ProcessState), each(publishers.ProcessState)), nil
+		each(broker), each(other.Process), each(publishers.Process)), nil
 }
 
-func (b *bridging) start(ctx context.Context, dir, file, text string) (*exec.Cmd, error) {
+// start writes a configuration file, starts the broker, and waits until it listens on port.
+func (b *bridging) start(ctx context.Context, port int, dir, file, text string) (*brokerproc.Process, error) {
 	name := filepath.Join(dir, file)
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		return nil, err
@@ -187,9 +185,15 @@ func (b *bridging) start(ctx context.Context, dir, file, text string) (*exec.Cmd
 	if err != nil {
 		return nil, err
 	}
-	p := exec.CommandContext(ctx, program, append(b.args, "-c", name)...) //nolint:gosec // the programs to measure
-	p.Dir, p.Env = dir, append(os.Environ(), b.env)
-	return p, p.Start()
+	p, err := brokerproc.Start(ctx, brokerproc.Options{
+		Command: slices.Concat([]string{program}, b.args, []string{"-c", name}), Dir: dir, Env: []string{b.env}, LogFile: filepath.Join(dir, "broker.log"),
+	})
+	if err != nil {
+		return nil, err
+	}
+	starting, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	return p, p.AwaitListening(starting, "tcp", fmt.Sprint("127.0.0.1:", port))
 }
 
 // reservePorts reserves two ports until release is called.

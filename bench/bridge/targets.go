@@ -20,7 +20,9 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/internal/mysqlurl"
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/testdb"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -162,7 +164,7 @@ func startMySQL(context.Context, *draining) (*otherSide, error) {
 func startMQTT(ctx context.Context, _ *draining) (*otherSide, error) {
 	port, end, err := serve(ctx, "mqtt")
 	return &otherSide{fmt.Sprintf("mqtt: {addresses: ['mqtt://127.0.0.1:%d'], topics: [{filter: bench/#}]}", port), func(ctx context.Context, n int) error {
-		conn, err := connect(ctx, port)
+		conn, err := rawclient.Dial(ctx, "tcp", fmt.Sprint("127.0.0.1:", port), &packets.Connect{Version: packets.V311, CleanStart: true})
 		if err != nil {
 			return err
 		}

@@ -3,18 +3,16 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 
+	"github.com/linnetmq/linnet/test/brokerproc"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -25,14 +23,12 @@ type group struct {
 	dir      string
 	machines []*machine // the one that serves is the first
 	releases []func()   // of ports
-	logs     sync.WaitGroup
 }
 
 // machine is a process.
 type machine struct {
-	cmd     *exec.Cmd
+	*brokerproc.Process
 	address string // for clients
-	last    string // line of its log
 }
 
 // start returns when one of n machines serves. The group must be stopped after an error, too.
@@ -48,26 +44,31 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 	if out, err := certs.CombinedOutput(); err != nil {
 		return fmt.Errorf("make certificates: %w: %s", err, out)
 	}
-	serving, ended := make(chan int, n), make(chan int, n)
 	for i := range n {
-		m := &machine{address: addresses[n+i]}
-		log, err := m.start(ctx, g.program, filepath.Join(g.dir, fmt.Sprint(i, ".yaml")), g.configuration(i, m.address, addresses[:n]))
+		file := filepath.Join(g.dir, fmt.Sprint(i, ".yaml"))
+		if err := os.WriteFile(file, []byte(g.configuration(i, addresses[n+i], addresses[:n])), 0o600); err != nil {
+			return err
+		}
+		p, err := brokerproc.Start(ctx, brokerproc.Options{Command: []string{g.program, "serve", "-c", file}, Dir: g.dir})
 		if err != nil {
 			return err
 		}
-		g.machines = append(g.machines, m)
-		g.logs.Go(func() {
-			m.follow(log, sync.OnceFunc(func() { serving <- i }))
-			ended <- i
-		})
+		g.machines = append(g.machines, &machine{p, addresses[n+i]})
 	}
-	select {
-	case i := <-serving:
-		g.machines[0], g.machines[i] = g.machines[i], g.machines[0]
-		return nil
-	case i := <-ended:
-		return fmt.Errorf("a machine has ended: %s", g.machines[i].last)
+	return g.machines[0].Await(ctx, g.findLeader)
+}
+
+// findLeader moves the node that has logged "ready" to the front, or returns an error if none has.
+func (g *group) findLeader() error {
+	for i, m := range g.machines {
+		select {
+		case <-m.Ready():
+			g.machines[0], g.machines[i] = g.machines[i], g.machines[0]
+			return nil
+		default:
+		}
 	}
+	return errors.New("no node is serving")
 }
 
 func (g *group) reserve(n int) (addresses []string, err error) {
@@ -95,36 +96,14 @@ func (g *group) configuration(i int, clients string, all []string) string {
 	return text
 }
 
-func (m *machine) start(ctx context.Context, program, file, configuration string) (log io.Reader, err error) {
-	if err := os.WriteFile(file, []byte(configuration), 0o600); err != nil {
-		return nil, err
-	}
-	m.cmd = exec.CommandContext(ctx, program, "serve", "-c", file) //nolint:gosec // the program that the user names
-	m.cmd.Dir = filepath.Dir(file)
-	if log, err = m.cmd.StderrPipe(); err != nil {
-		return nil, err
-	}
-	return log, m.cmd.Start()
-}
-
-// follow reads the log to its end.
-func (m *machine) follow(log io.Reader, serves func()) {
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		if m.last = lines.Text(); strings.Contains(m.last, `"msg":"ready"`) {
-			serves()
-		}
-	}
-}
-
 // stop ends all machines at once.
 func (g *group) stop() (err error) {
 	for _, m := range g.machines {
-		err = errors.Join(err, m.cmd.Process.Signal(syscall.SIGTERM))
+		err = errors.Join(err, m.Process.Process.Signal(syscall.SIGTERM))
 	}
-	g.logs.Wait()
 	for _, m := range g.machines {
-		if failed := m.cmd.Wait(); failed != nil {
-			err = errors.Join(err, fmt.Errorf("%w: %s", failed, m.last))
+		if failed := m.Wait(); failed != nil {
+			err = errors.Join(err, fmt.Errorf("%w: %s", failed, m.Log()))
 		}
 	}
 	for _, release := range g.releases {
@@ -136,8 +115,7 @@ func (g *group) stop() (err error) {
 // costs returns the microseconds that each machine of a stopped group has taken for a message.
 func (g *group) costs(messages int64) (costs []float64) {
 	for _, m := range g.machines {
-		used := m.cmd.ProcessState.UserTime() + m.cmd.ProcessState.SystemTime()
-		costs = append(costs, float64(used.Microseconds())/float64(messages))
+		costs = append(costs, float64(m.CPUTime().Microseconds())/float64(messages))
 	}
 	return costs
 }

@@ -16,6 +16,7 @@ import (
 	"text/template"
 	"time"
 
+	"github.com/linnetmq/linnet/test/brokerproc"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -156,12 +157,9 @@ type instance struct {
 	url     string
 	address string
 	args    []string
-	cmd     *exec.Cmd
+	process *brokerproc.Process
 	dir     string
-	log     *os.File
-	release []func()      // its ports
-	done    chan struct{} // closed when the process has ended
-	err     error         // how it ended; read it when done is closed
+	release []func() // its ports
 }
 
 // startTimeout is how long a broker may take until it accepts connections.
@@ -204,25 +202,19 @@ func (b *contender) launch(ctx context.Context, i *instance, transport string) e
 			return err
 		}
 	}
-	if i.log, err = os.Create(filepath.Join(i.dir, "broker.log")); err != nil {
-		return err
-	}
 	i.args, i.address = args, net.JoinHostPort("127.0.0.1", strconv.Itoa(p.port()))
 	i.url = transport + "://" + i.address
 	return i.run(ctx)
 }
 
 // run starts the process, and waits until it accepts connections.
-func (i *instance) run(ctx context.Context) error {
-	i.done = make(chan struct{})
-	i.cmd = exec.CommandContext(ctx, i.args[0], i.args[1:]...) //nolint:gosec // what the user configured
-	i.cmd.Dir, i.cmd.Stdout, i.cmd.Stderr = i.dir, i.log, i.log
-	if err := i.cmd.Start(); err != nil {
-		i.cmd = nil
+func (i *instance) run(ctx context.Context) (err error) {
+	if i.process, err = brokerproc.Start(ctx, brokerproc.Options{Command: i.args, Dir: i.dir, LogFile: filepath.Join(i.dir, "broker.log")}); err != nil {
 		return err
 	}
-	go func() { i.err = i.cmd.Wait(); close(i.done) }() //arch:ok stop waits for it
-	return i.ready(ctx, i.address)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	return i.process.AwaitListening(ctx, "tcp", i.address)
 }
 
 // restart ends the process, and starts another with its files and ports.
@@ -231,37 +223,7 @@ func (i *instance) restart(ctx context.Context) (pid int, err error) {
 	if err := i.run(ctx); err != nil {
 		return 0, err
 	}
-	return i.cmd.Process.Pid, nil
-}
-
-// ready waits until the address accepts connections.
-func (i *instance) ready(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
-		if err == nil {
-			return conn.Close()
-		}
-		select {
-		case <-ticker.C:
-		case <-i.done:
-			return fmt.Errorf("it ended: %v; it said: %s", i.err, i.said()) //nolint:errorlint // nil is a way to end, too
-		case <-ctx.Done():
-			return fmt.Errorf("nothing listens on %s: %w; it said: %s", address, err, i.said())
-		}
-	}
-}
-
-// said returns the end of the broker's output.
-func (i *instance) said() string {
-	b, err := os.ReadFile(i.log.Name())
-	if err != nil {
-		return err.Error()
-	}
-	return string(b[max(0, len(b)-1000):])
+	return i.process.Process.Pid, nil
 }
 
 // How long a broker may take to end before it is killed: for good, and if its sessions are needed.
@@ -269,26 +231,14 @@ const stopTimeout, saveTimeout = 5 * time.Second, time.Minute
 
 // end ends the process, if there is one.
 func (i *instance) end(timeout time.Duration) {
-	if i.cmd == nil {
-		return
-	}
-	if i.cmd.Process.Signal(os.Interrupt) != nil {
-		_ = i.cmd.Process.Kill() // it may have ended
-	}
-	select {
-	case <-i.done:
-	case <-time.After(timeout):
-		_ = i.cmd.Process.Kill() // it may have ended
-		<-i.done
+	if i.process != nil {
+		_ = i.process.Stop(os.Interrupt, timeout) // some brokers exit with an error after a signal
 	}
 }
 
 // stop ends the broker and removes its files.
 func (i *instance) stop() {
 	i.end(stopTimeout)
-	if i.log != nil {
-		_ = i.log.Close() // the broker wrote to it, not we
-	}
 	for _, release := range i.release {
 		release()
 	}

@@ -220,7 +220,7 @@ func measureOne(ctx context.Context, b *contender, c *testCase) *loadgen.Result 
 		return stress(ctx, c, i)
 	}
 	cfg := c.Config
-	cfg.URL, cfg.PID = i.url, i.cmd.Process.Pid
+	cfg.URL, cfg.PID = i.url, i.process.Process.Pid
 	if c.Restart {
 		cfg.Restart = i.restart
 	}

@@ -64,7 +64,7 @@ func stress(ctx context.Context, c *testCase, i *instance) *loadgen.Result {
 		return res
 	}
 	res.MessagesPerSecond = float64(res.Received) / res.Seconds
-	used := i.cmd.ProcessState.UserTime() + i.cmd.ProcessState.SystemTime()
+	used := i.process.CPUTime()
 	res.BrokerCPU = used.Seconds() * 1e6 / float64(max(1, res.Received))
 	return res
 }

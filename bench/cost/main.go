@@ -9,8 +9,6 @@
 package main
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -22,10 +20,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
+	"github.com/linnetmq/linnet/test/brokerproc"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -100,30 +98,19 @@ func run(ctx context.Context, b broker, client, bench string) (usage *syscall.Ru
 	}
 	defer release()
 	address := fmt.Sprint("127.0.0.1:", port)
-	cmd := exec.CommandContext(ctx, b.program, "-p", address, "-ws", "off", "--admin", b.admin, "--data", filepath.Join(dir, "data")) //nolint:gosec // the program that the user names
-	log, err := cmd.StderrPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
+	p, err := brokerproc.Start(ctx, brokerproc.Options{
+		Command: []string{b.program, "-p", address, "-ws", "off", "--admin", b.admin, "--data", filepath.Join(dir, "data")},
+	})
 	if err != nil {
 		return nil, err
 	}
-	last := ""
-	for lines := bufio.NewScanner(log); !strings.Contains(last, `"msg":"ready"`) && lines.Scan(); {
-		last = lines.Text()
-	}
-	var failed error
-	var work sync.WaitGroup
-	work.Go(func() {
-		out, err := exec.CommandContext(ctx, client, append(strings.Fields("bench "+bench), "tcp://"+address)...).CombinedOutput() //nolint:gosec // the same
-		if err != nil {
-			failed = fmt.Errorf("%w: %s; the broker said: %s", err, out, last)
+	if _, err = p.AwaitReady(ctx); err == nil {
+		out, failed := exec.CommandContext(ctx, client, append(strings.Fields("bench "+bench), "tcp://"+address)...).CombinedOutput() //nolint:gosec // the executable that the user names
+		if failed != nil {
+			err = fmt.Errorf("%w: %s; the broker said: %s", failed, out, p.Log())
 		}
-		failed = cmp.Or(failed, cmd.Process.Signal(syscall.SIGTERM))
-	})
-	_, err = io.Copy(io.Discard, log) // until it ends
-	work.Wait()
-	err = errors.Join(failed, err, cmd.Wait())
-	usage, _ = cmd.ProcessState.SysUsage().(*syscall.Rusage) // which it is on Linux
+	}
+	err = errors.Join(err, p.Stop(syscall.SIGTERM, time.Minute))
+	usage, _ = p.State().SysUsage().(*syscall.Rusage) // always this type on Linux
 	return usage, err
 }

@@ -15,13 +15,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
 func main() {
@@ -104,39 +104,23 @@ func measure(ctx context.Context, linnet string, x *thing, n int) (u usage, err 
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return u, err
 	}
-	broker := exec.CommandContext(ctx, linnet, "serve", "--config", file, "--durability", "none") //nolint:gosec // the program that was named
-	broker.Stderr = os.Stderr
-	if err := broker.Start(); err != nil {
+	broker, err := brokerproc.Start(ctx, brokerproc.Options{Command: []string{linnet, "serve", "--config", file, "--durability", "none"}, Stderr: os.Stderr})
+	if err != nil {
 		return u, err
 	}
-	err = await(ctx, socket)
+	err = broker.Await(ctx, func() error { _, err := apiURL(socket); return err })
+	if err == nil {
+		err = broker.AwaitListening(ctx, "unix", socket)
+	}
 	if err == nil && x.use != nil {
 		err = x.use(socket, n)
 	}
-	err = errors.Join(err, broker.Process.Signal(syscall.SIGTERM), broker.Wait())
-	if used, ok := broker.ProcessState.SysUsage().(*syscall.Rusage); ok {
+	err = errors.Join(err, broker.Stop(syscall.SIGTERM, 10*time.Minute))
+	if used, ok := broker.State().SysUsage().(*syscall.Rusage); ok {
 		u.memory = int64(used.Maxrss) << 10 //nolint:unconvert // it has 32 bits on some machines
 	}
-	u.processor = broker.ProcessState.UserTime() + broker.ProcessState.SystemTime()
+	u.processor = broker.CPUTime()
 	return u, err
-}
-
-// await returns when the broker takes connections, and its management API requests.
-func await(ctx context.Context, socket string) error {
-	for {
-		_, err := apiURL(socket)
-		if err == nil {
-			var conn net.Conn
-			if conn, err = new(net.Dialer).DialContext(ctx, "unix", socket); err == nil {
-				return conn.Close()
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
 }
 
 // apiURL is where the management API of the broker at a socket is.

@@ -3,16 +3,17 @@
 package main
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -120,34 +121,9 @@ func health(url, token string) error {
 
 var durable = packets.Connect{Properties: packets.Properties{SessionExpiryInterval: 3600}}
 
-// peer is a client.
-type peer struct {
-	net.Conn
-	r *packets.Reader
-}
-
-// ask sends a packet and waits for the answer.
-func (p *peer) ask(pk packets.Packet) error {
-	b, err := pk.Append(nil, packets.V5)
-	if err != nil {
-		return err
-	}
-	if _, err = p.Write(b); err != nil {
-		return err
-	}
-	_, err = p.r.ReadPacket()
-	return err
-}
-
-func connect(socket, clientID string, pk packets.Connect) (*peer, error) {
-	conn, err := net.Dial("unix", socket) //nolint:noctx // the broker ends in time
-	if err != nil {
-		return nil, err
-	}
-	p := &peer{conn, packets.NewReader(conn, 0)}
-	p.r.SetVersion(packets.V5)
+func connect(socket, clientID string, pk packets.Connect) (*rawclient.Conn, error) {
 	pk.Version, pk.ClientID = packets.V5, clientID
-	return p, p.ask(&pk)
+	return rawclient.Dial(context.Background(), "unix", socket, &pk)
 }
 
 // clients connects n clients, each with a subscription if there is a filter.
@@ -156,7 +132,7 @@ func clients(pk packets.Connect, filter string, stay bool) func(string, int) err
 		for i := range n {
 			p, err := connect(socket, fmt.Sprint("client", i), pk)
 			if err == nil && filter != "" {
-				err = p.ask(subscription(filter, i))
+				err = p.Request(subscription(filter, i))
 			}
 			if err != nil {
 				return err
@@ -187,7 +163,7 @@ func subscribe(filter string) func(string, int) error {
 		}
 		defer p.Close()
 		for i := range n {
-			if err := p.ask(subscription(filter, i)); err != nil {
+			if err := p.Request(subscription(filter, i)); err != nil {
 				return err
 			}
 		}
@@ -210,7 +186,7 @@ func publish(topic string, change ...func(*packets.Publish)) func(string, int) e
 			for _, f := range change {
 				f(pk)
 			}
-			if err := p.ask(pk); err != nil {
+			if err := p.Request(pk); err != nil {
 				return err
 			}
 		}

@@ -1,19 +1,17 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
-	"os/exec"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
 // traffic goes to many topics, for one durable session that is connected.
@@ -52,25 +50,18 @@ func measureCost(ctx context.Context, out io.Writer, t traffic) error {
 }
 
 func costOf(ctx context.Context, kind string, t traffic) (time.Duration, error) {
-	self, err := os.Executable()
+	p, err := brokerproc.StartSelf(ctx, "-broker", kind)
 	if err != nil {
 		return 0, err
 	}
-	cmd := exec.CommandContext(ctx, self, "-broker", kind) //nolint:gosec // this very program
-	cmd.Stderr = os.Stderr
-	stdin, noInput := cmd.StdinPipe()
-	stdout, noOutput := cmd.StdoutPipe()
-	if err := errors.Join(noInput, noOutput, cmd.Start()); err != nil {
-		return 0, err
-	}
 	var address string
-	if _, err = fmt.Fscanln(stdout, &address); err == nil {
+	if _, err = fmt.Fscanln(p.Stdout, &address); err == nil {
 		err = t.send(ctx, address)
 	}
-	if err := errors.Join(err, stdin.Close(), cmd.Wait()); err != nil {
+	if err := errors.Join(err, p.Stdin.Close(), p.Wait()); err != nil {
 		return 0, err
 	}
-	return (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()) / time.Duration(t.messages), nil
+	return p.CPUTime() / time.Duration(t.messages), nil
 }
 
 func (t traffic) send(ctx context.Context, address string) error {
@@ -79,9 +70,8 @@ func (t traffic) send(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	defer sub.conn.Close()
-	sub.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "sensors/#", QoS: 1}}})
-	if _, err := sub.in.ReadPacket(); err != nil {
+	defer sub.Close()
+	if err := sub.Request(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "sensors/#", QoS: 1}}}); err != nil {
 		return err
 	}
 	errs := make([]error, publishers+1)
@@ -91,9 +81,9 @@ func (t traffic) send(ctx context.Context, address string) error {
 	}
 	for n := 0; n < each*publishers && errs[publishers] == nil; n++ {
 		var pk packets.Packet
-		pk, errs[publishers] = sub.in.ReadPacket()
+		pk, errs[publishers] = sub.ReadPacket()
 		if m, ok := pk.(*packets.Publish); ok {
-			sub.send(&packets.Puback{PacketID: m.PacketID})
+			errs[publishers] = sub.Send(&packets.Puback{PacketID: m.PacketID})
 		}
 	}
 	wg.Wait()
@@ -105,13 +95,13 @@ func (t traffic) publish(ctx context.Context, address string, p, messages int) e
 	if err != nil {
 		return err
 	}
-	defer c.conn.Close()
+	defer c.Close()
 	for i := 0; i < messages+t.window && err == nil; i++ {
 		if i >= t.window {
-			_, err = c.in.ReadPacket()
+			_, err = c.ReadPacket()
 		}
-		if n := i*t.publishers + p; i < messages {
-			c.send(&packets.Publish{Topic: topicOf(n % costTopics), Payload: t.payloads[n%len(t.payloads)], QoS: 1, PacketID: uint16(i%t.window + 1)})
+		if n := i*t.publishers + p; i < messages && err == nil {
+			err = c.Send(&packets.Publish{Topic: topicOf(n % costTopics), Payload: t.payloads[n%len(t.payloads)], QoS: 1, PacketID: uint16(i%t.window + 1)})
 		}
 	}
 	return err
@@ -119,34 +109,10 @@ func (t traffic) publish(ctx context.Context, address string, p, messages int) e
 
 func topicOf(n int) string { return fmt.Sprintf("sensors/%d/state", n) }
 
-// client writes what it has gathered whenever it has to wait for something.
-type client struct {
-	conn net.Conn
-	out  *bufio.Writer
-	in   *packets.Reader
-}
-
-func dial(ctx context.Context, address string, connect *packets.Connect) (*client, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+func dial(ctx context.Context, address string, connect *packets.Connect) (*rawclient.Conn, error) {
+	c, err := rawclient.Dial(ctx, "tcp", address, connect)
 	if err != nil {
 		return nil, err
 	}
-	c := &client{conn: conn, out: bufio.NewWriterSize(conn, 64<<10)}
-	c.in = packets.NewReader(c, 0)
-	c.in.SetVersion(packets.V311)
-	c.send(connect)
-	_, err = c.in.ReadPacket()
-	return c, err
-}
-
-func (c *client) Read(b []byte) (int, error) {
-	if err := errors.Join(c.out.Flush(), c.conn.SetReadDeadline(time.Now().Add(time.Minute))); err != nil {
-		return 0, err
-	}
-	return c.conn.Read(b)
-}
-
-func (c *client) send(pk packets.Packet) {
-	b, _ := pk.Append(c.out.AvailableBuffer(), packets.V311) // they are well-formed
-	_, _ = c.out.Write(b)                                    // Flush reports the error
+	return c, c.SetDeadline(time.Now().Add(10 * time.Minute))
 }

@@ -10,10 +10,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"io"
 	"net"
 	"os"
-	"os/exec"
 	"runtime"
 	"sync"
 	"syscall"
@@ -24,35 +22,24 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
 // broker is a process of its own, so that its time does not include that of the clients. It prints its
 // addresses, then its processor time for each line that it reads, and ends with its input.
 type broker struct {
-	cmd           *exec.Cmd
-	in            io.WriteCloser
-	out           io.Reader
+	process       *brokerproc.Process
 	address, link string
 }
 
 // start starts the broker "alone", the member "a", or the member "b", which dials a at link.
 func start(name, link string) (*broker, error) {
-	self, err := os.Executable()
+	p, err := brokerproc.StartSelf(context.Background(), "-broker", name, link)
 	if err != nil {
 		return nil, err
 	}
-	b := &broker{cmd: exec.CommandContext(context.Background(), self, "-broker", name, link)} //nolint:gosec // this program
-	b.cmd.Stderr = os.Stderr
-	if b.in, err = b.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	if b.out, err = b.cmd.StdoutPipe(); err != nil {
-		return nil, err
-	}
-	if err := b.cmd.Start(); err != nil {
-		return nil, err
-	}
-	if _, err := fmt.Fscanln(b.out, &b.address, &b.link); err != nil {
+	b := &broker{process: p}
+	if _, err := fmt.Fscanln(b.process.Stdout, &b.address, &b.link); err != nil {
 		b.stop()
 		return nil, fmt.Errorf("start broker %s: %w", name, err)
 	}
@@ -60,16 +47,16 @@ func start(name, link string) (*broker, error) {
 }
 
 func (b *broker) stop() {
-	_ = b.in.Close() // that ends it
-	_ = b.cmd.Wait() // it has said what went wrong
+	_ = b.process.Stdin.Close() // that ends it
+	_ = b.process.Wait()        // it has said what went wrong
 }
 
 func (b *broker) processorTime() (time.Duration, error) { return b.ask("") }
 
 // ask sends a line for followProfile.
 func (b *broker) ask(line string) (processorTime time.Duration, err error) {
-	if _, err = fmt.Fprintln(b.in, line); err == nil {
-		_, err = fmt.Fscanln(b.out, (*int64)(&processorTime))
+	if _, err = fmt.Fprintln(b.process.Stdin, line); err == nil {
+		_, err = fmt.Fscanln(b.process.Stdout, (*int64)(&processorTime))
 	}
 	return processorTime, err
 }

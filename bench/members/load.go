@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -64,7 +64,7 @@ func processorTimes(from, to *broker) (times [2]time.Duration, err error) {
 }
 
 type pair struct {
-	pub, sub net.Conn
+	pub, sub *rawclient.Conn
 	batch    []byte // as it is sent; what arrives is as long
 	buf      []byte
 	acks     []byte
@@ -84,7 +84,7 @@ func (p *pair) connect(l load, name string, from, to *broker) (err error) {
 	if p.sub, err = dial(to, name+"-sub", !l.durable); err != nil {
 		return err
 	}
-	return request(p.sub, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: name, QoS: l.qos}}}, 5)
+	return p.sub.Request(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: name, QoS: l.qos}}})
 }
 
 // close waits until the broker has the last acknowledgements: the next run would get their messages again.
@@ -93,30 +93,17 @@ func (p *pair) close() {
 		p.pub.Close()
 	}
 	if p.sub != nil {
-		_ = request(p.sub, new(packets.Pingreq), 2) // the run has reported what is wrong
+		_ = p.sub.Request(new(packets.Pingreq)) // the run has reported what is wrong
 		p.sub.Close()
 	}
 }
 
-func dial(b *broker, clientID string, clean bool) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(context.Background(), "tcp", b.address)
+func dial(b *broker, clientID string, clean bool) (*rawclient.Conn, error) {
+	conn, err := rawclient.Dial(context.Background(), "tcp", b.address, &packets.Connect{Version: packets.V311, ClientID: clientID, CleanStart: clean})
 	if err != nil {
 		return nil, err
 	}
-	return conn, errors.Join(conn.SetDeadline(time.Now().Add(*period+time.Minute)),
-		request(conn, &packets.Connect{Version: packets.V311, ClientID: clientID, CleanStart: clean}, 4))
-}
-
-// request sends a packet and reads an answer of a size.
-func request(conn net.Conn, pk packets.Packet, size int) error {
-	b, err := pk.Append(nil, packets.V311)
-	if err == nil {
-		_, err = conn.Write(b)
-	}
-	if err == nil {
-		_, err = io.ReadFull(conn, make([]byte, size))
-	}
-	return err
+	return conn, conn.SetDeadline(time.Now().Add(*period + time.Minute))
 }
 
 func (p *pair) exchange(l load) error {

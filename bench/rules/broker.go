@@ -6,17 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/brokerproc"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -32,10 +31,9 @@ const (
 
 // broker is a process, with a publisher and a subscriber.
 type broker struct {
-	process               *exec.Cmd
+	process               *brokerproc.Process
 	dir                   string
-	publisher, subscriber net.Conn
-	acks, messages        *packets.Reader
+	publisher, subscriber *rawclient.Conn
 }
 
 func start(ctx context.Context, linnet string, s *scenario) (_ *broker, err error) {
@@ -64,46 +62,27 @@ func start(ctx context.Context, linnet string, s *scenario) (_ *broker, err erro
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return nil, err
 	}
-	b.process = exec.CommandContext(ctx, linnet, "serve", "--config", file) //nolint:gosec // the program that is measured
-	b.process.Stderr = os.Stderr
-	if err := b.process.Start(); err != nil {
+	if b.process, err = brokerproc.Start(ctx, brokerproc.Options{Command: []string{linnet, "serve", "--config", file}, Stderr: os.Stderr}); err != nil {
 		return nil, err
 	}
-	if b.publisher, b.acks, err = connect(ctx, address); err != nil {
+	starting, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	if err := b.process.AwaitListening(starting, "tcp", address); err != nil {
 		return nil, err
 	}
-	if b.subscriber, b.messages, err = connect(ctx, address); err != nil {
+	connect := &packets.Connect{Version: packets.V311, CleanStart: true}
+	if b.publisher, err = rawclient.Dial(ctx, "tcp", address, connect); err != nil {
 		return nil, err
 	}
-	subscribe, err := (&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: s.filter, QoS: 1}}}).Append(nil, packets.V311)
-	if err == nil {
-		_, err = b.subscriber.Write(subscribe)
+	if b.subscriber, err = rawclient.Dial(ctx, "tcp", address, connect); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		_, err = b.messages.ReadPacket()
-	}
-	return b, err
-}
-
-// connect returns a client's connection as soon as the broker is there.
-func connect(ctx context.Context, address string) (conn net.Conn, r *packets.Reader, err error) {
-	for range 300 {
-		select {
-		case <-ctx.Done():
-			return nil, nil, context.Cause(ctx)
-		case <-time.After(100 * time.Millisecond):
-		}
-		if conn, err = new(net.Dialer).DialContext(ctx, "tcp", address); err == nil {
-			_, r, err = client.Handshake(ctx, conn, &packets.Connect{Version: packets.V311, CleanStart: true})
-			return conn, r, err
-		}
-	}
-	return nil, nil, err
+	return b, b.subscriber.Request(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: s.filter, QoS: 1}}})
 }
 
 func (b *broker) stop() {
-	if b.process != nil && b.process.Process != nil {
-		_, _ = b.process.Process.Kill(), b.process.Wait() // it has nothing to keep
+	if b.process != nil {
+		_ = b.process.Kill() // it may have exited already
 	}
 	_ = os.RemoveAll(b.dir) // or else it stays among the temporary files
 }
@@ -129,8 +108,8 @@ func (b *broker) pass(n, gets int) error {
 	acknowledged, delivered := make(chan struct{}, n/batch), make(chan struct{}, n/batch) // one for each batch
 	var errs [3]error
 	var reading sync.WaitGroup
-	reading.Go(func() { errs[0] = read(b.publisher, b.acks, n, batch, acknowledged) })
-	reading.Go(func() { errs[1] = read(b.subscriber, b.messages, n*gets, batch*gets, delivered) })
+	reading.Go(func() { errs[0] = read(b.publisher, n, batch, acknowledged) })
+	reading.Go(func() { errs[1] = read(b.subscriber, n*gets, batch*gets, delivered) })
 	var out []byte
 	for sent := 0; sent < n && errs[2] == nil; {
 		if sent >= underWay*batch {
@@ -150,11 +129,11 @@ func (b *broker) pass(n, gets int) error {
 }
 
 // read reads n packets, and after so many acknowledges those that are messages, and tells.
-func read(conn net.Conn, r *packets.Reader, n, each int, tell chan<- struct{}) error {
+func read(conn *rawclient.Conn, n, each int, tell chan<- struct{}) error {
 	defer close(tell)
 	var acks []byte
 	for got := 1; got <= n; got++ {
-		pk, err := r.ReadPacket()
+		pk, err := conn.ReadPacket()
 		if err != nil {
 			return err
 		}

@@ -1,19 +1,16 @@
 package crash
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"os/exec"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
+
+	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
 // Process is the program linnet on a data directory, killed with SIGKILL. That
@@ -40,13 +37,9 @@ type Process struct {
 
 	said func(message string) // is told each message of the log; nil: nobody
 
-	cmd *exec.Cmd
-	out *output
-	end chan ending // gets the process's end; room for it, so that nobody must wait
+	cmd  *brokerproc.Process // nil unless it is running
+	last *brokerproc.Process // the latest process, for its log
 }
-
-// ending is how a process ended.
-type ending struct{ err error }
 
 var (
 	_ Broker      = (*Process)(nil)
@@ -56,16 +49,13 @@ var (
 // launch starts the process.
 func (p *Process) launch() error {
 	args := []string{"serve", "-p", cmp.Or(p.Address, "127.0.0.1:0"), "--wsport", "off", "--data", p.Dir, "--log-format", "json"}
-	cmd := p.command(append(args, p.Args...)...)
-	p.out = &output{ready: make(chan string, 1), said: p.said} // the first time counts
-	cmd.Stderr = p.out
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", p.Program, err)
+	cmd, err := brokerproc.Start(context.Background(), brokerproc.Options{
+		Command: slices.Concat(p.Through, []string{p.Program}, args, p.Args), Env: p.Env, OnMessage: p.said,
+	})
+	if err == nil {
+		p.cmd, p.last = cmd, cmd
 	}
-	end := make(chan ending, 1)
-	p.cmd, p.end = cmd, end
-	go func() { end <- ending{cmd.Wait()} }() //arch:ok ends with the process, which Kill ends
-	return nil
+	return err
 }
 
 // command returns a command of the program.
@@ -93,16 +83,16 @@ func (p *Process) Start(ctx context.Context) (func(context.Context) (net.Conn, e
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	select {
-	case address := <-p.out.ready:
+	case address := <-p.cmd.Ready():
 		return func(ctx context.Context) (net.Conn, error) {
 			var d net.Dialer
 			return d.DialContext(ctx, "tcp", address)
 		}, nil
-	case end := <-p.end:
+	case <-p.cmd.Done():
 		p.cmd = nil
-		return nil, fmt.Errorf("%s ended at its start: %w\n%s", p.Program, end.err, p.out)
+		return nil, fmt.Errorf("%s ended at its start: %w\n%s", p.Program, p.last.Wait(), p.Log())
 	case <-timer.C:
-		return nil, fmt.Errorf("%s is not ready after %s\n%s", p.Program, patience, p.out)
+		return nil, fmt.Errorf("%s is not ready after %s\n%s", p.Program, patience, p.Log())
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -117,7 +107,7 @@ func (p *Process) StartInterrupted(ctx context.Context, d time.Duration) error {
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-p.out.ready:
+	case <-p.cmd.Ready():
 	case <-ctx.Done():
 	}
 	return p.Kill()
@@ -140,9 +130,9 @@ func (p *Process) hasEnded() error {
 		return nil
 	}
 	select {
-	case end := <-p.end:
+	case <-p.cmd.Done():
 		p.cmd = nil
-		return fmt.Errorf("%s ended by itself: %w\n%s", p.Program, end.err, p.out)
+		return fmt.Errorf("%s ended by itself: %w\n%s", p.Program, p.last.Wait(), p.Log())
 	default:
 		return nil
 	}
@@ -153,8 +143,7 @@ func (p *Process) End() error {
 	if p.cmd == nil {
 		return nil
 	}
-	err := p.cmd.Process.Kill()
-	<-p.end // it was killed, and says so
+	err := p.cmd.Kill()
 	p.cmd = nil
 	return err
 }
@@ -164,92 +153,23 @@ func (p *Process) Stop() error {
 	if p.cmd == nil {
 		return nil
 	}
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // an error means that it has ended
-	timer := time.NewTimer(startPatience)
-	defer timer.Stop()
-	select {
-	case end := <-p.end:
-		p.cmd = nil
-		return end.err
-	case <-timer.C:
-		return errors.Join(fmt.Errorf("%s does not end", p.Program), p.End())
-	}
+	err := p.cmd.Stop(syscall.SIGTERM, startPatience)
+	p.cmd = nil
+	return err
 }
 
 // restart returns when the broker serves anew.
 func (p *Process) restart() error {
 	if out, err := p.command("reload", "--restart", "--data", p.Dir).CombinedOutput(); err != nil {
-		return fmt.Errorf("restart %s: %w\n%s\n%s", p.Program, err, out, p.out)
+		return fmt.Errorf("restart %s: %w\n%s\n%s", p.Program, err, out, p.Log())
 	}
 	return nil
 }
 
 // Log implements [Broker].
 func (p *Process) Log() string {
-	if p.out == nil {
+	if p.last == nil {
 		return ""
 	}
-	return p.out.String()
-}
-
-// output keeps the last of what a process says, and finds its address.
-type output struct {
-	mu    sync.Mutex
-	text  []byte
-	line  []byte
-	ready chan string
-	said  func(message string)
-}
-
-// keptOutput is how many bytes of output are kept.
-const keptOutput = 8 << 10
-
-// Write implements io.Writer.
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.text = append(o.text, b...)
-	o.text = o.text[max(0, len(o.text)-keptOutput):]
-	o.line = append(o.line, b...)
-	for {
-		line, rest, ok := bytes.Cut(o.line, []byte("\n"))
-		if !ok {
-			return len(b), nil
-		}
-		o.look(line)
-		o.line = rest
-	}
-}
-
-// look hands the line's message on, and finds the address if that is ready.
-func (o *output) look(line []byte) {
-	var ready struct {
-		Msg  string   `json:"msg"`
-		URLs []string `json:"urls"`
-	}
-	if json.Unmarshal(line, &ready) != nil {
-		return
-	}
-	if o.said != nil {
-		o.said(ready.Msg)
-	}
-	if ready.Msg != "ready" {
-		return
-	}
-	for _, raw := range ready.URLs {
-		if u, err := url.Parse(raw); err == nil && u.Scheme == "mqtt" {
-			select {
-			case o.ready <- u.Host:
-			default: // a machine of a cluster leads once more
-			}
-			return
-		}
-	}
-}
-
-// String returns the last of the output.
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return string(o.text)
+	return p.last.Log()
 }
