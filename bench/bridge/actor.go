@@ -21,9 +21,9 @@ import (
 	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
-// roles are what this program does in processes of their own, so that their CPU time is
-// known. Each writes the time when it is ready, and one that receives when the first and the
-// last of n messages came.
+// roles are the parts of this program that run as separate processes, so that their CPU time can be measured.
+// Each prints the time when it is ready. A receiver also prints when the first and the last of n messages
+// arrived.
 var roles = map[string]func(ctx context.Context, out io.Writer, port, n int) error{
 	"publishers": publish, "mqtt": serveMQTT, "kafka": serveKafka, "http": serveHTTP,
 }
@@ -37,7 +37,7 @@ type actor struct {
 	ready time.Time
 }
 
-// start returns when it is ready.
+// start starts a process with a role, and waits until it is ready.
 func start(ctx context.Context, role string, port, n int) (*actor, error) {
 	p, err := brokerproc.StartSelf(ctx, "-role", role, "-port", strconv.Itoa(port), "-n", strconv.Itoa(n))
 	if err != nil {
@@ -48,7 +48,7 @@ func start(ctx context.Context, role string, port, n int) (*actor, error) {
 	return a, err
 }
 
-// received waits until it has received everything, and returns when the first and the last came.
+// received waits until the actor has received all messages, and returns when the first and the last arrived.
 func (a *actor) received() (first, last time.Time, err error) {
 	if first, err = a.time(); err != nil {
 		return first, last, err
@@ -65,12 +65,12 @@ func (a *actor) time() (time.Time, error) {
 	return time.Unix(0, ns), err
 }
 
-func tell(out io.Writer) error {
+func printTime(out io.Writer) error {
 	_, err := fmt.Fprintln(out, time.Now().UnixNano())
 	return err
 }
 
-// publish has four clients publish as fast as the broker takes it.
+// publish runs four clients that publish as fast as the broker accepts.
 func publish(ctx context.Context, out io.Writer, port, n int) error {
 	const clients = 4
 	var all [clients]net.Conn
@@ -82,7 +82,7 @@ func publish(ctx context.Context, out io.Writer, port, n int) error {
 		defer all[i].Close()
 	}
 	<-time.After(400 * time.Millisecond) // for the bridge to connect
-	if err := tell(out); err != nil {
+	if err := printTime(out); err != nil {
 		return err
 	}
 	errs := make(chan error, clients)
@@ -100,28 +100,28 @@ func publish(ctx context.Context, out io.Writer, port, n int) error {
 	return nil
 }
 
-// publishFrom has at most 1000 messages under way. It writes 50 at a time, to leave the
-// processors to what is measured.
+// publishFrom publishes with at most 1000 messages in flight. It writes 50 at a time, to leave the CPUs to
+// the processes being measured.
 func publishFrom(conn net.Conn, topic string, n int) error {
 	const batch, most = 50, 1000
-	places := make(chan struct{}, most/batch) // one for each batch under way
-	go func() {                               //arch:ok ends with the process, or when all is sent
+	slots := make(chan struct{}, most/batch) // one slot per batch in flight
+	go func() {                              //arch:ok ends with the process, or when all is sent
 		var b []byte
 		for sent := 0; sent < n; {
-			places <- struct{}{}
+			slots <- struct{}{}
 			for b = b[:0]; sent < n && (len(b) == 0 || sent%batch != 0); sent++ {
 				pk := packets.Publish{Topic: topic, Payload: payload, QoS: 1, PacketID: uint16(sent%most + 1)}
-				b, _ = pk.Append(b, packets.V311) // which can be encoded
+				b, _ = pk.Append(b, packets.V311) // the packet is valid
 			}
-			_, _ = conn.Write(b) // the reader sees the end
+			_, _ = conn.Write(b) // the read loop reports a broken connection
 		}
 	}()
-	const ack = 4 // bytes of a PUBACK, and nothing else comes
+	const ack = 4 // size of a PUBACK, the only packet that arrives
 	buf, got := make([]byte, 64<<10), 0
 	for got < n*ack {
 		k, err := conn.Read(buf)
 		for range (got+k)/(batch*ack) - got/(batch*ack) {
-			<-places
+			<-slots
 		}
 		if got += k; err != nil {
 			return err
@@ -130,7 +130,7 @@ func publishFrom(conn net.Conn, topic string, n int) error {
 	return nil
 }
 
-// serveMQTT is the other broker.
+// serveMQTT runs the remote broker.
 func serveMQTT(ctx context.Context, out io.Writer, port, n int) error {
 	s, got := mqtt.New(nil), new(atomic.Int64)
 	if err := s.AddHook(new(auth.AllowHook), nil); err != nil {
@@ -145,11 +145,11 @@ func serveMQTT(ctx context.Context, out io.Writer, port, n int) error {
 	if err := s.Serve(); err != nil {
 		return err
 	}
-	defer func() { _ = s.Close() }() // it keeps nothing
+	defer func() { _ = s.Close() }() // it has no store
 	return await(ctx, out, int64(n), got.Load)
 }
 
-// serveKafka is a Kafka of one broker.
+// serveKafka runs a fake Kafka cluster with one broker.
 func serveKafka(ctx context.Context, out io.Writer, port, n int) error {
 	const topic, partitions = "bench", 4
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.SeedTopics(partitions, topic), kfake.BlackholeProduce())
@@ -165,14 +165,14 @@ func serveKafka(ctx context.Context, out io.Writer, port, n int) error {
 	})
 }
 
-// serveHTTP takes whatever is posted, until ctx ends.
+// serveHTTP accepts and discards all requests until ctx is done.
 func serveHTTP(ctx context.Context, out io.Writer, port, _ int) error {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, func() { l.Close() })
-	if err := tell(out); err != nil {
+	if err := printTime(out); err != nil {
 		return err
 	}
 	return (&http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -180,9 +180,9 @@ func serveHTTP(ctx context.Context, out io.Writer, port, _ int) error {
 	})}).Serve(l)
 }
 
-// await waits until n messages have come; with 0, until ctx ends.
+// await waits until n messages have arrived, or until ctx is done if n is 0.
 func await(ctx context.Context, out io.Writer, n int64, got func() int64) error {
-	if err := tell(out); err != nil {
+	if err := printTime(out); err != nil {
 		return err
 	}
 	if n == 0 {
@@ -199,7 +199,7 @@ func await(ctx context.Context, out io.Writer, n int64, got func() int64) error 
 		}
 		now := got()
 		if before == 0 && now > 0 {
-			if err := tell(out); err != nil {
+			if err := printTime(out); err != nil {
 				return err
 			}
 		}
@@ -210,5 +210,5 @@ func await(ctx context.Context, out io.Writer, n int64, got func() int64) error 
 			return fmt.Errorf("%d of %d messages arrived", before, n)
 		}
 	}
-	return tell(out)
+	return printTime(out)
 }

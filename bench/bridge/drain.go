@@ -20,22 +20,22 @@ import (
 	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
-// draining compares how fast a bridge empties its queue with the slower of two: an MQTT
-// subscriber that empties the same queue, and a plain client of the target's library.
-type draining struct {
+// drainBench measures how fast a bridge drains its queue. The baseline is the slower of an MQTT subscriber
+// that drains the same queue, and a plain client of the target's library.
+type drainBench struct {
 	linnet          string
 	n, rounds       int
-	kafka, rabbitmq string // addresses of servers that run already
+	kafka, rabbitmq string // addresses of running servers
 	profiles        string // directory
 }
 
-// drained is a queue that was emptied.
-type drained struct {
-	rate float64 // messages a second
-	cpu  float64 // of the broker, in microseconds for each
+// drainResult is the measurement for one queue.
+type drainResult struct {
+	rate float64 // messages per second
+	cpu  float64 // the broker's CPU time per message, in microseconds
 }
 
-func (d *draining) measureAll(ctx context.Context, out io.Writer, only string) error {
+func (d *drainBench) measureAll(ctx context.Context, out io.Writer, only string) error {
 	if _, err := fmt.Fprintf(out, "%d messages that wait, a second, median of %d rounds; CPU time of the broker for each\n%-11s %19s %19s %13s  %s\n",
 		d.n, d.rounds, "", "bridge", "MQTT subscriber", "plain client", "bridge / the slower"); err != nil {
 		return err
@@ -55,8 +55,8 @@ func (d *draining) measureAll(ctx context.Context, out io.Writer, only string) e
 	return nil
 }
 
-func (d *draining) measure(ctx context.Context, t target) (string, error) {
-	ctx, cancel := context.WithCancel(ctx) // which ends what is left of the processes
+func (d *drainBench) measure(ctx context.Context, t target) (string, error) {
+	ctx, cancel := context.WithCancel(ctx) // kills any remaining processes
 	defer cancel()
 	other, err := t.start(ctx, d)
 	if err != nil {
@@ -90,12 +90,12 @@ func (d *draining) measure(ctx context.Context, t target) (string, error) {
 	return fmt.Sprintf("%8.0f/s %5.1f us %8.0f/s %5.1f us %11.0f/s  %.2f", medians...), nil
 }
 
-// drain fills the queue of a bridge with these settings, or of a subscriber if there are none, in a
-// new broker, and has it emptied.
-func (d *draining) drain(ctx context.Context, name, settings string) (drained, error) {
+// drain starts a new broker, fills a queue and drains it. The queue belongs to a bridge with the given
+// settings, or to a subscriber if they are empty.
+func (d *drainBench) drain(ctx context.Context, name, settings string) (drainResult, error) {
 	b, err := d.start(ctx, settings)
 	if err != nil {
-		return drained{}, err
+		return drainResult{}, err
 	}
 	defer b.end()
 	hold, empty := b.pause, b.resume
@@ -103,40 +103,40 @@ func (d *draining) drain(ctx context.Context, name, settings string) (drained, e
 		hold, empty = b.subscribe, b.receive
 	}
 	if err := hold(ctx); err != nil {
-		return drained{}, err
+		return drainResult{}, err
 	}
 	if err := publish(ctx, io.Discard, b.port, d.n); err != nil {
-		return drained{}, err
+		return drainResult{}, err
 	}
 	before, err := b.cpuSeconds(ctx)
 	if err != nil {
-		return drained{}, err
+		return drainResult{}, err
 	}
 	profiled := d.profile(ctx, b, name)
 	began := time.Now()
 	if err := empty(ctx, d.n); err != nil {
-		return drained{}, err
+		return drainResult{}, err
 	}
 	rate := float64(d.n) / time.Since(began).Seconds()
 	after, err := b.cpuSeconds(ctx)
-	return drained{rate, (after - before) * 1e6 / float64(d.n)}, errors.Join(err, <-profiled)
+	return drainResult{rate, (after - before) * 1e6 / float64(d.n)}, errors.Join(err, <-profiled)
 }
 
-// profile writes a CPU profile of the broker's next seconds, if that is asked for.
-func (d *draining) profile(ctx context.Context, b *broker, name string) <-chan error {
+// profile writes a CPU profile of the broker's next few seconds, if profiles are enabled.
+func (d *drainBench) profile(ctx context.Context, b *broker, name string) <-chan error {
 	done := make(chan error, 1) // for the one result
 	if d.profiles == "" {
 		close(done)
 		return done
 	}
 	go func() { //arch:ok the caller waits for the result
-		profile, err := b.ask(ctx, http.MethodGet, "/debug/pprof/profile?seconds=5")
+		profile, err := b.request(ctx, http.MethodGet, "/debug/pprof/profile?seconds=5")
 		done <- errors.Join(err, os.WriteFile(filepath.Join(d.profiles, name+".pprof"), profile, 0o600))
 	}()
 	return done
 }
 
-// broker is a Linnet with its default store.
+// broker is a Linnet process with the default store.
 type broker struct {
 	process     *brokerproc.Process
 	dir         string
@@ -144,7 +144,7 @@ type broker struct {
 	release     func() // the ports
 }
 
-func (d *draining) start(ctx context.Context, settings string) (b *broker, err error) {
+func (d *drainBench) start(ctx context.Context, settings string) (b *broker, err error) {
 	b = new(broker)
 	if b.port, b.admin, b.release, err = reservePorts(); err != nil {
 		return nil, err
@@ -156,7 +156,7 @@ func (d *draining) start(ctx context.Context, settings string) (b *broker, err e
 	if settings != "" {
 		text += fmt.Sprintf("bridges: [{name: other, queue: {maximum_messages: %d}, %s}]\n", d.n, settings)
 	}
-	b.process, err = (&bridging{program: d.linnet, args: []string{"--data", "data"}}).start(ctx, b.port, b.dir, "linnet.yaml", text)
+	b.process, err = (&bridgeSetup{program: d.linnet, args: []string{"--data", "data"}}).start(ctx, b.port, b.dir, "linnet.yaml", text)
 	return b, err
 }
 
@@ -166,7 +166,7 @@ func (b *broker) end() {
 	b.release()
 }
 
-func (b *broker) ask(ctx context.Context, method, path string) ([]byte, error) {
+func (b *broker) request(ctx context.Context, method, path string) ([]byte, error) {
 	secret, err := os.ReadFile(filepath.Join(b.dir, "data", "admin-secret"))
 	if err != nil {
 		return nil, err
@@ -176,7 +176,7 @@ func (b *broker) ask(ctx context.Context, method, path string) ([]byte, error) {
 		return nil, err
 	}
 	request.SetBasicAuth("admin", strings.TrimSpace(string(secret)))
-	request.Header.Set("Accept-Encoding", "identity") // to leave the broker's time to what is measured
+	request.Header.Set("Accept-Encoding", "identity") // compression would add to the broker's CPU time
 	answer, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
@@ -190,7 +190,7 @@ func (b *broker) ask(ctx context.Context, method, path string) ([]byte, error) {
 }
 
 func (b *broker) cpuSeconds(ctx context.Context) (float64, error) {
-	text, err := b.ask(ctx, http.MethodGet, "/metrics")
+	text, err := b.request(ctx, http.MethodGet, "/metrics")
 	if err != nil {
 		return 0, err
 	}
@@ -199,20 +199,20 @@ func (b *broker) cpuSeconds(ctx context.Context) (float64, error) {
 	return strconv.ParseFloat(value, 64)
 }
 
-// awaitBridge waits until the bridge is as wanted.
+// awaitBridge waits until the bridge's status satisfies wanted.
 func (b *broker) awaitBridge(ctx context.Context, wanted func(*rest.Bridge) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	for began := time.Now(); ; {
 		var list struct{ Bridges []rest.Bridge }
-		text, err := b.ask(ctx, http.MethodGet, "/api/v1/bridges")
+		text, err := b.request(ctx, http.MethodGet, "/api/v1/bridges")
 		if err == nil && json.Unmarshal(text, &list) == nil && len(list.Bridges) == 1 && wanted(&list.Bridges[0]) {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
 			return errors.Join(fmt.Errorf("it stays like this: %s", text), err)
-		case <-time.After(max(10*time.Millisecond, time.Since(began)/50)): // asking costs the broker time
+		case <-time.After(max(10*time.Millisecond, time.Since(began)/50)): // polling adds to the broker's CPU time
 		}
 	}
 }
@@ -221,12 +221,12 @@ func (b *broker) pause(ctx context.Context) error {
 	if err := b.awaitBridge(ctx, func(is *rest.Bridge) bool { return is.Connected }); err != nil {
 		return err
 	}
-	_, err := b.ask(ctx, http.MethodPost, "/api/v1/bridges/other/pause")
+	_, err := b.request(ctx, http.MethodPost, "/api/v1/bridges/other/pause")
 	return err
 }
 
 func (b *broker) resume(ctx context.Context, n int) error {
-	if _, err := b.ask(ctx, http.MethodPost, "/api/v1/bridges/other/resume"); err != nil {
+	if _, err := b.request(ctx, http.MethodPost, "/api/v1/bridges/other/resume"); err != nil {
 		return err
 	}
 	return b.awaitBridge(ctx, func(is *rest.Bridge) bool { return is.Forwarded >= int64(n) && is.Waiting == 0 })

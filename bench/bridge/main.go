@@ -34,7 +34,7 @@ func main() {
 	n := flag.Int("n", 300_000, "`messages` of 64 bytes and QoS 1")
 	only := flag.String("to", "", "measure only bridges to mqtt, or to kafka; with -drain to some of kafka,postgresql,mysql,mqtt,http,file,rabbitmq")
 	drain := flag.Bool("drain", false, "compare how fast queues are emptied")
-	d := new(draining)
+	d := new(drainBench)
 	flag.IntVar(&d.rounds, "rounds", 3, "with -drain: how often")
 	flag.StringVar(&d.kafka, "kafka", "", "with -drain: `address` of a Kafka with the topic bench, in place of one that keeps nothing")
 	flag.StringVar(&d.rabbitmq, "rabbitmq", "", "with -drain: `address` of a RabbitMQ with the user guest")
@@ -60,17 +60,17 @@ func main() {
 	}
 }
 
-// bridging is a broker with a bridge.
-type bridging struct {
+// bridgeSetup is a broker with a bridge.
+type bridgeSetup struct {
 	name, program string
 	args          []string
 	env           string
 	to            string // mqtt or kafka
 }
 
-func brokers(linnet, mosquitto string) []bridging {
+func brokers(linnet, mosquitto string) []bridgeSetup {
 	args := []string{"--admin", "off", "--wsport", "off", "--data", "data"}
-	return []bridging{
+	return []bridgeSetup{
 		{name: "Linnet to MQTT", program: linnet, args: args, to: "mqtt"},
 		{name: "  without a store", program: linnet, args: args, env: "LINNET_STORE_ENGINE=none", to: "mqtt"},
 		{name: "Mosquitto to MQTT", program: mosquitto, to: "mqtt"},
@@ -79,7 +79,7 @@ func brokers(linnet, mosquitto string) []bridging {
 	}
 }
 
-// The configurations have places for the port here and the one there.
+// The configurations have placeholders for the local and the remote port.
 var configurations = map[string]string{
 	"mqtt": `listener %d 127.0.0.1
 allow_anonymous true
@@ -96,10 +96,10 @@ bridges: [{name: other, filters: [bench/#], kafka: {brokers: ["127.0.0.1:%d"], t
 `,
 }
 
-func measureAll(ctx context.Context, out io.Writer, all []bridging, only string, n int) error {
-	for _, away := range []bool{false, true} {
+func measureAll(ctx context.Context, out io.Writer, all []bridgeSetup, only string, n int) error {
+	for _, offline := range []bool{false, true} {
 		what := "messages that are forwarded at once"
-		if away {
+		if offline {
 			what = "messages that have waited for the other side"
 		}
 		if _, err := fmt.Fprintf(out, "%d %s\n%-20s %10s  CPU time each: %10s %10s %10s\n", n, what, "", "", "broker", "other side", "publishers"); err != nil {
@@ -109,11 +109,11 @@ func measureAll(ctx context.Context, out io.Writer, all []bridging, only string,
 			if only != "" && only != b.to {
 				continue
 			}
-			figures, err := b.measure(ctx, n, away)
+			result, err := b.measure(ctx, n, offline)
 			if err != nil {
 				return fmt.Errorf("%s: %w", b.name, err)
 			}
-			if _, err := fmt.Fprintf(out, "%-20s %s\n", b.name, figures); err != nil {
+			if _, err := fmt.Fprintf(out, "%-20s %s\n", b.name, result); err != nil {
 				return err
 			}
 		}
@@ -121,24 +121,24 @@ func measureAll(ctx context.Context, out io.Writer, all []bridging, only string,
 	return nil
 }
 
-// measure sends n messages over the bridge. If the other side is away, they wait for it
-// first.
-func (b *bridging) measure(ctx context.Context, n int, away bool) (figures string, err error) {
-	ctx, cancel := context.WithCancel(ctx) // which ends what is left of the processes
+// measure sends n messages over the bridge. If offline is true, the remote side starts only after they are
+// all queued.
+func (b *bridgeSetup) measure(ctx context.Context, n int, offline bool) (result string, err error) {
+	ctx, cancel := context.WithCancel(ctx) // kills any remaining processes
 	defer cancel()
 	dir, err := os.MkdirTemp("", "bridge")
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // what is left is of no use
-	here, there, release, err := reservePorts()
+	defer func() { _ = os.RemoveAll(dir) }() // the directory is temporary
+	local, remote, release, err := reservePorts()
 	if err != nil {
 		return "", err
 	}
 	defer release()
 	var other, publishers *actor
-	if !away {
-		if other, err = start(ctx, b.to, there, n); err != nil {
+	if !offline {
+		if other, err = start(ctx, b.to, remote, n); err != nil {
 			return "", err
 		}
 	}
@@ -146,19 +146,19 @@ func (b *bridging) measure(ctx context.Context, n int, away bool) (figures strin
 	if b.to == "kafka" {
 		file = "linnet.yaml"
 	}
-	broker, err := b.start(ctx, here, dir, file, fmt.Sprintf(configurations[b.to], here, there))
+	broker, err := b.start(ctx, local, dir, file, fmt.Sprintf(configurations[b.to], local, remote))
 	if err != nil {
 		return "", err
 	}
-	if publishers, err = start(ctx, "publishers", here, n); err != nil {
+	if publishers, err = start(ctx, "publishers", local, n); err != nil {
 		return "", err
 	}
 	began := publishers.ready
 	if err := publishers.Wait(); err != nil {
 		return "", err
 	}
-	if away {
-		if other, err = start(ctx, b.to, there, n); err != nil {
+	if offline {
+		if other, err = start(ctx, b.to, remote, n); err != nil {
 			return "", err
 		}
 	}
@@ -166,8 +166,8 @@ func (b *bridging) measure(ctx context.Context, n int, away bool) (figures strin
 	if err != nil {
 		return "", err
 	}
-	if away {
-		began = first // a bridge looks for the other side now and then
+	if offline {
+		began = first // excludes the bridge's reconnect delay
 	}
 	_ = broker.Stop(os.Interrupt, time.Minute) // the signal may be its exit status
 	each := func(p *brokerproc.Process) float64 { return float64(p.CPUTime().Microseconds()) / float64(n) }
@@ -176,7 +176,7 @@ func (b *bridging) measure(ctx context.Context, n int, away bool) (figures strin
 }
 
 // start writes a configuration file, starts the broker, and waits until it listens on port.
-func (b *bridging) start(ctx context.Context, port int, dir, file, text string) (*brokerproc.Process, error) {
+func (b *bridgeSetup) start(ctx context.Context, port int, dir, file, text string) (*brokerproc.Process, error) {
 	name := filepath.Join(dir, file)
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		return nil, err

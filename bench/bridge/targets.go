@@ -30,13 +30,14 @@ import (
 // target is a kind of system that bridges forward to.
 type target struct {
 	name  string
-	start func(ctx context.Context, d *draining) (*otherSide, error)
+	start func(ctx context.Context, d *drainBench) (*remoteSystem, error)
 }
 
-// otherSide is a target that runs.
-type otherSide struct {
-	settings string // of a bridge to it, in YAML
-	// plain sends n messages in the fastest way that the library has, and waits until they are there.
+// remoteSystem is a running target.
+type remoteSystem struct {
+	settings string // of a bridge to this target, in YAML
+	// plain sends n messages in the fastest way that the client library offers, and waits until they have
+	// arrived.
 	plain func(ctx context.Context, n int) error
 	end   func()
 }
@@ -57,7 +58,7 @@ const (
 	topic    = "bench/sensor/1"
 )
 
-// serve starts a role that takes messages until end.
+// serve starts a role that accepts messages until end is called.
 func serve(ctx context.Context, role string) (port int, end func(), err error) {
 	port, release, err := testport.Reserve()
 	if err != nil {
@@ -67,7 +68,7 @@ func serve(ctx context.Context, role string) (port int, end func(), err error) {
 	return port, func() { _, _ = a.Process.Kill(), a.Wait(); release() }, err
 }
 
-func startKafka(ctx context.Context, d *draining) (*otherSide, error) {
+func startKafka(ctx context.Context, d *drainBench) (*remoteSystem, error) {
 	address, end := d.kafka, func() {}
 	if address == "" {
 		port, stop, err := serve(ctx, "kafka")
@@ -76,7 +77,7 @@ func startKafka(ctx context.Context, d *draining) (*otherSide, error) {
 		}
 		address, end = fmt.Sprint("127.0.0.1:", port), stop
 	}
-	return &otherSide{all + fmt.Sprintf("kafka: {brokers: [%q], topic: bench}", address), func(ctx context.Context, n int) error {
+	return &remoteSystem{all + fmt.Sprintf("kafka: {brokers: [%q], topic: bench}", address), func(ctx context.Context, n int) error {
 		client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		if err != nil {
 			return err
@@ -98,8 +99,8 @@ func startKafka(ctx context.Context, d *draining) (*otherSide, error) {
 	}, end}, nil
 }
 
-// startDatabase makes a table without an index, into which plain clients write fastest.
-func startDatabase(s *testdb.Server, timeType string, plain func(ctx context.Context, n int) error) (*otherSide, error) {
+// startDatabase creates a table without an index, which is fastest for inserts.
+func startDatabase(s *testdb.Server, timeType string, plain func(ctx context.Context, n int) error) (*remoteSystem, error) {
 	err := s.Begin()
 	if err == nil {
 		err = s.Run("CREATE TABLE readings (at " + timeType + ", client_id varchar(64), topic varchar(255), value double precision)")
@@ -109,13 +110,13 @@ func startDatabase(s *testdb.Server, timeType string, plain func(ctx context.Con
 		return nil, err
 	}
 	const statement = "INSERT INTO readings VALUES (${at}, ${client_id}, ${topic}, ${payload.temp})"
-	return &otherSide{all + fmt.Sprintf("sql: {url: %q, statement: %q}", s.URL(), statement), plain, s.End}, nil
+	return &remoteSystem{all + fmt.Sprintf("sql: {url: %q, statement: %q}", s.URL(), statement), plain, s.End}, nil
 }
 
-// rows is how many a transaction has, as by the bridge's default.
+// rows is the number of rows per transaction, which is also the bridge's default.
 const rows = 1000
 
-func startPostgreSQL(context.Context, *draining) (*otherSide, error) {
+func startPostgreSQL(context.Context, *drainBench) (*remoteSystem, error) {
 	s := testdb.All()[0]
 	return startDatabase(s, "timestamptz", func(ctx context.Context, n int) error {
 		conn, err := pgconn.Connect(ctx, s.URL())
@@ -135,7 +136,7 @@ func startPostgreSQL(context.Context, *draining) (*otherSide, error) {
 	})
 }
 
-func startMySQL(context.Context, *draining) (*otherSide, error) {
+func startMySQL(context.Context, *drainBench) (*remoteSystem, error) {
 	s := testdb.All()[1]
 	return startDatabase(s, "datetime(6)", func(ctx context.Context, n int) error {
 		server, err := mysqlurl.Parse(s.URL(), true)
@@ -161,9 +162,9 @@ func startMySQL(context.Context, *draining) (*otherSide, error) {
 	})
 }
 
-func startMQTT(ctx context.Context, _ *draining) (*otherSide, error) {
+func startMQTT(ctx context.Context, _ *drainBench) (*remoteSystem, error) {
 	port, end, err := serve(ctx, "mqtt")
-	return &otherSide{fmt.Sprintf("mqtt: {addresses: ['mqtt://127.0.0.1:%d'], topics: [{filter: bench/#}]}", port), func(ctx context.Context, n int) error {
+	return &remoteSystem{fmt.Sprintf("mqtt: {addresses: ['mqtt://127.0.0.1:%d'], topics: [{filter: bench/#}]}", port), func(ctx context.Context, n int) error {
 		conn, err := rawclient.Dial(ctx, "tcp", fmt.Sprint("127.0.0.1:", port), &packets.Connect{Version: packets.V311, CleanStart: true})
 		if err != nil {
 			return err
@@ -173,7 +174,7 @@ func startMQTT(ctx context.Context, _ *draining) (*otherSide, error) {
 	}, end}, err
 }
 
-// event is about what bridges write of a message.
+// event approximates the JSON that bridges write for a message.
 type event struct {
 	At       time.Time       `json:"at"`
 	ClientID string          `json:"client_id"`
@@ -181,10 +182,10 @@ type event struct {
 	Payload  json.RawMessage `json:"payload"`
 }
 
-func startHTTP(ctx context.Context, _ *draining) (*otherSide, error) {
+func startHTTP(ctx context.Context, _ *drainBench) (*remoteSystem, error) {
 	port, end, err := serve(ctx, "http")
 	url := fmt.Sprintf("http://127.0.0.1:%d/", port)
-	return &otherSide{all + fmt.Sprintf("http: {url: %q}", url), func(ctx context.Context, n int) error {
+	return &remoteSystem{all + fmt.Sprintf("http: {url: %q}", url), func(ctx context.Context, n int) error {
 		batch := make([]event, 100) // the bridge's default
 		for ; n > 0; n -= len(batch) {
 			for i := range batch {
@@ -215,9 +216,9 @@ func post(ctx context.Context, url string, batch []event) error {
 	return errors.Join(err, answer.Body.Close())
 }
 
-func startFile(context.Context, *draining) (*otherSide, error) {
+func startFile(context.Context, *drainBench) (*remoteSystem, error) {
 	dir, err := os.MkdirTemp("", "bridge")
-	return &otherSide{all + fmt.Sprintf("file: {directory: %q}", filepath.Join(dir, "bridge")), func(_ context.Context, n int) error {
+	return &remoteSystem{all + fmt.Sprintf("file: {directory: %q}", filepath.Join(dir, "bridge")), func(_ context.Context, n int) error {
 		file, err := os.Create(filepath.Join(dir, "plain"))
 		if err != nil {
 			return err
@@ -233,8 +234,8 @@ func startFile(context.Context, *draining) (*otherSide, error) {
 	}, func() { _ = os.RemoveAll(dir) }}, err
 }
 
-// startRabbitMQ makes a durable queue, linnet-bench, which it deletes at the end.
-func startRabbitMQ(_ context.Context, d *draining) (*otherSide, error) {
+// startRabbitMQ creates the durable queue linnet-bench, and deletes it at the end.
+func startRabbitMQ(_ context.Context, d *drainBench) (*remoteSystem, error) {
 	const queue = "linnet-bench"
 	if d.rabbitmq == "" {
 		return nil, errors.New("name a server with -rabbitmq")
@@ -254,7 +255,7 @@ func startRabbitMQ(_ context.Context, d *draining) (*otherSide, error) {
 		return nil, errors.Join(err, conn.Close())
 	}
 	settings := fmt.Sprintf("rabbitmq: {addresses: [%q], username: guest, password: guest, exchange: amq.direct, routing_key: %s}", d.rabbitmq, queue)
-	return &otherSide{all + settings, func(ctx context.Context, n int) error {
+	return &remoteSystem{all + settings, func(ctx context.Context, n int) error {
 		confirmations := make([]*amqp.DeferredConfirmation, n)
 		for i := range confirmations {
 			var err error

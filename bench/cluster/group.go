@@ -16,22 +16,22 @@ import (
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// group is one broker, or the machines of a cluster with TLS between them.
+// group is a single broker, or the nodes of a cluster with TLS between them.
 type group struct {
 	program, profiles string
 
 	dir      string
-	machines []*machine // the one that serves is the first
-	releases []func()   // of ports
+	nodes    []*node  // the leader comes first
+	releases []func() // of ports
 }
 
-// machine is a process.
-type machine struct {
+// node is one broker process.
+type node struct {
 	*brokerproc.Process
 	address string // for clients
 }
 
-// start returns when one of n machines serves. The group must be stopped after an error, too.
+// start starts n nodes, and waits until one of them serves. The group must be stopped even after an error.
 func (g *group) start(ctx context.Context, n int) (err error) {
 	if g.dir, err = os.MkdirTemp("", "linnet-cluster"); err != nil {
 		return err
@@ -53,17 +53,17 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 		if err != nil {
 			return err
 		}
-		g.machines = append(g.machines, &machine{p, addresses[n+i]})
+		g.nodes = append(g.nodes, &node{p, addresses[n+i]})
 	}
-	return g.machines[0].Await(ctx, g.findLeader)
+	return g.nodes[0].Await(ctx, g.findLeader)
 }
 
 // findLeader moves the node that has logged "ready" to the front, or returns an error if none has.
 func (g *group) findLeader() error {
-	for i, m := range g.machines {
+	for i, m := range g.nodes {
 		select {
 		case <-m.Ready():
-			g.machines[0], g.machines[i] = g.machines[i], g.machines[0]
+			g.nodes[0], g.nodes[i] = g.nodes[i], g.nodes[0]
 			return nil
 		default:
 		}
@@ -83,7 +83,7 @@ func (g *group) reserve(n int) (addresses []string, err error) {
 	return addresses, nil
 }
 
-// configuration is that of machine i among all.
+// configuration returns the configuration of node i.
 func (g *group) configuration(i int, clients string, all []string) string {
 	text := fmt.Sprintf("data_dir: '%d'\nlisteners: [{protocol: tcp, address: %q}]\nadmin: {address: '127.0.0.1:0'}\n", i, clients)
 	if len(all) > 1 {
@@ -96,12 +96,12 @@ func (g *group) configuration(i int, clients string, all []string) string {
 	return text
 }
 
-// stop ends all machines at once.
+// stop stops all nodes at once.
 func (g *group) stop() (err error) {
-	for _, m := range g.machines {
+	for _, m := range g.nodes {
 		err = errors.Join(err, m.Process.Process.Signal(syscall.SIGTERM))
 	}
-	for _, m := range g.machines {
+	for _, m := range g.nodes {
 		if failed := m.Wait(); failed != nil {
 			err = errors.Join(err, fmt.Errorf("%w: %s", failed, m.Log()))
 		}
@@ -112,9 +112,9 @@ func (g *group) stop() (err error) {
 	return errors.Join(err, os.RemoveAll(g.dir))
 }
 
-// costs returns the microseconds that each machine of a stopped group has taken for a message.
+// costs returns the CPU time per message of each node, in microseconds. The group must be stopped.
 func (g *group) costs(messages int64) (costs []float64) {
-	for _, m := range g.machines {
+	for _, m := range g.nodes {
 		costs = append(costs, float64(m.CPUTime().Microseconds())/float64(messages))
 	}
 	return costs

@@ -22,7 +22,7 @@ import (
 	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
-// work is one queue, as long as a session's may be by default.
+// work fills and drains one queue of the default maximum length.
 var work = loadgen.Config{Pattern: "offline", QoS: 1, Size: 256, Publishers: 16, Inflight: 16, Count: 100_000}
 
 // options are the flags.
@@ -56,18 +56,18 @@ func (o options) compare(ctx context.Context, out io.Writer, programs []string) 
 				return err
 			}
 			ratios[i] = append(ratios[i], three[0]/one[0])
-			say(out, "%s: us for a message: one broker %.2f, the leader %.2f, the others %.2f", program, one[0], three[0], three[1:])
+			printLine(out, "%s: us for a message: one broker %.2f, the leader %.2f, the others %.2f", program, one[0], three[0], three[1:])
 		}
 	}
 	for i, r := range ratios {
 		slices.Sort(r)
-		say(out, "%s: the leader takes %.2f times as much (%.2f to %.2f); wanted: at most 1.5", programs[i], r[len(r)/2], r[0], r[len(r)-1])
+		printLine(out, "%s: the leader takes %.2f times as much (%.2f to %.2f); wanted: at most 1.5", programs[i], r[len(r)/2], r[0], r[len(r)-1])
 	}
 	return nil
 }
 
-// round returns the microseconds that a message has cost one broker, and each of three machines, the
-// leader first. The two get their queues alternately, since the speed of a shared machine drifts.
+// round returns the CPU time per message, in microseconds, of a single broker and of each of three nodes,
+// leader first. The two setups alternate, because the speed of a shared host drifts.
 func (o options) round(ctx context.Context, program string) (one, three []float64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(o.queues)*time.Minute)
 	defer cancel()
@@ -76,7 +76,7 @@ func (o options) round(ctx context.Context, program string) (one, three []float6
 		err = single.start(ctx, 1)
 	}
 	for i := 0; i < o.queues && err == nil; i++ {
-		err = errors.Join(fillAndEmpty(ctx, single.machines[0].address), fillAndEmpty(ctx, cluster.machines[0].address))
+		err = errors.Join(fillAndEmpty(ctx, single.nodes[0].address), fillAndEmpty(ctx, cluster.nodes[0].address))
 	}
 	if err := errors.Join(err, single.stop(), cluster.stop()); err != nil {
 		return nil, nil, err
@@ -95,4 +95,6 @@ func fillAndEmpty(ctx context.Context, address string) error {
 	return err
 }
 
-func say(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }
+func printLine(out io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintf(out, format+"\n", args...)
+}

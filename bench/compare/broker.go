@@ -20,8 +20,7 @@ import (
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// broker says how one broker is started. Command and Config are templates of a
-// place.
+// broker describes how to start one broker. Command and Config are templates that refer to templateData.
 type broker struct {
 	Name string `json:"name"`
 	// Build is a package of this module to build the binary from; else Binary
@@ -30,17 +29,17 @@ type broker struct {
 	Binary  string   `json:"binary,omitempty"`
 	Command []string `json:"command"`
 	Config  []string `json:"config,omitempty"`
-	// Version are the arguments that have it print its version.
+	// Version holds the arguments that make it print its version.
 	Version []string `json:"version,omitempty"`
-	// Variant says that only cases that name the broker measure it.
+	// Variant restricts the broker to the cases that name it.
 	Variant bool `json:"variant,omitempty"`
 	// Transports are those it is set up for: tcp, tls, ws; none means all.
 	Transports []string `json:"transports,omitempty"`
-	// Cannot says of patterns why the broker has no part in them.
+	// Cannot maps the patterns that the broker does not support to the reason.
 	Cannot map[string]string `json:"cannot,omitempty"`
 }
 
-// isOurs says that it is built from this module.
+// isOurs reports whether the broker is built from this module.
 func (b *broker) isOurs() bool { return b.Build != "" }
 
 // program is the name of the binary, which variants share.
@@ -51,7 +50,7 @@ func (b *broker) program() string {
 	return b.Binary
 }
 
-// cannot says why a broker has no part in a case, "" if it has.
+// cannot returns why a broker cannot run a case, or "" if it can.
 func (b *broker) cannot(c *testCase) string {
 	if len(b.Transports) > 0 && !slices.Contains(b.Transports, c.transport()) {
 		return "not set up for " + c.transport()
@@ -59,16 +58,16 @@ func (b *broker) cannot(c *testCase) string {
 	return b.Cannot[c.Config.Pattern]
 }
 
-// place is what a broker's command and configuration may refer to.
-type place struct {
+// templateData holds the values that a broker's command and configuration may refer to.
+type templateData struct {
 	shared
 	Bin, Dir, Config    string
 	Transport           string
 	TCP, TLS, WS, Other int // ports
 }
 
-// port is that of the listener which is used.
-func (p *place) port() int {
+// port returns the port of the listener under test.
+func (p *templateData) port() int {
 	switch p.Transport {
 	case "tls":
 		return p.TLS
@@ -124,7 +123,7 @@ func (b *broker) find(ctx context.Context, given, dir string) (string, error) {
 	if b.Build != "" {
 		bin := filepath.Join(dir, filepath.Base(b.Build))
 		if _, err := os.Stat(bin); err == nil {
-			return bin, nil // for another entry
+			return bin, nil // already built for another entry
 		}
 		out, err := exec.CommandContext(ctx, "go", "build", "-o", bin, b.Build).CombinedOutput() //nolint:gosec // what the user configured
 		if err != nil {
@@ -139,7 +138,7 @@ func (b *broker) find(ctx context.Context, given, dir string) (string, error) {
 	return path, nil
 }
 
-// version returns what the broker says of its version.
+// version returns the version that the broker prints.
 func (b *contender) version(ctx context.Context) string {
 	if b.isOurs() {
 		return commit()
@@ -185,7 +184,7 @@ func (b *contender) launch(ctx context.Context, i *instance, transport string) e
 	if err != nil {
 		return err
 	}
-	p := place{
+	p := templateData{
 		shared: b.shared, Bin: b.bin, Dir: i.dir, Config: filepath.Join(i.dir, "broker.conf"), Transport: transport,
 		TCP: ports[0], TLS: ports[1], WS: ports[2], Other: ports[3],
 	}
@@ -217,7 +216,7 @@ func (i *instance) run(ctx context.Context) (err error) {
 	return i.process.AwaitListening(ctx, "tcp", i.address)
 }
 
-// restart ends the process, and starts another with its files and ports.
+// restart stops the process, and starts another with the same files and ports.
 func (i *instance) restart(ctx context.Context) (pid int, err error) {
 	i.end(saveTimeout)
 	if err := i.run(ctx); err != nil {
@@ -226,17 +225,18 @@ func (i *instance) restart(ctx context.Context) (pid int, err error) {
 	return i.process.Process.Pid, nil
 }
 
-// How long a broker may take to end before it is killed: for good, and if its sessions are needed.
+// How long a broker may take to exit before it is killed: after a run, and before a restart that needs its
+// sessions.
 const stopTimeout, saveTimeout = 5 * time.Second, time.Minute
 
-// end ends the process, if there is one.
+// end stops the process, if there is one.
 func (i *instance) end(timeout time.Duration) {
 	if i.process != nil {
 		_ = i.process.Stop(os.Interrupt, timeout) // some brokers exit with an error after a signal
 	}
 }
 
-// stop ends the broker and removes its files.
+// stop stops the broker and removes its files.
 func (i *instance) stop() {
 	i.end(stopTimeout)
 	for _, release := range i.release {
@@ -245,7 +245,7 @@ func (i *instance) stop() {
 	_ = os.RemoveAll(i.dir) // it is in the temporary directory
 }
 
-func (p place) expand(text string) (string, error) {
+func (p templateData) expand(text string) (string, error) {
 	t, err := template.New("broker").Option("missingkey=error").Parse(text) //nolint:gosec // what the user configured
 	if err != nil {
 		return "", err
@@ -255,7 +255,7 @@ func (p place) expand(text string) (string, error) {
 	return b.String(), err
 }
 
-// reservePorts returns n ports that are the broker's until it stops.
+// reservePorts reserves n ports until the broker stops.
 func (i *instance) reservePorts(n int) ([]int, error) {
 	var ports []int
 	for range n {

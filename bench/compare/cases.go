@@ -17,25 +17,25 @@ type testCase struct {
 	Name      string
 	Config    loadgen.Config
 	Transport string // tcp, tls or ws; "" is tcp
-	// Brokers are those that have part, in place of all that are no variants.
+	// Brokers lists the brokers to measure. The default is all that are not variants.
 	Brokers []string
-	// Once says that one run is enough: memory is no matter of chance.
+	// Once means that one run is enough, as for memory, which hardly varies.
 	Once bool
-	// Growth says that the case is a point of a curve: it is shown in plots only.
+	// Growth marks a point of a scaling curve, which is shown in plots only.
 	Growth bool
-	// Repeat is how many runs it has for each of other cases; 0 is 1.
+	// Repeat multiplies the number of runs; 0 means 1.
 	Repeat int
-	// Before prepares the broker; nil for nothing.
+	// Before, if not nil, prepares the broker.
 	Before func(context.Context, *instance) error
-	// Beside disturbs the measurement; nil for nothing.
+	// Beside, if not nil, runs during the measurement.
 	Beside disturbance
-	// Restart says that the broker is restarted before a wave.
+	// Restart restarts the broker before a wave.
 	Restart bool
 	Targets []target
-	tool    string // path of a load generator in place of package bench
+	tool    string // path of an external load generator to use instead of loadgen
 }
 
-// includes says whether a broker is measured in a case.
+// includes reports whether a broker is measured in a case.
 func (c *testCase) includes(b *broker) bool {
 	if len(c.Brokers) > 0 {
 		return slices.Contains(c.Brokers, b.Name)
@@ -43,7 +43,7 @@ func (c *testCase) includes(b *broker) bool {
 	return !b.Variant
 }
 
-// transport is the listener that is used.
+// transport returns the kind of listener under test.
 func (c *testCase) transport() string {
 	if c.Transport == "" {
 		return "tcp"
@@ -51,7 +51,7 @@ func (c *testCase) transport() string {
 	return c.Transport
 }
 
-// times are how long measurements take.
+// times holds the durations of measurements.
 type times struct{ duration, idle time.Duration }
 
 // cases returns all cases in the order of the page.
@@ -62,7 +62,7 @@ func cases(t times) []testCase {
 	)
 }
 
-// fill gives a case what depends on the flags.
+// fill sets the fields that depend on flags.
 func (t times) fill(all []testCase) []testCase {
 	for i := range all {
 		c := &all[i].Config
@@ -157,7 +157,7 @@ func filterCases() []testCase {
 	return all
 }
 
-// connectCases open connections as fast as it goes.
+// connectCases open connections as fast as possible.
 func connectCases(times) []testCase {
 	target := []target{{Column: connected, Factor: 0.95}}
 	return []testCase{
@@ -166,7 +166,7 @@ func connectCases(times) []testCase {
 	}
 }
 
-// transportCases are pairs over what is not plain TCP.
+// transportCases run pairs over transports other than plain TCP.
 func transportCases() []testCase {
 	pairs := loadgen.Config{Pattern: "p2p", Size: 256}
 	target := []target{{Column: rate, Factor: 1.3}}
@@ -176,8 +176,8 @@ func transportCases() []testCase {
 	}
 }
 
-// latencyCases keep a schedule whatever the broker does. They take longer than others:
-// the slowest thousandth of two seconds is a single pause.
+// latencyCases publish on a fixed schedule. They run longer than other cases, because the p99.9 of two
+// seconds would reflect a single pause.
 func latencyCases() []testCase {
 	var all []testCase
 	for qos := range byte(2) {
@@ -201,8 +201,8 @@ func retainedCases() []testCase {
 	}
 }
 
-// queueCases queue messages for a session that is away, and then drain them. Linnet has
-// them on the disk before it acknowledges, all others in memory.
+// queueCases queue messages for an offline session, and then drain them. Linnet writes them to disk before it
+// acknowledges, while the other brokers keep them in memory.
 func queueCases() []testCase {
 	return []testCase{{
 		Name:    "200k queued for a session that is away, 256 B",
@@ -212,7 +212,7 @@ func queueCases() []testCase {
 	}}
 }
 
-// memoryCases let connections with a subscription rest.
+// memoryCases measure idle connections with one subscription each.
 func memoryCases(t times) []testCase {
 	idle := func(n int) loadgen.Config {
 		return loadgen.Config{Pattern: "connect", Subscribers: n, Filters: n, Idle: t.idle}
@@ -224,14 +224,14 @@ func memoryCases(t times) []testCase {
 	}
 }
 
-// base names of what own rows are compared with.
+// Names of the baseline cases for Linnet's comparisons with itself.
 const (
 	basePairs   = "own: p2p QoS 0, 256 B, 10 pairs"
 	baseFanout  = "overload: open loop fan-out 1 to 999"
 	baseLatency = "overload: open loop 10 to 10, and 20,000 msg/s to 1 more that reads"
 )
 
-// ownCases compare Linnet with itself, as more is asked of it.
+// ownCases compare Linnet with itself as features and load are added.
 func ownCases() []testCase {
 	pairs := loadgen.Config{Pattern: "p2p", Size: 256}
 	churn := pairs
@@ -253,8 +253,8 @@ func ownCases() []testCase {
 	}
 }
 
-// overloadCases have subscribers that read too little beside others, at the
-// limits that the broker has by default. The others must lose nothing.
+// overloadCases add slow subscribers, with the broker's default limits. The other subscribers must lose
+// nothing.
 func overloadCases() []testCase {
 	fanout := loadgen.Config{Pattern: "fanout", Size: 256, Subscribers: 999, Rate: 100, Duration: 5 * time.Second}
 	deaf := fanout
@@ -275,7 +275,7 @@ func overloadCases() []testCase {
 	}
 }
 
-// scalingCases show what cost grows with.
+// scalingCases show how costs scale.
 func scalingCases(t times) []testCase {
 	var all []testCase
 	for _, n := range []int{1000, 10_000, 100_000, 1_000_000} {

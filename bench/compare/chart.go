@@ -18,8 +18,7 @@ type chart struct {
 	log    bool // for values of different magnitudes
 }
 
-// group is what is compared; its values are in the order of the series, 0 where
-// there is none.
+// group is one case in a chart. Its values are in the order of the series, with 0 for a missing one.
 type group struct {
 	name   string
 	values []float64
@@ -27,7 +26,7 @@ type group struct {
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// charts returns the plots by file name, those that have anything to show.
+// charts returns the non-empty bar charts by file name.
 func (r *report) charts() map[string]*chart {
 	of := func(name string) func(*testCase) []column {
 		return func(c *testCase) []column {
@@ -57,8 +56,7 @@ func (r *report) charts() map[string]*chart {
 	return all
 }
 
-// chart collects the medians of some columns of the cases that are no matter of
-// our own.
+// chart collects the medians of some columns, for the cases that compare different brokers.
 func (r *report) chart(title, format string, log bool, pick func(*testCase) []column) *chart {
 	c := &chart{title: title, format: format, log: log}
 	for _, b := range r.brokers {
@@ -97,10 +95,10 @@ func (c *chart) relative() *chart {
 	return c
 }
 
-// colours are distinguishable for colour-blind readers, too (Okabe and Ito).
-var colours = []string{"#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#999999", "#000000"}
+// colors are distinguishable for color-blind readers, too (Okabe and Ito).
+var colors = []string{"#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#999999", "#000000"}
 
-// Measures of the plot in pixels.
+// Dimensions of the plot, in pixels.
 const (
 	labelWidth = 290
 	barWidth   = 400
@@ -119,13 +117,13 @@ func (c *chart) svg() []byte {
 	fmt.Fprintf(&b, "<text x=\"8\" y=\"18\" font-size=\"14\" font-weight=\"bold\">%s</text>\n", escaped(c.title))
 	for i, s := range c.series {
 		x := 8 + i*80
-		fmt.Fprintf(&b, "<rect x=\"%d\" y=\"28\" width=\"10\" height=\"10\" fill=\"%s\"/><text x=\"%d\" y=\"37\">%s</text>\n", x, colours[i%len(colours)], x+14, escaped(s))
+		fmt.Fprintf(&b, "<rect x=\"%d\" y=\"28\" width=\"10\" height=\"10\" fill=\"%s\"/><text x=\"%d\" y=\"37\">%s</text>\n", x, colors[i%len(colors)], x+14, escaped(s))
 	}
 	y := headHeight
 	for _, g := range c.groups {
 		fmt.Fprintf(&b, "<text x=\"%d\" y=\"%d\" text-anchor=\"end\">%s</text>\n", labelWidth-8, y+len(c.series)*barHeight/2+4, escaped(g.name))
 		for i, v := range g.values {
-			fmt.Fprintf(&b, "<rect x=\"%d\" y=\"%d\" width=\"%.1f\" height=\"%d\" fill=\"%s\"/>", labelWidth, y, c.width(v), barHeight-2, colours[i%len(colours)])
+			fmt.Fprintf(&b, "<rect x=\"%d\" y=\"%d\" width=\"%.1f\" height=\"%d\" fill=\"%s\"/>", labelWidth, y, c.width(v), barHeight-2, colors[i%len(colors)])
 			fmt.Fprintf(&b, "<text x=\"%.1f\" y=\"%d\">%s</text>\n", labelWidth+c.width(v)+4, y+barHeight-3, c.label(v))
 			y += barHeight
 		}
@@ -165,6 +163,6 @@ func (c *chart) width(v float64) float64 {
 
 func escaped(s string) string {
 	var b bytes.Buffer
-	_ = xml.EscapeText(&b, []byte(s)) // a buffer takes everything
+	_ = xml.EscapeText(&b, []byte(s)) // writing to a buffer cannot fail
 	return b.String()
 }

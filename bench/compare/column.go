@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
-// column is one figure of a result. Of some more is better, of some less.
+// column is one metric of a result. For some, higher is better, and for others lower.
 type column struct {
 	name   string
 	value  func(*loadgen.Result) float64
@@ -15,7 +15,7 @@ type column struct {
 	format string
 }
 
-// text is a figure for people.
+// text formats a value for display.
 func (c column) text(v float64) string {
 	if c.format == "%.0f" {
 		return thousands(int(math.Round(v)))
@@ -56,11 +56,11 @@ const (
 var allColumns = []column{
 	{rate, func(r *loadgen.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
 	{connected, func(r *loadgen.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
-	{subscribed, figure("subscribe rate"), false, "%.0f"},
-	{stored, figure("store rate"), false, "%.0f"},
-	{queued, figure("queue rate"), false, "%.0f"},
+	{subscribed, metricNamed("subscribe rate"), false, "%.0f"},
+	{stored, metricNamed("store rate"), false, "%.0f"},
+	{queued, metricNamed("queue rate"), false, "%.0f"},
 	{drained, func(r *loadgen.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
-	{queuedP99, figure("acknowledgement p99"), true, "%.0f"},
+	{queuedP99, metricNamed("acknowledgement p99"), true, "%.0f"},
 	{cpu, func(r *loadgen.Result) float64 { return r.BrokerCPU }, true, "%.2f"},
 	{clientCPU, func(r *loadgen.Result) float64 { return r.ClientCPU }, true, "%.2f"},
 	{p50, latency(func(l *loadgen.Latency) float64 { return l.P50 }), true, "%.0f"},
@@ -68,18 +68,18 @@ var allColumns = []column{
 	{p999, latency(func(l *loadgen.Latency) float64 { return l.P999 }), true, "%.0f"},
 	{memory, func(r *loadgen.Result) float64 { return float64(r.BrokerMemory) / 1e6 }, true, "%.1f"},
 	{peak, func(r *loadgen.Result) float64 { return float64(r.BrokerPeak) / 1e6 }, true, "%.1f"},
-	{eachIdle, figure("memory per connection"), true, "%.0f"},
-	{eachStored, figure("memory per stored message"), true, "%.0f"},
-	{published, figure("publish median"), false, "%.0f"},
-	{received, figure("receive median"), false, "%.0f"},
-	{othersCPU, figure("CPU of other programs"), true, "%.0f"},
-	{lastServed, figure("last served after"), true, "%.2f"},
+	{eachIdle, metricNamed("memory per connection"), true, "%.0f"},
+	{eachStored, metricNamed("memory per stored message"), true, "%.0f"},
+	{published, metricNamed("publish median"), false, "%.0f"},
+	{received, metricNamed("receive median"), false, "%.0f"},
+	{othersCPU, metricNamed("CPU of other programs"), true, "%.0f"},
+	{lastServed, metricNamed("last served after"), true, "%.2f"},
 	{deviceCPU, func(r *loadgen.Result) float64 { return r.BrokerCPU }, true, "%.0f"},
-	{resumed, figure("resumed TLS sessions"), false, "%.0f"},
-	{retries, figure("failed attempts"), true, "%.0f"},
-	{p99Before, figure("connected p99 before"), true, "%.0f"},
-	{p99During, figure("connected p99 during"), true, "%.0f"},
-	{idleCPU, figure("CPU of idle connections"), true, "%.2f"},
+	{resumed, metricNamed("resumed TLS sessions"), false, "%.0f"},
+	{retries, metricNamed("failed attempts"), true, "%.0f"},
+	{p99Before, metricNamed("connected p99 before"), true, "%.0f"},
+	{p99During, metricNamed("connected p99 during"), true, "%.0f"},
+	{idleCPU, metricNamed("CPU of idle connections"), true, "%.2f"},
 }
 
 func latency(f func(*loadgen.Latency) float64) func(*loadgen.Result) float64 {
@@ -91,11 +91,11 @@ func latency(f func(*loadgen.Latency) float64) func(*loadgen.Result) float64 {
 	}
 }
 
-func figure(name string) func(*loadgen.Result) float64 {
+func metricNamed(name string) func(*loadgen.Result) float64 {
 	return func(r *loadgen.Result) float64 { return r.Figure(name) }
 }
 
-// columnsOf are the figures worth a column, by pattern.
+// columnsOf lists the relevant columns for each pattern.
 var columnsOf = map[string][]string{
 	"connect":  {connected, cpu, p99, eachIdle, idleCPU},
 	"latency":  {p50, p99, p999, cpu, peak},
@@ -107,9 +107,8 @@ var columnsOf = map[string][]string{
 	stresserPattern: {rate, cpu, published, received},
 }
 
-// columns returns the figures worth a column for a case. Where the load is
-// whatever the broker can take, times say how long the queues are, not how fast
-// the broker is.
+// columns returns the relevant columns for a case. At maximum load, latency reflects the length of the queues
+// rather than the speed of the broker.
 func columns(c *testCase) []column {
 	names, ok := columnsOf[c.Config.Pattern]
 	switch {

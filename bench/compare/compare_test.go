@@ -278,7 +278,7 @@ func TestBrokers(t *testing.T) {
 	}
 	for _, b := range all {
 		for _, transport := range []string{"tcp", "tls", "ws"} {
-			p := place{Bin: "/bin/b", Dir: "/d", Config: "/d/c", Transport: transport, TCP: 1001, TLS: 1002, WS: 1003, Other: 1004}
+			p := templateData{Bin: "/bin/b", Dir: "/d", Config: "/d/c", Transport: transport, TCP: 1001, TLS: 1002, WS: 1003, Other: 1004}
 			text, err := p.expand(strings.Join(append(b.Command, b.Config...), "\n"))
 			setUp := !b.Variant && b.cannot(&testCase{Transport: transport}) == ""
 			if err != nil || setUp && !strings.Contains(text, fmt.Sprint(p.port())) || strings.Contains(text, "{{.") {

@@ -12,14 +12,14 @@ import (
 // shared are the files that all brokers of a run use.
 type shared struct{ Cert, Key, ACL, Users string }
 
-// newShared writes them to dir, but for the users: see writeUsers.
+// newShared writes the shared files to dir, except the password file; see writeUsers.
 func newShared(dir string) (shared, error) {
 	s := shared{ACL: filepath.Join(dir, "acl.conf"), Users: filepath.Join(dir, "users")}
 	s.Cert, s.Key = testcert.Local().Write(dir, "server")
 	return s, os.WriteFile(s.ACL, []byte(accessRules()), 0o600)
 }
 
-// accessRules are 20 rules of which the last allows what is measured.
+// accessRules returns an ACL with 20 rules, of which the last allows the measured traffic.
 func accessRules() string {
 	var b strings.Builder
 	for i := range 19 {

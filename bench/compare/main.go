@@ -1,7 +1,7 @@
-// Command compare measures brokers against one another with package bench: each
-// run has a fresh process on the loopback, brokers take turns, and medians count.
-// It prints tables, and writes the results as JSON and as a Markdown page with
-// plots. It is run in the module's directory: go run ./bench/compare
+// Command compare benchmarks brokers against one another with package loadgen. Each run starts a fresh
+// process on the loopback interface, the brokers alternate, and medians are reported. It prints tables, and
+// writes the results as JSON and as a Markdown page with plots. Run it in the module's directory: go run
+// ./bench/compare
 package main
 
 import (
@@ -107,14 +107,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return errors.Join(err, report.printTables(stdout), report.write(o.out))
 }
 
-// measure prepares what the brokers need, and makes all runs.
+// measure prepares the brokers' files, and performs all runs.
 func (o *options) measure(ctx context.Context, r *report, chosen []testCase, brokers []broker, stderr io.Writer) error {
 	dir, err := os.MkdirTemp("", "compare-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it is in the temporary directory
-	field, err := o.field(ctx, brokers, dir, stderr)
+	field, err := o.contenders(ctx, brokers, dir, stderr)
 	if err != nil {
 		return err
 	}
@@ -129,15 +129,15 @@ func (o *options) measure(ctx context.Context, r *report, chosen []testCase, bro
 	return r.measure(ctx, chosen, field, o, stderr)
 }
 
-// contender is a broker and where its binary is.
+// contender is a broker with the path of its binary.
 type contender struct {
 	broker
 	shared
 	bin string
 }
 
-// field returns the brokers to compare. One that was named must be found.
-func (o *options) field(ctx context.Context, brokers []broker, dir string, stderr io.Writer) ([]contender, error) {
+// contenders returns the brokers to compare. It fails if a broker that was named is not found.
+func (o *options) contenders(ctx context.Context, brokers []broker, dir string, stderr io.Writer) ([]contender, error) {
 	files, err := newShared(dir)
 	if err != nil {
 		return nil, err
@@ -156,7 +156,7 @@ func (o *options) field(ctx context.Context, brokers []broker, dir string, stder
 			if named != nil || b.Build != "" {
 				return nil, fmt.Errorf("broker %s: %w", b.Name, err)
 			}
-			tell(stderr, "without %s: %v\n", b.Name, err)
+			printf(stderr, "without %s: %v\n", b.Name, err)
 			continue
 		}
 		field = append(field, contender{b, files, bin})
@@ -169,8 +169,8 @@ func (o *options) field(ctx context.Context, brokers []broker, dir string, stder
 	return field, nil
 }
 
-// measure makes all runs, brokers in turn, so that what changes on the machine
-// with time falls on all of them. The results are written after each.
+// measure performs all runs. It alternates between brokers, so that drift in the host's speed affects all of
+// them. The results are saved after each run.
 func (r *report) measure(ctx context.Context, chosen []testCase, field []contender, o *options, progress io.Writer) error {
 	start := time.Now()
 	for n := range o.runs {
@@ -187,10 +187,10 @@ func (r *report) measure(ctx context.Context, chosen []testCase, field []contend
 				}
 				res := measureOne(ctx, b, c)
 				if ctx.Err() != nil {
-					return ctx.Err() // what was cut off is no result
+					return ctx.Err() // an interrupted run is not recorded
 				}
 				r.Results = append(r.Results, measurement{Broker: b.Name, Case: c.Name, Run: run, Result: res})
-				tell(progress, "%4.0f s %d/%d  %-55s %-12s %11.0f msg/s %8.2f us  %s\n", time.Since(start).Seconds(), n+1, o.runs, c.Name, b.Name, res.MessagesPerSecond, res.BrokerCPU, faults(res))
+				printf(progress, "%4.0f s %d/%d  %-55s %-12s %11.0f msg/s %8.2f us  %s\n", time.Since(start).Seconds(), n+1, o.runs, c.Name, b.Name, res.MessagesPerSecond, res.BrokerCPU, faults(res))
 				if err := r.save(o.out); err != nil {
 					return err
 				}
@@ -200,16 +200,18 @@ func (r *report) measure(ctx context.Context, chosen []testCase, field []contend
 	return nil
 }
 
-// tell writes to standard error. When that fails there is nobody else to tell.
-func tell(stderr io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(stderr, format, args...) }
+// printf writes to standard error, and ignores failures.
+func printf(stderr io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintf(stderr, format, args...)
+}
 
-// longest is how long a run may take beyond what it rests: one that loses
-// messages waits for them again and again.
-const longest = 90 * time.Second
+// runTimeout limits a run, not counting its idle period. A run that loses messages would otherwise wait for
+// them repeatedly.
+const runTimeout = 90 * time.Second
 
-// measureOne makes one run with a fresh process. What fails is part of the result.
+// measureOne performs one run with a fresh process. A failure is recorded in the result.
 func measureOne(ctx context.Context, b *contender, c *testCase) *loadgen.Result {
-	ctx, cancel := context.WithTimeout(ctx, longest+c.Config.Idle+2*c.Config.Patience)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout+c.Config.Idle+2*c.Config.Patience)
 	defer cancel()
 	i, err := b.start(ctx, c.transport())
 	if err != nil {

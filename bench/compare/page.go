@@ -36,8 +36,7 @@ func (r *report) printTables(w io.Writer) error {
 	return write("Targets", r.targets())
 }
 
-// save writes the results, whole or not at all: what was measured so far must
-// survive the end of this process.
+// save writes the results atomically, so that they survive if this process is killed.
 func (r *report) save(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // documentation for everybody
 		return err
@@ -101,7 +100,7 @@ figure, also those left out here. ` + "`-page`" + ` prints them from [results.js
 
 `
 
-// usualRuns is how many runs a row has, the one in the middle if they differ.
+// usualRuns returns the median number of runs per row.
 func (r *report) usualRuns() int {
 	ofRow := make(map[string]int)
 	for _, m := range r.Results {
@@ -114,7 +113,7 @@ func (r *report) usualRuns() int {
 	return runs[len(runs)/2]
 }
 
-// sections are the tables of the page: a heading and the figures below it.
+// sections lists the tables of the page, each with its heading and metrics.
 var sections = []struct {
 	title   string
 	columns []string
@@ -145,7 +144,7 @@ func (r *report) page(plots []string) []byte {
 			writeTable(&b, rows)
 		}
 	}
-	if rows := r.alone(); len(rows) > 1 {
+	if rows := r.linnetOnly(); len(rows) > 1 {
 		b.WriteString("## Linnet beside slow clients, rules and hooks\n\n")
 		writeTable(&b, rows)
 	}
@@ -167,16 +166,16 @@ func (r *report) compared() []string {
 	return names
 }
 
-// comparison is a table with a column for each broker, and a row for each case
-// that has one of the figures. What only grows with a number is in the plots.
-func (r *report) comparison(brokers, figures []string) [][]string {
+// comparison returns a table with a column for each broker, and a row for each case that has one of the
+// metrics. Scaling cases appear only in the plots.
+func (r *report) comparison(brokers, metrics []string) [][]string {
 	rows := [][]string{append([]string{"case"}, brokers...)}
 	for _, c := range r.shown() {
 		if len(c.Brokers) > 0 || c.Growth {
 			continue
 		}
 		for _, col := range columns(&c) {
-			if !slices.Contains(figures, col.name) || col.name == p99 && c.Config.Rate == 0 {
+			if !slices.Contains(metrics, col.name) || col.name == p99 && c.Config.Rate == 0 {
 				continue
 			}
 			row := []string{c.Name}
@@ -184,7 +183,7 @@ func (r *report) comparison(brokers, figures []string) [][]string {
 				row[0] += ", " + strings.TrimSuffix(col.name, " us")
 			}
 			for _, name := range brokers {
-				row = append(row, r.figure(name, &c, col))
+				row = append(row, r.comparisonCell(name, &c, col))
 			}
 			rows = append(rows, row)
 		}
@@ -192,8 +191,8 @@ func (r *report) comparison(brokers, figures []string) [][]string {
 	return rows
 }
 
-// figure is a cell of a comparison.
-func (r *report) figure(broker string, c *testCase, col column) string {
+// comparisonCell returns one cell of a comparison.
+func (r *report) comparisonCell(broker string, c *testCase, col column) string {
 	v, ok := r.median(broker, c.Name, col)
 	switch {
 	case !ok || v == 0:
@@ -206,20 +205,20 @@ func (r *report) figure(broker string, c *testCase, col column) string {
 	return col.text(v)
 }
 
-// alone is the table of the cases that only variants of Linnet have part in.
-func (r *report) alone() [][]string {
-	figures := []string{rate, p99, peak, cpu}
-	rows := [][]string{append([]string{"case"}, figures...)}
+// linnetOnly returns the table of the cases that only variants of Linnet run.
+func (r *report) linnetOnly() [][]string {
+	metrics := []string{rate, p99, peak, cpu}
+	rows := [][]string{append([]string{"case"}, metrics...)}
 	for _, c := range r.shown() {
 		own := r.own(&c)
 		if len(c.Brokers) == 0 || own == "" {
 			continue
 		}
 		row := []string{c.Name}
-		for _, name := range figures {
+		for _, name := range metrics {
 			cell := "-"
 			if slices.ContainsFunc(columns(&c), func(col column) bool { return col.name == name }) {
-				cell = r.figure(own, &c, columnNamed(name))
+				cell = r.comparisonCell(own, &c, columnNamed(name))
 			}
 			row = append(row, strings.Trim(cell, "*"))
 		}
@@ -228,7 +227,7 @@ func (r *report) alone() [][]string {
 	return rows
 }
 
-// writeTable writes rows, the head first, as Markdown.
+// writeTable writes rows as a Markdown table. The first row is the header.
 func writeTable(b *bytes.Buffer, rows [][]string) {
 	for i, row := range rows {
 		fmt.Fprintf(b, "| %s |\n", strings.Join(row, " | "))

@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// curve is a plot of lines over a number, each of one broker.
+// curve is a line chart with one line per broker.
 type curve struct {
 	title, across string
 	column        column
 	lines         []line
 }
 
-// line is what one broker reached.
+// line holds the results of one broker.
 type line struct {
 	broker string
 	points []point
@@ -22,7 +22,7 @@ type line struct {
 
 type point struct{ x, y float64 }
 
-// curves returns the plots of what grows with a number, by file name.
+// curves returns the scaling plots by file name.
 func (r *report) curves() map[string]*curve {
 	beside := func(c *testCase) float64 { return float64(c.Config.Bystanders) }
 	idle := func(c *testCase) float64 {
@@ -44,7 +44,7 @@ func (r *report) curves() map[string]*curve {
 	return all
 }
 
-// curve collects the medians of a column over the cases that x places.
+// curve collects the medians of a column. x gives each case's position on the horizontal axis.
 func (r *report) curve(title, across, name string, x func(*testCase) float64) *curve {
 	c := &curve{title: title, across: across, column: columnNamed(name)}
 	for _, b := range r.brokers {
@@ -63,7 +63,7 @@ func (r *report) curve(title, across, name string, x func(*testCase) float64) *c
 	return c
 }
 
-// Measures of the plot in pixels.
+// Dimensions of the plot, in pixels.
 const (
 	curveLeft   = 60
 	curveTop    = 40
@@ -73,7 +73,7 @@ const (
 	curveBottom = 50
 )
 
-// scale turns values into pixels, by their logarithms if they differ much.
+// scale maps values to pixels. It is logarithmic if the values span a wide range.
 type scale struct {
 	low, high float64
 	log       bool
@@ -150,7 +150,7 @@ func (c *curve) svg() []byte {
 
 // draw draws one line and its entry in the legend.
 func (c *curve) draw(b *bytes.Buffer, i int, l line, x, y scale) {
-	colour := colours[i%len(colours)]
+	colour := colors[i%len(colors)]
 	var path bytes.Buffer
 	for k, p := range l.points {
 		px, py := curveLeft+x.at(p.x), curveTop+curveHeight-y.at(p.y)

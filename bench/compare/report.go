@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
-// report is everything that was measured, and where.
+// report holds all measurements and a description of the host.
 type report struct {
 	Date     string            `json:"date"`
 	Machine  string            `json:"machine"`
@@ -26,9 +26,9 @@ type report struct {
 	Duration string            `json:"duration"`
 	Results  []measurement     `json:"results"`
 
-	cases   []testCase // all there are
-	brokers []broker   // likewise
-	notes   string     // what people wrote about the results
+	cases   []testCase // all defined cases
+	brokers []broker   // all defined brokers
+	notes   string     // commentary on the results
 }
 
 // measurement is the result of one run.
@@ -39,7 +39,7 @@ type measurement struct {
 	Result *loadgen.Result `json:"result"`
 }
 
-// newReport is an empty report, or what the folder has.
+// newReport returns an empty report, or loads the one in the output directory.
 func newReport(o *options, all []testCase, brokers []broker) (*report, error) {
 	r := &report{
 		Date: time.Now().UTC().Format(time.DateOnly), Machine: machine(), Go: runtime.Version(), Commit: commit(),
@@ -66,16 +66,16 @@ func newReport(o *options, all []testCase, brokers []broker) (*report, error) {
 	return r, nil
 }
 
-// has says whether a run was measured.
+// has reports whether a run was measured.
 func (r *report) has(broker, name string, run int) bool {
 	return slices.ContainsFunc(r.Results, func(m measurement) bool {
 		return m.Broker == broker && m.Case == name && m.Run == run
 	})
 }
 
-// having returns the brokers that were measured in a case or, where others
-// were, cannot be.
-func (r *report) having(c *testCase) []broker {
+// brokersFor returns the brokers to list for a case: those that were measured and, if there are any, those
+// that cannot run it.
+func (r *report) brokersFor(c *testCase) []broker {
 	if !slices.ContainsFunc(r.Results, func(m measurement) bool { return m.Case == c.Name }) {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (r *report) having(c *testCase) []broker {
 
 // shown returns the cases that were measured.
 func (r *report) shown() []testCase {
-	return slices.DeleteFunc(slices.Clone(r.cases), func(c testCase) bool { return len(r.having(&c)) == 0 })
+	return slices.DeleteFunc(slices.Clone(r.cases), func(c testCase) bool { return len(r.brokersFor(&c)) == 0 })
 }
 
 // machine describes the processor and the system.
@@ -118,7 +118,7 @@ func commit() string {
 	return strings.TrimSpace(string(out))
 }
 
-// values returns, in order, a figure of the runs of a broker that came to their end.
+// values returns the sorted values of one metric from a broker's completed runs.
 func (r *report) values(broker, name string, c column) (all []float64) {
 	for _, m := range r.Results {
 		if m.Broker == broker && m.Case == name && m.Result.Error == "" {
@@ -139,8 +139,8 @@ func (r *report) median(broker, name string, c column) (float64, bool) {
 	return (values[(n-1)/2] + values[n/2]) / 2, true
 }
 
-// sound is the median of a broker none of whose runs had a fault.
-func (r *report) sound(broker, name string, c column) (float64, bool) {
+// faultlessMedian returns the median, provided that none of the broker's runs had a fault.
+func (r *report) faultlessMedian(broker, name string, c column) (float64, bool) {
 	if r.faultsOf(broker, name) != "" {
 		return 0, false
 	}
@@ -150,8 +150,8 @@ func (r *report) sound(broker, name string, c column) (float64, bool) {
 // best returns the best median of all brokers without faults, 0 if there is
 // none above 0.
 func (r *report) best(t *testCase, c column) (best float64) {
-	for _, b := range r.having(t) {
-		v, ok := r.sound(b.Name, t.Name, c)
+	for _, b := range r.brokersFor(t) {
+		v, ok := r.faultlessMedian(b.Name, t.Name, c)
 		if ok && v > 0 && (best == 0 || (v < best) == c.less) {
 			best = v
 		}
@@ -159,8 +159,8 @@ func (r *report) best(t *testCase, c column) (best float64) {
 	return best
 }
 
-// table returns a case as rows: head first, then one a broker. A figure that is
-// not the best has its ratio to the best behind it.
+// table returns the rows for a case: a header, and one row per broker. A value that is not the best is
+// followed by its ratio to the best.
 func (r *report) table(t *testCase) [][]string {
 	cols := columns(t)
 	head := []string{"broker"}
@@ -168,7 +168,7 @@ func (r *report) table(t *testCase) [][]string {
 		head = append(head, c.name)
 	}
 	rows := [][]string{append(head, "faults")}
-	for _, b := range r.having(t) {
+	for _, b := range r.brokersFor(t) {
 		row := []string{b.Name}
 		for _, c := range cols {
 			row = append(row, r.cell(b.Name, t, c))
@@ -197,7 +197,7 @@ func (r *report) cell(broker string, t *testCase, c column) string {
 	return s
 }
 
-// faults says what went wrong in a run, "" if nothing did.
+// faults describes what went wrong in a run, or returns "".
 func faults(res *loadgen.Result) string {
 	var all []string
 	for _, f := range []struct {
@@ -215,7 +215,7 @@ func faults(res *loadgen.Result) string {
 	return strings.Join(all, ", ")
 }
 
-// repeated is how many messages came twice where none may: at QoS 1 they may.
+// repeated returns the number of duplicates that violate the protocol. QoS 1 allows duplicates.
 func repeated(res *loadgen.Result) int64 {
 	if res.QoS == 1 {
 		return 0

@@ -13,8 +13,8 @@ import (
 	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
-// stresserCases are runs of mqtt-stresser, which others wrote, so that the
-// ranking does not rest on our load generator alone.
+// stresserCases run the third-party tool mqtt-stresser, so that the ranking does not depend on our load
+// generator alone.
 func stresserCases(path string) []testCase {
 	var all []testCase
 	for qos := range byte(2) {
@@ -37,8 +37,7 @@ const (
 	stresserTimeout = 2 * time.Minute
 )
 
-// stress runs mqtt-stresser against a broker. Its CPU time counts from its
-// start to its end.
+// stress runs mqtt-stresser against a broker. The broker's CPU time covers the whole life of its process.
 func stress(ctx context.Context, c *testCase, i *instance) *loadgen.Result {
 	res := &loadgen.Result{Pattern: c.Config.Pattern, QoS: c.Config.QoS, Publishers: c.Config.Publishers}
 	path, err := filepath.Abs(c.tool)

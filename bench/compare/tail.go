@@ -19,9 +19,8 @@ import (
 
 const baseTail = "tail: 20,000 msg/s, QoS 1"
 
-// tailCases keep one schedule beside one disturbance each, so that the rows show what costs what.
-// A single run says little: one pause of the machine decides its p99. So they are many and short,
-// and the table shows how far they are apart.
+// tailCases run the same schedule with one disturbance each, to show its effect on tail latency. One pause of
+// the host determines the p99 of a run, so there are many short runs, and the table shows their spread.
 func tailCases() []testCase {
 	calm := loadgen.Config{Pattern: "latency", QoS: 1, Size: 64, Publishers: 100, Rate: 20_000, Duration: time.Second}
 	slow := calm
@@ -42,10 +41,10 @@ func tailCases() []testCase {
 	return all
 }
 
-// disturbance runs beside a measurement until ctx ends, and returns an error if it could not.
+// disturbance runs during a measurement until ctx is done.
 type disturbance func(ctx context.Context, i *instance) error
 
-// keepBusy has other programs use half of the processors. They end with this one at the latest.
+// keepBusy starts processes that occupy half of the CPUs. They exit with this process at the latest.
 func keepBusy(ctx context.Context, _ *instance) (err error) {
 	var spinners []*exec.Cmd
 	for range max(1, runtime.NumCPU()/2) {
@@ -65,18 +64,18 @@ func keepBusy(ctx context.Context, _ *instance) (err error) {
 func keepConnecting(ctx context.Context, i *instance) error {
 	_, err := loadgen.Run(ctx, loadgen.Config{Pattern: "connect", URL: i.url, Subscribers: 10_000, Rate: 2000})
 	if ctx.Err() != nil {
-		return nil // the measurement is over, which cuts it off
+		return nil // canceled by the end of the measurement
 	}
 	return err
 }
 
-// fillStore leaves 100,000 retained messages of 256 random bytes.
+// fillStore stores 100,000 retained messages of 256 random bytes.
 func fillStore(ctx context.Context, i *instance) error {
 	c, err := client.Dial(ctx, client.Options{URL: i.url, Inflight: 1000})
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // all is acknowledged by then
+	defer func() { _ = c.Close() }() // everything is acknowledged by then
 	pk := packets.Publish{QoS: 1, Retain: true, Payload: make([]byte, 256)}
 	var last *client.Flow
 	for n := range 100_000 {
@@ -89,13 +88,13 @@ func fillStore(ctx context.Context, i *instance) error {
 	return last.Wait(ctx)
 }
 
-// keepBackingUp has Linnet make one backup after another.
+// keepBackingUp makes Linnet create backups continuously.
 func keepBackingUp(ctx context.Context, i *instance) error {
 	for n := 0; ; n++ {
 		cmd := exec.CommandContext(ctx, i.args[0], "backup", "--data", filepath.Join(i.dir, "data"), strconv.Itoa(n)) //nolint:gosec // our own program
 		out, err := cmd.CombinedOutput()
 		if ctx.Err() != nil {
-			return nil // the measurement is over, which cuts it off
+			return nil // canceled by the end of the measurement
 		}
 		if err != nil {
 			return fmt.Errorf("linnet backup: %w: %s", err, out)
@@ -103,7 +102,7 @@ func keepBackingUp(ctx context.Context, i *instance) error {
 	}
 }
 
-// beside runs a measurement while the disturbance, which may be nil, goes on.
+// beside runs a measurement together with the disturbance, which may be nil.
 func (d disturbance) beside(ctx context.Context, i *instance, cfg loadgen.Config) (*loadgen.Result, error) {
 	if d == nil {
 		return loadgen.Run(ctx, cfg)
@@ -121,8 +120,8 @@ func (d disturbance) beside(ctx context.Context, i *instance, cfg loadgen.Config
 	return res, err
 }
 
-// quartiles says between which figures the middle half of a broker's runs is. Brokers whose
-// ranges overlap cannot be told apart.
+// quartiles formats the interquartile range of a broker's runs. Brokers whose ranges overlap cannot be told
+// apart.
 func (r *report) quartiles(broker, name string, c column) string {
 	values := r.values(broker, name, c)
 	out := len(values) / 4

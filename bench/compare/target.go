@@ -5,28 +5,27 @@ import (
 	"slices"
 )
 
-// target is what Linnet is to reach in a case: so many times the best of the
-// others, so many times its own figure of another case, or a limit.
+// target is Linnet's performance goal for a case: a factor relative to the best other broker, a factor
+// relative to its own result in another case, or an absolute limit.
 type target struct {
 	Column string
 	Factor float64
-	// Case is the own case that is compared with, measured with Broker or, if
-	// that is empty, with the broker of the case itself.
+	// Case names the baseline case. It is measured with Broker or, if that is empty, with the same broker.
 	Case, Broker string
 	Limit        float64 // in place of a factor
 }
 
-// verdict is what came of a target.
+// verdict is the result of checking a target.
 type verdict struct {
 	Target  string // in words
 	Value   string
-	Against string // what it is compared with
+	Against string // the baseline
 	Ratio   string
 	Known   bool // both sides were measured
 	Reached bool
 }
 
-// reference returns the figure that a target is compared with, and its name.
+// reference returns the baseline value for a target, and its name.
 func (r *report) reference(c *testCase, t target, col column) (value float64, name string) {
 	if t.Case != "" {
 		broker := t.Broker
@@ -36,27 +35,27 @@ func (r *report) reference(c *testCase, t target, col column) (value float64, na
 		v, _ := r.median(broker, t.Case, col)
 		return v, "own figure without"
 	}
-	for _, b := range r.having(c) {
+	for _, b := range r.brokersFor(c) {
 		if b.isOurs() {
 			continue
 		}
-		if v, ok := r.sound(b.Name, c.Name, col); ok && v > 0 && (value == 0 || (v < value) == col.less) {
+		if v, ok := r.faultlessMedian(b.Name, c.Name, col); ok && v > 0 && (value == 0 || (v < value) == col.less) {
 			value, name = v, b.Name
 		}
 	}
 	return value, name
 }
 
-// own returns the broker of ours that has part in a case.
+// own returns the variant of Linnet that runs a case.
 func (r *report) own(c *testCase) string {
-	having := r.having(c)
+	having := r.brokersFor(c)
 	if i := slices.IndexFunc(having, func(b broker) bool { return b.isOurs() }); i >= 0 {
 		return having[i].Name
 	}
 	return ""
 }
 
-// verdict compares what was measured with a target. A run with faults reaches none.
+// verdict checks the measurements against a target. A run with faults never meets one.
 func (r *report) verdict(c *testCase, t target) verdict {
 	col := columnNamed(t.Column)
 	sign := "at least"
@@ -90,7 +89,7 @@ func (r *report) verdict(c *testCase, t target) verdict {
 	return v
 }
 
-// inWords says whether a target was reached.
+// inWords describes whether the target was met.
 func (v verdict) inWords() string {
 	switch {
 	case !v.Known:

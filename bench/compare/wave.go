@@ -14,12 +14,12 @@ import (
 	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
-// waveBrokers keep sessions over a restart, and ask for passwords. The targets are for the first,
-// which has Linnet's defaults.
+// waveBrokers persist sessions across a restart, and require passwords. The targets apply to the first, which
+// has Linnet's defaults.
 var waveBrokers = []string{"linnet-wave", "linnet-wave-remembers", "mosquitto-wave", "flashmq-wave"}
 
-// waveCases have a fleet come back at once, with TLS and a password each. 19,000 is what fits a
-// limit of 20,000 open files.
+// waveCases reconnect a whole fleet at once, each device with TLS and its own password. 19,000 devices fit
+// within a limit of 20,000 open files.
 func waveCases() []testCase {
 	var all []testCase
 	for _, devices := range []int{2000, 5000, 19_000} {

@@ -27,15 +27,15 @@ import (
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// works are arguments of "linnet bench".
-var works = []struct{ name, bench string }{
+// workloads holds arguments for "linnet bench".
+var workloads = []struct{ name, bench string }{
 	{"2,000,000 messages, QoS 0", "p2p -count 200000"},
 	{"300,000 messages, QoS 1", "p2p -count 30000 -qos 1"},
 	{"messages that 4 clients lose", "fanout -count 100000 -size 256 -publishers 1 -subscribers 1 -deaf 4"},
 	{"5,000 clients come and go", "connect -clients 5000"},
 }
 
-// broker is a program with the address of its management API.
+// broker is an executable and the address of its management API.
 type broker struct{ program, admin string }
 
 func main() {
@@ -58,10 +58,10 @@ func compare(ctx context.Context, to io.Writer, brokers [2]broker, rounds int) e
 	if _, err := fmt.Fprintf(to, columns, "", "first, ms (range)", "second, ms (range)", "ratio", "MB", "MB"); err != nil {
 		return err
 	}
-	for _, work := range works {
+	for _, work := range workloads {
 		var times, memory [2][]int64
 		for i := range 2 * rounds {
-			which := (i + i/2) % 2 // each is first in every other round
+			which := (i + i/2) % 2 // alternate which one runs first
 			usage, err := run(ctx, brokers[which], brokers[1].program, work.bench)
 			if err != nil {
 				return fmt.Errorf("%s: %w", work.name, err)
@@ -83,7 +83,7 @@ func spread(values []int64) string {
 	return fmt.Sprintf("%d (%d-%d)", median(values), slices.Min(values), slices.Max(values))
 }
 
-// run starts a broker, has a program work on it, ends it, and returns what it has used.
+// run starts a broker, runs a workload against it, stops it, and returns its resource usage.
 func run(ctx context.Context, b broker, client, bench string) (usage *syscall.Rusage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()

@@ -34,14 +34,14 @@ func main() {
 	}
 }
 
-// usage is what a run took.
+// usage is the resource usage of a run.
 type usage struct {
-	processor time.Duration
-	memory    int64 // at most, in bytes
+	cpu    time.Duration
+	memory int64 // peak, in bytes
 }
 
 func measureAll(ctx context.Context, to io.Writer, linnet, only string) error {
-	empty, err := measure(ctx, linnet, &thing{}, 0)
+	empty, err := measure(ctx, linnet, &dimension{}, 0)
 	if err != nil {
 		return err
 	}
@@ -49,22 +49,22 @@ func measureAll(ctx context.Context, to io.Writer, linnet, only string) error {
 	if _, err := fmt.Fprintf(to, columns, "", "number", "processor", "ten times", "ratio", "memory", "ten times", "ratio"); err != nil {
 		return err
 	}
-	for i := range things {
-		x := &things[i]
-		if !strings.Contains(x.name, only) {
+	for i := range dimensions {
+		d := &dimensions[i]
+		if !strings.Contains(d.name, only) {
 			continue
 		}
 		var took [2]usage
-		for j, n := range []int{x.usual, 10 * x.usual} {
-			if took[j], err = measure(ctx, linnet, x, n); err != nil {
-				return fmt.Errorf("%d %s: %w", n, x.name, err)
+		for j, n := range []int{d.usual, 10 * d.usual} {
+			if took[j], err = measure(ctx, linnet, d, n); err != nil {
+				return fmt.Errorf("%d %s: %w", n, d.name, err)
 			}
-			took[j].processor -= empty.processor
+			took[j].cpu -= empty.cpu
 			took[j].memory -= empty.memory
 		}
 		one, ten := took[0], took[1]
-		if _, err := fmt.Fprintf(to, columns, x.name, x.usual,
-			one.processor.Round(time.Millisecond), ten.processor.Round(time.Millisecond), ratio(ten.processor, one.processor),
+		if _, err := fmt.Fprintf(to, columns, d.name, d.usual,
+			one.cpu.Round(time.Millisecond), ten.cpu.Round(time.Millisecond), ratio(ten.cpu, one.cpu),
 			megabytes(one.memory), megabytes(ten.memory), ratio(ten.memory, one.memory)); err != nil {
 			return err
 		}
@@ -78,8 +78,8 @@ func ratio[T time.Duration | int64](a, b T) string {
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// measure runs a broker that has n of a thing, from its start to its end.
-func measure(ctx context.Context, linnet string, x *thing, n int) (u usage, err error) {
+// measure runs a broker with n instances of a dimension, and returns the usage of the whole process.
+func measure(ctx context.Context, linnet string, d *dimension, n int) (u usage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "growth")
@@ -93,8 +93,8 @@ func measure(ctx context.Context, linnet string, x *thing, n int) (u usage, err 
 		return u, err
 	}
 	text := "data_dir: " + data + "\nadmin: {address: \"127.0.0.1:0\"}\nlog: {level: error}\nlisteners:\n  - {protocol: unix, address: " + socket + "}\n"
-	if x.config != nil {
-		more, err := x.config(dir, n)
+	if d.config != nil {
+		more, err := d.config(dir, n)
 		if err != nil {
 			return u, err
 		}
@@ -112,18 +112,18 @@ func measure(ctx context.Context, linnet string, x *thing, n int) (u usage, err 
 	if err == nil {
 		err = broker.AwaitListening(ctx, "unix", socket)
 	}
-	if err == nil && x.use != nil {
-		err = x.use(socket, n)
+	if err == nil && d.use != nil {
+		err = d.use(socket, n)
 	}
 	err = errors.Join(err, broker.Stop(syscall.SIGTERM, 10*time.Minute))
 	if used, ok := broker.State().SysUsage().(*syscall.Rusage); ok {
 		u.memory = int64(used.Maxrss) << 10 //nolint:unconvert // it has 32 bits on some machines
 	}
-	u.processor = broker.CPUTime()
+	u.cpu = broker.CPUTime()
 	return u, err
 }
 
-// apiURL is where the management API of the broker at a socket is.
+// apiURL returns the URL of the management API of the broker that listens on socket.
 func apiURL(socket string) (string, error) {
 	url, err := os.ReadFile(filepath.Join(filepath.Dir(socket), "data", "admin-url"))
 	return strings.TrimSpace(string(url)), err

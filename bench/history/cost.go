@@ -14,10 +14,10 @@ import (
 	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
-// traffic goes to many topics, for one durable session that is connected.
+// traffic describes messages on many topics for one connected durable session.
 type traffic struct {
 	publishers int
-	window     int // of each
+	window     int // per publisher
 	messages   int
 	payloads   [][]byte
 }
@@ -28,9 +28,9 @@ const (
 	rounds      = 5
 )
 
-// measureCost runs brokers without and with history in alternation, each a process of its own.
+// measureCost alternates between brokers with and without a history, each in its own process.
 func measureCost(ctx context.Context, out io.Writer, t traffic) error {
-	say(out, "processor time for a message of QoS 1, from %d publishers with %d in flight each:", t.publishers, t.window)
+	printLine(out, "processor time for a message of QoS 1, from %d publishers with %d in flight each:", t.publishers, t.window)
 	var ratios []float64
 	for range rounds {
 		without, err := costOf(ctx, "without", t)
@@ -41,11 +41,11 @@ func measureCost(ctx context.Context, out io.Writer, t traffic) error {
 		if err != nil {
 			return err
 		}
-		say(out, "  %v without history, %v with", without, with)
+		printLine(out, "  %v without history, %v with", without, with)
 		ratios = append(ratios, float64(with)/float64(without))
 	}
 	slices.Sort(ratios)
-	say(out, "  median: %+.0f %%", 100*(ratios[rounds/2]-1))
+	printLine(out, "  median: %+.0f %%", 100*(ratios[rounds/2]-1))
 	return nil
 }
 

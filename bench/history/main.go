@@ -51,7 +51,7 @@ func run(ctx context.Context, out io.Writer, broker string, sent, kept int) (err
 	return err
 }
 
-// open returns a broker that serves, with a history of at most so many bytes; with none for 0.
+// open returns a running broker whose history is limited to the given size. With 0, it has no history.
 func open(dir string, bytes int64, ls ...mqtt.Listener) (*mqtt.Server, error) {
 	store, err := pebble.NewStore(pebble.Options{Dir: dir}, storage.Options{})
 	if err != nil {
@@ -78,12 +78,12 @@ func serve(out io.Writer, dir string, keeps bool) error {
 	if err != nil {
 		return err
 	}
-	say(out, "%s", l.Address())
+	printLine(out, "%s", l.Address())
 	_, err = io.Copy(io.Discard, os.Stdin)
 	return errors.Join(err, s.Close(), compact(dir))
 }
 
-// compact does the work that the engine has put off, so that it counts.
+// compact runs the storage engine's deferred compactions, so that their cost is included.
 func compact(dir string) error {
 	engine, err := pebble.Open(pebble.Options{Dir: dir})
 	if err != nil {
@@ -92,7 +92,9 @@ func compact(dir string) error {
 	return errors.Join(engine.Compact(), engine.Close())
 }
 
-func say(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }
+func printLine(out io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintf(out, format+"\n", args...)
+}
 
 // reading returns JSON of about size bytes whose values are random.
 func reading(size int) []byte {
@@ -103,7 +105,7 @@ func reading(size int) []byte {
 	return append(b, '}')
 }
 
-// readings returns so many that no block of the store has one twice.
+// readings returns enough different payloads that no block of the store contains a duplicate.
 func readings(size int) [][]byte {
 	all := make([][]byte, 20_011)
 	for i := range all {

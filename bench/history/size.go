@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// The large history has many topics, and the messages of one more are spread evenly over all of it.
+// The large history has many topics. The messages of one additional topic are spread evenly through it.
 const (
 	sizeTopics     = 100_000
 	sizePayload    = 100
@@ -52,7 +52,7 @@ func measureSize(ctx context.Context, out io.Writer, dir string, messages int) e
 	for s.MessageHistories()[0].Bytes > bytes/2 && time.Since(began) < time.Minute {
 		<-time.After(time.Millisecond)
 	}
-	say(out, "cut to %d MiB: %v", s.MessageHistories()[0].Bytes>>20, since(began))
+	printLine(out, "cut to %d MiB: %v", s.MessageHistories()[0].Bytes>>20, since(began))
 	return s.Close()
 }
 
@@ -81,7 +81,7 @@ func fill(out io.Writer, s *mqtt.Server, messages int) (err error) {
 			return nil
 		})
 		if err = errors.Join(err, refused); n%max(batch, messages/5) < batch {
-			say(out, "%d messages: %s", n, liveHeap())
+			printLine(out, "%d messages: %s", n, liveHeap())
 		}
 	}
 	return err
@@ -93,7 +93,7 @@ func startAndSeek(ctx context.Context, out io.Writer, dir string) error {
 	if err != nil {
 		return err
 	}
-	say(out, "start with %d MiB of history: %v", s.MessageHistories()[0].Bytes>>20, since(began))
+	printLine(out, "start with %d MiB of history: %v", s.MessageHistories()[0].Bytes>>20, since(began))
 	return errors.Join(seek(ctx, out, s), s.Close())
 }
 
@@ -105,12 +105,13 @@ func seek(ctx context.Context, out io.Writer, s *mqtt.Server) error {
 		if err := s.ReadMessageHistory(ctx, q, func(*mqtt.HistoryMessage) bool { n++; return true }); err != nil {
 			return err
 		}
-		say(out, "%d messages of one topic, %s: %v", n, when, since(began))
+		printLine(out, "%d messages of one topic, %s: %v", n, when, since(began))
 	}
 	return nil
 }
 
-// readBeside times a publisher's acknowledgements, alone and beside a reader of everything.
+// readBeside measures a publisher's acknowledgement latency, with and without a concurrent reader of the
+// whole history.
 func readBeside(ctx context.Context, out io.Writer, s *mqtt.Server) error {
 	end := time.Now().Add(time.Second)
 	alone, err := timePublisher(s, func() bool { return time.Now().After(end) })
@@ -124,11 +125,11 @@ func readBeside(ctx context.Context, out io.Writer, s *mqtt.Server) error {
 		defer over.Store(true)
 		began, n := time.Now(), 0
 		unread = s.ReadMessageHistory(ctx, mqtt.HistoryQuery{Filter: "#"}, func(*mqtt.HistoryMessage) bool { n++; return true })
-		say(out, "all %d messages: %v; then %s", n, since(began), liveHeap())
+		printLine(out, "all %d messages: %v; then %s", n, since(began), liveHeap())
 	})
 	beside, err := timePublisher(s, over.Load)
 	wg.Wait()
-	say(out, "acknowledgements alone: %s; beside that reader: %s", alone, beside)
+	printLine(out, "acknowledgements alone: %s; beside that reader: %s", alone, beside)
 	return errors.Join(err, unread)
 }
 

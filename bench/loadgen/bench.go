@@ -14,19 +14,19 @@ import (
 type bench struct {
 	cfg    Config
 	ctx    context.Context //nolint:containedctx // a run lives as long as the call that has it
-	every  time.Duration   // between lines of progress
+	every  time.Duration   // interval between progress lines
 	target *target
-	base   time.Time // the zero of now
-	tag    uint64    // of this run's stamps and client identifiers
+	base   time.Time // the time at which now returns 0
+	tag    uint64    // identifies this run in stamps and client identifiers
 	filler []byte
 	broker *process
 	res    *Result
 
 	recorder  recorder
-	acks      recorder    // times of acknowledgements separate from delivery times
+	acks      recorder    // acknowledgement latencies, separate from delivery latencies
 	measuring atomic.Bool // whether record takes samples
 
-	mu         sync.Mutex // while publishers are added to a run that is sampled
+	mu         sync.Mutex // guards adding publishers while the run is being sampled
 	publishers []*publisher
 	receivers  []*receiver
 	copies     int64 // deliveries expected of each message
@@ -37,18 +37,17 @@ type bench struct {
 	failure  error         // set before failed is closed
 }
 
-// Run runs a pattern. It returns an error if the run could not be completed;
-// the result then holds what was seen so far, and is nil if nothing was. Loss
-// is not an error: see [Result.OK].
+// Run runs a pattern. It returns an error if the run could not be completed. The result then holds the
+// measurements so far, or is nil if there are none. Message loss is not an error: see [Result.OK].
 func Run(ctx context.Context, cfg Config) (*Result, error) {
-	s := shapeOf(cfg.Pattern)
+	s := patternNamed(cfg.Pattern)
 	if s == nil {
 		return nil, fmt.Errorf("pattern %q is none of %v", cfg.Pattern, Patterns())
 	}
 	return runWith(ctx, cfg, s.run)
 }
 
-// runWith makes a bench, runs f with it and ends it.
+// runWith creates a bench, calls f with it, and closes it.
 func runWith(ctx context.Context, cfg Config, f func(*bench) error) (*Result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -105,15 +104,15 @@ func (b *bench) record(i int, times []int64) {
 	}
 }
 
-// recordAcks records times of acknowledgements. They count if deliveries do, and
-// while a queue is filled that nobody receives.
+// recordAcks records acknowledgement latencies. They are recorded during the measurement, and while an
+// offline queue is being filled.
 func (b *bench) recordAcks(i int, times []int64) {
 	if b.measuring.Load() || b.cfg.Pattern == "offline" {
 		b.acks.add(i, times)
 	}
 }
 
-// fail ends the run with its first error.
+// fail aborts the run, and keeps the first error.
 func (b *bench) fail(err error) {
 	b.failOnce.Do(func() {
 		b.failure = err
@@ -148,8 +147,8 @@ func (b *bench) clientID(kind string, i int) string {
 	return fmt.Sprintf("b%06x-%s%d", b.tag&0xFFFFFF, kind, i)
 }
 
-// atOnce is how many connections are opened at the same time.
-const atOnce = 32
+// connectConcurrency is the number of connections that are opened in parallel.
+const connectConcurrency = 32
 
 // each calls f for 0 to n-1, several at a time, until one returns an error.
 func (b *bench) each(n int, f func(i int) error) error {
@@ -157,7 +156,7 @@ func (b *bench) each(n int, f func(i int) error) error {
 	var next atomic.Int64
 	var once sync.Once
 	var first error
-	for range min(n, atOnce) {
+	for range min(n, connectConcurrency) {
 		wg.Go(func() {
 			for b.ctx.Err() == nil {
 				i := int(next.Add(1)) - 1
@@ -178,10 +177,10 @@ func (b *bench) each(n int, f func(i int) error) error {
 	return first
 }
 
-// serve starts the reader of a connection. It ends when the connection is
-// closed; bench.close waits for it.
+// serve starts the reader goroutine of a connection. It exits when the connection is closed, and bench.close
+// waits for it.
 func (b *bench) serve(c *conn, h handler) {
-	c.net = lean(c.net)
+	c.net = withRawSocket(c.net)
 	b.readers.Go(func() {
 		if err := c.serve(h, b.now); err != nil {
 			b.fail(fmt.Errorf("client %s: %w", c.clientID, err))

@@ -512,8 +512,8 @@ func (g *progressGate) OnPacketRead(_ *mqtt.Client, pk packets.Packet) (packets.
 // Every pattern writes its progress, and takes the line away at the end.
 func TestProgress(t *testing.T) {
 	t.Parallel()
-	for i := range shapes {
-		s := &shapes[i]
+	for i := range patterns {
+		s := &patterns[i]
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			line, open := context.WithTimeout(t.Context(), 30*time.Second)

@@ -12,30 +12,29 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Config says what Run does. The zero value of every field but Pattern and URL
-// means the default of the pattern.
+// Config specifies a run. Except for Pattern and URL, a zero field selects the default of the pattern.
 type Config struct {
 	// Pattern is one of Patterns.
 	Pattern string
 	// URL names the broker: tcp://, tls://, ws://, wss:// with host and port,
 	// or unix:// with the path of a socket.
 	URL string
-	// AllowRemote permits a broker that is not on this machine.
+	// AllowRemote permits a broker that is not on localhost.
 	AllowRemote bool
 	// Insecure accepts any certificate.
 	Insecure bool
 	// Group is the only TLS key-exchange group offered; 0: Go's defaults.
 	Group tls.CurveID
-	// Sources are local IP addresses that connections come from in rotation, for
-	// more connections than one address has ports.
+	// Sources are local IP addresses that are used in rotation, to open more connections than one address has
+	// ports.
 	Sources []string
 
 	// Version is the protocol version; default MQTT 3.1.1.
 	Version packets.Version
-	// Username and Password are sent if the name is not empty. %i stands for the number of a
-	// device in a wave, and else for 0.
+	// Username and Password are sent if the name is not empty. In a wave, %i is replaced by the number of the
+	// device, and otherwise by 0.
 	Username, Password string
-	// Topic is the pattern of topics; %i stands for a number.
+	// Topic is the template for topics; %i is replaced by a number.
 	Topic string
 
 	// QoS of the messages and subscriptions.
@@ -51,10 +50,9 @@ type Config struct {
 	// Filters is the total number of subscriptions in the patterns sub and
 	// wildcard, and in connect, where they stay idle like their connections.
 	Filters int
-	// Bystanders is the number of subscriptions that match nothing, which extra
-	// connections hold while messages pass.
+	// Bystanders is the number of additional subscriptions that match nothing.
 	Bystanders int
-	// Churn is how many extra subscriptions per second are made meanwhile.
+	// Churn is the number of additional subscriptions made per second during the run.
 	Churn float64
 	// Deaf is the number of extra subscribers that never read. In a fan-out they
 	// join it and are sent 32 MiB beforehand; otherwise each has its own
@@ -76,26 +74,25 @@ type Config struct {
 	// Inflight bounds the QoS 1 and 2 messages of a publisher that the broker
 	// has not acknowledged; default 128.
 	Inflight int
-	// Patience is how long the run may go without receiving anything before it is
-	// aborted; default 10 s.
+	// Patience is the idle timeout: the run is aborted if nothing arrives for this long. It defaults to 10 s.
 	Patience time.Duration
 	// Idle is how long connections stay idle before their memory is measured.
 	Idle time.Duration
-	// Resume has the devices of a wave resume their TLS sessions.
+	// Resume makes the devices of a wave resume their TLS sessions.
 	Resume bool
 	// Restart is called before a wave, and returns the broker's new PID or 0; nil: the
 	// broker keeps running.
 	Restart func(ctx context.Context) (pid int, err error)
 	// Keep leaves the sessions and retained messages of a wave in the broker.
 	Keep bool
-	// PID is the broker's process, whose time and memory are reported; 0: none.
+	// PID identifies the broker's process, whose CPU time and memory are reported. 0 disables that.
 	PID int
-	// Progress receives a line a second; nil discards them.
+	// Progress, if not nil, receives one line per second.
 	Progress io.Writer
 }
 
-// shape holds the defaults in which the patterns differ.
-type shape struct {
+// pattern describes one load pattern and its defaults.
+type pattern struct {
 	name, about             string
 	publishers, subscribers int
 	filters, size           int
@@ -104,8 +101,8 @@ type shape struct {
 	run                     func(*bench) error
 }
 
-// shapes is the list of patterns in the order of the help text.
-var shapes = []shape{
+// patterns lists the patterns in the order of the help text.
+var patterns = []pattern{
 	{name: "connect", about: "connections per second, then memory of an idle one", subscribers: 1000, run: runConnect},
 	{name: "pub", about: "publishers whose messages nobody wants", publishers: 10, run: runTraffic},
 	{name: "sub", about: "subscriptions per second", subscribers: 100, filters: 10_000, run: runSubscribe},
@@ -121,19 +118,19 @@ var shapes = []shape{
 	{name: "stress", about: "all messages at once, then received; the three figures of mqtt-stresser", publishers: 10, subscribers: 10, size: 20, count: 10_000, run: runStress},
 }
 
-func shapeOf(name string) *shape {
-	i := slices.IndexFunc(shapes, func(s shape) bool { return s.name == name })
+func patternNamed(name string) *pattern {
+	i := slices.IndexFunc(patterns, func(s pattern) bool { return s.name == name })
 	if i < 0 {
 		return nil
 	}
-	return &shapes[i]
+	return &patterns[i]
 }
 
 // Patterns returns the names of all patterns.
 func Patterns() []string {
-	names := make([]string, len(shapes))
-	for i := range shapes {
-		names[i] = shapes[i].name
+	names := make([]string, len(patterns))
+	for i := range patterns {
+		names[i] = patterns[i].name
 	}
 	return names
 }
@@ -143,10 +140,9 @@ const (
 	defaultInFlight = 1 << 20 // bytes
 )
 
-// withDefaults returns a copy with the defaults filled in, or says which field
-// is wrong.
+// withDefaults returns a copy with the defaults filled in, or an error that names an invalid field.
 func (c Config) withDefaults() (Config, error) {
-	s := shapeOf(c.Pattern)
+	s := patternNamed(c.Pattern)
 	if s == nil {
 		return c, fmt.Errorf("pattern %q is none of %v", c.Pattern, Patterns())
 	}
@@ -169,7 +165,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Durable = c.Durable || c.Pattern == "offline"
 	if c.Pattern == "wave" {
 		c.QoS = 1
-		setDefault(&c.Warmup, time.Second) // in which connected clients are timed without the wave
+		setDefault(&c.Warmup, time.Second) // measures the latency of connected clients before the wave
 	}
 	if c.Durable && c.QoS == 0 {
 		c.QoS = 1

@@ -26,20 +26,20 @@ type conn struct {
 	closing atomic.Bool // the connection is expected to end
 }
 
-// handler gets the packets of one connection from its reader goroutine.
+// handler receives the packets of one connection on its reader goroutine.
 type handler interface {
-	// packet gets a packet's first byte and body, which is valid during the call.
+	// packet receives a packet's first byte and its body, which is valid only during the call.
 	packet(first byte, body []byte) error
 	// batch is called when all packets of one read were handled. now is when
 	// they were read.
 	batch(now int64) error
 }
 
-// identity is what a connection says in its CONNECT.
+// identity holds the CONNECT fields that differ between connections.
 type identity struct {
 	clientID string
 	durable  bool // resume the session, and keep it for an hour
-	user     int  // what %i stands for in the user name and the password
+	user     int  // replaces %i in the user name and the password
 }
 
 // connect dials and completes CONNECT.
@@ -102,7 +102,7 @@ func (c *conn) send(pk packets.Packet) error {
 	return c.write(b)
 }
 
-// write writes all of b, and blocks until the kernel has taken it.
+// write blocks until the kernel has accepted all of b.
 func (c *conn) write(b []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,8 +140,8 @@ func (c *conn) receive() (packets.Packet, error) {
 	}
 }
 
-// subscribe subscribes and waits for the SUBACK. Use it only before serve,
-// and nothing but the SUBACK may come.
+// subscribe subscribes and waits for the SUBACK. Use it only before serve, and only if no other packet can
+// arrive.
 func (c *conn) subscribe(id uint16, qos byte, filters ...string) error {
 	pk := &packets.Subscribe{PacketID: id}
 	for _, f := range filters {
@@ -188,8 +188,8 @@ const (
 // serve reads until the connection ends and hands every packet to h. It returns nil if
 // close was called.
 func (c *conn) serve(h handler, clock func() int64) error {
-	r := newReading(c, h, clock)
-	err := each(c.net, r.room, r.taken)
+	r := newReadBuffer(c, h, clock)
+	err := readLoop(c.net, r.space, r.consume)
 	switch {
 	case r.fault != nil:
 		return r.fault
@@ -199,8 +199,8 @@ func (c *conn) serve(h handler, clock func() int64) error {
 	return fmt.Errorf("the connection ended: %w", err)
 }
 
-// reading is what the reader of a connection has read. Its buffer grows with what comes.
-type reading struct {
+// readBuffer holds the unprocessed input of a connection. It grows on demand.
+type readBuffer struct {
 	conn  *conn
 	h     handler
 	clock func() int64
@@ -208,22 +208,22 @@ type reading struct {
 	fault error
 }
 
-func newReading(c *conn, h handler, clock func() int64) *reading {
-	return &reading{conn: c, h: h, clock: clock, buf: make([]byte, 0, smallestRead)}
+func newReadBuffer(c *conn, h handler, clock func() int64) *readBuffer {
+	return &readBuffer{conn: c, h: h, clock: clock, buf: make([]byte, 0, smallestRead)}
 }
 
-// room is where the next bytes are to be read to.
-func (r *reading) room() []byte { return r.buf[len(r.buf):cap(r.buf)] }
+// space returns the buffer for the next read.
+func (r *readBuffer) space() []byte { return r.buf[len(r.buf):cap(r.buf)] }
 
-// taken handles the packets that are complete with the next n bytes.
-func (r *reading) taken(n int) error {
+// consume adds n bytes that were read, and handles the packets that are now complete.
+func (r *readBuffer) consume(n int) error {
 	now := r.clock()
 	buf := r.buf[:len(r.buf)+n]
 	used, err := split(buf, r.h)
 	if err == nil {
 		err = r.h.batch(now)
 	}
-	if !r.conn.closing.Load() { // else it could not answer any more
+	if !r.conn.closing.Load() { // a closing connection cannot respond
 		r.fault = err
 	}
 	if len(buf) == cap(buf) && (used == 0 || cap(buf) < largestRead) {
@@ -234,17 +234,17 @@ func (r *reading) taken(n int) error {
 	return r.fault
 }
 
-// each reads into the available space, and calls taken with the number of
-// bytes read, until the connection ends or taken returns an error.
-func each(conn net.Conn, room func() []byte, taken func(n int) error) error {
+// readLoop reads into the buffer that space returns, and calls consume with the number of bytes read, until
+// the connection closes or consume fails.
+func readLoop(conn net.Conn, space func() []byte, consume func(n int) error) error {
 	if s, ok := conn.(interface {
-		each(room func() []byte, taken func(n int) error) error
+		readLoop(space func() []byte, consume func(n int) error) error
 	}); ok {
-		return s.each(room, taken)
+		return s.readLoop(space, consume)
 	}
 	for {
-		n, err := conn.Read(room())
-		if fault := taken(n); fault != nil {
+		n, err := conn.Read(space())
+		if fault := consume(n); fault != nil {
 			return fault
 		}
 		if err != nil {
@@ -274,12 +274,12 @@ func split(b []byte, h handler) (used int, err error) {
 // close sends DISCONNECT and closes.
 func (c *conn) close() {
 	c.closing.Store(true)
-	_ = c.net.SetWriteDeadline(time.Now().Add(time.Second)) // an error shows at the write
-	_ = c.send(&packets.Disconnect{})                       // the broker may have gone
+	_ = c.net.SetWriteDeadline(time.Now().Add(time.Second)) // the write reports any error
+	_ = c.send(&packets.Disconnect{})                       // the broker may have disconnected
 	_ = c.net.Close()
 }
 
-// unexpected turns a packet nobody asked for into an error.
+// unexpected returns the error for an unsolicited packet.
 func unexpected(first byte, body []byte, v packets.Version) error {
 	pk, err := packets.Decode(first, body, v)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// runConnect opens connections, measures the connect rate and, after an idle
-// period, what the broker's process needs for each.
+// runConnect opens connections and measures the connect rate. After an idle period, it measures the broker's
+// memory and CPU time per connection.
 func runConnect(b *bench) error {
 	var before int64
 	if b.broker != nil {
@@ -48,7 +48,7 @@ func runConnect(b *bench) error {
 	if err != nil || b.broker == nil || n == 0 {
 		return err
 	}
-	return b.rest(before, n)
+	return b.measureIdle(before, n)
 }
 
 // subscribeIdle makes the subscriptions of connections that are to stay idle.
@@ -65,9 +65,9 @@ func (b *bench) subscribeIdle(conns []*conn) error {
 	})
 }
 
-// rest leaves n connections idle, and reports what they cost the broker:
-// memory at the end, CPU time in the second half.
-func (b *bench) rest(before, n int64) error {
+// measureIdle leaves n connections idle. It reports the broker's memory at the end, and its CPU time during
+// the second half.
+func (b *bench) measureIdle(before, n int64) error {
 	half := max(b.cfg.Idle, time.Second) / 2
 	if !b.pause(half) {
 		return b.failure
@@ -78,8 +78,8 @@ func (b *bench) rest(before, n int64) error {
 	}
 	end := b.sample()
 	b.res.BrokerMemory = b.broker.memory()
-	b.res.figure("memory per connection", float64(b.res.BrokerMemory-before)/float64(n), "bytes")
-	b.res.figure("CPU of idle connections", 100*float64(end.broker-calm.broker)/float64(end.since(calm)), "%")
+	b.res.addMetric("memory per connection", float64(b.res.BrokerMemory-before)/float64(n), "bytes")
+	b.res.addMetric("CPU of idle connections", 100*float64(end.broker-calm.broker)/float64(end.since(calm)), "%")
 	return nil
 }
 

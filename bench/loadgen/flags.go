@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// options are the flags beyond a Config.
+// options holds the flags that are not part of a Config.
 type options struct {
 	json    bool
 	clients int
@@ -24,11 +24,11 @@ type options struct {
 }
 
 // newFlags binds the flags of a pattern to a Config.
-func newFlags(s *shape, c *Config, o *options, stderr io.Writer) *flag.FlagSet {
+func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet {
 	fs := flag.NewFlagSet("bench "+s.name, flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.Usage = func() {
-		tell(stderr, "usage: linnet bench %s [flags] [url]\n%s\n\n", s.name, s.about)
+		printf(stderr, "usage: linnet bench %s [flags] [url]\n%s\n\n", s.name, s.about)
 		fs.PrintDefaults()
 	}
 	fs.StringVar(&c.URL, "url", "tcp://127.0.0.1:1883", "broker: tcp, tls, ws, wss with host and port, or unix with a path")
@@ -71,7 +71,7 @@ func newFlags(s *shape, c *Config, o *options, stderr io.Writer) *flag.FlagSet {
 }
 
 // apply moves the options into the Config.
-func (o *options) apply(s *shape, c *Config) error {
+func (o *options) apply(s *pattern, c *Config) error {
 	if o.version < 3 || o.version > 5 {
 		return fmt.Errorf("-version is %d, want 3, 4 or 5", o.version)
 	}

@@ -2,10 +2,9 @@ package loadgen
 
 import "sync/atomic"
 
-// flow bounds the messages of one publisher in flight, so that no broker has
-// to hold more than the window. Receivers report by number rather than by
-// count where each gets every message: a lost message then does not narrow
-// the window for good.
+// flow limits the messages of one publisher that are in flight, so that no broker has to buffer more than the
+// window. If every receiver gets every message, receivers report sequence numbers rather than counts. A lost
+// message then does not shrink the window permanently.
 type flow struct {
 	window    int64 // 0: unbounded
 	block     int64 // receivers report each time they have passed this many messages
@@ -19,13 +18,13 @@ func newFlow(window, receivers int) *flow {
 	f := &flow{window: int64(window), block: max(1, int64(window)/4), receivers: int32(receivers)}
 	f.wake = make(chan struct{}, 1)
 	if window == 0 {
-		f.block = 1 << 40 // nobody waits for reports
+		f.block = 1 << 40 // an unbounded flow needs no reports
 	}
 	return f
 }
 
-// pass notes that one receiver has seen all it will see up to message number,
-// having reported the messages before from. It returns the new from.
+// pass records that one receiver has advanced from message from to message number. It returns the new value
+// of from.
 func (f *flow) pass(from, number int64) int64 {
 	for ; from+f.block <= number+1; from += f.block {
 		passed := &f.passed[from/f.block%int64(len(f.passed))]
@@ -38,7 +37,7 @@ func (f *flow) pass(from, number int64) int64 {
 	return from
 }
 
-// add notes n messages that arrived at any of the receivers.
+// add records n messages that arrived at any of the receivers.
 func (f *flow) add(n int64) {
 	f.arrived.Add(n)
 	f.notify()
@@ -51,7 +50,7 @@ func (f *flow) notify() {
 	}
 }
 
-// room returns how many more messages may be sent after the first sent ones.
+// room returns how many more messages may be sent, given the number sent so far.
 func (f *flow) room(sent int64) int64 {
 	if f.window == 0 {
 		return 1 << 30

@@ -16,10 +16,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// gmqttProgram is one of the three programs of the benchmark that gmqtt had in
-// its first versions, with its flags. Intervals are milliseconds, as its help
-// always said, events of different kinds are not added up, and rates are per
-// exact second.
+// gmqttProgram emulates one of the three benchmark programs of early gmqtt versions, with its flags. Unlike
+// the original, it treats intervals as milliseconds, as the help text documents, does not add up events of
+// different kinds, and reports rates per exact second.
 type gmqttProgram struct {
 	name, about string
 	client      func(*gmqtt, int) error
@@ -77,7 +76,7 @@ func (g *gmqttProgram) flags(f *gmqttFlags, stderr io.Writer) *flag.FlagSet {
 	return fs
 }
 
-// config turns the flags into a Config, or says what is wrong with them.
+// config converts the flags to a Config, and validates them.
 func (f *gmqttFlags) config() (Config, error) {
 	switch {
 	case f.qos < 0 || f.qos > 2 || f.subQoS < 0 || f.subQoS > 2:
@@ -114,11 +113,11 @@ func (g *gmqttProgram) main(ctx context.Context, args []string, stdout, stderr i
 		return exitUsage // the flag set has printed the error
 	}
 	if fs.NArg() > 0 {
-		return complain(stderr, fmt.Errorf("too many arguments: %q", fs.Args()))
+		return usageError(stderr, fmt.Errorf("too many arguments: %q", fs.Args()))
 	}
 	cfg, err := f.config()
 	if err != nil {
-		return complain(stderr, err)
+		return usageError(stderr, err)
 	}
 	res, err := runWith(ctx, cfg, func(b *bench) error {
 		b.res.Pattern, b.res.Subscribers = g.name, f.subscribers
@@ -126,7 +125,7 @@ func (g *gmqttProgram) main(ctx context.Context, args []string, stdout, stderr i
 		return run.run(g.client, stderr)
 	})
 	if res == nil {
-		return complain(stderr, err)
+		return usageError(stderr, err)
 	}
 	o := options{json: f.json}
 	if err := o.print(res, stdout); err != nil || !res.OK() {
@@ -151,7 +150,7 @@ func (g *gmqtt) run(client func(*gmqtt, int) error, stderr io.Writer) error {
 	from := g.sample()
 	var wg sync.WaitGroup
 	for i := range g.clients {
-		if i > 0 && !g.rest(g.connectInterval) {
+		if i > 0 && !g.sleep(g.connectInterval) {
 			break
 		}
 		wg.Go(func() {
@@ -161,14 +160,14 @@ func (g *gmqtt) run(client func(*gmqtt, int) error, stderr io.Writer) error {
 		})
 	}
 	wg.Wait()
-	g.publishers = g.live() // the time limit may have come before the last
+	g.publishers = g.live() // the time limit may have expired before all clients connected
 	g.drain()
 	to := g.sample()
 	g.summarize(from, to)
 	return nil
 }
 
-// prepare makes what all clients share, and connects the subscribers to #.
+// prepare creates the state that all clients share, and connects the subscribers to #.
 func (g *gmqtt) prepare() error {
 	g.publishers = make([]*publisher, g.clients)
 	g.receivers = make([]*receiver, g.subscribers)
@@ -191,14 +190,13 @@ func (g *gmqtt) prepare() error {
 	})
 }
 
-// identity has the names that gmqtt's clients had, so that a durable session is
-// found again.
+// identity uses gmqtt's client identifiers, so that a durable session is resumed.
 func (g *gmqtt) identity(kind string, i int) identity {
 	return identity{clientID: kind + strconv.Itoa(i), durable: !g.clean}
 }
 
-// rest waits some milliseconds, and returns false if the run is to end.
-func (g *gmqtt) rest(milliseconds int) bool {
+// sleep waits for some milliseconds, and returns false if the run must stop.
+func (g *gmqtt) sleep(milliseconds int) bool {
 	timer := time.NewTimer(time.Duration(milliseconds) * time.Millisecond)
 	defer timer.Stop()
 	select {
@@ -254,7 +252,7 @@ func (g *gmqtt) subscribeClient(i int) error {
 		return err
 	}
 	for k := range g.count {
-		if k > 0 && !g.rest(g.interval) {
+		if k > 0 && !g.sleep(g.interval) {
 			return nil
 		}
 		if err := p.conn.subscribe(uint16(k%65535+1), byte(g.qos), fmt.Sprintf("%s%d", g.topic, k)); err != nil {
@@ -270,8 +268,8 @@ func (g *gmqtt) summarize(from, to sample) {
 	g.collect(from, to)
 	seconds := g.res.Seconds
 	add := func(what string, n int64) {
-		g.res.figure(what, float64(n), "")
-		g.res.figure(what+" QPS", float64(n)/max(seconds, 1e-9), "1/s")
+		g.res.addMetric(what, float64(n), "")
+		g.res.addMetric(what+" QPS", float64(n)/max(seconds, 1e-9), "1/s")
 	}
 	add("clients connected", g.connected.Load())
 	switch g.res.Pattern {
@@ -283,8 +281,7 @@ func (g *gmqtt) summarize(from, to sample) {
 	}
 }
 
-// progress writes the counters every two seconds until the returned function is
-// called, which waits for its end.
+// progress writes the counters every two seconds until stop is called.
 func (g *gmqtt) progress(w io.Writer) (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
@@ -295,7 +292,7 @@ func (g *gmqtt) progress(w io.Writer) (stop func()) {
 			select {
 			case <-ticker.C:
 				s := g.sample()
-				tell(w, "clients connected: %d, messages published: %d, messages distributed: %d, topics subscribed: %d\n",
+				printf(w, "clients connected: %d, messages published: %d, messages distributed: %d, topics subscribed: %d\n",
 					g.connected.Load(), s.sent, s.received, g.subscribed.Load())
 			case <-done:
 				return

@@ -13,13 +13,12 @@ import (
 // Exit codes of Main.
 const (
 	exitOK     = 0
-	exitFailed = 1 // also: something was lost or out of order
+	exitFailed = 1 // also used if messages were lost or reordered
 	exitUsage  = 2
 )
 
-// Main is the command line "linnet bench", without these two words. It returns
-// the exit code: 0 if all went well, 1 if the run failed or the broker lost or
-// reordered anything, 2 for a usage error.
+// Main runs "linnet bench" with the arguments that follow these two words. It returns the exit code: 0 on
+// success, 1 if the run failed or the broker lost or reordered messages, and 2 for a usage error.
 func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if len(args) == 0 || args[0] == "help" || args[0] == "-h" || args[0] == "--help" || args[0] == "-help" {
 		usage(stderr)
@@ -31,9 +30,9 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if g := gmqttOf(args[0]); g != nil {
 		return g.main(ctx, args[1:], stdout, stderr)
 	}
-	s := shapeOf(args[0])
+	s := patternNamed(args[0])
 	if s == nil {
-		tell(stderr, "linnet bench: no pattern is called %q\n\n", args[0])
+		printf(stderr, "linnet bench: no pattern is called %q\n\n", args[0])
 		usage(stderr)
 		return exitUsage
 	}
@@ -41,18 +40,18 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 func usage(stderr io.Writer) {
-	tell(stderr, "usage: linnet bench <pattern> [flags] [url]\n\npatterns:\n")
-	for i := range shapes {
-		tell(stderr, "  %-14s %s\n", shapes[i].name, shapes[i].about)
+	printf(stderr, "usage: linnet bench <pattern> [flags] [url]\n\npatterns:\n")
+	for i := range patterns {
+		printf(stderr, "  %-14s %s\n", patterns[i].name, patterns[i].about)
 	}
 	for _, g := range gmqttPrograms {
-		tell(stderr, "  %-14s %s\n", g.name, g.about)
+		printf(stderr, "  %-14s %s\n", g.name, g.about)
 	}
-	tell(stderr, "\nflags of a pattern: linnet bench <pattern> -help\n")
+	printf(stderr, "\nflags of a pattern: linnet bench <pattern> -help\n")
 }
 
 // main runs one pattern.
-func (s *shape) main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+func (s *pattern) main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	c, o := Config{Pattern: s.name}, options{}
 	fs := newFlags(s, &c, &o, stderr)
 	switch err := fs.Parse(args); {
@@ -68,20 +67,20 @@ func (s *shape) main(ctx context.Context, args []string, stdout, stderr io.Write
 		}
 	}
 	if fs.NArg() > 0 {
-		return complain(stderr, fmt.Errorf("too many arguments: %q", fs.Args()))
+		return usageError(stderr, fmt.Errorf("too many arguments: %q", fs.Args()))
 	}
 	if err := o.apply(s, &c); err != nil {
-		return complain(stderr, err)
+		return usageError(stderr, err)
 	}
 	if isTerminal(stderr) {
 		c.Progress = stderr
 	}
 	res, err := Run(ctx, c)
 	if res == nil {
-		return complain(stderr, err)
+		return usageError(stderr, err)
 	}
 	if err := o.print(res, stdout); err != nil {
-		tell(stderr, "linnet bench: %v\n", err)
+		printf(stderr, "linnet bench: %v\n", err)
 		return exitFailed
 	}
 	if !res.OK() {
@@ -90,14 +89,16 @@ func (s *shape) main(ctx context.Context, args []string, stdout, stderr io.Write
 	return exitOK
 }
 
-// complain reports what is wrong with the command.
-func complain(stderr io.Writer, err error) int {
-	tell(stderr, "linnet bench: %v\n", err)
+// usageError reports an invalid command line, and returns the exit code.
+func usageError(stderr io.Writer, err error) int {
+	printf(stderr, "linnet bench: %v\n", err)
 	return exitUsage
 }
 
-// tell writes to standard error. When that fails there is nobody else to tell.
-func tell(stderr io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(stderr, format, args...) }
+// printf writes to standard error, and ignores failures.
+func printf(stderr io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintf(stderr, format, args...)
+}
 
 func (o *options) print(res *Result, w io.Writer) error {
 	if !o.json {

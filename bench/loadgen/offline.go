@@ -25,7 +25,7 @@ func runOffline(b *bench) error {
 	return b.removeSession(sleeper.clientID)
 }
 
-// queueUp publishes what the session is to keep.
+// queueUp publishes the messages that are queued for the offline session.
 func (b *bench) queueUp() error {
 	b.publishers = make([]*publisher, b.cfg.Publishers)
 	err := b.each(len(b.publishers), func(i int) error {
@@ -49,11 +49,11 @@ func (b *bench) queueUp() error {
 	to := b.sample()
 	stop()
 	b.copies = 1
-	b.res.figure("queue rate", float64(to.sent-from.sent)/to.since(from).Seconds(), "1/s")
-	b.ackFigures()
+	b.res.addMetric("queue rate", float64(to.sent-from.sent)/to.since(from).Seconds(), "1/s")
+	b.reportAcks()
 	if b.broker != nil {
-		b.res.figure("broker CPU per queued message", perMessage(to.broker-from.broker, to.sent-from.sent), "us")
-		b.res.figure("memory with the queue", float64(b.broker.memory()), "bytes")
+		b.res.addMetric("broker CPU per queued message", perMessage(to.broker-from.broker, to.sent-from.sent), "us")
+		b.res.addMetric("memory with the queue", float64(b.broker.memory()), "bytes")
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (b *bench) drainSession(sleeper identity) error {
 	b.collect(from, to)
 	c.close()
 	if !c.connack.SessionPresent && b.cfg.Version > packets.V31 {
-		b.res.figure("session lost", 1, "")
+		b.res.addMetric("session lost", 1, "")
 	}
 	return nil
 }

@@ -2,15 +2,15 @@ package loadgen
 
 import "time"
 
-// pace is the schedule of an open loop: message k is due at start + k intervals,
-// regardless of those before it. The zero value is no schedule.
+// pace is an open-loop schedule: message k is due at start + k intervals, regardless of earlier messages. The
+// zero value means no schedule.
 type pace struct {
 	start    int64
 	interval float64 // ns
 }
 
-// newPace is the schedule of publisher number i of n that together send rate
-// messages per second, from start on.
+// newPace returns the schedule for publisher i of n, which together send rate messages per second from start
+// on.
 func newPace(rate float64, i, n int, start int64) pace {
 	if rate == 0 {
 		return pace{}
@@ -37,9 +37,9 @@ func (p pace) due(now int64) int64 {
 	return k
 }
 
-// drum has each publisher send when its next message is due, until stop is closed. A
-// hundred publishers with their own timers use more CPU than most brokers.
-func (b *bench) drum(all pace, stop <-chan struct{}) {
+// runPacer triggers each publisher when its next message is due, until stop is closed. A hundred publishers
+// with their own timers would use more CPU than most brokers.
+func (b *bench) runPacer(all pace, stop <-chan struct{}) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for next := int64(0); ; {
@@ -50,20 +50,20 @@ func (b *bench) drum(all pace, stop <-chan struct{}) {
 		}
 		now := b.now()
 		for due := all.due(now); next < due; next++ {
-			b.publishers[next%int64(len(b.publishers))].beat()
+			b.publishers[next%int64(len(b.publishers))].sendDue()
 		}
 		all.sleep(timer, all.at(next)-now, stop)
 	}
 }
 
-// coarse is how much timers may oversleep; the rest of a wait is slept by other means.
-const coarse = 1500 * time.Microsecond
+// timerSlack is how late a Go timer may fire. The last part of a wait uses preciseSleep.
+const timerSlack = 1500 * time.Microsecond
 
 // sleep waits for ns nanoseconds or until stop is closed.
 func (pace) sleep(timer *time.Timer, ns int64, stop <-chan struct{}) {
 	d := time.Duration(ns)
-	if d > coarse {
-		timer.Reset(d - coarse)
+	if d > timerSlack {
+		timer.Reset(d - timerSlack)
 		select {
 		case <-timer.C:
 		case <-stop:

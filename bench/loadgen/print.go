@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Print writes the result as a table for people.
+// Print writes the result as a human-readable table.
 func (r *Result) Print(w io.Writer) error {
 	var t strings.Builder
 	line := func(name, format string, args ...any) {
@@ -39,7 +39,7 @@ func (r *Result) Print(w io.Writer) error {
 	return err
 }
 
-// number prints large values grouped and small ones with three digits.
+// number formats large values with thousands separators, and small ones with three digits.
 func number(v float64) string {
 	if v >= 1000 {
 		return grouped(v)

@@ -70,7 +70,7 @@ func (p *process) memory() int64 {
 	return pages * int64(os.Getpagesize())
 }
 
-// machineTime returns the time that all processors have worked, or a host has taken from them.
+// machineTime returns the busy time of all CPUs, including steal time.
 func machineTime() (sum time.Duration) {
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// process is the broker's process, which only Linux shows.
+// process is the broker's process. Its usage can be read only on Linux.
 type process struct{}
 
 func newProcess(pid int) (*process, error) {

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// startProgress writes a line a second with the rates of messages, until the
-// returned function is called, which waits for its end.
+// startProgress writes the message rates once a second until stop is called.
 func (b *bench) startProgress() (stop func()) {
 	last := b.sample()
 	return b.startLines(func() string {
@@ -17,14 +16,14 @@ func (b *bench) startProgress() (stop func()) {
 	})
 }
 
-// startCount is startProgress where something is counted up to a number.
+// startCount is like startProgress, for a count that approaches a total.
 func (b *bench) startCount(what string, count func() int64, all int64) (stop func()) {
 	return b.startLines(func() string {
 		return fmt.Sprintf("%s %s of %s", what, grouped(float64(count())), grouped(float64(all)))
 	})
 }
 
-// startLines writes what a function returns, once a second.
+// startLines writes the result of line once a second until stop is called.
 func (b *bench) startLines(line func() string) (stop func()) {
 	if b.cfg.Progress == nil {
 		return func() {}
@@ -37,9 +36,9 @@ func (b *bench) startLines(line func() string) (stop func()) {
 		for {
 			select {
 			case <-ticker.C:
-				tell(b.cfg.Progress, "\r%3.0f s  %-60s", time.Duration(b.now()).Seconds(), line())
+				printf(b.cfg.Progress, "\r%3.0f s  %-60s", time.Duration(b.now()).Seconds(), line())
 			case <-done:
-				tell(b.cfg.Progress, "\r%70s\r", "")
+				printf(b.cfg.Progress, "\r%70s\r", "")
 				return
 			}
 		}

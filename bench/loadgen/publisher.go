@@ -10,9 +10,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// publisher is a connection that publishes. Its connection's reader takes the
-// acknowledgements, and sends what they make room for; whatever else makes room
-// wakes its run goroutine.
+// publisher is a connection that publishes. Its reader goroutine handles acknowledgements, and sends more
+// messages as they open the window. Any other event that opens the window wakes the run goroutine.
 type publisher struct {
 	b         *bench
 	number    int
@@ -21,24 +20,24 @@ type publisher struct {
 	templates []template
 	inflight  int64
 	pace      pace
-	drummed   bool // drum keeps time for it
+	paced     bool // scheduled by runPacer
 
 	limit     atomic.Int64 // total messages to send
 	sending   sync.Mutex
-	over      bool         // nothing is sent any more; guarded by sending
+	finished  bool         // no more messages are sent; guarded by sending
 	buf       []byte       // guarded by sending
 	sent      atomic.Int64 // written under sending
 	acked     atomic.Int64 // QoS 1 and 2; written by the reader only
 	began     atomic.Int64 // when the first message was sent
-	ended     atomic.Int64 // when the last one was
+	ended     atomic.Int64 // when the last message was sent
 	pong      chan struct{}
 	stalled   bool
 	timer     *time.Timer
-	released  []byte         // PUBRELs of a batch
-	times     []int64        // of acknowledgements of a batch
+	released  []byte         // PUBRELs for the current batch
+	times     []int64        // acknowledgement latencies of the current batch
 	sentAt    []atomic.Int64 // nil unless acknowledgements are timed
 	timed     func(i int, times []int64)
-	doneCount int64 // acknowledgements of a batch
+	doneCount int64 // acknowledgements in the current batch
 }
 
 // batchSize is how many bytes a publisher writes at once.
@@ -60,8 +59,8 @@ func (p *publisher) timeAcknowledgements(record func(i int, times []int64)) {
 	p.sentAt, p.timed = make([]atomic.Int64, p.inflight), record
 }
 
-// run publishes until the limit, or until stop is closed, and then waits until
-// the broker has taken everything.
+// run publishes until the limit is reached or stop is closed, and then waits until the broker has received
+// everything.
 func (p *publisher) run(stop <-chan struct{}) error {
 	p.began.Store(p.b.now())
 	for {
@@ -77,8 +76,8 @@ func (p *publisher) run(stop <-chan struct{}) error {
 		switch {
 		case err != nil:
 			return err
-		case room > 0 && p.drummed:
-			p.wait(stop) // until its next message is due, however long
+		case room > 0 && p.paced:
+			p.wait(stop) // until its next message is due, with no timeout
 		case room > 0:
 			p.pace.sleep(p.timer, p.pace.at(p.sent.Load())-p.b.now(), stop)
 		case room == 0 && !p.wait(stop):
@@ -88,8 +87,8 @@ func (p *publisher) run(stop <-chan struct{}) error {
 	}
 }
 
-// advance sends what may be sent now, in one write. If there is nothing it returns
-// how many more messages there is room for, else -1.
+// advance sends all messages that may be sent now, in one write, and returns -1. If there are none, it
+// returns the free space in the window.
 func (p *publisher) advance() (room int64, err error) {
 	p.sending.Lock()
 	defer p.sending.Unlock()
@@ -98,7 +97,7 @@ func (p *publisher) advance() (room int64, err error) {
 	if p.b.cfg.QoS > 0 {
 		n = min(n, p.inflight-(sent-p.acked.Load()))
 	}
-	if n <= 0 || p.over {
+	if n <= 0 || p.finished {
 		return 0, nil
 	}
 	if p.pace.interval > 0 {
@@ -112,19 +111,19 @@ func (p *publisher) advance() (room int64, err error) {
 	return -1, nil
 }
 
-// roomy is how many bytes may be in flight, including the next message, for a socket
-// to still accept it without blocking.
-const roomy = 32 << 10
+// nonBlockingBytes is how many bytes may be in flight, including the next message, for a socket to still
+// accept a write without blocking.
+const nonBlockingBytes = 32 << 10
 
-// beat sends what is due. If that might block the caller, run does it instead.
-func (p *publisher) beat() {
+// sendDue sends the messages that are due. If that might block the caller, it leaves them to run.
+func (p *publisher) sendDue() {
 	underway := (p.sent.Load() + 1 - p.flow.arrived.Load()) * int64(p.b.cfg.Size)
-	if p.flow.window == 0 || underway > roomy {
+	if p.flow.window == 0 || underway > nonBlockingBytes {
 		p.flow.notify()
 		return
 	}
 	if _, err := p.advance(); err != nil || p.sent.Load() >= p.limit.Load() {
-		p.flow.notify() // run ends, with the same error
+		p.flow.notify() // run fails with the same error
 	}
 }
 
@@ -153,8 +152,8 @@ func (p *publisher) send(n int64) error {
 // packetID returns the identifier of message number n. No two in flight share one.
 func packetID(n int64) uint16 { return uint16(n%65535) + 1 }
 
-// wait waits until the flow or an acknowledgement wakes the publisher. It
-// returns false if nothing moved for Patience.
+// wait waits until the flow or an acknowledgement wakes the publisher. It returns false if there was no
+// progress for Config.Patience.
 func (p *publisher) wait(stop <-chan struct{}) bool {
 	acked := p.acked.Load()
 	p.timer.Reset(p.b.cfg.Patience)
@@ -162,16 +161,16 @@ func (p *publisher) wait(stop <-chan struct{}) bool {
 	case <-p.flow.wake:
 	case <-stop:
 	case <-p.timer.C:
-		return p.acked.Load() != acked // the reader sends, too
+		return p.acked.Load() != acked // the reader goroutine also sends
 	}
 	return true
 }
 
-// finish waits for the acknowledgements of everything sent; where nobody
-// receives QoS 0 messages, for a PINGRESP, which comes after all of them were read.
+// finish waits for all acknowledgements. For QoS 0 messages without receivers, it waits for a PINGRESP, which
+// proves that the broker has read them all.
 func (p *publisher) finish() error {
 	p.sending.Lock()
-	p.over = true
+	p.finished = true
 	p.sending.Unlock()
 	if p.b.cfg.QoS == 0 {
 		if p.flow.window > 0 {
@@ -202,7 +201,7 @@ func (p *publisher) ping() error {
 	return nil
 }
 
-// packet takes an acknowledgement.
+// packet handles an acknowledgement.
 func (p *publisher) packet(first byte, body []byte) error {
 	t := packets.Type(first >> 4)
 	if t == packets.TypePingresp {
@@ -224,8 +223,7 @@ func (p *publisher) packet(first byte, body []byte) error {
 	return nil
 }
 
-// batch counts the acknowledgements of one read, answers them, and sends what
-// they make room for.
+// batch counts and responds to the acknowledgements of one read, and refills the window.
 func (p *publisher) batch(now int64) error {
 	if n := p.doneCount; n > 0 {
 		acked := p.acked.Load()

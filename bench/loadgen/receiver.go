@@ -13,7 +13,7 @@ type receiver struct {
 	b      *bench
 	number int
 	conn   *conn
-	shared bool // others may get the messages that do not come here
+	shared bool // a shared subscription: other receivers may get the missing messages
 	first  int  // the publisher of sources[0]
 	from   []source
 
@@ -21,25 +21,25 @@ type receiver struct {
 	duplicates atomic.Int64
 	disordered atomic.Int64
 	corrupt    atomic.Int64
-	began      atomic.Int64 // when the first message came
-	seen       atomic.Int64 // when the last one came
+	began      atomic.Int64 // when the first message arrived
+	seen       atomic.Int64 // when the last message arrived
 	pong       chan struct{}
 
-	count   int64 // messages of a batch
+	count   int64 // messages in the current batch
 	touched []*source
 	times   []int64
 	acks    []byte
 	publish packets.Publish
 }
 
-// source is what a receiver knows of one publisher.
+// source is a receiver's state for one publisher.
 type source struct {
-	flow    *flow
-	next    int64 // number of the next message
-	edge    int64 // number at which to report to the flow next
-	told    int64 // messages reported to the flow
-	missing int64 // skipped messages that may still arrive
-	fresh   int64 // messages of a batch
+	flow     *flow
+	next     int64 // number of the next message
+	edge     int64 // number at which to report to the flow next
+	reported int64 // messages reported to the flow
+	missing  int64 // skipped messages that may still arrive
+	fresh    int64 // messages in the current batch
 }
 
 func newReceiver(b *bench, number int, c *conn, shared bool, first int, flows []*flow) *receiver {
@@ -51,7 +51,7 @@ func newReceiver(b *bench, number int, c *conn, shared bool, first int, flows []
 	return r
 }
 
-// packet takes one packet.
+// packet handles one packet.
 func (r *receiver) packet(first byte, body []byte) error {
 	switch t := packets.Type(first >> 4); t {
 	case packets.TypePublish:
@@ -76,7 +76,7 @@ func (r *receiver) packet(first byte, body []byte) error {
 
 func (r *receiver) message(p *packets.Publish) {
 	r.count++
-	r.acks = appendAnswer(r.acks, r.conn.version, p)
+	r.acks = appendAck(r.acks, r.conn.version, p)
 	s, ok := readStamp(p.Payload, r.b.tag, r.b.filler)
 	i := int(s.publisher) - r.first
 	if !ok || i < 0 || i >= len(r.from) {
@@ -87,8 +87,8 @@ func (r *receiver) message(p *packets.Publish) {
 	r.order(&r.from[i], int64(s.number))
 }
 
-// appendAnswer appends the PUBACK or PUBREC that a message asks for.
-func appendAnswer(dst []byte, v packets.Version, p *packets.Publish) []byte {
+// appendAck appends the PUBACK or PUBREC that a message requires.
+func appendAck(dst []byte, v packets.Version, p *packets.Publish) []byte {
 	switch p.QoS {
 	case 1:
 		return packets.AppendPuback(dst, v, p.PacketID, packets.CodeSuccess)
@@ -98,13 +98,13 @@ func appendAnswer(dst []byte, v packets.Version, p *packets.Publish) []byte {
 	return dst
 }
 
-// order checks the position of a message among its publisher's, and reports to the flow.
+// order checks a message's sequence number, and reports progress to the flow.
 func (r *receiver) order(from *source, number int64) {
 	switch {
 	case number >= from.next:
 		from.missing += number - from.next
 		from.next = number + 1
-	case from.missing > 0: // late, or it was skipped because another member has it
+	case from.missing > 0: // it is late, or the gap belonged to another subscriber of the group
 		from.missing--
 		r.disordered.Add(1)
 	default:
@@ -117,8 +117,8 @@ func (r *receiver) order(from *source, number int64) {
 		}
 		from.fresh++
 	} else if number+1 >= from.edge {
-		from.told = from.flow.pass(from.told, number)
-		from.edge = from.told + from.flow.block
+		from.reported = from.flow.pass(from.reported, number)
+		from.edge = from.reported + from.flow.block
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// recorder gathers times. Each of its parts is shared by several connections,
-// so that neither memory nor waiting grows with their number.
+// recorder collects latencies. It has a fixed number of shards, each shared by several connections, which
+// bounds both memory and lock contention.
 type recorder struct{ parts [8]recorderPart }
 
 type recorderPart struct {
@@ -41,7 +41,7 @@ func (r *recorder) add(i int, times []int64) {
 	}
 }
 
-// latency returns what was recorded, nil if nothing was.
+// latency returns the recorded distribution, or nil if there are no samples.
 func (r *recorder) latency() *Latency {
 	sum := newHistogram()
 	for i := range r.parts {

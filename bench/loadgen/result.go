@@ -1,6 +1,6 @@
 package loadgen
 
-// Result is what a run saw. Times are in microseconds, sizes in bytes.
+// Result holds the measurements of a run. Times are in microseconds, and sizes in bytes.
 type Result struct {
 	Pattern     string `json:"pattern"`
 	URL         string `json:"url"`
@@ -11,8 +11,8 @@ type Result struct {
 	Publishers  int    `json:"publishers"`
 	Subscribers int    `json:"subscribers"`
 
-	// What was verified, over the whole run: every message published must arrive
-	// once at each receiver, in its publisher's order, as it was sent.
+	// Verification counters for the whole run. Every published message must arrive at each receiver once,
+	// unaltered, and in its publisher's order.
 	Published      int64 `json:"published"`
 	Expected       int64 `json:"expected"`
 	Received       int64 `json:"received"`
@@ -22,8 +22,8 @@ type Result struct {
 	Corrupt        int64 `json:"corrupt"`
 	Unacknowledged int64 `json:"unacknowledged"`
 
-	// What was measured, after the warm-up: Messages delivered (published,
-	// where nobody receives them) in Seconds.
+	// Throughput after the warm-up: Messages were delivered in Seconds. In patterns without receivers,
+	// published messages are counted.
 	Messages           int64    `json:"messages"`
 	Seconds            float64  `json:"seconds"`
 	MessagesPerSecond  float64  `json:"messages_per_second"`
@@ -37,16 +37,15 @@ type Result struct {
 	BrokerMemory int64   `json:"broker_memory"`
 	BrokerPeak   int64   `json:"broker_peak_memory"`
 
-	// Figures are those that only some patterns have.
+	// Figures holds the metrics that only some patterns have.
 	Figures []Figure `json:"figures,omitempty"`
 	// Error is why the run ended early.
 	Error string `json:"error,omitempty"`
 }
 
-// Latency is the distribution of the times from when a message was due (or
-// sent, without a rate) until it was received, or acknowledged where nobody
-// receives it; for the pattern connect, the times from dialing to CONNACK; for
-// wave, from its beginning until a device is served.
+// Latency is a distribution of latencies. For messages, they run from the scheduled time (or the send time,
+// without a rate) to the delivery, or to the acknowledgement if there are no receivers. For the pattern
+// connect, they run from dialing to CONNACK. For wave, they run from its start until a device is served.
 type Latency struct {
 	Mean float64 `json:"mean"`
 	P50  float64 `json:"p50"`
@@ -56,7 +55,7 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-// Figure is one more number of a pattern.
+// Figure is a metric that is specific to a pattern.
 type Figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
@@ -70,7 +69,7 @@ func (r *Result) OK() bool {
 		(r.Duplicates == 0 || r.QoS == 1)
 }
 
-// Figure returns the value of a figure, 0 if the pattern has none of that name.
+// Figure returns the value of the named metric, or 0 if the pattern has none.
 func (r *Result) Figure(name string) float64 {
 	for _, f := range r.Figures {
 		if f.Name == name {
@@ -80,7 +79,7 @@ func (r *Result) Figure(name string) float64 {
 	return 0
 }
 
-func (r *Result) figure(name string, value float64, unit string) {
+func (r *Result) addMetric(name string, value float64, unit string) {
 	r.Figures = append(r.Figures, Figure{Name: name, Value: value, Unit: unit})
 }
 

@@ -77,10 +77,10 @@ func (b *bench) storeRetained() error {
 	to := b.sample()
 	stop()
 	b.res.Published = to.sent - from.sent
-	b.res.figure("store rate", float64(b.res.Published)/to.since(from).Seconds(), "1/s")
+	b.res.addMetric("store rate", float64(b.res.Published)/to.since(from).Seconds(), "1/s")
 	if b.broker != nil {
-		b.res.figure("broker CPU per stored message", perMessage(to.broker-from.broker, b.res.Published), "us")
-		b.res.figure("memory per stored message", float64(b.broker.memory()-before)/float64(max(1, b.res.Published)), "bytes")
+		b.res.addMetric("broker CPU per stored message", perMessage(to.broker-from.broker, b.res.Published), "us")
+		b.res.addMetric("memory per stored message", float64(b.broker.memory()-before)/float64(max(1, b.res.Published)), "bytes")
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (b *bench) publish() {
 	wg.Wait()
 }
 
-// await waits until a count reaches n, or does not move for Patience.
+// await waits until a count reaches n, or makes no progress for Config.Patience.
 func (b *bench) await(count func() int64, n int64) {
 	last, since := int64(-1), b.now()
 	for {
@@ -190,7 +190,7 @@ func (r *retainedReader) packet(first byte, body []byte) error {
 
 func (r *retainedReader) message(p *packets.Publish) {
 	r.count++
-	r.acks = appendAnswer(r.acks, r.conn.version, p)
+	r.acks = appendAck(r.acks, r.conn.version, p)
 	s, ok := readStamp(p.Payload, r.b.tag, r.b.filler)
 	if !ok || !p.Retain || int(s.publisher) >= len(r.seenM) || int(s.number) >= len(r.seenM[s.publisher]) {
 		r.corrupt.Add(1)

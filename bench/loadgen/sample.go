@@ -12,7 +12,7 @@ type sample struct {
 	at             int64
 	sent, received int64
 	broker, client time.Duration // CPU time
-	machine        time.Duration // that of all programs; 0 without the broker's
+	machine        time.Duration // CPU time of the whole host; 0 without the broker's PID
 }
 
 func (s sample) since(from sample) time.Duration { return time.Duration(s.at - from.at) }
@@ -46,7 +46,7 @@ func (b *bench) live() []*publisher {
 	return live
 }
 
-// received returns how many messages have come, duplicates included.
+// received returns how many messages have arrived, duplicates included.
 func (b *bench) received() (n int64) {
 	for _, r := range b.receivers {
 		if r != nil {
@@ -56,7 +56,7 @@ func (b *bench) received() (n int64) {
 	return n
 }
 
-// expected returns how many messages should come.
+// expected returns how many messages should arrive.
 func (b *bench) expected() (n int64) {
 	for _, p := range b.publishers {
 		n += p.sent.Load() * b.copies
@@ -64,8 +64,7 @@ func (b *bench) expected() (n int64) {
 	return n
 }
 
-// lastSeen returns when the last message came, or was acknowledged as sent
-// where nobody receives any.
+// lastSeen returns when the last message arrived, or was acknowledged if there are no receivers.
 func (b *bench) lastSeen() (at int64) {
 	for _, r := range b.receivers {
 		at = max(at, r.seen.Load())
@@ -73,8 +72,8 @@ func (b *bench) lastSeen() (at int64) {
 	return at
 }
 
-// barrier waits for a PINGRESP, which follows everything that the broker had
-// for this receiver. One that does not come is a stall like any other.
+// barrier waits for a PINGRESP, which follows all messages that the broker had for this receiver. A missing
+// PINGRESP counts as a stall.
 func (r *receiver) barrier() {
 	if r.conn.send(&packets.Pingreq{}) != nil {
 		return // the reader reports the end of the connection
@@ -88,8 +87,8 @@ func (r *receiver) barrier() {
 	}
 }
 
-// collect fills the result from what happened between two samples, and from
-// what was verified from the first message on.
+// collect fills the result with the rates between two samples, and the verification counters of the whole
+// run.
 func (b *bench) collect(from, to sample) {
 	res := b.res
 	for _, p := range b.publishers {
@@ -116,7 +115,7 @@ func (b *bench) collect(from, to sample) {
 	res.Latency = b.recorder.latency()
 }
 
-// rate fills the figures of n messages between two samples.
+// rate fills the result with the rate and cost of n messages between two samples.
 func (b *bench) rate(n int64, from, to sample) {
 	res := b.res
 	res.Messages = n
@@ -130,9 +129,9 @@ func (b *bench) rate(n int64, from, to sample) {
 		res.BrokerCPU = perMessage(to.broker-from.broker, n)
 		res.BrokerMemory = b.broker.memory()
 	}
-	if b.cfg.Rate > 0 && to.machine > 0 && res.Seconds > 0 { // it explains a tail
+	if b.cfg.Rate > 0 && to.machine > 0 && res.Seconds > 0 { // a busy host explains tail latency
 		others := (to.machine - from.machine) - (to.broker - from.broker) - (to.client - from.client)
-		res.figure("CPU of other programs", 100*max(others, 0).Seconds()/res.Seconds/float64(runtime.NumCPU()), "%")
+		res.addMetric("CPU of other programs", 100*max(others, 0).Seconds()/res.Seconds/float64(runtime.NumCPU()), "%")
 	}
 }
 

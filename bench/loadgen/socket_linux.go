@@ -17,13 +17,13 @@ type socket struct {
 	open *bare.Open
 
 	writing sync.Mutex
-	left    []byte // of what is being written
+	left    []byte // unwritten part of the current write
 	err     error
 	put     func(fd uintptr) bool
 }
 
-// lean returns a leaner connection for plain TCP, and any other as it is.
-func lean(conn net.Conn) net.Conn {
+// withRawSocket wraps a plain TCP connection in a socket. It returns other connections unchanged.
+func withRawSocket(conn net.Conn) net.Conn {
 	c := bare.Of(conn)
 	if c == nil {
 		return conn
@@ -37,7 +37,7 @@ func lean(conn net.Conn) net.Conn {
 	return s
 }
 
-// own makes the descriptor one that can be held. Nobody may read or write meanwhile.
+// own takes over the descriptor, so that it can be used directly. No read or write may be in progress.
 func (s *socket) own() error {
 	err := s.Strip(func(int) {}, func(int) error { return nil })
 	if err == nil {
@@ -73,13 +73,13 @@ func (s *socket) putSome(fd uintptr) (done bool) {
 	return true
 }
 
-// each reads into the available space, and calls taken with the number of
-// bytes read, until the connection ends or taken returns an error.
-func (s *socket) each(room func() []byte, taken func(n int) error) (err error) {
+// readLoop reads into the buffer that space returns, and calls consume with the number of bytes read, until
+// the connection closes or consume fails.
+func (s *socket) readLoop(space func() []byte, consume func(n int) error) (err error) {
 	ready := func(fd uintptr) bool {
 		for more := true; more; {
 			var n int
-			n, more, err = bare.Receive(int(fd), room())
+			n, more, err = bare.Receive(int(fd), space())
 			switch {
 			case errors.Is(err, syscall.EAGAIN):
 				err = nil
@@ -91,7 +91,7 @@ func (s *socket) each(room func() []byte, taken func(n int) error) (err error) {
 				err = io.EOF
 			}
 			if err == nil {
-				err = taken(n)
+				err = consume(n)
 			}
 			if err != nil {
 				return true

@@ -4,5 +4,5 @@ package loadgen
 
 import "net"
 
-// lean returns the connection as it is.
-func lean(conn net.Conn) net.Conn { return conn }
+// withRawSocket returns the connection unchanged.
+func withRawSocket(conn net.Conn) net.Conn { return conn }

@@ -11,7 +11,7 @@ import (
 // (2).
 const stampSize = 16
 
-// stamp says whose message a payload is, and when it was due.
+// stamp identifies a message and its scheduled time.
 type stamp struct {
 	publisher uint32
 	number    uint32
@@ -37,8 +37,7 @@ func (s stamp) put(payload []byte, tag uint64) {
 	binary.BigEndian.PutUint64(payload[8:], b|uint64(check(tag, a, b)))
 }
 
-// readStamp reads the stamp of a payload. ok is false if the payload is not one
-// of this run's, or not as it was sent.
+// readStamp reads the stamp of a payload. ok is false if the payload belongs to another run or was altered.
 func readStamp(payload []byte, tag uint64, filler []byte) (s stamp, ok bool) {
 	if len(payload) != stampSize+len(filler) {
 		return s, false

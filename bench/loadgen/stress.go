@@ -5,12 +5,10 @@ import (
 	"sync"
 )
 
-// runStress does what mqtt-stresser does: every client publishes all its
-// messages at once, as fast as the socket takes them, and only then begins to
-// receive them; both parts are timed for each client. Its figures compare
-// brokers with one another. They are not the broker's throughput, since it
-// keeps working while nobody receives, and results from different machines
-// are not comparable.
+// runStress does what mqtt-stresser does: every client publishes all its messages at once, as fast as the
+// socket takes them, and only then begins to receive them; both parts are timed for each client. Its results
+// serve to compare brokers. They are not the broker's throughput, since it keeps working while nobody
+// receives, and results from different machines are not comparable.
 func runStress(b *bench) error {
 	l := b.layout()
 	l.window = 0
@@ -48,14 +46,14 @@ func runStress(b *bench) error {
 	return nil
 }
 
-// perSecond is the rate of n events in ns nanoseconds, at least a microsecond.
+// perSecond returns the rate of n events in ns nanoseconds. It assumes at least a microsecond.
 func perSecond(n, ns int64) float64 { return float64(n) * 1e9 / float64(max(ns, 1000)) }
 
-// spread adds the figures of one table row.
+// spread adds the distribution of per-client rates to the result.
 func (b *bench) spread(what string, rates []float64) {
 	slices.Sort(rates)
 	n := len(rates)
-	b.res.figure(what+" fastest", rates[n-1], "1/s")
-	b.res.figure(what+" median", (rates[(n-1)/2]+rates[n/2])/2, "1/s")
-	b.res.figure(what+" slowest", rates[0], "1/s")
+	b.res.addMetric(what+" fastest", rates[n-1], "1/s")
+	b.res.addMetric(what+" median", (rates[(n-1)/2]+rates[n/2])/2, "1/s")
+	b.res.addMetric(what+" slowest", rates[0], "1/s")
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// target is where the broker is, resolved once, and how to connect to it.
+// target holds the broker's resolved address and the transport settings.
 type target struct {
 	url     *url.URL
 	network string
@@ -25,9 +25,8 @@ type target struct {
 // defaultPorts are the ports used for each scheme if the URL has none.
 var defaultPorts = map[string]string{"tcp": "1883", "mqtt": "1883", "tls": "8883", "mqtts": "8883", "ws": "80", "wss": "443"}
 
-// newTarget reads the URL. It refuses a broker that is not on this machine,
-// unless allowed: a load generator must not hit somebody else because of a
-// typo.
+// newTarget parses the URL. Unless AllowRemote is set, it rejects a broker that is not on localhost, so that
+// a typo cannot put someone else's server under load.
 func newTarget(ctx context.Context, c *Config) (*target, error) {
 	u, err := url.Parse(c.URL)
 	if err != nil {
@@ -94,7 +93,7 @@ func (t *target) setSources(sources []string) error {
 // dialTimeout bounds everything before the CONNECT.
 const dialTimeout = 30 * time.Second
 
-// dial opens a connection over which MQTT can be spoken.
+// dial opens a transport connection for MQTT.
 func (t *target) dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -104,8 +103,8 @@ func (t *target) dial(ctx context.Context) (net.Conn, error) {
 	}
 	if t.tls != nil {
 		secure := tls.Client(conn, t.tls)
-		if err := t.shakeHands(ctx, secure); err != nil {
-			_ = conn.Close() // it is of no use any more
+		if err := t.handshake(ctx, secure); err != nil {
+			_ = conn.Close() // the handshake's error is the one to report
 			return nil, err
 		}
 		conn = secure
@@ -124,8 +123,8 @@ func (t *target) dialSocket(ctx context.Context) (net.Conn, error) {
 	return d.DialContext(ctx, t.network, t.address)
 }
 
-// shakeHands does the TLS handshake, and notes what the first one agreed on.
-func (t *target) shakeHands(ctx context.Context, secure *tls.Conn) error {
+// handshake performs the TLS handshake, and records the parameters of the first connection.
+func (t *target) handshake(ctx context.Context, secure *tls.Conn) error {
 	err := secure.HandshakeContext(ctx)
 	if err == nil && t.secured.Load() == nil {
 		state := secure.ConnectionState()
@@ -136,8 +135,7 @@ func (t *target) shakeHands(ctx context.Context, secure *tls.Conn) error {
 
 func (t *target) isWebsocket() bool { return t.url.Scheme == "ws" || t.url.Scheme == "wss" }
 
-// security says what secures the connections: the version of TLS and the
-// key-exchange group, "" without.
+// security returns the TLS version and the key-exchange group, or "" without TLS.
 func (t *target) security() string {
 	if s := t.secured.Load(); s != nil {
 		return tls.VersionName(s.Version) + ", " + s.CurveID.String()

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// layout says who talks to whom in a pattern.
+// layout describes which receivers get the messages of which publishers.
 type layout struct {
 	publishers, receivers int
 	copies                int // receivers of each message
-	window                int // of one publisher
+	window                int // per publisher
 	shared                bool
 	topics                func(publisher int) []string
 	filters               func(receiver int) []string
-	hears                 func(receiver int) (first, n int) // the publishers it receives from
+	publishersOf          func(receiver int) (first, n int) // the range of publishers that a receiver gets
 }
 
 // fanoutInFlight bounds the deliveries in flight in a fan-out, so that a
@@ -30,33 +30,33 @@ func (b *bench) layout() layout {
 	all := func(int) (int, int) { return 0, c.Publishers }
 	l := layout{
 		publishers: c.Publishers, receivers: c.Subscribers, copies: 1, window: c.Window,
-		topics: one, filters: one, hears: func(i int) (int, int) { return i, 1 },
+		topics: one, filters: one, publishersOf: func(i int) (int, int) { return i, 1 },
 	}
 	share := max(1, c.Window/max(1, c.Publishers))
 	switch c.Pattern {
 	case "pub":
 		l.receivers, l.copies, l.window = 0, 0, 0
 	case "fanout":
-		l.copies, l.hears = c.Subscribers, all
+		l.copies, l.publishersOf = c.Subscribers, all
 		l.window = max(1, min(share, max(16, fanoutInFlight/max(1, c.Subscribers))))
 		l.filters = func(int) []string { return c.everyTopic() }
 	case "fanin":
-		l.copies, l.hears, l.window = c.Subscribers, all, share
+		l.copies, l.publishersOf, l.window = c.Subscribers, all, share
 		l.filters = func(int) []string { return []string{c.topic("+")} }
 	case "shared":
-		l.shared, l.hears = true, all
+		l.shared, l.publishersOf = true, all
 		l.filters = func(int) []string { return []string{"$share/bench/" + c.topic("+")} }
 	case "wildcard":
-		l.shared, l.hears = true, all
+		l.shared, l.publishersOf = true, all
 		l.topics, l.filters = c.wildTopics, c.wildFilters
 	}
 	return l
 }
 
-// topic is the topic or filter number i.
+// topic returns topic or filter number i.
 func (c *Config) topic(i any) string { return numbered(c.Topic, i) }
 
-// numbered puts i in place of %i.
+// numbered replaces %i with i.
 func numbered(text string, i any) string { return strings.ReplaceAll(text, "%i", fmt.Sprint(i)) }
 
 // everyTopic returns the topics of all publishers.
@@ -68,8 +68,8 @@ func (c *Config) everyTopic() []string {
 	return all
 }
 
-// wildFilters are the filters of one receiver of the pattern wildcard, half of
-// them with + and half with #: every filter matches topics of its own.
+// wildFilters returns the filters of one receiver in the pattern wildcard. Half use + and half use #, and no
+// two match the same topic.
 func (c *Config) wildFilters(receiver int) []string {
 	var filters []string
 	for i := receiver; i < c.Filters; i += c.Subscribers {
@@ -78,7 +78,7 @@ func (c *Config) wildFilters(receiver int) []string {
 	return filters
 }
 
-// wildTopics are some topics of a publisher of the pattern wildcard.
+// wildTopics returns some topics of a publisher in the pattern wildcard.
 func (c *Config) wildTopics(publisher int) []string {
 	topics := make([]string, min(1000, c.Filters))
 	for k := range topics {
@@ -93,7 +93,7 @@ func runTraffic(b *bench) error {
 	if err := b.setUp(l); err != nil {
 		return err
 	}
-	endBeside, err := b.beside()
+	endBeside, err := b.startBackground()
 	if err != nil {
 		return err
 	}
@@ -102,14 +102,14 @@ func runTraffic(b *bench) error {
 	if err != nil || !b.cfg.Durable {
 		return err
 	}
-	b.ackFigures()
+	b.reportAcks()
 	return b.each(l.receivers, func(i int) error {
 		b.receivers[i].conn.close()
 		return b.removeSession(b.clientID("s", i))
 	})
 }
 
-// removeSession ends a durable session with a connection that discards it.
+// removeSession deletes a durable session by connecting with Clean Start.
 func (b *bench) removeSession(clientID string) error {
 	c, err := b.connect(b.ctx, identity{clientID: clientID})
 	if err != nil {
@@ -119,18 +119,18 @@ func (b *bench) removeSession(clientID string) error {
 	return nil
 }
 
-// ackFigures reports the acknowledgement latencies.
-func (b *bench) ackFigures() {
+// reportAcks adds the acknowledgement latencies to the result.
+func (b *bench) reportAcks() {
 	l := b.acks.latency()
 	if l == nil {
 		return
 	}
-	b.res.figure("acknowledgement p50", l.P50, "us")
-	b.res.figure("acknowledgement p99", l.P99, "us")
-	b.res.figure("acknowledgement max", l.Max, "us")
+	b.res.addMetric("acknowledgement p50", l.P50, "us")
+	b.res.addMetric("acknowledgement p99", l.P99, "us")
+	b.res.addMetric("acknowledgement max", l.Max, "us")
 }
 
-// setUp connects everybody, receivers first.
+// setUp connects all clients, receivers first.
 func (b *bench) setUp(l layout) error {
 	flows := make([]*flow, l.publishers)
 	for i := range flows {
@@ -144,7 +144,7 @@ func (b *bench) setUp(l layout) error {
 		if err != nil {
 			return err
 		}
-		first, n := l.hears(i)
+		first, n := l.publishersOf(i)
 		b.receivers[i] = newReceiver(b, i, c, l.shared, first, flows[first:first+n])
 		return nil
 	})
@@ -202,17 +202,17 @@ func (b *bench) subscribeAll(l layout) error {
 	})
 	if b.cfg.Pattern == "wildcard" {
 		end := b.sample()
-		b.res.figure("subscriptions", float64(total), "")
-		b.res.figure("subscribe rate", float64(total)/end.since(start).Seconds(), "1/s")
+		b.res.addMetric("subscriptions", float64(total), "")
+		b.res.addMetric("subscribe rate", float64(total)/end.since(start).Seconds(), "1/s")
 		if b.broker != nil {
-			b.res.figure("broker CPU per subscription", perMessage(end.broker-start.broker, int64(total)), "us")
+			b.res.addMetric("broker CPU per subscription", perMessage(end.broker-start.broker, int64(total)), "us")
 		}
 	}
 	return err
 }
 
-// measure starts everybody and takes the figures: after the warm-up, for the
-// duration or until the count of messages has arrived.
+// measure starts all clients and measures after the warm-up, for the duration or until all messages have
+// arrived.
 func (b *bench) measure() error {
 	for _, r := range b.receivers {
 		b.serve(r.conn, r)
@@ -220,7 +220,7 @@ func (b *bench) measure() error {
 	start := b.now() + int64(time.Millisecond)
 	for i, p := range b.publishers {
 		p.pace = newPace(b.cfg.Rate, i, len(b.publishers), start)
-		p.drummed = b.cfg.Rate > 0
+		p.paced = b.cfg.Rate > 0
 		if b.cfg.Count > 0 && b.cfg.Warmup == 0 {
 			p.limit.Store(b.cfg.Count)
 		}
@@ -234,7 +234,7 @@ func (b *bench) measure() error {
 	end := func() { stopOnce.Do(func() { close(stop) }) }
 	var wg sync.WaitGroup
 	if b.cfg.Rate > 0 {
-		b.readers.Go(func() { b.drum(newPace(b.cfg.Rate, 0, 1, start), stop) })
+		b.readers.Go(func() { b.runPacer(newPace(b.cfg.Rate, 0, 1, start), stop) })
 	}
 	for _, p := range b.publishers {
 		wg.Go(func() {
@@ -309,8 +309,8 @@ func (b *bench) pauseOr(d time.Duration, publishers *sync.WaitGroup) {
 	}
 }
 
-// drain waits until every message has arrived, or nothing arrives for Patience;
-// then for a response that follows any duplicates.
+// drain waits until every message has arrived, or nothing arrives for Config.Patience. It then waits for a
+// PINGRESP, which follows any duplicates.
 func (b *bench) drain() {
 	if len(b.receivers) == 0 {
 		return

@@ -14,15 +14,15 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// wave is a fleet that comes back at once. Each device has a durable session with a queue, and a
-// retained message.
+// wave is a reconnect storm: a fleet of devices that all reconnect at once. Each device has a durable session
+// with queued messages, and a retained message.
 type wave struct {
 	*bench
 	devices []*device
-	// turns is for the generator's own TLS computations, which must leave a processor to the
-	// clients that are connected: their delays are to be the broker's.
-	turns   chan struct{}
-	makeWay *yield.Point
+	// cpuSlots is a semaphore for the generator's own TLS computations. They must leave a CPU to the
+	// connected clients, so that the measured delays are the broker's.
+	cpuSlots chan struct{}
+	makeWay  *yield.Point
 
 	served, resumed, failures atomic.Int64
 	began, lastServed         atomic.Int64
@@ -40,14 +40,14 @@ func runWave(b *bench) error {
 	if err := w.restart(); err != nil {
 		return err
 	}
-	if err := w.comeBack(); err != nil || b.cfg.Keep {
+	if err := w.reconnectAll(); err != nil || b.cfg.Keep {
 		return err
 	}
 	return w.cleanUp()
 }
 
 func newWave(b *bench) *wave {
-	w := &wave{bench: b, makeWay: yield.New(), devices: make([]*device, b.cfg.Subscribers), turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))}
+	w := &wave{bench: b, makeWay: yield.New(), devices: make([]*device, b.cfg.Subscribers), cpuSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))}
 	for i := range w.devices {
 		d := &device{w: w, number: i, tls: b.target.tls, due: make(chan struct{})}
 		if d.tls != nil && b.cfg.Resume {
@@ -112,7 +112,7 @@ func (w *wave) publishForAll(messages func(d *device) []packets.Publish) error {
 
 // publishAll publishes at QoS 1 in one write, and waits for the acknowledgements. Use it only
 // before serve.
-func (c *conn) publishAll(all []packets.Publish, patience time.Duration) (err error) {
+func (c *conn) publishAll(all []packets.Publish, timeout time.Duration) (err error) {
 	var b []byte
 	for i := range all {
 		all[i].QoS, all[i].PacketID = 1, packetID(int64(i))
@@ -120,7 +120,7 @@ func (c *conn) publishAll(all []packets.Publish, patience time.Duration) (err er
 			return err
 		}
 	}
-	if err := errors.Join(c.net.SetDeadline(time.Now().Add(patience)), c.write(b)); err != nil {
+	if err := errors.Join(c.net.SetDeadline(time.Now().Add(timeout)), c.write(b)); err != nil {
 		return err
 	}
 	for range all {
@@ -135,7 +135,7 @@ func (c *conn) publishAll(all []packets.Publish, patience time.Duration) (err er
 	return nil
 }
 
-// restart restarts the broker if the configuration says how, and waits until it serves.
+// restart calls Config.Restart, if set, and waits until the broker accepts clients.
 func (w *wave) restart() error {
 	if w.cfg.Restart == nil {
 		return nil
@@ -159,8 +159,8 @@ func (w *wave) restart() error {
 	}
 }
 
-// comeBack is the wave itself.
-func (w *wave) comeBack() error {
+// reconnectAll runs and measures the reconnect storm.
+func (w *wave) reconnectAll() error {
 	ctx, cancel := context.WithCancel(w.ctx)
 	var running, ready sync.WaitGroup
 	defer running.Wait()
@@ -188,7 +188,7 @@ func (w *wave) comeBack() error {
 	return w.report(from, to, in)
 }
 
-// release lets the devices begin, on a schedule if there is one.
+// release starts the devices, on a schedule if there is one.
 func (w *wave) release(p pace) {
 	makeWay := yield.New()
 	defer makeWay.Close()
@@ -198,7 +198,7 @@ func (w *wave) release(p pace) {
 			return
 		}
 		close(d.due)
-		runtime.Gosched() // it dials before the next one is let go
+		runtime.Gosched() // let it dial before the next device starts
 	}
 }
 
@@ -214,10 +214,10 @@ func (w *wave) report(from, to sample, in *residents) error {
 		res.Corrupt += d.corrupt
 	}
 	res.Lost = res.Expected - res.Received
-	res.figure("last served after", res.Seconds, "s")
-	res.figure("failed attempts", float64(w.failures.Load()), "")
+	res.addMetric("last served after", res.Seconds, "s")
+	res.addMetric("failed attempts", float64(w.failures.Load()), "")
 	if w.target.tls != nil {
-		res.figure("resumed TLS sessions", 100*float64(w.resumed.Load())/float64(all), "%")
+		res.addMetric("resumed TLS sessions", 100*float64(w.resumed.Load())/float64(all), "%")
 	}
 	in.report(res)
 	if served == all {

@@ -21,12 +21,12 @@ type device struct {
 	w      *wave
 	number int
 	tls    *tls.Config   // nil without TLS
-	due    chan struct{} // closed when it is to come back
+	due    chan struct{} // closed when it must reconnect
 
 	conn *conn
 	acks []byte
 
-	queued                                int64 // messages of its queue that have come
+	queued                                int64 // queued messages received so far
 	resumed, subscribed, retained, served bool
 	duplicates, disordered, corrupt       int64
 }
@@ -34,7 +34,8 @@ type device struct {
 func (d *device) queueTopic() string { return d.w.cfg.topic(d.number) + "/queue" }
 func (d *device) stateTopic() string { return d.w.cfg.topic(d.number) + "/state" }
 
-// payload is that of the device's message n. The retained one follows the queue.
+// payload returns the payload of the device's message n. The retained message is numbered after the queued
+// ones.
 func (d *device) payload(n int64) []byte {
 	b := append(make([]byte, stampSize, d.w.cfg.Size), d.w.filler...)
 	stamp{publisher: uint32(d.number), number: uint32(n)}.put(b, d.w.tag)
@@ -48,12 +49,12 @@ func (d *device) received() int64 {
 	return d.queued
 }
 
-// run comes back when it is due, tries until it is served, and stays until ctx ends. It calls
-// ready when it has done all that it can without the broker.
+// run reconnects when the device is due, retries until it is served, and stays connected until ctx is done.
+// It calls ready when it has prepared everything that needs no broker.
 func (d *device) run(ctx context.Context, ready func()) {
 	defer ready()
 	for {
-		err := d.visit(ctx, func() {
+		err := d.runConnection(ctx, func() {
 			ready()
 			select {
 			case <-d.due:
@@ -73,8 +74,8 @@ func (d *device) run(ctx context.Context, ready func()) {
 	}
 }
 
-// visit is one connection, from its beginning to its end.
-func (d *device) visit(ctx context.Context, beforeDial func()) (err error) {
+// runConnection runs one connection until it closes.
+func (d *device) runConnection(ctx context.Context, beforeDial func()) (err error) {
 	if d.conn, err = d.connect(ctx, beforeDial); err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (d *device) visit(ctx context.Context, beforeDial func()) (err error) {
 // is called when the first bytes are ready to be sent.
 func (d *device) connect(ctx context.Context, beforeDial func()) (_ *conn, err error) {
 	t := d.w.target
-	socket := &lateConn{w: d.w, dial: func() (net.Conn, error) {
+	socket := &lazyConn{w: d.w, dial: func() (net.Conn, error) {
 		if beforeDial != nil {
 			beforeDial()
 		}
@@ -107,7 +108,7 @@ func (d *device) connect(ctx context.Context, beforeDial func()) (_ *conn, err e
 		err = socket.open()
 	} else {
 		secure := tls.Client(socket, d.tls)
-		err = socket.inTurns(func() error { return t.shakeHands(context.Background(), secure) })
+		err = socket.withSlot(func() error { return t.handshake(context.Background(), secure) })
 		nc, d.resumed = secure, secure.ConnectionState().DidResume
 	}
 	if err == nil && t.isWebsocket() {
@@ -120,7 +121,7 @@ func (d *device) connect(ctx context.Context, beforeDial func()) (_ *conn, err e
 	return c, c.handshake(d.w.connectPacket(identity{clientID: c.clientID, durable: true, user: d.number}))
 }
 
-// packet takes the SUBACK or a message.
+// packet handles the SUBACK or a message.
 func (d *device) packet(first byte, body []byte) error {
 	pk, err := packets.Decode(first, body, d.conn.version)
 	switch pk := pk.(type) {
@@ -130,7 +131,7 @@ func (d *device) packet(first byte, body []byte) error {
 		}
 		d.subscribed = true
 	case *packets.Publish:
-		d.acks = appendAnswer(d.acks, d.conn.version, pk)
+		d.acks = appendAck(d.acks, d.conn.version, pk)
 		d.message(pk.Payload)
 	default:
 		return errors.Join(err, unexpected(first, body, d.conn.version))
@@ -144,7 +145,7 @@ func (d *device) message(payload []byte) {
 	case !ok || int(s.publisher) != d.number:
 		d.corrupt++
 	case n == d.w.cfg.Count:
-		d.retained = true // it comes again with each subscription
+		d.retained = true // it is resent for each SUBSCRIBE
 	case n == d.queued:
 		d.queued++
 	case n < d.queued:
@@ -175,9 +176,9 @@ func (d *device) batch(now int64) error {
 	return err
 }
 
-// lateConn is a connection that is dialed at its first write, so that a ClientHello is computed
-// before the wave. Real devices each have a processor of their own.
-type lateConn struct {
+// lazyConn is a connection that dials on its first write, so that the ClientHello is computed before the
+// wave. Real devices each have their own CPU.
+type lazyConn struct {
 	net.Conn // nil until it is open
 	ctx      context.Context
 	dial     func() (net.Conn, error)
@@ -188,7 +189,7 @@ type lateConn struct {
 	paced, hasTurn bool
 }
 
-func (c *lateConn) open() error {
+func (c *lazyConn) open() error {
 	conn, err := c.dial()
 	if err != nil {
 		return err
@@ -198,33 +199,33 @@ func (c *lateConn) open() error {
 	return conn.SetReadDeadline(time.Now().Add(dialTimeout))
 }
 
-// inTurns runs f, which computes only while it has a turn.
-func (c *lateConn) inTurns(f func() error) error {
+// withSlot runs f, which holds a CPU slot except while it waits for the network.
+func (c *lazyConn) withSlot(f func() error) error {
 	c.paced = true
-	defer func() { c.leaveTurn(); c.paced = false }()
-	c.takeTurn()
+	defer func() { c.releaseSlot(); c.paced = false }()
+	c.acquireSlot()
 	return f()
 }
 
-func (c *lateConn) takeTurn() {
+func (c *lazyConn) acquireSlot() {
 	if c.paced {
-		c.w.turns <- struct{}{}
+		c.w.cpuSlots <- struct{}{}
 		c.w.makeWay.Pass()
 		c.hasTurn = true
 	}
 }
 
-func (c *lateConn) leaveTurn() {
+func (c *lazyConn) releaseSlot() {
 	if c.hasTurn {
 		c.hasTurn = false
-		<-c.w.turns
+		<-c.w.cpuSlots
 	}
 }
 
-// Write dials if it is the first.
-func (c *lateConn) Write(p []byte) (int, error) {
+// Write dials on the first call.
+func (c *lazyConn) Write(p []byte) (int, error) {
 	if c.Conn == nil {
-		c.leaveTurn()
+		c.releaseSlot()
 		if err := c.open(); err != nil {
 			return 0, err
 		}
@@ -232,20 +233,20 @@ func (c *lateConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Read reads as much as there is, so that one turn is enough for an answer.
-func (c *lateConn) Read(p []byte) (int, error) {
+// Read reads all available input, so that one slot is enough to process a response.
+func (c *lazyConn) Read(p []byte) (int, error) {
 	if c.in.Buffered() == 0 {
-		if err := c.ctx.Err(); err != nil { // the deadline that says so may have been replaced
+		if err := c.ctx.Err(); err != nil { // the deadline that signals this may have been replaced
 			return 0, err
 		}
-		c.leaveTurn()
-		defer c.takeTurn()
+		c.releaseSlot()
+		defer c.acquireSlot()
 	}
 	return c.in.Read(p)
 }
 
 // Close closes the connection if it is open.
-func (c *lateConn) Close() error {
+func (c *lazyConn) Close() error {
 	if c.Conn == nil {
 		return nil
 	}

@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// residentCount is more than one, so that a broker with threads has them on several.
+	// residentCount is more than one, so that a multithreaded broker spreads the residents over several
+	// threads.
 	residentCount = 4
 	// residentGap is the time between two messages of all residents together.
 	residentGap = 2 * time.Millisecond
 )
 
-// residents are the clients that are connected before a wave. They send messages to themselves
-// without waiting for them, and time them.
+// residents are clients that are already connected when a wave starts. They send messages to themselves on a
+// fixed schedule, and measure the latency.
 type residents struct {
 	w              *wave
 	conns          []*conn
@@ -66,7 +67,7 @@ func (r *residents) send() {
 	}
 }
 
-// stop waits for the messages that are under way, which may be the slowest, and disconnects.
+// stop waits for the messages in flight, which may be the slowest, and disconnects.
 func (r *residents) stop() {
 	close(r.over)
 	r.sender.Wait()
@@ -77,15 +78,15 @@ func (r *residents) stop() {
 func (r *residents) report(res *Result) {
 	res.Lost += max(0, r.sent.Load()-r.received.Load())
 	if l := r.before.latency(); l != nil {
-		res.figure("connected p99 before", l.P99, "us")
+		res.addMetric("connected p99 before", l.P99, "us")
 	}
 	if l := r.during.latency(); l != nil {
-		res.figure("connected p50 during", l.P50, "us")
-		res.figure("connected p99 during", l.P99, "us")
+		res.addMetric("connected p50 during", l.P50, "us")
+		res.addMetric("connected p99 during", l.P99, "us")
 	}
 }
 
-// resident handles the packets of one of them.
+// resident handles the packets of one of the residents.
 type resident struct {
 	r       *residents
 	version packets.Version

@@ -16,9 +16,11 @@ import (
 	"strings"
 )
 
-// wsConn is the client's side of a WebSocket connection as a stream: what is
-// written goes as one binary frame, what is read are the payloads of frames.
-// One goroutine may read while others write, serialized by the caller's lock.
+// wsConn is the client side of a WebSocket connection as a byte stream. Each write is one binary frame. One
+// goroutine may read while others write, serialized by the caller's lock.
+//
+// Unlike the WebSocket of internal/client, it neither allocates nor masks per frame, so that the load
+// generator is not the bottleneck.
 type wsConn struct {
 	net.Conn
 	r    *bufio.Reader

@@ -25,8 +25,8 @@ import (
 	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
-// broker is a process of its own, so that its time does not include that of the clients. It prints its
-// addresses, then its processor time for each line that it reads, and ends with its input.
+// broker runs in its own process, so that its CPU time excludes the clients'. It prints its addresses, then
+// prints its CPU time for each line that it reads, and exits when its input is closed.
 type broker struct {
 	process       *brokerproc.Process
 	address, link string
@@ -47,23 +47,23 @@ func start(name, link string) (*broker, error) {
 }
 
 func (b *broker) stop() {
-	_ = b.process.Stdin.Close() // that ends it
-	_ = b.process.Wait()        // it has said what went wrong
+	_ = b.process.Stdin.Close() // this makes it exit
+	_ = b.process.Wait()        // it has printed its own error
 }
 
-func (b *broker) processorTime() (time.Duration, error) { return b.ask("") }
+func (b *broker) cpuTime() (time.Duration, error) { return b.command("") }
 
-// ask sends a line for followProfile.
-func (b *broker) ask(line string) (processorTime time.Duration, err error) {
+// command sends a line for followProfile, and returns the broker's CPU time.
+func (b *broker) command(line string) (processorTime time.Duration, err error) {
 	if _, err = fmt.Fprintln(b.process.Stdin, line); err == nil {
 		_, err = fmt.Fscanln(b.process.Stdout, (*int64)(&processorTime))
 	}
 	return processorTime, err
 }
 
-// serve is the other end of that.
+// serve is the main function of a broker process.
 func serve(name, dial string) error {
-	defer runtime.KeepAlive(make([]byte, 32<<20)) // keeps garbage collections rare, as in the program
+	defer runtime.KeepAlive(make([]byte, 32<<20)) // a ballast that keeps garbage collections as rare as in linnet
 	dir, err := os.MkdirTemp("", "linnet-members")
 	if err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// load is pairs of a publisher and a subscriber, each with a topic. A publisher sends a batch of messages of
-// 256 bytes, and the next when that has arrived and is acknowledged.
+// load describes pairs of a publisher and a subscriber, each with its own topic. A publisher sends a batch of
+// 256-byte messages, and waits until it is delivered and acknowledged before it sends the next.
 type load struct {
 	name         string
 	pairs, batch int
@@ -24,7 +24,7 @@ type load struct {
 	durable      bool // the subscribers' sessions are in the store
 }
 
-// run returns the processor time that each of the two brokers took for a message, in microseconds.
+// run returns the CPU time per message of each of the two brokers, in microseconds.
 func (l load) run(from, to *broker) (took [2]float64, err error) {
 	pairs := make([]pair, l.pairs)
 	for i := range pairs {
@@ -33,7 +33,7 @@ func (l load) run(from, to *broker) (took [2]float64, err error) {
 			return took, err
 		}
 	}
-	before, err := processorTimes(from, to)
+	before, err := cpuTimes(from, to)
 	if err != nil {
 		return took, err
 	}
@@ -49,23 +49,23 @@ func (l load) run(from, to *broker) (took [2]float64, err error) {
 		})
 	}
 	running.Wait()
-	after, err := processorTimes(from, to)
+	after, err := cpuTimes(from, to)
 	for i := range took {
 		took[i] = float64((after[i] - before[i]).Microseconds()) / float64(messages.Load())
 	}
 	return took, errors.Join(append(errs, err)...)
 }
 
-func processorTimes(from, to *broker) (times [2]time.Duration, err error) {
-	if times[0], err = from.processorTime(); err == nil {
-		times[1], err = to.processorTime()
+func cpuTimes(from, to *broker) (times [2]time.Duration, err error) {
+	if times[0], err = from.cpuTime(); err == nil {
+		times[1], err = to.cpuTime()
 	}
 	return times, err
 }
 
 type pair struct {
 	pub, sub *rawclient.Conn
-	batch    []byte // as it is sent; what arrives is as long
+	batch    []byte // the encoded batch; the subscriber receives the same number of bytes
 	buf      []byte
 	acks     []byte
 }
@@ -87,13 +87,14 @@ func (p *pair) connect(l load, name string, from, to *broker) (err error) {
 	return p.sub.Request(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: name, QoS: l.qos}}})
 }
 
-// close waits until the broker has the last acknowledgements: the next run would get their messages again.
+// close waits until the broker has read the last acknowledgements. Otherwise the next run would get those
+// messages again.
 func (p *pair) close() {
 	if p.pub != nil {
 		p.pub.Close()
 	}
 	if p.sub != nil {
-		_ = p.sub.Request(new(packets.Pingreq)) // the run has reported what is wrong
+		_ = p.sub.Request(new(packets.Pingreq)) // the run has already reported any error
 		p.sub.Close()
 	}
 }
@@ -116,7 +117,7 @@ func (p *pair) exchange(l load) error {
 	p.acks = p.acks[:0]
 	for size, end := len(p.buf)/l.batch, 0; end < len(p.buf); {
 		end += size
-		id := p.buf[end-258:] // it stands before the payload
+		id := p.buf[end-258:] // the Packet Identifier precedes the payload
 		p.acks = packets.AppendPuback(p.acks, packets.V311, uint16(id[0])<<8|uint16(id[1]), 0)
 	}
 	if _, err := p.sub.Write(p.acks); err != nil {

@@ -1,10 +1,8 @@
 //go:build unix
 
-// Members measures the processor time that a message costs one broker, and two members when it goes from
-// one to the other over TLS, in alternating runs. From that it computes how much more load several members
-// carry than one broker, and up to how many cores the one link of a pair keeps up.
-//
-//	go run ./bench/members
+// Command members measures the CPU time per message on one broker, and on two members that forward it over
+// TLS, in alternating runs. From that it computes how much more load several members can carry than one
+// broker, and up to how many cores a single link between two members keeps up.
 package main
 
 import (
@@ -45,23 +43,25 @@ func main() {
 	}
 }
 
-// cost is processor time for a message in microseconds. reader is the part of from and to that the link's readers
-// take: with messages both ways, one goroutine does both.
+// cost holds CPU times per message, in microseconds. reader is the part of from and to that is spent in the
+// link's readers. With traffic in both directions, one goroutine does both.
 type cost struct{ alone, from, to, reader float64 }
 
-// growth is how many times the load of one broker n members carry, if publishers and subscribers are spread
-// evenly. copies is what a member's work is multiplied by for keeping copies of it.
+// growth returns the capacity of n members relative to one broker, with evenly spread clients. copies is the
+// factor by which replication multiplies a member's work.
 func (c cost) growth(n, copies float64) float64 { return n * c.alone / c.atMember(n, copies) }
 
-// atMember is the time that each of n members takes for each message that is published there.
+// atMember returns the CPU time that each of n members spends per message published on it.
 func (c cost) atMember(n, copies float64) float64 {
 	return copies*c.alone + (n-1)/n*(c.from+c.to-c.alone)
 }
 
-// linkRate is how many messages a link carries in a microsecond, in each direction, when its reader has a core.
+// linkRate returns the messages per microsecond that a link carries in each direction if its reader has a
+// whole core.
 func (c cost) linkRate() float64 { return 1 / c.reader }
 
-// cores is how many cores each of n members keeps busy at that rate. A link carries an nth of what is published at a member.
+// cores returns how many cores each of n members uses at that rate. A link carries 1/n of the messages
+// published on a member.
 func (c cost) cores(n float64) float64 { return n * c.linkRate() * c.atMember(n, 1) }
 
 func report(out io.Writer) error {
@@ -78,11 +78,11 @@ func report(out io.Writer) error {
 		_, _ = fmt.Fprintf(w, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.1f\t%.1f\t%.1f\t%.0f\t%.0f\t%.0f\t%.0f\n",
 			l.name, c.alone, c.from, c.to, c.from+c.to-c.alone, c.growth(3, 1), c.growth(5, 1), c.growth(9, 1),
 			1000*c.linkRate(), c.cores(3), c.cores(5), c.cores(9))
-		if l.durable { // not measured: that each of two followers takes half of the leader's time
+		if l.durable { // assumes, without measuring, that each of two followers takes half of the leader's time
 			_, _ = fmt.Fprintf(w, "  computed for three disks each\t\t\t\t\t%.1f\t%.1f\t%.1f\t\t\t\t\n", c.growth(3, 2), c.growth(5, 2), c.growth(9, 2))
 		}
 	}
-	return w.Flush() // which is when it writes
+	return w.Flush() // the table is written only here
 }
 
 func measure(l load) (cost, error) {

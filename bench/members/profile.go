@@ -21,8 +21,8 @@ import (
 // readerRow finds the share of a link's reader, with all that it calls, in the output of pprof -top.
 var readerRow = regexp.MustCompile(`([\d.]+)%\s+\S+/mqtt\.\(\*link\)\.serve\n`)
 
-// readerShares runs a load twice more with profiles, and returns which part of each member's time the link's
-// reader has taken.
+// readerShares runs a load twice more with profiling, and returns the share of each member's CPU time that
+// the link's reader used.
 func readerShares(l load, from, to *broker) (shares [2]float64, err error) {
 	scratch, err := os.MkdirTemp("", "linnet-members")
 	if err != nil {
@@ -31,8 +31,8 @@ func readerShares(l load, from, to *broker) (shares [2]float64, err error) {
 	defer func() { _ = os.RemoveAll(scratch) }() // it is temporary
 	a, b := filepath.Join(cmp.Or(*profile, scratch), "a"), filepath.Join(cmp.Or(*profile, scratch), "b")
 	tell := func(verb string) error {
-		_, errA := from.ask(verb + " " + a)
-		_, errB := to.ask(verb + " " + b)
+		_, errA := from.command(verb + " " + a)
+		_, errB := to.command(verb + " " + b)
 		return errors.Join(errA, errB)
 	}
 	err = tell("begin")
@@ -51,7 +51,8 @@ func readerShares(l load, from, to *broker) (shares [2]float64, err error) {
 	return shares, err
 }
 
-// readerShare returns 0 for a profile without the reader: at QoS 0 that of the publisher's member has next to nothing to do.
+// readerShare returns the reader's share in a profile, or 0 if it does not appear. At QoS 0, the reader on
+// the publisher's member is almost idle.
 func readerShare(path string) (float64, error) {
 	top, err := exec.CommandContext(context.Background(), "go", "tool", "pprof", "-top", "-cum", path).CombinedOutput() //nolint:gosec // our own file
 	if err != nil {
@@ -67,7 +68,7 @@ func readerShare(path string) (float64, error) {
 
 var cpuProfile bytes.Buffer
 
-// followProfile does in a broker what readerShares tells it.
+// followProfile executes a profiling command from readerShares in a broker process.
 func followProfile(line string) error {
 	switch verb, path, _ := strings.Cut(line, " "); verb {
 	case "begin":

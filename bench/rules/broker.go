@@ -22,11 +22,10 @@ import (
 // payload has 70 bytes.
 const payload = `{"id":"pump-0007","humidity":48.2,"seq":123456,"temp":21.5,"ok":false}`
 
-// The publisher writes a batch at a time, and has at most so many batches that the broker has not
-// acknowledged, or the subscriber has not got.
+// The publisher writes one batch at a time. At most inflightBatches are unacknowledged or undelivered.
 const (
-	batch    = 50
-	underWay = 16
+	batch           = 50
+	inflightBatches = 16
 )
 
 // broker is a process, with a publisher and a subscriber.
@@ -50,7 +49,7 @@ func start(ctx context.Context, linnet string, s *scenario) (_ *broker, err erro
 	if err != nil {
 		return nil, err
 	}
-	defer release() // by then the broker has it
+	defer release() // the broker has bound the port by then
 	address := fmt.Sprint("127.0.0.1:", port)
 	var rules []string
 	for i := range s.rules {
@@ -84,22 +83,22 @@ func (b *broker) stop() {
 	if b.process != nil {
 		_ = b.process.Kill() // it may have exited already
 	}
-	_ = os.RemoveAll(b.dir) // or else it stays among the temporary files
+	_ = os.RemoveAll(b.dir) // the directory is temporary
 }
 
-// processorTime is what all threads of the broker have used.
-func (b *broker) processorTime() (sum time.Duration) {
+// cpuTime returns the CPU time of all threads of the broker.
+func (b *broker) cpuTime() (sum time.Duration) {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", b.process.Process.Pid))
 	for _, file := range threads {
 		text, _ := os.ReadFile(file)
 		first, _, _ := strings.Cut(string(text), " ")
-		ns, _ := strconv.ParseInt(first, 10, 64) // 0 for a thread that has ended
+		ns, _ := strconv.ParseInt(first, 10, 64) // 0 for a thread that has exited
 		sum += time.Duration(ns)
 	}
 	return sum
 }
 
-// pass publishes n messages, and waits until the subscriber has so many for each.
+// pass publishes n messages, and waits until the subscriber has received gets messages for each.
 func (b *broker) pass(n, gets int) error {
 	deadline := time.Now().Add(5 * time.Minute)
 	if err := errors.Join(b.publisher.SetDeadline(deadline), b.subscriber.SetDeadline(deadline)); err != nil {
@@ -112,14 +111,14 @@ func (b *broker) pass(n, gets int) error {
 	reading.Go(func() { errs[1] = read(b.subscriber, n*gets, batch*gets, delivered) })
 	var out []byte
 	for sent := 0; sent < n && errs[2] == nil; {
-		if sent >= underWay*batch {
+		if sent >= inflightBatches*batch {
 			<-acknowledged
 			<-delivered
 		}
 		out = out[:0]
 		for range batch {
 			pk := packets.Publish{Topic: "sensors/pump", Payload: []byte(payload), QoS: 1, PacketID: uint16(sent%60_000 + 1)}
-			out, _ = pk.Append(out, packets.V311) // it can be encoded
+			out, _ = pk.Append(out, packets.V311) // the packet is valid
 			sent++
 		}
 		_, errs[2] = b.publisher.Write(out)
@@ -128,9 +127,10 @@ func (b *broker) pass(n, gets int) error {
 	return errors.Join(errs[:]...)
 }
 
-// read reads n packets, and after so many acknowledges those that are messages, and tells.
-func read(conn *rawclient.Conn, n, each int, tell chan<- struct{}) error {
-	defer close(tell)
+// read reads n packets. After every group of each packets, it acknowledges the messages among them and
+// signals on done.
+func read(conn *rawclient.Conn, n, each int, done chan<- struct{}) error {
+	defer close(done)
 	var acks []byte
 	for got := 1; got <= n; got++ {
 		pk, err := conn.ReadPacket()
@@ -149,7 +149,7 @@ func read(conn *rawclient.Conn, n, each int, tell chan<- struct{}) error {
 			}
 		}
 		acks = acks[:0]
-		tell <- struct{}{}
+		done <- struct{}{}
 	}
 	return nil
 }

@@ -21,14 +21,14 @@ import (
 	"time"
 )
 
-// scenario is a broker's rules, and what is wanted of it.
+// scenario is a set of rules and its performance goal.
 type scenario struct {
 	name   string
 	rules  int
-	rule   string  // with # for its number
+	rule   string  // # is replaced by the rule's number
 	filter string  // the subscriber's
-	gets   int     // messages for each that is published
-	wanted float64 // share of the rate; 0 if nothing is
+	gets   int     // messages received per message published
+	wanted float64 // minimum share of the rate without rules; 0 if there is no goal
 }
 
 const publishes = `filters: [sensors/+], when: payload.temp > 20, to: [{publish: "alarms/${topic[1]}"}]`
@@ -73,12 +73,12 @@ func measure(ctx context.Context, out io.Writer, linnet string, all []scenario, 
 	wall, processor := make([][]float64, len(all)), make([][]float64, len(all))
 	for range rounds {
 		for i, b := range brokers {
-			began, used := time.Now(), b.processorTime()
+			began, used := time.Now(), b.cpuTime()
 			if err := b.pass(n, all[i].gets); err != nil {
 				return fmt.Errorf("%s: %w", all[i].name, err)
 			}
 			wall[i] = append(wall[i], time.Since(began).Seconds())
-			processor[i] = append(processor[i], (b.processorTime() - used).Seconds())
+			processor[i] = append(processor[i], (b.cpuTime() - used).Seconds())
 		}
 	}
 	var text strings.Builder

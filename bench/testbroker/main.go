@@ -1,5 +1,5 @@
-// Command testbroker is the bare broker of package mqtt on one port, admitting
-// everybody, for benchmarks: no configuration, no log, profiles on demand.
+// Command testbroker runs the plain broker of package mqtt on one port, for benchmarks. It has no
+// authentication, configuration file or log, and can serve profiles.
 package main
 
 import (
@@ -55,8 +55,8 @@ func main() {
 	}
 }
 
-// observer counts what was published, separately for each client: a counter
-// that all processors write to would cost more than all the rest of the hook.
+// observer counts published messages, separately for each client. A counter shared by all CPUs would cost
+// more than the rest of the hook.
 type observer struct{ clients atomic.Int64 }
 
 type observed struct{ messages, bytes atomic.Int64 }
@@ -75,7 +75,7 @@ func (o *observer) OnPublished(cl *mqtt.Client, pk *packets.Publish) {
 
 var _ mqtt.OnPublished = (*observer)(nil)
 
-// listener is the one the flags ask for.
+// listener returns the listener that the flags select.
 func (set *settings) listener() (mqtt.Listener, error) {
 	cfg := &listeners.Config{}
 	if set.cert != "" {
@@ -125,7 +125,7 @@ func run(ctx context.Context, set *settings) error {
 	}
 	if set.profiles != "" {
 		p := &http.Server{Addr: set.profiles, ReadHeaderTimeout: time.Second}
-		stop := context.AfterFunc(ctx, func() { _ = p.Close() }) // the process ends
+		stop := context.AfterFunc(ctx, func() { _ = p.Close() }) // the process is exiting
 		defer stop()
 		go func() { //arch:ok ends with the process
 			if err := p.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {

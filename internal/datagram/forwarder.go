@@ -6,31 +6,31 @@ import (
 	"sync"
 )
 
-// Forwarder takes the place of a listener on a machine of a cluster that does not lead. It has one
-// connection at a time: a tunnel for the datagrams of all peers, whose other end is for the Door of
-// the machine that leads. So that one ends the encryption, and sees certificates and addresses.
+// Forwarder replaces a UDP listener on a cluster node that is not the leader. It sends the datagrams of all
+// peers through a single tunnel to the leader's Endpoint. The leader terminates the encryption, so it sees
+// the peers' certificates and addresses.
 type Forwarder struct{ *Door }
 
-// NewForwarder returns one that is not yet bound.
+// NewForwarder returns an unbound Forwarder.
 func NewForwarder(id, address string) *Forwarder { return &Forwarder{NewDoor(id, address, nil)} }
 
 // Protocol returns "udp".
 func (*Forwarder) Protocol() string { return "udp" }
 
-// Serve calls handOn with a new tunnel whenever a datagram comes and there is none.
-func (f *Forwarder) Serve(handOn func(net.Conn) error) error {
+// Serve calls proxy with a new tunnel whenever a datagram arrives and no tunnel is open.
+func (f *Forwarder) Serve(proxy func(net.Conn) error) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	return f.Door.Serve(func(socket Conn) error {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		wg.Go(func() { forward(ctx, socket, handOn, &wg) })
+		wg.Go(func() { forward(ctx, socket, proxy, &wg) })
 		<-f.done
 		return nil
 	})
 }
 
-// Close ends the tunnel, and returns when the address is free for a listener.
+// Close closes the tunnel, and returns when the address is free for a listener.
 func (f *Forwarder) Close(ctx context.Context) error {
 	err := f.Door.Close(ctx)
 	f.bound.Wait()
@@ -38,7 +38,7 @@ func (f *Forwarder) Close(ctx context.Context) error {
 }
 
 // forward sends what the socket receives into a tunnel until the socket is closed.
-func forward(ctx context.Context, socket Conn, handOn func(net.Conn) error, wg *sync.WaitGroup) {
+func forward(ctx context.Context, socket Conn, proxy func(net.Conn) error, wg *sync.WaitGroup) {
 	var t *tunnel
 	buf := make([]byte, Largest)
 	for {
@@ -51,16 +51,16 @@ func forward(ctx context.Context, socket Conn, handOn func(net.Conn) error, wg *
 				continue
 			}
 		}
-		t = openTunnel(ctx, socket, handOn, wg)
-		_, _ = t.WriteTo(buf[:n], from) // the peer sends it again
+		t = openTunnel(ctx, socket, proxy, wg)
+		_, _ = t.WriteTo(buf[:n], from) // on failure, the peer retransmits
 	}
 }
 
-// openTunnel returns a tunnel whose answers go to the socket until it or ctx ends.
-func openTunnel(ctx context.Context, socket Conn, handOn func(net.Conn) error, wg *sync.WaitGroup) *tunnel {
+// openTunnel returns a tunnel whose responses are sent on the socket, until the tunnel closes or ctx is done.
+func openTunnel(ctx context.Context, socket Conn, proxy func(net.Conn) error, wg *sync.WaitGroup) *tunnel {
 	near, far := net.Pipe()
 	t := newTunnel(near)
-	wg.Go(func() { _ = handOn(far) }) // it logs what goes wrong
+	wg.Go(func() { _ = proxy(far) }) // it logs its own errors
 	wg.Go(func() {
 		defer near.Close()
 		defer context.AfterFunc(ctx, func() { near.Close() })()
@@ -70,9 +70,9 @@ func openTunnel(ctx context.Context, socket Conn, handOn func(net.Conn) error, w
 			if err != nil {
 				return
 			}
-			_, _ = socket.WriteTo(buf[:n], to) // it is being closed
+			_, _ = socket.WriteTo(buf[:n], to) // fails only while the socket is being closed
 		}
 	})
-	_ = t.writeFields([]byte(socket.Name())) // then the next write fails, too
+	_ = t.writeFields([]byte(socket.Name())) // on failure, the next write fails too
 	return t
 }

@@ -1,6 +1,6 @@
-// Package datagram is what listeners on UDP share: a socket that answers from the address at which
-// it was asked, a listener's life cycle, and the tunnel through which a machine of a cluster hands
-// datagrams on to the one that leads. It knows nothing of what the datagrams say.
+// Package datagram holds the code that UDP listeners share: a socket that replies from the address at which
+// it received a datagram, the listener life cycle, and the tunnel through which a cluster node forwards
+// datagrams to the leader. It does not interpret the datagrams.
 package datagram
 
 import (
@@ -17,14 +17,14 @@ import (
 // Largest is the size of the largest datagram.
 const Largest = 1<<16 - 1
 
-// Conn carries the datagrams of many peers. Its addresses are Paths, and one goroutine reads it.
+// Conn carries the datagrams of many peers. Its addresses are Paths. Only one goroutine may read from it.
 type Conn interface {
 	net.PacketConn
-	// Name identifies the machine and the socket that peers send to, across restarts.
+	// Name identifies the node and the socket that peers send to. It is stable across restarts.
 	Name() string
 }
 
-// Path is the address of a peer, and the one that it has sent to.
+// Path is the address of a peer, together with the local address that it sent to.
 type Path struct{ Remote, Local netip.AddrPort }
 
 // Network returns "udp".
@@ -33,13 +33,13 @@ func (Path) Network() string { return "udp" }
 // String returns the address of the peer.
 func (p Path) String() string { return p.Remote.String() }
 
-// RemoteAddr returns the address of the peer as the net package has it.
+// RemoteAddr returns Remote as a net.Addr.
 func (p Path) RemoteAddr() net.Addr { return net.UDPAddrFromAddrPort(p.Remote) }
 
-// LocalAddr returns the address that the peer has sent to as the net package has it.
+// LocalAddr returns Local as a net.Addr.
 func (p Path) LocalAddr() net.Addr { return net.UDPAddrFromAddrPort(p.Local) }
 
-// PathOf returns the Path that an address of a Conn is.
+// PathOf converts an address from a Conn to its Path.
 func PathOf(addr net.Addr) Path {
 	p, _ := addr.(Path)
 	return p
@@ -50,12 +50,12 @@ type Socket struct {
 	net.PacketConn
 	udp   *net.UDPConn
 	bound netip.AddrPort
-	// control receives the address that a datagram was sent to; nil if the socket has only one,
-	// or the system does not tell.
+	// control receives the destination address of a datagram. It is nil if the socket is bound to a single
+	// address, or the system does not report it.
 	control []byte
 }
 
-// bufferBytes is asked for in each direction. The system may grant less.
+// bufferBytes is the requested socket buffer size in each direction. The system may grant less.
 const bufferBytes = 7 << 20
 
 // Listen opens a socket for a listener.
@@ -76,7 +76,8 @@ func Listen(address string) (*Socket, error) {
 	return s, nil
 }
 
-// Open opens a socket for a client. Without an IP address it sends from whichever the machine has at the time.
+// Open opens a socket for a client. Without an IP address, the system chooses the source address for each
+// datagram.
 func Open(at *net.UDPAddr) (*Socket, error) {
 	udp, err := net.ListenUDP("udp", at)
 	if err != nil {
@@ -88,21 +89,21 @@ func Open(at *net.UDPAddr) (*Socket, error) {
 }
 
 var hostname = sync.OnceValue(func() string {
-	name, _ := os.Hostname() // "" if the system does not know
+	name, _ := os.Hostname() // "" on error
 	return name
 })
 
 // Name implements Conn.
 func (s *Socket) Name() string { return hostname() + " " + s.bound.String() }
 
-// ReadFrom returns the next datagram. p must have room for any that the peers send.
+// ReadFrom returns the next datagram. p must be large enough for any that the peers send.
 func (s *Socket) ReadFrom(p []byte) (int, net.Addr, error) {
-	n, told, _, from, err := s.udp.ReadMsgUDPAddrPort(p, s.control)
+	n, controlLen, _, from, err := s.udp.ReadMsgUDPAddrPort(p, s.control)
 	if err != nil {
 		return 0, nil, err
 	}
 	path := Path{Remote: unmap(from), Local: s.bound}
-	if to, ok := destination(s.control[:told]); ok {
+	if to, ok := destination(s.control[:controlLen]); ok {
 		path.Local = netip.AddrPortFrom(to.Unmap(), s.bound.Port())
 	}
 	return n, path, nil
@@ -121,13 +122,13 @@ func destination(control []byte) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// WriteTo sends a datagram. One that cannot leave, as while the network is down, counts as lost on
-// the way: the only error is that the socket is closed.
+// WriteTo sends a datagram. If that fails, as when the network is down, the datagram is treated as lost in
+// transit. WriteTo returns an error only if the socket is closed.
 func (s *Socket) WriteTo(p []byte, to net.Addr) (int, error) {
 	path := PathOf(to)
 	source := s.source(path.Local.Addr())
 	_, _, err := s.udp.WriteMsgUDPAddrPort(p, source, path.Remote)
-	if err != nil && source != nil { // not every system sends from every address that it receives at
+	if err != nil && source != nil { // some systems cannot send from every address at which they receive
 		_, err = s.udp.WriteToUDPAddrPort(p, path.Remote)
 	}
 	if errors.Is(err, net.ErrClosed) {
@@ -136,8 +137,8 @@ func (s *Socket) WriteTo(p []byte, to net.Addr) (int, error) {
 	return len(p), nil
 }
 
-// source returns the control message that makes a datagram leave from an address. A peer would
-// not take an answer from another one than it has asked.
+// source returns the control message that sets a datagram's source address. A peer would ignore a reply from
+// any address other than the one it sent to.
 func (s *Socket) source(from netip.Addr) []byte {
 	switch {
 	case s.control == nil || !from.IsValid() || from.IsUnspecified():

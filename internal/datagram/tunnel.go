@@ -14,9 +14,9 @@ import (
 	"github.com/linnetmq/linnet/internal/hangup"
 )
 
-// tunnel carries the datagrams of another machine's socket through a stream. Each is three fields:
-// the peer's address, the local one, and the bytes; a field has two bytes of length before it. The
-// stream begins with a field for the socket's Name.
+// tunnel carries the datagrams of another node's socket over a stream. Each datagram is three fields: the
+// peer's address, the local address, and the data. Each field has a two-byte length prefix. The stream begins
+// with a field for the socket's Name.
 type tunnel struct {
 	net.Conn
 	name  string
@@ -26,17 +26,17 @@ type tunnel struct {
 	writing sync.Mutex
 }
 
-// tunnelPatience is how long the other machine may take for a datagram before the tunnel is given up.
-const tunnelPatience = 30 * time.Second
+// tunnelTimeout is how long the other node may take to accept a datagram before the tunnel is closed.
+const tunnelTimeout = 30 * time.Second
 
 func newTunnel(conn net.Conn) *tunnel {
 	return &tunnel{Conn: conn, in: bufio.NewReader(conn), field: make([]byte, Largest)}
 }
 
-// acceptTunnel is the end of a tunnel at the machine that leads.
+// acceptTunnel opens the leader's end of a tunnel.
 func acceptTunnel(conn net.Conn) (*tunnel, error) {
 	t := newTunnel(conn)
-	_ = conn.SetReadDeadline(time.Now().Add(tunnelPatience)) // else the read fails
+	_ = conn.SetReadDeadline(time.Now().Add(tunnelTimeout)) // the read reports any error
 	name, err := t.readField()
 	t.name = string(name)
 	return t, errors.Join(err, conn.SetReadDeadline(time.Time{}))
@@ -45,7 +45,7 @@ func acceptTunnel(conn net.Conn) (*tunnel, error) {
 // Name implements Conn.
 func (t *tunnel) Name() string { return t.name }
 
-// ReadFrom returns the next datagram. The end of a tunnel is not its peers' doing, so errors match
+// ReadFrom returns the next datagram. A broken tunnel is not the peers' fault, so errors match
 // mqtt.ErrInterrupted.
 func (t *tunnel) ReadFrom(p []byte) (int, net.Addr, error) {
 	var path Path
@@ -71,7 +71,7 @@ func (t *tunnel) readAddress(a *netip.AddrPort) error {
 	return a.UnmarshalBinary(field)
 }
 
-// readField returns bytes that are valid until its next call.
+// readField returns the next field, which is valid until the next call.
 func (t *tunnel) readField() ([]byte, error) {
 	if _, err := io.ReadFull(t.in, t.field[:2]); err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (t *tunnel) WriteTo(p []byte, to net.Addr) (int, error) {
 	return len(p), nil
 }
 
-// writeFields closes the tunnel if it fails, since half a field may have left.
+// writeFields closes the tunnel on failure, because a field may have been sent in part.
 func (t *tunnel) writeFields(fields ...[]byte) error {
 	var b []byte
 	for _, field := range fields {
@@ -100,7 +100,7 @@ func (t *tunnel) writeFields(fields ...[]byte) error {
 	}
 	t.writing.Lock()
 	defer t.writing.Unlock()
-	_ = t.SetWriteDeadline(time.Now().Add(tunnelPatience)) // else the write fails
+	_ = t.SetWriteDeadline(time.Now().Add(tunnelTimeout)) // the write reports any error
 	_, err := t.Write(b)
 	if err != nil {
 		t.Conn.Close()

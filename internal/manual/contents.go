@@ -8,36 +8,36 @@ import (
 	"github.com/yuin/goldmark/ast"
 )
 
-// start is the page that lists all others.
-const start = "README.md"
+// startPage is the page that lists all others.
+const startPage = "README.md"
 
 // page is one page of the manual.
 type page struct {
-	Name     string // of its file in the site
-	Short    string // what it is called in the navigation
+	Name     string // file name in the site
+	Short    string // label in the navigation
 	Title    string
 	Sections []heading
 	HTML     template.HTML
-	source   string // its Markdown, relative to docs/
+	source   string // path of its Markdown file, relative to docs/
 }
 
 // heading is a heading on a page.
 type heading struct{ ID, Title string }
 
-// group is a part of the navigation.
+// group is a section of the navigation.
 type group struct {
 	Title string
 	Pages []*page
 }
 
-// contents reads the list of pages: a heading for each group, and in its list a link
-// to each page.
+// contents reads the list of pages from startPage, which has a heading for each group and a list of links
+// under it.
 func (s *site) contents() error {
-	source, err := fs.ReadFile(s.source, start)
+	source, err := fs.ReadFile(s.source, startPage)
 	if err != nil {
 		return err
 	}
-	s.add(start, "The manual")
+	s.add(startPage, "The manual")
 	for n := s.parse(source, anchors{}).FirstChild(); n != nil; n = n.NextSibling() {
 		switch n := n.(type) {
 		case *ast.Heading:
@@ -56,11 +56,11 @@ func (s *site) contents() error {
 	return nil
 }
 
-// add notes a page. All are in one folder of the site, so that they all use the
-// same links to each other and to the style sheet.
+// add registers a page. All pages are in one directory of the site, so that they can use the same relative
+// links to each other and to the style sheet.
 func (s *site) add(source, short string) *page {
 	name := strings.TrimSuffix(strings.TrimSuffix(source, ".md"), "/README") + ".html"
-	if source == start {
+	if source == startPage {
 		name = "index.html"
 	}
 	p := &page{Name: name, Short: short, source: source}

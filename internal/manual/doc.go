@@ -1,6 +1,5 @@
-// Package manual turns the pages of docs/ into a web site: HTML with navigation,
-// and a search that needs no server. The dashboard serves it, and gen writes it
-// into a folder. It knows neither the broker nor HTTP.
+// Package manual renders the pages of docs/ as a website: HTML with navigation and client-side search. The
+// dashboard serves it, and gen writes it to a directory. It knows nothing about the broker or HTTP.
 //
-// docs/README.md lists the pages, and so gives their order, groups and short names.
+// docs/README.md lists the pages, and so defines their order, groups and short names.
 package manual

@@ -18,7 +18,7 @@ import (
 	"github.com/yuin/goldmark/text"
 )
 
-// repository has the files that are not pages of the manual.
+// repository is the base URL for links to files outside the manual.
 const repository = "https://github.com/linnetmq/linnet/blob/main/"
 
 // newMarkdown returns the converter. It drops raw HTML, which the pages use only
@@ -31,16 +31,16 @@ func newMarkdown() goldmark.Markdown {
 	)
 }
 
-// parse reads a page, whose headings get their names from ids.
+// parse parses a page, and takes the anchors of its headings from ids.
 func (s *site) parse(source []byte, ids anchors) ast.Node {
 	return s.markdown.Parser().Parse(text.NewReader(source), parser.WithContext(parser.NewContext(parser.WithIDs(ids))))
 }
 
-// render fills in a page from its Markdown, and notes what the search finds there.
+// render converts a page from Markdown, and adds it to the search index.
 func (s *site) render(p *page) error {
 	source, err := fs.ReadFile(s.source, p.source)
 	if err != nil {
-		return fmt.Errorf("%s lists a page that is not there: %w", start, err)
+		return fmt.Errorf("%s lists a page that is not there: %w", startPage, err)
 	}
 	ids := anchors{}
 	doc := s.parse(source, ids)
@@ -66,13 +66,13 @@ func (s *site) render(p *page) error {
 		n.Parent().RemoveChild(n.Parent(), n)
 	}
 	s.index(p, doc, source, ids)
-	p.HTML = template.HTML(frames.Replace(s.html(doc, source))) //nolint:gosec // the converter escapes text
+	p.HTML = template.HTML(scrollWrappers.Replace(s.html(doc, source))) //nolint:gosec // the converter escapes text
 	return nil
 }
 
-// frames let wide tables and code scroll independently, by keyboard too. Text cannot
-// contain a tag, since its angle brackets are escaped.
-var frames = strings.NewReplacer(
+// scrollWrappers let wide tables and code blocks scroll independently, also by keyboard. Text cannot contain
+// these tags, since its angle brackets are escaped.
+var scrollWrappers = strings.NewReplacer(
 	"<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>",
 	"<pre>", `<pre tabindex="0">`,
 )
@@ -101,7 +101,7 @@ func (s *site) redirect(link *ast.Link, from string, source []byte) {
 	link.Destination = []byte(repository + to.String())
 }
 
-// html renders a node. All share a buffer, since each cell of a table is one.
+// html renders a node. All calls share a buffer, because it is called for every table cell.
 func (s *site) html(n ast.Node, source []byte) string {
 	var text strings.Builder
 	s.buffer.Reset(&text)
@@ -116,11 +116,11 @@ func (s *site) plain(n ast.Node, source []byte) string {
 	return strings.Join(strings.Fields(html.UnescapeString(tag.ReplaceAllString(s.html(n, source), ""))), " ")
 }
 
-// anchors gives headings the names that they have on GitHub, so that links lead to
-// them in both places. It counts how often a page has each name.
+// anchors generates the same heading anchors as GitHub, so that links work in both places. It counts how
+// often each anchor occurs on a page.
 type anchors map[string]int
 
-// Generate returns the name of a heading.
+// Generate returns the anchor for a heading.
 func (a anchors) Generate(title []byte, _ ast.NodeKind) []byte {
 	name := strings.Map(func(r rune) rune {
 		switch {
@@ -138,5 +138,5 @@ func (a anchors) Generate(title []byte, _ ast.NodeKind) []byte {
 	return []byte(name)
 }
 
-// Put has nothing to do: no heading brings its own name.
+// Put does nothing, because no heading has an explicit anchor.
 func (anchors) Put([]byte) {}

@@ -7,17 +7,17 @@ import (
 	table "github.com/yuin/goldmark/extension/ast"
 )
 
-// found is a search entry: its address, its title, its page's title, and its text.
-// In JSON it is a list, since there are about a thousand.
-type found [4]string
+// searchEntry holds a URL, a title, the title of the page, and the text. It is an array to keep the JSON
+// small, since there are about a thousand entries.
+type searchEntry [4]string
 
-// keysPage has the configuration keys. Its headings are the paths to them.
-const keysPage = "configuration-reference.md"
+// optionsPage is the configuration reference. Its headings are the paths of the options under them.
+const optionsPage = "configuration-reference.md"
 
-// index notes the sections of a page, and the rows of its tables, since people
-// search for their contents by name: keys, flags, log lines, Reason Codes.
+// index adds the sections of a page to the search index. It also adds each table row, because readers search
+// by name for options, flags, log lines and Reason Codes.
 func (s *site) index(p *page, doc ast.Node, source []byte, ids anchors) {
-	section := found{p.Name, p.Short}
+	section := searchEntry{p.Name, p.Short}
 	for n := doc.FirstChild(); n != nil; n = n.NextSibling() {
 		switch n := n.(type) {
 		case *ast.Heading:
@@ -27,16 +27,16 @@ func (s *site) index(p *page, doc ast.Node, source []byte, ids anchors) {
 				section[3] = title
 				continue
 			}
-			s.found = append(s.found, section)
+			s.entries = append(s.entries, section)
 			id, _ := n.AttributeString("id")
 			name, _ := id.([]byte)
-			section = found{p.Name + "#" + string(name), title, p.Short}
+			section = searchEntry{p.Name + "#" + string(name), title, p.Short}
 			if n.Level == 2 {
 				p.Sections = append(p.Sections, heading{string(name), title})
 			}
 		case *table.Table:
-			if p.source == keysPage && section[0] == p.Name || strings.HasPrefix(p.source, "benchmarks/") {
-				continue // a summary of all keys; figures
+			if p.source == optionsPage && section[0] == p.Name || strings.HasPrefix(p.source, "benchmarks/") {
+				continue // skip the summary of all options, and benchmark results
 			}
 			for row := n.FirstChild().NextSibling(); row != nil; row = row.NextSibling() {
 				s.indexRow(p, &section, row, source, ids)
@@ -45,11 +45,11 @@ func (s *site) index(p *page, doc ast.Node, source []byte, ids anchors) {
 			section[3] += " " + s.plain(n, source)
 		}
 	}
-	s.found = append(s.found, section)
+	s.entries = append(s.entries, section)
 }
 
 // indexRow indexes a row by its first cell, and gives it an anchor.
-func (s *site) indexRow(p *page, section *found, row ast.Node, source []byte, ids anchors) {
+func (s *site) indexRow(p *page, section *searchEntry, row ast.Node, source []byte, ids anchors) {
 	name := s.plain(row.FirstChild(), source)
 	var rest []string
 	for cell := row.FirstChild().NextSibling(); cell != nil; cell = cell.NextSibling() {
@@ -61,7 +61,7 @@ func (s *site) indexRow(p *page, section *found, row ast.Node, source []byte, id
 		return
 	}
 	var id string
-	if p.source == keysPage {
+	if p.source == optionsPage {
 		if section[1] != "At the top" {
 			name = section[1] + "." + name
 		}
@@ -70,5 +70,5 @@ func (s *site) indexRow(p *page, section *found, row ast.Node, source []byte, id
 		id = string(ids.Generate([]byte(name), row.Kind()))
 	}
 	row.SetAttributeString("id", []byte(id))
-	s.found = append(s.found, found{p.Name + "#" + id, name, p.Short, text})
+	s.entries = append(s.entries, searchEntry{p.Name + "#" + id, name, p.Short, text})
 }

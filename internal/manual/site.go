@@ -28,35 +28,34 @@ type site struct {
 	markdown goldmark.Markdown
 	buffer   *bufio.Writer
 	pages    []*page // in reading order
-	found    []found
+	entries  []searchEntry
 	files    map[string][]byte
 }
 
-// Files builds the site and returns its files by their names. look holds the
-// dashboard's style.css and icon.svg.
-func Files(look fs.FS) (map[string][]byte, error) { return build(docs.Files, look) }
+// Files builds the site and returns its files by name. assets holds the dashboard's style.css and icon.svg.
+func Files(assets fs.FS) (map[string][]byte, error) { return build(docs.Files, assets) }
 
-func build(source, look fs.FS) (map[string][]byte, error) {
+func build(source, assets fs.FS) (map[string][]byte, error) {
 	s := &site{source: source, markdown: newMarkdown(), buffer: bufio.NewWriter(nil), files: map[string][]byte{}}
 	if err := s.contents(); err != nil {
 		return nil, err
 	}
-	for _, p := range s.pages { // each needs the titles of all
+	for _, p := range s.pages { // each page needs the titles of all others
 		if err := s.render(p); err != nil {
 			return nil, fmt.Errorf("%s: %w", p.source, err)
 		}
-		if p.source == start {
-			s.found = nil // the start page only lists what the search finds anyway
+		if p.source == startPage {
+			s.entries = nil // the start page only lists what the search finds anyway
 		}
 	}
-	index, err := json.Marshal(s.found)
+	index, err := json.Marshal(s.entries)
 	s.files["search.js"] = fmt.Appendf(nil, "var manual = %s;\n", index)
 	return s.files, errors.Join(err, s.frame(),
-		s.copy(static, "static/*"), s.copy(look, "style.css"), s.copy(look, "icon.svg"),
+		s.copy(static, "static/*"), s.copy(assets, "style.css"), s.copy(assets, "icon.svg"),
 		s.copy(s.source, "*/*.png"), s.copy(s.source, "*/*.svg"))
 }
 
-// frame puts each page between the navigation and its neighbors.
+// frame wraps each page in the navigation and the links to its neighbors.
 func (s *site) frame() error {
 	around, err := template.New("page").Parse(frame)
 	if err != nil {

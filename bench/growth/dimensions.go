@@ -17,27 +17,27 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// thing is what users can have many of.
-type thing struct {
+// dimension is something that users can have many of, such as rules or sessions.
+type dimension struct {
 	name   string
 	usual  int
-	config func(dir string, n int) (yaml string, err error) // nil: nothing
-	use    func(socket string, n int) error                 // nil: nothing
+	config func(dir string, n int) (yaml string, err error) // may be nil
+	use    func(socket string, n int) error                 // may be nil
 }
 
-var things = []thing{
+var dimensions = []dimension{
 	{"users", 3000, file("access: {ledger_file: %s}\n", "users:\n", "  user%d: {password: secret, acl: {\"own/%[1]d/#\": 3}}\n"), nil},
 	{"access rules of a client", 10000, file("access: {acl_file: %s, anonymous: everybody}\n", "allow clientid * 3 t\n", "allow clientid c 3 own/%d/#\n"), publish("own/%d/t")},
 	{"rules", 100, list("rules", "{name: r%d, filters: [never/%[1]d], when: payload.a > 1, to: [{publish: other}]}"), nil},
 	{"bridges", 100, list("bridges", "{name: b%d, filters: [never/%[1]d], file: {directory: DIR}}"), nil},
 	{"webhooks", 100, func(dir string, n int) (string, error) {
-		taker := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) // until the program ends
+		taker := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) // runs until the process exits
 		return list("webhooks", "{url: '"+taker.URL+"/%d', events: [published], filters: [own/%[1]d]}")(dir, n)
 	}, publish("own/%d")},
 	{"bans", 3000, stored("bans.json", `{"bans": [`, `{"client_id": "bad%d"}`, "]}"), clients(packets.Connect{CleanStart: true}, "", false)},
 	{"API keys", 100, stored("api-keys.json", "[", `{"id": "k%d", "name": "k", "scopes": ["metrics"], "sha256": "`+fmt.Sprintf("%x", sha256.Sum256([]byte("secret")))+`"}`, "]"), logIn("linnet_k%d_secret")},
 	{"listeners", 20, func(dir string, n int) (string, error) {
-		return lines("  - {protocol: unix, address: "+dir+"/l%d}\n", n), nil // the list of listeners is the last
+		return lines("  - {protocol: unix, address: "+dir+"/l%d}\n", n), nil // listeners is the last key of the configuration
 	}, nil},
 	{"clients", 500, nil, clients(packets.Connect{CleanStart: true}, "", true)},
 	{"sessions", 1000, nil, clients(durable, "own/%d", false)},
@@ -69,14 +69,14 @@ func lines(format string, n int) string {
 	return b.String()
 }
 
-// list is a list of the configuration.
+// list generates a list in the configuration.
 func list(key, entry string) func(string, int) (string, error) {
 	return func(dir string, n int) (string, error) {
 		return key + ":\n" + lines("  - "+strings.ReplaceAll(entry, "DIR", dir)+"\n", n), nil
 	}
 }
 
-// file is a file that the configuration names.
+// file generates a file that the configuration refers to.
 func file(config, head, line string) func(string, int) (string, error) {
 	return func(dir string, n int) (string, error) {
 		path := filepath.Join(dir, "file")
@@ -84,7 +84,7 @@ func file(config, head, line string) func(string, int) (string, error) {
 	}
 }
 
-// stored is a file of the data directory.
+// stored generates a file in the data directory.
 func stored(name, head, entry, foot string) func(string, int) (string, error) {
 	return func(dir string, n int) (string, error) {
 		entries := strings.TrimSuffix(lines(entry+",\n", n), ",\n")
@@ -92,7 +92,7 @@ func stored(name, head, entry, foot string) func(string, int) (string, error) {
 	}
 }
 
-// logIn has n API keys ask whether the broker is well.
+// logIn sends a health request with each of n API keys.
 func logIn(token string) func(string, int) error {
 	return func(socket string, n int) error {
 		url, err := apiURL(socket)

@@ -14,14 +14,14 @@ import (
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
 
-// Door is the part of a listener on UDP that does not depend on its protocol.
+// Endpoint is the protocol-independent part of a UDP listener.
 type Door struct {
 	id      string
 	relayed net.Listener
 	done    chan struct{} // closed by Close
 	refused atomic.Uint64
 	log     *slog.Logger   // set by Listen
-	bound   sync.WaitGroup // Serve, while it has the socket
+	bound   sync.WaitGroup // held by Serve while it owns the socket
 
 	mu      sync.Mutex
 	address string
@@ -30,13 +30,13 @@ type Door struct {
 	warned  ratelimit.Bucket
 }
 
-// NewDoor returns a door that is not yet bound. relayed, which may be nil, brings the tunnels of
-// other machines' Forwarders.
+// NewEndpoint returns an unbound endpoint. relayed, which may be nil, accepts the tunnels from the Forwarders
+// of other nodes.
 func NewDoor(id, address string, relayed net.Listener) *Door {
 	return &Door{id: id, address: address, relayed: relayed, done: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
 }
 
-// ID returns the name the listener was made with.
+// ID returns the listener's name.
 func (d *Door) ID() string { return d.id }
 
 // Address returns the bound address after Listen and the configured one before.
@@ -70,8 +70,8 @@ func (d *Door) Listen(log *slog.Logger) error {
 	return nil
 }
 
-// Serve calls serve for the socket and for each tunnel, closes each when its call has returned, and
-// returns when all have. After Close, serve is to accept nobody, and to return when its peers are gone.
+// Serve calls serve for the socket and for each tunnel, closes each when its call returns, and waits for all
+// calls. After Close, serve must accept no new peers, and return when its peers are gone.
 func (d *Door) Serve(serve func(Conn) error) error {
 	d.mu.Lock()
 	socket, closed := d.socket, d.closed
@@ -113,7 +113,7 @@ func (d *Door) serveTunnels(serve func(Conn) error) {
 	}
 }
 
-// Close makes the listener accept nobody any more. Peers that it has stay. A second call does nothing.
+// Close stops accepting new peers. Existing peers stay connected. A second call does nothing.
 func (d *Door) Close(context.Context) (err error) {
 	d.mu.Lock()
 	socket, closed := d.socket, d.closed
@@ -138,14 +138,14 @@ func (d *Door) Done() <-chan struct{} { return d.done }
 // Log returns the log of the listener, for use after Listen.
 func (d *Door) Log() *slog.Logger { return d.log }
 
-// MayWarn reports whether it is time for another warning that peers can cause at will.
+// MayWarn rate-limits warnings that peers can trigger. It reports whether another one may be logged.
 func (d *Door) MayWarn() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.warned.Take(ratelimit.Rate{PerSecond: 0.1, Burst: 5}, 1, time.Now())
 }
 
-// Refuse counts and logs a peer that does not get as far as the broker.
+// Refuse counts and logs a peer that is rejected before it reaches the broker.
 func (d *Door) Refuse(remote net.Addr, err error) {
 	d.refused.Add(1)
 	if d.MayWarn() {

@@ -11,24 +11,24 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// aside is the background load next to the measured messages of a run:
-// subscriptions that match nothing, subscriptions that are made meanwhile,
-// and subscribers that read too little.
-type aside struct {
+// background is the load that runs next to the measured messages: subscriptions that match nothing,
+// subscription churn, and slow subscribers.
+type background struct {
 	b       *bench
 	conns   []*conn
 	stop    chan struct{}
 	workers sync.WaitGroup
-	granted atomic.Int64 // subscriptions made meanwhile
-	flooded atomic.Int64 // messages to subscribers that read too little
-	cut     atomic.Int64 // such subscribers that the broker disconnected
+	granted atomic.Int64 // subscriptions made during the run
+	flooded atomic.Int64 // messages sent to slow subscribers
+	cut     atomic.Int64 // slow subscribers that the broker disconnected
 	began   int64
 }
 
-// beside starts all that; the returned function ends it and reports.
-func (b *bench) beside() (end func(), err error) {
-	a := &aside{b: b, stop: make(chan struct{}), began: b.now()}
-	for _, part := range []func() error{a.bystanders, a.unheard, a.churn} {
+// startBackground starts the background load. The returned function stops it and adds its metrics to the
+// result.
+func (b *bench) startBackground() (end func(), err error) {
+	a := &background{b: b, stop: make(chan struct{}), began: b.now()}
+	for _, part := range []func() error{a.bystanders, a.startUnverified, a.churn} {
 		if err := part(); err != nil {
 			a.end()
 			return nil, err
@@ -37,27 +37,27 @@ func (b *bench) beside() (end func(), err error) {
 	return a.end, nil
 }
 
-func (a *aside) end() {
+func (a *background) end() {
 	close(a.stop)
 	for _, c := range a.conns {
 		c.closing.Store(true)
-		_ = c.net.Close() // those that do not read would keep a DISCONNECT waiting
+		_ = c.net.Close() // a DISCONNECT could block on connections that do not read
 	}
 	a.workers.Wait()
 	seconds := time.Duration(a.b.now() - a.began).Seconds()
 	if n := a.granted.Load(); n > 0 {
-		a.b.res.figure("subscriptions meanwhile", float64(n)/seconds, "1/s")
+		a.b.res.addMetric("subscriptions meanwhile", float64(n)/seconds, "1/s")
 	}
 	if n := a.flooded.Load(); n > 0 {
-		a.b.res.figure("messages to slow subscribers", float64(n)/seconds, "1/s")
+		a.b.res.addMetric("messages to slow subscribers", float64(n)/seconds, "1/s")
 	}
 	if n := a.cut.Load(); n > 0 {
-		a.b.res.figure("slow subscribers disconnected", float64(n), "")
+		a.b.res.addMetric("slow subscribers disconnected", float64(n), "")
 	}
 }
 
-// connect opens a connection that end closes.
-func (a *aside) connect(kind string, i int) (*conn, error) {
+// connect opens a connection that is closed when the background load stops.
+func (a *background) connect(kind string, i int) (*conn, error) {
 	c, err := a.b.connect(a.b.ctx, identity{clientID: a.b.clientID(kind, i)})
 	if err == nil {
 		a.b.mu.Lock()
@@ -70,8 +70,8 @@ func (a *aside) connect(kind string, i int) (*conn, error) {
 // perBystander is how many subscriptions one bystander holds.
 const perBystander = 1000
 
-// bystanders subscribes to what nobody publishes, next to what is published.
-func (a *aside) bystanders() error {
+// bystanders subscribes to topics that are close to the published ones, but get no messages.
+func (a *background) bystanders() error {
 	total := a.b.cfg.Bystanders
 	return a.b.each((total+perBystander-1)/perBystander, func(i int) error {
 		c, err := a.connect("o", i)
@@ -86,14 +86,14 @@ func (a *aside) bystanders() error {
 	})
 }
 
-// otherFilter is a filter that just misses the topics of a pattern: every third
-// is plain, the others end with + and #.
+// otherFilter returns a filter that narrowly misses the topics of a pattern. One in three has no wildcard,
+// and the others end with + or #.
 func (c *Config) otherFilter(i int) string {
 	return c.topic(fmt.Sprint("other", i)) + []string{"", "/+", "/#"}[i%3]
 }
 
-// churn makes subscriptions at a rate until the end.
-func (a *aside) churn() error {
+// churn adds subscriptions at a fixed rate until the background load stops.
+func (a *background) churn() error {
 	if a.b.cfg.Churn == 0 {
 		return nil
 	}
@@ -117,9 +117,8 @@ func (a *aside) churn() error {
 	return nil
 }
 
-// every calls f at an interval until the end. An error from f before that
-// ends the run.
-func (a *aside) every(interval time.Duration, f func() error) {
+// every calls f at an interval until the background load stops. An error from f fails the run.
+func (a *background) every(interval time.Duration, f func() error) {
 	a.workers.Go(func() {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
@@ -139,7 +138,7 @@ func (a *aside) every(interval time.Duration, f func() error) {
 	})
 }
 
-func (a *aside) ended() bool {
+func (a *background) ended() bool {
 	select {
 	case <-a.stop:
 		return true
@@ -148,7 +147,7 @@ func (a *aside) ended() bool {
 	}
 }
 
-// subacks counts what is granted.
+// subacks counts the granted subscriptions.
 type subacks struct{ granted *atomic.Int64 }
 
 func (s *subacks) packet(first byte, body []byte) error {
@@ -166,12 +165,12 @@ func (*subacks) batch(int64) error { return nil }
 
 const (
 	slowRead  = 64 << 10 // bytes per second that a slow subscriber reads
-	floodRate = 20_000   // messages a second to a subscriber of its own
+	floodRate = 20_000   // messages per second to each dedicated subscriber
 )
 
-// unheard starts the subscribers whose messages are not verified. A broker may
-// end the connections of those that read too little.
-func (a *aside) unheard() error {
+// startUnverified starts the subscribers whose messages are not verified. A broker may disconnect those that
+// read too slowly.
+func (a *background) startUnverified() error {
 	deaf, slow := a.b.cfg.Deaf, a.b.cfg.Slow
 	return a.b.each(deaf+slow+a.b.cfg.Brisk, func(i int) error {
 		c, err := a.connect("u", i)
@@ -188,7 +187,7 @@ func (a *aside) unheard() error {
 		}
 		switch {
 		case i >= deaf+slow:
-			a.b.serve(c, deafEar{})
+			a.b.serve(c, discardHandler{})
 		case i >= deaf:
 			a.readSlowly(c)
 		}
@@ -199,14 +198,14 @@ func (a *aside) unheard() error {
 	})
 }
 
-// deafEar accepts and ignores every packet.
-type deafEar struct{}
+// discardHandler ignores every packet.
+type discardHandler struct{}
 
-func (deafEar) packet(byte, []byte) error { return nil }
-func (deafEar) batch(int64) error         { return nil }
+func (discardHandler) packet(byte, []byte) error { return nil }
+func (discardHandler) batch(int64) error         { return nil }
 
 // readSlowly reads without parsing the packets.
-func (a *aside) readSlowly(c *conn) {
+func (a *background) readSlowly(c *conn) {
 	const perSecond = 20
 	buf, gone := make([]byte, slowRead/perSecond), false
 	a.every(time.Second/perSecond, func() error {
@@ -226,10 +225,9 @@ const (
 	fillTime  = 5 * time.Second
 )
 
-// fill publishes to a subscriber of a fan-out before the measurement, so that
-// its buffers are full when that begins. A broker that blocks the publisher
-// instead delays this only for a while.
-func (a *aside) fill(i int, topic string) error {
+// fill publishes to a subscriber of a fan-out before the measurement, so that its buffers are full from the
+// start. A broker that blocks the publisher instead causes only a bounded delay.
+func (a *background) fill(i int, topic string) error {
 	c, err := a.connect("f", i)
 	if err != nil {
 		return err
@@ -260,13 +258,11 @@ func (a *aside) fill(i int, topic string) error {
 	return err
 }
 
-// floodBatch bounds what is written at once when the socket stalled the flood:
-// what was due meanwhile is skipped.
+// floodBatch limits one write after the socket has stalled. Messages that fell due beyond that are skipped.
 const floodBatch = 1 << 20
 
-// flood publishes QoS 0 messages on a schedule and waits for nothing but the
-// socket.
-func (a *aside) flood(i int, topic string) error {
+// flood publishes QoS 0 messages on a schedule, with no flow control other than TCP's.
+func (a *background) flood(i int, topic string) error {
 	c, err := a.connect("f", i)
 	if err != nil {
 		return err
