@@ -209,7 +209,7 @@ func (m *Members) pruneTombstones() {
 func (m *Message) propertiesWithVersion() []byte {
 	b := make([]byte, 0, 10+len(m.properties))
 	for _, half := range metadata(nil).with(uint64(m.versionID())) {
-		b = appendVarint(append(b, byte(packets.PropSubscriptionID)), half)
+		b = binary.AppendUvarint(append(b, byte(packets.PropSubscriptionID)), uint64(half))
 	}
 	return append(b, m.properties...)
 }

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"encoding/binary"
 	"time"
 	"unsafe"
 
@@ -107,7 +108,7 @@ func appendForwarded(dst []byte, p packets.Properties) ([]byte, error) {
 // decodeForwarded is the inverse of appendForwarded.
 func decodeForwarded(b []byte) packets.Properties {
 	var p packets.Properties
-	whole := append(appendVarint(make([]byte, 0, len(b)+4), uint32(len(b))), b...)
+	whole := append(binary.AppendUvarint(make([]byte, 0, len(b)+4), uint64(len(b))), b...)
 	if _, err := p.Decode(whole, packets.TypePublish); err != nil {
 		return packets.Properties{} // they were encoded by appendForwarded, so this cannot happen
 	}

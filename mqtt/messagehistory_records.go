@@ -64,10 +64,7 @@ func (h *messageHistory) segmentLocked(at, time seqTime) *segment {
 	}
 	*open = &segment{first: at, earliest: time, began: time}
 	h.segments = append(h.segments, *open)
-	select {
-	case h.owner.wake <- struct{}{}:
-	default:
-	}
+	signal(h.owner.wake)
 	return *open
 }
 

@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"encoding/binary"
+
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
@@ -98,7 +100,7 @@ func (out *outgoing) propertiesSize() int {
 }
 
 func (out *outgoing) appendProperties(dst []byte) []byte {
-	dst = appendVarint(dst, uint32(out.propertiesSize()))
+	dst = binary.AppendUvarint(dst, uint64(out.propertiesSize())) // a Variable Byte Integer has the same encoding
 	if out.hasExpiry {
 		e := out.expiry
 		dst = append(dst, byte(packets.PropMessageExpiryInterval), byte(e>>24), byte(e>>16), byte(e>>8), byte(e))
@@ -107,7 +109,7 @@ func (out *outgoing) appendProperties(dst []byte) []byte {
 		dst = append(dst, byte(packets.PropTopicAlias), byte(out.alias>>8), byte(out.alias))
 	}
 	for _, id := range out.subscriptionIDs {
-		dst = appendVarint(append(dst, byte(packets.PropSubscriptionID)), id)
+		dst = binary.AppendUvarint(append(dst, byte(packets.PropSubscriptionID)), uint64(id))
 	}
 	return append(dst, out.properties...)
 }
@@ -138,14 +140,6 @@ func (out *outgoing) packet() *packets.Publish {
 		pk.Properties.Set(packets.PropMessageExpiryInterval)
 	}
 	return pk
-}
-
-func appendVarint(dst []byte, n uint32) []byte {
-	for n >= 0x80 {
-		dst = append(dst, byte(n)|0x80)
-		n >>= 7
-	}
-	return append(dst, byte(n))
 }
 
 func varintSize(n uint32) int {

@@ -287,10 +287,7 @@ func (q *ackQueue) resolve(n int, err error) {
 			}
 		}
 	}
-	select {
-	case q.room <- struct{}{}:
-	default:
-	}
+	signal(q.room)
 }
 
 // take marks the next n waiting entries as ready, and returns those that can be sent, unless another call is

@@ -1,5 +1,7 @@
 package mqtt
 
+import "slices"
+
 // topicTree is an ordered map from Topic Names to retained messages. It is a B-tree in which each topic sorts
 // directly before its descendants, so that the matches of a filter are contiguous and a scan can resume from
 // the last topic seen. It does no locking.
@@ -100,13 +102,13 @@ func (n *treeNode) insert(m *retainedMessage, last bool) *retainedMessage {
 			return old
 		}
 		if n.children == nil {
-			n.items = insertAt(n.items, i, m)
+			n.items = slices.Insert(n.items, i, m)
 			return nil
 		}
 		if child := n.children[i]; len(child.items) >= treeMaximum {
 			item, right := child.split()
-			n.items = insertAt(n.items, i, item)
-			n.children = insertAt(n.children, i+1, right)
+			n.items = slices.Insert(n.items, i, item)
+			n.children = slices.Insert(n.children, i+1, right)
 			continue
 		}
 		n = n.children[i]
@@ -158,7 +160,7 @@ func (n *treeNode) delete(topic string) *retainedMessage {
 			return nil
 		}
 		old := n.items[i]
-		n.items = removeAt(n.items, i)
+		n.items = slices.Delete(n.items, i, i+1)
 		return old
 	}
 	if !found {
@@ -196,12 +198,12 @@ func (n *treeNode) fill(i int) int {
 	}
 	if i > 0 && len(n.children[i-1].items) > treeMinimum/2 {
 		left := n.children[i-1]
-		child.items = insertAt(child.items, 0, n.items[i-1])
+		child.items = slices.Insert(child.items, 0, n.items[i-1])
 		n.items[i-1] = left.items[len(left.items)-1]
-		left.items = removeAt(left.items, len(left.items)-1)
+		left.items = slices.Delete(left.items, len(left.items)-1, len(left.items))
 		if left.children != nil {
-			child.children = insertAt(child.children, 0, left.children[len(left.children)-1])
-			left.children = removeAt(left.children, len(left.children)-1)
+			child.children = slices.Insert(child.children, 0, left.children[len(left.children)-1])
+			left.children = slices.Delete(left.children, len(left.children)-1, len(left.children))
 		}
 		return i
 	}
@@ -209,10 +211,10 @@ func (n *treeNode) fill(i int) int {
 		right := n.children[i+1]
 		child.items = append(child.items, n.items[i])
 		n.items[i] = right.items[0]
-		right.items = removeAt(right.items, 0)
+		right.items = slices.Delete(right.items, 0, 1)
 		if right.children != nil {
 			child.children = append(child.children, right.children[0])
-			right.children = removeAt(right.children, 0)
+			right.children = slices.Delete(right.children, 0, 1)
 		}
 		return i
 	}
@@ -231,8 +233,8 @@ func (n *treeNode) merge(i int) {
 	left, right := n.children[i], n.children[i+1]
 	left.items = append(append(left.items, n.items[i]), right.items...)
 	left.children = append(left.children, right.children...)
-	n.items = removeAt(n.items, i)
-	n.children = removeAt(n.children, i+1)
+	n.items = slices.Delete(n.items, i, i+1)
+	n.children = slices.Delete(n.children, i+1, i+2)
 }
 
 func (n *treeNode) first() *retainedMessage {
@@ -292,19 +294,4 @@ func (n *treeNode) all(list []*retainedMessage) []*retainedMessage {
 
 func appendFitting(list, more []*retainedMessage) []*retainedMessage {
 	return append(list, more[:min(len(more), cap(list)-len(list))]...)
-}
-
-func insertAt[T any](s []T, i int, x T) []T {
-	var zero T
-	s = append(s, zero)
-	copy(s[i+1:], s[i:])
-	s[i] = x
-	return s
-}
-
-func removeAt[T any](s []T, i int) []T {
-	var zero T
-	copy(s[i:], s[i+1:])
-	s[len(s)-1] = zero
-	return s[:len(s)-1]
 }

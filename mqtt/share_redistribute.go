@@ -62,10 +62,7 @@ func (r *redistributor) startLocked(now bool) {
 		r.running = r.server.spawn(r.run)
 	}
 	if now {
-		select {
-		case r.wake <- struct{}{}:
-		default:
-		}
+		signal(r.wake)
 	}
 }
 

@@ -137,10 +137,7 @@ func (s *Server) storeChanged(err error) {
 		return
 	}
 	s.log.Info("the store has recovered")
-	select {
-	case s.repair.wake <- struct{}{}:
-	default:
-	}
+	signal(s.repair.wake)
 }
 
 const (
