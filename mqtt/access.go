@@ -14,8 +14,8 @@ type deliveryCheck func(topic string) bool
 
 // authorize returns an error if the client may not publish to the packet's topic. If sampled is set, the
 // check is timed.
-func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) error {
-	c, topic := in.client, pk.Topic
+func (p *publisher) authorize(set *hookSet, pk *packets.Publish, sampled bool) error {
+	c, topic := p.client, pk.Topic
 	if c.inline && (!c.isCollector || !isSystemTopic(topic)) {
 		return nil
 	}
@@ -23,31 +23,31 @@ func (in *inbound) authorize(set *hookSet, pk *packets.Publish, sampled bool) er
 		if c.isBridgeStateTopic(pk) {
 			return nil
 		}
-		in.traffic.denied++
+		p.traffic.denied++
 		return errSystemTopic(topic)
 	}
-	if err := in.server.refuseReserved(topic); err != nil {
-		in.traffic.denied++
+	if err := p.server.refuseReserved(topic); err != nil {
+		p.traffic.denied++
 		return err
 	}
 	if sampled || set.onAccessDecided != nil {
-		return in.authorizeObserved(set, topic, sampled)
+		return p.authorizeObserved(set, topic, sampled)
 	}
 	err := set.checkACL(c, topic, true)
 	if err != nil {
-		in.traffic.denied++
+		p.traffic.denied++
 	}
 	return err
 }
 
 // authorizeObserved is the slow path of authorize, for a PUBLISH that is timed or that OnAccessDecided hooks
 // observe.
-func (in *inbound) authorizeObserved(set *hookSet, topic string, sampled bool) error {
-	start := in.startHookTimer(sampled)
-	err := set.decideAccess(in.client, topic, true)
-	in.server.observeHooks(hookACL, start)
+func (p *publisher) authorizeObserved(set *hookSet, topic string, sampled bool) error {
+	start := p.startHookTimer(sampled)
+	err := set.decideAccess(p.client, topic, true)
+	p.server.observeHooks(hookACL, start)
 	if err != nil {
-		in.traffic.denied++
+		p.traffic.denied++
 	}
 	return err
 }

@@ -132,7 +132,7 @@ func (s *Server) inboundFor(clientID string) (*inbound, error) {
 	if c.session.Load() == nil {
 		return nil, ErrNotConnected // its CONNECT is still being handled
 	}
-	return &inbound{router: router{server: s, self: sess}, client: c}, nil
+	return s.newInjector(c, sess), nil
 }
 
 // MayPublish reports whether the ACL allows a client that has a session to publish to a topic. Hooks may be

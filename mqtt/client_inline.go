@@ -138,19 +138,18 @@ func (s *Server) PublishTo(clientID string, pk *packets.Publish) error {
 
 // publishToSession publishes to a single session. Its results are those of publishFor.
 func (s *Server) publishToSession(sess *session, pk *packets.Publish) (wait func() error, err error) {
-	in := &inbound{router: router{server: s, now: s.clock.Now()}, client: s.inline}
-	defer in.flush()
-	defer in.commitRemaining()
-	pub := publication{router: &in.router, from: s.inline, sentQoS: pk.QoS, qos: pk.QoS, topic: strings.Clone(pk.Topic), payload: pk.Payload}
-	if err := in.applyProperties(&pub, pk, nil); err != nil {
+	p := s.newPublisher(s.inline)
+	defer p.finish()
+	pub := publication{router: &p.router, from: s.inline, sentQoS: pk.QoS, qos: pk.QoS, topic: strings.Clone(pk.Topic), payload: pk.Payload}
+	if err := p.applyProperties(&pub, pk, nil); err != nil {
 		return nil, err
 	}
 	to := &route{topic: pub.topic, receivers: []receiver{{session: sess, qos: 2}}}
-	if err := in.admit(to, &pub); err != nil {
+	if err := p.admit(to, &pub); err != nil {
 		return nil, err
 	}
 	pub.route(to)
-	return in.commitPublished(&pub), nil
+	return p.commitPublished(&pub), nil
 }
 
 // SubscribeFunc calls f for every message that matches filter, starting with the retained ones, until stop is
@@ -251,7 +250,7 @@ func (s *Server) InjectPacket(c *Client, pk packets.Packet) error {
 	if err := s.checkInjected(pk); err != nil {
 		return err
 	}
-	in := &inbound{router: router{server: s, self: c.session.Load()}, client: c}
+	in := s.newInjector(c, c.session.Load())
 	defer c.flush()
 	defer in.flush()
 	defer in.queueAcks()

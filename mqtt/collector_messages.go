@@ -228,10 +228,9 @@ func (c *Collector) Add(pk *packets.Publish, about Collected) error {
 	if sess == nil || c.isRemoved() {
 		return ErrNoSession
 	}
-	in := &inbound{router: router{server: s, now: s.clock.Now()}, client: s.inline}
-	defer in.flush()
-	defer in.commitRemaining()
-	pub := publication{router: &in.router, qos: 1, durability: DurabilityNone, topic: strings.Clone(pk.Topic), payload: pk.Payload}
+	p := s.newPublisher(s.inline)
+	defer p.finish()
+	pub := publication{router: &p.router, qos: 1, durability: DurabilityNone, topic: strings.Clone(pk.Topic), payload: pk.Payload}
 	if !pk.Properties.Empty(packets.TypePublish) {
 		var err error
 		if pub.properties, err = appendForwarded(nil, pk.Properties); err != nil {

@@ -41,15 +41,15 @@ func (rs *collectorScratch) addRepublish(s republish) {
 // republishInline lets collectors republish their output for a publication that has just been routed, and
 // queues the message for those that cannot. What they publish joins the publisher's commit and is never
 // republished inline in turn, which bounds the time that one message costs its publisher.
-func (in *inbound) republishInline(pub *publication, sent *packets.Publish) {
-	rs := in.collectorScratch.republishes
+func (p *publisher) republishInline(pub *publication, sent *packets.Publish) {
+	rs := p.collectorScratch.republishes
 	if rs.publish == nil {
-		rs.publish = in.publishAsCollector
+		rs.publish = p.publishAsCollector
 	}
-	rs.about = in.collectorScratch.about
+	rs.about = p.collectorScratch.about
 	for _, s := range rs.all {
 		if rs.client = s.to.session.idleCollectorClient(); rs.client != nil {
-			rs.packet = *in.collectorScratch.asPacket(pub)
+			rs.packet = *p.collectorScratch.asPacket(pub)
 			rs.packet.Payload, rs.packet.Properties.MessageExpiryInterval = s.payload, 0
 			if sent.Properties.Has(packets.PropMessageExpiryInterval) {
 				rs.packet.Properties.MessageExpiryInterval = sent.Properties.MessageExpiryInterval
@@ -84,37 +84,37 @@ func (s *session) idleCollectorClient() *Client {
 var errNeedsQueue = errors.New("mqtt: the message must go through the collector's queue")
 
 // publishAsCollector publishes in a collector's name.
-func (in *inbound) publishAsCollector(pk *packets.Publish) error {
-	rs := in.collectorScratch.republishes
-	if pk.QoS > 1 || topics.ValidName(pk.Topic) != nil || mayExceed(pk, in.server.options.Capabilities.MaximumPacketSize) {
+func (p *publisher) publishAsCollector(pk *packets.Publish) error {
+	rs := p.collectorScratch.republishes
+	if pk.QoS > 1 || topics.ValidName(pk.Topic) != nil || mayExceed(pk, p.server.options.Capabilities.MaximumPacketSize) {
 		return errNeedsQueue
 	}
-	client, self := in.client, in.self
-	in.client, in.self = rs.client, nil // the publisher's No Local does not apply to this message
-	rs.swap(in)
+	client, self := p.client, p.self
+	p.client, p.self = rs.client, nil // the publisher's No Local does not apply to this message
+	rs.swap(p)
 	defer func() {
-		in.client, in.self = client, self
-		rs.swap(in)
+		p.client, p.self = client, self
+		rs.swap(p)
 	}()
-	if err := in.checkCapabilities(pk); err != nil {
+	if err := p.checkCapabilities(pk); err != nil {
 		return err
 	}
-	rt := in.lookup(pk.Topic)
+	rt := p.lookup(pk.Topic)
 	pk.Topic = rt.topic
-	pub := publication{router: &in.router, from: rs.client, sentQoS: pk.QoS}
-	_, err := in.distribute(rs.client.hooks(), &pub, rt, pk, nil)
+	pub := publication{router: &p.router, from: rs.client, sentQoS: pk.QoS}
+	_, err := p.distribute(rs.client.hooks(), &pub, rt, pk, nil)
 	if err == nil {
-		in.traffic.qosIn[pk.QoS]++
+		p.traffic.qosIn[pk.QoS]++
 	}
 	return err
 }
 
-// swap exchanges the route cache and property buffer of in with those for collectors.
-func (rs *republishState) swap(in *inbound) {
-	rs.last, in.last = in.last, rs.last
-	rs.routes, in.routes = in.routes, rs.routes
-	rs.routeBytes, in.routeBytes = in.routeBytes, rs.routeBytes
-	rs.propertyBuf, in.propertyBuf = in.propertyBuf, rs.propertyBuf
+// swap exchanges the route cache and property buffer of p with those for collectors.
+func (rs *republishState) swap(p *publisher) {
+	rs.last, p.last = p.last, rs.last
+	rs.routes, p.routes = p.routes, rs.routes
+	rs.routeBytes, p.routeBytes = p.routeBytes, rs.routeBytes
+	rs.propertyBuf, p.propertyBuf = p.propertyBuf, rs.propertyBuf
 }
 
 // mayExceed reports whether a packet might be larger than limit, without encoding it.

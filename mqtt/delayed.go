@@ -82,8 +82,8 @@ func (s *Server) isDelayed(topic string) bool {
 // delay replaces distribute for a message to $delayed/. It checks the ACL for the target topic, unless a hook
 // has rewritten the topic to $delayed/. In that case sentTo is the original topic, which the ACL has already
 // allowed.
-func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, sentTo string) error {
-	s, c := in.server, in.client
+func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, sentTo string) error {
+	s, c := p.server, p.client
 	later := *pk
 	parsed := topics.DelayedPrefix.ParseName(pk.Topic)
 	when, topic := parsed.Argument, parsed.Topic
@@ -95,11 +95,11 @@ func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, se
 	switch {
 	case err != nil:
 		if sentTo == "" {
-			in.traffic.unchecked++
+			p.traffic.unchecked++
 		}
 		return protocolErrorf(packets.ErrTopicNameInvalid, "delayed message: %v", err)
 	case sentTo == "":
-		if err := in.authorize(set, &later, pub.sampled); err != nil {
+		if err := p.authorize(set, &later, pub.sampled); err != nil {
 			return err
 		}
 		for _, hook := range set.onDelay {
@@ -125,14 +125,14 @@ func (in *inbound) delay(set *hookSet, pub *publication, pk *packets.Publish, se
 		}
 		return err
 	}
-	note := internalRecord{notebook: delayedNotebook, key: entry.key, owner: &s.delayed}
+	note := commitRecord{notebook: delayedNotebook, key: entry.key, owner: &s.delayed}
 	if memory := s.delayed.bucket.memory; memory != nil {
 		memory.Apply(putNotes([]Note{{Key: note.key, Value: value}}))
-		s.delayed.committed(&note, true)
+		s.delayed.Committed(note.key, 0, true)
 		return nil
 	}
 	pub.durability = s.durabilityOf(c, topic)
-	in.putInternalRecord(note, value)
+	p.putRecord(note, value)
 	return nil
 }
 
@@ -156,13 +156,13 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 }
 
 // committed schedules a message whose commit is over, or gives its room back.
-func (dm *delayedMessages) committed(note *internalRecord, stored bool) {
+func (dm *delayedMessages) Committed(key string, _ int64, stored bool) {
 	if !stored && dm.server.limitedWarnings.allows() { // a Will has no publisher who could be told
 		dm.server.log.Warn("delayed message refused: it could not be stored")
 	}
 	dm.mu.Lock()
 	defer dm.mu.Unlock()
-	if entry := dm.byID[bucket.Ordered(note.key[bucket.OrderedSize:])]; stored {
+	if entry := dm.byID[bucket.Ordered(key[bucket.OrderedSize:])]; stored {
 		dm.scheduleLocked(entry)
 	} else {
 		dm.stats.Refused++
@@ -174,10 +174,7 @@ func (dm *delayedMessages) scheduleLocked(entry *delayedEntry) {
 	if heap.Push(&dm.schedule, entry); entry.index > 0 {
 		return
 	}
-	select {
-	case dm.wake <- struct{}{}:
-	default:
-	}
+	signal(dm.wake)
 }
 
 // load schedules what an earlier run has left, even if $delayed/ is switched off now.

@@ -168,10 +168,9 @@ func (dm *delayedMessages) publish(due []*delayedEntry) (done []*delayedEntry, e
 		return notes
 	}
 	if storeFull || !slices.ContainsFunc(messages, func(m *DelayedMessage) bool { return m != nil }) {
-		in := &inbound{router: router{server: s, now: s.clock.Now()}, client: s.inline}
+		in := s.newPublisher(s.inline)
 		fill(&Batch{in})
-		in.commitRemaining()
-		in.flush()
+		in.finish()
 	} else if err := dm.bucket.Publish(s.inline, fill); err != nil {
 		dm.markDelivered(due)
 		return nil, err
@@ -239,7 +238,7 @@ func (dm *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage,
 	case errors.Is(err, packets.ErrServerUnavailable), errors.Is(err, errQueueClosed): // such as an access source that is down
 		dm.postponed[delayedStream{client: entry.stream.client}] = s.clock.After(dueRetry)
 	default:
-		b.in.countRefused(b.in.lookup(topic).watched)
+		b.p.countRefused(b.p.lookup(topic).watched)
 		s.stats.drop(refusalReason(err), nil)
 		if s.limitedInfo.allows() {
 			s.log.Info("delayed message refused when it was due", "client_id", m.ClientID, "username", m.Username, "topic", topic, "err", err)
@@ -256,7 +255,7 @@ func (dm *delayedMessages) try(b *Batch, entry *delayedEntry, m *DelayedMessage,
 // happen here: its publisher must not be banned or deleted, the ACL applies, and OnPublish hooks run unless
 // they delayed the message themselves.
 func (b *Batch) publishDelayed(m *DelayedMessage, entry *delayedEntry, storeFull bool) error {
-	in, s := b.in, b.in.server
+	in, s := b.p, b.p.server
 	in.client = m.publisher(s, entry.values)
 	if self := s.registry.find(m.ClientID); self != in.self { // No Local is based on the ClientID [MQTT-3.8.3-3]
 		in.self, in.routes, in.last = self, nil, nil
@@ -287,8 +286,8 @@ func (b *Batch) publishDelayed(m *DelayedMessage, entry *delayedEntry, storeFull
 
 // admitDue replaces admit for a delayed message. Conditions that would reject a client's message postpone
 // this one instead.
-func (in *inbound) admitDue(to *route, pub *publication) error {
-	s := in.server
+func (p *publisher) admitDue(to *route, pub *publication) error {
+	s := p.server
 	if pub.needsNoStore = !s.needsStore(to, pub); pub.storeFull && !pub.needsNoStore {
 		return errDueNeedsStore
 	}
@@ -298,7 +297,7 @@ func (in *inbound) admitDue(to *route, pub *publication) error {
 	if err := s.openQueuesForDue(to); err != nil {
 		return err
 	}
-	err := in.admitByPolicy(to, pub)
+	err := p.admitByPolicy(to, pub)
 	if errors.Is(err, packets.ErrQuotaExceeded) {
 		return errDueNeedsRoom
 	}

@@ -20,15 +20,15 @@ type Subscribers struct {
 }
 
 // selected returns rt as modified by the OnSelectSubscribers hooks.
-func (in *inbound) selected(set *hookSet, rt *route, pk *packets.Publish) *route {
+func (p *publisher) selected(set *hookSet, rt *route, pk *packets.Publish) *route {
 	if set.onSelectSubscribers == nil {
 		return rt
 	}
-	return in.selectSubscribers(set, rt, pk)
+	return p.selectSubscribers(set, rt, pk)
 }
 
 // selectSubscribers lets hooks change the receivers of a message.
-func (in *inbound) selectSubscribers(set *hookSet, rt *route, pk *packets.Publish) *route {
+func (p *publisher) selectSubscribers(set *hookSet, rt *route, pk *packets.Publish) *route {
 	subs := &Subscribers{
 		Subscriptions:  make(map[string]packets.Subscription),
 		Shared:         make(map[string][]string),

@@ -16,8 +16,7 @@ import (
 // inbound is the reader of one connection: it splits the input into control packets and handles them. It is
 // owned by the connection's goroutine.
 type inbound struct {
-	router
-	client            *Client
+	publisher
 	link              *link  // nil unless the connection is a link to a peer
 	buf               []byte // input that has been read but not yet handled
 	maximumPacketSize int    // in bytes
@@ -28,13 +27,9 @@ type inbound struct {
 	ackBatch    []shortAck      // consecutive acknowledgements from the client, not yet handled
 	ackBuf      []byte          // encoded acknowledgements to the client, not yet queued
 	groupedAcks pendingAck      // PUBACKs that wait for an ack group and are not yet in acks; empty if its ackGroup is nil
-	propertyBuf []byte          // encoded properties, reused for every PUBLISH
 	// reserved is the number of bytes that the large packet being handled has charged against the memory
 	// budget.
 	reserved int64
-	// unroutedID is the packet identifier of a QoS 2 PUBLISH that has been recorded but not yet routed, or 0.
-	// run needs it to clean up after a hook panics.
-	unroutedID uint16
 	// changingSubscriptions reports whether publishers are waiting for this reader's SUBSCRIBE or
 	// UNSUBSCRIBE, see arrivals.
 	changingSubscriptions bool
@@ -65,6 +60,11 @@ func (s *Server) newInbound(c *Client) *inbound {
 		in.handle, in.maximumPacketSize = (*inbound).handleFirst, int(s.options.MaximumConnectPacketSize)
 	}
 	return in
+}
+
+// newInjector returns a reader without a connection, which handles packets that the program injects for c.
+func (s *Server) newInjector(c *Client, sess *session) *inbound {
+	return &inbound{publisher: publisher{router: router{server: s, self: sess}, client: c}}
 }
 
 // recycle returns the reader to the pool. Nothing else may refer to it.

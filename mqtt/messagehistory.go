@@ -179,28 +179,28 @@ func (hs *messageHistories) match(topic string) *messageHistory {
 // appendToHistory adds the publication to its commit if a history records its topic, and returns its
 // receivers. Nothing may reject the message after this. A history subscription created before the message got
 // its seqTime expects it from the publisher, so such subscriptions are added if to predates them.
-func (in *inbound) appendToHistory(pub *publication, rt, to *route, from provenance) *route {
-	if !in.appendRecord(rt.history, pub, from) || rt.generation == in.server.index.Generation(rt.topic) {
+func (p *publisher) appendToHistory(pub *publication, rt, to *route, from provenance) *route {
+	if !p.appendRecord(rt.history, pub, from) || rt.generation == p.server.index.Generation(rt.topic) {
 		return to
 	}
-	return to.withReplays(in.lookup(rt.topic))
+	return to.withReplays(p.lookup(rt.topic))
 }
 
 // appendRecord adds the publication's history record to its commit. h is the topic's history; if it is nil,
 // appendRecord does nothing and returns false.
-func (in *inbound) appendRecord(h *messageHistory, pub *publication, from provenance) bool {
+func (p *publisher) appendRecord(h *messageHistory, pub *publication, from provenance) bool {
 	if h == nil {
 		return false
 	}
 	if from.member == "" {
 		from = h.owner.correctTime()
 	}
-	value := in.server.encodeHistoryRecord(buffer.Borrow(len(pub.payload)+len(pub.properties)+recordOverhead), pub, from)
-	note := internalRecord{notebook: messagesNotebook, owner: h, size: int64(h.keySize(pub.topic) + len(value))}
+	value := p.server.encodeHistoryRecord(buffer.Borrow(len(pub.payload)+len(pub.properties)+recordOverhead), pub, from)
+	note := commitRecord{notebook: messagesNotebook, owner: h, size: int64(h.keySize(pub.topic) + len(value))}
 	var seg seqTime
 	seg, pub.historyTime = h.allocate(note.size, from)
 	note.key = h.messageKey(seg, pub.topic, pub.historyTime)
-	in.putInternalRecord(note, value)
+	p.putRecord(note, value)
 	buffer.GiveBack(value)
 	if pub.isSparkplug() {
 		pub.recordAppended(from)
@@ -222,7 +222,7 @@ func (rt *route) withReplays(newer *route) *route {
 	return joined
 }
 
-// allocate assigns a segment and a seqTime to a message. The seqTime is pending until committed is called.
+// allocate assigns a segment and a seqTime to a message. The seqTime is pending until Committed is called.
 func (h *messageHistory) allocate(size int64, from provenance) (seg, at seqTime) {
 	hs := h.owner
 	now := seqTimeOf(hs.server.clock.WallNow())
@@ -236,10 +236,10 @@ func (h *messageHistory) allocate(size int64, from provenance) (seg, at seqTime)
 	return open.first, hs.last
 }
 
-// committed records that the commit of a message has finished.
-func (h *messageHistory) committed(note *internalRecord, stored bool) {
+// Committed records that the commit of a message has finished.
+func (h *messageHistory) Committed(key string, size int64, stored bool) {
 	hs := h.owner
-	seg, _, at, _ := h.parseKey(note.key)
+	seg, _, at, _ := h.parseKey(key)
 	if !stored {
 		hs.unstored.Add(1)
 	}
@@ -249,7 +249,7 @@ func (h *messageHistory) committed(note *internalRecord, stored bool) {
 		h.appended++
 	} else if i := h.indexLocked(seg); i < len(h.segments) && h.segments[i].first == seg {
 		h.segments[i].messages--
-		h.segments[i].bytes -= note.size
+		h.segments[i].bytes -= size
 	}
 	if i, found := slices.BinarySearchFunc(hs.pending, at, func(p pendingAppend, at seqTime) int { return cmp.Compare(p.at, at) }); found {
 		hs.pending[i].done = true

@@ -295,7 +295,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 // recordMissing stores the messages of a page that are not yet known, and returns their number.
 func (c *catchUp) recordMissing(ctx context.Context, page *bucket.Reader, known *knownMessages) (kept int, err error) {
 	s := c.histories.server
-	in := &inbound{router: router{server: s, now: s.clock.Now()}}
+	in := s.newPublisher(nil)
 	var pubs []publication
 	var from []provenance
 	for len(page.Rest) > 0 { // record nothing in this loop: readers would wait for the commit

@@ -11,7 +11,7 @@ import (
 )
 
 // Batch publishes messages that are committed atomically with notes. See Notebook.Publish.
-type Batch struct{ in *inbound }
+type Batch struct{ p *publisher }
 
 // errRollingBack means that Notebook.Publish is briefly unavailable while a failed commit is rolled back.
 var errRollingBack = fmt.Errorf("%w: what a failed commit has left is being removed", ErrStoreDown)
@@ -58,33 +58,31 @@ func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 	}
 	s := c.server
 	s.throttle()
-	in := &inbound{router: router{server: s, now: s.clock.Now()}, client: c}
-	defer in.flush()
-	defer in.commitRemaining()
-	notes := fill(&Batch{in})
+	p := s.newPublisher(c)
+	defer p.finish()
+	notes := fill(&Batch{p})
 	if err := n.checkWrite(notes); err != nil {
 		return err
 	}
 	if n.stored == nil {
-		return n.publishInMemory(in, notes)
+		return n.publishInMemory(p, notes)
 	}
-	tx, ok := in.begin().tx.(NoteTx)
+	tx, ok := p.begin().tx.(NoteTx)
 	if !ok {
-		return fmt.Errorf("write notebook %s: the store's transaction, a %T, is no NoteTx", n.name, in.txn.tx)
+		return fmt.Errorf("write notebook %s: the store's transaction, a %T, is no NoteTx", n.name, p.txn.tx)
 	}
-	written := &batchRecords{notebook: n.name}
 	for _, note := range notes {
 		if tx.PutNote(n.name, note); note.Value != nil {
-			written.keys = append(written.keys, note.Key)
+			p.txn.records = append(p.txn.records, commitRecord{notebook: n.name, key: note.Key})
 		}
 	}
-	return written.commit(in)
+	return p.commitBatch()
 }
 
 // publishInMemory finishes Publish for a notebook in memory.
-func (n *Notebook) publishInMemory(in *inbound, notes []Note) error {
-	if in.hasChanges() {
-		if err := new(batchRecords).commit(in); err != nil {
+func (n *Notebook) publishInMemory(p *publisher, notes []Note) error {
+	if p.hasChanges() {
+		if err := p.commitBatch(); err != nil {
 			return err
 		}
 	}
@@ -95,18 +93,18 @@ func (n *Notebook) publishInMemory(in *inbound, notes []Note) error {
 // Publish publishes a message, with the same checks as PublishExternal. The packet's slices may be reused
 // after the call.
 func (b *Batch) Publish(pk *packets.Publish) error {
-	in, copied := b.in, *pk
-	if err := errors.Join(topics.ValidName(pk.Topic), in.checkCapabilities(pk)); err != nil {
+	p, copied := b.p, *pk
+	if err := errors.Join(topics.ValidName(pk.Topic), p.checkCapabilities(pk)); err != nil {
 		return fmt.Errorf("publish to %.200q: %w", pk.Topic, err)
 	}
-	if err := in.server.validateExternal(pk); err != nil {
+	if err := p.server.validateExternal(pk); err != nil {
 		return err
 	}
-	rt := in.lookup(pk.Topic)
+	rt := p.lookup(pk.Topic)
 	copied.Topic = rt.topic
-	pub := publication{router: &in.router, from: in.client, sentQoS: pk.QoS}
-	if _, err := in.distribute(in.client.hooks(), &pub, rt, &copied, nil); err != nil && !errors.Is(err, ErrIgnorePacket) {
-		in.countRefused(rt.watched)
+	pub := publication{router: &p.router, from: p.client, sentQoS: pk.QoS}
+	if _, err := p.distribute(p.client.hooks(), &pub, rt, &copied, nil); err != nil && !errors.Is(err, ErrIgnorePacket) {
+		p.countRefused(rt.watched)
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	return nil
@@ -119,7 +117,7 @@ func (b *Batch) Crowded(pk *packets.Publish) bool {
 		return false
 	}
 	size := messageSize(pk.Topic, pk.Payload, nil)
-	return slices.ContainsFunc(b.in.lookup(pk.Topic).receivers, func(rc receiver) bool {
+	return slices.ContainsFunc(b.p.lookup(pk.Topic).receivers, func(rc receiver) bool {
 		if rc.session == nil {
 			return rc.group != nil && rc.group.full(pk.Topic, size)
 		}
@@ -127,41 +125,17 @@ func (b *Batch) Crowded(pk *packets.Publish) bool {
 	})
 }
 
-// batchRecords lists the records written in the same commit as a batch of messages, such as a Kafka offset.
-// If the commit's outcome is unknown, both are rolled back. A surviving offset would otherwise skip messages
-// that were never stored.
-type batchRecords struct {
-	notebook string
-	keys     []string
-	done     chan struct{} // closed when the commit has finished and any rollback is scheduled
-}
-
-// commit commits the changes collected by in, and waits for the result.
-func (b *batchRecords) commit(in *inbound) error {
-	b.done = make(chan struct{})
-	in.txn.batch = b
-	result := in.commitAwaited(StoreSynced)
-	in.flush()
+// commitBatch commits a batch and waits for the result. If the outcome is unknown, the rollback has been
+// scheduled when it returns.
+func (p *publisher) commitBatch() error {
+	completed := make(chan struct{})
+	p.txn.completed = completed
+	result := p.commitAwaited(StoreSynced)
+	p.flush()
 	select {
-	case <-b.done:
+	case <-completed:
 		return <-result
-	case <-in.server.done:
+	case <-p.server.done:
 		return ErrServerClosed
-	}
-}
-
-// finish releases the goroutine waiting in commit; b may be nil.
-func (b *batchRecords) finish() {
-	if b != nil {
-		close(b.done)
-	}
-}
-
-// remove adds the deletion of the records to a transaction; b may be nil.
-func (b *batchRecords) remove(tx StoreTx) {
-	if notes, ok := tx.(NoteTx); ok && b != nil {
-		for _, key := range b.keys {
-			notes.PutNote(b.notebook, Note{Key: key})
-		}
 	}
 }

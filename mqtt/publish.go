@@ -48,7 +48,7 @@ func (in *inbound) validate(pub *publication, pk *packets.Publish) (duplicate bo
 	return in.receive(pub, pk)
 }
 
-func (in *inbound) intern(topic string) string { return in.lookup(topic).topic }
+func (p *publisher) intern(topic string) string { return p.lookup(topic).topic }
 
 // inboundAliases holds the Topic Aliases that a publisher has set on its connection. Only its reader uses
 // them.
@@ -79,10 +79,10 @@ func (a *inboundAliases) resolve(pk *packets.Publish, maximum uint16, intern fun
 }
 
 // checkCapabilities rejects a PUBLISH that uses a feature the server has declared unavailable.
-func (in *inbound) checkCapabilities(pk *packets.Publish) error {
-	capabilities := &in.server.options.Capabilities
-	if pk.QoS > 0 && !in.client.inline {
-		if limit := in.server.options.maximumQoS(in.client.listener); pk.QoS > limit { // [MQTT-3.2.2-11]
+func (p *publisher) checkCapabilities(pk *packets.Publish) error {
+	capabilities := &p.server.options.Capabilities
+	if pk.QoS > 0 && !p.client.inline {
+		if limit := p.server.options.maximumQoS(p.client.listener); pk.QoS > limit { // [MQTT-3.2.2-11]
 			return protocolErrorf(packets.ErrQoSNotSupported, "PUBLISH to %q with QoS %d; the maximum is %d", pk.Topic, pk.QoS, limit)
 		}
 	}
@@ -105,61 +105,61 @@ func (c *Capabilities) checkPayloadSize(payload []byte) error {
 }
 
 // distribute authorizes a message, runs the OnPublish hooks and passes the result to fanOut, or to delay.
-func (in *inbound) distribute(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
-	if frame != nil && in.client.version == packets.V5 && set.seesMessages() {
+func (p *publisher) distribute(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
+	if frame != nil && p.client.version == packets.V5 && set.seesMessages() {
 		copyStrings(&pk.Properties) // the topic is already the route's copy
 	}
-	pub.sampled = in.sampleNext()
-	if !in.client.inline || in.client.isCollector {
-		if err := in.server.options.Capabilities.checkPayloadSize(pk.Payload); err != nil {
-			in.traffic.unchecked++
+	pub.sampled = p.sampleNext()
+	if !p.client.inline || p.client.isCollector {
+		if err := p.server.options.Capabilities.checkPayloadSize(pk.Payload); err != nil {
+			p.traffic.unchecked++
 			return 0, err
 		}
 	}
-	if in.server.isDelayed(pk.Topic) {
-		return 1, in.delay(set, pub, pk, "") // its receivers are not known yet
+	if p.server.isDelayed(pk.Topic) {
+		return 1, p.delay(set, pub, pk, "") // its receivers are not known yet
 	}
-	if err := in.authorize(set, pk, pub.sampled); err != nil {
+	if err := p.authorize(set, pk, pub.sampled); err != nil {
 		return 0, err
 	}
 	if set.onPublish != nil {
 		frame, pub.inReadBuffer = nil, false
 		sentTo := rt.topic
-		if rt, pk, err = in.runPublishHooks(set, rt, pk, pub.sampled); err != nil {
+		if rt, pk, err = p.runPublishHooks(set, rt, pk, pub.sampled); err != nil {
 			return 0, err
 		}
-		if in.server.isDelayed(pk.Topic) {
-			return 1, in.delay(set, pub, pk, sentTo)
+		if p.server.isDelayed(pk.Topic) {
+			return 1, p.delay(set, pub, pk, sentTo)
 		}
 	}
-	return in.fanOut(set, pub, rt, pk, frame)
+	return p.fanOut(set, pub, rt, pk, frame)
 }
 
 // fanOut takes an authorized message through admission, retention, history and routing, and returns the
 // number of receivers.
-func (in *inbound) fanOut(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
-	pub.topic, pub.payload, pub.qos, pub.retain, pub.originID = pk.Topic, pk.Payload, pk.QoS, pk.Retain, in.client.clientID
-	if err := in.applyProperties(pub, pk, frame); err != nil {
+func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
+	pub.topic, pub.payload, pub.qos, pub.retain, pub.originID = pk.Topic, pk.Payload, pk.QoS, pk.Retain, p.client.clientID
+	if err := p.applyProperties(pub, pk, frame); err != nil {
 		return 0, err
 	}
-	to := in.selected(set, rt, pk)
-	if err := in.admit(to, pub); err != nil {
+	to := p.selected(set, rt, pk)
+	if err := p.admit(to, pub); err != nil {
 		return 0, err
 	}
 	if pk.Retain {
-		if to, err = in.retain(set, rt, to, pub, pk); err != nil {
+		if to, err = p.retain(set, rt, to, pub, pk); err != nil {
 			return 0, err
 		}
 	}
 	if pub.isSparkplug() {
 		pub.recordBirth(provenance{})
 	}
-	if in.server.histories.active != nil {
-		to = in.appendToHistory(pub, rt, to, provenance{})
+	if p.server.histories.active != nil {
+		to = p.appendToHistory(pub, rt, to, provenance{})
 	}
-	in.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !in.client.isCollector
-	if in.server.members != nil && !isSystemTopic(pub.topic) {
-		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && in.server.members.assignIDs.Load() {
+	p.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !p.client.isCollector
+	if p.server.members != nil && !isSystemTopic(pub.topic) {
+		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && p.server.members.assignIDs.Load() {
 			pub.assignVersionIDs()
 		}
 	}
@@ -169,19 +169,19 @@ func (in *inbound) fanOut(set *hookSet, pub *publication, rt *route, pk *packets
 		receivers = pub.routeWatched(rt.watched, to)
 	}
 	if set.onPublished != nil || set.onRouted != nil {
-		in.notifyPublished(set, pk, receivers, pub.sampled)
+		p.notifyPublished(set, pk, receivers, pub.sampled)
 	}
 	if pub.hasRepublishes {
-		in.republishInline(pub, pk)
+		p.republishInline(pub, pk)
 	}
 	return receivers, nil
 }
 
 // runPublishHooks lets the OnPublish hooks modify the message, and returns the route for its resulting topic.
-func (in *inbound) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish, sampled bool) (*route, *packets.Publish, error) {
-	start := in.startHookTimer(sampled)
-	pk, err := set.publish(in.client, pk)
-	in.server.observeHooks(hookPublish, start)
+func (p *publisher) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish, sampled bool) (*route, *packets.Publish, error) {
+	start := p.startHookTimer(sampled)
+	pk, err := set.publish(p.client, pk)
+	p.server.observeHooks(hookPublish, start)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -192,10 +192,10 @@ func (in *inbound) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish,
 		if err := topics.ValidName(pk.Topic); err != nil {
 			return nil, nil, fmt.Errorf("a hook changed the topic: %w", err)
 		}
-		if err := in.server.refuseReserved(in.server.Prefixes().ParseName(pk.Topic).Topic); err != nil && !in.client.inline {
+		if err := p.server.refuseReserved(p.server.Prefixes().ParseName(pk.Topic).Topic); err != nil && !p.client.inline {
 			return nil, nil, err
 		}
-		rt = in.lookup(pk.Topic)
+		rt = p.lookup(pk.Topic)
 		pk.Topic = rt.topic
 	}
 	return rt, pk, nil
@@ -203,16 +203,16 @@ func (in *inbound) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish,
 
 // applyProperties sets the publication's durability, expiry and forwarded properties, and its frame if the
 // original encoding can be reused.
-func (in *inbound) applyProperties(pub *publication, pk *packets.Publish, frame []byte) error {
-	if max(pk.QoS, pub.sentQoS) > 0 && in.server.options.Store != nil {
-		pub.durability = in.server.durabilityOf(in.client, pk.Topic)
+func (p *publisher) applyProperties(pub *publication, pk *packets.Publish, frame []byte) error {
+	if max(pk.QoS, pub.sentQoS) > 0 && p.server.options.Store != nil {
+		pub.durability = p.server.durabilityOf(p.client, pk.Topic)
 	}
-	maximum := in.server.options.Capabilities.MaximumMessageExpiryInterval
-	if in.client.version != packets.V5 && frame != nil || pk.Properties.Empty(packets.TypePublish) { // an MQTT 3.x packet has properties only if a hook added them
+	maximum := p.server.options.Capabilities.MaximumMessageExpiryInterval
+	if p.client.version != packets.V5 && frame != nil || pk.Properties.Empty(packets.TypePublish) { // an MQTT 3.x packet has properties only if a hook added them
 		if maximum > 0 {
-			pub.expires = in.server.clock.After(time.Duration(maximum) * time.Second)
+			pub.expires = p.server.clock.After(time.Duration(maximum) * time.Second)
 		} else if pk.QoS == 0 && !pk.Retain && !pk.Dup && frame != nil {
-			pub.frame, pub.frameOf = frame, in.client.frameVersion
+			pub.frame, pub.frameOf = frame, p.client.frameVersion
 		}
 		return nil
 	}
@@ -221,40 +221,40 @@ func (in *inbound) applyProperties(pub *publication, pk *packets.Publish, frame 
 		if maximum > 0 {
 			seconds = min(seconds, maximum)
 		}
-		pub.expires = in.server.clock.After(time.Duration(seconds) * time.Second)
+		pub.expires = p.server.clock.After(time.Duration(seconds) * time.Second)
 	} else if maximum > 0 {
-		pub.expires = in.server.clock.After(time.Duration(maximum) * time.Second)
+		pub.expires = p.server.clock.After(time.Duration(maximum) * time.Second)
 	}
-	forward, err := appendForwarded(in.propertyBuf[:0], pk.Properties)
-	in.propertyBuf = forward
+	forward, err := appendForwarded(p.propertyBuf[:0], pk.Properties)
+	p.propertyBuf = forward
 	pub.properties = forward
 	return err
 }
 
 // admit rejects a QoS 1 or 2 message if a receiver's queue cannot be opened, or is full and its policy is
 // RejectPublish. A message sent at QoS 0 is never rejected, since its publisher would not find out.
-func (in *inbound) admit(to *route, pub *publication) error {
+func (p *publisher) admit(to *route, pub *publication) error {
 	if pub.due {
-		return in.admitDue(to, pub)
+		return p.admitDue(to, pub)
 	}
 	if pub.qos == 0 || pub.sentQoS == 0 {
 		return nil
 	}
-	if in.server.options.Store != nil {
+	if p.server.options.Store != nil {
 		if err := to.openQueues(); err != nil {
 			return err
 		}
 	}
-	return in.admitByPolicy(to, pub)
+	return p.admitByPolicy(to, pub)
 }
 
 // admitByPolicy rejects a message for a full queue whose policy is RejectPublish.
-func (in *inbound) admitByPolicy(to *route, pub *publication) error {
-	if in.server.options.Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size()) || in.server.members.anyFull(to, pub.size())) {
+func (p *publisher) admitByPolicy(to *route, pub *publication) error {
+	if p.server.options.Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size()) || p.server.members.anyFull(to, pub.size())) {
 		return errReceiverFull()
 	}
 	if to.collectors != nil {
-		if err := to.admitCollectors(in.server, pub); err != nil {
+		if err := to.admitCollectors(p.server, pub); err != nil {
 			return err
 		}
 	}
@@ -300,17 +300,17 @@ func (rt *route) anyFull(size int64) bool {
 }
 
 // notifyPublished calls the OnPublished and OnRouted hooks.
-func (in *inbound) notifyPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
+func (p *publisher) notifyPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
 	if set.onPublished != nil {
-		in.sendAllBatches() // what the hooks publish must not overtake this message on the way to a peer
-		start := in.startHookTimer(sampled)
+		p.sendAllBatches() // what the hooks publish must not overtake this message on the way to a peer
+		start := p.startHookTimer(sampled)
 		for _, notify := range set.onPublished {
-			notify(in.client, pk)
+			notify(p.client, pk)
 		}
-		in.server.observeHooks(hookPublished, start)
+		p.server.observeHooks(hookPublished, start)
 	}
 	for _, notify := range set.onRouted {
-		notify(in.client, pk, receivers)
+		notify(p.client, pk, receivers)
 	}
 }
 
@@ -331,31 +331,31 @@ func (set *hookSet) publish(c *Client, pk *packets.Publish) (*packets.Publish, e
 // injected packets and the Go API. set holds the hooks to call. It does not wait for the store; the returned
 // function does, and is nil if there is nothing to wait for.
 func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish) (wait func() error, err error) {
-	in := &inbound{router: router{server: s, self: c.session.Load(), now: s.clock.Now()}, client: c}
-	defer in.flush()
-	defer in.commitRemaining()
-	if err := in.checkCapabilities(pk); err != nil {
+	p := s.newPublisher(c)
+	p.self = c.session.Load()
+	defer p.finish()
+	if err := p.checkCapabilities(pk); err != nil {
 		return nil, err
 	}
-	rt := in.lookup(pk.Topic)
+	rt := p.lookup(pk.Topic)
 	pk.Topic = rt.topic
-	pub := publication{router: &in.router, from: c, sentQoS: pk.QoS}
-	if _, err := in.distribute(set, &pub, rt, pk, nil); err != nil {
-		in.countRefused(rt.watched)
+	pub := publication{router: &p.router, from: c, sentQoS: pk.QoS}
+	if _, err := p.distribute(set, &pub, rt, pk, nil); err != nil {
+		p.countRefused(rt.watched)
 		return nil, err
 	}
-	return in.commitPublished(&pub), nil
+	return p.commitPublished(&pub), nil
 }
 
 // commitPublished commits the changes of a publication, and returns a function that waits for the commit, or
 // nil if there is nothing to wait for.
-func (in *inbound) commitPublished(pub *publication) (wait func() error) {
+func (p *publisher) commitPublished(pub *publication) (wait func() error) {
 	if pub.sentQoS == 0 {
 		return nil
 	}
-	if !in.hasChanges() || pub.durability == DurabilityNone {
-		return in.server.options.checkLease
+	if !p.hasChanges() || pub.durability == DurabilityNone {
+		return p.server.options.checkLease
 	}
-	stored := in.commitAwaited(pub.durability.level())
+	stored := p.commitAwaited(pub.durability.level())
 	return func() error { return <-stored }
 }

@@ -32,8 +32,8 @@ const seqRemoved = math.MaxUint64
 
 // retain stores the message as its topic's retained message, if the memory budget allows it. It returns the
 // receivers to route it to: to, or an updated route if subscriptions have changed since rt was looked up.
-func (in *inbound) retain(set *hookSet, rt, to *route, pub *publication, pk *packets.Publish) (*route, error) {
-	s, c := in.server, in.client
+func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *packets.Publish) (*route, error) {
+	s, c := p.server, p.client
 	if !s.mayRetain(pub.asMessage()) {
 		if pub.getsReasonCode() {
 			return nil, errNoRoomRetained
@@ -44,13 +44,13 @@ func (in *inbound) retain(set *hookSet, rt, to *route, pub *publication, pk *pac
 		}
 		return to, nil
 	}
-	result, seq := s.retained.set(pub.asMessage(), in.changes(pk.Topic))
+	result, seq := s.retained.set(pub.asMessage(), p.changes(pk.Topic))
 	for _, notify := range set.onRetainMessage {
 		notify(c, pk, result)
 	}
 	// Subscriptions created before the message was retained expect it from the publisher.
-	if now := in.lookupBefore(pk.Topic, seq); now != rt {
-		return in.selected(set, now, pk), nil
+	if now := p.lookupBefore(pk.Topic, seq); now != rt {
+		return p.selected(set, now, pk), nil
 	}
 	return to, nil
 }

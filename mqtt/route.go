@@ -11,7 +11,7 @@ import (
 //
 //  1. router.lookup returns the topic's route: the matching subscriptions, merged into one receiver per
 //     session. Each router caches its routes until the topic index changes (route_topic.go).
-//  2. inbound.distribute authorizes the message and runs the hooks, and inbound.fanOut handles admission,
+//  2. publisher.distribute authorizes the message and runs the hooks, and publisher.fanOut handles admission,
 //     retention and history (publish.go).
 //  3. publication.route visits each receiver. QoS 0 goes straight to the outbound buffer of a connected
 //     client. QoS 1 and 2 go through its session, which sends or queues the message. Shared subscriptions,

@@ -34,24 +34,23 @@ func (s *Server) publishSys(loads *sysLoads) {
 	for _, notify := range s.hooks.Load().onSysInfoTick {
 		notify(st)
 	}
-	in := &inbound{router: router{server: s}, client: s.inline}
-	defer in.flush()
-	defer in.commitRemaining()
+	p := s.newPublisher(s.inline)
+	defer p.finish()
 	rows := sysTopics(st)
 	if s.options.Capabilities.Compatibilities.MosquittoSys {
 		likeMosquitto(rows, st)
 	}
 	for _, row := range append(rows, loads.topics(s, st)...) {
-		in.publishSystem(&packets.Publish{Topic: "$SYS/broker/" + row.topic, Payload: []byte(row.value), Retain: true})
+		p.publishSystem(&packets.Publish{Topic: "$SYS/broker/" + row.topic, Payload: []byte(row.value), Retain: true})
 	}
 }
 
 // publishSystem publishes a retained message from the server itself. It bypasses the publish hooks; delivery
 // hooks still see it.
-func (in *inbound) publishSystem(pk *packets.Publish) {
-	pub := publication{router: &in.router, from: in.client, retain: true, topic: pk.Topic, payload: pk.Payload, originID: in.client.clientID}
-	_, seq := in.server.retained.set(pub.asMessage(), nil)
-	pub.route(in.selected(in.client.hooks(), in.lookupBefore(pk.Topic, seq), pk))
+func (p *publisher) publishSystem(pk *packets.Publish) {
+	pub := publication{router: &p.router, from: p.client, retain: true, topic: pk.Topic, payload: pk.Payload, originID: p.client.clientID}
+	_, seq := p.server.retained.set(pub.asMessage(), nil)
+	pub.route(p.selected(p.client.hooks(), p.lookupBefore(pk.Topic, seq), pk))
 }
 
 type sysTopic struct{ topic, value string }

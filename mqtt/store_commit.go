@@ -41,8 +41,8 @@ type commitEffects struct {
 	err        error             // set if a queue could not be opened; later, the commit's result
 	waiting    chan error        // receives the result, if not nil
 	move       *move             // the move that it performs, or nil
-	records    internalRecords   // history entries and delayed messages
-	batch      *batchRecords     // set if it is the commit of a Batch
+	records    commitRecords     // written beside the messages
+	completed  chan struct{}     // for a Batch: closed when the commit has finished and any rollback is scheduled
 	ackSlots   []ackSlot         // of the pass-through deliveries that it stores
 
 	publisher *session // the session whose QoS 2 packet identifier (id) it stores, or nil
@@ -201,10 +201,7 @@ func (p *completer) add(c *commit) {
 	p.mu.Lock()
 	p.list = append(p.list, c)
 	p.mu.Unlock()
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	signal(p.wake)
 }
 
 func (p *completer) take(spare []*commit) []*commit {
@@ -247,7 +244,9 @@ func (s *Server) complete(list []*commit) {
 		}
 		s.rollBackIfUnknown(done, pump)
 		s.finishRollbacks(done, pump)
-		done.batch.finish()
+		if done.completed != nil {
+			close(done.completed)
+		}
 		if done.session != nil {
 			done.session.sendPubrels(done.client, done.pubrels, done.err)
 			pump[done.session] = struct{}{}

@@ -8,8 +8,7 @@ type rollback struct {
 	deliveries []durableDelivery
 	publisher  *session // the session whose packet identifier (id) may be stored, or nil
 	id         uint16
-	records    internalRecords
-	batch      *batchRecords // nil unless it was the commit of a Batch
+	records    commitRecords
 	// storeRepair.mu guards these and deliveries. inFlight means that the rollback's own commit is in
 	// progress. merged means that the commit of a retransmission performs it, keeping the packet identifier,
 	// which it now owns.
@@ -38,7 +37,7 @@ func (r *storeRepair) addRollback(u *rollback, deliveries ...durableDelivery) {
 }
 
 // addRecords adds records for u to delete.
-func (r *storeRepair) addRecords(u *rollback, notes internalRecords) {
+func (r *storeRepair) addRecords(u *rollback, notes commitRecords) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u.records = append(u.records, notes...)
@@ -88,7 +87,6 @@ func (s *Server) runRollbacks() {
 		}
 		u.inFlight = true
 		u.dequeue(tx)
-		u.batch.remove(tx)
 		u.records.remove(tx)
 		if u.publisher != nil {
 			tx.DeleteReceived(u.publisher.backlog.sessionID, u.id)
@@ -139,10 +137,10 @@ func (s *Server) rollBackIfUnknown(c *commit, pump map[*session]struct{}) {
 			s.rolledBack(u, pump)
 		}
 		return
-	case !unknownOutcome(c.err) || u == nil && c.publisher == nil && c.batch == nil && c.records == nil && len(c.uncertain) == 0:
+	case !unknownOutcome(c.err) || u == nil && c.publisher == nil && c.completed == nil && c.records == nil && len(c.uncertain) == 0:
 		return
 	case u == nil:
-		u = &rollback{publisher: c.publisher, id: c.id, batch: c.batch}
+		u = &rollback{publisher: c.publisher, id: c.id}
 	}
 	if p := u.publisher; p != nil {
 		p.mu.Lock()
