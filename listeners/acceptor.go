@@ -20,9 +20,8 @@ var (
 	errClosedBefore = errors.New("the listener was closed: make a new one")
 )
 
-// acceptor is what all listeners share: it binds once, accepts until it is
-// closed, prepares each connection on a goroutine of its own (PROXY header, TLS)
-// and hands it over.
+// acceptor is the part that all listeners share. It binds once, accepts until it is closed, prepares each
+// connection on its own goroutine (PROXY header, TLS) and passes it to the server.
 type acceptor struct {
 	id       string
 	protocol string
@@ -31,21 +30,21 @@ type acceptor struct {
 	// bind opens the socket. It is called once, by Listen.
 	bind func() (net.Listener, error)
 
-	arriving arrivals
-	refused  atomic.Uint64
-	handlers *crew.Crew // connections between accept and the return of establish
+	admission admission
+	refused   atomic.Uint64
+	handlers  *crew.Crew // connections between accept and the return of establish
 
 	ports func(protocol string) string // the port of another protocol; nil if not set
 
-	mu      sync.Mutex
-	address string
-	ln      net.Listener // nil until Listen
-	steps   preparation
-	log     *slog.Logger
-	quiet   quieter
-	pending map[net.Conn]struct{} // connections being prepared
-	closed  bool
-	done    chan struct{} // closed by Close
+	mu       sync.Mutex
+	address  string
+	ln       net.Listener // nil until Listen
+	steps    preparation
+	log      *slog.Logger
+	logLimit logLimiter
+	pending  map[net.Conn]struct{} // connections being prepared
+	closed   bool
+	done     chan struct{} // closed by Close
 }
 
 // newAcceptor returns an acceptor for addr which is not yet bound.
@@ -56,7 +55,7 @@ func newAcceptor(id, protocol, addr string, cfg *Config) acceptor {
 	}
 }
 
-// ID returns the name the listener was made with.
+// ID returns the ID that the listener was created with.
 func (a *acceptor) ID() string { return a.id }
 
 // Protocol returns the kind of the listener in one word: tcp, tls, ws, wss,
@@ -74,9 +73,8 @@ func (a *acceptor) Address() string {
 // over: bad PROXY headers, failed TLS handshakes, refused WebSocket upgrades.
 func (a *acceptor) Refused() uint64 { return a.refused.Load() }
 
-// KnowPorts gives the listener a function that returns the port of another protocol, or "" if there
-// is none, so that clients on the wrong port can be told the right one. A server of package mqtt
-// calls it before Listen.
+// KnowPorts sets a function that returns the port of another protocol, or "" if there is none, so that the
+// error for a client on the wrong port can name the right one. mqtt.Server calls it before Listen.
 func (a *acceptor) KnowPorts(port func(protocol string) string) { a.ports = port }
 
 // Listen checks the configuration and binds the address. Its errors name the
@@ -106,13 +104,13 @@ func (a *acceptor) listen(log *slog.Logger) error {
 	}
 	ln, err := a.bind()
 	if err != nil {
-		return explain(a.address, err)
+		return bindError(a.address, err)
 	}
 	if a.cfg.Relayed != nil {
-		ln = newJoined(ln, a.cfg.Relayed)
+		ln = newMergedListener(ln, a.cfg.Relayed)
 	}
-	a.arriving.begin(&a.cfg, a.done)
-	steps.arriving = &a.arriving
+	a.admission.init(&a.cfg, a.done)
+	steps.admission = &a.admission
 	steps.wrongPort = func(first []byte) (answer []byte, err error) {
 		speech := wrongport.Of(first)
 		if speech == "" {
@@ -125,7 +123,7 @@ func (a *acceptor) listen(log *slog.Logger) error {
 		a.log = log
 	}
 	if steps.tls != nil {
-		steps.handshakes = paceHandshakes(steps.tls, &a.cfg, a.done, a.log.With("listener", a.id))
+		steps.handshakes = limitHandshakes(steps.tls, &a.cfg, a.done, a.log.With("listener", a.id))
 	}
 	a.ln, a.steps = ln, steps
 	a.address = boundAddress(ln, a.address)
@@ -152,14 +150,14 @@ func (a *acceptor) Serve(establish func(net.Conn) error) error {
 	if ln == nil {
 		return fmt.Errorf("listener %s: %w", a.id, errNotListening)
 	}
-	var makeWay *yield.Point
+	var yieldPoint *yield.Point
 	if _, overTCP := ln.Addr().(*net.TCPAddr); overTCP {
-		makeWay = yield.New()
-		defer makeWay.Close()
+		yieldPoint = yield.New()
+		defer yieldPoint.Close()
 	}
-	p := patience{ln: ln, log: log, id: a.id, done: a.done}
+	p := retryAcceptor{ln: ln, log: log, id: a.id, done: a.done}
 	for {
-		makeWay.Pass() // for connected clients, when thousands come at once
+		yieldPoint.Pass() // let connected clients run while thousands connect at once
 		conn, err := p.accept()
 		if a.isClosed() {
 			if err == nil {
@@ -190,8 +188,8 @@ func (a *acceptor) handle(raw net.Conn, establish func(net.Conn) error) {
 	}
 }
 
-// prepare takes raw through the PROXY header and TLS. It returns nil when the
-// connection had to be closed.
+// prepare reads the PROXY header and performs the TLS handshake. It returns nil if it had to close the
+// connection.
 func (a *acceptor) prepare(raw net.Conn) net.Conn {
 	if !a.track(raw) {
 		raw.Close() // closed while it was being accepted
@@ -202,15 +200,15 @@ func (a *acceptor) prepare(raw net.Conn) net.Conn {
 	if err == nil && stillOpen {
 		return conn
 	}
-	raw.Close() // a clean TLS goodbye makes no sense on an unfinished handshake
+	raw.Close() // no close_notify after an unfinished handshake
 	if err != nil && stillOpen {
 		a.refuse(raw.RemoteAddr(), err)
 	}
 	return nil
 }
 
-// track remembers a connection in preparation, so that Close can cut it. It
-// returns false when the listener is closed.
+// track registers a connection that is being prepared, so that Close can abort it. It returns false if the
+// listener is closed.
 func (a *acceptor) track(conn net.Conn) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -221,7 +219,7 @@ func (a *acceptor) track(conn net.Conn) bool {
 	return true
 }
 
-// untrack forgets it again and returns false when the listener was closed meanwhile.
+// untrack undoes track. It returns false if the listener has been closed in the meantime.
 func (a *acceptor) untrack(conn net.Conn) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -230,13 +228,13 @@ func (a *acceptor) untrack(conn net.Conn) bool {
 }
 
 // refuse counts and logs a connection that is not handed over.
-func (a *acceptor) refuse(remote net.Addr, err error) { a.refuseQuietly(&a.quiet, remote, err) }
+func (a *acceptor) refuse(remote net.Addr, err error) { a.refuseWithLimiter(&a.logLimit, remote, err) }
 
-// refuseQuietly is refuse with a limit of its own for the log, so that other
-// refusals do not hide this one.
-func (a *acceptor) refuseQuietly(quiet *quieter, remote net.Addr, err error) {
+// refuseWithLimiter is like refuse, but uses the given log limiter, so that other kinds of refusal do not
+// suppress this one.
+func (a *acceptor) refuseWithLimiter(quiet *logLimiter, remote net.Addr, err error) {
 	a.refused.Add(1)
-	if errors.Is(err, errSilent) {
+	if errors.Is(err, errClosedEarly) {
 		a.log.Debug("connection refused", "listener", a.id, "remote", remote.String(), "err", err)
 		return
 	}
@@ -245,10 +243,10 @@ func (a *acceptor) refuseQuietly(quiet *quieter, remote net.Addr, err error) {
 	}
 }
 
-// Close stops accepting and cuts connections that are still in their handshake; those
-// handed over stay open. It does not wait for Serve, and a second call does nothing.
+// Close stops accepting and closes connections that are still in their handshake; those handed over stay
+// open. It does not wait for Serve, and a second call does nothing.
 func (a *acceptor) Close(context.Context) error {
-	ln, pending := a.shut()
+	ln, pending := a.markClosed()
 	for _, conn := range pending {
 		conn.Close() // the handshake's own error is not logged after Close
 	}
@@ -257,7 +255,7 @@ func (a *acceptor) Close(context.Context) error {
 	}
 	defer a.cfg.Sockets.release(a)
 	if h := a.steps.handshakes; h != nil {
-		h.makeWay.Close()
+		h.yieldPoint.Close()
 	}
 	if err := ln.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 		return fmt.Errorf("listener %s: close %s: %w", a.id, a.Address(), err)
@@ -265,8 +263,9 @@ func (a *acceptor) Close(context.Context) error {
 	return nil
 }
 
-// shut marks the acceptor closed and returns what the first caller has to close.
-func (a *acceptor) shut() (net.Listener, []net.Conn) {
+// markClosed marks the acceptor as closed. The first call returns the socket and the pending connections,
+// which the caller must close.
+func (a *acceptor) markClosed() (net.Listener, []net.Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -287,7 +286,7 @@ func (a *acceptor) isClosed() bool {
 	return a.closed
 }
 
-// boundAddress returns where ln listens; a nameless one keeps the configured address.
+// boundAddress returns the address of ln, or the configured address if ln reports none.
 func boundAddress(ln net.Listener, configured string) string {
 	if addr := ln.Addr(); addr != nil && addr.String() != "" {
 		return addr.String()

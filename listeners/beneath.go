@@ -2,13 +2,13 @@ package listeners
 
 import "net"
 
-// Beneath prepares a socket that the program has dialed or accepted itself for a layer of TLS. The server
-// then reads and writes that connection as it does those of listeners: many records at a time, and without
-// a goroutine for writing.
-func Beneath(conn net.Conn) net.Conn { return &lent{junction{Conn: conn}} }
+// Beneath wraps a socket that the caller has dialed or accepted, for use as the raw transport under TLS. The
+// server can then treat the TLS connection like one from a listener: it reads and writes many records at a
+// time, and needs no writer goroutine.
+func Beneath(conn net.Conn) net.Conn { return &borrowedTransport{rawTransport{Conn: conn}} }
 
-// lent is a junction whose socket the program still has, and may close.
-type lent struct{ junction }
+// borrowedTransport is a rawTransport whose socket the caller still references, and may close.
+type borrowedTransport struct{ rawTransport }
 
 // Strip leaves the socket as it is.
-func (*lent) Strip() {}
+func (*borrowedTransport) Strip() {}

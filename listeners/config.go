@@ -15,7 +15,7 @@ import (
 
 const (
 	defaultKeepAlive        = 15 * time.Second
-	probes                  = 9 // unanswered, until a connection is given up
+	keepAliveProbes         = 9 // unanswered probes before a connection is dropped
 	defaultHandshakeTimeout = 10 * time.Second
 	defaultWebsocketPath    = "/mqtt"
 )
@@ -46,19 +46,18 @@ type Config struct {
 	// has named another client.
 	ProxyTrusted []netip.Prefix
 
-	// ProxyCertificates believes a proxy that ends TLS when its PROXY header names a verified
-	// client certificate, as HAProxy's send-proxy-v2-ssl-cn does. Hooks then see a certificate
-	// that has this common name and nothing else.
+	// ProxyCertificates trusts a TLS-terminating proxy when its PROXY header reports a verified client
+	// certificate, as HAProxy's send-proxy-v2-ssl-cn does. Hooks then see a certificate that has only that
+	// common name.
 	ProxyCertificates bool
 
 	// WebsocketPath is the one path that upgrades to WebSocket, "/mqtt" when
 	// empty. "*" accepts every path.
 	WebsocketPath string
 
-	// WebsocketOrigins lists web origins ("https://app.example.com") whose pages
-	// may connect, besides pages from the host name the request itself asked for.
-	// "null" admits pages without an origin of their own, "*" every page. Clients
-	// that are not browsers send no Origin and are always admitted.
+	// WebsocketOrigins lists the web origins ("https://app.example.com") whose pages may connect, in addition
+	// to pages from the request's own host name. "null" allows pages with an opaque origin, and "*" allows
+	// all. Clients that are not browsers send no Origin and are always allowed.
 	WebsocketOrigins []string
 
 	// WebsocketPages handles a WebSocket listener's HTTP requests other than
@@ -66,13 +65,13 @@ type Config struct {
 	// refuses them.
 	WebsocketPages http.Handler
 
-	// HandshakeTimeout bounds each of the PROXY header, the TLS handshake and the
-	// WebSocket upgrade. 0 means 10 seconds. Waiting for a turn does not count.
+	// HandshakeTimeout bounds each of the PROXY header, the TLS handshake and the WebSocket upgrade. 0 means
+	// 10 seconds. Time spent queued for a handshake slot is not included.
 	HandshakeTimeout time.Duration
 
-	// ConcurrentHandshakes is how many TLS handshakes are computed at a time. The others wait, and
-	// addresses are served in rotation. 0 means three quarters of the processors, which leaves
-	// the rest to connected clients. Raise it if callbacks or keys of TLSConfig wait for others.
+	// ConcurrentHandshakes limits how many TLS handshakes are computed at once. The others are queued, and
+	// served round-robin by source address. 0 means three quarters of GOMAXPROCS, which leaves the rest to
+	// connected clients. Raise it if the callbacks or keys of TLSConfig block on I/O.
 	ConcurrentHandshakes int
 
 	// ArrivingPerAddress bounds the connections per address (per /64 network for IPv6) that are
@@ -86,14 +85,13 @@ type Config struct {
 	// means 15 seconds; negative turns the probes off.
 	KeepAlive time.Duration
 
-	// Sockets keeps the listening socket for the next server of the program; nil closes it
-	// with the listener.
+	// Sockets keeps the listening socket open for the next server in this process. If nil, the socket is
+	// closed with the listener.
 	Sockets *Sockets
 
-	// Relayed is only for programs that run a cluster. It supplies additional connections for
-	// the listener, which another machine has accepted for this address. They are relayed from
-	// their first byte, and their RemoteAddr is the client's. It is closed with the listener.
-	// nil means none.
+	// Relayed is only for programs that run a cluster. It supplies additional connections, which another node
+	// has accepted for this address. They are relayed from their first byte, and their RemoteAddr is the
+	// client's. It is closed with the listener, and may be nil.
 	Relayed net.Listener
 
 	// UnixMode is the permission of a Unix socket's file, for example 0o660. 0

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// forwardedAddr is the address that an HTTP proxy names, mostly without a port.
+// forwardedAddr is a client address reported by an HTTP proxy, usually without a port.
 type forwardedAddr netip.AddrPort
 
 // Network returns "tcp".
@@ -24,18 +24,17 @@ func (a forwardedAddr) String() string {
 	return ap.String()
 }
 
-// forwardedFor is the client's address as a trusted HTTP proxy names it, nil if none
-// does: by X-Forwarded-For, or by Forwarded (RFC 7239, section 5.2). Each proxy adds
-// the address that it sees at the end, so the last one that is not a proxy's counts;
-// earlier entries may be forged by the client. For the same reason the two headers
-// must not differ: a proxy writes one and passes on the other.
+// forwardedFor returns the client address that a trusted HTTP proxy reports in X-Forwarded-For or Forwarded
+// (RFC 7239, section 5.2), or nil. Each proxy appends the address of its peer, so the last entry that is not
+// a trusted proxy is used; the client may have forged earlier ones. For the same reason the two headers must
+// agree: a proxy may write one and forward the other unchanged.
 func forwardedFor(r *http.Request, trusted []netip.Prefix) (net.Addr, error) {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !contains(trusted, peer.Addr()) {
 		return nil, nil //nolint:nilerr // a peer without an address is no proxy
 	}
-	common := lastForeign(elements(r.Header.Values("X-Forwarded-For")), trusted)
-	standard := lastForeign(forElements(r.Header.Values("Forwarded")), trusted)
+	common := lastUntrusted(elements(r.Header.Values("X-Forwarded-For")), trusted)
+	standard := lastUntrusted(forElements(r.Header.Values("Forwarded")), trusted)
 	switch {
 	case common.IsValid() && standard.IsValid() && common.Addr() != standard.Addr():
 		return nil, errors.New("X-Forwarded-For and Forwarded name different clients: the proxy must set or remove both")
@@ -47,13 +46,13 @@ func forwardedFor(r *http.Request, trusted []netip.Prefix) (net.Addr, error) {
 	return nil, nil
 }
 
-// lastForeign is the last address that is not that of a trusted proxy, or the
-// first one if all are; not valid where none is named.
-func lastForeign(named []string, trusted []netip.Prefix) (last netip.AddrPort) {
+// lastUntrusted returns the last address that is not a trusted proxy, or the first address if all are
+// trusted. It returns the zero value if there is no address.
+func lastUntrusted(named []string, trusted []netip.Prefix) (last netip.AddrPort) {
 	for _, node := range slices.Backward(named) {
 		ap, ok := parseNode(node)
 		if !ok {
-			return last // "unknown", or hidden: who is behind it is not known
+			return last // "unknown" or obfuscated: earlier entries cannot be trusted
 		}
 		last = ap
 		if !contains(trusted, ap.Addr()) {
@@ -84,7 +83,7 @@ func elements(lines []string) (all []string) {
 	return all
 }
 
-// forElements are the nodes that Forwarded headers name by "for".
+// forElements returns the "for" parameters of Forwarded headers.
 func forElements(lines []string) (all []string) {
 	for _, element := range elements(lines) {
 		node := "unknown"

@@ -86,7 +86,7 @@ func TestHandshakeDeadlineIsRemoved(t *testing.T) {
 	t.Parallel()
 	var last time.Time
 	conn := &deadlines{set: func(t time.Time) { last = t }}
-	err := within(conn, time.Minute, func() error {
+	err := withDeadline(conn, time.Minute, func() error {
 		if left := time.Until(last); left < 50*time.Second || left > time.Minute {
 			t.Errorf("%v left", left)
 		}

@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	// longestTurn ends the turn of a handshake that is held up, such as by a GetCertificate
-	// that asks an authority.
-	longestTurn = 100 * time.Millisecond
-	// longWait is a wait for a turn that is logged, and after which the client may be gone.
-	longWait = time.Second
+	// maxSlotHold frees the slot of a handshake that is blocked, for example in a GetCertificate that
+	// contacts a CA.
+	maxSlotHold = 100 * time.Millisecond
+	// slowSlotWait is the queueing time after which we log, and check whether the client is still there.
+	slowSlotWait = time.Second
 )
 
 var errGaveUp = errors.New("the client left while it waited for its turn")
 
-// HandshakeStats are the figures of a listener's TLS handshakes.
+// HandshakeStats holds the statistics of a listener's TLS handshakes.
 type HandshakeStats struct {
-	// Full and Resumed count those that succeeded; a resumed one used a session ticket.
+	// Full and Resumed count successful handshakes. A resumed handshake used a session ticket.
 	Full, Resumed uint64
-	// Waiting is how many wait for their turn now.
+	// Waiting is the number of handshakes that are currently queued.
 	Waiting int
 }
 
-// Handshakes returns the figures of the listener's TLS handshakes, all 0 without TLS.
+// Handshakes returns the statistics of the listener's TLS handshakes, all 0 without TLS.
 func (a *acceptor) Handshakes() HandshakeStats {
 	a.mu.Lock()
 	h := a.steps.handshakes
@@ -42,31 +42,30 @@ func (a *acceptor) Handshakes() HandshakeStats {
 	return HandshakeStats{Full: h.full.Load(), Resumed: h.resumed.Load(), Waiting: h.queue.Waiting()}
 }
 
-// handshakes admits TLS handshakes at the rate at which the machine computes them. Thousands at
-// once would all finish late, and every message of a connected client would wait behind them.
-// A turn begins when the ClientHello is complete and ends when the answer is written, so a
-// slow client holds none.
-type handshakes struct {
-	cfg     *Config
-	queue   *ratelimit.Queue
-	makeWay *yield.Point    // between turns that follow each other without a gap
-	done    <-chan struct{} // nobody waits any more
-	log     *slog.Logger
-	quiet   quieter
+// handshakeLimiter limits concurrent TLS handshakes to what the CPUs can compute. Thousands at once would all
+// finish late, and would delay the messages of connected clients. A handshake holds a slot only from the
+// complete ClientHello until the response is written, so a slow client holds none.
+type handshakeLimiter struct {
+	cfg        *Config
+	queue      *ratelimit.Queue
+	yieldPoint *yield.Point    // lets other goroutines run between back-to-back handshakes
+	done       <-chan struct{} // closed with the listener; ends all waits
+	log        *slog.Logger
+	logLimit   logLimiter
 
 	full, resumed atomic.Uint64
 }
 
-// paceHandshakes makes the handshakes that use c, which it changes, wait for their turn.
-func paceHandshakes(c *tls.Config, cfg *Config, done <-chan struct{}, log *slog.Logger) *handshakes {
-	turns := cfg.ConcurrentHandshakes
-	if turns == 0 {
-		turns = max(1, runtime.GOMAXPROCS(0)*3/4)
+// limitHandshakes modifies c so that its handshakes wait for a slot.
+func limitHandshakes(c *tls.Config, cfg *Config, done <-chan struct{}, log *slog.Logger) *handshakeLimiter {
+	slots := cfg.ConcurrentHandshakes
+	if slots == 0 {
+		slots = max(1, runtime.GOMAXPROCS(0)*3/4)
 	}
-	h := &handshakes{cfg: cfg, queue: ratelimit.NewQueue(turns), makeWay: yield.New(), done: done, log: log}
+	h := &handshakeLimiter{cfg: cfg, queue: ratelimit.NewQueue(slots), yieldPoint: yield.New(), done: done, log: log}
 	own := c.GetConfigForClient
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if j, ok := hello.Conn.(*junction); ok {
+		if j, ok := hello.Conn.(*rawTransport); ok {
 			if err := h.begin(j); err != nil {
 				return nil, err
 			}
@@ -79,22 +78,22 @@ func paceHandshakes(c *tls.Config, cfg *Config, done <-chan struct{}, log *slog.
 	return h
 }
 
-// begin waits for a connection's turn, which lasts until its next read.
-func (h *handshakes) begin(j *junction) error {
+// begin acquires a slot for a connection, which holds it until its next read.
+func (h *handshakeLimiter) begin(j *rawTransport) error {
 	waited, err := h.await(j)
 	if err != nil {
 		return err
 	}
-	overdue := time.AfterFunc(longestTurn, h.queue.Leave)
-	j.endTurn = func() {
+	overdue := time.AfterFunc(maxSlotHold, h.queue.Leave)
+	j.freeSlot = func() {
 		if overdue.Stop() {
 			h.queue.Leave()
 		}
 	}
-	if waited < longWait {
+	if waited < slowSlotWait {
 		return nil
 	}
-	if _, ok := h.quiet.allow(); ok {
+	if _, ok := h.logLimit.allow(); ok {
 		h.log.Info("many clients connect at once, their handshakes wait", "waiting", h.queue.Waiting(), "waited", waited.Round(time.Millisecond).String())
 	}
 	if hangup.Seen(j) {
@@ -103,23 +102,23 @@ func (h *handshakes) begin(j *junction) error {
 	return nil
 }
 
-// await takes a turn. A client that had to wait gets the time for its handshake anew.
-func (h *handshakes) await(j *junction) (waited time.Duration, err error) {
+// await acquires a slot. If the client had to wait, its handshake timeout restarts.
+func (h *handshakeLimiter) await(j *rawTransport) (waited time.Duration, err error) {
 	if h.queue.TryTake() {
 		return 0, nil
 	}
 	began := time.Now()
-	if !h.queue.Take(ratelimit.Visitor(h.cfg.visitor(j)), h.done) {
+	if !h.queue.Take(ratelimit.Visitor(h.cfg.sourceAddr(j)), h.done) {
 		return 0, errClosedBefore
 	}
-	h.makeWay.Pass()
-	_ = j.SetDeadline(time.Now().Add(h.cfg.HandshakeTimeout)) // an error shows at the next write
+	h.yieldPoint.Pass()
+	_ = j.SetDeadline(time.Now().Add(h.cfg.HandshakeTimeout)) // the next write reports any error
 	return time.Since(began), nil
 }
 
 // run does the handshake of a connection, and counts it.
-func (h *handshakes) run(secured *tls.Conn, under *junction) error {
-	defer under.leaveTurn()
+func (h *handshakeLimiter) run(secured *tls.Conn, under *rawTransport) error {
+	defer under.releaseSlot()
 	if err := secured.Handshake(); err != nil { //nolint:noctx // the deadline ends it, and a context would cost a goroutine
 		return err
 	}

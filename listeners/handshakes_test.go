@@ -40,7 +40,7 @@ func TestWaitingHandshakeDoesNotTimeOut(t *testing.T) {
 		conn.SetDeadline(time.Now())
 	}
 	l.mu.Unlock()
-	<-time.After(longWait)
+	<-time.After(slowSlotWait)
 	queue.Leave()
 	if err := <-dialed; err != nil {
 		t.Fatal(err)

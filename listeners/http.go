@@ -22,15 +22,15 @@ const (
 	httpIdle       = 30 * time.Second
 )
 
-// httpDoor is a listener with an HTTP server behind it. Connections are accepted
-// and prepared as usual, and then put into the server's queue.
-type httpDoor struct {
+// httpListener is a listener that feeds an HTTP server. Connections are accepted and prepared as usual, and
+// then queued for the server.
+type httpListener struct {
 	acceptor
 	srv *http.Server
 }
 
-// build makes d a door for addr, not yet bound, whose requests go to handler.
-func (d *httpDoor) build(id, protocol, addr string, cfg *Config, handler http.Handler) {
+// build initializes d to serve handler at addr. It does not bind.
+func (d *httpListener) build(id, protocol, addr string, cfg *Config, handler http.Handler) {
 	d.acceptor = newAcceptor(id, protocol, addr, cfg)
 	d.alpn = alpnHTTP
 	d.bind = d.bindTCP
@@ -42,28 +42,28 @@ func (d *httpDoor) build(id, protocol, addr string, cfg *Config, handler http.Ha
 		WriteTimeout:      d.cfg.HandshakeTimeout,
 		IdleTimeout:       httpIdle,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ConnState:         d.follow,
+		ConnState:         d.trackState,
 	}
 }
 
-// follow notes that a connection, which serveHTTP has counted, does not speak HTTP any more.
-func (d *httpDoor) follow(conn net.Conn, state http.ConnState) {
+// trackState releases a connection's admission slot once it is closed or hijacked.
+func (d *httpListener) trackState(conn net.Conn, state http.ConnState) {
 	if state == http.StateHijacked || state == http.StateClosed {
-		d.arriving.leave(conn)
+		d.admission.leave(conn)
 	}
 }
 
-// either returns plain, or secure if cfg has a TLSConfig.
-func either(cfg *Config, plain, secure string) string {
+// protocolName returns secure if cfg has a TLSConfig, and plain otherwise.
+func protocolName(cfg *Config, plain, secure string) string {
 	if cfg != nil && cfg.TLSConfig != nil {
 		return secure
 	}
 	return plain
 }
 
-// serveHTTP runs the server until Close. It returns when the server accepts no
-// more; requests and upgraded connections may still be going on.
-func (d *httpDoor) serveHTTP() error {
+// serveHTTP runs the server until Close. It returns when the server stops accepting; requests and upgraded
+// connections may still be active.
+func (d *httpListener) serveHTTP() error {
 	queue := newMemoryQueue(addrOf(d.Address()), d.done)
 	d.mu.Lock()
 	d.srv.ErrorLog = slog.NewLogLogger(d.log.With("listener", d.id).Handler(), slog.LevelWarn)
@@ -72,10 +72,10 @@ func (d *httpDoor) serveHTTP() error {
 	// Ends when the queue is closed.
 	server.Go(func() { _ = d.srv.Serve(queue) }) // always net.ErrClosed or http.ErrServerClosed
 	err := d.acceptor.Serve(func(conn net.Conn) error {
-		if _, secure := conn.(*tls.Conn); !secure { // whose first bytes have been checked
-			conn = &unheard{Conn: conn, door: d}
+		if _, secure := conn.(*tls.Conn); !secure { // the TLS handshake has already checked the first bytes
+			conn = &sniffConn{Conn: conn, listener: d}
 		}
-		if err := d.arriving.enter(conn); err != nil {
+		if err := d.admission.enter(conn); err != nil {
 			conn.Close()
 			if !d.isClosed() {
 				d.refuse(conn.RemoteAddr(), err)
@@ -83,7 +83,7 @@ func (d *httpDoor) serveHTTP() error {
 			return nil
 		}
 		if err := queue.put(context.Background(), conn); err != nil {
-			d.arriving.leave(conn)
+			d.admission.leave(conn)
 			conn.Close() // the listener was closed
 		}
 		return nil
@@ -93,34 +93,34 @@ func (d *httpDoor) serveHTTP() error {
 	return err
 }
 
-// unheard is a connection to a door that may begin with something other than HTTP. The
-// server would wait for the end of a line.
-type unheard struct {
+// sniffConn detects a client that speaks another protocol on an HTTP port. Without it, the HTTP server would
+// wait for the end of a line.
+type sniffConn struct {
 	net.Conn
-	door  *httpDoor
-	heard bool
+	listener *httpListener
+	sniffed  bool
 }
 
-// NetConn returns the connection inside.
-func (c *unheard) NetConn() net.Conn { return c.Conn }
+// NetConn returns the underlying connection.
+func (c *sniffConn) NetConn() net.Conn { return c.Conn }
 
-// Read ends a connection that begins with MQTT or TLS, with an answer.
-func (c *unheard) Read(p []byte) (int, error) {
+// Read sends an error response and returns io.EOF if the connection starts with MQTT or TLS.
+func (c *sniffConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.heard || n == 0 {
+	if c.sniffed || n == 0 {
 		return n, err
 	}
-	c.heard = true
+	c.sniffed = true
 	if speech := wrongport.Of(p[:n]); speech == wrongport.HTTP || speech == "" {
 		return n, err
 	}
-	answer, wrong := c.door.steps.wrongPort(p[:n])
-	c.door.refuse(c.RemoteAddr(), wrong)
+	answer, wrong := c.listener.steps.wrongPort(p[:n])
+	c.listener.refuse(c.RemoteAddr(), wrong)
 	_, _ = c.Conn.Write(answer) // a peer that is gone needs no answer
 	return 0, io.EOF
 }
 
-// addrOf is an address in text.
+// addrOf is a net.Addr backed by a string.
 type addrOf string
 
 // Network returns "tcp".
@@ -129,15 +129,15 @@ func (a addrOf) Network() string { return "tcp" }
 // String returns the address.
 func (a addrOf) String() string { return string(a) }
 
-// page is a door that serves pages and no MQTT.
-type page struct{ httpDoor }
+// httpOnlyListener serves HTTP and no MQTT.
+type httpOnlyListener struct{ httpListener }
 
 // Serve answers requests until Close; establish is never called and may be nil.
-func (p *page) Serve(func(net.Conn) error) error { return p.serveHTTP() }
+func (p *httpOnlyListener) Serve(func(net.Conn) error) error { return p.serveHTTP() }
 
-// Close stops accepting, lets running requests finish until ctx ends, and cuts
-// the rest. A second call does nothing.
-func (p *page) Close(ctx context.Context) error {
+// Close stops accepting, lets running requests finish until ctx ends, and aborts the rest. A second call does
+// nothing.
+func (p *httpOnlyListener) Close(ctx context.Context) error {
 	err := p.acceptor.Close(ctx)
 	if shut := p.srv.Shutdown(ctx); shut != nil {
 		err = errors.Join(err, fmt.Errorf("listener %s: requests cut: %w", p.id, shut), p.srv.Close())
@@ -145,15 +145,15 @@ func (p *page) Close(ctx context.Context) error {
 	return err
 }
 
-// HTTP serves whatever its handler does.
-type HTTP struct{ page }
+// HTTP is a listener that serves an http.Handler.
+type HTTP struct{ httpOnlyListener }
 
 // NewHTTP returns a listener whose requests go to handler, which is called
 // concurrently. A request, and the answer to it, may take as long as the
 // configuration's HandshakeTimeout unless the handler sets its own deadline.
 func NewHTTP(id, addr string, cfg *Config, handler http.Handler) *HTTP {
 	h := &HTTP{}
-	h.build(id, either(cfg, "http", "https"), addr, cfg, handler)
+	h.build(id, protocolName(cfg, "http", "https"), addr, cfg, handler)
 	return h
 }
 
@@ -162,19 +162,19 @@ func NewHTTP(id, addr string, cfg *Config, handler http.Handler) *HTTP {
 func StatsHandler(stats func() any) http.Handler { return onlyGET(statsHandler(stats)) }
 
 // HTTPStats serves a value as JSON.
-type HTTPStats struct{ page }
+type HTTPStats struct{ httpOnlyListener }
 
 // NewHTTPStats returns a listener that answers GET on any path with the JSON of
 // stats(), indented with tabs, and other methods with 405. stats is called once
 // per request, possibly concurrently.
 func NewHTTPStats(id, addr string, cfg *Config, stats func() any) *HTTPStats {
 	s := &HTTPStats{}
-	s.build(id, either(cfg, "http", "https"), addr, cfg, StatsHandler(stats))
+	s.build(id, protocolName(cfg, "http", "https"), addr, cfg, StatsHandler(stats))
 	return s
 }
 
 // HTTPHealthCheck answers that the process is alive.
-type HTTPHealthCheck struct{ page }
+type HTTPHealthCheck struct{ httpOnlyListener }
 
 // NewHTTPHealthCheck returns a listener that answers GET /healthcheck with 200
 // and an empty body, other methods there with 405 and other paths with 404.
@@ -184,7 +184,7 @@ func NewHTTPHealthCheck(id, addr string, cfg *Config) *HTTPHealthCheck {
 		w.WriteHeader(http.StatusOK)
 	}))
 	h := &HTTPHealthCheck{}
-	h.build(id, either(cfg, "http", "https"), addr, cfg, mux)
+	h.build(id, protocolName(cfg, "http", "https"), addr, cfg, mux)
 	return h
 }
 
@@ -210,6 +210,6 @@ func statsHandler(stats func() any) http.HandlerFunc {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		_, _ = w.Write(body) // a reader that left has no use for the error
+		_, _ = w.Write(body) // the client may have disconnected
 	}
 }

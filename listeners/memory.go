@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// memoryAddr is the address of everything in memory.
+// memoryAddr is the address of all in-process connections.
 type memoryAddr struct{}
 
 // Network returns "memory".
@@ -43,30 +43,30 @@ func (m *Memory) Dial(ctx context.Context) (net.Conn, error) {
 	return client, nil
 }
 
-// memoryQueue is a net.Listener whose connections are put in by hand.
+// memoryQueue is a net.Listener that accepts the connections passed to put.
 type memoryQueue struct {
-	addr  net.Addr
-	conns chan net.Conn   // no capacity: a connection put is a connection accepted
-	over  <-chan struct{} // the owner's end, may be nil
-	once  sync.Once
-	done  chan struct{} // closed by Close
+	addr      net.Addr
+	conns     chan net.Conn   // unbuffered: put returns once the connection is accepted
+	ownerDone <-chan struct{} // closed when the owner closes; may be nil
+	once      sync.Once
+	done      chan struct{} // closed by Close
 }
 
 func newMemoryQueue(addr net.Addr, over <-chan struct{}) *memoryQueue {
-	return &memoryQueue{addr: addr, conns: make(chan net.Conn), over: over, done: make(chan struct{})}
+	return &memoryQueue{addr: addr, conns: make(chan net.Conn), ownerDone: over, done: make(chan struct{})}
 }
 
 // put waits until conn is accepted and fails when ctx ends or the queue is closed.
 func (q *memoryQueue) put(ctx context.Context, conn net.Conn) error {
 	select {
-	case <-q.over: // closed wins over a Serve that is just about to see it
+	case <-q.ownerDone: // fail even if Serve has not yet noticed the close
 		return net.ErrClosed
 	default:
 	}
 	select {
 	case q.conns <- conn:
 		return nil
-	case <-q.over:
+	case <-q.ownerDone:
 		return net.ErrClosed
 	case <-q.done:
 		return net.ErrClosed
@@ -93,5 +93,5 @@ func (q *memoryQueue) Close() error {
 
 func (q *memoryQueue) end() { q.once.Do(func() { close(q.done) }) }
 
-// Addr returns the address given at the beginning.
+// Addr returns the address passed to newMemoryQueue.
 func (q *memoryQueue) Addr() net.Addr { return q.addr }

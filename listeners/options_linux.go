@@ -40,7 +40,7 @@ func setOptions(fd int, idle time.Duration) error {
 			option{syscall.SOL_SOCKET, syscall.SO_KEEPALIVE, 1},
 			option{syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE, seconds},
 			option{syscall.IPPROTO_TCP, syscall.TCP_KEEPINTVL, seconds},
-			option{syscall.IPPROTO_TCP, syscall.TCP_KEEPCNT, probes})
+			option{syscall.IPPROTO_TCP, syscall.TCP_KEEPCNT, keepAliveProbes})
 	} else {
 		options = append(options, option{syscall.SOL_SOCKET, syscall.SO_KEEPALIVE, 0})
 	}

@@ -12,7 +12,7 @@ import (
 func configure(lc *net.ListenConfig, idle time.Duration) {
 	lc.KeepAlive = idle
 	if idle > 0 {
-		lc.KeepAliveConfig = net.KeepAliveConfig{Enable: true, Idle: idle, Interval: idle, Count: probes}
+		lc.KeepAliveConfig = net.KeepAliveConfig{Enable: true, Idle: idle, Interval: idle, Count: keepAliveProbes}
 	}
 }
 

@@ -11,24 +11,24 @@ import (
 	"time"
 )
 
-// errSilent marks refusals that are routine, such as a health probe that
+// errClosedEarly marks refusals that are routine, such as a health probe that
 // connects and leaves: counted, but logged only at debug level.
-var errSilent = errors.New("the peer left without a word")
+var errClosedEarly = errors.New("the peer left without a word")
 
-// preparation is what happens to a connection between accept and hand-over.
+// preparation holds the steps between accepting a connection and passing it to the server.
 type preparation struct {
-	proxy    *proxyPolicy // nil without PROXY protocol
-	tls      *tls.Config  // nil without TLS
-	timeout  time.Duration
-	arriving *arrivals
+	proxy     *proxyPolicy // nil without PROXY protocol
+	tls       *tls.Config  // nil without TLS
+	timeout   time.Duration
+	admission *admission
 	// handshakes is nil without TLS.
-	handshakes *handshakes
-	// wrongPort is the answer for a client that begins with the wrong protocol for the port, and
-	// what the log says of it; nil for one that does not.
+	handshakes *handshakeLimiter
+	// wrongPort checks whether a client's first bytes belong to another protocol. If so, it returns the
+	// response to send and the error to log; otherwise both are nil.
 	wrongPort func(first []byte) (answer []byte, err error)
 }
 
-// firstBytes is how much of a connection is kept to know what is spoken: a CONNECT up to its version.
+// firstBytes is how many bytes are saved to identify the protocol: enough for a CONNECT up to its version.
 const firstBytes = 16
 
 // newPreparation derives the steps from a validated cfg.
@@ -53,7 +53,7 @@ func (p *preparation) needed() bool { return p.proxy != nil || p.tls != nil }
 func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 	conn := raw
 	if p.proxy != nil {
-		err := within(raw, p.timeout, func() (err error) {
+		err := withDeadline(raw, p.timeout, func() (err error) {
 			conn, err = p.proxy.accept(raw)
 			return err
 		})
@@ -62,16 +62,16 @@ func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 		}
 	}
 	if p.tls != nil {
-		if err := p.arriving.enter(conn); err != nil {
+		if err := p.admission.enter(conn); err != nil {
 			return nil, err
 		}
-		defer p.arriving.leave(conn)
-		under := &junction{Conn: conn, first: make([]byte, 0, firstBytes)}
+		defer p.admission.leave(conn)
+		under := &rawTransport{Conn: conn, first: make([]byte, 0, firstBytes)}
 		secured := tls.Server(under, p.tls)
-		if err := within(raw, p.timeout, func() error { return p.handshakes.run(secured, under) }); err != nil {
+		if err := withDeadline(raw, p.timeout, func() error { return p.handshakes.run(secured, under) }); err != nil {
 			gone := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
-			if gone && secured.ConnectionState().Version == 0 || errors.Is(err, errGaveUp) { // before it got an answer
-				return nil, errSilent
+			if gone && secured.ConnectionState().Version == 0 || errors.Is(err, errGaveUp) { // the client left before the ServerHello
+				return nil, errClosedEarly
 			}
 			if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 				err = p.noTLS(conn, under.first, err)
@@ -97,8 +97,8 @@ func (p *preparation) noTLS(conn net.Conn, first []byte, err error) error {
 	return wrong
 }
 
-// within runs f while conn has a deadline, which is removed afterwards.
-func within(conn net.Conn, timeout time.Duration, f func() error) error {
+// withDeadline runs f while conn has a deadline, which is removed afterwards.
+func withDeadline(conn net.Conn, timeout time.Duration, f func() error) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return fmt.Errorf("set deadline: %w", err)
 	}

@@ -11,13 +11,21 @@ import (
 	"github.com/linnetmq/linnet/internal/loopback"
 )
 
-// ProxyConn is a connection of a client behind a proxy, which sent a PROXY header. It
-// reads and writes the connection inside without a buffer of its own.
+// The PROXY protocol lets a load balancer report a client's real address in a header that precedes all other
+// bytes, TLS included. With Config.ProxyProtocol, preparation.run (prepare.go) calls proxyPolicy.accept,
+// which checks that the peer is trusted, reads the header (proxyheader.go) and wraps the connection in a
+// ProxyConn. The header is read to its exact end, so nothing is buffered and the server can use the socket
+// directly afterward.
+//
+// HTTP proxies report the address in request headers instead; see forwarded.go.
+
+// ProxyConn is the connection of a client behind a proxy that sent a PROXY header. It reads and writes the
+// underlying connection without buffering.
 type ProxyConn struct {
 	net.Conn
-	source net.Addr
-	near   bool   // the header says that the client connected to a loopback address
-	name   string // the common name of its certificate
+	source     net.Addr
+	toLoopback bool   // the header says that the client connected to a loopback address
+	name       string // the common name of the client's certificate
 }
 
 // CertificateName returns the common name of the client's certificate, if the proxy has verified it
@@ -28,22 +36,20 @@ func (c *ProxyConn) CertificateName() string { return c.name }
 // named none.
 func (c *ProxyConn) RemoteAddr() net.Addr { return c.source }
 
-// Elsewhere says why the client does not count as local to the proxy's machine, according
-// to the PROXY header; "" if it does.
+// Elsewhere returns why the PROXY header does not show the client to be local to the proxy's host, or "" if
+// it does.
 func (c *ProxyConn) Elsewhere() string {
-	if c.near {
+	if c.toLoopback {
 		return ""
 	}
 	return "the PROXY header does not say that it connected to a loopback address"
 }
 
-// NetConn returns the connection inside, for those who need the raw socket; its
-// RemoteAddr is the proxy's.
+// NetConn returns the underlying connection, for access to the raw socket. Its RemoteAddr is the proxy's.
 func (c *ProxyConn) NetConn() net.Conn { return c.Conn }
 
-// Buffered returns bytes already read from the connection inside: always none,
-// because the header is read to its exact end. Whoever reads NetConn directly
-// misses nothing.
+// Buffered returns the bytes read ahead from the underlying connection. There are never any, because the
+// header is read to its exact end, so it is safe to read from NetConn directly.
 func (c *ProxyConn) Buffered() []byte { return nil }
 
 // proxyPolicy decides whose PROXY headers are trusted.
@@ -52,23 +58,23 @@ type proxyPolicy struct {
 	certificates bool
 }
 
-// accept reads the header at the beginning of conn. It returns conn itself when
-// the proxy speaks for itself (LOCAL), a *ProxyConn otherwise.
+// accept reads the header at the start of conn. It returns conn itself for the proxy's own connections (the
+// LOCAL command), and a *ProxyConn otherwise.
 func (p *proxyPolicy) accept(conn net.Conn) (net.Conn, error) {
 	if !p.trusts(conn.RemoteAddr()) {
 		return nil, errors.New("the peer is not in ProxyTrusted")
 	}
 	header, err := readProxyHeader(conn)
 	if errors.Is(err, io.EOF) {
-		return nil, errSilent
+		return nil, errClosedEarly
 	}
 	if err != nil {
 		return nil, err
 	}
-	if header.own {
+	if header.local {
 		return conn, nil
 	}
-	c := &ProxyConn{Conn: conn, source: conn.RemoteAddr(), near: loopback.Addr(header.destination.Addr())}
+	c := &ProxyConn{Conn: conn, source: conn.RemoteAddr(), toLoopback: loopback.Addr(header.destination.Addr())}
 	if p.certificates {
 		c.name = header.commonName
 	}

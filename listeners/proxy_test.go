@@ -146,7 +146,7 @@ func TestProxyProbeIsQuiet(t *testing.T) {
 	book := newLogBook()
 	start(t, l, book.logger(), echo)
 	dialTCP(t, l.Address()).Close()
-	book.wait(t, errSilent.Error())
+	book.wait(t, errClosedEarly.Error())
 	if l.Refused() != 1 || strings.Contains(book.String(), "level=WARN") {
 		t.Errorf("refused %d, log\n%s", l.Refused(), book)
 	}

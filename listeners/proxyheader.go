@@ -12,12 +12,12 @@ import (
 )
 
 // The PROXY protocol as HAProxy describes it. Version 1 is a line of text,
-// version 2 is binary; both are longer than proxyShortest, so that number of
+// version 2 is binary; both are longer than proxyMinLen, so that number of
 // bytes may be read before the version is known.
 const (
-	proxyShortest = len("PROXY UNKNOWN\r\n")
-	proxyV1Max    = 107
-	proxyV2Head   = 16
+	proxyMinLen = len("PROXY UNKNOWN\r\n")
+	proxyV1Max  = 107
+	proxyV2Head = 16
 )
 
 var (
@@ -25,13 +25,13 @@ var (
 	proxyV2Start = []byte("\r\n\r\n\x00\r\nQUIT\n")
 )
 
-// proxyHeader is what a PROXY header says.
+// proxyHeader is a parsed PROXY header.
 type proxyHeader struct {
-	// Where the proxy's client is, and where it connected; zero if the header does not say.
+	// The client's address and the address it connected to; zero if the header has none.
 	source, destination netip.AddrPort
-	// own: the proxy speaks for itself, and not for a client.
-	own bool
-	// commonName is that of the client's certificate, if the proxy has verified one.
+	// local marks the proxy's own connection, such as a health check (the LOCAL command).
+	local bool
+	// commonName is the common name of the client's certificate, if the proxy verified one.
 	commonName string
 }
 
@@ -39,33 +39,34 @@ type proxyHeader struct {
 // more. The error is io.EOF when r ends before the first byte.
 func readProxyHeader(r io.Reader) (proxyHeader, error) {
 	var head [proxyV1Max]byte
-	if n, err := io.ReadFull(r, head[:proxyShortest]); err != nil {
+	if n, err := io.ReadFull(r, head[:proxyMinLen]); err != nil {
 		if n > 0 && !couldBeProxy(head[:n]) {
 			return proxyHeader{}, malformed("it begins with %q", head[:n])
 		}
 		return proxyHeader{}, unfinished(err)
 	}
 	switch {
-	case bytes.HasPrefix(head[:proxyShortest], proxyV1Start):
+	case bytes.HasPrefix(head[:proxyMinLen], proxyV1Start):
 		return readProxyV1(r, head[:])
-	case bytes.HasPrefix(head[:proxyShortest], proxyV2Start):
+	case bytes.HasPrefix(head[:proxyMinLen], proxyV2Start):
 		return readProxyV2(r, head[:proxyV2Head])
 	}
-	return proxyHeader{}, malformed("it begins with %q", head[:proxyShortest])
+	return proxyHeader{}, malformed("it begins with %q", head[:proxyMinLen])
 }
 
-// couldBeProxy reports whether the bytes so far may grow into a header.
+// couldBeProxy reports whether b may be the start of a header.
 func couldBeProxy(b []byte) bool {
 	return common(b, proxyV1Start) || common(b, proxyV2Start)
 }
 
-// common reports whether a and b are equal as far as both go.
+// common reports whether the shorter of a and b is a prefix of the other.
 func common(a, b []byte) bool {
 	n := min(len(a), len(b))
 	return bytes.Equal(a[:n], b[:n])
 }
 
-// unfinished names the error of a header that broke off; io.EOF, no byte at all, stays.
+// unfinished wraps the error of a truncated header. io.EOF, which means that no byte arrived, is returned
+// unchanged.
 func unfinished(err error) error {
 	if errors.Is(err, io.EOF) {
 		return err
@@ -74,10 +75,10 @@ func unfinished(err error) error {
 }
 
 // readProxyV1 reads the rest of a version 1 line, of which line already holds
-// proxyShortest bytes. It never asks for more than the line must still have: two
+// proxyMinLen bytes. It never asks for more than the line must still have: two
 // bytes, or one after a carriage return.
 func readProxyV1(r io.Reader, line []byte) (proxyHeader, error) {
-	n := proxyShortest
+	n := proxyMinLen
 	for !bytes.HasSuffix(line[:n], []byte("\r\n")) {
 		if line[n-1] == '\n' {
 			return proxyHeader{}, malformed("a line feed without carriage return")
@@ -138,9 +139,9 @@ func parseProxyAddr(family, host, port string) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(addr.Unmap(), uint16(number)), nil
 }
 
-// readProxyV2 reads the rest of a version 2 header; head already holds proxyShortest bytes.
+// readProxyV2 reads the rest of a version 2 header; head already holds proxyMinLen bytes.
 func readProxyV2(r io.Reader, head []byte) (proxyHeader, error) {
-	if _, err := io.ReadFull(r, head[proxyShortest:]); err != nil {
+	if _, err := io.ReadFull(r, head[proxyMinLen:]); err != nil {
 		return proxyHeader{}, fmt.Errorf("header not received: %w", noEOF(err))
 	}
 	version, command := head[12]>>4, head[12]&0xf
@@ -152,7 +153,7 @@ func readProxyV2(r io.Reader, head []byte) (proxyHeader, error) {
 	case command > 1:
 		return proxyHeader{}, malformed("command %d", command)
 	case command == 0: // LOCAL: the rest is to be ignored
-		return proxyHeader{own: true}, discard(r, left)
+		return proxyHeader{local: true}, discard(r, left)
 	case family > 3 || transport > 2:
 		return proxyHeader{}, malformed("family %d, transport %d", family, transport)
 	case family == 0 || transport == 0: // unspecified: likewise, but for a client
@@ -205,7 +206,7 @@ func readTLVs(r io.Reader, left int) (commonName string, err error) {
 			return "", malformed("a TLV of %d bytes where %d are left", size, left)
 		}
 		left -= size
-		if head[0] != tlvSSL || size > largestSSL {
+		if head[0] != tlvSSL || size > maxSSLTLV {
 			if err := discard(r, size); err != nil {
 				return "", err
 			}
@@ -223,12 +224,12 @@ func readTLVs(r io.Reader, left int) (commonName string, err error) {
 // See section 2.2.6 of HAProxy's proxy-protocol.txt.
 const (
 	tlvSSL        = 0x20 // PP2_TYPE_SSL: a byte of flags, four with the result of the verification, then TLVs
-	tlvCommonName = 0x22 // PP2_SUBTYPE_SSL_CN, among those
+	tlvCommonName = 0x22 // PP2_SUBTYPE_SSL_CN, nested in tlvSSL
 
 	flagSSL         = 0x01
 	flagCertificate = 0x02 | 0x04 // it was presented on this connection, or earlier in its TLS session
 
-	largestSSL = 8 << 10 // bytes; a larger one is skipped
+	maxSSLTLV = 8 << 10 // bytes; a larger one is skipped
 )
 
 // verifiedName returns the common name in the value of a tlvSSL, "" unless the client has presented a

@@ -70,7 +70,7 @@ func TestProxyHeader(t *testing.T) {
 					t.Fatal(err)
 				}
 				source := header.source
-				if own := strings.HasPrefix(tt.name, "v2 LOCAL"); header.own != own || source.IsValid() != header.destination.IsValid() {
+				if own := strings.HasPrefix(tt.name, "v2 LOCAL"); header.local != own || source.IsValid() != header.destination.IsValid() {
 					t.Errorf("%+v, own %t", header, own)
 				}
 				if tt.source == "" && source.IsValid() || tt.source != "" && source.String() != tt.source {

@@ -12,31 +12,30 @@ import (
 	"syscall"
 )
 
-// Sockets is only for programs that restart or upgrade their broker in place. It keeps
-// listening sockets from one server of a program to its next, and from one program to
-// the next. A client that connects while no server is running waits in the system's
-// queue, and is not refused. Give the same Sockets to the listeners of each server, as
-// Config.Sockets; when the new one listens, call Trim. On Windows, where a socket cannot
+// Sockets is only for programs that restart or upgrade their broker in place. It keeps listening sockets open
+// from one server to the next, within a process or across processes. A client that connects while no server
+// is running waits in the listen backlog and is not refused. Pass the same Sockets to the listeners of each
+// server, as Config.Sockets, and call Trim once the new server is listening. On Windows, where sockets cannot
 // be shared, each server opens its own.
 type Sockets struct {
-	mu   sync.Mutex
-	kept []*keptSocket
+	mu    sync.Mutex
+	saved []*savedSocket
 }
 
-// Socket is a listening socket that a program hands on to another.
+// Socket is a listening socket that one process passes to another.
 type Socket struct {
-	// ID and Address are those of the listener that had it. If they are empty, as with
-	// sockets from a service manager, it goes to the listener whose address matches.
+	// ID and Address identify the listener that used the socket. If they are empty, as with sockets from a
+	// service manager, it goes to the listener whose address matches.
 	ID      string
 	Address string
-	// Owned reports whether the file of a Unix socket is removed at the end.
+	// Owned reports whether the file of a Unix socket is removed when the socket is closed.
 	Owned bool
 	File  *os.File
 }
 
-type keptSocket struct {
+type savedSocket struct {
 	id, address string
-	listener    net.Listener // which never accepts
+	listener    net.Listener // never accepts; servers use duplicates of it
 	user        *acceptor    // nil between two servers
 }
 
@@ -47,27 +46,27 @@ type filer interface{ File() (*os.File, error) }
 // are closed, even on error.
 func NewSockets(inherited ...Socket) (*Sockets, error) {
 	s := new(Sockets)
-	var mistakes []error
+	var errs []error
 	for _, in := range inherited {
 		ln, err := net.FileListener(in.File)
 		if err == nil && in.Owned {
 			ln, err = newOwnedSocket(ln, in.Address)
 		}
-		mistakes = append(mistakes, in.File.Close())
+		errs = append(errs, in.File.Close())
 		if err != nil {
-			mistakes = append(mistakes, fmt.Errorf("inherited socket %s: %w", in.File.Name(), err))
+			errs = append(errs, fmt.Errorf("inherited socket %s: %w", in.File.Name(), err))
 			continue
 		}
-		s.kept = append(s.kept, &keptSocket{id: in.ID, address: in.Address, listener: ln})
+		s.saved = append(s.saved, &savedSocket{id: in.ID, address: in.Address, listener: ln})
 	}
-	if err := errors.Join(mistakes...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, errors.Join(err, s.Leave())
 	}
 	return s, nil
 }
 
-// open returns a listener on the socket kept for the ID and address of user, or on the
-// new one that listen makes, which is kept.
+// open returns a listener on the saved socket for user's ID and address. If there is none, it calls listen
+// and saves the new socket.
 func (s *Sockets) open(user *acceptor, listen func() (net.Listener, error)) (net.Listener, error) {
 	if s == nil || runtime.GOOS == "windows" {
 		return listen()
@@ -83,8 +82,8 @@ func (s *Sockets) open(user *acceptor, listen func() (net.Listener, error)) (net
 		if err != nil {
 			return nil, err
 		}
-		k = &keptSocket{listener: ln}
-		s.kept = append(s.kept, k)
+		k = &savedSocket{listener: ln}
+		s.saved = append(s.saved, k)
 	}
 	another, err := duplicate(k.listener)
 	if err == nil {
@@ -93,27 +92,27 @@ func (s *Sockets) open(user *acceptor, listen func() (net.Listener, error)) (net
 	return another, err
 }
 
-// release is for a listener that is closed.
+// release marks the socket of a closed listener as unused.
 func (s *Sockets) release(user *acceptor) {
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, k := range s.kept {
+	for _, k := range s.saved {
 		if k.user == user {
 			k.user = nil
 		}
 	}
 }
 
-func (s *Sockets) findLocked(id, address string) *keptSocket {
-	for _, k := range s.kept {
+func (s *Sockets) findLocked(id, address string) *savedSocket {
+	for _, k := range s.saved {
 		if k.user == nil && k.id == id && k.address == address {
 			return k
 		}
 	}
-	for _, k := range s.kept {
+	for _, k := range s.saved {
 		if k.user == nil && (k.address == address || k.id == "" && isBoundTo(k.listener.Addr(), address)) {
 			return k
 		}
@@ -121,19 +120,19 @@ func (s *Sockets) findLocked(id, address string) *keptSocket {
 	return nil
 }
 
-// clearPortLocked closes sockets that nobody uses at the port of address, which are in the
-// way when a listener takes other addresses of the machine. It reports whether there were any.
+// clearPortLocked closes unused sockets on the port of address, which would conflict with a listener that
+// moves to another interface. It reports whether there were any.
 func (s *Sockets) clearPortLocked(address string) bool {
 	wanted, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
 		return false
 	}
-	before := len(s.kept)
-	s.kept = slices.DeleteFunc(s.kept, func(k *keptSocket) bool {
+	before := len(s.saved)
+	s.saved = slices.DeleteFunc(s.saved, func(k *savedSocket) bool {
 		tcp, ok := k.listener.Addr().(*net.TCPAddr)
 		return ok && k.user == nil && tcp.Port == wanted.Port && k.listener.Close() == nil
 	})
-	return len(s.kept) < before
+	return len(s.saved) < before
 }
 
 // duplicate returns a listener with a descriptor of its own for the same socket.
@@ -175,29 +174,29 @@ func (s *Sockets) Trim() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var closed []error
-	left := s.kept[:0]
-	for _, k := range s.kept {
+	left := s.saved[:0]
+	for _, k := range s.saved {
 		if k.user != nil {
 			left = append(left, k)
 		} else {
 			closed = append(closed, k.listener.Close())
 		}
 	}
-	s.kept = left
+	s.saved = left
 	return errors.Join(closed...)
 }
 
-// Files returns the sockets for another program, which gives them to NewSockets. The
-// caller closes the files.
+// Files returns the sockets for another process, which passes them to NewSockets. The caller must close the
+// files.
 func (s *Sockets) Files() ([]Socket, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []Socket
-	for _, k := range s.kept {
+	for _, k := range s.saved {
 		file, err := fileOf(k.listener)
 		if err != nil {
 			for _, one := range all {
-				_ = one.File.Close() // the error that matters is the one before
+				_ = one.File.Close() // the earlier error is the one to report
 			}
 			return nil, err
 		}
@@ -207,27 +206,27 @@ func (s *Sockets) Files() ([]Socket, error) {
 	return all, nil
 }
 
-// Leave closes the sockets for this program only: files of Unix sockets stay for the
-// program that has them now.
+// Leave closes the sockets in this process only. The files of Unix sockets remain for the process that
+// inherited them.
 func (s *Sockets) Leave() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var closed []error
-	for _, k := range s.kept {
+	for _, k := range s.saved {
 		ln := k.listener
 		if owned, ok := ln.(*ownedSocket); ok {
 			ln = owned.Listener
 		}
 		closed = append(closed, ln.Close())
 	}
-	s.kept = nil
+	s.saved = nil
 	return errors.Join(closed...)
 }
 
 // Close closes the sockets. After that, connections are refused.
 func (s *Sockets) Close() error {
 	s.mu.Lock()
-	for _, k := range s.kept {
+	for _, k := range s.saved {
 		k.user = nil
 	}
 	s.mu.Unlock()

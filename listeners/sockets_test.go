@@ -132,8 +132,8 @@ func TestSocketWithoutName(t *testing.T) {
 	if err := sockets.Trim(); err != nil {
 		t.Error(err)
 	}
-	if len(sockets.kept) != 1 {
-		t.Errorf("%d sockets are kept, want the one that is used", len(sockets.kept))
+	if len(sockets.saved) != 1 {
+		t.Errorf("%d sockets are kept, want the one that is used", len(sockets.saved))
 	}
 	if err := sockets.Close(); err != nil {
 		t.Error(err)

@@ -17,9 +17,8 @@ import (
 // *tls.Conn has one inside.
 type TCP struct{ acceptor }
 
-// NewTCP returns a listener for addr ("host:port"; ":1883" for all addresses of
-// this machine, port 0 for a free one). With a TLSConfig in cfg it is NewTLS.
-// cfg may be nil. Mistakes in cfg are reported by Listen.
+// NewTCP returns a listener for addr ("host:port"; ":1883" for all interfaces, port 0 for a free port). With
+// a TLSConfig in cfg it is the same as NewTLS. cfg may be nil. Listen reports errors in cfg.
 func NewTCP(id, addr string, cfg *Config) *TCP {
 	if cfg != nil && cfg.TLSConfig != nil {
 		return NewTLS(id, addr, cfg)
@@ -63,25 +62,25 @@ func (a *acceptor) bindTCP() (net.Listener, error) {
 	}
 	ln, err := a.cfg.Sockets.open(a, listen)
 	if tcp, ok := ln.(*net.TCPListener); ok {
-		return &keptTCP{tcp, a.cfg.KeepAlive}, adjust(tcp, a.cfg.KeepAlive)
+		return &savedTCPListener{tcp, a.cfg.KeepAlive}, adjust(tcp, a.cfg.KeepAlive)
 	}
 	return ln, err
 }
 
-// keptTCP is a socket of Sockets, which has lost what Go knew of it: connections would
-// get Go's own keep-alive probes.
-type keptTCP struct {
+// savedTCPListener applies the configured keep-alive to connections from a socket in Sockets. A duplicated
+// socket has lost its net.ListenConfig, so they would otherwise get Go's default.
+type savedTCPListener struct {
 	*net.TCPListener
 	idle time.Duration
 }
 
 // Accept waits for the next connection.
-func (l *keptTCP) Accept() (net.Conn, error) {
+func (l *savedTCPListener) Accept() (net.Conn, error) {
 	conn, err := l.AcceptTCP()
 	if err != nil {
 		return nil, err
 	}
-	// A connection that is gone already is found when it is read.
-	_ = conn.SetKeepAliveConfig(net.KeepAliveConfig{Enable: l.idle > 0, Idle: l.idle, Interval: l.idle, Count: probes})
+	// If the connection is already closed, the first read reports it.
+	_ = conn.SetKeepAliveConfig(net.KeepAliveConfig{Enable: l.idle > 0, Idle: l.idle, Interval: l.idle, Count: keepAliveProbes})
 	return conn, nil
 }

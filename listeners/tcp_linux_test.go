@@ -47,8 +47,8 @@ func TestTCPSocketOptions(t *testing.T) {
 			if got := option(syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE); tt.on == 1 && got != tt.idle {
 				t.Errorf("keep-alive idle %d s, want %d", got, tt.idle)
 			}
-			if got := option(syscall.IPPROTO_TCP, syscall.TCP_KEEPCNT); tt.on == 1 && got != probes {
-				t.Errorf("%d probes, want %d", got, probes)
+			if got := option(syscall.IPPROTO_TCP, syscall.TCP_KEEPCNT); tt.on == 1 && got != keepAliveProbes {
+				t.Errorf("%d probes, want %d", got, keepAliveProbes)
 			}
 		})
 	}

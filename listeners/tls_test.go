@@ -115,7 +115,7 @@ func TestTLSProbeIsQuiet(t *testing.T) {
 		hello      bool
 		warned     bool
 	}{
-		{"a probe", errSilent.Error(), false, false},
+		{"a probe", errClosedEarly.Error(), false, false},
 		{"a client", "TLS handshake", true, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// staleTest is how long a socket file that is already there may take to answer.
-const staleTest = time.Second
+// staleProbeTimeout limits the test connection to an existing socket file.
+const staleProbeTimeout = time.Second
 
 // UnixSock listens on a Unix socket. Connections are handed over as the
 // *net.UnixConn itself.
@@ -31,7 +31,7 @@ func NewUnixSock(id, path string, cfg ...*Config) *UnixSock {
 	l.bind = func() (net.Listener, error) {
 		ln, err := l.cfg.Sockets.open(&l.acceptor, func() (net.Listener, error) { return bindUnix(path, l.cfg.UnixMode) })
 		if err == nil && l.cfg.Sockets != nil {
-			if err := setMode(path, l.cfg.UnixMode); err != nil { // one that was kept may have had another
+			if err := setMode(path, l.cfg.UnixMode); err != nil { // a saved socket may have had another mode
 				return nil, errors.Join(fmt.Errorf("%w; if systemd holds the socket, use its SocketMode= and no mode here", err), ln.Close())
 			}
 		}
@@ -57,7 +57,7 @@ func bindUnix(path string, mode os.FileMode) (net.Listener, error) {
 		return ln, err
 	}
 	if err := setMode(path, mode); err != nil {
-		ln.Close() // the error that matters is the one before
+		ln.Close() // the earlier error is the one to report
 		return nil, err
 	}
 	return newOwnedSocket(ln, path)
@@ -86,7 +86,7 @@ func removeStale(path string) error {
 	if info.Mode().Type() != fs.ModeSocket {
 		return errors.New("a file that is no socket is in the way; remove it or choose another path")
 	}
-	dialer := net.Dialer{Timeout: staleTest}
+	dialer := net.Dialer{Timeout: staleProbeTimeout}
 	conn, err := dialer.DialContext(context.Background(), "unix", path)
 	if err == nil {
 		conn.Close() // it was only a test
@@ -104,28 +104,28 @@ func removeStale(path string) error {
 // ownedSocket removes its file on Close, unless the file has been replaced.
 type ownedSocket struct {
 	net.Listener
-	path string
-	made os.FileInfo
+	path    string
+	created os.FileInfo
 }
 
 func newOwnedSocket(ln net.Listener, path string) (net.Listener, error) {
 	made, err := os.Lstat(path)
 	if err != nil {
-		ln.Close() // the error that matters is the one before
+		ln.Close() // the earlier error is the one to report
 		return nil, fmt.Errorf("look at the new socket: %w", err)
 	}
 	if unix, ok := ln.(*net.UnixListener); ok {
 		unix.SetUnlinkOnClose(false)
 	}
-	return &ownedSocket{Listener: ln, path: path, made: made}, nil
+	return &ownedSocket{Listener: ln, path: path, created: made}, nil
 }
 
-// File returns the socket for another program.
+// File returns the socket's file, to pass to another process.
 func (s *ownedSocket) File() (*os.File, error) { return fileOf(s.Listener) }
 
 // Close removes the file and stops listening.
 func (s *ownedSocket) Close() error {
-	if now, err := os.Lstat(s.path); err == nil && os.SameFile(now, s.made) {
+	if now, err := os.Lstat(s.path); err == nil && os.SameFile(now, s.created) {
 		if err := os.Remove(s.path); err != nil {
 			return errors.Join(err, s.Listener.Close())
 		}

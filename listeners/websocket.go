@@ -15,16 +15,29 @@ import (
 	"github.com/gobwas/ws"
 )
 
+// MQTT over WebSocket works in four steps:
+//
+//   - An httpListener (http.go) accepts the connection, handles the PROXY header and TLS, and passes it to an
+//     http.Server. WebsocketHandler (websocket_handler.go) uses the caller's server instead.
+//   - Websocket.upgrade validates path, origin and subprotocol, hijacks the connection and calls establish on
+//     a new goroutine.
+//   - WebsocketConn (wsconn.go) presents the frames as a byte stream, and answers ping and close frames.
+//   - wsDecoder (wsdecoder.go) unmasks payloads in place in the caller's buffer, and wsWriter (wswriter.go)
+//     writes one whole frame at a time under wsLock (wslock.go).
+//
+// No data frame is ever buffered, so an idle connection holds no buffer and a declared frame length costs no
+// memory. The reader never waits for a writer to send a pong.
+
 // subprotocols are the names of MQTT in a WebSocket handshake, the preferred one
 // first. The second one belongs to MQTT 3.1.
 var subprotocols = []string{"mqtt", "mqttv3.1"}
 
 // Websocket accepts MQTT over WebSocket. It hands over *WebsocketConn.
 type Websocket struct {
-	httpDoor
-	gate      gate
-	strangers quieter              // for pages of other origins
-	establish func(net.Conn) error // set by Serve before the first request
+	httpListener
+	gate           gate
+	originLogLimit logLimiter           // for requests rejected because of their Origin
+	establish      func(net.Conn) error // set by Serve before the first request
 }
 
 // NewWebsocket returns a listener for MQTT over WebSocket at addr, with TLS if
@@ -40,8 +53,8 @@ type Websocket struct {
 // could talk to a broker on localhost.
 func NewWebsocket(id, addr string, cfg *Config) *Websocket {
 	l := &Websocket{}
-	l.build(id, either(cfg, "ws", "wss"), addr, cfg, http.HandlerFunc(l.upgrade))
-	l.srv.ConnState = l.cutLate
+	l.build(id, protocolName(cfg, "ws", "wss"), addr, cfg, http.HandlerFunc(l.upgrade))
+	l.srv.ConnState = l.closeLateConn
 	return l
 }
 
@@ -52,28 +65,28 @@ func (l *Websocket) Serve(establish func(net.Conn) error) error {
 	l.establish = establish
 	err := l.serveHTTP()
 	if errors.Is(err, errNotListening) {
-		return err // may still be served properly
+		return err // Serve may be called again after Listen
 	}
 	l.gate.shut()
 	return err
 }
 
-// Close stops accepting and cuts connections that are not upgraded yet; those
-// handed over stay open. It does not wait, and a second call does nothing.
+// Close stops accepting and closes connections that are not upgraded yet; those handed over stay open. It
+// does not wait, and a second call does nothing.
 func (l *Websocket) Close(ctx context.Context) error {
 	return errors.Join(l.acceptor.Close(ctx), l.srv.Close())
 }
 
-// cutLate closes a connection that reached the server while Close was sweeping it.
-func (l *Websocket) cutLate(conn net.Conn, state http.ConnState) {
-	l.follow(conn, state)
+// closeLateConn closes a connection that reached the HTTP server while Close was closing the others.
+func (l *Websocket) closeLateConn(conn net.Conn, state http.ConnState) {
+	l.trackState(conn, state)
 	if state == http.StateNew && l.isClosed() {
 		conn.Close() // not upgraded, nobody waits for it
 	}
 }
 
-// upgrade answers one HTTP request. The connection goes on in a goroutine of its
-// own, so that the request's memory is given back.
+// upgrade handles one HTTP request. An upgraded connection continues on a new goroutine, so that the
+// request's memory is freed.
 func (l *Websocket) upgrade(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case wantsWebsocket(r) && (l.hasMQTT(r.URL.Path) || l.cfg.WebsocketPages == nil):
@@ -81,15 +94,15 @@ func (l *Websocket) upgrade(w http.ResponseWriter, r *http.Request) {
 		l.cfg.WebsocketPages.ServeHTTP(w, r)
 		return
 	case r.URL.Path == "/healthz":
-		return // 200: a proxy asks whether the broker is there
+		return // 200 for a proxy's health check
 	}
 	source, protocol, refusal := l.check(r)
 	if refusal != nil {
-		quiet := &l.quiet
+		quiet := &l.logLimit
 		if refusal.status == http.StatusForbidden {
-			quiet = &l.strangers
+			quiet = &l.originLogLimit
 		}
-		l.refuseQuietly(quiet, source, refusal)
+		l.refuseWithLimiter(quiet, source, refusal)
 		if refusal.status == http.StatusUpgradeRequired {
 			w.Header().Set("Upgrade", "websocket")
 			w.Header().Set("Connection", "Upgrade")
@@ -127,34 +140,34 @@ func (l *Websocket) hijack(w http.ResponseWriter, r *http.Request, protocol stri
 	conn, rw, _, err := upgrader.Upgrade(r, w)
 	if err != nil {
 		if conn != nil {
-			conn.Close() // the answer, if one was possible, is sent
+			conn.Close() // any error response has been sent
 		}
 		return nil, fmt.Errorf("WebSocket upgrade: %w", err)
 	}
-	if heard, ok := conn.(*unheard); ok {
+	if heard, ok := conn.(*sniffConn); ok {
 		conn = heard.Conn
 	}
-	early, _ := rw.Reader.Peek(rw.Reader.Buffered()) // cannot fail: that much is there
-	if _, secure := conn.(*tls.Conn); !secure {      // which has a junction inside
-		conn = &junction{Conn: conn}
+	early, _ := rw.Reader.Peek(rw.Reader.Buffered()) // cannot fail: the bytes are buffered
+	if _, secure := conn.(*tls.Conn); !secure {      // a tls.Conn already wraps a rawTransport
+		conn = &rawTransport{Conn: conn}
 	}
 	c := newWebsocketConn(conn, early)
 	c.from = provenanceOf(r, l.cfg.ProxyTrusted)
 	return c, nil
 }
 
-// wsRefusal is why a request is not upgraded.
+// wsRefusal describes why a request is not upgraded.
 type wsRefusal struct {
 	status int
 	reason string
-	cure   string // for the log alone
+	remedy string // logged, but not sent to the client
 }
 
 // Error returns the reason and what the operator can do.
-func (r *wsRefusal) Error() string { return r.reason + r.cure }
+func (r *wsRefusal) Error() string { return r.reason + r.remedy }
 
-// check decides about a request. It returns where the client is, as far as a
-// proxy says, and the subprotocol to speak.
+// check validates a request. It returns the client's address, as reported by a trusted proxy if there is one,
+// and the subprotocol to use.
 func (l *Websocket) check(r *http.Request) (source net.Addr, protocol string, refusal *wsRefusal) {
 	source = addrOf(r.RemoteAddr)
 	if !l.cfg.ProxyProtocol {
@@ -231,7 +244,7 @@ func originAllowed(origins []string, host string, allowed []string) bool {
 	return strings.EqualFold(u.Hostname(), asked.Hostname()) || localHost(u) && localHost(asked)
 }
 
-// gate counts those inside and lets nobody in once it is shut.
+// gate is a WaitGroup that rejects new entries once it is shut.
 type gate struct {
 	inside sync.WaitGroup
 
@@ -252,7 +265,7 @@ func (g *gate) enter() bool {
 
 func (g *gate) leave() { g.inside.Done() }
 
-// shut closes the gate and waits until everybody has left.
+// shut closes the gate and waits for all matching calls of leave.
 func (g *gate) shut() {
 	g.mu.Lock()
 	g.closed = true

@@ -10,47 +10,47 @@ import (
 	"time"
 )
 
-// WebsocketHandler accepts MQTT over WebSocket on the program's own HTTP server. It is an
-// http.Handler, and a listener without a socket. It hands over *WebsocketConn.
+// WebsocketHandler accepts MQTT over WebSocket on the caller's own HTTP server. It is an http.Handler, and a
+// listener without a socket. It hands over *WebsocketConn.
 type WebsocketHandler struct {
-	door    Websocket
+	ws      Websocket
 	once    sync.Once
 	serving chan struct{} // closed by Serve
 }
 
-// NewWebsocketHandler returns a handler for any path of an http.Server. The handler must be
-// added to the broker as a listener, too:
+// NewWebsocketHandler returns a handler for any path of an http.Server. The handler must be added to the
+// broker as a listener, too:
 //
 //	web := listeners.NewWebsocketHandler("web", nil)
 //	server := mqtt.New(&mqtt.Options{Hooks: hooks, Listeners: []mqtt.Listener{web}})
 //	mux.Handle("/mqtt", web)
 //
-// Subprotocols and origins are checked as by NewWebsocket. Of cfg, which may be nil, only
-// WebsocketOrigins, ProxyTrusted and HandshakeTimeout apply: TLS and paths are up to the HTTP
-// server. Its time-outs and its Shutdown do not affect upgraded connections; the broker ends them.
+// Subprotocols and origins are checked as by NewWebsocket. Of cfg, which may be nil, only WebsocketOrigins,
+// ProxyTrusted and HandshakeTimeout apply: TLS and paths are up to the HTTP server. Its timeouts and its
+// Shutdown do not affect upgraded connections; the broker ends them.
 func NewWebsocketHandler(id string, cfg *Config) *WebsocketHandler {
 	h := &WebsocketHandler{serving: make(chan struct{})}
-	h.door.acceptor = newAcceptor(id, "ws", "http.Handler", cfg)
-	h.door.cfg.WebsocketPath, h.door.cfg.WebsocketPages = "*", nil
+	h.ws.acceptor = newAcceptor(id, "ws", "http.Handler", cfg)
+	h.ws.cfg.WebsocketPath, h.ws.cfg.WebsocketPages = "*", nil
 	return h
 }
 
-// ID returns the name the listener was made with.
-func (h *WebsocketHandler) ID() string { return h.door.ID() }
+// ID returns the ID that the listener was created with.
+func (h *WebsocketHandler) ID() string { return h.ws.ID() }
 
 // Protocol returns "ws", even if the HTTP server has TLS.
-func (h *WebsocketHandler) Protocol() string { return h.door.Protocol() }
+func (h *WebsocketHandler) Protocol() string { return h.ws.Protocol() }
 
 // Address returns "http.Handler": the address is the HTTP server's.
-func (h *WebsocketHandler) Address() string { return h.door.Address() }
+func (h *WebsocketHandler) Address() string { return h.ws.Address() }
 
 // Refused returns how many requests were not upgraded.
-func (h *WebsocketHandler) Refused() uint64 { return h.door.Refused() }
+func (h *WebsocketHandler) Refused() uint64 { return h.ws.Refused() }
 
 // Listen checks the configuration; there is nothing to bind. A nil log disables
 // logging.
 func (h *WebsocketHandler) Listen(log *slog.Logger) error {
-	d := &h.door
+	d := &h.ws
 	if d.cfg.TLSConfig != nil || d.cfg.ProxyProtocol {
 		return fmt.Errorf("listener %s: TLSConfig and ProxyProtocol would have no effect: the connections are the HTTP server's", d.id)
 	}
@@ -75,37 +75,37 @@ func (h *WebsocketHandler) Listen(log *slog.Logger) error {
 // a goroutine of its own; establish owns the connection and closes it.
 func (h *WebsocketHandler) Serve(establish func(net.Conn) error) error {
 	h.once.Do(func() {
-		h.door.establish = establish
+		h.ws.establish = establish
 		close(h.serving)
 	})
-	<-h.door.done
-	h.door.gate.shut()
+	<-h.ws.done
+	h.ws.gate.shut()
 	return nil
 }
 
 // Close makes further requests get 503; connections that were handed over stay open. It
 // does not wait, and a second call does nothing.
-func (h *WebsocketHandler) Close(ctx context.Context) error { return h.door.acceptor.Close(ctx) }
+func (h *WebsocketHandler) Close(ctx context.Context) error { return h.ws.acceptor.Close(ctx) }
 
 // ServeHTTP upgrades a request. One that arrives before the broker is serving waits for up to
 // HandshakeTimeout, and then gets 503.
 func (h *WebsocketHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	patience := time.NewTimer(h.door.cfg.HandshakeTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(h.ws.cfg.HandshakeTimeout)
+	defer timeout.Stop()
 	select {
 	case <-h.serving:
-	case <-h.door.done:
+	case <-h.ws.done:
 	case <-r.Context().Done():
 		return
-	case <-patience.C:
+	case <-timeout.C:
 		http.Error(w, "the broker does not serve this listener: it is not started, or the listener was not added to it", http.StatusServiceUnavailable)
 		return
 	}
-	if h.door.isClosed() {
+	if h.ws.isClosed() {
 		http.Error(w, "the listener is closed", http.StatusServiceUnavailable)
 		return
 	}
-	h.door.upgrade(w, r)
+	h.ws.upgrade(w, r)
 }
 
 var _ http.Handler = (*WebsocketHandler)(nil)

@@ -11,16 +11,16 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// wsGoodbye bounds how long a close frame may take to reach the kernel.
-const wsGoodbye = 100 * time.Millisecond
+// wsCloseTimeout bounds how long a close frame may take to reach the kernel.
+const wsCloseTimeout = 100 * time.Millisecond
 
-// wsError is a breach of the WebSocket protocol and the status it is closed with.
+// wsError is a WebSocket protocol violation, with the status code for the close frame.
 type wsError struct {
 	status ws.StatusCode
 	reason string
 }
 
-// Error tells what the client did.
+// Error describes the violation.
 func (e *wsError) Error() string { return "WebSocket: " + e.reason }
 
 // errTextFrame answers anything but binary data frames [MQTT-6.0.0-1].
@@ -34,7 +34,7 @@ var errTextFrame = &wsError{ws.StatusUnsupportedData, "a text frame, MQTT needs 
 // It holds no buffer. Read decodes in the caller's buffer, so a large one saves work.
 type WebsocketConn struct {
 	conn    net.Conn
-	source  net.Addr // that an HTTP proxy names, or nil
+	source  net.Addr // reported by an HTTP proxy, or nil
 	from    provenance
 	early   string // sent after the handshake, not yet read
 	decoder wsDecoder
@@ -51,7 +51,7 @@ func newWebsocketConn(conn net.Conn, early []byte) *WebsocketConn {
 	return &WebsocketConn{conn: conn, early: string(early), decoder: newWSDecoder(), writer: wsWriter{conn: conn}}
 }
 
-// NetConn returns the connection inside, which is a *tls.Conn for wss.
+// NetConn returns the underlying connection, which is a *tls.Conn for wss.
 func (c *WebsocketConn) NetConn() net.Conn { return c.conn }
 
 // Origin returns the web origin of the page that opened the connection in a
@@ -71,7 +71,7 @@ func (c *WebsocketConn) Read(p []byte) (int, error) {
 		n, err := c.receive(p)
 		payload := c.decode(p[:n])
 		if payload > 0 {
-			return payload, nil // an error comes again with the next Read
+			return payload, nil // the next Read reports any error
 		}
 		if err != nil && c.readErr == nil {
 			return 0, err
@@ -85,7 +85,7 @@ func (c *WebsocketConn) receive(p []byte) (int, error) {
 	if len(c.early) > 0 {
 		n := copy(p, c.early)
 		if c.early = c.early[n:]; len(c.early) == 0 {
-			c.early = "" // which keeps no memory
+			c.early = "" // release the backing memory
 		}
 		return n, nil
 	}
@@ -129,8 +129,7 @@ func (c *WebsocketConn) answerPing(payload []byte) error {
 	return c.flushPong()
 }
 
-// flushPong sends the pong that is due unless somebody writes; whoever writes
-// calls it afterwards.
+// flushPong sends the pending pong, unless a write is in progress. Writers call it after releasing the lock.
 func (c *WebsocketConn) flushPong() error {
 	for c.pong.Load() != nil && c.writer.tryLock() {
 		var err error
@@ -148,7 +147,7 @@ func (c *WebsocketConn) flushPong() error {
 // answerClose completes the closing handshake. It returns io.EOF after a proper one.
 func (c *WebsocketConn) answerClose(payload []byte) error {
 	if len(payload) == 0 {
-		c.goodbye(ws.StatusNormalClosure, "")
+		c.sendClose(ws.StatusNormalClosure, "")
 		return io.EOF
 	}
 	if len(payload) == 1 {
@@ -158,18 +157,18 @@ func (c *WebsocketConn) answerClose(payload []byte) error {
 	if err := ws.CheckCloseFrameData(status, reason); err != nil {
 		return c.fail(&wsError{ws.StatusProtocolError, err.Error()})
 	}
-	c.goodbye(status, "")
+	c.sendClose(status, "")
 	return io.EOF
 }
 
-// fail tells the client what it did wrong and closes the connection
-// [MQTT-6.0.0-1]. It returns err for the reader.
+// fail sends a close frame that describes the violation, and closes the connection [MQTT-6.0.0-1]. It returns
+// err for the reader.
 func (c *WebsocketConn) fail(err error) error {
 	status := ws.StatusProtocolError
 	if breach, ok := errors.AsType[*wsError](err); ok {
 		status = breach.status
 	}
-	c.goodbye(status, err.Error())
+	c.sendClose(status, err.Error())
 	c.conn.Close() // err is what matters
 	return err
 }
@@ -195,31 +194,30 @@ func (c *WebsocketConn) Write(b []byte) (int, error) {
 // CloseWrite sends a close frame, which the client answers with its own: Read returns
 // io.EOF then (RFC 6455, 7.1.1). Nothing can be written any more.
 func (c *WebsocketConn) CloseWrite() error {
-	c.goodbye(ws.StatusNormalClosure, "")
+	c.sendClose(ws.StatusNormalClosure, "")
 	return nil
 }
 
-// Close sends a close frame if the socket takes it at once, and closes the
-// connection.
+// Close sends a close frame if the socket accepts it promptly, and closes the connection.
 func (c *WebsocketConn) Close() error {
-	c.goodbye(ws.StatusNormalClosure, "")
+	c.sendClose(ws.StatusNormalClosure, "")
 	return c.conn.Close()
 }
 
-// goodbye sends a close frame, once, unless a writer or the socket is stuck.
-func (c *WebsocketConn) goodbye(status ws.StatusCode, reason string) {
-	if c.closing.Swap(true) || !c.writer.lockWithin(wsGoodbye) {
+// sendClose sends a close frame, once, unless a writer or the socket is stuck.
+func (c *WebsocketConn) sendClose(status ws.StatusCode, reason string) {
+	if c.closing.Swap(true) || !c.writer.lockWithin(wsCloseTimeout) {
 		return
 	}
 	defer c.writer.unlock()
-	if c.conn.SetWriteDeadline(time.Now().Add(wsGoodbye)) == nil {
+	if c.conn.SetWriteDeadline(time.Now().Add(wsCloseTimeout)) == nil {
 		// Best effort: the connection ends either way.
 		_, _ = c.writer.frameLocked(ws.OpClose, ws.NewCloseFrameBody(status, reason))
 	}
 	c.writer.endLocked()
 }
 
-// LocalAddr returns the listener's side of the connection inside.
+// LocalAddr returns the local address of the underlying connection.
 func (c *WebsocketConn) LocalAddr() net.Addr { return c.conn.LocalAddr() }
 
 // RemoteAddr returns the client's address, the one that a trusted proxy named if any.
@@ -230,11 +228,11 @@ func (c *WebsocketConn) RemoteAddr() net.Addr {
 	return c.conn.RemoteAddr()
 }
 
-// SetDeadline sets both deadlines of the connection inside.
+// SetDeadline sets both deadlines of the underlying connection.
 func (c *WebsocketConn) SetDeadline(t time.Time) error { return c.conn.SetDeadline(t) }
 
-// SetReadDeadline sets the read deadline of the connection inside.
+// SetReadDeadline sets the read deadline of the underlying connection.
 func (c *WebsocketConn) SetReadDeadline(t time.Time) error { return c.conn.SetReadDeadline(t) }
 
-// SetWriteDeadline sets the write deadline of the connection inside.
+// SetWriteDeadline sets the write deadline of the underlying connection.
 func (c *WebsocketConn) SetWriteDeadline(t time.Time) error { return c.conn.SetWriteDeadline(t) }

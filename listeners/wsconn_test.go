@@ -82,8 +82,8 @@ func TestWebsocketCloseIsBounded(t *testing.T) {
 			stuck := fill(conn)
 			begin := time.Now()
 			conn.Close()
-			if waited := time.Since(begin); waited != wsGoodbye {
-				t.Errorf("Close took %v, want %v", waited, wsGoodbye)
+			if waited := time.Since(begin); waited != wsCloseTimeout {
+				t.Errorf("Close took %v, want %v", waited, wsCloseTimeout)
 			}
 			if err := <-stuck; !errors.Is(err, net.ErrClosed) {
 				t.Errorf("the stuck Write ended with %v", err)
@@ -97,8 +97,8 @@ func TestWebsocketCloseIsBounded(t *testing.T) {
 			server.Write(make([]byte, pipeBytes))
 			begin := time.Now()
 			conn.Close()
-			if waited := time.Since(begin); waited != wsGoodbye {
-				t.Errorf("Close took %v, want %v", waited, wsGoodbye)
+			if waited := time.Since(begin); waited != wsCloseTimeout {
+				t.Errorf("Close took %v, want %v", waited, wsCloseTimeout)
 			}
 		})
 	})
@@ -188,7 +188,7 @@ func TestWebsocketWriteIsOneFrame(t *testing.T) {
 			}
 			client, conn := wsPair(t, cfg)
 			if name == "proxy" {
-				conn.writer.conn = &junction{Conn: &ProxyConn{Conn: tcpIn(conn.writer.conn)}}
+				conn.writer.conn = &rawTransport{Conn: &ProxyConn{Conn: tcpIn(conn.writer.conn)}}
 				if tcpIn(conn.writer.conn) == nil {
 					t.Error("no writev behind a proxy")
 				}

@@ -6,9 +6,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// wsDecoder takes frames out of raw bytes in any fragmentation. A data frame is
-// never collected, whatever length it declares: its payload goes through as it
-// comes. It belongs to the reader.
+// wsDecoder extracts frames from raw bytes, however they are split. It never buffers a data frame, whatever
+// length it declares: the payload is passed through as it arrives. Only the reader uses it.
 type wsDecoder struct {
 	frame   ws.Header // its Length counts the payload bytes that are still to come
 	control []byte    // payload of a control frame, at most 125 bytes
@@ -18,13 +17,13 @@ type wsDecoder struct {
 	offset  uint8 // position in the mask
 }
 
-// wsHead is the header of the next frame, as far as it has come.
+// wsHead holds the bytes of the next frame header received so far.
 type wsHead struct {
 	bytes      [ws.MaxHeaderSize]byte
 	have, read uint8
 }
 
-// Read is for the parser, which asks for no more than a complete header has.
+// Read supplies the header to the parser, which never reads past a complete header.
 func (h *wsHead) Read(p []byte) (int, error) {
 	n := copy(p, h.bytes[h.read:h.have])
 	if h.read += uint8(n); n == 0 {
@@ -69,8 +68,8 @@ func (d *wsDecoder) next(buf []byte, r, w int) (_, _ int, control bool, err erro
 	return r, w, false, nil
 }
 
-// readHeader takes header bytes from b and returns how many it took. When the
-// header is complete and right, the decoder is inside the frame.
+// readHeader consumes header bytes from b and returns their number. Once the header is complete and valid, it
+// sets d.inside.
 func (d *wsDecoder) readHeader(b []byte) (n int, err error) {
 	h := &d.head
 	for size := h.size(); h.have < size; size = h.size() {

@@ -11,8 +11,8 @@ import (
 type wsLock struct {
 	mu      sync.Mutex
 	held    bool
-	waiting int32         // those to whom it has not been passed yet
-	passed  chan struct{} // has room for the one lock; nil until somebody waits
+	waiting int32         // waiters that have not been granted the lock yet
+	passed  chan struct{} // capacity 1; passes the lock to a waiter; nil until the first wait
 }
 
 func (l *wsLock) lock() {
@@ -21,7 +21,7 @@ func (l *wsLock) lock() {
 	}
 }
 
-// takeOrQueue takes the lock and returns nil, or else returns where it will be passed on.
+// takeOrQueue acquires the lock and returns nil, or returns the channel on which the lock will be granted.
 func (l *wsLock) takeOrQueue() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()

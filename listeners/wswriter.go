@@ -47,7 +47,7 @@ func (w *wsWriter) frameLocked(op ws.OpCode, payload []byte) (int, error) {
 
 // write sends header and payload in the way that suits the connection.
 func (w *wsWriter) write(head, payload []byte) (int, error) {
-	if under, ok := w.conn.(*junction); ok && under.other != nil {
+	if under, ok := w.conn.(*rawTransport); ok && under.diverted != nil {
 		return writeBoth(under, head, payload)
 	}
 	if tcp := tcpIn(w.conn); tcp != nil {
@@ -56,9 +56,10 @@ func (w *wsWriter) write(head, payload []byte) (int, error) {
 	return w.writeJoined(head, payload)
 }
 
-// tcpIn returns the socket that takes the bytes of conn as they are; nil if there is none.
+// tcpIn returns the TCP socket under conn, or nil if there is none or a layer such as TLS transforms the
+// bytes.
 func tcpIn(conn net.Conn) *net.TCPConn {
-	if under, ok := conn.(*junction); ok {
+	if under, ok := conn.(*rawTransport); ok {
 		conn = under.NetConn()
 	}
 	if proxied, ok := conn.(*ProxyConn); ok {
@@ -68,7 +69,7 @@ func tcpIn(conn net.Conn) *net.TCPConn {
 	return tcp
 }
 
-// writeBoth is for a connection that joins writes itself.
+// writeBoth is for a connection that coalesces writes itself.
 func writeBoth(conn io.Writer, head, payload []byte) (int, error) {
 	n, err := conn.Write(head)
 	if err != nil || len(payload) == 0 {
@@ -78,7 +79,7 @@ func writeBoth(conn io.Writer, head, payload []byte) (int, error) {
 	return n + m, err
 }
 
-// wsVector is what writeVector would otherwise allocate.
+// wsVector is pooled so that writeVector does not allocate.
 type wsVector struct {
 	parts   [2][]byte
 	buffers net.Buffers
@@ -88,11 +89,11 @@ var wsVectors = sync.Pool{New: func() any { return new(wsVector) }}
 
 // writeVector lets the kernel join header and payload.
 func writeVector(tcp *net.TCPConn, head, payload []byte) (int, error) {
-	v, _ := wsVectors.Get().(*wsVector) // it holds nothing else
+	v, _ := wsVectors.Get().(*wsVector) // the pool holds no other type
 	v.parts = [2][]byte{head, payload}
 	v.buffers = v.parts[:]
 	n, err := v.buffers.WriteTo(tcp)
-	*v = wsVector{} // payload is the caller's again
+	*v = wsVector{} // do not retain the caller's payload
 	wsVectors.Put(v)
 	return int(n), err
 }
@@ -100,7 +101,7 @@ func writeVector(tcp *net.TCPConn, head, payload []byte) (int, error) {
 // writeJoined copies the header and the beginning of payload together, so that a
 // small frame is one write and one TLS record.
 func (w *wsWriter) writeJoined(head, payload []byte) (int, error) {
-	chunk, _ := wsChunks.Get().(*[wsChunk]byte) // it holds nothing else
+	chunk, _ := wsChunks.Get().(*[wsChunk]byte) // the pool holds no other type
 	defer wsChunks.Put(chunk)
 	size := copy(chunk[:], head)
 	joined := copy(chunk[size:], payload)

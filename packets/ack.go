@@ -25,8 +25,7 @@ func decodeAck(t Type, body []byte, v Version, id *uint16, code *Code, props *Pr
 	return decodeReason(t, body[2:], code, props)
 }
 
-// decodeReason reads what is left of a packet of MQTT 5.0: the Reason Code and
-// the properties, which are missing if there are none.
+// decodeReason decodes the end of an MQTT 5.0 packet: the Reason Code and the optional properties.
 func decodeReason(t Type, rest []byte, code *Code, props *Properties) error {
 	*code = Code(rest[0])
 	if !code.AllowedIn(t) {

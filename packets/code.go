@@ -119,8 +119,8 @@ func (c Code) String() string { return c.Error() }
 // Failed reports whether the code indicates a failure.
 func (c Code) Failed() bool { return c >= 0x80 }
 
-// Error is a refusal by this package: the code for the peer, and in Detail a
-// plain description for the log. errors.Is finds its Code.
+// Error is an encoding or decoding error. Code is the Reason Code for the peer, and Detail is a description
+// for the log. errors.Is matches its Code.
 type Error struct {
 	Code   Code
 	Detail string

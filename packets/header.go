@@ -4,10 +4,9 @@ package packets
 // Byte Integer: 268,435,455.
 const maxRemainingLength = 1<<28 - 1
 
-// ScanHeader reads the fixed header at the start of b: its first byte, its
-// length n (2 to 5) and the Remaining Length that follows it. n is 0 if b is
-// too short to tell. The error is a Malformed Packet: a Remaining Length of
-// more than four bytes or of more bytes than it needs [MQTT-1.5.5-1].
+// ScanHeader reads the fixed header at the start of b: its first byte, its length n (2 to 5) and the
+// Remaining Length that follows it. n is 0 if b is incomplete. The error is a Malformed Packet: a Remaining
+// Length of more than four bytes or of more bytes than it needs [MQTT-1.5.5-1].
 func ScanHeader(b []byte) (first byte, n, size int, err error) {
 	if len(b) < 2 {
 		return 0, 0, 0, nil

@@ -127,7 +127,7 @@ func (p *Properties) Clone() Properties {
 	return c
 }
 
-// present returns the set of properties a packet of type t is to send.
+// present returns the bit set of the properties to encode in a packet of type t.
 func (p *Properties) present(t Type) uint64 {
 	set := p.marked | p.presentInMessage()
 	if t != TypePublish {

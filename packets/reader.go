@@ -5,8 +5,7 @@ import (
 	"io"
 )
 
-// readerChunk is the most a Reader asks for at once while it does not know how
-// much is coming.
+// readerChunk is the size of a read when the length of the packet is not yet known.
 const readerChunk = 4096
 
 // Reader reads control packets from a byte stream. It is for one goroutine.
@@ -20,9 +19,9 @@ type Reader struct {
 	lenient bool  // see AllowAnyRefusal
 }
 
-// NewReader returns a Reader that reads from r and refuses packets of more
-// than maxPacketSize bytes, fixed header included; 0 means no such limit. It
-// reads MQTT 3.1.1 until told otherwise by SetVersion or by a CONNECT.
+// NewReader returns a Reader that reads from r and refuses packets of more than maxPacketSize bytes, fixed
+// header included; 0 means no such limit. It reads MQTT 3.1.1 until SetVersion or a CONNECT changes the
+// version.
 func NewReader(r io.Reader, maxPacketSize uint32) *Reader {
 	return &Reader{r: r, max: maxPacketSize, version: V311}
 }
@@ -99,8 +98,8 @@ func (r *Reader) header() (first byte, n, size int, err error) {
 	}
 }
 
-// body returns the next size bytes: a part of the buffer, valid until the next
-// read, or memory of their own if the caller wants to own them.
+// body returns the next size bytes. Unless own is set, they may be a slice of the buffer, valid until the
+// next read.
 func (r *Reader) body(size int, own bool) ([]byte, error) {
 	if !own && size <= readerChunk {
 		for len(r.buf)-r.from < size {
@@ -143,7 +142,7 @@ func (r *Reader) ownBody(size int) ([]byte, error) {
 	return b, nil
 }
 
-// maxEmptyReads is how often a stream may return nothing and no error.
+// maxEmptyReads is how many consecutive reads may return no data and no error.
 const maxEmptyReads = 100
 
 // fill reads once into the buffer. It returns nil only if bytes were added.

@@ -11,7 +11,7 @@ func DecodedSize(first byte, body []byte, v Version) int {
 		filter = int(unsafe.Sizeof(Subscription{}))
 	)
 	if Type(first>>4) != TypePublish {
-		return len(body) * max((pair+4)/5, (filter+2)/3) // the least a User Property and a Topic Filter have on the wire
+		return len(body) * max((pair+4)/5, (filter+2)/3) // the minimum wire sizes of a User Property and a Topic Filter
 	}
 	if v < V5 {
 		return 0

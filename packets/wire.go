@@ -123,9 +123,8 @@ func scanBinary(b []byte) (data []byte, n int) {
 	return b[2:n:n], n
 }
 
-// scanVarint reads the Variable Byte Integer at the start of b. n is 0 if b is
-// too short to tell, negative if the integer is malformed: longer than four
-// bytes, or longer than needed [MQTT-1.5.5-1].
+// scanVarint reads the Variable Byte Integer at the start of b. n is 0 if b is incomplete, negative if the
+// integer is malformed: longer than four bytes, or longer than needed [MQTT-1.5.5-1].
 func scanVarint(b []byte) (v uint32, n int) {
 	for i, c := range b {
 		if i == 4 {
@@ -176,10 +175,10 @@ func appendBinary(dst, b []byte) []byte {
 // view returns a string that shares b's memory.
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// bytesOf returns the bytes of s, which nobody may change.
+// bytesOf returns the bytes of s without copying. They must not be modified.
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// copyBytes returns a copy of b that is never nil: an empty value is a value.
+// copyBytes returns a non-nil copy of b, to distinguish an empty value from an absent one.
 func copyBytes(b []byte) []byte { return append([]byte{}, b...) }
 
 // Eight bytes are looked at as one word: with all high bits clear, a byte of x
@@ -233,7 +232,7 @@ func plainTopic(b []byte) bool {
 	return true
 }
 
-// textError says what is wrong with a string that is about to be sent.
+// textError validates a string before it is encoded.
 func textError(s, what string) error {
 	if len(s) > maxString {
 		return malformed("%s of %d bytes is too long", what, len(s))

@@ -63,7 +63,7 @@ func (w *packetWriter) properties(p *Properties, t Type) {
 	w.b = b
 }
 
-// finish writes the Remaining Length; one of more than a byte moves the body.
+// finish writes the Remaining Length, and moves the body if the length needs more than one byte.
 func (w *packetWriter) finish() ([]byte, error) {
 	if w.err != nil {
 		return w.dst, w.err

@@ -10,8 +10,8 @@ func FirstLevel(topic string) string { return firstLevel(topic) }
 // the separator. values is the number of values of the filter that ends with the
 // level, more says whether filters continue below it. No lock is held; see
 // Filters.
-func (x *Index[K, V]) Children(prefix string, yield func(level string, values int, more bool) bool) {
-	n := &x.root
+func (idx *Index[K, V]) Children(prefix string, yield func(level string, values int, more bool) bool) {
+	n := &idx.root
 	for rest := prefix; rest != ""; {
 		c := n.child(firstLevel(rest))
 		switch {
@@ -26,7 +26,7 @@ func (x *Index[K, V]) Children(prefix string, yield func(level string, values in
 			return
 		}
 	}
-	if k := n.kids.Load(); k != nil {
+	if k := n.children.Load(); k != nil {
 		k.all(func(c *node[K, V]) bool { return c.yieldAs(c.label, yield) })
 	}
 }
@@ -37,13 +37,13 @@ func (n *node[K, V]) yieldAs(label string, yield func(level string, values int, 
 	if len(level) < len(label) {
 		return yield(level, 0, true)
 	}
-	return yield(level, n.slot.len(), n.kids.Load() != nil)
+	return yield(level, n.slot.len(), n.children.Load() != nil)
 }
 
 // Values yields the keys and values of one filter, in no particular order,
 // until yield returns false. No lock is held; see Filters.
-func (x *Index[K, V]) Values(filter string, yield func(key K, value V) bool) {
-	if n, _, _ := x.find(filter); n != nil {
+func (idx *Index[K, V]) Values(filter string, yield func(key K, value V) bool) {
+	if n, _, _ := idx.find(filter); n != nil {
 		n.slot.each(yield)
 	}
 }

@@ -5,17 +5,13 @@ import "sync/atomic"
 // stripes is the number of counters that first levels share by their hash.
 const stripes = 256
 
-// generations count the changes of an Index, separately for the filters that
-// begin with a wildcard and, by stripe, for those that begin with a certain
-// level.
+// generations counts the changes to an Index: one counter for filters that begin with a wildcard, and striped
+// counters for the others, by their first level.
 //
-// A writer counts after its change is visible; a reader loads the counters
-// before it matches. So if a reader missed a change, the change was counted
-// after the reader had loaded the counter, and the reader's generation is
-// outdated, as it must be. If it saw the change, its generation may be outdated
-// already, which costs one more Match. The other way round, counted first and
-// changed later, a reader could keep an old result under the new number
-// forever.
+// A writer increments a counter after its change is visible, and a reader loads the counters before it
+// matches. So if a reader missed a change, the increment came after its load, and its generation is stale, as
+// it must be. If it saw the change, its generation may be stale anyway, which only costs another Match. In
+// the opposite order, a reader could cache an old result under the new generation forever.
 type generations struct {
 	wild    atomic.Uint64
 	stripes [stripes]atomic.Uint64
@@ -26,7 +22,7 @@ func (g *generations) stripe(s string) *atomic.Uint64 {
 	return &g.stripes[hashLevel(firstLevel(s))%stripes]
 }
 
-// changed counts a change of filter, which is visible by now.
+// changed records a change to filter. The change must already be visible to readers.
 func (g *generations) changed(filter string) {
 	if startsWild(filter) {
 		g.wild.Add(1)
@@ -49,13 +45,13 @@ func (g *generations) of(topic string) uint64 {
 // Match(topic) may have changed; equal numbers mean an equal result. Read it
 // before calling Match, keep both, and match again when it differs. It
 // changes, too, for some filters that do not match topic.
-func (x *Index[K, V]) Generation(topic string) uint64 { return x.gens.of(topic) }
+func (idx *Index[K, V]) Generation(topic string) uint64 { return idx.gens.of(topic) }
 
 // Outdate changes the Generation of all topics. A caller that uses the
 // generation to cache more than Match's result calls it after that other data
 // has changed.
-func (x *Index[K, V]) Outdate() {
-	for i := range x.gens.stripes {
-		x.gens.stripes[i].Add(1)
+func (idx *Index[K, V]) Outdate() {
+	for i := range idx.gens.stripes {
+		idx.gens.stripes[i].Add(1)
 	}
 }

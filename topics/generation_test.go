@@ -23,20 +23,20 @@ func TestGeneration(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			var x Index[string, int]
-			last := x.Generation(tc.topic)
+			var idx Index[string, int]
+			last := idx.Generation(tc.topic)
 			for _, step := range []struct {
 				name   string
 				do     func()
 				counts bool
 			}{
-				{"Put", func() { x.Put(tc.filter, "k", 1) }, true},
-				{"Put again", func() { x.Put(tc.filter, "k", 2) }, true},
-				{"Delete of nothing", func() { x.Delete(tc.filter, "l") }, false},
-				{"Delete", func() { x.Delete(tc.filter, "k") }, true},
+				{"Put", func() { idx.Put(tc.filter, "k", 1) }, true},
+				{"Put again", func() { idx.Put(tc.filter, "k", 2) }, true},
+				{"Delete of nothing", func() { idx.Delete(tc.filter, "l") }, false},
+				{"Delete", func() { idx.Delete(tc.filter, "k") }, true},
 			} {
 				step.do()
-				gen := x.Generation(tc.topic)
+				gen := idx.Generation(tc.topic)
 				if want := tc.changes && step.counts; (gen != last) != want {
 					t.Errorf("%s(%q) changed the generation of %q: %v", step.name, tc.filter, tc.topic, !want)
 				}
@@ -49,16 +49,16 @@ func TestGeneration(t *testing.T) {
 // TestGenerationIsFiner fails if one filter outdates every topic.
 func TestGenerationIsFiner(t *testing.T) {
 	t.Parallel()
-	var x Index[string, int]
+	var idx Index[string, int]
 	topics := words([]string{"a", "b", "c", "d", "e", "f", "g", "h"}, 1)
 	before := make(map[string]uint64)
 	for _, topic := range topics {
-		before[topic] = x.Generation(topic)
+		before[topic] = idx.Generation(topic)
 	}
-	x.Put("a/b", "k", 1)
+	idx.Put("a/b", "k", 1)
 	same := 0
 	for _, topic := range topics {
-		if x.Generation(topic) == before[topic] {
+		if idx.Generation(topic) == before[topic] {
 			same++
 		}
 	}
@@ -70,10 +70,10 @@ func TestGenerationIsFiner(t *testing.T) {
 // Outdate changes the generation of every topic.
 func TestOutdate(t *testing.T) {
 	t.Parallel()
-	var x Index[string, int]
+	var idx Index[string, int]
 	for _, topic := range []string{"a", "a/b", "/", "$SYS/a", "b", "c"} {
-		before := x.Generation(topic)
-		if x.Outdate(); x.Generation(topic) == before {
+		before := idx.Generation(topic)
+		if idx.Outdate(); idx.Generation(topic) == before {
 			t.Errorf("%s: the generation is as before", topic)
 		}
 	}

@@ -7,15 +7,15 @@ import (
 
 // shapeOf walks an Index nobody writes to, fails t for what breaks the rules
 // of the tree, and returns how many nodes there are besides the root.
-func shapeOf[K comparable, V any](t *testing.T, x *Index[K, V]) (nodes int) {
+func shapeOf[K comparable, V any](t *testing.T, idx *Index[K, V]) (nodes int) {
 	t.Helper()
-	todo := []*node[K, V]{&x.root}
+	todo := []*node[K, V]{&idx.root}
 	pairs := 0
 	for len(todo) > 0 {
 		n := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		k := n.kids.Load()
-		if n != &x.root {
+		k := n.children.Load()
+		if n != &idx.root {
 			nodes++
 			if n.slot.empty() && k.count() < 2 {
 				t.Fatalf("node %q has no values and %d children", n.label, k.count())
@@ -44,14 +44,14 @@ func shapeOf[K comparable, V any](t *testing.T, x *Index[K, V]) (nodes int) {
 		}
 		checkTable(t, k)
 	}
-	if pairs != x.Len() {
-		t.Fatalf("%d pairs in the tree, Len says %d", pairs, x.Len())
+	if pairs != idx.Len() {
+		t.Fatalf("%d pairs in the tree, Len says %d", pairs, idx.Len())
 	}
 	return nodes
 }
 
 // checkTable fails t if a table is too sparse, too full or needless.
-func checkTable[K comparable, V any](t *testing.T, k *kids[K, V]) {
+func checkTable[K comparable, V any](t *testing.T, k *children[K, V]) {
 	t.Helper()
 	w := k.wide
 	switch {
@@ -59,7 +59,7 @@ func checkTable[K comparable, V any](t *testing.T, k *kids[K, V]) {
 		if len(k.narrow) > narrowMax {
 			t.Fatalf("%d children in a list", len(k.narrow))
 		}
-	case len(k.narrow) > 0 || w.live <= narrowAgain:
+	case len(k.narrow) > 0 || w.live <= narrowShrinkAt:
 		t.Fatalf("a table for %d children beside a list of %d", w.live, len(k.narrow))
 	case w.used > len(w.cells)/4*3 || len(w.cells) > tableMin && w.live < len(w.cells)/8:
 		t.Fatalf("%d cells, %d used, %d live", len(w.cells), w.used, w.live)
@@ -82,7 +82,7 @@ func checkSlot[K comparable, V any](t *testing.T, s *slot[K, V]) (entries int) {
 	for i := range v.fork.slots {
 		entries += checkSlot(t, &v.fork.slots[i])
 	}
-	if int64(entries) != v.fork.count.Load() || entries <= listAgain {
+	if int64(entries) != v.fork.count.Load() || entries <= listShrinkAt {
 		t.Fatalf("a fork of %d entries counts %d", entries, v.fork.count.Load())
 	}
 	return entries

@@ -22,39 +22,39 @@ type Index[K comparable, V any] struct {
 
 // Put stores value under filter and key and reports whether it replaced
 // another. When it returns, every Match that begins later sees the value.
-func (x *Index[K, V]) Put(filter string, key K, value V) (replaced bool) {
+func (idx *Index[K, V]) Put(filter string, key K, value V) (replaced bool) {
 	hash := hashKey(key)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	replaced = x.put(filter, entry[K, V]{key, value}, hash)
+	idx.mu.Lock()
+	defer idx.mu.Unlock()
+	replaced = idx.put(filter, entry[K, V]{key, value}, hash)
 	if !replaced {
-		x.len.Add(1)
+		idx.len.Add(1)
 	}
-	x.gens.changed(filter)
+	idx.gens.changed(filter)
 	return replaced
 }
 
 // Delete removes the value under filter and key and reports whether there was
 // one. When it returns, no Match that begins later sees the value.
-func (x *Index[K, V]) Delete(filter string, key K) (deleted bool) {
+func (idx *Index[K, V]) Delete(filter string, key K) (deleted bool) {
 	hash := hashKey(key)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	n, parent, grand := x.find(filter)
+	idx.mu.Lock()
+	defer idx.mu.Unlock()
+	n, parent, grand := idx.find(filter)
 	if n == nil || !n.slot.delete(key, hash, 0) {
 		return false
 	}
 	if n.slot.empty() {
 		prune(n, parent, grand)
 	}
-	x.len.Add(-1)
-	x.gens.changed(filter)
+	idx.len.Add(-1)
+	idx.gens.changed(filter)
 	return true
 }
 
 // Get returns the value under filter and key, and whether there is one.
-func (x *Index[K, V]) Get(filter string, key K) (value V, ok bool) {
-	n, _, _ := x.find(filter)
+func (idx *Index[K, V]) Get(filter string, key K) (value V, ok bool) {
+	n, _, _ := idx.find(filter)
 	if n == nil {
 		return value, false
 	}
@@ -62,22 +62,22 @@ func (x *Index[K, V]) Get(filter string, key K) (value V, ok bool) {
 }
 
 // Len returns the number of (filter, key) pairs.
-func (x *Index[K, V]) Len() int { return int(x.len.Load()) }
+func (idx *Index[K, V]) Len() int { return int(idx.len.Load()) }
 
 // Filters yields every filter with its number of values, in no particular
 // order, until yield returns false. No lock is held, so yield may take its time
 // and may call the Index. A filter put or deleted concurrently may be missing,
 // may still appear, or may appear twice if it was deleted and put again.
-func (x *Index[K, V]) Filters(yield func(filter string, n int) bool) {
+func (idx *Index[K, V]) Filters(yield func(filter string, n int) bool) {
 	type branch struct {
 		n    *node[K, V]
-		path string // of n, with the separator behind it
+		path string // the filter of n, with a trailing separator
 	}
-	todo := []branch{{n: &x.root}}
+	todo := []branch{{n: &idx.root}}
 	for more := true; more && len(todo) > 0; {
 		b := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		k := b.n.kids.Load()
+		k := b.n.children.Load()
 		if k == nil {
 			continue
 		}
@@ -85,7 +85,7 @@ func (x *Index[K, V]) Filters(yield func(filter string, n int) bool) {
 			if n := c.slot.len(); n > 0 {
 				more = yield(b.path+c.label, n)
 			}
-			if c.kids.Load() != nil {
+			if c.children.Load() != nil {
 				todo = append(todo, branch{c, b.path + c.label + "/"})
 			}
 			return more
@@ -95,8 +95,8 @@ func (x *Index[K, V]) Filters(yield func(filter string, n int) bool) {
 
 // find returns the node at which filter ends, with its parent and the
 // parent's parent, which may be nil; all are nil if there is no such node.
-func (x *Index[K, V]) find(filter string) (n, parent, grand *node[K, V]) {
-	n = &x.root
+func (idx *Index[K, V]) find(filter string) (n, parent, grand *node[K, V]) {
+	n = &idx.root
 	for pos := 0; pos <= len(filter); pos += len(n.label) + 1 {
 		rest := filter[pos:]
 		c := n.child(firstLevel(rest))
@@ -108,10 +108,10 @@ func (x *Index[K, V]) find(filter string) (n, parent, grand *node[K, V]) {
 	return n, parent, grand
 }
 
-// put stores e at the node at which filter ends, making the node if need be.
-// What is new is complete before it is linked into the tree.
-func (x *Index[K, V]) put(filter string, e entry[K, V], hash uint64) (replaced bool) {
-	n := &x.root
+// put stores e at the node for filter, creating the node if necessary. New nodes are fully initialized before
+// they are linked into the tree.
+func (idx *Index[K, V]) put(filter string, e entry[K, V], hash uint64) (replaced bool) {
+	n := &idx.root
 	for pos := 0; pos <= len(filter); {
 		rest := filter[pos:]
 		c := n.child(firstLevel(rest))

@@ -9,12 +9,12 @@ import (
 // crowd fills an Index as a fleet does: every device with a filter of its own,
 // "fleet/<group>/<device>/state", and every tenth with a wildcard.
 func crowd(n int) *Index[uint64, *int] {
-	x := new(Index[uint64, *int])
+	idx := new(Index[uint64, *int])
 	v := new(int)
 	for i := range n {
-		x.Put(crowdFilter(i), uint64(i), v)
+		idx.Put(crowdFilter(i), uint64(i), v)
 	}
-	return x
+	return idx
 }
 
 func crowdFilter(i int) string {
@@ -42,7 +42,7 @@ const spread = 1 << 16
 // filter of one device, or none.
 func BenchmarkMatch(b *testing.B) {
 	for _, c := range crowds {
-		x := crowd(c.n)
+		idx := crowd(c.n)
 		hit, miss := make([]string, spread), make([]string, spread)
 		for i := range hit {
 			hit[i] = crowdTopic(i * 7919 % c.n)
@@ -58,7 +58,7 @@ func BenchmarkMatch(b *testing.B) {
 				var dst []*int
 				i := 0
 				for b.Loop() {
-					if dst = x.Match(bench.topics[i%spread], dst[:0]); len(dst) != bench.want {
+					if dst = idx.Match(bench.topics[i%spread], dst[:0]); len(dst) != bench.want {
 						b.Fatalf("%d values for %q", len(dst), bench.topics[i%spread])
 					}
 					i++
@@ -70,10 +70,10 @@ func BenchmarkMatch(b *testing.B) {
 
 // BenchmarkMatchFlat matches in one node with a million children.
 func BenchmarkMatchFlat(b *testing.B) {
-	var x Index[uint64, *int]
+	var idx Index[uint64, *int]
 	v := new(int)
 	for i := range 1_000_000 {
-		x.Put("d/"+strconv.Itoa(i)+"/s", 0, v)
+		idx.Put("d/"+strconv.Itoa(i)+"/s", 0, v)
 	}
 	topics := make([]string, spread)
 	for i := range topics {
@@ -83,7 +83,7 @@ func BenchmarkMatchFlat(b *testing.B) {
 	var dst []*int
 	i := 0
 	for b.Loop() {
-		dst = x.Match(topics[i%spread], dst[:0])
+		dst = idx.Match(topics[i%spread], dst[:0])
 		i++
 	}
 }
@@ -92,15 +92,15 @@ func BenchmarkMatchFlat(b *testing.B) {
 func BenchmarkMatchSubscribers(b *testing.B) {
 	for _, c := range crowds {
 		b.Run(c.name, func(b *testing.B) {
-			var x Index[uint64, *int]
+			var idx Index[uint64, *int]
 			v := new(int)
 			for i := range c.n {
-				x.Put("news/#", uint64(i), v)
+				idx.Put("news/#", uint64(i), v)
 			}
 			b.ReportAllocs()
 			dst := make([]*int, 0, c.n)
 			for b.Loop() {
-				dst = x.Match("news/today", dst[:0])
+				dst = idx.Match("news/today", dst[:0])
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(c.n), "ns/value")
 		})
@@ -109,14 +109,14 @@ func BenchmarkMatchSubscribers(b *testing.B) {
 
 // BenchmarkMatchPlus matches a topic that every one of 64 filters matches.
 func BenchmarkMatchPlus(b *testing.B) {
-	var x Index[int, int]
+	var idx Index[int, int]
 	for i, f := range words([]string{"a", "+"}, 6) {
-		x.Put(f, 1, i)
+		idx.Put(f, 1, i)
 	}
 	b.ReportAllocs()
 	var dst []int
 	for b.Loop() {
-		dst = x.Match("a/a/a/a/a/a", dst[:0])
+		dst = idx.Match("a/a/a/a/a/a", dst[:0])
 	}
 }
 
@@ -142,18 +142,18 @@ func BenchmarkFill(b *testing.B) {
 				b.StopTimer()
 				before := heapBytes()
 				b.StartTimer()
-				x := new(Index[uint64, *int])
+				idx := new(Index[uint64, *int])
 				for i, f := range filters {
-					x.Put(f, uint64(i), v)
+					idx.Put(f, uint64(i), v)
 				}
 				b.StopTimer()
 				b.ReportMetric(float64(heapBytes()-before)/n, "B/filter")
 				b.StartTimer()
 				for i, f := range filters {
-					x.Delete(f, uint64(i))
+					idx.Delete(f, uint64(i))
 				}
 				b.StopTimer()
-				if x.root.kids.Load() != nil {
+				if idx.root.children.Load() != nil {
 					b.Fatal("something stays")
 				}
 				b.StartTimer()
@@ -173,37 +173,37 @@ func heapBytes() uint64 {
 
 // BenchmarkPutDelete changes one filter among a million.
 func BenchmarkPutDelete(b *testing.B) {
-	x := crowd(1_000_000)
+	idx := crowd(1_000_000)
 	v := new(int)
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
 		f := crowdFilter(1_000_000 + i%1_000_000)
-		x.Put(f, 0, v)
-		x.Delete(f, 0)
+		idx.Put(f, 0, v)
+		idx.Delete(f, 0)
 		i++
 	}
 }
 
 // BenchmarkMatchParallel matches on all processors at once.
 func BenchmarkMatchParallel(b *testing.B) {
-	x := crowd(100_000)
+	idx := crowd(100_000)
 	b.ReportAllocs()
 	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
 		var dst []*int
 		for pb.Next() {
-			dst = x.Match("fleet/7/7007/state", dst[:0])
+			dst = idx.Match("fleet/7/7007/state", dst[:0])
 		}
 	})
 }
 
 func BenchmarkGeneration(b *testing.B) {
-	var x Index[uint64, *int]
-	x.Put("fleet/#", 1, nil)
+	var idx Index[uint64, *int]
+	idx.Put("fleet/#", 1, nil)
 	b.ReportAllocs()
 	for b.Loop() {
-		if x.Generation("fleet/7/7007/state") == 0 {
+		if idx.Generation("fleet/7/7007/state") == 0 {
 			b.Fatal("no generation")
 		}
 	}
@@ -221,23 +221,23 @@ func BenchmarkValidName(b *testing.B) {
 // TestMatchAllocates is the ceiling of the hot path: no allocation when dst
 // has room, also beside wide nodes, forks and open branches.
 func TestMatchAllocates(t *testing.T) {
-	x := crowd(2000)
+	idx := crowd(2000)
 	for _, f := range words([]string{"fleet", "+", "7"}, 4) {
-		x.Put(f+"/#", 1, nil)
+		idx.Put(f+"/#", 1, nil)
 	}
 	for i := range 100 {
-		x.Put("fleet/#", uint64(i), nil)
+		idx.Put("fleet/#", uint64(i), nil)
 	}
 	dst := make([]*int, 0, 1000)
 	for _, topic := range []string{crowdTopic(1007), "fleet/7/7/7/7/7", "a", "$SYS/a", "/////"} {
-		if n := testing.AllocsPerRun(100, func() { dst = x.Match(topic, dst[:0]) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { dst = idx.Match(topic, dst[:0]) }); n != 0 {
 			t.Errorf("%v allocations for %q, want 0", n, topic)
 		}
-		if n := testing.AllocsPerRun(100, func() { x.Generation(topic); Match("fleet/+/#", topic) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { idx.Generation(topic); Match("fleet/+/#", topic) }); n != 0 {
 			t.Errorf("%v allocations for the generation of %q, want 0", n, topic)
 		}
 	}
-	if len(x.Match("fleet/7/7/7/7/7", nil)) < 100 {
+	if len(idx.Match("fleet/7/7/7/7/7", nil)) < 100 {
 		t.Error("the topic with all branches matches too little")
 	}
 }

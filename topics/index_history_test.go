@@ -62,7 +62,7 @@ type cached struct {
 }
 
 func playHistory(t *testing.T, r *rand.Rand, steps int) {
-	var x Index[int, int]
+	var idx Index[int, int]
 	truth := make(model)
 	cache := make(map[string]cached)
 	var live []pair
@@ -70,7 +70,7 @@ func playHistory(t *testing.T, r *rand.Rand, steps int) {
 		growing := step/1500%2 == 0 // else shrinking
 		if p := (pair{randomFilter(r), r.IntN(40)}); p.filter != "" && r.IntN(4) < 3 == growing {
 			_, want := truth[p]
-			if got := x.Put(p.filter, p.key, step); got != want {
+			if got := idx.Put(p.filter, p.key, step); got != want {
 				t.Fatalf("step %d: Put(%v) = %v", step, p, got)
 			}
 			if !want {
@@ -82,29 +82,29 @@ func playHistory(t *testing.T, r *rand.Rand, steps int) {
 			p = live[i]
 			live = slices.Delete(live, i, i+1)
 			delete(truth, p)
-			if !x.Delete(p.filter, p.key) || x.Delete(p.filter, p.key) {
+			if !idx.Delete(p.filter, p.key) || idx.Delete(p.filter, p.key) {
 				t.Fatalf("step %d: Delete(%v)", step, p)
 			}
 		}
-		checkTopic(t, &x, truth, cache, randomTopic(r))
+		checkTopic(t, &idx, truth, cache, randomTopic(r))
 		if step%500 == 0 {
-			checkAll(t, &x, truth)
+			checkAll(t, &idx, truth)
 		}
 	}
 	for p := range truth {
-		x.Delete(p.filter, p.key)
+		idx.Delete(p.filter, p.key)
 	}
-	if got := shapeOf(t, &x); got != 0 || x.Len() != 0 {
-		t.Fatalf("%d nodes and %d pairs stay behind", got, x.Len())
+	if got := shapeOf(t, &idx); got != 0 || idx.Len() != 0 {
+		t.Fatalf("%d nodes and %d pairs stay behind", got, idx.Len())
 	}
 }
 
 // checkTopic compares Match and the cached result with the model.
-func checkTopic(t *testing.T, x *Index[int, int], truth model, cache map[string]cached, topic string) {
+func checkTopic(t *testing.T, idx *Index[int, int], truth model, cache map[string]cached, topic string) {
 	t.Helper()
 	want := truth.match(topic)
-	gen := x.Generation(topic)
-	got := x.Match(topic, nil)
+	gen := idx.Generation(topic)
+	got := idx.Match(topic, nil)
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
 		t.Fatalf("Match(%q) = %v, want %v", topic, got, want)
@@ -116,18 +116,18 @@ func checkTopic(t *testing.T, x *Index[int, int], truth model, cache map[string]
 }
 
 // checkAll compares Get, Filters, Len and the shape with the model.
-func checkAll(t *testing.T, x *Index[int, int], truth model) {
+func checkAll(t *testing.T, idx *Index[int, int], truth model) {
 	t.Helper()
 	for p, want := range truth {
-		if got, ok := x.Get(p.filter, p.key); got != want || !ok {
+		if got, ok := idx.Get(p.filter, p.key); got != want || !ok {
 			t.Fatalf("Get(%v) = %v, %v, want %v", p, got, ok, want)
 		}
 	}
-	counts := maps.Collect(x.Filters)
+	counts := maps.Collect(idx.Filters)
 	if want := truth.filters(); !maps.Equal(counts, want) {
 		t.Fatalf("Filters = %v, want %v", counts, want)
 	}
-	if nodes := shapeOf(t, x); nodes > 2*len(counts) {
+	if nodes := shapeOf(t, idx); nodes > 2*len(counts) {
 		t.Fatalf("%d nodes for %d filters", nodes, len(counts))
 	}
 }
@@ -140,7 +140,7 @@ func FuzzIndex(f *testing.F) {
 	f.Add([]byte("+#/a\x00+#\x00+a/#/b\x00+a/#\x00-#/a\x00-a/#/b\x00?a"))
 	f.Add([]byte("+a/#/b\x00+a\x00?a/#/b"))
 	f.Fuzz(func(t *testing.T, script []byte) {
-		var x Index[int, int]
+		var idx Index[int, int]
 		truth := make(model)
 		for i, op := range strings.Split(string(script), "\x00") {
 			if len(op) < 2 {
@@ -150,23 +150,23 @@ func FuzzIndex(f *testing.F) {
 			_, have := truth[p]
 			switch op[0] {
 			case '+':
-				if got := x.Put(p.filter, 0, i); got != have {
+				if got := idx.Put(p.filter, 0, i); got != have {
 					t.Fatalf("Put(%q) = %v", p.filter, got)
 				}
 				truth[p] = i
 			case '-':
-				if got := x.Delete(p.filter, 0); got != have {
+				if got := idx.Delete(p.filter, 0); got != have {
 					t.Fatalf("Delete(%q) = %v", p.filter, got)
 				}
 				delete(truth, p)
 			case '?':
 				if strings.ContainsAny(p.filter, "+#") {
-					x.Match(p.filter, nil) // no Topic Name: any answer, but no panic
+					idx.Match(p.filter, nil) // no Topic Name: any answer, but no panic
 					continue
 				}
-				checkTopic(t, &x, truth, map[string]cached{}, p.filter)
+				checkTopic(t, &idx, truth, map[string]cached{}, p.filter)
 			}
 		}
-		checkAll(t, &x, truth)
+		checkAll(t, &idx, truth)
 	})
 }

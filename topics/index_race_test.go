@@ -25,13 +25,13 @@ type history struct {
 }
 
 // step makes the next change of pair i.
-func (h *history) step(t *testing.T, x *Index[int, mark], i int) {
+func (h *history) step(t *testing.T, idx *Index[int, mark], i int) {
 	v := h.begun.Add(1)
 	if v%2 == 1 {
-		if x.Put(h.filter, i, mark{i, v}) {
+		if idx.Put(h.filter, i, mark{i, v}) {
 			t.Errorf("Put(%q, %d) replaced", h.filter, i)
 		}
-	} else if !x.Delete(h.filter, i) {
+	} else if !idx.Delete(h.filter, i) {
 		t.Errorf("Delete(%q, %d) found nothing", h.filter, i)
 	}
 	h.done.Store(v)
@@ -39,14 +39,14 @@ func (h *history) step(t *testing.T, x *Index[int, mark], i int) {
 
 // check matches the topic of h and looks at every pair that it concerns: what
 // was done before must be seen, what had not begun must not, nothing twice.
-func (h *history) check(t *testing.T, x *Index[int, mark], all []history, dst []mark) []mark {
+func (h *history) check(t *testing.T, idx *Index[int, mark], all []history, dst []mark) []mark {
 	before := make(map[int]int64)
 	for i := range all {
 		if Match(all[i].filter, h.topic) {
 			before[i] = all[i].done.Load()
 		}
 	}
-	dst = x.Match(h.topic, dst[:0])
+	dst = idx.Match(h.topic, dst[:0])
 	seen := make(map[int]int64)
 	for _, m := range dst {
 		if _, twice := seen[m.pair]; twice {
@@ -95,7 +95,7 @@ func raceHistories() []history {
 func TestIndexConcurrent(t *testing.T) {
 	t.Parallel()
 	const writers, readers, steps = 4, 3, 4000
-	var x Index[int, mark]
+	var idx Index[int, mark]
 	all := raceHistories()
 	var writing, reading sync.WaitGroup
 	stop := make(chan struct{})
@@ -104,7 +104,7 @@ func TestIndexConcurrent(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(w), 2))
 			for range steps {
 				i := r.IntN(len(all)/writers)*writers + w
-				all[i].step(t, &x, i)
+				all[i].step(t, &idx, i)
 			}
 		})
 	}
@@ -113,7 +113,7 @@ func TestIndexConcurrent(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(n), 3))
 			var dst []mark
 			for {
-				dst = all[r.IntN(len(all))].check(t, &x, all, dst)
+				dst = all[r.IntN(len(all))].check(t, &idx, all, dst)
 				select {
 				case <-stop:
 					return
@@ -124,7 +124,7 @@ func TestIndexConcurrent(t *testing.T) {
 	}
 	reading.Go(func() {
 		for {
-			for f, n := range x.Filters {
+			for f, n := range idx.Filters {
 				if n < 1 || ValidFilter(f) != nil {
 					t.Errorf("filter %q with %d values", f, n)
 				}
@@ -139,10 +139,10 @@ func TestIndexConcurrent(t *testing.T) {
 	writing.Wait()
 	close(stop)
 	reading.Wait()
-	shapeOf(t, &x)
+	shapeOf(t, &idx)
 	for i := range all { // nothing runs any more: every answer is exact
-		all[i].check(t, &x, all, nil)
-		_, ok := x.Get(all[i].filter, i)
+		all[i].check(t, &idx, all, nil)
+		_, ok := idx.Get(all[i].filter, i)
 		if want := all[i].done.Load()%2 == 1; ok != want {
 			t.Errorf("Get(%q, %d) = %v", all[i].filter, i, ok)
 		}
@@ -156,9 +156,9 @@ func TestIndexReplaceIsSeamless(t *testing.T) {
 	for _, crowd := range []int{1, 10, 200} { // list, list, fork
 		t.Run(strconv.Itoa(crowd), func(t *testing.T) {
 			t.Parallel()
-			var x Index[int, mark]
+			var idx Index[int, mark]
 			for i := range crowd {
-				x.Put("a/b", i, mark{i, 0})
+				idx.Put("a/b", i, mark{i, 0})
 			}
 			var readers sync.WaitGroup
 			stop := make(chan struct{})
@@ -167,7 +167,7 @@ func TestIndexReplaceIsSeamless(t *testing.T) {
 					last := int64(0)
 					var dst []mark
 					for {
-						dst = x.Match("a/b", dst[:0])
+						dst = idx.Match("a/b", dst[:0])
 						i := slices.IndexFunc(dst, func(m mark) bool { return m.pair == 0 })
 						if len(dst) != crowd || i < 0 || dst[i].version < last {
 							t.Errorf("%d values of %d, the replaced one at %d, version after %d", len(dst), crowd, i, last)
@@ -183,12 +183,12 @@ func TestIndexReplaceIsSeamless(t *testing.T) {
 				})
 			}
 			for v := range int64(3000) {
-				if !x.Put("a/b", 0, mark{0, v + 1}) {
+				if !idx.Put("a/b", 0, mark{0, v + 1}) {
 					t.Error("Put did not replace")
 				}
 				for _, f := range []string{"a/b/c", "a/c", "a", "b"} { // split and join around it
-					x.Put(f, 0, mark{})
-					x.Delete(f, 0)
+					idx.Put(f, 0, mark{})
+					idx.Delete(f, 0)
 				}
 			}
 			close(stop)
@@ -201,7 +201,7 @@ func TestIndexReplaceIsSeamless(t *testing.T) {
 // write. A result cached under the last generation must be the last truth.
 func TestGenerationConcurrent(t *testing.T) {
 	t.Parallel()
-	var x Index[int, int]
+	var idx Index[int, int]
 	topics := []string{"a/b", "$s/b", "c", "/b"}
 	filters := []string{"a/b", "a/+", "+/b", "#", "$s/#", "c", "/#"}
 	const readers = 3
@@ -213,9 +213,9 @@ func TestGenerationConcurrent(t *testing.T) {
 		reading.Go(func() {
 			for {
 				for _, topic := range topics {
-					gen := x.Generation(topic)
+					gen := idx.Generation(topic)
 					if c, ok := caches[i][topic]; !ok || c.gen != gen {
-						caches[i][topic] = cached{gen, x.Match(topic, nil)}
+						caches[i][topic] = cached{gen, idx.Match(topic, nil)}
 					}
 				}
 				select {
@@ -232,9 +232,9 @@ func TestGenerationConcurrent(t *testing.T) {
 			for step := range 5000 {
 				f := filters[r.IntN(len(filters))]
 				if r.IntN(2) == 0 {
-					x.Put(f, w, w*10_000+step)
+					idx.Put(f, w, w*10_000+step)
 				} else {
-					x.Delete(f, w)
+					idx.Delete(f, w)
 				}
 			}
 		})
@@ -244,10 +244,10 @@ func TestGenerationConcurrent(t *testing.T) {
 	reading.Wait()
 	for i := range caches {
 		for _, topic := range topics {
-			c, want := caches[i][topic], x.Match(topic, nil)
+			c, want := caches[i][topic], idx.Match(topic, nil)
 			slices.Sort(c.values)
 			slices.Sort(want)
-			if c.gen == x.Generation(topic) && !slices.Equal(c.values, want) {
+			if c.gen == idx.Generation(topic) && !slices.Equal(c.values, want) {
 				t.Errorf("generation %d of %q stands for %v, now %v", c.gen, topic, c.values, want)
 			}
 		}
@@ -260,16 +260,16 @@ func TestGenerationConcurrent(t *testing.T) {
 //
 // It is not parallel: reader and writer need a processor each.
 func TestGenerationOutdates(t *testing.T) {
-	var x Index[int, int]
+	var idx Index[int, int]
 	var latest atomic.Pointer[cached]
 	var looks atomic.Int64
 	var reader sync.WaitGroup
 	stop := make(chan struct{})
 	reader.Go(func() {
 		for {
-			gen := x.Generation("a/b")
+			gen := idx.Generation("a/b")
 			if c := latest.Load(); c == nil || c.gen != gen {
-				latest.Store(&cached{gen, x.Match("a/b", nil)})
+				latest.Store(&cached{gen, idx.Match("a/b", nil)})
 			}
 			looks.Add(1)
 			select {
@@ -282,7 +282,7 @@ func TestGenerationOutdates(t *testing.T) {
 	filters := []string{"a/b", "+/b", "a/#"}
 	for i := range 1000 {
 		f := filters[i%len(filters)]
-		x.Put(f, 0, i)
+		idx.Put(f, 0, i)
 		for seen := looks.Load(); looks.Load() < seen+2; {
 			runtime.Gosched()
 		}

@@ -80,9 +80,9 @@ func TestMatch(t *testing.T) {
 			if got := naiveMatch(tc.filter, tc.topic); got != tc.want {
 				t.Errorf("naiveMatch(%q, %q) = %v", tc.filter, tc.topic, got)
 			}
-			var x Index[int, int]
-			x.Put(tc.filter, 1, 1)
-			if got := len(x.Match(tc.topic, nil)) == 1; got != tc.want {
+			var idx Index[int, int]
+			idx.Put(tc.filter, 1, 1)
+			if got := len(idx.Match(tc.topic, nil)) == 1; got != tc.want {
 				t.Errorf("Index with %q matches %q: %v", tc.filter, tc.topic, got)
 			}
 		})
@@ -123,9 +123,9 @@ func FuzzMatch(f *testing.F) {
 		if got := Match(filter, topic); got != want {
 			t.Fatalf("Match(%q, %q) = %v", filter, topic, got)
 		}
-		var x Index[int, int]
-		x.Put(filter, 1, 1)
-		if got := len(x.Match(topic, nil)) == 1; got != want {
+		var idx Index[int, int]
+		idx.Put(filter, 1, 1)
+		if got := len(idx.Match(topic, nil)) == 1; got != want {
 			t.Fatalf("Index with %q matches %q: %v", filter, topic, got)
 		}
 	})

@@ -16,29 +16,29 @@ import (
 func TestMillionFilters(t *testing.T) {
 	t.Parallel()
 	const n = 1_000_000
-	var x Index[int, int]
+	var idx Index[int, int]
 	var put, deleted atomic.Int64 // all below put are there, but the even ones below deleted
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		for i := 0; deleted.Load() < n && !t.Failed(); i += 7919 {
 			if have := int(put.Load()); have > 0 {
 				i := i%have | 1
-				if got := x.Match(crowdTopic(i), nil); !slices.Equal(got, []int{i}) {
+				if got := idx.Match(crowdTopic(i), nil); !slices.Equal(got, []int{i}) {
 					t.Errorf("%q leads to %v, want %d", crowdTopic(i), got, i)
 				}
 			}
 		}
 	})
 	for i := 0; i < n; i += 2 {
-		x.Put(crowdFilter(i+1), i+1, i+1)
-		x.Put(crowdFilter(i), i, i)
+		idx.Put(crowdFilter(i+1), i+1, i+1)
+		idx.Put(crowdFilter(i), i, i)
 		put.Store(int64(i + 1))
 	}
-	if x.Len() != n {
-		t.Errorf("%d filters, want %d", x.Len(), n)
+	if idx.Len() != n {
+		t.Errorf("%d filters, want %d", idx.Len(), n)
 	}
 	for i := 0; i < n; i += 2 {
-		if !x.Delete(crowdFilter(i), i) {
+		if !idx.Delete(crowdFilter(i), i) {
 			t.Fatalf("%q was not there", crowdFilter(i))
 		}
 		deleted.Store(int64(i + 2))
@@ -51,7 +51,7 @@ func TestMillionFilters(t *testing.T) {
 				want = append(want, j)
 			}
 		}
-		if got := x.Match(topic, nil); !slices.Equal(got, want) {
+		if got := idx.Match(topic, nil); !slices.Equal(got, want) {
 			t.Errorf("%q leads to %v, want %v", topic, got, want)
 		}
 	}

@@ -2,31 +2,29 @@ package topics
 
 import "sync/atomic"
 
-// node is a place in the tree of filters. Its label is one or several levels,
-// joined by '/', that lead from its parent to it: a chain of levels without
-// values and branches is one node, so a filter adds two nodes at most, however
-// many levels it has. Every node but the root has values or two children.
+// node is a node of the radix tree of filters. Its label is the one or more levels, joined by '/', on the
+// edge from its parent. A chain of levels without values or branches is one node, so a filter adds at most
+// two nodes, however many levels it has. Every node except the root has values or at least two children.
 //
-// The label never changes: to split or join labels, nodes are replaced.
+// The label is immutable: nodes are replaced in order to split or join labels.
 type node[K comparable, V any] struct {
-	label string
-	slot  slot[K, V]
-	kids  atomic.Pointer[kids[K, V]] // nil: no children
+	label    string
+	slot     slot[K, V]
+	children atomic.Pointer[children[K, V]] // nil: no children
 }
 
-// kids are the children of a node, told apart by the first level of their
-// labels. They are immutable, except for the table, which is made when
-// there are many and then changes in place.
-type kids[K comparable, V any] struct {
+// children holds the children of a node, keyed by the first level of their labels. It is immutable, except
+// for the hash table, which is used for many children and is updated in place.
+type children[K comparable, V any] struct {
 	plus   *node[K, V]   // begins with "+"
 	hash   *node[K, V]   // begins with "#"
-	narrow []*node[K, V] // all others, while they are few
-	wide   *table[K, V]  // or many; nil if narrow is in use
+	narrow []*node[K, V] // literal children, while there are few
+	wide   *table[K, V]  // literal children, when there are many; nil if narrow is in use
 }
 
 const (
-	narrowMax   = 8 // more literal children get a table
-	narrowAgain = 4 // a table with this few children is given up
+	narrowMax      = 8 // more literal children get a table
+	narrowShrinkAt = 4 // a table that shrinks to this size becomes a list again
 )
 
 // firstLevel returns the first level of a label or of the rest of a filter.
@@ -43,7 +41,7 @@ func beginsWith(label, level string) bool {
 // child returns the child whose label begins with the level of a filter, nil
 // if there is none.
 func (n *node[K, V]) child(level string) *node[K, V] {
-	k := n.kids.Load()
+	k := n.children.Load()
 	if k == nil {
 		return nil
 	}
@@ -58,7 +56,7 @@ func (n *node[K, V]) child(level string) *node[K, V] {
 
 // literal returns the child whose label begins with the level of a topic, nil
 // if there is none.
-func (k *kids[K, V]) literal(level string) *node[K, V] {
+func (k *children[K, V]) literal(level string) *node[K, V] {
 	if k.wide != nil {
 		return k.wide.find(level)
 	}
@@ -71,7 +69,7 @@ func (k *kids[K, V]) literal(level string) *node[K, V] {
 }
 
 // all yields every child.
-func (k *kids[K, V]) all(yield func(*node[K, V]) bool) {
+func (k *children[K, V]) all(yield func(*node[K, V]) bool) {
 	if k.plus != nil && !yield(k.plus) {
 		return
 	}
@@ -90,7 +88,7 @@ func (k *kids[K, V]) all(yield func(*node[K, V]) bool) {
 }
 
 // count returns the number of children. The Index's mutex is held.
-func (k *kids[K, V]) count() int {
+func (k *children[K, V]) count() int {
 	if k == nil {
 		return 0
 	}
@@ -110,8 +108,8 @@ func (k *kids[K, V]) count() int {
 // set makes c a child of n, in place of the one with the same first level if
 // there is one. The Index's mutex is held.
 func (n *node[K, V]) set(c *node[K, V]) {
-	next := kids[K, V]{}
-	if k := n.kids.Load(); k != nil {
+	next := children[K, V]{}
+	if k := n.children.Load(); k != nil {
 		next = *k
 	}
 	switch level := firstLevel(c.label); {
@@ -126,12 +124,11 @@ func (n *node[K, V]) set(c *node[K, V]) {
 	default:
 		next.setNarrow(c, level)
 	}
-	n.kids.Store(&next)
+	n.children.Store(&next)
 }
 
-// setWide puts c into the table and reports whether that is all: otherwise k
-// has a new table and must be published.
-func (k *kids[K, V]) setWide(c *node[K, V], level string) (done bool) {
+// setWide puts c into the table. It returns false if k got a new table and must be published.
+func (k *children[K, V]) setWide(c *node[K, V], level string) (done bool) {
 	hash := hashLevel(level)
 	if cell := k.wide.cellOf(level, hash); cell != nil {
 		cell.n.Store(c)
@@ -146,7 +143,7 @@ func (k *kids[K, V]) setWide(c *node[K, V], level string) (done bool) {
 }
 
 // setNarrow puts c into a new list, or into a table if the list is too long.
-func (k *kids[K, V]) setNarrow(c *node[K, V], level string) {
+func (k *children[K, V]) setNarrow(c *node[K, V], level string) {
 	list := make([]*node[K, V], 0, len(k.narrow)+1)
 	for _, old := range k.narrow {
 		if !beginsWith(old.label, level) {
@@ -166,7 +163,7 @@ func (k *kids[K, V]) setNarrow(c *node[K, V], level string) {
 
 // unset removes c from the children of n. The Index's mutex is held.
 func (n *node[K, V]) unset(c *node[K, V]) {
-	next := *n.kids.Load()
+	next := *n.children.Load()
 	switch level := firstLevel(c.label); {
 	case level == "+":
 		next.plus = nil
@@ -180,19 +177,19 @@ func (n *node[K, V]) unset(c *node[K, V]) {
 		next.unsetNarrow(c)
 	}
 	if next.count() == 0 {
-		n.kids.Store(nil)
+		n.children.Store(nil)
 		return
 	}
-	n.kids.Store(&next)
+	n.children.Store(&next)
 }
 
-// unsetWide removes the child that begins with level from the table and reports
-// whether that is all: otherwise k must be published.
-func (k *kids[K, V]) unsetWide(level string) (done bool) {
+// unsetWide removes the child that begins with level from the table. It returns false if k changed and must
+// be published.
+func (k *children[K, V]) unsetWide(level string) (done bool) {
 	t := k.wide
 	t.drop(t.cellOf(level, hashLevel(level)))
 	switch {
-	case t.live <= narrowAgain:
+	case t.live <= narrowShrinkAt:
 		list := make([]*node[K, V], 0, t.live)
 		t.all(func(c *node[K, V]) bool { list = append(list, c); return true })
 		k.narrow, k.wide = list, nil
@@ -205,7 +202,7 @@ func (k *kids[K, V]) unsetWide(level string) (done bool) {
 }
 
 // unsetNarrow removes c from the list, in a new list.
-func (k *kids[K, V]) unsetNarrow(c *node[K, V]) {
+func (k *children[K, V]) unsetNarrow(c *node[K, V]) {
 	list := make([]*node[K, V], 0, len(k.narrow)-1)
 	for _, old := range k.narrow {
 		if old != c {

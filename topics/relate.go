@@ -1,8 +1,8 @@
 package topics
 
-// Covers reports whether every topic that filter inner matches is matched by
-// filter outer as well: whoever may read outer may read inner. Both come
-// without $share prefix. Topics are assumed to be of any length.
+// Covers reports whether every topic that filter inner matches is matched by filter outer as well: permission
+// to read outer implies permission to read inner. Both come without $share prefix. Topics are assumed to be
+// of any length.
 func Covers(outer, inner string) bool {
 	if outer == "" || inner == "" {
 		return false
@@ -10,7 +10,7 @@ func Covers(outer, inner string) bool {
 	if startsWild(outer) && startsDollar(inner) {
 		return false // [MQTT-4.7.2-1]
 	}
-	inner = leastLevels(inner)
+	inner = expandImpliedLevel(inner)
 	o, i := 0, 0
 	for o <= len(outer) {
 		oend := levelEnd(outer, o)
@@ -32,10 +32,10 @@ func Covers(outer, inner string) bool {
 	return i > len(inner)
 }
 
-// leastLevels makes the implied level explicit in the two filters whose '#'
+// expandImpliedLevel makes the implied level explicit in the two filters whose '#'
 // must match at least one level, because no topic is empty [MQTT-4.7.3-1]: "#"
 // matches what "+/#" matches, and "/#" what "/+/#" matches.
-func leastLevels(filter string) string {
+func expandImpliedLevel(filter string) string {
 	switch filter {
 	case "#":
 		return "+/#"
@@ -54,7 +54,7 @@ func Overlaps(a, b string) bool {
 	if startsWild(a) && startsDollar(b) || startsWild(b) && startsDollar(a) {
 		return false // [MQTT-4.7.2-1]
 	}
-	a, b = leastLevels(a), leastLevels(b)
+	a, b = expandImpliedLevel(a), expandImpliedLevel(b)
 	i, j := 0, 0
 	for i <= len(a) && j <= len(b) {
 		iend, jend := levelEnd(a, i), levelEnd(b, j)

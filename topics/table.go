@@ -15,21 +15,20 @@ func hashLevel(level string) uint64 { return maphash.String(seed, level) }
 // tableMin is the least number of cells; it is a power of two.
 const tableMin = 32
 
-// table finds the child of a wide node by the first level of its label: a
-// hash table with open addressing that readers probe without a lock while one
-// writer, who holds the Index's mutex, changes it.
+// table finds the child of a wide node by the first level of its label: a hash table with open addressing
+// that readers probe without a lock while one writer, who holds the Index's mutex, changes it.
 //
-// A cell is used only once in the life of a table: its hash is written before its node is published
-// and never again. A deleted child leaves &t.gone, which says that probing goes on; it holds no
-// child in memory. A full table is copied into a new one with spare room proportional to its size,
-// so a change costs constant time on average, though the one that copies half a million children
-// makes other writers wait for tens of milliseconds. Readers of the old table see the children as
-// they were when it was replaced, which is right: they began before any later change.
+// A cell is used only once in the life of a table: its hash is written before its node is published and never
+// again. A deleted child is replaced by &t.tombstone, so that probing continues and the child can be freed. A
+// full table is copied into a new one with spare room proportional to its size, so a change costs constant
+// time on average, though the one that copies half a million children makes other writers wait for tens of
+// milliseconds. Readers of the old table see the children as they were when it was replaced, which is right:
+// they began before any later change.
 type table[K comparable, V any] struct {
-	cells []cell[K, V]
-	live  int // children
-	used  int // cells taken, by children and by gone
-	gone  node[K, V]
+	cells     []cell[K, V]
+	live      int // children
+	used      int // cells in use, including tombstones
+	tombstone node[K, V]
 }
 
 type cell[K comparable, V any] struct {
@@ -52,8 +51,8 @@ func (t *table[K, V]) find(level string) *node[K, V] {
 	if c == nil {
 		return nil
 	}
-	// Loaded twice by cellOf and here: a deletion may lie between.
-	if n := c.n.Load(); n != &t.gone {
+	// The child may have been deleted since cellOf loaded it.
+	if n := c.n.Load(); n != &t.tombstone {
 		return n
 	}
 	return nil
@@ -68,7 +67,7 @@ func (t *table[K, V]) cellOf(level string, hash uint64) *cell[K, V] {
 		if n == nil {
 			return nil
 		}
-		if c.hash == hash && n != &t.gone && beginsWith(n.label, level) {
+		if c.hash == hash && n != &t.tombstone && beginsWith(n.label, level) {
 			return c
 		}
 	}
@@ -93,7 +92,7 @@ func (t *table[K, V]) add(n *node[K, V], hash uint64) {
 
 // drop removes the child in c.
 func (t *table[K, V]) drop(c *cell[K, V]) {
-	c.n.Store(&t.gone)
+	c.n.Store(&t.tombstone)
 	t.live--
 }
 
@@ -102,7 +101,7 @@ func (t *table[K, V]) rebuilt() *table[K, V] {
 	next := newTable[K, V](t.live)
 	for i := range t.cells {
 		c := &t.cells[i]
-		if n := c.n.Load(); n != nil && n != &t.gone {
+		if n := c.n.Load(); n != nil && n != &t.tombstone {
 			next.add(n, c.hash)
 		}
 	}
@@ -112,7 +111,7 @@ func (t *table[K, V]) rebuilt() *table[K, V] {
 // all yields every child.
 func (t *table[K, V]) all(yield func(*node[K, V]) bool) bool {
 	for i := range t.cells {
-		if n := t.cells[i].n.Load(); n != nil && n != &t.gone && !yield(n) {
+		if n := t.cells[i].n.Load(); n != nil && n != &t.tombstone && !yield(n) {
 			return false
 		}
 	}

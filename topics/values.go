@@ -10,11 +10,11 @@ import (
 // spread by the hash of their key over a tree of such lists, so that adding
 // the millionth subscriber copies a handful of entries and not a million.
 const (
-	listMax    = 16 // a list longer than this becomes a fork
-	listAgain  = 4  // a fork with this few entries becomes a list again
-	forkBits   = 4
-	forkSlots  = 1 << forkBits
-	hashedBits = 64
+	listMax      = 16 // a list longer than this becomes a fork
+	listShrinkAt = 4  // a fork with this few entries becomes a list again
+	forkBits     = 4
+	forkSlots    = 1 << forkBits
+	hashedBits   = 64
 )
 
 type entry[K comparable, V any] struct {
@@ -169,7 +169,7 @@ func (s *slot[K, V]) delete(key K, hash uint64, shift uint) (deleted bool) {
 		if !v.fork.at(hash, shift).delete(key, hash, shift+forkBits) {
 			return false
 		}
-		if v.fork.count.Add(-1) <= listAgain {
+		if v.fork.count.Add(-1) <= listShrinkAt {
 			s.p.Store(&values[K, V]{list: s.appendEntries(nil)})
 		}
 		return true

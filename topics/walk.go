@@ -1,7 +1,6 @@
 package topics
 
-// frame is a node whose label a topic has passed, and the position reached in
-// the topic.
+// frame is a node whose label has matched, and the position reached in the topic.
 type frame[K comparable, V any] struct {
 	n   *node[K, V]
 	pos int
@@ -12,24 +11,24 @@ type frame[K comparable, V any] struct {
 // than this many levels on the way of one topic cost an allocation.
 const framesInline = 16
 
-// passed is the result of matching a topic against a label.
-type passed byte
+// labelMatch is the result of matching a topic against a label.
+type labelMatch byte
 
 const (
-	passedNot  passed = iota // they differ
-	passedEnd                // the label is at its end, the topic perhaps not
-	passedHash               // the label ends in '#', which took the rest
+	labelMismatch   labelMatch = iota // they differ
+	labelConsumed                     // the whole label matched; the topic may have more levels
+	labelMultiLevel                   // the label ends in '#', which matches the rest
 )
 
-// pass walks label from position i and topic from position pos side by side
+// matchLabel walks label from position i and topic from position pos side by side
 // and returns the position of the topic's next level.
-func pass(label string, i int, topic string, pos int) (int, passed) {
+func matchLabel(label string, i int, topic string, pos int) (int, labelMatch) {
 	for i <= len(label) {
 		if label[i:] == "#" {
-			return pos, passedHash // even at the topic's end: the parent level
+			return pos, labelMultiLevel // even at the topic's end: the parent level
 		}
 		if pos > len(topic) {
-			return pos, passedNot
+			return pos, labelMismatch
 		}
 		if i < len(label) && label[i] == '+' && (i+1 == len(label) || label[i+1] == '/') {
 			i, pos = i+2, levelEnd(topic, pos)+1
@@ -37,15 +36,15 @@ func pass(label string, i int, topic string, pos int) (int, passed) {
 		}
 		for ; i < len(label) && label[i] != '/'; i, pos = i+1, pos+1 {
 			if pos == len(topic) || topic[pos] != label[i] {
-				return pos, passedNot
+				return pos, labelMismatch
 			}
 		}
 		if pos < len(topic) && topic[pos] != '/' {
-			return pos, passedNot
+			return pos, labelMismatch
 		}
 		i, pos = i+1, pos+1
 	}
-	return pos, passedEnd
+	return pos, labelConsumed
 }
 
 // Match appends every value whose filter matches topic to dst, in no particular
@@ -53,21 +52,21 @@ func pass(label string, i int, topic string, pos int) (int, passed) {
 // takes no lock and allocates only to enlarge dst. It sees every Put and Delete
 // that returned before Match began. It sees each concurrent one as either done
 // or not done, and none twice.
-func (x *Index[K, V]) Match(topic string, dst []V) []V {
+func (idx *Index[K, V]) Match(topic string, dst []V) []V {
 	if topic == "" {
 		return dst // no topic at all [MQTT-4.7.3-1]
 	}
 	// Every node is visited at most once, because one path leads to it; the
 	// branches left for later are kept here, not in recursion.
 	var room [framesInline]frame[K, V]
-	todo := append(room[:0], frame[K, V]{n: &x.root})
+	todo := append(room[:0], frame[K, V]{n: &idx.root})
 	for len(todo) > 0 {
 		f := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
 		if f.pos > len(topic) {
 			dst = f.n.slot.appendTo(dst)
 		}
-		k := f.n.kids.Load()
+		k := f.n.children.Load()
 		if k == nil {
 			continue
 		}
@@ -93,12 +92,12 @@ func (x *Index[K, V]) Match(topic string, dst []V) []V {
 // enter follows the label of n from i on (its first level is known to match),
 // and opens the branch below it.
 func enter[K comparable, V any](n *node[K, V], i int, topic string, pos int, todo []frame[K, V], dst []V) ([]frame[K, V], []V) {
-	switch pos, how := pass(n.label, i, topic, pos); how {
-	case passedEnd:
+	switch pos, how := matchLabel(n.label, i, topic, pos); how {
+	case labelConsumed:
 		todo = append(todo, frame[K, V]{n, pos})
-	case passedHash:
+	case labelMultiLevel:
 		dst = n.slot.appendTo(dst)
-	case passedNot:
+	case labelMismatch:
 	}
 	return todo, dst
 }

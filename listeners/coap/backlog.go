@@ -6,11 +6,11 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// What may wait for the observations of a session. Past that the oldest message is dropped: an
-// observer is owed the newest state (RFC 7641, 1.3).
+// Limits on the notifications queued for a session. Beyond them the oldest is dropped, since an observer only
+// needs the latest state (RFC 7641, 1.3).
 const (
-	mostWaiting      = 1000
-	mostWaitingBytes = 2 * largestPayload
+	maxQueued      = 1000
+	maxQueuedBytes = 2 * maxPayload
 )
 
 // notification is a message for an observation.
@@ -21,16 +21,16 @@ type notification struct {
 
 func (n notification) size() int { return len(n.message.Topic) + len(n.message.Payload) }
 
-// backlog is the notifications that wait, oldest first.
+// backlog is a FIFO queue of notifications.
 type backlog struct {
 	queue   []notification
 	bytes   int
-	dropped int // since the log was told
+	dropped int // since the last warning
 }
 
 func (b *backlog) push(n notification) {
 	b.queue, b.bytes = append(b.queue, n), b.bytes+n.size()
-	for len(b.queue) > mostWaiting || b.bytes > mostWaitingBytes {
+	for len(b.queue) > maxQueued || b.bytes > maxQueuedBytes {
 		b.pop()
 		b.dropped++
 	}
@@ -44,7 +44,7 @@ func (b *backlog) pop() notification {
 	return n
 }
 
-// forget drops what waits for an observation.
+// forget drops the notifications queued for o.
 func (b *backlog) forget(o *observation) {
 	b.queue = slices.DeleteFunc(b.queue, func(n notification) bool {
 		if n.to == o {

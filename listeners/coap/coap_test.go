@@ -251,12 +251,12 @@ func TestObservationsEnd(t *testing.T) {
 func TestSlowObserverGetsTheNewest(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world, d *peer) {
 		d.observe("/ps/a" + ann)
-		const sent = mostWaiting + 100
+		const sent = maxQueued + 100
 		for i := range sent {
 			w.Publish("a", fmt.Append(nil, i), false, 0)
 			synctest.Wait()
 		}
-		for range mostWaiting {
+		for range maxQueued {
 			d.notified()
 		}
 		if last := d.notified(); string(last.Payload) != fmt.Sprint(sent-1) {

@@ -15,49 +15,49 @@ import (
 	"github.com/linnetmq/linnet/internal/boundedmap"
 )
 
-// A message is sent again after two to three seconds, then after twice the time, four times in all
-// (RFC 7252, 4.8).
+// A confirmable message is retransmitted after two to three seconds, then at doubling intervals, up to four
+// times (RFC 7252, 4.8).
 const (
 	ackTimeout    = 2 * time.Second
 	maxRetransmit = 4
 )
 
 const (
-	// idleTime is how long a silent device stays logged in. One that observes is sent a ping instead.
+	// idleTime is how long an idle device stays logged in. A device with observations is pinged instead.
 	idleTime = 2 * time.Minute
-	// secureIdleTime is idleTime for a device that has logged in over DTLS and observes nothing, since
-	// the next handshake would cost it much.
+	// secureIdleTime replaces idleTime for a DTLS device without observations, because another handshake
+	// would be expensive for it.
 	secureIdleTime = time.Hour
-	// duplicateTime is how long a device repeats a request, 45 seconds, and some time for the way.
+	// duplicateTime covers the 45 seconds in which a device retransmits a request, plus network delay.
 	duplicateTime = time.Minute
-	// rememberedAnswers is how many answers are kept for requests that come again. A device waits for
-	// the answer to one before it sends the next (RFC 7252, 4.7).
-	rememberedAnswers = 32
+	// responseCacheSize is how many responses are cached for retransmitted requests. A device waits for each
+	// response before it sends the next request (RFC 7252, 4.7).
+	responseCacheSize = 32
 )
 
-// device is CoAP's message layer for one port of a peer: it finds duplicates, sends again what is not
-// acknowledged, and decides how much the address may be sent. All of it belongs to the goroutine of run.
+// device is CoAP's message layer for one remote address and port. It detects duplicates, retransmits
+// unacknowledged messages, and limits amplification. Only its run goroutine accesses it.
 type device struct {
 	*endpoint
-	link   *link
-	in     <-chan []byte
-	out    func([]byte)
-	tls    *tls.ConnectionState // nil without DTLS
-	joined bool                 // it has logged in once
+	link     *link
+	in       <-chan []byte
+	out      func([]byte)
+	tls      *tls.ConnectionState // nil without DTLS
+	loggedIn bool                 // it has logged in once
 
-	proof   proof
-	answers boundedmap.Map[[sha256.Size]byte, answered] // by their requests
-	nextID  uint16
-	heard   time.Time
-	unacked *confirmable // one at a time
-	gone    bool
+	proof        proof
+	responses    boundedmap.Map[[sha256.Size]byte, cachedResponse] // keyed by the hash of the request
+	nextID       uint16
+	lastReceived time.Time
+	unacked      *confirmable // one at a time
+	gone         bool
 
 	sessions   map[login]*session
-	goroutines sync.WaitGroup // of the sessions
-	wake       chan struct{}  // a session has a message, or has ended; one signal is enough
+	goroutines sync.WaitGroup // the goroutines of the sessions
+	wake       chan struct{}  // capacity 1; a session has a message, or has ended
 
 	uploads        uploads
-	read, notified *download // what a GET, and what the last notification has begun
+	read, notified *download // block-wise downloads started by a GET and by the last notification
 }
 
 // confirmable is a notification or a ping that waits for its acknowledgement.
@@ -69,23 +69,23 @@ type confirmable struct {
 
 // backoff is the retransmission schedule of a confirmable message.
 type backoff struct {
-	sent  int
-	pause time.Duration
-	due   time.Time
+	sent     int
+	interval time.Duration
+	due      time.Time
 }
 
-// next notes a transmission.
+// next records a transmission and schedules the next one.
 func (b *backoff) next() {
-	if b.pause *= 2; b.sent == 0 {
-		b.pause = ackTimeout + ackTimeout*time.Duration(random())/(2<<16)
+	if b.interval *= 2; b.sent == 0 {
+		b.interval = ackTimeout + ackTimeout*time.Duration(random())/(2<<16)
 	}
-	b.sent, b.due = b.sent+1, time.Now().Add(b.pause)
+	b.sent, b.due = b.sent+1, time.Now().Add(b.interval)
 }
 
 func newDevice(e *endpoint, l *link, in <-chan []byte, out func([]byte)) *device {
 	return &device{
-		endpoint: e, link: l, in: in, out: out, answers: boundedmap.New[[sha256.Size]byte, answered](rememberedAnswers),
-		nextID: random(), heard: time.Now(), sessions: map[login]*session{}, wake: make(chan struct{}, 1),
+		endpoint: e, link: l, in: in, out: out, responses: boundedmap.New[[sha256.Size]byte, cachedResponse](responseCacheSize),
+		nextID: random(), lastReceived: time.Now(), sessions: map[login]*session{}, wake: make(chan struct{}, 1),
 	}
 }
 
@@ -95,7 +95,7 @@ func (d *device) run(ctx context.Context) {
 	defer d.logOut()
 	timer := time.NewTimer(idleTime)
 	defer timer.Stop()
-	closing := d.door.Done()
+	closing := d.socket.Done()
 	for !d.gone {
 		select {
 		case b, open := <-d.in:
@@ -116,24 +116,24 @@ func (d *device) run(ctx context.Context) {
 		d.dropEnded()
 		d.uploads.trim()
 		if len(d.sessions) == 0 && (closing == nil || d.tls == nil && d.removeIdle(d.link)) {
-			return // strangers get no memory
+			return // keep no state for unauthenticated devices
 		}
 		d.notify()
 		timer.Reset(time.Until(d.due()))
 	}
 }
 
-// due is when expire has something to do.
+// due returns when expire must run next.
 func (d *device) due() time.Time {
 	switch {
 	case d.unacked != nil:
 		return d.unacked.due
 	case d.notified != nil:
 		return d.notified.until
-	case d.tls != nil && d.joined && !d.observes():
-		return d.heard.Add(secureIdleTime)
+	case d.tls != nil && d.loggedIn && !d.observes():
+		return d.lastReceived.Add(secureIdleTime)
 	}
-	return d.heard.Add(idleTime)
+	return d.lastReceived.Add(idleTime)
 }
 
 func (d *device) expire() {
@@ -141,7 +141,7 @@ func (d *device) expire() {
 	case u != nil && u.sent <= maxRetransmit:
 		d.transmit()
 	case u != nil:
-		d.door.Log().Info("a device does not acknowledge any more, and is dropped", "remote", d.link.path.String())
+		d.socket.Log().Info("a device does not acknowledge any more, and is dropped", "remote", d.link.path.String())
 		d.gone = true
 	case d.notified != nil:
 		d.notified = nil
@@ -158,34 +158,34 @@ func (d *device) receive(ctx context.Context, b []byte) {
 	case m.Type == message.Acknowledgement || m.Type == message.Reset:
 		d.acknowledged(m)
 	case err == nil && m.Code != codes.Empty && m.Code>>5 == 0:
-		d.heard = time.Now()
+		d.lastReceived = time.Now()
 		d.answer(ctx, m, b)
 	case m.Type == message.Confirmable: // a ping, or nothing that a server understands (RFC 7252, 4.2)
-		d.heard = time.Now()
+		d.lastReceived = time.Now()
 		d.out(encode(&message.Message{Type: message.Reset, MessageID: m.MessageID}))
 	}
 }
 
-// answered is the answer to a request, for as long as that may come again.
-type answered struct {
+// cachedResponse is the response to a request, cached while the request may be retransmitted.
+type cachedResponse struct {
 	bytes     []byte
 	observing bool // it begins an observation
 	until     time.Time
 }
 
-// answer carries out a request, once however often it comes (RFC 7252, 4.5). A duplicate is told by
-// all of its bytes: devices that restart use their Message IDs again.
+// answer executes a request once, however often it is retransmitted (RFC 7252, 4.5). Duplicates are
+// identified by all of their bytes, because devices reuse Message IDs after a restart.
 func (d *device) answer(ctx context.Context, m *message.Message, datagram []byte) {
-	known := d.answers.Get(sha256.Sum256(datagram))
+	known := d.responses.Get(sha256.Sum256(datagram))
 	if !time.Now().Before(known.until) {
 		until := time.Now().Add(duplicateTime)
 		var answer *message.Message
-		if len(datagram) > largestDatagram {
-			answer = answerTo(&tooLarge{most: d.payloadLimit, useBlocks: true})
+		if len(datagram) > maxDatagram {
+			answer = errorResponse(&tooLarge{limit: d.payloadLimit, useBlocks: true})
 		} else {
-			answer = d.carryOut(ctx, m)
+			answer = d.execute(ctx, m)
 		}
-		*known = answered{d.encodeAnswer(answer, m, len(datagram)), answer.Options.HasOption(message.Observe), until}
+		*known = cachedResponse{d.encodeAnswer(answer, m, len(datagram)), answer.Options.HasOption(message.Observe), until}
 	}
 	d.sendAnswer(known, len(datagram))
 }
@@ -195,8 +195,8 @@ func (d *device) encodeAnswer(answer, to *message.Message, size int) []byte {
 	if to.Type == message.NonConfirmable {
 		answer.Type, answer.MessageID = message.NonConfirmable, d.newID()
 	}
-	if answer.Code >= codes.BadRequest && !d.affords(len(encode(answer)), size) {
-		answer.Payload = nil // the code has to do
+	if answer.Code >= codes.BadRequest && !d.maySend(len(encode(answer)), size) {
+		answer.Payload = nil // send only the response code
 	}
 	return encode(answer)
 }
@@ -221,7 +221,7 @@ func (d *device) acknowledged(m *message.Message) {
 	if u == nil || u.MessageID != m.MessageID {
 		return
 	}
-	d.unacked, d.heard = nil, time.Now()
+	d.unacked, d.lastReceived = nil, time.Now()
 	if m.Type == message.Reset && u.of != nil { // RFC 7641, 3.6
 		d.notified = nil
 		u.of.session.cancel(u.of)

@@ -16,7 +16,7 @@ import (
 	"github.com/pion/transport/v5/deadline"
 )
 
-// Content types of records, and where the first record of a datagram has what (RFC 6347, 4.1).
+// DTLS record content types, and offsets in the first record of a datagram (RFC 6347, 4.1).
 const (
 	recordChangeCipherSpec = 20
 	recordHandshake        = 22
@@ -43,11 +43,11 @@ func (e *endpoint) serveDTLS(ctx context.Context, l *link) {
 	conn, state, err := e.handshake(ctx, l)
 	if err != nil {
 		if ctx.Err() == nil {
-			e.door.Refuse(l.path, fmt.Errorf("DTLS handshake: %w", err))
+			e.socket.Refuse(l.path, fmt.Errorf("DTLS handshake: %w", err))
 		}
 		return
 	}
-	e.greeted(l)
+	e.handshakeDone(l)
 	ctx, cancel := context.WithCancel(ctx)
 	var reader sync.WaitGroup
 	defer reader.Wait()
@@ -55,7 +55,7 @@ func (e *endpoint) serveDTLS(ctx context.Context, l *link) {
 	defer cancel()
 	plain := make(chan []byte)
 	reader.Go(func() { decrypt(ctx, conn, plain) })
-	d := newDevice(e, l, plain, func(b []byte) { _, _ = conn.Write(b) }) // the reader finds what is broken
+	d := newDevice(e, l, plain, func(b []byte) { _, _ = conn.Write(b) }) // the reader reports a broken connection
 	d.tls = state
 	d.run(ctx)
 }
@@ -63,7 +63,7 @@ func (e *endpoint) serveDTLS(ctx context.Context, l *link) {
 // decrypt passes on what a connection reads, and closes plain at its end.
 func decrypt(ctx context.Context, conn net.Conn, plain chan<- []byte) {
 	defer close(plain)
-	buf := make([]byte, largestDatagram)
+	buf := make([]byte, maxDatagram)
 	for {
 		n, err := conn.Read(buf)
 		if err != nil {
@@ -91,7 +91,7 @@ func (e *endpoint) handshake(ctx context.Context, l *link) (*dtls.Conn, *tls.Con
 	ctx, cancel := context.WithTimeout(ctx, e.options.HandshakeTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // the error that matters is the one before
+		_ = conn.Close() // the earlier error is the one to report
 		return nil, nil, err
 	}
 	return conn, state, nil
@@ -111,7 +111,7 @@ func dtlsOptions(c *tls.Config, state *tls.ConnectionState) ([]dtls.ServerOption
 	options := []dtls.ServerOption{
 		dtls.WithCipherSuites(cipherSuites...),
 		dtls.WithLoggerFactory(&logging.DefaultLoggerFactory{Writer: io.Discard}),
-		dtls.WithClientAuth(dtls.ClientAuthType(c.ClientAuth)), // both count alike
+		dtls.WithClientAuth(dtls.ClientAuthType(c.ClientAuth)), // the two enums have the same values
 		dtls.WithClientCAs(c.ClientCAs),
 		dtls.WithVerifyPeerCertificate(func(_ [][]byte, chains [][]*x509.Certificate) error {
 			if state.VerifiedChains = chains; len(chains) > 0 {
@@ -131,7 +131,7 @@ func dtlsOptions(c *tls.Config, state *tls.ConnectionState) ([]dtls.ServerOption
 	})), nil
 }
 
-// records is a link as the socket that package dtls wants.
+// records adapts a link to the net.PacketConn that package dtls needs.
 type records struct {
 	endpoint *endpoint
 	link     *link
@@ -177,5 +177,5 @@ func (r *records) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetWriteDeadline does nothing: a datagram does not wait.
+// SetWriteDeadline does nothing, because writing a datagram does not block.
 func (*records) SetWriteDeadline(time.Time) error { return nil }

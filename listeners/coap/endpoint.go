@@ -12,12 +12,24 @@ import (
 	"github.com/linnetmq/linnet/internal/datagram"
 )
 
-var errCrowded = errors.New("too many devices are not logged in yet")
+// Each datagram passes through three layers:
+//
+//   - The endpoint (this file) reads the socket and dispatches by source address and port to a link. Each
+//     link has one goroutine, which first performs the DTLS handshake if configured (dtls.go).
+//   - The device (device.go) is the message layer on that goroutine: deduplication, retransmission, and
+//     address validation against amplification attacks (proof.go).
+//   - Requests (request.go, methods.go) run on a session (session.go), which is an ordinary MQTT client
+//     connected to the server through a pipe, one for each login.
+//
+// Observe maps to a subscription (observe.go, subscription.go). Its notifications are queued (backlog.go) and
+// sent one at a time. Block-wise uploads are assembled in upload.go, and downloads are served in methods.go.
+
+var errTooManyPending = errors.New("too many devices are not logged in yet")
 
 // inboxSize is how many datagrams may wait for a device's goroutine; further ones are lost.
 const inboxSize = 64
 
-// endpoint gives each datagram of a socket to the goroutine of the device that has sent it.
+// endpoint dispatches each datagram from a socket to the goroutine of the device that sent it.
 type endpoint struct {
 	*Listener
 	datagrams    datagram.Conn
@@ -25,25 +37,25 @@ type endpoint struct {
 	payloadLimit int            // of this package or of the server, whichever is lower
 	running      sync.WaitGroup // a goroutine for each link
 
-	mu       sync.Mutex
-	stopped  bool
-	links    map[datagram.Path]*link
-	greeting map[datagram.Path]*link // in a handshake of DTLS, which may replace one of links
+	mu          sync.Mutex
+	stopped     bool
+	links       map[datagram.Path]*link
+	handshaking map[datagram.Path]*link // links in a DTLS handshake; each may replace an entry of links
 }
 
-// link is the way to and from one port of a device.
+// link is the datagram path to one address and port of a device.
 type link struct {
-	path   datagram.Path
-	inbox  chan []byte
-	end    context.CancelFunc
-	arrive func() // it no longer counts as arriving
+	path         datagram.Path
+	inbox        chan []byte
+	cancel       context.CancelFunc
+	markLoggedIn func() // releases the link's slot among the unauthenticated devices
 }
 
 func newEndpoint(l *Listener, datagrams datagram.Conn, establish func(net.Conn) error) *endpoint {
-	limit := min(largestPayload, cmp.Or(l.server.Options().Capabilities.MaximumPayloadSize, largestPayload))
+	limit := min(maxPayload, cmp.Or(l.server.Options().Capabilities.MaximumPayloadSize, maxPayload))
 	return &endpoint{
 		Listener: l, datagrams: datagrams, establish: establish, payloadLimit: int(limit),
-		links: map[datagram.Path]*link{}, greeting: map[datagram.Path]*link{},
+		links: map[datagram.Path]*link{}, handshaking: map[datagram.Path]*link{},
 	}
 }
 
@@ -59,12 +71,12 @@ func (e *endpoint) serve() error {
 	})
 	select {
 	case <-ctx.Done():
-	case <-e.door.Done():
+	case <-e.socket.Done():
 	}
 	e.stop()
 	e.running.Wait()
 	broken := ctx.Err() != nil
-	_ = e.datagrams.SetReadDeadline(time.Now()) // else it is closed, and the reader has ended
+	_ = e.datagrams.SetReadDeadline(time.Now()) // on error the socket is closed, which also stops the reader
 	if reader.Wait(); broken {
 		return err
 	}
@@ -75,8 +87,8 @@ func (e *endpoint) stop() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.stopped = true
-	for _, l := range e.greeting {
-		l.end()
+	for _, l := range e.handshaking {
+		l.cancel()
 	}
 }
 
@@ -88,10 +100,10 @@ func (e *endpoint) read(ctx context.Context) error {
 			return err
 		}
 		switch path := datagram.PathOf(from); {
-		case n > largestDatagram && e.secure():
+		case n > maxDatagram && e.secure():
 			e.dropOversized(path, n)
-		case n >= headerBytes: // the beginning is enough to refuse a plain one that is too large
-			e.deliver(ctx, path, bytes.Clone(buf[:min(n, largestDatagram+1)]))
+		case n >= headerBytes: // a prefix is enough to reject an oversized plain datagram
+			e.deliver(ctx, path, bytes.Clone(buf[:min(n, maxDatagram+1)]))
 		}
 	}
 }
@@ -101,11 +113,11 @@ func (e *endpoint) read(ctx context.Context) error {
 // 8,192 bytes (inboundBufferSize). Anybody could have sent it, so the device's session continues.
 func (e *endpoint) dropOversized(path datagram.Path, size int) {
 	e.mu.Lock()
-	known := e.links[path] != nil || e.greeting[path] != nil
+	known := e.links[path] != nil || e.handshaking[path] != nil
 	e.mu.Unlock()
-	if known && e.door.MayWarn() {
-		e.door.Log().Warn("dropped a DTLS datagram that is too large: the device must use block-wise transfer",
-			"remote", path.String(), "size", size, "limit", largestDatagram)
+	if known && e.socket.MayWarn() {
+		e.socket.Log().Warn("dropped a DTLS datagram that is too large: the device must use block-wise transfer",
+			"remote", path.String(), "size", size, "limit", maxDatagram)
 	}
 }
 
@@ -113,17 +125,17 @@ func (e *endpoint) deliver(ctx context.Context, path datagram.Path, b []byte) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l := e.links[path]
-	switch greeting := e.greeting[path]; {
+	switch handshaking := e.handshaking[path]; {
 	case !e.secure():
 		if l == nil && isRequest(b) {
 			l = e.openLocked(ctx, path, e.links)
 		}
-	case greeting != nil && (l == nil || isHandshake(b)):
-		l = greeting
-	case isHello(b): // also of a device that has restarted, and has the same port (RFC 6347, 4.2.8)
-		l = e.openLocked(ctx, path, e.greeting)
-	case greeting != nil: // the device may finish its handshake before we do; only one link can decrypt this
-		greeting.offer(b)
+	case handshaking != nil && (l == nil || isHandshake(b)):
+		l = handshaking
+	case isHello(b): // also from a device that restarted on the same port (RFC 6347, 4.2.8)
+		l = e.openLocked(ctx, path, e.handshaking)
+	case handshaking != nil: // the device may finish its handshake before we do; only one link can decrypt this
+		handshaking.offer(b)
 	}
 	if l != nil {
 		l.offer(b)
@@ -144,13 +156,13 @@ func (e *endpoint) openLocked(ctx context.Context, path datagram.Path, among map
 		return nil
 	}
 	from := path.Remote.Addr()
-	if !e.arriving.Enter(from, 1) {
-		e.arriving.Leave(from, 1)
-		e.door.Refuse(path, errCrowded)
+	if !e.unauthenticated.Enter(from, 1) {
+		e.unauthenticated.Leave(from, 1)
+		e.socket.Refuse(path, errTooManyPending)
 		return nil
 	}
-	l := &link{path: path, inbox: make(chan []byte, inboxSize), arrive: sync.OnceFunc(func() { e.arriving.Leave(from, 1) })}
-	ctx, l.end = context.WithCancel(ctx)
+	l := &link{path: path, inbox: make(chan []byte, inboxSize), markLoggedIn: sync.OnceFunc(func() { e.unauthenticated.Leave(from, 1) })}
+	ctx, l.cancel = context.WithCancel(ctx)
 	among[path] = l
 	e.running.Go(func() {
 		defer e.remove(l)
@@ -158,19 +170,19 @@ func (e *endpoint) openLocked(ctx context.Context, path datagram.Path, among map
 			e.serveDTLS(ctx, l)
 			return
 		}
-		newDevice(e, l, l.inbox, func(b []byte) { _, _ = e.datagrams.WriteTo(b, path) }).run(ctx) // the reader finds what is broken
+		newDevice(e, l, l.inbox, func(b []byte) { _, _ = e.datagrams.WriteTo(b, path) }).run(ctx) // the reader reports a broken socket
 	})
 	return l
 }
 
-// greeted makes a link the one of its port when its handshake is done.
-func (e *endpoint) greeted(l *link) {
+// handshakeDone makes l the active link for its path, and cancels the previous one.
+func (e *endpoint) handshakeDone(l *link) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if old := e.links[l.path]; old != nil {
-		old.end()
+		old.cancel()
 	}
-	delete(e.greeting, l.path)
+	delete(e.handshaking, l.path)
 	e.links[l.path] = l
 }
 
@@ -186,8 +198,8 @@ func (e *endpoint) removeIdle(l *link) bool {
 }
 
 func (e *endpoint) remove(l *link) {
-	l.end()
-	l.arrive()
+	l.cancel()
+	l.markLoggedIn()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.removeLocked(l)
@@ -197,7 +209,7 @@ func (e *endpoint) removeLocked(l *link) {
 	if e.links[l.path] == l {
 		delete(e.links, l.path)
 	}
-	if e.greeting[l.path] == l {
-		delete(e.greeting, l.path)
+	if e.handshaking[l.path] == l {
+		delete(e.handshaking, l.path)
 	}
 }

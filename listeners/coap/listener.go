@@ -1,12 +1,12 @@
-// Package coap lets devices publish and subscribe by CoAP (RFC 7252) over UDP or DTLS, with Observe
-// (RFC 7641) and blocks (RFC 7959).
+// Package coap lets devices publish and subscribe by CoAP (RFC 7252) over UDP or DTLS, with Observe (RFC
+// 7641) and blocks (RFC 7959).
 //
 //	PUT or POST /ps/a/b?c=ID&u=USER&p=PASSWORD&qos=1&retain=true   publishes
 //	GET /ps/a/b                                                    reads the retained message
 //	GET /ps/a/+ with Observe                                       subscribes
 //
-// Each login of a device is an MQTT client of the server, with the device's address and certificate.
-// So this package decides nothing about access, and hooks, limits and figures apply as to any client.
+// Each login of a device is an MQTT client of the server, with the device's address and certificate. So this
+// package decides nothing about access, and hooks, limits and metrics apply as to any client.
 //
 // It is a package of its own so that programs without CoAP link neither go-coap nor DTLS.
 package coap
@@ -27,44 +27,44 @@ import (
 
 // Options configure a Listener. The zero value is plain CoAP.
 type Options struct {
-	// TLSConfig turns DTLS 1.2 on. Of it count the certificates, ClientAuth, ClientCAs and
-	// VerifyConnection, or those of what GetConfigForClient returns for an empty hello.
+	// TLSConfig enables DTLS 1.2. Only its certificates, ClientAuth, ClientCAs and VerifyConnection are used,
+	// or those of the config that GetConfigForClient returns for an empty ClientHello.
 	TLSConfig *tls.Config
 
 	// HandshakeTimeout bounds the handshake of DTLS. 0 means 10 seconds.
 	HandshakeTimeout time.Duration
 
-	// ArrivingPerAddress bounds the devices of an address (of a /64 network for IPv6) that are not logged
-	// in. 0 means half of the 4,096 that all may have together.
+	// ArrivingPerAddress limits the devices per address (per /64 network for IPv6) that are not logged in
+	// yet. 0 means half of the overall limit of 4,096.
 	ArrivingPerAddress int
 
-	// Relayed is only for programs that run a cluster. It supplies the datagrams that other machines
-	// have received for this listener, and is closed with it. nil means none.
+	// Relayed is only for programs that run a cluster. It supplies the datagrams that other nodes have
+	// received for this listener, and is closed with it. nil means none.
 	Relayed net.Listener
 }
 
-// mostArriving bounds the devices that are not logged in.
-const mostArriving = 4096
+// maxUnauthenticated bounds the devices that are not logged in.
+const maxUnauthenticated = 4096
 
 // Listener accepts CoAP.
 type Listener struct {
-	door     *datagram.Door
-	server   *mqtt.Server
-	options  Options
-	arriving ratelimit.Places
+	socket          *datagram.Door
+	server          *mqtt.Server
+	options         Options
+	unauthenticated ratelimit.Places
 }
 
-// New returns a listener for a UDP address ("host:port"; ":5683" for all addresses of this machine,
-// port 0 for a free one). server is the one that it will be added to. Mistakes are reported by Listen.
+// New returns a listener for a UDP address ("host:port"; ":5683" for all interfaces, port 0 for a free port).
+// server is the server that it will be added to. Listen reports invalid options.
 func New(id, address string, server *mqtt.Server, o Options) *Listener {
 	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, 10*time.Second)
-	l := &Listener{door: datagram.NewDoor(id, address, o.Relayed), server: server, options: o}
-	l.arriving.Each, l.arriving.All = o.ArrivingPerAddress, mostArriving
+	l := &Listener{socket: datagram.NewDoor(id, address, o.Relayed), server: server, options: o}
+	l.unauthenticated.Each, l.unauthenticated.All = o.ArrivingPerAddress, maxUnauthenticated
 	return l
 }
 
-// ID returns the name the listener was made with.
-func (l *Listener) ID() string { return l.door.ID() }
+// ID returns the ID that the listener was created with.
+func (l *Listener) ID() string { return l.socket.ID() }
 
 // Protocol returns "coap", or "coaps" with DTLS.
 func (l *Listener) Protocol() string {
@@ -77,10 +77,10 @@ func (l *Listener) Protocol() string {
 func (l *Listener) secure() bool { return l.options.TLSConfig != nil }
 
 // Address returns the bound address after Listen and the configured one before.
-func (l *Listener) Address() string { return l.door.Address() }
+func (l *Listener) Address() string { return l.socket.Address() }
 
-// Refused returns how many devices did not get as far as a login, as by a failed handshake.
-func (l *Listener) Refused() uint64 { return l.door.Refused() }
+// Refused returns how many devices were rejected before login, for example because of a failed handshake.
+func (l *Listener) Refused() uint64 { return l.socket.Refused() }
 
 // Listen checks the options and binds the address. A nil log disables logging.
 func (l *Listener) Listen(log *slog.Logger) error {
@@ -92,16 +92,16 @@ func (l *Listener) Listen(log *slog.Logger) error {
 	case l.options.HandshakeTimeout < 0 || l.options.ArrivingPerAddress < 0:
 		return errors.New("HandshakeTimeout and ArrivingPerAddress must not be negative")
 	}
-	return l.door.Listen(log)
+	return l.socket.Listen(log)
 }
 
 // Serve answers devices until Close, and calls establish for each login on a goroutine of its own. It
 // returns when the server has ended all of them, and keeps the address until then.
 func (l *Listener) Serve(establish func(net.Conn) error) error {
-	return l.door.Serve(func(datagrams datagram.Conn) error { return newEndpoint(l, datagrams, establish).serve() })
+	return l.socket.Serve(func(datagrams datagram.Conn) error { return newEndpoint(l, datagrams, establish).serve() })
 }
 
 // Close stops accepting devices; those that are logged in stay.
-func (l *Listener) Close(ctx context.Context) error { return l.door.Close(ctx) }
+func (l *Listener) Close(ctx context.Context) error { return l.socket.Close(ctx) }
 
 var _ mqtt.Listener = (*Listener)(nil)

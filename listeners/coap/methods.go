@@ -12,12 +12,12 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// carryOut returns the response to a request, but for its type, Message ID and token.
-func (d *device) carryOut(ctx context.Context, m *message.Message) *message.Message {
+// execute returns the response to a request, without its type, Message ID and token.
+func (d *device) execute(ctx context.Context, m *message.Message) *message.Message {
 	answer, err := d.dispatch(ctx, m)
 	if err != nil {
-		d.door.Log().Debug("request refused", "remote", d.link.path.String(), "err", err)
-		return answerTo(err)
+		d.socket.Log().Debug("request refused", "remote", d.link.path.String(), "err", err)
+		return errorResponse(err)
 	}
 	return answer
 }
@@ -27,13 +27,13 @@ func (d *device) dispatch(ctx context.Context, m *message.Message) (*message.Mes
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	s, err := d.logIn(ctx, r.login)
 	if err != nil {
 		return nil, err
 	}
-	ctx, done := s.patiently(ctx)
+	ctx, done := s.withTimeout(ctx)
 	defer done()
 	switch {
 	case r.Code != codes.GET:
@@ -77,7 +77,7 @@ func (d *device) publish(ctx context.Context, s *session, r *request) (*message.
 		}
 		pk.Payload, pk.Properties.ContentType = u.payload, u.contentType
 	}
-	if err := s.fits(r, pk.Properties.ContentType, len(pk.Payload)); err != nil {
+	if err := s.checkSize(r, pk.Properties.ContentType, len(pk.Payload)); err != nil {
 		return nil, err
 	}
 	if r.expiry != nil {
@@ -90,18 +90,18 @@ func (d *device) publish(ctx context.Context, s *session, r *request) (*message.
 	return answer, s.client.Publish(ctx, pk)
 }
 
-// fits refuses a payload that is too large for this package or for the server.
-func (s *session) fits(r *request, contentType string, payload int) error {
-	framing := 16 // of a PUBLISH with a Content Type, at most
+// checkSize rejects a payload that is too large for this package or for the server.
+func (s *session) checkSize(r *request, contentType string, payload int) error {
+	framing := 16 // maximum overhead of a PUBLISH with a Content Type
 	if r.expiry != nil {
 		framing += 5
 	}
-	most := s.device.payloadLimit
+	limit := s.device.payloadLimit
 	if packet := s.client.Connack().Properties.MaximumPacketSize; packet > 0 {
-		most = min(most, int(packet)-len(r.topic)-len(contentType)-framing)
+		limit = min(limit, int(packet)-len(r.topic)-len(contentType)-framing)
 	}
-	if payload > most {
-		return &tooLarge{most: max(most, 0)}
+	if payload > limit {
+		return &tooLarge{limit: max(limit, 0)}
 	}
 	return nil
 }
@@ -123,15 +123,15 @@ func (d *device) get(ctx context.Context, s *session, r *request) (*message.Mess
 	return newDownload(s, r.topic, pk).answer(r.block2, &d.read)
 }
 
-// reading is a request that waits for a retained message.
-type reading struct {
+// retainedRead is a request that is waiting for a retained message.
+type retainedRead struct {
 	subscription
-	found chan *packets.Publish // has room for it
+	found chan *packets.Publish // capacity 1
 }
 
-// retainedPatience is how long a retained message that the server has may take. It does not come
-// if the client may subscribe to it, but not receive it.
-const retainedPatience = 5 * time.Second
+// retainedTimeout limits the wait for a retained message that is known to exist. The message never arrives if
+// the client may subscribe to the topic but not receive from it.
+const retainedTimeout = 5 * time.Second
 
 // retained returns the retained message of a topic, nil if there is none. It subscribes for it, so
 // that access rules apply.
@@ -139,37 +139,37 @@ func (s *session) retained(ctx context.Context, topic string) (*packets.Publish,
 	if isShared(topic) {
 		return nil, nil // joining would take messages from the group
 	}
-	r := &reading{subscription: s.subscriptionTo(topic), found: make(chan *packets.Publish, 1)}
+	r := &retainedRead{subscription: s.subscriptionTo(topic), found: make(chan *packets.Publish, 1)}
 	s.setReading(r)
 	defer s.setReading(nil)
 	if err := s.subscribe(ctx, r.subscription, withRetained); err != nil {
 		return nil, err
 	}
-	if m, has := s.device.server.RetainedMessage(topic); has && len(m.Payload) <= largestPayload {
-		select { // MQTT does not say when it has come
+	if m, has := s.device.server.RetainedMessage(topic); has && len(m.Payload) <= maxPayload {
+		select { // MQTT does not signal the end of retained messages
 		case pk := <-r.found:
 			return pk, s.release(ctx, topic)
-		case <-time.After(retainedPatience):
+		case <-time.After(retainedTimeout):
 		case <-s.client.Done():
 		}
 	}
 	err := s.release(ctx, topic)
 	select {
-	case pk := <-r.found: // hooks may give topics other names
+	case pk := <-r.found: // a hook may have rewritten the topic
 		return pk, err
 	default:
 		return nil, err
 	}
 }
 
-func (s *session) setReading(r *reading) {
+func (s *session) setReading(r *retainedRead) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reading = r
 }
 
-// blockPatience is how long the next notification waits for a device to ask for a block of the last.
-const blockPatience = 30 * time.Second
+// blockTimeout is how long the next notification waits for the device to request a block of the previous one.
+const blockTimeout = 30 * time.Second
 
 // download is a message that a device fetches block by block.
 type download struct {
@@ -184,8 +184,8 @@ func newDownload(s *session, filter string, pk *packets.Publish) *download {
 	return &download{session: s, filter: filter, message: pk, etag: etag(pk.Payload)}
 }
 
-// answer returns a block, and keeps the download in a place for as long as more follow.
-func (dl *download) answer(b block, place **download) (*message.Message, error) {
+// answer returns a block, and stores the download in *slot while more blocks remain.
+func (dl *download) answer(b block, slot **download) (*message.Message, error) {
 	if b.offset() > 0 && b.offset() >= len(dl.message.Payload) {
 		return nil, &refusal{codes.BadOption, "there is no such block"}
 	}
@@ -193,17 +193,17 @@ func (dl *download) answer(b block, place **download) (*message.Message, error) 
 	if more || b.offset() > 0 {
 		m.Options = m.Options.Add(dl.etag).Add(number(message.Size2, uint32(len(dl.message.Payload))))
 	}
-	if *place = nil; more {
-		*place, dl.until = dl, time.Now().Add(blockPatience)
+	if *slot = nil; more {
+		*slot, dl.until = dl, time.Now().Add(blockTimeout)
 	}
 	return m, nil
 }
 
 // nextBlock answers with a block other than the first.
 func (d *device) nextBlock(ctx context.Context, s *session, r *request) (*message.Message, error) {
-	for _, place := range []**download{&d.notified, &d.read} {
-		if dl := *place; dl != nil && dl.session == s && dl.filter == r.topic {
-			return dl.answer(r.block2, place)
+	for _, slot := range []**download{&d.notified, &d.read} {
+		if dl := *slot; dl != nil && dl.session == s && dl.filter == r.topic {
+			return dl.answer(r.block2, slot)
 		}
 	}
 	if topics.ValidName(r.topic) != nil {

@@ -12,15 +12,15 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// mostObservations bounds the observations of a session.
-const mostObservations = 64
+// maxObservations bounds the observations of a session.
+const maxObservations = 64
 
 // observation is a device's request for the messages of a subscription.
 type observation struct {
 	subscription
 	session  *session
 	token    message.Token
-	block    block // the first, in the size that the device wants
+	block    block // the first block, in the size that the device requested
 	accept   accept
 	sequence uint32
 }
@@ -68,11 +68,11 @@ func (d *device) firstAnswer(ctx context.Context, o *observation, r *request, wa
 	if err := r.accept.check(pk); err != nil {
 		return nil, err
 	}
-	place := &d.notified
-	if d.notified != nil { // of an earlier notification
-		place = &d.read
+	slot := &d.notified
+	if d.notified != nil { // still in use by an earlier notification
+		slot = &d.read
 	}
-	return newDownload(s, r.topic, pk).answer(r.block2, place)
+	return newDownload(s, r.topic, pk).answer(r.block2, slot)
 }
 
 // register returns the observation that a request asks for. A device that registers again with its token
@@ -94,7 +94,7 @@ func (s *session) register(ctx context.Context, r *request) (o *observation, isN
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.observations) >= mostObservations {
+	if len(s.observations) >= maxObservations {
 		return nil, false, &refusal{codes.TooManyRequests, "too many observations"}
 	}
 	s.observations = append(s.observations, o)
@@ -105,7 +105,7 @@ func (s *session) remove(o *observation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.observations = slices.DeleteFunc(s.observations, func(other *observation) bool { return other == o })
-	s.waiting.forget(o)
+	s.backlog.forget(o)
 }
 
 // cancel ends an observation, which may be nil.
@@ -114,9 +114,9 @@ func (s *session) cancel(o *observation) {
 		return
 	}
 	s.remove(o)
-	ctx, done := s.patiently(context.Background())
+	ctx, done := s.withTimeout(context.Background())
 	defer done()
-	_ = s.release(ctx, o.filter) // then the session has ended, and its subscriptions with it
+	_ = s.release(ctx, o.filter) // on error the session has ended, along with its subscriptions
 }
 
 func (s *session) withToken(token message.Token) *observation {
@@ -145,44 +145,45 @@ func (d *device) observes() bool {
 	return false
 }
 
-// receive takes a message from the server, on the client's goroutine. A retained one answers a
-// subscription, so it is for the request that reads it, or for the newest observation of it.
+// receive handles a message from the server, on the MQTT client's goroutine. A retained message is the
+// response to a SUBSCRIBE, so it goes only to the pending GET or to the newest matching observation.
 func (s *session) receive(pk *packets.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.reading; pk.Retain && r != nil && r.brings(pk) {
+	if r := s.reading; pk.Retain && r != nil && r.matches(pk) {
 		r.found <- pk
 		s.reading = nil
 		return
 	}
 	for _, o := range slices.Backward(s.observations) {
-		if !o.brings(pk) {
+		if !o.matches(pk) {
 			continue
 		}
-		if s.waiting.push(notification{o, pk}); pk.Retain {
+		if s.backlog.push(notification{o, pk}); pk.Retain {
 			break
 		}
 	}
 	s.device.wakeUp()
 }
 
-// notify sends the next notification when the device has taken the last, with all of its blocks.
+// notify sends the next notification once the device has acknowledged the previous one and fetched all of its
+// blocks.
 func (d *device) notify() {
-	if d.unacked != nil || d.notified != nil || d.proof.owed != nil {
+	if d.unacked != nil || d.notified != nil || d.proof.deferred != nil {
 		return
 	}
 	for _, s := range d.sessions { // in random order
-		if !s.hasWaiting() {
+		if !s.hasQueued() {
 			continue
 		}
-		if !d.affords(largestNotification, 0) { // it has been proven, or its first answer would be owed
+		if !d.maySend(maxNotificationSize, 0) { // the address is validated, or its first response would still be deferred
 			d.renewProof()
 			return
 		}
 		n := s.next()
 		if err := n.to.accept.check(n.message); err != nil { // RFC 7641, 4.2
 			s.cancel(n.to)
-			m := answerTo(err)
+			m := errorResponse(err)
 			m.MessageID, m.Token = d.newID(), n.to.token
 			d.confirm(m, nil)
 			return
@@ -197,22 +198,22 @@ func (d *device) notify() {
 	}
 }
 
-func (s *session) hasWaiting() bool {
+func (s *session) hasQueued() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.waiting.queue) > 0
+	return len(s.backlog.queue) > 0
 }
 
-// next takes a notification that waits, and tells the log of those that were dropped before it.
+// next dequeues a notification, and logs how many were dropped before it.
 func (s *session) next() notification {
-	door := s.device.door
+	door := s.device.socket
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if dropped := s.waiting.dropped; dropped > 0 && door.MayWarn() {
+	if dropped := s.backlog.dropped; dropped > 0 && door.MayWarn() {
 		door.Log().Warn("a device is slower than its messages, and misses some", "remote", s.device.link.path.String(), "dropped", dropped)
-		s.waiting.dropped = 0
+		s.backlog.dropped = 0
 	}
-	return s.waiting.pop()
+	return s.backlog.pop()
 }
 
 // withLocation adds the path of a topic, unless it would make a datagram too large.
@@ -229,14 +230,14 @@ func withLocation(options message.Options, topic string) message.Options {
 	return options
 }
 
-// endObservations tells a device that the server has ended a session, by an error for each observation
-// (RFC 7641, 4.2).
+// endObservations notifies a device that the server has ended a session, by sending an error for each
+// observation (RFC 7641, 4.2).
 func (d *device) endObservations(s *session, reason error) {
 	if !d.proven() {
 		return
 	}
 	for _, o := range s.observations { // the client's goroutine has ended
-		m := answerTo(reason)
+		m := errorResponse(reason)
 		m.Type, m.MessageID, m.Token = message.NonConfirmable, d.newID(), o.token
 		d.out(encode(m))
 	}

@@ -6,32 +6,33 @@ import (
 	"github.com/plgd-dev/go-coap/v3/message"
 )
 
-// Anybody can send a datagram in another's name, and would flood that one with the answers. So an
-// answer is at most three times as large as its request (RFC 9175, 2.4). For more, the address has to
-// show that it receives what is sent to it: by DTLS, or by its reply to a ping whose Message ID nobody
-// else knows. Every device replies to a ping (RFC 7252, 4.2), while few know the Echo option.
+// UDP source addresses can be spoofed, so an attacker could flood a victim with our responses. A response is
+// therefore at most three times as large as its request (RFC 9175, 2.4). To receive more, the address must be
+// validated: by DTLS, or by replying to a ping with an unpredictable Message ID. Every device replies to a
+// ping (RFC 7252, 4.2), while few support the Echo option.
 //
-// A Message ID can be guessed with some ten thousand datagrams of four bytes. So a reply does not prove the
-// address for good, but is worth credit, about what the guessing would cost. Once an address
-// is proven, a reply without a wrong guess before it is worth more: each attempt to forge one costs a whole
-// round of guessing. This keeps large downloads fast for libcoap, which replies to four pings a second at most.
+// A Message ID can be guessed with some tens of thousands of four-byte datagrams. So a reply does not
+// validate the address permanently, but earns a byte credit of about what the guessing would cost. Once an
+// address is validated, a reply that no wrong guess preceded earns more, because each attempt to forge one
+// costs a whole round of guessing. This keeps large downloads fast for libcoap, which replies to at most four
+// pings a second.
 const (
 	amplification    = 3
 	creditPerPing    = 64 << 10
-	creditPerRenewal = largestPayload
-	// largestNotification is a block with the longest options.
-	largestNotification = 1500
+	creditPerRenewal = maxPayload
+	// maxNotificationSize is a block with the longest options.
+	maxNotificationSize = 1500
 )
 
-// proof is how much an address without DTLS may be sent.
+// proof is the address validation state of a device without DTLS. It limits how much may be sent to it.
 type proof struct {
-	credit  int
-	replied bool    // at least once
-	asking  bool    // a ping is on its way
-	ping    int32   // its Message ID
-	owed    []byte  // the answer that waits for the reply
-	guessed bool    // a reply with another Message ID has come while asking
-	resend  backoff // of the ping that an answer waits for
+	credit   int
+	replied  bool    // at least once
+	asking   bool    // a ping is outstanding
+	ping     int32   // its Message ID
+	deferred []byte  // the response to send once the ping is answered
+	guessed  bool    // a reply with another Message ID has come while asking
+	resend   backoff // retransmission schedule of the ping, while a response is deferred
 }
 
 // retransmission returns a channel that fires when the ping is to be sent again (RFC 7252, 4.2), nil if it is not.
@@ -45,15 +46,16 @@ func (p *proof) retransmission() <-chan time.Time {
 
 func (d *device) proven() bool { return d.tls != nil || d.proof.replied }
 
-// affords reports whether an answer of a size may be sent for a request of a size.
-func (d *device) affords(answer, request int) bool {
+// maySend reports whether the amplification limit allows a response of the given size to a request of the
+// given size.
+func (d *device) maySend(answer, request int) bool {
 	return d.tls != nil || answer <= amplification*request+d.proof.credit
 }
 
 // sendAnswer sends an answer, or a ping first.
-func (d *device) sendAnswer(answer *answered, request int) {
-	if !d.affords(len(answer.bytes), request) || answer.observing && !d.proven() {
-		d.proof.owed = answer.bytes
+func (d *device) sendAnswer(answer *cachedResponse, request int) {
+	if !d.maySend(len(answer.bytes), request) || answer.observing && !d.proven() {
+		d.proof.deferred = answer.bytes
 		d.askForProof()
 		return
 	}
@@ -86,7 +88,7 @@ func (d *device) renewProof() {
 // pingID returns a Message ID that cannot be foreseen, and that no notification will have soon.
 func (d *device) pingID() int32 { return int32(d.nextID - random()/2) }
 
-// checkProof gives credit, and sends what is owed, if m is the reply to the ping.
+// checkProof grants credit and sends the deferred response, if m is the reply to the ping.
 func (d *device) checkProof(m *message.Message) {
 	if !d.proof.asking {
 		return
@@ -95,7 +97,7 @@ func (d *device) checkProof(m *message.Message) {
 		d.proof.guessed = true
 		return
 	}
-	owed, credit := d.proof.owed, creditPerPing
+	owed, credit := d.proof.deferred, creditPerPing
 	if d.proof.replied && !d.proof.guessed {
 		credit = creditPerRenewal
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// login is who a request says that it is from.
+// login holds the credentials in a request.
 type login struct{ clientID, username, password string }
 
-// request is what a device asks for.
+// request is a parsed CoAP request.
 type request struct {
 	*message.Message
 	login          login
@@ -29,7 +29,7 @@ type request struct {
 	tags           string // the Request-Tag options, each after its length
 
 	observes, cancels bool
-	inBlocks          bool  // the payload is the part of one that block1 names
+	inBlocks          bool  // the payload is one block of an upload, described by block1
 	block1, block2    block // block2 is the part that is asked for
 }
 

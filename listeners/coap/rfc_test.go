@@ -47,7 +47,7 @@ func TestConcurrentUploads(t *testing.T) {
 
 func TestUploadsEnd(t *testing.T) {
 	inWorld(t, func(_ *testing.T, _ *world, d *peer) {
-		for i := range mostUploads + 1 {
+		for i := range maxUploads + 1 {
 			d.upload(codes.Continue, fmt.Sprint(i), "x", 0, false, number(message.ContentFormat, uint32(message.AppJSON)))
 		}
 		d.upload(codes.RequestEntityIncomplete, "0", "x", 1, true)
@@ -163,7 +163,7 @@ func TestTooLargeNamesTheLimit(t *testing.T) {
 		d := newWorldWith(t, mqtt.Capabilities{MaximumPayloadSize: 100}, Options{}).peer("198.51.100.1:1")
 		for _, size := range []int{101, 20_000} {
 			m := d.ask(codes.RequestEntityTooLarge, codes.PUT, "/ps/a"+ann, strings.Repeat("x", size))
-			if limit, _ := m.Options.GetUint32(message.Size1); limit != 100 || m.Options.HasOption(message.Block1) != (size > largestDatagram) {
+			if limit, _ := m.Options.GetUint32(message.Size1); limit != 100 || m.Options.HasOption(message.Block1) != (size > maxDatagram) {
 				t.Errorf("%d bytes are answered with %v", size, m)
 			}
 		}

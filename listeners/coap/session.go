@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// mostLogins bounds the logins from one port, of which a gateway has several.
-	mostLogins = 64
-	// brokerPatience is how long a request waits for the server. A device gives up after 45 seconds.
-	brokerPatience = 30 * time.Second
+	// maxLogins bounds the logins from one port, of which a gateway has several.
+	maxLogins = 64
+	// brokerTimeout limits how long a request waits for the server. A device gives up after 45 seconds.
+	brokerTimeout = 30 * time.Second
 )
 
 // session is the MQTT client of one login of a device.
@@ -27,53 +27,54 @@ type session struct {
 	device *device
 	client *client.Client
 	conn   net.Conn
-	lastID uint32 // of its subscriptions
+	lastID uint32 // the last Subscription Identifier used
 
-	mu           sync.Mutex // the client's goroutine brings messages
+	mu           sync.Mutex // guards the fields below, which the client's goroutine also uses
 	observations []*observation
-	waiting      backlog
-	reading      *reading
+	backlog      backlog
+	reading      *retainedRead
 }
 
-// inside is the server's end of a session's connection.
-type inside struct {
+// serverConn is the server's end of a session's connection.
+type serverConn struct {
 	net.Conn
 	path datagram.Path
 }
 
 // RemoteAddr returns the device's address.
-func (c inside) RemoteAddr() net.Addr { return c.path.RemoteAddr() }
+func (c serverConn) RemoteAddr() net.Addr { return c.path.RemoteAddr() }
 
 // LocalAddr returns the address that the device has sent to.
-func (c inside) LocalAddr() net.Addr { return c.path.LocalAddr() }
+func (c serverConn) LocalAddr() net.Addr { return c.path.LocalAddr() }
 
-// secureInside is inside for a device with DTLS.
-type secureInside struct {
-	inside
+// secureServerConn is the serverConn of a DTLS device.
+type secureServerConn struct {
+	serverConn
 	state *tls.ConnectionState
 }
 
 // ConnectionState returns the device's certificates, as a *tls.Conn does.
-func (c secureInside) ConnectionState() tls.ConnectionState { return *c.state }
+func (c secureServerConn) ConnectionState() tls.ConnectionState { return *c.state }
 
-// logIn returns the session of a login. Each request has to name it: an address is no proof of who sends.
+// logIn returns the session for a login, connecting it if necessary. Every request must carry the
+// credentials, because a source address does not authenticate the sender.
 func (d *device) logIn(ctx context.Context, who login) (*session, error) {
 	d.dropEnded()
 	if s := d.sessions[who]; s != nil {
 		return s, nil
 	}
-	if len(d.sessions) >= mostLogins {
+	if len(d.sessions) >= maxLogins {
 		return nil, &refusal{codes.TooManyRequests, "too many logins from this port"}
 	}
 	near, far := net.Pipe()
-	conn := net.Conn(inside{far, d.link.path})
+	conn := net.Conn(serverConn{far, d.link.path})
 	if d.tls != nil {
-		conn = secureInside{inside{far, d.link.path}, d.tls}
+		conn = secureServerConn{serverConn{far, d.link.path}, d.tls}
 	}
-	d.goroutines.Go(func() { _ = d.establish(conn) }) // the client sees it
+	d.goroutines.Go(func() { _ = d.establish(conn) }) // the MQTT client sees any error
 	s := &session{device: d, conn: near}
 	o := client.Options{ClientID: who.clientID, Username: who.username, Password: []byte(who.password), KeepAlive: -1, OnMessage: s.receive}
-	o.Properties.MaximumPacketSize = largestPayload + largestDatagram
+	o.Properties.MaximumPacketSize = maxPayload + maxDatagram
 	var err error
 	if s.client, err = client.Connect(ctx, near, o); errors.Is(err, packets.ErrNotAuthorized) {
 		return nil, &refusal{codes.Unauthorized, packets.ErrNotAuthorized.String()}
@@ -84,8 +85,8 @@ func (d *device) logIn(ctx context.Context, who login) (*session, error) {
 		<-s.client.Done()
 		d.wakeUp()
 	})
-	d.sessions[who], d.joined = s, true
-	d.link.arrive()
+	d.sessions[who], d.loggedIn = s, true
+	d.link.markLoggedIn()
 	return s, nil
 }
 
@@ -96,7 +97,7 @@ func (d *device) wakeUp() {
 	}
 }
 
-// dropEnded forgets the sessions that the server has ended, and tells their observers.
+// dropEnded removes the sessions that the server has ended, and notifies their observers.
 func (d *device) dropEnded() {
 	for who, s := range d.sessions {
 		if err := s.client.Err(); err != nil {
@@ -110,16 +111,16 @@ func (d *device) dropEnded() {
 // logOut ends all sessions.
 func (d *device) logOut() {
 	for _, s := range d.sessions {
-		ctx, done := s.patiently(context.Background())
+		ctx, done := s.withTimeout(context.Background())
 		_ = s.client.Disconnect(ctx, packets.CodeSuccess) // it is closed in any case
 		done()
 	}
 }
 
-// patiently returns a context for a call of the client, and cuts the connection if that ends before
-// done is called: a server that does not read would block the call.
-func (s *session) patiently(ctx context.Context) (_ context.Context, done func()) {
-	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
+// withTimeout returns a context for a call to the MQTT client. If the context ends before done is called, the
+// connection is closed, because a server that does not read would block the call.
+func (s *session) withTimeout(ctx context.Context) (_ context.Context, done func()) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	stop := context.AfterFunc(ctx, func() { s.conn.Close() })
 	return ctx, func() {
 		stop()

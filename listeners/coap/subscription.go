@@ -16,7 +16,7 @@ type subscription struct {
 	id     uint32 // 0 if the server has no Subscription Identifiers
 }
 
-// subscriptionTo returns the subscription of those who observe a filter, or a new one.
+// subscriptionTo returns the subscription that existing observations of filter use, or a new one.
 func (s *session) subscriptionTo(filter string) subscription {
 	const largestID = 1<<28 - 1
 	if o := s.withFilter(filter); o != nil {
@@ -29,8 +29,8 @@ func (s *session) subscriptionTo(filter string) subscription {
 	return subscription{filter, s.lastID}
 }
 
-// brings reports whether a message has come for the subscription.
-func (sub subscription) brings(pk *packets.Publish) bool {
+// matches reports whether a message was delivered for this subscription.
+func (sub subscription) matches(pk *packets.Publish) bool {
 	if sub.id != 0 {
 		return slices.Contains(pk.Properties.SubscriptionIDs, sub.id)
 	}

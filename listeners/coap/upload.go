@@ -11,8 +11,8 @@ import (
 // Limits on the unfinished uploads from one port. Beyond them, the upload that has been idle
 // longest is discarded, and its next block is answered with 4.08.
 const (
-	mostUploads     = mostLogins
-	mostUploadBytes = 4 * largestPayload
+	maxUploads     = maxLogins
+	maxUploadBytes = 4 * maxPayload
 	// uploadTimeout is EXCHANGE_LIFETIME (RFC 7252, 4.8.2).
 	uploadTimeout = 247 * time.Second
 )
@@ -64,7 +64,7 @@ func (all *uploads) collect(s *session, r *request) (*upload, error) {
 	} else if contentType != "" && contentType != u.contentType { // RFC 7959, 2.3
 		return nil, &refusal{codes.RequestEntityIncomplete, "the blocks differ in Content-Format"}
 	}
-	if err := s.fits(r, u.contentType, max(len(u.payload)+len(r.Payload), r.size1())); err != nil {
+	if err := s.checkSize(r, u.contentType, max(len(u.payload)+len(r.Payload), r.size1())); err != nil {
 		return nil, err
 	}
 	u.payload, u.until = append(u.payload, r.Payload...), time.Now().Add(uploadTimeout)
@@ -78,14 +78,14 @@ func (all *uploads) collect(s *session, r *request) (*upload, error) {
 // size1 returns the size that a request announces for its upload, 0 if it announces none.
 func (r *request) size1() int {
 	size, _ := r.Options.GetUint32(message.Size1) // 0 without it
-	return int(min(size, largestPayload+1))
+	return int(min(size, maxPayload+1))
 }
 
 // trim discards the uploads that have timed out or exceed the limits.
 func (all *uploads) trim() {
 	size := 0
 	for i, u := range slices.Backward(*all) {
-		if size += len(u.payload); size > mostUploadBytes || len(*all)-i > mostUploads || !time.Now().Before(u.until) {
+		if size += len(u.payload); size > maxUploadBytes || len(*all)-i > maxUploads || !time.Now().Before(u.until) {
 			*all = slices.Delete(*all, 0, i+1)
 			return
 		}

@@ -10,8 +10,8 @@ import (
 // come. Those must not be added to the new one. Neither tokens nor Size1, which is an estimate (RFC 7959, 4),
 // identify an upload, so a block is refused only if it matches a replaced upload and not the current one.
 
-// mostReplaced is how many of its predecessors an upload remembers.
-const mostReplaced = 4
+// maxReplaced is how many of its predecessors an upload remembers.
+const maxReplaced = 4
 
 // replacedUpload is what is needed to recognize the remaining blocks of an upload that was replaced.
 type replacedUpload struct {
@@ -24,7 +24,7 @@ type replacedUpload struct {
 // replace records that u takes the place of an unfinished upload.
 func (u *upload) replace(old *upload) {
 	u.replaced = append(old.replaced, replacedUpload{old.token, old.size, len(old.payload), sha256.Sum256(old.payload)})
-	u.replaced = u.replaced[max(0, len(u.replaced)-mostReplaced):]
+	u.replaced = u.replaced[max(0, len(u.replaced)-maxReplaced):]
 }
 
 // rejectForeign reports whether a block belongs to an upload that u has replaced. It then forgets that

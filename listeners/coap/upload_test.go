@@ -108,12 +108,12 @@ func TestLargestDatagramWithDTLS(t *testing.T) {
 					m.Payload = make([]byte, size-overhead-len(encode(m))+1)
 					d.send(m)
 				}
-				put(largestDatagram + 1)
+				put(maxDatagram + 1)
 				d.nothing()
 				if log := log.String(); !strings.Contains(log, "DTLS datagram that is too large") || !strings.Contains(log, "size=8193") {
 					t.Errorf("the log has %q", log)
 				}
-				put(largestDatagram)
+				put(maxDatagram)
 				d.expect(codes.Changed)
 			})
 		})

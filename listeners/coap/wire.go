@@ -14,19 +14,19 @@ import (
 
 const (
 	headerBytes = 4
-	// largestDatagram is what devices may send. RFC 7252, 4.6 advises them to stay below 1,152 bytes.
+	// maxDatagram is what devices may send. RFC 7252, 4.6 advises them to stay below 1,152 bytes.
 	// Package dtls can read no more than this.
-	largestDatagram = 8 << 10
-	// largestPayload bounds a message in blocks, in both directions.
-	largestPayload = 1 << 20
-	// mostOptions bounds the options of a message, and so the levels of its topic.
-	mostOptions = 64
+	maxDatagram = 8 << 10
+	// maxPayload bounds a message in blocks, in both directions.
+	maxPayload = 1 << 20
+	// maxOptions bounds the options of a message, and so the levels of its topic.
+	maxOptions = 64
 )
 
 // decode returns a message whose slices are parts of b. After an error it has the type and the
 // Message ID if they could be read, and the type Unset otherwise.
 func decode(b []byte) (*message.Message, error) {
-	m := &message.Message{Type: message.Unset, Options: make(message.Options, 0, mostOptions)}
+	m := &message.Message{Type: message.Unset, Options: make(message.Options, 0, maxOptions)}
 	_, err := coder.DefaultCoder.Decode(b, m)
 	return m, err
 }
@@ -81,7 +81,7 @@ func content(pk *packets.Publish, b block) (m *message.Message, more bool) {
 	return m, more
 }
 
-// etag tells a device whether its blocks are of one payload.
+// etag returns an ETag option, which lets a device check that its blocks belong to one payload.
 func etag(payload []byte) message.Option {
 	h := fnv.New64a()
 	_, _ = h.Write(payload) // it never fails
@@ -94,35 +94,35 @@ type refusal struct {
 	why  string
 }
 
-// Error returns what the device is told.
+// Error returns the diagnostic payload for the device.
 func (r *refusal) Error() string { return r.why }
 
 // tooLarge is the error for a request that is answered with 4.13.
 type tooLarge struct {
-	most      int  // bytes of a payload that are accepted
+	limit     int  // bytes of a payload that are accepted
 	useBlocks bool // only the datagram is too large
 }
 
-// Error returns what the device is told.
+// Error returns the diagnostic payload for the device.
 func (e *tooLarge) Error() string {
 	if e.useBlocks {
-		return fmt.Sprintf("use blocks: a datagram has at most %d bytes", largestDatagram)
+		return fmt.Sprintf("use blocks: a datagram has at most %d bytes", maxDatagram)
 	}
-	return fmt.Sprintf("at most %d bytes", e.most)
+	return fmt.Sprintf("at most %d bytes", e.limit)
 }
 
 // answer has the limit in Size1 (RFC 7252, 5.9.2.9), and suggests a block size in Block1 (RFC 7959, 2.9.3).
 func (e *tooLarge) answer() *message.Message {
 	m := &message.Message{Code: codes.RequestEntityTooLarge, Payload: []byte(e.Error())}
-	if m.Options = m.Options.Add(number(message.Size1, uint32(e.most))); e.useBlocks {
+	if m.Options = m.Options.Add(number(message.Size1, uint32(e.limit))); e.useBlocks {
 		m.Options = m.Options.Add(number(message.Block1, uint32(firstBlock)))
 	}
 	return m
 }
 
-// answerTo returns the response to an error of a request, of the login or of MQTT. A device is told
-// no more than an MQTT client is.
-func answerTo(err error) *message.Message {
+// errorResponse converts a request, login or MQTT error to a response. It reveals no more than an MQTT client
+// would learn.
+func errorResponse(err error) *message.Message {
 	if large, ok := errors.AsType[*tooLarge](err); ok {
 		return large.answer()
 	}

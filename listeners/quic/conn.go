@@ -25,13 +25,13 @@ type conn struct {
 	first  datagram.Path
 	closed chan struct{}
 
-	moved     func()      // see OnMove; the reader's until following is set
-	following atomic.Bool // RemoteAddr is no longer first
+	moved     func()      // see OnMove; owned by the reader until following is set
+	following atomic.Bool // RemoteAddr returns the current address instead of first
 
 	reading, writing sync.Mutex // held during a call of the stream
 
 	mu   sync.Mutex // orders deadlines and Close
-	seen netip.Addr // where moved knows the peer to be
+	seen netip.Addr // the peer address last reported through moved
 }
 
 func newConn(qc *quic.Conn, stream *quic.Stream) *conn {
@@ -44,7 +44,7 @@ func newConn(qc *quic.Conn, stream *quic.Stream) *conn {
 // must not block. Only the reader may call OnMove.
 func (c *conn) OnMove(moved func()) { c.moved = moved }
 
-func (c *conn) noticeMove() {
+func (c *conn) checkMigration() {
 	if !c.following.Load() {
 		return
 	}
@@ -67,7 +67,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	c.following.Store(c.moved != nil)
 	n, err := c.stream.Read(p)
-	c.noticeMove()
+	c.checkMigration()
 	if left, ok := errors.AsType[*quic.ApplicationError](err); ok && left.Remote && left.ErrorCode == 0 {
 		return n, io.EOF
 	}
@@ -81,12 +81,12 @@ func (c *conn) Write(p []byte) (int, error) {
 	if c.isClosed() {
 		return 0, net.ErrClosed
 	}
-	c.noticeMove()
+	c.checkMigration()
 	n, err := c.stream.Write(p)
 	return n, c.reason(err)
 }
 
-// reason tells a deadline that Close has set from the caller's.
+// reason converts the timeout that Close causes to net.ErrClosed.
 func (c *conn) reason(err error) error {
 	if err != nil && c.isClosed() {
 		return net.ErrClosed
@@ -101,7 +101,7 @@ func (c *conn) CloseWrite() error {
 	return c.stream.Close()
 }
 
-// Close ends reading and writing, and returns at once. Whoever made the conn ends the connection.
+// Close ends reading and writing, and returns at once. The creator of the conn closes the QUIC connection.
 func (c *conn) Close() error {
 	return c.unlessClosed(func(now time.Time) error {
 		close(c.closed)
@@ -109,8 +109,8 @@ func (c *conn) Close() error {
 	}, time.Now())
 }
 
-// linger is how long the last bytes may take, if some of them are lost and sent again.
-func (c *conn) linger() time.Duration {
+// closeTimeout returns how long to wait for the last bytes to be delivered, allowing for retransmission.
+func (c *conn) closeTimeout() time.Duration {
 	return min(time.Second+4*c.quic.ConnectionStats().SmoothedRTT, 5*time.Second)
 }
 

@@ -20,16 +20,16 @@ import (
 const (
 	// dialTimeout is how long the handshake with one address of a host may take.
 	dialTimeout = 20 * time.Second
-	// pingPause keeps the way back open: routers forget a silent UDP port after as little as 30 seconds.
-	pingPause = 15 * time.Second
+	// pingInterval keeps NAT mappings alive: routers drop an idle UDP mapping after as little as 30 seconds.
+	pingInterval = 15 * time.Second
 )
 
-// Dial connects to a broker at "host:port", and returns the stream for MQTT. It is what
-// broker.Options.DialQUIC of hooks/bridge/broker wants.
+// Dial connects to a broker at "host:port" and returns the stream for MQTT. It can be used as
+// broker.Options.DialQUIC in hooks/bridge/broker.
 //
-// from is the address of this machine to send from. If it is nil, the system chooses for each
-// packet, so the connection goes on when the machine changes its network. A nil config means the
-// system's certificate authorities. Close waits a moment for the last bytes to arrive.
+// from is the local address to send from. If it is nil, the system chooses one for each packet, so the
+// connection survives a change of network. A nil config uses the system's certificate authorities. Close
+// waits briefly for the last bytes to arrive.
 func Dial(ctx context.Context, address string, from net.IP, config *tls.Config) (net.Conn, error) {
 	host, service, err := net.SplitHostPort(address)
 	if err != nil {
@@ -45,7 +45,7 @@ func Dial(ctx context.Context, address string, from net.IP, config *tls.Config) 
 	}
 	config = withALPN(cmp.Or(config, &tls.Config{MinVersion: tls.VersionTLS13}))
 	config.ServerName = cmp.Or(config.ServerName, host)
-	// Nothing says that an address is out of reach, so the kind that more machines have goes first.
+	// UDP does not report an unreachable address, so try IPv4 first, which more hosts have.
 	slices.SortStableFunc(ips, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() })
 	for _, ip := range ips {
 		var c net.Conn
@@ -64,7 +64,7 @@ func dial(ctx context.Context, to netip.AddrPort, from net.IP, config *tls.Confi
 	}
 	c := &dialed{transport: &quic.Transport{Conn: buffered{socket}}}
 	s := settings(dialTimeout)
-	s.KeepAlivePeriod = pingPause
+	s.KeepAlivePeriod = pingInterval
 	qc, err := c.transport.Dial(ctx, datagram.Path{Remote: to}, config, s)
 	if err != nil {
 		return nil, errors.Join(err, c.release())
@@ -93,7 +93,7 @@ func (c *dialed) Close() error {
 	}
 	c.reading.Lock()
 	defer c.reading.Unlock()
-	if c.CloseWrite() == nil && c.stream.SetReadDeadline(time.Now().Add(c.linger())) == nil {
+	if c.CloseWrite() == nil && c.stream.SetReadDeadline(time.Now().Add(c.closeTimeout())) == nil {
 		_, _ = io.Copy(io.Discard, c.stream) // it ends in any case
 	}
 	return errors.Join(c.quic.CloseWithError(0, ""), c.release())

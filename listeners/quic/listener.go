@@ -1,10 +1,10 @@
-// Package quic carries MQTT over QUIC: a listener for a server of package mqtt, and Dial for bridges.
+// Package quic carries MQTT over QUIC: a listener for mqtt.Server, and Dial for bridges.
 //
-// There is no standard for it, so it is spoken as EMQX and its clients do: TLS 1.3 with the ALPN name
-// "mqtt", and one stream, which the client opens and on which everything is as on TCP. A connection
-// goes on when the client's address changes. 0-RTT is refused, since others could repeat what it carries.
+// There is no standard for this, so it follows EMQX and its clients: TLS 1.3 with the ALPN name "mqtt", and
+// one stream, which the client opens and which carries the same bytes as a TCP connection. A connection
+// survives a change of the client's address. 0-RTT is rejected, because its data can be replayed.
 //
-// It is a package of its own so that programs without QUIC do not link quic-go.
+// It is a separate package so that programs without QUIC do not link quic-go.
 package quic
 
 import (
@@ -29,6 +29,12 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
+// A connection counts as pending from its first packet (trackPending) until the client opens its stream
+// (handle). Pending connections are limited per address and in total, and once too many come from unvalidated
+// addresses, new clients must answer a Retry first. handle then passes the stream to the server as a net.Conn
+// (conn.go), and closes the QUIC connection only after the client has had time to read the last bytes.
+// dial.go is the client side, and settings.go has the transport parameters of both.
+
 // Options configure a Listener. TLSConfig is required.
 type Options struct {
 	// TLSConfig has the certificates. The listener's copy offers the ALPN name "mqtt" if it names none.
@@ -37,60 +43,61 @@ type Options struct {
 	// HandshakeTimeout bounds the handshake, and then the wait for the client's stream. 0 means 10 seconds.
 	HandshakeTimeout time.Duration
 
-	// ArrivingPerAddress bounds the connections of an address (of a /64 network for IPv6) that have no
-	// stream yet. 0 means half of the 2,048 that all may have together.
+	// ArrivingPerAddress limits the connections per address (per /64 network for IPv6) that have no stream
+	// yet. 0 means half of the overall limit of 2,048.
 	ArrivingPerAddress int
 
-	// Secret lets the listener tell clients that it does not know their connection, as after a crash, so
-	// that they connect again at once (RFC 9000, 10.3). It must be the same after the restart, and
-	// nobody else may know it. Without one, clients find out by their Keep Alive.
+	// Secret enables stateless resets (RFC 9000, 10.3), which make clients reconnect at once when the
+	// listener has lost their connection, as after a crash. It must be the same after a restart, and must be
+	// kept secret. Without it, clients find out through their Keep Alive.
 	Secret []byte
 
-	// Relayed is only for programs that run a cluster. It supplies the datagrams that other machines
-	// have received for this listener, and is closed with it. nil means none.
+	// Relayed is only for programs that run a cluster. It supplies the datagrams that other nodes have
+	// received for this listener, and is closed with it. nil means none.
 	Relayed net.Listener
 }
 
 const (
-	// mostArriving bounds the connections without a stream, which take about 50 KB each.
-	mostArriving = 2048
-	// mostUnproven is how many of them may come from addresses that could be forged. Further clients
+	// maxPending bounds the connections without a stream, which take about 50 KB each.
+	maxPending = 2048
+	// maxUnvalidated is how many of them may come from addresses that could be forged. Further clients
 	// prove theirs first, which costs them a round trip and the listener no memory (RFC 9000, 8.1.2).
-	mostUnproven = 32
-	// lastLinger is how long the last bytes may take after Close: the next server waits for the address.
-	lastLinger = 300 * time.Millisecond
+	maxUnvalidated = 32
+	// shutdownCloseTimeout limits the wait for the last bytes after Close, since the next server needs the
+	// address.
+	shutdownCloseTimeout = 300 * time.Millisecond
 )
 
-var errCrowded = errors.New("too many connections are not yet MQTT clients")
+var errTooManyPending = errors.New("too many connections are not yet MQTT clients")
 
 // Listener accepts MQTT over QUIC.
 type Listener struct {
-	door     *datagram.Door
-	options  Options
-	proven   ratelimit.Places // arriving connections
-	unproven atomic.Int32
+	socket      *datagram.Door
+	options     Options
+	pending     ratelimit.Places // connections without a stream
+	unvalidated atomic.Int32
 }
 
-// New returns a listener for a UDP address ("host:port"; ":14567" for all addresses of this machine,
-// port 0 for a free one). Mistakes in the options are reported by Listen.
+// New returns a listener for a UDP address ("host:port"; ":14567" for all interfaces, port 0 for a free
+// port). Listen reports invalid options.
 func New(id, address string, o Options) *Listener {
 	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, 10*time.Second)
-	l := &Listener{door: datagram.NewDoor(id, address, o.Relayed), options: o}
-	l.proven.Each, l.proven.All = o.ArrivingPerAddress, mostArriving
+	l := &Listener{socket: datagram.NewDoor(id, address, o.Relayed), options: o}
+	l.pending.Each, l.pending.All = o.ArrivingPerAddress, maxPending
 	return l
 }
 
-// ID returns the name the listener was made with.
-func (l *Listener) ID() string { return l.door.ID() }
+// ID returns the ID that the listener was created with.
+func (l *Listener) ID() string { return l.socket.ID() }
 
 // Protocol returns "quic".
 func (*Listener) Protocol() string { return "quic" }
 
 // Address returns the bound address after Listen and the configured one before.
-func (l *Listener) Address() string { return l.door.Address() }
+func (l *Listener) Address() string { return l.socket.Address() }
 
 // Refused returns how many connections ended before they had a stream, as by a failed handshake.
-func (l *Listener) Refused() uint64 { return l.door.Refused() }
+func (l *Listener) Refused() uint64 { return l.socket.Refused() }
 
 // Listen checks the options and binds the address. A nil log disables logging.
 func (l *Listener) Listen(log *slog.Logger) error {
@@ -101,23 +108,23 @@ func (l *Listener) Listen(log *slog.Logger) error {
 	if l.options.HandshakeTimeout < 0 || l.options.ArrivingPerAddress < 0 {
 		return errors.New("HandshakeTimeout and ArrivingPerAddress must not be negative")
 	}
-	return l.door.Listen(log)
+	return l.socket.Listen(log)
 }
 
 // Serve accepts connections until Close, and calls establish for each on a goroutine of its own. It
 // returns when all of them are closed, and keeps the address until then.
 func (l *Listener) Serve(establish func(net.Conn) error) error {
-	return l.door.Serve(func(datagrams datagram.Conn) error { return l.serve(datagrams, establish) })
+	return l.socket.Serve(func(datagrams datagram.Conn) error { return l.serve(datagrams, establish) })
 }
 
-// Close stops accepting and cuts connections that have no stream yet; the others stay open.
-func (l *Listener) Close(ctx context.Context) error { return l.door.Close(ctx) }
+// Close stops accepting and closes connections that have no stream yet; the others stay open.
+func (l *Listener) Close(ctx context.Context) error { return l.socket.Close(ctx) }
 
 func (l *Listener) serve(datagrams datagram.Conn, establish func(net.Conn) error) error {
 	t := &quic.Transport{
-		Conn: buffered{datagrams}, StatelessResetKey: l.resetKey(datagrams.Name()), ConnContext: l.arrive,
+		Conn: buffered{datagrams}, StatelessResetKey: l.resetKey(datagrams.Name()), ConnContext: l.trackPending,
 		ConnectionIDLength:  20, // with shorter ones a PINGREQ is too small to be answered with a reset
-		VerifySourceAddress: func(net.Addr) bool { return l.unproven.Load() >= mostUnproven },
+		VerifySourceAddress: func(net.Addr) bool { return l.unvalidated.Load() >= maxUnvalidated },
 	}
 	defer t.Close() //nolint:errcheck // it has no socket of its own
 	c := settings(l.options.HandshakeTimeout)
@@ -132,7 +139,7 @@ func (l *Listener) serve(datagrams datagram.Conn, establish func(net.Conn) error
 	defer stop()
 	wg.Go(func() {
 		select {
-		case <-l.door.Done():
+		case <-l.socket.Done():
 			_ = ln.Close() // it never fails
 		case <-accepting.Done():
 		}
@@ -149,8 +156,8 @@ func (l *Listener) serve(datagrams datagram.Conn, establish func(net.Conn) error
 	}
 }
 
-// resetKey differs for each socket. Else a packet of a living connection, sent to another machine,
-// would be answered with what ends that connection (RFC 9000, 21.11).
+// resetKey derives a different key for each socket. Otherwise a packet of a live connection, replayed to
+// another node, would yield the reset token that ends the connection (RFC 9000, 21.11).
 func (l *Listener) resetKey(socket string) *quic.StatelessResetKey {
 	if len(l.options.Secret) == 0 {
 		return nil
@@ -160,35 +167,35 @@ func (l *Listener) resetKey(socket string) *quic.StatelessResetKey {
 	return (*quic.StatelessResetKey)(mac.Sum(nil))
 }
 
-// arrivedKey is the key, in a connection's context, of the function that ends its arrival.
-type arrivedKey struct{}
+// pendingDoneKey is the context key of the function that stops counting a connection as pending.
+type pendingDoneKey struct{}
 
-// arrive counts a new connection until it has its stream, or ends. An address that may be forged is
-// not charged for it.
-func (l *Listener) arrive(ctx context.Context, client *quic.ClientInfo) (context.Context, error) {
+// trackPending counts a new connection until it has a stream or ends. An unvalidated address, which may be
+// spoofed, is not charged for it.
+func (l *Listener) trackPending(ctx context.Context, client *quic.ClientInfo) (context.Context, error) {
 	var from netip.Addr
 	if client.AddrVerified {
 		from = datagram.PathOf(client.RemoteAddr).Remote.Addr()
 	} else {
-		l.unproven.Add(1)
+		l.unvalidated.Add(1)
 	}
 	var once sync.Once
 	arrived := func(err error) {
 		once.Do(func() {
-			if l.proven.Leave(from, 1); !client.AddrVerified {
-				l.unproven.Add(-1)
+			if l.pending.Leave(from, 1); !client.AddrVerified {
+				l.unvalidated.Add(-1)
 			}
 			if err != nil {
-				l.door.Refuse(client.RemoteAddr, err)
+				l.socket.Refuse(client.RemoteAddr, err)
 			}
 		})
 	}
-	if !l.proven.Enter(from, 1) {
-		arrived(errCrowded)
-		return nil, errCrowded
+	if !l.pending.Enter(from, 1) {
+		arrived(errTooManyPending)
+		return nil, errTooManyPending
 	}
 	context.AfterFunc(ctx, func() { arrived(fmt.Errorf("QUIC handshake: %w", context.Cause(ctx))) })
-	return context.WithValue(ctx, arrivedKey{}, arrived), nil
+	return context.WithValue(ctx, pendingDoneKey{}, arrived), nil
 }
 
 // handle hands over the stream of a connection, and ends the connection when that is closed.
@@ -200,7 +207,7 @@ func (l *Listener) handle(accepting context.Context, qc *quic.Conn, establish fu
 	if err != nil {
 		err = fmt.Errorf("the client opened no stream: %w", err)
 	}
-	if arrived, ok := qc.Context().Value(arrivedKey{}).(func(error)); ok {
+	if arrived, ok := qc.Context().Value(pendingDoneKey{}).(func(error)); ok {
 		arrived(err)
 	}
 	if err != nil {
@@ -208,7 +215,7 @@ func (l *Listener) handle(accepting context.Context, qc *quic.Conn, establish fu
 	}
 	c := newConn(qc, stream)
 	if err := establish(c); err != nil {
-		l.door.Log().Debug("connection ended", "remote", c.RemoteAddr().String(), "err", err)
+		l.socket.Log().Debug("connection ended", "remote", c.RemoteAddr().String(), "err", err)
 	}
 	select {
 	case <-c.closed:
@@ -217,11 +224,11 @@ func (l *Listener) handle(accepting context.Context, qc *quic.Conn, establish fu
 	_ = c.CloseWrite() // the client may have left
 	select {
 	case <-qc.Context().Done():
-	case <-time.After(c.linger()):
-	case <-l.door.Done():
+	case <-time.After(c.closeTimeout()):
+	case <-l.socket.Done():
 		select {
 		case <-qc.Context().Done():
-		case <-time.After(lastLinger):
+		case <-time.After(shutdownCloseTimeout):
 		}
 	}
 }

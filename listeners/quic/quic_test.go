@@ -253,9 +253,9 @@ func TestClientCertificates(t *testing.T) {
 func TestArrivalsAreBounded(t *testing.T) {
 	inWorld(t, Options{ArrivingPerAddress: 2}, nil, func(t *testing.T, w *world) {
 		var last *quic.Conn
-		for i := range mostUnproven + 3 {
+		for i := range maxUnvalidated + 3 {
 			qc, err := w.handshake(w.network.Open(fmt.Sprint("198.51.100.1:", 1+i)), clientTLS())
-			if refused := i == mostUnproven+2; refused != (err != nil) {
+			if refused := i == maxUnvalidated+2; refused != (err != nil) {
 				t.Fatalf("connection %d without a stream: %v", i+1, err)
 			}
 			if err == nil {

@@ -9,17 +9,17 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// longestSilence is what the longest Keep Alive allows.
-const longestSilence = math.MaxUint16 * time.Second * 3 / 2
+// maxIdleTimeout is 1.5 times the longest MQTT Keep Alive.
+const maxIdleTimeout = math.MaxUint16 * time.Second * 3 / 2
 
-// settings are what both ends have in common.
+// settings returns the configuration that client and server share.
 func settings(handshake time.Duration) *quic.Config {
 	return &quic.Config{
 		HandshakeIdleTimeout: handshake / 2, // quic-go allows twice that in all
 		// Keep Alive decides when a connection is dead. The lower idle timeout of both ends counts, so
 		// quic-go sends a PING after half of it. It raises a peer's timeout to 5 seconds (MinRemoteIdleTimeout),
 		// and has no way to send a PING on demand. Only a short period for all clients would serve those with less.
-		MaxIdleTimeout: longestSilence, KeepAlivePeriod: longestSilence,
+		MaxIdleTimeout: maxIdleTimeout, KeepAlivePeriod: maxIdleTimeout,
 		MaxIncomingStreams: -1, MaxIncomingUniStreams: -1,
 		// A window grows only while it is read as fast as it is filled.
 		InitialStreamReceiveWindow: 32 << 10, InitialConnectionReceiveWindow: 48 << 10,

@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// clientAuth fills in what concerns clients' certificates.
+// clientAuth configures the verification of client certificates.
 func (s *Source) clientAuth(next *loaded) error {
 	if s.o.ClientAuth == NoClientCert {
 		return nil
@@ -31,7 +31,7 @@ func (s *Source) clientAuth(next *loaded) error {
 	if s.o.ClientAuth == OptionalClientCert {
 		c.ClientAuth = tls.VerifyClientCertIfGiven
 	}
-	// A ticket would admit a client whose certificate was revoked since.
+	// A session ticket would let a client resume after its certificate was revoked.
 	c.SessionTicketsDisabled = true
 	if s.o.CRLFile == "" {
 		return nil
@@ -39,7 +39,7 @@ func (s *Source) clientAuth(next *loaded) error {
 	if next.crls, err = loadCRLs(s.o.CRLFile, authorities); err != nil {
 		return err
 	}
-	if before := s.current.Load(); before != nil && next.crls.keep(before.crls, time.Now()) {
+	if before := s.current.Load(); before != nil && next.crls.carryOver(before.crls, time.Now()) {
 		s.log.Warn("a revocation list is out of date, the one before stays in force", "file", s.o.CRLFile)
 	}
 	c.VerifyConnection = func(state tls.ConnectionState) error {
@@ -48,10 +48,9 @@ func (s *Source) clientAuth(next *loaded) error {
 	return nil
 }
 
-// Recheck reports why a connected client would not be admitted now: its
-// certificate has been revoked since, its authority is not trusted any more, or
-// it presented none and one is now required. It does not recheck the validity
-// dates of the certificate or of the revocation lists.
+// Recheck returns an error if a connected client would now be rejected: its certificate has been revoked, its
+// CA is no longer trusted, or it presented no certificate and one is now required. It does not recheck the
+// validity dates of the certificate or of the revocation lists.
 func (s *Source) Recheck(state *tls.ConnectionState) error {
 	now, chains := s.current.Load(), state.VerifiedChains
 	switch now.config.ClientAuth {
@@ -76,8 +75,7 @@ func (s *Source) Recheck(state *tls.ConnectionState) error {
 	return now.crls.verify(trusted, time.Time{})
 }
 
-// trusts reports whether an authority is in a chain, perhaps with another certificate for
-// the same key.
+// trusts reports whether a chain contains a trusted CA, possibly as another certificate for the same key.
 func (l *loaded) trusts(chain []*x509.Certificate) bool {
 	return slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
 		return slices.ContainsFunc(l.authorities, func(a *x509.Certificate) bool {
@@ -86,10 +84,10 @@ func (l *loaded) trusts(chain []*x509.Certificate) bool {
 	})
 }
 
-// revocations are the lists by the subject of their issuer, in DER.
+// revocations maps the DER subject of an issuer to its CRLs.
 type revocations map[string][]*revocationList
 
-// revocationList is what an issuer has revoked.
+// revocationList is a parsed CRL.
 type revocationList struct {
 	scope
 	issuer  string
@@ -107,7 +105,7 @@ func loadCRLs(file string, authorities []*x509.Certificate) (revocations, error)
 	for i, der := range listsOf(text) {
 		l, err := x509.ParseRevocationList(der)
 		if err == nil {
-			err = signed(l, authorities)
+			err = verifySignature(l, authorities)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("load revocation list: %s: list %d: %w", file, i+1, err)
@@ -136,8 +134,8 @@ func listsOf(text []byte) (all [][]byte) {
 	}
 }
 
-// signed looks for the authority that signed a list.
-func signed(l *x509.RevocationList, authorities []*x509.Certificate) error {
+// verifySignature checks that one of the CAs signed l.
+func verifySignature(l *x509.RevocationList, authorities []*x509.Certificate) error {
 	err := errors.New("its issuer is not in the CA file")
 	for _, a := range authorities {
 		if bytes.Equal(a.RawSubject, l.RawIssuer) {
@@ -157,16 +155,15 @@ func (r revocations) add(l *x509.RevocationList) {
 	r[string(l.RawIssuer)] = append(r[string(l.RawIssuer)], list)
 }
 
-// holds reports whether a list is in force.
-func (l *revocationList) holds(now time.Time) bool { return l.until.IsZero() || !l.until.Before(now) }
+// validAt reports whether the list has not expired at now.
+func (l *revocationList) validAt(now time.Time) bool { return l.until.IsZero() || !l.until.Before(now) }
 
-// keep carries over earlier lists that are still in force, for issuers with no other
-// list in force: a stale copy locks nobody out, and the certificates it revokes stay
-// revoked.
-func (r revocations) keep(before revocations, now time.Time) (kept bool) {
+// carryOver copies unexpired lists from before, for issuers that have no unexpired list in r. A stale file
+// then locks no client out, and the certificates that it revokes stay revoked.
+func (r revocations) carryOver(before revocations, now time.Time) (kept bool) {
 	for issuer, lists := range r {
 		for _, l := range before[issuer] {
-			if l.holds(now) && !slices.ContainsFunc(lists, func(l *revocationList) bool { return l.holds(now) }) {
+			if l.validAt(now) && !slices.ContainsFunc(lists, func(l *revocationList) bool { return l.validAt(now) }) {
 				r[issuer] = append(r[issuer], l)
 				kept = true
 			}
@@ -179,7 +176,7 @@ func (r revocations) keep(before revocations, now time.Time) (kept bool) {
 func (r revocations) outdated(now time.Time) error {
 	for _, issuer := range slices.Sorted(maps.Keys(r)) {
 		last := slices.MaxFunc(r[issuer], func(a, b *revocationList) int { return a.until.Compare(b.until) })
-		if !slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.holds(now) }) {
+		if !slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.validAt(now) }) {
 			return fmt.Errorf("the revocation list of %q expired at %s; get a new one from the authority", last.issuer, last.until.Format(time.RFC3339))
 		}
 	}
@@ -188,8 +185,8 @@ func (r revocations) outdated(now time.Time) error {
 
 func serial(n *big.Int) string { return n.Text(16) }
 
-// verify returns nil if there is a chain without a revoked certificate, or no
-// chain, which is for the TLS library to judge.
+// verify returns nil if there is a chain without a revoked certificate, or no chain, which crypto/tls
+// handles.
 func (r revocations) verify(chains [][]*x509.Certificate, now time.Time) error {
 	var err error
 	for _, chain := range chains {
@@ -219,7 +216,7 @@ func (r revocations) verifyChain(chain []*x509.Certificate, now time.Time) error
 func (r revocations) verifyOne(c *x509.Certificate, now time.Time) error {
 	missing := fmt.Errorf("%w %q", errNoList, c.Issuer)
 	var outdated error
-	told := false
+	covered := false
 	for _, list := range r[string(c.RawIssuer)] {
 		if _, revoked := list.serials[serial(c.SerialNumber)]; revoked {
 			return fmt.Errorf("the certificate %s of %q is revoked", serial(c.SerialNumber), c.Subject)
@@ -227,14 +224,14 @@ func (r revocations) verifyOne(c *x509.Certificate, now time.Time) error {
 		switch why := list.omits(c); {
 		case why != "":
 			missing = fmt.Errorf("%w %q covers the certificate: one %s; add the authority's full list to the CRL file", errNoList, c.Issuer, why)
-		case !list.holds(now):
+		case !list.validAt(now):
 			outdated = fmt.Errorf("the revocation list of %q is out of date since %s", c.Issuer, list.until.Format(time.RFC3339))
 		default:
-			told = true
+			covered = true
 		}
 	}
 	switch {
-	case told:
+	case covered:
 		return nil
 	case outdated != nil:
 		return outdated

@@ -1,9 +1,8 @@
-// Package tlsconf makes the tls.Config of a listener from files: certificates
-// picked by the name a client asks for, authorities for clients' certificates,
-// a revocation list. Changed files apply to new connections without a restart;
-// files that became invalid leave the old ones in force. It does not know which
-// protocol runs inside TLS.
+// Package tlsconf builds the tls.Config of a listener from files: certificates selected by SNI, CAs for
+// client certificates (mTLS), and certificate revocation lists. Changed files apply to new connections
+// without a restart; if they are invalid, the previous ones stay in effect. It is independent of the protocol
+// inside TLS.
 //
-// TLS 1.2 is the oldest version. Of its cipher suites only those with forward
-// secrecy and authenticated encryption are offered; those of TLS 1.3 are Go's.
+// The minimum version is TLS 1.2. Of its cipher suites, only those with forward secrecy and authenticated
+// encryption are offered. TLS 1.3 uses Go's defaults.
 package tlsconf

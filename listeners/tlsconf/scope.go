@@ -11,7 +11,7 @@ import (
 // scope says which certificates a revocation list covers. The list says nothing
 // about whether others are revoked.
 type scope struct {
-	unclear string // why it covers none; "" if the other fields apply
+	unusable string // why it covers none; "" if the other fields apply
 	issuingDistributionPoint
 }
 
@@ -44,14 +44,14 @@ func scopeOf(l *x509.RevocationList) (s scope) {
 	for _, e := range l.Extensions {
 		if e.Id.Equal(oidScope) {
 			if rest, err := asn1.Unmarshal(e.Value, &s.issuingDistributionPoint); err != nil || len(rest) > 0 {
-				s.unclear = "has a scope that cannot be read"
+				s.unusable = "has a scope that cannot be read"
 			}
 		}
 	}
 	critical := func(all []pkix.Extension, known ...asn1.ObjectIdentifier) {
 		for _, e := range all {
 			if e.Critical && !slices.ContainsFunc(known, e.Id.Equal) {
-				s.unclear = fmt.Sprintf("has the critical extension %v, which is not understood", e.Id)
+				s.unusable = fmt.Sprintf("has the critical extension %v, which is not understood", e.Id)
 			}
 		}
 	}
@@ -66,8 +66,8 @@ func scopeOf(l *x509.RevocationList) (s scope) {
 // 5280, 6.3.3 (b) (2).
 func (s *scope) omits(c *x509.Certificate) string {
 	switch {
-	case s.unclear != "":
-		return s.unclear
+	case s.unusable != "":
+		return s.unusable
 	case s.OnlyUsers && c.IsCA:
 		return "is for certificates of users only"
 	case s.OnlyCAs && !c.IsCA:

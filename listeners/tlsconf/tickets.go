@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// ticketKeyUse is how long a key makes new tickets.
+	// ticketKeyUse is how long a key is used to issue tickets.
 	ticketKeyUse = 24 * time.Hour
 	// ticketKeyLife adds the seven days for which its last ticket is valid (RFC 8446, 4.6.1).
 	ticketKeyLife = ticketKeyUse + 7*24*time.Hour
@@ -34,7 +34,7 @@ type Tickets struct {
 
 	mu     sync.Mutex
 	keys   []ticketKey // the newest first
-	sealer tls.Config  // has the keys
+	sealer tls.Config  // holds the keys; used only to encrypt and decrypt tickets
 }
 
 // ticketKey is an element of the file, which is a JSON array.
@@ -60,7 +60,7 @@ func OpenTickets(path string, log *slog.Logger) *Tickets {
 	return t
 }
 
-// CheckTickets returns what is wrong with a file of Tickets.
+// CheckTickets validates the key file of a Tickets.
 func CheckTickets(path string) error {
 	_, err := readTicketKeys(path)
 	return err
@@ -121,8 +121,8 @@ func (t *Tickets) save() {
 	}
 }
 
-// serve makes a configuration use the keys. Source.fresh rotates them before each handshake.
-func (t *Tickets) serve(c *tls.Config) {
+// install makes a configuration use the keys. Source.fresh rotates them before each handshake.
+func (t *Tickets) install(c *tls.Config) {
 	if t != nil {
 		c.WrapSession, c.UnwrapSession = t.sealer.EncryptTicket, t.sealer.DecryptTicket
 	}

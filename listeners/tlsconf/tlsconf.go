@@ -33,25 +33,21 @@ const (
 
 // Options say where the files are. Certificates is required.
 type Options struct {
-	// Certificates are selected by the server name that a client asks for. The
-	// first one is for clients that ask for none, or for a name that no certificate
-	// has.
+	// Certificates are selected by SNI. The first is used if the client sends no server name, or none
+	// matches.
 	Certificates []Pair
-	// ChainFile holds intermediate certificates (PEM) between the server's
-	// certificates and their authority, to supply any that a CertFile lacks. It may
-	// hold others too.
+	// ChainFile holds intermediate certificates (PEM) between the server's certificates and their CA, to
+	// supply any that a CertFile lacks. It may hold others too.
 	ChainFile string
 
-	// ClientAuth asks for clients' certificates, signed by an authority of
-	// ClientCAFile (PEM). That may be a directory of such files, as "openssl rehash"
-	// names them.
+	// ClientAuth requests client certificates, which must be signed by a CA in ClientCAFile (PEM).
+	// ClientCAFile may also be a directory of such files, named as by "openssl rehash".
 	ClientAuth   ClientAuth
 	ClientCAFile string
 
-	// CRLFile holds revocation lists, one or more in PEM or one in DER, each signed
-	// by an authority of ClientCAFile. With it a client is refused if its
-	// certificate is revoked, or if its issuer has no list or an outdated one,
-	// since its status is then unknown.
+	// CRLFile holds revocation lists, one or more in PEM or one in DER, each signed by a CA in ClientCAFile.
+	// With it a client is refused if its certificate is revoked, or if its issuer has no list or an outdated
+	// one, since its status is then unknown.
 	CRLFile string
 
 	// MinVersion is tls.VersionTLS12 (the default) or tls.VersionTLS13.
@@ -69,7 +65,7 @@ type Options struct {
 	// after a restart. With ClientAuth there are no tickets.
 	Tickets *Tickets
 
-	// Logger is told about reloads; nil discards.
+	// Logger logs reloads. If nil, nothing is logged.
 	Logger *slog.Logger
 
 	// OnReload is called after changed files have taken effect, for example to run
@@ -87,10 +83,10 @@ type Source struct {
 	mu      sync.Mutex // one reload at a time
 }
 
-// loaded is one reading of the files, immutable.
+// loaded is an immutable snapshot of the files.
 type loaded struct {
 	config      *tls.Config
-	authorities []*x509.Certificate // of clients
+	authorities []*x509.Certificate // CAs for client certificates
 	crls        revocations         // nil without a CRLFile
 }
 
@@ -106,17 +102,17 @@ func New(o Options) (*Source, error) {
 	if err := s.load(); err != nil {
 		return nil, err
 	}
-	s.tellOutdated()
+	s.logOutdated()
 	return s, nil
 }
 
-// Outdated reports which revocation list must be replaced: the clients it covers are
-// refused.
+// Outdated returns an error if a revocation list has expired. The clients that it covers are rejected until
+// it is replaced.
 func (s *Source) Outdated() error {
 	return s.current.Load().crls.outdated(time.Now())
 }
 
-func (s *Source) tellOutdated() {
+func (s *Source) logOutdated() {
 	if err := s.Outdated(); err != nil {
 		s.log.Error("clients are refused", "err", err)
 	}
@@ -183,7 +179,7 @@ func (s *Source) forClient(hello *tls.ClientHelloInfo) *tls.Config {
 	return c
 }
 
-// pick returns the first certificate that fits, or the first one.
+// pick returns the first certificate that the client supports, or else the first of all.
 func pick(all []tls.Certificate, hello *tls.ClientHelloInfo) *tls.Certificate {
 	for i := range all {
 		if hello.SupportsCertificate(&all[i]) == nil {
@@ -206,7 +202,7 @@ func (s *Source) Reload() error {
 }
 
 func (s *Source) reloaded() {
-	s.tellOutdated()
+	s.logOutdated()
 	if s.o.OnReload != nil {
 		s.o.OnReload()
 	}
@@ -231,7 +227,7 @@ func (s *Source) Expiries() []Expiry {
 	return all
 }
 
-// fresh returns the current state.
+// fresh returns the current state, after reloading the files if they have changed.
 func (s *Source) fresh() *loaded {
 	s.o.Tickets.rotate()
 	if s.watch.Changed(time.Now()) {
@@ -256,14 +252,14 @@ func (s *Source) load() error {
 		CipherSuites: suites(),
 		NextProtos:   slices.DeleteFunc(slices.Clone(s.o.ALPN), func(name string) bool { return name == anyALPN }),
 	}}
-	s.o.Tickets.serve(next.config)
+	s.o.Tickets.install(next.config)
 	if s.o.OldDevices {
 		next.config.MinVersion, next.config.CipherSuites = tls.VersionTLS10, append(suites(), oldSuites()...)
 	}
-	var between []*x509.Certificate
+	var intermediates []*x509.Certificate
 	if s.o.ChainFile != "" {
 		var err error
-		if between, err = pemfile.AuthoritiesIn(s.o.ChainFile); err != nil {
+		if intermediates, err = pemfile.AuthoritiesIn(s.o.ChainFile); err != nil {
 			return err
 		}
 	}
@@ -272,7 +268,7 @@ func (s *Source) load() error {
 		if err != nil {
 			return err
 		}
-		complete(&pair, between)
+		completeChain(&pair, intermediates)
 		next.config.Certificates = append(next.config.Certificates, pair)
 	}
 	if err := s.clientAuth(next); err != nil {
@@ -302,21 +298,21 @@ func suites() []uint16 {
 	}
 }
 
-// longestChain is how many certificates a server sends at most.
-const longestChain = 10
+// maxChainLength is how many certificates a server sends at most.
+const maxChainLength = 10
 
-// complete appends to a chain the intermediates up to its authority, but not the
-// authority itself: a client that lacks it would not trust it anyway.
-func complete(pair *tls.Certificate, between []*x509.Certificate) {
+// completeChain appends the intermediates up to the root CA, but not the root itself: a client that lacks it
+// would not trust it anyway.
+func completeChain(pair *tls.Certificate, intermediates []*x509.Certificate) {
 	last, err := x509.ParseCertificate(pair.Certificate[len(pair.Certificate)-1])
-	for err == nil && len(pair.Certificate) < longestChain {
-		i := slices.IndexFunc(between, func(c *x509.Certificate) bool {
+	for err == nil && len(pair.Certificate) < maxChainLength {
+		i := slices.IndexFunc(intermediates, func(c *x509.Certificate) bool {
 			return !bytes.Equal(c.RawSubject, c.RawIssuer) && !c.Equal(last) && last.CheckSignatureFrom(c) == nil
 		})
 		if i < 0 {
 			return
 		}
-		last = between[i]
+		last = intermediates[i]
 		pair.Certificate = append(pair.Certificate, last.Raw)
 	}
 }

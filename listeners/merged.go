@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// joined is a listener that also accepts the connections of another one.
-type joined struct {
-	net.Listener // whose address it has
+// mergedListener accepts the connections of two listeners.
+type mergedListener struct {
+	net.Listener // the primary listener, which provides the address
 	other        net.Listener
 
 	start  sync.Once
@@ -23,12 +23,12 @@ type accepted struct {
 	err  error
 }
 
-func newJoined(l, other net.Listener) *joined {
-	return &joined{Listener: l, other: other, next: make(chan accepted), closed: make(chan struct{})}
+func newMergedListener(l, other net.Listener) *mergedListener {
+	return &mergedListener{Listener: l, other: other, next: make(chan accepted), closed: make(chan struct{})}
 }
 
 // Accept returns the next connection of either.
-func (j *joined) Accept() (net.Conn, error) {
+func (j *mergedListener) Accept() (net.Conn, error) {
 	j.start.Do(func() {
 		j.wg.Go(func() { j.accept(j.Listener, true) })
 		j.wg.Go(func() { j.accept(j.other, false) })
@@ -41,11 +41,12 @@ func (j *joined) Accept() (net.Conn, error) {
 	}
 }
 
-// accept ends when l is closed. Errors of the other listener are not reported: this one continues.
-func (j *joined) accept(l net.Listener, tell bool) {
+// accept forwards the connections of l until l is closed. Only the primary listener's errors are reported; it
+// keeps running if the other one fails.
+func (j *mergedListener) accept(l net.Listener, reportErrors bool) {
 	for {
 		conn, err := l.Accept()
-		if err != nil && !tell {
+		if err != nil && !reportErrors {
 			return
 		}
 		select {
@@ -63,7 +64,7 @@ func (j *joined) accept(l net.Listener, tell bool) {
 }
 
 // Close closes both.
-func (j *joined) Close() error {
+func (j *mergedListener) Close() error {
 	j.end.Do(func() { close(j.closed) })
 	err := errors.Join(j.Listener.Close(), j.other.Close())
 	j.wg.Wait()

@@ -13,31 +13,31 @@ import (
 )
 
 const (
-	minAcceptPause = 5 * time.Millisecond
-	maxAcceptPause = time.Second
-	quietFor       = 10 * time.Second
+	minAcceptBackoff = 5 * time.Millisecond
+	maxAcceptBackoff = time.Second
+	logLimitPeriod   = 10 * time.Second
 )
 
-// patience accepts from a net.Listener and waits out temporary errors: no more
-// file descriptors, no memory, a peer that left before it was accepted. It
-// belongs to one goroutine.
-type patience struct {
+// retryAcceptor accepts from a net.Listener and retries temporary errors with backoff: out of file
+// descriptors, out of memory, or a peer that disconnected before it was accepted. It is not safe for
+// concurrent use.
+type retryAcceptor struct {
 	ln   net.Listener
 	log  *slog.Logger
 	id   string
 	done <-chan struct{} // closed by the listener's Close
 }
 
-// accept returns the next connection, or a permanent error. The first error of
-// an episode is logged when it happens, the others when it is over.
-func (p *patience) accept() (net.Conn, error) {
+// accept returns the next connection, or a permanent error. It logs the first of a series of errors
+// immediately, and their number after recovery.
+func (p *retryAcceptor) accept() (net.Conn, error) {
 	conn, err := p.ln.Accept()
 	if err == nil || permanent(err) || p.closed() {
 		return conn, err
 	}
 	p.log.Warn("accept fails, trying again until it works", "listener", p.id, "err", err)
 	start, failures := time.Now(), 1
-	pauses := retry.Pauses{First: minAcceptPause, Longest: maxAcceptPause}
+	pauses := retry.Pauses{First: minAcceptBackoff, Longest: maxAcceptBackoff}
 	for {
 		if !pauses.Wait(p.done) {
 			return nil, net.ErrClosed
@@ -53,7 +53,7 @@ func (p *patience) accept() (net.Conn, error) {
 	return conn, err
 }
 
-func (p *patience) closed() bool {
+func (p *retryAcceptor) closed() bool {
 	select {
 	case <-p.done:
 		return true
@@ -72,16 +72,15 @@ func permanent(err error) bool {
 	return false
 }
 
-// quieter lets one log line through per period and counts the others, so that a
-// port scanner cannot fill the disk.
-type quieter struct {
+// logLimiter allows one log line per period and counts the rest, so that a port scanner cannot fill the disk.
+type logLimiter struct {
 	mu         sync.Mutex
 	next       time.Time
 	suppressed int
 }
 
-// allow reports whether to log now and how many lines were held back since.
-func (q *quieter) allow() (suppressed int, ok bool) {
+// allow reports whether to log now, and how many lines were suppressed since the last one.
+func (q *logLimiter) allow() (suppressed int, ok bool) {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -90,6 +89,6 @@ func (q *quieter) allow() (suppressed int, ok bool) {
 		return 0, false
 	}
 	suppressed, q.suppressed = q.suppressed, 0
-	q.next = now.Add(quietFor)
+	q.next = now.Add(logLimitPeriod)
 	return suppressed, true
 }

@@ -153,7 +153,7 @@ func TestBrokenSocketEndsServe(t *testing.T) {
 
 func TestQuieter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q quieter
+		var q logLimiter
 		if n, ok := q.allow(); n != 0 || !ok {
 			t.Errorf("first: %d, %v", n, ok)
 		}
@@ -162,7 +162,7 @@ func TestQuieter(t *testing.T) {
 				t.Error("a second line within the period")
 			}
 		}
-		<-time.After(quietFor)
+		<-time.After(logLimitPeriod)
 		if n, ok := q.allow(); n != 3 || !ok {
 			t.Errorf("after the period: %d, %v, want 3, true", n, ok)
 		}

@@ -17,7 +17,7 @@ func TestStrippedConnectionKeepsItsAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, j := conn.LocalAddr().String(), &junction{Conn: conn}
+	want, j := conn.LocalAddr().String(), &rawTransport{Conn: conn}
 	j.Strip()
 	if err := j.Close(); err != nil {
 		t.Fatal(err)

@@ -8,11 +8,11 @@ import (
 	"syscall"
 )
 
-// explain turns a bind error into an error that names the address, keeps the
+// bindError turns a bind error into an error that names the address, keeps the
 // cause for errors.Is, and suggests a fix where one is known.
-func explain(address string, err error) error {
-	if cure := cureFor(err); cure != "" {
-		return fmt.Errorf("listen on %s: %w: %s", address, cause(err), cure)
+func bindError(address string, err error) error {
+	if remedy := remedyFor(err); remedy != "" {
+		return fmt.Errorf("listen on %s: %w: %s", address, cause(err), remedy)
 	}
 	return fmt.Errorf("listen on %s: %w", address, cause(err))
 }
@@ -31,7 +31,7 @@ func cause(err error) error {
 	return err
 }
 
-func cureFor(err error) string {
+func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return "another program listens there; stop it or choose another address"

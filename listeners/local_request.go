@@ -11,27 +11,28 @@ import (
 	"github.com/linnetmq/linnet/internal/loopback"
 )
 
-// provenance is the evidence, besides the connection, of where an HTTP request's client is.
+// provenance is what an HTTP request reveals about the location of its client, apart from the connection's
+// addresses.
 type provenance struct {
-	origin       string // of the page that made the request, "" if none did
-	forwarded    bool   // its headers say that an HTTP proxy passed it on
-	forLocalhost bool   // by its Host
-	vouched      bool   // the peer is in ProxyTrusted: a proxy there would have named its client
+	origin       string // the Origin header, "" if there is none
+	forwarded    bool   // the headers show that an HTTP proxy forwarded the request
+	forLocalhost bool   // the Host header names localhost
+	trustedPeer  bool   // the peer is in ProxyTrusted: a proxy there would have named its client
 }
 
 func provenanceOf(r *http.Request, trusted []netip.Prefix) provenance {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	return provenance{
-		origin:    strings.Clone(r.Header.Get("Origin")), // not the memory of the whole header
+		origin:    strings.Clone(r.Header.Get("Origin")), // do not pin the whole header in memory
 		forwarded: forwarded(r.Header), forLocalhost: localHost(&url.URL{Host: r.Host}),
-		vouched: err == nil && contains(trusted, peer.Addr()),
+		trustedPeer: err == nil && contains(trusted, peer.Addr()),
 	}
 }
 
-// elsewhere says why the client of a request from a loopback address does not count as local,
-// "" if it does. What a request says can only count against it: proxies may add nothing, and
-// pass on the Host of their clients, or write one of their own.
-func (p *provenance) elsewhere() string {
+// nonLocalReason returns why a request from a loopback address is not treated as local, or "" if it is.
+// Headers can disqualify a request but never prove that it is local: a proxy may add none, and may either
+// forward or replace the Host header.
+func (p *provenance) nonLocalReason() string {
 	switch {
 	case p.forwarded:
 		return "its headers show that an HTTP proxy forwarded it"
@@ -39,40 +40,37 @@ func (p *provenance) elsewhere() string {
 		return "its Host is not localhost, which suggests a proxy"
 	case p.origin != "" && !LocalOrigin(p.origin):
 		return "a page of " + p.origin + " made the request"
-	case !p.vouched:
+	case !p.trustedPeer:
 		return "HTTP requests and WebSockets from a loopback address may come from anywhere, through an HTTP proxy of this machine; " +
 			"if no proxy here hides its clients, set proxy_trusted: [127.0.0.0/8, ::1/128]"
 	}
 	return ""
 }
 
-// Elsewhere says why the client does not count as local, "" if it does. See the function
-// Elsewhere.
-func (c *WebsocketConn) Elsewhere() string { return c.from.elsewhere() }
+// Elsewhere returns why the client is not treated as local, or "" if it is. See the function Elsewhere.
+func (c *WebsocketConn) Elsewhere() string { return c.from.nonLocalReason() }
 
-// Foreign reports whether the client does not count as local, even though its address is a
-// loopback address. Elsewhere says why.
+// Foreign reports whether the client is not treated as local, even though it has a loopback address.
+// Elsewhere returns the reason.
 func (c *WebsocketConn) Foreign() bool { return c.Elsewhere() != "" }
 
 // Forwarded is superseded by Elsewhere. It reports whether the request's headers say that an
 // HTTP proxy passed it on, and relies on proxies to say so, which nginx does not by default.
 func (c *WebsocketConn) Forwarded() bool { return c.from.forwarded }
 
-// ForLocalhost is superseded by Elsewhere. It reports whether the request named this machine as
-// its host: localhost, a name below it, or a loopback address. That proves nothing about the
-// client, who may have chosen the name.
+// ForLocalhost is superseded by Elsewhere. It reports whether the request's Host is localhost, a subdomain of
+// it, or a loopback address. That proves nothing, since the client chooses the header.
 func (c *WebsocketConn) ForLocalhost() bool { return c.from.forLocalhost }
 
-// LocalRequest reports whether an HTTP request comes from a program on this machine, as
-// determined by Elsewhere.
+// LocalRequest reports whether an HTTP request comes from a process on this host, as determined by Elsewhere.
 func LocalRequest(r *http.Request) bool { return Elsewhere(r) == "" }
 
-// Elsewhere says why an HTTP request does not count as local, "" if it does. A local request goes
-// from one loopback address to another, from an address in ProxyTrusted (by which the operator says
-// that proxies there name their clients), and names no other client, host or page. Without a
-// listener of this package, ConnContext has to know the connection.
+// Elsewhere returns why an HTTP request is not treated as local, or "" if it is. A request is local if both
+// ends of its connection are loopback addresses, its source is in ProxyTrusted (the operator's assurance that
+// proxies there identify their clients), and its headers name no other client, host or origin. An http.Server
+// that is not a listener of this package must use ConnContext.
 func Elsewhere(r *http.Request) string {
-	v, ok := r.Context().Value(visitKey{}).(*visit)
+	v, ok := r.Context().Value(connInfoKey{}).(*connInfo)
 	if !ok {
 		return "its connection is not known: the http.Server needs listeners.ConnContext"
 	}
@@ -80,14 +78,14 @@ func Elsewhere(r *http.Request) string {
 		return why
 	}
 	p := provenanceOf(r, v.trusted)
-	return p.elsewhere()
+	return p.nonLocalReason()
 }
 
 // ClientOf returns the address of a request's client, with its port if that is known: the one
 // that a proxy in ProxyTrusted names in X-Forwarded-For or Forwarded, or else the request's
 // RemoteAddr, which already reflects any PROXY header. It needs ConnContext as Elsewhere does.
 func ClientOf(r *http.Request) string {
-	if v, ok := r.Context().Value(visitKey{}).(*visit); ok && !namedByHeader(v.conn) {
+	if v, ok := r.Context().Value(connInfoKey{}).(*connInfo); ok && !namedByHeader(v.conn) {
 		if named, err := forwardedFor(r, v.trusted); named != nil && err == nil {
 			return named.String()
 		}
@@ -95,7 +93,7 @@ func ClientOf(r *http.Request) string {
 	return r.RemoteAddr
 }
 
-// namedByHeader reports whether a PROXY header has said where a connection comes from.
+// namedByHeader reports whether the connection's source address comes from a PROXY header.
 func namedByHeader(conn net.Conn) bool {
 	for conn != nil {
 		if _, ok := conn.(*ProxyConn); ok {
@@ -110,35 +108,34 @@ func namedByHeader(conn net.Conn) bool {
 	return false
 }
 
-// visit is what Elsewhere and ClientOf need to know of a request besides the request.
-type visit struct {
+// connInfo is the connection data that ConnContext stores for Elsewhere and ClientOf.
+type connInfo struct {
 	conn    net.Conn
 	trusted []netip.Prefix
 }
 
-type visitKey struct{}
+type connInfoKey struct{}
 
-// ConnContext returns a function for the field of that name in an http.Server, by which
-// Elsewhere and LocalRequest know its connections. trusted is like Config.ProxyTrusted. The
-// listeners of this package already use it.
+// ConnContext returns a function for http.Server.ConnContext that makes the connection available to Elsewhere
+// and LocalRequest. trusted is like Config.ProxyTrusted. The listeners of this package already use it.
 func ConnContext(trusted ...netip.Prefix) func(context.Context, net.Conn) context.Context {
 	return func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, visitKey{}, &visit{conn, trusted})
+		return context.WithValue(ctx, connInfoKey{}, &connInfo{conn, trusted})
 	}
 }
 
-// LocalOrigin reports whether a web origin is on this machine: localhost, a name
-// below it, or a loopback address.
+// LocalOrigin reports whether the host of a web origin is localhost, a subdomain of it, or a loopback
+// address.
 func LocalOrigin(origin string) bool {
 	u, err := url.Parse(origin)
 	return err == nil && localHost(u)
 }
 
-// localHost reports whether the host of a URL is this machine.
+// localHost reports whether a URL refers to localhost.
 func localHost(u *url.URL) bool { return loopback.Host(u.Hostname()) }
 
-// forwarded reports whether a proxy says in the request that it passes it on: by
-// Forwarded (RFC 7239), Via (RFC 9110, 7.6.3), or the common nonstandard headers.
+// forwarded reports whether a request has a header that proxies add: Forwarded (RFC 7239), Via (RFC 9110,
+// 7.6.3), or a common nonstandard one.
 func forwarded(header http.Header) bool {
 	for name := range header {
 		if name == "Forwarded" || name == "Via" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") {
