@@ -16,7 +16,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -225,13 +227,25 @@ func (s *server) kill() {
 }
 
 // control runs RabbitMQ's program for its administration.
-func (s *server) control(t testing.TB, args ...string) {
+func (s *server) control(t testing.TB, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "/usr/lib/rabbitmq/bin/rabbitmqctl", args...)
 	cmd.Env = s.environment()
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	return string(out)
+}
+
+// diagnostics returns the server's queues, its bindings and the problems in its log. They show whether
+// RabbitMQ itself lost something in a crash.
+func (s *server) diagnostics(t testing.TB) string {
+	t.Helper()
+	log, _ := os.ReadFile(filepath.Join(s.dir, "log.txt"))
+	problems := regexp.MustCompile(`.*\[(warning|error|critical)\].*\n`).FindAllString(string(log), -1)
+	return s.control(t, "list_queues", "name", "state", "messages") + s.control(t, "list_bindings") +
+		strings.Join(problems[max(0, len(problems)-40):], "")
 }
 
 func (s *server) end() {

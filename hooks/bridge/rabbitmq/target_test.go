@@ -57,7 +57,7 @@ func wantNumbered(t *testing.T, messages <-chan amqp.Delivery, load bridgetest.L
 	}
 }
 
-// TestServerKilled kills RabbitMQ while messages are on their way. It goes first, and alone.
+// TestServerKilled kills RabbitMQ while messages are on their way. It is not parallel.
 func TestServerKilled(t *testing.T) {
 	s := rabbit(t)
 	s.queue(t, "killed", "killed", nil)
@@ -76,7 +76,7 @@ func TestServerKilled(t *testing.T) {
 	}
 	for i, err := range <-sent {
 		if err != nil {
-			t.Fatalf("message %d: %v", i, err)
+			t.Fatalf("message %d: %v\n%s", i, err, s.diagnostics(t))
 		}
 	}
 	link.AwaitUp(t)
