@@ -1,55 +1,81 @@
-# The targets a developer needs; "make" runs the tests.
-# GOTESTFLAGS is added to "go test": make test GOTESTFLAGS=-v, or
-# make bench GOTESTFLAGS="-benchtime 100ms -count 5".
+# Development targets; the default is "test". GOTESTFLAGS is passed to "go test":
+# make test GOTESTFLAGS=-v, or make bench GOTESTFLAGS="-benchtime 100ms -count 5".
 
 GO       ?= go
 PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
-# Only the race detector needs C. What its tests build is built like all else.
-CGO      := $(shell $(GO) env CGO_ENABLED)
+QUICK    ?= ./packets/... ./topics/... ./mqtt/... ./mqtttest ./listeners/... ./internal/... ./test/arch ./test/conformance
 
 .DEFAULT_GOAL := test
 
-.PHONY: test test-raced test-programs test-browser test-stored test-unraced test-examples test-clients test-deploy check lint fuzz cover crash upgrade restart failover acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
+# The parts of "make test", in the order in which they start. Long ones come first, so that no core
+# is idle at the end.
+PARTS := test-raced test-programs test-core test-browser test-stored test-unraced test-clients test-examples test-deploy
+
+.PHONY: test test-build $(PARTS) quick check lint fuzz cover crash upgrade restart failover acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
+
+# Every package is compiled in just two variants: without cgo, like a release, and with the race
+# detector, which needs cgo.
+test test-build $(PARTS) quick: export CGO_ENABLED := 0
+
+# -count 1 turns off the result cache, which does not see the programs that a test starts. "make lint"
+# runs go vet on the main module. The timeout only catches hangs, and must hold on an overloaded machine.
+MODULEFLAGS = -count 1 -timeout 40m $(GOTESTFLAGS)
+TESTFLAGS   = -vet=off $(MODULEFLAGS)
+
+# The race detector normally sleeps for a second at the exit of each test binary.
+RACETEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test -race -exec 'env CGO_ENABLED=0' -shuffle=on $(TESTFLAGS)
 
 test: ## install what the tests need, then run them all
 	scripts/install-test-needs.sh
-	CGO_ENABLED=0 $(GO) build -buildvcs=false -o bin/test/linnet ./cmd/linnet # for all tests that start it, as test/program does
-	@$(MAKE) --no-print-directory -j 2 -k test-raced test-programs test-browser test-stored test-unraced test-examples test-clients test-deploy
+	@$(MAKE) --no-print-directory -j 3 -k $(PARTS)
 
-# With the race detector all that runs within the tests' own processes. "go test" need not
-# look for what "make lint" finds, hence -vet=off.
+quick: ## the core packages without the race detector, for the edit loop; or make quick QUICK=./hooks/rules
+	$(GO) test -vet=off $(GOTESTFLAGS) $(QUICK)
+
+# Builds the programs that tests start, in the place where test/program looks for them. This also compiles
+# both variants of nearly all packages, which concurrent go commands would otherwise each compile.
+test-build:
+	$(GO) build -buildvcs=false -o bin/test/ ./cmd/linnet ./bench/testbroker
+	CGO_ENABLED=1 $(GO) build -race -buildvcs=false -o bin/test/linnet-race ./cmd/linnet
+	$(GO) build -C examples -mod=mod -buildvcs=false -o ../bin/test/examples/ ./...
+
+$(PARTS): test-build
+
+# In-process tests, with the race detector. Package mqtt takes longest and is a separate part: "go test"
+# reports packages in order, so it would hold back the results of all others.
 test-raced:
-	CGO_ENABLED=1 $(GO) test -race -vet=off -exec 'env CGO_ENABLED=$(CGO)' -shuffle=on -timeout 20m $(GOTESTFLAGS) $$($(GO) list ./... | grep -v /test/) ./test/interop
+	$(RACETEST) $$($(GO) list ./... | grep -v -e /test/ -e '/linnet/mqtt$$') ./test/interop
+test-core:
+	$(RACETEST) ./mqtt
 
-# What starts programs, linnet above all. One of them is built with the race detector.
+# Tests that start programs, mostly linnet. TestKill starts the race-enabled build.
 test-programs:
-	$(GO) test -vet=off -p 1 -shuffle=on -timeout 20m $(GOTESTFLAGS) $$($(GO) list ./test/... | grep -v /interop)
+	$(GO) test -p 1 -shuffle=on $(TESTFLAGS) $$($(GO) list ./test/... | grep -v /interop)
 
-# Tests that the race detector would spoil: it empties pools at random, and takes ten times as
-# long for a million of anything.
+# Tests that cannot run under the race detector, which empties pools at random and is ten times slower.
 UNRACED := $(shell git grep -l '^//go:build !race' -- '*_test.go')
 test-unraced:
-	$(GO) test -vet=off -run "^($$(grep -hoE '^func Test\w+' $(UNRACED) | cut -c6- | paste -sd'|'))$$" $(GOTESTFLAGS) $(addprefix ./,$(sort $(dir $(UNRACED))))
+	$(GO) test -run "^($$(grep -hoE '^func Test\w+' $(UNRACED) | cut -c6- | paste -sd'|'))$$" $(TESTFLAGS) $(addprefix ./,$(sort $(dir $(UNRACED))))
 
-# Again, with a store behind every server.
+# Package mqtt once more, with a store behind every server.
 test-stored:
-	LINNET_TEST_STORE=1 $(GO) test -vet=off -shuffle=on $(GOTESTFLAGS) ./mqtt
+	LINNET_TEST_STORE=1 $(GO) test -shuffle=on $(TESTFLAGS) ./mqtt
 
-# Modules of their own. -mod=mod has their go.mod follow ours; "make tidy" finds what was not
-# committed. Some client libraries race with themselves.
+# Separate modules. -mod=mod updates their go.mod to match ours; "make tidy" detects an uncommitted
+# update. They run without the race detector, because some client libraries have races of their own.
 test-clients:
-	$(GO) test -C test/interop/clients -mod=mod $(GOTESTFLAGS) ./...
+	$(GO) test -C test/interop/clients -mod=mod $(MODULEFLAGS) ./...
 test-browser:
-	$(GO) test -C dashboard/browser -mod=mod $(GOTESTFLAGS) ./...
+	$(GO) test -C dashboard/browser -mod=mod $(MODULEFLAGS) ./...
 test-examples:
-	$(GO) test -C examples -mod=mod $(GOTESTFLAGS) ./...
+	$(GO) test -C examples -mod=mod $(MODULEFLAGS) ./...
 test-deploy:
-	$(GO) test -C deploy/test $(GOTESTFLAGS) ./...
-	$(GO) test -C tools/dist -vet=off $(GOTESTFLAGS) ./...
+	$(GO) test -C deploy/test $(MODULEFLAGS) ./...
+	$(GO) test -C tools/dist $(TESTFLAGS) ./...
 
-check: ## what a change must pass before it is sent, under 10 minutes
+check: ## everything a change must pass
 	$(MAKE) tidy lint generated cross test
 	scripts/fuzz.sh 2s
 
@@ -65,7 +91,7 @@ cover: ## coverage of the core
 	$(GO) test -coverpkg=./packets/...,./topics/...,./mqtt/... -coverprofile=coverage.txt $(GOTESTFLAGS) ./packets/... ./topics/... ./mqtt/...
 	$(GO) tool cover -func=coverage.txt | tail -1
 
-crash: ## kill the broker 200 times and look for what was lost: make crash KILLS=1000 SEED=7 CRASHFLAGS=...
+crash: ## kill the broker 200 times and check that nothing is lost: make crash KILLS=1000 SEED=7 CRASHFLAGS=...
 	$(GO) build -o bin/linnet ./cmd/linnet
 	$(GO) run ./test/crash/cmd -program bin/linnet -kills $(KILLS) $(if $(SEED),-seed $(SEED)) $(CRASHFLAGS)
 
@@ -73,13 +99,13 @@ upgrade: ## replace the broker while 10,000 clients are connected: make upgrade 
 	$(GO) build -o bin/linnet ./cmd/linnet
 	$(GO) run ./test/crash/upgrade $(UPGRADEFLAGS)
 
-restart: ## how long a start takes with 1,000,000 retained messages and 100,000 sessions
+restart: ## measure the start time with 1,000,000 retained messages and 100,000 sessions
 	LINNET_LONG=1 $(GO) test -count 1 -run TestRestart -v ./test/crash
 
-failover: ## how long clients wait when the leader of a cluster is killed, with little and with as much as that
+failover: ## measure the outage after a cluster leader is killed, with a small and a large store
 	LINNET_LONG=1 $(GO) test -count 1 -run TestFailover -v ./test/crash
 
-acceptance: ## bridge to Mosquitto and to Apache's own Kafka and RocketMQ, which Maven downloads, and kill them under load, alone and with the broker; install Linnet in each way
+acceptance: ## long random runs, bridges to real servers that are killed under load, and every installation method
 	LINNET_LONG=1 $(GO) test -count 1 -v $(GOTESTFLAGS) ./test/crash/refusing
 	LINNET_LONG=1 $(GO) test -count 1 -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember' -v $(GOTESTFLAGS) ./mqtt
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash
@@ -114,10 +140,10 @@ site: ## write the manual as a web site to bin/site, for any web server
 	rm -rf bin/site
 	$(GO) run ./internal/manual/gen bin/site
 
-cross: ## check the types for every system we promise
+cross: ## type-check for every supported platform
 	$(GO) run ./test/typecheck linux/amd64 linux/arm64 linux/arm linux/386 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-tidy: ## fail if go.mod lists too much or too little
+tidy: ## fail if a go.mod file is not tidy
 	$(GO) mod tidy -diff
 	$(GO) mod tidy -C test/interop/clients -diff
 	$(GO) mod tidy -C dashboard/browser -diff
@@ -125,7 +151,7 @@ tidy: ## fail if go.mod lists too much or too little
 	$(GO) mod tidy -C deploy/test -diff
 	$(GO) mod tidy -C tools/dist -diff
 
-generated: conformance config-docs ## fail if a generated file is not committed as generated
+generated: conformance config-docs ## fail if a generated file is out of date
 	git diff --exit-code -- docs/dev/conformance.md docs/configuration-reference.md docs/linnet.schema.json cmd/linnet/internal/config/testdata/default.yaml
 
 deb: ## build the Debian package
@@ -134,7 +160,7 @@ deb: ## build the Debian package
 dist: ## build all files of a release in bin/dist, from the last commit
 	scripts/dist.sh
 
-pictures: ## make the pictures of docs/dashboard.md
+pictures: ## take the screenshots for docs/dashboard.md
 	$(GO) test -C dashboard/browser -mod=mod -count 1 -run TestPictures . -pictures $(CURDIR)/docs/dashboard
 
 bench: ## run the benchmarks of the core
@@ -143,7 +169,7 @@ bench: ## run the benchmarks of the core
 clean: ## remove what make built
 	rm -rf bin coverage.txt
 
-# Tools have a module of their own, so that users of the library do not
+# Tools are in a separate module, so that users of the library do not
 # download them.
 bin/golangci-lint: tools/go.mod tools/go.sum
 	$(GO) build -C tools -o ../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint

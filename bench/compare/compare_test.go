@@ -11,7 +11,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/bench/loadgen"
+	"github.com/linnetmq/linnet/test/program"
 )
 
 // sampled is a report of invented results.
@@ -357,16 +357,11 @@ func TestCompare(t *testing.T) {
 	if err := os.WriteFile(file, []byte(twin), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// Where nothing was built before, this takes minutes, which are not the comparison's.
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", dir+string(filepath.Separator), "./cmd/linnet", "./bench/testbroker")
-	if said, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, said)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // a comparison links the test broker anew
-	defer cancel()
+	linnet, testBroker := program.Linnet(t), program.TestBroker(t)
+	ctx := t.Context()
 	compare := func(ctx context.Context, args ...string) (*report, string, error) {
 		var tables, progress bytes.Buffer
-		all := append([]string{"-file", file, "-bin", "linnet=" + filepath.Join(dir, "linnet"), "-brokers", "linnet,twin", "-resume", "-runs", "2", "-duration", "500ms", "-out", out}, args...)
+		all := append([]string{"-file", file, "-bin", "linnet=" + linnet, "-brokers", "linnet,twin", "-resume", "-runs", "2", "-duration", "500ms", "-out", out}, args...)
 		err := run(ctx, all, &tables, &progress)
 		b, readErr := os.ReadFile(filepath.Join(out, "results.json"))
 		if readErr != nil {
@@ -383,10 +378,10 @@ func TestCompare(t *testing.T) {
 	}
 	cut, stop := context.WithCancel(ctx)
 	stop()
-	if r, _, err := compare(cut, "-cases", "p2p QoS 0, 16 B, 1 pair"); err == nil || len(r.Results) != 2 {
+	if r, _, err := compare(cut, "-bin", "twin="+testBroker, "-cases", "p2p QoS 0, 16 B, 1 pair"); err == nil || len(r.Results) != 2 {
 		t.Errorf("a run that is cut off: %d results, error %v", len(r.Results), err)
 	}
-	r, tables, err := compare(ctx, "-bin", "twin="+filepath.Join(dir, "testbroker"), "-cases", "TLS p2p;WebSocket p2p;$share 1,000 to 4 members, 64 B, QoS 1;p2p QoS 0, 16 B, 1 pair")
+	r, tables, err := compare(ctx, "-bin", "twin="+testBroker, "-cases", "TLS p2p;WebSocket p2p;$share 1,000 to 4 members, 64 B, QoS 1;p2p QoS 0, 16 B, 1 pair")
 	if err != nil {
 		t.Fatal(err)
 	}

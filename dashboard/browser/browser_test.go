@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +17,8 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
+
+	testprogram "github.com/linnetmq/linnet/test/program"
 )
 
 var (
@@ -33,14 +34,9 @@ func run(m *testing.M) int {
 		_, _ = fmt.Fprintln(os.Stderr, err) // it has no other reader
 		return 1
 	}
-	dir, err := os.MkdirTemp("", "linnet-dashboard-")
-	if err != nil {
+	var err error
+	if program, err = testprogram.LinnetPath(); err != nil {
 		return fail(err)
-	}
-	defer os.RemoveAll(dir)
-	program = filepath.Join(dir, "linnet")
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", program, "./cmd/linnet").CombinedOutput(); err != nil {
-		return fail(fmt.Errorf("build the broker: %w: %s", err, out))
 	}
 	path, err := exec.LookPath("chromium")
 	if err != nil {

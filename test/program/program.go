@@ -1,6 +1,6 @@
-// Package program builds linnet for the tests that start it, once for all of them:
-// the go command does nothing where the program is there and its code is the same.
-// Modules within the repository may use it, too.
+// Package program provides the programs that tests start. "make test" builds them in bin/test before any
+// test runs. The functions here still call "go build", which returns at once if a program is up to date,
+// so a plain "go test" works too. Other modules in the repository may use this package.
 package program
 
 import (
@@ -14,16 +14,25 @@ import (
 	"testing"
 )
 
-// Linnet returns the path of linnet as users run it.
+// Linnet returns the path of a linnet that is built like a release.
 func Linnet(t testing.TB) string {
 	t.Helper()
-	return must(t, usual)
+	return must(t, release)
 }
 
-// Raced returns the path of a linnet that tells of data races, and ends with an error then.
+// LinnetPath is [Linnet] for a TestMain.
+func LinnetPath() (string, error) { return release() }
+
+// Raced returns the path of a linnet that is built with the race detector.
 func Raced(t testing.TB) string {
 	t.Helper()
 	return must(t, raced)
+}
+
+// TestBroker returns the path of the minimal broker in bench/testbroker.
+func TestBroker(t testing.TB) string {
+	t.Helper()
+	return must(t, testBroker)
 }
 
 // Commit returns the path of linnet as it was at a commit.
@@ -43,8 +52,9 @@ func Commit(t testing.TB, commit string) string {
 }
 
 var (
-	usual = sync.OnceValues(func() (string, error) { return build("linnet", "0") })
-	raced = sync.OnceValues(func() (string, error) { return build("linnet-race", "1", "-race") }) // which needs C
+	release    = sync.OnceValues(func() (string, error) { return build("linnet", "0", "./cmd/linnet") })
+	raced      = sync.OnceValues(func() (string, error) { return build("linnet-race", "1", "-race", "./cmd/linnet") }) // -race needs cgo
+	testBroker = sync.OnceValues(func() (string, error) { return build("testbroker", "0", "./bench/testbroker") })
 )
 
 func must(t testing.TB, built func() (string, error)) string {
@@ -56,35 +66,35 @@ func must(t testing.TB, built func() (string, error)) string {
 	return path
 }
 
-// Go runs the go command and returns what it prints. It compiles as for [Linnet], so
-// that little is left to compile for what the program imports.
+// Go runs the go command and returns its output. It uses the same settings as [Linnet], so that it can
+// reuse the compiled packages.
 func Go(args ...string) (string, error) { return command("0", args...) }
 
 const module = "github.com/linnetmq/linnet"
 
 func moduleRoot() (string, error) { return Go("list", "-m", "-f", "{{.Dir}}", module) }
 
-// build leaves out the state of the work tree: a file that some test makes there for a
-// moment would have the program written anew while others start it ("text file busy").
-func build(name, cgo string, flags ...string) (string, error) {
+// build omits version control information. Otherwise a temporary file in the work tree would cause the
+// program to be rewritten while other tests start it ("text file busy").
+func build(name, cgo string, args ...string) (string, error) {
 	root, err := moduleRoot()
 	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(root, "bin", "test", name)
-	_, err = command(cgo, append([]string{"build", "-C", root, "-buildvcs=false", "-o", path}, append(flags, "./cmd/linnet")...)...)
+	_, err = command(cgo, append([]string{"build", "-C", root, "-buildvcs=false", "-o", path}, args...)...)
 	return path, err
 }
 
-// command runs the go command and returns what it prints, without the last newline.
+// command runs the go command and returns its output without surrounding white space.
 func command(cgo string, args ...string) (string, error) {
-	cmd := exec.Command("go", args...) //nolint:gosec,noctx // our own arguments; it ends when it has built
+	cmd := exec.Command("go", args...) //nolint:gosec,noctx // our own arguments; it exits when the build is done
 	cmd.Env = append(os.Environ(), "CGO_ENABLED="+cgo)
-	var mistakes bytes.Buffer
-	cmd.Stderr = &mistakes
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, &mistakes)
+		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, &stderr)
 	}
 	return strings.TrimSpace(string(out)), nil
 }

@@ -1,11 +1,14 @@
 package readme
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/program"
 )
 
 // newRunner returns a runner for this repository with a scratch folder.
@@ -45,7 +48,7 @@ func TestPages(t *testing.T) {
 		}
 		for _, b := range all {
 			if b.lang == "sh" && b.mark != "" {
-				buildLinnet(t, r)
+				installLinnet(t, r)
 			}
 			t.Run(b.String(), func(t *testing.T) {
 				if _, err := os.Stat("/etc/mosquitto/mosquitto.conf"); err != nil && strings.Contains(b.text, "/etc/mosquitto/") && b.mark != "" {
@@ -59,12 +62,12 @@ func TestPages(t *testing.T) {
 	}
 }
 
-func buildLinnet(t *testing.T, r *runner) {
+func installLinnet(t *testing.T, r *runner) {
 	t.Helper()
 	if _, err := os.Stat(r.broker[0]); err == nil {
 		return
 	}
-	if err := r.command(t.Context(), r.repository, nil, "go", "build", "-o", r.broker[0], "./cmd/linnet"); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(r.broker[0]), 0o700), os.Symlink(program.Linnet(t), r.broker[0])); err != nil {
 		t.Fatal(err)
 	}
 }
