@@ -25,5 +25,16 @@ func (h *Hook) closeOnExpiry(by Authenticator, r *Request) {
 			_ = server.DisconnectClient(cl, packets.ErrMaximumConnectTime) // it may have disconnected already
 		}
 	})
-	runtime.AddCleanup(r.Client, func(timer *time.Timer) { timer.Stop() }, timer)
+	// Cleanups run outside any testing/synctest bubble, and stopping a bubble's timer from there is a fatal
+	// error. Such a timer is discarded with its bubble anyway.
+	if !inSynctestBubble() {
+		runtime.AddCleanup(r.Client, func(timer *time.Timer) { timer.Stop() }, timer)
+	}
+}
+
+// inSynctestBubble reports whether the caller runs on the fake clock of testing/synctest, the only clock
+// without a monotonic reading.
+func inSynctestBubble() bool {
+	now := time.Now()
+	return now == now.Round(0) //nolint:staticcheck,revive // unlike Equal, == compares the monotonic reading
 }

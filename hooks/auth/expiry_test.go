@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
@@ -39,4 +40,17 @@ func TestClientGoesBeforeItsLogin(t *testing.T) { //nolint:paralleltest // it co
 			t.Fatalf("%d objects stay of %d clients", objects()-before, clients)
 		}
 	}
+}
+
+// Collecting a client that logged in inside a synctest bubble must not crash the process.
+func TestExpiryInSynctestBubble(t *testing.T) {
+	t.Parallel()
+	collected := make(chan struct{})
+	synctest.Test(t, func(*testing.T) {
+		cl := new(mqtt.Client)
+		new(Hook).closeOnExpiry(expiring{}, &Request{Client: cl})
+		runtime.AddCleanup(cl, func(c chan struct{}) { close(c) }, collected)
+	})
+	runtime.GC()
+	<-collected
 }

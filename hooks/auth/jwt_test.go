@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -87,17 +88,18 @@ func TestTokens(t *testing.T) {
 // The connection ends with the token, and its Will is published.
 func TestTokenEnds(t *testing.T) {
 	t.Parallel()
-	b := tokenBroker(t, jwt.Options{Secret: tokenSecret, InUsername: true, Rights: jwt.None})
-	boss := b.dial(t, "", user("boss", sign(t, jose.HS256, tokenSecret, claims{"sub": "boss"}), ""))
-	boss.Subscribe("gone", 0)
-	pk := user("dev", sign(t, jose.HS256, tokenSecret, claims{"sub": "ann", "exp": time.Now().Add(2 * time.Second).Unix()}), "")
-	pk.WillFlag, pk.Will = true, packets.Will{Topic: "gone", Payload: []byte("x")}
-	c := b.dial(t, "", pk)
-	if end := mqtttest.Expect[*packets.Disconnect](c); end.Code != packets.ErrMaximumConnectTime {
-		t.Errorf("it ends with %v", end.Code)
-	}
-	wantTopics(t, boss, "gone")
-	wantCode(t, "a token that does not count", b.dialRefused(t, "", user("x", "eyJx.y.z", "")).Connack.Code, packets.ErrBadUsernameOrPassword)
+	synctest.Test(t, func(t *testing.T) {
+		source, err := jwt.New(jwt.Options{Secret: tokenSecret, InUsername: true, Rights: jwt.None})
+		must(t, err)
+		s := mqtttest.NewBareServer(t, nil, &configured{o: auth.Options{Sources: []auth.Source{source}}})
+		boss := mqtttest.Dial(t, s, user("boss", sign(t, jose.HS256, tokenSecret, claims{"sub": "boss"}), ""))
+		boss.Subscribe("gone", 0)
+		pk := user("dev", sign(t, jose.HS256, tokenSecret, claims{"sub": "ann", "exp": time.Now().Add(2 * time.Second).Unix()}), "")
+		pk.WillFlag, pk.Will = true, packets.Will{Topic: "gone", Payload: []byte("x")}
+		mqtttest.Dial(t, s, pk).ExpectDisconnect(packets.ErrMaximumConnectTime)
+		wantTopics(t, boss, "gone")
+		wantCode(t, "a token that does not count", mqtttest.DialRefused(t, s, user("x", "eyJx.y.z", "")).Connack.Code, packets.ErrBadUsernameOrPassword)
+	})
 }
 
 // A key set is read again for a new key, and while it is away nobody is told that the
