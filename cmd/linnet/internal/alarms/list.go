@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -48,6 +49,7 @@ type List struct {
 
 	looking sync.Mutex // held while the sources are asked
 	looked  time.Time
+	polled  atomic.Bool
 
 	saving sync.Mutex // held while the notebook is written
 
@@ -121,12 +123,16 @@ func (l *List) current() (active []rest.Alarm, changes int) {
 	return l.active(), l.changes
 }
 
-// look polls the sources, unless a poll has just finished or is under way.
+// look polls the sources, unless a poll has just finished or is under way. It waits for the first poll,
+// because the list is incomplete until then.
 func (l *List) look() {
-	if !l.looking.TryLock() {
+	if !l.polled.Load() {
+		l.looking.Lock()
+	} else if !l.looking.TryLock() {
 		return
 	}
 	defer l.looking.Unlock()
+	defer l.polled.Store(true)
 	now := time.Now()
 	if now.Sub(l.looked) < fresh {
 		return

@@ -89,6 +89,23 @@ func TestAlarmsAreWatched(t *testing.T) {
 	})
 }
 
+// A query during the first poll must not report that all is well.
+func TestQueryWaitsForFirstPoll(t *testing.T) {
+	t.Parallel()
+	polling, release := make(chan struct{}, 2), make(chan struct{})
+	l := New(Options{Log: slog.New(slog.DiscardHandler)}, func() []rest.Alarm {
+		polling <- struct{}{}
+		<-release
+		return []rest.Alarm{{Name: "disk"}}
+	})
+	go l.Active()
+	<-polling
+	time.AfterFunc(50*time.Millisecond, func() { close(release) })
+	if active := l.Active(); len(active) != 1 {
+		t.Errorf("active alarms: %v, want one", active)
+	}
+}
+
 // Memory does not grow with what has been wrong.
 func TestPastAlarmsAreBounded(t *testing.T) {
 	t.Parallel()
