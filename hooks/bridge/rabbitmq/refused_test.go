@@ -96,7 +96,6 @@ func (c censor) Write(b []byte) (int, error) {
 // TestRefusedOverKills kills the broker, and with LINNET_LONG=1 RabbitMQ, too. It goes alone.
 func TestRefusedOverKills(t *testing.T) {
 	s := rabbit(t)
-	s.queue(t, "kills", "kills.*", nil)
 	settings := fmt.Sprintf("filters: ['#'], rabbitmq: {addresses: [%q], username: ann, password: secret, exchange: amq.topic, routing_key: 'kills.${topic}'}", s.plain)
 	refusing.KillBoth(t, settings, killable{s, t, os.Getenv("LINNET_LONG") == "1"},
 		func(pk *packets.Publish) { pk.Topic = "no/queue" },

@@ -141,8 +141,11 @@ load_definitions = %s
 	)
 }
 
-// definitions are what the tests find: users with the password "secret", of whom pump may
-// write to topics below "pump." only and reader to none, and queues.
+// definitions are imported at every start, before RabbitMQ accepts connections. All users have the
+// password "secret"; pump may only write to topics under "pump.", and reader to none.
+//
+// Tests that kill the server have their queues and bindings here. RabbitMQ 3.10 sometimes loses a binding
+// that was confirmed shortly before SIGKILL, although it recovers the queue and its messages.
 func definitions() map[string]any {
 	type object = map[string]any
 	user := func(name string) object {
@@ -155,7 +158,15 @@ func definitions() map[string]any {
 	may := func(name, write string) object {
 		return object{"user": name, "vhost": "/", "configure": ".*", "write": write, "read": ".*"}
 	}
+	queue := func(name string) object {
+		return object{"name": name, "vhost": "/", "durable": true, "auto_delete": false, "arguments": object{}}
+	}
+	bind := func(name, key string) object {
+		return object{"source": "amq.topic", "vhost": "/", "destination": name, "destination_type": "queue", "routing_key": key, "arguments": object{}}
+	}
 	return object{
+		"queues":            []object{queue("killed"), queue("kills")},
+		"bindings":          []object{bind("killed", "killed"), bind("kills", "kills.*")},
 		"users":             []object{user("ann"), user("pump"), user("reader"), user("device")},
 		"vhosts":            []object{{"name": "/"}, {"name": "other"}},
 		"permissions":       []object{may("ann", ".*"), may("pump", ".*"), may("reader", "^$"), may("device", ".*")},

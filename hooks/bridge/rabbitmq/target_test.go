@@ -60,7 +60,6 @@ func wantNumbered(t *testing.T, messages <-chan amqp.Delivery, load bridgetest.L
 // TestServerKilled kills RabbitMQ while messages are on their way. It is not parallel.
 func TestServerKilled(t *testing.T) {
 	s := rabbit(t)
-	s.queue(t, "killed", "killed", nil)
 	load := bridgetest.Load{Devices: 100, Messages: 400}
 	target, link := open(t, s, rabbitmq.Options{})
 	link.AwaitUp(t)
