@@ -96,21 +96,25 @@ func (h *willSpoiler) OnWillSent(_ *mqtt.Client, pk *packets.Publish) {
 
 // TestFaultyWills: the harness finds what becomes of Will Messages. A broker that only loses its
 // connections takes all of a crowd for dead.
+//
+// A duplicate only breaks a rule if its client dies between two kills, and a single round may well have no
+// such death. Those runs therefore last until the fault has occurred; they stop at the first violation.
 func TestFaultyWills(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name  string
 		spoil willSpoiler
 		want  Rule
+		kills int
 	}{
-		{"takes the living for dead", willSpoiler{}, WillOfLiving},
-		{"drops them", willSpoiler{drops: true}, WillLost},
-		{"publishes them twice", willSpoiler{repeats: true}, WillRepeated},
+		{"takes the living for dead", willSpoiler{}, WillOfLiving, 100},
+		{"drops them", willSpoiler{drops: true}, WillLost, 5}, // any death will do, but the check is at the end
+		{"publishes them twice", willSpoiler{repeats: true}, WillRepeated, 100},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true, Hooks: []any{&tt.spoil}}
-			mustFind(t, b, Config{Seed: 1, Kills: 5, Crowd: 40, Rest: 2 * firmly, Seek: tt.want, Patience: patience / 10})
+			mustFind(t, b, Config{Seed: 1, Kills: tt.kills, Crowd: 40, Rest: 2 * firmly, Seek: tt.want, Patience: patience / 10})
 			if err := b.End(); err != nil {
 				t.Error(err)
 			}
@@ -183,6 +187,7 @@ func mustFind(t *testing.T, b Broker, cfg Config) {
 	if r.Rules()[cfg.Seek] == 0 {
 		t.Errorf("found %v, want %q\n%s", r.Rules(), cfg.Seek, r)
 	}
+	t.Logf("stopped after %d kills", r.Kills)
 }
 
 // turnAway refuses the connections of one client.
