@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests QUIC, CoAP and Sparkplug with clients that others wrote, which pip downloads: it needs Python 3.11
-# with venv. Takes a minute.
+# Tests QUIC, CoAP and Sparkplug with third-party clients from PyPI. Needs Python 3.11 with venv.
+# Takes about a minute.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 venv=$(mktemp -d)

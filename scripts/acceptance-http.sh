@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the recipes of docs/bridge-http.md with Debian's InfluxDB (5 MB) and with Elasticsearch, which
 # Maven downloads (89 MB). Neither is installed. It needs Java 17, Maven and unzip. Further arguments
-# go to "go test".
+# are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=$(mktemp -d)

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Builds the last commit as a release, and installs, upgrades and removes it in each way of
-# docs/deploying.md, with containers and a network of its own. As root on Debian, with the packages
+# Builds the last commit as a release, and installs, upgrades and removes it with each method in
+# docs/deploying.md, in separate containers and a separate network. As root on Debian, with the packages
 #   aardvark-dns curl docker-registry iproute2 iptables lintian mmdebstrap mosquitto-clients netavark
 #   podman procps qemu-user systemd-container unzip
 # and actionlint, docker-compose, etcd, helm, kube-apiserver and kubectl in PATH (conda-forge has them).
-# Arguments go to "go test". PLATFORMS names those to build. NEW and OLD name folders with releases
-# that are built already, OLD with a lower version; ROOTS is where the systems to install into are kept.
+# Arguments are passed to "go test". PLATFORMS selects the platforms. NEW and OLD are directories of releases
+# that are built already, OLD with a lower version; ROOTS caches the target root file systems.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -32,7 +32,7 @@ mkdir -p "$ROOTS"
 NEW=$(realpath "$NEW") OLD=$(realpath "$OLD") ROOTS=$(realpath "$ROOTS") # the tests run in other folders
 root() { [ -e "$ROOTS/$1.tar" ] || { mmdebstrap -q --variant=apt --include="$3" "$2" "$work/root.tar" && mv "$work/root.tar" "$ROOTS/$1.tar"; }; }
 root debian bookworm systemd,systemd-sysv,dbus,adduser
-root wine trixie wine,wine64 # that of bookworm is too old for Go
+root wine trixie wine,wine64 # bookworm's Wine is too old for Go
 
 export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containers.conf LINNET_TEST_APART=1
 printf '[storage]\ndriver = "overlay"\ngraphroot = "%s/images"\nrunroot = "/run/images"\n' "$work" >"$CONTAINERS_STORAGE_CONF"

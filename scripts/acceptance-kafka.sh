@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests the bridge to Kafka with Apache's own server, which Maven downloads (43 MB): it needs
-# Java 17 and Maven. Takes some minutes. Further arguments go to "go test".
+# Tests the Kafka bridge against Apache Kafka, which Maven downloads (43 MB). Needs Java 17 and
+# Maven. Takes a few minutes. Arguments are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 classpath=$(mktemp)

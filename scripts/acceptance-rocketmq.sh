@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests the bridge to RocketMQ with Apache's own servers, which Maven downloads (95 MB): it needs
-# Java 17 and Maven. Takes some minutes. Further arguments go to "go test".
+# Tests the RocketMQ bridge against Apache RocketMQ, which Maven downloads (95 MB). Needs Java 17
+# and Maven. Takes a few minutes. Arguments are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 classpath=$(mktemp)

@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# Builds the Debian package and, with --install as root, installs it, asks the
-# program how it is, and removes it again:
+# Builds the Debian package from the work tree. With --install, as root, it also installs the
+# package, runs the binary, and removes the package:
 #   scripts/deb.sh [--install] [OUT]
-# It has the work tree as it is; scripts/dist.sh makes those of releases. VERSION and ARCH
-# (amd64, arm64, arm) can be set.
+# VERSION and ARCH (amd64, arm64, arm) can be set. Use scripts/dist.sh for releases.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -38,12 +37,12 @@ fi
 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3 "$(realpath "$out")" >/dev/null
 linnet version
 getent passwd linnet >/dev/null
-# Enabled also where systemd does not run, as in an image.
+# The unit must be enabled even if systemd is not running, as in an image.
 [ -L /etc/systemd/system/multi-user.target.wants/linnet.service ]
 [ "$(stat -c '%a %U' /usr/bin/linnet /etc/default/linnet /usr/lib/systemd/system/linnet.service | sort -u | tr '\n' ,)" = '644 root,755 root,' ]
 dpkg-query -W -f '${Conffiles}\n' linnet | grep -q /etc/default/linnet
 setpriv --reuid=linnet --regid=linnet --clear-groups test -x /etc/linnet -a ! -w /etc/linnet
-# As its own user, as the unit runs it.
+# Run as the service user, like the unit does.
 install -d -o linnet -g linnet -m 0700 "$work/data"
 chmod 755 "$work"
 setpriv --reuid=linnet --regid=linnet --clear-groups \

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Makes the files of a release from a tag or another commit, by default the last one:
+# Builds the release files from a tag or commit, by default the last commit:
 #   scripts/dist.sh [-o DIR] [-r TAG] [PLATFORM...]
-# DIR is bin/dist unless named. Platforms are written like linux/arm64; without any, all are built.
-# It needs git and Go, and no network once Go has the modules. The same commit and the same
-# release of Go give the same bytes.
+# DIR defaults to bin/dist. Platforms are written like linux/arm64; the default is all of them.
+# It needs git and Go, and no network once the modules are cached. The build is reproducible
+# for a given commit and Go version.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 
@@ -25,10 +25,10 @@ fi
 mkdir -p "$out"
 out=$(cd "$out" && pwd)
 
-# A clone has nothing that is not committed.
+# Build from a clone, which excludes uncommitted changes.
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git clone --quiet --shared --no-checkout --config core.autocrlf=false "$root" "$source"
 git -C "$source" checkout --quiet --detach "$commit"
-# The tool runs on this machine, whatever the caller builds for, and needs no C compiler.
+# The tool runs on the host, whatever the target platform, and needs no C compiler.
 CGO_ENABLED=0 GOOS='' GOARCH='' go run -C "$source/tools/dist" -trimpath . -source "$source" -out "$out" "$@"

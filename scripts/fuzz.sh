@@ -8,10 +8,9 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cache=$(go env GOCACHE)/fuzz/linnet
 
-# fuzz runs one fuzzer in the folder of its package, where inputs that fail are
-# written. Go's own end of the time is now and then told as a failure, "context
-# deadline exceeded", without an input that fails: that run says nothing, so there
-# is another. A finding names its input and always counts.
+# fuzz runs one fuzzer in its package's directory, where failing inputs are written. Go sometimes
+# reports the end of the fuzzing time as a failure, "context deadline exceeded", without a failing
+# input. Such a run is repeated. A real finding names its input and always fails.
 fuzz() {
 	local func=$1 package=$2
 	for _ in 1 2 3; do
@@ -31,8 +30,8 @@ fuzz() {
 fuzzers=$(git ls-files -co --exclude-standard '*_test.go' | grep -v '/testdata/' |
 	xargs -r grep -HoE '^func Fuzz[A-Za-z0-9_]*\([a-z]+ \*testing\.F\)' | sed 's|^|./|; s|/[^/]*:func |:|; s/(.*//' | sort)
 
-# The instruments of fuzzing are for our packages and what reads YAML. "go test -fuzz" has
-# them in every dependency, and compiles all of them anew.
+# Instrument only our packages and the YAML parser. "go test -fuzz" would instrument, and therefore
+# recompile, every dependency.
 mapfile -t packages < <(cut -d: -f1 <<<"$fuzzers" | uniq)
 go test -c -vet=off -gcflags=github.com/linnetmq/linnet/...=-d=libfuzzer -gcflags=go.yaml.in/yaml/v4=-d=libfuzzer \
 	-o "$dir/" "${packages[@]}"

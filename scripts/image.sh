@@ -1,16 +1,14 @@
 #!/usr/bin/env bash
-# Builds the container image with buildah, without a daemon and without a
-# registry, starts it by its entry point, asks it by its own health check how
-# it is, and ends it. As root:
+# Builds the container image with buildah, without a daemon or a registry. It then starts the
+# image's entry point, runs its health check, and stops it. As root:
 #   scripts/image.sh
-# In place of the image golang, this machine's Go with its modules and its
-# build cache makes the program.
+# The host's Go installation, modules and build cache replace the golang image.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 work=$(mktemp -d)
 pids=()
-# Storage of its own, so that no image of this machine is touched.
+# Use separate storage, so that the host's images are not touched.
 images() { buildah --root "$work/images" --runroot "$work/run" "$@"; }
 cleanup() {
 	[ ${#pids[@]} = 0 ] || kill "${pids[@]}" 2>/dev/null || true
@@ -21,7 +19,7 @@ cleanup() {
 }
 trap cleanup EXIT
 
-# The image of the first stage, made of what is here; busybox, linked statically, is its shell.
+# The image for the build stage is assembled from host files, with a static busybox as its shell.
 base=$work/base
 mkdir -p "$base/bin" "$base/tmp" "$base/etc/ssl/certs"
 cp /etc/ssl/certs/ca-certificates.crt "$base/etc/ssl/certs/"
@@ -33,14 +31,14 @@ images copy -q "$container" "$(go env GOROOT)" /usr/local/go >/dev/null
 images config --env PATH=/usr/local/go/bin:/bin --env GOPATH=/go "$container"
 images commit -q --rm "$container" "$(sed -n 's/^FROM \(.*\) AS build$/\1/p' deploy/docker/Dockerfile)" >/dev/null
 
-go mod download # what the stage finds in its volume
+go mod download # fills the module cache that the build stage mounts
 images bud -q --isolation chroot --format docker --pull-never --env GOPROXY=off \
 	--volume "$(go env GOMODCACHE):/go/pkg/mod" --volume "$(go env GOCACHE):/root/.cache/go-build" \
 	-f deploy/docker/Dockerfile -t linnet . >/dev/null
 
 # config prints a part of the image's configuration.
 config() { images inspect --type image --format "{{.Docker.Config.$1}}" linnet; }
-# words prints a list in it, one word a line.
+# words prints a list from the configuration, one item per line.
 words() { images inspect --type image --format "{{range .Docker.Config.$1}}{{println .}}{{end}}" linnet | sed '/^$/d'; }
 user=$(config User)
 mapfile -t entrypoint < <(words Entrypoint)
@@ -48,7 +46,7 @@ mapfile -t command < <(words Cmd)
 mapfile -t health < <(words Healthcheck.Test)
 [ -n "$user" ] && [ "${user%%:*}" != 0 ] && [ "${health[0]}" = CMD ]
 
-# The network has nothing but a loopback, so that the ports are the image's own.
+# The network has only a loopback interface, so the image's ports cannot conflict with the host's.
 unshare --net sleep infinity &
 pids+=($!)
 network=/proc/$!/ns/net

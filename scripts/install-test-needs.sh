@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Installs what the tests need and the machine lacks: the Debian packages of
-# test-packages.txt, and the npm packages of every tracked package-lock.json
-# in a folder named npmtest. Says what is missing where it cannot install. With
-# the argument npm it installs npm's packages only.
+# Installs missing test dependencies: the Debian packages in test-packages.txt, and the npm packages
+# of every tracked npmtest/package-lock.json. If it cannot install them, it lists them. With the
+# argument npm, it installs only the npm packages.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -31,7 +30,7 @@ debian() {
 
 [ "${1:-}" = npm ] || debian
 
-# npm comes with some packages of nodejs; with Debian's it is one of its own.
+# Some Node.js packages include npm; Debian packages it separately.
 if ! command -v npm >/dev/null && command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]; then
 	echo "installing npm"
 	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3 npm >/dev/null

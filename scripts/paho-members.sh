@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A broker for paho.sh: three members behind HAProxy with the file of docs/members.md, without TLS and HTTP checks.
 #   scripts/paho-members.sh PORT DATA    (see paho-members in the Makefile)
-# It also takes the six ports after PORT. LINNET names another program.
+# It also uses the six ports after PORT. LINNET selects another binary.
 set -euo pipefail
 port=$1 data=$2 linnet=${LINNET:-bin/linnet}
 pids=()

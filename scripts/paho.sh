@@ -3,7 +3,7 @@
 #   scripts/paho.sh DIR [PORT]
 # DIR is a checkout of paho.mqtt.testing at the commit below. BROKER is the
 # command that starts the broker on PORT ({PORT} is replaced, and {WORK} by a
-# directory that goes at the end); linnet with scripts/paho.yaml by default,
+# temporary directory); linnet with scripts/paho.yaml by default,
 # which refuses a filter and shortens the Keep Alive as the suite expects it.
 #
 # The suite publishes without waiting for another client's SUBACK or UNSUBACK.
@@ -41,15 +41,15 @@ if [ -z "${BROKER:-}" ]; then go build -o bin/linnet ./cmd/linnet; fi
 
 # suite FILE WANT: a fresh broker, then the suite, which must pass WANT tests.
 #
-# client_test.py hands its own --port on to unittest, which refuses it; hence
+# client_test.py passes its --port option on to unittest, which rejects it. Hence
 # the few lines of Python that run the file and give unittest no arguments but
-# to name each test as it starts: test_flow_control2 waits for ever for the
+# to name each test as it starts: test_flow_control2 waits forever for the
 # DISCONNECT 0x93 that a client over the Receive Maximum must get.
 suite() {
 	local file=$1 want=$2 log=$work/$1.log i
 	local command=${broker//\{PORT\}/$port}
 	rm -rf "$work/data"
-	# exec, so that the process id is the broker's own.
+	# exec, so that the process ID is the broker's.
 	bash -c "exec ${command//\{WORK\}/$work}" >"$work/broker.log" 2>&1 &
 	pid=$!
 	for i in $(seq 600); do

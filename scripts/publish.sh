@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Pushes the images and the chart that scripts/dist.sh has made, with podman and helm, which must be
-# logged in:
+# Pushes the images and the chart from scripts/dist.sh. podman and helm must be logged in:
 #   scripts/publish.sh DIR REGISTRY
-# REGISTRY is like ghcr.io/linnetmq. Each image gets one name for all its architectures, with the
-# version as its tag, and "latest" if that is a release and no candidate. The chart that is
-# pushed names the image in REGISTRY.
+# REGISTRY is like ghcr.io/linnetmq. Each image is pushed as a multi-architecture manifest, tagged
+# with the version, and with "latest" unless it is a prerelease. The pushed chart refers to the
+# image in REGISTRY.
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: $0 DIR REGISTRY" >&2; exit 2; }
 dir=$1 registry=$2
@@ -23,7 +22,7 @@ push() {
 		podman manifest add "$list" "docker-archive:$file" >/dev/null
 	done
 	for tag in "${tags[@]}"; do
-		# In Docker's format, since the other has no health check.
+		# Use Docker's format, because the OCI format has no health check.
 		podman manifest push --quiet --all --format v2s2 "$list" "docker://$registry/$2:$tag"
 		echo "$registry/$2:$tag"
 	done

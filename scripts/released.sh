@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Records what a release promises in test/released/testdata, from its own source
-# code and by its own program:
+# Records a release's compatibility baseline in test/released/testdata, using that release's source
+# code and binary:
 #   scripts/released.sh VERSION COMMIT
-# The tests can read its stores a minute later, when a Will and the delayed messages in them are due.
+# Wait a minute before running the tests: a Will and the delayed messages in the stores must be due.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ $# = 2 ] || { echo "usage: $0 VERSION COMMIT" >&2; exit 2; }
@@ -13,6 +13,6 @@ git cat-file -e "$commit:test/released/record_test.go" ||
 work=$(mktemp -d)
 trap 'git worktree remove --force "$work/tree"; rm -rf "$work"' EXIT
 git worktree add --quiet --detach "$work/tree" "$commit"
-export CGO_ENABLED=0 # as Linnet is released, so that nothing is compiled twice
+export CGO_ENABLED=0 # like a release, so that nothing is compiled twice
 go test -C "$work/tree" -timeout 30m -count 1 -run TestReleased/record ./test/released -record "$work/$version"
-mv -T "$work/$version" "test/released/testdata/$version" # fails where one is
+mv -T "$work/$version" "test/released/testdata/$version" # fails if the release is already recorded

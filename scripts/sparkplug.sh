@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Runs the tester of the Eclipse Sparkplug TCK for a "compliant" server against our broker:
+# Runs the Eclipse Sparkplug TCK's test for a "compliant" server against Linnet:
 #   scripts/sparkplug.sh DIR
-# DIR is a checkout of eclipse-sparkplug/sparkplug. It needs Java 17, and Maven for what the tester
-# imports. The kit's test for "aware" works only inside HiveMQ: hooks/sparkplug tests those statements.
+# DIR is a checkout of eclipse-sparkplug/sparkplug. It needs Java 17, and Maven for the dependencies.
+# The TCK's test for an "aware" server only runs inside HiveMQ; hooks/sparkplug tests those statements.
 set -euo pipefail
 sources=$(cd "${1:?usage: sparkplug.sh DIR}/tck/src/main/java" && pwd)
 cd "$(dirname "$0")/.."
