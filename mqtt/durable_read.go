@@ -3,6 +3,7 @@ package mqtt
 import (
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -170,7 +171,9 @@ func (s *Server) readStored(m *Message, body *StoredBody) {
 		Topic: body.Topic, Payload: body.Payload, QoS: body.QoS, Retain: body.Retain, Origin: body.Origin,
 		properties: body.Properties,
 	}
-	m.extractVersion()
+	version, properties := linkproto.CutVersionID(m.properties)
+	m.properties = properties
+	m.setVersionID(version)
 	if body.ExpiresAt != 0 {
 		m.expires = max(1, s.clock.Restored(body.ExpiresAt))
 	}

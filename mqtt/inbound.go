@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/mqtt/internal/migration"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -35,8 +36,8 @@ type inbound struct {
 	changingSubscriptions bool
 	// joinedShare reports whether the current SUBSCRIBE added a shared subscription.
 	joinedShare     bool
-	claimed         claimAnswers // what peers reported about the CONNECT's ClientID
-	acks            *ackQueue    // acknowledgements that wait for the store; nil until first needed
+	claimed         migration.Answers // what peers reported about the CONNECT's ClientID
+	acks            *ackQueue         // acknowledgements that wait for the store; nil until first needed
 	auth            *authExchange
 	ticket          *wakeTicket // position among the connections that the parker woke, or nil
 	epoch           uint64      // Server.accessEpoch when the CONNECT arrived

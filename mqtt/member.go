@@ -9,6 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/interest"
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
+	"github.com/linnetmq/linnet/mqtt/internal/migration"
+	"github.com/linnetmq/linnet/mqtt/internal/retainsync"
 )
 
 // MemberPrefix is the prefix of the ClientID of the session that queues messages for another member.
@@ -16,6 +21,9 @@ const MemberPrefix = CollectorPrefix + "member:"
 
 // MaximumMembers is the maximum number of members, including this one.
 const MaximumMembers = 32
+
+// The constant is spelled out for the documentation, and must equal that of the link protocol.
+var _ [linkproto.MaximumMembers]struct{} = [MaximumMembers]struct{}{}
 
 // ErrNoMember is matched by the error for a name that is not one of the other members.
 var ErrNoMember = errors.New("not a member")
@@ -72,47 +80,38 @@ type Members struct {
 	wake    chan struct{} // capacity 1; see recheckReady
 
 	refuseWhileDown atomic.Bool // see MembersOptions.RefuseWhileAway
-	leaving         atomic.Bool
-	dedupEntries    atomic.Int64 // entries in all dedup sets; see maximumDedupEntries
+	durability      Durability  // used for links, which carry the messages of all listeners
 
-	assignIDs atomic.Bool // QoS 1 messages get IDs; see updateAssignIDsLocked
-
-	durability Durability // used for links, which carry the messages of all listeners
-
-	peerFilters peerFilters
-	tombstones  tombstones
+	localFilters *interest.Local
+	peerFilters  interest.Remote
+	retained     *retainsync.Replica
+	migration    *migration.Coordinator
+	dedupSets    dedupSets
+	suspension   suspensionDetector
 
 	membershipMu sync.Mutex // held while members are added or removed; taken before all other locks
 	started      bool
 
-	mu            sync.Mutex // only a link's outbound queue and the store may be used under it
-	byName        map[string]*peer
-	linkCount     uint32 // links established so far
-	localFilters  localFilters
-	claims        map[string]*claim     // by ClientID
-	merging       map[string]*conflict  // sessions that are being merged into a peer's session, by ClientID
-	dedupSessions map[*session]struct{} // sessions that have a dedup set
-	lastBarrier   uint64                // the number of the last barrier sent
-	filtersAcked  chan struct{}         // closed and replaced when a peer acknowledges filters
-
-	hasConflicts bool    // a local session may still be merged into a peer's
-	rejoinedAt   instant // when a link last came up while there was no other
-	suspension   suspensionDetector
+	mu        sync.Mutex // a leaf lock
+	byName    map[string]*peer
+	linkCount uint32 // links established so far
 }
 
 // peer is the local state for another member. It exists whether or not the link is up.
 type peer struct {
 	members  *Members
 	name     string
-	session  *session      // queues the messages for the peer; set, like bit, before the peer is added to Members.peers
-	bit      uint32        // represents the peer in bit sets
-	linkSlot chan struct{} // semaphore, held while a link is served
+	session  *session        // queues the messages for the peer; set, like bit, before the peer is added to Members.peers
+	bit      uint32          // represents the peer in bit sets
+	linkSlot chan struct{}   // semaphore, held while a link is served
+	filters  *interest.Peer  // set with session
+	merges   *migration.Peer // set when the peer is configured
 
-	lease            atomic.Pointer[lease] // nil while the peer's filters are unknown
-	queueLen         atomic.Int64          // length of the session's queue, readable without its lock
-	needsResync      atomic.Bool           // the peer's retained messages may differ from ours
-	filtersSynced    atomic.Bool           // all its filters have been received at least once
-	degradedReceived atomic.Uint64         // sequence number of the last degraded copy received from the peer
+	lease            atomic.Pointer[interest.Lease] // nil while the peer's filters are unknown
+	queueLen         atomic.Int64                   // length of the session's queue, readable without its lock
+	needsResync      atomic.Bool                    // the peer's retained messages may differ from ours
+	filtersSynced    atomic.Bool                    // all its filters have been received at least once
+	degradedReceived atomic.Uint64                  // sequence number of the last degraded copy received from the peer
 
 	fullFilters atomic.Pointer[fullFilters] // reported by the peer on the current link
 
@@ -125,22 +124,15 @@ type peer struct {
 	// Guarded by session.mu.
 	passThrough  passThroughState
 	degradedSent uint64 // the peer has received degraded copies up to this sequence number
-	paused       bool   // the backlog is not sent until the peer sets flagResume
+	paused       bool   // the backlog is not sent until the peer asks for it; see migration.Conn
 
 	// Guarded by Members.mu.
 	configured     bool // false for a former member whose session is still in the store
 	link           *link
 	since          instant
 	err            error
-	retainedSynced bool    // the peer has answered a digest of retained messages
-	ackedChange    uint64  // the number of the last change to our filters that the peer has acknowledged
-	lastPingAt     instant // when the last PINGREQ arrived or, before the first, when the peer was added
-	conflicts      conflictSet
-	mergeTargets   mergeTargets
-	ackedBarrier   uint64 // the highest barrier that the peer has acknowledged
-	hadProvisional bool   // reported with that acknowledgment
+	retainedSynced bool // the peer has answered a digest of retained messages
 
-	reportedUntil instant // the peer has reported all clients that connected to it before this time
 }
 
 // cacheLine is padding against false sharing.
@@ -153,10 +145,13 @@ func newMembers(s *Server, o *MembersOptions) (*Members, error) {
 	}
 	m := &Members{
 		server: s, name: o.Name, proxy: o.HandOn, ready: make(chan struct{}), wake: make(chan struct{}, 1),
-		byName: make(map[string]*peer), claims: make(map[string]*claim), merging: make(map[string]*conflict), filtersAcked: make(chan struct{}),
-		localFilters: localFilters{byName: make(map[string]localFilter)}, tombstones: tombstones{byTopic: make(map[string]versionID)},
-		dedupSessions: make(map[*session]struct{}),
+		byName: make(map[string]*peer), localFilters: interest.NewLocal(s.clock),
 	}
+	m.retained = retainsync.New(retainedHost{m})
+	m.migration = migration.New(migration.Config{
+		Name: o.Name, Host: migrationHost{m}, Clock: s.clock, Stored: s.options.Store != nil, OpenToAnyUser: s.options.SessionsOpenToAnyUser,
+		Log: s.log, MayLog: s.limitedInfo.allows, Go: s.spawn, Done: s.done,
+	})
 	m.durability = s.options.strictestDurability()
 	m.peers.Store(new([]*peer))
 	m.SetQueue(o.MaximumMessages, o.MaximumBytes)
@@ -221,6 +216,7 @@ func (m *Members) Add(name string) error {
 		return fmt.Errorf("add member %s: there may be %d members at most", name, MaximumMembers)
 	}
 	p := m.peerOf(MemberPrefix + name)
+	p.merges = m.migration.AddPeer(name, peerQueue{p})
 	m.mu.Lock()
 	p.configured = true
 	m.mu.Unlock()
@@ -245,15 +241,16 @@ func (m *Members) Remove(name string) error {
 	delete(m.byName, name)
 	links := m.linkCount
 	m.mu.Unlock()
+	m.migration.RemovePeer(p.merges)
 	if !m.started {
 		return nil
 	}
+	m.localFilters.RemovePeer(p.filters)
 	if p.acquireLinkSlot(errMemberRemoved) == nil {
 		<-p.linkSlot
 	}
-	p.dropConflicts()
 	m.server.log.Info("member removed", "member", name, "dropped_messages", p.session.undelivered())
-	m.peerFilters.removeStale(p.bit, links+1)
+	m.peerFilters.RemoveStale(p.bit, links+1)
 	m.recheckReady()
 	_ = m.server.DeleteSession(p.session.clientID) // fails only if it was already deleted
 	return nil
@@ -273,7 +270,6 @@ func (m *Members) peerOf(clientID string) *peer {
 	p := m.byName[name]
 	if p == nil {
 		p = &peer{members: m, name: name, linkSlot: make(chan struct{}, 1)}
-		p.conflicts.unsent, p.conflicts.awaiting = make(map[string]*conflict), make(map[string]*conflict)
 		p.fullFilters.Store(new(fullFilters))
 		m.byName[name] = p
 	}
@@ -349,12 +345,12 @@ func (p *peer) start() {
 		taken |= other.bit
 	}
 	p.bit = 1 << bits.TrailingZeros32(^taken)
+	p.filters = m.localFilters.AddPeer()
 	m.mu.Lock()
-	p.since, p.lastPingAt = s.clock.Now(), s.clock.Now()
+	p.since = s.clock.Now()
 	m.mu.Unlock()
 	slices.SortFunc(all, func(a, b *peer) int { return strings.Compare(a.name, b.name) })
 	m.peers.Store(&all)
-	m.assignIDs.Store(true) // the peer has no link yet
 }
 
 // retireMember removes the subscriptions of a former member's session, and deletes the session if it is
@@ -393,11 +389,7 @@ func (m *Members) queued() (n int64) {
 func (m *Members) run() {
 	s := m.server
 	began, isNew, ready := s.clock.Now(), !s.retained.hasAny(), false
-	m.mu.Lock()
-	for _, p := range m.byName {
-		p.lastPingAt = began // the previous process may have just granted a lease
-	}
-	m.mu.Unlock()
+	m.localFilters.AssumeLeases()
 	m.checkSuspension()
 	m.serving.Store(true)
 	if s.options.Store != nil {
@@ -408,8 +400,9 @@ func (m *Members) run() {
 	s.spawn(m.closeDedupSets)
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
+	var prunedAt instant
 	for {
-		if !ready && m.isReady(s.clock.Now()-began >= instant(peerTimeout), isNew) {
+		if !ready && m.isReady(s.clock.Now()-began >= instant(linkproto.PeerTimeout), isNew) {
 			ready = true
 			close(m.ready)
 		}
@@ -419,8 +412,11 @@ func (m *Members) run() {
 		case <-m.wake:
 		case <-ticker.C:
 			m.checkSuspension()
-			m.expireIdle()
-			m.pruneTombstones()
+			m.localFilters.ExpireIdle()
+			if now := s.clock.Now(); now-prunedAt >= instant(pruneInterval) {
+				prunedAt = now
+				m.pruneTombstones(now)
+			}
 		}
 	}
 }
@@ -436,7 +432,7 @@ func signal(wake chan<- struct{}) {
 	}
 }
 
-// isReady reports whether clients may connect. late means that peerTimeout has passed since the start, and
+// isReady reports whether clients may connect. late means that linkproto.PeerTimeout has passed since the start, and
 // isNew that the server started without retained messages.
 func (m *Members) isReady(late, isNew bool) bool {
 	m.mu.Lock()
@@ -447,60 +443,4 @@ func (m *Members) isReady(late, isNew bool) bool {
 		}
 	}
 	return true
-}
-
-// MemberStatus describes another member as this one sees it.
-type MemberStatus struct {
-	Name string
-	// Linked reports whether the link is up. Since is when that last changed.
-	Linked bool
-	Since  time.Time
-	// Known reports whether the member's filters are known. While they are not, it is sent every message.
-	Known bool
-	// Stalled reports whether the link is up but the member has acknowledged no message for three seconds, as
-	// happens when its disk is full or hangs.
-	Stalled bool
-	// Filters counts the member's filters and shared subscriptions.
-	Filters int
-	// Waiting counts the messages that are queued for the member, and Unanswered those in flight.
-	Waiting      int
-	WaitingBytes int64
-	Unanswered   int
-	// Sent counts the messages routed to the member since the server was created, and Dropped those among
-	// them that it did not get. Received counts the messages from the member.
-	Sent, Received, Dropped int64
-	// RoundTrip is the round-trip time of the last PINGREQ.
-	RoundTrip time.Duration
-	// Err is why the last link ended or was rejected. It is nil while the link is up.
-	Err error
-}
-
-// Status describes the other members, sorted by name. The result is empty before Serve.
-func (m *Members) Status() []MemberStatus {
-	peers := *m.peers.Load()
-	all := make([]MemberStatus, len(peers))
-	for i, p := range peers {
-		all[i] = p.status()
-	}
-	return all
-}
-
-func (p *peer) status() MemberStatus {
-	m, sess := p.members, p.session
-	st := MemberStatus{
-		Name: p.name, Known: p.lease.Load().covers(m.server.clock.Now(), wallNow()),
-		Sent: p.sent.Load(), Received: p.received.Load(), Dropped: sess.losses().Total(),
-	}
-	sess.mu.Lock()
-	_ = sess.openQueueLocked() // publishers get the error
-	st.Waiting, st.WaitingBytes, st.Unanswered = sess.queued(), sess.queuedBytes(), int(sess.window.used)
-	st.Filters = sess.subscriptions.len() + int(m.peerFilters.count(p.bit).Load())
-	sess.unlock()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	st.Linked, st.Since, st.Err = p.link != nil, m.server.clock.Wall(p.since), p.err
-	if st.Linked {
-		st.RoundTrip, st.Stalled = p.link.roundTrip, p.link.stalled.Load()
-	}
-	return st
 }

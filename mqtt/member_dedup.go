@@ -3,9 +3,9 @@ package mqtt
 import (
 	"encoding/binary"
 	"encoding/json"
-	"math"
-	"math/rand/v2"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
+	"github.com/linnetmq/linnet/mqtt/internal/migration"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -34,36 +34,26 @@ const (
 type dedupKey uint64
 
 // assignID sets the ID that the message has in queues. If id is 0, it picks a random one.
-func (pub *publication) assignID(st versionID) {
+func (pub *publication) assignID(st linkproto.VersionID) {
 	if retained := pub.asMessage(); retained.versionID() != 0 {
 		queued := *retained
 		pub.message = &queued
 	}
 	if st == 0 {
-		st = versionID(rand.Uint64N(1<<(2*halfBits)-1) + 1)
+		st = linkproto.RandomID()
 	}
 	pub.message.setVersionID(st)
 }
 
-// queuedID derives the ID of a message from the version with which a member retained it, or returns 0 if it
-// was not retained. The member's name is mixed in because two members may assign the same version to
-// different messages.
-func queuedID(member string, retained versionID) versionID {
-	if retained == 0 {
-		return 0
-	}
-	return retained ^ versionID(stableHash(member)>>16)
-}
-
 // messageID returns the ID of the delivery's message. A session may legitimately receive a message again
 // through a shared subscription or as a retained message, so those deliveries get a different ID or none.
-func (d *delivery) messageID() versionID {
+func (d *delivery) messageID() linkproto.VersionID {
 	st := d.msg.versionID()
 	switch {
 	case d.qos == 0 || d.fromRetained || st == 0:
 		return 0
 	case d.group != nil:
-		return st ^ versionID(d.group.id)
+		return st ^ linkproto.VersionID(d.group.id)
 	}
 	return st
 }
@@ -75,7 +65,7 @@ func (d *delivery) dedupKey() dedupKey {
 	if st == 0 {
 		return 0
 	}
-	return dedupKey(mixBits(stableHash(d.msg.Topic)+uint64(st)) | 1)
+	return dedupKey(linkproto.Mix(linkproto.Hash(d.msg.Topic)+uint64(st)) | 1)
 }
 
 // dedupSet is the deduplication state of a session that is provisional or the target of a merge. It is
@@ -87,10 +77,10 @@ type dedupSet struct {
 	flows        []*flow               // imported from the provisional session, in order
 	lastPacketAt instant               // time of the client's last packet on an earlier connection
 	stored       bool                  // the header is in the store
-	unrecorded   extraRoom             // acknowledged messages that are not in acked, and may arrive again
+	unrecorded   migration.ExtraRoom   // acknowledged messages that are not in acked, and may arrive again
 
 	// Only for a target session; see closeDedupSetIfDone.
-	barrier   uint64 // Members.lastBarrier when a provisional session was last reported
+	barrier   uint64 // the last barrier sent when a provisional session was last reported
 	quiescent bool   // everything that the provisional sessions held has arrived
 	until     uint64 // no duplicate has this sequence number or a later one; 0 if unknown
 }
@@ -99,27 +89,15 @@ type dedupHeader struct {
 	ClientID   string `json:"client_id"`
 	Owner      string `json:"owner,omitempty"`
 	IsTarget   bool   `json:"heir,omitempty"`
-	TransferID uint64 `json:"bequest,omitempty"` // the last in-flight state that was imported
+	TransferID uint64 `json:"migration.InflightState,omitempty"` // the last in-flight state that was imported
 
-	Extra extraRoom `json:"extra,omitzero"`
+	Extra migration.ExtraRoom `json:"extra,omitzero"`
 }
 
-// extraRoom is the amount by which a target session's queue may exceed its limits while it has a dedup set.
-// It covers what the provisional session held and the duplicates that may be queued, so that neither
-// displaces a message that the client has not received.
-type extraRoom struct {
-	Messages int   `json:"messages,omitempty"`
-	Bytes    int64 `json:"bytes,omitempty"`
-}
-
-func (x *extraRoom) add(messages int, bytes int64) {
-	x.Messages += min(max(0, messages), math.MaxInt-x.Messages)
-	x.Bytes += min(max(0, bytes), math.MaxInt64-x.Bytes)
-}
-
-func (x *extraRoom) raise(limits queueLimits) queueLimits {
-	sum := *x
-	sum.add(limits.messages, limits.bytes)
+// raise returns the session's queue limits plus the extra room of a merge.
+func (x *dedupSet) raise(limits queueLimits) queueLimits {
+	sum := x.Extra
+	sum.Add(limits.messages, limits.bytes)
 	limits.messages, limits.bytes = sum.Messages, sum.Bytes
 	return limits
 }
@@ -146,11 +124,9 @@ func (s *session) openDedupSet(asTarget bool) *dedupSet {
 		s.clearDedupSet()
 		x.Owner = s.username
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.dedupSessions[s] = struct{}{}
+	m.dedupSets.add(s)
 	if asTarget {
-		x.IsTarget, x.barrier, x.quiescent, x.until = true, m.lastBarrier, false, 0
+		x.IsTarget, x.barrier, x.quiescent, x.until = true, m.migration.LastBarrier(), false, 0
 	}
 	return x
 }
@@ -163,7 +139,7 @@ func (s *session) clearDedupSet() {
 			deleteDedupRecords(tx, s.backlog.sessionID, len(x.acked)+len(x.flows) > 0)
 		}
 	}
-	s.server.members.dedupEntries.Add(-int64(len(x.acked)))
+	s.server.members.dedupSets.entries.Add(-int64(len(x.acked)))
 	x.acked, x.flows, x.stored = nil, nil, false
 }
 
@@ -225,7 +201,7 @@ func (s *session) recordAck(d *delivery) {
 		s.addAcked(id)
 	}
 	if _, had := x.acked[id]; !had && !d.fromRetained {
-		x.unrecorded.add(1, d.msg.size())
+		x.unrecorded.Add(1, d.msg.size())
 	}
 }
 
@@ -253,14 +229,14 @@ func (s *session) insertAcked(id dedupKey) bool {
 		x.acked = make(map[dedupKey]struct{})
 	}
 	x.acked[id] = struct{}{}
-	server.members.dedupEntries.Add(1)
+	server.members.dedupSets.entries.Add(1)
 	return true
 }
 
 // dedupHasRoom reports whether all dedup sets together are below a limit, and logs a warning if they are not.
 func (s *session) dedupHasRoom(limit int64) bool {
 	server := s.server
-	noted := server.members.dedupEntries.Load()
+	noted := server.members.dedupSets.entries.Load()
 	if noted < limit && !server.memoryTight.Load() {
 		return true
 	}
@@ -301,54 +277,8 @@ func decodeDedupKeys(b []byte) []dedupKey {
 	return all
 }
 
-// loadDedupSets reads the dedup sets of an earlier run, and deletes those whose sessions have ended.
-func (m *Members) loadDedupSets() {
-	var sess *session
-	ended := make(map[uint64]struct{})
-	err := m.server.Notebook(dedupNotebook).Range("", "", func(key string, value []byte) bool {
-		if len(key) != len(dedupRecordKey(0, 0, 0)) {
-			return true
-		}
-		number, kind := binary.BigEndian.Uint64([]byte(key)), key[8]
-		if head := new(dedupHeader); kind == headerRecord && json.Unmarshal(value, head) == nil {
-			sess = m.server.registry.find(head.ClientID)
-		}
-		if sess != nil && sess.backlog != nil && sess.backlog.sessionID == number {
-			sess.loadDedupRecord(kind, value)
-		} else {
-			ended[number] = struct{}{}
-		}
-		return true
-	})
-	if err != nil {
-		m.server.log.Error("cannot read which messages clients got while a member was away: they may get them twice", "err", err)
-	}
-	for number := range ended {
-		tx := m.server.options.Store.Begin()
-		if notes, ok := tx.(NoteTx); ok {
-			deleteDedupRecords(notes, number, true)
-		}
-		m.server.commitLazily(tx)
-	}
-}
-
-func (s *session) loadDedupRecord(kind byte, value []byte) {
-	s.mu.Lock()
-	defer s.unlock()
-	x := s.dedup
-	if x == nil {
-		x = s.openDedupSet(false)
-	}
-	switch x.stored = true; kind {
-	case headerRecord:
-		_ = json.Unmarshal(value, &x.dedupHeader) // the caller has already decoded it once
-	case ackedRecord:
-		for _, id := range decodeDedupKeys(value) {
-			s.insertAcked(id)
-		}
-	case flowRecord:
-		if f := new(flow); json.Unmarshal(value, f) == nil {
-			x.flows = append(x.flows, f)
-		}
-	}
+// asJSON encodes one of the plain structs that dedup sets store.
+func asJSON(v any) []byte {
+	b, _ := json.Marshal(v) // cannot fail for strings and numbers
+	return b
 }

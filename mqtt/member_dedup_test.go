@@ -90,7 +90,7 @@ func TestQoS2AtAStandInDoesNotComeAgain(t *testing.T) {
 	}
 }
 
-// The bequest is on its way when the client connects. b is linked a round trip before c, which dials.
+// The migration.InflightState is on its way when the client connects. b is linked a round trip before c, which dials.
 func TestClientWaitsForTheBequest(t *testing.T) {
 	for name, wait := range map[string]func(*mesh, *mqtttest.Client){
 		"after the ruling": func(_ *mesh, c *mqtttest.Client) { c.ExpectDisconnect(packets.ErrSessionTakenOver) },
@@ -262,7 +262,7 @@ func TestHeirWithAConnectionThatItsClientHasLeft(t *testing.T) {
 	})
 }
 
-// The client was back at the heir before the bequest: the flows that it has are the heir's.
+// The client was back at the heir before the migration.InflightState: the flows that it has are the heir's.
 func TestBequestSparesTheFlowsOfALaterConnection(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
@@ -433,7 +433,7 @@ func drain(c *mqtttest.Client, held map[uint16]bool) (got []string) {
 	return got
 }
 
-// The stand-in has restarted, and its first bequest is lost with the link.
+// The stand-in has restarted, and its first migration.InflightState is lost with the link.
 func TestSecondBequestHasTheFlowsOfAnEarlierRun(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m, held := newMesh(t, "a", "b"), map[uint16]bool{}
@@ -459,7 +459,7 @@ func TestSecondBequestHasTheFlowsOfAnEarlierRun(t *testing.T) {
 	})
 }
 
-// The client is back at the heir before the bequest. The identifier would swallow a message some day.
+// The client is back at the heir before the migration.InflightState. The identifier would swallow a message some day.
 func TestBequestFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -40,7 +41,7 @@ func (l *link) deferToNextLink(rt *route, pk *packets.Publish) bool {
 	}
 	if stores {
 		l.recv.degraded.Store(true)
-		l.sendControl(topicDegraded, true, binary.BigEndian.AppendUint16(nil, pk.PacketID))
+		l.sendControl(linkproto.TopicDegraded, true, binary.BigEndian.AppendUint16(nil, pk.PacketID))
 		s.log.Warn("the store takes no messages: those for durable sessions wait at the other member", "member", l.name)
 	}
 	return stores
@@ -56,7 +57,7 @@ func (s *Server) storeRefuses() bool {
 // identifier.
 func (l *link) handleDegraded(id []byte) error {
 	if len(id) != 2 {
-		return errUnexpected("packet identifier")
+		return linkproto.Unexpected("packet identifier")
 	}
 	s := l.session
 	s.mu.Lock()
@@ -129,11 +130,11 @@ func (l *link) sendDegradedPage(from uint64) (next uint64, err error) {
 		return from, err
 	}
 	for _, d := range list {
-		flags := metaDegraded | uint32(d.qos)<<metaQoSShift
+		flags := linkproto.DegradedCopy | linkproto.QoSFlags(d.qos)
 		if d.seq < sent {
-			flags |= metaSent
+			flags |= linkproto.OriginalSent
 		}
-		d.subscriptionIDs, d.qos = metadata(d.subscriptionIDs).withFlags(flags).with(d.seq), 0
+		d.subscriptionIDs, d.qos = linkproto.Metadata(d.subscriptionIDs).WithFlags(flags).With(d.seq), 0
 		if !d.msg.expired(s.server.clock.Now()) && !l.sendUnqueued(&d) {
 			break
 		}
@@ -145,11 +146,10 @@ func (l *link) sendDegradedPage(from uint64) (next uint64, err error) {
 // acceptDegradedCopy converts a degraded copy back into the original message. It returns false if the
 // receivers that do not need the store already have that message.
 func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
-	n := metadata(pk.Properties.SubscriptionIDs)
-	place := n.numberAt(len(n) - 2)
+	n, place := linkproto.Metadata(pk.Properties.SubscriptionIDs).CutSequence()
 	l.degradedReceived.Store(place)
-	pk.Properties.SubscriptionIDs, pk.QoS, pub.qos = n[:len(n)-2], n.qos(), n.qos()
-	if pk.QoS < 2 || !n.has(metaSent) {
+	pk.Properties.SubscriptionIDs, pk.QoS, pub.qos = n, n.QoS(), n.QoS()
+	if pk.QoS < 2 || !n.Has(linkproto.OriginalSent) {
 		return true
 	}
 	s := l.session
@@ -161,9 +161,9 @@ func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
 }
 
 // metadataFor returns the metadata to send to the peer with a delivery. session.mu is held.
-func (p *peer) metadataFor(d *delivery) metadata {
+func (p *peer) metadataFor(d *delivery) linkproto.Metadata {
 	if d.qos > 0 && d.seq <= p.degradedSent {
-		return metadata(d.subscriptionIDs).withFlags(metaRest)
+		return linkproto.Metadata(d.subscriptionIDs).WithFlags(linkproto.Remainder)
 	}
 	return d.subscriptionIDs
 }
@@ -173,6 +173,6 @@ func (p *peer) metadataFor(d *delivery) metadata {
 func (l *link) resetDegraded() {
 	if s := l.session; l.degradedSent > 0 && s.window.used == 0 && !s.hasQueued() {
 		l.degradedSent = 0
-		l.sendControl(topicDegraded, false, nil)
+		l.sendControl(linkproto.TopicDegraded, false, nil)
 	}
 }

@@ -1,81 +1,111 @@
 package mqtt
 
 import (
-	"math/bits"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
 
-// peerFilters holds the filters that peers have advertised, except for shared subscriptions. There may be
-// millions, so each is only an index entry.
-type peerFilters struct {
-	index   topics.Index[uint32, filterSource] // keyed by peer.bit
-	counts  [MaximumMembers]atomic.Int64
-	changes atomic.Uint64 // incremented after each change to the index
-	mu      sync.Mutex    // serializes writers; a leaf lock
-}
+// This file connects package interest to the sessions and links.
 
-// filterSource identifies the peer that advertised a filter, and the link on which it did.
-type filterSource struct{ bit, link uint32 }
-
-// count returns the counter of a peer's filters.
-func (x *peerFilters) count(bit uint32) *atomic.Int64 { return &x.counts[bits.TrailingZeros32(bit)] }
-
-func (x *peerFilters) put(filter string, by filterSource) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if !x.index.Put(filter, by.bit, by) {
-		x.count(by.bit).Add(1)
-		x.changes.Add(1)
+// count records that a subscription starts (n = 1) or ends (n = -1). The session's lock is held unless the
+// session has ended. m may be nil.
+func (m *Members) count(sub *subscription, n int32) {
+	if m == nil || sub.session.collector != nil || sub.session.peer != nil {
+		return
+	}
+	if sub.group != nil && sub.session.online.Load() != nil {
+		m.countFilter(sub.filter, n, n)
+	} else {
+		m.countFilter(sub.plain(), n, 0)
 	}
 }
 
-// remove removes a peer's filter if it was advertised on a link with a number below before.
-func (x *peerFilters) remove(filter string, bit, before uint32) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if by, ok := x.index.Get(filter, bit); ok && by.link < before {
-		x.index.Delete(filter, bit)
-		x.count(bit).Add(-1)
-		x.changes.Add(1)
+// countConnected records that a session gains (n = 1) or loses (n = -1) its connection. s.mu is held.
+func (m *Members) countConnected(s *session, n int32) {
+	if s.peer == nil {
+		s.subscriptions.all(func(sub *subscription) {
+			if sub.group != nil {
+				m.countFilter(sub.filter, 0, n)
+			}
+		})
 	}
 }
 
-// removeStale removes all filters that a peer advertised on links with a number below before.
-func (x *peerFilters) removeStale(bit, before uint32) {
-	x.index.Filters(func(filter string, _ int) bool {
-		x.remove(filter, bit, before)
-		return true
-	})
+// countFilter adjusts the counts of a filter. m may be nil.
+func (m *Members) countFilter(filter string, subscriptions, connected int32) {
+	if m == nil {
+		return
+	}
+	if _, rest, shared := topics.SplitShare(filter); !isSystemTopic(rest) {
+		m.localFilters.Count(filter, shared, subscriptions, connected)
+	}
 }
 
-// matchingPeers returns the set of peers that have a filter matching the route's topic. The result is cached
-// in the route.
-func (x *peerFilters) matchingPeers(rt *route) uint32 {
-	changes := x.changes.Load()
-	if changes == rt.wantedSince { // cheaper to check than the topic's generation
-		return rt.wanted
-	}
-	rt.wantedSince = changes
-	if generation := uint32(x.index.Generation(rt.topic)); generation != rt.wantedAt {
-		var room [MaximumMembers]filterSource
-		rt.wanted, rt.wantedAt = 0, generation
-		for _, by := range x.index.Match(rt.topic, room[:0]) {
-			rt.wanted |= by.bit
+// advertise queues pending filter changes and PINGRESPs, as far as the window allows.
+func (l *link) advertise() {
+	scratch := buffer.Borrow(buffer.Large) // appendPacket would grow a small buffer for each batch
+	defer buffer.GiveBack(scratch)
+	for pk := l.advertiser.Next(); pk != nil; pk = l.advertiser.Next() {
+		if pk.Type() == packets.TypePingresp { // a server that was replaced as leader must not renew the lease on its filters
+			if err := l.members.server.options.checkLease(); err != nil {
+				l.client.kill(err)
+				return
+			}
+		}
+		b, err := l.client.encode(scratch, pk)
+		if err == nil {
+			err = l.client.appendBytes(pk.Type(), b)
+		}
+		if err != nil {
+			l.client.stop(err)
+			return
 		}
 	}
-	return rt.wanted
 }
+
+// awaitAdvertised waits until every peer forwards the messages for the current filters. It returns false if
+// interrupted returns true or the server stops. m and interrupted may be nil.
+func (m *Members) awaitAdvertised(interrupted func() bool) bool {
+	if m == nil || !m.serving.Load() { // there are no links before Serve
+		return true
+	}
+	return m.localFilters.Await(m.server.done, interrupted)
+}
+
+// awaitMembers waits until a SUBACK may be sent. If it returns false, the caller must not send it: either the
+// connection has ended, or a CONNECT is waiting for this reader and another goroutine sends the SUBACK.
+func (in *inbound) awaitMembers(answer *packets.Suback) bool {
+	c, s := in.client, in.server
+	if s.members == nil || c.isCollector {
+		return true
+	}
+	in.endSubscriptionChange()
+	in.flush()
+	c.flush()
+	if s.members.awaitAdvertised(func() bool { return c.stopReason() != nil || c.inputWait.Load() != nil }) {
+		return true
+	}
+	s.spawn(func() {
+		if s.members.awaitAdvertised(c.Ending) && s.options.checkLease() == nil && c.send(answer) == nil {
+			c.resume()
+			c.session.Load().requestShared()
+		}
+	})
+	return false
+}
+
+// matchingPeers returns the set of peers that have a filter matching the route's topic.
+func (m *Members) matchingPeers(rt *route) uint32 { return m.peerFilters.Match(rt.topic, &rt.peers) }
 
 // subscribe handles a SUBSCRIBE from the peer.
 func (l *link) subscribe(pk *packets.Subscribe) error {
 	if len(pk.Properties.SubscriptionIDs) != 1 {
-		return errUnexpected("SUBSCRIBE without an identifier")
+		return linkproto.Unexpected("SUBSCRIBE without an identifier")
 	}
 	for _, wanted := range pk.Subscriptions {
 		if err := topics.ValidFilter(wanted.Filter); err != nil {
@@ -85,7 +115,7 @@ func (l *link) subscribe(pk *packets.Subscribe) error {
 			wanted.Filter = strings.Clone(wanted.Filter)
 			l.joinGroup(newSubscription(wanted, 2, pk.Properties.SubscriptionIDs))
 		} else {
-			l.members.peerFilters.put(wanted.Filter, filterSource{l.bit, l.number})
+			l.members.peerFilters.Add(wanted.Filter, l.bit, l.number)
 		}
 	}
 	return l.client.appendPacket(&packets.Suback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Subscriptions))})
@@ -97,17 +127,10 @@ func (l *link) unsubscribe(pk *packets.Unsubscribe) error {
 		if _, _, shared := topics.SplitShare(filter); shared {
 			l.members.server.unsubscribe(l.session, filter, nil)
 		} else {
-			l.members.peerFilters.remove(filter, l.bit, l.number+1)
+			l.members.peerFilters.Remove(filter, l.bit, l.number+1)
 		}
 	}
 	return l.client.appendPacket(&packets.Unsuback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Filters))})
-}
-
-// lease is a period during which our copy of a peer's filters includes every subscription that the peer has
-// acknowledged to its clients. It is immutable.
-type lease struct {
-	from, until instant
-	untilWall   int64 // until, by wallNow
 }
 
 // wallNow returns the wall clock in nanoseconds. A lease must be valid by both clocks, because the monotonic
@@ -116,44 +139,21 @@ func wallNow() int64 {
 	return time.Now().UnixNano() //arch:ok setting the clock only ends a lease early
 }
 
-// covers reports whether the lease covers a message that was read at the given time. The time must be
-// strictly after the start of the lease, because the route may have been looked up at that same instant. l
-// may be nil.
-func (x *lease) covers(at instant, wall int64) bool {
-	return x != nil && x.from < at && at <= x.until && wall <= x.untilWall
-}
-
-// ping queues a PINGREQ. The resulting lease is measured from now rather than from the PINGRESP, which may be
-// old by the time it is read.
+// ping queues a PINGREQ.
 func (l *link) ping() {
-	m := l.members
-	now := m.server.clock.Now()
-	m.mu.Lock()
-	l.pings = append(l.pings, lease{from: now, until: now + instant(leaseTime), untilWall: wallNow() + int64(leaseTime)})
-	m.mu.Unlock()
+	l.pings.Sent(l.members.server.clock.Now(), wallNow())
 	_ = l.client.appendPacket(new(packets.Pingreq)) // fails only if the link is closed
 }
 
 // renewLease handles a PINGRESP. The peer sends it after all filters that it had when the PINGREQ arrived.
 func (l *link) renewLease() error {
-	m := l.members
-	now := m.server.clock.Now()
-	m.mu.Lock()
-	if len(l.pings) == 0 {
-		m.mu.Unlock()
-		return errUnexpected("PINGRESP")
-	}
-	next := shift(&l.pings)
-	l.roundTrip = time.Duration(now - next.from)
-	if l.isSettledLocked() {
-		l.reportedUntil = next.from + 1
-	}
-	m.mu.Unlock()
 	old := l.lease.Load()
-	if next.from = now; old.covers(now, wallNow()) {
-		next.from = old.from
+	next, sentAt, err := l.pings.Answered(old, l.members.server.clock.Now(), wallNow())
+	if err != nil {
+		return err
 	}
-	l.lease.Store(&next)
+	l.migration.PingAnswered(sentAt)
+	l.lease.Store(next)
 	if old == nil {
 		l.finishFilterSync()
 	}
@@ -168,7 +168,7 @@ func (l *link) finishFilterSync() {
 	l.recv.groups = nil
 	l.filtersSynced.Store(true)
 	if l.recv.hadFilters {
-		m.server.spawn(func() { m.peerFilters.removeStale(l.bit, l.number) })
+		m.server.spawn(func() { m.peerFilters.RemoveStale(l.bit, l.number) })
 	}
 	m.recheckReady()
 }

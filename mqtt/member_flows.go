@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/migration"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -12,25 +13,12 @@ import (
 // under its own. The same messages also reach the target's queue in the merge, and are skipped there if the
 // client has them by then. A flow can therefore be dropped without losing its message.
 
-// flow is a QoS 2 delivery that a provisional session started.
+// flow is an imported QoS 2 delivery that the target session is finishing. It is stored as its migration.Flow.
 type flow struct {
-	Order    uint64 `json:"turn"`
-	PacketID uint16 `json:"packet_id"`
-	// Message is nil if PUBREL is due.
-	Message *flowMessage `json:"message,omitempty"`
+	migration.Flow
 
 	sentOn  *Client // the connection on which the current step was sent
 	storing bool    // PUBREL waits for the store
-}
-
-type flowMessage struct {
-	Key        dedupKey `json:"identity"`
-	Topic      string   `json:"topic"`
-	Payload    []byte   `json:"payload,omitempty"`
-	Properties []byte   `json:"properties,omitempty"`
-	Retain     bool     `json:"retain,omitempty"`
-	IDs        []uint32 `json:"ids,omitempty"`
-	ExpiresAt  int64    `json:"expires_at,omitempty"` // in microseconds since 1970; 0 means never
 }
 
 // maximumFlowBytes limits the messages in a session's flows. For the remaining flows the client gets a
@@ -43,7 +31,7 @@ const maximumFlowBytes = 2 * maximumInflightBytes
 const provisionalIDOffset = packetIDCount / 2
 
 // offsetPacketIDs applies provisionalIDOffset to a new session.
-func (s *session) offsetPacketIDs() {
+func (s migratingSession) offsetPacketIDs() {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.window.nextID = provisionalIDOffset; s.backlog != nil && s.backlog.next == 1 {
@@ -55,7 +43,7 @@ func (s *session) offsetPacketIDs() {
 // flowList collects the flows of a session, in order.
 type flowList struct {
 	server *Server
-	all    []*flow
+	all    []*migration.Flow
 	bytes  int64
 }
 
@@ -63,7 +51,7 @@ func (x *flowList) add(d *delivery, packetID uint16, received bool) {
 	if x.bytes += d.msg.size(); d.qos < 2 {
 		return
 	}
-	f := &flow{Order: uint64(len(x.all)), PacketID: packetID}
+	f := &migration.Flow{Order: uint64(len(x.all)), PacketID: packetID}
 	if !received && x.bytes <= maximumFlowBytes {
 		f.Message = x.server.flowMessageOf(d)
 	}
@@ -72,7 +60,7 @@ func (x *flowList) add(d *delivery, packetID uint16, received bool) {
 
 // unfinishedFlows returns the flows of a session that has no client. It includes messages that may have been
 // in flight before a restart.
-func (s *session) unfinishedFlows() []*flow {
+func (s migratingSession) unfinishedFlows() []*migration.Flow {
 	x := flowList{server: s.server}
 	from, to := s.listFlows(&x)
 	if from < to {
@@ -90,12 +78,12 @@ func (s *session) unfinishedFlows() []*flow {
 
 // listFlows adds the flows that are in memory, and returns the range of sequence numbers that must be read
 // from the store.
-func (s *session) listFlows(x *flowList) (from, to uint64) {
+func (s migratingSession) listFlows(x *flowList) (from, to uint64) {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.dedup.hasFlows() { // a target that has not finished imported flows has started none of its own
 		for _, f := range s.dedup.flows {
-			x.all = append(x.all, &flow{Order: f.Order, PacketID: f.PacketID, Message: f.Message})
+			x.all = append(x.all, &migration.Flow{Order: f.Order, PacketID: f.PacketID, Message: f.Message})
 		}
 		return 0, 0
 	}
@@ -115,9 +103,9 @@ func (s *session) listFlows(x *flowList) (from, to uint64) {
 }
 
 // flowMessageOf returns nil for a message without a dedup key.
-func (s *Server) flowMessageOf(d *delivery) *flowMessage {
-	x := &flowMessage{
-		Key: d.dedupKey(), Topic: d.msg.Topic, Payload: d.msg.Payload, Properties: d.msg.properties, Retain: d.retain, IDs: d.subscriptionIDs,
+func (s *Server) flowMessageOf(d *delivery) *migration.FlowMessage {
+	x := &migration.FlowMessage{
+		Key: uint64(d.dedupKey()), Topic: d.msg.Topic, Payload: d.msg.Payload, Properties: d.msg.properties, Retain: d.retain, IDs: d.subscriptionIDs,
 	}
 	if x.Key == 0 {
 		return nil
@@ -128,7 +116,8 @@ func (s *Server) flowMessageOf(d *delivery) *flowMessage {
 	return x
 }
 
-func (x *flowMessage) packet(packetID uint16, clk clock.Clock) *packets.Publish {
+// flowPacket returns the PUBLISH that resends the message of a flow.
+func flowPacket(x *migration.FlowMessage, packetID uint16, clk clock.Clock) *packets.Publish {
 	d := delivery{
 		msg:      &Message{Topic: x.Topic, Payload: x.Payload, properties: x.Properties},
 		packetID: packetID, qos: 2, retain: x.Retain, subscriptionIDs: x.IDs,
@@ -145,18 +134,19 @@ func (x *flowMessage) packet(packetID uint16, clk clock.Clock) *packets.Publish 
 func (x *dedupSet) hasFlows() bool { return x != nil && len(x.flows) > 0 }
 
 // replaceFlows replaces the imported flows, in memory and in the store. s.mu is held.
-func (s *session) replaceFlows(all []*flow) {
+func (s *session) replaceFlows(all []*migration.Flow) {
 	for _, f := range s.dedup.flows {
 		s.storeDedupRecord(flowRecord, f.Order, nil)
 	}
-	s.dedup.flows = all
+	s.dedup.flows = nil
 	for _, f := range all {
+		s.dedup.flows = append(s.dedup.flows, &flow{Flow: *f})
 		s.storeDedupRecord(flowRecord, f.Order, asJSON(f))
 	}
 }
 
 // releasesOf advances flows to their PUBREL step.
-func releasesOf(all []*flow) []*flow {
+func releasesOf(all []*migration.Flow) []*migration.Flow {
 	for _, f := range all {
 		f.Message = nil
 	}
@@ -173,7 +163,7 @@ func (s *session) sendFlows(c *Client) {
 		f.sentOn = c
 		packetID, msg := f.PacketID, f.Message
 		s.later(func() {
-			if msg == nil || !s.clientMayGet(msg.Topic) || c.appendPacket(msg.packet(packetID, s.server.clock)) != nil {
+			if msg == nil || !s.clientMayGet(msg.Topic) || c.appendPacket(flowPacket(msg, packetID, s.server.clock)) != nil {
 				c.appendAck(packets.TypePubrel, packetID, packets.CodeSuccess, "")
 			}
 		})
@@ -193,14 +183,14 @@ func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code p
 		return true
 	}
 	if t == packets.TypePubrec && f.Message != nil {
-		s.addAcked(f.Message.Key)
+		s.addAcked(dedupKey(f.Message.Key))
 	}
 	if t == packets.TypePubrec && !code.Failed() {
 		s.releaseFlow(f)
 		return true
 	}
 	copy(x.flows[1:], x.flows[:i]) // the flow is near the front of a possibly long list
-	shift(&x.flows)
+	x.flows[0], x.flows = nil, x.flows[1:]
 	s.storeDedupRecord(flowRecord, f.Order, nil)
 	return true
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -119,7 +120,7 @@ func (l *link) reportDrained() {
 
 func (l *link) sendQueueFull(q *fullQueue, full bool) {
 	for _, filter := range q.filters {
-		l.sendControl(topicFull, full, append(binary.BigEndian.AppendUint64(nil, q.key()), filter...))
+		l.sendControl(linkproto.TopicFull, full, append(binary.BigEndian.AppendUint64(nil, q.key()), filter...))
 	}
 }
 
@@ -127,7 +128,7 @@ func (l *link) sendQueueFull(q *fullQueue, full bool) {
 // again.
 func (l *link) handleQueueFull(b []byte, full bool) error {
 	if len(b) < 8 || topics.ValidFilter(string(b[8:])) != nil {
-		return errUnexpected("filter of a full queue")
+		return linkproto.Unexpected("filter of a full queue")
 	}
 	if key, filter := binary.BigEndian.Uint64(b), string(b[8:]); full {
 		l.fullFilters.Load().Put(filter, key, key&sharedKey == 0)
@@ -157,7 +158,7 @@ func (m *Members) anyFull(rt *route, size int64) bool {
 		if full := p.fullFilters.Load(); full.Len() > 0 && slices.Contains(full.Match(rt.topic, room[:0]), true) {
 			return true
 		}
-		if p.queueLen.Load() > 0 && p.mayWant(m.peerFilters.matchingPeers(rt)) && p.session.refuses(size) {
+		if p.queueLen.Load() > 0 && p.mayWant(m.matchingPeers(rt)) && p.session.refuses(size) {
 			return true
 		}
 	}

@@ -3,74 +3,33 @@ package mqtt
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// The User Properties of a link's CONNECT.
-const (
-	linkVersionKey = "linnet-members"
-	linkVersion    = "1"
-	linkToKey      = "linnet-to"    // the name of the member that was dialed
-	linkSeenKey    = "linnet-seen"  // also in the CONNACK; see hello
-	linkFlagsKey   = "linnet-flags" // also in the CONNACK
-)
-
-// hello is the information that each side sends in its CONNECT or CONNACK.
-type hello struct {
-	fresh            bool   // see session.isFresh
-	degradedReceived uint64 // sequence number of the last degraded copy that the sender received
-	flags            bool   // the sender supports linkFlags; release 0.3.0 does not
-}
-
-func (g hello) properties() []packets.UserProperty {
-	all := []packets.UserProperty{{Key: linkFlagsKey, Value: "1"}}
-	if g.degradedReceived != 0 {
-		all = append(all, packets.UserProperty{Key: linkSeenKey, Value: strconv.FormatUint(g.degradedReceived, 10)})
-	}
-	return all
-}
-
-func helloOf(fresh bool, properties []packets.UserProperty) hello {
-	g := hello{fresh: fresh}
-	for _, p := range properties {
-		switch p.Key {
-		case linkFlagsKey:
-			g.flags = true
-		case linkSeenKey:
-			g.degradedReceived, _ = strconv.ParseUint(p.Value, 10, 48) // on an error, some messages are delivered twice
-		}
-	}
-	return g
-}
 
 // ServeDialed serves the link to a member on a connection that the caller has dialed. When the link ends, it
 // closes the connection and returns the reason; the caller should then dial again. For TLS, wrap the
 // underlying connection with listeners.Beneath.
 func (m *Members) ServeDialed(name string, conn net.Conn) error {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(peerTimeout)) // an error surfaces at the next read
-	return m.serve(name, conn, true, func(ours hello) (theirs hello, err error) {
-		pk := &packets.Connect{Version: packets.V5, ClientID: MemberPrefix + m.name, CleanStart: ours.fresh}
-		pk.Properties.User = append(ours.properties(),
-			packets.UserProperty{Key: linkVersionKey, Value: linkVersion}, packets.UserProperty{Key: linkToKey, Value: name})
-		if err := writeHello(conn, pk); err != nil {
+	_ = conn.SetDeadline(time.Now().Add(linkproto.PeerTimeout)) // an error surfaces at the next read
+	return m.serve(name, conn, true, func(ours linkproto.Hello) (theirs linkproto.Hello, err error) {
+		if err := linkproto.WriteHello(conn, ours.Connect(MemberPrefix+m.name, name)); err != nil {
 			return theirs, err
 		}
-		ack, err := readHello[*packets.Connack](conn)
+		ack, err := linkproto.ReadHello[*packets.Connack](conn)
 		if err != nil {
 			return theirs, err
 		}
 		if ack.Code.Failed() {
 			return theirs, fmt.Errorf("it refuses the link: %s", truncateReason(ack.Properties.ReasonString))
 		}
-		return helloOf(!ack.SessionPresent, ack.Properties.User), nil
+		return linkproto.HelloOfConnack(ack), nil
 	})
 }
 
@@ -79,8 +38,8 @@ func (m *Members) ServeDialed(name string, conn net.Conn) error {
 // If admit is nil, any name is accepted. A new link replaces an existing one.
 func (m *Members) ServeAccepted(conn net.Conn, admit func(name string) error) error {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(peerTimeout)) // an error surfaces at the next read
-	pk, err := readHello[*packets.Connect](conn)
+	_ = conn.SetDeadline(time.Now().Add(linkproto.PeerTimeout)) // an error surfaces at the next read
+	pk, err := linkproto.ReadHello[*packets.Connect](conn)
 	if err != nil {
 		return fmt.Errorf("link from %s: %w", conn.RemoteAddr(), err)
 	}
@@ -88,21 +47,16 @@ func (m *Members) ServeAccepted(conn net.Conn, admit func(name string) error) er
 	if err != nil {
 		ack := &packets.Connack{Code: packets.ErrNotAuthorized}
 		ack.Properties.ReasonString = truncateReason(sanitizeString(err.Error(), maximumStringSize))
-		_ = writeHello(conn, ack) // the rejection is the error to return
+		_ = linkproto.WriteHello(conn, ack) // the rejection is the error to return
 		return fmt.Errorf("link from %s: %w", conn.RemoteAddr(), err)
 	}
-	return m.serve(name, conn, false, func(ours hello) (hello, error) {
-		ack := &packets.Connack{SessionPresent: !ours.fresh}
-		ack.Properties.User = ours.properties()
-		return helloOf(pk.CleanStart, pk.Properties.User), writeHello(conn, ack)
+	return m.serve(name, conn, false, func(ours linkproto.Hello) (linkproto.Hello, error) {
+		return linkproto.HelloOfConnect(pk), linkproto.WriteHello(conn, ours.Connack())
 	})
 }
 
 // checkHello returns the name of the member that sent a CONNECT, or the reason for rejecting it.
 func (m *Members) checkHello(pk *packets.Connect, admit func(name string) error) (string, error) {
-	has := func(key, value string) bool {
-		return slices.Contains(pk.Properties.User, packets.UserProperty{Key: key, Value: value})
-	}
 	name, ok := strings.CutPrefix(pk.ClientID, MemberPrefix)
 	if !ok || ValidMemberName(name) != nil {
 		return "", errors.New("this port is for members, not for clients")
@@ -112,59 +66,17 @@ func (m *Members) checkHello(pk *packets.Connect, admit func(name string) error)
 			return "", err
 		}
 	}
-	switch {
-	case !has(linkVersionKey, linkVersion):
-		return "", fmt.Errorf("member %s needs version %s of the link: upgrade the older of the two", m.name, linkVersion)
-	case !has(linkToKey, m.name):
-		return "", fmt.Errorf("this is member %s, not the one that was dialed: check the addresses", m.name)
-	case m.configuredPeer(name) == nil:
+	if err := linkproto.CheckConnect(pk, m.name); err != nil {
+		return "", err
+	}
+	if m.configuredPeer(name) == nil {
 		return "", fmt.Errorf("%s is %w for %s: add it there", name, ErrNoMember, m.name)
 	}
 	return name, nil
 }
 
-func writeHello(conn net.Conn, pk packets.Packet) error {
-	b, err := pk.Append(nil, packets.V5)
-	if err == nil {
-		_, err = conn.Write(b)
-	}
-	return err
-}
-
-// maximumHello limits the size of a link's CONNECT and CONNACK, in bytes.
-const maximumHello = 4 << 10
-
-// readHello reads the first packet of a link without reading past its end.
-func readHello[P packets.Packet](conn net.Conn) (pk P, err error) {
-	var head [5]byte
-	first, n, size := byte(0), 0, 0
-	for read := 0; n == 0 && read < len(head); read++ {
-		if _, err := io.ReadFull(conn, head[read:read+1]); err != nil {
-			return pk, fmt.Errorf("no greeting: %w", err)
-		}
-		if first, n, size, err = packets.ScanHeader(head[:read+1]); err != nil {
-			return pk, fmt.Errorf("%w: %w", errNoHello, err)
-		}
-	}
-	if packets.Type(first>>4) != pk.Type() || size > maximumHello {
-		return pk, errNoHello
-	}
-	body := make([]byte, size)
-	if _, err := io.ReadFull(conn, body); err != nil {
-		return pk, fmt.Errorf("no greeting: %w", err)
-	}
-	decoded, err := packets.Decode(first, body, packets.V5)
-	if err != nil {
-		return pk, fmt.Errorf("%w: %w", errNoHello, err)
-	}
-	pk, _ = decoded.(P) // the type was checked above
-	return pk, nil
-}
-
-var errNoHello = errors.New("the other end does not greet as a member")
-
 // serve runs a link until it ends. handshake exchanges CONNECT and CONNACK.
-func (m *Members) serve(name string, conn net.Conn, dialed bool, handshake func(hello) (hello, error)) error {
+func (m *Members) serve(name string, conn net.Conn, dialed bool, handshake func(linkproto.Hello) (linkproto.Hello, error)) error {
 	select {
 	case <-m.server.stopping:
 		return ErrServerClosed
@@ -178,12 +90,12 @@ func (m *Members) serve(name string, conn net.Conn, dialed bool, handshake func(
 	return fmt.Errorf("link to %s: %w", name, peers[i].serve(conn, dialed, handshake))
 }
 
-func (p *peer) serve(conn net.Conn, dialed bool, handshake func(hello) (hello, error)) error {
+func (p *peer) serve(conn net.Conn, dialed bool, handshake func(linkproto.Hello) (linkproto.Hello, error)) error {
 	s := p.members.server
 	if err := p.acquireLinkSlot(errors.New("a new link replaces it")); err != nil {
 		return err
 	}
-	ours := hello{fresh: p.session.isFresh(), degradedReceived: p.degradedReceived.Load()}
+	ours := linkproto.Hello{Fresh: p.session.isFresh(), DegradedReceived: p.degradedReceived.Load()}
 	theirs, err := handshake(ours)
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
@@ -214,7 +126,7 @@ func (p *peer) serve(conn net.Conn, dialed bool, handshake func(hello) (hello, e
 
 // acquireLinkSlot closes the current link, if any, and acquires p.linkSlot once that link has ended.
 func (p *peer) acquireLinkSlot(reason error) error {
-	timer := time.NewTimer(peerTimeout)
+	timer := time.NewTimer(linkproto.PeerTimeout)
 	defer timer.Stop()
 	p.members.mu.Lock()
 	old := p.link

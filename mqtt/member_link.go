@@ -3,13 +3,14 @@ package mqtt
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"net"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/mqtt/internal/interest"
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
+	"github.com/linnetmq/linnet/mqtt/internal/migration"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -19,28 +20,23 @@ import (
 //
 // MQTT packets have these meanings on a link:
 //
-//   - SUBSCRIBE and UNSUBSCRIBE advertise the sender's filters (member_advertise.go, member_filters.go).
+//   - SUBSCRIBE and UNSUBSCRIBE advertise the sender's filters (package interest).
 //   - PINGREQ detects a dead link, and its PINGRESP grants a lease on the advertised filters. Without a
 //     lease, every message is forwarded.
 //   - PUBLISH forwards a message (member_route.go). Its Subscription Identifiers carry metadata
-//     (member_metadata.go).
+//     (package linkproto).
 //   - A QoS 0 PUBLISH under $SYS/member/ is a control message; see link.control.
 //
 // A message crosses at most one link. Access control and hooks run at the member where it was published, and
 // the receiving member only delivers it to its own clients.
 //
 // A link starts with a handshake (member_handshake.go). Then link.serve reads it, and other goroutines send
-// control traffic, until either side closes it or nothing arrives for peerTimeout. State that must outlive a
+// control traffic, until either side closes it or nothing arrives for linkproto.PeerTimeout. State that must outlive a
 // link belongs to the peer.
 
 const (
 	// pingInterval is the time between two PINGREQs on a link.
 	pingInterval = 500 * time.Millisecond
-	// leaseTime is how long a peer's filters are considered complete, measured from when an answered PINGREQ
-	// was sent.
-	leaseTime = 2 * time.Second
-	// peerTimeout is the longest wait for a peer that does not respond. It must be longer than leaseTime.
-	peerTimeout = 3 * time.Second
 	// linkWindow is the maximum number of unacknowledged messages on a link.
 	linkWindow = 1 << 15
 	// linkListener is the listener name that a link's Client reports.
@@ -48,8 +44,8 @@ const (
 )
 
 // link is one connection to a peer. Its reader handles all incoming packets. Everything other than forwarded
-// messages is sent by controlLoop, syncRetained, sendInflightStates, mergeSessions and sendDegradedCopies,
-// each in its own goroutine.
+// messages is sent by controlLoop, syncRetained, sendDegradedCopies and package migration, each in its own
+// goroutine.
 type link struct {
 	*peer
 	client    *Client
@@ -58,23 +54,15 @@ type link struct {
 	wake      chan struct{} // capacity 1; wakes controlLoop
 	done      chan struct{} // closed when the reader has ended
 
-	hasFlags bool // see hello.flags; set before the link is up
-
 	stalled    atomic.Bool
 	digests    chan digestRequest // capacity 1
-	merges     chan struct{}      // capacity 1; wakes mergeSessions
 	fullQueues fullQueues
 	history    historyRequests
 	recv       receiveState // owned by the reader
 
-	// Guarded by Members.mu.
-	advertiser
-	stateTransfers stateTransfers
-	pings          []lease // the leases that unanswered PINGREQs will grant, oldest first
-	roundTrip      time.Duration
-	claims         []*claim // unanswered claims, oldest first
-	sentFlags      linkFlags
-	peerFlags      linkFlags
+	pings      interest.Pings
+	advertiser *interest.Advertiser // set by up
+	migration  *migration.Link      // set by up
 }
 
 func (p *peer) newLink(conn net.Conn) (*link, error) {
@@ -95,8 +83,7 @@ func (p *peer) newLink(conn net.Conn) (*link, error) {
 	}
 	return &link{
 		peer: p, client: c, startedAt: s.clock.Now(),
-		wake: make(chan struct{}, 1), done: make(chan struct{}), digests: make(chan digestRequest, 1), merges: make(chan struct{}, 1),
-		stateTransfers: stateTransfers{wake: make(chan struct{}, 1), allKnown: make(chan struct{})},
+		wake: make(chan struct{}, 1), done: make(chan struct{}), digests: make(chan digestRequest, 1),
 	}, nil
 }
 
@@ -139,7 +126,7 @@ func (set *hookSet) forLinks() *hookSet {
 var errLinkPanic = errors.New("a hook, the logger or the store panicked")
 
 // serve reads the link until it ends. It releases the peer's linkSlot, even after a panic.
-func (l *link) serve(dialed bool, ours, theirs hello) {
+func (l *link) serve(dialed bool, ours, theirs linkproto.Hello) {
 	c, s := l.client, l.members.server
 	defer func() {
 		<-l.linkSlot
@@ -149,25 +136,22 @@ func (l *link) serve(dialed bool, ours, theirs hello) {
 	}()
 	defer l.down()
 	defer c.setEnding(errLinkPanic) // only the first reason is kept
-	l.hasFlags = theirs.flags
 	in := s.newInbound(c)
 	in.link, in.handle, in.maximumPacketSize = l, l.handle, maxPacketSize
-	if theirs.fresh {
+	if theirs.Fresh {
 		in.discardReceived()
 		l.degradedReceived.Store(0)
 	}
 	l.session.mu.Lock()
-	if l.degradedSent = 0; !ours.fresh && l.session.backlog != nil {
-		l.degradedSent = theirs.degradedReceived
+	if l.degradedSent = 0; !ours.Fresh && l.session.backlog != nil {
+		l.degradedSent = theirs.DegradedReceived
 	}
-	l.paused = l.hasFlags && (l.session.hasQueued() || l.session.window.used > 0)
+	l.paused = theirs.Flags && (l.session.hasQueued() || l.session.window.used > 0)
 	l.session.mu.Unlock()
 	l.session.attach(c, expiryNever)
-	l.up()
+	l.up(theirs.Flags)
 	s.spawn(l.controlLoop)
 	s.spawn(func() { l.syncRetained(dialed) })
-	s.spawn(l.sendInflightStates)
-	s.spawn(l.mergeSessions)
 	l.startCatchingUp()
 	l.session.startSending(c)
 	c.flush()
@@ -178,23 +162,21 @@ func (l *link) serve(dialed bool, ours, theirs hello) {
 	in.recycle()
 }
 
-func (l *link) up() {
+func (l *link) up(hasFlags bool) {
 	m := l.members
+	l.advertiser = l.filters.LinkUp(l.wakeControlLoop)
+	l.migration = l.merges.LinkUp(migrationConn{l}, hasFlags)
 	m.mu.Lock()
 	m.linkCount++
 	l.number = m.linkCount
-	if !slices.ContainsFunc(*m.peers.Load(), func(p *peer) bool { return p.link != nil }) {
-		m.rejoinedAt = m.server.clock.Now()
-	}
 	l.link, l.since, l.err = l, m.server.clock.Now(), nil
-	l.startFullSync()
 	wanted := l.configured
 	m.mu.Unlock()
 	if !wanted {
 		l.client.kill(errMemberRemoved)
 		return
 	}
-	l.recv.hadFilters = m.peerFilters.count(l.bit).Load() > 0
+	l.recv.hadFilters = m.peerFilters.Len(l.bit) > 0
 	m.server.log.Info("member linked", "member", l.name, "remote", l.client.conn.RemoteAddr().String())
 }
 
@@ -209,12 +191,13 @@ func (l *link) down() {
 	l.passThrough.degraded = false
 	sess.unlock()
 	sess.detach(c, nil)
+	if l.migration != nil { // nil after a panic before up
+		l.advertiser.Close()
+		l.migration.Down()
+	}
 	reason := c.endingReason()
 	m.mu.Lock()
 	l.link, l.since, l.err = nil, m.server.clock.Now(), reason
-	l.abandonClaims()
-	l.stateTransfers.releaseWaiters()
-	m.updateAssignIDsLocked()
 	m.mu.Unlock()
 	m.requestResync(l.peer) // the peer may have sent retained messages to only some members
 	m.recheckReady()
@@ -274,9 +257,9 @@ func (l *link) dispatch(in *inbound, pk packets.Packet) error {
 	case *packets.Unsubscribe:
 		return l.unsubscribe(pk)
 	case *packets.Suback, *packets.Unsuback:
-		return l.handleFilterAck()
+		return l.advertiser.HandleAck()
 	case *packets.Pingreq:
-		l.queuePingresp(in.now)
+		l.advertiser.HandlePing(in.now)
 		return nil
 	case *packets.Pingresp:
 		return l.renewLease()
@@ -284,82 +267,50 @@ func (l *link) dispatch(in *inbound, pk packets.Packet) error {
 		l.client.kill(errors.New("the member has ended it: " + pk.Code.Error()))
 		return nil
 	}
-	return errUnexpected(pk.Type().String())
+	return linkproto.Unexpected(pk.Type().String())
 }
 
-func errUnexpected(what string) error {
-	return protocolErrorf(packets.ErrProtocolError, "the member sent an unexpected %s", what)
-}
-
-// Control messages are QoS 0 PUBLISH packets under $SYS, where no ordinary message crosses a link.
-const (
-	topicClaim          = "$SYS/member/ask"
-	topicClaimAnswer    = "$SYS/member/answer"
-	topicConflict       = "$SYS/member/doubt"
-	topicResolution     = "$SYS/member/ruling"
-	topicDigest         = "$SYS/member/digest"
-	topicRetainedSynced = "$SYS/member/copied"
-	topicFull           = "$SYS/member/full"
-	topicDegraded       = "$SYS/member/ignores"
-)
-
-// control handles a control message. The first byte of its payload is a Boolean whose meaning depends on the
-// topic. Unknown topics, from later releases, are ignored.
+// control handles a control message. Unknown topics, from later releases, are ignored.
 func (l *link) control(pk *packets.Publish) error {
-	if len(pk.Payload) == 0 {
+	flag, body, ok := linkproto.DecodeControl(pk.Payload)
+	if !ok {
 		return nil
 	}
-	yes, rest := pk.Payload[0] == 1, pk.Payload[1:]
 	switch pk.Topic {
-	case topicClaim:
-		l.answerClaim(string(rest))
-	case topicClaimAnswer:
-		return l.handleClaimAnswer(yes, rest)
-	case topicFlags:
-		l.handleFlags(rest)
-	case topicConflict:
-		decodeSessionInfo(rest, yes, l.handleConflict)
-	case topicResolution:
-		decodeSessionInfo(rest, yes, l.handleResolution)
-	case topicInflightState:
-		l.handleInflightState(rest, yes)
-	case topicDigest:
-		return l.handleDigest(rest, yes)
-	case topicRetainedSynced:
+	case linkproto.TopicDigest:
+		return l.handleDigest(body, flag)
+	case linkproto.TopicRetainedSynced:
 		l.handleRetainedSynced()
-	case topicFull:
-		return l.handleQueueFull(rest, yes)
-	case topicDegraded:
-		if yes {
-			return l.handleDegraded(rest)
+	case linkproto.TopicFull:
+		return l.handleQueueFull(body, flag)
+	case linkproto.TopicDegraded:
+		if flag {
+			return l.handleDegraded(body)
 		}
 		l.degradedReceived.Store(0)
-	case topicHistory:
-		l.handleHistory(rest, yes)
+	case linkproto.TopicHistory:
+		l.handleHistory(body, flag)
+	default:
+		return l.migration.HandleControl(pk.Topic, flag, body)
 	}
 	return nil
 }
 
 // sendControl queues a control message. The caller flushes.
-func (l *link) sendControl(topic string, yes bool, rest []byte) {
-	payload := append(make([]byte, 1, 1+len(rest)), rest...)
-	if yes {
-		payload[0] = 1
-	}
-	l.client.appendPublish(&outgoing{topic: topic, payload: payload}, nil)
+func (l *link) sendControl(topic string, flag bool, body []byte) {
+	l.client.appendPublish(&outgoing{topic: topic, payload: linkproto.EncodeControl(flag, body)}, nil)
 }
+
+func (l *link) wakeControlLoop() { signal(l.wake) }
 
 // controlLoop sends filters, conflict records, flags and pings until the link ends.
 func (l *link) controlLoop() {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
-	all, stop := iter.Pull(l.members.localFilters.subscribes)
-	defer stop()
 	l.ping()
 	for {
-		l.sendConflicts()
-		l.sendFlags()
-		l.advertise(all) // last, so that a PINGRESP follows everything that was known when its PINGREQ arrived
+		l.migration.SendPending()
+		l.advertise() // last, so that a PINGRESP follows everything that was known when its PINGREQ arrived
 		l.client.flush()
 		select {
 		case <-l.done:
@@ -379,25 +330,22 @@ func (l *link) checkHealth() {
 	c, s := l.client, l.members.server
 	now := s.clock.Now()
 	switch {
-	case now-instant(c.lastReceived.Load()) >= instant(peerTimeout):
-		c.kill(fmt.Errorf("nothing came for %s", peerTimeout))
+	case now-instant(c.lastReceived.Load()) >= instant(linkproto.PeerTimeout):
+		c.kill(fmt.Errorf("nothing came for %s", linkproto.PeerTimeout))
 	case !l.recv.degraded.Load():
 	case s.storeRefuses():
 		s.storeTotals() // only a write reveals that there is space again
 	default:
 		c.kill(errors.New("the store works again: a new link brings what could not be stored"))
 	}
-	if now-l.startedAt >= instant(mergeTimeout) {
-		l.resumeBacklog()
-	}
+	l.migration.Tick(now)
 	l.checkAcks(now)
-	l.expireTargets(now)
 }
 
 // delaysShutdown reports whether a stopping server should keep the link open, for the Will Messages of its
 // clients and for messages in flight.
 func (c *Client) delaysShutdown(since instant) bool {
 	s := c.server
-	return !c.Ending() && s.clock.Now()-since < instant(peerTimeout) &&
+	return !c.Ending() && s.clock.Now()-since < instant(linkproto.PeerTimeout) &&
 		(s.stats.connected.Load() > 0 || c.hasUndelivered())
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
 
 // Pass-through delivery forwards a QoS 1 message without storing it, provided that the peer's link is up and
@@ -330,7 +332,7 @@ func (l *link) checkAcks(now instant) {
 		x.acked, x.keptUpAt = false, now
 	}
 	l.resetDegraded()
-	l.stalled.Store(now-max(x.keptUpAt, l.startedAt) >= instant(peerTimeout))
+	l.stalled.Store(now-max(x.keptUpAt, l.startedAt) >= instant(linkproto.PeerTimeout))
 	if lost := s.losses().Total(); lost != x.lostSoFar { // the dropped messages may include retained ones
 		x.lostSoFar = lost
 		l.needsResync.Store(true)

@@ -1,38 +1,32 @@
 package mqtt
 
 import (
-	"encoding/binary"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
+	"github.com/linnetmq/linnet/mqtt/internal/retainsync"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A retained message is forwarded to all members when it is published. Anything that a member misses, for any
-// reason, is repaired by anti-entropy: one member sends a digest, and the other replies with copies of its
-// messages in the partitions whose digests differ.
+// This file exchanges the digests of package retainsync on a link, and sends the messages that differ.
 
 const (
-	// digestParts is the number of partitions into which topics are hashed.
-	digestParts = 1 << 12
 	// resyncInterval is the minimum time between two comparisons on one link.
 	resyncInterval = 5 * time.Second
 	// maximumUnqueuedBytes is the number of pending bytes on a link above which sendUnqueued waits.
 	maximumUnqueuedBytes = 4 * buffer.Large
 )
 
-// digest holds, for each partition, the sum of the hashes of its retained messages.
-type digest [digestParts]uint64
-
 // digestRequest is a peer's digest. mutual means that the peer wants ours in return.
 type digestRequest struct {
-	digest *digest
+	digest *retainsync.Digest
 	mutual bool
 }
 
 // retain makes a message from the peer the retained message of its topic, unless a later version is present
 // or memory is short. The results are those of retained.set.
-func (l *link) retain(pub *publication, pk *packets.Publish, st versionID, changes *storeChanges) (result int64, seq uint64) {
+func (l *link) retain(pub *publication, pk *packets.Publish, st linkproto.VersionID, changes *storeChanges) (result int64, seq uint64) {
 	s, msg := l.members.server, pub.asMessage()
 	if s.options.Capabilities.RetainAvailable == Unavailable {
 		return 0, 0
@@ -54,9 +48,9 @@ func (l *link) retain(pub *publication, pk *packets.Publish, st versionID, chang
 }
 
 // handleRetainedCopy handles a copy of a retained message or of a tombstone.
-func (l *link) handleRetainedCopy(pub *publication, pk *packets.Publish, n metadata) {
-	pub.qos = n.qos()
-	if result, _ := l.retain(pub, pk, versionID(n.value()), nil); result != 0 {
+func (l *link) handleRetainedCopy(pub *publication, pk *packets.Publish, n linkproto.Metadata) {
+	pub.qos = n.QoS()
+	if result, _ := l.retain(pub, pk, linkproto.VersionID(n.Value()), nil); result != 0 {
 		l.members.requestResync(l.peer)
 	}
 }
@@ -72,9 +66,9 @@ func (m *Members) requestResync(except *peer) {
 
 // handleDigest queues the peer's digest, replacing one that has not been answered yet.
 func (l *link) handleDigest(b []byte, mutual bool) error {
-	theirs := new(digest)
-	if n, err := binary.Decode(b, binary.BigEndian, theirs[:]); err != nil || n != len(b) {
-		return errUnexpected("digest")
+	theirs, err := retainsync.DecodeDigest(b)
+	if err != nil {
+		return err
 	}
 	select {
 	case old := <-l.digests:
@@ -119,9 +113,8 @@ func (l *link) syncRetained(dialed bool) {
 	}
 }
 
-func (l *link) sendDigest(d *digest, mutual bool) {
-	b, _ := binary.Append(nil, binary.BigEndian, d[:]) // cannot fail for a fixed size
-	l.sendControl(topicDigest, mutual, b)
+func (l *link) sendDigest(d *retainsync.Digest, mutual bool) {
+	l.sendControl(linkproto.TopicDigest, mutual, d.Encode())
 	l.client.flush()
 }
 
@@ -134,18 +127,17 @@ func (l *link) answerDigest(theirs digestRequest) {
 	}
 	if *own != *theirs.digest {
 		send := func(msg *Message) bool {
-			part := stableHash(msg.Topic) % digestParts
-			return own[part] == theirs.digest[part] || l.sendCopy(msg)
+			return !own.Differs(theirs.digest, msg.Topic) || l.sendCopy(msg)
 		}
 		m.eachTombstone(send)
 		m.server.retained.eachShared(send)
 	}
-	l.sendControl(topicRetainedSynced, true, nil)
+	l.sendControl(linkproto.TopicRetainedSynced, true, nil)
 	l.client.flush()
 }
 
 func (l *link) sendCopy(msg *Message) bool {
-	return l.sendUnqueued(&delivery{msg: msg, retain: true, subscriptionIDs: newMetadata(metaCopy|uint32(msg.QoS)<<metaQoSShift, uint64(msg.versionID()))})
+	return l.sendUnqueued(&delivery{msg: msg, retain: true, subscriptionIDs: linkproto.NewMetadata(linkproto.RetainedCopy|linkproto.QoSFlags(msg.QoS), uint64(msg.versionID()))})
 }
 
 // sendUnqueued sends a QoS 0 delivery directly on the link, bypassing the session's queue. It waits for room,
@@ -163,19 +155,10 @@ func (l *link) sendUnqueued(d *delivery) bool {
 
 // eachTombstone calls f with an empty message for each tombstone, until f returns false.
 func (m *Members) eachTombstone(f func(*Message) bool) {
-	type cleared struct {
-		topic string
-		stamp versionID
-	}
-	m.tombstones.mu.Lock()
-	all := make([]cleared, 0, len(m.tombstones.byTopic))
-	for topic, st := range m.tombstones.byTopic {
-		all = append(all, cleared{topic, st})
-	}
-	m.tombstones.mu.Unlock()
-	for _, c := range all {
-		msg := Message{Topic: c.topic}
-		if msg.setVersionID(c.stamp); !f(&msg) {
+	for _, t := range m.retained.Tombstones() {
+		msg := Message{Topic: t.Topic}
+		msg.setVersionID(t.Version)
+		if !f(&msg) {
 			return
 		}
 	}
@@ -209,11 +192,10 @@ func (x *retained) hasAny() (found bool) {
 	return found
 }
 
-func (x *retained) digest() *digest {
-	d := new(digest)
+func (x *retained) digest() *retainsync.Digest {
+	d := new(retainsync.Digest)
 	x.eachShared(func(m *Message) bool {
-		h := stableHash(m.Topic)
-		d[h%digestParts] += mixBits(mixBits(h+uint64(m.versionID())) + uint64(m.fingerprint()))
+		d.Add(m.Topic, (*versionedMessage)(m))
 		return true
 	})
 	return d

@@ -1,11 +1,12 @@
 package mqtt
 
 import (
-	"cmp"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/migration"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -21,8 +22,13 @@ const (
 	reportPoll = 100 * time.Millisecond
 )
 
-// suspensionDetector detects that the process was suspended. It is guarded by Members.mu.
+// suspensionDetector detects that the process was suspended.
 type suspensionDetector struct {
+	mu sync.Mutex // a leaf lock
+	suspension
+}
+
+type suspension struct {
 	checkedAt   instant
 	checkedWall int64   // the monotonic clock stops while a machine sleeps
 	wokeAt      instant // the start, or the end of the last suspension
@@ -31,17 +37,17 @@ type suspensionDetector struct {
 	staleUntil instant
 }
 
-// checkSuspension is called twice a second, and returns the current state. A gap of claimTimeout is long
+// checkSuspension is called twice a second, and returns the current state. A gap of migration.ClaimTimeout is long
 // enough for another member to accept a client without this one's answer.
-func (m *Members) checkSuspension() suspensionDetector {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	x, now, wall := &m.suspension, m.server.clock.Now(), wallNow()
+func (m *Members) checkSuspension() suspension {
+	m.suspension.mu.Lock()
+	defer m.suspension.mu.Unlock()
+	x, now, wall := &m.suspension.suspension, m.server.clock.Now(), wallNow()
 	switch {
 	case x.checkedWall == 0:
 		x.wokeAt, x.staleUntil = now, now
-	case now-x.checkedAt >= instant(claimTimeout) || wall-x.checkedWall >= int64(claimTimeout):
-		x.wokeAt, x.staleUntil = now, now+instant(claimTimeout)
+	case now-x.checkedAt >= instant(migration.ClaimTimeout) || wall-x.checkedWall >= int64(migration.ClaimTimeout):
+		x.wokeAt, x.staleUntil = now, now+instant(migration.ClaimTimeout)
 	}
 	x.checkedAt, x.checkedWall = now, wall
 	return *x
@@ -57,14 +63,7 @@ func (m *Members) awaitsReports() bool {
 	if m.server.clock.Now()-wokeAt >= instant(m.server.options.WillRestartDelay) {
 		return false
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, p := range m.byName {
-		if p.configured && p.reportedUntil <= wokeAt {
-			return true
-		}
-	}
-	return false
+	return !m.migration.HasReportsSince(wokeAt)
 }
 
 // mayHaveMissedReturn reports whether the client of a connection may have returned at another member unnoticed. m may be nil.
@@ -121,10 +120,10 @@ func (s *session) holdWill() bool {
 	return true
 }
 
-// expectReturn reports whether a ClientID has a pending Will Message, and postpones it if it is about to be published.
+// ExpectReturn reports whether a ClientID has a pending Will Message, and postpones it if it is about to be published.
 // That happens only once, because the CONNECT that asks is not authenticated yet.
-func (s *Server) expectReturn(clientID string) bool {
-	a := &s.pendingWills
+func (h migrationHost) ExpectReturn(clientID string) bool {
+	s, a := h.server, &h.server.pendingWills
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	p, pending := a.byID[clientID]
@@ -140,34 +139,28 @@ func (m *Members) cancelReturned(clients []*Client) {
 	if m == nil || m.proxy == nil {
 		return
 	}
-	claims := make([]*claim, len(clients))
+	claims := make([]*migration.Claim, len(clients))
 	for i, c := range clients {
-		claims[i] = m.startClaim(c.clientID)
+		claims[i] = m.migration.Claim(c.clientID)
 	}
-	m.awaitAnswers(claims...)
+	m.migration.AwaitClaims(claims...)
 	for i, c := range clients {
-		if x := &claims[i].ownerDetails; x.Unknown || x.Exists && m.isOpenTo(c.username, x.User) {
+		if m.migration.HasReturned(claims[i], c.username) {
 			c.will.Store(nil)
 		}
-		m.release(claims[i])
+		m.migration.Release(claims[i])
 	}
 }
 
-// cancelWills cancels the Will Messages of the connections that a client had here before it connected to the peer. It reports
-// whether it removed a pending one from the store. It waits for no hook.
-func (l *link) cancelWills(theirs *sessionInfo) (removed bool) {
-	m, s := l.members, l.members.server
-	returnedAt := cmp.Or(theirs.ConnectedAt, theirs.Since)
-	if theirs.Leaves || returnedAt == 0 {
-		return false
-	}
+func (h migrationHost) CancelWills(clientID, user string, before int64) (removed bool) {
+	s := h.server
 	isEarlier := func(c *Client) bool { // a merge may already have brought the Will of the reported connection itself
-		return m.isOpenTo(c.username, theirs.Owner) && clock.Microseconds(c.connectedAt) < returnedAt
+		return h.migration.IsOpenTo(c.username, user) && clock.Microseconds(c.connectedAt) < before
 	}
-	if sess := s.registry.find(theirs.ClientID); sess != nil && sess.peer == nil && sess.collector == nil {
-		sess.cancelWill(isEarlier)
+	if sess := h.clientSession(clientID); sess != nil {
+		migratingSession{sess}.cancelWill(isEarlier)
 	}
-	c := s.pendingWills.take(theirs.ClientID, isEarlier) // second, because a connection that ends moves its Will there
+	c := s.pendingWills.take(clientID, isEarlier) // second, because a connection that ends moves its Will there
 	if c != nil {
 		c.will.Store(nil)
 		s.deleteWill(c)
@@ -176,7 +169,7 @@ func (l *link) cancelWills(theirs *sessionInfo) (removed bool) {
 }
 
 // cancelWill cancels the session's delayed Will Message, or closes its connection, if that is from before the client's return.
-func (s *session) cancelWill(isEarlier func(*Client) bool) {
+func (s migratingSession) cancelWill(isEarlier func(*Client) bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	if c := s.client; c != nil && isEarlier(c) {
@@ -191,7 +184,7 @@ func (s *session) cancelWill(isEarlier func(*Client) bool) {
 
 // supersede closes the session's connection, if it has one, because its client has since connected to another member.
 // The Will Message is dropped: it would overwrite what the client has published there. s.mu is held.
-func (s *session) supersede() {
+func (s migratingSession) supersede() {
 	if s.client != nil {
 		s.client.will.Store(nil)
 		s.disconnectForPeer()

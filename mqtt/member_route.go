@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -16,29 +17,29 @@ func (pub *publication) forward(local *route) (receivers int) {
 	if r.wallAt != r.now {
 		r.wall, r.wallAt = wallNow(), r.now
 	}
-	wanted := m.peerFilters.matchingPeers(pub.toMembers)
-	var plain, except metadata
+	wanted := m.matchingPeers(pub.toMembers)
+	var plain, except linkproto.Metadata
 	if pub.retained != 0 {
-		plain = newMetadata(metaRetain, uint64(pub.retained))
+		plain = linkproto.NewMetadata(linkproto.Retain, uint64(pub.retained))
 	} else if pub.message != nil && pub.message.versionID() != 0 {
-		plain = newMetadata(0, uint64(pub.message.versionID()))
+		plain = linkproto.NewMetadata(0, uint64(pub.message.versionID()))
 	}
-	plain = plain.timed(pub.historyTime)
+	plain = plain.WithTimestamp(int64(pub.historyTime))
 	rc := receiver{qos: 2, retainAsPublished: true}
 	for _, p := range *m.peers.Load() {
 		rc.session, rc.subscriptionIDs = p.session, plain
 		switch {
 		case pub.qos == 0 && p.session.online.Load() == nil && !r.server.options.Capabilities.QueueQoS0Messages:
 			continue
-		case !p.lease.Load().covers(r.now, r.wall):
+		case !p.lease.Load().Covers(r.now, r.wall):
 			if except == nil {
-				except = plain.exceptGroupsOf(local)
+				except = exceptGroupsOf(plain, local)
 			}
 			rc.subscriptionIDs = except
 			receivers++
 		case wanted&p.bit != 0:
 			receivers++
-		case !plain.has(metaRetain):
+		case !plain.Has(linkproto.Retain):
 			continue
 		}
 		if pub.hadEarlierCopy(&rc) {
@@ -58,7 +59,7 @@ func (pub *publication) forward(local *route) (receivers int) {
 // forward.
 func (pub *publication) assignVersionIDs() {
 	if pub.retained = pub.asMessage().versionID(); pub.qos > 0 {
-		pub.assignID(queuedID(pub.router.server.members.name, pub.retained))
+		pub.assignID(linkproto.QueuedID(pub.router.server.members.name, pub.retained))
 	}
 }
 
@@ -75,11 +76,11 @@ func (t *traffic) countOut(c *Client, qos byte, size int) {
 
 // exceptGroupsOf returns the metadata for a peer that may have shared subscriptions unknown to us. It lists
 // the groups that are served from here.
-func (n metadata) exceptGroupsOf(rt *route) metadata {
-	n = n.withFlags(metaExcept)
+func exceptGroupsOf(n linkproto.Metadata, rt *route) linkproto.Metadata {
+	n = n.WithFlags(linkproto.ExceptGroups)
 	for i := range rt.receivers {
 		if g := rt.receivers[i].group; g != nil {
-			n = n.with(g.id)
+			n = n.With(g.id)
 		}
 	}
 	return n
@@ -107,8 +108,8 @@ type receiveState struct {
 // receive handles a message from the peer, which goes to local clients only. No limit or policy may end the
 // link here, because the peer would resend the message forever.
 func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
-	if !metadata(pk.Properties.SubscriptionIDs).isValid() || pk.Topic == "" {
-		return errUnexpected("PUBLISH")
+	if !linkproto.Metadata(pk.Properties.SubscriptionIDs).IsValid() || pk.Topic == "" {
+		return linkproto.Unexpected("PUBLISH")
 	}
 	rt := l.recv.batch.lastRoute(pk.Topic)
 	if rt == nil {
@@ -123,8 +124,8 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 // receiveSingle handles a message that is not part of an inbound batch.
 func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame []byte) error {
 	pk.Topic = rt.topic
-	n := metadata(pk.Properties.SubscriptionIDs)
-	shares := pk.QoS == 1 && n.isPlain() && !isSystemTopic(pk.Topic)
+	n := linkproto.Metadata(pk.Properties.SubscriptionIDs)
+	shares := pk.QoS == 1 && n.IsPlain() && !isSystemTopic(pk.Topic)
 	if !shares {
 		l.recv.commit(in)
 	}
@@ -135,11 +136,11 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 	if err := in.applyProperties(&pub, pk, frame); err != nil {
 		return err
 	}
-	if n.has(metaCopy) {
+	if n.Has(linkproto.RetainedCopy) {
 		l.handleRetainedCopy(&pub, pk, n)
 		return nil
 	}
-	if n.has(metaDegraded) {
+	if n.Has(linkproto.DegradedCopy) {
 		if pk.QoS == 0 && l.acceptDegradedCopy(&pub, pk) {
 			l.distribute(in, &pub, rt, pk)
 		}
@@ -205,35 +206,35 @@ func (l *link) finishRead(in *inbound) {
 
 // distribute delivers a message from the peer to its local receivers, and retains it if the peer did.
 func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.Publish) {
-	set, n, watched, found := in.client.hooks(), metadata(pk.Properties.SubscriptionIDs), rt.watched, rt
+	set, n, watched, found := in.client.hooks(), linkproto.Metadata(pk.Properties.SubscriptionIDs), rt.watched, rt
 	if set.seesMessages() {
 		copyStrings(&pk.Properties)
 	}
-	if n.has(metaRetain) {
+	if n.Has(linkproto.Retain) {
 		var changes *storeChanges
-		if !n.has(metaDegraded) {
+		if !n.Has(linkproto.DegradedCopy) {
 			changes = in.changes(rt.topic)
 		}
-		_, seq := l.retain(pub, pk, versionID(n.value()), changes)
+		_, seq := l.retain(pub, pk, linkproto.VersionID(n.Value()), changes)
 		rt = in.lookupBefore(rt.topic, seq)
 	}
-	if pub.isSparkplug() && !n.has(metaOnly) && !n.has(metaDegraded) {
+	if pub.isSparkplug() && !n.Has(linkproto.OnlyGroup) && !n.Has(linkproto.DegradedCopy) {
 		pub.recordBirth(l.provenanceOf(n))
 	}
 	to := in.selected(set, l.recv.receivers(rt, n), pk)
-	if n.has(metaOnly) {
-		if n.value() != 0 {
-			pub.originID += ":" + strconv.FormatUint(n.value(), 36)
+	if n.Has(linkproto.OnlyGroup) {
+		if n.Value() != 0 {
+			pub.originID += ":" + strconv.FormatUint(n.Value(), 36)
 		}
 		if len(to.receivers) == 0 {
 			in.traffic.matched++
 			pub.countDropped(DropNoMember, nil)
 		}
-	} else if in.server.histories.active != nil && !n.has(metaDegraded) {
+	} else if in.server.histories.active != nil && !n.Has(linkproto.DegradedCopy) {
 		to = in.appendToHistory(pub, found, to, l.provenanceOf(n))
 	}
 	in.unroutedID = 0
-	if st := n.queuedID(l.name); pub.qos == 2 || pub.qos == 1 && st != 0 {
+	if st := n.QueuedID(l.name); pub.qos == 2 || pub.qos == 1 && st != 0 {
 		pub.assignID(st)
 	}
 	if watched == nil {
@@ -248,25 +249,38 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 
 // receivers returns the part of a route that a message with the given metadata goes to. The result is valid
 // until the next call.
-func (x *receiveState) receivers(rt *route, n metadata) *route {
+func (x *receiveState) receivers(rt *route, n linkproto.Metadata) *route {
 	if len(n) == 0 && !rt.shared && rt.collectors == nil {
 		return rt
 	}
 	return x.someReceivers(rt, n)
 }
 
-func (x *receiveState) someReceivers(rt *route, n metadata) *route {
-	all := rt.collectors == nil && !n.has(metaOnly)
+func (x *receiveState) someReceivers(rt *route, n linkproto.Metadata) *route {
+	all := rt.collectors == nil && !n.Has(linkproto.OnlyGroup)
 	for i := 0; all && i < len(rt.receivers); i++ {
-		all = n.isFor(&rt.receivers[i])
+		all = rt.receivers[i].accepts(n)
 	}
 	if all {
 		return rt
 	}
-	other := func(rc receiver) bool { return !n.isFor(&rc) }
+	other := func(rc receiver) bool { return !rc.accepts(n) }
 	x.to = route{topic: rt.topic, receivers: slices.DeleteFunc(append(x.to.receivers[:0], rt.receivers...), other)}
-	if !n.has(metaOnly | metaDegraded) {
+	if !n.Has(linkproto.OnlyGroup | linkproto.DegradedCopy) {
 		x.to.denied = rt.denied
 	}
 	return &x.to
+}
+
+// accepts reports whether a message with the given metadata goes to the receiver.
+func (rc *receiver) accepts(n linkproto.Metadata) bool {
+	switch {
+	case n.Has(linkproto.DegradedCopy|linkproto.Remainder) && n.Has(linkproto.DegradedCopy) == rc.needsStore():
+		return false
+	case rc.group == nil:
+		return !n.Has(linkproto.OnlyGroup)
+	case n.Has(linkproto.OnlyGroup):
+		return n.ListsGroup(rc.group.id)
+	}
+	return n.Has(linkproto.ExceptGroups) && !n.ListsGroup(rc.group.id) && rc.group.hasLocalSubscriber()
 }

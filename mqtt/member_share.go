@@ -3,6 +3,8 @@ package mqtt
 import (
 	"math"
 	"sync/atomic"
+
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
 
 // A peer takes part in a shared subscription as one subscription of its session, weighted by the number of
@@ -58,9 +60,9 @@ func (sub *subscription) idsFor(origin string) []uint32 {
 	}
 	var publisher uint64
 	if sub.session.server.options.SharedStrategy == HashClient {
-		publisher = stableHash(origin)
+		publisher = linkproto.Hash(origin)
 	}
-	return newMetadata(metaOnly, publisher).with(sub.group.id)
+	return linkproto.NewMetadata(linkproto.OnlyGroup, publisher).With(sub.group.id)
 }
 
 // hasLocalSubscriber reports whether a client of this member has the shared subscription.
@@ -146,9 +148,9 @@ func (sp *placement) weightedRoundRobin(start uint64, able func(*subscription) b
 // rendezvous picks the member for a key by weighted rendezvous hashing, and returns nil for this member. All
 // members compute the same result.
 func (sp *placement) rendezvous(self, key string, able func(*subscription) bool) (best *subscription) {
-	h := stableHash(key)
+	h := linkproto.Hash(key)
 	score := func(name string, weight uint64) float64 {
-		return float64(weight) / -math.Log((float64(mixBits(h^stableHash(name))>>12)+0.5)/(1<<52))
+		return float64(weight) / -math.Log((float64(linkproto.Mix(h^linkproto.Hash(name))>>12)+0.5)/(1<<52))
 	}
 	top := score(self, uint64(len(sp.local)))
 	for _, m := range sp.remote {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -213,7 +214,7 @@ func readPageRequest(fields *bucket.Reader) pageRequest {
 func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 	s := l.members.server
 	if q.after < 0 || q.after >= q.until || q.until > s.histories.latest() {
-		return nil, errUnexpected("question about a history")
+		return nil, linkproto.Unexpected("question about a history")
 	}
 	reader := l.history.reader.Swap(nil)
 	if reader == nil || reader.began != q.until || reader.member != q.member {
@@ -251,7 +252,7 @@ func readCopy(fields *bucket.Reader, pub *publication) (from provenance, err err
 	from.member, pub.topic, pub.originID = string(fields.Field()), string(fields.Field()), string(fields.Field())
 	pub.properties, pub.payload = fields.Field(), fields.Field()
 	if fields.Short || from.time <= 0 || from.member == "" || topics.ValidName(pub.topic) != nil {
-		return from, errUnexpected("message of a history")
+		return from, linkproto.Unexpected("message of a history")
 	}
 	return from, nil
 }
@@ -274,7 +275,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 		}
 		reached := seqTime(fields.Number())
 		if reached <= q.after {
-			return errUnexpected("page of a history")
+			return linkproto.Unexpected("page of a history")
 		}
 		n, err := c.recordMissing(ctx, fields, &known)
 		if err == nil && reached < q.until {

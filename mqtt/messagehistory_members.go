@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
 
 // Each member records the messages of all members, so a history can be read without a peer. The messages
@@ -63,21 +64,13 @@ func (p provenance) lowerBound(now seqTime) seqTime {
 	return p.time
 }
 
-// timed returns the metadata with a message's timestamp added, unless that is 0. It must be called before
-// shared subscriptions are added.
-func (n metadata) timed(at seqTime) metadata {
-	if at == 0 {
-		return n
-	}
-	return n.withFlags(metaTimed).with(uint64(at) >> (2 * halfBits)).with(uint64(at))
-}
-
 // provenanceOf returns the provenance of a message that arrived with the given metadata.
-func (l *link) provenanceOf(n metadata) provenance {
-	if !n.has(metaTimed) || len(n) < 7 {
+func (l *link) provenanceOf(n linkproto.Metadata) provenance {
+	at, ok := n.Timestamp()
+	if !ok {
 		return provenance{member: l.name, time: maxSeqTime}
 	}
-	return provenance{member: l.name, time: seqTime(n.numberAt(3)<<(2*halfBits)|n.numberAt(5)) & (1<<62 - 1)}
+	return provenance{member: l.name, time: seqTime(at)}
 }
 
 // advertiseFilters advertises the histories' filters to all peers, as if a client had subscribed to them
@@ -231,10 +224,9 @@ func (m *Members) anyUnlinked() string {
 	return ""
 }
 
-// topicHistory carries history requests (true) and their responses (false). A request consists of a number, a
+// linkproto.TopicHistory carries history requests (true) and their responses (false). A request consists of a number, a
 // kind and more fields. A response repeats the number, followed by an error text, or by an empty string and
 // the result.
-const topicHistory = "$SYS/member/history"
 
 // The kinds of requests.
 const (
@@ -263,7 +255,7 @@ func (l *link) requestHistory(ctx context.Context, question []byte) (*bucket.Rea
 	t.waiting[number] = answer
 	t.mu.Unlock()
 	defer t.take(number)
-	l.sendControl(topicHistory, true, append(bucket.AppendNumbers(nil, number), question...))
+	l.sendControl(linkproto.TopicHistory, true, append(bucket.AppendNumbers(nil, number), question...))
 	l.client.flush()
 	select {
 	case b := <-answer:
@@ -304,7 +296,7 @@ func (l *link) handleHistory(b []byte, isQuestion bool) {
 		if err != nil {
 			answer = bucket.AppendField(head, err.Error())
 		}
-		l.sendControl(topicHistory, false, answer)
+		l.sendControl(linkproto.TopicHistory, false, answer)
 		l.client.flush()
 	})
 }
@@ -324,5 +316,5 @@ func (l *link) answerHistory(dst []byte, question *bucket.Reader) ([]byte, error
 		s.log.Info("history deleted as a member has asked", "member", l.name, "filter", filter, "deleted", deleted)
 		return append(dst, unlinked...), err
 	}
-	return nil, errUnexpected("question about a history")
+	return nil, linkproto.Unexpected("question about a history")
 }

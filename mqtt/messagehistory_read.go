@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -77,7 +78,7 @@ func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(
 	}
 	err := s.prepare()
 	if err == nil {
-		err = s.histories.links.awaitCaughtUp(ctx, peerTimeout)
+		err = s.histories.links.awaitCaughtUp(ctx, linkproto.PeerTimeout)
 	}
 	if err != nil {
 		return fmt.Errorf("read the history of %q: %w", q.Filter, err)

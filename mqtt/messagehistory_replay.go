@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
 
 // replay is the state of a subscription that requested history. While it runs, it delivers all recorded
@@ -267,7 +269,7 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 func (s *session) beginReplay(c *Client, r *replay) {
 	hs := &s.server.histories
 	s.inBackground(r, func() (func(), error) {
-		switch err := hs.links.awaitCaughtUp(c.Context(), peerTimeout); {
+		switch err := hs.links.awaitCaughtUp(c.Context(), linkproto.PeerTimeout); {
 		case c.Ending():
 			return func() {}, nil
 		case err != nil:

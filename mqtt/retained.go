@@ -154,7 +154,7 @@ func (s *Server) storeRetained(m *Message, seq uint64, changes *storeChanges) {
 	tx, body := s.options.Store.Begin(), s.storedBody(m)
 	body.Seq = seq
 	if m.versionID() != 0 {
-		body.Properties = m.propertiesWithVersion()
+		body.Properties = m.versionID().PrependTo(m.properties)
 		raiseFormat(tx)
 	}
 	tx.Retain(&body)

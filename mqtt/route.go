@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -99,11 +100,11 @@ type publication struct {
 	mayRepublish, hasRepublishes bool // see republishInline
 
 	// For members.
-	arrived        bool      // it arrived over a link from a peer
-	mayPassThrough bool      // its PUBACK may wait for an ack group
-	ackSlot        ackSlot   // its slot in that ack group
-	toMembers      *route    // the topic's route, if it is forwarded to peers
-	retained       versionID // the version under which it was retained, or 0
+	arrived        bool                // it arrived over a link from a peer
+	mayPassThrough bool                // its PUBACK may wait for an ack group
+	ackSlot        ackSlot             // its slot in that ack group
+	toMembers      *route              // the topic's route, if it is forwarded to peers
+	retained       linkproto.VersionID // the version under which it was retained, or 0
 }
 
 // route delivers the publication to all receivers of a route, and returns their number. The caller flushes.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unsafe"
+
+	"github.com/linnetmq/linnet/mqtt/internal/interest"
 )
 
 // receiver is one recipient of a topic's messages: all of a session's matching
@@ -31,8 +33,7 @@ type route struct {
 	watched    *watchList      // nil if the topic is not watched
 	history    *messageHistory // nil if no history records the topic
 
-	wanted, wantedAt uint32 // the peers that subscribe to the topic, and the generation of their filters at that time
-	wantedSince      uint64 // see peerFilters.changes
+	peers interest.Cache // the peers that subscribe to the topic
 }
 
 // lookup returns the route for a topic. The route's topic string is a copy and may be kept.

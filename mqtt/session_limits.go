@@ -9,7 +9,7 @@ import (
 func (s *session) limits(moves bool) queueLimits {
 	limits := s.ownLimits()
 	if s.dedup != nil {
-		limits = s.dedup.Extra.raise(limits)
+		limits = s.dedup.raise(limits)
 	}
 	if moves || s.peer != nil && s.backlog != nil {
 		return limits

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -124,7 +125,7 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 
 func (s *Server) joinShare(share, filter string, sub, old *subscription) {
 	g, first := s.shares.join(sub.filter, sub, old, func() *shareGroup {
-		g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: stableHash(sub.filter) >> 16}
+		g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: linkproto.Hash(sub.filter) >> 16}
 		g.entry = &subscription{group: g, filter: sub.filter}
 		return g
 	})

@@ -87,7 +87,7 @@ func (s *Server) storedBody(m *Message) StoredBody {
 		body.ExpiresAt = s.clock.Stored(m.expires)
 	}
 	if m.QoS > 0 && m.versionID() != 0 {
-		body.Properties = m.propertiesWithVersion()
+		body.Properties = m.versionID().PrependTo(m.properties)
 	}
 	return body
 }
