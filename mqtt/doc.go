@@ -62,7 +62,7 @@ package mqtt
 //	share.go            shared subscriptions
 //	collector.go        internal durable consumers, for bridges and rules
 //	messagehistory.go   message history
-//	delayed.go          delayed messages
+//	internal/delayed    delayed messages
 //	member.go           links to other brokers that share the load
 //
 // Lock order: registryShard.mu, then session.mu, then a leaf lock. Never lock two sessions at once. Leaf

@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/internal/crew"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/delayed"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -46,7 +47,7 @@ type Server struct {
 	notebooks       memoryNotebooks
 	histories       messageHistories
 	births          atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
-	delayed         delayedMessages
+	delayed         *delayed.Scheduler
 	exclusives      exclusives
 	deadlines       *clock.Timers
 	stats           counters
@@ -148,7 +149,7 @@ func New(opts *Options) *Server {
 	s.busyThreshold = s.options.Capabilities.busyThreshold()
 	s.retained.server = s
 	s.histories.init(s)
-	s.delayed.init(s)
+	s.delayed = newDelayedScheduler(s)
 	s.deadlines = clock.NewTimers(s.clock)
 	s.completer.wake = make(chan struct{}, 1)
 	s.repair.wake = make(chan struct{}, 1)
@@ -257,7 +258,7 @@ func (s *Server) serveLocked() error {
 		s.goroutines.Go(func() { s.completer.run(s) })
 		s.goroutines.Go(s.maintainStore)
 	}
-	s.goroutines.Go(s.delayed.run)
+	s.goroutines.Go(s.runDelayed)
 	if s.histories.active != nil {
 		s.goroutines.Go(s.histories.maintain)
 	}

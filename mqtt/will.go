@@ -52,9 +52,9 @@ func (c *Client) leave(sess *session) (held, ends bool) {
 func (c *Client) awaitHandled(due bool) *delayedWill {
 	c.handling.Lock()
 	defer c.handling.Unlock()
-	delayed := c.resolveWill(due)
+	will := c.resolveWill(due)
 	c.will.Store(nil)
-	return delayed
+	return will
 }
 
 // resolveWill publishes the Will Message of a connection that ended without a normal DISCONNECT

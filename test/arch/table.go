@@ -31,6 +31,7 @@ var doors = []door{
 	{packages: "mqtt/internal/linkproto", may: []string{"packets"}},
 	{packages: "mqtt/internal/migration", may: []string{"mqtt/internal/clock", "mqtt/internal/linkproto", "packets", "topics"}},
 	{packages: "mqtt/internal/retainsync", may: []string{"mqtt/internal/linkproto"}},
+	{packages: "mqtt/internal/delayed", may: []string{"mqtt/internal/bucket", "mqtt/internal/clock", "packets"}},
 	{packages: "mqtt", may: []string{"mqtt/internal/*", "internal/hangup", "packets", "topics", "internal/buffer", "internal/crew", "internal/loopback", "internal/ratelimit", "internal/socket", "internal/wrongport"}},
 	{packages: "listeners", may: []string{"internal/yield", "internal/hangup", "internal/bare", "internal/crew", "internal/loopback", "internal/origin", "internal/ratelimit", "internal/retry", "internal/wrongport"}, modules: []string{"github.com/gobwas/ws"}},
 	{packages: "listeners/coap", may: append([]string{"internal/boundedmap", "internal/client", "internal/datagram", "internal/ratelimit"}, core...), modules: []string{"github.com/plgd-dev/go-coap/v3", "github.com/pion"}},

@@ -1,0 +1,177 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/linnetmq/linnet/mqtt/internal/delayed"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// These errors postpone a due message. A client's message would be rejected instead, and the client would retry.
+var (
+	errDueNeedsRoom  = errors.New("the queue of a receiver is full, and its policy is reject_publish")
+	errDueNeedsStore = errors.New("the message has to be stored, and the store is full")
+)
+
+// delayedHost implements delayed.Host.
+type delayedHost struct {
+	server   *Server
+	notebook *Notebook
+}
+
+func newDelayedScheduler(s *Server) *delayed.Scheduler {
+	n, limits := s.internalNotebook(delayedNotebook), &s.options.Capabilities
+	return delayed.New(delayed.Config{
+		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(),
+		Clock: s.clock, Log: s.log, AllowWarning: s.limitedWarnings.allows, ErrClosed: ErrServerClosed,
+		Limits: delayed.Limits{
+			Messages: int64(limits.MaximumDelayedMessages), Bytes: limits.MaximumDelayedBytes,
+			MessagesPerPublisher: int64(limits.MaximumDelayedMessagesPerPublisher), BytesPerPublisher: limits.MaximumDelayedBytesPerPublisher,
+			MemoryBudget: s.options.MemoryBudget,
+		},
+	})
+}
+
+// runDelayed publishes due messages until the server starts to stop. It runs even if $delayed/ is disabled, for
+// the messages that were stored earlier.
+func (s *Server) runDelayed() {
+	if m := s.members; m != nil { // QoS 0 messages would not be queued for peers that are not linked yet
+		select {
+		case <-m.Ready():
+		case <-s.stopping:
+			return
+		}
+	}
+	s.delayed.Run(s.stopping, s.done)
+}
+
+func (h delayedHost) MemoryTight() bool { return h.server.memoryTight.Load() }
+
+func (h delayedHost) Ready() (storeFull bool, err error) {
+	s := h.server
+	err = s.Ready(context.Background())
+	storeFull = errors.Is(err, ErrStoreFull) && !s.repair.rollingBack.Load()
+	if storeFull {
+		err = nil
+	}
+	return storeFull, errors.Join(err, s.options.checkLease())
+}
+
+func (h delayedHost) Publish(storeFull bool, fill func(delayed.PublishFunc) []string) error {
+	run := func(p *publisher) []string {
+		return fill(func(m *delayed.Message, login any) (delayed.Outcome, error) { return p.tryDelayed(m, login, storeFull) })
+	}
+	if storeFull {
+		p := h.server.newPublisher(h.server.inline)
+		defer p.finish()
+		run(p)
+		return nil
+	}
+	return h.notebook.Publish(h.server.inline, func(b *Batch) (markers []Note) {
+		for _, key := range run(b.p) {
+			markers = append(markers, Note{Key: key, Value: []byte{}})
+		}
+		return markers
+	})
+}
+
+// tryDelayed publishes a due message and classifies the result. It counts and logs a message that is dropped.
+func (p *publisher) tryDelayed(m *delayed.Message, login any, storeFull bool) (delayed.Outcome, error) {
+	values, _ := login.(*[]clientValue) // nil after a restart
+	needsNoStore, err := p.publishDelayed(m, values, storeFull)
+	switch {
+	case err == nil && needsNoStore:
+		return delayed.Delivered, nil
+	case err == nil:
+		return delayed.Published, nil
+	case errors.Is(err, errDueNeedsRoom), errors.Is(err, errDueNeedsStore):
+		return delayed.TopicBlocked, err
+	case errors.Is(err, packets.ErrServerUnavailable), errors.Is(err, errQueueClosed): // such as an authorization backend that is down
+		return delayed.ClientBlocked, err
+	}
+	s, topic := p.server, m.Publish.Topic
+	p.countRefused(p.lookup(topic).watched)
+	s.stats.drop(refusalReason(err), nil)
+	if s.limitedInfo.allows() {
+		s.log.Info("delayed message refused when it was due", "client_id", m.ClientID, "username", m.Username, "topic", topic, "err", err)
+	}
+	return delayed.Dropped, err
+}
+
+// publishDelayed publishes a due message as if its client had just sent it. All checks of a due message
+// happen here: its publisher must not be banned or deleted, the ACL applies, and OnPublish hooks run unless
+// they delayed the message themselves.
+func (p *publisher) publishDelayed(m *delayed.Message, values *[]clientValue, storeFull bool) (needsNoStore bool, err error) {
+	s := p.server
+	p.client = s.NewClient(nil, m.Listener, m.ClientID, m.Inline).impersonate(m.Listener, remoteOf(m), values)
+	p.client.username, p.client.version = m.Username, m.Version
+	if self := s.registry.find(m.ClientID); self != p.self { // No Local is based on the ClientID [MQTT-3.8.3-3]
+		p.self, p.routes, p.last = self, nil, nil
+	}
+	set, rt := p.client.hooks(), p.lookup(m.Publish.Topic)
+	pub := publication{router: &p.router, from: p.client, due: true, storeFull: storeFull}
+	err = errHookPanic
+	s.guard(func() {
+		if revoked := set.checkRevocation(p.client); revoked != nil {
+			err = revoked
+			return
+		}
+		if m.SentTo == "" {
+			_, err = p.distribute(set, &pub, rt, &m.Publish, nil)
+			return
+		}
+		sent := m.Publish
+		sent.Topic = m.SentTo
+		if denied := p.authorize(set, &sent, false); denied != nil {
+			err = denied
+			return
+		}
+		_, err = p.fanOut(set, &pub, rt, &m.Publish, nil)
+	})
+	return pub.needsNoStore, err
+}
+
+// admitDue replaces admit for a delayed message. Conditions that would reject a client's message postpone
+// this one instead.
+func (p *publisher) admitDue(to *route, pub *publication) error {
+	s := p.server
+	if pub.needsNoStore = !s.needsStore(to, pub); pub.storeFull && !pub.needsNoStore {
+		return errDueNeedsStore
+	}
+	if pub.qos == 0 {
+		return nil
+	}
+	if err := s.openQueuesForDue(to); err != nil {
+		return err
+	}
+	err := p.admitByPolicy(to, pub)
+	if errors.Is(err, packets.ErrQuotaExceeded) {
+		return errDueNeedsRoom
+	}
+	return err
+}
+
+// needsStore reports whether publishing a message may write to the store.
+func (s *Server) needsStore(to *route, pub *publication) bool {
+	if pub.retain || to.collectors != nil || s.histories.match(pub.topic) != nil {
+		return true
+	}
+	return pub.qos > 0 && (s.members != nil || slices.ContainsFunc(to.receivers, func(rc receiver) bool {
+		return rc.group != nil || rc.session != nil && rc.qos > 0 && rc.session.backlog != nil
+	}))
+}
+
+// openQueuesForDue opens the queues of the route's receivers and of all peers. If one of those failed during
+// routing, the commit would be retried and the other receivers would get the message twice.
+func (s *Server) openQueuesForDue(to *route) error {
+	if s.members != nil {
+		for _, p := range *s.members.peers.Load() {
+			if p.session.openQueue() != nil {
+				return errQueueClosed
+			}
+		}
+	}
+	return to.openQueues()
+}
