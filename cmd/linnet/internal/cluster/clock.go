@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// reading is what a clock showed at a moment.
-type reading struct {
+// clockSample is a wall clock reading and the time when it was taken.
+type clockSample struct {
 	wall time.Time
 	at   time.Time // by the monotonic clock
 }
 
-func (r reading) now() time.Time { return r.wall.Add(time.Since(r.at)) }
+func (r clockSample) now() time.Time { return r.wall.Add(time.Since(r.at)) }
 
-// Now returns the time by which what is stored expires: the median of the machines' wall clocks, the
-// earlier one if two are in the middle. So a clock that is wrong does no harm, whichever machine
-// leads. Now waits for nothing.
+// Now returns the cluster time, by which stored data expires: the median of the nodes' wall clocks, or the
+// earlier of the middle two. One wrong clock therefore does no harm, whichever node leads. Now does not
+// block.
 func (n *Node) Now() time.Time {
 	if r := n.time.Load(); r != nil {
 		return r.now()
@@ -25,21 +25,21 @@ func (n *Node) Now() time.Time {
 
 func (n *Node) wallClock() time.Time { return time.Now().Add(n.opts.ahead) }
 
-// agree compares the clocks of all machines. A silent machine's clock is assumed to
-// run on as before.
-func (n *Node) agree(others []*other) {
+// updateClock recomputes the cluster time. The clock of an unreachable node is extrapolated from its last
+// report.
+func (n *Node) updateClock(peers []*peer) {
 	clocks := []time.Time{n.wallClock()}
-	for _, o := range others {
+	for _, o := range peers {
 		o.mu.Lock()
-		if !o.heard.IsZero() {
-			clocks = append(clocks, reading{o.report.Time, o.heard}.now())
+		if !o.lastHeard.IsZero() {
+			clocks = append(clocks, clockSample{o.report.Time, o.lastHeard}.now())
 		}
 		o.mu.Unlock()
 	}
-	n.time.Store(&reading{middle(clocks), time.Now()})
+	n.time.Store(&clockSample{median(clocks), time.Now()})
 }
 
-func middle(clocks []time.Time) time.Time {
+func median(clocks []time.Time) time.Time {
 	slices.SortFunc(clocks, time.Time.Compare)
 	return clocks[(len(clocks)-1)/2]
 }

@@ -6,11 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime is a clock that runs while the process is stopped or the machine sleeps.
+// bootTime returns a clock that keeps running while the process is stopped or the host is suspended.
 func bootTime() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		return 1<<63 - 1 // every lease has run out
+		return 1<<63 - 1 // treat every lease as expired
 	}
 	return time.Duration(t.Nano())
 }

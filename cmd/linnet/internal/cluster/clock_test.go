@@ -24,7 +24,7 @@ func TestMiddle(t *testing.T) {
 		for _, a := range c.ahead {
 			clocks = append(clocks, right.Add(a))
 		}
-		if got := middle(clocks).Sub(right); got != c.want {
+		if got := median(clocks).Sub(right); got != c.want {
 			t.Errorf("%s: the time is off by %v, want %v", name, got, c.want)
 		}
 	}

@@ -90,7 +90,7 @@ func TestStoreContract(t *testing.T) {
 // The check of TestCrashWithAWrongClock can fail: a broker that goes by its own clock loses sessions.
 func TestCrashByOneClock(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, ahead)
+	m := newNodes(t, ahead)
 	m.clock = (*Node).wallClock
 	r := run(t, m, crash.Config{Seed: 3, Kills: 100, Events: 300, Patience: time.Minute, Seek: crash.SessionLost})
 	if r.Rules()[crash.SessionLost] == 0 {

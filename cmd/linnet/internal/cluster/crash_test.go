@@ -17,9 +17,9 @@ import (
 	"github.com/linnetmq/linnet/test/crash"
 )
 
-// machines is a broker on three machines for package crash. A kill is one of these in turn:
+// nodes is a broker on three machines for package crash. A kill is one of these in turn:
 // the leader is cut off and ends, and stays away until the next kill; all machines end.
-type machines struct {
+type nodes struct {
 	g     *group
 	links *links
 	clock func(*Node) time.Time // what sessions expire by
@@ -33,8 +33,8 @@ type machines struct {
 	listener *listeners.Memory
 }
 
-func newMachines(t *testing.T, change func(*Options)) *machines {
-	m := &machines{links: newLinks(), clock: (*Node).Now}
+func newNodes(t *testing.T, change func(*Options)) *nodes {
+	m := &nodes{links: newLinks(), clock: (*Node).Now}
 	m.g = newGroup(t, t.TempDir(), 3, func(_ int, o *Options) {
 		o.Timeout = 0 // the default: with a shorter one a busy processor ends most terms
 		o.dial = m.links.dialer(o.Address)
@@ -49,7 +49,7 @@ func newMachines(t *testing.T, change func(*Options)) *machines {
 
 // serve has a broker on the machine that leads. If its term ends meanwhile the next one counts.
 // m.mu is held.
-func (m *machines) serve() error {
+func (m *nodes) serve() error {
 	for {
 		leader, term := m.g.lead()
 		err := m.serveIn(m.g.nodes[leader], term)
@@ -65,7 +65,7 @@ func (m *machines) serve() error {
 
 // serveIn starts a broker for a term. Clients of package crash call it from their goroutines, which
 // t.Fatal would end: it returns every error.
-func (m *machines) serveIn(node *Node, term *Term) error {
+func (m *nodes) serveIn(node *Node, term *Term) error {
 	store, err := storage.New(term.Store, storage.Options{})
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (m *machines) serveIn(node *Node, term *Term) error {
 
 // Start implements crash.Broker. A term may end by itself where the processor is busy: then
 // the next one serves, as in a process.
-func (m *machines) Start(context.Context) (func(context.Context) (net.Conn, error), error) {
+func (m *nodes) Start(context.Context) (func(context.Context) (net.Conn, error), error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return func(ctx context.Context) (net.Conn, error) {
@@ -101,10 +101,10 @@ func (m *machines) Start(context.Context) (func(context.Context) (net.Conn, erro
 }
 
 // Log implements crash.Broker.
-func (*machines) Log() string { return "" }
+func (*nodes) Log() string { return "" }
 
 // Kill implements crash.Broker.
-func (m *machines) Kill() error {
+func (m *nodes) Kill() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.served == nil {
@@ -113,30 +113,30 @@ func (m *machines) Kill() error {
 	m.served = nil
 	address := m.g.opts[m.leader].Address
 	m.links.isolate(address, true)
-	<-time.After(3 * hastily) // what is acknowledged now is only there
+	<-time.After(3 * ackEarlyDelay) // what is acknowledged now is only there
 	err := m.server.Close()
-	others := []int{(m.leader + 1) % 3, (m.leader + 2) % 3}
+	peers := []int{(m.leader + 1) % 3, (m.leader + 2) % 3}
 	m.g.stop(m.leader)
 	m.links.isolate(address, false)
 	if m.kills++; m.kills%3 == 0 {
-		m.g.stop(others...)
+		m.g.stop(peers...)
 		m.g.start(0, 1, 2)
 		return err
 	}
-	for _, i := range others {
+	for _, i := range peers {
 		if m.g.nodes[i] == nil {
 			m.g.start(i)
 		}
 	}
 	if m.force && m.kills == 2 {
-		return errors.Join(err, m.goOnAlone(m.leader, others[0]))
+		return errors.Join(err, m.goOnAlone(m.leader, peers[0]))
 	}
 	return err
 }
 
 // goOnAlone has a machine that is stopped serve beside the others until it meets them. Then it gets
 // what they have.
-func (m *machines) goOnAlone(forced, other int) error {
+func (m *nodes) goOnAlone(forced, other int) error {
 	o := m.g.opts[forced]
 	m.links.isolate(o.Address, true)
 	if err := Force(m.g.t.Context(), o, agree); err != nil {
@@ -151,7 +151,7 @@ func (m *machines) goOnAlone(forced, other int) error {
 		return ago > 0 && ago < time.Since(began)
 	})
 	m.links.isolate(o.Address, false)
-	eventually(m.g.t, "the end of the forced machine's part", func() bool { return errors.Is(alone.Status().Err, errOutlived) })
+	eventually(m.g.t, "the end of the forced machine's part", func() bool { return errors.Is(alone.Status().Err, errForcedInError) })
 	if err := errors.Join(alone.Close(), os.Rename(o.Dir, o.Dir+".aside")); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (m *machines) goOnAlone(forced, other int) error {
 	return nil
 }
 
-func run(t *testing.T, m *machines, cfg crash.Config) *crash.Report {
+func run(t *testing.T, m *nodes, cfg crash.Config) *crash.Report {
 	cfg.Trouble = func(bool) {} // a term that ends may refuse something
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -177,7 +177,7 @@ func run(t *testing.T, m *machines, cfg crash.Config) *crash.Report {
 // is elected nothing comes; on a busy processor that may take longer than crash.Config expects.
 func TestCrash(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, nil)
+	m := newNodes(t, nil)
 	m.force = true
 	r := run(t, m, crash.Config{Seed: 1, Kills: 6, Events: 300, Patience: time.Minute})
 	if len(r.Violations) > 0 || r.Stored == 0 || r.Received == 0 {
@@ -188,7 +188,7 @@ func TestCrash(t *testing.T) {
 // The checks of TestCrash can fail: a leader that does not wait for the others loses messages.
 func TestCrashOfAHastyLeader(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, func(o *Options) { o.hasty = true })
+	m := newNodes(t, func(o *Options) { o.ackEarly = true })
 	r := run(t, m, crash.Config{Seed: 2, Kills: 10, Events: 300, Patience: 300 * time.Millisecond, Seek: crash.MessageLost})
 	if r.Rules()[crash.MessageLost] == 0 {
 		t.Errorf("the loss was not found, only %v\n%s", r.Rules(), r)
@@ -206,7 +206,7 @@ func ahead(o *Options) {
 // unless the broker goes by that clock.
 func TestCrashWithAWrongClock(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, ahead)
+	m := newNodes(t, ahead)
 	if r := run(t, m, crash.Config{Seed: 3, Kills: 6, Events: 300, Patience: time.Minute}); len(r.Violations) > 0 || r.Received == 0 {
 		t.Errorf("%s\nbroken: %v", r, r.Rules())
 	}

@@ -48,7 +48,7 @@ func TestDiskHangs(t *testing.T) {
 			eventually(t, "what the others say of the disk", func() bool {
 				for _, m := range g.nodes[g.read("before", 10)].Status().Machines {
 					if m.Address == address {
-						return m.Hangs && m.fit() != nil
+						return m.Hangs && m.canLead() != nil
 					}
 				}
 				return false
@@ -60,7 +60,7 @@ func TestDiskHangs(t *testing.T) {
 			release()
 			eventually(t, "what the machine missed", func() bool {
 				_, err := n.state.current().Get([]byte("meanwhile9"), nil)
-				return err == nil && !n.own().Hangs
+				return err == nil && !n.ownReport().Hangs
 			})
 		})
 	}

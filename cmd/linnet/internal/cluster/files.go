@@ -15,44 +15,43 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Besides the store, all machines share a few small files, each held whole in one log entry.
-// They live in the replica's directory, so that they travel with the replica, and are not
-// part of the store, whose backups must not contain secrets.
+// Besides the store, the nodes replicate a few small files, each as a single log entry. They live in the
+// replica's directory, so that snapshots include them, but outside the store, whose backups must not contain
+// secrets.
 
-// entryFile is the first byte of such an entry's data. The name follows, with its length before
-// it, and the content.
+// entryFile is the first byte of a file entry. The length-prefixed name and the content follow.
 const entryFile = 2
 
-// filePrefix begins their names in the replica's directory. The entry's index precedes the
-// content, so that one that is applied again does not undo a later one.
+// filePrefix starts the names of replicated files in the replica's directory. Each file begins with the index
+// of its entry, so that replaying an old entry does not overwrite a newer one.
 const filePrefix = "file-"
 
-// maximumFile is the longest content: it travels as one message, and heartbeats wait for it.
-const maximumFile = 16 << 20
+// maxFileSize limits a file, because it is sent as one message that delays heartbeats.
+const maxFileSize = 16 << 20
 
-// PutFile stores a file for all machines in place of the one of that name. When it returns nil
-// a majority have it on disk, and whoever leads next has it. Errors are those of the store.
+// PutFile creates or replaces a replicated file. When it returns nil, a quorum has the file on disk, and so
+// will the next leader. It returns the same errors as the store.
 func (t *Term) PutFile(name string, content []byte) error {
 	if err := t.Err(); err != nil {
 		return err
 	}
-	if len(content) > maximumFile {
-		return fmt.Errorf("%s has %d bytes, the machines of a cluster can share %d", name, len(content), maximumFile)
+	if len(content) > maxFileSize {
+		return fmt.Errorf("%s has %d bytes, the machines of a cluster can share %d", name, len(content), maxFileSize)
 	}
 	var b kv.Batch
 	b.Put([]byte(name), content)
-	if err := t.node.room(&b); err != nil {
+	if err := t.node.checkSpace(&b); err != nil {
 		return err
 	}
 	data := binary.AppendUvarint([]byte{entryFile}, uint64(len(name)))
 	return t.apply(append(append(data, name...), content...))
 }
 
-// File returns a file as this machine has it: as the cluster has it if this machine leads. The
-// error matches fs.ErrNotExist if there was none.
+// File returns this node's copy of a replicated file, which is current if this node leads. The error matches
+// fs.ErrNotExist if there is no such file.
 func (n *Node) File(name string) ([]byte, error) { return n.state.file(name) }
 
-// FileChanges increases when File may return something else.
+// FileChanges returns a counter that increases whenever a replicated file may have changed.
 func (n *Node) FileChanges() uint64 { return n.state.fileChanges.Load() }
 
 func (s *state) file(name string) ([]byte, error) {
@@ -77,7 +76,7 @@ func (s *state) readFile(name string) (index uint64, content []byte, err error) 
 	return binary.BigEndian.Uint64(content), content[8:], nil
 }
 
-// putFile does what an entry says.
+// putFile applies a file entry.
 func (s *state) putFile(index uint64, data []byte) error {
 	size, n := binary.Uvarint(data)
 	if n <= 0 || uint64(len(data)-n) < size {
@@ -99,7 +98,7 @@ func (s *state) putFile(index uint64, data []byte) error {
 	return err
 }
 
-// writeFile replaces a file of the replica's directory in one step, on the file system that has the store.
+// writeFile atomically replaces a file in the replica's directory, using the store's file system.
 func (s *state) writeFile(name string, content []byte) error {
 	dir := Replica(s.dir)
 	part := filepath.Join(dir, name+partSuffix)
@@ -124,7 +123,8 @@ func (s *state) writeFile(name string, content []byte) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// linkFiles adds the files to a copy of the replica. Later ones than the copy's do no harm.
+// linkFiles adds the replicated files to a copy of the replica. It is harmless if they are newer than the
+// copy.
 func (s *state) linkFiles(dir string) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

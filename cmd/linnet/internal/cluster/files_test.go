@@ -26,10 +26,10 @@ func (g *group) putFile(name, content string) (leader int) {
 	}
 }
 
-func (g *group) expectFile(machine int, name, want string) {
+func (g *group) expectFile(node int, name, want string) {
 	g.t.Helper()
 	eventually(g.t, "file "+name, func() bool {
-		text, err := g.nodes[machine].File(name)
+		text, err := g.nodes[node].File(name)
 		return err == nil && string(text) == want
 	})
 }
@@ -54,7 +54,7 @@ func TestFiles(t *testing.T) {
 	if text, err := g.nodes[next].File("bans"); err != nil || string(text) != "two" {
 		t.Errorf("the next leader has %q, %v", text, err)
 	}
-	if err := term.PutFile("bans", make([]byte, maximumFile+1)); err == nil || errors.Is(err, kv.ErrFenced) {
+	if err := term.PutFile("bans", make([]byte, maxFileSize+1)); err == nil || errors.Is(err, kv.ErrFenced) {
 		t.Errorf("a file that is too long: %v", err)
 	}
 	g.start(leader)

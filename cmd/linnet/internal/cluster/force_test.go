@@ -41,27 +41,27 @@ func TestParted(t *testing.T) {
 		return r
 	}
 	tests := map[string]struct {
-		own    report
-		others []report
-		want   error
+		own   report
+		peers []report
+		want  error
 	}{
 		"one generation":                             {old(1), []report{old(1), old(0)}, nil},
-		"the others are back from a long repair":     {old(0), []report{old(0), forced(time.Hour, 1)}, errGivenUp},
-		"they served before, not since":              {old(2 * time.Hour), []report{forced(time.Hour, 1)}, errGivenUp},
+		"the others are back from a long repair":     {old(0), []report{old(0), forced(time.Hour, 1)}, errSuperseded},
+		"they served before, not since":              {old(2 * time.Hour), []report{forced(time.Hour, 1)}, errSuperseded},
 		"forced while they served":                   {old(1), []report{forced(time.Hour, 1)}, nil},
 		"the same, and this one was restarted":       {old(0), []report{forced(time.Hour, 1), old(1)}, nil},
 		"the same, and all of them were":             {restarted(time.Minute), []report{forced(time.Hour, 1)}, nil},
 		"the same, and this one knows nothing":       {old(0), []report{forced(time.Hour, 1), restarted(time.Minute)}, nil},
-		"restarted, and forced later":                {restarted(2 * time.Hour), []report{forced(time.Hour, 1)}, errGivenUp},
-		"the same, by a clock that is slow":          {restarted(2 * time.Hour), []report{wrong(forced(time.Hour, 1), -3*time.Hour)}, errGivenUp},
+		"restarted, and forced later":                {restarted(2 * time.Hour), []report{forced(time.Hour, 1)}, errSuperseded},
+		"the same, by a clock that is slow":          {restarted(2 * time.Hour), []report{wrong(forced(time.Hour, 1), -3*time.Hour)}, errSuperseded},
 		"restarted after it had served, the same":    {restarted(time.Minute), []report{wrong(forced(time.Hour, 1), 3*time.Hour)}, nil},
-		"restarted, and nobody says when":            {restarted(time.Minute), []report{forced(0, 1)}, errGivenUp},
+		"restarted, and nobody says when":            {restarted(time.Minute), []report{forced(0, 1)}, errSuperseded},
 		"one that joined the forced one answers too": {old(1), []report{forced(0, 1), forced(time.Hour, 1)}, nil},
-		"the same, and this one is back":             {old(2 * time.Hour), []report{forced(0, 1), forced(time.Hour, 1)}, errGivenUp},
+		"the same, and this one is back":             {old(2 * time.Hour), []report{forced(0, 1), forced(time.Hour, 1)}, errSuperseded},
 		"forced by a release that does not say when": {old(time.Hour), []report{forced(0, 0)}, nil},
 		"forced by a clock that was ahead":           {old(time.Hour), []report{forced(-time.Hour, 0)}, nil},
 		"this one was forced, the others are back":   {forced(time.Hour, 1), []report{old(0), old(2 * time.Hour)}, nil},
-		"this one was forced while others served":    {forced(time.Hour, 1), []report{old(0), old(1)}, errOutlived},
+		"this one was forced while others served":    {forced(time.Hour, 1), []report{old(0), old(1)}, errForcedInError},
 		"they served for some time, and no more":     {forced(time.Hour, 1), []report{old(30 * time.Minute)}, nil},
 		"they did, and were restarted":               {forced(time.Hour, 1), []report{restarted(time.Second)}, nil},
 		"both were forced":                           {forced(time.Hour, 1), []report{forced(time.Minute, 1)}, nil},
@@ -69,7 +69,7 @@ func TestParted(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := parted(tt.own, tt.others, recent); !errors.Is(got, tt.want) {
+			if got := mustWithdraw(tt.own, tt.peers, recent); !errors.Is(got, tt.want) {
 				t.Errorf("parted = %v, want %v", got, tt.want)
 			}
 		})
@@ -80,13 +80,13 @@ func TestParted(t *testing.T) {
 // of the one that was forced.
 func TestServiceLasts(t *testing.T) {
 	t.Parallel()
-	var s service
+	var s serviceTracker
 	now := time.Now()
 	for _, step := range []struct {
 		pause, ago time.Duration
 	}{{0, 0}, {time.Second, 0}, {3 * time.Second, 0}, {time.Second, 0}, {time.Second, 0}, {time.Second, 0}, {time.Second, 0}, {time.Second, 1}, {2 * time.Second, 2 * time.Second}} {
 		now = now.Add(step.pause)
-		s.note(now, time.Second)
+		s.record(now, time.Second)
 		if got := s.ago(now); got != step.ago {
 			t.Errorf("after %v more: %v ago, want %v", step.pause, got, step.ago)
 		}
@@ -122,24 +122,24 @@ func TestForcedBesideACluster(t *testing.T) {
 	if err := Force(t.Context(), o, agree); err != nil {
 		t.Fatal(err)
 	}
-	others := g.nodes
+	peers := g.nodes
 	g.nodes = make([]*Node, 3)
 	g.start(forced)
 	g.write("alone", 5)
 	alone := g.nodes[forced]
-	g.nodes = others
+	g.nodes = peers
 	g.write("b", 10)
 	eventually(t, "service that lasts", func() bool {
-		ago := others[leader].service.ago(time.Now())
+		ago := peers[leader].service.ago(time.Now())
 		return ago > 0 && ago < time.Since(cut)
 	})
 
 	l.isolate(o.Address, false)
 	eventually(t, "word of the forced machine", func() bool {
-		s := others[leader].Status()
+		s := peers[leader].Status()
 		return slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Address == o.Address && m.Err == nil && m.Apart && m.Settles }) && s.Spare() == 0
 	})
-	eventually(t, "the end of the forced machine's part", func() bool { return errors.Is(alone.Status().Err, errOutlived) })
+	eventually(t, "the end of the forced machine's part", func() bool { return errors.Is(alone.Status().Err, errForcedInError) })
 	g.write("c", 10)
 	for _, prefix := range []string{"a", "b", "c"} {
 		g.read(prefix, 10)
@@ -148,7 +148,7 @@ func TestForcedBesideACluster(t *testing.T) {
 	if err := alone.Close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := Open(t.Context(), o); !errors.Is(err, errOutlived) {
+	if _, err := Open(t.Context(), o); !errors.Is(err, errForcedInError) {
 		t.Fatalf("the forced machine starts again: %v", err)
 	}
 	if err := os.Rename(o.Dir, o.Dir+".aside"); err != nil {
@@ -157,7 +157,7 @@ func TestForcedBesideACluster(t *testing.T) {
 	g.start(forced)
 	eventually(t, "what the others have", func() bool {
 		_, err := g.nodes[forced].state.current().Get([]byte("c9"), nil)
-		return err == nil && !g.nodes[forced].promise.isBlank()
+		return err == nil && !g.nodes[forced].grant.isBlank()
 	})
 }
 
@@ -181,15 +181,15 @@ func TestForcedBesideARestart(t *testing.T) {
 	}
 	cut := time.Now()
 	leader := g.write("b", 10)
-	others := []int{(forced + 1) % 3, (forced + 2) % 3}
+	peers := []int{(forced + 1) % 3, (forced + 2) % 3}
 	eventually(t, "a note of service", func() bool { return g.nodes[leader].served.Load() > cut.UnixNano() })
-	g.stop(others...)
+	g.stop(peers...)
 	l.isolate(o.Address, false)
 	g.start(0, 1, 2)
-	if n := g.nodes[leader]; n.wallClock().Sub(n.noted).Abs() > time.Minute {
-		t.Errorf("at %v by its clock the machine has noted service at %v", n.wallClock(), n.noted)
+	if n := g.nodes[leader]; n.wallClock().Sub(n.servedBeforeStart).Abs() > time.Minute {
+		t.Errorf("at %v by its clock the machine has noted service at %v", n.wallClock(), n.servedBeforeStart)
 	}
-	eventually(t, "the end of the forced machine's part", func() bool { return errors.Is(g.nodes[forced].Status().Err, errOutlived) })
+	eventually(t, "the end of the forced machine's part", func() bool { return errors.Is(g.nodes[forced].Status().Err, errForcedInError) })
 	g.read("b", 10)
 }
 
@@ -212,7 +212,7 @@ func TestForcedBesideASuspendedMachine(t *testing.T) {
 	suspended.mu.Lock()
 	suspended.lasted = time.Now()
 	suspended.mu.Unlock()
-	eventually(t, "a while", func() bool { return suspended.ago(time.Now()) > (2*steady+4)*g.opts[0].Timeout })
+	eventually(t, "a while", func() bool { return suspended.ago(time.Now()) > (2*stableTimeouts+4)*g.opts[0].Timeout })
 	if err := g.nodes[0].Status().Err; err != nil {
 		t.Fatal(err)
 	}
@@ -265,7 +265,7 @@ func TestBothForced(t *testing.T) {
 	}
 	g.start(1)
 	for _, n := range g.nodes[:2] { // else it would take the new one in
-		eventually(t, "word of the other one", func() bool { return slices.ContainsFunc(n.known(), n.isApart) })
+		eventually(t, "word of the other one", func() bool { return slices.ContainsFunc(n.allPeers(), n.isSplit) })
 	}
 	g.start(2)
 	follow(g.nodes[2], 1)
@@ -299,7 +299,7 @@ func TestForceAMachineThatWasGivenUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.start(0, 1)
-	if _, err := g.nodes[1].Lead(t.Context()); !errors.Is(err, errGivenUp) {
+	if _, err := g.nodes[1].Lead(t.Context()); !errors.Is(err, errSuperseded) {
 		t.Errorf("a machine that was given up: %v", err)
 	}
 	g.stop(0, 1)
@@ -314,7 +314,7 @@ func TestForceAMachineThatWasGivenUp(t *testing.T) {
 // store from that time is in the data directory.
 func TestPartingsSayWhatHelps(t *testing.T) {
 	t.Parallel()
-	for note, reason := range partings {
+	for note, reason := range withdrawReasons {
 		for _, want := range []string{"its data directory", "with an empty one", "linnet cluster force"} {
 			if !strings.Contains(reason.Error(), want) {
 				t.Errorf("%s: %q does not say %q", note, reason, want)
@@ -352,7 +352,7 @@ func TestForceFails(t *testing.T) {
 	defer g.stop(0)
 	g.writeToAll("a", 10)
 	g.stop(0, 1, 2)
-	o, err := g.opts[0].fill()
+	o, err := g.opts[0].withDefaults()
 	for takes := int64(0); !errors.Is(err, errAlone); takes++ {
 		err = Force(t.Context(), o, func(Prospect) error { disk.takes.Store(takes); return nil })
 		disk.takes.Store(all)

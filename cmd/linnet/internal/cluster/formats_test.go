@@ -73,7 +73,7 @@ func TestLogFormat(t *testing.T) {
 	}
 	meta := raft.SnapshotMeta{Version: 1, ID: "7-9", Index: 9, Term: 7, ConfigurationIndex: 3, Configuration: raft.Configuration{Servers: []raft.Server{{ID: "a:1", Address: "a:1"}}}}
 	all := &snapshots{log: log}
-	if err := all.note(&meta); err != nil {
+	if err := all.saveMeta(&meta); err != nil {
 		t.Fatal(err)
 	}
 	note, err := db.Get([]byte("nsnapshot"), nil)

@@ -26,11 +26,11 @@ func TestEndWhileFounding(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := db.Apply(notes(memberNote, foundingNote), true); err != nil {
+				if err := db.Apply(metaBatch(memberKey, bootstrapKey), true); err != nil {
 					t.Fatal(err)
 				}
 				if term > 0 {
-					if err := log.SetUint64([]byte(termNote), term); err != nil {
+					if err := log.SetUint64([]byte(termKey), term); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -69,7 +69,7 @@ func TestBegun(t *testing.T) {
 func TestWithholdLog(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 1, quick)
-	o, err := g.opts[0].fill()
+	o, err := g.opts[0].withDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestWithholdLog(t *testing.T) {
 	self := raft.Server{ID: raft.ServerID(o.Address), Address: raft.ServerAddress(o.Address)}
 	_, trans := raft.NewInmemTransport(self.Address)
 	err = errors.Join(
-		n.log.db.Apply(notes(memberNote), true),
+		n.log.db.Apply(metaBatch(memberKey), true),
 		raft.BootstrapCluster(n.raftConfig(), n.log, n.log, &snapshots{log: n.log, state: n.state}, trans, raft.Configuration{Servers: []raft.Server{self}}),
 		n.closeFiles(),
 	)

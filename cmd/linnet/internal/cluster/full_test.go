@@ -145,7 +145,7 @@ func TestCompactWhatWasRemoved(t *testing.T) {
 	refused := func() bool { return errors.Is(g.store("refused"), kv.ErrNoSpace) }
 	eventually(t, "a refusal", refused)
 	began := time.Now()
-	eventually(t, "a while", func() bool { return refused() && time.Since(began) > 10*g.nodes[0].pause() })
+	eventually(t, "a while", func() bool { return refused() && time.Since(began) > 10*g.nodes[0].pollInterval() })
 	if tables := disk.tables.Load(); tables > 0 {
 		t.Errorf("%d tables were written, and nothing was removed", tables)
 	}
@@ -228,12 +228,12 @@ func TestEntriesOnFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk.free.Store(0)
-	eventually(t, "a full disk", func() bool { return log.room() != nil })
-	time.AfterFunc(roomPause/2, func() { disk.free.Store(plenty) })
+	eventually(t, "a full disk", func() bool { return log.checkSpace() != nil })
+	time.AfterFunc(spaceRetryInterval/2, func() { disk.free.Store(plenty) })
 	if err := store(2, 2); err != nil {
 		t.Errorf("an entry in place of another one: %v", err)
 	}
-	if last, _ := log.LastIndex(); last != 2 || log.cut {
-		t.Errorf("the log ends with %d, cut: %v", last, log.cut)
+	if last, _ := log.LastIndex(); last != 2 || log.truncated {
+		t.Errorf("the log ends with %d, cut: %v", last, log.truncated)
 	}
 }

@@ -16,17 +16,16 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// A machine that Force lets continue alone starts a new generation of the cluster. Machines of
-// the previous one may still be running, behind a broken link or after a long repair. Two
-// generations never exchange entries, and when they meet one side withdraws: the forced
-// machine if the others have served since, otherwise the others. Two machines that were both
-// forced serve separately until an operator decides: each may have acknowledged what the other
-// lacks.
+// Force starts a new generation of the cluster. Nodes of the previous generation may still be running, behind
+// a network partition or after a long repair, which is a split brain. Two generations never exchange entries,
+// and when they meet, one side withdraws: the forced node if the others have served since, and otherwise the
+// others. Two nodes that were both forced serve separately until an operator decides, because each may have
+// acknowledged writes that the other lacks.
 
 // generation identifies a generation of a cluster.
 type generation struct {
 	number uint64    // how often the cluster was forced
-	began  time.Time // when it last was; zero: not known
+	began  time.Time // when it was last forced; zero if unknown
 }
 
 // is reports whether two machines may exchange entries.
@@ -34,58 +33,57 @@ func (g generation) is(other generation) bool {
 	return g.number == other.number && (g.began.Equal(other.began) || g.began.IsZero() || other.began.IsZero())
 }
 
-// setAside is the remedy for a machine that has withdrawn for good.
-const setAside = "move its data directory away and start it with an empty one, and it is taken in again; " +
+// resetRemedy is the remedy for a node that has withdrawn permanently.
+const resetRemedy = "move its data directory away and start it with an empty one, and it is taken in again; " +
 	"what only this machine has stays in the old one; " +
 	`if the others are lost by now, run "linnet cluster force" instead`
 
 var (
-	errGivenUp    = errors.New("the other machines of the cluster were told to go on without this one: " + setAside)
-	errOutlived   = errors.New("this machine was forced to go on alone, and the others have served all the time: " + setAside)
-	errGeneration = errors.New("one of the two machines was forced to go on alone")
+	errSuperseded    = errors.New("the other machines of the cluster were told to go on without this one: " + resetRemedy)
+	errForcedInError = errors.New("this machine was forced to go on alone, and the others have served all the time: " + resetRemedy)
+	errGeneration    = errors.New("one of the two machines was forced to go on alone")
 )
 
-// Notes about generations.
+// Metadata keys about generations.
 const (
-	generationNote = "generation" // how often the cluster was forced
-	forcedNote     = "forced"     // when it was last
-	outlivedNote   = "outlived"   // the others have served all the time
-	givenUpNote    = "given-up"   // the others were forced to go on without this machine
-	currentNote    = "current"    // when this machine last had everything
-	servedNote     = "served"     // when its cluster had last served for a while, though a machine was away
+	generationKey = "generation" // how often the cluster was forced
+	forcedKey     = "forced"     // when it was last forced
+	outlivedKey   = "outlived"   // this node was forced, but the others kept serving
+	supersededKey = "given-up"   // another node was forced to continue without this one
+	upToDateKey   = "current"    // when this node was last up to date
+	servedKey     = "served"     // when its cluster last served stably while a node was unreachable
 )
 
-// partings are the reasons for this machine to withdraw for good, keyed by the notes that
-// record them: after a restart it might serve before it meets the others again.
-var partings = map[string]error{outlivedNote: errOutlived, givenUpNote: errGivenUp}
+// withdrawReasons maps metadata keys to the reasons why this node has withdrawn permanently. They are
+// persisted because after a restart the node might serve before it meets the others again.
+var withdrawReasons = map[string]error{outlivedKey: errForcedInError, supersededKey: errSuperseded}
 
-// steady is how long, in multiples of Options.Timeout, machines must have served for that
-// to count: lost ones that come back together may do so before they hear of the one that
-// was forced.
-const steady = 5
+// stableTimeouts is how long, in multiples of Options.Timeout, a cluster must serve before that is taken into
+// account. Lost nodes that return together may serve briefly before they learn of the forced one.
+const stableTimeouts = 5
 
-// service is when this machine's cluster served, by what the leader says.
-type service struct {
+// serviceTracker tracks when this node's cluster was serving, according to the leader.
+type serviceTracker struct {
 	mu          sync.Mutex
 	since, last time.Time
-	lasted      time.Time // it had served for a while then
+	lasted      time.Time // the last time at which it had been serving for stableTimeouts
 }
 
-// note notes that the cluster serves now.
-func (s *service) note(now time.Time, timeout time.Duration) {
+// record records that the cluster is serving now.
+func (s *serviceTracker) record(now time.Time, timeout time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now.Sub(s.last) > timeout {
 		s.since = now
 	}
 	s.last = now
-	if now.Sub(s.since) >= steady*timeout {
+	if now.Sub(s.since) >= stableTimeouts*timeout {
 		s.lasted = now
 	}
 }
 
-// ago returns how long ago the cluster served, 0 if it never did for a while.
-func (s *service) ago(now time.Time) time.Duration {
+// ago returns how long ago the cluster last served stably, or 0 if it never did.
+func (s *serviceTracker) ago(now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lasted.IsZero() {
@@ -100,8 +98,9 @@ func (r *report) servedSince(ago time.Duration) bool { return r.Served > 0 && r.
 // generation returns the machine's generation.
 func (r *report) generation() generation { return generation{r.Generation, r.Forced} }
 
-// ago returns how long ago the machine's clock showed a time, a long time if that is not known, as when
-// the clock was ahead then. Machines compare such ages, not the times: one of the clocks may be wrong.
+// ago returns the age of t by the reporting node's clock. It returns the maximum duration if the age is
+// unknown, as when the clock was ahead at t. Nodes compare ages and not timestamps, because one of the clocks
+// may be wrong.
 func (r *report) ago(t time.Time) time.Duration {
 	if ago := r.Time.Sub(t); !t.IsZero() && ago > 0 {
 		return ago
@@ -109,90 +108,89 @@ func (r *report) ago(t time.Time) time.Duration {
 	return math.MaxInt64
 }
 
-// age returns how long ago the generation began. Earlier releases do not say.
+// age returns how long ago the generation began. Earlier releases do not report it.
 func (r *report) age() time.Duration { return r.ago(r.Forced) }
 
-// servedAfter reports whether the cluster of a machine has served since another one was forced. Of
-// the time before a restart only a note is left, so that the machine's clock decides.
+// servedAfter reports whether r's cluster has served since another node was forced. For the time before r's
+// last restart only a persisted timestamp is available, so the answer depends on its wall clock.
 func (r *report) servedAfter(forced *report) bool {
 	age := forced.age()
 	return r.servedSince(age) || age < math.MaxInt64 && r.ago(r.Noted) < age
 }
 
-// parted returns why a machine must withdraw, judging by its own report and those of others
-// that answer; nil if it continues. recent is how long ago a machine may last have served
-// and still count as serving.
-func parted(own report, others []report, recent time.Duration) error {
+// mustWithdraw returns why a node must withdraw, given its own report and those of the reachable nodes, or
+// nil if it may continue. A node that has served within recent is considered to be serving.
+func mustWithdraw(own report, peers []report, recent time.Duration) error {
 	newest := own
-	for _, r := range others {
+	for _, r := range peers {
 		if r.Generation < own.Generation && r.servedSince(min(own.age(), recent)) {
-			return errOutlived
+			return errForcedInError
 		}
-		if r.Generation > newest.Generation || r.Generation == newest.Generation && r.age() < newest.age() { // not all know when it began
+		if r.Generation > newest.Generation || r.Generation == newest.Generation && r.age() < newest.age() { // some nodes do not know when it began
 			newest = r
 		}
 	}
 	if newest.Generation == own.Generation || own.servedAfter(&newest) {
 		return nil
 	}
-	for _, r := range others {
+	for _, r := range peers {
 		if r.Generation < newest.Generation && r.servedAfter(&newest) {
 			return nil
 		}
 	}
-	return errGivenUp
+	return errSuperseded
 }
 
-// part withdraws this machine if it has met another generation to which it must give way. It waits a
-// moment for the others' reports and, before counting as outlived, until they must have served
-// since: a machine that was suspended resumes as if it had just served, and may have nobody left to
-// serve with. Only watch calls it.
-func (n *Node) part(own report, others []*other) {
+// withdrawIfSuperseded withdraws this node if it has met another generation that takes precedence. It first
+// waits briefly for more reports. A forced node waits longer, until the others must really have served since:
+// a node that was suspended resumes as if it had just served, although it may have no quorum left. Only watch
+// calls it.
+func (n *Node) withdrawIfSuperseded(own report, peers []*peer) {
 	var all []report
-	for _, o := range others {
-		if r, answers := o.last(); answers && !r.Blank {
+	for _, o := range peers {
+		if r, answers := o.lastReport(); answers && !r.Blank {
 			all = append(all, r)
 		}
 	}
-	recent, wait := 2*steady*n.opts.Timeout, n.opts.Timeout/2
-	err := parted(own, all, recent)
-	if errors.Is(err, errOutlived) {
-		wait = recent + 2*n.opts.Timeout // for which the last report of a silent machine may count
+	recent, wait := 2*stableTimeouts*n.opts.Timeout, n.opts.Timeout/2
+	err := mustWithdraw(own, all, recent)
+	if errors.Is(err, errForcedInError) {
+		wait = recent + 2*n.opts.Timeout // how long the last report of an unreachable node may still be used
 	}
 	switch {
 	case err == nil || own.Blank:
-		n.met = time.Time{}
+		n.splitSince = time.Time{}
 		return
-	case n.met.IsZero():
-		n.met = time.Now()
+	case n.splitSince.IsZero():
+		n.splitSince = time.Now()
 	}
-	if time.Since(n.met) < wait {
+	if time.Since(n.splitSince) < wait {
 		return
 	}
-	for note, reason := range partings {
+	for key, reason := range withdrawReasons {
 		if !errors.Is(err, reason) {
 			continue
 		}
-		if noteErr := n.log.db.Apply(notes(note), true); noteErr != nil {
-			n.opts.Logger.Error("cannot note that this machine takes part no more", "err", noteErr)
+		if writeErr := n.log.db.Apply(metaBatch(key), true); writeErr != nil {
+			n.opts.Logger.Error("cannot note that this machine takes part no more", "err", writeErr)
 		}
 	}
 	n.fail(err)
 }
 
-// apartAfter is how long, in multiples of Options.Timeout, two generations may coexist before
-// that is reported: by then most have resolved it themselves.
-const apartAfter = 4 * steady
+// splitReportAfter is how long, in multiples of Options.Timeout, two generations may coexist before that is
+// logged. Most splits resolve themselves sooner.
+const splitReportAfter = 4 * stableTimeouts
 
-// meet notes how long a machine has been in another generation. o.mu is held.
-func (n *Node) meet(o *other, now time.Time) {
+// trackSplit tracks how long a peer has been in another generation. o.mu must be held.
+func (n *Node) trackSplit(o *peer, now time.Time) {
 	switch {
-	case n.isOf(o.report):
-		o.met, o.apart = time.Time{}, false
-	case o.met.IsZero():
-		o.met = now
-	case !o.apart && now.Sub(o.met) > apartAfter*n.opts.Timeout:
-		o.apart = true
+	case n.sameGeneration(o.report):
+		o.splitSince, o.splitReported = time.Time{}, false
+	case o.splitSince.IsZero():
+		o.splitSince = now
+	case !o.splitReported && now.Sub(o.splitSince) > splitReportAfter*n.opts.Timeout:
+		o.splitReported = true
 		n.opts.Logger.Error("a machine belongs to a separate part of the cluster: "+Apart, "machine", o.address)
 	}
 }
@@ -201,122 +199,122 @@ func (n *Node) meet(o *other, now time.Time) {
 const Apart = `one of the two was forced to go on alone, or both were, and each may have what the other lacks: ` +
 	`decide which one goes on, stop the other, move its data directory away, and start it`
 
-// isApart reports whether a machine of another generation answers.
-func (n *Node) isApart(o *other) bool {
-	r, answers := o.last()
-	return answers && !n.isOf(r)
+// isSplit reports whether a peer is reachable and belongs to another generation.
+func (n *Node) isSplit(o *peer) bool {
+	r, answers := o.lastReport()
+	return answers && !n.sameGeneration(r)
 }
 
-// isOf reports whether a machine that sends r is of this generation, or will be.
-func (n *Node) isOf(r report) bool {
-	return r.Blank || n.promise.isBlank() || n.generation.Load().is(r.generation())
+// sameGeneration reports whether the sender of r is in this node's generation. A blank node matches any.
+func (n *Node) sameGeneration(r report) bool {
+	return r.Blank || n.grant.isBlank() || n.generation.Load().is(r.generation())
 }
 
-// dialMember connects to another machine for Raft. One that was silent may have been forced
-// meanwhile, so it is asked first: entries of two generations must not mix.
-func (n *Node) dialMember(ctx context.Context, to string, k kind) (net.Conn, error) {
+// dialRaft opens a Raft connection to a peer. A peer without a recent report may have been forced in the
+// meantime, so it is probed first: entries of two generations must not mix.
+func (n *Node) dialRaft(ctx context.Context, to string, k kind) (net.Conn, error) {
 	n.mu.Lock()
-	o := n.others[to]
+	o := n.peers[to]
 	n.mu.Unlock()
 	var r report
 	known := false
 	if o != nil {
 		o.mu.Lock()
-		r, known = o.report, time.Since(o.heard) < n.opts.Timeout
+		r, known = o.report, time.Since(o.lastHeard) < n.opts.Timeout
 		o.mu.Unlock()
 	}
 	if !known {
 		var err error
-		if r, err = enquire(ctx, n.dial, &n.opts, to); err != nil {
+		if r, err = probe(ctx, n.dial, &n.opts, to); err != nil {
 			return nil, err
 		}
 	}
-	if !n.isOf(r) {
+	if !n.sameGeneration(r) {
 		return nil, fmt.Errorf("%s: %w", to, errGeneration)
 	}
 	return n.dial(ctx, to, k)
 }
 
-// enquire asks a machine for its state, without sending anything that it would act on.
-func enquire(ctx context.Context, dial dialer, o *Options, machine string) (answer report, err error) {
-	conn, err := dial(ctx, machine, kindReport)
+// probe requests a node's report, without sending anything that the node would act on.
+func probe(ctx context.Context, dial dialer, o *Options, node string) (answer report, err error) {
+	conn, err := dial(ctx, node, kindReport)
 	if err != nil {
 		return answer, err
 	}
 	defer conn.Close()
-	return talk(conn, bufio.NewReaderSize(conn, maximumReport), report{Machine: o.Address, Release: o.Release, Time: time.Now(), Blank: true}, o.Timeout)
+	return roundTrip(conn, bufio.NewReaderSize(conn, maxReportSize), report{Machine: o.Address, Release: o.Release, Time: time.Now(), Blank: true}, o.Timeout)
 }
 
-// currentEvery is the time between two notes that this machine has everything.
-const currentEvery = time.Minute
+// upToDateInterval is the minimum time between two writes of upToDateKey.
+const upToDateInterval = time.Minute
 
-// isCurrent notes now and then that this machine has everything, for an operator who is
+// recordUpToDate periodically persists that this node is up to date, as information for an operator who is
 // considering Force.
-func (n *Node) isCurrent() { n.noteTime(currentNote, &n.current, currentEvery) }
+func (n *Node) recordUpToDate() { n.recordTime(upToDateKey, &n.current, upToDateInterval) }
 
-// noteService notes now and then that this machine's cluster has served for a while, as long as
-// another machine is away: it may be forced to go on alone then.
-func (n *Node) noteService(others []*other) {
+// recordService periodically persists that this node's cluster is serving stably, as long as a peer is
+// unreachable and so might be forced.
+func (n *Node) recordService(peers []*peer) {
 	if ago := n.service.ago(time.Now()); ago == 0 || ago > n.opts.Timeout {
 		return
 	}
-	if slices.ContainsFunc(others, func(o *other) bool { _, answers := o.last(); return !answers || n.isApart(o) }) {
-		n.noteTime(servedNote, &n.served, steady*n.opts.Timeout)
+	if slices.ContainsFunc(peers, func(o *peer) bool { _, answers := o.lastReport(); return !answers || n.isSplit(o) }) {
+		n.recordTime(servedKey, &n.served, stableTimeouts*n.opts.Timeout)
 	}
 }
 
-// noteTime records the time by this machine's clock, unless last shows that it just did.
-func (n *Node) noteTime(note string, last *atomic.Int64, every time.Duration) {
+// recordTime persists the wall clock time under a metadata key, at most once per interval.
+func (n *Node) recordTime(key string, last *atomic.Int64, every time.Duration) {
 	now := time.Now().UnixNano()
 	if before := last.Load(); now-before < int64(every) || !last.CompareAndSwap(before, now) {
 		return
 	}
 	at := n.wallClock()
-	n.wg.Go(func() { // a disk may hang
+	n.wg.Go(func() { // the disk may hang
 		var b kv.Batch
-		putTime(&b, note, at)
+		putTime(&b, key, at)
 		if err := n.log.db.Apply(&b, true); err != nil {
-			n.opts.Logger.Debug("cannot note the time", "note", note, "err", err)
+			n.opts.Logger.Debug("cannot note the time", "note", key, "err", err)
 		}
 	})
 }
 
-func putTime(b *kv.Batch, note string, at time.Time) {
-	b.Note(noteKey([]byte(note)), binary.BigEndian.AppendUint64(nil, uint64(at.UnixNano())))
+func putTime(b *kv.Batch, key string, at time.Time) {
+	b.Note(metaKey([]byte(key)), binary.BigEndian.AppendUint64(nil, uint64(at.UnixNano())))
 }
 
-// putGeneration notes the generation of this machine's cluster.
+// putGeneration adds the generation of this node's cluster to b.
 func putGeneration(b *kv.Batch, g generation) {
-	b.Note(noteKey([]byte(generationNote)), binary.BigEndian.AppendUint64(nil, g.number))
+	b.Note(metaKey([]byte(generationKey)), binary.BigEndian.AppendUint64(nil, g.number))
 	if !g.began.IsZero() {
-		putTime(b, forcedNote, g.began)
+		putTime(b, forcedKey, g.began)
 	}
 }
 
-// generation returns what putGeneration has noted.
+// generation reads what putGeneration wrote.
 func (s *logStore) generation() (g generation, err error) {
-	if g.number, err = s.GetUint64([]byte(generationNote)); err != nil && !errors.Is(err, errNoNote) {
+	if g.number, err = s.GetUint64([]byte(generationKey)); err != nil && !errors.Is(err, errKeyNotFound) {
 		return g, err
 	}
-	g.began, err = s.readTime(forcedNote)
+	g.began, err = s.readTime(forcedKey)
 	return g, err
 }
 
-// readTime returns the time in a note, the zero time if there is none.
-func (s *logStore) readTime(note string) (time.Time, error) {
-	at, err := s.GetUint64([]byte(note))
-	if errors.Is(err, errNoNote) {
+// readTime returns the time stored under a metadata key, or the zero time.
+func (s *logStore) readTime(key string) (time.Time, error) {
+	at, err := s.GetUint64([]byte(key))
+	if errors.Is(err, errKeyNotFound) {
 		return time.Time{}, nil
 	}
 	return time.Unix(0, int64(at)), err
 }
 
-// parted returns why this machine has withdrawn for good, nil if it has not.
-func (s *logStore) parted() error {
-	for note, reason := range partings {
-		if _, err := s.Get([]byte(note)); err == nil {
+// withdrawn returns why this node has withdrawn permanently, or nil if it has not.
+func (s *logStore) withdrawn() error {
+	for key, reason := range withdrawReasons {
+		if _, err := s.Get([]byte(key)); err == nil {
 			return reason
-		} else if !errors.Is(err, errNoNote) {
+		} else if !errors.Is(err, errKeyNotFound) {
 			return err
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/linnetmq/linnet/listeners/tlsconf"
 )
 
-// Identity reads what Options.TLS needs: this machine's certificate, which names the host of
-// its address, its key, and the certificate of the authority that has signed those of all
-// machines. A new certificate in the same files takes effect at the next connection.
+// Identity loads the configuration for Options.TLS: this node's certificate, which must name the host of its
+// address, its key, and the CA that signed the certificates of all nodes. A new certificate in the same files
+// takes effect at the next connection.
 func Identity(certFile, keyFile, authorityFile string) (*tls.Config, error) {
 	own, err := tlsconf.New(tlsconf.Options{Certificates: []tlsconf.Pair{{CertFile: certFile, KeyFile: keyFile}}})
 	if err != nil {
@@ -47,20 +47,21 @@ func (o *Options) expires() (end time.Time) {
 }
 
 const (
-	errStranger   = CertificateError("its certificate names no machine of the cluster: it was removed, or has another name")
-	errExpired    = CertificateError("its certificate has expired, or is not valid yet: renew it, and see the clocks")
-	errOwnExpired = CertificateError("it refuses this machine's certificate, which has expired, or is not valid yet: renew it, and see the clocks")
+	errUnknownNode = CertificateError("its certificate names no machine of the cluster: it was removed, or has another name")
+	errExpired     = CertificateError("its certificate has expired, or is not valid yet: renew it, and see the clocks")
+	errOwnExpired  = CertificateError("it refuses this machine's certificate, which has expired, or is not valid yet: renew it, and see the clocks")
 )
 
-// CertificateError says why two machines that reach each other do not talk. Somebody must renew a
-// certificate first.
+// CertificateError is a certificate problem that keeps two nodes from connecting. It persists until an
+// operator replaces a certificate.
 type CertificateError string
 
 // Error returns the reason, worded with the other machine as its subject.
 func (e CertificateError) Error() string { return string(e) }
 
-// aboutCertificate returns err in words that name the certificate, if that is the reason.
-func aboutCertificate(err error) error {
+// asCertificateError converts err to a CertificateError if a certificate is the cause, and otherwise returns
+// it unchanged.
+func asCertificateError(err error) error {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 			return CertificateError("its certificate is of another authority than cluster.ca_file")
@@ -74,7 +75,7 @@ func aboutCertificate(err error) error {
 		return CertificateError("its certificate is not valid for this")
 	}
 	if remote, ok := errors.AsType[*net.OpError](err); ok && remote.Op == "remote error" {
-		switch text := remote.Err.Error(); { // crypto/tls has no values for these
+		switch text := remote.Err.Error(); { // crypto/tls does not export its alerts
 		case strings.Contains(text, "unknown certificate authority"):
 			return CertificateError("it refuses this machine's certificate, which is of another authority than its cluster.ca_file")
 		case strings.Contains(text, "expired certificate"):
@@ -86,9 +87,9 @@ func aboutCertificate(err error) error {
 	return err
 }
 
-// refusal returns the certificate that keeps this machine and another from connecting, nil if there is
-// none. Existing connections continue.
-func (n *Node) refusal(o *other) error {
+// certificateProblem returns the certificate error that prevents new connections to a peer, or nil. Existing
+// connections are not affected.
+func (n *Node) certificateProblem(o *peer) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	ended := func(end time.Time) bool { return !end.IsZero() && n.wallClock().After(end) }
@@ -103,9 +104,9 @@ func (n *Node) refusal(o *other) error {
 	return nil
 }
 
-// identify returns the configuration with which this machine answers: it rejects any peer
-// whose certificate names no machine. The authority may have signed others, too.
-func (n *Node) identify(conf *tls.Config) *tls.Config {
+// serverTLS returns the configuration for incoming connections. It rejects a certificate that names no node
+// of the cluster, since the CA may have signed others too.
+func (n *Node) serverTLS(conf *tls.Config) *tls.Config {
 	if conf == nil {
 		return nil
 	}
@@ -114,7 +115,7 @@ func (n *Node) identify(conf *tls.Config) *tls.Config {
 	conf.SessionTicketsDisabled = true // a removed machine must not get back in with a ticket
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		names := n.opts.Machines
-		if n.log.running.Load() { // else n.raft is not there yet
+		if n.log.running.Load() { // otherwise n.raft is not set yet
 			for _, m := range n.configuration() {
 				names = append(slices.Clip(names), string(m.ID))
 			}
@@ -125,7 +126,7 @@ func (n *Node) identify(conf *tls.Config) *tls.Config {
 				return nil
 			}
 		}
-		return errStranger
+		return errUnknownNode
 	}
 	return conf
 }

@@ -16,16 +16,16 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Keys of the log's store: an entry by its index, and what a machine notes about itself.
+// Key prefixes in the log's store: log entries by index, and this node's local metadata.
 const (
 	entryPrefix = 'e'
-	notePrefix  = 'n'
+	metaPrefix  = 'n'
 )
 
-// entryHeader is the term and the type of an entry, which its data follow.
+// entryHeader is the size of the term and type that precede an entry's data.
 const entryHeader = 9
 
-// logStore is Raft's log and its notes, in a store of their own.
+// logStore implements Raft's LogStore and StableStore on a separate Pebble store.
 type logStore struct {
 	db *pebble.Store
 
@@ -33,13 +33,13 @@ type logStore struct {
 	// these errors, so once running is set, its goroutine ends here first.
 	failed  func(error)
 	running atomic.Bool
-	stop    <-chan struct{} // closed when nobody waits for room any more
+	stop    <-chan struct{} // closed to stop waiting for disk space
 
 	mu          sync.Mutex
 	first, last uint64
 	bytes       uint64              // stored since the process began
-	cut         bool                // entries at the end were removed, and none has followed yet
-	writing     map[*time.Time]bool // when the writes that are under way began
+	truncated   bool                // the tail was truncated, and nothing has been appended since
+	writing     map[*time.Time]bool // the start times of the writes in progress
 }
 
 func newLogStore(db *pebble.Store, stop <-chan struct{}, failed func(error)) (*logStore, error) {
@@ -68,7 +68,7 @@ func entryKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{entryPrefix}, index)
 }
 
-func noteKey(name []byte) []byte { return append([]byte{notePrefix}, name...) }
+func metaKey(name []byte) []byte { return append([]byte{metaPrefix}, name...) }
 
 // FirstIndex returns the index of the first entry, 0 if there is none.
 func (s *logStore) FirstIndex() (uint64, error) {
@@ -102,7 +102,7 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// scratch is memory for an entry on its way to the log or the replica, which both copy it.
+// scratch is a pooled buffer for an entry that is written to the log or the replica, both of which copy it.
 type scratch struct {
 	kv.Batch
 
@@ -111,7 +111,7 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-func takeScratch() *scratch {
+func getScratch() *scratch {
 	b, _ := scratches.Get().(*scratch)
 	b.Reset()
 	return b
@@ -120,13 +120,12 @@ func takeScratch() *scratch {
 // StoreLog appends an entry.
 func (s *logStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends entries, which are on disk when it returns. The leader has already checked that
-// there is room for what they store (see Node.room), so here they may use the space reserved for
-// removals; otherwise removals would wait behind the last entries from before a disk filled up. When
-// entries replace others it waits for room as Set does: if they were refused, Raft would still count
-// the removed ones.
+// StoreLogs appends entries and syncs them to disk. The leader has already checked that there is space for
+// their data (see Node.checkSpace), so they may use the space reserved for deletions; otherwise deletions
+// would be stuck behind the last entries from before the disk filled up. After a truncation it waits for
+// space, as Set does: if it failed instead, Raft would still count the truncated entries.
 func (s *logStore) StoreLogs(entries []*raft.Log) error {
-	b := takeScratch()
+	b := getScratch()
 	defer scratches.Put(b)
 	for _, e := range entries {
 		b.value = binary.BigEndian.AppendUint64(b.value[:0], e.Term)
@@ -134,7 +133,7 @@ func (s *logStore) StoreLogs(entries []*raft.Log) error {
 		b.Note(entryKey(e.Index), b.value)
 	}
 	err := s.apply(&b.Batch)
-	for errors.Is(err, kv.ErrNoSpace) && s.wasCut() && !s.stopped() {
+	for errors.Is(err, kv.ErrNoSpace) && s.wasTruncated() && !s.stopped() {
 		err = s.apply(&b.Batch)
 	}
 	if err != nil {
@@ -142,7 +141,7 @@ func (s *logStore) StoreLogs(entries []*raft.Log) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cut = false
+	s.truncated = false
 	if s.first == 0 {
 		s.first = entries[0].Index
 	}
@@ -159,23 +158,23 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cut = s.cut || from > s.first && to >= s.last
+	s.truncated = s.truncated || from > s.first && to >= s.last
 	return s.findEnds()
 }
 
-func (s *logStore) wasCut() bool {
+func (s *logStore) wasTruncated() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cut
+	return s.truncated
 }
 
-// Set stores a note.
+// Set stores a metadata value.
 func (s *logStore) Set(name, value []byte) error { return s.setWith(new(kv.Batch), name, value) }
 
-// setWith stores a note atomically with others. If the disk has no room even for that it waits, and
-// this machine takes no part meanwhile.
+// setWith stores a metadata value atomically with b. If the disk is full it waits for space, which suspends
+// this node's participation.
 func (s *logStore) setWith(b *kv.Batch, name, value []byte) error {
-	b.Note(noteKey(name), value)
+	b.Note(metaKey(name), value)
 	err := s.apply(b)
 	for errors.Is(err, kv.ErrNoSpace) && !s.stopped() {
 		err = s.apply(b)
@@ -186,52 +185,52 @@ func (s *logStore) setWith(b *kv.Batch, name, value []byte) error {
 	return nil
 }
 
-// roomPause is the time between two checks for room.
-const roomPause = 100 * time.Millisecond
+// spaceRetryInterval is the time between retries on a full disk.
+const spaceRetryInterval = 100 * time.Millisecond
 
-// stopped reports after a pause whether nobody waits for room any more.
+// stopped sleeps for spaceRetryInterval and reports whether the Node is shutting down.
 func (s *logStore) stopped() bool {
-	return !retry.Wait(s.stop, roomPause)
+	return !retry.Wait(s.stop, spaceRetryInterval)
 }
 
-// errNoNote is the error that Raft knows by its text.
-var errNoNote = errors.New("not found")
+// errKeyNotFound has the exact text by which Raft recognizes a missing key.
+var errKeyNotFound = errors.New("not found")
 
-// Get returns a note.
+// Get returns a metadata value.
 func (s *logStore) Get(name []byte) ([]byte, error) {
-	value, err := s.db.Get(noteKey(name), nil)
+	value, err := s.db.Get(metaKey(name), nil)
 	if errors.Is(err, kv.ErrNotFound) {
-		return nil, errNoNote
+		return nil, errKeyNotFound
 	}
 	return value, err
 }
 
-// termNote is where Raft keeps the number of its term.
-const termNote = "CurrentTerm"
+// termKey is the key under which Raft stores its current term.
+const termKey = "CurrentTerm"
 
-// begun reports whether the log has, or had, an entry.
-func (s *logStore) begun() (bool, error) {
-	_, err := s.Get([]byte(snapshotNote))
-	if errors.Is(err, errNoNote) {
+// bootstrapped reports whether the log has ever had an entry.
+func (s *logStore) bootstrapped() (bool, error) {
+	_, err := s.Get([]byte(snapshotKey))
+	if errors.Is(err, errKeyNotFound) {
 		return s.last > 0, nil
 	}
 	return err == nil, err
 }
 
-// undoFounding resets this machine to empty if the process ended while founding the cluster,
-// before the first entry: otherwise it would neither found one nor be admitted to one.
-func (s *logStore) undoFounding() error {
-	if begun, err := s.begun(); begun || err != nil {
+// undoBootstrap resets this node to empty if the process exited during bootstrap, before the first entry.
+// Otherwise it could neither bootstrap a cluster nor join one.
+func (s *logStore) undoBootstrap() error {
+	if begun, err := s.bootstrapped(); begun || err != nil {
 		return err
 	}
-	if _, err := s.Get([]byte(foundingNote)); errors.Is(err, errNoNote) {
+	if _, err := s.Get([]byte(bootstrapKey)); errors.Is(err, errKeyNotFound) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	var b kv.Batch
-	for _, name := range []string{memberNote, foundingNote, termNote} {
-		b.Delete(noteKey([]byte(name)))
+	for _, name := range []string{memberKey, bootstrapKey, termKey} {
+		b.Delete(metaKey([]byte(name)))
 	}
 	return s.apply(&b)
 }
@@ -281,15 +280,15 @@ func (s *logStore) fail(err error) error {
 	return err
 }
 
-// room returns why the log takes no entry now, nil if it does.
-func (s *logStore) room() error {
+// checkSpace returns an error if the log cannot accept an entry now.
+func (s *logStore) checkSpace() error {
 	var b kv.Batch
 	b.Note([]byte{entryPrefix}, nil)
 	return s.db.Room(&b)
 }
 
-// waits returns how long the oldest pending write has been running.
-func (s *logStore) waits() (longest time.Duration) {
+// oldestWriteAge returns how long the oldest pending write has been running.
+func (s *logStore) oldestWriteAge() (longest time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for since := range s.writing {

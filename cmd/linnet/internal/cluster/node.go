@@ -18,91 +18,91 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 )
 
-// Node is this machine's part of the cluster.
+// Node is the local member of the Raft cluster.
 type Node struct {
-	opts    Options
-	port    *port
-	dial    dialer
-	opened  time.Time
-	shared  shared        // for clients
-	db      *pebble.Store // below log
-	log     *logStore
-	state   *state
-	raft    *raft.Raft
-	trans   *transport
-	promise promise
+	opts   Options
+	port   *port
+	dial   dialer
+	opened time.Time
+	mux    multiplexer   // carries relayed clients
+	db     *pebble.Store // the store under log
+	log    *logStore
+	state  *state
+	raft   *raft.Raft
+	trans  *transport
+	grant  leaseGrant
 
 	reconfiguring sync.Mutex // see reconfigure
 
-	leads    chan bool  // from Raft: this machine begins or ceases to lead
-	failures chan error // holds the first
+	leads    chan bool  // from Raft: this node gained or lost leadership
+	failures chan error // capacity 1: the first fatal error
 	stop     chan struct{}
 	wake     chan struct{} // capacity one: makes watch check now
-	ended    chan struct{} // closed when this machine no longer takes part: Raft may answer nothing then
+	ended    chan struct{} // closed when this node stops participating; Raft futures may never complete after that
 	once     sync.Once
 	wg       sync.WaitGroup
 
-	generation atomic.Pointer[generation]
-	met        time.Time // since when there has been another generation; owned by watch
-	service    service
-	noted      time.Time                 // the servedNote of the previous process
-	unfit      atomic.Pointer[string]    // see SetUnfit
-	expiry     atomic.Pointer[time.Time] // see SetExpiry
-	current    atomic.Int64              // Unix nanoseconds of the last currentNote
-	served     atomic.Int64              // and of the last servedNote
+	generation        atomic.Pointer[generation]
+	splitSince        time.Time // when another generation was first seen; owned by watch
+	service           serviceTracker
+	servedBeforeStart time.Time                 // the value of servedKey at startup
+	unfit             atomic.Pointer[string]    // see SetUnfit
+	expiry            atomic.Pointer[time.Time] // see SetExpiry
+	current           atomic.Int64              // when upToDateKey was last written, in Unix nanoseconds
+	served            atomic.Int64              // when servedKey was last written
 
-	fillTo  atomic.Uint64 // a blank machine has everything when it has applied this entry
-	changes atomic.Bool   // the leader is changing the membership
-	hangs   atomic.Bool   // writes to this machine's disk do not return
-	stuck   atomic.Bool   // it has no room even for removals
+	fillTo        atomic.Uint64 // a blank node has caught up once it has applied this index
+	changing      atomic.Bool   // a membership change or leadership transfer is in progress
+	diskHung      atomic.Bool   // writes to this machine's disk do not return
+	diskExhausted atomic.Bool   // there is no space even for deletions
 
-	settings atomic.Pointer[map[string]string] // see SetSettings
-	shorter  shortening
-	time     atomic.Pointer[reading]
-	relieved time.Time // when another machine was last asked to lead by relieve; belongs to watch
+	settings             atomic.Pointer[map[string]string] // see SetSettings
+	compaction           compactionState
+	time                 atomic.Pointer[clockSample]
+	lastDiskFullTransfer time.Time // owned by watch
 
 	twoStores sync.Once // logs once that two machines each have a store
 
 	mu      sync.Mutex
-	leading *Term // as Raft sees it; nil while another machine leads
-	claim   claim // the last one of another machine
-	term    *Term // the same, once it has the store
-	err     error // why this machine can no longer take part
-	others  map[string]*other
+	leading *Term       // the term that Raft has granted; nil while another node leads
+	claim   leaderClaim // the latest leadership claim of a peer
+	term    *Term       // same as leading, once the term is ready to serve the store
+	err     error       // why this machine can no longer take part
+	peers   map[string]*peer
 	changed chan struct{} // closed, and replaced, when the above or the leader changes
 }
 
-// Notes about this machine in the log's store.
+// Metadata keys about this node.
 const (
-	memberNote   = "member"   // it has what it has acknowledged
-	foundingNote = "founding" // it has begun the cluster, and the other machines are not in it yet
+	memberKey    = "member"   // the node has all writes that it has acknowledged
+	bootstrapKey = "founding" // the node has bootstrapped the cluster, and the others have not joined yet
 )
 
-// Open starts this machine's part. With empty directories everywhere the machines form a
-// cluster; an empty one among others is filled by them. ctx bounds the opening alone.
+// Open starts the local node. If all nodes have empty directories, they bootstrap a cluster; an empty node
+// that joins an existing cluster receives its data. ctx applies only to opening.
 func Open(ctx context.Context, o Options) (*Node, error) {
-	o, err := o.fill()
+	o, err := o.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
 		opts: o, opened: time.Now(), leads: make(chan bool, 8), failures: make(chan error, 1), stop: make(chan struct{}), wake: make(chan struct{}, 1), ended: make(chan struct{}),
-		others: map[string]*other{}, changed: make(chan struct{}),
+		peers: map[string]*peer{}, changed: make(chan struct{}),
 	}
 	if err := n.openFiles(); err != nil {
 		return nil, fmt.Errorf("open this machine's part of the cluster: %w", errors.Join(err, n.closeFiles()))
 	}
-	if err := n.log.parted(); err != nil {
+	if err := n.log.withdrawn(); err != nil {
 		return nil, errors.Join(err, n.closeFiles())
 	}
-	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, n.identify(o.TLS), o.Logger); err != nil {
+	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, n.serverTLS(o.TLS), o.Logger); err != nil {
 		return nil, fmt.Errorf("listen for the other machines of the cluster: %w", errors.Join(err, n.closeFiles()))
 	}
 	n.dial = o.dial
 	if n.dial == nil {
 		n.dial = n.port.dial
 	}
-	n.shared.dial = n.dial
+	n.mux.dial = n.dial
 	if err := n.startRaft(); err != nil {
 		n.port.close()
 		return nil, fmt.Errorf("start this machine's part of the cluster: %w", errors.Join(err, n.closeFiles()))
@@ -111,9 +111,9 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		o.Logger.Warn("the machines of the cluster have no certificates: any program of this machine can read and change the store; this is for trying only")
 	}
 	n.wg.Go(n.run)
-	n.wg.Go(n.answerAll)
+	n.wg.Go(n.serveReports)
 	n.wg.Go(n.watch)
-	n.wg.Go(n.lookForRoom)
+	n.wg.Go(n.watchDiskSpace)
 	return n, nil
 }
 
@@ -123,7 +123,7 @@ func (n *Node) openFiles() error {
 		return err
 	}
 	var err error
-	// Removals need a little room in the log, too. The leader keeps more free.
+	// Deletions also need a little space in the log. The leader keeps a larger reserve.
 	n.db, err = pebble.Open(pebble.Options{Dir: filepath.Join(o.Dir, logDir), Reserve: max(o.Reserve/4, 1), Sequential: true, Logger: o.Logger, FS: o.fs})
 	if err != nil {
 		return err
@@ -134,20 +134,20 @@ func (n *Node) openFiles() error {
 	if err := recoverReplica(o.Dir); err != nil {
 		return err
 	}
-	if err := n.log.undoFounding(); err != nil {
+	if err := n.log.undoBootstrap(); err != nil {
 		return err
 	}
-	_, err = n.log.Get([]byte(memberNote))
-	if err != nil && !errors.Is(err, errNoNote) {
+	_, err = n.log.Get([]byte(memberKey))
+	if err != nil && !errors.Is(err, errKeyNotFound) {
 		return err
 	}
-	n.promise.setBlank(err != nil)
+	n.grant.setBlank(err != nil)
 	g, err := n.log.generation()
 	if err != nil {
 		return err
 	}
 	n.generation.Store(&g)
-	if n.noted, err = n.log.readTime(servedNote); err != nil {
+	if n.servedBeforeStart, err = n.log.readTime(servedKey); err != nil {
 		return err
 	}
 	last, err := (&snapshots{log: n.log}).last()
@@ -155,7 +155,7 @@ func (n *Node) openFiles() error {
 		return err
 	}
 	if last != nil {
-		n.shorter.index = last.Index
+		n.compaction.index = last.Index
 	}
 	n.state, err = openState(o.Dir, pebble.Options{Reserve: o.Reserve, MaximumBytes: o.MaximumBytes, Logger: o.Logger, FS: o.fs}, n.fail)
 	return err
@@ -171,12 +171,12 @@ func (n *Node) closeFiles() (err error) {
 	return err
 }
 
-// recentEntries stay in memory for the followers, which get each soon after it was stored.
+// recentEntries is the size of the log cache. Followers request each entry soon after it is stored.
 const recentEntries = 4
 
 func (n *Node) startRaft() (err error) {
 	defer func() {
-		if r := recover(); r != nil { // that is how it reports an unreadable log
+		if r := recover(); r != nil { // Raft panics on an unreadable log
 			err = fmt.Errorf("%v", r)
 		}
 	}()
@@ -184,9 +184,9 @@ func (n *Node) startRaft() (err error) {
 	if err != nil {
 		return err
 	}
-	n.trans = &transport{promise: &n.promise, name: n.opts.Address, rpcs: make(chan raft.RPC), stop: n.stop, free: n.promiseLasts(), answers: n.answers, room: n.mayStand, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streams{queue: n.port.queues[kindRaft], dial: n.dialMember}, MaxPool: maximumPool, Timeout: time.Minute, Logger: newRaftLog(n.opts.Logger),
-		MaxRPCsInFlight: 1, // with more a follower that refuses entries may block their sender for ever (hashicorp/raft#612)
+	n.trans = &transport{grant: &n.grant, name: n.opts.Address, rpcs: make(chan raft.RPC), stop: n.stop, grantDuration: n.grantDuration(), isReachable: n.isReachable, mayCampaign: n.mayCampaign, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: streams{queue: n.port.queues[kindRaft], dial: n.dialRaft}, MaxPool: maxPool, Timeout: time.Minute, Logger: newRaftLog(n.opts.Logger),
+		MaxRPCsInFlight: 1, // with more, a follower that rejects entries may block the sender forever (hashicorp/raft#612)
 	})}
 	r, err := raft.NewRaft(n.raftConfig(), n.state, recent, n.log, &snapshots{log: n.log, state: n.state}, n.trans)
 	if err != nil {
@@ -195,8 +195,8 @@ func (n *Node) startRaft() (err error) {
 	n.raft = r
 	n.trans.raft.Store(r)
 	n.log.running.Store(true)
-	if n.promise.term = n.raft.CurrentTerm(); n.promise.term > 0 { // it may have voted in it, and given a promise
-		n.promise.until = time.Now().Add(n.promiseLasts())
+	if n.grant.term = n.raft.CurrentTerm(); n.grant.term > 0 { // it may have voted or granted a lease before the restart
+		n.grant.until = time.Now().Add(n.grantDuration())
 	}
 	n.wg.Go(n.trans.filter)
 	return nil
@@ -209,7 +209,7 @@ func (n *Node) raftConfig() *raft.Config {
 	conf.LeaderLeaseTimeout = n.opts.Timeout - time.Millisecond // a little less, see hasten
 	conf.MaxAppendEntries = 16                                  // an entry has up to a megabyte
 	conf.SnapshotThreshold = 1 << 62                            // see shorten
-	conf.NoSnapshotRestoreOnStart = true                        // the replica is there
+	conf.NoSnapshotRestoreOnStart = true                        // the replica is persistent
 	conf.NotifyCh, conf.Logger = n.leads, newRaftLog(n.opts.Logger)
 	conf.NoLegacyTelemetry = true
 	return conf
@@ -223,7 +223,7 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// run follows who leads until the Node is closed or has failed.
+// run handles leadership changes until the Node is closed or has failed.
 func (n *Node) run() {
 	defer close(n.ended)
 	seen := make(chan raft.Observation, 8)
@@ -233,36 +233,36 @@ func (n *Node) run() {
 	})
 	n.raft.RegisterObserver(watcher)
 	defer n.raft.DeregisterObserver(watcher)
-	look := time.NewTicker(n.pause())
-	defer look.Stop()
+	diskTicker := time.NewTicker(n.pollInterval())
+	defer diskTicker.Stop()
 	for {
 		select {
-		case <-look.C:
-			n.lookAtDisk()
+		case <-diskTicker.C:
+			n.checkDisk()
 		case leads := <-n.leads:
 			n.trans.silent.Store(false)
 			if leads {
-				n.begin()
+				n.beginTerm()
 			} else {
-				n.cease("too few machines of the cluster answer this one, or another one leads")
+				n.endTerm("too few machines of the cluster answer this one, or another one leads")
 			}
 		case <-seen:
-			n.set(func() {})
+			n.update(func() {})
 		case err := <-n.failures:
 			n.opts.Logger.Error("this machine leaves the cluster", "machine", n.opts.Address, "err", err)
-			n.set(func() { n.err = err })
-			n.cease(err.Error())
+			n.update(func() { n.err = err })
+			n.endTerm(err.Error())
 			n.raft.Shutdown()
 			return
 		case <-n.stop:
-			n.cease("the broker ends")
+			n.endTerm("the broker ends")
 			return
 		}
 	}
 }
 
-// set changes what others wait for.
-func (n *Node) set(change func()) {
+// update runs change under n.mu and wakes the goroutines waiting on n.changed.
+func (n *Node) update(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	change()
@@ -270,26 +270,26 @@ func (n *Node) set(change func()) {
 	n.changed = make(chan struct{})
 }
 
-// begin starts a term, which gets the store once all earlier writes are in the replica.
-func (n *Node) begin() {
+// beginTerm starts a term, which becomes ready once all earlier writes are applied to the replica.
+func (n *Node) beginTerm() {
 	t := newTerm(n, n.raft.CurrentTerm())
-	n.set(func() { n.leading = t })
+	n.update(func() { n.leading = t })
 	select {
-	case n.wake <- struct{}{}: // clients wait for the promises of the others
+	case n.wake <- struct{}{}: // request lease grants at once, since clients are waiting
 	default:
 	}
 	n.wg.Go(func() {
-		for n.prepare(t) != nil { // Raft refuses it until a hand-over that has failed is over
+		for n.prepareTerm(t) != nil { // Raft rejects the barrier until a failed leadership transfer has ended
 			select {
-			case <-t.over:
+			case <-t.done:
 				return
 			case <-n.stop:
 				return
-			case <-time.After(unsettledPause):
+			case <-time.After(fastPollInterval):
 			}
 		}
 		n.opts.Logger.Info("this machine leads the cluster", "term", t.number)
-		n.set(func() {
+		n.update(func() {
 			if n.leading == t {
 				n.term = t
 			}
@@ -297,9 +297,9 @@ func (n *Node) begin() {
 	})
 }
 
-// cease ends the term, if there is one.
-func (n *Node) cease(reason string) {
-	n.set(func() {
+// endTerm ends the term, if there is one.
+func (n *Node) endTerm(reason string) {
+	n.update(func() {
 		if n.leading == nil {
 			return
 		}
@@ -311,8 +311,8 @@ func (n *Node) cease(reason string) {
 	})
 }
 
-// Lead waits until this machine leads, and returns its term. An error says that it can no
-// longer take part, or that ctx has ended.
+// Lead waits until this node is the leader, and returns its term. It returns an error if the node has failed
+// or is closed, or ctx ends.
 func (n *Node) Lead(ctx context.Context) (*Term, error) {
 	for {
 		n.mu.Lock()
@@ -331,11 +331,11 @@ func (n *Node) Lead(ctx context.Context) (*Term, error) {
 	}
 }
 
-// claim is a machine's statement that it leads.
-type claim struct {
-	machine string
-	term    uint64
-	made    time.Time // last
+// leaderClaim is a peer's statement, in a report, that it is the leader.
+type leaderClaim struct {
+	node string
+	term uint64
+	at   time.Time // when it was last repeated
 }
 
 // Leader returns the address of the machine that leads, empty if none is known, and a channel
@@ -346,8 +346,8 @@ func (n *Node) Leader() (address string, changed <-chan struct{}) {
 	leads, last := n.leading != nil, n.claim
 	n.mu.Unlock()
 	_, id := n.raft.LeaderWithID()
-	if last.term > n.raft.CurrentTerm() { // which Raft cannot note while the disk hangs
-		return last.machine, changed
+	if last.term > n.raft.CurrentTerm() { // Raft cannot persist the new term while the disk hangs
+		return last.node, changed
 	}
 	if string(id) == n.opts.Address && !leads {
 		return "", changed
@@ -358,30 +358,30 @@ func (n *Node) Leader() (address string, changed <-chan struct{}) {
 // Clients returns the listener for clients that other machines have accepted.
 func (n *Node) Clients() net.Listener { return n.port.queues[kindClient] }
 
-// DialLeader connects to the machine that leads, for a client accepted here, and returns that
-// machine's address: another one may lead by then.
-func (n *Node) DialLeader(ctx context.Context) (machine string, conn net.Conn, err error) {
-	machine, _ = n.Leader()
-	if machine == "" {
+// DialLeader connects to the leader on behalf of a client accepted here. It also returns that node's address,
+// since the leader may change at any time.
+func (n *Node) DialLeader(ctx context.Context) (node string, conn net.Conn, err error) {
+	node, _ = n.Leader()
+	if node == "" {
 		return "", nil, n.withoutLeader()
 	}
-	conn, err = n.shared.open(ctx, machine)
-	return machine, conn, err
+	conn, err = n.mux.open(ctx, node)
+	return node, conn, err
 }
 
-// withoutLeader returns why there is no leader: the first certificate at fault, if too few machines
-// answer without those that have such a problem.
+// withoutLeader returns the error for a cluster without a leader. If certificate problems prevent a quorum,
+// it returns the first of them.
 func (n *Node) withoutLeader() error {
-	all, well := n.known(), 1
+	all, healthy := n.allPeers(), 1
 	var refused error
 	for _, o := range all {
-		if err := n.refusal(o); err != nil {
+		if err := n.certificateProblem(o); err != nil {
 			refused = cmp.Or(refused, fmt.Errorf("%s: %w", o.address, err))
-		} else if _, answers := o.last(); answers {
-			well++
+		} else if _, answers := o.lastReport(); answers {
+			healthy++
 		}
 	}
-	if refused != nil && well <= (len(all)+1)/2 {
+	if refused != nil && healthy <= (len(all)+1)/2 {
 		return refused
 	}
 	return errNoLeader
@@ -389,33 +389,34 @@ func (n *Node) withoutLeader() error {
 
 var errNoLeader = errors.New("no machine leads the cluster now: more than half of them must run and reach each other")
 
-// HandOver ends this machine's term, and passes leadership to a machine that is up to date.
-// Close the broker first: a term that ends takes the store away.
+// HandOver ends this node's term and transfers leadership to an up-to-date node. Close the broker first,
+// because the store becomes unusable when the term ends.
 func (n *Node) HandOver() error { return n.HandOverTo("") }
 
-// HandOverTo is like HandOver, with a machine that Successor has returned; "" is any.
-func (n *Node) HandOverTo(machine string) error {
+// HandOverTo is like HandOver, but transfers to a node that Successor has returned. "" selects any suitable
+// node.
+func (n *Node) HandOverTo(node string) error {
 	n.mu.Lock()
 	leads := n.leading != nil
 	n.mu.Unlock()
 	if !leads {
 		return nil
 	}
-	if machine == "" {
-		machine, _ = n.Successor("") // Raft might choose one that cannot serve
+	if node == "" {
+		node, _ = n.Successor("") // Raft might choose one that cannot serve
 	}
-	n.cease("handed over")
+	n.endTerm("handed over")
 	transfer := n.raft.LeadershipTransfer
-	if machine != "" {
+	if node != "" {
 		transfer = func() raft.Future {
-			return n.raft.LeadershipTransferToServer(raft.ServerID(machine), raft.ServerAddress(machine))
+			return n.raft.LeadershipTransferToServer(raft.ServerID(node), raft.ServerAddress(node))
 		}
 	}
 	if err := n.await(context.Background(), transfer()); err != nil {
 		if !errors.Is(err, kv.ErrClosed) && n.raft.State() == raft.Leader {
-			n.begin()
-			if n.raft.State() != raft.Leader { // its end may have been noted before its beginning
-				n.cease("another machine leads")
+			n.beginTerm()
+			if n.raft.State() != raft.Leader { // the loss of leadership may have been handled before beginTerm
+				n.endTerm("another machine leads")
 			}
 		}
 		return fmt.Errorf("hand the cluster over to another machine: %w", err)
@@ -423,7 +424,7 @@ func (n *Node) HandOverTo(machine string) error {
 	return nil
 }
 
-// Close stops this machine's part. The others continue if there are enough of them.
+// Close stops the local node. The others continue if they have a quorum.
 func (n *Node) Close() error {
 	var err error
 	n.once.Do(func() {

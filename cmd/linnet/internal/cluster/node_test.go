@@ -191,7 +191,7 @@ func TestReplaceMachine(t *testing.T) {
 			}
 			g.write("b", 50)
 			g.start(lost)
-			eventually(t, "the machine's vote", func() bool { return !g.nodes[lost].promise.isBlank() })
+			eventually(t, "the machine's vote", func() bool { return !g.nodes[lost].grant.isBlank() })
 			if _, err := g.nodes[lost].state.current().Get([]byte("before0"), nil); !errors.Is(err, kv.ErrNotFound) {
 				t.Errorf("its old store is below what it got: %v", err)
 			}
@@ -213,10 +213,10 @@ func TestLogIsNeeded(t *testing.T) {
 	leader := g.write("a", 10)
 	n := g.nodes[leader]
 	_, last := n.log.written()
-	eventually(t, "that machines need a part that they lack", func() bool { return n.isNeeded(last + 1000) })
-	eventually(t, "that all have everything", func() bool { return !n.isNeeded(last) })
+	eventually(t, "that machines need a part that they lack", func() bool { return n.logNeededByPeer(last + 1000) })
+	eventually(t, "that all have everything", func() bool { return !n.logNeededByPeer(last) })
 	g.stop((leader+1)%3, (leader+2)%3)
-	eventually(t, "that nobody needs the log", func() bool { return !n.isNeeded(last + 1000) })
+	eventually(t, "that nobody needs the log", func() bool { return !n.logNeededByPeer(last + 1000) })
 }
 
 // A cluster begins with the store that one of the machines has.
@@ -376,14 +376,14 @@ func (l *links) dialer(from string) dialer {
 }
 
 // isolate cuts a machine off, or joins it again.
-func (l *links) isolate(machine string, cut bool) { l.set(machine, cut, cut) }
+func (l *links) isolate(node string, cut bool) { l.set(node, cut, cut) }
 
 // set lets a machine reach the others or not, and them it.
-func (l *links) set(machine string, out, in bool) {
+func (l *links) set(node string, out, in bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, other := range l.all {
-		l.cut[[2]string{machine, other}], l.cut[[2]string{other, machine}] = out, in
+		l.cut[[2]string{node, other}], l.cut[[2]string{other, node}] = out, in
 	}
 	for c, ends := range l.conns {
 		if l.cut[ends] {
@@ -428,7 +428,7 @@ func TestLeaderWithoutLease(t *testing.T) {
 	leader := g.write("a", 1)
 	away, follower := (leader+1)%3, (leader+2)%3
 	l.isolate(g.opts[away].Address, true)
-	p, before := &g.nodes[follower].promise, g.nodes[leader].raft.CurrentTerm()
+	p, before := &g.nodes[follower].grant, g.nodes[leader].raft.CurrentTerm()
 	p.mu.Lock()
 	p.term = before + 1
 	p.mu.Unlock()
@@ -516,7 +516,7 @@ func TestListenByName(t *testing.T) {
 	for address, want := range map[string]string{
 		"a.example:7401": ":7401", "192.0.2.1:7401": "192.0.2.1:7401", "[2001:db8::1]:7401": "[2001:db8::1]:7401", "localhost:7401": "localhost:7401",
 	} {
-		o, err := Options{Address: address, Dir: "unused", TLS: &tls.Config{MinVersion: tls.VersionTLS13}}.fill()
+		o, err := Options{Address: address, Dir: "unused", TLS: &tls.Config{MinVersion: tls.VersionTLS13}}.withDefaults()
 		if err != nil || o.Listen != want {
 			t.Errorf("%s listens at %s, %v; want %s", address, o.Listen, err, want)
 		}

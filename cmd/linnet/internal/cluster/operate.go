@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Status is what a machine knows of the cluster.
+// Status is one node's view of the cluster.
 type Status struct {
 	Leader   string    // the address of the machine that leads; empty if none is known
 	Serves   bool      // this machine leads and has the store
@@ -21,50 +21,50 @@ type Status struct {
 	Machines []Machine // this one first
 }
 
-// Machine is one machine of the cluster.
+// Machine is the status of one node.
 type Machine struct {
 	Address string
 	Listed  bool // this machine's options list it; otherwise it is removed once it is gone
 	Release string
-	Vote    bool          // it votes: more than half of the voters must be running
-	Filling bool          // it is getting what the others have, and does not vote yet
-	Err     error         // why it does not answer, nil if it does
+	Vote    bool          // it is a voter, and counts toward the quorum
+	Filling bool          // it is catching up, and does not vote yet
+	Err     error         // why it is unreachable, or nil
 	Heard   time.Time     // when it answered last; zero: never
 	Behind  uint64        // entries of the log that it lacks
-	Lags    time.Duration // for how long it has not kept up; 0: it does, or nearly
+	Lags    time.Duration // how long it has been lagging; 0 if it is caught up, or nearly
 	Free    uint64        // free bytes on its disk
-	Full    bool          // too little is free
-	Hangs   bool          // writes to it do not return
+	Full    bool          // free space is below the reserve
+	Hangs   bool          // its disk writes do not return
 	Ahead   time.Duration // how far its wall clock is ahead of this machine's
 	Expires time.Time     // when its cluster certificate expires; zero: not known
 	Clients time.Time     // when its first certificate for clients expires; zero: there is none
 	Differs []string      // sections of the configuration that differ from this machine's
-	Unfit   string        // why it could not begin to serve if it led; empty: it could
+	Unfit   string        // why it could not serve as the leader; empty if it could
 	Removed bool          // it is in a cluster that serves, from which this machine was removed
-	Apart   bool          // it went on without this one, or this one without it
-	Settles bool          // the two may yet settle which one goes on; if they do not, see the constant Apart
+	Apart   bool          // it belongs to another generation (split brain)
+	Settles bool          // the split may still resolve itself; otherwise see the constant Apart
 }
 
-// Status returns what this machine knows now.
+// Status returns this node's current view of the cluster.
 func (n *Node) Status() Status {
 	leader, _ := n.Leader()
 	n.mu.Lock()
 	s := Status{Leader: leader, Serves: n.term != nil, Err: n.err}
 	n.mu.Unlock()
-	voters, own := n.voters(), n.own()
+	voters, own := n.voters(), n.ownReport()
 	last := own.Last
 	add := func(r report, m Machine) {
 		m.Release, m.Filling, m.Free, m.Full, m.Hangs = r.Release, r.Blank, r.Free, r.Full, r.Hangs
 		m.Vote, m.Behind, m.Listed = slices.Contains(voters, m.Address), r.Last, slices.Contains(n.opts.Machines, m.Address)
 		m.Expires, m.Clients, m.Unfit = r.Expires, r.Clients, r.Unfit
-		m.Removed = r.Outside && n.isOf(r) && r.servedSince(2*steady*n.opts.Timeout) && slices.Contains(voters, n.opts.Address)
+		m.Removed = r.Outside && n.sameGeneration(r) && r.servedSince(2*stableTimeouts*n.opts.Timeout) && slices.Contains(voters, n.opts.Address)
 		last = max(last, r.Last)
 		s.Machines = append(s.Machines, m)
 	}
 	add(own, Machine{Address: n.opts.Address, Heard: own.Time})
-	for _, o := range n.known() {
+	for _, o := range n.allPeers() {
 		o.mu.Lock()
-		add(o.report, Machine{Address: o.address, Err: o.err, Heard: o.heard, Lags: o.lags(n.opts.Timeout), Ahead: o.skew, Differs: o.differs, Apart: !o.met.IsZero(), Settles: !o.apart})
+		add(o.report, Machine{Address: o.address, Err: o.err, Heard: o.lastHeard, Lags: o.lags(n.opts.Timeout), Ahead: o.skew, Differs: o.differs, Apart: !o.splitSince.IsZero(), Settles: !o.splitReported})
 		o.mu.Unlock()
 	}
 	for i := range s.Machines {
@@ -73,18 +73,18 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Spare returns how many more machines may be lost before none can lead, below 0 if none can.
+// Spare returns how many more nodes may fail before no leader can be elected. It is negative if that is
+// already the case.
 func (s *Status) Spare() int {
-	return s.spare(func(m *Machine) bool { return m.fit() == nil })
+	return s.spare(func(m *Machine) bool { return m.canLead() == nil })
 }
 
-// Stores reports whether enough machines can store data.
+// Stores reports whether a quorum of nodes can store data.
 func (s *Status) Stores() bool {
-	return s.spare(func(m *Machine) bool { return m.helps() == nil }) >= 0
+	return s.spare(func(m *Machine) bool { return m.canVote() == nil }) >= 0
 }
 
-// Reached reports whether enough machines answer for one to lead, whatever the state of their
-// disks.
+// Reached reports whether a quorum of nodes is reachable, whatever the state of their disks.
 func (s *Status) Reached() bool {
 	return s.spare(func(m *Machine) bool { return m.Err == nil && !m.Heard.IsZero() && !m.Filling }) >= 0
 }
@@ -103,9 +103,9 @@ func (s *Status) spare(counts func(*Machine) bool) int {
 	return all - (voters/2 + 1)
 }
 
-// fit returns why the machine could not lead, or connect to one that leads, nil if it could.
-func (m *Machine) fit() error {
-	switch err := m.helps(); {
+// canLead returns nil if the node could lead or connect to the leader, and otherwise the reason.
+func (m *Machine) canLead() error {
+	switch err := m.canVote(); {
 	case err != nil:
 		return err
 	case !m.Expires.IsZero() && time.Now().After(m.Expires): // existing connections continue
@@ -116,8 +116,8 @@ func (m *Machine) fit() error {
 	return nil
 }
 
-// helps returns why the machine could not help another one to lead, nil if it could.
-func (m *Machine) helps() error {
+// canVote returns nil if the node could be part of a working quorum, and otherwise the reason.
+func (m *Machine) canVote() error {
 	switch {
 	case m.Err != nil:
 		return fmt.Errorf("it does not answer: %w", m.Err)
@@ -164,11 +164,11 @@ func (n *Node) mustLead() error {
 
 // Add adds a machine, which must be running with an empty directory, to the cluster. It
 // gets a vote once it has caught up; Status shows when.
-func (n *Node) Add(ctx context.Context, machine string) error {
+func (n *Node) Add(ctx context.Context, node string) error {
 	if err := n.mustLead(); err != nil {
 		return err
 	}
-	o := &other{address: machine}
+	o := &peer{address: node}
 	err := n.exchange(o)
 	if err == nil {
 		_ = o.conn.Close()
@@ -179,69 +179,68 @@ func (n *Node) Add(ctx context.Context, machine string) error {
 		}
 	}
 	if err == nil {
-		err = n.await(ctx, n.raft.AddNonvoter(raft.ServerID(machine), raft.ServerAddress(machine), 0, n.opts.Timeout))
+		err = n.await(ctx, n.raft.AddNonvoter(raft.ServerID(node), raft.ServerAddress(node), 0, n.opts.Timeout))
 	}
 	if err != nil {
-		return fmt.Errorf("add %s to the cluster: %w", machine, err)
+		return fmt.Errorf("add %s to the cluster: %w", node, err)
 	}
 	return nil
 }
 
-// Remove takes a machine out of the cluster for good. It comes back only with an empty
-// directory.
-func (n *Node) Remove(ctx context.Context, machine string) error {
+// Remove permanently removes a node from the cluster. It can rejoin only with an empty directory.
+func (n *Node) Remove(ctx context.Context, node string) error {
 	if err := n.mustLead(); err != nil {
 		return err
 	}
 	err := ErrNoMachine
 	switch {
-	case machine == n.opts.Address:
+	case node == n.opts.Address:
 		err = errors.New("it leads: hand over to another machine first")
-	case slices.ContainsFunc(n.configuration(), func(s raft.Server) bool { return string(s.ID) == machine }):
+	case slices.ContainsFunc(n.configuration(), func(s raft.Server) bool { return string(s.ID) == node }):
 		left := n.Status()
-		left.Machines = slices.DeleteFunc(left.Machines, func(m Machine) bool { return m.Address == machine })
+		left.Machines = slices.DeleteFunc(left.Machines, func(m Machine) bool { return m.Address == node })
 		if left.Spare() < 0 {
 			err = errors.New("too few of the others could go on: start them, or remove first those that are lost")
 			break
 		}
-		err = n.await(ctx, n.raft.RemoveServer(raft.ServerID(machine), 0, n.opts.Timeout))
+		err = n.await(ctx, n.raft.RemoveServer(raft.ServerID(node), 0, n.opts.Timeout))
 	}
 	if err != nil {
-		return fmt.Errorf("remove %s from the cluster: %w", machine, err)
+		return fmt.Errorf("remove %s from the cluster: %w", node, err)
 	}
 	return nil
 }
 
-// wrongClock is how far a machine's clock may be off before nobody hands over to it: certificates
-// and tokens depend on it.
-const wrongClock = time.Minute
+// maxLeaderSkew is the largest clock error of a node that leadership may be transferred to. Certificates and
+// tokens depend on the clock.
+const maxLeaderSkew = time.Minute
 
-// mayLead returns why nobody should hand over to a machine, nil if one may.
+// mayLead returns an error if leadership should not be transferred to m.
 func (n *Node) mayLead(m *Machine) error {
 	off := m.Ahead + n.wallClock().Sub(n.Now())
-	if err := m.fit(); err != nil || off.Abs() <= wrongClock {
+	if err := m.canLead(); err != nil || off.Abs() <= maxLeaderSkew {
 		return err
 	}
 	return fmt.Errorf("its clock is off by %s: let NTP set it", off.Round(time.Second))
 }
 
-// Successor returns the machine that can lead next: this one if it is named, else the most
-// up-to-date one.
-func (n *Node) Successor(machine string) (string, error) {
+// Successor returns a node that can lead next: the given one, or the most up-to-date one if the address is
+// empty.
+func (n *Node) Successor(node string) (string, error) {
 	if err := n.mustLead(); err != nil {
 		return "", err
 	}
-	others := n.Status().Machines[1:]
-	slices.SortStableFunc(others, func(a, b Machine) int { return cmp.Compare(a.Behind, b.Behind) })
+	peers := n.Status().Machines[1:]
+	slices.SortStableFunc(peers, func(a, b Machine) int { return cmp.Compare(a.Behind, b.Behind) })
 	err := ErrNoMachine
-	switch machine {
+	switch node {
 	case "":
 		err = errors.New("there is no other")
 	case n.opts.Address:
 		err = errors.New("it leads already")
 	}
-	for i := range others {
-		if m := &others[i]; machine == "" || machine == m.Address {
+	for i := range peers {
+		if m := &peers[i]; node == "" || node == m.Address {
 			if err = n.mayLead(m); err == nil {
 				return m.Address, nil
 			}
@@ -251,8 +250,8 @@ func (n *Node) Successor(machine string) (string, error) {
 	return "", fmt.Errorf("hand the cluster over to another machine: %w", err)
 }
 
-// await returns the result of a request to Raft. It waits no longer than ctx lasts and this machine
-// takes part: Raft may shut down without answering.
+// await returns the result of a Raft future. It gives up when ctx ends or this node stops, because Raft may
+// shut down without completing the future.
 func (n *Node) await(ctx context.Context, request raft.Future) error {
 	result := make(chan error, 1)
 	go func() { result <- request.Error() }() //arch:ok waits for ever if Raft never answers, and uses nothing of the Node

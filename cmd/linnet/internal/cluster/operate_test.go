@@ -32,17 +32,17 @@ func newAuthority(t *testing.T) *authority {
 	return a
 }
 
-// machine writes NAME.pem and NAME.key.
-func (a *authority) machine(name, host string) { a.Issue(testcert.ForHosts(host)).Write(a.dir, name) }
+// node writes NAME.pem and NAME.key.
+func (a *authority) node(name, host string) { a.Issue(testcert.ForHosts(host)).Write(a.dir, name) }
 
 // Machines with certificates of one authority form a cluster. Another authority's, and one
 // that names no machine, do not get in.
 func TestCertificates(t *testing.T) {
 	t.Parallel()
-	ours, others := newAuthority(t), newAuthority(t)
-	ours.machine("machine", loopbackHost())
-	ours.machine("client", "192.0.2.1")
-	others.machine("machine", loopbackHost())
+	ours, peers := newAuthority(t), newAuthority(t)
+	ours.node("machine", loopbackHost())
+	ours.node("client", "192.0.2.1")
+	peers.node("machine", loopbackHost())
 	use := func(a *authority, name string) func(*Options) {
 		return func(o *Options) {
 			conf, err := Identity(filepath.Join(a.dir, name+".pem"), filepath.Join(a.dir, name+".key"), filepath.Join(ours.dir, "ca.pem"))
@@ -68,13 +68,13 @@ func TestCertificates(t *testing.T) {
 		use func(*Options)
 		why string
 	}{
-		"another authority": {use(others, "machine"), "of another authority"}, "no machine's name": {use(ours, "client"), "names no machine"},
+		"another authority": {use(peers, "machine"), "of another authority"}, "no machine's name": {use(ours, "client"), "names no machine"},
 		"expired": {use(ours, "old"), "has expired"}, "no certificate": {func(o *Options) { o.TLS = nil }, ""},
 	} {
 		o := g.opts[leader]
 		o.Timeout = time.Minute // for the refusal to come
 		stranger.use(&o)
-		_, err := enquire(t.Context(), newPort(o.TLS).dial, &o, o.Address)
+		_, err := probe(t.Context(), newPort(o.TLS).dial, &o, o.Address)
 		if timeout, ok := errors.AsType[net.Error](err); err == nil || ok && timeout.Timeout() {
 			t.Errorf("%s: %v; want the connection to be refused", name, err)
 		}
@@ -136,7 +136,7 @@ func TestCertificatesEnd(t *testing.T) {
 func TestRenewedCertificate(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
-	a.machine("machine", loopbackHost())
+	a.node("machine", loopbackHost())
 	file := func(name string) string { return filepath.Join(a.dir, name) }
 	for _, name := range []string{"machine.pem", "machine.key"} { // or a quick renewal has the same times
 		if err := os.Chtimes(file(name), time.Time{}, time.Now().Add(-time.Hour)); err != nil {
@@ -166,7 +166,7 @@ func TestRenewedCertificate(t *testing.T) {
 	if got := serial(); got != old || time.Until(o.expires()) <= 0 {
 		t.Errorf("while one file is new: certificate %s until %s, want %s", got, o.expires(), old)
 	}
-	a.machine("machine", loopbackHost())
+	a.node("machine", loopbackHost())
 	eventually(t, "the new certificate", func() bool { return serial() != old })
 }
 
@@ -193,12 +193,12 @@ func TestRefuseAnotherStore(t *testing.T) {
 	if err := leader.Add(t.Context(), stranger); !errors.Is(err, errOwnStore) {
 		t.Errorf("Add = %v, want %v", err, errOwnStore)
 	}
-	o := &other{address: stranger}
+	o := &peer{address: stranger}
 	if err := leader.exchange(o); err != nil {
 		t.Fatal(err)
 	}
 	defer o.conn.Close()
-	if leader.recruit(leader.leadingTerm(), []*other{o}) {
+	if leader.reconcileMembership(leader.leadingTerm(), []*peer{o}) {
 		t.Error("a machine with a store of its own is joining")
 	}
 }
@@ -214,7 +214,7 @@ func TestTooManyGreetings(t *testing.T) {
 	// dial connects while so many greetings of a host are under way.
 	dial := func(host string) net.Conn {
 		p.mu.Lock()
-		p.greeting = map[string]int{host: maximumGreetings}
+		p.handshakes = map[string]int{host: maxHandshakes}
 		p.mu.Unlock()
 		conn, err := net.Dial("tcp", p.listener.Addr().String())
 		if err != nil {
@@ -224,7 +224,7 @@ func TestTooManyGreetings(t *testing.T) {
 		return conn
 	}
 	conn := dial("127.0.0.1")
-	_ = conn.SetReadDeadline(time.Now().Add(greetingTimeout / 2))
+	_ = conn.SetReadDeadline(time.Now().Add(handshakeTimeout / 2))
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("one more connection of the same host: %v, want its end", err)
 	}
@@ -262,9 +262,9 @@ func TestOperate(t *testing.T) {
 	if err := n.Remove(t.Context(), four[leader]); err == nil {
 		t.Error("a leader removes itself")
 	}
-	for machine, want := range map[string]string{four[leader]: "leads already", four[3]: ErrNoMachine.Error()} {
-		if _, err := n.Successor(machine); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s is to lead: %v, want %s", machine, err, want)
+	for node, want := range map[string]string{four[leader]: "leads already", four[3]: ErrNoMachine.Error()} {
+		if _, err := n.Successor(node); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s is to lead: %v, want %s", node, err, want)
 		}
 	}
 	byLeader("add", func() error { return n.Add(t.Context(), four[3]) })
@@ -289,11 +289,11 @@ func TestOperate(t *testing.T) {
 	g.read("a", 10)
 	g.write("alone", 1)
 	g.start(leader) // which had been given up
-	if _, err := g.nodes[leader].Lead(t.Context()); !errors.Is(err, errGivenUp) {
+	if _, err := g.nodes[leader].Lead(t.Context()); !errors.Is(err, errSuperseded) {
 		t.Errorf("a machine that was given up: %v", err)
 	}
 	g.stop(leader)
-	if _, err := Open(t.Context(), g.opts[leader]); !errors.Is(err, errGivenUp) {
+	if _, err := Open(t.Context(), g.opts[leader]); !errors.Is(err, errSuperseded) {
 		t.Errorf("it starts again: %v", err)
 	}
 	if err := os.RemoveAll(g.opts[leader].Dir); err != nil {

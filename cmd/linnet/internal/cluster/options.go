@@ -25,12 +25,12 @@ type Options struct {
 	// Machines are the addresses of all machines, with or without this one. With empty
 	// directories they form a cluster when all are up.
 	Machines []string
-	// Dir is this machine's directory: required, created if missing. If it is lost the
-	// machine gets everything from the others again.
+	// Dir is this node's directory. It is required, and created if missing. If it is lost, the node
+	// resynchronizes from the others.
 	Dir string
 
-	// TLS has this machine's certificate and the authority of all machines, for both
-	// directions; Identity reads it. nil: only addresses of loopback interfaces work.
+	// TLS holds this node's certificate and the cluster's CA, for mTLS in both directions; see Identity. If
+	// nil, only loopback addresses are allowed.
 	TLS *tls.Config
 
 	// Release is reported to the other machines.
@@ -48,13 +48,13 @@ type Options struct {
 	Logger *slog.Logger // nil: none
 
 	// For tests.
-	dial  dialer        // cuts connections; nil: the port's
-	fs    vfs.FS        // of stores that nobody copies; nil: the operating system's
-	ahead time.Duration // this machine's wall clock is wrong by this
-	hasty bool          // calls a batch done after a moment even if the other machines lack it
+	dial     dialer        // lets tests partition the network; nil uses the port
+	fs       vfs.FS        // for stores that are never sent as a snapshot; nil uses the OS
+	ahead    time.Duration // added to this node's wall clock
+	ackEarly bool          // injects a bug: acknowledges a batch after a delay, even without a quorum
 }
 
-func (o Options) fill() (Options, error) {
+func (o Options) withDefaults() (Options, error) {
 	if o.Dir == "" {
 		return o, errors.New("cluster: the directory is missing")
 	}

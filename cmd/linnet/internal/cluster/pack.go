@@ -12,8 +12,8 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// A replica travels as a version, the length of a list, the list in JSON, and the files in its
-// order. The version is the first of the length's four bytes.
+// A snapshot stream consists of a four-byte length, a JSON list of files of that length, and the files'
+// contents in order. The high byte of the length is the format version.
 const packVersion = 0
 
 type packedFile struct {
@@ -21,11 +21,11 @@ type packedFile struct {
 	Size int64  `json:"size"`
 }
 
-// maximumList is the longest list accepted, enough for a few hundred thousand files.
-const maximumList = 1<<24 - 1
+// maxListSize is the longest list accepted, enough for a few hundred thousand files.
+const maxListSize = 1<<24 - 1
 
-// pack returns the files of a directory, which nobody changes, as a stream and its size.
-// Closing the stream removes the directory.
+// pack returns the files of a directory as a stream, and its size. The files must not change. Closing the
+// stream removes the directory.
 func pack(dir string) (size int64, stream io.ReadCloser, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -44,7 +44,7 @@ func pack(dir string) (size int64, stream io.ReadCloser, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if len(list) > maximumList {
+	if len(list) > maxListSize {
 		return 0, nil, fmt.Errorf("the list of files has %d bytes", len(list))
 	}
 	p.head = append(binary.BigEndian.AppendUint32(nil, uint32(len(list))), list...)
@@ -56,8 +56,8 @@ type packed struct {
 	dir  string
 	head []byte
 	left []packedFile
-	file *os.File // the first of left, nil if that is not open
-	rest int64    // of file
+	file *os.File // left[0], or nil if it is not open yet
+	rest int64    // bytes remaining in file
 }
 
 // Read implements io.Reader.
@@ -98,8 +98,8 @@ func (p *packed) Close() error {
 	return os.RemoveAll(p.dir)
 }
 
-// unpack writes the files of a stream into a new directory. They are on the disk when it
-// returns, except for the name of the directory itself.
+// unpack writes the files of a stream into a new directory, and syncs them. The caller must sync the parent
+// directory.
 func unpack(stream io.Reader, dir string) error {
 	var length [4]byte
 	if _, err := io.ReadFull(stream, length[:]); err != nil {

@@ -14,42 +14,42 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// kind is the first byte of a connection between machines, after the TLS handshake if there
-// is one. It says what the connection is for.
+// kind is the first byte on a connection between nodes, after any TLS handshake. It identifies the
+// connection's purpose.
 type kind byte
 
 const (
 	kindRaft   kind = 'r' // Raft's own messages
 	kindReport kind = 's' // reports, see report
 	kindClient kind = 'c' // a client that another machine has accepted
-	kindShared kind = 'm' // many of them, see shared
+	kindMux    kind = 'm' // multiplexed clients, see multiplexer
 )
 
-// Limits on connections that have not yet stated their purpose.
+// Limits on connections that have not yet sent their kind.
 const (
-	greetingTimeout  = 10 * time.Second
-	maximumGreetings = 1024 // per host: all clients of a machine may reconnect at once
+	handshakeTimeout = 10 * time.Second
+	maxHandshakes    = 1024 // per host: all clients of a machine may reconnect at once
 )
 
-// port is the one port on which a machine talks to the others.
+// port is the single TCP port for all traffic between nodes.
 type port struct {
-	tls      *tls.Config // of connections to others; nil: none
-	greeter  *tls.Config // of those from others
-	listener net.Listener
-	queues   map[kind]*queue
-	log      *slog.Logger
-	wg       sync.WaitGroup
-	ctx      context.Context // ends with the port
-	end      context.CancelFunc
+	tls       *tls.Config // for outgoing connections; nil without TLS
+	serverTLS *tls.Config // for incoming connections
+	listener  net.Listener
+	queues    map[kind]*queue
+	log       *slog.Logger
+	wg        sync.WaitGroup
+	ctx       context.Context // ends with the port
+	cancel    context.CancelFunc
 
-	mu       sync.Mutex
-	conns    map[net.Conn]struct{}
-	greeting map[string]int // how many of each host have not said what they are for
-	closed   bool
-	refused  map[CertificateError]time.Time // when that was logged last
+	mu         sync.Mutex
+	conns      map[net.Conn]struct{}
+	handshakes map[string]int // handshakes in progress, by host
+	closed     bool
+	refused    map[CertificateError]time.Time // when that was logged last
 }
 
-// queue has the connections of one kind. It is a net.Listener.
+// queue is a net.Listener for the connections of one kind.
 type queue struct {
 	addr  net.Addr
 	conns chan net.Conn
@@ -57,7 +57,7 @@ type queue struct {
 	once  sync.Once
 }
 
-// address is a machine's, as the others know it.
+// address is a node's advertised address.
 type address string
 
 func (address) Network() string  { return "tcp" }
@@ -65,8 +65,8 @@ func (a address) String() string { return string(a) }
 
 // newPort returns a port from which a machine can dial.
 func newPort(conf *tls.Config) *port {
-	p := &port{tls: conf, queues: map[kind]*queue{}, greeting: map[string]int{}, refused: map[CertificateError]time.Time{}, conns: map[net.Conn]struct{}{}}
-	p.ctx, p.end = context.WithCancel(context.Background())
+	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[CertificateError]time.Time{}, conns: map[net.Conn]struct{}{}}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
@@ -76,12 +76,12 @@ func listen(ctx context.Context, on, name string, conf, greeter *tls.Config, log
 		return nil, err
 	}
 	p := newPort(conf)
-	p.greeter, p.listener, p.log = greeter, l, log
-	for _, k := range []kind{kindRaft, kindReport, kindClient, kindShared} {
+	p.serverTLS, p.listener, p.log = greeter, l, log
+	for _, k := range []kind{kindRaft, kindReport, kindClient, kindMux} {
 		p.queues[k] = &queue{addr: address(name), conns: make(chan net.Conn), done: make(chan struct{})}
 	}
 	p.wg.Go(p.accept)
-	p.wg.Go(p.unbundle)
+	p.wg.Go(p.acceptMultiplexed)
 	return p, nil
 }
 
@@ -96,51 +96,51 @@ func (p *port) accept() {
 			<-time.After(100 * time.Millisecond)
 			continue
 		}
-		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // it is an address
-		if !p.begins(host) {
-			_ = conn.Close() // silent ones must not keep other machines out
+		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // cannot fail for a TCP address
+		if !p.beginHandshake(host) {
+			_ = conn.Close() // idle connections must not lock out other nodes
 			continue
 		}
 		p.wg.Go(func() {
-			defer p.ends(host)
-			p.greet(conn)
+			defer p.endHandshake(host)
+			p.handshake(conn)
 		})
 	}
 }
 
-// begins notes one more greeting of a host, false if it has too many.
-func (p *port) begins(host string) bool {
+// beginHandshake counts a handshake from host, or returns false if host has too many.
+func (p *port) beginHandshake(host string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.greeting[host] >= maximumGreetings {
+	if p.handshakes[host] >= maxHandshakes {
 		return false
 	}
-	p.greeting[host]++
+	p.handshakes[host]++
 	return true
 }
 
-func (p *port) ends(host string) {
+func (p *port) endHandshake(host string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.greeting[host]--
-	if p.greeting[host] == 0 {
-		delete(p.greeting, host)
+	p.handshakes[host]--
+	if p.handshakes[host] == 0 {
+		delete(p.handshakes, host)
 	}
 }
 
-// greet hands a connection on to those who wait for its kind.
-func (p *port) greet(raw net.Conn) {
+// handshake reads the kind of a connection and passes the connection to that kind's queue.
+func (p *port) handshake(raw net.Conn) {
 	if !p.track(raw) {
 		return
 	}
 	c := &portConn{Conn: raw, raw: raw, port: p}
-	if p.greeter != nil {
-		c.Conn = tls.Server(raw, p.greeter)
+	if p.serverTLS != nil {
+		c.Conn = tls.Server(raw, p.serverTLS)
 	}
 	var first [1]byte
-	_ = raw.SetDeadline(time.Now().Add(greetingTimeout)) // else the next read fails
+	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout)) // on error the next read fails
 	if _, err := io.ReadFull(c, first[:]); err != nil {
-		p.refuse(raw, err)
+		p.logRefusal(raw, err)
 		_ = c.Close()
 		return
 	}
@@ -157,9 +157,9 @@ func (p *port) greet(raw net.Conn) {
 	}
 }
 
-// refuse logs why another machine's certificate is refused, once an hour for each reason.
-func (p *port) refuse(raw net.Conn, err error) {
-	reason, ok := errors.AsType[CertificateError](aboutCertificate(err))
+// logRefusal logs why another machine's certificate is refused, once an hour for each reason.
+func (p *port) logRefusal(raw net.Conn, err error) {
+	reason, ok := errors.AsType[CertificateError](asCertificateError(err))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if ok && time.Since(p.refused[reason]) > time.Hour {
@@ -168,15 +168,15 @@ func (p *port) refuse(raw net.Conn, err error) {
 	}
 }
 
-// portConn is a connection that ends with the port.
+// portConn is a connection that is closed when the port closes.
 type portConn struct {
 	net.Conn
 
-	raw  net.Conn // below TLS
+	raw  net.Conn // the socket under TLS
 	port *port
 }
 
-// track notes a connection that ends with the port; false if that has ended.
+// track registers a connection to be closed with the port. It returns false if the port is already closed.
 func (p *port) track(raw net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -199,12 +199,12 @@ func (c *portConn) Close() error {
 // Abort ends the connection as a crash would: the other end reads an error.
 func (c *portConn) Abort() {
 	if tcp, ok := c.raw.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // else it fails with the connection
+		_ = tcp.SetLinger(0) // fails only if the connection is already broken
 	}
 	_ = c.raw.Close() // the owner's Close does the rest
 }
 
-// CloseWrite tells the other end that nothing more comes.
+// CloseWrite shuts down the sending side.
 func (c *portConn) CloseWrite() error {
 	half, ok := c.Conn.(interface{ CloseWrite() error }) // both *net.TCPConn and *tls.Conn implement it
 	if !ok {
@@ -221,7 +221,7 @@ func (p *port) close() {
 		_ = c.Close()
 	}
 	p.mu.Unlock()
-	p.end()
+	p.cancel()
 	_ = p.listener.Close()
 	for _, q := range p.queues {
 		_ = q.Close()
@@ -253,7 +253,7 @@ func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() // shutdown must not wait for a machine that is gone
-	raw, err := (&net.Dialer{Control: boundSilence}).DialContext(ctx, "tcp", to)
+	raw, err := (&net.Dialer{Control: setUserTimeout}).DialContext(ctx, "tcp", to)
 	if err != nil {
 		return nil, err
 	}
@@ -261,17 +261,17 @@ func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 	c := &portConn{Conn: raw, raw: raw, port: p}
-	if err := p.introduce(ctx, c, to, k); err != nil {
+	if err := p.clientHandshake(ctx, c, to, k); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("dial %s: %w", to, err)
 	}
 	return c, nil
 }
 
-// introduce tells the other machine who this one is and what the connection is for.
-func (p *port) introduce(ctx context.Context, c *portConn, to string, k kind) error {
+// clientHandshake performs the TLS handshake and sends the connection's kind.
+func (p *port) clientHandshake(ctx context.Context, c *portConn, to string, k kind) error {
 	if c.LocalAddr().String() == c.RemoteAddr().String() {
-		return errors.New("nobody listens") // the system chose that same port for the local end
+		return errors.New("nobody listens") // TCP self-connect: the system chose the same port for the local end
 	}
 	if p.tls != nil {
 		conf := p.tls.Clone()
@@ -281,7 +281,7 @@ func (p *port) introduce(ctx context.Context, c *portConn, to string, k kind) er
 		}
 		secure := secureClient(c.raw, conf, k)
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return aboutCertificate(err)
+			return asCertificateError(err)
 		}
 		c.Conn = secure
 	}
@@ -297,12 +297,12 @@ type secureConn interface {
 
 func secureClient(raw net.Conn, conf *tls.Config, k kind) secureConn {
 	if k == kindRaft {
-		return newGatheringClient(raw, conf)
+		return newCoalescingClient(raw, conf)
 	}
 	return tls.Client(raw, conf)
 }
 
-// streams is what Raft's transport needs of the port.
+// streams adapts the port to raft.StreamLayer.
 type streams struct {
 	*queue
 

@@ -10,7 +10,7 @@ func TestPromise(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
 	at := func(seconds int) time.Time { return began.Add(time.Duration(seconds) * time.Second) }
-	var p promise
+	var p leaseGrant
 	renew := func(leader string, term uint64, now int, want bool) {
 		t.Helper()
 		if got := p.renew(leader, term, at(now), 10*time.Second); got != want {

@@ -13,74 +13,74 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// report is what machines tell each other several times a second: a line of JSON each way.
-// Other releases may leave fields out or add some.
+// report is the status that nodes exchange several times a second, as one line of JSON in each direction.
+// Other releases may omit or add fields.
 type report struct {
 	Machine string    `json:"machine"`
 	Release string    `json:"release,omitempty"`
 	Time    time.Time `json:"time"`
 
-	// Generation is how often the cluster was forced to go on without machines that were lost.
+	// Generation counts how often the cluster was forced to continue without lost nodes.
 	Generation uint64        `json:"generation,omitempty"`
-	Forced     time.Time     `json:"forced_at,omitzero"` // when it last was; zero: not known
-	Served     time.Duration `json:"served,omitempty"`   // how long ago the cluster served last, after a while of it; 0: never
+	Forced     time.Time     `json:"forced_at,omitzero"` // when it was last forced; zero if unknown
+	Served     time.Duration `json:"served,omitempty"`   // how long ago the cluster last served stably; 0 if never
 	Noted      time.Time     `json:"served_at,omitzero"` // when it had served before this machine's last start; zero: not known
 	Unfit      string        `json:"unfit,omitempty"`    // why it could not serve if it led
-	Outside    bool          `json:"outside,omitempty"`  // the machine that asks is not in the cluster
+	Outside    bool          `json:"outside,omitempty"`  // the requesting node is not in the cluster
 
 	Empty bool   `json:"empty,omitempty"` // it belongs to no cluster yet
-	Data  bool   `json:"data,omitempty"`  // but has a store
-	Blank bool   `json:"blank,omitempty"` // it may lack what it has acknowledged once
+	Data  bool   `json:"data,omitempty"`  // it is Empty, but has an existing store
+	Blank bool   `json:"blank,omitempty"` // it may have lost writes that it acknowledged
 	Last  uint64 `json:"last"`            // the last entry of its log
 	Free  uint64 `json:"free"`            // free bytes on its disk
 	Full  bool   `json:"full,omitempty"`  // Free is below the reserve
-	Stuck bool   `json:"stuck,omitempty"` // there is no room even for removals
-	Hangs bool   `json:"hangs,omitempty"` // writes to it do not return
+	Stuck bool   `json:"stuck,omitempty"` // there is no space even for deletions
+	Hangs bool   `json:"hangs,omitempty"` // its disk writes do not return
 
-	Expires  time.Time         `json:"expires,omitzero"`        // its certificate for the others
-	Clients  time.Time         `json:"clients_expire,omitzero"` // the first one for clients
+	Expires  time.Time         `json:"expires,omitzero"`        // expiry of its cluster certificate
+	Clients  time.Time         `json:"clients_expire,omitzero"` // earliest expiry of its certificates for clients
 	Settings map[string]string `json:"settings,omitempty"`      // digests by section
 
-	Term     uint64 `json:"term,omitempty"`     // of the leader, who asks for a promise (see promise)
-	Complete uint64 `json:"complete,omitempty"` // of the leader: whoever has this entry has everything
-	Promised bool   `json:"promised,omitempty"` // the answer
+	Term     uint64 `json:"term,omitempty"`     // set by the leader to request a lease grant
+	Complete uint64 `json:"complete,omitempty"` // the leader's commit index; a node that has it is caught up
+	Promised bool   `json:"promised,omitempty"` // in the response: the lease is granted
 }
 
-// maximumReport is the longest line accepted.
-const maximumReport = 64 << 10
+// maxReportSize is the longest line accepted.
+const maxReportSize = 64 << 10
 
-// other is what this machine knows of another one.
-type other struct {
+// peer is this node's state about another node.
+type peer struct {
 	address string
 
-	mu     sync.Mutex
-	busy   bool
-	conn   net.Conn
-	lines  *bufio.Reader
-	asked  time.Time // last
-	heard  time.Time // last
-	kept   time.Time // when it last had what this machine had at the question before
-	wanted uint64    // the last entry that it must have for that
-	report report
-	skew   time.Duration // its wall clock is ahead by this
-	err    error         // of the last question, nil if it was answered
-	silent time.Time     // since when err is not nil
-	warned time.Time     // when its clock was last warned about
-	met    time.Time     // since when it is of another generation; zero: it is not
-	apart  bool          // and that has persisted
+	mu               sync.Mutex
+	busy             bool
+	conn             net.Conn
+	lines            *bufio.Reader
+	lastPolled       time.Time
+	lastHeard        time.Time
+	caughtUpAt       time.Time // when it last had all entries that this node had at the previous poll
+	wanted           uint64    // this node's last index at the previous poll
+	report           report
+	skew             time.Duration // how far its wall clock is ahead
+	err              error         // the result of the last poll
+	unreachableSince time.Time     // when err became non-nil
+	warned           time.Time     // when its clock was last warned about
+	splitSince       time.Time     // when it was first seen in another generation; zero if it is not
+	splitReported    bool          // the split has persisted and was logged
 
-	differs []string  // sections of the settings
-	seen    []string  // the same by the last report
+	differs []string  // configuration sections that differ, after the grace period
+	seen    []string  // sections that differ according to the last report
 	since   time.Time // since when seen is unchanged
 
 	refused sync.Once // logs once that it has a store of its own
 }
 
-// own returns this machine's report.
-func (n *Node) own() report {
-	r := report{Machine: n.opts.Address, Release: n.opts.Release, Time: n.wallClock(), Blank: n.promise.isBlank(), Last: n.raft.LastIndex(), Settings: n.digests(), Hangs: n.hangs.Load(), Expires: n.opts.expires()}
+// ownReport returns this machine's report.
+func (n *Node) ownReport() report {
+	r := report{Machine: n.opts.Address, Release: n.opts.Release, Time: n.wallClock(), Blank: n.grant.isBlank(), Last: n.raft.LastIndex(), Settings: n.digests(), Hangs: n.diskHung.Load(), Expires: n.opts.expires()}
 	g := n.generation.Load()
-	r.Generation, r.Forced, r.Served, r.Noted = g.number, g.began, n.service.ago(time.Now()), n.noted
+	r.Generation, r.Forced, r.Served, r.Noted = g.number, g.began, n.service.ago(time.Now()), n.servedBeforeStart
 	r.Unfit = n.Unfit()
 	if end := n.expiry.Load(); end != nil {
 		r.Clients = *end
@@ -90,25 +90,24 @@ func (n *Node) own() report {
 	if free, err := n.state.current().FreeSpace(); err == nil {
 		r.Free, r.Full = free, free < uint64(max(n.opts.Reserve, 0))
 	}
-	r.Stuck = n.stuck.Load()
+	r.Stuck = n.diskExhausted.Load()
 	return r
 }
 
-// ask sends this machine's report to another one and notes the answer, unless that is under
-// way or has just failed.
-func (n *Node) ask(o *other) {
+// poll exchanges reports with a peer in the background, unless a poll is in progress or has just failed.
+func (n *Node) poll(o *peer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.busy || o.err != nil && time.Since(o.asked) < min(n.pause(), 100*time.Millisecond) {
+	if o.busy || o.err != nil && time.Since(o.lastPolled) < min(n.pollInterval(), 100*time.Millisecond) {
 		return
 	}
-	o.busy, o.asked = true, time.Now()
+	o.busy, o.lastPolled = true, time.Now()
 	n.wg.Go(func() {
 		err := n.exchange(o)
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		if err != nil && o.err == nil {
-			o.silent = time.Now()
+			o.unreachableSince = time.Now()
 			n.opts.Logger.Warn("a machine of the cluster does not answer", "machine", o.address, "err", err)
 		} else if err == nil && o.err != nil {
 			n.opts.Logger.Info("a machine of the cluster answers again", "machine", o.address)
@@ -117,8 +116,8 @@ func (n *Node) ask(o *other) {
 	})
 }
 
-// exchange owns o.conn and o.lines.
-func (n *Node) exchange(o *other) (err error) {
+// exchange sends this node's report and processes the response. It owns o.conn and o.lines.
+func (n *Node) exchange(o *peer) (err error) {
 	if o.conn == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), n.opts.Timeout)
 		defer cancel()
@@ -126,14 +125,14 @@ func (n *Node) exchange(o *other) (err error) {
 			o.conn = nil
 			return err
 		}
-		o.lines = bufio.NewReaderSize(o.conn, maximumReport)
+		o.lines = bufio.NewReaderSize(o.conn, maxReportSize)
 	}
-	question, term := n.own(), n.leadingTerm()
+	request, term := n.ownReport(), n.leadingTerm()
 	asked, askedAt := bootTime(), time.Now()
 	if term != nil {
-		question.Term, question.Complete = term.number, n.complete(term)
+		request.Term, request.Complete = term.number, n.leasedCommitIndex(term)
 	}
-	answer, err := talk(o.conn, o.lines, question, n.opts.Timeout)
+	answer, err := roundTrip(o.conn, o.lines, request, n.opts.Timeout)
 	if err != nil {
 		_ = o.conn.Close()
 		o.conn = nil
@@ -144,22 +143,22 @@ func (n *Node) exchange(o *other) (err error) {
 		o.conn = nil
 		return fmt.Errorf("%s answers at that address: each machine needs an address of its own", answer.Machine)
 	}
-	if term != nil && answer.Promised && n.isOf(answer) {
-		term.promised(o.address, asked, n.voters())
+	if term != nil && answer.Promised && n.sameGeneration(answer) {
+		term.recordGrant(o.address, asked, n.voters())
 	}
-	n.note(o, answer, askedAt)
-	o.keepsUp(answer, question.Last)
-	n.compare(o, question, answer)
+	n.recordReport(o, answer, askedAt)
+	o.trackLag(answer, request.Last)
+	n.compareSettings(o, request, answer)
 	return nil
 }
 
-// talk sends a line and reads one.
-func talk(conn net.Conn, lines *bufio.Reader, question report, timeout time.Duration) (answer report, err error) {
+// roundTrip sends a line and reads one.
+func roundTrip(conn net.Conn, lines *bufio.Reader, request report, timeout time.Duration) (answer report, err error) {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return answer, err
 	}
-	sent := json.NewEncoder(conn).Encode(question)
-	err = aboutCertificate(readReport(lines, &answer)) // a machine that refuses the question says why
+	sent := json.NewEncoder(conn).Encode(request)
+	err = asCertificateError(readReport(lines, &answer)) // read even after a failed write: a TLS alert has the reason
 	if err == nil {
 		err = sent
 	}
@@ -174,41 +173,41 @@ func readReport(lines *bufio.Reader, r *report) error {
 	return json.Unmarshal(line, r)
 }
 
-// maximumSkew is how far the wall clocks of two machines may differ: expiry uses the median of
+// maxSkew is how far the wall clocks of two machines may differ: expiry uses the median of
 // all clocks.
-const maximumSkew = time.Second
+const maxSkew = time.Second
 
-// note keeps what another machine has answered.
-func (n *Node) note(o *other, answer report, asked time.Time) {
+// recordReport stores a peer's report and updates its clock skew.
+func (n *Node) recordReport(o *peer, answer report, asked time.Time) {
 	now := time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if answer.Hangs && !o.report.Hangs {
 		n.opts.Logger.Warn("the disk of a machine of the cluster hangs: repair or replace it", "machine", o.address)
 	}
-	o.report, o.heard = answer, now
-	n.meet(o, now)
+	o.report, o.lastHeard = answer, now
+	n.trackSplit(o, now)
 	o.skew = answer.Time.Sub(asked.Add(n.opts.ahead + now.Sub(asked)/2))
-	if o.skew.Abs() > maximumSkew && now.Sub(o.warned) > time.Hour {
+	if o.skew.Abs() > maxSkew && now.Sub(o.warned) > time.Hour {
 		o.warned = now
 		n.opts.Logger.Warn("the clocks of two machines differ: let NTP set both",
 			"machine", o.address, "ahead", o.skew.Round(time.Millisecond))
 	}
 }
 
-// keepsUp notes whether the machine gets entries as they come. One that returns starts afresh.
-func (o *other) keepsUp(answer report, last uint64) {
+// trackLag records whether the peer keeps up with the log. The measurement restarts when a peer reconnects.
+func (o *peer) trackLag(answer report, last uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.kept.IsZero() || o.err != nil || answer.Last >= o.wanted {
-		o.kept = time.Now()
+	if o.caughtUpAt.IsZero() || o.err != nil || answer.Last >= o.wanted {
+		o.caughtUpAt = time.Now()
 	}
 	o.wanted = last
 }
 
 // lags returns for how long the machine has not kept up, 0 if that is not worth reporting.
-func (o *other) lags(timeout time.Duration) time.Duration {
-	if lag := time.Since(o.kept); !o.kept.IsZero() && lag > lagsAfter*timeout {
+func (o *peer) lags(timeout time.Duration) time.Duration {
+	if lag := time.Since(o.caughtUpAt); !o.caughtUpAt.IsZero() && lag > lagsAfter*timeout {
 		return lag
 	}
 	return 0
@@ -218,8 +217,8 @@ func (o *other) lags(timeout time.Duration) time.Duration {
 // reported.
 const lagsAfter = 20
 
-// answerAll answers what other machines ask until the port is closed.
-func (n *Node) answerAll() {
+// serveReports answers the polls of other nodes until the port is closed.
+func (n *Node) serveReports() {
 	for {
 		conn, err := n.port.queues[kindReport].Accept()
 		if err != nil {
@@ -227,13 +226,13 @@ func (n *Node) answerAll() {
 		}
 		n.wg.Go(func() {
 			defer conn.Close()
-			lines := bufio.NewReaderSize(conn, maximumReport)
+			lines := bufio.NewReaderSize(conn, maxReportSize)
 			for {
-				var question report
-				if err := readReport(lines, &question); err != nil {
+				var request report
+				if err := readReport(lines, &request); err != nil {
 					return
 				}
-				if err := json.NewEncoder(conn).Encode(n.answer(question)); err != nil {
+				if err := json.NewEncoder(conn).Encode(n.answer(request)); err != nil {
 					return
 				}
 			}
@@ -241,65 +240,65 @@ func (n *Node) answerAll() {
 	}
 }
 
-// answer returns this machine's report, and the promise for which a leader asks.
-func (n *Node) answer(question report) report {
-	if !n.isOf(question) { // it leads others
-		question.Term, question.Complete = 0, 0
+// answer returns this node's report, and grants the lease if the leader requests it.
+func (n *Node) answer(request report) report {
+	if !n.sameGeneration(request) { // ignore the leader of another generation
+		request.Term, request.Complete = 0, 0
 	}
-	if question.Complete > 0 {
-		n.service.note(time.Now(), n.opts.Timeout)
-		if !n.promise.isBlank() && n.raft.LastIndex() >= question.Complete {
-			n.isCurrent()
+	if request.Complete > 0 {
+		n.service.record(time.Now(), n.opts.Timeout)
+		if !n.grant.isBlank() && n.raft.LastIndex() >= request.Complete {
+			n.recordUpToDate()
 		}
 	}
-	// Of two machines that were both forced, the one that is filling this machine counts.
-	if _, leader := n.raft.LeaderWithID(); question.Complete > 0 && n.promise.isBlank() && string(leader) == question.Machine {
-		n.fillTo.CompareAndSwap(0, question.Complete)
+	// If two nodes were both forced, follow the one that is replicating to this node.
+	if _, leader := n.raft.LeaderWithID(); request.Complete > 0 && n.grant.isBlank() && string(leader) == request.Machine {
+		n.fillTo.CompareAndSwap(0, request.Complete)
 		if n.raft.AppliedIndex() >= n.fillTo.Load() {
-			n.joined(question.generation())
+			n.markCaughtUp(request.generation())
 		}
 	}
-	n.hear(claim{question.Machine, question.Term, time.Now()})
-	r := n.own()
-	r.Outside = n.isOutside(question.Machine)
-	r.Promised = question.Term > 0 && n.promise.renew(question.Machine, question.Term, time.Now(), n.promiseLasts())
+	n.recordClaim(leaderClaim{request.Machine, request.Term, time.Now()})
+	r := n.ownReport()
+	r.Outside = n.isOutside(request.Machine)
+	r.Promised = request.Term > 0 && n.grant.renew(request.Machine, request.Term, time.Now(), n.grantDuration())
 	return r
 }
 
-// hear notes which machine leads. What one has claimed lapses when it is silent: another one that leads
-// may have an earlier term, if both were forced.
-func (n *Node) hear(c claim) {
+// recordClaim records which node claims to lead. A claim expires if it is not repeated, because the real
+// leader may have an earlier term if both were forced.
+func (n *Node) recordClaim(c leaderClaim) {
 	n.mu.Lock()
 	last := &n.claim
-	if c.machine == last.machine && c.term == last.term {
-		last.made = c.made
+	if c.node == last.node && c.term == last.term {
+		last.at = c.at
 	}
-	counts := c.term > last.term || last.term > 0 && c.made.Sub(last.made) > n.opts.Timeout
+	counts := c.term > last.term || last.term > 0 && c.at.Sub(last.at) > n.opts.Timeout
 	n.mu.Unlock()
 	if counts {
-		n.set(func() { n.claim = c })
+		n.update(func() { n.claim = c })
 	}
 }
 
-// joined notes that this machine has what it has acknowledged, so that it may vote.
-func (n *Node) joined(g generation) {
-	b := notes(memberNote)
+// markCaughtUp persists that this node is no longer blank, so that it may vote.
+func (n *Node) markCaughtUp(g generation) {
+	b := metaBatch(memberKey)
 	putGeneration(b, g)
 	if err := n.log.db.Apply(b, true); err != nil {
 		n.opts.Logger.Error("cannot note that this machine has everything", "err", err)
 		return
 	}
 	n.generation.Store(&g)
-	n.promise.setBlank(false)
+	n.grant.setBlank(false)
 	n.opts.Logger.Info("this machine has what the cluster has")
 }
 
-// promiseLasts is how long a promise lasts. It ends before the others notice that a leader is
-// silent, so that it never delays an election.
-func (n *Node) promiseLasts() time.Duration { return n.opts.Timeout * 3 / 4 }
+// grantDuration is how long a lease grant lasts. It expires before followers detect a silent leader, so that
+// it never delays an election.
+func (n *Node) grantDuration() time.Duration { return n.opts.Timeout * 3 / 4 }
 
-// pause is the time between two questions.
-func (n *Node) pause() time.Duration { return n.opts.Timeout / 5 }
+// pollInterval is the time between two polls of a peer.
+func (n *Node) pollInterval() time.Duration { return n.opts.Timeout / 5 }
 
 func (n *Node) leadingTerm() *Term {
 	n.mu.Lock()
@@ -307,16 +306,15 @@ func (n *Node) leadingTerm() *Term {
 	return n.leading
 }
 
-// complete returns the last entry that is known to be everywhere it must be, 0 if this machine
-// may not lead any more.
-func (n *Node) complete(t *Term) uint64 {
+// leasedCommitIndex returns the commit index, or 0 unless the term is ready and holds the lease.
+func (n *Node) leasedCommitIndex(t *Term) uint64 {
 	if !t.ready.Load() || !t.leased() {
 		return 0
 	}
 	return n.raft.CommitIndex()
 }
 
-// configuration returns the machines as the log has them.
+// configuration returns the current Raft membership.
 func (n *Node) configuration() []raft.Server {
 	f := n.raft.GetConfiguration()
 	if f.Error() != nil {
@@ -326,9 +324,9 @@ func (n *Node) configuration() []raft.Server {
 }
 
 // isOutside reports whether there is a cluster, and a machine is not in it.
-func (n *Node) isOutside(machine string) bool {
+func (n *Node) isOutside(node string) bool {
 	all := n.configuration()
-	return len(all) > 0 && !slices.ContainsFunc(all, func(s raft.Server) bool { return string(s.ID) == machine })
+	return len(all) > 0 && !slices.ContainsFunc(all, func(s raft.Server) bool { return string(s.ID) == node })
 }
 
 func (n *Node) voters() (all []string) {

@@ -34,7 +34,7 @@ func TestSettingsDiffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		n := &Node{opts: Options{Timeout: time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil))}}
-		o := &other{address: "b:1"}
+		o := &peer{address: "b:1"}
 		own := report{Settings: map[string]string{"limits": "a"}}
 		for _, step := range []struct {
 			theirs string
@@ -52,7 +52,7 @@ func TestSettingsDiffer(t *testing.T) {
 			{"a", 2 * time.Second, 0, 2},
 		} {
 			<-time.After(step.after)
-			n.compare(o, own, report{Settings: map[string]string{"limits": step.theirs}})
+			n.compareSettings(o, own, report{Settings: map[string]string{"limits": step.theirs}})
 			if lines := strings.Count(log.String(), "\n"); len(o.differs) != step.differ || lines != step.lines {
 				t.Errorf("%+v: %v differ, and there are %d lines", step, o.differs, lines)
 			}

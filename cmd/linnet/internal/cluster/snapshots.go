@@ -17,25 +17,25 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// snapshots tells Raft how much of the log is in the replica, and sends the replica to
-// machines that lack that part of the log. No copy is kept: one is made from links when a
-// machine needs it. It may also contain later entries, which that machine applies again.
+// snapshots implements raft.SnapshotStore. It stores only metadata: how much of the log is persisted in the
+// replica. When a node needs a snapshot, a copy of the replica is made from hard links. The copy may also
+// contain later entries, which that node applies again.
 type snapshots struct {
 	log   *logStore
 	state *state
-	notes kv.Batch      // written atomically with each snapshot
+	extra kv.Batch      // written atomically with each snapshot
 	sent  atomic.Uint64 // numbers the copies
 
-	mu sync.Mutex // held while the note is replaced
+	mu sync.Mutex // held while the metadata is replaced
 }
 
-// snapshotNote is the name of the note that has the last snapshot.
-const snapshotNote = "snapshot"
+// snapshotKey is the metadata key of the latest snapshot.
+const snapshotKey = "snapshot"
 
 // last returns the last snapshot, nil if there is none.
 func (s *snapshots) last() (*raft.SnapshotMeta, error) {
-	text, err := s.log.Get([]byte(snapshotNote))
-	if errors.Is(err, errNoNote) {
+	text, err := s.log.Get([]byte(snapshotKey))
+	if errors.Is(err, errKeyNotFound) {
 		return nil, nil
 	}
 	if err != nil {
@@ -45,8 +45,8 @@ func (s *snapshots) last() (*raft.SnapshotMeta, error) {
 	return last, json.Unmarshal(text, last)
 }
 
-// note makes a snapshot the last one, unless one of later entries has come meanwhile.
-func (s *snapshots) note(meta *raft.SnapshotMeta) error {
+// saveMeta records meta as the latest snapshot, unless there already is a later one.
+func (s *snapshots) saveMeta(meta *raft.SnapshotMeta) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last, err := s.last()
@@ -58,8 +58,8 @@ func (s *snapshots) note(meta *raft.SnapshotMeta) error {
 		return err
 	}
 	var b kv.Batch
-	b.Append(&s.notes)
-	return s.log.setWith(&b, []byte(snapshotNote), text)
+	b.Append(&s.extra)
+	return s.log.setWith(&b, []byte(snapshotKey), text)
 }
 
 // recoverReplica installs a replica that had arrived when the process ended, and removes
@@ -78,9 +78,9 @@ func recoverReplica(dir string) error {
 }
 
 // Create begins a snapshot, of this machine's replica or of one that the leader sends.
-func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, machines raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, nodes raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	return &sink{snapshots: s, meta: raft.SnapshotMeta{
-		Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term, Configuration: machines, ConfigurationIndex: at,
+		Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term, Configuration: nodes, ConfigurationIndex: at,
 	}}, nil
 }
 
@@ -93,8 +93,8 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{last}, nil
 }
 
-// Open returns the last snapshot as a stream for another machine. To this machine, which has
-// it in a directory, the stream is of no use.
+// Open returns the latest snapshot as a stream for another node. For a snapshot that was just received the
+// stream is empty, because Restore uses its directory.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	last, err := s.last()
 	if err != nil {
@@ -123,13 +123,13 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return last, stream, nil
 }
 
-// sink receives a snapshot. Nothing is written to it for this machine's own.
+// sink receives a snapshot from the leader. For a local snapshot nothing is written to it.
 type sink struct {
 	snapshots *snapshots
 	meta      raft.SnapshotMeta
 
 	stream *io.PipeWriter // to unpack; nil before the first Write
-	result chan error     // of unpack
+	result chan error     // the result of unpack
 }
 
 // ID returns the snapshot's ID.
@@ -137,7 +137,7 @@ func (s *sink) ID() string { return s.meta.ID }
 
 func (s *sink) part() string { return filepath.Join(s.snapshots.state.dir, incomingDir+partSuffix) }
 
-// Write takes a part of the leader's stream.
+// Write receives part of the leader's stream.
 func (s *sink) Write(p []byte) (int, error) {
 	if s.stream == nil {
 		if err := os.RemoveAll(s.part()); err != nil {
@@ -148,7 +148,7 @@ func (s *sink) Write(p []byte) (int, error) {
 		s.result = make(chan error, 1)
 		go func() { //arch:ok ends with the stream, which Close and Cancel wait for
 			err := unpack(from, s.part())
-			if errors.Is(err, errVersion) { // the leader would send it for ever
+			if errors.Is(err, errVersion) { // the leader would resend it forever
 				s.snapshots.state.failed(fmt.Errorf("take the replica that the leader sends: %w", err))
 			}
 			s.result <- errors.Join(err, from.CloseWithError(err))
@@ -174,7 +174,7 @@ func (s *sink) Close() error {
 			return err
 		}
 	}
-	return s.snapshots.note(&s.meta)
+	return s.snapshots.saveMeta(&s.meta)
 }
 
 // Cancel leaves the last snapshot as it was.

@@ -23,16 +23,16 @@ const entryVersion = 1
 // errVersion is returned for what a later release has sent or written.
 var errVersion = errors.New("this release does not know its format: upgrade this machine to the release that the others run")
 
-// state is this machine's replica of the store. What is in the log is applied to it in order,
-// and once more after a restart, which changes nothing: an entry puts and deletes.
+// state is the Raft FSM: this node's replica of the store. Log entries are applied in order, and may be
+// applied again after a restart. That is safe, because entries only put and delete keys.
 type state struct {
-	dir    string // has the directories below
+	dir    string // contains the directories listed below
 	opts   pebble.Options
 	failed func(error) // called with the reason when the replica becomes unusable
 
 	mu     sync.RWMutex // held while the replica is replaced
 	store  *pebble.Store
-	broken error // an entry is missing from it
+	broken error // set once an entry could not be applied
 
 	fileChanges atomic.Uint64 // see files.go
 }
@@ -42,15 +42,15 @@ const (
 	logDir      = "log"
 	stateDir    = "state"
 	incomingDir = "incoming" // a replica from the leader, complete
-	partSuffix  = ".part"    // of one that is being received or sent
+	partSuffix  = ".part"    // marks a replica that is being received or sent
 )
 
 // Replica returns where the replica is in a machine's directory. A store that is there before
 // the cluster is founded becomes the initial state of all machines.
 func Replica(dir string) string { return filepath.Join(dir, stateDir) }
 
-// Begun reports whether the machine with a directory belongs to a cluster that has begun. Until
-// then a store that is there is a copy.
+// Begun reports whether the node in dir belongs to a bootstrapped cluster. Until then, any store in dir is
+// only a copy.
 func Begun(dir string) (begun bool, err error) {
 	dir = filepath.Join(dir, logDir)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -62,7 +62,7 @@ func Begun(dir string) (begun bool, err error) {
 	}
 	log := &logStore{db: db}
 	if err = log.findEnds(); err == nil {
-		begun, err = log.begun()
+		begun, err = log.bootstrapped()
 	}
 	return begun, errors.Join(err, db.Close())
 }
@@ -75,7 +75,7 @@ func openState(dir string, opts pebble.Options, failed func(error)) (*state, err
 	return s, err
 }
 
-// current returns the replica. One that was replaced meanwhile answers kv.ErrClosed.
+// current returns the replica. If it is replaced later, its methods return kv.ErrClosed.
 func (s *state) current() *pebble.Store {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -88,7 +88,7 @@ func (s *state) hasData() (any bool) {
 	return any || err != nil
 }
 
-// Apply does what an entry says. It refuses nothing: what a majority has is final.
+// Apply applies a committed entry. It cannot reject one, so any error is fatal for this node.
 func (s *state) Apply(entry *raft.Log) any {
 	err := s.broken
 	if err == nil {
@@ -109,7 +109,7 @@ func (s *state) apply(entry *raft.Log) error {
 	if len(data) == 0 || data[0] != entryVersion {
 		return errVersion
 	}
-	b := takeScratch()
+	b := getScratch()
 	defer scratches.Put(b)
 	if err := b.UnmarshalBatch(data[1:]); err != nil {
 		return err
@@ -117,16 +117,15 @@ func (s *state) apply(entry *raft.Log) error {
 	return s.current().Apply(&b.Batch, false)
 }
 
-// StoreConfiguration lets Raft count entries that say which machines there are, so that a
-// snapshot may follow one.
+// StoreConfiguration makes Raft count membership entries as applied, so that a snapshot may follow one.
 func (s *state) StoreConfiguration(uint64, raft.Configuration) {}
 
-// Snapshot starts a snapshot, which makes the log up to here unnecessary.
+// Snapshot starts a snapshot, after which the log up to this point can be discarded.
 func (s *state) Snapshot() (raft.FSMSnapshot, error) {
 	return (*flush)(s), s.broken
 }
 
-// flush is a snapshot for Raft. The replica itself is one as soon as it is on the disk.
+// flush implements raft.FSMSnapshot. The replica itself is the snapshot, once it is flushed to disk.
 type flush state
 
 // Persist writes what is in memory to the replica's files.
@@ -140,8 +139,8 @@ func (f *flush) Persist(sink raft.SnapshotSink) error {
 // Release has nothing to release.
 func (*flush) Release() {}
 
-// Restore puts the replica that has come from the leader in place of the present one. What
-// the source has is in its directory already (see snapshots).
+// Restore replaces the replica with the one received from the leader. It ignores the reader, because sink has
+// already unpacked the data into incomingDir.
 func (s *state) Restore(io.ReadCloser) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +159,7 @@ func (s *state) Restore(io.ReadCloser) error {
 	return err
 }
 
-// install replaces the replica in dir by the one that has come, if there is one.
+// install replaces the replica in dir with the received one, if there is one.
 func install(dir string) error {
 	incoming, present := filepath.Join(dir, incomingDir), filepath.Join(dir, stateDir)
 	if _, err := os.Stat(incoming); errors.Is(err, fs.ErrNotExist) {

@@ -17,8 +17,8 @@ type store struct {
 	once   sync.Once
 }
 
-// Store opens the store, for storage.New. When the term has ended all errors match
-// kv.ErrFenced. Closing the store ends nothing else.
+// Store opens the replicated store, for storage.New. After the term has ended, all errors match kv.ErrFenced.
+// Closing the store does not end the term.
 func (t *Term) Store() (kv.KV, error) {
 	if err := t.Err(); err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (t *Term) Store() (kv.KV, error) {
 	s := &store{term: t, fenced: make(chan error, 1), closed: make(chan struct{})}
 	t.node.wg.Go(func() {
 		select {
-		case <-t.over:
+		case <-t.done:
 			s.fenced <- t.reason
 		case <-s.closed:
 		}
@@ -43,9 +43,9 @@ func (s *store) err() error {
 	}
 }
 
-// read turns the error of a read from the replica into one of the store: the replica may have
-// gone on with the log of another leader.
-func (s *store) read(err error) error {
+// readError returns the error for a completed read. If the term has ended, the read fails, because the
+// replica may already contain another leader's writes.
+func (s *store) readError(err error) error {
 	if ended := s.err(); ended != nil {
 		return ended
 	}
@@ -62,18 +62,18 @@ func (s *store) Apply(b *kv.Batch, _ bool) error {
 		return nil
 	}
 	n := s.term.node
-	if err := n.room(b); err != nil {
-		return s.read(err)
+	if err := n.checkSpace(b); err != nil {
+		return s.readError(err)
 	}
 	return s.term.apply(b.AppendTo([]byte{entryVersion}))
 }
 
-// hastily is how long Options.hasty waits.
-const hastily = 20 * time.Millisecond
+// ackEarlyDelay is the delay for Options.ackEarly.
+const ackEarlyDelay = 20 * time.Millisecond
 
-// apply returns nil when a majority have an entry on disk and this one has applied it. After an
-// error nobody knows whether the next leader has it, so the term ends. Raft may not answer for
-// as long as the disk hangs: then the end of the term is the answer.
+// apply returns nil once a quorum has the entry on disk and this node has applied it. After an error it is
+// unknown whether the next leader has the entry, so the term ends. Raft may block for as long as the disk
+// hangs, so apply also returns when the term ends.
 func (t *Term) apply(entry []byte) error {
 	result := make(chan error, 1)
 	go func() { //arch:ok waits for ever if Raft never answers, and uses nothing of the Node then
@@ -85,15 +85,15 @@ func (t *Term) apply(entry []byte) error {
 		result <- err
 	}()
 	var soon <-chan time.Time
-	if t.node.opts.hasty {
-		soon = time.After(hastily)
+	if t.node.opts.ackEarly {
+		soon = time.After(ackEarlyDelay)
 	}
 	select {
 	case err := <-result:
 		if err != nil {
 			t.end(err.Error())
 		}
-	case <-t.over:
+	case <-t.done:
 	case <-soon:
 	}
 	return t.Err()
@@ -105,7 +105,7 @@ func (s *store) Get(key, dst []byte) ([]byte, error) {
 		return dst, err
 	}
 	value, err := s.term.node.state.current().Get(key, dst)
-	if err = s.read(err); err != nil {
+	if err = s.readError(err); err != nil {
 		return dst, err
 	}
 	return value, nil
@@ -116,7 +116,7 @@ func (s *store) Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) 
 	if err := s.err(); err != nil {
 		return err
 	}
-	return s.read(s.term.node.state.current().Range(from, to, reverse, fn))
+	return s.readError(s.term.node.state.current().Range(from, to, reverse, fn))
 }
 
 // Close implements kv.KV.
@@ -133,7 +133,7 @@ func (s *store) Snapshot(dir string) error {
 	if err := s.err(); err != nil {
 		return err
 	}
-	return s.read(s.term.node.state.current().Snapshot(dir))
+	return s.readError(s.term.node.state.current().Snapshot(dir))
 }
 
 // Compact implements kv.Compacter, for this machine.
@@ -141,7 +141,7 @@ func (s *store) Compact() error {
 	if err := s.err(); err != nil {
 		return err
 	}
-	return s.read(s.term.node.state.current().Compact())
+	return s.readError(s.term.node.state.current().Compact())
 }
 
 // Stats implements kv.Stater, for this machine.
@@ -153,13 +153,13 @@ func (s *store) FreeSpace() (uint64, error) { return s.term.node.state.current()
 // DeletesRanges returns true, as the replicas do.
 func (s *store) DeletesRanges() bool { return true }
 
-// room refuses what this machine, or most others, have no room for: once it is in the log,
-// no machine may refuse it.
-func (n *Node) room(b *kv.Batch) error {
+// checkSpace rejects a batch that this node or a quorum has no space for. Once a batch is in the log, no node
+// may reject it.
+func (n *Node) checkSpace(b *kv.Batch) error {
 	if err := n.state.current().Room(b); err != nil {
 		return err
 	}
-	if full := n.full(b.Grows()); full != "" {
+	if full := n.fullDiskBlocker(b.Grows()); full != "" {
 		return fmt.Errorf("too few machines of the cluster have free space, among them %s: make room on its disk: %w", full, kv.ErrNoSpace)
 	}
 	return nil

@@ -16,30 +16,30 @@ type Term struct {
 	node   *Node
 	number uint64
 	ready  atomic.Bool  // the replica has all earlier writes
-	until  atomic.Int64 // by bootTime: nobody else leads before then
+	until  atomic.Int64 // lease expiry, in bootTime
 
-	unleased time.Time // since when it has had no lease; belongs to watch
+	unleasedSince time.Time // when the lease was lost; owned by watch
 
-	over   chan struct{} // closed when it has ended
+	done   chan struct{} // closed when it has ended
 	once   sync.Once
 	reason error // why it ended
 
-	mu       sync.Mutex
-	promises map[string]time.Duration // by machine: when it was asked for the last one it gave, by bootTime
-	renewed  chan struct{}            // closed, and replaced, when until changes
+	mu      sync.Mutex
+	grants  map[string]time.Duration // by node: when its latest grant was requested, in bootTime
+	renewed chan struct{}            // closed, and replaced, when until changes
 }
 
 func newTerm(n *Node, number uint64) *Term {
-	return &Term{node: n, number: number, over: make(chan struct{}), promises: map[string]time.Duration{}, renewed: make(chan struct{})}
+	return &Term{node: n, number: number, done: make(chan struct{}), grants: map[string]time.Duration{}, renewed: make(chan struct{})}
 }
 
 // Done returns a channel that is closed when the term has ended.
-func (t *Term) Done() <-chan struct{} { return t.over }
+func (t *Term) Done() <-chan struct{} { return t.done }
 
 // Err returns why the term has ended, nil until then.
 func (t *Term) Err() error {
 	select {
-	case <-t.over:
+	case <-t.done:
 		return t.reason
 	default:
 		return nil
@@ -49,14 +49,14 @@ func (t *Term) Err() error {
 func (t *Term) end(reason string) {
 	t.once.Do(func() {
 		t.reason = fmt.Errorf("%w: %s", kv.ErrFenced, reason)
-		close(t.over)
+		close(t.done)
 	})
 }
 
-// Lease reports whether this machine still leads, which only the others can tell: it may have
-// been stopped for minutes without noticing. So an answer given from memory alone is valid
-// only if Lease returns true afterwards. Lease costs one clock read; it waits while too few
-// machines have confirmed the term recently, and returns false once the term is over.
+// Lease reports whether this node is still the leader. Only the other nodes can confirm that, since this one
+// may have been suspended for minutes without noticing. So an answer given from memory is valid only if Lease
+// returns true afterward. Lease normally costs one clock read. It blocks while the lease is expired, and
+// returns false once the term has ended.
 func (t *Term) Lease() bool {
 	for {
 		if t.leased() {
@@ -70,7 +70,7 @@ func (t *Term) Lease() bool {
 		}
 		select {
 		case <-renewed:
-		case <-t.over:
+		case <-t.done:
 			return false
 		}
 	}
@@ -78,25 +78,25 @@ func (t *Term) Lease() bool {
 
 func (t *Term) leased() bool { return bootTime() < time.Duration(t.until.Load()) }
 
-// promised records that a machine, last asked at the given time, has promised to help
-// nobody else. A majority of the voters must have done so.
-func (t *Term) promised(machine string, asked time.Duration, voters []string) {
+// recordGrant records a node's lease grant, requested at the given time, and extends the lease as far as a
+// quorum of the voters has granted it.
+func (t *Term) recordGrant(node string, asked time.Duration, voters []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.promises[machine] = asked
+	t.grants[node] = asked
 	var all []time.Duration
 	for _, v := range voters {
-		if at, ok := t.promises[v]; ok {
+		if at, ok := t.grants[v]; ok {
 			all = append(all, at)
 		}
 	}
-	most := len(voters)/2 + 1
-	if len(all) < most {
+	quorum := len(voters)/2 + 1
+	if len(all) < quorum {
 		return
 	}
 	slices.SortFunc(all, func(a, b time.Duration) int { return cmp.Compare(b, a) })
-	// The machines' clocks may differ a little in speed.
-	t.until.Store(int64(all[most-1] + t.node.promiseLasts()*15/16))
+	// Leave a margin for clock drift.
+	t.until.Store(int64(all[quorum-1] + t.node.grantDuration()*15/16))
 	close(t.renewed)
 	t.renewed = make(chan struct{})
 }

@@ -11,26 +11,25 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// transport is Raft's transport, with special handling for votes that would break a promise (see
-// promise), for a leader that is to step down, and for whatever would keep the others waiting after
-// a leader is lost.
+// transport wraps Raft's network transport. It blocks votes that would violate a lease grant, silences a
+// leader that must step down, and removes delays from the election after a leader fails.
 type transport struct {
 	*raft.NetworkTransport
 
-	promise *promise
-	name    string // this machine's
-	rpcs    chan raft.RPC
-	stop    <-chan struct{}
-	free    time.Duration             // a leader that is silent for this long no longer binds this machine
-	raft    atomic.Pointer[raft.Raft] // nil during startup
-	silent  atomic.Bool               // the followers must hear nothing, see Node.yield
-	answers func(machine string) bool // whether a machine answered lately
-	room    func() error              // why this machine could not serve as the leader
+	grant         *leaseGrant
+	name          string // this node's address
+	rpcs          chan raft.RPC
+	stop          <-chan struct{}
+	grantDuration time.Duration             // a leader that is silent for this long no longer has our grant
+	raft          atomic.Pointer[raft.Raft] // nil during startup
+	silent        atomic.Bool               // send nothing to followers, see Node.stepDownSilently
+	isReachable   func(node string) bool    // whether a node answered the last poll
+	mayCampaign   func() error              // why this machine could not serve as the leader
 }
 
 var (
-	errPromised = errors.New("this machine has promised not to help another one to lead now")
-	errSilent   = errors.New("this machine gives its lead up: its disk hangs")
+	errLeaseGranted = errors.New("this machine has promised not to help another one to lead now")
+	errSilent       = errors.New("this machine gives its lead up: its disk hangs")
 )
 
 // Consumer delivers the requests of the other machines.
@@ -42,19 +41,20 @@ func (t *transport) filter() {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok &&
-				!t.promise.allows(string(vote.ID), vote.Term, vote.LeadershipTransfer, time.Now()) {
+				!t.grant.allows(string(vote.ID), vote.Term, vote.LeadershipTransfer, time.Now()) {
 				rpc.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, nil)
 				continue
 			}
 			if first, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok {
-				// A refusal would make the candidate wait for longer than the promise lasts.
-				time.AfterFunc(t.promise.binds(string(first.ID), time.Now()), func() {
-					t.forget(first)
+				// Delay the answer until the grant expires. A rejection would make the candidate wait longer
+				// than that.
+				time.AfterFunc(t.grant.remaining(string(first.ID), time.Now()), func() {
+					t.ignoreSilentLeader(first)
 					t.deliver(rpc)
 				})
 				continue
 			}
-			t.forget(rpc.Command)
+			t.ignoreSilentLeader(rpc.Command)
 			t.deliver(rpc)
 		case <-t.stop:
 			return
@@ -62,12 +62,12 @@ func (t *transport) filter() {
 	}
 }
 
-// forget makes Raft answer a candidate as if it knew no leader, when the leader is silent. On its
-// own Raft refuses to help until it has noticed the silence, and the candidate then waits for
+// ignoreSilentLeader makes Raft answer a candidate as if it knew no leader, if the leader has been silent.
+// Otherwise Raft rejects candidates until its own timer has fired, and the candidate then waits for
 // Options.Timeout.
-func (t *transport) forget(question any) {
+func (t *transport) ignoreSilentLeader(question any) {
 	r := t.raft.Load()
-	if r == nil || r.State() != raft.Follower || time.Since(r.LastContact()) < t.free {
+	if r == nil || r.State() != raft.Follower || time.Since(r.LastContact()) < t.grantDuration {
 		return
 	}
 	switch q := question.(type) {
@@ -80,7 +80,7 @@ func (t *transport) forget(question any) {
 	}
 }
 
-// deliver gives Raft's main goroutine something to answer.
+// deliver passes an RPC to Raft's main goroutine.
 func (t *transport) deliver(rpc raft.RPC) {
 	select {
 	case t.rpcs <- rpc:
@@ -108,59 +108,59 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, entri
 	if t.silent.Load() {
 		return errSilent
 	}
-	if entries.PrevLogEntry > 0 { // no heartbeat
-		t.await(string(id), entries.Term)
+	if entries.PrevLogEntry > 0 { // not a heartbeat
+		t.awaitPeer(string(id), entries.Term)
 	}
 	return t.NetworkTransport.AppendEntries(id, to, entries, answer)
 }
 
-// backPause is the time between checks of whether a machine is back.
-const backPause = 100 * time.Millisecond
+// peerRetryInterval is the time between checks of whether a machine is back.
+const peerRetryInterval = 100 * time.Millisecond
 
-// await waits until a machine answers. Raft would try again after pauses of up to ten seconds, so
-// a machine that has returned would lack entries, and be unable to lead, for that long.
-func (t *transport) await(machine string, term uint64) {
+// awaitPeer waits until a node is reachable. Raft's own backoff grows to ten seconds, so a node that has
+// returned would lack entries, and be unable to lead, for that long.
+func (t *transport) awaitPeer(node string, term uint64) {
 	r := t.raft.Load()
-	for r != nil && !t.answers(machine) && r.State() == raft.Leader && r.CurrentTerm() == term && retry.Wait(t.stop, backPause) {
+	for r != nil && !t.isReachable(node) && r.State() == raft.Leader && r.CurrentTerm() == term && retry.Wait(t.stop, peerRetryInterval) {
 		continue
 	}
 }
 
-// candidatePause is the time between two questions to a machine that does not answer.
-const candidatePause = 20 * time.Millisecond
+// preVoteRetryInterval is the time between pre-vote requests to an unreachable node.
+const preVoteRetryInterval = 20 * time.Millisecond
 
-// RequestPreVote asks another machine whether it would help this one to lead, and retries for a
-// while if it does not answer: it may just be starting.
+// RequestPreVote sends a pre-vote request, and retries for a while if the node is unreachable, since it may
+// just be starting.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, vote *raft.RequestPreVoteRequest, answer *raft.RequestPreVoteResponse) error {
-	if err := t.room(); err != nil {
+	if err := t.mayCampaign(); err != nil {
 		return err
 	}
 	began, ask := time.Now(), func() error { return t.NetworkTransport.RequestPreVote(id, to, vote, answer) }
-	err := insist(ask)
-	for err != nil && t.raft.Load().State() == raft.Candidate && time.Since(began) < t.free && retry.Wait(t.stop, candidatePause) {
-		err = insist(ask)
+	err := retryStaleConns(ask)
+	for err != nil && t.raft.Load().State() == raft.Candidate && time.Since(began) < t.grantDuration && retry.Wait(t.stop, preVoteRetryInterval) {
+		err = retryStaleConns(ask)
 	}
 	return err
 }
 
-// RequestVote asks another machine to help this one to lead.
+// RequestVote sends a vote request, unless this node must not become the leader.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, vote *raft.RequestVoteRequest, answer *raft.RequestVoteResponse) error {
-	if !t.promise.allows(t.name, vote.Term, vote.LeadershipTransfer, time.Now()) {
-		return errPromised
+	if !t.grant.allows(t.name, vote.Term, vote.LeadershipTransfer, time.Now()) {
+		return errLeaseGranted
 	}
-	if err := t.room(); err != nil { // a departing leader may have chosen this machine
+	if err := t.mayCampaign(); err != nil { // a departing leader may have chosen this machine
 		return err
 	}
-	return insist(func() error { return t.NetworkTransport.RequestVote(id, to, vote, answer) })
+	return retryStaleConns(func() error { return t.NetworkTransport.RequestVote(id, to, vote, answer) })
 }
 
-// maximumPool is how many connections to a machine are kept for reuse.
-const maximumPool = 3
+// maxPool is how many connections to a machine are kept for reuse.
+const maxPool = 3
 
-// insist retries until it has used up all connections that may predate a restart of the other
-// machine.
-func insist(ask func() error) (err error) {
-	for range maximumPool + 1 {
+// retryStaleConns retries until it has used up all pooled connections, which may predate a restart of the
+// peer.
+func retryStaleConns(ask func() error) (err error) {
+	for range maxPool + 1 {
 		var failed *net.OpError
 		if err = ask(); err == nil || errors.As(err, &failed) && failed.Op == "dial" {
 			break
@@ -169,8 +169,7 @@ func insist(ask func() error) (err error) {
 	return err
 }
 
-// campaign has Raft stand for election at once. Only a machine that needs no other's vote
-// may do that.
+// campaign starts an election immediately. It is only for a node that is the sole voter.
 func (t *transport) campaign() {
 	answer := make(chan raft.RPCResponse, 1)
 	t.deliver(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, RespChan: answer})

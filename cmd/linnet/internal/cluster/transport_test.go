@@ -43,14 +43,14 @@ func TestSilentLeaderBindsNobody(t *testing.T) {
 		<-changed
 	}
 	for _, silent := range []bool{false, true} {
-		trans := &transport{free: time.Hour}
+		trans := &transport{grantDuration: time.Hour}
 		if silent {
-			trans.free = 0
+			trans.grantDuration = 0
 		}
 		trans.raft.Store(follower.raft)
 		first, vote := &raft.RequestPreVoteRequest{}, &raft.RequestVoteRequest{}
-		trans.forget(first)
-		trans.forget(vote)
+		trans.ignoreSilentLeader(first)
+		trans.ignoreSilentLeader(vote)
 		if bound := string(first.Addr) != address; bound == silent || vote.LeadershipTransfer != silent {
 			t.Errorf("the leader is silent: %v, and the follower asked first refuses: %v, then: %v", silent, bound, !vote.LeadershipTransfer)
 		}
@@ -67,11 +67,11 @@ func TestAskOnALivingConnection(t *testing.T) {
 		asked int
 	}{
 		"all live":           {0, nil, 1},
-		"all kept are dead":  {maximumPool, nil, maximumPool + 1},
+		"all kept are dead":  {maxPool, nil, maxPool + 1},
 		"the machine is off": {1, gone, 2},
 	} {
 		asked := 0
-		err := insist(func() error {
+		err := retryStaleConns(func() error {
 			if asked++; asked <= c.dead {
 				return io.EOF
 			}
@@ -109,7 +109,7 @@ func TestCandidateWaitsForAPromise(t *testing.T) {
 		}
 		candidate, stop := open(there, here), make(chan struct{})
 		started := time.Now()
-		asked := &transport{NetworkTransport: open(here, there), promise: &promise{until: started.Add(time.Second)}, rpcs: make(chan raft.RPC), stop: stop}
+		asked := &transport{NetworkTransport: open(here, there), grant: &leaseGrant{until: started.Add(time.Second)}, rpcs: make(chan raft.RPC), stop: stop}
 		go asked.filter()
 		go func() {
 			rpc := <-asked.Consumer()

@@ -2,16 +2,16 @@ package cluster
 
 import "time"
 
-// maximumUnfit bounds the reason in a report.
-const maximumUnfit = 1000
+// maxUnfitLen bounds the reason in a report.
+const maxUnfitLen = 1000
 
-// SetUnfit says why this machine could not begin to serve if it led, nil if it could. Until it can it
-// does not stand for election, and the other machines know why.
+// SetUnfit records why this node could not serve as the leader, or nil if it could. An unfit node does not
+// stand for election, and reports the reason to the others.
 func (n *Node) SetUnfit(err error) {
 	reason := ""
 	if err != nil {
 		reason = err.Error()
-		reason = reason[:min(len(reason), maximumUnfit)]
+		reason = reason[:min(len(reason), maxUnfitLen)]
 	}
 	if before := n.unfit.Swap(&reason); before != nil && *before == reason || before == nil && err == nil {
 		return
@@ -23,8 +23,8 @@ func (n *Node) SetUnfit(err error) {
 	}
 }
 
-// SetExpiry says when the first certificate for clients expires; the zero time: there is none. The
-// other machines report it before this one leads.
+// SetExpiry records the earliest expiry of the certificates for clients, or the zero time if there are none.
+// It is reported to the other nodes, so that they can warn before this one leads.
 func (n *Node) SetExpiry(end time.Time) { n.expiry.Store(&end) }
 
 // Unfit returns the reason given to SetUnfit, truncated; empty: this machine could serve.
@@ -36,14 +36,14 @@ func (n *Node) Unfit() string {
 }
 
 // IsBlank reports whether this machine still lacks the cluster's data, if there is a cluster.
-func (n *Node) IsBlank() bool { return n.promise.isBlank() }
+func (n *Node) IsBlank() bool { return n.grant.isBlank() }
 
-// mayStand returns why this machine must not stand for election, nil if it may.
-func (n *Node) mayStand() error {
+// mayCampaign returns why this machine must not stand for election, nil if it may.
+func (n *Node) mayCampaign() error {
 	if reason := n.Unfit(); reason != "" {
 		return unfitError(reason)
 	}
-	return n.log.room()
+	return n.log.checkSpace()
 }
 
 type unfitError string

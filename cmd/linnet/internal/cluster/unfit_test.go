@@ -17,11 +17,11 @@ func TestUnfitMachine(t *testing.T) {
 	defer g.stop(0, 1, 2)
 	leader := g.write("a", 1)
 	unfit, fit := (leader+1)%3, (leader+2)%3
-	g.nodes[unfit].SetUnfit(errors.New("no users" + strings.Repeat(".", 2*maximumUnfit)))
+	g.nodes[unfit].SetUnfit(errors.New("no users" + strings.Repeat(".", 2*maxUnfitLen)))
 	eventually(t, "the reason at the leader", func() bool {
 		s := g.nodes[leader].Status()
 		return slices.ContainsFunc(s.Machines, func(m Machine) bool {
-			return m.Address == g.opts[unfit].Address && strings.HasPrefix(m.Unfit, "no users") && m.fit() != nil
+			return m.Address == g.opts[unfit].Address && strings.HasPrefix(m.Unfit, "no users") && m.canLead() != nil
 		})
 	})
 	if err := g.nodes[leader].HandOver(); err != nil {

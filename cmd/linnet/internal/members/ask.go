@@ -14,31 +14,33 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// answerHead is the note before the body of an answer. The body is in chunks as in HTTP/1.1, so
-// that one which breaks off is not taken for whole.
+// answerHead is the frame that precedes the body of a response. The body uses HTTP/1.1 chunked encoding, so
+// that truncation is detected.
 type answerHead struct {
 	Status      int    `json:"status"`
 	ContentType string `json:"content_type"`
 }
 
-// AnswerBy names the management API that answers the questions of other members, before the server serves.
+// AnswerBy sets the management API that handles requests from other members. Call it before the server
+// serves.
 func (s *Set) AnswerBy(api *rest.Handler) {
 	if s != nil {
 		s.api = api
 	}
 }
 
-// askTimeout is how long a member may take to begin its answer. That may itself wait 3 s for a third one.
+// askTimeout is how long a peer may take to start its response. The peer may itself wait 3 s for a third
+// member.
 const askTimeout = 3500 * time.Millisecond
 
-// ask implements rest.Options.AskMember. A long answer ends when the member falls silent.
+// ask implements rest.Options.AskMember. A streaming response ends when the peer becomes unreachable.
 func (s *Set) ask(ctx context.Context, member string, q rest.MemberQuestion, w http.ResponseWriter) error {
-	o, deadline := s.named(member), time.Now().Add(askTimeout)
+	o, deadline := s.peerByName(member), time.Now().Add(askTimeout)
 	if o == nil {
 		return rest.ErrNoMember
 	}
-	if s.isSilent(o) {
-		return cmp.Or(o.known().silence, errSilent)
+	if s.isUnreachable(o) {
+		return cmp.Or(o.snapshot().reportErr, errNoResponse)
 	}
 	conn, err := s.dial(o, hello{Purpose: forQuestion, Question: &q})
 	if err != nil {
@@ -46,42 +48,42 @@ func (s *Set) ask(ctx context.Context, member string, q rest.MemberQuestion, w h
 	}
 	defer conn.Close()
 	defer closeWith(ctx, conn)()
-	defer closeWith(o.untilSilent(), conn)()
+	defer closeWith(o.whileReachable(), conn)()
 	var head answerHead
-	_ = conn.SetReadDeadline(deadline) // else the read fails
-	if err := readNote(conn, &head); err != nil || head.Status < http.StatusOK || head.Status > 599 {
-		return errSilent
+	_ = conn.SetReadDeadline(deadline) // on error the read fails
+	if err := readFrame(conn, &head); err != nil || head.Status < http.StatusOK || head.Status > 599 {
+		return errNoResponse
 	}
 	_ = conn.SetReadDeadline(time.Time{}) // likewise
 	w.Header().Set("Content-Type", head.ContentType)
 	w.WriteHeader(head.Status)
 	if _, err = io.Copy(w, httputil.NewChunkedReader(conn)); errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errSilent
+		return errNoResponse
 	}
 	return err
 }
 
-// answer answers a question, until the member that asks hangs up or ends.
-func (s *Set) answer(o *other, q *rest.MemberQuestion, conn net.Conn) error {
+// answer handles a peer's management request, until the peer disconnects or is removed.
+func (s *Set) answer(o *peer, q *rest.MemberQuestion, conn net.Conn) error {
 	ctx, cancel := context.WithCancel(o.ctx)
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	defer cancel()
 	closeWith(ctx, conn)
 	reader.Go(func() {
-		_, _ = conn.Read(make([]byte, 1)) // nothing comes but the end
+		_, _ = conn.Read(make([]byte, 1)) // returns when the peer disconnects
 		cancel()
 	})
 	w := &answerWriter{conn: conn, body: httputil.NewChunkedWriter(conn), header: http.Header{}}
 	s.api.AnswerMember(ctx, *q, w)
 	w.WriteHeader(http.StatusOK)
 	if ctx.Err() == nil {
-		_ = w.body.Close() // else the other member finds the end missing
+		_ = w.body.Close() // on error the peer sees a truncated body
 	}
 	return nil
 }
 
-// answerWriter writes an answer to the member that has asked.
+// answerWriter is an http.ResponseWriter that writes to the requesting peer.
 type answerWriter struct {
 	conn   net.Conn
 	body   io.WriteCloser
@@ -96,7 +98,7 @@ func (w *answerWriter) Header() http.Header { return w.header }
 func (w *answerWriter) WriteHeader(status int) {
 	if !w.begun {
 		w.begun = true
-		_ = writeNote(w.conn, answerHead{status, w.header.Get("Content-Type")}) // else the next write fails
+		_ = writeFrame(w.conn, answerHead{status, w.header.Get("Content-Type")}) // on error the next write fails
 	}
 }
 

@@ -14,42 +14,43 @@ import (
 )
 
 const (
-	// redialPause is the time between two attempts to reach a member, and how long one of its addresses
-	// may be silent before the next one is tried as well.
-	redialPause = 200 * time.Millisecond
-	// refusedPause is the time until a member that has said no is asked again.
-	refusedPause = time.Second
-	dialTimeout  = 3 * time.Second
+	// redialInterval is the time between attempts to reach a peer. It is also how long to wait for one of its
+	// addresses before dialing the next in parallel.
+	redialInterval = 200 * time.Millisecond
+	// refusedBackoff is the delay before redialing a peer that rejected the connection.
+	refusedBackoff = time.Second
+	dialTimeout    = 3 * time.Second
 )
 
-// refusal is the error of an address that has answered, and said no. It tells more than that of one which is silent.
+// refusal is the error from an address that answered but rejected the connection. It is reported in
+// preference to a timeout, because it is more informative.
 type refusal struct{ error }
 
 func isRefusal(err error) bool { return errors.As(err, new(refusal)) }
 
-// keepLinked dials a member whenever there is no link with it, until it ends.
-func (s *Set) keepLinked(o *other) {
+// maintainLink dials a peer whenever there is no link to it, until the peer is removed.
+func (s *Set) maintainLink(o *peer) {
 	for {
 		conn, err := s.dial(o, hello{Purpose: forLink})
 		if err == nil {
 			err = s.server.Members().ServeDialed(o.name, conn)
 		}
-		if !o.pauseAfter(err) {
+		if !o.backOff(err) {
 			return
 		}
 	}
 }
 
-// pauseAfter waits before the next attempt, and reports whether there is to be one.
-func (o *other) pauseAfter(err error) bool {
+// backOff waits before the next attempt. It returns false if the peer has been removed.
+func (o *peer) backOff(err error) bool {
 	if isRefusal(err) {
-		return retry.Wait(o.ctx.Done(), refusedPause)
+		return retry.Wait(o.ctx.Done(), refusedBackoff)
 	}
-	return retry.Wait(o.ctx.Done(), redialPause)
+	return retry.Wait(o.ctx.Done(), redialInterval)
 }
 
-// dial connects to that machine of a member which serves. It begins with the one that did last.
-func (s *Set) dial(o *other, h hello) (net.Conn, error) {
+// dial connects to whichever of a peer's addresses is serving, starting with the one that last answered.
+func (s *Set) dial(o *peer, h hello) (net.Conn, error) {
 	h.Version, h.From, h.To = wireVersion, s.name, o.name
 	type attempt struct {
 		address int
@@ -57,7 +58,7 @@ func (s *Set) dial(o *other, h hello) (net.Conn, error) {
 		err     error
 	}
 	ctx, cancel := context.WithTimeout(o.ctx, dialTimeout)
-	attempts := make(chan attempt, len(o.addresses)) // nobody waits to tell
+	attempts := make(chan attempt, len(o.addresses)) // buffered so that no sender blocks
 	var wg sync.WaitGroup
 	defer func() {
 		cancel()
@@ -84,26 +85,26 @@ func (s *Set) dial(o *other, h hello) (net.Conn, error) {
 		case a := <-attempts:
 			if a.err == nil {
 				o.answeredAt(a.address)
-				return use(a.conn)
+				return confirmConn(a.conn)
 			}
 			if failed++; failure == nil || isRefusal(a.err) {
 				failure = fmt.Errorf("%s: %w", o.addresses[a.address], a.err)
 			}
-		case <-time.After(redialPause):
+		case <-time.After(redialInterval):
 		}
 	}
 	return nil, failure
 }
 
-// use ends the greeting.
-func use(conn net.Conn) (net.Conn, error) {
-	if err := writeNote(conn, struct{}{}); err != nil {
+// confirmConn completes the handshake by notifying the peer that this connection was chosen.
+func confirmConn(conn net.Conn) (net.Conn, error) {
+	if err := writeFrame(conn, struct{}{}); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return conn, nil
 }
 
-// dialAddress returns a connection on which a hello was welcome.
+// dialAddress returns a connection on which the peer has accepted the hello.
 func (s *Set) dialAddress(ctx context.Context, address string, h *hello) (net.Conn, error) {
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if op, ok := errors.AsType[*net.OpError](err); ok {
@@ -119,27 +120,27 @@ func (s *Set) dialAddress(ctx context.Context, address string, h *hello) (net.Co
 		conn = tls.Client(listeners.Beneath(raw), conf)
 	}
 	stop := closeWith(ctx, raw)
-	err = introduce(conn, h)
+	err = sendHello(conn, h)
 	if !stop() {
-		err = errSilent
+		err = errNoResponse
 	}
 	if err != nil {
-		_ = raw.Close() // err says more
+		_ = raw.Close() // the earlier error is the one to report
 		return nil, err
 	}
 	return conn, nil
 }
 
-var errSilent = errors.New("it does not answer")
+var errNoResponse = errors.New("it does not answer")
 
-func introduce(conn net.Conn, h *hello) error {
+func sendHello(conn net.Conn, h *hello) error {
 	if conn.LocalAddr().String() == conn.RemoteAddr().String() {
-		return errors.New("nobody listens") // the system chose that same port for the local end
+		return errors.New("nobody listens") // TCP self-connect: the system chose the same port for the local end
 	}
 	var w welcome
-	err := writeNote(conn, h)
+	err := writeFrame(conn, h)
 	if err == nil {
-		err = readNote(conn, &w)
+		err = readFrame(conn, &w)
 	}
 	remote, _ := errors.AsType[*net.OpError](err)
 	switch {
@@ -147,7 +148,7 @@ func introduce(conn net.Conn, h *hello) error {
 		return refusal{errors.New(w.Refusal)}
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return refusal{fmt.Errorf("%w; all members need certificates of the authority in members.ca_file", err)}
-	case remote != nil && remote.Op == "remote error": // an alert of TLS
+	case remote != nil && remote.Op == "remote error": // a TLS alert
 		return refusal{fmt.Errorf("it refuses this machine's certificate (%w): renew it, or compare members.ca_file of the two", remote.Err)}
 	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, errNoMember):
 		return refusal{errNoMember}
@@ -157,13 +158,13 @@ func introduce(conn net.Conn, h *hello) error {
 	return err
 }
 
-func (o *other) firstAddress() int {
+func (o *peer) firstAddress() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.first
 }
 
-func (o *other) answeredAt(address int) {
+func (o *peer) answeredAt(address int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.first = address

@@ -261,19 +261,19 @@ func TestPassenger(t *testing.T) {
 	t.Parallel()
 	local := address{"tcp", "127.0.0.1:1883"}
 	for _, tt := range []struct {
-		p     passenger
+		p     proxiedClient
 		local bool
 	}{
-		{passenger{Remote: local, Local: local}, true},
-		{passenger{Remote: address{"unix", "@"}, Local: address{"unix", "/run/linnet"}}, true},
-		{passenger{Remote: address{"tcp", "192.0.2.7:5"}, Local: local, CertificateName: "pump7"}, false},
-		{passenger{Remote: local, Local: local, Elsewhere: "a proxy"}, false},
+		{proxiedClient{Remote: local, Local: local}, true},
+		{proxiedClient{Remote: address{"unix", "@"}, Local: address{"unix", "/run/linnet"}}, true},
+		{proxiedClient{Remote: address{"tcp", "192.0.2.7:5"}, Local: local, CertificateName: "pump7"}, false},
+		{proxiedClient{Remote: local, Local: local, Elsewhere: "a proxy"}, false},
 	} {
-		conn, err := tt.p.on(nil)
+		conn, err := tt.p.wrap(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		again := passengerOf("", conn)
+		again := describeClient("", conn)
 		if (loopback.Elsewhere(conn) == "") != tt.local || again.Remote != tt.p.Remote || again.CertificateName != tt.p.CertificateName {
 			t.Errorf("%+v has become %+v", tt.p, again)
 		}
@@ -323,10 +323,10 @@ func (m *member) call(t *testing.T, conf *tls.Config, h hello) (net.Conn, error)
 		conn = tls.Client(conn, conf)
 	}
 	h.Version, h.From, h.To = wireVersion, "b", m.name
-	if err := introduce(conn, &h); err != nil {
+	if err := sendHello(conn, &h); err != nil {
 		return nil, err
 	}
-	return use(conn)
+	return confirmConn(conn)
 }
 
 func TestPortChecksCertificates(t *testing.T) {
@@ -347,7 +347,7 @@ func TestPortChecksCertificates(t *testing.T) {
 	} {
 		conf := &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"}
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &tt.cert, nil }
-		for _, h := range []hello{{Purpose: forLink}, {Purpose: forReports}, {Purpose: forClient, Client: &passenger{Listener: "mqtt"}}} {
+		for _, h := range []hello{{Purpose: forLink}, {Purpose: forReports}, {Purpose: forClient, Client: &proxiedClient{Listener: "mqtt"}}} {
 			if _, err := a.call(t, conf, h); (err == nil) != tt.in {
 				t.Errorf("%s, for %s: %v", tt.name, h.Purpose, err)
 			}
@@ -371,7 +371,7 @@ func TestRemovedMemberIsToldNothingMore(t *testing.T) {
 		conn, err := a.call(t, nil, h)
 		var head answerHead
 		if err == nil {
-			err = readNote(conn, &head)
+			err = readFrame(conn, &head)
 		}
 		if err != nil || h.Question != nil && head.Status != 200 {
 			t.Fatalf("%s: %+v, %v", h.Purpose, head, err)
@@ -438,7 +438,7 @@ func TestPortServesNoClients(t *testing.T) {
 	connect, _ := mqtttest.Connect("c").Append(nil, packets.V5)
 	conn.Write(connect[:4])
 	var w welcome
-	if err := readNote(conn, &w); err != nil || w.Refusal != errNoMember.Error() {
+	if err := readFrame(conn, &w); err != nil || w.Refusal != errNoMember.Error() {
 		t.Errorf("%+v, %v", w, err)
 	}
 }
@@ -487,7 +487,7 @@ func TestOneMoreAndOneLess(t *testing.T) {
 func TestIntakeMoves(t *testing.T) {
 	t.Parallel()
 	a, b := newMember(t, "a", nil, "127.0.0.1"), newMember(t, "b", nil, "127.0.0.1")
-	b.patience = time.Second
+	b.peerTimeout = time.Second
 	join(t, a, b)
 	holder, heir := a, b
 	a.await(t, "the intake", func() bool { // on a slow machine b may have lost patience
@@ -497,11 +497,11 @@ func TestIntakeMoves(t *testing.T) {
 		return a.fetches.Load() != b.fetches.Load()
 	})
 	const key = "kafka/orders/0000000000000007"
-	if err := holder.server.Notebook(sourcesNotebook).Write(t.Context(), mqtt.Note{Key: key, Value: []byte("far")}); err != nil {
+	if err := holder.server.Notebook(sourcesBucket).Write(t.Context(), mqtt.Note{Key: key, Value: []byte("far")}); err != nil {
 		t.Fatal(err)
 	}
 	heir.await(t, "the position", func() bool {
-		value, _ := heir.server.Notebook(sourcesNotebook).Get(key)
+		value, _ := heir.server.Notebook(sourcesBucket).Get(key)
 		return string(value) == "far" || heir.fetches.Load()
 	})
 	holder.server.Close()
@@ -515,11 +515,11 @@ func TestPositionsAreAdopted(t *testing.T) {
 	t.Parallel()
 	a := newMember(t, "a", nil, "127.0.0.1")
 	a.knows(t, config.Member{Name: "b", Addresses: []string{"127.0.0.1:1"}})
-	book := a.server.Notebook(sourcesNotebook)
+	book := a.server.Notebook(sourcesBucket)
 	for _, key := range []string{"kafka/ahead/09", "kafka/behind/01", "kafka/behind/02"} {
 		book.Write(t.Context(), mqtt.Note{Key: key, Value: []byte("own")})
 	}
-	a.named("b").hear(&report{Positions: map[string]position{
+	a.peerByName("b").recordReport(&report{Positions: map[string]position{
 		"1": {"kafka/ahead/08", []byte("b")}, "2": {"kafka/behind/05", []byte("b")}, "3": {"kafka/new/01", []byte("b")}, "4": {"http/x/1", []byte("b")},
 	}})
 	if err := a.adoptPositions(); err != nil {
@@ -538,9 +538,9 @@ func TestPositionsAreAdopted(t *testing.T) {
 func TestDeserves(t *testing.T) {
 	t.Parallel()
 	heard := func(name string, turn uint64, has bool) claim {
-		return claim{name: name, turn: turn, has: has, heard: true}
+		return claim{name: name, epoch: turn, leader: has, reachable: true}
 	}
-	away := claim{name: "a", turn: 9, has: true}
+	away := claim{name: "a", epoch: 9, leader: true}
 	for _, tt := range []struct {
 		name   string
 		own    claim
@@ -549,17 +549,17 @@ func TestDeserves(t *testing.T) {
 	}{
 		{"first by name", claim{name: "b"}, []claim{heard("c", 0, false)}, true},
 		{"not first", claim{name: "b"}, []claim{heard("a", 0, false)}, false},
-		{"had it last", claim{name: "b", turn: 2}, []claim{heard("a", 1, false)}, true},
-		{"another has not let go", claim{name: "b", turn: 2}, []claim{heard("a", 1, true)}, false},
-		{"both have it, the later stays", claim{name: "b", turn: 2, has: true}, []claim{heard("a", 1, true)}, true},
-		{"both have it, the earlier yields", claim{name: "a", turn: 1, has: true}, []claim{heard("b", 2, true)}, false},
-		{"too early to say", claim{name: "b"}, []claim{{name: "c", unsure: true}}, false},
-		{"a member is added", claim{name: "b", has: true}, []claim{{name: "c", unsure: true}}, true},
+		{"had it last", claim{name: "b", epoch: 2}, []claim{heard("a", 1, false)}, true},
+		{"another has not let go", claim{name: "b", epoch: 2}, []claim{heard("a", 1, true)}, false},
+		{"both have it, the later stays", claim{name: "b", epoch: 2, leader: true}, []claim{heard("a", 1, true)}, true},
+		{"both have it, the earlier yields", claim{name: "a", epoch: 1, leader: true}, []claim{heard("b", 2, true)}, false},
+		{"too early to say", claim{name: "b"}, []claim{{name: "c", unknown: true}}, false},
+		{"a member is added", claim{name: "b", leader: true}, []claim{{name: "c", unknown: true}}, true},
 		{"the other of two is away", claim{name: "b"}, []claim{away}, true},
 		{"one of three is away", claim{name: "b"}, []claim{away, heard("c", 0, false)}, true},
-		{"cut off from two", claim{name: "b", has: true}, []claim{away, {name: "c"}}, false},
+		{"cut off from two", claim{name: "b", leader: true}, []claim{away, {name: "c"}}, false},
 	} {
-		if got := deserves(tt.own, tt.others); got != tt.want {
+		if got := shouldLead(tt.own, tt.others); got != tt.want {
 			t.Errorf("%s: %t", tt.name, got)
 		}
 	}
@@ -574,7 +574,7 @@ func TestRestartOfAMemberRaisesNoAlarmOfLosses(t *testing.T) {
 
 func TestQueueBytes(t *testing.T) {
 	t.Parallel()
-	for _, tt := range [][4]int64{{10 << 30, 100 << 30, 2, 10 << 30}, {10 << 30, 8 << 30, 2, 2 << 30}, {10 << 30, 0, 2, leastQueue}, {1 << 10, 0, 0, 1 << 10}} {
+	for _, tt := range [][4]int64{{10 << 30, 100 << 30, 2, 10 << 30}, {10 << 30, 8 << 30, 2, 2 << 30}, {10 << 30, 0, 2, minQueueBytes}, {1 << 10, 0, 0, 1 << 10}} {
 		if got := queueBytes(tt[0], tt[1], int(tt[2])); got != tt[3] {
 			t.Errorf("%v: %d", tt, got)
 		}
@@ -584,12 +584,12 @@ func TestQueueBytes(t *testing.T) {
 func TestReadNote(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "\x00\x00", "\x00\x00\x00\x09{}", "\x00\x00\x00\x02[]", "GET / HTTP/1.1\r\n"} {
-		if err := readNote(strings.NewReader(text), new(hello)); err == nil {
+		if err := readFrame(strings.NewReader(text), new(hello)); err == nil {
 			t.Errorf("%q is taken for a note", text)
 		}
 	}
 	r := bytes.NewBufferString("\x00\x00\x00\x0b{\"later\":1}rest")
-	if err := readNote(r, new(hello)); err != nil || r.String() != "rest" {
+	if err := readFrame(r, new(hello)); err != nil || r.String() != "rest" {
 		t.Errorf("%v, %q is left", err, r)
 	}
 }
@@ -600,17 +600,17 @@ func TestPieces(t *testing.T) {
 	near, far := net.Pipe()
 	defer far.Close()
 	go func() {
-		c := &carrier{Conn: near}
+		c := &chunkWriter{Conn: near}
 		c.Write(sent)
 		c.Write(nil)
 		c.Write(sent[:1])
 		c.CloseWrite()
 	}()
-	if got, err := io.ReadAll(newPieces(far)); err != nil || string(got) != string(sent)+"0" {
+	if got, err := io.ReadAll(newChunkReader(far)); err != nil || string(got) != string(sent)+"0" {
 		t.Errorf("%d of %d bytes, %v", len(got), len(sent)+1, err)
 	}
 	for _, text := range []string{"", "\x00", "\x00\x02a", "\x00\x01a"} {
-		if _, err := io.ReadAll(newPieces(strings.NewReader(text))); !errors.Is(err, mqtt.ErrInterrupted) {
+		if _, err := io.ReadAll(newChunkReader(strings.NewReader(text))); !errors.Is(err, mqtt.ErrInterrupted) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -6,7 +6,7 @@ func memberMetric(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc("linnet_member_"+name, help, []string{"member"}, nil)
 }
 
-// What this member knows of each other one.
+// Metrics about each peer, as seen by this member.
 var (
 	memberUp         = memberMetric("up", "1 if there is a link with the member, else 0.")
 	memberKnown      = memberMetric("known", "1 if the member's filters are known, 0 if it gets every message.")
@@ -20,9 +20,9 @@ var (
 	memberSent       = memberMetric("sent_messages_total", "Messages sent to the member.")
 	memberReceived   = memberMetric("received_messages_total", "Messages received from the member.")
 	memberDropped    = memberMetric("dropped_messages_total", "Messages for the member that were dropped, except those that expired and those of QoS 0 while it was away.")
-	memberHandedOn   = memberMetric("handed_on_clients", "Clients of this machine that the member serves, since it has their sessions.")
+	memberProxied    = memberMetric("handed_on_clients", "Clients of this machine that the member serves, since it has their sessions.")
 
-	hasIntake = prometheus.NewDesc("linnet_members_intake", "1 if this member is the one that fetches from Kafka and other brokers, else 0.", nil, nil)
+	ingestLeaderDesc = prometheus.NewDesc("linnet_members_intake", "1 if this member is the one that fetches from Kafka and other brokers, else 0.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -31,16 +31,16 @@ func (s *Set) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCollec
 // Collect implements prometheus.Collector.
 func (s *Set) Collect(to chan<- prometheus.Metric) {
 	one := map[bool]float64{true: 1}
-	to <- prometheus.MustNewConstMetric(hasIntake, prometheus.GaugeValue, one[s.HasIntake()])
-	s.collectFigures(to)
+	to <- prometheus.MustNewConstMetric(ingestLeaderDesc, prometheus.GaugeValue, one[s.HasIntake()])
+	s.collectReported(to)
 	own, _ := s.latest()
 	links := s.links()
-	for _, o := range s.others() {
-		n, l := o.known(), links[o.name]
+	for _, o := range s.peers() {
+		n, l := o.snapshot(), links[o.name]
 		for desc, value := range map[*prometheus.Desc]float64{
 			memberUp: one[l.Linked], memberKnown: one[l.Known], memberStalled: one[l.Stalled], memberFilters: float64(l.Filters),
 			memberWaiting: float64(l.Waiting), memberBytes: float64(l.WaitingBytes), memberUnanswered: float64(l.Unanswered),
-			memberRoundTrip: l.RoundTrip.Seconds(), memberDiffers: float64(len(differing(&own, &n.report))), memberHandedOn: float64(o.handedOn.Load()),
+			memberRoundTrip: l.RoundTrip.Seconds(), memberDiffers: float64(len(differing(&own, &n.report))), memberProxied: float64(o.proxied.Load()),
 		} {
 			to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, o.name)
 		}

@@ -34,21 +34,21 @@ func newPort(m *config.Members, identity *tls.Config) *listeners.TCP {
 	return listeners.NewTCP(config.MembersID, on, &c)
 }
 
-// Protocol implements mqtt.Listener. It is none that clients speak.
+// Protocol implements mqtt.Listener. It returns a name that no client listener uses.
 func (*Set) Protocol() string { return "members" }
 
-// accept serves a connection that has come to the port.
+// accept serves an incoming connection on the member port.
 func (s *Set) accept(conn net.Conn) error {
 	stop := closeWith(s.ctx, conn)
-	h, err := s.greet(conn)
+	h, err := s.handshake(conn)
 	if !stop() {
 		return net.ErrClosed
 	}
 	if err != nil {
 		return errors.Join(err, conn.Close())
 	}
-	o := s.named(h.From)
-	if o == nil { // a reload has taken it out meanwhile
+	o := s.peerByName(h.From)
+	if o == nil { // removed by a reload in the meantime
 		return conn.Close()
 	}
 	switch h.Purpose {
@@ -60,7 +60,7 @@ func (s *Set) accept(conn net.Conn) error {
 			return nil
 		})
 	case forClient:
-		return s.takeClient(o, h.Client, conn)
+		return s.serveProxied(o, h.Client, conn)
 	case forQuestion:
 		return s.answer(o, h.Question, conn)
 	default:
@@ -68,14 +68,14 @@ func (s *Set) accept(conn net.Conn) error {
 	}
 }
 
-// greet returns the hello of a member that is let in, and goes on to use the connection.
-func (s *Set) greet(conn net.Conn) (h hello, err error) {
-	if err := conn.SetDeadline(time.Now().Add(greetingTimeout)); err != nil {
+// handshake reads and validates a peer's hello, and waits for the peer to confirm the connection.
+func (s *Set) handshake(conn net.Conn) (h hello, err error) {
+	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return h, err
 	}
-	err = readNote(conn, &h)
+	err = readFrame(conn, &h)
 	if err == nil {
-		err = s.admit(&h, conn)
+		err = s.validateHello(&h, conn)
 	} else if !errors.Is(err, errNoMember) {
 		return h, err
 	}
@@ -83,20 +83,21 @@ func (s *Set) greet(conn net.Conn) (h hello, err error) {
 		if _, isNews := s.refused.Refuse(err); isNews {
 			s.log.Warn("refused a connection to the port for members", "remote", conn.RemoteAddr().String(), "err", err)
 		}
-		return h, errors.Join(err, writeNote(conn, welcome{Refusal: err.Error()}))
+		return h, errors.Join(err, writeFrame(conn, welcome{Refusal: err.Error()}))
 	}
-	if err := writeNote(conn, welcome{}); err != nil {
+	if err := writeFrame(conn, welcome{}); err != nil {
 		return h, err
 	}
-	if err := readNote(conn, new(struct{})); err != nil {
+	if err := readFrame(conn, new(struct{})); err != nil {
 		return h, err
 	}
 	return h, conn.SetDeadline(time.Time{})
 }
 
-// admit says why a hello is refused, in words for the operators of both ends.
-func (s *Set) admit(h *hello, conn net.Conn) error {
-	o := s.named(h.From)
+// validateHello returns an error if a hello must be rejected. The text is meant for the operators of both
+// members.
+func (s *Set) validateHello(h *hello, conn net.Conn) error {
+	o := s.peerByName(h.From)
 	switch {
 	case h.Version != wireVersion:
 		return fmt.Errorf("member %s speaks version %d between members, not %d: upgrade the older one", s.name, wireVersion, h.Version)
@@ -120,8 +121,9 @@ func (s *Set) admit(h *hello, conn net.Conn) error {
 	return nil
 }
 
-// isFrom reports whether a connection may be that of a member. The authority may have signed others, too.
-func (s *Set) isFrom(o *other, conn net.Conn) bool {
+// isFrom reports whether the connection's certificate names one of o's addresses. The CA may have signed
+// other certificates too.
+func (s *Set) isFrom(o *peer, conn net.Conn) bool {
 	if s.tls == nil { // the port is on a loopback address
 		return true
 	}

@@ -4,15 +4,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// leastQueue is what may wait for a member however full the disk is, in bytes: a short absence loses nothing.
-const leastQueue = 16 << 20
+// minQueueBytes may be queued for a peer however full the disk is, so that a short outage loses nothing.
+const minQueueBytes = 16 << 20
 
-// boundQueues keeps what waits for other members from taking the disk from this member's own clients.
-func (s *Set) boundQueues() {
+// limitQueues limits the queues for peers, so that they leave disk space for this member's own clients.
+func (s *Set) limitQueues() {
 	cfg := s.program.Config()
 	usage, err := vfs.Default.GetDiskUsage(cfg.DataDir)
 	if err != nil {
-		return // the bound stays
+		return // keep the previous limit
 	}
 	room := int64(usage.AvailBytes)
 	for _, l := range s.links() {
@@ -21,10 +21,10 @@ func (s *Set) boundQueues() {
 	if cfg.Store.Maximum > 0 {
 		room = min(room, cfg.Store.Maximum)
 	}
-	s.server.Members().SetQueue(cfg.Members.MaximumMessages, queueBytes(cfg.Members.MaximumBytes, room, len(s.others())))
+	s.server.Members().SetQueue(cfg.Members.MaximumMessages, queueBytes(cfg.Members.MaximumBytes, room, len(s.peers())))
 }
 
-// queueBytes is the bound of each queue: together they get half of the room.
+// queueBytes returns the limit of each queue. Together they get half of the available space.
 func queueBytes(configured, room int64, others int) int64 {
-	return min(configured, max(leastQueue, room/2/int64(max(others, 1))))
+	return min(configured, max(minQueueBytes, room/2/int64(max(others, 1))))
 }

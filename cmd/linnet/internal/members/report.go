@@ -15,47 +15,48 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// report is what a member tells the others about itself, once a second. It is not changed once it is made.
+// report is the status that a member sends to its peers once a second. It is immutable once published.
 type report struct {
 	Release  string             `json:"release"`
 	Figures  rest.MemberFigures `json:"figures"`
-	Unlinked []string           `json:"unlinked,omitempty"` // those with which it has no working link
+	Unlinked []string           `json:"unlinked,omitempty"` // the peers to which it has no working link
 	Joining  bool               `json:"joining,omitempty"`  // it lacks retained messages or history
-	Expires  time.Time          `json:"expires,omitzero"`   // its certificate
-	Digests  map[string]string  `json:"digests"`            // of what must be the same everywhere, by name
+	Expires  time.Time          `json:"expires,omitzero"`   // expiry of its certificate
+	Digests  map[string]string  `json:"digests"`            // digests of the settings that must match on all members, by name
 
 	Leaving      bool `json:"leaving,omitempty"`
-	SessionsLeft int  `json:"sessions_left,omitempty"` // counted once for each report: that looks at all sessions
+	SessionsLeft int  `json:"sessions_left,omitempty"` // counted once per report, because that scans all sessions
 
 	Intake    bool                `json:"intake,omitempty"`
 	Turn      uint64              `json:"turn,omitempty"`
 	Positions map[string]position `json:"positions,omitempty"` // by source
 }
 
-// compareEvery is how many reports have the same digests, unless a reload comes between: making them reads files.
+// compareEvery is how many reports reuse the same digests, unless there is a reload. Computing them reads
+// files.
 const compareEvery = 5
 
-// watch makes this member's reports, and acts on those of the others, until Close.
+// watch generates this member's reports and acts on those of its peers, until Close.
 func (s *Set) watch() {
 	var digests map[string]string
 	var digested *config.Config
 	for i := 0; ; i++ {
 		if cfg := s.program.Config(); i%compareEvery == 0 || cfg != digested {
 			digested, digests = cfg, s.digests()
-			s.boundQueues()
+			s.limitQueues()
 		}
-		r := report{Release: cli.Release(), Figures: s.figures(), Joining: s.isCopying(), Expires: s.expires(), Digests: digests}
+		r := report{Release: cli.Release(), Figures: s.stats(), Joining: s.isCopying(), Expires: s.expires(), Digests: digests}
 		r.Leaving, r.SessionsLeft = s.server.Members().Leaving()
 		for name, l := range s.links() {
 			if !l.Linked {
 				r.Unlinked = append(r.Unlinked, name)
 			}
-			if o := s.named(name); o != nil {
-				o.look(&r, l.Dropped)
+			if o := s.peerByName(name); o != nil {
+				o.trackProblems(&r, l.Dropped)
 			}
 		}
 		slices.Sort(r.Unlinked)
-		s.tendIntake(&r)
+		s.updateIngest(&r)
 		s.publish(&r)
 		if !retry.Wait(s.ctx.Done(), s.interval) {
 			return
@@ -78,7 +79,7 @@ func (s *Set) latest() (report, <-chan struct{}) {
 	return s.own, s.refreshed
 }
 
-func (s *Set) figures() rest.MemberFigures {
+func (s *Set) stats() rest.MemberFigures {
 	st := s.server.Stats()
 	return rest.MemberFigures{
 		Connected: st.ClientsConnected, Disconnected: st.ClientsDisconnected, Subscriptions: st.Subscriptions,
@@ -86,10 +87,10 @@ func (s *Set) figures() rest.MemberFigures {
 	}
 }
 
-// names are those of all members, in order.
+// names returns the sorted names of all members.
 func (s *Set) names() []string {
 	all := []string{s.name}
-	for _, o := range s.others() {
+	for _, o := range s.peers() {
 		all = append(all, o.name)
 	}
 	slices.Sort(all)
@@ -107,8 +108,9 @@ func (s *Set) expires() (end time.Time) {
 	return end
 }
 
-// ownSections of the configuration may differ between members: clients do not notice them.
-var ownSections = []string{"store", "admin", "alarms", "tracing", "metrics", "shutdown_timeout", "restart_spread"}
+// localSections are the configuration sections that may differ between members, because they do not affect
+// clients.
+var localSections = []string{"store", "admin", "alarms", "tracing", "metrics", "shutdown_timeout", "restart_spread"}
 
 func (s *Set) digests() map[string]string {
 	cfg := s.program.Config()
@@ -117,7 +119,7 @@ func (s *Set) digests() map[string]string {
 	if s.lists != nil {
 		maps.Copy(all, s.lists())
 	}
-	maps.DeleteFunc(all, func(name, _ string) bool { return slices.Contains(ownSections, name) })
+	maps.DeleteFunc(all, func(name, _ string) bool { return slices.Contains(localSections, name) })
 	for name, text := range all {
 		sum := sha256.Sum256([]byte(text))
 		all[name] = hex.EncodeToString(sum[:8])
@@ -125,7 +127,8 @@ func (s *Set) digests() map[string]string {
 	return all
 }
 
-// differing names what differs between two members. Other releases have other settings.
+// differing returns the settings in which two members differ. Members that run different releases are not
+// compared.
 func differing(a, b *report) (names []string) {
 	if a.Release != b.Release {
 		return nil
@@ -141,27 +144,27 @@ func differing(a, b *report) (names []string) {
 	return names
 }
 
-// look notes since when a member differs from this one, and when messages for it were last dropped.
-func (o *other) look(own *report, dropped int64) {
+// trackProblems records when the peer's settings last matched, and when messages for it were last dropped.
+func (o *peer) trackProblems(own *report, dropped int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(differing(own, &o.report)) == 0 {
-		o.agreed = time.Now()
+		o.lastAgreed = time.Now()
 	}
 	if dropped > o.dropped {
-		o.dropped, o.dropping = dropped, time.Now()
+		o.dropped, o.lastDrop = dropped, time.Now()
 	}
 }
 
-// sendReports gives another member each report, until the connection or the member ends.
-func (s *Set) sendReports(o *other, conn net.Conn) error {
+// sendReports sends each new report to a peer, until the connection fails or the peer is removed.
+func (s *Set) sendReports(o *peer, conn net.Conn) error {
 	defer conn.Close()
 	defer closeWith(o.ctx, conn)()
 	for {
 		r, later := s.latest()
-		if r.Digests != nil { // else the first one is being made
-			_ = conn.SetWriteDeadline(time.Now().Add(s.patience)) // else the write fails
-			if err := writeNote(conn, &r); err != nil {
+		if r.Digests != nil { // nil until the first report is ready
+			_ = conn.SetWriteDeadline(time.Now().Add(s.peerTimeout)) // on error the write fails
+			if err := writeFrame(conn, &r); err != nil {
 				return err
 			}
 		}
@@ -173,8 +176,8 @@ func (s *Set) sendReports(o *other, conn net.Conn) error {
 	}
 }
 
-// follow receives the reports of another member, until it ends.
-func (s *Set) follow(o *other) {
+// followReports receives a peer's reports, and reconnects as needed, until the peer is removed.
+func (s *Set) followReports(o *peer) {
 	for {
 		conn, err := s.dial(o, hello{Purpose: forReports})
 		if err == nil {
@@ -183,43 +186,43 @@ func (s *Set) follow(o *other) {
 		if o.ctx.Err() != nil {
 			return
 		}
-		o.fellSilent(err)
+		o.recordFailure(err)
 		if o.reach.Down(err) {
 			s.log.Warn("a member is not reached", "member", o.name, "err", err)
 		}
-		if !o.pauseAfter(err) {
+		if !o.backOff(err) {
 			return
 		}
 	}
 }
 
-// reportTimeout is how long a connection may bring no report before another one is tried.
+// reportTimeout is how long to wait for a report before reconnecting.
 const reportTimeout = 5 * time.Second
 
-func (s *Set) receiveReports(o *other, conn net.Conn) error {
+func (s *Set) receiveReports(o *peer, conn net.Conn) error {
 	defer conn.Close()
 	defer closeWith(o.ctx, conn)()
 	for {
 		var r report
-		_ = conn.SetReadDeadline(time.Now().Add(reportTimeout)) // else the read fails
-		if err := readNote(conn, &r); err != nil {
-			return errSilent
+		_ = conn.SetReadDeadline(time.Now().Add(reportTimeout)) // on error the read fails
+		if err := readFrame(conn, &r); err != nil {
+			return errNoResponse
 		}
-		o.hear(&r)
+		o.recordReport(&r)
 		if o.reach.Up() {
 			s.log.Info("a member is reached", "member", o.name, "release", r.Release)
 		}
 	}
 }
 
-func (o *other) hear(r *report) {
+func (o *peer) recordReport(r *report) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.report, o.heard, o.silence = *r, time.Now(), nil
+	o.report, o.lastHeard, o.reportErr = *r, time.Now(), nil
 }
 
-func (o *other) fellSilent(why error) {
+func (o *peer) recordFailure(why error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.silence = why
+	o.reportErr = why
 }

@@ -1,6 +1,17 @@
-// Package members joins the program's broker with others that share the load. Package mqtt carries the
-// messages between them. Here are the port and who gets in, dialling, clients that are handed on, what
-// members report to each other, and which of them fetches what comes in.
+// Package members connects the broker to other brokers that share the load. Package mqtt routes messages over
+// the links between them; this package provides the connections and the coordination.
+//
+// Every member listens on one member port (port.go) and dials its peers (dial.go). After mTLS and a short
+// handshake (wire.go), a connection serves one purpose:
+//
+//   - A link is passed to mqtt.Members. Of each pair, the member with the greater name dials it.
+//   - A report stream carries the dialed member's status once a second (report.go). Reports drive alarms
+//     (state.go), metrics and failure detection (reachability.go).
+//   - A proxied client is relayed to the member that has its session (proxy.go, chunks.go).
+//   - A management request is answered by the peer's REST API (ask.go).
+//
+// One member at a time is the ingest leader, which runs the sources (ingest.go). It is elected from the
+// reports, which also carry its Kafka offsets, so that a successor resumes where it stopped (positions.go).
 package members
 
 import (
@@ -22,43 +33,43 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Set is this member among the others, for the life of one server. It is the server's listener for them.
-// In a cluster only the machine that leads has one, so the others find that machine by trying all.
-// The methods of a nil Set are those of a broker that is alone.
+// Set is this member's view of all members, for the lifetime of one server. It is also that server's listener
+// for the member port. If a member is a cluster, only its leader has a Set, so peers find the leader by
+// trying all addresses. A nil Set behaves as a standalone broker.
 type Set struct {
 	*listeners.TCP
 
 	name    string
 	address string      // of this machine
 	tls     *tls.Config // nil: all are on loopback addresses
-	list    atomic.Pointer[[]*other]
+	list    atomic.Pointer[[]*peer]
 	server  *mqtt.Server
 	log     *slog.Logger
 	program Program
 	lists   func() map[string]string // see listsOf; nil without a management API
-	api     *rest.Handler            // nil: it is off
+	api     *rest.Handler            // nil if the management API is disabled
 	ctx     context.Context          // ends with Close
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 	tasks   sync.WaitGroup // Serve waits for them
-	refused retry.State    // connections that were not let in
-	intake  intake
+	refused retry.State    // limits the logging of rejected connections
+	ingest  ingestState
 
-	interval time.Duration // between two reports
-	patience time.Duration // until a member that is silent counts as away
+	interval    time.Duration // between two reports
+	peerTimeout time.Duration // how long until a silent peer is considered down
 
 	changing sync.Mutex // held while list is replaced, or tasks begin
 	serving  bool
 
 	mu        sync.Mutex
 	own       report
-	refreshed chan struct{} // closed, and replaced, when own is
+	refreshed chan struct{} // closed and replaced whenever own changes
 }
 
 // Program is what a Set needs of the rest of the program.
 type Program struct {
 	// Config returns the configuration in force.
 	Config func() *config.Config
-	// FollowIntake starts or stops what only one member fetches, as HasIntake says.
+	// FollowIntake starts or stops the sources, according to HasIntake.
 	FollowIntake func() error
 }
 
@@ -74,10 +85,10 @@ func New(cfg *config.Config, log *slog.Logger) (*Set, error) {
 	}
 	s := &Set{
 		TCP: newPort(m, identity), name: m.Name, address: m.OwnAddress(), tls: identity, log: log,
-		refreshed: make(chan struct{}), interval: time.Second, patience: 10 * time.Second,
+		refreshed: make(chan struct{}), interval: time.Second, peerTimeout: 10 * time.Second,
 	}
-	s.ctx, s.end = context.WithCancel(context.Background())
-	s.list.Store(new([]*other))
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.list.Store(new([]*peer))
 	s.list.Store(s.listOf(m))
 	return s, nil
 }
@@ -88,14 +99,14 @@ func (s *Set) Options(cfg *config.Config) *mqtt.MembersOptions {
 		return nil
 	}
 	m := &cfg.Members
-	o := &mqtt.MembersOptions{Name: s.name, MaximumMessages: m.MaximumMessages, MaximumBytes: m.MaximumBytes, HandOn: s.handOn, RefuseWhileAway: m.RefuseWhileAway}
-	for _, other := range s.others() {
+	o := &mqtt.MembersOptions{Name: s.name, MaximumMessages: m.MaximumMessages, MaximumBytes: m.MaximumBytes, HandOn: s.proxyClient, RefuseWhileAway: m.RefuseWhileAway}
+	for _, other := range s.peers() {
 		o.Others = append(o.Others, other.name)
 	}
 	return o
 }
 
-// Identity reads this machine's certificate and the authority of all members; nil if there are none.
+// Identity loads this node's certificate and the members' CA. It returns nil if none are configured.
 func Identity(m *config.Members) (*tls.Config, error) {
 	if !m.HasCertificates() {
 		return nil, nil
@@ -111,7 +122,7 @@ func Identity(m *config.Members) (*tls.Config, error) {
 	return conf, nil
 }
 
-// Attach opens the port, on a server that was made with Options and does not serve yet.
+// Attach opens the member port on a server that was created with Options and is not serving yet.
 func (s *Set) Attach(srv *mqtt.Server, p Program) error {
 	if s == nil {
 		return nil
@@ -120,11 +131,11 @@ func (s *Set) Attach(srv *mqtt.Server, p Program) error {
 	return srv.AddListener(s)
 }
 
-// Serve implements mqtt.Listener: it keeps up the connections with the other members until Close.
+// Serve implements mqtt.Listener. It maintains the connections to the peers until Close.
 func (s *Set) Serve(func(net.Conn) error) error {
 	s.changing.Lock()
 	s.serving = true
-	for _, o := range s.others() {
+	for _, o := range s.peers() {
 		s.startLocked(o)
 	}
 	s.tasks.Go(s.watch)
@@ -141,7 +152,7 @@ func (s *Set) Serve(func(net.Conn) error) error {
 
 // Close implements mqtt.Listener. Links stay until the server ends them.
 func (s *Set) Close(ctx context.Context) error {
-	s.end()
+	s.cancel()
 	return s.TCP.Close(ctx)
 }
 

@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// differencePatience is how long settings may differ without an alarm: a change reaches the members
+	// differenceGracePeriod is how long settings may differ without an alarm: a change reaches the members
 	// one after another.
-	differencePatience = time.Minute
-	// dropMemory is how long dropped messages count as a problem.
-	dropMemory = 5 * time.Minute
+	differenceGracePeriod = time.Minute
+	// dropAlarmPeriod is how long dropped messages are reported as a problem.
+	dropAlarmPeriod = 5 * time.Minute
 )
 
 // problem is something that is wrong with a member.
 type problem struct {
-	alarm      string // its name
+	alarm      string // the name of the alarm
 	text, help string
 	lasting    bool // it is worth an alarm
 	critical   bool
@@ -31,15 +31,15 @@ type problem struct {
 func (s *Set) links() map[string]mqtt.MemberStatus {
 	all := map[string]mqtt.MemberStatus{}
 	for _, l := range s.server.Members().Status() {
-		session, _ := s.server.Session(mqtt.MemberPrefix + l.Name) // else it has lost nothing
+		session, _ := s.server.Session(mqtt.MemberPrefix + l.Name) // without a session, nothing was lost
 		l.Dropped = avoidable(session.Lost.ByReason())
 		all[l.Name] = l
 	}
 	return all
 }
 
-// avoidable counts the lost messages that are worth an alarm. Each restart of a member costs some of QoS 0,
-// and others expire while it is away.
+// avoidable counts the lost messages that justify an alarm. It excludes QoS 0 messages, some of which every
+// restart of a peer loses, and messages that expire while the peer is down.
 func avoidable(lost map[string]int64) (total int64) {
 	for reason, n := range lost {
 		if reason != mqtt.DropNotConnected.String() && reason != mqtt.DropExpired.String() {
@@ -59,10 +59,10 @@ func (s *Set) isJoining() bool {
 	}
 }
 
-// isCopying is isJoining, and also covers what is copied while clients are served.
+// isCopying is like isJoining, but also covers the data that is copied while clients are already served.
 func (s *Set) isCopying() bool { return s.isJoining() || s.server.Members().Copying() }
 
-// Manage gives the management API the members.
+// Manage adds the member operations to the management API's options.
 func (s *Set) Manage(o *rest.Options) {
 	if s == nil {
 		return
@@ -82,8 +82,8 @@ func (s *Set) Manage(o *rest.Options) {
 	}
 }
 
-// listsOf returns the bans and keys as texts that are equal where they have the same effect. Each member
-// makes its own tokens, so keys count by name and scopes.
+// listsOf returns the bans and API keys as canonical strings, for comparison between members. Each member
+// generates its own tokens, so keys are compared by name and scopes.
 func listsOf(bans rest.Bans, keys *rest.Keys) map[string]string {
 	var banned, keyed []string
 	if bans != nil {
@@ -120,7 +120,7 @@ func (s *Set) State() rest.MembersState {
 	return state
 }
 
-// Alarms say what has been wrong with members for a while.
+// Alarms returns the persistent problems of all members.
 func (s *Set) Alarms() (all []rest.Alarm) {
 	if s == nil {
 		return nil
@@ -138,17 +138,17 @@ func (s *Set) Alarms() (all []rest.Alarm) {
 // each calls f for this member, and for the others.
 func (s *Set) each(f func(*rest.Member, []problem)) {
 	own, _ := s.latest()
-	self := rest.Member{Name: s.name, State: rest.MemberHere, Addresses: []string{s.address}, Release: own.Release, Intake: own.Intake, Figures: new(s.figures()), Differs: []string{}}
+	self := rest.Member{Name: s.name, State: rest.MemberHere, Addresses: []string{s.address}, Release: own.Release, Intake: own.Intake, Figures: new(s.stats()), Differs: []string{}}
 	self.Leaving, self.SessionsLeft = own.Leaving, own.SessionsLeft
 	if s.isCopying() {
 		self.State = rest.MemberJoining
 	}
 	f(&self, expiring(own.Expires))
 	links := s.links()
-	for _, o := range s.others() {
-		n, l := o.known(), links[o.name]
+	for _, o := range s.peers() {
+		n, l := o.snapshot(), links[o.name]
 		m := rest.Member{
-			Name: o.name, State: rest.MemberAway, Addresses: o.addresses, Release: n.report.Release, Heard: n.heard, Differs: []string{},
+			Name: o.name, State: rest.MemberAway, Addresses: o.addresses, Release: n.report.Release, Heard: n.lastHeard, Differs: []string{},
 			Link: &rest.MemberLink{
 				Since: l.Since, Filters: l.Filters, Waiting: l.Waiting, WaitingBytes: l.WaitingBytes, Unanswered: l.Unanswered,
 				Sent: l.Sent, Received: l.Received, Dropped: l.Dropped, RoundTrip: l.RoundTrip.Seconds(),
@@ -157,11 +157,11 @@ func (s *Set) each(f func(*rest.Member, []problem)) {
 		if l.Linked {
 			m.State = rest.MemberLinked
 		}
-		if l.Linked && (!l.Known || n.report.Joining || n.heard.IsZero()) {
+		if l.Linked && (!l.Known || n.report.Joining || n.lastHeard.IsZero()) {
 			m.State = rest.MemberJoining
 		}
 		problems := s.linkProblems(&n, &l)
-		if n.silence == nil && !n.heard.IsZero() {
+		if n.reportErr == nil && !n.lastHeard.IsZero() {
 			m.Figures, m.Intake, m.Differs = &n.report.Figures, n.report.Intake, append(m.Differs, differing(&own, &n.report)...)
 			m.Unlinked, m.Leaving, m.SessionsLeft = n.report.Unlinked, n.report.Leaving, n.report.SessionsLeft
 			problems = append(problems, s.reportProblems(&own, &n)...)
@@ -170,15 +170,15 @@ func (s *Set) each(f func(*rest.Member, []problem)) {
 	}
 }
 
-func (s *Set) linkProblems(n *news, l *mqtt.MemberStatus) (all []problem) {
+func (s *Set) linkProblems(n *peerState, l *mqtt.MemberStatus) (all []problem) {
 	if !l.Linked {
-		p := problem{alarm: "member_away", text: "it is away", help: "start it, or take it out of members.others", lasting: time.Since(l.Since) >= s.patience}
+		p := problem{alarm: "member_away", text: "it is away", help: "start it, or take it out of members.others", lasting: time.Since(l.Since) >= s.peerTimeout}
 		switch {
-		case isRefusal(n.silence):
-			p.text, p.help = "it is not linked", n.silence.Error()
-		case n.silence != nil:
-			p.text += " (" + n.silence.Error() + ")"
-		case !n.heard.IsZero():
+		case isRefusal(n.reportErr):
+			p.text, p.help = "it is not linked", n.reportErr.Error()
+		case n.reportErr != nil:
+			p.text += " (" + n.reportErr.Error() + ")"
+		case !n.lastHeard.IsZero():
 			p.text, p.help = "it answers, but there is no link", "see the logs of both, and whether it reaches this member's address"
 			if l.Err != nil {
 				p.text += " (" + l.Err.Error() + ")"
@@ -189,7 +189,7 @@ func (s *Set) linkProblems(n *news, l *mqtt.MemberStatus) (all []problem) {
 	if l.Stalled {
 		all = append(all, problem{alarm: "member_stalled", text: "it stores no messages, so those for its durable sessions wait here", help: "look at its disk", lasting: true})
 	}
-	if time.Since(n.dropping) < dropMemory {
+	if time.Since(n.lastDrop) < dropAlarmPeriod {
 		all = append(all, problem{
 			alarm: "member_drops", text: "messages for it were dropped", help: "bring it back sooner, or give members.queue and the disk more room",
 			lasting: true, critical: true,
@@ -198,16 +198,16 @@ func (s *Set) linkProblems(n *news, l *mqtt.MemberStatus) (all []problem) {
 	return all
 }
 
-func (s *Set) reportProblems(own *report, n *news) []problem {
+func (s *Set) reportProblems(own *report, n *peerState) []problem {
 	all := expiring(n.report.Expires)
 	if names := differing(own, &n.report); len(names) > 0 {
 		all = append(all, problem{
 			alarm: "member_differs", text: "it differs from member " + s.name + " in " + strings.Join(names, ", "),
-			help: "make each change at all members, and copy files of users and rules", lasting: time.Since(n.agreed) >= differencePatience,
+			help: "make each change at all members, and copy files of users and rules", lasting: time.Since(n.lastAgreed) >= differenceGracePeriod,
 		})
 	}
-	if away := slices.DeleteFunc(slices.Clone(n.report.Unlinked), func(name string) bool { return name == s.name || slices.Contains(own.Unlinked, name) }); len(away) > 0 {
-		all = append(all, problem{text: "it has no link with " + strings.Join(away, ", "), help: `"linnet members status" there says why`})
+	if unlinked := slices.DeleteFunc(slices.Clone(n.report.Unlinked), func(name string) bool { return name == s.name || slices.Contains(own.Unlinked, name) }); len(unlinked) > 0 {
+		all = append(all, problem{text: "it has no link with " + strings.Join(unlinked, ", "), help: `"linnet members status" there says why`})
 	}
 	return all
 }

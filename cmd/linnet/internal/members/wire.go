@@ -10,24 +10,24 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// A connection between members begins with three notes: the hello of the one that dials, a welcome, and an
-// empty note by which the first one says that it uses this connection, since it may have dialled several
-// addresses. A note is JSON behind four bytes with its length.
+// A connection between members starts with a handshake of three frames: the dialer's hello, the acceptor's
+// welcome, and an empty frame by which the dialer confirms this connection, since it may have dialed several
+// addresses. A frame is JSON with a four-byte length prefix.
 
 // wireVersion rises only with a change that an earlier release cannot ignore.
 const wireVersion = 1
 
 const (
-	maximumNote     = 4 << 20 // bytes
-	greetingTimeout = 10 * time.Second
+	maxFrameSize     = 4 << 20 // bytes
+	handshakeTimeout = 10 * time.Second
 )
 
-// purpose says what follows the greeting.
+// purpose identifies what follows the handshake.
 type purpose string
 
 const (
 	forLink     purpose = "link"     // MQTT, see mqtt.Members
-	forReports  purpose = "reports"  // a report from the member that was dialled, again and again
+	forReports  purpose = "reports"  // a stream of reports from the dialed member
 	forClient   purpose = "client"   // the bytes of a client, from its CONNECT on, see carrier
 	forQuestion purpose = "question" // an answerHead, then the body of the answer
 )
@@ -37,7 +37,7 @@ type hello struct {
 	From     string               `json:"from"`
 	To       string               `json:"to"`
 	Purpose  purpose              `json:"purpose"`
-	Client   *passenger           `json:"client,omitempty"`
+	Client   *proxiedClient       `json:"client,omitempty"`
 	Question *rest.MemberQuestion `json:"question,omitempty"`
 }
 
@@ -47,7 +47,7 @@ type welcome struct {
 
 var errNoMember = errors.New("it does not speak as a member does: compare members.address of the two, and give certificates to both or neither")
 
-func writeNote(w io.Writer, v any) error {
+func writeFrame(w io.Writer, v any) error {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -56,17 +56,17 @@ func writeNote(w io.Writer, v any) error {
 	return err
 }
 
-// readNote reads one note, and not a byte more.
-func readNote(r io.Reader, v any) error {
+// readFrame reads exactly one frame.
+func readFrame(r io.Reader, v any) error {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return err
 	}
 	size := int64(binary.BigEndian.Uint32(head[:]))
-	if size > maximumNote {
+	if size > maxFrameSize {
 		return errNoMember
 	}
-	text, err := io.ReadAll(io.LimitReader(r, size)) // memory for what comes, not for what is announced
+	text, err := io.ReadAll(io.LimitReader(r, size)) // allocate for the bytes received, not for the announced size
 	if err != nil {
 		return err
 	}

@@ -20,35 +20,36 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Files keeps what is not in the store the same on all machines of a cluster: files that the
-// management API changes. The leader's files are authoritative, including manual edits. The
-// others get them from the cluster, and whoever leads next has them before it serves.
+// Files replicates the files outside the store that the management API changes. The leader's files are
+// authoritative, including manual edits. Followers get them from the cluster, and a new leader installs them
+// before it serves.
 type Files struct {
 	node  *cluster.Node
 	log   *slog.Logger
 	files []*file
 	term  *cluster.Term // nil while another machine leads
 
-	mu sync.Mutex // one file at a time: what is given last was read last
+	mu sync.Mutex // serializes uploads, so that the last one has the latest content
 }
 
-// file is one of them.
+// file describes one replicated file.
 type file struct {
-	name  string // in the cluster
+	name  string // its name in the cluster
 	path  string
 	valid func(path string) error
 
-	// removable files mean something when they are missing. Others are restored.
+	// removable means that deleting the file is replicated. Other files are restored if they are missing.
 	removable bool
-	// none is the content that means the same as no file; "" if there is none.
+	// none is the content that is equivalent to a missing file, or "" if there is no such content.
 	none string
-	// late files are the operator's until the API has changed them.
+	// late means that the file is not replicated until the API first changes it. Until then the operator
+	// manages it.
 	late bool
 }
 
 const usersFile = "users"
 
-// Files are those that the configuration's machines share.
+// Files returns the replicated files for a configuration.
 func (m *Member) Files(cfg *config.Config, log *slog.Logger) *Files {
 	return newFiles(m.Node, cfg, log)
 }
@@ -80,27 +81,27 @@ func newFiles(node *cluster.Node, cfg *config.Config, log *slog.Logger) *Files {
 	return c
 }
 
-// Begin is called when a machine starts to lead: it gives this machine's files the content that
-// they have in the cluster, and the cluster the files that it does not have yet. It must run
-// first: if this machine fails then, another one serves, and must not do so without the bans.
+// Begin is called when this node becomes the leader. It installs the cluster's files locally, and uploads
+// those that the cluster lacks. It must run before the broker serves: if this node then fails, its successor
+// must not serve without the bans.
 func (c *Files) Begin(term *cluster.Term) error {
 	c.term = term
-	if err := c.take(); err != nil {
+	if err := c.download(); err != nil {
 		return err
 	}
-	_ = c.giveAll() // Lead tries again, and logs what is wrong
+	_ = c.uploadAll() // Lead tries again, and logs what is wrong
 	return nil
 }
 
-// take gives this machine's files the content that they have in the cluster.
-func (c *Files) take() error {
+// download overwrites the local files with the cluster's copies.
+func (c *Files) download() error {
 	for _, f := range c.files {
 		text, err := c.node.File(f.name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err == nil {
-			err = c.takeFile(f, text)
+			err = c.installFile(f, text)
 		}
 		if err != nil {
 			return fmt.Errorf("take over %s as the cluster has it: %w", f.path, err)
@@ -109,7 +110,7 @@ func (c *Files) take() error {
 	return nil
 }
 
-func (c *Files) takeFile(f *file, text []byte) error {
+func (c *Files) installFile(f *file, text []byte) error {
 	present, err := os.ReadFile(f.path)
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
@@ -123,27 +124,28 @@ func (c *Files) takeFile(f *file, text []byte) error {
 		return nil
 	}
 	c.log.Info("a file is now as the machine that leads has it", "file", f.path)
-	// The password file is the broker's own then: it cannot give one away, and must be able to lead.
+	// The broker's user becomes the owner, even of the password file: it cannot chown, and must be able to
+	// lead.
 	return wholefile.Replace(f.path, text, wholefile.Own)
 }
 
-// giveAll gives the cluster all files that differ from its copies.
-func (c *Files) giveAll() (err error) {
+// uploadAll uploads all files that differ from the cluster's copies.
+func (c *Files) uploadAll() (err error) {
 	for _, f := range c.files {
-		err = errors.Join(err, c.give(f.name, false))
+		err = errors.Join(err, c.upload(f.name, false))
 	}
 	return err
 }
 
-// give gives the cluster a file as this machine has it now. It returns when most machines have
-// it on disk. byAPI says that the API has changed the file.
-func (c *Files) give(name string, byAPI bool) error {
+// upload replicates the current content of a file, and returns once a quorum has it on disk. byAPI means that
+// the API has changed the file.
+func (c *Files) upload(name string, byAPI bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, f := range c.files {
 		if f.name == name {
-			f.late = f.late && !byAPI // also if this fails: lead tries again
-			if err := c.giveLocked(f); err != nil {
+			f.late = f.late && !byAPI // even if the upload fails, since Lead retries
+			if err := c.uploadLocked(f); err != nil {
 				return fmt.Errorf("store %s for the other machines of the cluster: %w", f.path, err)
 			}
 		}
@@ -151,7 +153,7 @@ func (c *Files) give(name string, byAPI bool) error {
 	return nil
 }
 
-func (c *Files) giveLocked(f *file) error {
+func (c *Files) uploadLocked(f *file) error {
 	there, err := c.node.File(f.name)
 	unknown := errors.Is(err, fs.ErrNotExist)
 	switch {
@@ -163,7 +165,7 @@ func (c *Files) giveLocked(f *file) error {
 	text, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		switch {
-		case unknown && f.none != "": // the others may have one from before
+		case unknown && f.none != "": // other nodes may have an older file
 			return c.term.PutFile(f.name, []byte(f.none))
 		case !f.removable || len(there) == 0:
 			return nil

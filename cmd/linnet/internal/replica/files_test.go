@@ -54,14 +54,14 @@ func (m *machine) expect(what, name, want string) {
 
 func (m *machine) takes() {
 	m.t.Helper()
-	if err := m.take(); err != nil {
+	if err := m.download(); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
 func (m *machine) gives(name string, byAPI bool) {
 	m.t.Helper()
-	if err := m.give(name, byAPI); err != nil {
+	if err := m.upload(name, byAPI); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -173,7 +173,7 @@ func TestCommonFiles(t *testing.T) {
 	b.expect("users that somebody did", "linked", "ann")
 
 	a.write(datadir.BansFile, "{")
-	if err := a.give(datadir.BansFile, false); err == nil {
+	if err := a.upload(datadir.BansFile, false); err == nil {
 		t.Error("a file that cannot be read is given to others")
 	}
 	for _, name := range []string{datadir.BansFile, datadir.SecretFile} {
@@ -187,7 +187,7 @@ func TestCommonFiles(t *testing.T) {
 	b.expect("a secret that was removed to get a new one", datadir.SecretFile, "")
 
 	b.files[0].path = filepath.Join(b.dir, "nowhere", datadir.BansFile)
-	if err := b.take(); err == nil {
+	if err := b.download(); err == nil {
 		t.Error("a machine would serve without the bans")
 	}
 	if err := node.Close(); err != nil {

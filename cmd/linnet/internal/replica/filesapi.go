@@ -8,12 +8,12 @@ import (
 // A change through the management API is complete when a majority of the cluster's machines
 // have it. A broker outside a cluster has no Files, and changes only its own files.
 
-// Manage makes the management API share its changes. What it shares must already be in o.
+// Manage wraps the keys, bans and users in o so that their changes are replicated. They must already be set.
 func (c *Files) Manage(o *rest.Options) {
 	if c == nil {
 		return
 	}
-	o.Keys.Share(func() error { return c.give(datadir.KeysFile, true) })
+	o.Keys.Share(func() error { return c.upload(datadir.KeysFile, true) })
 	o.Bans = sharedBans{o.Bans, c}
 	if o.UserFile != nil {
 		o.UserFile = sharedUsers{o.UserFile, c}
@@ -25,23 +25,23 @@ type sharedBans struct {
 	files *Files
 }
 
-// Add puts a ban in force everywhere.
+// Add adds a ban and replicates it.
 func (b sharedBans) Add(ban rest.Ban) error {
 	if err := b.Bans.Add(ban); err != nil {
 		return err
 	}
-	return b.files.give(datadir.BansFile, true)
+	return b.files.upload(datadir.BansFile, true)
 }
 
-// Remove ends a ban everywhere.
+// Remove removes a ban and replicates the change.
 func (b sharedBans) Remove(ban rest.Ban) (found bool, err error) {
 	if found, err = b.Bans.Remove(ban); err != nil || !found {
 		return found, err
 	}
-	return true, b.files.give(datadir.BansFile, true)
+	return true, b.files.upload(datadir.BansFile, true)
 }
 
-// Users returns the password file, nil if u is nil, with changes that apply everywhere.
+// sharedUsers is a password file whose changes are replicated.
 type sharedUsers struct {
 	rest.UserFile
 	files *Files
@@ -52,7 +52,7 @@ func (u sharedUsers) Set(username, password string) (replaced bool, err error) {
 	if replaced, err = u.UserFile.Set(username, password); err != nil {
 		return replaced, err
 	}
-	return replaced, u.files.give(usersFile, true)
+	return replaced, u.files.upload(usersFile, true)
 }
 
 // Delete removes a user everywhere.
@@ -60,5 +60,5 @@ func (u sharedUsers) Delete(username string) (found bool, err error) {
 	if found, err = u.UserFile.Delete(username); err != nil || !found {
 		return found, err
 	}
-	return true, u.files.give(usersFile, true)
+	return true, u.files.upload(usersFile, true)
 }

@@ -11,59 +11,59 @@ import (
 	"github.com/linnetmq/linnet/internal/filewatch"
 )
 
-// Follow keeps the files in sync with the leader's, until stop is called. check says whether
-// this machine could serve with the files that it has.
+// Follow keeps the files in sync with the leader's, until stop is called. check returns an error if this node
+// could not serve with its files.
 func (c *Files) Follow(cfg *config.Config, check func(*config.Config) error) (stop func()) {
 	var seen uint64
-	var said lasting
-	return c.tend(func() *config.Config { return cfg }, check, func(changed bool) bool {
+	var logged lastError
+	return c.poll(func() *config.Config { return cfg }, check, func(changed bool) bool {
 		now := c.node.FileChanges()
-		if now == seen && !changed && said == "" {
+		if now == seen && !changed && logged == "" {
 			return false
 		}
 		seen = now
-		said.log(c, c.take())
+		logged.log(c, c.download())
 		return true
 	})
 }
 
-// Lead gives the files to the other machines, now and whenever they have changed, until stop is
-// called. check is as for Follow: this machine may be restarted.
+// Lead uploads the files now and whenever they change, until stop is called. check is as for Follow, because
+// this node may be restarted.
 func (c *Files) Lead(cfg func() *config.Config, check func(*config.Config) error) (stop func()) {
 	if c == nil {
 		return func() {}
 	}
-	var said lasting
-	return c.tend(cfg, check, func(changed bool) bool {
-		if changed || said != "" {
-			said.log(c, c.giveAll())
+	var logged lastError
+	return c.poll(cfg, check, func(changed bool) bool {
+		if changed || logged != "" {
+			logged.log(c, c.uploadAll())
 		}
 		return changed
 	})
 }
 
-// lasting is the text of an error that was logged and persists.
-type lasting string
+// lastError is the text of the last logged error, which is not logged again.
+type lastError string
 
-func (l *lasting) log(c *Files, err error) {
+func (l *lastError) log(c *Files, err error) {
 	if err == nil || errors.Is(err, kv.ErrFenced) { // then another machine leads, or will
 		*l = ""
 		return
 	}
-	if text := lasting(err.Error()); text != *l {
+	if text := lastError(err.Error()); text != *l {
 		*l = text
 		c.log.Error("the machines of the cluster do not have the same bans, keys or users", "err", err)
 	}
 }
 
-// tend calls do now and every second, and says whether a file has changed since it was called
-// last. do says whether to check the files. The other machines are told of mistakes in them, when
-// certificates expire, and what this machine's settings are.
-func (c *Files) tend(cfg func() *config.Config, check func(*config.Config) error, do func(changed bool) bool) (stop func()) {
+// poll calls do now and then every second, passing whether a file has changed since the last call. If do
+// returns true, the files are validated with check. Validation errors, certificate expiry and this node's
+// settings are reported to the other nodes.
+func (c *Files) poll(cfg func() *config.Config, check func(*config.Config) error, do func(changed bool) bool) (stop func()) {
 	var known *config.Config
 	var unfit error
 	var watch *filewatch.Watcher
-	look := func() {
+	pollOnce := func() {
 		now, changed := cfg(), watch != nil && watch.Look()
 		if now != known {
 			files := now.Files()
@@ -81,7 +81,7 @@ func (c *Files) tend(cfg func() *config.Config, check func(*config.Config) error
 			c.node.SetUnfit(unfit)
 		}
 	}
-	look()
+	pollOnce()
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -90,9 +90,9 @@ func (c *Files) tend(cfg func() *config.Config, check func(*config.Config) error
 		for {
 			select {
 			case <-tick.C:
-				look()
+				pollOnce()
 			case <-done:
-				look() // what was changed by hand just before a restart counts, too
+				pollOnce() // pick up manual edits made just before a restart
 				return
 			}
 		}

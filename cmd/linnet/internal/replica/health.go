@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Alarms say what is wrong with the cluster; none if there is no cluster.
+// Alarms returns the cluster's problems, or none if there is no cluster.
 func (m *Member) Alarms() (all []rest.Alarm) {
 	if m == nil {
 		return nil
@@ -41,16 +41,16 @@ func clusterWarnings(s rest.ClusterState) []string {
 	return all
 }
 
-// reserveInterval is the time between checks of how many machines may be lost.
-const reserveInterval = 5 * time.Second
+// redundancyInterval is the time between checks of how many machines may be lost.
+const redundancyInterval = 5 * time.Second
 
-// watchReserve warns when the loss of one more machine would end the service, until stop is
+// watchRedundancy warns when the loss of one more machine would end the service, until stop is
 // called.
-func watchReserve(state func() rest.ClusterState, log *slog.Logger) (stop func()) {
+func watchRedundancy(state func() rest.ClusterState, log *slog.Logger) (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		tick := time.NewTicker(reserveInterval)
+		tick := time.NewTicker(redundancyInterval)
 		defer tick.Stop()
 		for warned := false; ; {
 			select {
@@ -75,10 +75,10 @@ func watchReserve(state func() rest.ClusterState, log *slog.Logger) (stop func()
 	}
 }
 
-// Watch runs watchReserve while this machine leads; it does nothing if there is no cluster.
+// Watch runs watchRedundancy while this machine leads; it does nothing if there is no cluster.
 func (m *Member) Watch(log *slog.Logger) (stop func()) {
 	if m == nil {
 		return func() {}
 	}
-	return watchReserve(m.state, log)
+	return watchRedundancy(m.state, log)
 }

@@ -1,6 +1,16 @@
-// Package replica is this machine's part of a cluster, apart from the store: it relays
-// clients to the leader while another machine leads, and it maintains the files that all
-// machines share.
+// Package replica is everything that a cluster node does besides replicating the store: it relays clients to
+// the leader while it follows, and it replicates a few files.
+//
+// A follower binds the same addresses as the broker would (Accept), but does not parse what arrives. For each
+// client it opens a stream to the leader, sends a header with the listener ID and the client's addresses, and
+// copies bytes both ways (relay.go). On the leader, the stream is delivered to the broker's listener with
+// that ID, which handles the PROXY protocol, TLS and WebSocket as for a direct client. When the leader
+// changes, the follower closes its relayed clients, and they reconnect. While there is no leader, new clients
+// wait for a limited time.
+//
+// The management API is relayed in the same way, but without a leader the follower answers health and cluster
+// requests itself (follower_api.go). files*.go replicate bans, keys and users. state.go, health.go and
+// metrics.go report the cluster's status.
 package replica
 
 import (
@@ -26,34 +36,34 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Member is the process's part of a cluster. It outlives terms.
+// Member is this process's membership in a cluster. It outlives in-place restarts of the broker.
 type Member struct {
 	*cluster.Node
 	Doors *Doors
 
-	conf  config.Cluster
-	relay *relay
-	log   atomic.Pointer[slog.Logger] // of the present term
-	leave context.CancelFunc
-	made  atomic.Bool    // it made the management API's secret, which nobody has been shown
-	wg    sync.WaitGroup // clients of this machine that others serve
+	conf          config.Cluster
+	relay         *relay
+	log           atomic.Pointer[slog.Logger] // the logger of the current broker instance
+	cancel        context.CancelFunc
+	secretCreated atomic.Bool    // this node generated the management API's secret, which has not been shown yet
+	wg            sync.WaitGroup // the goroutines that accept and relay clients
 }
 
-// Join begins this machine's part of the cluster that the configuration describes.
+// Join starts this node in the cluster that the configuration describes.
 func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Member, error) {
 	o, err := Options(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
 	m := &Member{conf: cfg.Cluster}
-	m.Doors = newDoors(m.isLedElsewhere)
+	m.Doors = newEndpoints(m.isLedElsewhere)
 	m.log.Store(log)
-	o.Logger = slog.New(&termLog{to: &m.log})
+	o.Logger = slog.New(&switchingHandler{to: &m.log})
 	begun, err := cluster.Begun(o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	if !begun { // the broker may have been alone again since the last copy
+	if !begun { // the broker may have run standalone since the last copy
 		if err := stores.CopyForCluster(cfg, cluster.Replica(o.Dir), log); err != nil {
 			return nil, err
 		}
@@ -62,8 +72,8 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Member, e
 		return nil, err
 	}
 	lasting, leave := context.WithCancel(context.WithoutCancel(ctx))
-	m.leave, m.relay = leave, &relay{leader: m.Leader, dialLeader: m.DialLeader, ctx: lasting, log: m.log.Load}
-	m.wg.Go(func() { m.Doors.admit(m.Clients(), m.log.Load) })
+	m.cancel, m.relay = leave, &relay{leader: m.Leader, dialLeader: m.DialLeader, ctx: lasting, log: m.log.Load}
+	m.wg.Go(func() { m.Doors.dispatch(m.Clients(), m.log.Load) })
 	return m, nil
 }
 
@@ -84,15 +94,15 @@ func Options(cfg *config.Config) (cluster.Options, error) {
 	return o, err
 }
 
-// Is reports whether this is the part that a configuration describes.
+// Is reports whether cfg has the cluster settings that m was started with.
 func (m *Member) Is(cfg *config.Config) bool { return reflect.DeepEqual(m.conf, cfg.Cluster) }
 
-// LogTo switches to the log of another term.
+// LogTo switches to the logger of a new broker instance.
 func (m *Member) LogTo(log *slog.Logger) { m.log.Store(log) }
 
-// SecretIsNew reports once that the machine has made the secret of the management API while
-// another one led, so that nobody has been shown it.
-func (m *Member) SecretIsNew() bool { return m.made.Swap(false) }
+// SecretIsNew reports, once, whether this node generated the management API's secret while it was a follower,
+// so that the secret has not been shown yet.
+func (m *Member) SecretIsNew() bool { return m.secretCreated.Swap(false) }
 
 // isLedElsewhere implements Doors.elsewhere.
 func (m *Member) isLedElsewhere() (bool, <-chan struct{}) {
@@ -100,27 +110,27 @@ func (m *Member) isLedElsewhere() (bool, <-chan struct{}) {
 	return leader != "" && leader != m.conf.Address, changed
 }
 
-// Part ends this machine's part of the cluster. If it leads, another machine takes over at once.
+// Part stops this node. If it is the leader, another node takes over at once.
 func (m *Member) Part() error {
 	close(m.Doors.ended)
 	if err := m.HandOver(); err != nil {
 		m.log.Load().Warn("the other machines of the cluster will notice by themselves that this one has ended", "err", err)
 	}
-	m.leave()
+	m.cancel()
 	err := m.Close()
 	m.wg.Wait()
 	return err
 }
 
-// Accept relays the listeners' clients until shut is called. Clients that have already
+// Accept relays the listeners' clients to the leader until shut is called. Clients that have already
 // connected stay.
 func (m *Member) Accept(cfg *config.Config, sockets *listeners.Sockets, log *slog.Logger) (shut func(), err error) {
 	var open []mqtt.Listener
-	api := newStandIn(m, cfg, log)
+	api := newFollowerAPI(m, cfg, log)
 	shut = func() {
 		api.close()
 		for _, l := range open {
-			_ = l.Close(context.Background()) // the socket stays
+			_ = l.Close(context.Background()) // the socket stays open in sockets
 		}
 	}
 	all := cfg.Listeners
@@ -139,17 +149,17 @@ func (m *Member) Accept(cfg *config.Config, sockets *listeners.Sockets, log *slo
 			return nil, err
 		}
 		open = append(open, l)
-		serve := func(client net.Conn) error { return m.relay.handOn(wanted.ID, client) }
+		serve := func(client net.Conn) error { return m.relay.forward(wanted.ID, client) }
 		if wanted.ID == config.AdminID {
 			serve = api.handle
-			api.at(l.Address())
+			api.announce(l.Address())
 		}
 		m.wg.Go(func() { _ = l.Serve(serve) }) // it has been logged
 	}
 	return shut, nil
 }
 
-// bind makes a listener that takes connections as they come, whatever their protocol.
+// bind creates a listener that accepts raw connections, whatever the configured protocol.
 func bind(wanted *config.Listener, sockets *listeners.Sockets, log *slog.Logger) (mqtt.Listener, error) {
 	c := &listeners.Config{Sockets: sockets, KeepAlive: wanted.TCPKeepAlive}
 	l := mqtt.Listener(listeners.NewTCP(wanted.ID, wanted.Address, c))
@@ -166,26 +176,26 @@ func bind(wanted *config.Listener, sockets *listeners.Sockets, log *slog.Logger)
 	return l, l.Listen(log)
 }
 
-// termLog logs to the log of the present term.
-type termLog struct {
+// switchingHandler is a slog.Handler that forwards to the current logger.
+type switchingHandler struct {
 	to    *atomic.Pointer[slog.Logger]
 	attrs []slog.Attr
 }
 
 // Enabled implements slog.Handler.
-func (l *termLog) Enabled(ctx context.Context, level slog.Level) bool {
+func (l *switchingHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return l.to.Load().Enabled(ctx, level)
 }
 
 // Handle implements slog.Handler.
-func (l *termLog) Handle(ctx context.Context, r slog.Record) error {
+func (l *switchingHandler) Handle(ctx context.Context, r slog.Record) error {
 	return l.to.Load().Handler().WithAttrs(l.attrs).Handle(ctx, r)
 }
 
 // WithAttrs implements slog.Handler.
-func (l *termLog) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &termLog{to: l.to, attrs: append(slices.Clip(l.attrs), attrs...)}
+func (l *switchingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return &switchingHandler{to: l.to, attrs: append(slices.Clip(l.attrs), attrs...)}
 }
 
-// WithGroup implements slog.Handler, but ignores the group, which nobody uses.
-func (l *termLog) WithGroup(string) slog.Handler { return l }
+// WithGroup implements slog.Handler. It ignores the group, since no caller uses groups.
+func (l *switchingHandler) WithGroup(string) slog.Handler { return l }

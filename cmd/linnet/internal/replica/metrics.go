@@ -6,7 +6,7 @@ func machineGauge(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc("linnet_cluster_machine_"+name, help, []string{"machine"}, nil)
 }
 
-// What the machine that leads knows of each machine of its cluster.
+// Metrics about each node, as seen by the leader.
 var (
 	machineUp     = machineGauge("up", "1 if the machine answers, else 0.")
 	machineVote   = machineGauge("vote", "1 if the machine has everything and counts, else 0.")
@@ -24,13 +24,13 @@ func (m *Member) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCol
 // Collect implements prometheus.Collector.
 func (m *Member) Collect(to chan<- prometheus.Metric) {
 	one := map[bool]float64{true: 1}
-	for _, machine := range m.Status().Machines {
+	for _, node := range m.Status().Machines {
 		for desc, value := range map[*prometheus.Desc]float64{
-			machineUp: one[machine.Err == nil && !machine.Heard.IsZero()], machineVote: one[machine.Vote && !machine.Filling],
-			machineBehind: float64(machine.Behind), machineLags: machine.Lags.Seconds(), machineFree: float64(machine.Free), machineAhead: machine.Ahead.Seconds(),
-			machineDiffer: float64(len(machine.Differs)), machineHangs: one[machine.Hangs],
+			machineUp: one[node.Err == nil && !node.Heard.IsZero()], machineVote: one[node.Vote && !node.Filling],
+			machineBehind: float64(node.Behind), machineLags: node.Lags.Seconds(), machineFree: float64(node.Free), machineAhead: node.Ahead.Seconds(),
+			machineDiffer: float64(len(node.Differs)), machineHangs: one[node.Hangs],
 		} {
-			to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, machine.Address)
+			to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, node.Address)
 		}
 	}
 }

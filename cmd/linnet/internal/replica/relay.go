@@ -20,9 +20,9 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Introduction identifies a client that another machine of the cluster has accepted. Two bytes
-// with its length come first, then the Introduction in JSON, then the client's bytes as they are:
-// TLS, WebSocket and a proxy's header are the leader's business, on the listener with the same ID.
+// Introduction is the header of a relayed connection, which identifies a client that another node has
+// accepted. It is sent as JSON with a two-byte length prefix, followed by the client's raw bytes. The
+// leader's listener with the same ID handles TLS, WebSocket and the PROXY protocol.
 type Introduction struct {
 	Listener string `json:"listener"`
 	Network  string `json:"network"`
@@ -30,14 +30,14 @@ type Introduction struct {
 	Local    string `json:"local"`  // where it connected
 }
 
-// errIntroduction is returned for a length that a later release may use for another format.
-var errIntroduction = errors.New("this release does not know how they are handed on: upgrade this machine to the release that the others run")
+// errRelayHeader is returned for a length that a later release may use for another format.
+var errRelayHeader = errors.New("this release does not know how they are handed on: upgrade this machine to the release that the others run")
 
 const (
-	maximumIntroduction = 4 << 10
-	// relayPatience is how long a client waits while no machine leads, or the one that does
-	// is beginning to serve. An election takes about two seconds.
-	relayPatience = 15 * time.Second
+	maxRelayHeader = 4 << 10
+	// relayTimeout is how long a client waits while there is no leader, or the leader is starting up. An
+	// election takes about two seconds.
+	relayTimeout = 15 * time.Second
 )
 
 // relayedConn is a client's connection on the machine that leads.
@@ -55,8 +55,8 @@ func (c *relayedConn) Read(p []byte) (int, error) {
 	return n, fmt.Errorf("%w: %w", mqtt.ErrInterrupted, err)
 }
 
-// CloseWrite tells the client that no more data is coming: otherwise it would find out only when the
-// server stops waiting for its last data.
+// CloseWrite shuts down the sending side. Otherwise the client would find out only when the server stops
+// waiting for its last data.
 func (c *relayedConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -73,8 +73,8 @@ func (c *relayedConn) LocalAddr() net.Addr { return relayedAddr{c.local} }
 // relayedAddr is an address of another machine.
 type relayedAddr struct{ net.Addr }
 
-// IsMeant returns an error if a request for this process has come in through another machine:
-// whoever asked that one to restart, say, does not mean the one that leads.
+// IsMeant returns an error if a request that acts on this process was relayed by another node. An operator
+// who asks a follower to restart, for example, does not mean the leader.
 func (m *Member) IsMeant(ctx context.Context) error {
 	if _, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr); relayed {
 		return fmt.Errorf("this would act on %s, which leads the cluster, and not on the machine that was asked: "+
@@ -87,23 +87,23 @@ func addressOf(network, text string) net.Addr {
 	if network == "unix" {
 		return &net.UnixAddr{Name: text, Net: network}
 	}
-	addr, err := net.ResolveTCPAddr("tcp", text) // it is not a host name
+	addr, err := net.ResolveTCPAddr("tcp", text) // always an IP address, so there is no lookup
 	if err != nil {
 		return &net.TCPAddr{}
 	}
 	return addr
 }
 
-// ReadIntroduction reads which client a connection from another machine carries. It returns the
-// ID of the client's listener, and the connection with the client's addresses.
+// ReadIntroduction reads the header of a relayed connection. It returns the ID of the client's listener, and
+// a connection that reports the client's addresses.
 func ReadIntroduction(conn net.Conn) (listener string, c net.Conn, err error) {
 	var size [2]byte
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
 		return "", nil, err
 	}
 	text := make([]byte, binary.BigEndian.Uint16(size[:]))
-	if len(text) > maximumIntroduction {
-		return "", nil, errIntroduction
+	if len(text) > maxRelayHeader {
+		return "", nil, errRelayHeader
 	}
 	if _, err := io.ReadFull(conn, text); err != nil {
 		return "", nil, err
@@ -115,8 +115,8 @@ func ReadIntroduction(conn net.Conn) (listener string, c net.Conn, err error) {
 	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local)}, nil
 }
 
-// Doors are where clients from other machines come in: one for each listener of the broker
-// that serves now.
+// Doors delivers relayed clients to the running broker. It has one endpoint for each of the broker's
+// listeners.
 type Doors struct {
 	wg sync.WaitGroup
 
@@ -126,16 +126,16 @@ type Doors struct {
 	elsewhere func() (bool, <-chan struct{})
 
 	mu      sync.Mutex
-	open    map[string]*door // nil: the broker does without this listener
-	changed chan struct{}    // closed, and replaced, when open changes
+	open    map[string]*endpoint // by listener ID; nil if the broker runs without that listener
+	changed chan struct{}        // closed, and replaced, when open changes
 }
 
-func newDoors(elsewhere func() (bool, <-chan struct{})) *Doors {
-	return &Doors{elsewhere: elsewhere, ended: make(chan struct{}), open: map[string]*door{}, changed: make(chan struct{})}
+func newEndpoints(elsewhere func() (bool, <-chan struct{})) *Doors {
+	return &Doors{elsewhere: elsewhere, ended: make(chan struct{}), open: map[string]*endpoint{}, changed: make(chan struct{})}
 }
 
-// door is the listeners.Config.Relayed of one listener.
-type door struct {
+// endpoint is the listeners.Config.Relayed of one listener.
+type endpoint struct {
 	all   *Doors
 	id    string
 	conns chan net.Conn
@@ -143,9 +143,9 @@ type door struct {
 	once  sync.Once
 }
 
-// Open opens the door of a listener, which closes it.
+// Open returns the endpoint for a listener. The listener must close it.
 func (d *Doors) Open(id string) net.Listener {
-	at := &door{all: d, id: id, conns: make(chan net.Conn), done: make(chan struct{})}
+	at := &endpoint{all: d, id: id, conns: make(chan net.Conn), done: make(chan struct{})}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.open[id] = at
@@ -154,13 +154,13 @@ func (d *Doors) Open(id string) net.Listener {
 	return at
 }
 
-// Keep closes all doors except those of the broker's listeners: the others' addresses were in
-// use, and their clients need not wait. A broker in no cluster has no doors.
+// Keep closes all endpoints except those of the bound listeners. The other listeners' addresses were in use,
+// so their clients should not wait. It does nothing on a nil receiver, as for a standalone broker.
 func (d *Doors) Keep(bound []mqtt.Listener) {
 	if d == nil {
 		return
 	}
-	var others []*door
+	var others []*endpoint
 	d.mu.Lock()
 	for id, at := range d.open {
 		if at != nil && !slices.ContainsFunc(bound, func(l mqtt.Listener) bool { return l.ID() == id }) {
@@ -174,7 +174,7 @@ func (d *Doors) Keep(bound []mqtt.Listener) {
 }
 
 // Accept returns the next client.
-func (at *door) Accept() (net.Conn, error) {
+func (at *endpoint) Accept() (net.Conn, error) {
 	select {
 	case conn := <-at.conns:
 		return conn, nil
@@ -183,8 +183,8 @@ func (at *door) Accept() (net.Conn, error) {
 	}
 }
 
-// Close closes the door.
-func (at *door) Close() error {
+// Close closes the endpoint.
+func (at *endpoint) Close() error {
 	at.once.Do(func() {
 		close(at.done)
 		at.all.mu.Lock()
@@ -196,12 +196,12 @@ func (at *door) Close() error {
 	return nil
 }
 
-// Addr returns none: the door belongs to a listener that has one.
-func (*door) Addr() net.Addr { return &net.TCPAddr{} }
+// Addr returns an empty address. The endpoint's listener has the real one.
+func (*endpoint) Addr() net.Addr { return &net.TCPAddr{} }
 
-// admit routes a Node's clients to their doors until the Node is closed. It logs once that
-// clients of a machine with a later release cannot be accepted.
-func (d *Doors) admit(clients net.Listener, log func() *slog.Logger) {
+// dispatch routes relayed clients to their endpoints until the Node is closed. It logs once if a node with a
+// later release sends an unknown header.
+func (d *Doors) dispatch(clients net.Listener, log func() *slog.Logger) {
 	defer d.wg.Wait()
 	var said sync.Once
 	for {
@@ -210,24 +210,25 @@ func (d *Doors) admit(clients net.Listener, log func() *slog.Logger) {
 			return
 		}
 		d.wg.Go(func() {
-			_ = conn.SetReadDeadline(time.Now().Add(relayPatience)) // else the next read fails
+			_ = conn.SetReadDeadline(time.Now().Add(relayTimeout)) // on error the next read fails
 			listener, client, err := ReadIntroduction(conn)
-			if errors.Is(err, errIntroduction) {
+			if errors.Is(err, errRelayHeader) {
 				said.Do(func() {
 					log().Error("clients of another machine of the cluster are not served", "remote", conn.RemoteAddr().String(), "err", err)
 				})
 			}
-			if err != nil || conn.SetReadDeadline(time.Time{}) != nil || !d.enter(listener, client) {
+			if err != nil || conn.SetReadDeadline(time.Time{}) != nil || !d.deliver(listener, client) {
 				_ = conn.Close()
 			}
 		})
 	}
 }
 
-// enter waits a limited time for the broker to serve. It returns false at once when another
-// machine leads: a machine that led, and was restarted, still gets clients until the others know.
-func (d *Doors) enter(listener string, client net.Conn) bool {
-	timer := time.NewTimer(relayPatience)
+// deliver passes a client to its endpoint, waiting up to relayTimeout for the broker to serve. It returns
+// false at once if another node leads: a former leader that was restarted still receives clients until the
+// others notice.
+func (d *Doors) deliver(listener string, client net.Conn) bool {
+	timer := time.NewTimer(relayTimeout)
 	defer timer.Stop()
 	for {
 		d.mu.Lock()
@@ -264,31 +265,31 @@ func (d *Doors) enter(listener string, client net.Conn) bool {
 	}
 }
 
-// relay hands clients on to the machine that leads.
+// relay forwards clients to the leader.
 type relay struct {
-	leader     func() (machine string, changed <-chan struct{})                     // as Node.Leader
-	dialLeader func(ctx context.Context) (machine string, conn net.Conn, err error) // as Node.DialLeader
-	ctx        context.Context                                                      // ends with the process's part of the cluster
+	leader     func() (node string, changed <-chan struct{})                     // as Node.Leader
+	dialLeader func(ctx context.Context) (node string, conn net.Conn, err error) // as Node.DialLeader
+	ctx        context.Context                                                   // canceled when this node stops
 	log        func() *slog.Logger
-	leads      retry.State // whether clients reach the machine that leads
+	reachable  retry.State // whether clients reach the machine that leads
 }
 
-// handOn connects a client of a listener with the leader until one of them ends.
-func (r *relay) handOn(listener string, client net.Conn) error {
-	machine, leader, err := r.dial()
+// forward relays a client to the leader until either side closes.
+func (r *relay) forward(listener string, client net.Conn) error {
+	node, leader, err := r.dial()
 	if err != nil {
-		if r.ctx.Err() == nil && r.leads.Down(err) {
+		if r.ctx.Err() == nil && r.reachable.Down(err) {
 			r.log().Warn("clients that come to this machine are not served", "err", err)
 		}
 		return errors.Join(err, client.Close())
 	}
-	r.leads.Up()
-	return r.connect(listener, client, machine, leader)
+	r.reachable.Up()
+	return r.connect(listener, client, node, leader)
 }
 
 // connect copies data between a listener's client and the leader until one of them closes or
 // another machine leads.
-func (r *relay) connect(listener string, client net.Conn, machine string, leader net.Conn) error {
+func (r *relay) connect(listener string, client net.Conn, node string, leader net.Conn) error {
 	defer client.Close()
 	defer leader.Close()
 	remote, local := client.RemoteAddr(), client.LocalAddr()
@@ -302,7 +303,7 @@ func (r *relay) connect(listener string, client net.Conn, machine string, leader
 	done := make(chan struct{})
 	defer close(done)
 	go func() { //arch:ok ends with done
-		r.awaitEnd(machine, done)
+		r.awaitLeaderChange(node, done)
 		select {
 		case <-done: // the client has ended
 		default:
@@ -317,12 +318,12 @@ func (r *relay) connect(listener string, client net.Conn, machine string, leader
 	return errors.Join(Pass(leader, client), <-back)
 }
 
-// awaitEnd returns when another machine leads, or nobody waits for that any more. A former leader
+// awaitLeaderChange returns when a different node leads, done is closed, or this node stops. A former leader
 // may be frozen, and would keep its clients waiting.
-func (r *relay) awaitEnd(machine string, done <-chan struct{}) {
+func (r *relay) awaitLeaderChange(node string, done <-chan struct{}) {
 	for {
 		leader, changed := r.leader()
-		if leader != "" && leader != machine {
+		if leader != "" && leader != node {
 			return
 		}
 		select {
@@ -335,14 +336,14 @@ func (r *relay) awaitEnd(machine string, done <-chan struct{}) {
 	}
 }
 
-// lastWords is how long one end may still send when the other has ended.
-const lastWords = 5 * time.Second
+// halfCloseTimeout is how long one end may still send after the other has closed.
+const halfCloseTimeout = 5 * time.Second
 
-// Pass copies what comes from one end to the other, until there is nothing more.
+// Pass copies from one connection to the other until EOF or an error, and then closes the sending side of to.
 func Pass(to, from net.Conn) error {
 	_, err := io.Copy(to, from)
-	_ = to.SetReadDeadline(time.Now().Add(lastWords))    // it is gone if that fails
-	_ = from.SetWriteDeadline(time.Now().Add(lastWords)) // nobody may read there any more
+	_ = to.SetReadDeadline(time.Now().Add(halfCloseTimeout))    // fails only if the connection is closed
+	_ = from.SetWriteDeadline(time.Now().Add(halfCloseTimeout)) // the other end may have stopped reading
 	if half, ok := to.(interface{ CloseWrite() error }); ok {
 		return errors.Join(err, half.CloseWrite())
 	}
@@ -351,19 +352,19 @@ func Pass(to, from net.Conn) error {
 
 // dial connects to the leader, waiting a while for one unless that is pointless.
 func (r *relay) dial() (string, net.Conn, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, relayPatience)
+	ctx, cancel := context.WithTimeout(r.ctx, relayTimeout)
 	defer cancel()
 	for {
 		leader, changed := r.leader()
 		attempt, stop := context.WithCancel(ctx)
 		go func() { //arch:ok ends with attempt
 			defer stop()
-			r.awaitEnd(leader, attempt.Done()) // a machine without power does not even refuse
+			r.awaitLeaderChange(leader, attempt.Done()) // a node that has lost power does not even refuse connections
 		}()
-		machine, conn, err := r.dialLeader(attempt)
+		node, conn, err := r.dialLeader(attempt)
 		stop()
 		if err == nil {
-			return machine, conn, nil
+			return node, conn, nil
 		}
 		if errors.As(err, new(cluster.CertificateError)) { // waiting does not fix that
 			return "", nil, err

@@ -26,12 +26,12 @@ func TestClientsOfAFormerLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var led atomic.Bool
 		elected := make(chan struct{})
-		d := newDoors(func() (bool, <-chan struct{}) { return led.Load(), elected })
+		d := newEndpoints(func() (bool, <-chan struct{}) { return led.Load(), elected })
 		client, other := net.Pipe()
 		defer client.Close()
 		defer other.Close()
 		began, entered := time.Now(), make(chan bool, 1)
-		go func() { entered <- d.enter("mqtt", client) }()
+		go func() { entered <- d.deliver("mqtt", client) }()
 		synctest.Wait()
 		select {
 		case <-entered:
@@ -56,15 +56,15 @@ func TestIntroductionFormat(t *testing.T) {
 	}{
 		"as it is":               {sent, nil},
 		"with a field more":      {"\x00\x5f" + `{"later":1,` + sent[3:], nil},
-		"as a later release may": {"\x80\x01something new", errIntroduction},
+		"as a later release may": {"\x80\x01something new", errRelayHeader},
 	} {
-		client, machine := net.Pipe()
+		client, node := net.Pipe()
 		go func() { _, _ = client.Write([]byte(tt.bytes + "CONNECT")) }()
-		listener, conn, err := ReadIntroduction(machine)
+		listener, conn, err := ReadIntroduction(node)
 		if !errors.Is(err, tt.want) || err == nil && (listener != "tls" || conn.RemoteAddr().String() != "192.0.2.1:5000" || conn.LocalAddr().String() != "192.0.2.2:8883") {
 			t.Errorf("%s: %s, %v, %v", name, listener, conn, err)
 		}
-		_, _ = client.Close(), machine.Close()
+		_, _ = client.Close(), node.Close()
 	}
 }
 
@@ -115,7 +115,7 @@ func TestLeaderChangesWhileDialling(t *testing.T) {
 			},
 		}
 		ended := make(chan error, 1)
-		go func() { ended <- r.handOn("mqtt", here) }()
+		go func() { ended <- r.forward("mqtt", here) }()
 		if _, _, err := ReadIntroduction(leader); err != nil {
 			t.Fatal(err)
 		}
@@ -157,8 +157,8 @@ func TestDialLeaderWithoutPower(t *testing.T) {
 			leader.Store("b:1")
 			close(elected)
 		})
-		if machine, _, err := r.dial(); machine != "b:1" || err != nil || time.Since(began) > election {
-			t.Errorf("dial = %s, %v after %s", machine, err, time.Since(began))
+		if node, _, err := r.dial(); node != "b:1" || err != nil || time.Since(began) > election {
+			t.Errorf("dial = %s, %v after %s", node, err, time.Since(began))
 		}
 	})
 }
@@ -178,7 +178,7 @@ func TestClientsOfAMachineThatIsRefused(t *testing.T) {
 		began := time.Now()
 		for range 2 {
 			client, here := net.Pipe()
-			if err := r.handOn("mqtt", here); !errors.Is(err, reason) {
+			if err := r.forward("mqtt", here); !errors.Is(err, reason) {
 				t.Errorf("handOn = %v", err)
 			}
 			if _, err := client.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
@@ -202,7 +202,7 @@ func (c *abortable) Abort() { c.aborted.Store(true); _ = c.Close() }
 // The leader is told whether a client has ended, or this machine, whose clients come back by others.
 func TestLeaderHearsWhoEnded(t *testing.T) {
 	t.Parallel()
-	for name, machine := range map[string]bool{"the client": false, "this machine": true} {
+	for name, node := range map[string]bool{"the client": false, "this machine": true} {
 		synctest.Test(t, func(t *testing.T) {
 			never := make(chan struct{})
 			ctx, leave := context.WithCancel(t.Context())
@@ -214,15 +214,15 @@ func TestLeaderHearsWhoEnded(t *testing.T) {
 			if _, _, err := ReadIntroduction(leader); err != nil {
 				t.Fatal(err)
 			}
-			if machine {
+			if node {
 				leave()
 			} else {
 				_ = client.Close()
 			}
 			<-ended
 			synctest.Wait()
-			if way.aborted.Load() != machine {
-				t.Errorf("%s ended: aborted %t", name, !machine)
+			if way.aborted.Load() != node {
+				t.Errorf("%s ended: aborted %t", name, !node)
 			}
 			leave()
 			_, _ = client.Close(), leader.Close()

@@ -13,44 +13,44 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// operated is the cluster as the management API sees it.
-type operated struct {
+// clusterAPI implements rest.Cluster.
+type clusterAPI struct {
 	member   *Member
-	transfer func(machine string)
+	transfer func(node string)
 }
 
-// Operated is the cluster for the management API, nil where there is none. transfer has another
-// machine lead.
-func (m *Member) Operated(transfer func(machine string)) rest.Cluster {
+// Operated returns the cluster operations for the management API, or nil without a cluster. transfer moves
+// leadership to the given node.
+func (m *Member) Operated(transfer func(node string)) rest.Cluster {
 	if m == nil {
 		return nil
 	}
-	return &operated{m, transfer}
+	return &clusterAPI{m, transfer}
 }
 
 // State implements rest.Cluster.
-func (c *operated) State() rest.ClusterState { return c.member.state() }
+func (c *clusterAPI) State() rest.ClusterState { return c.member.state() }
 
 // Add implements rest.Cluster.
-func (c *operated) Add(ctx context.Context, address string) error {
-	return knownMachine(c.member.Add(ctx, address))
+func (c *clusterAPI) Add(ctx context.Context, address string) error {
+	return toRESTError(c.member.Add(ctx, address))
 }
 
 // Remove implements rest.Cluster.
-func (c *operated) Remove(ctx context.Context, address string) error {
-	return knownMachine(c.member.Remove(ctx, address))
+func (c *clusterAPI) Remove(ctx context.Context, address string) error {
+	return toRESTError(c.member.Remove(ctx, address))
 }
 
 // Transfer implements rest.Cluster.
-func (c *operated) Transfer(_ context.Context, address string) (string, error) {
+func (c *clusterAPI) Transfer(_ context.Context, address string) (string, error) {
 	next, err := c.member.Successor(address)
 	if err == nil {
 		c.transfer(next)
 	}
-	return next, knownMachine(err)
+	return next, toRESTError(err)
 }
 
-func knownMachine(err error) error {
+func toRESTError(err error) error {
 	if errors.Is(err, cluster.ErrNoMachine) {
 		return rest.ErrNoMachine
 	}
@@ -83,22 +83,22 @@ func clusterState(s cluster.Status) rest.ClusterState {
 	for i := range s.Machines {
 		m := &s.Machines[i]
 		one := rest.ClusterMachine{
-			Address: m.Address, State: machineState(m, s.Leader), Release: m.Release, Heard: m.Heard,
+			Address: m.Address, State: nodeState(m, s.Leader), Release: m.Release, Heard: m.Heard,
 			Behind: m.Behind, Free: m.Free, Ahead: m.Ahead.Seconds(), Problems: []string{},
 		}
-		one.Problems = append(one.Problems, machineProblems(m, own, one.State)...)
+		one.Problems = append(one.Problems, nodeProblems(m, own, one.State)...)
 		v.Machines = append(v.Machines, one)
 	}
 	return v
 }
 
-func answers(m *cluster.Machine) bool { return m.Err == nil && !m.Heard.IsZero() }
+func isReachable(m *cluster.Machine) bool { return m.Err == nil && !m.Heard.IsZero() }
 
-func machineState(m *cluster.Machine, leader string) string {
+func nodeState(m *cluster.Machine, leader string) string {
 	switch {
-	case !answers(m) && leader != "" && !m.Vote && !m.Filling: // only cluster.machines names it
+	case !isReachable(m) && leader != "" && !m.Vote && !m.Filling: // only cluster.machines names it
 		return "outside"
-	case !answers(m):
+	case !isReachable(m):
 		return "silent"
 	case m.Apart:
 		return "outside"
@@ -116,7 +116,7 @@ func machineState(m *cluster.Machine, leader string) string {
 // machines' clocks.
 const clockTolerance = time.Second
 
-func machineProblems(m, own *cluster.Machine, state string) (all []string) {
+func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 	say := func(is bool, format string, args ...any) {
 		if is {
 			all = append(all, fmt.Sprintf(format, args...))
@@ -124,7 +124,7 @@ func machineProblems(m, own *cluster.Machine, state string) (all []string) {
 	}
 	switch state {
 	case "silent":
-		return []string{"it does not answer: start it, or see its log and the network between (" + whySilent(m) + ")"}
+		return []string{"it does not answer: start it, or see its log and the network between (" + whyUnreachable(m) + ")"}
 	case "outside":
 		return []string{whyOutside(m, own)}
 	case "joining":
@@ -152,7 +152,7 @@ func machineProblems(m, own *cluster.Machine, state string) (all []string) {
 	return all
 }
 
-func whySilent(m *cluster.Machine) string {
+func whyUnreachable(m *cluster.Machine) string {
 	if m.Err != nil {
 		return m.Err.Error()
 	}
@@ -161,8 +161,8 @@ func whySilent(m *cluster.Machine) string {
 
 func whyOutside(m, own *cluster.Machine) string {
 	switch {
-	case !answers(m):
-		return fmt.Sprintf("it does not answer, and is not in the cluster: start it, see the network between, or remove it from cluster.machines of %s (%s)", own.Address, whySilent(m))
+	case !isReachable(m):
+		return fmt.Sprintf("it does not answer, and is not in the cluster: start it, see the network between, or remove it from cluster.machines of %s (%s)", own.Address, whyUnreachable(m))
 	case m.Apart && m.Settles:
 		return "one of the two was forced to go on alone: wait half a minute for them to settle which one goes on"
 	case m.Apart:

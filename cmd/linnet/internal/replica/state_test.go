@@ -162,11 +162,11 @@ func TestWatchReserve(t *testing.T) {
 		var spare atomic.Int64
 		spare.Store(1)
 		log := new(logbuffer.Buffer)
-		stop := watchReserve(func() rest.ClusterState { return rest.ClusterState{Spare: int(spare.Load())} }, slog.New(slog.NewTextHandler(log, nil)))
+		stop := watchRedundancy(func() rest.ClusterState { return rest.ClusterState{Spare: int(spare.Load())} }, slog.New(slog.NewTextHandler(log, nil)))
 		defer stop()
 		for _, step := range []struct{ spare, lines int64 }{{1, 0}, {0, 1}, {0, 1}, {1, 2}} {
 			spare.Store(step.spare)
-			<-time.After(2 * reserveInterval)
+			<-time.After(2 * redundancyInterval)
 			synctest.Wait()
 			if got := strings.Count(log.String(), "to spare"); int64(got) != step.lines {
 				t.Errorf("with %d to spare: %d lines, want %d\n%s", step.spare, got, step.lines, log)

@@ -217,7 +217,7 @@ func TestEveryBadFileIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	check := new(checkup)
+	check := new(checker)
 	check.examine(cfg)
 	_, started := newBroker(cfg, log, nil)
 	reloaded := newReloader(cfg, b, &logs{Logger: log}, load).Reload()
@@ -225,7 +225,7 @@ func TestEveryBadFileIsNamed(t *testing.T) {
 		t.Fatalf("started: %v, reloaded: %v", started, reloaded)
 	}
 	for what, got := range map[string]string{
-		"config check": strings.Join(check.mistakes, "\n"), "start": started.Error(), "reload": reloaded.Error(),
+		"config check": strings.Join(check.errs, "\n"), "start": started.Error(), "reload": reloaded.Error(),
 	} {
 		for _, want := range []string{"passwd:1", "users:1", "acl:1:", "acl:2:", "own:1:", "ledger"} {
 			if !strings.Contains(got, filepath.Join(dir, want)) {
@@ -233,7 +233,7 @@ func TestEveryBadFileIsNamed(t *testing.T) {
 			}
 		}
 	}
-	for _, line := range check.mistakes {
+	for _, line := range check.errs {
 		if !strings.HasPrefix(line, dir) {
 			t.Errorf("config check does not begin with the file: %s", line)
 		}

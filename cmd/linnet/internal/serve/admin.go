@@ -31,23 +31,23 @@ var auditLimits = logfile.Options{MaximumSize: 64 << 20, MaximumBackups: 10, Com
 
 // admin is the management API of a broker; nil where it is off.
 type admin struct {
-	handler *rest.Handler
-	page    *dashboard.Handler // with the API behind it
-	audit   *logfile.File
-	url     string
-	dataDir string
-	secret  string
-	made    bool // the secret is new
+	handler     *rest.Handler
+	page        *dashboard.Handler // serves the dashboard, and the API behind it
+	audit       *logfile.File
+	url         string
+	dataDir     string
+	secret      string
+	secretIsNew bool // the secret was just generated
 }
 
-// managed is a part of the broker that the management API shows and changes.
+// managed is a component that the management API exposes.
 type managed interface {
-	// Manage gives the API what it needs for that.
+	// Manage adds the component to the API's options.
 	Manage(o *rest.Options)
 }
 
-// startAdmin adds the management API to a broker that does not serve yet, whose
-// data directory this process holds.
+// startAdmin adds the management API to a broker that is not serving yet. The process must hold the lock on
+// the data directory.
 func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *alarms.List) (*admin, error) {
 	srv := b.Server
 	a := &admin{dataDir: cfg.DataDir}
@@ -59,32 +59,32 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 		return nil, err
 	}
 	secret, made, keys, err := openLogins(cfg.DataDir)
-	if err != nil { // clients are served without it
+	if err != nil { // MQTT clients are still served
 		log.Error("the management api is off until its login files are fixed and the broker restarts", "err", err)
 		b.shared.Handler = http.NotFoundHandler()
 		return nil, datadir.Forget(cfg.DataDir)
 	}
 	refused := bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}
-	figures := append(stores.Collectors(srv.Options().Store), r.metrics.total, r.metrics.last, b.webhooks, b.bridges, b.rules, b.sources, b.births, refused, b.certs, alarms)
-	figures = append(figures, b.access.Collectors()...)
+	collectors := append(stores.Collectors(srv.Options().Store), r.metrics.total, r.metrics.last, b.webhooks, b.bridges, b.rules, b.sources, b.births, refused, b.certs, alarms)
+	collectors = append(collectors, b.access.Collectors()...)
 	if b.members != nil {
-		figures = append(figures, b.members)
+		collectors = append(collectors, b.members)
 	}
-	figures = append(figures, &b.handshakes)
+	collectors = append(collectors, &b.handshakes)
 	if r.process != nil {
-		figures = append(figures, r.process.starts)
-		if r.process.member != nil {
-			figures = append(figures, r.process.member)
+		collectors = append(collectors, r.process.starts)
+		if r.process.replica != nil {
+			collectors = append(collectors, r.process.replica)
 		}
 	}
-	page, err := metrics.Handler(srv, cli.Release(), append(figures, b.tracing.collectors()...)...)
+	page, err := metrics.Handler(srv, cli.Release(), append(collectors, b.tracing.collectors()...)...)
 	if err != nil {
 		return nil, err
 	}
-	if m := r.member(); m != nil && m.SecretIsNew() {
+	if m := r.replica(); m != nil && m.SecretIsNew() {
 		made = true
 	}
-	a.secret, a.made = secret, made
+	a.secret, a.secretIsNew = secret, made
 	if a.audit, err = logfile.Open(filepath.Join(cfg.DataDir, datadir.AuditFile), auditLimits); err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	return a, nil
 }
 
-// openLogins opens the files of the data directory that say who may use the API.
+// openLogins opens the API's secret and key files in the data directory.
 func openLogins(dir string) (secret string, made bool, keys *rest.Keys, err error) {
 	for _, name := range []string{datadir.SecretFile, datadir.KeysFile} {
 		if err := datadir.OwnedByUs(filepath.Join(dir, name)); err != nil {
@@ -155,7 +155,7 @@ func (a *admin) listen(cfg *config.Config, b *broker) error {
 	if host, _, err := net.SplitHostPort(address); !own.Secure() && (err != nil || !loopback.Host(host)) {
 		b.log.Warn("the management api is reachable from other machines without encryption", "address", address, "key", "admin.tls")
 	}
-	if err != nil { // on a full disk, say, where clients are served all the same
+	if err != nil { // for example on a full disk; clients are still served
 		b.log.Warn("commands do not find the management api by the data directory: give them --api", "url", a.url, "err", errors.Join(err, datadir.Forget(cfg.DataDir)))
 	}
 	return nil
@@ -187,8 +187,8 @@ func (a *admin) serve(cfg *config.Config, own *config.Listener, b *broker) (addr
 
 const freeLoopback = "127.0.0.1:0"
 
-// EndStreams ends what would keep a shutdown waiting. The API answers until the
-// server has closed its listeners.
+// EndStreams ends streaming responses, which would delay a shutdown. The API keeps answering until the server
+// has closed its listeners.
 func (a *admin) EndStreams() {
 	if a != nil {
 		a.handler.Close()
@@ -207,14 +207,14 @@ func (a *admin) Close() error {
 	return errors.Join(datadir.Forget(a.dataDir), a.audit.Close())
 }
 
-// line tells the user where the API is. A new secret is shown this once, and only if the output goes to
-// a terminal and not into a log.
+// line returns the banner line about the API. A new secret is shown only this once, and only on a terminal,
+// never in a log.
 func (a *admin) line(dataDir string, terminal bool) string {
 	secret := "secret"
 	switch {
-	case a.made && terminal:
+	case a.secretIsNew && terminal:
 		secret = "new secret " + a.secret
-	case a.made:
+	case a.secretIsNew:
 		secret = "new secret"
 	}
 	return a.url + "   (user admin, " + secret + " in " + filepath.Join(dataDir, datadir.SecretFile) + ")"

@@ -14,7 +14,7 @@ func TestSecretIsShownOnce(t *testing.T) {
 	for _, tt := range []struct{ made, terminal, want bool }{
 		{true, true, true}, {true, false, false}, {false, true, false}, {false, false, false},
 	} {
-		a := &admin{url: "http://127.0.0.1:8081", secret: "sesame-sesame-sesame", made: tt.made}
+		a := &admin{url: "http://127.0.0.1:8081", secret: "sesame-sesame-sesame", secretIsNew: tt.made}
 		line := a.line("d", tt.terminal)
 		if got := strings.Contains(line, a.secret); got != tt.want || !strings.Contains(line, filepath.Join("d", datadir.SecretFile)) {
 			t.Errorf("made %t, terminal %t: %s", tt.made, tt.terminal, line)

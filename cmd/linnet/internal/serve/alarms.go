@@ -13,9 +13,8 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// openAlarms monitors everything that can go wrong with a broker, and knows what went wrong before
-// a restart.
-func (t *term) openAlarms() error {
+// openAlarms sets up the broker's alarms, and carries over those from before a restart.
+func (t *instance) openAlarms() error {
 	channels, err := alarmChannels(t.config)
 	if err != nil {
 		return err
@@ -25,25 +24,25 @@ func (t *term) openAlarms() error {
 		stores.Alarms(&t.config.Store, b.Options().Store), alarms.Disk(t.config.DataDir),
 		alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server),
 		alarms.Delayed(b.DelayedStats), alarms.History(b.MessageHistoryStats),
-		b.access.Alarms, b.bridges.Alarms, alarms.Standing(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.member().Alarms, b.members.Alarms,
+		b.access.Alarms, b.bridges.Alarms, alarms.Standing(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.replica().Alarms, b.members.Alarms,
 		b.rules.Alarms, bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}.Alarms)
-	t.alarms.Adopt(t.following)
-	t.following = nil
+	t.alarms.Adopt(t.followerAlarms)
+	t.followerAlarms = nil
 	return nil
 }
 
-// watchLeader sends notices if no machine leads, which only followers can do, until stop is
-// called.
+// watchLeader sends notifications if the cluster has no leader, which only a follower can do. It runs until
+// stop is called.
 func (p *process) watchLeader(cfg *config.Config, m *replica.Member, log *slog.Logger) (stop func()) {
 	channels, err := alarmChannels(cfg)
 	if err != nil {
 		log.Warn("nobody is told if no machine leads", "err", err)
 	}
-	p.following = alarms.New(alarms.Options{Log: log, Before: p.following, Channels: channels}, alarms.Leaderless(func() string {
+	p.followerAlarms = alarms.New(alarms.Options{Log: log, Before: p.followerAlarms, Channels: channels}, alarms.Leaderless(func() string {
 		leader, _ := m.Leader()
 		return leader
 	}))
-	return p.following.Watch(func([]rest.Alarm) {})
+	return p.followerAlarms.Watch(func([]rest.Alarm) {})
 }
 
 func alarmChannels(cfg *config.Config) ([]alarms.Channel, error) {
@@ -51,11 +50,11 @@ func alarmChannels(cfg *config.Config) ([]alarms.Channel, error) {
 	return alarms.Channels(cfg, host)
 }
 
-// alarmsTopic has what is wrong, as a list of rest.Alarm in JSON.
+// alarmsTopic carries the active alarms, as a JSON array of rest.Alarm.
 const alarmsTopic = "$SYS/broker/alarms"
 
 func (b *broker) publishAlarms(active []rest.Alarm) {
-	active = alarms.WithoutClients(active)                          // whoever may read $SYS need not know their names
+	active = alarms.WithoutClients(active)                          // do not reveal client IDs to $SYS subscribers
 	payload, err := json.Marshal(append([]rest.Alarm{}, active...)) // [] and not null
 	if err == nil {
 		err = b.Publish(alarmsTopic, payload, true, 0)

@@ -16,26 +16,26 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// summary is what a user needs to know after the start.
+// summary is the content of the startup banner.
 type summary struct {
-	version   string
-	places    [][2]string // protocol and URL
-	urls      []string
-	try       []string // commands
-	access    string
-	open      []string // listeners that admit everybody
-	users     bool     // only users from files are admitted
-	local     bool     // only local clients are admitted
-	admin     string   // the management API, "" if it is off
-	let       []string // commands that let others in
-	letPages  []string // a command that lets web pages of this machine in
-	adminURL  string
-	dataDir   string
-	logFile   string // "" if the log is where the summary is
-	openFiles uint64
+	version      string
+	endpoints    [][2]string // protocol and URL
+	urls         []string
+	try          []string // commands
+	access       string
+	open         []string // listeners that allow anonymous clients
+	users        bool     // only known users may connect
+	local        bool     // only local clients may connect
+	admin        string   // the management API, "" if it is off
+	remoteHints  []string // commands that allow remote clients
+	browserHints []string // a command that allows local web pages
+	adminURL     string
+	dataDir      string
+	logFile      string // "" if the log goes to the same stream as the banner
+	openFiles    uint64
 }
 
-func summarise(cfg *config.Config, srv *mqtt.Server) summary {
+func summarize(cfg *config.Config, srv *mqtt.Server) summary {
 	s := summary{version: cli.Release(), dataDir: cfg.DataDir}
 	if full, err := filepath.Abs(cfg.DataDir); err == nil {
 		s.dataDir = full
@@ -57,8 +57,8 @@ func summarise(cfg *config.Config, srv *mqtt.Server) summary {
 		if everywhere {
 			url += "   (at every address of this machine)"
 		}
-		s.places = append(s.places, [2]string{speaks.Meaning, url})
-		if s.try == nil && admitsHere(cfg, c) {
+		s.endpoints = append(s.endpoints, [2]string{speaks.Meaning, url})
+		if s.try == nil && acceptsLocalTools(cfg, c) {
 			target := connectArgs(c.Protocol, l.Address(), path)
 			if cfg.AnonymousAt(c) == config.Nobody {
 				target += " -u USER -P PASSWORD"
@@ -69,13 +69,13 @@ func summarise(cfg *config.Config, srv *mqtt.Server) summary {
 			}
 		}
 	}
-	s.admitted(cfg)
+	s.describeAccess(cfg)
 	return s
 }
 
-// admitsHere reports whether pub and sub can reach a listener without a proxy and certificates,
-// and are not refused there because of their address.
-func admitsHere(cfg *config.Config, l *config.Listener) bool {
+// acceptsLocalTools reports whether "linnet pub" and "linnet sub" can use a listener without a proxy or
+// certificates, and are not rejected because of their address.
+func acceptsLocalTools(cfg *config.Config, l *config.Listener) bool {
 	here := mqtt.Remote{AddrPort: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0), Local: true}
 	switch {
 	case l.ProxyProtocol: // they send no PROXY header
@@ -87,8 +87,8 @@ func admitsHere(cfg *config.Config, l *config.Listener) bool {
 	return false
 }
 
-// admitted fills in who is let in.
-func (s *summary) admitted(cfg *config.Config) {
+// describeAccess fills in who may connect.
+func (s *summary) describeAccess(cfg *config.Config) {
 	local, all := false, true
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
@@ -99,8 +99,8 @@ func (s *summary) admitted(cfg *config.Config) {
 		default:
 			all = false
 			local = local || rule == config.Loopback
-			if s.letPages == nil && rule == config.Loopback && l.Protocol == config.WebSocket && !l.ProxyProtocol && len(l.ProxyTrusted) == 0 {
-				s.letPages = []string{fmt.Sprintf("LINNET_LISTENERS_%d_PROXY_TRUSTED=127.0.0.0/8,::1/128 linnet serve", i)}
+			if s.browserHints == nil && rule == config.Loopback && l.Protocol == config.WebSocket && !l.ProxyProtocol && len(l.ProxyTrusted) == 0 {
+				s.browserHints = []string{fmt.Sprintf("LINNET_LISTENERS_%d_PROXY_TRUSTED=127.0.0.0/8,::1/128 linnet serve", i)}
 			}
 		}
 	}
@@ -119,7 +119,7 @@ func (s *summary) admitted(cfg *config.Config) {
 	case local:
 		s.local = true
 		s.access = "clients of this machine only"
-		s.let = []string{
+		s.remoteHints = []string{
 			"linnet passwd add users alice", "linnet serve --password-file users", "linnet serve --allow-anonymous",
 		}
 	default:
@@ -127,7 +127,7 @@ func (s *summary) admitted(cfg *config.Config) {
 	}
 }
 
-// connectArgs are the arguments that lead pub and sub to a listener.
+// connectArgs returns the arguments with which pub and sub connect to a listener.
 func connectArgs(protocol, address, path string) string {
 	if protocol == config.Unix {
 		return " -L unix://" + address
@@ -148,16 +148,16 @@ func connectArgs(protocol, address, path string) string {
 	return " -h " + host + " -p " + port
 }
 
-// block is the summary for people.
+// block formats the summary as text.
 func (s *summary) block() string {
 	var b strings.Builder
 	width := 0
-	for _, p := range s.places {
+	for _, p := range s.endpoints {
 		width = max(width, len(p[0]))
 	}
 	line := func(name, value string) { fmt.Fprintf(&b, "  %-*s  %s\n", max(width, 10), name, value) }
 	fmt.Fprintf(&b, "\nLinnet %s is ready.\n\n", s.version)
-	for _, p := range s.places {
+	for _, p := range s.endpoints {
 		line(p[0], p[1])
 	}
 	line("admitted", s.access)
@@ -177,8 +177,8 @@ func (s *summary) block() string {
 		}
 	}
 	commands("Try it in two other terminals", s.try)
-	commands("To let web pages of this machine in, if no HTTP proxy on it hides its clients", s.letPages)
-	commands("To let clients of other machines and web pages in, add users and start with their file, or admit everybody", s.let)
+	commands("To let web pages of this machine in, if no HTTP proxy on it hides its clients", s.browserHints)
+	commands("To let clients of other machines and web pages in, add users and start with their file, or admit everybody", s.remoteHints)
 	b.WriteString("\nStop it with Ctrl-C.\n\n")
 	return cli.AsStarted(b.String())
 }
@@ -187,7 +187,7 @@ func (s *summary) block() string {
 // log is text or out is a terminal, and as log lines with the same facts for machines and in
 // files.
 func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out io.Writer, terminal bool) {
-	s := summarise(cfg, srv)
+	s := summarize(cfg, srv)
 	if api != nil {
 		s.admin, s.adminURL = api.line(cfg.DataDir, terminal), api.url
 	}
@@ -208,9 +208,9 @@ func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out i
 	case s.users:
 		log.Info("users of files are admitted", "files", s.access)
 	case s.local:
-		ways := []any{"let_others_in", s.let}
-		if s.letPages != nil {
-			ways = append(ways, "let_local_pages_in", s.letPages)
+		ways := []any{"let_others_in", s.remoteHints}
+		if s.browserHints != nil {
+			ways = append(ways, "let_local_pages_in", s.browserHints)
 		}
 		log.Info("only clients of this machine are admitted", ways...)
 	default:
@@ -219,10 +219,10 @@ func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out i
 	if cfg.Workers > 0 {
 		log.Info("the number of workers is only a hint and changes nothing", "workers", cfg.Workers)
 	}
-	if s.openFiles > 0 && s.openFiles < fewFiles {
+	if s.openFiles > 0 && s.openFiles < lowFileLimit {
 		log.Warn("few connections are possible, raise the limit of open files", "open_files", s.openFiles, "example", fmt.Sprintf("ulimit -Hn %d", 1<<20))
 	}
 }
 
-// fewFiles is a limit of open files that a busy broker soon reaches.
-const fewFiles = 4096
+// lowFileLimit is the open file limit below which we warn, since a busy broker soon reaches it.
+const lowFileLimit = 4096

@@ -20,20 +20,20 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// broker is a server together with what a reload of its configuration changes.
+// broker is a server with all of its attached components, which a reload may update.
 type broker struct {
 	*mqtt.Server
 	log    *slog.Logger
-	config *config.Config // that it was made with
-	place
+	config *config.Config // the initial configuration
+	environment
 	access *access.Access
 	certs  certificates.Set
 	shared sharedAPI
 
-	members    *members.Set // nil: this broker is alone
+	members    *members.Set // nil without members
 	handshakes handshakes
 
-	payloads payload.Decoder // of rules, bridges and the management API
+	payloads payload.Decoder // shared by rules, bridges and the management API
 	births   *bridges.Births
 	webhooks bridges.Webhooks
 	bridges  *bridges.Set
@@ -43,20 +43,19 @@ type broker struct {
 	watches  watches
 }
 
-// place is what outlives a broker; the zero value makes it standalone.
-type place struct {
-	sockets *listeners.Sockets // nil: its own
-	doors   *replica.Doors     // nil: no clients of other machines
-	files   *replica.Files     // nil: this machine is alone
-	lease   func() bool        // see mqtt.Options
-	clock   func() time.Time   // its WallClock
+// environment holds the process resources that outlive a broker. The zero value gives a standalone broker.
+type environment struct {
+	sockets   *listeners.Sockets // nil: the broker opens its own sockets
+	endpoints *replica.Doors     // relayed clients; nil without a cluster
+	files     *replica.Files     // nil without a cluster
+	lease     func() bool        // see mqtt.Options
+	clock     func() time.Time   // see mqtt.Options.WallClock
 }
 
-// newBrokerAt makes a server from a configuration, with its hooks and with its listeners bound,
-// in a place that outlives it. The caller serves and closes it; after an error nothing is left
-// open but the store, which is the caller's until the server serves. A nil store keeps
-// everything in memory.
-func newBrokerAt(at place, cfg *config.Config, log *slog.Logger, store mqtt.Store) (*broker, error) {
+// newBrokerIn creates a server from a configuration, with its hooks added and its listeners bound. The caller
+// serves and closes it. After an error nothing is left open except the store, which the caller owns until the
+// server serves. With a nil store everything is held in memory.
+func newBrokerIn(at environment, cfg *config.Config, log *slog.Logger, store mqtt.Store) (*broker, error) {
 	others, err := members.New(cfg, log)
 	if err != nil {
 		return nil, err
@@ -67,19 +66,19 @@ func newBrokerAt(at place, cfg *config.Config, log *slog.Logger, store mqtt.Stor
 	b := &broker{
 		Server: mqtt.New(opts),
 		log:    log,
-		config: cfg, place: at,
+		config: cfg, environment: at,
 		certs: certificates.Set{}, members: others,
 	}
 	b.watches = watches{server: b.Server, log: log}
 	b.watches.follow(cfg.Metrics.Topics)
 	if err := b.build(); err != nil {
-		_ = errors.Join(b.Close(), b.tracing.close()) // the error that matters is the one before
+		_ = errors.Join(b.Close(), b.tracing.close()) // the earlier error is the one to report
 		return nil, err
 	}
 	return b, nil
 }
 
-// build adds the hooks in the order in which they are asked, then the listeners.
+// build adds the hooks in the order in which they run, and then the listeners.
 func (b *broker) build() error {
 	choose, err := b.preparePayloads(b.config)
 	if err != nil {
@@ -106,14 +105,14 @@ func (b *broker) build() error {
 	if b.tracing, err = addTracing(b.Server, &b.config.Tracing, b.log); err != nil {
 		return err
 	}
-	if b.bridges, err = bridges.Add(b.Server, b.own(b.config), b.log); err != nil {
+	if b.bridges, err = bridges.Add(b.Server, b.activeConfig(b.config), b.log); err != nil {
 		return err
 	}
 	b.bridges.Decode(&b.payloads)
 	if b.rules, err = bridges.AddRules(b.Server, b.config, &b.payloads, b.log); err != nil {
 		return err
 	}
-	if b.sources, err = bridges.AddSources(b.Server, b.own(b.config), b.log); err != nil {
+	if b.sources, err = bridges.AddSources(b.Server, b.activeConfig(b.config), b.log); err != nil {
 		return err
 	}
 	if err := b.addListeners(); err != nil {
@@ -140,18 +139,18 @@ func (b *broker) addListeners() error {
 			continue
 		}
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return b.taken(wanted, err)
+			return b.addressInUse(wanted, err)
 		}
 		if err != nil {
 			return err
 		}
-		b.handshakes.count(wanted, l)
+		b.handshakes.register(wanted, l)
 	}
 	return nil
 }
 
-// taken says who may be using a listener's port, or how to choose another one.
-func (b *broker) taken(l *config.Listener, err error) error {
+// addressInUse adds a hint to err: what may be using the port, or how to choose another.
+func (b *broker) addressInUse(l *config.Listener, err error) error {
 	if im := b.config.Imported; im != nil {
 		return fmt.Errorf("%w; it may be %s, whose configuration this is", err, im.Broker)
 	}
@@ -199,13 +198,13 @@ func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {
 	c := &listeners.Config{
 		WebsocketPath: l.Path, WebsocketOrigins: l.Origins, ProxyProtocol: l.ProxyProtocol, ProxyCertificates: l.HasProxyIdentity(),
 		Sockets:          b.sockets,
-		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: arrivingPerAddress(&b.config.Limits),
+		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: pendingPerAddress(&b.config.Limits),
 	}
 	if l.TCPKeepAlive == 0 {
 		c.KeepAlive = -1 // off
 	}
-	if b.doors != nil {
-		c.Relayed = b.doors.Open(l.ID)
+	if b.endpoints != nil {
+		c.Relayed = b.endpoints.Open(l.ID)
 	}
 	var err error
 	if c.ProxyTrusted, err = l.TrustedProxies(); err != nil {

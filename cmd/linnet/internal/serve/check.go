@@ -29,18 +29,17 @@ import (
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
-// checkup gathers what is wrong with the things a configuration refers to, and
-// what will be.
-type checkup struct {
-	mistakes, warnings []string
-	now                time.Time
+// checker collects errors and warnings about the files, ports and certificates that a configuration refers
+// to.
+type checker struct {
+	errs, warnings []string
+	now            time.Time
 }
 
-// CheckConfig examines a configuration and prints the result. Mistakes are an
-// error, warnings are not.
+// CheckConfig checks a configuration and prints the result. Warnings alone do not cause an error.
 func CheckConfig(std cli.Streams, name string, environ []string) error {
 	if name == "" {
-		cli.Tell(std.Err, "%s\n", examined(migrate.FileVariable(environ)))
+		cli.Tell(std.Err, "%s\n", describeSource(migrate.FileVariable(environ)))
 	}
 	cfg, err := migrate.Load(name, environ)
 	if err == nil {
@@ -49,7 +48,7 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 	if err != nil {
 		return err
 	}
-	c := &checkup{now: time.Now()}
+	c := &checker{now: time.Now()}
 	for _, name := range config.LostPorts(environ) {
 		c.warn(name, "it has no effect: a port is part of an address, as in LINNET_LISTENERS_0_ADDRESS=:1884")
 	}
@@ -74,8 +73,9 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 	return std.Print(strings.Join(append(tables, "the configuration is fine\n"), "\n"))
 }
 
-// examined says what is examined when no file is named, and which one may have been meant.
-func examined(variable string) string {
+// describeSource describes what is checked when no file is given, and suggests a file that may have been
+// meant.
+func describeSource(variable string) string {
 	if variable != "" {
 		return "examined: " + variable + ", which LINNET_CONFIG names"
 	}
@@ -90,31 +90,31 @@ func examined(variable string) string {
 
 // CheckFiles examines the files that a configuration names.
 func CheckFiles(cfg *config.Config) error {
-	var c checkup
+	var c checker
 	c.files(cfg)
 	return c.err()
 }
 
-// err is all that is wrong, nil if nothing is.
-func (c *checkup) err() error {
-	if len(c.mistakes) == 0 {
+// err returns all errors as one, or nil.
+func (c *checker) err() error {
+	if len(c.errs) == 0 {
 		return nil
 	}
-	return errors.New(strings.Join(c.mistakes, "\n  "))
+	return errors.New(strings.Join(c.errs, "\n  "))
 }
 
-// wrong notes an error, which may have several lines, each a mistake of its own.
-func (c *checkup) wrong(key string, err error) {
+// fail records an error. Each of its lines becomes a separate entry.
+func (c *checker) fail(key string, err error) {
 	for line := range strings.SplitSeq(err.Error(), "\n") {
-		c.mistakes = append(c.mistakes, key+": "+line)
+		c.errs = append(c.errs, key+": "+line)
 	}
 }
 
-func (c *checkup) warn(key, format string, args ...any) {
+func (c *checker) warn(key, format string, args ...any) {
 	c.warnings = append(c.warnings, key+": "+fmt.Sprintf(format, args...))
 }
 
-func (c *checkup) examine(cfg *config.Config) {
+func (c *checker) examine(cfg *config.Config) {
 	running := c.dataDir(cfg.DataDir)
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
@@ -139,7 +139,7 @@ func (c *checkup) examine(cfg *config.Config) {
 		c.port("admin.address", a)
 	}
 	if _, err := limits.OpenBans(filepath.Join(cfg.DataDir, datadir.BansFile)); err != nil {
-		c.wrong("data_dir", err)
+		c.fail("data_dir", err)
 	}
 	if cfg.Log.Output != "off" && cfg.Imported == nil { // openLogs can do without another broker's log file
 		c.writable("log.file", cfg.Log.File)
@@ -149,7 +149,7 @@ func (c *checkup) examine(cfg *config.Config) {
 }
 
 // webhooks looks for webhooks that are meant to post messages, and never do.
-func (c *checkup) webhooks(cfg *config.Config) {
+func (c *checker) webhooks(cfg *config.Config) {
 	for i := range cfg.Webhooks {
 		w, key := &cfg.Webhooks[i], config.Element("webhooks", i)
 		switch published := slices.Contains(w.Events, "published"); {
@@ -161,8 +161,8 @@ func (c *checkup) webhooks(cfg *config.Config) {
 	}
 }
 
-// names looks for rules about user names that clients are free to choose.
-func (c *checkup) names(cfg *config.Config) {
+// names warns about ACLs for user names that nothing authenticates.
+func (c *checker) names(cfg *config.Config) {
 	warn := func(key, file string) {
 		if file != "" && !cfg.KnowsUsers() {
 			c.warn(key, "any client can give a user name that has rights there, since nothing proves it: add access.password_file, or another source of users")
@@ -175,13 +175,13 @@ func (c *checkup) names(cfg *config.Config) {
 }
 
 // files reads the files of certificates, users, rules and secrets, as startup would.
-func (c *checkup) files(cfg *config.Config) {
+func (c *checker) files(cfg *config.Config) {
 	load := func(key string, l config.Listener) {
 		if !l.Secure() {
 			return
 		}
 		if source, err := certificates.Load(&l, nil, slog.New(slog.DiscardHandler)); err != nil {
-			c.wrong(key, err)
+			c.fail(key, err)
 		} else if err := source.Outdated(); err != nil {
 			c.warn(key+".crl_file", "%v", err)
 		}
@@ -192,52 +192,52 @@ func (c *checkup) files(cfg *config.Config) {
 	load("admin.tls", cfg.Admin.Listener())
 	if cfg.Cluster.Address != "" {
 		if _, err := replica.Options(cfg); err != nil {
-			c.wrong("cluster", err)
+			c.fail("cluster", err)
 		}
 	}
 	if _, err := members.Identity(&cfg.Members); err != nil {
-		c.wrong("members", err)
+		c.fail("members", err)
 	}
 	warnings, err := access.Check(cfg)
 	c.warnings = append(c.warnings, warnings...)
 	if err != nil {
-		c.mistakes = append(c.mistakes, strings.Split(err.Error(), "\n")...) // each names its file
+		c.errs = append(c.errs, strings.Split(err.Error(), "\n")...) // each names its file
 	}
 	for _, file := range access.Exposed(cfg) {
 		c.warn("access", "everybody on this machine can read %s, which has users: chmod o= %s", file, file)
 	}
 	if _, _, err := cfg.Admin.Credentials(); err != nil {
-		c.mistakes = append(c.mistakes, err.Error())
+		c.errs = append(c.errs, err.Error())
 	}
 	if _, err := cfg.Store.RedisURL.Reveal(); err != nil {
-		c.wrong("store.redis_url_file", err)
+		c.fail("store.redis_url_file", err)
 	}
 	if _, err := cfg.Mail.Password.Reveal(); err != nil {
-		c.wrong("alarms.mail.password_file", err)
+		c.fail("alarms.mail.password_file", err)
 	}
 	if _, err := cfg.AlarmWebhook.Secret.Reveal(); err != nil {
-		c.wrong("alarms.webhook.secret_file", err)
+		c.fail("alarms.webhook.secret_file", err)
 	}
 	if _, err := config.HeaderOf(cfg.AlarmWebhook.Header); err != nil {
-		c.wrong("alarms.webhook.header", err)
+		c.fail("alarms.webhook.header", err)
 	}
 	if stores.Imports(cfg) {
 		c.readable("store.mosquitto_db", cfg.Store.MosquittoDB)
 	}
 	if _, err := config.HeaderOf(cfg.Tracing.Header); err != nil {
-		c.wrong("tracing.header", err)
+		c.fail("tracing.header", err)
 	}
 	if _, err := cfg.PayloadChoices(); err != nil {
-		c.mistakes = append(c.mistakes, err.Error())
+		c.errs = append(c.errs, err.Error())
 	}
 	if err := bridges.Check(cfg); err != nil {
-		c.mistakes = append(c.mistakes, strings.Split(err.Error(), "\n")...) // each names its key
+		c.errs = append(c.errs, strings.Split(err.Error(), "\n")...) // each names its key
 	}
 }
 
 // dataDir checks the data directory, and reports whether a broker uses it. It
 // creates nothing.
-func (c *checkup) dataDir(path string) (running bool) {
+func (c *checker) dataDir(path string) (running bool) {
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		c.writable("data_dir", path)
 		return false
@@ -245,12 +245,12 @@ func (c *checkup) dataDir(path string) (running bool) {
 	data, err := datadir.Open(path)
 	if err == nil {
 		if err := data.Close(); err != nil {
-			c.wrong("data_dir", err)
+			c.fail("data_dir", err)
 		}
 		return false
 	}
 	if !errors.Is(err, datadir.ErrLocked) {
-		c.wrong("data_dir", err)
+		c.fail("data_dir", err)
 		return false
 	}
 	c.warn("data_dir", "%s is in use by %s, so its addresses are not tried", path, datadir.Holder(filepath.Join(path, "lock")))
@@ -258,7 +258,7 @@ func (c *checkup) dataDir(path string) (running bool) {
 }
 
 // readable checks whether a file can be read.
-func (c *checkup) readable(key, path string) {
+func (c *checker) readable(key, path string) {
 	f, err := os.Open(path)
 	if err == nil {
 		err = f.Close()
@@ -267,13 +267,13 @@ func (c *checkup) readable(key, path string) {
 		err = fmt.Errorf("%w: let the user that runs Linnet read it", err)
 	}
 	if err != nil {
-		c.wrong(key, err)
+		c.fail(key, err)
 	}
 }
 
 // writable checks whether a file or directory could be created. It leaves
 // nothing behind.
-func (c *checkup) writable(key, path string) {
+func (c *checker) writable(key, path string) {
 	if path == "" {
 		return
 	}
@@ -281,7 +281,7 @@ func (c *checkup) writable(key, path string) {
 	for {
 		info, err := os.Stat(dir)
 		if err == nil && !info.IsDir() {
-			c.wrong(key, fmt.Errorf("%s is no directory: name another place", dir))
+			c.fail(key, fmt.Errorf("%s is no directory: name another place", dir))
 			return
 		}
 		if err == nil {
@@ -291,21 +291,21 @@ func (c *checkup) writable(key, path string) {
 			dir = up
 			continue
 		}
-		c.wrong(key, err)
+		c.fail(key, err)
 		return
 	}
 	probe, err := os.CreateTemp(dir, ".linnet-check-*")
 	if err != nil {
-		c.wrong(key, fmt.Errorf("%s cannot be made: %w; let this user write in %s or name another place", path, cli.PlainPath(err), dir))
+		c.fail(key, fmt.Errorf("%s cannot be made: %w; let this user write in %s or name another place", path, cli.PlainPath(err), dir))
 		return
 	}
 	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
-		c.wrong(key, err)
+		c.fail(key, err)
 	}
 }
 
 // address checks a listener's address.
-func (c *checkup) address(key string, l *config.Listener) {
+func (c *checker) address(key string, l *config.Listener) {
 	if l.Protocol == config.Unix {
 		c.writable(key, l.Address)
 		return
@@ -318,17 +318,17 @@ func (c *checkup) address(key string, l *config.Listener) {
 }
 
 // port tries to listen.
-func (c *checkup) port(key, address string) {
+func (c *checker) port(key, address string) {
 	ln, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
-		c.wrong(key, fmt.Errorf("%w; choose another address or stop who uses it", err))
+		c.fail(key, fmt.Errorf("%w; choose another address or stop who uses it", err))
 		return
 	}
 	ln.Close()
 }
 
 // certificates checks the dates of a listener's certificates.
-func (c *checkup) certificates(key string, l *config.Listener) {
+func (c *checker) certificates(key string, l *config.Listener) {
 	c.chain(key+".cert_file", l.TLS.CertFile, l.TLS.CAFile)
 	for i, other := range l.TLS.Others {
 		c.chain(fmt.Sprintf("%s.certificates[%d].cert_file", key, i), other.CertFile, l.TLS.CAFile)
@@ -338,10 +338,9 @@ func (c *checkup) certificates(key string, l *config.Listener) {
 	}
 }
 
-// chain checks a certificate and what is sent with it. Clients trust the system's
-// authorities, and those whose own certificates are next to it or are given for
-// clients.
-func (c *checkup) chain(key, file, authorities string) {
+// chain checks a certificate and its chain. It assumes that clients trust the system's CAs, the root
+// certificates in the same directory, and the CA for client certificates.
+func (c *checker) chain(key, file, authorities string) {
 	sent := pemfile.Certificates(file)
 	c.dates(key, file, sent)
 	roots, err := x509.SystemCertPool()
@@ -366,14 +365,14 @@ func (c *checkup) chain(key, file, authorities string) {
 }
 
 // dates compares certificates' dates with today's.
-func (c *checkup) dates(key, file string, all []*x509.Certificate) {
+func (c *checker) dates(key, file string, all []*x509.Certificate) {
 	for _, cert := range all {
 		name, end := cert.Subject.String(), cert.NotAfter
 		switch {
 		case c.now.After(end):
-			c.wrong(key, fmt.Errorf("%s: the certificate of %s expired on %s: renew it", file, name, end.Format(time.DateOnly)))
+			c.fail(key, fmt.Errorf("%s: the certificate of %s expired on %s: renew it", file, name, end.Format(time.DateOnly)))
 		case c.now.Before(cert.NotBefore):
-			c.wrong(key, fmt.Errorf("%s: the certificate of %s is not valid before %s: look at the clock, or wait", file, name, cert.NotBefore.Format(time.DateOnly)))
+			c.fail(key, fmt.Errorf("%s: the certificate of %s is not valid before %s: look at the clock, or wait", file, name, cert.NotBefore.Format(time.DateOnly)))
 		case end.Sub(c.now) < certificates.Soon:
 			c.warn(key, "%s: the certificate of %s expires on %s", file, name, end.Format(time.DateOnly))
 		}

@@ -20,44 +20,44 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// join returns the process's part of the cluster, or begins it.
+// join returns the running cluster node, or starts one if there is none or its settings have changed.
 func (p *process) join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*replica.Member, error) {
-	if p.member != nil && p.member.Is(cfg) {
-		p.member.LogTo(log)
-		return p.member, nil
+	if p.replica != nil && p.replica.Is(cfg) {
+		p.replica.LogTo(log)
+		return p.replica, nil
 	}
-	if err := p.partFor(log); err != nil {
+	if err := p.leaveClusterWithLog(log); err != nil {
 		return nil, err
 	}
 	m, err := replica.Join(ctx, cfg, log)
 	if err == nil {
-		p.member = m
+		p.replica = m
 	}
 	return m, err
 }
 
-// part ends the process's part of the cluster. If this machine leads, another takes over at once.
-func (p *process) part() error {
-	m := p.member
+// leaveCluster stops the cluster node. If it is the leader, another node takes over at once.
+func (p *process) leaveCluster() error {
+	m := p.replica
 	if m == nil {
 		return nil
 	}
-	p.member = nil
+	p.replica = nil
 	return m.Part()
 }
 
-// partFor is like part, for a term whose configuration differs from the previous one.
-func (p *process) partFor(log *slog.Logger) error {
-	if p.member != nil {
-		p.member.LogTo(log)
+// leaveClusterWithLog is like leaveCluster, but first switches to the new instance's logger.
+func (p *process) leaveClusterWithLog(log *slog.Logger) error {
+	if p.replica != nil {
+		p.replica.LogTo(log)
 	}
-	return p.part()
+	return p.leaveCluster()
 }
 
-// openAlone opens the store of a broker that is in no cluster. A process that was in one leaves
-// it first, or this machine could lead it with no broker.
-func (p *process) openAlone(cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
-	if err := p.partFor(log); err != nil {
+// openStandalone opens the store of a broker without a cluster. A process that was in a cluster leaves it
+// first, or it could be elected leader without running a broker for it.
+func (p *process) openStandalone(cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
+	if err := p.leaveClusterWithLog(log); err != nil {
 		return nil, err
 	}
 	dir := filepath.Join(cfg.DataDir, datadir.ClusterDir)
@@ -72,13 +72,13 @@ func (p *process) openAlone(cfg *config.Config, log *slog.Logger) (mqtt.Store, e
 	return stores.Open(cfg, log)
 }
 
-// openReplicated opens the cluster's store when this machine leads, and fills in the related
-// fields of at. Without a store it returns the next order, nil to exit.
-func (p *process) openReplicated(ctx context.Context, cfg *config.Config, log *slog.Logger, at *place) (mqtt.Store, *order, error) {
+// openReplicated waits until this node leads, opens the cluster's store and fills in the cluster fields of
+// at. If the instance ends first, it returns no store, and the next restart request or nil to exit.
+func (p *process) openReplicated(ctx context.Context, cfg *config.Config, log *slog.Logger, at *environment) (mqtt.Store, *restartRequest, error) {
 	for {
 		lead, next, err := p.follow(ctx, cfg, log)
 		if errors.Is(err, syscall.ENOSPC) {
-			if !p.awaitRoom(ctx, err, log) {
+			if !p.awaitDiskSpace(ctx, err, log) {
 				return nil, nil, nil
 			}
 			continue
@@ -86,7 +86,7 @@ func (p *process) openReplicated(ctx context.Context, cfg *config.Config, log *s
 		if lead == nil {
 			return nil, next, err
 		}
-		files := p.member.Files(cfg, log)
+		files := p.replica.Files(cfg, log)
 		if err := files.Begin(lead); err != nil {
 			return nil, nil, err
 		}
@@ -97,26 +97,26 @@ func (p *process) openReplicated(ctx context.Context, cfg *config.Config, log *s
 		if err != nil {
 			return nil, nil, err
 		}
-		at.doors, at.lease, at.clock, at.files = p.member.Doors, lead.Lease, p.member.Now, files
+		at.endpoints, at.lease, at.clock, at.files = p.replica.Doors, lead.Lease, p.replica.Now, files
 		return store, nil, nil
 	}
 }
 
-// roomPause is the time between checks of whether a full disk has room again.
-const roomPause = 5 * time.Second
+// diskRetryInterval is the time between checks of whether a full disk has room again.
+const diskRetryInterval = 5 * time.Second
 
-// awaitRoom ends this machine's part of the cluster because of a full disk, and returns when it
-// may begin again, or false when the process should exit.
-func (p *process) awaitRoom(ctx context.Context, full error, log *slog.Logger) bool {
+// awaitDiskSpace stops the cluster node because the disk is full, and waits before it may start again. It
+// returns false if the process should exit.
+func (p *process) awaitDiskSpace(ctx context.Context, full error, log *slog.Logger) bool {
 	log.Error("this machine takes no part in the cluster while its disk is full: make room", "err", full)
-	if err := p.part(); err != nil {
+	if err := p.leaveCluster(); err != nil {
 		log.Debug("the end of this machine's part was not clean", "err", err)
 	}
-	if err := p.sockets.Trim(); err != nil { // clients would wait here, and not go to another machine
+	if err := p.sockets.Trim(); err != nil { // otherwise clients would wait in the backlog instead of trying another node
 		log.Debug("sockets were not closed", "err", err)
 	}
 	select {
-	case <-time.After(roomPause):
+	case <-time.After(diskRetryInterval):
 		return true
 	case s := <-p.signals:
 		log.Info("shutting down", "signal", s.String())
@@ -125,8 +125,8 @@ func (p *process) awaitRoom(ctx context.Context, full error, log *slog.Logger) b
 	return false
 }
 
-// couldLead reads the files that a broker needs. A machine that is new to the cluster may get the
-// users from there.
+// couldLead validates the files that a broker needs. A new node may lack the password file, since it may get
+// that from the cluster.
 func couldLead(cfg *config.Config, isNew bool) error {
 	if _, err := os.Stat(cfg.Access.PasswordFile); isNew && errors.Is(err, fs.ErrNotExist) {
 		without := *cfg
@@ -136,9 +136,9 @@ func couldLead(cfg *config.Config, isNew bool) error {
 	return CheckFiles(cfg)
 }
 
-// follow relays clients to the cluster's leader until this machine leads. Otherwise it
-// returns the next order, nil to exit.
-func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logger) (lead *cluster.Term, next *order, err error) {
+// follow relays clients to the leader until this node leads. If the instance ends first, it returns the next
+// restart request, or nil to exit.
+func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logger) (lead *cluster.Term, next *restartRequest, err error) {
 	m, err := p.join(ctx, cfg, log)
 	if err != nil {
 		return nil, nil, err
@@ -167,10 +167,10 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 	}
 	leader, _ := m.Leader()
 	log.Info("this machine hands clients on to the one that leads the cluster", "leader", leader)
-	if err := p.serves(); err != nil {
+	if err := p.signalReady(); err != nil {
 		log.Warn("nobody knows that this machine is ready", "err", err)
 	}
-	p.tellReady(log)
+	p.notifyReady(log)
 	defer p.watchLeader(cfg, m, log)()
 	service := notifyFollowing(p.systemd, m, log)
 	select {
@@ -178,7 +178,7 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 		return r.term, nil, r.err
 	case s := <-p.signals:
 		log.Info("shutting down", "signal", s.String())
-	case o := <-p.orders:
+	case o := <-p.restarts:
 		next = &o
 	case <-p.reloads:
 		read, err := p.load()
@@ -186,7 +186,7 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 			log.Error("the configuration was not reloaded", "err", err)
 			read = cfg
 		}
-		next = &order{config: read, cause: restart}
+		next = &restartRequest{config: read, cause: restart}
 	case <-ctx.Done():
 	}
 	if next == nil {

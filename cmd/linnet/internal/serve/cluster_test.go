@@ -54,7 +54,7 @@ func TestBeginWithTheLatestStore(t *testing.T) {
 	}
 	part := func() {
 		t.Helper()
-		if err := p.part(); err != nil {
+		if err := p.leaveCluster(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -74,7 +74,7 @@ func TestBeginWithTheLatestStore(t *testing.T) {
 		t.Errorf("the cluster begins with the store that had %q, %v", value, err)
 	}
 	part()
-	if _, err := p.openAlone(cfg, log); err == nil || !strings.Contains(err.Error(), "move that directory away") {
+	if _, err := p.openStandalone(cfg, log); err == nil || !strings.Contains(err.Error(), "move that directory away") {
 		t.Errorf("alone with a directory of a cluster: %v", err)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"runtime/debug"
 )
 
-// limitMemory makes garbage collection run in time where the system kills a process that uses too
-// much memory: in a container, or a service with MemoryMax. Go knows nothing of that limit, and
-// lets the heap double. A tenth is left for what Go does not count. GOMEMLIMIT wins.
+// limitMemory sets Go's memory limit from the cgroup limit of a container, or of a service with MemoryMax. Go
+// does not read that limit, and would let the heap double until the process is killed. A tenth is left for
+// memory that Go does not count. GOMEMLIMIT takes precedence.
 func limitMemory(log *slog.Logger, allowed func() (bytes uint64, err error)) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -25,20 +25,19 @@ func limitMemory(log *slog.Logger, allowed func() (bytes uint64, err error)) {
 	}
 }
 
-// heapSlack is how many bytes the broker may allocate between two garbage
+// ballastSize is how many bytes the broker may allocate between two garbage
 // collections however small its heap is.
-const heapSlack = 32 << 20
+const ballastSize = 32 << 20
 
-// slackHeap makes collections of a small heap rare: Go collects when the heap
-// has doubled, and a broker with few clients has a heap of a few MiB which QoS 1
-// traffic doubles hundreds of times a second. A block that is never touched
-// counts toward that size but uses no memory. An explicit GOGC wins. The caller
-// calls release at the end of the term.
-func slackHeap() (release func()) {
+// allocateBallast makes collections of a small heap rare. Go collects when the heap has doubled, and a broker
+// with few clients has a heap of a few MiB, which QoS 1 traffic doubles hundreds of times a second. A block
+// that is never touched adds to the heap size but uses no physical memory. An explicit GOGC takes precedence.
+// Call release when the instance ends.
+func allocateBallast() (release func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
-	block := make([]byte, heapSlack)
+	block := make([]byte, ballastSize)
 	return func() { runtime.KeepAlive(block) }
 }
 
@@ -47,8 +46,8 @@ func slackHeap() (release func()) {
 // collections free little.
 const loadingGOGC = 400
 
-// growHeap makes collections rare until settle is called. An explicit GOGC wins.
-func growHeap() (settle func()) {
+// relaxGC makes collections rare until restore is called. An explicit GOGC takes precedence.
+func relaxGC() (restore func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// handshakes is what the broker has for the TLS handshakes of its listeners.
+// handshakes holds the TLS session ticket keys and handshake metrics of the listeners.
 type handshakes struct {
 	tickets   *tlsconf.Tickets // nil until a listener needs them
 	listeners map[string]handshaker
@@ -33,8 +33,8 @@ func (b *broker) ticketsOf(l *config.Listener) *tlsconf.Tickets {
 	return b.handshakes.tickets
 }
 
-// count includes a listener in the metrics. It is called before the broker serves.
-func (h *handshakes) count(wanted *config.Listener, l mqtt.Listener) {
+// register includes a listener in the metrics. It is called before the broker serves.
+func (h *handshakes) register(wanted *config.Listener, l mqtt.Listener) {
 	counts, ok := l.(handshaker)
 	if !ok || !wanted.Secure() {
 		return

@@ -45,7 +45,7 @@ func TestReturnAfterRestart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			b, err := newBrokerAt(place{}, cfg, log, store)
+			b, err := newBrokerIn(environment{}, cfg, log, store)
 			if err != nil || b.Serve() != nil {
 				t.Fatal(err)
 			}

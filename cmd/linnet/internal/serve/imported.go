@@ -7,9 +7,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// tellImported reports at startup which settings of another broker's file have no
-// effect here. Important ones also go to standard error if the log is elsewhere.
-func tellImported(cfg *config.Config, log *logs, stderr io.Writer) {
+// logImportWarnings logs at startup which settings of another broker's file have no effect here. Important ones
+// also go to standard error if the log is elsewhere.
+func logImportWarnings(cfg *config.Config, log *logs, stderr io.Writer) {
 	im := cfg.Imported
 	if im == nil {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// logs are where the log goes, and what a reload may change about it.
+// logs is the logger, with the level and file that a reload may change.
 type logs struct {
 	*slog.Logger
 	text  bool // its lines are text, not JSON
@@ -89,5 +89,5 @@ func (l *logs) Close() error {
 	return l.file.Close()
 }
 
-// Manage gives the management API the log and its level.
+// Manage adds the logger and its level to the API's options.
 func (l *logs) Manage(o *rest.Options) { o.Logger, o.LogLevel = l.Logger, &l.level }

@@ -13,26 +13,28 @@ import (
 )
 
 // openMembers opens the port for other members, if there are any.
-func (t *term) openMembers() error {
+func (t *instance) openMembers() error {
 	b, r := t.broker, t.reload
 	return b.members.Attach(b.Server, members.Program{Config: r.config, FollowIntake: func() error {
-		return r.again(b.prepareBridges, b.prepareSources)
+		return r.reapply(b.prepareBridges, b.prepareSources)
 	}})
 }
 
-// own returns a configuration with the bridges and sources that this broker runs now.
-func (b *broker) own(cfg *config.Config) *config.Config { return cfg.AtMember(b.members.HasIntake()) }
+// activeConfig returns cfg with only the bridges and sources that this member should currently run.
+func (b *broker) activeConfig(cfg *config.Config) *config.Config {
+	return cfg.AtMember(b.members.HasIntake())
+}
 
 func (b *broker) prepareBridges(next *config.Config) (func() error, error) {
-	return b.bridges.Prepare(b.own(next))
+	return b.bridges.Prepare(b.activeConfig(next))
 }
 
 func (b *broker) prepareSources(next *config.Config) (func() error, error) {
-	return b.sources.Prepare(b.own(next))
+	return b.sources.Prepare(b.activeConfig(next))
 }
 
-// again applies the configuration in force to some parts once more.
-func (r *reloader) again(parts ...func(*config.Config) (func() error, error)) (all error) {
+// reapply applies the current configuration to some components again.
+func (r *reloader) reapply(parts ...func(*config.Config) (func() error, error)) (all error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, prepare := range parts {

@@ -14,17 +14,17 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// notifier tells systemd the service's state (sd_notify). Without systemd,
-// whose socket NOTIFY_SOCKET names, it does nothing. It removes the variables
-// from the environment, so that children do not inherit them.
+// notifier reports the service's state to systemd (sd_notify). Without systemd, whose socket NOTIFY_SOCKET
+// names, it does nothing. It removes the variables from the environment, so that children do not inherit
+// them.
 type notifier struct {
-	socket *net.UnixAddr
-	every  time.Duration // between watchdog pings, 0 for none
+	socket           *net.UnixAddr
+	watchdogInterval time.Duration // between watchdog pings, 0 for none
 
-	given []string // the variables, for a program that takes over
+	env []string // the original variables, for the process that takes over in an upgrade
 
-	stop context.CancelFunc
-	beat sync.WaitGroup // the goroutine of watch
+	stop     context.CancelFunc
+	watchdog sync.WaitGroup // the goroutine of watch
 }
 
 // newNotifier reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID.
@@ -39,28 +39,27 @@ func newNotifier() *notifier {
 		return n
 	}
 	n.socket = &net.UnixAddr{Name: name, Net: "unixgram"}
-	n.given = []string{"NOTIFY_SOCKET=" + name, "WATCHDOG_USEC=" + usec}
+	n.env = []string{"NOTIFY_SOCKET=" + name, "WATCHDOG_USEC=" + usec}
 	if pid == "" || pid == strconv.Itoa(os.Getpid()) {
 		if limit, err := strconv.ParseInt(usec, 10, 64); err == nil && limit > 0 {
-			n.every = time.Duration(limit) * time.Microsecond / 3
+			n.watchdogInterval = time.Duration(limit) * time.Microsecond / 3
 		}
 	}
 	return n
 }
 
-// service tells systemd about a running broker.
+// service reports the state of a running broker to systemd.
 type service struct {
 	*notifier
 	log *slog.Logger
 }
 
-// notifyStart tells systemd that a broker serves, and from now on that it is
-// alive as long as its statistics can be read. The caller calls end before it
-// shuts the broker down.
+// notifyStart reports to systemd that the broker is ready, and starts watchdog pings that continue as long as
+// its statistics can be read. The caller calls end before it shuts the broker down.
 func notifyStart(n *notifier, srv *mqtt.Server, log *slog.Logger) *service {
 	s := &service{n, log}
 	s.check(s.ready("serving clients"))
-	s.close()                                                            // the watchdog pings since the last term
+	s.close()                                                            // stop the pings that pause started
 	s.watch(func(context.Context) error { _ = srv.Stats(); return nil }) // it takes the server's locks
 	return s
 }
@@ -70,7 +69,7 @@ func notifyFollowing(n *notifier, m *replica.Member, log *slog.Logger) *service 
 	s := &service{n, log}
 	s.check(s.ready("handing clients on to the machine that leads"))
 	s.close()
-	s.watch(func(context.Context) error { _ = m.Status(); return nil }) // it takes the locks of the machine's part
+	s.watch(func(context.Context) error { _ = m.Status(); return nil }) // it takes the cluster node's locks
 	return s
 }
 
@@ -87,8 +86,8 @@ func (s *service) aroundReload(reload func() error) {
 // end reports that the broker is ending.
 func (s *service) end() { s.check(s.stopping()) }
 
-// pause reports that another term or program will serve soon. Until then only the
-// process itself is reported alive: systemd keeps watching.
+// pause reports that another instance or process will serve soon. Until then, watchdog pings are sent
+// unconditionally, because systemd still expects them.
 func (s *service) pause() {
 	s.check(s.reloading())
 	s.close()
@@ -113,8 +112,8 @@ func (n *notifier) reloading() error {
 	return n.send(state)
 }
 
-// environment is for a program that takes over: it notifies systemd from then on.
-func (n *notifier) environment() []string { return n.given }
+// environment returns the variables that a successor process needs to notify systemd.
+func (n *notifier) environment() []string { return n.env }
 
 // successor reports that another process is now the service's main process, and is
 // serving: what that process reported earlier is ignored.
@@ -135,17 +134,17 @@ func (n *notifier) stopping() error {
 // watch sends a watchdog ping, if systemd asks for them, each time alive
 // returns nil. While alive blocks, none is sent. close ends it.
 func (n *notifier) watch(alive func(ctx context.Context) error) {
-	if n.every == 0 {
+	if n.watchdogInterval == 0 {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
-	n.beat.Go(func() { // ends with close
-		tick := time.NewTicker(n.every)
+	n.watchdog.Go(func() { // ends with close
+		tick := time.NewTicker(n.watchdogInterval)
 		defer tick.Stop()
 		for {
 			if alive(ctx) == nil {
-				_ = n.send("WATCHDOG=1") // systemd notices what is missing
+				_ = n.send("WATCHDOG=1") // systemd detects missing pings
 			}
 			select {
 			case <-tick.C:
@@ -160,7 +159,7 @@ func (n *notifier) watch(alive func(ctx context.Context) error) {
 func (n *notifier) close() {
 	if n.stop != nil {
 		n.stop()
-		n.beat.Wait()
+		n.watchdog.Wait()
 		n.stop = nil
 	}
 }

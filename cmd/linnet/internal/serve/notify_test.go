@@ -78,8 +78,8 @@ func TestWatchdog(t *testing.T) {
 	t.Setenv("WATCHDOG_USEC", "3000")
 	t.Setenv("WATCHDOG_PID", strconv.Itoa(os.Getpid()))
 	n := newNotifier()
-	if n.every != time.Millisecond {
-		t.Fatalf("a sign of life every %v", n.every)
+	if n.watchdogInterval != time.Millisecond {
+		t.Fatalf("a sign of life every %v", n.watchdogInterval)
 	}
 	calls := 0
 	n.watch(func(context.Context) error {
@@ -113,8 +113,8 @@ func TestNotifierWithoutSystemd(t *testing.T) {
 			t.Setenv("WATCHDOG_PID", tt.pid)
 			n := newNotifier()
 			n.watch(func(context.Context) error { t.Error("asked"); return nil })
-			if (n.socket != nil) != (tt.socket == "/run/x") || n.every != 0 {
-				t.Errorf("socket %v, every %v", n.socket, n.every)
+			if (n.socket != nil) != (tt.socket == "/run/x") || n.watchdogInterval != 0 {
+				t.Errorf("socket %v, every %v", n.socket, n.watchdogInterval)
 			}
 			if err := n.ready("x"); (err != nil) != (n.socket != nil) {
 				t.Errorf("ready: %v", err)

@@ -4,9 +4,8 @@ package serve
 
 import "syscall"
 
-// openFiles raises the soft limit of open files, and so of connections, to the
-// hard limit and returns it; ok is false if the system does not tell. Go itself
-// stops one below the hard limit.
+// openFiles raises the soft limit of open files, and so of connections, to the hard limit and returns it; ok
+// is false if the limit cannot be read. Go itself stops one below the hard limit.
 func openFiles() (limit uint64, ok bool) {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {

@@ -15,7 +15,7 @@ var durabilities = map[string]mqtt.Durability{
 	config.Fsync: mqtt.DurabilityFsync, config.OS: mqtt.DurabilityOS, config.None: mqtt.DurabilityNone,
 }
 
-// topicDurabilities are the rules for topics.
+// topicDurabilities converts the per-topic durability settings.
 func topicDurabilities(cfg *config.Store) (all []mqtt.TopicDurability) {
 	for _, t := range cfg.Topics {
 		all = append(all, mqtt.TopicDurability{Filter: t.Filter, Durability: durabilities[t.Durability]})
@@ -23,7 +23,7 @@ func topicDurabilities(cfg *config.Store) (all []mqtt.TopicDurability) {
 	return all
 }
 
-// options are the broker's options for a configuration.
+// options converts a configuration to server options.
 func options(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 	l := &cfg.Limits
 	return &mqtt.Options{
@@ -34,7 +34,7 @@ func options(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 		ClientNetReadBufferSize:  l.ReadBufferSize,
 		ClientNetWriteBufferSize: l.WriteBufferSize,
 		ConnectTimeout:           l.ConnectTimeout,
-		ArrivingPerAddress:       arrivingPerAddress(l),
+		ArrivingPerAddress:       pendingPerAddress(l),
 		MaximumConnectPacketSize: l.MaximumConnectPacketSize,
 		MemoryBudget:             l.MemoryBudget,
 		RetryInterval:            cfg.Sessions.RetryInterval,
@@ -58,11 +58,11 @@ func options(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 	}
 }
 
-// arrivingPerAddress limits the connections that an address may have before their CONNECT. A limit
-// on clients' connections also limits these, with room for a browser and for clients that
-// reconnect before their last attempt is known to have ended. Otherwise an address gets half of
-// the open files, so that some are left for others.
-func arrivingPerAddress(l *config.Limits) int {
+// pendingPerAddress returns how many connections an address may have before their CONNECT. If connections per
+// address are limited, that limit applies here too, with a minimum that leaves room for a browser and for
+// clients that reconnect before their last attempt has timed out. Otherwise an address gets half of the open
+// file limit, so that some are left for others.
+func pendingPerAddress(l *config.Limits) int {
 	const least = 64
 	if l.ConnectionsPerAddress > 0 {
 		return max(l.ConnectionsPerAddress, least)
@@ -140,7 +140,8 @@ func available(yes bool) mqtt.Availability {
 	return mqtt.Unavailable
 }
 
-// sysSeconds is the period of $SYS for the broker, for which 0 is its default.
+// sysSeconds converts the $SYS interval. 0 disables $SYS in the configuration, but means the default in
+// mqtt.Options.
 func sysSeconds(d time.Duration) int64 {
 	if d == 0 {
 		return -1

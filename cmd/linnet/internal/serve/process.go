@@ -20,37 +20,36 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// process is what lives as long as the program. All else lives for a term: from one
-// configuration to the end, or to a restart, which begins the next term. Clients that
-// connect between two terms wait at the sockets.
+// process holds the state that lasts until exit. Everything else belongs to an instance, which a restart
+// replaces. Clients that connect between two instances wait in the listen backlog.
 type process struct {
-	program   string // the path where a newer release will be installed
-	load      func() (*config.Config, error)
-	ready     func(*slog.Logger) // may be nil
-	std       cli.Streams
-	sockets   *listeners.Sockets
-	systemd   *notifier
-	signals   chan os.Signal // the two that count
-	reloads   chan os.Signal // one pending signal stands for all
-	orders    chan order     // one is enough: it ends the term
-	served    *config.Config // that the last term ended with
-	starts    *prometheus.CounterVec
-	left      sync.WaitGroup  // disconnects clients of earlier terms
-	member    *replica.Member // nil: this machine is alone
-	alarms    *alarms.List    // of the last term
-	following *alarms.List    // of the time since, in which this machine has followed another
-	heritage
+	program        string // the path where a newer release will be installed
+	load           func() (*config.Config, error)
+	ready          func(*slog.Logger) // may be nil
+	std            cli.Streams
+	sockets        *listeners.Sockets
+	systemd        *notifier
+	signals        chan os.Signal      // SIGINT and SIGTERM; a second one aborts the shutdown
+	reloads        chan os.Signal      // capacity 1: pending signals are coalesced
+	restarts       chan restartRequest // capacity 1: the first request ends the instance
+	served         *config.Config      // the configuration that the last instance ended with
+	starts         *prometheus.CounterVec
+	draining       sync.WaitGroup  // goroutines that disconnect the clients of earlier instances
+	replica        *replica.Member // nil without a cluster
+	alarms         *alarms.List    // the alarms of the last instance
+	followerAlarms *alarms.List    // the alarms raised since then, as a follower
+	inheritance
 }
 
-// order ends a term, and says what is next.
-type order struct {
-	config *config.Config // of the next term
+// restartRequest ends the current instance and describes the next.
+type restartRequest struct {
+	config *config.Config // the configuration of the next instance
 	cause  cause
-	leader string // the machine that is to lead the cluster then; "" if none was requested
+	leader string // the node to transfer leadership to, or ""
 }
 
-// cause is why a term begins, as the metric names it. After an upgrade order another
-// process is to take over first.
+// cause is why an instance starts, as labeled in the metric. For an upgrade, a new process is started
+// instead.
 type cause string
 
 const (
@@ -79,11 +78,11 @@ func runBroker(ctx context.Context, load func() (*config.Config, error), std cli
 	return Run(ctx, load, std, nil)
 }
 
-// Run does what "linnet serve" does, for commands that make the configuration themselves. It
-// calls ready, which must not block, each time the broker begins to take clients.
+// Run does what "linnet serve" does, for commands that build the configuration themselves. It calls ready,
+// which must not block, each time the broker begins to take clients.
 func Run(ctx context.Context, load func() (*config.Config, error), std cli.Streams, ready func(*slog.Logger)) (err error) {
 	p := &process{
-		load: load, ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), orders: make(chan order, 1),
+		load: load, ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),
 	}
 	cfg, err := load()
@@ -96,10 +95,10 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 	if p.program, err = programPath(); err != nil {
 		return err
 	}
-	if p.heritage, p.sockets, err = inherit(); err != nil {
+	if p.inheritance, p.sockets, err = inherit(); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, p.part(), p.leave()) }()
+	defer func() { err = errors.Join(err, p.leaveCluster(), p.closeSockets()) }()
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(p.signals)
 	notifyReload(p.reloads)
@@ -107,83 +106,83 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 	return p.run(ctx, cfg)
 }
 
-// run serves one term after another. If a new configuration fails, it falls back to the
-// last one that served.
+// run runs one instance after another. If a new configuration fails to start, it falls back to the last one
+// that served.
 func (p *process) run(ctx context.Context, cfg *config.Config) error {
-	var proven *config.Config
+	var lastGood *config.Config
 	why := firstStart
-	if p.waiting != nil {
+	if p.readyPipe != nil {
 		why = upgrade
 	}
 	for {
-		next, begun, err := p.term(ctx, cfg, why)
-		if !begun && proven != nil {
-			p.say(proven, "the new configuration does not serve, the last one does so again", err)
-			cfg, proven, why = proven, nil, failedRestart
+		next, started, err := p.runInstance(ctx, cfg, why)
+		if !started && lastGood != nil {
+			p.logRestartError(lastGood, "the new configuration does not serve, the last one does so again", err)
+			cfg, lastGood, why = lastGood, nil, failedRestart
 			continue
 		}
 		if next == nil {
 			return err
 		}
 		if err != nil {
-			p.say(cfg, "the end before a restart was not clean", err)
+			p.logRestartError(cfg, "the end before a restart was not clean", err)
 		}
 		why = next.cause
 		if next.leader != "" {
-			if err := p.member.HandOverTo(next.leader); err != nil {
-				p.say(next.config, "another machine does not lead, this one may go on", err)
+			if err := p.replica.HandOverTo(next.leader); err != nil {
+				p.logRestartError(next.config, "another machine does not lead, this one may go on", err)
 			}
 		}
 		if next.cause == upgrade {
-			if err := p.part(); err != nil {
-				p.say(next.config, "this machine's part of the cluster did not end cleanly", err)
+			if err := p.leaveCluster(); err != nil {
+				p.logRestartError(next.config, "this machine's part of the cluster did not end cleanly", err)
 			}
-			heir, err := p.handOver()
+			successor, err := p.startSuccessor()
 			if err == nil {
-				return p.accompany(ctx, heir)
+				return p.supervise(ctx, successor)
 			}
-			p.say(next.config, "the new program does not serve, this one goes on", err)
+			p.logRestartError(next.config, "the new program does not serve, this one goes on", err)
 			why = failedUpgrade
 		}
-		cfg, proven = next.config, nil
+		cfg, lastGood = next.config, nil
 		if cfg != p.served {
-			proven = p.served
+			lastGood = p.served
 		}
 	}
 }
 
-// tellReady tells the caller of Run that clients are being accepted.
-func (p *process) tellReady(log *slog.Logger) {
+// notifyReady calls the ready callback of Run.
+func (p *process) notifyReady(log *slog.Logger) {
 	if p.ready != nil {
 		p.ready(log)
 	}
 }
 
-// leave closes the sockets. Unix socket files stay if another program uses them: a
-// successor, or the predecessor if this one has not served yet.
-func (p *process) leave() error {
-	if p.waiting != nil {
+// closeSockets closes the listening sockets. Unix socket files remain if another process uses them: a
+// successor, or the predecessor if this process has not served yet.
+func (p *process) closeSockets() error {
+	if p.readyPipe != nil {
 		return p.sockets.Leave()
 	}
 	return p.sockets.Close()
 }
 
-// leaveIdle disconnects idle clients one after another, while the next term serves. If
-// the process ends first, the system disconnects them.
-func (p *process) leaveIdle(srv *mqtt.Server, over time.Duration, log *slog.Logger) {
+// drainIdle disconnects idle clients gradually, while the next instance serves. If the process exits first,
+// the system closes their connections.
+func (p *process) drainIdle(srv *mqtt.Server, over time.Duration, log *slog.Logger) {
 	if over == 0 {
 		return
 	}
 	clients, disconnect := srv.LeaveIdle()
 	log.Info("idle clients are disconnected one after another", "clients", clients, "over", over.String())
-	p.left.Go(func() { disconnect(over) })
+	p.draining.Go(func() { disconnect(over) })
 }
 
-// awaitLeft returns when all these are disconnected, or a signal comes.
-func (p *process) awaitLeft() {
+// awaitDrained waits until drainIdle has finished, or a signal arrives.
+func (p *process) awaitDrained() {
 	none := make(chan struct{})
 	go func() { //arch:ok the process ends soon
-		p.left.Wait()
+		p.draining.Wait()
 		close(none)
 	}()
 	select {
@@ -192,12 +191,12 @@ func (p *process) awaitLeft() {
 	}
 }
 
-// say logs what happens between two terms, whose logs are closed.
-func (p *process) say(cfg *config.Config, what string, err error) {
+// logRestartError logs an error between two instances, when no log is open.
+func (p *process) logRestartError(cfg *config.Config, what string, err error) {
 	log, failed := openLogs(cfg, p.std.Err)
 	if failed != nil {
-		return // the next term says why
+		return // the next instance reports this error
 	}
 	log.Error("a restart has gone wrong", "what", what, "err", err)
-	_ = log.Close() // the next term opens it again
+	_ = log.Close() // the next instance opens it again
 }

@@ -14,17 +14,17 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// reloader makes the broker track its configuration while it runs.
+// reloader applies configuration changes to a running broker.
 type reloader struct {
 	load     func() (*config.Config, error) // file, environment and flags, validated
 	appliers []applier
 	logs     *logs
-	process  *process // nil: nothing can begin another term
+	process  *process // nil if restarts are not available
 	metrics  *reloadMetrics
 
-	mu      sync.Mutex     // one reload at a time
-	current *config.Config // the one in effect
-	behind  []error        // from parts that failed to apply the last reload
+	mu        sync.Mutex     // one reload at a time
+	current   *config.Config // the one in effect
+	applyErrs []error        // errors of the components that failed to apply the last reload
 }
 
 // applier applies the configuration to one part of the broker. prepare checks
@@ -59,13 +59,13 @@ func newReloader(cfg *config.Config, b *broker, l *logs, load func() (*config.Co
 	return r
 }
 
-// reporting is applier.prepare for a part whose changes may fail after all.
+// reporting adapts a prepare function whose apply step can fail. Its error is collected in applyErrs.
 func (r *reloader) reporting(prepare func(*config.Config) (func() error, error)) func(*config.Config) (func(), error) {
 	return func(next *config.Config) (func(), error) {
 		apply, err := prepare(next)
 		return func() {
 			if err := apply(); err != nil {
-				r.behind = append(r.behind, err)
+				r.applyErrs = append(r.applyErrs, err)
 			}
 		}, err
 	}
@@ -82,17 +82,17 @@ func (r *reloader) Reload() error {
 func (r *reloader) reload() (rest.Reloaded, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.behind = nil
+	r.applyErrs = nil
 	done, err := r.reloadLocked()
-	behind := errors.Join(r.behind...)
-	r.metrics.count(cmp.Or(err, behind))
+	applyErr := errors.Join(r.applyErrs...)
+	r.metrics.count(cmp.Or(err, applyErr))
 	switch {
 	case err != nil:
 		r.logs.Error("configuration not reloaded, everything stays as it was", "err", err)
 		return done, err
-	case behind != nil:
-		r.logs.Error("a part of the broker does not follow the configuration", "err", behind)
-		return done, fmt.Errorf("the configuration is in force, but a part of the broker does not follow it: %w", behind)
+	case applyErr != nil:
+		r.logs.Error("a part of the broker does not follow the configuration", "err", applyErr)
+		return done, fmt.Errorf("the configuration is in force, but a part of the broker does not follow it: %w", applyErr)
 	}
 	r.logs.Info("configuration reloaded", "changed", done.Changed, "waiting_for_restart", done.WaitingForRestart)
 	return done, nil
@@ -100,14 +100,14 @@ func (r *reloader) reload() (rest.Reloaded, error) {
 
 func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	next, err := r.load()
-	if err == nil && lacksSome(next, r.current) { // perhaps the file is being written
-		<-time.After(secondLook)
+	if err == nil && removesAny(next, r.current) { // perhaps the file is being written
+		<-time.After(rereadDelay)
 		next, err = r.load()
 	}
 	if err != nil {
 		return done, err
 	}
-	if err := CheckFiles(next); err != nil { // also of keys that wait for a restart, which would fail
+	if err := CheckFiles(next); err != nil { // includes settings that need a restart, which would otherwise fail
 		return done, err
 	}
 	done = rest.Reloaded{Changed: []string{}, WaitingForRestart: []string{}}
@@ -120,16 +120,16 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	}
 	next.Keep(r.current)
 	var applies []func()
-	var mistakes []error
+	var errs []error
 	for _, a := range r.appliers {
 		apply, err := a.prepare(next)
 		if err != nil {
-			mistakes = append(mistakes, fmt.Errorf("%s: %w", a.name, err))
+			errs = append(errs, fmt.Errorf("%s: %w", a.name, err))
 			continue
 		}
 		applies = append(applies, apply)
 	}
-	if err := errors.Join(mistakes...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return rest.Reloaded{}, err
 	}
 	for _, apply := range applies {
@@ -139,13 +139,12 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	return done, nil
 }
 
-// secondLook is the delay before checking again for a bridge or rule that has disappeared: a
-// partly written file may be valid, and a bridge never gets what is published while it is
-// absent.
-const secondLook = 200 * time.Millisecond
+// rereadDelay is the delay before the file is read again if a bridge or rule has disappeared. A partly
+// written file may be valid, and a bridge never receives what is published while it is absent.
+const rereadDelay = 200 * time.Millisecond
 
-// lacksSome reports whether next lacks any of the current bridges, rules and members.
-func lacksSome(next, now *config.Config) bool {
+// removesAny reports whether next lacks any of the current bridges, rules and members.
+func removesAny(next, now *config.Config) bool {
 	bridges, rules := make(map[string]bool), make(map[string]bool)
 	for i := range next.Bridges {
 		bridges[next.Bridges[i].Name] = true
@@ -173,32 +172,32 @@ func (l *logs) prepare(next *config.Config) (apply func(), err error) {
 	}
 	return func() {
 		if err := l.setLevel(next.Log.Level); err != nil {
-			l.Error("log level not changed", "err", err) // a valid configuration has none
+			l.Error("log level not changed", "err", err) // cannot happen with a validated configuration
 		}
 	}, nil
 }
 
-// operated is the cluster for the management API, nil where there is none.
-func (r *reloader) operated() rest.Cluster {
-	return r.member().Operated(func(machine string) {
-		r.process.order(order{config: r.config(), cause: handover, leader: machine})
+// clusterAPI returns the cluster operations for the management API, or nil without a cluster.
+func (r *reloader) clusterAPI() rest.Cluster {
+	return r.replica().Operated(func(machine string) {
+		r.process.requestRestart(restartRequest{config: r.config(), cause: handover, leader: machine})
 	})
 }
 
-// member returns this machine's part of the cluster, nil where there is none.
-func (r *reloader) member() *replica.Member {
+// replica returns the local cluster node, or nil without a cluster.
+func (r *reloader) replica() *replica.Member {
 	if r.process == nil {
 		return nil
 	}
-	return r.process.member
+	return r.process.replica
 }
 
-// Manage gives the management API the configuration, and what begins another term.
+// Manage adds the configuration, reload, restart and upgrade operations to the API's options.
 func (r *reloader) Manage(o *rest.Options) {
 	o.Config = func() any { return r.config().Values() }
-	o.Cluster = r.operated()
+	o.Cluster = r.clusterAPI()
 	o.Reload = func(ctx context.Context) (rest.Reloaded, error) {
-		if err := r.member().IsMeant(ctx); err != nil {
+		if err := r.replica().IsMeant(ctx); err != nil {
 			return rest.Reloaded{}, err
 		}
 		return r.reload()

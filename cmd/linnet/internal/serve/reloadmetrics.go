@@ -24,7 +24,7 @@ func newReloadMetrics() *reloadMetrics {
 	return m
 }
 
-// count notes the end of a reload.
+// count records the outcome of a reload.
 func (m *reloadMetrics) count(err error) {
 	outcome, last := "success", 1.0
 	if err != nil {

@@ -13,19 +13,19 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// ruleFile changes rules for the management API as a person would: in the configuration file,
-// and then by a reload. So there is no second place that says what the rules are.
+// ruleFile changes rules for the management API as an operator would: it edits the configuration file and
+// reloads it. The file thus remains the only source of truth for rules.
 type ruleFile struct {
 	reloader *reloader
-	prepare  func(*config.Config) (apply func() error, err error) // finds the mistakes of expressions
+	prepare  func(*config.Config) (apply func() error, err error) // validates the rules' expressions
 
 	mu sync.Mutex // one change at a time
 }
 
-// Manage gives the management API the file.
+// Manage adds the rule file to the API's options.
 func (f *ruleFile) Manage(o *rest.Options) { o.RuleFile = f }
 
-// Read implements rest.RuleFile, as does the next.
+// Read implements rest.RuleFile.
 func (f *ruleFile) Read() rest.WrittenRules {
 	cfg := f.reloader.config()
 	found := rest.WrittenRules{File: cfg.FileName, Rules: []rest.WrittenRule{}}
@@ -34,7 +34,7 @@ func (f *ruleFile) Read() rest.WrittenRules {
 		for _, r := range text.Rules() {
 			found.Rules = append(found.Rules, rest.WrittenRule{Name: r.Name, Enabled: r.Enabled, Text: r.Text})
 		}
-		err = changeable(cfg)
+		err = checkWritable(cfg)
 	}
 	if err != nil {
 		found.ReadOnly = err.Error()
@@ -49,7 +49,7 @@ func (f *ruleFile) Change(c rest.RuleChange) (name string, err error) {
 	current := f.reloader.config()
 	old, raw, err := readRules(current)
 	if err == nil {
-		err = changeable(current)
+		err = checkWritable(current)
 	}
 	if err != nil {
 		return "", err
@@ -88,8 +88,8 @@ func readRules(cfg *config.Config) (text *config.RulesText, raw []byte, err erro
 	return text, raw, err
 }
 
-// changeable says why the broker may not write the file.
-func changeable(cfg *config.Config) error {
+// checkWritable returns an error if the broker must not or cannot write the file.
+func checkWritable(cfg *config.Config) error {
 	if cfg.Cluster.Address != "" {
 		return errors.New("each machine of a cluster has its own file, and a rule in one of them would end with a failover: write it into all of them")
 	}

@@ -99,12 +99,12 @@ func (f *serveFlags) config(flags *pflag.FlagSet, environ []string) (*config.Con
 	if err := f.membership(&cfg.Members, flags); err != nil {
 		return nil, err
 	}
-	f.rest(cfg, flags)
-	return cfg, f.judge(cfg.Validate())
+	f.applyOther(cfg, flags)
+	return cfg, f.asUsageError(cfg.Validate())
 }
 
-// judge turns an error caused by the flags alone into a usage error.
-func (f *serveFlags) judge(err error) error {
+// asUsageError turns an error caused by the flags alone into a usage error.
+func (f *serveFlags) asUsageError(err error) error {
 	problems, ok := errors.AsType[config.Problems](err)
 	if ok && !slices.ContainsFunc(problems, func(p config.Problem) bool { return p.At != "" }) {
 		return cli.WrongUsage(err)
@@ -233,7 +233,7 @@ func (f *serveFlags) tls(cfg *config.Config, flags *pflag.FlagSet) error {
 	return f.secure(cfg, "wss-port", f.wssPort, target(cfg, "websockets", config.WebSockets))
 }
 
-// secure is listen for a listener that speaks TLS.
+// secure is like listen, for a TLS listener.
 func (f *serveFlags) secure(cfg *config.Config, flag, port string, l config.Listener) error {
 	if port == "" || port == "off" {
 		cfg.Remove(l.ID)
@@ -254,8 +254,8 @@ func (f *serveFlags) secure(cfg *config.Config, flag, port string, l config.List
 	return f.listen(cfg, flag, port, l)
 }
 
-// rest applies the flags unrelated to listeners.
-func (f *serveFlags) rest(cfg *config.Config, flags *pflag.FlagSet) {
+// applyOther applies the flags unrelated to listeners.
+func (f *serveFlags) applyOther(cfg *config.Config, flags *pflag.FlagSet) {
 	for name, apply := range map[string]func(){
 		"worker": func() { cfg.Workers = f.workers },
 		"allow-anonymous": func() {

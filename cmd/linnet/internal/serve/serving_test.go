@@ -29,5 +29,5 @@ func serving(t *testing.T, cfg *config.Config, log *slog.Logger) *broker {
 
 // newBroker makes a broker that is alone in the world.
 func newBroker(cfg *config.Config, log *slog.Logger, store mqtt.Store) (*broker, error) {
-	return newBrokerAt(place{}, cfg, log, store)
+	return newBrokerIn(environment{}, cfg, log, store)
 }

@@ -19,18 +19,18 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// tracing is what sends spans of messages to a collector; nil where it is off.
+// tracing exports message spans to an OpenTelemetry collector. It is nil if tracing is disabled.
 type tracing struct {
 	provider *trace.TracerProvider
 	spans    *spanExporter
 }
 
-// The bounds of what waits for the collector. More is dropped.
+// Limits on the export queue. Spans beyond them are dropped.
 const (
-	spanQueue      = 8192
-	spanBatch      = 512
-	spanPatience   = 6 * time.Minute // for one batch: five attempts, with the pauses that the collector asks for
-	tracingGoodbye = 5 * time.Second // for what waits at the end
+	spanQueue              = 8192
+	spanBatch              = 512
+	spanExportTimeout      = 6 * time.Minute // for one batch: five attempts, with the delays that the collector requests
+	tracingShutdownTimeout = 5 * time.Second // for flushing the queue at shutdown
 )
 
 // addTracing adds the hook, after those that decide on or change messages.
@@ -49,7 +49,7 @@ func addTracing(srv *mqtt.Server, cfg *config.Tracing, log *slog.Logger) (*traci
 	t := &tracing{spans: newSpanExporter(exporter, log)}
 	host, _ := os.Hostname() // "" if the system does not know
 	t.provider = trace.NewTracerProvider(
-		trace.WithBatcher(t.spans, trace.WithMaxQueueSize(spanQueue), trace.WithMaxExportBatchSize(spanBatch), trace.WithExportTimeout(spanPatience)),
+		trace.WithBatcher(t.spans, trace.WithMaxQueueSize(spanQueue), trace.WithMaxExportBatchSize(spanBatch), trace.WithExportTimeout(spanExportTimeout)),
 		trace.WithSampler(trace.ParentBased(trace.TraceIDRatioBased(cfg.Ratio))),
 		trace.WithResource(resource.NewSchemaless(
 			attribute.String("service.name", cfg.Service), attribute.String("service.version", cli.Release()), attribute.String("host.name", host),
@@ -62,12 +62,12 @@ func addTracing(srv *mqtt.Server, cfg *config.Tracing, log *slog.Logger) (*traci
 	return t, srv.AddHook(hook, nil)
 }
 
-// close sends what waits, after the server has stopped.
+// close flushes the queued spans, after the server has stopped.
 func (t *tracing) close() error {
 	if t == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), tracingGoodbye)
+	ctx, cancel := context.WithTimeout(context.Background(), tracingShutdownTimeout)
 	defer cancel()
 	if err := t.provider.Shutdown(ctx); err != nil {
 		return fmt.Errorf("tracing: %w", err)
@@ -83,7 +83,7 @@ func (t *tracing) collectors() []prometheus.Collector {
 	return []prometheus.Collector{t.spans.total}
 }
 
-// spanExporter counts what becomes of spans and logs when that changes.
+// spanExporter counts exported and lost spans, and logs when exporting fails or recovers.
 type spanExporter struct {
 	trace.SpanExporter
 	log    *slog.Logger

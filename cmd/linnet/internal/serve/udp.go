@@ -13,8 +13,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// newQUIC makes a listener for QUIC. Its secret is the private key, which is there after a restart
-// and which nobody else knows.
+// newQUIC creates a QUIC listener. It uses the private key as the stateless reset secret, since the key is
+// both secret and stable across restarts.
 func newQUIC(l *config.Listener, c *listeners.Config) (mqtt.Listener, error) {
 	key, err := os.ReadFile(l.TLS.KeyFile)
 	if err != nil {
@@ -32,12 +32,12 @@ func newCoAP(srv *mqtt.Server, l *config.Listener, c *listeners.Config) mqtt.Lis
 }
 
 // udpPort tries to listen.
-func (c *checkup) udpPort(key, address string) {
+func (c *checker) udpPort(key, address string) {
 	socket, err := new(net.ListenConfig).ListenPacket(context.Background(), "udp", address)
 	if err == nil {
 		err = socket.Close()
 	}
 	if err != nil {
-		c.wrong(key, fmt.Errorf("%w; choose another address or stop who uses it", err))
+		c.fail(key, fmt.Errorf("%w; choose another address or stop who uses it", err))
 	}
 }

@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	// inheritVariable tells a new program what it gets from the running one: inheritCheck,
-	// or a heritage in JSON. A name beginning with LINNET_ would be read as a setting.
+	// inheritVariable passes state from the running process to its successor: either inheritCheck, or an
+	// inheritance in JSON. A name beginning with LINNET_ would be read as a setting.
 	inheritVariable = "_LINNET_INHERIT"
-	inheritCheck    = "check" // nothing: it only checks whether it could serve
+	inheritCheck    = "check" // only validate the configuration, and print the version
 
 	firstInherited = 3 // descriptors below are standard input, output and error
 
 	checkTimeout   = 15 * time.Second
-	upgradeTimeout = time.Minute // in which the new program must serve
+	upgradeTimeout = time.Minute // how long the new process may take to start serving
 )
 
-// heritage is what a program inherits from the one that it replaces: descriptor 3 is a
-// pipe for signaling that it serves, those after it are these sockets.
-type heritage struct {
-	Sockets []inheritedSocket `json:"sockets"`
-	waiting *os.File          // the pipe on which the old program waits; nil: none
+// inheritance is what a process inherits from the one that it replaces. Descriptor 3 is a pipe for signaling
+// readiness, and the following descriptors are these sockets.
+type inheritance struct {
+	Sockets   []inheritedSocket `json:"sockets"`
+	readyPipe *os.File          // the pipe on which the old program waits; nil: none
 }
 
 type inheritedSocket struct {
@@ -44,10 +44,10 @@ type inheritedSocket struct {
 	Owned   bool   `json:"owned"`
 }
 
-// inherit takes over what the environment describes: the heritage of a running broker, or
-// the sockets of a service manager (sd_listen_fds(3): LISTEN_FDS of them for LISTEN_PID).
-// Children do not see it.
-func inherit() (h heritage, sockets *listeners.Sockets, err error) {
+// inherit takes over the sockets that the environment describes: those of a running broker, or those of a
+// service manager (LISTEN_FDS and LISTEN_PID, see sd_listen_fds(3)). It unsets the variables, so that child
+// processes do not see them.
+func inherit() (h inheritance, sockets *listeners.Sockets, err error) {
 	ours, pid, count := os.Getenv(inheritVariable), os.Getenv("LISTEN_PID"), os.Getenv("LISTEN_FDS")
 	for _, name := range []string{inheritVariable, "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"} {
 		_ = os.Unsetenv(name) // the names are valid
@@ -63,7 +63,7 @@ func inherit() (h heritage, sockets *listeners.Sockets, err error) {
 		if err := json.Unmarshal([]byte(ours), &h); err != nil {
 			return h, nil, fmt.Errorf("%s is for linnet upgrade alone: unset it (%w)", inheritVariable, err)
 		}
-		h.waiting = file("sign for the program before")
+		h.readyPipe = file("sign for the program before")
 		for _, s := range h.Sockets {
 			given = append(given, listeners.Socket{ID: s.ID, Address: s.Address, Owned: s.Owned, File: file(s.Address)})
 		}
@@ -80,21 +80,21 @@ func inherit() (h heritage, sockets *listeners.Sockets, err error) {
 	return h, sockets, err
 }
 
-// serves tells the previous program that this one serves.
-func (h *heritage) serves() error {
-	if h.waiting == nil {
+// signalReady notifies the previous process that this one is serving.
+func (h *inheritance) signalReady() error {
+	if h.readyPipe == nil {
 		return nil
 	}
-	_, err := h.waiting.Write([]byte{1})
-	err = errors.Join(err, h.waiting.Close())
-	h.waiting = nil
+	_, err := h.readyPipe.Write([]byte{1})
+	err = errors.Join(err, h.readyPipe.Close())
+	h.readyPipe = nil
 	return err
 }
 
-// upgrade has the program that is now at the path of this one take over, if it runs and
-// accepts the configuration, and returns its version.
+// upgrade requests a switch to the binary that is now installed at this one's path, if that binary runs and
+// accepts the configuration. It returns the new version.
 func (p *process) upgrade(ctx context.Context) (version string, err error) {
-	if err := p.member.IsMeant(ctx); err != nil {
+	if err := p.replica.IsMeant(ctx); err != nil {
 		return "", err
 	}
 	if runtime.GOOS == "windows" {
@@ -103,22 +103,22 @@ func (p *process) upgrade(ctx context.Context) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	cmd := p.successor(ctx, inheritCheck)
-	var out, mistakes bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &mistakes
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("the new program does not start, this one goes on: %w: %s", err, lastLine(mistakes.String()))
+		return "", fmt.Errorf("the new program does not start, this one goes on: %w: %s", err, lastLine(stderr.String()))
 	}
 	next, err := p.load()
 	if err != nil {
 		return "", err
 	}
-	p.order(order{config: next, cause: upgrade})
+	p.requestRestart(restartRequest{config: next, cause: upgrade})
 	return strings.TrimSpace(out.String()), nil
 }
 
-// restart starts the next term, if its configuration is valid.
+// restart requests a new instance, if the configuration is valid.
 func (p *process) restart(ctx context.Context) error {
-	if err := p.member.IsMeant(ctx); err != nil {
+	if err := p.replica.IsMeant(ctx); err != nil {
 		return err
 	}
 	next, err := p.load()
@@ -128,18 +128,18 @@ func (p *process) restart(ctx context.Context) error {
 	if err := CheckFiles(next); err != nil {
 		return err
 	}
-	p.order(order{config: next, cause: restart})
+	p.requestRestart(restartRequest{config: next, cause: restart})
 	return nil
 }
 
-// answerTime allows time to answer the request that ends the term.
-const answerTime = 50 * time.Millisecond
+// restartDelay allows time to answer the API request that ends the instance.
+const restartDelay = 50 * time.Millisecond
 
-func (p *process) order(o order) {
-	time.AfterFunc(answerTime, func() {
+func (p *process) requestRestart(o restartRequest) {
+	time.AfterFunc(restartDelay, func() {
 		select {
-		case p.orders <- o:
-		default: // the term is already ending
+		case p.restarts <- o:
+		default: // the instance is already ending
 		}
 	})
 }
@@ -172,24 +172,25 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
-// lastLine is where a program says why it ends.
+// lastLine returns the last line of a process's output, which usually has its fatal error.
 func lastLine(text string) string {
 	text = strings.TrimSpace(text)
 	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
-// handOver starts the new program and returns when it serves; after an error it has ended.
-func (p *process) handOver() (heir *exec.Cmd, err error) {
+// startSuccessor starts the new binary and returns once it is serving. After an error, the new process has
+// exited.
+func (p *process) startSuccessor() (child *exec.Cmd, err error) {
 	given, err := p.sockets.Files()
 	if err != nil {
 		return nil, err
 	}
-	var h heritage
-	sign, waiting, err := os.Pipe()
+	var h inheritance
+	ready, waiting, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	defer sign.Close() //nolint:errcheck // it was only read
+	defer ready.Close() //nolint:errcheck // it was only read
 	files := []*os.File{waiting}
 	for _, s := range given {
 		h.Sockets = append(h.Sockets, inheritedSocket{s.ID, s.Address, s.Owned})
@@ -209,58 +210,58 @@ func (p *process) handOver() (heir *exec.Cmd, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := awaitSign(sign); err != nil {
+	if err := awaitReady(ready); err != nil {
 		_ = cmd.Process.Kill() // an error means that it has ended
 		return nil, errors.Join(err, cmd.Wait())
 	}
 	return cmd, nil
 }
 
-// accompany returns at once if systemd knows about the new program. Otherwise whatever started
-// this one (a container, a supervisor or a shell) waits for it to exit, so it stays alive as
-// long as the new one, and forwards signals.
-func (p *process) accompany(ctx context.Context, heir *exec.Cmd) error {
+// supervise returns promptly if systemd knows about the new process. Otherwise whatever started this process
+// (a container, a supervisor or a shell) is waiting for it to exit, so it stays alive as long as the new one,
+// and forwards signals.
+func (p *process) supervise(ctx context.Context, child *exec.Cmd) error {
 	if err := p.sockets.Leave(); err != nil {
 		return err
 	}
 	if p.systemd.present() {
-		p.passOn(heir)
-		err := errors.Join(p.systemd.successor(heir.Process.Pid), heir.Process.Release())
-		p.awaitLeft()
+		p.forwardPendingSignal(child)
+		err := errors.Join(p.systemd.successor(child.Process.Pid), child.Process.Release())
+		p.awaitDrained()
 		return err
 	}
 	debug.FreeOSMemory()
 	ended := make(chan error, 1)
-	go func() { ended <- heir.Wait() }() //arch:ok waited for below
+	go func() { ended <- child.Wait() }() //arch:ok waited for below
 	for done := ctx.Done(); ; {
 		select {
 		case err := <-ended:
 			return err
 		case s := <-p.signals:
-			_ = heir.Process.Signal(s) // an error means that it has ended
+			_ = child.Process.Signal(s) // an error means that it has ended
 		case s := <-p.reloads:
-			_ = heir.Process.Signal(s)
+			_ = child.Process.Signal(s)
 		case <-done:
-			_ = heir.Process.Signal(syscall.SIGTERM)
+			_ = child.Process.Signal(syscall.SIGTERM)
 			done = nil
 		}
 	}
 }
 
-// passOn gives the new program a signal that came while it was starting.
-func (p *process) passOn(heir *exec.Cmd) {
+// forwardPendingSignal gives the new program a signal that came while it was starting.
+func (p *process) forwardPendingSignal(child *exec.Cmd) {
 	select {
 	case s := <-p.signals:
-		_ = heir.Process.Signal(s) // an error means that it has ended
+		_ = child.Process.Signal(s) // an error means that it has ended
 	default:
 	}
 }
 
-func awaitSign(sign *os.File) error {
-	if err := sign.SetReadDeadline(time.Now().Add(upgradeTimeout)); err != nil {
+func awaitReady(ready *os.File) error {
+	if err := ready.SetReadDeadline(time.Now().Add(upgradeTimeout)); err != nil {
 		return err
 	}
-	if n, err := sign.Read(make([]byte, 1)); n == 0 {
+	if n, err := ready.Read(make([]byte, 1)); n == 0 {
 		return fmt.Errorf("it did not serve within %v: %w", upgradeTimeout, err)
 	}
 	return nil

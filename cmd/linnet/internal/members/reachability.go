@@ -12,34 +12,35 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// silenceLimit is how old the last report of a member without a link may be for anybody to wait for it.
-const silenceLimit = 3 * time.Second
+// unreachableAfter is the report age after which a peer without a link is considered unreachable.
+const unreachableAfter = 3 * time.Second
 
-// isSilent reports whether nothing comes from a member: no reports, and nothing on a link.
-func (s *Set) isSilent(o *other) bool {
-	return time.Since(o.known().heard) > silenceLimit && !s.links()[o.name].Linked
+// isUnreachable reports whether a peer has neither a recent report nor a link.
+func (s *Set) isUnreachable(o *peer) bool {
+	return time.Since(o.snapshot().lastHeard) > unreachableAfter && !s.links()[o.name].Linked
 }
 
-// untilSilent returns a context that ends when the member is next found silent, or ends.
-func (o *other) untilSilent() context.Context {
+// whileReachable returns a context that is canceled when the peer is next found unreachable, or is removed.
+func (o *peer) whileReachable() context.Context {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.speaking == nil {
-		o.speaking, o.giveUp = context.WithCancel(o.ctx)
+	if o.reachableCtx == nil {
+		o.reachableCtx, o.cancelReachable = context.WithCancel(o.ctx)
 	}
-	return o.speaking
+	return o.reachableCtx
 }
 
-// mindSilence ends those contexts, until the member ends. It leaves the links alone while there is none.
-func (s *Set) mindSilence(o *other) {
-	for retry.Wait(o.ctx.Done(), redialPause) {
+// watchReachability cancels the context of whileReachable when necessary, until the peer is removed. It
+// queries the links only while such a context exists.
+func (s *Set) watchReachability(o *peer) {
+	for retry.Wait(o.ctx.Done(), redialInterval) {
 		o.mu.Lock()
-		awaited := o.speaking != nil
+		awaited := o.reachableCtx != nil
 		o.mu.Unlock()
-		if awaited && s.isSilent(o) {
+		if awaited && s.isUnreachable(o) {
 			o.mu.Lock()
-			o.giveUp()
-			o.speaking = nil
+			o.cancelReachable()
+			o.reachableCtx = nil
 			o.mu.Unlock()
 		}
 	}

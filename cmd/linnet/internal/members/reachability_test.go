@@ -95,7 +95,7 @@ func TestInterruptedConnectionKeepsItsInput(t *testing.T) {
 		c.interrupt()
 		go far.Write([]byte("\x00\x04last"))
 		<-time.After(time.Second) // the reader is late
-		if got, err := io.ReadAll(newPieces(c)); string(got) != "last" || !errors.Is(err, mqtt.ErrInterrupted) {
+		if got, err := io.ReadAll(newChunkReader(c)); string(got) != "last" || !errors.Is(err, mqtt.ErrInterrupted) {
 			t.Errorf("%q, %v", got, err)
 		}
 	})

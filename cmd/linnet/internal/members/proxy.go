@@ -16,18 +16,18 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// passenger is what the member that has accepted a client knows of its connection. The member that has
-// the session decides whether it gets in, by the rules of the listener with the same ID.
-type passenger struct {
+// proxiedClient describes a client's connection at the member that accepted it. The member that has the
+// session authenticates the client, using its own listener with the same ID.
+type proxiedClient struct {
 	Listener  string  `json:"listener"`
 	Remote    address `json:"remote"`
 	Local     address `json:"local"`
-	Elsewhere string  `json:"elsewhere,omitempty"` // why it is no client of that machine
+	Elsewhere string  `json:"elsewhere,omitempty"` // why the client is not local to the accepting member
 
 	TLS             bool     `json:"tls,omitempty"`
 	ServerName      string   `json:"server_name,omitempty"`
-	Chain           [][]byte `json:"chain,omitempty"`            // its verified certificate, up to the authority
-	CertificateName string   `json:"certificate_name,omitempty"` // as a proxy has passed it on
+	Chain           [][]byte `json:"chain,omitempty"`            // its verified certificate chain, up to the CA
+	CertificateName string   `json:"certificate_name,omitempty"` // from the PROXY header
 }
 
 // address is an end of a client's connection.
@@ -56,8 +56,8 @@ func (a address) addr() net.Addr {
 	return a
 }
 
-func passengerOf(listener string, client net.Conn) *passenger {
-	p := &passenger{Listener: listener, Remote: addressOf(client.RemoteAddr()), Local: addressOf(client.LocalAddr()), Elsewhere: loopback.Elsewhere(client)}
+func describeClient(listener string, client net.Conn) *proxiedClient {
+	p := &proxiedClient{Listener: listener, Remote: addressOf(client.RemoteAddr()), Local: addressOf(client.LocalAddr()), Elsewhere: loopback.Elsewhere(client)}
 	state := clientcert.State(client)
 	if state == nil {
 		if cert := clientcert.Of(client); cert != nil {
@@ -74,25 +74,25 @@ func passengerOf(listener string, client net.Conn) *passenger {
 	return p
 }
 
-// handOn implements mqtt.MembersOptions.HandOn: it copies between a client and the member that has its
-// session, until one of them ends or that member falls silent.
-func (s *Set) handOn(member string, c *mqtt.Client, read []byte) error {
-	client, o := c.Conn(), s.named(member)
+// proxyClient implements mqtt.MembersOptions.HandOn. It copies bytes between a client and the member that has
+// its session, until either disconnects or that member becomes unreachable.
+func (s *Set) proxyClient(member string, c *mqtt.Client, read []byte) error {
+	client, o := c.Conn(), s.peerByName(member)
 	if _, twice := client.(interface{ wasHandedOn() }); twice || o == nil {
 		return fmt.Errorf("its session has moved to member %s meanwhile", member)
 	}
-	dialed, err := s.dial(o, hello{Purpose: forClient, Client: passengerOf(c.Listener(), client)})
+	dialed, err := s.dial(o, hello{Purpose: forClient, Client: describeClient(c.Listener(), client)})
 	if err != nil {
 		return fmt.Errorf("hand it on to member %s: %w", member, err)
 	}
-	conn := &carrier{dialed, s.server.Stopping()}
+	conn := &chunkWriter{dialed, s.server.Stopping()}
 	defer conn.Close()
-	defer closeWith(o.untilSilent(), conn)()
+	defer closeWith(o.whileReachable(), conn)()
 	if _, err := conn.Write(read); err != nil {
 		return fmt.Errorf("hand it on to member %s: %w", member, err)
 	}
-	o.handedOn.Add(1)
-	defer o.handedOn.Add(-1)
+	o.proxied.Add(1)
+	defer o.proxied.Add(-1)
 	var back sync.WaitGroup
 	back.Go(func() { _ = replica.Pass(client, conn) }) // the other member logs how it ends
 	_ = replica.Pass(conn, client)
@@ -100,15 +100,15 @@ func (s *Set) handOn(member string, c *mqtt.Client, read []byte) error {
 	return nil
 }
 
-// takeClient serves a client that another member has handed on. If that member falls silent, the connection
-// ends as if that member had crashed, so the client's Will Message waits for its return.
-func (s *Set) takeClient(from *other, p *passenger, conn net.Conn) error {
+// serveProxied serves a client that a peer proxies. If the peer becomes unreachable, the connection ends as
+// if the peer had crashed, so the client's Will Message is delayed to give it time to reconnect.
+func (s *Set) serveProxied(from *peer, p *proxiedClient, conn net.Conn) error {
 	relay := &interruptible{Conn: conn}
-	client, err := p.on(relay)
+	client, err := p.wrap(relay)
 	if err != nil {
 		return errors.Join(err, conn.Close())
 	}
-	defer context.AfterFunc(from.untilSilent(), func() {
+	defer context.AfterFunc(from.whileReachable(), func() {
 		if from.ctx.Err() == nil { // at a shutdown the server disconnects its clients itself
 			relay.interrupt()
 		}
@@ -116,9 +116,9 @@ func (s *Set) takeClient(from *other, p *passenger, conn net.Conn) error {
 	return s.server.EstablishConnection(p.Listener, client)
 }
 
-// on returns a connection from another member as the client's own.
-func (p *passenger) on(conn net.Conn) (net.Conn, error) {
-	c := &handedConn{Conn: conn, sent: newPieces(conn), remote: p.Remote.addr(), local: p.Local.addr(), elsewhere: p.Elsewhere, name: p.CertificateName}
+// wrap makes a connection from a peer look like the client's own.
+func (p *proxiedClient) wrap(conn net.Conn) (net.Conn, error) {
+	c := &proxiedConn{Conn: conn, sent: newChunkReader(conn), remote: p.Remote.addr(), local: p.Local.addr(), elsewhere: p.Elsewhere, name: p.CertificateName}
 	if !p.TLS {
 		return c, nil
 	}
@@ -133,43 +133,43 @@ func (p *passenger) on(conn net.Conn) (net.Conn, error) {
 	if len(p.Chain) > 0 {
 		state.VerifiedChains = [][]*x509.Certificate{state.PeerCertificates}
 	}
-	return &handedTLSConn{c, state}, nil
+	return &proxiedTLSConn{c, state}, nil
 }
 
-// handedConn is a client's connection at the member that has its session. It hides the connection
-// inside, whose certificate is the other member's.
-type handedConn struct {
+// proxiedConn is a client's connection at the member that has its session. It hides the underlying
+// connection, whose certificate is the peer's.
+type proxiedConn struct {
 	net.Conn
-	sent            *pieces
+	sent            *chunkReader
 	remote, local   net.Addr
 	elsewhere, name string
 }
 
-func (*handedConn) wasHandedOn() {}
+func (*proxiedConn) wasHandedOn() {}
 
 // RemoteAddr returns the client's address.
-func (c *handedConn) RemoteAddr() net.Addr { return c.remote }
+func (c *proxiedConn) RemoteAddr() net.Addr { return c.remote }
 
 // LocalAddr returns where the client has connected.
-func (c *handedConn) LocalAddr() net.Addr { return c.local }
+func (c *proxiedConn) LocalAddr() net.Addr { return c.local }
 
 // Elsewhere is for package loopback.
-func (c *handedConn) Elsewhere() string { return c.elsewhere }
+func (c *proxiedConn) Elsewhere() string { return c.elsewhere }
 
 // CertificateName is for package clientcert.
-func (c *handedConn) CertificateName() string { return c.name }
+func (c *proxiedConn) CertificateName() string { return c.name }
 
-// CloseWrite tells the client that nothing more comes.
-func (c *handedConn) CloseWrite() error { return closeWrite(c.Conn) }
+// CloseWrite shuts down the sending side.
+func (c *proxiedConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 // Read returns what the client has sent.
-func (c *handedConn) Read(p []byte) (int, error) { return c.sent.Read(p) }
+func (c *proxiedConn) Read(p []byte) (int, error) { return c.sent.Read(p) }
 
-// handedTLSConn is that of a client that speaks TLS with the other member.
-type handedTLSConn struct {
-	*handedConn
+// proxiedTLSConn is the proxiedConn of a client that uses TLS to the proxying member.
+type proxiedTLSConn struct {
+	*proxiedConn
 	state tls.ConnectionState
 }
 
 // ConnectionState returns what the other member has verified.
-func (c *handedTLSConn) ConnectionState() tls.ConnectionState { return c.state }
+func (c *proxiedTLSConn) ConnectionState() tls.ConnectionState { return c.state }

@@ -51,8 +51,8 @@ func TestSecondSignal(t *testing.T) {
 		default:
 		}
 		signals <- syscall.SIGTERM
-		if err := <-ended; !errors.Is(err, errImpatient) {
-			t.Errorf("error %v, want %v", err, errImpatient)
+		if err := <-ended; !errors.Is(err, errSecondSignal) {
+			t.Errorf("error %v, want %v", err, errSecondSignal)
 		}
 		close(hook.release)
 	})
@@ -92,7 +92,7 @@ func TestTerm(t *testing.T) {
 			p := &process{std: cli.Streams{Err: io.Discard}, starts: newStarts(), systemd: newNotifier(), sockets: sockets}
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
-			if next, begun, err := p.term(ctx, cfg, firstStart); next != nil || !begun || err != nil {
+			if next, begun, err := p.runInstance(ctx, cfg, firstStart); next != nil || !begun || err != nil {
 				t.Fatalf("next %v, begun %v, error %v", next, begun, err)
 			}
 			if p.served != cfg {

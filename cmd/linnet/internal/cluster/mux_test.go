@@ -11,7 +11,7 @@ import (
 )
 
 // sharedPort returns a port, and connections to it for clients.
-func sharedPort(t *testing.T) (*port, *shared) {
+func sharedPort(t *testing.T) (*port, *multiplexer) {
 	t.Helper()
 	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, nil)
 	if err != nil {
@@ -19,11 +19,11 @@ func sharedPort(t *testing.T) (*port, *shared) {
 	}
 	from := newPort(nil)
 	t.Cleanup(p.close)
-	return p, &shared{dial: from.dial}
+	return p, &multiplexer{dial: from.dial}
 }
 
 // client returns both ends of the connection of one client.
-func (s *shared) client(t *testing.T, p *port) (there, here net.Conn) {
+func (s *multiplexer) client(t *testing.T, p *port) (there, here net.Conn) {
 	t.Helper()
 	there, err := s.open(t.Context(), p.listener.Addr().String())
 	if err != nil {
@@ -69,7 +69,7 @@ func TestClientsShareAConnection(t *testing.T) {
 		there, here := s.client(t, p)
 		mustPass(t, there, here, "hello")
 		mustPass(t, here, there, "world")
-		if err := there.(*sharedStream).CloseWrite(); err != nil {
+		if err := there.(*muxStream).CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := here.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
@@ -82,8 +82,8 @@ func TestClientsShareAConnection(t *testing.T) {
 		t.Errorf("there are %d connections, want 1", n)
 	}
 	there, here := s.client(t, p)
-	silent.(*sharedStream).Abort()
-	if _, err := here.Read(make([]byte, 1)); !errors.Is(err, errMachineGone) {
+	silent.(*muxStream).Abort()
+	if _, err := here.Read(make([]byte, 1)); !errors.Is(err, errPeerGone) {
 		t.Errorf("after the end of the machine the connection of a client reads %v", err)
 	}
 	_ = there.Close()
@@ -123,7 +123,7 @@ func TestClientsOfAnEarlierRelease(t *testing.T) {
 	p, s := sharedPort(t)
 	dial := s.dial
 	s.dial = func(ctx context.Context, to string, k kind) (net.Conn, error) {
-		if k == kindShared {
+		if k == kindMux {
 			k = '?' // as it is there
 		}
 		return dial(ctx, to, k)

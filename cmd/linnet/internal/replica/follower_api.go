@@ -23,60 +23,60 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// standIn is the management API of a machine that follows. Its connections go to the machine
-// that leads. While none can be reached it answers questions about health and the cluster
-// itself, at once: a load balancer and an operator must hear what is wrong.
-type standIn struct {
+// followerAPI is the management API of a follower. It relays connections to the leader. If no leader is
+// reachable, it answers health and cluster requests itself and without delay, so that load balancers and
+// operators learn what is wrong.
+type followerAPI struct {
 	member *Member
 	config *config.Config
 	log    *slog.Logger
 	conns  *Doors
 	api    atomic.Pointer[rest.Handler]
 
-	mu     sync.Mutex
-	ended  bool
-	server *http.Server       // nil: not needed yet
-	logins *filewatch.Watcher // of the files that api was made with; nil: make it anew
-	end    func()             // of api and what is behind it; nil: there is none
-	found  bool               // by commands of this machine
+	mu        sync.Mutex
+	ended     bool
+	server    *http.Server       // nil: not needed yet
+	logins    *filewatch.Watcher // watches the files that api was created from; nil forces a rebuild
+	closeAPI  func()             // closes api and its server; nil if there is none
+	announced bool               // the API's address was written to the data directory
 }
 
-// leaderPatience is how long a request may wait for an answer from the leader.
-const leaderPatience = time.Second
+// leaderDialTimeout is how long a request may wait for a connection to the leader.
+const leaderDialTimeout = time.Second
 
-func newStandIn(m *Member, cfg *config.Config, log *slog.Logger) *standIn {
+func newFollowerAPI(m *Member, cfg *config.Config, log *slog.Logger) *followerAPI {
 	never := make(chan struct{})
-	return &standIn{member: m, config: cfg, log: log, conns: newDoors(func() (bool, <-chan struct{}) { return false, never })}
+	return &followerAPI{member: m, config: cfg, log: log, conns: newEndpoints(func() (bool, <-chan struct{}) { return false, never })}
 }
 
 // handle serves one connection.
-func (s *standIn) handle(client net.Conn) error {
-	ctx, cancel := context.WithTimeout(s.member.relay.ctx, leaderPatience)
-	machine, leader, err := s.member.relay.dialLeader(ctx)
+func (s *followerAPI) handle(client net.Conn) error {
+	ctx, cancel := context.WithTimeout(s.member.relay.ctx, leaderDialTimeout)
+	node, leader, err := s.member.relay.dialLeader(ctx)
 	cancel()
 	if err == nil {
-		return s.member.relay.connect(config.AdminID, client, machine, leader)
+		return s.member.relay.connect(config.AdminID, client, node, leader)
 	}
-	if err := s.begin(); err != nil {
+	if err := s.ensureLocalAPI(); err != nil {
 		s.log.Error("the management api cannot say that no machine leads", "err", err)
 		return errors.Join(err, client.Close())
 	}
-	if !s.conns.enter(config.AdminID, client) {
+	if !s.conns.deliver(config.AdminID, client) {
 		return client.Close()
 	}
 	return nil
 }
 
-// at lets commands of this machine find the API.
-func (s *standIn) at(address string) {
+// announce writes the API's address to the data directory, where local commands look for it.
+func (s *followerAPI) announce(address string) {
 	own := s.config.Admin.Listener()
-	s.found = true
+	s.announced = true
 	url, err := datadir.Announce(s.config.DataDir, address, own.TLS.CertFile)
 	if err == nil {
 		var made bool
-		_, made, err = datadir.Secret(s.config.DataDir) // they recognize the directory by it; the cluster's may replace it
+		_, made, err = datadir.Secret(s.config.DataDir) // commands recognize the directory by it; the cluster's secret may replace it
 		if made {
-			s.member.made.Store(true)
+			s.member.secretCreated.Store(true)
 		}
 	}
 	if err != nil {
@@ -84,9 +84,9 @@ func (s *standIn) at(address string) {
 	}
 }
 
-// begin makes sure that there is an API to answer without the leader, with the current secret and
-// keys: the cluster's may have arrived since the last request.
-func (s *standIn) begin() error {
+// ensureLocalAPI makes sure that a local API is running with the current secret and keys. The cluster's may
+// have arrived since the last request.
+func (s *followerAPI) ensureLocalAPI() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {
@@ -110,8 +110,8 @@ func (s *standIn) begin() error {
 	return nil
 }
 
-// serveLocked begins to take connections. s.mu is held.
-func (s *standIn) serveLocked() error {
+// serveLocked starts the HTTP server. s.mu must be held.
+func (s *followerAPI) serveLocked() error {
 	own := s.config.Admin.Listener()
 	var secure *tls.Config
 	if own.Secure() {
@@ -140,8 +140,8 @@ func (s *standIn) serveLocked() error {
 	return nil
 }
 
-// openLocked makes the API in place of the one before. s.mu is held.
-func (s *standIn) openLocked(keysPath string) error {
+// openLocked creates the API, replacing any previous one. s.mu must be held.
+func (s *followerAPI) openLocked(keysPath string) error {
 	secret, _, err := datadir.Secret(s.config.DataDir)
 	if err != nil {
 		return err
@@ -154,24 +154,24 @@ func (s *standIn) openLocked(keysPath string) error {
 	if err != nil {
 		return err
 	}
-	nobody := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
+	emptyServer := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
 	api, err := rest.New(rest.Options{
-		Server: nobody, Logger: s.log, Secret: secret, Users: users, LocalUsers: localUsers, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
+		Server: emptyServer, Logger: s.log, Secret: secret, Users: users, LocalUsers: localUsers, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
 		Cluster: s.member.Operated(nil), Away: "no machine leads the cluster now",
 	})
 	if err != nil {
 		return err
 	}
 	s.api.Store(api)
-	if s.end != nil {
-		s.end()
+	if s.closeAPI != nil {
+		s.closeAPI()
 	}
-	s.end = func() { api.Close(); _ = nobody.Close() } // it has no clients
+	s.closeAPI = func() { api.Close(); _ = emptyServer.Close() } // it has no clients
 	return nil
 }
 
 // close ends what begin started.
-func (s *standIn) close() {
+func (s *followerAPI) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ended = true
@@ -179,10 +179,10 @@ func (s *standIn) close() {
 	if s.server != nil {
 		_ = s.server.Close() // it closes the connections
 	}
-	if s.end != nil {
-		s.end()
+	if s.closeAPI != nil {
+		s.closeAPI()
 	}
-	if s.found {
+	if s.announced {
 		_ = datadir.Forget(s.config.DataDir) // the leader writes it again
 	}
 }

@@ -24,7 +24,7 @@ func TestLoginWithoutLeader(t *testing.T) {
 	m := &Member{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
 		return "", nil, errors.New("no machine leads")
 	}}}
-	s := newStandIn(m, cfg, slog.New(slog.DiscardHandler))
+	s := newFollowerAPI(m, cfg, slog.New(slog.DiscardHandler))
 	defer m.wg.Wait()
 	defer s.close()
 	ask := func(secret string) int {
@@ -47,7 +47,7 @@ func TestLoginWithoutLeader(t *testing.T) {
 		defer resp.Body.Close()
 		return resp.StatusCode
 	}
-	s.at("127.0.0.1:1")
+	s.announce("127.0.0.1:1")
 	if _, made, err := datadir.Secret(cfg.DataDir); made || err != nil {
 		t.Errorf("commands do not find the data directory, which they know by its secret: %v", err)
 	}
@@ -64,7 +64,7 @@ func TestLoginWithoutLeader(t *testing.T) {
 	if err := wholefile.Replace(filepath.Join(cfg.DataDir, datadir.SecretFile), []byte("short"), wholefile.Own); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.begin(); err == nil {
+	if err := s.ensureLocalAPI(); err == nil {
 		t.Error("a secret that is too short is taken")
 	}
 	if err := wholefile.Replace(filepath.Join(cfg.DataDir, datadir.SecretFile), []byte(secret+"\n"), wholefile.Own); err != nil {

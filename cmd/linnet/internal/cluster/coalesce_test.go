@@ -23,13 +23,13 @@ func (c *countedWrites) Write(data []byte) (int, error) {
 }
 
 // gatheringPair returns both ends of a pipe after their handshake, and what is below the client.
-func gatheringPair(t *testing.T) (*gatheringClient, *tls.Conn, *countedWrites) {
+func gatheringPair(t *testing.T) (*coalescingClient, *tls.Conn, *countedWrites) {
 	t.Helper()
 	a := newAuthority(t)
 	near, far := net.Pipe()
 	t.Cleanup(func() { _, _ = near.Close(), far.Close() })
 	below := &countedWrites{Conn: near}
-	client := newGatheringClient(below, &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: a.Pool(), ServerName: "a.example"})
+	client := newCoalescingClient(below, &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: a.Pool(), ServerName: "a.example"})
 	server := tls.Server(far, &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{a.Issue(testcert.ForHosts("a.example")).TLS()},
 		SessionTicketsDisabled: true,
