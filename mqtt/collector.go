@@ -477,7 +477,7 @@ func (c *Collector) retire() {
 	}
 	c.subscribe(sess)
 	if strings.HasPrefix(c.clientID, MemberPrefix) { // the server was a member before the restart
-		sess.retireMember()
+		sess.forPeer().retireMember()
 		return
 	}
 	sess.mu.Lock()

@@ -42,7 +42,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		s.unlockFor(r)
 		return
 	}
-	if s.peer != nil && s.sendPassThrough(pub, &d) || s.dedup != nil && s.skipAcked(&d) {
+	if s.peer != nil && s.forPeer().sendPassThrough(pub, &d) || s.dedup != nil && s.dedup.skipAcked(&d) {
 		s.unlockFor(r)
 		return
 	}
@@ -71,7 +71,7 @@ func (r *router) addReference(s *session, d *delivery) {
 		s.server.runRollbacks() // roll back first: a crash must not restore older deliveries, or d under an earlier sequence number
 	}
 	if s.peer != nil {
-		s.storePassThrough()
+		s.forPeer().storePassThrough()
 	}
 	st := r.begin()
 	st.refs = append(st.refs, s.backlog.assign(d))
@@ -309,7 +309,7 @@ func (s *session) sendDurable(c *Client) bool {
 
 // deleteStored deletes a delivery that is no longer in flight from the store. s.mu is held.
 func (s *session) deleteStored(d *delivery) {
-	if s.peer != nil && s.ackPassThrough(d.seq) {
+	if s.peer != nil && s.forPeer().ackPassThrough(d.seq) {
 		return
 	}
 	if s.backlog != nil && d.qos > 0 {

@@ -135,6 +135,13 @@ type peer struct {
 
 }
 
+// peerSession is a session that queues messages for a peer. It holds the operations that the sessions of
+// clients do not have.
+type peerSession struct{ *session }
+
+// forPeer may be called only if s.peer is not nil.
+func (s *session) forPeer() peerSession { return peerSession{s} }
+
 // cacheLine is padding against false sharing.
 type cacheLine [64]byte
 
@@ -327,7 +334,7 @@ func (m *Members) start() {
 	m.loadConflicts()
 	for _, p := range former {
 		if sess := m.server.registry.find(MemberPrefix + p.name); sess != nil {
-			sess.retireMember()
+			sess.forPeer().retireMember()
 		}
 	}
 }
@@ -355,7 +362,7 @@ func (p *peer) start() {
 
 // retireMember removes the subscriptions of a former member's session, and deletes the session if it is
 // empty.
-func (s *session) retireMember() {
+func (s peerSession) retireMember() {
 	s.leaveGroups(nil)
 	if waits := s.undelivered(); waits > 0 {
 		s.server.log.Warn("messages wait for a member that is not configured any more: configure it again, or delete them with its session",

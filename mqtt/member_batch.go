@@ -32,7 +32,7 @@ type outboundBatch struct {
 
 // acceptsBatch reports whether a batch of n messages may be sent on the connection that passThroughLink
 // returned. s.mu is held.
-func (s *session) acceptsBatch(n int) bool {
+func (s peerSession) acceptsBatch(n int) bool {
 	next := s.backlog.next
 	if next <= s.peer.degradedSent || s.runningCallbacks || len(s.callbacks) > 0 {
 		return false
@@ -49,7 +49,7 @@ func (s *session) acceptsBatch(n int) bool {
 }
 
 // trackBatch assigns sequence numbers to a batch that was sent, and counts it as in flight. s.mu is held.
-func (s *session) trackBatch(v outboundBatch) {
+func (s peerSession) trackBatch(v outboundBatch) {
 	b, x := s.backlog, &s.peer.passThrough
 	v.seq, v.total = b.next, b.total
 	b.next += uint64(v.n)
@@ -62,7 +62,7 @@ func (s *session) trackBatch(v outboundBatch) {
 }
 
 // countBatched adds batched messages to the in-flight counters, or subtracts them.
-func (s *session) countBatched(n int, size int64) {
+func (s peerSession) countBatched(n int, size int64) {
 	s.peer.passThrough.batched += n
 	s.window.used += int32(n)
 	s.tally.inflight += int32(n)
@@ -76,7 +76,7 @@ func (l *link) consumePubacks(in *inbound, b []byte) (used int) {
 	l.recv.commit(in)
 	s := l.session
 	s.mu.Lock()
-	used, groups := s.ackBatches(b, make([]*ackGroup, 0, batchedWriteSize))
+	used, groups := s.forPeer().ackBatches(b, make([]*ackGroup, 0, batchedWriteSize))
 	more := used > 0 && s.pumpLocked(l.client)
 	s.unlock()
 	releaseGroups(groups)
@@ -93,7 +93,7 @@ const pubackHead, pubackSize = uint32(packets.TypePuback)<<28 | 2<<16, 4
 
 // ackBatches is the part of consumePubacks that runs under s.mu. It appends the ack groups of completed
 // batches to groups. Releasing a group may need a system call, so the caller does that after unlocking.
-func (s *session) ackBatches(b []byte, groups []*ackGroup) (used int, _ []*ackGroup) {
+func (s peerSession) ackBatches(b []byte, groups []*ackGroup) (used int, _ []*ackGroup) {
 	batches := &s.peer.passThrough.batches
 	for v := batches.first(); v != nil; v = batches.first() {
 		n, left := 0, v.n-v.acked
@@ -116,7 +116,7 @@ func (v *outboundBatch) expected(n int) uint64 { return v.seq + uint64(v.acked+n
 // ackBatched handles an acknowledgment if it is the PUBACK that the oldest batch expects next. If it may be
 // for another batched message, the batches are split, so that the caller finds the message in the window.
 // s.mu is held.
-func (s *session) ackBatched(t packets.Type, id uint16, code packets.Code) (handled bool) {
+func (s peerSession) ackBatched(t packets.Type, id uint16, code packets.Code) (handled bool) {
 	v := s.peer.passThrough.batches.first()
 	switch {
 	case v == nil:
@@ -130,7 +130,7 @@ func (s *session) ackBatched(t packets.Type, id uint16, code packets.Code) (hand
 }
 
 // advanceBatch completes the next n messages of the oldest batch. s.mu is held.
-func (s *session) advanceBatch(v *outboundBatch, n int) {
+func (s peerSession) advanceBatch(v *outboundBatch, n int) {
 	for i := range n {
 		place := v.expected(i)
 		s.backlog.finishCommit(place)
@@ -149,7 +149,7 @@ func (s *session) advanceBatch(v *outboundBatch, n int) {
 }
 
 // removeBatch removes the oldest batch and releases its buffer and ack group. s.mu is held.
-func (s *session) removeBatch() {
+func (s peerSession) removeBatch() {
 	x := &s.peer.passThrough
 	v := x.batches.first()
 	s.countBatched(v.acked-v.n, -v.size)
@@ -160,7 +160,7 @@ func (s *session) removeBatch() {
 
 // splitBatches converts the unacknowledged messages of all batches into single pass-through deliveries in the
 // window. s.mu is held.
-func (s *session) splitBatches() {
+func (s peerSession) splitBatches() {
 	x := &s.peer.passThrough
 	if x.batched == 0 {
 		return

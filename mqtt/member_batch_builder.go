@@ -190,7 +190,7 @@ func (x *batchBuilder) sendPassThrough(r *router) bool {
 	}
 	s.mu.Lock()
 	defer s.unlockFor(r)
-	if s.passThroughLink() != c || !s.acceptsBatch(x.n) {
+	if s.forPeer().passThroughLink() != c || !s.forPeer().acceptsBatch(x.n) {
 		return false
 	}
 	for i, at := range x.ids[:x.n] {
@@ -204,7 +204,7 @@ func (x *batchBuilder) sendPassThrough(r *router) bool {
 	if !small {
 		x.frames = nil
 	}
-	s.trackBatch(riding)
+	s.forPeer().trackBatch(riding)
 	x.to.passThrough.unregister(x.number)
 	return true
 }
@@ -237,7 +237,7 @@ func (p *peer) registerBuilder() (c *Client, number uint64) {
 	s, x := p.session, &p.passThrough
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c = s.passThroughLink(); c != nil {
+	if c = s.forPeer().passThroughLink(); c != nil {
 		x.lastBuilder++
 		x.building = append(x.building, x.lastBuilder)
 	}

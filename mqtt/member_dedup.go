@@ -72,6 +72,7 @@ func (d *delivery) dedupKey() dedupKey {
 // guarded by session.mu.
 type dedupSet struct {
 	dedupHeader
+	session      *session
 	acked        map[dedupKey]struct{} // messages for which PUBACK or PUBREC has arrived
 	sending      map[dedupKey]uint16   // packet identifiers of the messages that await one
 	flows        []*flow               // imported from the provisional session, in order
@@ -95,8 +96,8 @@ type dedupHeader struct {
 }
 
 // raise returns the session's queue limits plus the extra room of a merge.
-func (x *dedupSet) raise(limits queueLimits) queueLimits {
-	sum := x.Extra
+func (set *dedupSet) raise(limits queueLimits) queueLimits {
+	sum := set.Extra
 	sum.Add(limits.messages, limits.bytes)
 	limits.messages, limits.bytes = sum.Messages, sum.Bytes
 	return limits
@@ -116,12 +117,12 @@ func (s *session) enableDedup(asTarget bool) {
 func (s *session) openDedupSet(asTarget bool) *dedupSet {
 	m, x := s.server.members, s.dedup
 	if x == nil {
-		x = &dedupSet{dedupHeader: dedupHeader{ClientID: s.clientID, Owner: s.username}, lastPacketAt: s.disconnectedAt}
+		x = &dedupSet{session: s, dedupHeader: dedupHeader{ClientID: s.clientID, Owner: s.username}, lastPacketAt: s.disconnectedAt}
 		s.dedup = x
 		s.window.all(x.trackSending)
 	}
 	if x.Owner != s.username {
-		s.clearDedupSet()
+		s.dedup.clear()
 		x.Owner = s.username
 	}
 	m.dedupSets.add(s)
@@ -131,16 +132,16 @@ func (s *session) openDedupSet(asTarget bool) *dedupSet {
 	return x
 }
 
-// clearDedupSet removes all keys and flows, in memory and in the store. s.mu is held.
-func (s *session) clearDedupSet() {
-	x := s.dedup
-	if x.stored {
+// clear removes all keys and flows, in memory and in the store. session.mu is held.
+func (set *dedupSet) clear() {
+	s := set.session
+	if set.stored {
 		if tx, ok := s.lockedTx().(NoteTx); ok {
-			deleteDedupRecords(tx, s.backlog.sessionID, len(x.acked)+len(x.flows) > 0)
+			deleteDedupRecords(tx, s.backlog.sessionID, len(set.acked)+len(set.flows) > 0)
 		}
 	}
-	s.server.members.dedupSets.entries.Add(-int64(len(x.acked)))
-	x.acked, x.flows, x.stored = nil, nil, false
+	s.server.members.dedupSets.entries.Add(-int64(len(set.acked)))
+	set.acked, set.flows, set.stored = nil, nil, false
 }
 
 // deleteDedupRecords deletes a session's records. It avoids a range deletion if there is only the header,
@@ -153,25 +154,26 @@ func deleteDedupRecords(tx NoteTx, session uint64, hasMore bool) {
 	}
 }
 
-func (x *dedupSet) trackSending(d *delivery) {
+func (set *dedupSet) trackSending(d *delivery) {
 	if id := d.dedupKey(); id != 0 && (d.state == awaitAck || d.state == unsent) {
-		if x.sending == nil {
-			x.sending = make(map[dedupKey]uint16)
+		if set.sending == nil {
+			set.sending = make(map[dedupKey]uint16)
 		}
-		x.sending[id] = d.packetID
+		set.sending[id] = d.packetID
 	}
 }
 
 // skipDuplicate completes a delivery that is about to be sent if the client has its message or is receiving
-// it, and reports whether it did. s.mu is held.
-func (s *session) skipDuplicate(c *Client, d *delivery, dup bool) bool {
-	x, id := s.dedup, d.dedupKey()
+// it, and reports whether it did. session.mu is held.
+func (set *dedupSet) skipDuplicate(c *Client, d *delivery, dup bool) bool {
+	s := set.session
+	id := d.dedupKey()
 	if id == 0 {
 		return false
 	}
-	if _, had := x.acked[id]; !had {
-		if first := s.window.find(x.sending[id]); first == nil || first == d || first.dedupKey() != id {
-			x.trackSending(d)
+	if _, had := set.acked[id]; !had {
+		if first := s.window.find(set.sending[id]); first == nil || first == d || first.dedupKey() != id {
+			set.trackSending(d)
 			return false
 		}
 	}
@@ -185,56 +187,57 @@ func (s *session) skipDuplicate(c *Client, d *delivery, dup bool) bool {
 }
 
 // skipAcked completes a new delivery without queuing it if the client has acknowledged its message, and
-// reports whether it did. s.mu is held.
-func (s *session) skipAcked(d *delivery) bool {
-	if _, had := s.dedup.acked[d.dedupKey()]; !had || d.group != nil { // a shared subscription's message may be moving between queues
+// reports whether it did. session.mu is held.
+func (set *dedupSet) skipAcked(d *delivery) bool {
+	if _, had := set.acked[d.dedupKey()]; !had || d.group != nil { // a shared subscription's message may be moving between queues
 		return false
 	}
-	s.tally.completed++
+	set.session.tally.completed++
 	return true
 }
 
-// recordAck records the PUBACK or PUBREC for a delivery. s.mu is held.
-func (s *session) recordAck(d *delivery) {
-	x, id := s.dedup, d.dedupKey()
-	if delete(x.sending, id); id != 0 && (d.qos == 2 || s.dedupHasRoom(maximumDedupEntries/2)) {
-		s.addAcked(id)
+// recordAck records the PUBACK or PUBREC for a delivery. session.mu is held.
+func (set *dedupSet) recordAck(d *delivery) {
+	id := d.dedupKey()
+	if delete(set.sending, id); id != 0 && (d.qos == 2 || set.hasRoom(maximumDedupEntries/2)) {
+		set.add(id)
 	}
-	if _, had := x.acked[id]; !had && !d.fromRetained {
-		x.unrecorded.Add(1, d.msg.size())
+	if _, had := set.acked[id]; !had && !d.fromRetained {
+		set.unrecorded.Add(1, d.msg.size())
 	}
 }
 
-// addAcked adds keys to the dedup set, and stores them in the same transaction as the acknowledgment. s.mu is
+// add adds keys to the dedup set, and stores them in the same transaction as the acknowledgment. s.mu is
 // held.
-func (s *session) addAcked(all ...dedupKey) {
+func (set *dedupSet) add(all ...dedupKey) {
 	var added []byte
 	for _, id := range all {
-		if delete(s.dedup.sending, id); s.insertAcked(id) {
+		if delete(set.sending, id); set.insert(id) {
 			added = binary.BigEndian.AppendUint64(added, uint64(id))
 		}
 	}
 	if added != nil {
-		s.storeDedupRecord(ackedRecord, binary.BigEndian.Uint64(added), added)
+		set.store(ackedRecord, binary.BigEndian.Uint64(added), added)
 	}
 }
 
-// insertAcked adds a key in memory, and reports whether it was new and there was room for it. s.mu is held.
-func (s *session) insertAcked(id dedupKey) bool {
-	x, server := s.dedup, s.server
-	if _, known := x.acked[id]; known || id == 0 || !s.dedupHasRoom(maximumDedupEntries) {
+// insert adds a key in memory, and reports whether it was new and there was room for it. session.mu is held.
+func (set *dedupSet) insert(id dedupKey) bool {
+	server := set.session.server
+	if _, known := set.acked[id]; known || id == 0 || !set.hasRoom(maximumDedupEntries) {
 		return false
 	}
-	if x.acked == nil {
-		x.acked = make(map[dedupKey]struct{})
+	if set.acked == nil {
+		set.acked = make(map[dedupKey]struct{})
 	}
-	x.acked[id] = struct{}{}
+	set.acked[id] = struct{}{}
 	server.members.dedupSets.entries.Add(1)
 	return true
 }
 
-// dedupHasRoom reports whether all dedup sets together are below a limit, and logs a warning if they are not.
-func (s *session) dedupHasRoom(limit int64) bool {
+// hasRoom reports whether all dedup sets together are below a limit, and logs a warning if they are not.
+func (set *dedupSet) hasRoom(limit int64) bool {
+	s := set.session
 	server := s.server
 	noted := server.members.dedupSets.entries.Load()
 	if noted < limit && !server.memoryTight.Load() {
@@ -251,9 +254,10 @@ func dedupRecordKey(session uint64, kind byte, number uint64) string {
 	return string(binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, session), kind), number))
 }
 
-// storeDedupRecord writes a record, or deletes it if value is nil. Nothing is written to a full store,
-// because that would hold up the PUBREL. s.mu is held.
-func (s *session) storeDedupRecord(kind byte, number uint64, value []byte) {
+// store writes a record, or deletes it if value is nil. Nothing is written to a full store,
+// because that would hold up the PUBREL. session.mu is held.
+func (set *dedupSet) store(kind byte, number uint64, value []byte) {
+	s := set.session
 	if s.backlog == nil || s.ended || value != nil && s.server.storeRefuses() {
 		return
 	}
@@ -261,14 +265,14 @@ func (s *session) storeDedupRecord(kind byte, number uint64, value []byte) {
 	if !ok {
 		return
 	}
-	if x := s.dedup; !x.stored && kind != headerRecord {
-		s.storeDedupRecord(headerRecord, 0, asJSON(&x.dedupHeader))
+	if !set.stored && kind != headerRecord {
+		set.store(headerRecord, 0, asJSON(&set.dedupHeader))
 	}
-	s.dedup.stored = true
+	set.stored = true
 	tx.PutNote(dedupNotebook, Note{Key: dedupRecordKey(s.backlog.sessionID, kind, number), Value: value})
 }
 
-// decodeDedupKeys decodes the keys that addAcked stores.
+// decodeDedupKeys decodes the keys that add stores.
 func decodeDedupKeys(b []byte) []dedupKey {
 	all := make([]dedupKey, len(b)/8)
 	for i := range all {

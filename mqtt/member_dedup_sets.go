@@ -66,32 +66,33 @@ func (s *session) closeDedupSetIfDone(quiescent uint64) (needsCheck bool) {
 	case !x.IsTarget:
 	case !x.quiescent:
 		return true
-	case !s.hasDrainedDuplicates():
+	case !s.dedup.hasDrainedDuplicates():
 		return false
 	}
-	s.clearDedupSet()
+	s.dedup.clear()
 	s.dedup = nil
 	m.dedupSets.remove(s)
 	return false
 }
 
 // hasDrainedDuplicates reports whether the session has delivered everything that it held when this method was
-// first called. s.mu is held.
-func (s *session) hasDrainedDuplicates() bool {
-	x, b := s.dedup, s.backlog
-	if s.openQueueLocked() != nil || len(x.flows) > 0 || len(s.resend) > 0 || s.client == nil && s.window.used > 0 {
+// first called. session.mu is held.
+func (set *dedupSet) hasDrainedDuplicates() bool {
+	s := set.session
+	b := s.backlog
+	if s.openQueueLocked() != nil || len(set.flows) > 0 || len(s.resend) > 0 || s.client == nil && s.window.used > 0 {
 		return false
 	}
 	if b == nil || !s.hasQueued() {
 		return !s.hasQueued()
 	}
-	if x.until == 0 {
-		x.until = b.next
+	if set.until == 0 {
+		set.until = b.next
 	}
 	if next := b.loaded.peek(); next != nil {
-		return next.seq >= x.until
+		return next.seq >= set.until
 	}
-	return b.from >= x.until
+	return b.from >= set.until
 }
 
 // loadDedupSets reads the dedup sets of an earlier run, and deletes those whose sessions have ended.
@@ -137,7 +138,7 @@ func (s *session) loadDedupRecord(kind byte, value []byte) {
 		_ = json.Unmarshal(value, &x.dedupHeader) // the caller has already decoded it once
 	case ackedRecord:
 		for _, id := range decodeDedupKeys(value) {
-			s.insertAcked(id)
+			s.dedup.insert(id)
 		}
 	case flowRecord:
 		if f := new(flow); json.Unmarshal(value, f) == nil {

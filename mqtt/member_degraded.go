@@ -62,14 +62,14 @@ func (l *link) handleDegraded(id []byte) error {
 	s := l.session
 	s.mu.Lock()
 	defer s.unlock()
-	s.splitBatches() // the message may be in a batch
+	s.forPeer().splitBatches() // the message may be in a batch
 	d := s.window.find(binary.BigEndian.Uint16(id))
 	if d == nil || s.backlog == nil || l.passThrough.degraded {
 		return nil
 	}
 	from := max(d.seq, l.degradedSent+1)
 	l.passThrough.degraded = true
-	s.storePassThrough()
+	s.forPeer().storePassThrough()
 	s.server.spawn(func() { l.sendDegradedCopies(from) })
 	return nil
 }

@@ -164,7 +164,7 @@ func (l *link) renewLease() error {
 // this link.
 func (l *link) finishFilterSync() {
 	m := l.members
-	l.session.leaveGroups(l.recv.groups)
+	l.session.forPeer().leaveGroups(l.recv.groups)
 	l.recv.groups = nil
 	l.filtersSynced.Store(true)
 	if l.recv.hadFilters {

@@ -131,17 +131,17 @@ func flowPacket(x *migration.FlowMessage, packetID uint16, clk clock.Clock) *pac
 }
 
 // hasFlows reports whether imported flows are unfinished. The receiver may be nil.
-func (x *dedupSet) hasFlows() bool { return x != nil && len(x.flows) > 0 }
+func (set *dedupSet) hasFlows() bool { return set != nil && len(set.flows) > 0 }
 
-// replaceFlows replaces the imported flows, in memory and in the store. s.mu is held.
-func (s *session) replaceFlows(all []*migration.Flow) {
-	for _, f := range s.dedup.flows {
-		s.storeDedupRecord(flowRecord, f.Order, nil)
+// replaceFlows replaces the imported flows, in memory and in the store. session.mu is held.
+func (set *dedupSet) replaceFlows(all []*migration.Flow) {
+	for _, f := range set.flows {
+		set.store(flowRecord, f.Order, nil)
 	}
-	s.dedup.flows = nil
+	set.flows = nil
 	for _, f := range all {
-		s.dedup.flows = append(s.dedup.flows, &flow{Flow: *f})
-		s.storeDedupRecord(flowRecord, f.Order, asJSON(f))
+		set.flows = append(set.flows, &flow{Flow: *f})
+		set.store(flowRecord, f.Order, asJSON(f))
 	}
 }
 
@@ -153,9 +153,10 @@ func releasesOf(all []*migration.Flow) []*migration.Flow {
 	return all
 }
 
-// sendFlows sends the next packet of each flow, as far as the client's Receive Maximum allows. s.mu is held.
-func (s *session) sendFlows(c *Client) {
-	flows := s.dedup.flows
+// sendFlows sends the next packet of each flow, as far as the client's Receive Maximum allows. session.mu is held.
+func (set *dedupSet) sendFlows(c *Client) {
+	s := set.session
+	flows := set.flows
 	for _, f := range flows[:min(len(flows), int(c.receiveMaximum), inflightOfAnySize)] {
 		if f.sentOn == c || f.storing || s.online.Load() != c {
 			continue
@@ -172,36 +173,36 @@ func (s *session) sendFlows(c *Client) {
 
 // advanceFlow handles an acknowledgment if it belongs to an imported flow, and reports whether it did. s.mu
 // is held.
-func (s *session) advanceFlow(c *Client, t packets.Type, packetID uint16, code packets.Code) bool {
-	x := s.dedup
-	i := slices.IndexFunc(x.flows, func(f *flow) bool { return f.PacketID == packetID })
-	if i < 0 || s.online.Load() != c {
+func (set *dedupSet) advanceFlow(c *Client, t packets.Type, packetID uint16, code packets.Code) bool {
+	i := slices.IndexFunc(set.flows, func(f *flow) bool { return f.PacketID == packetID })
+	if i < 0 || set.session.online.Load() != c {
 		return false
 	}
-	f := x.flows[i]
+	f := set.flows[i]
 	if f.sentOn != c || f.storing || t == packets.TypePuback {
 		return true
 	}
 	if t == packets.TypePubrec && f.Message != nil {
-		s.addAcked(dedupKey(f.Message.Key))
+		set.add(dedupKey(f.Message.Key))
 	}
 	if t == packets.TypePubrec && !code.Failed() {
-		s.releaseFlow(f)
+		set.releaseFlow(f)
 		return true
 	}
-	copy(x.flows[1:], x.flows[:i]) // the flow is near the front of a possibly long list
-	x.flows[0], x.flows = nil, x.flows[1:]
-	s.storeDedupRecord(flowRecord, f.Order, nil)
+	copy(set.flows[1:], set.flows[:i]) // the flow is near the front of a possibly long list
+	set.flows[0], set.flows = nil, set.flows[1:]
+	set.store(flowRecord, f.Order, nil)
 	return true
 }
 
-// releaseFlow advances a flow to its PUBREL, which is sent once that step is stored. s.mu is held.
-func (s *session) releaseFlow(f *flow) {
+// releaseFlow advances a flow to its PUBREL, which is sent once that step is stored. session.mu is held.
+func (set *dedupSet) releaseFlow(f *flow) {
+	s := set.session
 	f.Message, f.sentOn = nil, nil
 	if s.backlog == nil {
 		return
 	}
-	s.storeDedupRecord(flowRecord, f.Order, asJSON(f))
+	set.store(flowRecord, f.Order, asJSON(f))
 	f.storing = true
 	durability := s.client.durability()
 	s.later(func() {

@@ -95,7 +95,7 @@ func (p *peer) serve(conn net.Conn, dialed bool, handshake func(linkproto.Hello)
 	if err := p.acquireLinkSlot(errors.New("a new link replaces it")); err != nil {
 		return err
 	}
-	ours := linkproto.Hello{Fresh: p.session.isFresh(), DegradedReceived: p.degradedReceived.Load()}
+	ours := linkproto.Hello{Fresh: p.session.forPeer().isFresh(), DegradedReceived: p.degradedReceived.Load()}
 	theirs, err := handshake(ours)
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
@@ -145,7 +145,7 @@ func (p *peer) acquireLinkSlot(reason error) error {
 // isFresh reports whether none of the session's messages can have been sent before. In that case the peer
 // discards the packet identifiers of unfinished QoS 2 flows, which belong to a previous process whose queue
 // was lost.
-func (s *session) isFresh() bool {
+func (s peerSession) isFresh() bool {
 	s.mu.Lock()
 	defer s.unlock()
 	b := s.backlog

@@ -187,7 +187,7 @@ func (l *link) down() {
 	l.fullFilters.Store(new(fullFilters))
 	sess.beginDetach(c)
 	sess.mu.Lock()
-	sess.storePassThrough()
+	sess.forPeer().storePassThrough()
 	l.passThrough.degraded = false
 	sess.unlock()
 	sess.detach(c, nil)

@@ -184,7 +184,7 @@ func (h migrationHost) CreateTarget(theirs *migration.SessionInfo, announce func
 	defer sess.unlock()
 	sess.connectedAt = cmp.Or(theirs.ConnectedAt, sess.connectedAt)
 	sess.openDedupSet(true).lastPacketAt = math.MinInt64
-	sess.storeDedupRecord(headerRecord, 0, asJSON(&sess.dedup.dedupHeader))
+	sess.dedup.store(headerRecord, 0, asJSON(&sess.dedup.dedupHeader))
 	return func() {
 		if target := (migratingSession{sess}); target.store(changes) != nil {
 			target.Delete()

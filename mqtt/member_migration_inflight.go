@@ -61,21 +61,21 @@ func (s migratingSession) importInflightState(x *migration.InflightState) {
 			own.Extra.Add(min(had, s.queued()), s.queuedBytes())
 		}
 	}
-	s.storeDedupRecord(headerRecord, 0, asJSON(&own.dedupHeader))
-	s.addAcked(decodeDedupKeys(x.Acked)...)
+	s.dedup.store(headerRecord, 0, asJSON(&own.dedupHeader))
+	s.dedup.add(decodeDedupKeys(x.Acked)...)
 	if x.ConnectedBefore(s.connectedAt) && s.client == nil {
 		x.Will = nil // the client has connected since, here or at a third member
 	}
 	switch c, heardAt := s.client, clk.AtMicroseconds(x.LastPacketAt); {
 	case !isNew:
 	case c != nil && (clk.At(c.connectedAt) >= heardAt || x.ConnectedBefore(clock.Microseconds(c.connectedAt))):
-		s.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *migration.Flow) bool { return s.window.find(f.PacketID) != nil })))
+		s.dedup.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *migration.Flow) bool { return s.window.find(f.PacketID) != nil })))
 		s.later(s.sendWaiting)
 	case c == nil && own.lastPacketAt > heardAt:
 		// The last packet here may have been the end of a connection that the client abandoned long before.
 		// So all packet identifiers are released: an identifier that only one side holds would cause a
 		// message to be discarded as a duplicate.
-		s.replaceFlows(releasesOf(x.Flows))
+		s.dedup.replaceFlows(releasesOf(x.Flows))
 		s.replaceReceived(nil)
 		if s.will == nil {
 			s.importWill(x.Will, x.ConnectedAt)
@@ -83,7 +83,7 @@ func (s migratingSession) importInflightState(x *migration.InflightState) {
 	default:
 		own.lastPacketAt = max(own.lastPacketAt, heardAt)
 		s.supersede()
-		s.replaceFlows(x.Flows)
+		s.dedup.replaceFlows(x.Flows)
 		s.replaceReceived(x.Received)
 		s.importWill(x.Will, x.ConnectedAt)
 	}

@@ -243,7 +243,7 @@ func (x *passThroughState) hasOlderThan(at instant) bool {
 
 // sendPassThrough sends a delivery without storing it, if that is allowed, and reports whether it did. s.mu
 // is held.
-func (s *session) sendPassThrough(pub *publication, d *delivery) bool {
+func (s peerSession) sendPassThrough(pub *publication, d *delivery) bool {
 	if !pub.mayPassThrough || d.qos != 1 {
 		return false
 	}
@@ -265,7 +265,7 @@ func (s *session) sendPassThrough(pub *publication, d *delivery) bool {
 
 // passThroughLink returns the peer's connection if the next delivery may pass through, and nil otherwise.
 // s.mu is held.
-func (s *session) passThroughLink() *Client {
+func (s peerSession) passThroughLink() *Client {
 	c, b, x := s.online.Load(), s.backlog, &s.peer.passThrough
 	if c == nil || !b.opened.Load() || x.slow || x.degraded || !b.idle() || len(b.uncertain) > 0 || len(s.resend) > 0 ||
 		!s.hasRoom(c) || !s.window.hasFree(packetIDFor(b.next)) {
@@ -279,7 +279,7 @@ func (s *session) passThroughLink() *Client {
 
 // ackPassThrough completes the delivery with a sequence number, and reports whether it was a pass-through
 // delivery. s.mu is held.
-func (s *session) ackPassThrough(place uint64) bool {
+func (s peerSession) ackPassThrough(place uint64) bool {
 	x := &s.peer.passThrough
 	r := x.single(place)
 	if x.slow, x.acked = false, true; r == nil {
@@ -296,7 +296,7 @@ func (s *session) ackPassThrough(place uint64) bool {
 
 // storePassThrough stores all pass-through deliveries in one transaction. Their publishers then wait for that
 // commit instead of the peer. s.mu is held.
-func (s *session) storePassThrough() {
+func (s peerSession) storePassThrough() {
 	x := &s.peer.passThrough
 	if s.splitBatches(); x.singles.first() == nil {
 		return
@@ -313,7 +313,7 @@ func (s *session) storePassThrough() {
 		}
 		body, ref := s.server.storedBody(d.msg), s.backlog.reference(d, r.total)
 		tx.Enqueue(&body, []StoredReference{ref})
-		c.deliveries, c.ackSlots = append(c.deliveries, durableDelivery{s, d.seq}), append(c.ackSlots, r.ackSlot)
+		c.deliveries, c.ackSlots = append(c.deliveries, durableDelivery{s.session, d.seq}), append(c.ackSlots, r.ackSlot)
 	}
 	x.singles = fifo[passThrough]{}
 	tx.Commit(StoreSynced, c.done)
@@ -325,7 +325,7 @@ func (l *link) checkAcks(now instant) {
 	s.mu.Lock()
 	defer s.unlock()
 	if x.hasOlderThan(now - instant(passThroughTimeout)) {
-		s.storePassThrough()
+		s.forPeer().storePassThrough()
 		x.slow = true
 	}
 	if x.acked || s.window.used == 0 || l.paused {

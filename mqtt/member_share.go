@@ -30,7 +30,7 @@ func (l *link) joinGroup(sub *subscription) {
 }
 
 // leaveGroups removes the subscriptions of a peer's session, except for the given ones.
-func (s *session) leaveGroups(except map[string]struct{}) {
+func (s peerSession) leaveGroups(except map[string]struct{}) {
 	var filters []string
 	s.mu.Lock()
 	s.subscriptions.all(func(sub *subscription) {
@@ -40,7 +40,7 @@ func (s *session) leaveGroups(except map[string]struct{}) {
 	})
 	s.unlock()
 	for _, filter := range filters {
-		s.server.unsubscribe(s, filter, nil)
+		s.server.unsubscribe(s.session, filter, nil)
 	}
 }
 

@@ -42,7 +42,7 @@ func (s *session) deliver(pub *publication, d delivery) {
 		s.unlockFor(pub.router)
 		return
 	}
-	if s.dedup != nil && s.skipAcked(&d) {
+	if s.dedup != nil && s.dedup.skipAcked(&d) {
 		s.unlockFor(pub.router)
 		return
 	}

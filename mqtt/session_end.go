@@ -148,7 +148,7 @@ func (s *session) dropSome() (more bool) {
 		return true
 	}
 	if s.peer != nil {
-		s.splitBatches()
+		s.forPeer().splitBatches()
 	}
 	for _, d := range s.window.ordered() {
 		if d.qos == 2 {

@@ -24,7 +24,7 @@ func (s *session) pump(c *Client) {
 // subscriptions. It returns true if it ran out of budget with work left.
 func (s *session) pumpLocked(c *Client) (more bool) {
 	if s.dedup.hasFlows() {
-		s.sendFlows(c)
+		s.dedup.sendFlows(c)
 		return false
 	}
 	for s.resendNext(c) {
@@ -183,7 +183,7 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 		s.tooLarge(d)
 		return
 	}
-	if s.dedup != nil && s.skipDuplicate(c, d, dup) {
+	if s.dedup != nil && s.dedup.skipDuplicate(c, d, dup) {
 		return
 	}
 	if set.onQosPublish != nil && d.qos > 0 {
