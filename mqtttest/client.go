@@ -25,7 +25,7 @@ type Client struct {
 	reader  *packets.Reader
 	version packets.Version
 	nextID  uint16
-	early   *[]packets.Packet // PUBLISHes that came in the middle of a flow of Publish
+	early   *[]packets.Packet // PUBLISH packets that arrived while Publish waited for an acknowledgment
 }
 
 // NewClient wraps a connection to any server; version is that of the packets
@@ -36,9 +36,8 @@ func NewClient(t testing.TB, conn net.Conn, version packets.Version) *Client {
 	return c
 }
 
-// Dial connects with a CONNECT and fails the test if it is refused. A Will with a topic
-// sets its flag. Without a
-// Version in pk it speaks MQTT 5.0.
+// Dial connects and fails the test if the CONNECT is refused. It sets the Will flag if the Will has a topic.
+// The version defaults to MQTT 5.0.
 func Dial(t testing.TB, s *Server, pk *packets.Connect) *Client {
 	t.Helper()
 	c := DialRefused(t, s, pk)
@@ -142,8 +141,8 @@ func is[P packets.Packet](c *Client, pk packets.Packet) P {
 	return want
 }
 
-// answer is Expect in the middle of a flow: messages for the client's own subscriptions
-// may come first, and are kept for the next receive.
+// answer is Expect for an acknowledgment. Messages for the client's own subscriptions may arrive first, and
+// are buffered for the next receive.
 func answer[P packets.Packet](c *Client) P {
 	c.t.Helper()
 	for {

@@ -26,8 +26,8 @@ type Server struct {
 	tcp *listeners.TCP // nil until URL
 }
 
-// Prepare, if a TestMain sets it, changes the options of every server before it
-// is made, for instance to run all tests with a store.
+// Prepare, if set by a TestMain, modifies the options of every server before it is created, for example to
+// run all tests with a store.
 var Prepare func(t testing.TB, opts *mqtt.Options)
 
 // Open, if a TestMain sets it, opens the connections of Dial and DialRefused, for instance to
@@ -97,7 +97,7 @@ func (s *Server) URL(t testing.TB) string {
 	return "tcp://" + s.tcp.Address()
 }
 
-// Via has dial open the connections of Conn and Dial from now on, for instance to another listener.
+// Via makes Conn and Dial use dial for all further connections, for example to reach another listener.
 func (s *Server) Via(dial func() (net.Conn, error)) { s.via = &dial }
 
 // Conn opens a connection to the server without sending any MQTT.

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Result is a statement together with the tests that show it.
+// Result is a statement together with the tests that cover it.
 type Result struct {
 	Statement
 	Tests []Test
@@ -47,8 +47,8 @@ func join(statements []Statement, tags Tags) ([]Result, error) {
 	return results, nil
 }
 
-// testsOf returns the statement's own tests, else those of its twins if every
-// twin has one. A test that shows several twins is one test.
+// testsOf returns the statement's own tests. If it has none, it returns those of its MQTT 5.0 equivalents,
+// provided that each of them is covered. A test is listed only once.
 func testsOf(s Statement, tags Tags) []Test {
 	if own := tags[s.ID]; len(own) > 0 {
 		return own

@@ -1,10 +1,10 @@
-// Package conformance knows the numbered normative statements of MQTT 5.0 and
-// MQTT 3.1.1 and the rules of MQTT 3.1, finds the tests which carry their
-// numbers, and writes the table docs/dev/conformance.md: which statement is shown by
-// which test, which is the client's duty, and which is still open.
+// Package conformance tracks test coverage of the numbered normative statements of MQTT 5.0 and MQTT 3.1.1,
+// and of the rules of MQTT 3.1. It finds the tests that are tagged with their numbers and generates
+// docs/dev/conformance.md, which lists the tests of each statement, the statements that only bind clients,
+// and those that are not covered.
 //
-// It reads source files only and knows nothing of the broker. Used by its
-// generator (test/conformance/gen) and its own tests.
+// It only reads source files and does not depend on the broker. It is used by test/conformance/gen and its
+// own tests.
 package conformance
 
 import (
@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// Duty says who has to keep a statement, and so what we owe it.
+// Duty is the party that must comply with a statement.
 type Duty string
 
 // The duties. Only a Server statement must have a test.
@@ -26,15 +26,15 @@ const (
 
 // Statement is one normative statement of a standard.
 type Statement struct {
-	ID      string   // "MQTT-3.1.0-1" (5.0), "MQTT311-3.1.0-1" (3.1.1) or "MQTT31-3.1-1" (3.1), as tests write it in brackets
-	Version string   // one of versions
-	Text    string   // what it asks for, in our own words
-	Duty    Duty     // who keeps it
+	ID      string // "MQTT-3.1.0-1" (5.0), "MQTT311-3.1.0-1" (3.1.1) or "MQTT31-3.1-1" (3.1), as tests write it in brackets
+	Version string // one of versions
+	Text    string // the requirement, paraphrased
+	Duty    Duty
 	Reason  string   // why it is not the server's duty; empty for Server
-	SameAs  []string // 5.0 statements which together say the same; their tests count here too
+	SameAs  []string // the equivalent 5.0 statements, whose tests also cover this one
 }
 
-// versions are those of the statements, in the order of the page.
+// versions are the protocol versions, in the order of the generated page.
 var versions = []string{"5.0", "3.1.1", "3.1"}
 
 //go:embed statements.tsv

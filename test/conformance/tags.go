@@ -20,7 +20,7 @@ type Test struct {
 	Name string
 }
 
-// Tags tells for each statement id the tests which carry it, sorted.
+// Tags maps each statement ID to the sorted list of tests that are tagged with it.
 type Tags map[string][]Test
 
 var (
@@ -143,7 +143,7 @@ func docOf(d ast.Decl) *ast.CommentGroup {
 	return nil
 }
 
-// declaration notes one decl for each name that d declares.
+// declaration records a decl for each name that d declares.
 func (s *scanner) declaration(name string, f *ast.File, d ast.Decl, start token.Pos) {
 	tags := map[string]token.Pos{}
 	mentions := map[string]bool{}
@@ -210,8 +210,7 @@ func (s *scanner) note(tags map[string]token.Pos, pos token.Pos, text string) {
 	}
 }
 
-// collect gives the tags of one folder's declarations to the tests which
-// reach them.
+// collect assigns the tags of one directory's declarations to the tests that use those declarations.
 func (s *scanner) collect(decls []*decl, tags Tags) {
 	byName := map[string][]*decl{}
 	for _, d := range decls {

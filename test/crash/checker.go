@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Rule names what a broker must not break.
+// Rule is a guarantee that a broker must not violate.
 type Rule string
 
 // The rules. [Checker.Add] says what each one means.
@@ -36,10 +36,10 @@ type Violation struct {
 	Rule    Rule
 	Seq     int // event at which it was seen
 	Client  string
-	Message Message // empty where none is concerned
-	Other   Message // the other one, where two are concerned
-	Topic   string  // topic or filter, empty where none is concerned
-	Shared  bool    // a shared subscription matches Topic: all its members are concerned
+	Message Message // empty if no message is involved
+	Other   Message // the second message, if two are involved
+	Topic   string  // topic or filter, or empty
+	Shared  bool    // Topic matches a shared subscription, so all of its subscribers are involved
 	Detail  string
 }
 
@@ -48,35 +48,36 @@ func (v *Violation) String() string {
 	return fmt.Sprintf("%s: client %s, event %d: %s", v.Rule, v.Client, v.Seq, v.Detail)
 }
 
-// Checker looks at a history, event by event. The zero value is not usable; it
-// is for one goroutine.
+// Checker verifies a history, event by event. The zero value is not usable, and it is not safe for concurrent
+// use.
 type Checker struct {
-	// Refusals permits the broker to refuse what it cannot store. What it refused
-	// it need not keep, and may keep.
+	// Refusals allows the broker to reject what it cannot store. A rejected message may or may not be
+	// delivered.
 	Refusals bool
-	// Late is for members. A message may reach the member of a session after it was acknowledged, and
-	// meets the subscriptions of that moment. Below QoS 2 it may reach that member twice.
+	// Late relaxes the rules for members. A message may reach a session's member after it was acknowledged,
+	// and is matched against the subscriptions at that time. Below QoS 2, it may reach that member twice.
 	Late bool
-	// Roaming says that a client's next session may be at another member, whose messages may overtake.
+	// Roaming allows a client's next session to be at another member, so that its messages may overtake
+	// earlier ones.
 	Roaming bool
 
 	events     []Event
 	sessions   map[string]*session
 	messages   map[Message]*message
 	retained   map[string][]*message // by topic, in the order of their numbers
-	reading    map[string]*reading   // by the client that reads retained messages
+	reading    map[string]*reading   // in progress, by ClientID of the reader
 	groups     []*group
 	unanswered map[connection]*window
 	wills      map[Message]*lastWill
-	dueWills   map[Message]*lastWill // their clients died
-	started    int                   // when the broker last did
-	starts     []int                 // when it ever did
-	killed     int                   // when the broker last was
+	dueWills   map[Message]*lastWill // Wills of clients that have died
+	started    int                   // sequence number of the last start
+	starts     []int                 // sequence numbers of all starts
+	killed     int                   // sequence number of the last kill
 	violations []Violation
 	broken     map[Rule]int
 }
 
-// maxViolations is how many of each rule are kept: the first ones tell.
+// maxViolations is the number of violations that are recorded per rule.
 const maxViolations = 10
 
 // NewChecker returns a Checker for one history.
@@ -97,32 +98,28 @@ func Check(events []Event) []Violation {
 	return c.Violations()
 }
 
-// Add appends an event to the history and looks at it:
+// Add appends an event to the history and checks these rules:
 //
-//   - What was acknowledged at QoS 1 (PUBACK) or 2 (PUBREC) reaches every
-//     durable session whose SUBACK came before the PUBLISH was sent, if no
-//     UNSUBSCRIBE was sent before the acknowledgement and the session was not
-//     discarded. It is due when the client has Drained. A subscription from
-//     which nothing comes after a restart is called lost.
-//   - QoS 2 reaches a session once. What reaches it again at QoS 1 is marked
-//     DUP, unless it was published twice. A QoS 2 message may be routed twice to
-//     subscriptions of QoS 0 and 1 if the broker crashed before acknowledging it.
-//   - Messages of one publisher, topic and QoS reach a session in order, seen
-//     by their first deliveries.
-//   - A retained message is the one last acknowledged or a later one.
-//   - Nothing comes that was published after the UNSUBACK, or before the
-//     session began.
-//   - A session is present exactly if it was made and not discarded.
-//   - Acknowledgements come in the order of the messages.
-//   - What was acknowledged and matches a shared subscription reaches a member, if
-//     one has had a durable session all the time. At QoS 2 it reaches one session
-//     and no other; at QoS 1 another one only if a connection was lost. The order
-//     of shared messages is nobody's. It is due when any client has Drained.
-//   - What a session got and did not acknowledge comes again on its next connection,
-//     before the client has Waited or Drained.
-//   - A Will Message comes once its client Died, and else only if the client was AwayLong;
-//     after a crash it may come once more.
-//   - All of a crowd are served again in time, else one is NotBack.
+//   - A message that was acknowledged at QoS 1 (PUBACK) or 2 (PUBREC) reaches every durable session whose
+//     SUBACK arrived before the PUBLISH was sent, unless an UNSUBSCRIBE was sent before the acknowledgment or
+//     the session was discarded. It must have arrived by the client's Drained event. A subscription that
+//     delivers nothing after a restart is reported as lost.
+//   - A QoS 2 message reaches a session once. A QoS 1 redelivery has DUP set, unless the message was
+//     published twice. A QoS 2 message may be routed twice to QoS 0 and 1 subscriptions if the broker crashed
+//     before acknowledging it.
+//   - Messages with the same publisher, topic and QoS are first delivered in order.
+//   - A retained message is the last acknowledged one or a later one.
+//   - No message arrives that was published after the UNSUBACK or before the session began.
+//   - A session is present if and only if it was created and not discarded.
+//   - Acknowledgments arrive in the order of the messages.
+//   - An acknowledged message that matches a shared subscription reaches a subscriber if one had a durable
+//     session throughout. At QoS 2 it reaches exactly one session; at QoS 1 it reaches a second one only if a
+//     connection was lost. Its order is not checked. It must have arrived by the first Drained event.
+//   - A message that a session received and did not acknowledge is resent on its next connection, before the
+//     client's Waited or Drained event.
+//   - A Will Message is published after its client's Died event, and otherwise only after OfflineTooLong. It
+//     may be repeated once after a crash.
+//   - All clients of a crowd reconnect in time; a NotReconnected event is a violation.
 func (c *Checker) Add(e Event) {
 	e.Seq = len(c.events) + 1
 	c.events = append(c.events, e)
@@ -140,7 +137,7 @@ func (c *Checker) Add(e Event) {
 		c.connack(&e)
 	case ConnectionEnded:
 		c.session(e.Client).cut = e.Seq
-		c.part(c.session(e.Client))
+		c.connectionEnded(c.session(e.Client))
 		delete(c.unanswered, connection{e.Client, e.Conn})
 	case EndSent:
 		c.session(e.Client).cut = e.Seq
@@ -159,9 +156,9 @@ func (c *Checker) Add(e Event) {
 		c.readRetained(&e)
 	case Died:
 		c.dies(&e)
-	case AwayLong:
+	case OfflineTooLong:
 		c.excuse(&e)
-	case NotBack:
+	case NotReconnected:
 		c.violate(NotServed, &e, "%s", e.Note)
 	case WillsAwaited:
 		c.loseWills(&e)
@@ -181,7 +178,7 @@ func (c *Checker) Violations() []Violation { return slices.Clone(c.violations) }
 // Events returns the history so far. It must not be changed.
 func (c *Checker) Events() []Event { return c.events }
 
-// Due returns how many messages the client's session has still to get.
+// Due returns the number of messages that the client's session has yet to receive.
 func (c *Checker) Due(clientID string) int {
 	if s := c.sessions[clientID]; s != nil {
 		return len(s.due)
@@ -189,7 +186,7 @@ func (c *Checker) Due(clientID string) int {
 	return 0
 }
 
-// refused is for a request that was answered by a refusal.
+// refused handles a rejected request, which is a violation unless Refusals is set.
 func (c *Checker) refused(e *Event, format string, args ...any) {
 	if !c.Refusals {
 		c.violate(Protocol, e, format, args...)
@@ -200,7 +197,7 @@ func (c *Checker) violate(r Rule, e *Event, format string, args ...any) {
 	c.violateTwo(r, e, Message{}, format, args...)
 }
 
-// violateTwo is violate where a second message has to do with it.
+// violateTwo is violate for a violation that involves a second message.
 func (c *Checker) violateTwo(r Rule, e *Event, other Message, format string, args ...any) {
 	if c.broken[r]++; c.broken[r] <= maxViolations {
 		c.violations = append(c.violations, Violation{
@@ -220,7 +217,7 @@ func (c *Checker) session(clientID string) *session {
 	return s
 }
 
-// drained finds what was due and did not come.
+// drained reports the messages that were due and have not arrived.
 func (c *Checker) drained(e *Event) {
 	s := c.session(e.Client)
 	c.lose(s, e)
@@ -231,7 +228,7 @@ func (c *Checker) drained(e *Event) {
 	}
 }
 
-// lose reports everything that is due to s.
+// lose reports every message that is due to s as lost.
 func (c *Checker) lose(s *session, e *Event) {
 	for _, m := range slices.SortedFunc(maps.Values(s.due), func(a, b *message) int { return a.sent - b.sent }) {
 		rule, why := MessageLost, ""
@@ -244,14 +241,14 @@ func (c *Checker) lose(s *session, e *Event) {
 	}
 }
 
-// silent returns a filter which was made before the broker last started, by
-// which m should have come, and by which nothing has come since; else "".
+// silent returns a filter that predates the broker's last start, should have delivered m, and has delivered
+// nothing since that start. It returns "" if there is none.
 func (c *Checker) silent(s *session, m *message) string {
 	if m.sent < c.started {
 		return ""
 	}
 	for filter, t := range s.matching(m.topic) {
-		if t.during(c.started, m.acked)&absent == 0 && s.heard[filter] < c.started {
+		if t.during(c.started, m.acked)&absent == 0 && s.lastMatch[filter] < c.started {
 			return filter
 		}
 	}

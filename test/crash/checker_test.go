@@ -87,7 +87,7 @@ func willing(n int) []Event {
 
 func dies(n int) []Event { return []Event{{Kind: Died, Client: "w", Message: Message{"w", n}}} }
 
-func awayLong() []Event { return []Event{{Kind: AwayLong, Client: "w"}} }
+func awayLong() []Event { return []Event{{Kind: OfflineTooLong, Client: "w"}} }
 
 // willGot is Will Message n, which s gets.
 func willGot(n int) []Event {
@@ -267,7 +267,7 @@ func TestChecker(t *testing.T) {
 		{"Will twice", [][]Event{begin, willing(1), dies(1), willGot(1), willGot(1)}, WillRepeated},
 		{"Will of nobody", [][]Event{begin, willGot(1)}, Corrupted},
 
-		{"not back in time", [][]Event{begin, willing(1), {{Kind: NotBack, Client: "w"}}}, NotServed},
+		{"not back in time", [][]Event{begin, willing(1), {{Kind: NotReconnected, Client: "w"}}}, NotServed},
 
 		{"acknowledged out of order", [][]Event{sent(1, 1), sent(2, 1), acked(2, 1)}, AckOutOfOrder},
 		{"PUBRECs out of order", [][]Event{sent(1, 2), sent(2, 2), acked(2, 2)}, AckOutOfOrder},

@@ -11,9 +11,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// client is one ClientID: it keeps what the protocol makes a client keep, over
-// connections and crashes, and writes down what it does. It belongs to one
-// goroutine.
+// client simulates one ClientID. It maintains the client-side session state across connections and crashes,
+// and records its actions in the history. It is owned by one goroutine.
 type client struct {
 	world   *world
 	id      string
@@ -22,34 +21,34 @@ type client struct {
 	profile profile
 
 	link     *link // nil while offline
-	durable  bool  // the session outlives the connection; else it takes out along
-	clean    bool  // discard the session; until a CONNACK says that it is
-	ended    bool  // the session was told to end, perhaps it has
+	durable  bool  // the session outlives the connection; otherwise out is cleared with it
+	clean    bool  // request a clean start, until a CONNACK confirms it
+	ended    bool  // the client asked to end the session, which may have happened
 	out      []*outgoing
-	request  *request         // SUBSCRIBE or UNSUBSCRIBE without answer
-	held     []packets.Packet // acknowledgements that wait, in their order
-	slow     bool             // keep acknowledgements back
+	request  *request         // unanswered SUBSCRIBE or UNSUBSCRIBE
+	held     []packets.Packet // delayed acknowledgments, in order
+	slow     bool             // delay acknowledgments
 	packetID uint16
-	number   int // of the last message
+	number   int // number of the last published message
 	probed   bool
 
-	unsettled atomic.Value // a string: what is unfinished, "" if nothing is; for who waits
+	unsettled atomic.Value // a string that describes what is unfinished, or ""; read by the run's goroutine
 }
 
-// waitsFor returns unsettled.
+// waitsFor describes what the client is waiting for, or returns "". Any goroutine may call it.
 func (c *client) waitsFor() string {
 	why, _ := c.unsettled.Load().(string)
 	return why
 }
 
-// outgoing is an own message of QoS 1 or 2 in flight.
+// outgoing is a QoS 1 or 2 message that the client has published and that is in flight.
 type outgoing struct {
 	pk       *packets.Publish
 	message  Message
-	released bool // PUBREC came
+	released bool // PUBREC was received
 }
 
-// event is one step of the message's way to the broker.
+// event returns a history event for this message.
 func (o *outgoing) event(k Kind, code packets.Code) Event {
 	return Event{Kind: k, ID: o.pk.PacketID, Message: o.message, Topic: o.pk.Topic, QoS: o.pk.QoS, Retain: o.pk.Retain, Code: code}
 }
@@ -63,18 +62,18 @@ type request struct {
 // lastPacketID is low so that identifiers are soon used again.
 const lastPacketID = 100
 
-// nextPacketID returns one that is not in use.
+// nextPacketID returns an unused packet identifier.
 func (c *client) nextPacketID() uint16 {
 	for {
 		c.packetID = c.packetID%lastPacketID + 1
-		if (c.request == nil || c.request.id != c.packetID) && c.flight(c.packetID) < 0 {
+		if (c.request == nil || c.request.id != c.packetID) && c.inflightIndex(c.packetID) < 0 {
 			return c.packetID
 		}
 	}
 }
 
-// flight returns the place of an identifier in out, -1 if it is not there.
-func (c *client) flight(id uint16) int {
+// inflightIndex returns the index of a packet identifier in out, or -1.
+func (c *client) inflightIndex(id uint16) int {
 	return slices.IndexFunc(c.out, func(o *outgoing) bool { return o.pk.PacketID == id })
 }
 
@@ -95,8 +94,8 @@ func (c *client) send(pks ...packets.Packet) {
 	}
 }
 
-// connect opens a connection, which takes over from the one there may be. It
-// returns false if that did not succeed.
+// connect opens a connection, which takes over the current one if there is any. It reports whether it
+// succeeded.
 func (c *client) connect(durable bool) bool {
 	conn, err := c.world.open(c.id)
 	if err != nil {
@@ -104,7 +103,7 @@ func (c *client) connect(durable bool) bool {
 	}
 	old := c.link
 	l := newLink(conn, int(c.world.links.Add(1)), c.version)
-	if c.version != packets.V5 { // Clean Session says both
+	if c.version != packets.V5 { // Clean Session controls both
 		durable = durable && !c.clean
 		c.clean = !durable
 	}
@@ -113,10 +112,10 @@ func (c *client) connect(durable bool) bool {
 	err = l.send(pk)
 	if old != nil {
 		var refused <-chan struct{}
-		if c.world.refusals { // then the broker need not end the old one
+		if c.world.refusals { // a rejected CONNECT need not close the old connection
 			refused = l.over
 		}
-		c.hearOut(old, refused)
+		c.drainOld(old, refused)
 	}
 	c.link, c.durable, c.request, c.held = l, durable, nil, nil
 	var answer packets.Packet
@@ -125,7 +124,7 @@ func (c *client) connect(durable bool) bool {
 	}
 	switch ack, ok := answer.(*packets.Connack); {
 	case errors.Is(err, errSilent):
-		c.note(Event{Kind: BadPacket, Note: "no CONNACK within " + patience.String()})
+		c.note(Event{Kind: BadPacket, Note: "no CONNACK within " + responseTimeout.String()})
 		c.end()
 	case err != nil:
 		c.end()
@@ -135,14 +134,13 @@ func (c *client) connect(durable bool) bool {
 	default:
 		return c.connected(ack)
 	}
-	// A session that is found next time may be a new one, to which what is in
-	// flight means nothing.
+	// The session that the next CONNECT finds may be a new one that does not know the in-flight messages.
 	c.clean = c.clean || c.ended
 	return false
 }
 
-// muteMaximum is how much a client gets that acknowledges nothing; always the same, so that all of it
-// comes again.
+// muteMaximum is the Receive Maximum of the client that acknowledges nothing. It is constant, so that all
+// unacknowledged messages can be resent.
 const muteMaximum = 10
 
 func (c *client) connectPacket(durable bool) *packets.Connect {
@@ -162,9 +160,9 @@ func (c *client) connectPacket(durable bool) *packets.Connect {
 	return pk
 }
 
-// hearOut takes what is left on a connection that another one takes over, until
-// the broker ends it, or until the other one is refused.
-func (c *client) hearOut(old *link, refused <-chan struct{}) {
+// drainOld handles the remaining packets on a connection that is being taken over, until the broker closes it
+// or rejects the new connection.
+func (c *client) drainOld(old *link, refused <-chan struct{}) {
 	note := "by the broker"
 	for {
 		pk, err := old.receiveUntil(refused)
@@ -184,7 +182,7 @@ func (c *client) hearOut(old *link, refused <-chan struct{}) {
 	c.forget()
 }
 
-// forget drops what ends with the connection.
+// forget drops the state that does not outlive the connection.
 func (c *client) forget() {
 	if !c.durable {
 		c.out = nil
@@ -192,7 +190,7 @@ func (c *client) forget() {
 	c.request, c.held, c.slow = nil, nil, false
 }
 
-// connected goes on with the session, or begins a new one.
+// connected handles a CONNACK by resuming the session or starting a new one.
 func (c *client) connected(ack *packets.Connack) bool {
 	c.note(Event{Kind: ConnackReceived, Present: ack.SessionPresent, Code: ack.Code})
 	if ack.Code.Failed() {
@@ -238,8 +236,7 @@ func (c *client) notePublish(pk *packets.Publish, m Message) {
 	})
 }
 
-// end ends the connection with some last words. It is written down before the
-// broker can know.
+// end sends the given packets and closes the connection. The event is recorded before the broker can notice.
 func (c *client) end(words ...packets.Packet) {
 	c.note(Event{Kind: ConnectionEnded})
 	if len(words) > 0 {
@@ -250,7 +247,7 @@ func (c *client) end(words ...packets.Packet) {
 	c.forget()
 }
 
-// leave ends the connection, with a DISCONNECT or without a word.
+// leave closes the connection, with or without a DISCONNECT.
 func (c *client) leave(politely bool) {
 	if c.link == nil {
 		return
@@ -263,19 +260,19 @@ func (c *client) leave(politely bool) {
 	c.end(&packets.Disconnect{})
 }
 
-// endSession asks to forget the session with the connection, which the protocol
-// does not confirm.
+// endSession disconnects with a Session Expiry Interval of 0. The protocol does not confirm that the session
+// has ended.
 func (c *client) endSession() {
 	pk := &packets.Disconnect{}
 	pk.Properties.SessionExpiryInterval = 0
 	pk.Properties.Set(packets.PropSessionExpiryInterval)
 	c.note(Event{Kind: EndSent})
 	c.send(pk)
-	c.hearOut(c.link, nil)
+	c.drainOld(c.link, nil)
 	c.link, c.ended = nil, true
 }
 
-// wait handles what comes for a time, or until the connection or the phase ends.
+// wait handles incoming packets for d, or until the connection closes or the phase changes.
 func (c *client) wait(d time.Duration) {
 	_, _, changed := c.world.now()
 	timer := time.NewTimer(d)

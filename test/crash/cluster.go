@@ -16,60 +16,58 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Cluster is the program linnet on three machines that keep one store, with clients on all
-// of them. A kill is one of its faults.
+// Cluster is a three-node linnet cluster with clients on all nodes. Its Kill injects one of several faults.
 type Cluster struct {
 	// Program, Env and Args are those of each Process.
 	Program string
 	Env     []string
 	Args    []string
-	// Dir has a directory for each machine.
+	// Dir contains a data directory for each node.
 	Dir string
-	// Seed decides which fault comes when.
+	// Seed determines the order of the faults.
 	Seed uint64
-	// Network joins the machines, if not nil, and can cut them off; else all share this
-	// machine's loopback interface.
+	// Network connects the nodes and can partition them. If it is nil, they share the loopback interface.
 	Network *Network
 
-	random   *rand.Rand
-	faults   []fault // still to come, before all come again
-	machines []*machine
-	leader   atomic.Int32 // the machine that led last
-	mend     func() error // undoes a fault that would pass by itself; nil: there is none
-	fault    string       // the last one
-	began    time.Time
-	outages  []Outage
+	random  *rand.Rand
+	faults  []fault // the rest of the current cycle
+	nodes   []*node
+	leader  atomic.Int32 // index of the most recent leader
+	heal    func() error // ends the current transient fault early; nil if there is none
+	fault   string       // name of the last fault
+	began   time.Time
+	outages []Outage
 }
 
-// Outage is how long clients that came back after a fault were not served.
+// Outage is the time after a fault during which reconnecting clients were not served.
 type Outage struct {
 	Fault string
 	Took  time.Duration
 }
 
-// String returns it as one line.
+// String formats the outage as one line.
 func (o Outage) String() string {
 	return fmt.Sprintf("%s: served again after %s", o.Fault, o.Took.Round(time.Millisecond))
 }
 
-// machine is one of the three.
-type machine struct {
+// node is one process of a Cluster.
+type node struct {
 	*Process
 
-	healthy atomic.Bool // clients may try it
-	blank   atomic.Bool // it has lost its disk, and does not have all yet
+	healthy atomic.Bool // clients may connect to it
+	blank   atomic.Bool // it lost its disk and has not caught up yet
 }
 
-// launch starts the machine.
-func (m *machine) launch() error {
+// launch starts the node.
+func (m *node) launch() error {
 	err := m.Process.launch()
 	m.healthy.Store(err == nil)
 	return err
 }
 
-const machineCount = 3
+const nodeCount = 3
 
-// prepare makes the machines.
+// prepare creates the nodes.
 func (c *Cluster) prepare() error {
 	c.random = rand.New(rand.NewPCG(c.Seed, 0))
 	c.Env = append(slices.Clip(c.Env), "LINNET_SESSIONS_WILL_RESTART_DELAY="+willDelay.String())
@@ -82,7 +80,7 @@ func (c *Cluster) prepare() error {
 		peers = append(peers, net.JoinHostPort(h, "7401"))
 	}
 	for i, h := range hosts {
-		m := &machine{Process: &Process{
+		m := &node{Process: &Process{
 			Program: c.Program, Env: c.Env, Dir: filepath.Join(c.Dir, fmt.Sprint("machine", i)), Address: net.JoinHostPort(h, "1883"),
 			Args: append([]string{"--allow-anonymous", "--cluster", peers[i], "--cluster-peers", strings.Join(peers, ",")}, c.Args...),
 		}}
@@ -94,7 +92,7 @@ func (c *Cluster) prepare() error {
 				m.blank.Store(false)
 			}
 		}
-		c.machines = append(c.machines, m)
+		c.nodes = append(c.nodes, m)
 		if c.Network != nil {
 			m.Through, m.Env = c.Network.through(i), slices.Concat(c.Env, c.certificate(h))
 		}
@@ -112,7 +110,7 @@ func (c *Cluster) prepare() error {
 // loopbackHosts are addresses on which nothing else listens.
 func loopbackHosts(random *rand.Rand) (all []string) {
 	network := fmt.Sprintf("127.%d.%d.", os.Getpid()%250+1, random.IntN(250))
-	for i := range machineCount {
+	for i := range nodeCount {
 		all = append(all, network+fmt.Sprint(i+1))
 	}
 	return all
@@ -120,7 +118,7 @@ func loopbackHosts(random *rand.Rand) (all []string) {
 
 func (c *Cluster) certificates() string { return filepath.Join(c.Dir, "certificates") }
 
-// certificate returns the variables that name a machine's.
+// certificate returns the environment variables that configure a node's certificate.
 func (c *Cluster) certificate(host string) (env []string) {
 	for key, name := range map[string]string{"CERT": host + ".pem", "KEY": host + ".key", "CA": "ca.pem"} {
 		env = append(env, "LINNET_CLUSTER_"+key+"_FILE="+filepath.Join(c.certificates(), name))
@@ -128,21 +126,21 @@ func (c *Cluster) certificate(host string) (env []string) {
 	return env
 }
 
-// Start implements [Broker]: it starts machines that have ended, all but one at times, and
-// returns when a client that comes back is served.
+// Start implements [Broker]. It restarts the nodes that have exited, sometimes leaving one down, and returns
+// once a client can connect.
 func (c *Cluster) Start(ctx context.Context) (func(context.Context) (net.Conn, error), error) {
-	if c.machines == nil {
+	if c.nodes == nil {
 		if err := c.prepare(); err != nil {
 			return nil, err
 		}
 	}
-	var ended []*machine
-	for _, m := range c.machines {
+	var ended []*node
+	for _, m := range c.nodes {
 		if m.cmd == nil {
 			ended = append(ended, m)
 		}
 	}
-	blank := slices.ContainsFunc(c.machines, func(m *machine) bool { return m.blank.Load() })
+	blank := slices.ContainsFunc(c.nodes, func(m *node) bool { return m.blank.Load() })
 	if !c.began.IsZero() && !blank && len(ended) > 0 && c.random.IntN(2) == 0 {
 		away := c.random.IntN(len(ended)) // until the next fault
 		ended = slices.Delete(ended, away, away+1)
@@ -155,42 +153,42 @@ func (c *Cluster) Start(ctx context.Context) (func(context.Context) (net.Conn, e
 	return c.dial, c.awaitService(ctx)
 }
 
-// dial connects to any machine that a client would find well.
+// dial connects to a random healthy node.
 func (c *Cluster) dial(ctx context.Context) (net.Conn, error) {
 	err := errDown
-	for _, i := range rand.Perm(machineCount) {
-		if !c.machines[i].healthy.Load() {
+	for _, i := range rand.Perm(nodeCount) {
+		if !c.nodes[i].healthy.Load() {
 			continue
 		}
 		var conn net.Conn
-		if conn, err = c.dialMachine(ctx, i); err == nil {
+		if conn, err = c.dialNode(ctx, i); err == nil {
 			return conn, nil
 		}
 	}
 	return nil, err
 }
 
-func (c *Cluster) dialMachine(ctx context.Context, i int) (net.Conn, error) {
+func (c *Cluster) dialNode(ctx context.Context, i int) (net.Conn, error) {
 	if c.Network != nil {
-		return c.Network.dial(ctx, i, c.machines[i].Address)
+		return c.Network.dial(ctx, i, c.nodes[i].Address)
 	}
 	var d net.Dialer
-	return d.DialContext(ctx, "tcp", c.machines[i].Address)
+	return d.DialContext(ctx, "tcp", c.nodes[i].Address)
 }
 
-// servicePatience is how long a cluster may take to serve again.
-const servicePatience = 2 * time.Minute
+// serviceTimeout is how long a cluster may take to resume service.
+const serviceTimeout = 2 * time.Minute
 
-// awaitService returns when a client is served, and notes how long that took since the fault.
+// awaitService waits until a client is served, and records the outage.
 func (c *Cluster) awaitService(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, servicePatience)
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	for {
 		err := c.isServed(ctx)
 		if err == nil {
 			break
 		}
-		for _, m := range c.machines {
+		for _, m := range c.nodes {
 			if ended := m.hasEnded(); ended != nil {
 				return ended
 			}
@@ -207,11 +205,11 @@ func (c *Cluster) awaitService(ctx context.Context) error {
 	return nil
 }
 
-// attempt is how long a client waits for a CONNACK before it tries another machine.
-const attempt = 2 * time.Second
+// attemptTimeout is how long a client waits for a CONNACK before it tries another node.
+const attemptTimeout = 2 * time.Second
 
 func (c *Cluster) isServed(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, attempt)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	conn, err := c.dial(ctx)
 	if err != nil {
@@ -229,19 +227,19 @@ func (c *Cluster) isServed(ctx context.Context) error {
 	return err
 }
 
-// Outages returns one for each fault.
+// Outages returns the outage of each fault.
 func (c *Cluster) Outages() []Outage { return slices.Clone(c.outages) }
 
-// Kill implements [Broker]: the next fault comes to a cluster whose last one has been mended, but
-// that may not have recovered.
+// Kill implements [Broker]. It ends the previous fault and injects the next one, without waiting for the
+// cluster to recover.
 func (c *Cluster) Kill() error {
-	if c.machines == nil {
+	if c.nodes == nil {
 		return nil
 	}
-	if err := c.mended(); err != nil {
+	if err := c.healFault(); err != nil {
 		return err
 	}
-	for _, m := range c.machines {
+	for _, m := range c.nodes {
 		if err := m.hasEnded(); err != nil {
 			return err
 		}
@@ -266,19 +264,19 @@ func (c *Cluster) Kill() error {
 	return nil
 }
 
-// mended undoes the last fault, if that has not passed.
-func (c *Cluster) mended() error {
-	if c.mend == nil {
+// healFault ends the current transient fault, if there is one.
+func (c *Cluster) healFault() error {
+	if c.heal == nil {
 		return nil
 	}
-	defer func() { c.mend = nil }()
-	return c.mend()
+	defer func() { c.heal = nil }()
+	return c.heal()
 }
 
-// End ends all machines.
+// End kills all nodes.
 func (c *Cluster) End() error {
-	err := c.mended()
-	for _, m := range c.machines {
+	err := c.healFault()
+	for _, m := range c.nodes {
 		err = errors.Join(err, m.End())
 	}
 	return err
@@ -287,20 +285,20 @@ func (c *Cluster) End() error {
 // Log implements [Broker].
 func (c *Cluster) Log() string {
 	var all strings.Builder
-	for i, m := range c.machines {
+	for i, m := range c.nodes {
 		fmt.Fprintf(&all, "machine %d:\n%s\n", i, m.Log())
 	}
 	return all.String()
 }
 
-// Run is [Run] for a Cluster, and ends its machines. A term that ends may refuse something.
+// Run calls [Run] and then kills the nodes. It allows refusals, which can occur when the leader changes.
 func (c *Cluster) Run(ctx context.Context, conf Config) (*Report, error) {
 	conf.Trouble = func(bool) {}
-	conf.Patience = max(conf.Patience, clusterPatience)
+	conf.Patience = max(conf.Patience, clusterSilence)
 	r, err := Run(ctx, c, conf)
 	return r, errors.Join(err, c.End())
 }
 
-// clusterPatience bounds how long nothing may come: an election may be under way, or somebody may still return
-// whose Will Message waits for that.
-const clusterPatience = willDelay + 10*time.Second
+// clusterSilence is the minimum Config.Patience for a cluster. It covers an election and the delay before a
+// dead client's Will Message is published.
+const clusterSilence = willDelay + 10*time.Second

@@ -10,10 +10,10 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// member is one client of a crowd. It has a Will Message and is connected, and returns at once
-// when it loses its connection. Every fourth one dies at times, with a fault or without: it
-// returns when its Will Message has come.
-type member struct {
+// crowdClient is a client that has a Will Message and reconnects immediately when it loses its connection.
+// Every fourth one occasionally dies, with or without a fault, and stays offline until its Will Message has
+// arrived.
+type crowdClient struct {
 	world   *world
 	id      string
 	version packets.Version
@@ -21,19 +21,19 @@ type member struct {
 	mortal  bool
 	random  *rand.Rand
 
-	link   *link       // nil while it has no connection
-	since  time.Time   // its CONNACK
-	wills  int         // the number of the last one
-	here   atomic.Bool // it has a connection
-	buried atomic.Bool // it died, and its Will Message has not come
+	link      *link     // nil while it has no connection
+	since     time.Time // time of the last CONNACK
+	wills     int       // number of the current Will Message
+	connected atomic.Bool
+	dead      atomic.Bool // it died, and its Will Message has not arrived yet
 }
 
-func newMember(w *world, i int, seed uint64) *member {
+func newCrowdClient(w *world, i int, seed uint64) *crowdClient {
 	v := packets.V5
 	if i%2 == 1 {
 		v = packets.V311
 	}
-	return &member{ // i%4 is its kind, and of each kind every fourth is mortal
+	return &crowdClient{ // i%4 selects version and durability; every fourth client of each combination is mortal
 		world: w, id: fmt.Sprint("w", i), version: v, durable: i/2%2 == 0, mortal: i%4 == i/4%4,
 		random: rand.New(rand.NewPCG(seed, uint64(i)+1000)),
 	}
@@ -41,19 +41,19 @@ func newMember(w *world, i int, seed uint64) *member {
 
 func willTopic(clientID string) string { return "will/" + clientID }
 
-// name is that of the last Will Message.
-func (m *member) name() Message { return Message{m.id, m.wills} }
+// name identifies the current Will Message.
+func (m *crowdClient) name() Message { return Message{m.id, m.wills} }
 
-func (m *member) note(e Event) {
+func (m *crowdClient) note(e Event) {
 	e.Client = m.id
 	if m.link != nil {
 		e.Conn = m.link.number
 	}
-	m.world.history.addAside(e)
+	m.world.history.addUncounted(e)
 }
 
-// main is the member's goroutine; it ends when the run is over.
-func (m *member) main() {
+// main is the client's goroutine. It returns when the run is over.
+func (m *crowdClient) main() {
 	lost := time.Now()
 	for {
 		p, dial, changed := m.world.now()
@@ -63,8 +63,8 @@ func (m *member) main() {
 				m.link.close()
 			}
 			return
-		case m.buried.Load():
-			if m.buried.Store(m.world.history.willIsDue(m.name())); m.buried.Load() {
+		case m.dead.Load():
+			if m.dead.Store(m.world.history.willIsDue(m.name())); m.dead.Load() {
 				m.sleep(50*time.Millisecond, nil)
 			} else {
 				lost = time.Now()
@@ -80,7 +80,7 @@ func (m *member) main() {
 	}
 }
 
-func (*member) sleep(d time.Duration, changed <-chan struct{}) {
+func (*crowdClient) sleep(d time.Duration, changed <-chan struct{}) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -89,21 +89,21 @@ func (*member) sleep(d time.Duration, changed <-chan struct{}) {
 	}
 }
 
-// willDelay is the WillRestartDelay that a broker with a crowd must have. A client that was away for
-// longer than longAway may find that its Will Message is published: the broker may have missed it
-// for some time before it noticed.
+// willDelay is the WillRestartDelay that a broker with a crowd must use. If a client is offline for longer
+// than maxOffline, its Will Message may be published, since the broker may have lost the connection well
+// before the client noticed.
 const (
-	willDelay = 20 * time.Second
-	longAway  = willDelay/2 - passing/2
+	willDelay  = 20 * time.Second
+	maxOffline = willDelay/2 - transientFault/2
 )
 
-// connect connects a member that lost its connection at a time.
-func (m *member) connect(lost time.Time) bool {
+// connect reconnects a client that has been offline since lost.
+func (m *crowdClient) connect(lost time.Time) bool {
 	conn, err := m.world.open(m.id)
 	if err != nil {
 		return false
 	}
-	late := time.AfterFunc(time.Until(lost.Add(longAway)), func() { m.world.history.addAside(Event{Kind: AwayLong, Client: m.id}) })
+	late := time.AfterFunc(time.Until(lost.Add(maxOffline)), func() { m.world.history.addUncounted(Event{Kind: OfflineTooLong, Client: m.id}) })
 	defer late.Stop()
 	m.link = newLink(conn, int(m.world.links.Add(1)), m.version)
 	m.wills++
@@ -127,26 +127,26 @@ func (m *member) connect(lost time.Time) bool {
 	}
 	m.note(Event{Kind: ConnackReceived, Present: ack.SessionPresent, Code: ack.Code})
 	m.since = time.Now()
-	m.here.Store(true)
+	m.connected.Store(true)
 	return true
 }
 
-func (m *member) lose() {
+func (m *crowdClient) lose() {
 	m.note(Event{Kind: ConnectionEnded})
 	m.link.close()
 	m.link = nil
-	m.here.Store(false)
+	m.connected.Store(false)
 }
 
-// firmly is how long a member is connected before it may die: the store gets a Will Message soon after
-// the CONNACK, not before.
-const firmly = time.Second
+// willStoredAfter is how long a client must be connected before it may die. A Will Message is stored shortly
+// after the CONNACK, not before it.
+const willStoredAfter = time.Second
 
-// stay is a moment of a connection.
-func (m *member) stay(changed <-chan struct{}) {
+// stay remains connected for a random time or until the connection is lost, and may then die.
+func (m *crowdClient) stay(changed <-chan struct{}) {
 	timer := time.NewTimer(time.Duration(1+m.random.IntN(3000)) * time.Millisecond)
 	defer timer.Stop()
-	odds := 4 // one in so many dies
+	odds := 4 // the probability of dying is 1/odds
 	select {
 	case <-m.link.over:
 		odds = 8
@@ -157,25 +157,25 @@ func (m *member) stay(changed <-chan struct{}) {
 	case <-changed:
 		return
 	}
-	if m.mortal && time.Since(m.since) > firmly && m.random.IntN(odds) == 0 {
+	if m.mortal && time.Since(m.since) > willStoredAfter && m.random.IntN(odds) == 0 {
 		m.note(Event{Kind: Died, Message: m.name()})
-		m.buried.Store(true)
+		m.dead.Store(true)
 	} else if !isOver(m.link.over) {
 		return
 	}
 	m.lose()
 }
 
-// awaitCrowd returns when all who live are back.
+// awaitCrowd waits until all living clients have reconnected.
 func (r *run) awaitCrowd(ctx context.Context) error {
 	if len(r.crowd) == 0 {
 		return nil
 	}
 	began := time.Now()
 	for _, m := range r.crowd {
-		for !m.here.Load() && !m.buried.Load() {
+		for !m.connected.Load() && !m.dead.Load() {
 			if time.Since(began) > r.cfg.Patience {
-				r.world.history.add(Event{Kind: NotBack, Client: m.id, Note: "it is not connected after " + r.cfg.Patience.String()})
+				r.world.history.add(Event{Kind: NotReconnected, Client: m.id, Note: "it is not connected after " + r.cfg.Patience.String()})
 				break
 			}
 			select {

@@ -141,7 +141,7 @@ const (
 // receive takes what comes until it is complete, or nothing comes any more.
 func (f *found) receive(t *testing.T, l *link, complete func(Message) bool) {
 	t.Helper()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(responseTimeout)
 	defer timer.Stop()
 	beat := time.NewTimer(damageBeat)
 	defer beat.Stop()
@@ -158,7 +158,7 @@ func (f *found) receive(t *testing.T, l *link, complete func(Message) bool) {
 				t.Error("the broker ended a connection")
 				return
 			}
-			timer.Reset(patience)
+			timer.Reset(responseTimeout)
 			if _, answer := pk.(*packets.Pingresp); answer {
 				answers++
 				beat.Reset(damageBeat)

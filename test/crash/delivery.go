@@ -2,19 +2,19 @@ package crash
 
 import "slices"
 
-// received looks at a message that came by a subscription.
+// received checks a message that a subscription delivered.
 func (c *Checker) received(e *Event) {
 	s := c.session(e.Client)
-	c.take(s, e)
+	c.trackUnacked(s, e)
 	if e.QoS == 2 && c.repeated(s, e) {
 		return
 	}
 	if isWill(e.Topic) {
-		c.willCame(e)
+		c.willReceived(e)
 		return
 	}
 	if e.Retain || e.Empty {
-		return // what was retained at the time of a SUBSCRIBE follows readRetained
+		return // retained messages are checked by readRetained
 	}
 	m := c.messages[e.Message]
 	if m == nil || m.topic != e.Topic || e.Note != "" {
@@ -22,7 +22,7 @@ func (c *Checker) received(e *Event) {
 		return
 	}
 	for filter := range s.matching(m.topic) {
-		s.heard[filter] = e.Seq
+		s.lastMatch[filter] = e.Seq
 	}
 	g := c.group(m.topic)
 	if first := s.got[m.name]; first.seq != 0 {
@@ -43,8 +43,8 @@ func (c *Checker) received(e *Event) {
 	c.order(s, m, e)
 }
 
-// repeated follows the packet identifiers of QoS 2. It returns true for a
-// PUBLISH that the client knows to be the one it has.
+// repeated tracks QoS 2 packet identifiers. It reports whether the client would recognize the PUBLISH as a
+// retransmission.
 func (c *Checker) repeated(s *session, e *Event) bool {
 	had, known := s.unreleased[e.ID]
 	s.unreleased[e.ID] = unreleased{Message: e.Message}
@@ -60,15 +60,15 @@ func (c *Checker) repeated(s *session, e *Event) bool {
 	return true
 }
 
-// again judges a message that the session had got before.
+// again checks a message that the session has already received.
 func (c *Checker) again(m *message, e *Event, first delivery) {
 	switch {
 	case m.qos == 2 && first.qos == 2 && e.QoS == 2:
 		c.violate(DeliveredTwice, e, "%s to %q came again", m.name, m.topic)
 	case c.Late && m.qos > 0:
 	case m.qos == 2 && c.crashedBefore(m, first.seq):
-		// The broker need not wait for its disk before it sends a message on at
-		// QoS 0 and 1, and a broker that has forgotten it takes it again.
+		// The broker may forward a message at QoS 0 and 1 before it is on disk, and accepts it again after
+		// losing it in a crash.
 	case m.qos == 2 && (!e.Dup || e.QoS == 2):
 		c.violate(DeliveredTwice, e, "%s to %q came again at QoS %d without DUP: it was routed twice", m.name, m.topic, e.QoS)
 	case m.qos == 0 || e.QoS == 0 && m.sendings == 1:
@@ -78,9 +78,8 @@ func (c *Checker) again(m *message, e *Event, first delivery) {
 	}
 }
 
-// crashedBefore reports whether the broker was restarted after a delivery of m,
-// before it had acknowledged m, and m was published again. Where refusals are
-// permitted, ending the connection is one, with the same result.
+// crashedBefore reports whether the broker restarted after delivering m but before acknowledging it, and m
+// was then published again. If refusals are allowed, a closed connection has the same effect.
 func (c *Checker) crashedBefore(m *message, delivery int) bool {
 	if c.Refusals && m.sendings > 1 {
 		return true
@@ -90,16 +89,15 @@ func (c *Checker) crashedBefore(m *message, delivery int) bool {
 	})
 }
 
-// allowed finds messages that no subscription of this session can have brought:
-// it had none at any time from the PUBLISH, or its own beginning, until the
-// acknowledgement.
+// allowed reports a violation if the session had no matching subscription at any time between the PUBLISH (or
+// the start of the session) and the acknowledgment.
 func (c *Checker) allowed(s *session, m *message, e *Event) {
-	from, to := max(m.sent, s.born), e.Seq
+	from, to := max(m.sent, s.createdAt), e.Seq
 	if m.acked != 0 && !c.Late {
 		to = m.acked
 	}
-	if to < s.born {
-		c.violate(DiscardedReturned, e, "%s was acknowledged at %d, the session began at %d", m.name, m.acked, s.born)
+	if to < s.createdAt {
+		c.violate(DiscardedReturned, e, "%s was acknowledged at %d, the session began at %d", m.name, m.acked, s.createdAt)
 		return
 	}
 	for _, t := range s.matching(m.topic) {
@@ -110,10 +108,9 @@ func (c *Checker) allowed(s *session, m *message, e *Event) {
 	c.violate(AfterUnsuback, e, "%s to %q was sent at %d, when the session had no subscription to it", m.name, m.topic, m.sent)
 }
 
-// order compares with the message before in the same stream. One that was
-// published again may have met the subscription, or at QoS 0 the connection, only
-// then. Where refusals are permitted its first copy may have been refused, and its
-// publisher have lost the connection before it heard of that.
+// order compares m with the previous message of its stream. A message that was published again may have
+// matched the subscription, or at QoS 0 found the client online, only the second time. If refusals are
+// allowed, its first copy may have been rejected without the publisher learning of it.
 func (c *Checker) order(s *session, m *message, e *Event) {
 	key := stream{m.name.Publisher, m.topic, m.qos, e.QoS}
 	last := s.newest[key]
@@ -134,11 +131,11 @@ func (c *Checker) order(s *session, m *message, e *Event) {
 // mayRepeat reports whether m may have been routed more than once.
 func (c *Checker) mayRepeat(m *message) bool { return m.sendings > 1 || c.Late && m.qos > 0 }
 
-// throughout reports whether the session had a subscription to m, of more than QoS
-// 0, all the time since it was first sent.
+// throughout reports whether the session has had a matching subscription above QoS 0 ever since m was first
+// sent.
 func (s *session) throughout(m *message, until int) bool {
 	for _, t := range s.matching(m.topic) {
-		if s.born <= m.sent && t.during(m.sent, until)&(absent|grantedQoS0) == 0 {
+		if s.createdAt <= m.sent && t.during(m.sent, until)&(absent|grantedQoS0) == 0 {
 			return true
 		}
 	}

@@ -1,13 +1,13 @@
-// Package crash proves what an acknowledgement of the broker is worth. Run
-// drives a broker with random MQTT clients over real connections, ends it
-// without a warning at random moments, starts it again on what is left of its
-// data, and has a Checker compare what clients were told with what they got.
+// Package crash verifies that acknowledged data survives a crash. Run drives a broker with random MQTT
+// clients over real connections, kills it at random moments, restarts it on the remaining data, and has a
+// Checker compare what was acknowledged with what was delivered.
 //
-// The clients write down, in one order, what they sent, what was acknowledged
-// and what they received. The Checker knows the rules and nothing of the
-// broker's code, so it can look at histories made by hand as well. A Broker is
-// either a process that is killed (Process), or one inside this process over a
-// disk that forgets what was not synced (InProcess).
+// The clients record everything they send and receive in one totally ordered history. The Checker implements
+// the rules without using the broker's code, so it can also check constructed histories. A Broker is a
+// process that is killed (Process), a group of processes (Cluster, Members), or an in-process server on a
+// simulated disk that loses unsynced writes (InProcess).
 //
-// Only tests, and the command in cmd, may use it.
+// run.go has the main loop, client.go and behavior.go the clients, and checker.go the rules.
+// docs/dev/crash-tests.md describes the scenarios. Only tests and the commands in the subdirectories may use
+// this package.
 package crash

@@ -7,19 +7,19 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Kind says what an Event tells.
+// Kind is the type of an Event.
 type Kind byte
 
-// What a history is made of. Sent events are written down before the bytes
-// leave, received ones after the bytes came: if one event stands before another
-// of the same history, so it was for the broker, too.
+// The kinds of events. Sent events are recorded before the bytes are written, and received events after they
+// were read. If a received event precedes a sent event in the history, the broker therefore saw them in that
+// order too.
 const (
 	BrokerStarted Kind = iota + 1 // accepts connections
 	BrokerKilled
 
 	ConnectSent     // Clean, Durable; Message is the Will Message, if there is one
 	ConnackReceived // Present, Code
-	ConnectionEnded // the client knows, or wants it so
+	ConnectionEnded // the client noticed it, or closed the connection itself
 	EndSent         // DISCONNECT with Session Expiry Interval 0
 
 	SubscribeSent // Topic is the filter, QoS the one asked for
@@ -27,7 +27,7 @@ const (
 	UnsubscribeSent
 	UnsubackReceived
 
-	PublishSent // also again: Dup
+	PublishSent // Dup is set for a retransmission
 	PubackReceived
 	PubrecReceived
 	PubrelSent
@@ -39,18 +39,18 @@ const (
 	PubrelReceived
 	PubcompSent
 
-	RetainedAsked    // somebody new subscribes to all retained messages
-	RetainedReceived // one of them
-	RetainedEnd      // there are no more
-	Waited           // the client waited for what it has not acknowledged, in vain or not
-	Drained          // the same, and for all that was due to it
+	RetainedAsked    // a new client subscribes to all retained messages
+	RetainedReceived // that client received a retained message
+	RetainedEnd      // that client has received all retained messages
+	Waited           // the client has finished waiting for redeliveries of unacknowledged messages
+	Drained          // like Waited, and also for all other messages that were due
 
-	Died         // the client is gone for good: Message is its Will Message
-	AwayLong     // the client could not connect for so long that its Will Message may be published
-	NotBack      // the client could not connect in time
-	WillsAwaited // somebody waited for the Will Messages that were due, in vain or not
+	Died           // the client is gone and will not reconnect; Message is its Will Message
+	OfflineTooLong // the client could not connect for so long that its Will Message may be published
+	NotReconnected // the client could not reconnect in time
+	WillsAwaited   // the run has finished waiting for the Will Messages that were due
 
-	BadPacket // what no client should ever get
+	BadPacket // a packet that no client should ever receive
 )
 
 var kindNames = [...]string{
@@ -61,7 +61,7 @@ var kindNames = [...]string{
 	MessageReceived: "<- PUBLISH", PubackSent: "-> PUBACK", PubrecSent: "-> PUBREC", PubrelReceived: "<- PUBREL", PubcompSent: "-> PUBCOMP",
 	RetainedAsked: "asks for retained messages", RetainedReceived: "<- retained PUBLISH", RetainedEnd: "has all retained messages",
 	Waited: "has waited for what it had not acknowledged", Drained: "has waited for everything due",
-	Died: "died", AwayLong: "is away for long", NotBack: "is not back", WillsAwaited: "has waited for Will Messages", BadPacket: "<- unexpected",
+	Died: "died", OfflineTooLong: "is away for long", NotReconnected: "is not back", WillsAwaited: "has waited for Will Messages", BadPacket: "<- unexpected",
 }
 
 // String returns the kind as histories print it.
@@ -72,20 +72,20 @@ func (k Kind) String() string {
 	return fmt.Sprintf("Kind(%d)", byte(k))
 }
 
-// Message names an application message: no two of a history have the same name.
+// Message uniquely identifies an application message in a history.
 type Message struct {
-	Publisher string // empty: a payload that is none of ours
+	Publisher string // empty if the payload was not recognized
 	Number    int    // grows with every message of the publisher, from 1
 }
 
-// String returns the name as it stands at the start of the payload.
+// String returns the identifier as it appears at the start of the payload.
 func (m Message) String() string { return fmt.Sprintf("%s#%d", m.Publisher, m.Number) }
 
 // Event is one line of a history.
 type Event struct {
-	Seq     int // place in the history, from 1; Add sets it
+	Seq     int // sequence number in the history, from 1; set by Add
 	Kind    Kind
-	Client  string // ClientID; empty for the broker's own
+	Client  string // ClientID; empty for broker events
 	Conn    int    // number of the connection
 	ID      uint16 // packet identifier
 	Message Message
@@ -98,7 +98,7 @@ type Event struct {
 	Present bool // CONNACK with Session Present
 	Empty   bool // a PUBLISH without payload, which clears a retained message
 	Code    packets.Code
-	Note    string // for people
+	Note    string // human-readable details
 }
 
 // String returns the event as one line.

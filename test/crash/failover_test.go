@@ -57,7 +57,7 @@ func failovers(t *testing.T, retained, sessions, kills int) time.Duration {
 		}
 		all = append(all, time.Since(began))
 		resume(t, dial, sessions-1)
-		if err := c.machines[leader].launch(); err != nil {
+		if err := c.nodes[leader].launch(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// fault is what can happen to a Cluster. leader is the machine that leads.
+// fault is a failure that can be injected into a Cluster. leader is the index of the current leader.
 type fault struct {
 	name string
 	do   func(c *Cluster, leader int) error
 }
 
-// allFaults returns those that can happen to c.
+// allFaults returns the faults that c supports.
 func (c *Cluster) allFaults() []fault {
 	all := []fault{
 		{"kill the leader", func(c *Cluster, leader int) error { return c.kill(leader) }},
@@ -38,7 +38,7 @@ func (c *Cluster) allFaults() []fault {
 
 func (c *Cluster) kill(which ...int) error {
 	for _, i := range which {
-		m := c.machines[i%machineCount]
+		m := c.nodes[i%nodeCount]
 		m.healthy.Store(false)
 		if err := m.End(); err != nil {
 			return err
@@ -47,54 +47,54 @@ func (c *Cluster) kill(which ...int) error {
 	return nil
 }
 
-// passing is how long a fault lasts that passes by itself: so long that another machine leads
-// meanwhile, and clients who wait for an answer do not give up.
-const passing = 5 * time.Second
+// transientFault is the duration of a fault that ends by itself. It is long enough for an election, and short
+// enough that waiting clients do not time out.
+const transientFault = 5 * time.Second
 
-// pass undoes a fault after that, or when the next one comes.
-func (c *Cluster) pass(m *machine, undo func() error) {
+// healLater undoes a fault after transientFault, or when the next fault is injected.
+func (c *Cluster) healLater(m *node, undo func() error) {
 	once := sync.OnceValue(func() error {
 		defer m.healthy.Store(true)
 		return undo()
 	})
-	timer := time.AfterFunc(passing, func() { _ = once() }) // mend says it, too
-	c.mend = func() error {
+	timer := time.AfterFunc(transientFault, func() { _ = once() }) // heal returns the error
+	c.heal = func() error {
 		timer.Stop()
 		return once()
 	}
 }
 
-// pause stops a process for a while. It does not notice.
+// pause suspends a node for a while.
 func (c *Cluster) pause(i int) error {
-	m := c.machines[i%machineCount]
+	m := c.nodes[i%nodeCount]
 	m.healthy.Store(false)
 	process := m.cmd.Process
-	c.pass(m, func() error { return wakeProcess(process) })
+	c.healLater(m, func() error { return wakeProcess(process) })
 	return stopProcess(process)
 }
 
-// replace takes a machine's disk away, unless another one has still to recover from that.
+// replace kills a node and deletes its data, unless another node is still recovering from that fault.
 func (c *Cluster) replace(leader int) error {
-	for _, m := range c.machines {
+	for _, m := range c.nodes {
 		if m.blank.Load() {
 			return c.kill(leader)
 		}
 	}
-	i := c.random.IntN(machineCount)
+	i := c.random.IntN(nodeCount)
 	if err := c.kill(i); err != nil {
 		return err
 	}
-	c.machines[i].blank.Store(true)
-	return os.RemoveAll(c.machines[i].Dir)
+	c.nodes[i].blank.Store(true)
+	return os.RemoveAll(c.nodes[i].Dir)
 }
 
-// cut drops what a machine sends to the others, or receives from them, for a while.
+// cut temporarily drops the packets that a node sends to the others, receives from them, or both.
 func (c *Cluster) cut(i int, sends, receives bool) error {
-	i %= machineCount
-	m := c.machines[i]
+	i %= nodeCount
+	m := c.nodes[i]
 	m.healthy.Store(false)
-	c.pass(m, c.Network.join)
-	for other := range machineCount {
+	c.healLater(m, c.Network.join)
+	for other := range nodeCount {
 		if other == i {
 			continue
 		}
@@ -112,17 +112,17 @@ func (c *Cluster) cut(i int, sends, receives bool) error {
 	return nil
 }
 
-// cutAndStop cuts the leader off for so long that another machine leads, and ends it in an orderly way
-// soon after that: the others refuse then what it still has to send.
+// cutAndStop partitions the leader until another node is elected, and shuts it down gracefully soon after it
+// rejoins. The others then reject its pending writes.
 func (c *Cluster) cutAndStop(leader int) error {
 	if err := c.cut(leader, true, true); err != nil {
 		return err
 	}
-	<-time.After(passing)
-	if err := c.mended(); err != nil {
+	<-time.After(transientFault)
+	if err := c.healFault(); err != nil {
 		return err
 	}
-	m := c.machines[leader]
+	m := c.nodes[leader]
 	m.healthy.Store(false)
 	<-time.After(time.Duration(c.random.IntN(3000)) * time.Millisecond)
 	c.began = time.Now()

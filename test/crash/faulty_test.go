@@ -65,7 +65,7 @@ func TestFaultyBrokers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true, Hooks: []any{&every{n: 40, spoil: tt.spoil}}}
-			mustFind(t, b, Config{Seed: 1, Kills: 20, Seek: tt.want, Patience: patience / 10})
+			mustFind(t, b, Config{Seed: 1, Kills: 20, Seek: tt.want, Patience: responseTimeout / 10})
 			if err := b.End(); err != nil {
 				t.Error(err)
 			}
@@ -114,7 +114,7 @@ func TestFaultyWills(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true, Hooks: []any{&tt.spoil}}
-			mustFind(t, b, Config{Seed: 1, Kills: tt.kills, Crowd: 40, Rest: 2 * firmly, Seek: tt.want, Patience: patience / 10})
+			mustFind(t, b, Config{Seed: 1, Kills: tt.kills, Crowd: 40, Rest: 2 * willStoredAfter, Seek: tt.want, Patience: responseTimeout / 10})
 			if err := b.End(); err != nil {
 				t.Error(err)
 			}
@@ -171,7 +171,7 @@ func (c *onceOnly) Read(b []byte) (int, error) {
 func TestForgetfulBroker(t *testing.T) {
 	t.Parallel()
 	b := withoutRepetitions{&InProcess{CutOnly: true}}
-	mustFind(t, b, Config{Seed: 1, Kills: 4, Seek: Forgotten, Patience: patience / 10})
+	mustFind(t, b, Config{Seed: 1, Kills: 4, Seek: Forgotten, Patience: responseTimeout / 10})
 	if err := b.End(); err != nil {
 		t.Error(err)
 	}

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// gate is a net.Listener whose connections can all be silenced in one moment.
+// gate is a net.Listener that can block the output of all its connections atomically.
 type gate struct {
 	net.Listener
 
-	mu     sync.RWMutex // read: a connection is writing
+	mu     sync.RWMutex // read-locked while a connection writes
 	closed bool
 
 	connsMu sync.Mutex
@@ -26,19 +26,19 @@ func (g *gate) open() {
 	g.closed = false
 }
 
-// shut silences and closes all connections. moment is called when nothing more
-// gets out and before anybody can tell.
+// shut blocks and closes all connections. It calls moment after the last write and before any peer can
+// notice.
 func (g *gate) shut(moment func()) {
 	conns := g.all()
 	for _, c := range conns {
-		_ = c.Conn.SetWriteDeadline(time.Now()) // wakes who waits for a client to read; a closed one is no loss
+		_ = c.Conn.SetWriteDeadline(time.Now()) // unblocks pending writes; an error means that it is already closed
 	}
 	g.mu.Lock()
 	g.closed = true
 	moment()
 	g.mu.Unlock()
 	for _, c := range g.all() {
-		_ = c.Close() // the broker may have been first
+		_ = c.Close() // the broker may have closed it already
 	}
 }
 
@@ -71,7 +71,7 @@ type gated struct {
 	gate *gate
 }
 
-// Write implements net.Conn; behind a gate that is shut nothing gets out.
+// Write implements net.Conn. It fails while the gate is shut.
 func (c *gated) Write(b []byte) (int, error) {
 	c.gate.mu.RLock()
 	defer c.gate.mu.RUnlock()

@@ -7,22 +7,22 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// group is a shared subscription: each message comes to one of its members. What
-// matches it matches no other filter of a history.
+// group is a shared subscription, which delivers each message to one subscriber. Its topics match no other
+// filter in a history.
 type group struct {
-	filter string // in full
-	topics string // the part that topics match
+	filter string // including the $share prefix
+	topics string // the filter without the prefix
 	due    map[Message]*message
 	got    map[Message][]memberDelivery
 }
 
-// memberDelivery is where a message came first in a session of a member.
+// memberDelivery is the first delivery of a message to one subscriber's session.
 type memberDelivery struct {
 	client string
 	qos    byte
 }
 
-// join notes the shared subscription of a SUBSCRIBE.
+// join records the shared subscription of a SUBSCRIBE.
 func (c *Checker) join(filter string) {
 	_, rest, shared := topics.SplitShare(filter)
 	if !shared || slices.ContainsFunc(c.groups, func(g *group) bool { return g.filter == filter }) {
@@ -43,7 +43,7 @@ func (c *Checker) group(topic string) *group {
 	return nil
 }
 
-// acknowledgedShared makes m due to the group, if it had a member that must keep it.
+// acknowledgedShared marks m as due to the group if a subscriber is required to receive it.
 func (c *Checker) acknowledgedShared(g *group, m *message) {
 	if len(g.got[m.name]) > 0 {
 		return
@@ -55,7 +55,7 @@ func (c *Checker) acknowledgedShared(g *group, m *message) {
 	}
 }
 
-// receivedShared judges the first delivery of m to a member's session.
+// receivedShared checks the first delivery of m to a subscriber's session.
 func (c *Checker) receivedShared(g *group, s *session, m *message, e *Event) {
 	delete(g.due, m.name)
 	for _, had := range g.got[m.name] {
@@ -68,13 +68,13 @@ func (c *Checker) receivedShared(g *group, s *session, m *message, e *Event) {
 		}
 	}
 	g.got[m.name] = append(g.got[m.name], memberDelivery{e.Client, e.QoS})
-	if s.filters[g.filter].during(max(m.sent, s.born), e.Seq) == absent {
+	if s.filters[g.filter].during(max(m.sent, s.createdAt), e.Seq) == absent {
 		c.violate(AfterUnsuback, e, "%s to %q was sent at %d, since when the session was no member of %q", m.name, m.topic, m.sent, g.filter)
 	}
 }
 
-// againShared judges a message that the same session of a member had got before. It
-// may have been another member's meanwhile.
+// againShared checks a message that the same session has already received. It may have been assigned to
+// another subscriber in between.
 func (c *Checker) againShared(s *session, m *message, e *Event, first delivery) {
 	switch {
 	case first.qos == 2 && e.QoS == 2:
@@ -93,25 +93,24 @@ func (c *Checker) unbroken(m *message, client string) bool {
 	return c.started < m.sent && s.cut < m.sent && !s.replacing
 }
 
-// owes reports whether m must have come to a member: one that has had a durable session
-// since m was sent is enough. No other may have taken m out of the world, as by
-// ending a session to which a QoS 2 message had been sent.
+// owes reports whether a subscriber must receive m. That requires one subscriber with a durable session since
+// m was sent, and none that could have legitimately lost m, for example by ending a session with a QoS 2
+// delivery in flight.
 func (c *Checker) owes(g *group, m *message) bool {
 	kept := false
 	for _, s := range c.sessions {
 		switch member := s.filters[g.filter].during(m.sent, len(c.events)); {
 		case member == absent:
-		case member&grantedQoS0 != 0, s.passed > m.sent, !s.connecting.Durable, m.qos == 2 && s.ended > m.sent:
+		case member&grantedQoS0 != 0, s.volatileAt > m.sent, !s.connecting.Durable, m.qos == 2 && s.ended > m.sent:
 			return false
-		case member&absent == 0 && s.firm != 0 && s.firm <= m.sent:
+		case member&absent == 0 && s.durableSince != 0 && s.durableSince <= m.sent:
 			kept = true
 		}
 	}
 	return kept
 }
 
-// DueShared returns how many messages have still to come to a member of a shared
-// subscription.
+// DueShared returns the number of messages that shared subscriptions have yet to deliver.
 func (c *Checker) DueShared() (n int) {
 	for _, g := range c.groups {
 		for _, m := range g.due {
@@ -123,7 +122,7 @@ func (c *Checker) DueShared() (n int) {
 	return n
 }
 
-// loseShared finds what was due to shared subscriptions and did not come.
+// loseShared reports the messages that were due to shared subscriptions and have not arrived.
 func (c *Checker) loseShared(e *Event) {
 	for _, g := range c.groups {
 		for _, m := range slices.SortedFunc(maps.Values(g.due), func(a, b *message) int { return a.sent - b.sent }) {

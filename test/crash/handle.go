@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// handle takes one packet from the broker.
+// handle processes one packet from the broker.
 func (c *client) handle(pk packets.Packet) {
 	switch pk := pk.(type) {
 	case *packets.Publish:
@@ -72,8 +72,8 @@ func publishReceived(k Kind, pk *packets.Publish) Event {
 	return e
 }
 
-// answer sends an acknowledgement, or keeps it back: those that follow wait
-// behind it, for their order matters [MQTT-4.6.0-2].
+// answer sends or delays an acknowledgment. Once one is delayed, all later ones are too, to preserve their
+// order [MQTT-4.6.0-2].
 func (c *client) answer(pk packets.Packet) {
 	if c.slow || len(c.held) > 0 || c.isMute() {
 		c.held = append(c.held, pk)
@@ -102,7 +102,7 @@ func (c *client) isMute() bool {
 	return c.profile.mute && p != finishing
 }
 
-// flush sends what was kept back.
+// flush sends the delayed acknowledgments.
 func (c *client) flush() {
 	if c.isMute() {
 		return
@@ -114,7 +114,7 @@ func (c *client) flush() {
 }
 
 func (c *client) handlePuback(pk *packets.Puback) {
-	i := c.flight(pk.PacketID)
+	i := c.inflightIndex(pk.PacketID)
 	if i < 0 || c.out[i].pk.QoS != 1 {
 		c.bad(pk)
 		return
@@ -124,7 +124,7 @@ func (c *client) handlePuback(pk *packets.Puback) {
 }
 
 func (c *client) handlePubrec(pk *packets.Pubrec) {
-	i := c.flight(pk.PacketID)
+	i := c.inflightIndex(pk.PacketID)
 	if i < 0 || c.out[i].pk.QoS != 2 {
 		c.bad(pk)
 		return
@@ -140,7 +140,7 @@ func (c *client) handlePubrec(pk *packets.Pubrec) {
 }
 
 func (c *client) handlePubcomp(pk *packets.Pubcomp) {
-	i := c.flight(pk.PacketID)
+	i := c.inflightIndex(pk.PacketID)
 	if i < 0 || !c.out[i].released {
 		c.bad(pk)
 		return
@@ -149,7 +149,7 @@ func (c *client) handlePubcomp(pk *packets.Pubcomp) {
 	c.out = slices.Delete(c.out, i, i+1)
 }
 
-// handleAnswer takes SUBACK and UNSUBACK.
+// handleAnswer processes a SUBACK or UNSUBACK.
 func (c *client) handleAnswer(k Kind, id uint16, codes []packets.Code, pk packets.Packet) {
 	if c.request == nil || c.request.id != id || len(codes) > 1 {
 		c.bad(pk)

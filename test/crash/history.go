@@ -5,8 +5,7 @@ import (
 	"sync"
 )
 
-// history is the one order in which all clients write down what they do, with
-// the Checker that reads along.
+// history is the totally ordered event log of all clients. Its Checker verifies each event as it is added.
 type history struct {
 	mu      sync.Mutex
 	checker *Checker
@@ -19,15 +18,15 @@ func newHistory() *history {
 	return &history{checker: NewChecker(), failed: make(chan struct{})}
 }
 
-// addAside writes down an event that does not count for after.
-func (h *history) addAside(e Event) {
+// addUncounted records an event that does not count toward the target of after.
+func (h *history) addUncounted(e Event) {
 	h.mu.Lock()
 	h.target++
 	h.mu.Unlock()
 	h.add(e)
 }
 
-// add writes one event down.
+// add records an event.
 func (h *history) add(e Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -54,35 +53,35 @@ func (h *history) after(n int) <-chan struct{} {
 	return reached
 }
 
-// due returns how many messages a client has still to get.
+// due returns the number of messages that a client has yet to receive.
 func (h *history) due(clientID string) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.checker.Due(clientID)
 }
 
-// owed returns how many messages a client has not acknowledged and must get again.
+// owed returns the number of unacknowledged messages that must be resent to a client.
 func (h *history) owed(clientID string) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.checker.Owed(clientID)
 }
 
-// willIsDue reports whether a Will Message has still to come.
+// willIsDue reports whether a Will Message is outstanding.
 func (h *history) willIsDue(name Message) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.checker.dueWills[name] != nil
 }
 
-// dueWills returns how many Will Messages have still to come.
+// dueWills returns the number of outstanding Will Messages.
 func (h *history) dueWills() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.checker.dueWills)
 }
 
-// dueShared returns how many messages shared subscriptions have still to get.
+// dueShared returns the number of messages that shared subscriptions have yet to deliver.
 func (h *history) dueShared() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()

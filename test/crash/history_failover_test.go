@@ -130,7 +130,7 @@ func (c *numbering) failOver() {
 	if err := c.awaitService(testContext(c.t)); err != nil {
 		c.t.Fatal(err)
 	}
-	if err := c.machines[leader].launch(); err != nil {
+	if err := c.nodes[leader].launch(); err != nil {
 		c.t.Fatal(err)
 	}
 }

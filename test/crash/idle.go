@@ -33,14 +33,14 @@ func (p *Process) pids() []int {
 }
 
 func (c *Cluster) pids() (pids []int) {
-	for _, m := range c.machines {
+	for _, m := range c.nodes {
 		pids = append(pids, m.pids()...)
 	}
 	return pids
 }
 
 func (m *Members) pids() (pids []int) {
-	for _, p := range m.machines() {
+	for _, p := range m.nodes() {
 		pids = append(pids, p.pids()...)
 	}
 	return pids

@@ -14,23 +14,21 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// InProcess is a broker of package mqtt in this process over a disk in memory.
-// Kill is a power cut: the broker's connections fall silent in one moment, and
-// of what it wrote only what was synced until then is surely there at the next
-// Start. The zero value is a broker that stores nothing.
+// InProcess is an mqtt.Server in this process, on an in-memory disk. Kill simulates a power failure: all
+// connections stop at once, and only synced data is guaranteed to survive until the next Start. The zero
+// value is a broker without a store.
 type InProcess struct {
-	// Options returns the options of each start; their Store, which the server
-	// closes, keeps its data in files. nil: the defaults, which store nothing.
+	// Options returns the options for each start. Their Store keeps its data in files, and is closed by the
+	// server. The default is a server without a store.
 	Options func(files vfs.FS) (*mqtt.Options, error)
 	// Hooks are added to each server.
 	Hooks []any
-	// Unsynced is the share, in percent, of the blocks that were written but
-	// not synced and survive all the same, as real disks keep some.
+	// Unsynced is the percentage of unsynced blocks that survive anyway, as on a real disk.
 	Unsynced int
-	// Seed decides which ones.
+	// Seed determines which blocks survive.
 	Seed uint64
-	// CutOnly makes Kill cut the connections and leave the broker alone, so that
-	// it forgets nothing: the clients and the Checker must then find no fault.
+	// CutOnly makes Kill only close the connections. The broker loses no state, so the Checker must find no
+	// violation.
 	CutOnly bool
 
 	disk   *vfs.MemFS
@@ -59,7 +57,7 @@ func (b *InProcess) Start(context.Context) (func(context.Context) (net.Conn, err
 	}, nil
 }
 
-// serve makes a server and has it serve.
+// serve creates and starts a server.
 func (b *InProcess) serve() (err error) {
 	var opts *mqtt.Options
 	if b.Options != nil {
@@ -109,7 +107,7 @@ func (b *InProcess) Kill() error {
 	if b.CutOnly {
 		return nil
 	}
-	// What the server still does goes to the disk that was, and to nobody.
+	// Further writes of the old server go to the discarded disk, and its output reaches no client.
 	err := b.server.Close()
 	b.server = nil
 	return err
@@ -125,7 +123,7 @@ func (b *InProcess) End() error {
 	return err
 }
 
-// Disk returns what the last Kill has left.
+// Disk returns the file system as the last Kill left it.
 func (b *InProcess) Disk() vfs.FS { return b.disk }
 
 // Log implements [Broker].

@@ -9,14 +9,14 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// link is one Network Connection of a client. A goroutine reads it ahead; what
-// its owner does not take from in was not received.
+// link is one Network Connection of a client. A goroutine reads ahead, but a packet only counts as received
+// when the owner takes it from in.
 type link struct {
 	number  int
 	conn    net.Conn
 	version packets.Version
-	in      chan packets.Packet // closed at the end of the connection; reading ahead is bounded by it
-	over    chan struct{}       // closed then, too
+	in      chan packets.Packet // closed when the connection ends; its capacity bounds the read-ahead
+	over    chan struct{}       // also closed when the connection ends
 	gone    chan struct{}       // closed by close
 	once    sync.Once
 	wg      sync.WaitGroup
@@ -50,8 +50,7 @@ func (l *link) read() {
 	}
 }
 
-// send writes packets in one piece. An error means that the connection is lost;
-// the end of in tells so, too.
+// send writes packets with a single write. An error means that the connection is lost, which also closes in.
 func (l *link) send(pks ...packets.Packet) error {
 	var b []byte
 	for _, pk := range pks {
@@ -60,24 +59,23 @@ func (l *link) send(pks ...packets.Packet) error {
 			return err
 		}
 	}
-	if err := l.conn.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+	if err := l.conn.SetWriteDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return err
 	}
 	_, err := l.conn.Write(b)
 	return err
 }
 
-// patience bounds every single wait for a broker that is up. A machine of a cluster may let a
-// client wait for 15 s until one leads.
-const patience = 20 * time.Second
+// responseTimeout bounds each wait for a running broker. A cluster node may hold a client for 15 s until
+// there is a leader.
+const responseTimeout = 20 * time.Second
 
-// receive returns the next packet, or an error when the connection ends or
-// nothing comes.
+// receive returns the next packet, or an error if the connection ends or times out.
 func (l *link) receive() (packets.Packet, error) { return l.receiveUntil(nil) }
 
-// receiveUntil is receive for as long as another thing has not happened.
+// receiveUntil is like receive, but returns errOther when other is closed.
 func (l *link) receiveUntil(other <-chan struct{}) (packets.Packet, error) {
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(responseTimeout)
 	defer timer.Stop()
 	select {
 	case pk, ok := <-l.in:
@@ -98,9 +96,9 @@ var (
 	errOther  = errors.New("something else came first")
 )
 
-// close ends the connection; what was read ahead is forgotten.
+// close closes the connection and discards the packets that were read ahead.
 func (l *link) close() {
 	l.once.Do(func() { close(l.gone) })
-	_ = l.conn.Close() // the broker may have been first
+	_ = l.conn.Close() // the broker may have closed it already
 	l.wg.Wait()
 }

@@ -18,34 +18,34 @@ import (
 	"time"
 )
 
-// Members is the program linnet as three members. A kill ends one of them, or all.
+// Members is a group of three linnet members. Kill kills one or all of them.
 type Members struct {
 	// Program, Env and Args are those of each Process.
 	Program string
 	Env     []string
 	Args    []string
-	// Dir has a directory for each machine.
+	// Dir contains a data directory for each node.
 	Dir string
-	// Seed decides which fault comes when.
+	// Seed determines the order of the faults.
 	Seed uint64
-	// Clustered makes the last member a cluster of three machines.
+	// Clustered makes the last member a three-node cluster.
 	Clustered bool
-	// Roaming lets clients connect to any member, but only while all are linked: a member that is
-	// away cannot say which sessions it has. Else each client has its member, as behind a load balancer,
-	// and faults also come while clients work.
+	// Roaming lets clients connect to any member, but only while all are linked, because an unreachable
+	// member cannot report its sessions. Without it, each client is pinned to one member, as behind a load
+	// balancer, and faults also occur while clients are active.
 	Roaming bool
-	// Longest is how long such a fault lasts at most; 5 s.
+	// Longest is the maximum duration of a fault; default 5 s.
 	Longest time.Duration
 	// Progress receives a line for each fault; nil discards them.
 	Progress io.Writer
 
 	random   *rand.Rand
 	members  [memberCount][]*Process
-	wires    []*wire
-	kinds    []memberFault // of faults; nil: memberFaults
-	faults   []memberFault // still to come, before all come again
-	mend     func()        // ends the fault that came while clients work; nil: there is none
-	failure  error         // of a fault, or of mending it
+	proxies  []*faultyProxy
+	kinds    []memberFault // the faults to inject; nil means memberFaults
+	faults   []memberFault // the rest of the current cycle
+	heal     func()        // ends the current fault early; nil if there is none
+	failure  error         // from injecting or ending a fault
 	arriving sync.RWMutex  // read-locked for each roaming client until it has an answer
 	open     bool          // clients may roam; guarded by arriving
 }
@@ -55,18 +55,18 @@ const memberCount = 3
 func memberName(i int) string { return string(rune('a' + i)) }
 
 func hostOf(p *Process) string {
-	host, _, _ := net.SplitHostPort(p.Address) // prepare has made it
+	host, _, _ := net.SplitHostPort(p.Address) // prepare created a valid address
 	return host
 }
 
-// prepare makes the machines, and the wires between them.
+// prepare creates the nodes and the proxies between them.
 func (m *Members) prepare(ctx context.Context) error {
 	m.random = rand.New(rand.NewPCG(m.Seed, 0))
 	network := fmt.Sprintf("127.%d.%d.", os.Getpid()%250+1, rand.IntN(250))
 	for i := range m.members {
 		machines := 1
 		if m.Clustered && i == memberCount-1 {
-			machines = machineCount
+			machines = nodeCount
 		}
 		var peers []string
 		for j := range machines {
@@ -91,7 +91,7 @@ func (m *Members) prepare(ctx context.Context) error {
 	return nil
 }
 
-// plug gives a member its wires to all machines of the others.
+// plug creates a member's proxies to all nodes of the other members.
 func (m *Members) plug(ctx context.Context, from int) error {
 	var others []string
 	for to := range m.members {
@@ -99,11 +99,11 @@ func (m *Members) plug(ctx context.Context, from int) error {
 			if to == from {
 				continue
 			}
-			w, err := newWire(ctx, from, to, hostOf(p), hostOf(p)+":7402")
+			w, err := newFaultyProxy(ctx, from, to, hostOf(p), hostOf(p)+":7402")
 			if err != nil {
 				return err
 			}
-			m.wires, others = append(m.wires, w), append(others, memberName(to)+"="+w.listener.Addr().String())
+			m.proxies, others = append(m.proxies, w), append(others, memberName(to)+"="+w.listener.Addr().String())
 		}
 	}
 	for _, p := range m.members[from] {
@@ -112,9 +112,9 @@ func (m *Members) plug(ctx context.Context, from int) error {
 	return nil
 }
 
-func (m *Members) machines() []*Process { return slices.Concat(m.members[:]...) }
+func (m *Members) nodes() []*Process { return slices.Concat(m.members[:]...) }
 
-// Start implements [Broker]: it starts the machines that have ended, and returns when all members are linked.
+// Start implements [Broker]. It restarts the nodes that have exited, and returns once all members are linked.
 func (m *Members) Start(ctx context.Context) (func(context.Context) (net.Conn, error), error) {
 	if m.random == nil {
 		if err := m.prepare(ctx); err != nil {
@@ -132,7 +132,7 @@ func (m *Members) Start(ctx context.Context) (func(context.Context) (net.Conn, e
 }
 
 func (m *Members) launch() error {
-	for _, p := range m.machines() {
+	for _, p := range m.nodes() {
 		if p.cmd != nil {
 			continue
 		}
@@ -143,14 +143,14 @@ func (m *Members) launch() error {
 	return nil
 }
 
-// await returns when each member says that it is linked with the others; with drained, also that no
-// message is under way to them.
+// await waits until each member reports that it is linked with the others. With drained, it also waits until
+// no messages are in flight between them.
 func (m *Members) await(ctx context.Context, drained bool) error {
-	ctx, cancel := context.WithTimeout(ctx, servicePatience)
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	for i := range m.members {
 		for err := m.isLinked(ctx, i, drained); err != nil; {
-			for _, p := range m.machines() {
+			for _, p := range m.nodes() {
 				if ended := p.hasEnded(); ended != nil {
 					return ended
 				}
@@ -176,7 +176,7 @@ func (m *Members) isLinked(ctx context.Context, i int, drained bool) error {
 	return err
 }
 
-// memberStatus is what one member says of another, or of itself.
+// memberStatus is one member's view of a peer or of itself.
 type memberStatus struct {
 	Name, State string
 	Intake      bool
@@ -187,14 +187,14 @@ type memberStatus struct {
 	}
 }
 
-// status asks a member about all members.
+// status returns member i's view of all members.
 func (m *Members) status(ctx context.Context, i int) ([]memberStatus, error) {
 	p := m.members[i][0]
 	secret, err := os.ReadFile(filepath.Join(p.Dir, "admin-secret"))
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, attempt)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+hostOf(p)+":8081/api/v1/members", nil)
 	if err != nil {
@@ -214,7 +214,7 @@ func (m *Members) status(ctx context.Context, i int) ([]memberStatus, error) {
 	return state.Members, nil
 }
 
-// dial connects a client to its member, or to any.
+// dial connects a client to its own member, or to a random one with Roaming.
 func (m *Members) dial(ctx context.Context) (net.Conn, error) {
 	if !m.Roaming {
 		clientID, _ := ctx.Value(clientKey{}).(string)
@@ -250,14 +250,14 @@ func (a *arrival) Read(b []byte) (int, error) {
 	return a.Conn.Read(b)
 }
 
-// admit says whether clients may roam. It returns when those that are connecting have their answer.
+// admit allows or stops new roaming connections. It returns once all pending CONNECTs are answered.
 func (m *Members) admit(open bool) {
 	m.arriving.Lock()
 	defer m.arriving.Unlock()
 	m.open = open
 }
 
-// atEach calls f with a way to each member.
+// atEach calls f with a dialer for each member.
 func (m *Members) atEach(f func(dialer) error) (err error) {
 	for i := range m.members {
 		err = errors.Join(err, f(func(ctx context.Context) (net.Conn, error) { return m.dialMember(ctx, i) }))
@@ -268,26 +268,26 @@ func (m *Members) atEach(f func(dialer) error) (err error) {
 // Log implements [Broker].
 func (m *Members) Log() string {
 	var all strings.Builder
-	for _, p := range m.machines() {
+	for _, p := range m.nodes() {
 		fmt.Fprintf(&all, "machine %s:\n%s\n", filepath.Base(p.Dir), p.Log())
 	}
 	return all.String()
 }
 
-// Run is [Run] for Members, and ends their machines.
+// Run calls [Run] and then kills the members.
 func (m *Members) Run(ctx context.Context, conf Config) (*Report, error) {
 	conf.Trouble = m.trouble
-	conf.Patience = max(conf.Patience, patience)
+	conf.Patience = max(conf.Patience, responseTimeout)
 	r, err := Run(ctx, m, conf)
 	return r, errors.Join(err, m.close(), m.failure)
 }
 
-// close ends the machines and the wires.
+// close kills the nodes and closes the proxies.
 func (m *Members) close() (err error) {
-	for _, p := range m.machines() {
+	for _, p := range m.nodes() {
 		err = errors.Join(err, p.End())
 	}
-	for _, w := range m.wires {
+	for _, w := range m.proxies {
 		w.close()
 	}
 	return err

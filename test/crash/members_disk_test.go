@@ -23,7 +23,7 @@ const diskTrouble = 4 * time.Second
 func membersWithFullDisks(t *testing.T) {
 	m := planMembers(t, new(Members))
 	var refusals atomic.Int64
-	for _, p := range m.machines() {
+	for _, p := range m.nodes() {
 		mountSmall(t, p.Dir)
 		p.said = func(message string) {
 			if strings.HasPrefix(message, "store is full") {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// memberFault is what can happen to a member for a while. It returns what ends that.
+// memberFault is a transient failure of a member. do injects it and returns the function that ends it.
 type memberFault struct {
 	name string
 	do   func(m *Members, i int) (undo func() error, err error)
@@ -18,31 +18,31 @@ type memberFault struct {
 var memberFaults = []memberFault{
 	{"is killed", func(m *Members, i int) (func() error, error) { return m.launch, m.end(i) }},
 	{"is stopped", (*Members).pause},
-	{"has its links cut", inWeather(severed)},
-	{"has silent links", inWeather(silent)},
-	{"has slow links", inWeather(slow)},
+	{"has its links cut", withLinks(linkCut)},
+	{"has silent links", withLinks(linkSilent)},
+	{"has slow links", withLinks(linkSlow)},
 }
 
-func inWeather(bad weather) func(*Members, int) (func() error, error) {
+func withLinks(bad linkState) func(*Members, int) (func() error, error) {
 	return func(m *Members, i int) (func() error, error) {
-		m.weather(i, bad)
+		m.setLinks(i, bad)
 		return func() error {
-			m.weather(i, fair)
+			m.setLinks(i, linkUp)
 			return nil
 		}, nil
 	}
 }
 
-// weather changes all wires from and to a member.
-func (m *Members) weather(i int, next weather) {
-	for _, w := range m.wires {
+// setLinks sets the state of all proxies from and to a member.
+func (m *Members) setLinks(i int, next linkState) {
+	for _, w := range m.proxies {
 		if w.from == i || w.to == i {
 			w.set(next)
 		}
 	}
 }
 
-// serving returns the machine of a member that has its port, any if none has.
+// serving returns the node of a member that listens on the member port, or the first node if none does.
 func (m *Members) serving(i int) *Process {
 	for _, p := range m.members[i] {
 		if len(m.members[i]) > 1 && listens(hostOf(p)+":7402") {
@@ -63,7 +63,7 @@ func (m *Members) pause(i int) (undo func() error, err error) {
 	return func() error { return wakeProcess(process) }, stopProcess(process)
 }
 
-// nextFault has the next fault come to a member.
+// nextFault injects the next fault into a random member.
 func (m *Members) nextFault() (undo func() error, err error) {
 	if len(m.faults) == 0 {
 		if m.faults = slices.Clone(m.kinds); m.kinds == nil {
@@ -73,40 +73,40 @@ func (m *Members) nextFault() (undo func() error, err error) {
 	}
 	f, i := m.faults[0], m.random.IntN(memberCount)
 	m.faults = m.faults[1:]
-	m.tell("member " + memberName(i) + " " + f.name)
+	m.logProgress("member " + memberName(i) + " " + f.name)
 	return f.do(m, i)
 }
 
-func (m *Members) tell(what string) {
+func (m *Members) logProgress(what string) {
 	if m.Progress != nil {
 		_, _ = fmt.Fprintln(m.Progress, what)
 	}
 }
 
-// lasting returns how long a fault lasts.
-func (m *Members) lasting() time.Duration {
-	return time.Duration(m.random.Int64N(int64(cmp.Or(m.Longest, passing))))
+// faultDuration returns a random duration for a fault.
+func (m *Members) faultDuration() time.Duration {
+	return time.Duration(m.random.Int64N(int64(cmp.Or(m.Longest, transientFault))))
 }
 
-// trouble implements Config.Trouble: a fault comes when clients begin to work, and passes by itself.
+// trouble implements Config.Trouble. It injects a transient fault when the clients become active.
 func (m *Members) trouble(on bool) {
-	if m.mend != nil {
-		m.mend()
-		m.mend = nil
+	if m.heal != nil {
+		m.heal()
+		m.heal = nil
 	}
 	if !on || m.Roaming {
 		return
 	}
 	undo, err := m.nextFault()
 	once := sync.OnceValue(undo)
-	timer := time.AfterFunc(m.lasting(), func() { _ = once() }) // mend says it, too
-	m.mend = func() {
+	timer := time.AfterFunc(m.faultDuration(), func() { _ = once() }) // heal reports the error
+	m.heal = func() {
 		timer.Stop()
 		m.failure = errors.Join(m.failure, err, once())
 	}
 }
 
-// Kill implements [Broker]. What is on the member's wires is lost with it.
+// Kill implements [Broker]. Data that is in transit to or from the member is lost too.
 func (m *Members) Kill() error {
 	if m.random == nil {
 		return nil
@@ -114,11 +114,11 @@ func (m *Members) Kill() error {
 	m.admit(false)
 	if m.Roaming {
 		undo, err := m.nextFault()
-		<-time.After(m.lasting())
+		<-time.After(m.faultDuration())
 		m.failure = errors.Join(m.failure, err, undo())
 	}
 	m.trouble(false)
-	for _, p := range m.machines() {
+	for _, p := range m.nodes() {
 		if err := p.hasEnded(); err != nil {
 			return err
 		}
@@ -127,11 +127,11 @@ func (m *Members) Kill() error {
 	victim := m.random.IntN(memberCount + 1) // the last one means all
 	for i := range m.members {
 		if i == victim || victim == memberCount {
-			m.tell("member " + memberName(i) + " is killed")
+			m.logProgress("member " + memberName(i) + " is killed")
 			p := m.serving(i)
-			m.weather(i, severed)
+			m.setLinks(i, linkCut)
 			err = errors.Join(err, p.End())
-			m.weather(i, fair)
+			m.setLinks(i, linkUp)
 		}
 	}
 	return err

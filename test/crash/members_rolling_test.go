@@ -39,7 +39,7 @@ func TestRollingRestart(t *testing.T) {
 			earlier = program.Commit(t, firstWithMembers)
 		}
 		r.allowsWills = true
-		for _, p := range r.machines() {
+		for _, p := range r.nodes() {
 			p.Program = earlier
 		}
 		upgraded := func(m *Members, i int) (func() error, error) {
@@ -80,7 +80,7 @@ type rollout struct {
 func newRollout(t *testing.T, willDelay time.Duration) *rollout {
 	t.Helper()
 	m := planMembers(t, &Members{Env: []string{"LINNET_SESSIONS_WILL_RESTART_DELAY=" + willDelay.String()}})
-	r := &rollout{Members: m, t: t, willDelay: willDelay, silence: patience}
+	r := &rollout{Members: m, t: t, willDelay: willDelay, silence: responseTimeout}
 	for i := range 16 {
 		r.devices = append(r.devices, &statusDevice{
 			id: fmt.Sprint("device", i), durable: i&1 != 0, version: []packets.Version{packets.V311, packets.V5}[i>>1&1], mortal: i >= 12,
@@ -139,7 +139,7 @@ func (r *rollout) run(outages ...outage) {
 // eventually fails the test unless check succeeds in time.
 func (r *rollout) eventually(ctx context.Context, check func() error) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*responseTimeout)
 	defer cancel()
 	for err := check(); err != nil; err = check() {
 		if wait(ctx, 20*time.Millisecond) != nil {

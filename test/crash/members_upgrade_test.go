@@ -36,7 +36,7 @@ func membersOfTwoReleases(t *testing.T) {
 // between, so each of the two programs also recovers beside the other.
 func membersAreUpgraded(t *testing.T, earlier string) {
 	m := planMembers(t, new(Members))
-	for _, p := range m.machines() {
+	for _, p := range m.nodes() {
 		p.Program = filepath.Join(m.Dir, "linnet-"+filepath.Base(p.Dir))
 		if err := os.Symlink(earlier, p.Program); err != nil {
 			t.Fatal(err)

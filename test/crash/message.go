@@ -2,17 +2,17 @@ package crash
 
 import "slices"
 
-// message is what the history tells of one application message.
+// message is the checker's record of one application message.
 type message struct {
 	name     Message
 	topic    string
 	qos      byte
 	retain   bool
 	empty    bool
-	sent     int // place of the first PUBLISH
-	resent   int // of the last one
+	sent     int // sequence number of the first PUBLISH
+	resent   int // sequence number of the last PUBLISH
 	sendings int
-	acked    int // place of the first PUBACK or PUBREC that takes it; 0: none
+	acked    int // sequence number of the first successful PUBACK or PUBREC, or 0
 }
 
 // connection is one Network Connection of a history.
@@ -21,7 +21,7 @@ type connection struct {
 	number int
 }
 
-// window is what a connection has not acknowledged, in the order of sending.
+// window holds a connection's unacknowledged messages, in the order in which they were sent.
 type window struct{ qos1, qos2 []Message }
 
 func (c *Checker) publish(e *Event) {
@@ -49,7 +49,7 @@ func (c *Checker) publish(e *Event) {
 	}
 }
 
-// acknowledged makes m due to every session that must get it.
+// acknowledged marks a message as due to every session that must receive it.
 func (c *Checker) acknowledged(e *Event) {
 	m := c.messages[e.Message]
 	if m == nil {
@@ -66,7 +66,7 @@ func (c *Checker) acknowledged(e *Event) {
 	}
 	m.acked = e.Seq
 	if m.empty {
-		return // nobody could tell which one it is
+		return // a delivery without a payload cannot be identified
 	}
 	if g := c.group(m.topic); g != nil {
 		c.acknowledgedShared(g, m)
@@ -79,8 +79,8 @@ func (c *Checker) acknowledged(e *Event) {
 	}
 }
 
-// ackOrder compares with the order of the PUBLISHes of that connection. A PUBREC
-// that comes again belongs to none of them.
+// ackOrder checks that acknowledgments arrive in the order of the connection's PUBLISH packets. A repeated
+// PUBREC is ignored.
 func (c *Checker) ackOrder(e *Event) {
 	w := c.unanswered[connection{e.Client, e.Conn}]
 	if w == nil {
@@ -100,10 +100,10 @@ func (c *Checker) ackOrder(e *Event) {
 	}
 }
 
-// mustGet reports whether the session had a subscription to m, of more than QoS 0,
-// all the time from sending m to its acknowledgement.
+// mustGet reports whether the session had a matching subscription above QoS 0 from the time m was sent until
+// it was acknowledged.
 func (s *session) mustGet(m *message) bool {
-	if s.firm == 0 || s.firm > m.sent {
+	if s.durableSince == 0 || s.durableSince > m.sent {
 		return false
 	}
 	for _, t := range s.matching(m.topic) {

@@ -13,20 +13,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Network is three machines' network: a namespace for each, and one with the switch between
-// them. It needs root, and the command ip of iproute2.
+// Network connects three nodes, each in its own network namespace, through a bridge in a fourth namespace. It
+// needs root and the ip command of iproute2.
 type Network struct {
-	name string // of the switch's namespace; the machines' have a number more
+	name string // the bridge's namespace; those of the nodes add a number
 }
 
-// NewNetwork makes one. Close it.
+// NewNetwork creates a Network. The caller must close it.
 func NewNetwork() (*Network, error) {
 	n := &Network{name: fmt.Sprint("linnet", os.Getpid())}
 	err := ip("netns add", n.name)
 	if err == nil {
 		err = ip("-n", n.name, "link add switch up type bridge")
 	}
-	for i := range machineCount {
+	for i := range nodeCount {
 		if err == nil {
 			err = n.plug(i)
 		}
@@ -37,7 +37,7 @@ func NewNetwork() (*Network, error) {
 	return n, nil
 }
 
-// plug makes a machine's namespace and joins it to the switch.
+// plug creates a node's namespace and connects it to the bridge.
 func (n *Network) plug(i int) error {
 	for _, command := range []string{
 		"netns add NS",
@@ -61,7 +61,7 @@ func host(i int) string { return fmt.Sprint("10.77.0.", i+1) }
 func hardware(i int) string { return fmt.Sprint("02:00:00:00:77:0", i+1) }
 
 func (n *Network) hosts() (all []string) {
-	for i := range machineCount {
+	for i := range nodeCount {
 		all = append(all, host(i))
 	}
 	return all
@@ -76,10 +76,10 @@ func ip(words ...string) error {
 	return nil
 }
 
-// through is what runs a program on a machine.
+// through returns the command prefix that runs a program in a node's namespace.
 func (n *Network) through(i int) []string { return []string{"ip", "netns", "exec", n.namespace(i)} }
 
-// dial connects from a machine. A socket stays in the namespace in which it was made.
+// dial connects from a node's namespace. A socket stays in the namespace in which it was created.
 func (n *Network) dial(ctx context.Context, i int, address string) (conn net.Conn, err error) {
 	there, err := os.Open("/run/netns/" + n.namespace(i))
 	if err != nil {
@@ -99,15 +99,15 @@ func (n *Network) dial(ctx context.Context, i int, address string) (conn net.Con
 	return conn, err
 }
 
-// cut drops what one machine sends to another: it goes to a card that nobody has.
+// cut drops the packets from one node to another by sending them to an unused MAC address.
 func (n *Network) cut(from, to int) error {
 	return ip("-n", n.namespace(from), "neighbour replace", host(to), "lladdr 02:00:00:00:77:ff nud permanent dev eth0")
 }
 
 // join undoes all cuts.
 func (n *Network) join() (err error) {
-	for from := range machineCount {
-		for to := range machineCount {
+	for from := range nodeCount {
+		for to := range nodeCount {
 			if from != to {
 				err = errors.Join(err, ip("-n", n.namespace(from), "neighbour replace", host(to), "lladdr", hardware(to), "nud permanent dev eth0"))
 			}

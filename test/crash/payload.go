@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// payload is the message's name and a filling that only this message has, size
-// bytes at least.
+// payload returns at least size bytes: the message's identifier, followed by padding that is derived from it.
 func (m Message) payload(size int) []byte {
 	var b bytes.Buffer
 	b.WriteString(m.String())

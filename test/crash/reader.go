@@ -6,8 +6,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// readRetained has somebody new read all retained messages over conn, and
-// closes it.
+// readRetained reads all retained messages with a new session on conn, and closes conn.
 func (w *world) readRetained(conn net.Conn) error {
 	l := newLink(conn, int(w.links.Add(1)), packets.V311)
 	defer l.close()
@@ -30,7 +29,7 @@ func (w *world) readRetained(conn net.Conn) error {
 			note(Event{Kind: ConnackReceived, Present: pk.SessionPresent, Code: pk.Code})
 			note(Event{Kind: RetainedAsked})
 			asked = true
-			// The answer to the PINGREQ comes after the retained messages.
+			// The PINGRESP follows the retained messages.
 			err = l.send(
 				&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: allRetained}}},
 				&packets.Pingreq{})

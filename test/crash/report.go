@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// Report is what a run saw.
+// Report is the result of a run.
 type Report struct {
 	Seed       uint64
 	Kills      int
 	Events     int
 	Published  int             // application messages sent
-	Stored     int             // of these, QoS 1 and 2 that were acknowledged
+	Stored     int             // QoS 1 and 2 messages that were acknowledged
 	Received   int             // deliveries, repeated ones included
-	Wills      int             // Will Messages that came
-	Waves      []time.Duration // how long the crowd took to return, in the order of the kills
+	Wills      int             // Will Messages received
+	Waves      []time.Duration // how long the crowd took to reconnect after each kill
 	Violations []Violation
 
 	history []Event
@@ -30,7 +30,7 @@ func (r *run) report() *Report {
 	h := r.world.history
 	out := &Report{
 		Seed: r.cfg.Seed, Kills: r.kills, history: h.events(), Violations: h.violations(), log: r.broker.Log(), rerun: r.cfg.Rerun,
-		Waves: r.waves[min(1, len(r.waves)):], // first it only comes
+		Waves: r.waves[min(1, len(r.waves)):], // the first entry is the initial connect
 	}
 	out.Events = len(out.history)
 	h.mu.Lock()
@@ -42,7 +42,7 @@ func (r *run) report() *Report {
 		}
 	}
 	for _, w := range h.checker.wills {
-		out.Wills += w.came
+		out.Wills += w.deliveries
 	}
 	for i := range out.history {
 		if out.history[i].Kind == MessageReceived {
@@ -52,7 +52,7 @@ func (r *run) report() *Report {
 	return out
 }
 
-// Rules returns the rules that were broken, each once.
+// Rules returns the number of violations of each rule.
 func (r *Report) Rules() map[Rule]int {
 	rules := make(map[Rule]int)
 	for _, v := range r.Violations {
@@ -61,8 +61,8 @@ func (r *Report) Rules() map[Rule]int {
 	return rules
 }
 
-// String tells what was seen: one line if all is well, else the violations, the
-// story of the first ones, and how to run the same again.
+// String returns a summary line, followed by the violations, the events that led to the first ones, and the
+// command to repeat the run.
 func (r *Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d: %d kills, %d events, %d messages published, %d acknowledged at QoS 1 and 2, %d deliveries, %d violations\n",
@@ -78,7 +78,7 @@ func (r *Report) String() string {
 		fmt.Fprintf(&b, "  %s\n", &r.Violations[i])
 	}
 	for i := range r.Violations[:min(3, len(r.Violations))] {
-		r.story(&b, &r.Violations[i])
+		r.trace(&b, &r.Violations[i])
 	}
 	if r.log != "" {
 		fmt.Fprintf(&b, "\nthe broker's last lines:\n%s\n", r.log)
@@ -93,22 +93,21 @@ func (r *Report) String() string {
 func (r *Report) WriteHistory(w io.Writer) error {
 	b := bufio.NewWriter(w)
 	for i := range r.history {
-		_, _ = fmt.Fprintln(b, &r.history[i]) // Flush tells
+		_, _ = fmt.Fprintln(b, &r.history[i]) // Flush reports errors
 	}
 	return b.Flush()
 }
 
-// storyLength is how many events of a story are shown.
-const storyLength = 60
+// traceLength is the maximum number of events in a trace.
+const traceLength = 60
 
-// story writes the events that have to do with a violation: those of its
-// messages, the connections and subscriptions of the client, the connections of
-// the publisher, and the kills.
-func (r *Report) story(b *strings.Builder, v *Violation) {
+// trace writes the events that relate to a violation: those of its messages, the client's connections and
+// subscriptions, the publisher's connections, and the kills.
+func (r *Report) trace(b *strings.Builder, v *Violation) {
 	fmt.Fprintf(b, "\nthe story of: %s\n", v)
 	first, id := 0, uint16(0)
-	if v.Message.Publisher != "" { // what came long before has little to tell
-		first = slices.IndexFunc(r.history, func(e Event) bool { return e.Message == v.Message }) - storyBefore
+	if v.Message.Publisher != "" { // skip much older events
+		first = slices.IndexFunc(r.history, func(e Event) bool { return e.Message == v.Message }) - traceBefore
 		id = r.packetID(v.Message)
 	}
 	var lines []string
@@ -117,7 +116,7 @@ func (r *Report) story(b *strings.Builder, v *Violation) {
 			lines = append(lines, e.String())
 		}
 	}
-	if n := len(lines) - storyLength; n > 0 {
+	if n := len(lines) - traceLength; n > 0 {
 		fmt.Fprintf(b, "  ... %d earlier events\n", n)
 		lines = lines[n:]
 	}
@@ -135,15 +134,14 @@ func (r *Report) packetID(m Message) uint16 {
 	return r.history[i].ID
 }
 
-// uses reports whether the event belongs to an earlier message of the same
-// publisher with the same packet identifier: what is left of one may harm the
-// next.
+// uses reports whether the event belongs to an earlier message with the same publisher and packet identifier.
+// State left over from such a message can affect the next one.
 func (v *Violation) uses(e *Event, id uint16) bool {
 	return e.Client == v.Message.Publisher && e.ID == id && e.Kind >= PublishSent && e.Kind <= PubcompReceived
 }
 
-// storyBefore is how many events before a message's first one are looked at.
-const storyBefore = 500
+// traceBefore is the number of events before a message's first event that a trace considers.
+const traceBefore = 500
 
 // aboutSession reports whether the event is one of the client's own subscriptions.
 func (v *Violation) aboutSession(e *Event) bool {
@@ -155,7 +153,7 @@ func (v *Violation) aboutSession(e *Event) bool {
 	}
 }
 
-// concerns reports whether an event belongs to the violation's story.
+// concerns reports whether an event belongs in the violation's trace.
 func (v *Violation) concerns(e *Event) bool {
 	named := e.Message.Publisher != ""
 	if e.Client == "" || e.Seq == v.Seq || named && e.Message == v.Message || named && e.Message == v.Other {

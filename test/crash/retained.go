@@ -2,7 +2,7 @@ package crash
 
 import "fmt"
 
-// reading is a look at all retained messages under way.
+// reading is an ongoing read of all retained messages.
 type reading struct {
 	asked int
 	found map[string]Message // by topic
@@ -32,9 +32,8 @@ func (c *Checker) readRetained(e *Event) {
 	}
 }
 
-// wrongRetained says what is wrong with the message found for a topic, "" if it
-// is right. Each topic has one publisher and one QoS, so that its messages have
-// an order.
+// wrongRetained describes what is wrong with a topic's retained message, or returns "". Each topic has one
+// publisher and one QoS, so its messages are ordered.
 func wrongRetained(all []*message, r *reading, topic string) string {
 	var last *message // acknowledged before the reader asked
 	for _, m := range all {

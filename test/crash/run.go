@@ -14,15 +14,14 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Broker is what Run ends without a warning and starts again.
+// Broker is the system under test, which Run kills and restarts.
 type Broker interface {
-	// Start starts the broker on what is left of its data and returns how to
-	// reach it, when it can be reached.
+	// Start starts the broker on its remaining data, waits until it is ready, and returns a function that
+	// connects to it.
 	Start(ctx context.Context) (dial func(context.Context) (net.Conn, error), err error)
-	// Kill ends the broker at once. What a client has received until then was
-	// sent before the end.
+	// Kill stops the broker immediately. Everything that clients receive was sent before the kill.
 	Kill() error
-	// Log returns the last of what the broker has said, for people.
+	// Log returns the end of the broker's log.
 	Log() string
 }
 
@@ -32,32 +31,30 @@ type interrupter interface {
 	StartInterrupted(ctx context.Context, d time.Duration) error
 }
 
-// Config says what Run does. Zero fields mean the default.
+// Config configures Run. Zero fields select the default.
 type Config struct {
-	// Seed fixes what clients decide and how long the rounds are; what happens
-	// at the same time differs from run to run.
+	// Seed determines the clients' decisions and the length of the rounds. Timing still differs between runs.
 	Seed uint64
-	// Kills is how often the broker is killed; 20.
+	// Kills is the number of kills; default 20.
 	Kills int
-	// Events bounds the length of a round in events; 1,500.
+	// Events is the maximum number of events in a round; default 1,500.
 	Events int
-	// Rest is how long clients begin nothing before each kill: what the broker puts off
-	// while it has other work must not wait for more of it.
+	// Rest is how long the clients start nothing new before each kill. This reveals deferred writes that only
+	// further traffic would flush.
 	Rest time.Duration
-	// Crowd is how many clients with Will Messages come besides, which all return at once after
-	// each kill. The broker must give them WillRestartDelay for that. Its end takes as long.
+	// Crowd is the number of additional clients with Will Messages, which all reconnect immediately after
+	// each kill. The broker's WillRestartDelay must allow for that, and also delays the end of the run.
 	Crowd int
 	// Patience is how long the broker may be idle and silent before undelivered messages count as
 	// lost; default 5 s.
 	Patience time.Duration
-	// Trouble, if not nil, is called with true when clients begin to work, and
-	// with false before it is looked at what they got: between, the broker's
-	// disk may fail, and it may refuse what it cannot store.
+	// Trouble, if set, is called with true when the clients become active, and with false before their
+	// deliveries are checked. In between, the broker's disk may fail, and the broker may reject what it
+	// cannot store.
 	Trouble func(on bool)
-	// GoOn carries a run to its end in spite of violations, to see which rules
-	// a broker breaks.
+	// GoOn continues a run after violations, to find all rules that a broker violates.
 	GoOn bool
-	// Seek, if not empty, is the rule whose violation ends the run; others do not.
+	// Seek, if set, is the only rule whose violation stops the run.
 	Seek Rule
 	// Progress receives a line for each round; nil discards them.
 	Progress io.Writer
@@ -82,11 +79,9 @@ func (c *Config) withDefaults() Config {
 	return out
 }
 
-// Run drives a broker with clients, kills and restarts it, and returns what the
-// Checker saw. It ends at the first violation, after it has looked for others,
-// unless the Config says GoOn or Seek.
-// The error is for a run that could not be carried out: the report tells what
-// was seen until there.
+// Run drives a broker with clients, kills and restarts it, and returns the Checker's findings. Unless GoOn or
+// Seek is set, it stops at the first violation, after a final check for others. An error means that the run
+// could not be completed; the report then covers the events so far.
 func Run(ctx context.Context, broker Broker, cfg Config) (*Report, error) {
 	r := &run{cfg: cfg.withDefaults(), broker: broker, world: newWorld(), random: rand.New(rand.NewPCG(cfg.Seed, 0))}
 	r.world.refusals = r.cfg.Trouble != nil
@@ -107,7 +102,7 @@ func Run(ctx context.Context, broker Broker, cfg Config) (*Report, error) {
 	}
 	err := r.rounds(ctx)
 	r.world.enter(over)
-	r.world.reach(nil)
+	r.world.setDialer(nil)
 	err = errors.Join(err, broker.Kill())
 	wg.Wait()
 	return r.report(), err
@@ -117,17 +112,16 @@ func Run(ctx context.Context, broker Broker, cfg Config) (*Report, error) {
 type run struct {
 	cfg     Config
 	broker  Broker
-	members *Members // nil unless that is the broker
+	members *Members // the broker if it is a *Members, or nil
 	world   *world
 	random  *rand.Rand
 	clients []*client
-	crowd   []*member
-	waves   []time.Duration // how long the crowd took to return
+	crowd   []*crowdClient
+	waves   []time.Duration // how long the crowd took to reconnect after each start
 	kills   int
 }
 
-// addClients makes the clients: some publish, some subscribe, some do both, in
-// both versions of the protocol.
+// addClients creates a mix of publishers and subscribers, for both protocol versions.
 func (r *run) addClients() {
 	profiles := []profile{
 		publisherProfile, publisherProfile, restlessProfile, restlessProfile, volatileProfile,
@@ -138,7 +132,7 @@ func (r *run) addClients() {
 	}
 	for i, p := range profiles {
 		v := packets.V5
-		if i%2 == 1 && !p.mute { // which has a Receive Maximum
+		if i%2 == 1 && !p.mute { // the mute client needs Receive Maximum
 			v = packets.V311
 		}
 		r.clients = append(r.clients, &client{
@@ -147,12 +141,12 @@ func (r *run) addClients() {
 		})
 	}
 	for i := range r.cfg.Crowd {
-		r.crowd = append(r.crowd, newMember(r.world, i, r.cfg.Seed))
+		r.crowd = append(r.crowd, newCrowdClient(r.world, i, r.cfg.Seed))
 	}
 }
 
-// rounds is: start, look, work, kill, and so on. Some rounds, and the last one,
-// wait until all is received that is due.
+// rounds is the main loop: start, check, work, kill. Some rounds, including the last, wait until all due
+// messages have arrived.
 func (r *run) rounds(ctx context.Context) error {
 	for {
 		if err := r.start(ctx); err != nil {
@@ -171,7 +165,7 @@ func (r *run) rounds(ctx context.Context) error {
 			return err
 		}
 		if r.violated() {
-			return r.settle(ctx, true) // that may find more
+			return r.settle(ctx, true) // this may find more violations
 		}
 		if err := r.kill(); err != nil {
 			return err
@@ -186,7 +180,7 @@ func (r *run) violated() bool {
 	})
 }
 
-// start starts the broker, at times after killing it in the middle of that.
+// start starts the broker, sometimes after killing it during a first attempt.
 func (r *run) start(ctx context.Context) error {
 	if b, ok := r.broker.(interrupter); ok && r.kills > 0 && r.random.IntN(5) == 0 {
 		if err := b.StartInterrupted(ctx, time.Duration(r.random.IntN(150))*time.Millisecond); err != nil {
@@ -198,21 +192,20 @@ func (r *run) start(ctx context.Context) error {
 		return fmt.Errorf("start the broker after %d kills: %w", r.kills, err)
 	}
 	r.world.history.add(Event{Kind: BrokerStarted, Note: fmt.Sprintf("round %d", r.kills)})
-	if r.kills > 0 && r.members == nil { // those agree when no message is under way
+	if r.kills > 0 && r.members == nil { // members only agree when no message is in flight
 		if err := r.readRetained(dial); err != nil {
 			return err
 		}
 	}
-	r.world.reach(dial)
+	r.world.setDialer(dial)
 	return r.awaitCrowd(ctx)
 }
 
-// work lets clients do as they like until the moment of the kill, which is a
-// number of events away, or until the first violation.
+// work lets the clients act for a random number of events, or until the first violation.
 func (r *run) work(ctx context.Context) error {
 	r.world.enter(working)
 	r.cfg.Trouble(true)
-	timer := time.NewTimer(quietRound)
+	timer := time.NewTimer(maxRound)
 	defer timer.Stop()
 	failed := r.world.history.failed
 	if r.cfg.GoOn || r.cfg.Seek != "" {
@@ -228,10 +221,10 @@ func (r *run) work(ctx context.Context) error {
 	return r.rest(ctx)
 }
 
-// quietRound is how long a round with few events may last.
-const quietRound = 10 * time.Second
+// maxRound bounds the duration of a round with few events.
+const maxRound = 10 * time.Second
 
-// rest leaves the broker alone for as long as the Config says.
+// rest keeps the clients idle for Config.Rest.
 func (r *run) rest(ctx context.Context) error {
 	if r.cfg.Rest == 0 {
 		return nil
@@ -248,7 +241,7 @@ func (r *run) rest(ctx context.Context) error {
 }
 
 func (r *run) kill() error {
-	r.world.reach(nil)
+	r.world.setDialer(nil)
 	r.world.history.add(Event{Kind: BrokerKilled})
 	r.kills++
 	defer r.cfg.Trouble(false)
@@ -256,9 +249,9 @@ func (r *run) kill() error {
 	return r.broker.Kill()
 }
 
-// settle waits until every client is back, has nothing unfinished, and got what
-// is due, or nothing comes any more; then whatever did not come is lost. A client that is
-// mute gets all at the end of the run.
+// settle waits until every client has reconnected, completed its flows and received its messages, or until
+// the broker falls silent. Missing messages are then reported as lost. The mute client only receives all its
+// messages at the end of the run.
 func (r *run) settle(ctx context.Context, last bool) error {
 	r.cfg.Trouble(false)
 	p := settling
@@ -298,7 +291,7 @@ func (r *run) awaitQuiet(ctx context.Context) error {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	var silence, total time.Duration
-	for quiet, seen := 0, 0; quiet < quietTicks && silence < r.cfg.Patience && total < maxPatience*r.cfg.Patience; total += tick {
+	for quiet, seen := 0, 0; quiet < quietTicks && silence < r.cfg.Patience && total < maxSettleFactor*r.cfg.Patience; total += tick {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -316,12 +309,11 @@ func (r *run) awaitQuiet(ctx context.Context) error {
 	return nil
 }
 
-// quietTicks is how long, after all is settled, something may still come that
-// should not.
+// quietTicks is how long to watch for unexpected packets after everything has settled.
 const quietTicks = 5
 
-// maxPatience is how many times Config.Patience a broker may take until all is settled.
-const maxPatience = 20
+// maxSettleFactor bounds the total time to settle, as a multiple of Config.Patience.
+const maxSettleFactor = 20
 
 func (r *run) settled() bool {
 	for _, c := range r.clients {
@@ -335,13 +327,13 @@ func (r *run) settled() bool {
 	return r.world.history.dueShared() == 0
 }
 
-// awaitsWills reports whether this round waits for Will Messages, whose time begins anew with each
-// crash. So the dead return now and then.
+// awaitsWills reports whether this round waits for Will Messages. Each crash restarts their delay, so without
+// such rounds dead clients would never reconnect.
 func (r *run) awaitsWills() bool { return len(r.crowd) > 0 && r.kills > 0 && r.kills%10 == 0 }
 
-// readRetained fails only if the broker does. One that may refuse is asked again.
+// readRetained reads all retained messages. It retries if the broker is allowed to refuse.
 func (r *run) readRetained(dial dialer) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), responseTimeout)
 	defer cancel()
 	for {
 		conn, err := dial(ctx)

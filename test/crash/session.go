@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// presence is a set of what a client may find when it connects again.
+// presence is the set of Session Present values that a client may see at its next CONNECT.
 type presence byte
 
 const (
@@ -16,45 +16,45 @@ const (
 	isPresent
 )
 
-// session is what the history tells of one ClientID, and of its session since
-// that began.
+// session is the checker's record of one ClientID and its current session. Points in time are sequence
+// numbers of the history.
 type session struct {
-	exists      presence
-	before      presence // exists before the last CONNECT
-	connecting  Event    // the last CONNECT
-	born        int      // place of the CONNACK that began it
-	firm        int      // since when it surely exists and outlives connections; 0: it may not
-	filters     map[string]timeline
-	ended       int  // when it last ended, or may have
-	passed      int  // when the client last asked for one that ends with the connection
-	cut         int  // when the client last lost, left or replaced a connection
-	doubted     int  // when it last sent UNSUBSCRIBE, or got a message by a subscription that may not be stored
-	subscribing bool // a SUBSCRIBE waits for its answer
-	replacing   bool // a CONNECT waits for its answer: the connection before may end at any time
+	exists       presence
+	before       presence // the value of exists before the last CONNECT
+	connecting   Event    // the last CONNECT
+	createdAt    int      // the CONNACK that started the session
+	durableSince int      // since when it certainly exists and is durable; 0 if that is uncertain
+	filters      map[string]timeline
+	ended        int  // when it last ended, or may have
+	volatileAt   int  // when the client last requested a non-durable session
+	cut          int  // when the client last lost, left or replaced a connection
+	uncertainAt  int  // when it last sent UNSUBSCRIBE, or received a message through a subscription that may not be stored
+	subscribing  bool // a SUBSCRIBE is unanswered
+	replacing    bool // a CONNECT is unanswered, so the previous connection may close at any time
 
 	due        map[Message]*message
-	got        map[Message]delivery  // the first one
-	newest     map[stream]int        // number of the last first delivery
-	unreleased map[uint16]unreleased // QoS 2 that came, without PUBREL yet
-	unacked    map[uint16]Message    // came on this connection, and was not acknowledged
-	owed       map[Message]bool      // the same of earlier ones: it must come again
-	unstored   map[Message]int       // came as retained at QoS 1, on the connection that began then
-	heard      map[string]int        // by filter, when something came that matches
+	got        map[Message]delivery  // first deliveries
+	newest     map[stream]int        // highest message number delivered
+	unreleased map[uint16]unreleased // QoS 2 deliveries that await PUBREL
+	unacked    map[uint16]Message    // unacknowledged deliveries on the current connection
+	owed       map[Message]bool      // unacknowledged deliveries on earlier connections, which must be resent
+	unstored   map[Message]int       // retained QoS 1 deliveries, with the CONNECT of their connection
+	lastMatch  map[string]int        // the last delivery that matched each filter
 }
 
-// unreleased is the message that a packet identifier stands for.
+// unreleased is the QoS 2 message that a packet identifier is in use for.
 type unreleased struct {
 	Message
 	over bool // its session may have ended, and a new one may use the identifier
 }
 
-// delivery is where a message came first, and with which QoS.
+// delivery is the sequence number and QoS of a message's first delivery.
 type delivery struct {
 	seq int
 	qos byte
 }
 
-// stream is what has an order.
+// stream identifies a sequence of messages whose order must be preserved.
 type stream struct {
 	publisher, topic string
 	published        byte // QoS
@@ -63,7 +63,7 @@ type stream struct {
 
 // begin makes s a new session.
 func (s *session) begin(seq int) {
-	s.born, s.firm, s.ended = seq, 0, seq
+	s.createdAt, s.durableSince, s.ended = seq, 0, seq
 	for filter, t := range s.filters {
 		s.filters[filter] = t.set(seq, absent)
 	}
@@ -74,13 +74,13 @@ func (s *session) begin(seq int) {
 	s.unacked = make(map[uint16]Message)
 	s.owed = make(map[Message]bool)
 	s.unstored = make(map[Message]int)
-	s.heard = make(map[string]int)
+	s.lastMatch = make(map[string]int)
 }
 
-// mayEnd is for a wish to end the session that is not yet confirmed.
+// mayEnd handles an unconfirmed request to end the session.
 func (s *session) mayEnd(seq int) {
 	s.exists |= isAbsent
-	s.firm, s.ended = 0, seq
+	s.durableSince, s.ended = 0, seq
 	clear(s.due)
 	clear(s.unacked)
 	clear(s.owed)
@@ -110,7 +110,7 @@ func (c *Checker) connect(e *Event) {
 	s := c.session(e.Client)
 	s.before, s.connecting, s.cut, s.replacing = s.exists, *e, e.Seq, true
 	if !e.Durable {
-		s.passed = e.Seq
+		s.volatileAt = e.Seq
 	}
 	if e.Clean || !e.Durable || s.exists == isAbsent {
 		s.mayEnd(e.Seq) // with isAbsent: the session of the connection that is taken over
@@ -131,14 +131,14 @@ func (c *Checker) connack(e *Event) {
 	case e.Present && s.connecting.Clean:
 		c.violate(DiscardedReturned, e, "session present after a clean start")
 	case e.Present && s.before == isAbsent:
-		c.violate(DiscardedReturned, e, "session present, but there is none since event %d", s.born)
+		c.violate(DiscardedReturned, e, "session present, but there is none since event %d", s.createdAt)
 	case !e.Present && !s.connecting.Clean && s.before == isPresent:
-		c.violate(SessionLost, e, "session not present, it began at event %d", s.born)
+		c.violate(SessionLost, e, "session not present, it began at event %d", s.createdAt)
 		c.lose(s, e)
 	}
 	if !e.Present {
 		s.begin(e.Seq)
-	} else if s.before&isAbsent != 0 { // a CONNECT without an answer may have begun it
+	} else if s.before&isAbsent != 0 { // an unanswered CONNECT may have started this session
 		clear(s.owed)
 		for id, had := range s.unreleased {
 			had.over = true
@@ -148,13 +148,13 @@ func (c *Checker) connack(e *Event) {
 	s.exists = isAbsent
 	if s.connecting.Durable {
 		s.exists = isPresent
-		if s.firm == 0 {
-			s.firm = e.Seq
+		if s.durableSince == 0 {
+			s.durableSince = e.Seq
 		}
 	}
 }
 
-// subscription follows the requests about one filter.
+// subscription tracks the SUBSCRIBE and UNSUBSCRIBE flows of one filter.
 func (c *Checker) subscription(e *Event) {
 	s := c.session(e.Client)
 	t := s.filters[e.Topic]
@@ -164,7 +164,7 @@ func (c *Checker) subscription(e *Event) {
 		c.join(e.Topic)
 		t = t.set(e.Seq, t.now()|granted(e.QoS))
 	case UnsubscribeSent:
-		s.doubted = e.Seq
+		s.uncertainAt = e.Seq
 		t = t.set(e.Seq, t.now()|absent)
 	case UnsubackReceived:
 		if e.Code.Failed() {
@@ -184,7 +184,7 @@ func (c *Checker) subscription(e *Event) {
 		t = t.set(e.Seq, certain)
 	}
 	s.filters[e.Topic] = t
-	if c.Late { // what is under way needs the subscription until it comes
+	if c.Late { // an in-flight message is only due if the subscription lasts until it arrives
 		maps.DeleteFunc(s.due, func(_ Message, m *message) bool { return !s.throughout(m, e.Seq) })
 	}
 }

@@ -2,8 +2,8 @@ package crash
 
 import "sort"
 
-// states is a set of what a subscription may be, as far as a client can know:
-// between SUBSCRIBE and SUBACK it is the old one or the new one.
+// states is the set of states that a subscription may be in, as far as a client can tell. Between SUBSCRIBE
+// and SUBACK, it may be in the old or the new state.
 type states byte
 
 const (
@@ -15,10 +15,10 @@ const (
 
 func granted(qos byte) states { return grantedQoS0 << min(qos, 2) }
 
-// timeline is what a subscription may have been, at any place of a history.
+// timeline records the possible states of a subscription throughout a history.
 type timeline []span
 
-// span begins at a place of the history and lasts until the next one.
+// span starts at a sequence number and lasts until the next span.
 type span struct {
 	from   int
 	states states
@@ -40,7 +40,7 @@ func (t timeline) set(seq int, s states) timeline {
 	return append(t, span{seq, s})
 }
 
-// during returns all states between two places, both included.
+// during returns all states between two sequence numbers, inclusive.
 func (t timeline) during(from, to int) states {
 	i := sort.Search(len(t), func(i int) bool { return t[i].from > from })
 	all := absent

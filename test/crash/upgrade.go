@@ -12,37 +12,36 @@ import (
 	"time"
 )
 
-// Upgrade has another program take over from a broker, as "linnet upgrade" does, while many
-// clients are connected and some of them publish. Zero fields mean the default.
+// Upgrade replaces a running broker with "linnet upgrade" while many clients are connected and some of them
+// publish. Zero fields select the default.
 type Upgrade struct {
-	// Broker is the first program, and what the next one is started with.
+	// Broker is the initial process. The new binary is started with the same settings.
 	Broker *Process
-	// Next takes its place; "" for the same program again.
+	// Next is the new binary; it defaults to the same one.
 	Next string
-	// Broken has what takes its place accept the configuration, but not serve.
+	// Broken installs a new binary that passes the configuration check but fails to start.
 	Broken bool
-	// Clients is how many are connected; 10,000.
+	// Clients is the number of connected clients; default 10,000.
 	Clients int
-	// Rate is how many messages are published a second, half of them at QoS 1, half at QoS
-	// 2; 5,000.
+	// Rate is the number of messages per second, half at QoS 1 and half at QoS 2; default 5,000.
 	Rate int
-	// Before and After are how long they are, before the upgrade and after it; 10 s.
+	// Before and After are the durations of the load before and after the upgrade; default 10 s.
 	Before, After time.Duration
 	// Progress receives some lines; nil discards them.
 	Progress io.Writer
 }
 
-// maximumPublishers is how many of the clients publish, each to another one.
+// maximumPublishers bounds the number of publishers. Each has its own receiver.
 const maximumPublishers = 100
 
-// broken runs as far as the check before an upgrade goes.
+// broken is a script that only passes the check before an upgrade.
 const broken = "#!/bin/sh\n[ \"$_LINNET_INHERIT\" = check ] && exec echo broken\nexit 1\n"
 
-// Run carries it out. The error is for a run that could not be: the report tells what was
-// seen until there.
+// Run performs the upgrade. An error means that the run could not be completed; the report then covers the
+// events so far.
 func (u Upgrade) Run(ctx context.Context) (*UpgradeReport, error) {
 	u = u.withDefaults()
-	link, err := u.installed()
+	link, err := u.linkProgram()
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +49,7 @@ func (u Upgrade) Run(ctx context.Context) (*UpgradeReport, error) {
 	if err != nil {
 		return nil, errors.Join(err, u.Broker.End())
 	}
-	s := newShow(dial, u)
+	s := newUpgradeLoad(dial, u)
 	var clients sync.WaitGroup
 	err = s.begin(ctx, &clients)
 	if err == nil {
@@ -80,8 +79,8 @@ func (u Upgrade) withDefaults() Upgrade {
 	return u
 }
 
-// installed has the broker started by a link, which can lead to another program then.
-func (u Upgrade) installed() (link string, err error) {
+// linkProgram makes the broker start through a symbolic link, which install can redirect.
+func (u Upgrade) linkProgram() (link string, err error) {
 	program, err := filepath.Abs(u.Broker.Program)
 	if err != nil {
 		return "", err
@@ -91,7 +90,7 @@ func (u Upgrade) installed() (link string, err error) {
 	return link, os.Symlink(program, link)
 }
 
-// install puts the next program in the place of the first one.
+// install points the link to the new binary.
 func (u Upgrade) install(link string) error {
 	next, err := os.Readlink(link)
 	if u.Next != "" && err == nil {
@@ -110,7 +109,7 @@ func (u Upgrade) install(link string) error {
 	return os.Rename(link+".next", link)
 }
 
-func (u Upgrade) upgrade(ctx context.Context, s *show, link string) error {
+func (u Upgrade) upgrade(ctx context.Context, s *upgradeLoad, link string) error {
 	first, err := os.Readlink(link)
 	if err != nil {
 		return err
@@ -128,16 +127,16 @@ func (u Upgrade) upgrade(ctx context.Context, s *show, link string) error {
 	s.answer = string(answer)
 	_, _ = fmt.Fprint(u.Progress, s.answer)
 	if (failed != nil) != u.Broken {
-		return fmt.Errorf("linnet upgrade: %w: %s", cmpErr(failed), answer)
+		return fmt.Errorf("linnet upgrade: %w: %s", orUnexpectedSuccess(failed), answer)
 	}
-	if err := s.allBack(ctx); err != nil {
+	if err := s.awaitReconnects(ctx); err != nil {
 		return err
 	}
 	return wait(ctx, u.After)
 }
 
-// cmpErr is for an upgrade that succeeded though it should not.
-func cmpErr(err error) error {
+// orUnexpectedSuccess returns err, or if it is nil, an error for an upgrade that should have failed.
+func orUnexpectedSuccess(err error) error {
 	if err == nil {
 		return errors.New("a broken program has taken over")
 	}
@@ -158,23 +157,23 @@ func wait(ctx context.Context, d time.Duration) error {
 // UpgradeReport is what the clients saw.
 type UpgradeReport struct {
 	Clients      int
-	Connects     int           // with success, the first ones included
+	Connects     int           // successful connects, including the first ones
 	Refused      int           // connections that nobody accepted
 	Cut          int           // connections that ended before the CONNACK
 	Sent         int           // messages
-	Acknowledged int           // of these
-	Lost         int           // of these, those that never came
-	Twice        int           // messages of QoS 2 that came again
-	Forgotten    int           // durable sessions that were not there any more
-	Pause        time.Duration // the longest without any acknowledgement
+	Acknowledged int           // messages
+	Lost         int           // acknowledged messages that never arrived
+	Twice        int           // QoS 2 messages that arrived more than once
+	Forgotten    int           // durable sessions that were lost
+	Pause        time.Duration // the longest time without any acknowledgment
 	Away         time.Duration // the longest that a client was without a connection
-	Answer       string        // of linnet upgrade
+	Answer       string        // the output of linnet upgrade
 }
 
-// Faults returns how often something happened that must not.
+// Faults returns the number of violations.
 func (r *UpgradeReport) Faults() int { return r.Refused + r.Lost + r.Twice + r.Forgotten }
 
-// String returns the report for people.
+// String formats the report.
 func (r *UpgradeReport) String() string {
 	return fmt.Sprintf(`%d clients, %d connects, %d refused, %d ended before the CONNACK
 %d messages, %d acknowledged, %d of these lost, %d of QoS 2 came twice, %d sessions forgotten

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// lastWill is what the history tells of the Will Message of one connection.
+// lastWill is the checker's record of one connection's Will Message.
 type lastWill struct {
-	client  string
-	sent    int  // place of the CONNECT
-	died    int  // place where the client went for good; 0: it lives
-	excused bool // the client took so long to return that the Will may be published
-	came    int  // how often
+	client     string
+	sent       int  // sequence number of the CONNECT
+	died       int  // sequence number of the client's death, or 0
+	excused    bool // the client took so long to return that the Will may be published
+	deliveries int  // number of deliveries
 }
 
 // allWills is the filter for the Will Messages of the crowd. Nothing else is published there.
@@ -20,14 +20,14 @@ const allWills = "will/#"
 
 func isWill(topic string) bool { return strings.HasPrefix(topic, "will/") }
 
-// will notes the Will Message of a CONNECT, if it has one.
+// will records the Will Message of a CONNECT, if it has one.
 func (c *Checker) will(e *Event) {
 	if e.Message.Publisher != "" {
 		c.wills[e.Message] = &lastWill{client: e.Client, sent: e.Seq}
 	}
 }
 
-// dies has a client's Will Message due, if somebody who must get it is there.
+// dies marks a client's Will Message as due.
 func (c *Checker) dies(e *Event) {
 	if w := c.wills[e.Message]; w != nil {
 		w.died = e.Seq
@@ -35,7 +35,7 @@ func (c *Checker) dies(e *Event) {
 	}
 }
 
-// excuse permits the Will Messages of a client that is away for long.
+// excuse allows the Will Messages of a client that was offline for too long.
 func (c *Checker) excuse(e *Event) {
 	for _, w := range c.wills {
 		if w.client == e.Client {
@@ -44,24 +44,24 @@ func (c *Checker) excuse(e *Event) {
 	}
 }
 
-// willCame judges a Will Message that somebody got. A crash between its publication and the
-// removal of its record has it published once more.
-func (c *Checker) willCame(e *Event) {
+// willReceived checks a delivered Will Message. A crash between its publication and the deletion of its
+// record causes one duplicate.
+func (c *Checker) willReceived(e *Event) {
 	w := c.wills[e.Message]
 	if w == nil || e.Note != "" || e.Topic != willTopic(w.client) {
 		c.violate(Corrupted, e, "%s to %q is nobody's Will Message %s", e.Message, e.Topic, e.Note)
 		return
 	}
 	delete(c.dueWills, e.Message)
-	switch w.came++; {
+	switch w.deliveries++; {
 	case w.died == 0 && !w.excused:
 		c.violate(WillOfLiving, e, "%s came, and its client is not gone", e.Message)
-	case w.came > 2, w.came == 2 && c.killed < w.sent:
-		c.violate(WillRepeated, e, "%s came for the %d. time, the last crash was at %d", e.Message, w.came, c.killed)
+	case w.deliveries > 2, w.deliveries == 2 && c.killed < w.sent:
+		c.violate(WillRepeated, e, "%s came for the %d. time, the last crash was at %d", e.Message, w.deliveries, c.killed)
 	}
 }
 
-// loseWills finds the Will Messages that were due and did not come.
+// loseWills reports the Will Messages that were due and have not arrived.
 func (c *Checker) loseWills(e *Event) {
 	for _, name := range slices.SortedFunc(maps.Keys(c.dueWills), func(a, b Message) int { return c.wills[a].died - c.wills[b].died }) {
 		lost := *e

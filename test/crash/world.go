@@ -8,21 +8,21 @@ import (
 	"sync/atomic"
 )
 
-// phase says what clients are to do.
+// phase determines what the clients do.
 type phase int
 
 const (
-	working   phase = iota // as they like
-	resting                // take what comes, and begin nothing
-	settling               // come back, finish what is unfinished, receive
-	finishing              // the same, for the last time: who is mute acknowledges, too
-	over                   // leave
+	working   phase = iota // act at random
+	resting                // receive, but start nothing new
+	settling               // reconnect, complete open flows, and receive
+	finishing              // the final settling, in which the mute client acknowledges too
+	over                   // disconnect
 )
 
 // dialer opens a connection to a broker that is up.
 type dialer func(context.Context) (net.Conn, error)
 
-// world is what the clients of one run share.
+// world is the state that the clients of one run share.
 type world struct {
 	history  *history
 	refusals bool         // the broker may refuse what it cannot store
@@ -31,7 +31,7 @@ type world struct {
 	mu      sync.Mutex
 	phase   phase
 	dial    dialer        // nil while the broker is down
-	changed chan struct{} // closed, and made anew, at every change
+	changed chan struct{} // closed and replaced at every change
 }
 
 func newWorld() *world { return &world{history: newHistory(), changed: make(chan struct{})} }
@@ -48,26 +48,26 @@ func (w *world) enter(p phase) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.phase = p
-	w.tell()
+	w.notify()
 }
 
-// reach says how to reach the broker from now on.
-func (w *world) reach(d dialer) {
+// setDialer publishes the broker's current dialer, or nil while it is down.
+func (w *world) setDialer(d dialer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.dial = d
-	w.tell()
+	w.notify()
 }
 
-// tell wakes everybody. w.mu is held.
-func (w *world) tell() {
+// notify wakes all waiting clients. The caller must hold w.mu.
+func (w *world) notify() {
 	close(w.changed)
 	w.changed = make(chan struct{})
 }
 
 var errDown = errors.New("the broker is down")
 
-// clientKey has, in the context of a dialer, the ClientID that will connect.
+// clientKey is the context key for the ClientID that a dialer connects.
 type clientKey struct{}
 
 // open opens a connection for a client, or fails at once if the broker is down.
@@ -76,7 +76,7 @@ func (w *world) open(clientID string) (net.Conn, error) {
 	if dial == nil {
 		return nil, errDown
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), responseTimeout)
 	defer cancel()
 	return dial(context.WithValue(ctx, clientKey{}, clientID))
 }

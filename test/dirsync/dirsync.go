@@ -1,6 +1,6 @@
-// Package dirsync shows tests, without a power cut, that a file which replaces another would
-// survive one: the directory must be synced after the renaming, and so be opened after it. Linux
-// tells who opens a directory; elsewhere the change is made and nothing is proven.
+// Package dirsync checks that replacing a file would survive a power failure. The directory must be synced
+// after the rename, so it must be opened after it, which inotify reports on Linux. On other systems, nothing
+// is checked.
 package dirsync
 
 import "testing"

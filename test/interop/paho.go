@@ -8,14 +8,13 @@ import (
 // Unsubscribable is the filter which the suite expects to be refused.
 const Unsubscribable = "test/nosubscribe"
 
-// PahoOptions returns the options of a broker as the suite expects it: the
-// defaults, but for a Keep Alive of at most 60 s.
+// PahoOptions returns the options that the suite expects: the defaults, with Keep Alive limited to 60 s.
 func PahoOptions() *mqtt.Options {
 	return &mqtt.Options{ServerKeepAlive: 60}
 }
 
-// PahoHook returns the hook of such a broker: everybody may do everything,
-// except to subscribe to Unsubscribable, which is refused with 0x80.
+// PahoHook returns the hook that the suite expects. It allows everything except subscribing to
+// Unsubscribable, which it rejects with 0x80.
 func PahoHook() *mqtt.HookFuncs {
 	return &mqtt.HookFuncs{
 		OnConnect: func(*mqtt.Client) packets.Code { return packets.CodeSuccess },

@@ -1,3 +1,3 @@
-// Package library proves that the first guess works: it has, as tests, the programs that people
-// write with an embedded broker, by the public packages alone.
+// Package library tests that the API works as a newcomer would expect. Its tests are typical programs that
+// embed the broker, and use only public packages.
 package library

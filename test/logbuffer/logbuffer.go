@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Buffer keeps what is written. It can be read meanwhile.
+// Buffer collects output. It is safe for concurrent use.
 type Buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer

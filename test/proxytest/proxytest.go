@@ -1,5 +1,5 @@
-// Package proxytest runs brokers on a real socket, whose clients say by the PROXY protocol
-// where they are. For tests of what a broker makes of addresses.
+// Package proxytest runs brokers on a real socket, with clients that set their source address through the
+// PROXY protocol. It is for testing behavior that depends on client addresses.
 package proxytest
 
 import (
@@ -38,8 +38,8 @@ func Serve(t testing.TB, s *mqtt.Server) *Broker {
 	return &Broker{s, l.Address()}
 }
 
-// Connect connects a client that comes from an address, and returns it whatever the CONNACK
-// says.
+// Connect connects a client from the given source address. It returns the client even if the CONNECT is
+// refused.
 func (b *Broker) Connect(t testing.TB, from string, pk *packets.Connect) *mqtttest.Client {
 	t.Helper()
 	var d net.Dialer

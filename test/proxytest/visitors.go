@@ -1,7 +1,7 @@
 package proxytest
 
-// Visitors are pairs of addresses, and whether a limit for an address counts them as One. All such
-// limits are tested with them.
+// Visitors are pairs of source addresses, the test cases for all per-address limits. One is true if a limit
+// must treat both addresses as the same source.
 var Visitors = []struct {
 	Name, First, Second string
 	One                 bool

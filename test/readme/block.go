@@ -13,15 +13,15 @@ const (
 	markRunBroker = "test:run broker"
 )
 
-// counted is the marker of a block of so many commands, a line each. One that
-// ends with & is a broker, in a terminal of its own.
+// counted matches the marker of a block with a fixed number of commands, one per line. A command that ends
+// with & is a broker that runs in the background.
 var counted = regexp.MustCompile(`^test:run (\d+) commands$`)
 
 // block is one fenced code block of a page.
 type block struct {
 	page string
 	line int    // of the opening fence, from 1
-	lang string // the word behind the fence
+	lang string // the word after the fence
 	mark string // one of the markers, or empty
 	text string
 }

@@ -1,5 +1,4 @@
-// Package readme keeps the examples of README.md and docs/ true: it takes
-// the fenced code blocks out of the pages, compiles the Go programs as a user
-// of the module would, and runs the marked ones. CONTRIBUTING.md tells the
-// markers. It knows nothing of the broker but how to start its binary.
+// Package readme tests the examples in README.md and docs/. It extracts the fenced code blocks, compiles the
+// Go programs as a user of the module would, and runs the marked blocks. CONTRIBUTING.md describes the
+// markers. It uses the broker only as a binary.
 package readme

@@ -21,19 +21,18 @@ import (
 
 const module = "github.com/linnetmq/linnet"
 
-// patience ends what hangs. Compiling is not bounded: where nothing was built
-// before, it takes minutes.
-const patience = 5 * time.Minute
+// runTimeout catches hangs. It does not apply to compiling, which takes minutes with an empty build cache.
+const runTimeout = 5 * time.Minute
 
 // runner compiles and runs blocks. The folders belong to the caller.
 type runner struct {
 	repository string   // root of the module, absolute
 	work       string   // scratch folder
-	broker     []string // command that serves at the address behind its flag -p
+	broker     []string // the broker's command line, to which -p and an address are added
 }
 
-// do does with a block what its marker, or its being a program, asks for. The
-// error holds the output of what failed.
+// do compiles or runs a block, as its marker or its content requires. An error includes the output of the
+// failed command.
 func (r *runner) do(ctx context.Context, b block) error {
 	switch {
 	case b.lang == "go" && (b.mark != "" || b.program()):
@@ -53,8 +52,8 @@ func (r *runner) do(ctx context.Context, b block) error {
 	return nil
 }
 
-// compile vets the program in a module of its own, which requires ours as it
-// stands, and runs it if marked so. It must end by itself.
+// compile vets the program in a separate module that uses the work tree, and runs it if it is marked. The
+// program must exit by itself.
 func (r *runner) compile(ctx context.Context, b block) error {
 	dir, err := os.MkdirTemp(r.work, "go")
 	if err != nil {
@@ -83,7 +82,7 @@ func (r *runner) compile(ctx context.Context, b block) error {
 	if err := r.command(ctx, dir, nil, "go", "build", "-mod=mod", "-o", "program", "."); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	return r.command(ctx, dir, nil, filepath.Join(dir, "program"))
 }
@@ -91,8 +90,7 @@ func (r *runner) compile(ctx context.Context, b block) error {
 // mustFail is a line that expects a command to fail, which bash -e ignores.
 var mustFail = regexp.MustCompile(`(?m)^! (.*)$`)
 
-// shell runs the lines in a folder that has the program linnet, as a clone does
-// after "go build", and nothing else; it can also be called without its path. Any
+// shell runs the lines in a directory that contains only the linnet binary, which is also in PATH. Any
 // failing line fails the block.
 func (r *runner) shell(ctx context.Context, text string) error {
 	dir, err := os.MkdirTemp(r.work, "sh")
@@ -107,7 +105,7 @@ func (r *runner) shell(ctx context.Context, text string) error {
 		"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH"),
 		"LINNET_DATA_DIR=" + filepath.Join(r.work, "linnet-data"), // of the broker, which runs elsewhere
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	return r.command(ctx, dir, env, "bash", "-euo", "pipefail", "-c", mustFail.ReplaceAllString(text, "if $1\nthen echo 'it did not fail'; exit 1; fi"))
 }
@@ -125,7 +123,7 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 		return err
 	}
 	defer release()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	var out strings.Builder
 	args := append(slices.Clone(r.broker[1:]), "-p", "127.0.0.1:"+port, "-ws", "off")
@@ -139,7 +137,7 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 	exited := make(chan struct{})
 	wg.Go(func() { // ends with the process, which cancel kills
 		defer close(exited)
-		_ = broker.Wait() // killed on purpose; out tells more
+		_ = broker.Wait() // it is killed on purpose; errors appear in out
 	})
 	err = waitForPort(ctx, "127.0.0.1:"+port, exited)
 	if err == nil {
@@ -153,9 +151,9 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 	return nil
 }
 
-// commands runs a block with as many commands as its marker says. The ports
-// 1883, 8883 and 8084 of the page are free ones here, the first two also where a broker's line
-// or configuration has them, and what follows a broker waits until it answers.
+// commands runs a block that must have as many commands as its marker specifies. The ports 1883, 8883 and
+// 8084 are replaced with free ones, the first two also in a broker's command line and configuration. Commands
+// after a broker wait until it responds.
 func (r *runner) commands(ctx context.Context, b block) error {
 	lines := strings.Split(strings.TrimSpace(b.text), "\n")
 	if want := counted.FindStringSubmatch(b.mark)[1]; strconv.Itoa(len(lines)) != want {
@@ -191,11 +189,11 @@ until linnet healthcheck 127.0.0.1:` + plain + `; do kill -0 $broker; sleep 0.1;
 	return r.shell(ctx, strings.Join(lines, "\n"))
 }
 
-// connect is a CONNECT of MQTT 3.1.1, behind it the end of a line for servers that wait for one.
+// connect is an MQTT 3.1.1 CONNECT, followed by line endings for servers that wait for them.
 const connect = "\x10\x0c\x00\x04MQTT\x04\x02\x00\x3c\x00\x00\r\n\r\n"
 
-// answers reports whether somebody serves at an address, not only listens: the management
-// API is there by then, too.
+// answers reports whether a server responds at an address, rather than just listens. The management API is up
+// by then too.
 func answers(ctx context.Context, address string) bool {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -207,7 +205,7 @@ func answers(ctx context.Context, address string) bool {
 		return false
 	}
 	_, err = io.ReadFull(conn, make([]byte, 1))
-	return err == nil && conn.LocalAddr().String() != address // else it has reached itself
+	return err == nil && conn.LocalAddr().String() != address // otherwise the socket connected to itself
 }
 
 // waitForPort returns once the address answers, or with an error when the broker has

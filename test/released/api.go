@@ -18,11 +18,11 @@ import (
 
 const module = "github.com/linnetmq/linnet"
 
-// private are the packages that promise nothing.
+// private matches the packages without a compatibility promise.
 var private = regexp.MustCompile(`(^|/)internal(/|$)|^(tools|bench|examples|deploy|cmd|test)/|^docs$`)
 
-// API describes what the public packages export, and what of other packages of
-// the module can be reached from there.
+// API describes the exports of the public packages, and the types of other packages in the module that are
+// reachable from them.
 func API() ([]string, error) {
 	names, err := program.Go("list", module+"/...")
 	if err != nil {
@@ -45,8 +45,7 @@ func API() ([]string, error) {
 	return describeAPI(module, pkgs), nil
 }
 
-// exportFiles has the packages and all they import compiled, and returns the file
-// of each one's types.
+// exportFiles compiles the packages and their dependencies, and returns the export data file of each.
 func exportFiles(names []string) (map[string]string, error) {
 	list, err := program.Go(append([]string{"list", "-export", "-deps", "-json=ImportPath,Export"}, names...)...)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Commands describes a command with those below it, and their flags.
+// Commands describes a command, its subcommands, and their flags.
 func Commands(root *cobra.Command) []string {
 	all := facts{}
 	all.command(root)

@@ -6,13 +6,12 @@ import (
 	"strings"
 )
 
-// asks stands in facts about what others must do: implement a method, or send a
-// field. Such a fact must not come newly to a subject that was released; all
-// other facts must not go.
+// asks marks facts that are requirements on users, such as implementing a method or sending a field. Such a
+// fact must not be added to a released subject. All other facts must not be removed.
 const asks = " asks "
 
-// Compare returns what breaks those who rely on the released facts: a line
-// "removed: ..." for each one that is gone, and "added: ..." for each new demand.
+// Compare returns the breaking changes: "removed: ..." for each released fact that is gone, and "added: ..."
+// for each new requirement.
 func Compare(released, now []string) (broken []string) {
 	for _, fact := range released {
 		if !strings.Contains(fact, asks) && !slices.Contains(now, fact) {
@@ -35,11 +34,11 @@ func has(facts []string, subject string) bool {
 	})
 }
 
-// reasonMark stands between an allowed change and its reason.
+// reasonMark separates an allowed change from its reason.
 const reasonMark = " // "
 
-// Allow takes the changes out of broken that the text allows, one in each line
-// and with its reason. What the text allows and nothing needs is an error.
+// Allow filters out of broken the changes that text lists, one per line with its reason. An entry that
+// matches no change is an error.
 func Allow(broken []string, text string) (left []string, err error) {
 	left = slices.Clone(broken)
 	for line := range strings.Lines(text) {

@@ -1,6 +1,5 @@
-// Package released holds what each release promised, and compares it with the
-// code at hand: the exported API, commands and flags, configuration keys and the
-// management API, each as a list of facts, one in each line, and stores that the
-// release wrote. A release has a folder in testdata. A test fails when a fact is
-// gone. The package is for the tests alone; nothing of the broker may use it.
+// Package released checks backward compatibility with every release. Each release has a directory in
+// testdata, with stores that it wrote and with lists of facts, one per line, about its exported API, commands
+// and flags, configuration keys and management API. A test fails if a fact no longer holds. Only tests may
+// use this package.
 package released

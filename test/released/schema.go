@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// schema is what we read of a JSON Schema, and of the document that has it.
+// schema is the subset of a JSON Schema, and of its enclosing document, that is compared.
 type schema struct {
 	Ref                  string `json:"$ref"`
 	Type                 any    `json:"type"` // a name or a list of them
@@ -26,8 +26,8 @@ type schema struct {
 	OneOf                []*schema       `json:"oneOf"`
 }
 
-// Config describes the keys of the configuration file, from which the names of
-// environment variables follow, as a program tells them.
+// Config describes the configuration keys that a linnet binary reports. The names of the environment
+// variables are derived from them.
 func Config(linnet string) ([]string, error) {
 	schema, err := exec.CommandContext(context.Background(), linnet, "config", "schema").Output()
 	if err != nil {
@@ -53,8 +53,8 @@ type describer struct {
 	demands bool               // required fields are those that a client must send
 }
 
-// value describes a value and what is in it. name ends with the path so far;
-// within are the references that led here, so that a type may hold itself.
+// value describes a value and its contents. name ends with the current path. within lists the references that
+// were followed, to stop at recursive types.
 func (d *describer) value(name string, s *schema, within []string) error {
 	if s.Ref != "" {
 		if slices.Contains(within, s.Ref) {
@@ -99,7 +99,7 @@ func (d *describer) value(name string, s *schema, within []string) error {
 	return nil
 }
 
-// itself describes a value without what is in it.
+// itself describes a value without its contents.
 func (d *describer) itself(name string, s *schema) {
 	name = strings.TrimSpace(name)
 	kinds, several := s.Type.([]any)

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// exporter describes types. Those of the module that a description names are
-// described, too, exported or not: whoever gets a value of one relies on it.
+// exporter describes types. It also describes every type of the module that they refer to, exported or not,
+// because callers can obtain values of those types.
 type exporter struct {
 	module string
 	facts  facts
@@ -91,8 +91,8 @@ func (e *exporter) named(t *types.Named) {
 	}
 }
 
-// contract describes an interface. Where all methods are exported others may
-// implement it, and a further method would break them.
+// contract describes an interface. If all its methods are exported, users may implement it, and adding a
+// method would break them.
 func (e *exporter) contract(name string, t *types.Interface) {
 	e.facts.add("type " + name + " interface")
 	sealed := false
@@ -181,7 +181,7 @@ func (e *exporter) text(t types.Type) string {
 	return t.String()
 }
 
-// reference names a type and has it described, if it is one of the module.
+// reference returns a type's name, and describes the type if it belongs to the module.
 func (e *exporter) reference(t *types.Named) string {
 	obj := t.Obj()
 	if pkg := obj.Pkg(); pkg != nil && strings.HasPrefix(pkg.Path()+"/", e.module+"/") && !e.seen[obj] {

@@ -1,6 +1,5 @@
-// Package testcert makes certificates for tests, in memory and as files: authorities, servers' and
-// clients', expired ones, and lists of those that are revoked. What cannot fail but by a mistake of
-// the test panics.
+// Package testcert creates certificates for tests, in memory and as files: CA, server, client and expired
+// certificates, and revocation lists. Errors can only result from a bug in the test, and panic.
 package testcert
 
 import (
@@ -19,18 +18,18 @@ import (
 	"time"
 )
 
-// Certificate is one with its key. An authority's issues others.
+// Certificate is a certificate with its private key. A CA certificate can issue others.
 type Certificate struct {
 	*x509.Certificate
 	Key *ecdsa.PrivateKey
 }
 
-// Authority makes a certificate that signs itself and may sign others.
+// Authority creates a self-signed CA certificate.
 func Authority(name string) *Certificate {
 	return (*Certificate)(nil).Issue(authority(name))
 }
 
-// Below makes an authority whose certificate c signs.
+// Below creates an intermediate CA that is signed by c.
 func (c *Certificate) Below(name string) *Certificate { return c.Issue(authority(name)) }
 
 func authority(name string) *x509.Certificate {
@@ -39,16 +38,15 @@ func authority(name string) *x509.Certificate {
 	}
 }
 
-// Local returns a certificate for servers and clients on this machine that signs itself. It is
-// always the same one.
+// Local returns a self-signed server and client certificate for localhost. It is created once.
 var Local = sync.OnceValue(func() *Certificate {
 	about := ForHosts("localhost", "127.0.0.1", "::1")
 	about.IsCA, about.BasicConstraintsValid, about.KeyUsage = true, true, x509.KeyUsageDigitalSignature|x509.KeyUsageCertSign
 	return (*Certificate)(nil).Issue(about)
 })
 
-// ForHosts says what a certificate for servers of that names or addresses is about, which is
-// good for clients, too. The first one is its common name.
+// ForHosts returns a template for a server and client certificate with the given names or addresses. The
+// first one is the common name.
 func ForHosts(hosts ...string) *x509.Certificate {
 	about := &x509.Certificate{
 		Subject: pkix.Name{CommonName: hosts[0]}, KeyUsage: x509.KeyUsageDigitalSignature,
@@ -64,8 +62,8 @@ func ForHosts(hosts ...string) *x509.Certificate {
 	return about
 }
 
-// Issue makes a certificate that c signs; nil has it sign itself. Without other times it is good for
-// a hundred years, also by the clock of package synctest. Without a serial number it gets one.
+// Issue creates a certificate that is signed by c, or self-signed if c is nil. By default it has a generated
+// serial number and is valid for a hundred years, including on the fake clock of testing/synctest.
 func (c *Certificate) Issue(about *x509.Certificate) *Certificate {
 	template, key := *about, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	if template.SerialNumber == nil {
@@ -94,10 +92,10 @@ func (c *Certificate) Pool() *x509.CertPool {
 	return pool
 }
 
-// PEM returns the certificate as it stands in files.
+// PEM returns the certificate in PEM format.
 func (c *Certificate) PEM() string { return encode("CERTIFICATE", c.Raw) }
 
-// KeyPEM returns the key as it stands in files.
+// KeyPEM returns the key in PEM format.
 func (c *Certificate) KeyPEM() string {
 	return encode("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(c.Key)))
 }
@@ -113,8 +111,8 @@ func (c *Certificate) Write(dir, name string) (cert, key string) {
 	return cert, key
 }
 
-// Revoke returns a list of revoked serial numbers in DER that is good until a time. Extensions may
-// narrow what it speaks about.
+// Revoke returns a revocation list in DER format that is valid until the given time. Extensions can limit its
+// scope.
 func (c *Certificate) Revoke(until time.Time, extensions []pkix.Extension, serials ...*big.Int) []byte {
 	var entries []x509.RevocationListEntry
 	for _, n := range serials {
@@ -125,7 +123,7 @@ func (c *Certificate) Revoke(until time.Time, extensions []pkix.Extension, seria
 	}, c.Certificate, c.Key))
 }
 
-// ListPEM returns what Revoke made as it stands in files.
+// ListPEM converts a revocation list from Revoke to PEM format.
 func ListPEM(der []byte) string { return encode("X509 CRL", der) }
 
 func encode(kind string, der []byte) string {

@@ -2,14 +2,14 @@ package testdb
 
 import "fmt"
 
-// Account is a user as comqtt has it.
+// Account is a user in comqtt's schema.
 type Account struct {
 	Name, Password string
 	Refused        bool
 	Filters        map[string]int // 0 to 3
 }
 
-// Put writes a user, in place of the one there was.
+// Put creates or replaces a user.
 func (s *Server) Put(a Account) error {
 	allow := 1
 	if a.Refused {

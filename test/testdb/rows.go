@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// Rows returns what a query gives, the fields of a row between spaces. NULL is "NULL". Redis
-// has none.
+// Rows returns the result of a query, with each row's fields separated by spaces. NULL is "NULL". It does not
+// support Redis.
 func (s *Server) Rows(ctx context.Context, query string) ([]string, error) {
 	if s.Name == "postgresql" {
 		return s.rowsOfPostgreSQL(ctx, query)

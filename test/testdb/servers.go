@@ -2,13 +2,13 @@ package testdb
 
 import "testing"
 
-// Servers are those that the tests of a package share. Each starts at its first use.
+// Servers are shared by the tests of a package. Each starts on first use.
 type Servers []*Server
 
-// All are the servers there are: PostgreSQL, MariaDB and Redis.
+// All returns PostgreSQL, MariaDB and Redis.
 func All() Servers { return Servers{newPostgreSQL(), newMariaDB(), newRedis()} }
 
-// Main runs the tests of a package, ends the servers and returns the exit code.
+// Main runs a package's tests, stops the servers and returns the exit code.
 func (all Servers) Main(m *testing.M) int {
 	code := m.Run()
 	for _, s := range all {

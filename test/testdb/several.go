@@ -19,7 +19,7 @@ import (
 // Address is the server's host and port for TCP.
 func (s *Server) Address() string { return fmt.Sprint("127.0.0.1:", s.port) }
 
-// Silent returns the address of a host that takes connections and says nothing.
+// Silent returns the address of a server that accepts connections and never responds.
 func Silent(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // it listens at once
@@ -34,7 +34,7 @@ func Silent(t testing.TB) string {
 type Node struct {
 	*client.Client
 	Address string
-	// Kill ends it as a crash does.
+	// Kill simulates a crash.
 	Kill func()
 }
 
@@ -54,13 +54,13 @@ func startNode(t testing.TB, configuration string, args ...string) *Node {
 	n.Client = client.NewClient(&client.Options{Addr: n.Address, MaxRetries: -1, DialerRetries: 1, ReadTimeout: time.Minute})
 	t.Cleanup(func() {
 		n.Kill()
-		_ = n.Close() // it has nothing to say any more
+		_ = n.Close() // the server is gone
 	})
 	n.await(t, "PONG", "PING")
 	return n
 }
 
-// await repeats a command until its answer has a text.
+// await repeats a command until its response contains want.
 func (n *Node) await(t testing.TB, want string, command ...any) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -78,7 +78,7 @@ func (n *Node) await(t testing.TB, want string, command ...any) {
 	}
 }
 
-// RedisCluster starts two servers, of which each has half of the slots.
+// RedisCluster starts two servers that each own half of the slots.
 func RedisCluster(t testing.TB) (low, high *Node) {
 	t.Helper()
 	bus := testport.Number(t)
@@ -93,8 +93,8 @@ func RedisCluster(t testing.TB) (low, high *Node) {
 	return low, high
 }
 
-// RedisSentinel starts a master that is called main, a replica, and a Sentinel. failover kills the
-// master when the replica has all, and returns when the Sentinel names the replica.
+// RedisSentinel starts a master named main, a replica, and a Sentinel. failover kills the master once the
+// replica has caught up, and returns when the Sentinel has promoted the replica.
 func RedisSentinel(t testing.TB) (master, sentinel *Node, failover func()) {
 	t.Helper()
 	words := func(n *Node) string { return strings.Replace(n.Address, ":", " ", 1) }

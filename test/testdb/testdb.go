@@ -1,5 +1,5 @@
-// Package testdb starts real database servers for tests, with the tables that comqtt
-// has for users and rights. It knows nothing of the broker.
+// Package testdb starts real database servers for tests, with comqtt's tables for users and permissions. It
+// does not depend on the broker.
 package testdb
 
 import (
@@ -20,26 +20,26 @@ import (
 	client "github.com/redis/go-redis/v9"
 )
 
-// Server is a database server of its own, in a directory of its own.
+// Server is a private database server in a temporary directory.
 type Server struct {
 	// Name is postgresql, mysql or redis.
 	Name string
 
-	prepare func() error    // makes its files
+	prepare func() error    // creates the data files
 	args    func() []string // the command that runs it
 	run     func(text string) error
 	url     func() string
 	tables  []string
 
-	first   sync.Once // of Begin
-	failure error     // of it
+	first   sync.Once // guards Begin
+	failure error     // the result of Begin
 	dir     string
 	port    int // for TLS
 	process *exec.Cmd
-	ended   chan struct{} // closed when process has
+	ended   chan struct{} // closed when the process has exited
 }
 
-// Begin starts the server and makes its tables, the first time that it is called.
+// Begin starts the server and creates its tables on the first call.
 func (s *Server) Begin() error {
 	s.first.Do(func() {
 		if err := s.begin(); err != nil {
@@ -79,10 +79,10 @@ func (s *Server) End() {
 	}
 }
 
-// URL is where the server is, as the broker's configuration takes it.
+// URL returns the server's address in the format of the broker's configuration.
 func (s *Server) URL() string { return s.url() }
 
-// Run makes statements; of Redis the words of commands, one in each line.
+// Run executes SQL statements, or for Redis, commands with one per line.
 func (s *Server) Run(statements ...string) error {
 	for _, text := range statements {
 		if err := s.run(text); err != nil {
@@ -92,8 +92,8 @@ func (s *Server) Run(statements ...string) error {
 	return nil
 }
 
-// unprivileged gives a directory to the user whom the servers run as: PostgreSQL does
-// not run as root.
+// unprivileged changes a directory's ownership to the user that the servers run as, since PostgreSQL does not
+// run as root.
 func unprivileged(command, dir string) error {
 	if os.Getuid() != 0 {
 		return nil
@@ -108,7 +108,7 @@ func command(args ...string) *exec.Cmd {
 	return exec.Command(args[0], args[1:]...) //nolint:gosec,noctx // a command of this package
 }
 
-// Start starts the server, again after Kill, and waits until it answers.
+// Start starts the server, or restarts it after Kill, and waits until it responds.
 func (s *Server) Start() error {
 	if err := s.launch(); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (s *Server) Start() error {
 		}
 		<-time.After(10 * time.Millisecond)
 		select {
-		case <-s.ended: // PostgreSQL does, while there are children of the one that was killed
+		case <-s.ended: // PostgreSQL exits while children of the killed server still exist
 			if err := s.launch(); err != nil {
 				return err
 			}
@@ -153,7 +153,7 @@ func (s *Server) hello() string {
 	return "SELECT 1"
 }
 
-// Kill ends the server as a crash does.
+// Kill simulates a crash of the server.
 func (s *Server) Kill() {
 	if s.process == nil {
 		return
@@ -173,8 +173,7 @@ func find(name string, places ...string) string {
 	return name
 }
 
-// The tables of comqtt's README, and one for rules in EMQX's way, by the test that they
-// are for.
+// The tables from comqtt's README, and one for EMQX-style ACL rules.
 const (
 	pgUsers  = `CREATE TABLE mqtt_user (id serial PRIMARY KEY, username text UNIQUE NOT NULL, password text NOT NULL, allow smallint DEFAULT 1 NOT NULL, created timestamptz DEFAULT now(), updated timestamp)`
 	pgRights = `CREATE TABLE mqtt_acl (id serial PRIMARY KEY, username text NOT NULL, topic text NOT NULL, access smallint DEFAULT 3 NOT NULL, created timestamptz DEFAULT now(), updated timestamp)`
@@ -238,7 +237,7 @@ func newMariaDB() *Server {
 	return s
 }
 
-// dsn is where MariaDB is, for its driver.
+// dsn returns the data source name for the MariaDB driver.
 func (s *Server) dsn() string { return "mqtt@unix(" + filepath.Join(s.dir, "s") + ")/mqtt" }
 
 func newRedis() *Server {

@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// encrypt gives the server a port for TLS, and a certificate that is its own authority.
+// encrypt gives the server a TLS port and a self-signed certificate.
 func (s *Server) encrypt() error {
 	certificate, key := testcert.Local().Write(s.dir, "tls")
 	err := errors.Join(unprivileged("chown", certificate), unprivileged("chown", key))
@@ -21,15 +21,13 @@ func (s *Server) encrypt() error {
 	return err
 }
 
-// Certificate is a file with the server's certificate, which is also that of its authority
-// and good for clients, and Key one with its key.
+// Certificate returns the path of the server's certificate, which also serves as CA and client certificate.
 func (s *Server) Certificate() string { return filepath.Join(s.dir, "tls.pem") }
 
-// Key is described with Certificate.
+// Key returns the path of the certificate's private key.
 func (s *Server) Key() string { return filepath.Join(s.dir, "tls.key") }
 
-// EncryptedURL is where the server speaks TLS. For PostgreSQL and MySQL it names the files
-// with the certificates.
+// EncryptedURL returns the server's TLS address. For PostgreSQL and MySQL, it includes the certificate files.
 func (s *Server) EncryptedURL() string {
 	certificate, key := url.QueryEscape(s.Certificate()), url.QueryEscape(s.Key())
 	switch s.Name {

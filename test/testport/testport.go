@@ -1,7 +1,6 @@
-// Package testport reserves TCP ports for tests that must name a port before a server listens
-// there, or while it is down. A port that the system chose and that was closed again will not do:
-// it may be given to the next listener or connection of any process. Tests that can ask their
-// listener for its address listen at port 0 instead.
+// Package testport reserves TCP ports for tests that need a port before a server listens on it, or while the
+// server is down. Opening and closing an ephemeral port is not safe, because the system may assign it to any
+// other process. Tests that can ask their listener for its address should listen on port 0 instead.
 package testport
 
 import (
@@ -12,16 +11,17 @@ import (
 	"testing"
 )
 
-// The ports lie above the last one that browsers refuse, 10080, and below those that systems
-// choose, which begin with 32768.
+// The ports are above 10080, the highest that browsers block, and below the ephemeral range, which starts at
+// 32768.
 const first, count = 11_000, 21_000
 
-// Reserve returns a port that is free at every address of this machine. No process gets it from
-// this package again until release is called.
+// Reserve returns a port that is free on all local addresses. This package does not return it again, in any
+// process, until release is called.
 func Reserve() (port int, release func(), err error) {
 	for range 1000 {
 		port := first + rand.IntN(count)
-		// The UDP port of that number is the lock, which ends with the process at the latest.
+		// The UDP port with the same number serves as a lock, which is released at the latest when the
+		// process exits.
 		lock, err := net.ListenPacket("udp", address(port)) //nolint:noctx // it listens at once
 		if err != nil {
 			continue

@@ -39,7 +39,7 @@ func main() {
 	}
 }
 
-// listed is what "go list" says of a package.
+// listed is a package in the output of "go list".
 type listed struct {
 	ImportPath, Dir string
 	GoFiles         []string
@@ -106,8 +106,8 @@ type checker struct {
 	found []error
 }
 
-// check checks one package, all of it if it is ours. What is wrong in a dependency
-// is not told: without cgo and assembly some have gaps that nobody here meets.
+// check type-checks one package, including function bodies if it is ours. Errors in dependencies are ignored,
+// because some are incomplete without cgo and assembly.
 func (c *checker) check(p *listed) {
 	ours := p.Module != nil && p.Module.Main
 	report := func(err error) {

@@ -1,4 +1,4 @@
-// Package udptest is a network of datagrams in memory, for tests of listeners on UDP in fake time.
+// Package udptest is an in-memory datagram network for testing UDP listeners in fake time.
 package udptest
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/internal/datagram"
 )
 
-// Network delivers datagrams at once, and loses those for which there is no socket or no room.
+// Network delivers datagrams immediately. It drops those without a destination socket or buffer space.
 type Network struct {
 	mu      sync.Mutex
 	sockets map[netip.AddrPort]*Socket

@@ -1,11 +1,10 @@
-// Command cmd is the long run of package crash: it kills a linnet as often as it
-// is told and ends with 1 if the broker did not keep what it had acknowledged.
+// Command cmd runs the crash test for any number of kills, and exits with 1 if the broker lost acknowledged
+// data.
 //
 //	go run ./test/crash/cmd -program bin/linnet -kills 200 -- --durability fsync
 //
-// With -cluster it is one of three machines that are killed, and more happens to them; with
-// -members one of three members.
-// What stands behind -- goes to linnet serve.
+// With -cluster it injects faults into a three-node cluster, and with -members into three members. Arguments
+// after -- are passed to linnet serve.
 package main
 
 import (
@@ -29,8 +28,7 @@ func main() {
 	os.Exit(code)
 }
 
-// run returns the exit code: 0 fine, 1 a rule was broken or the run failed, 2
-// wrong usage.
+// run returns the exit code: 0 for success, 1 for a violation or a failed run, and 2 for a usage error.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	fs := flag.NewFlagSet("crash", flag.ContinueOnError)
 	fs.SetOutput(stderr)
@@ -69,7 +67,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	default:
 		report, err = crash.Run(ctx, &crash.Process{Program: *program, Dir: dir, Args: fs.Args()}, conf)
 	}
-	_, _ = io.WriteString(stdout, report.String()) // the exit code tells, too
+	_, _ = io.WriteString(stdout, report.String()) // the exit code also reports the result
 	if err != nil || len(report.Violations) > 0 {
 		return fail(stderr, errors.Join(err, keepHistory(report, dir)))
 	}
@@ -79,8 +77,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// runCluster runs against three machines, which have a network of their own if this process
-// may make one.
+// runCluster tests a three-node cluster, in network namespaces if this process may create them.
 func runCluster(ctx context.Context, c *crash.Cluster, conf crash.Config, stdout, stderr io.Writer) (*crash.Report, error) {
 	network, err := crash.NewNetwork()
 	if err != nil {
@@ -98,8 +95,7 @@ func runCluster(ctx context.Context, c *crash.Cluster, conf crash.Config, stdout
 	return report, err
 }
 
-// keepHistory writes the history beside the data and returns an error that says
-// where both are.
+// keepHistory writes the history to the data directory, and returns an error that names both.
 func keepHistory(r *crash.Report, dir string) error {
 	name := filepath.Join(dir, "history.txt")
 	f, err := os.Create(name)
@@ -112,8 +108,8 @@ func keepHistory(r *crash.Report, dir string) error {
 	return fmt.Errorf("the data is left in %s, the whole history in %s", dir, name)
 }
 
-// fail tells why and returns the exit code for it.
+// fail prints err and returns exit code 1.
 func fail(stderr io.Writer, err error) int {
-	_, _ = fmt.Fprintln(stderr, err) // there is nowhere else to tell
+	_, _ = fmt.Fprintln(stderr, err) // a failure cannot be reported
 	return 1
 }

@@ -1,6 +1,6 @@
-// Package refusing kills a broker and the target of its bridge while devices publish, among good
-// messages, some that the target refuses. It checks that exactly those are put aside. What the
-// target has is for its caller to check.
+// Package refusing kills a broker and its bridge's target while devices publish valid messages mixed with
+// some that the target rejects. It checks that exactly the rejected ones are dead-lettered. The caller checks
+// what the target received.
 package refusing
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/linnetmq/linnet/test/program"
 )
 
-// Load is what devices publish; more with LINNET_LONG=1.
+// Load returns the devices' workload, which is larger with LINNET_LONG=1.
 func Load() bridgetest.Load {
 	if os.Getenv("LINNET_LONG") == "1" {
 		return bridgetest.Load{Devices: 20, Messages: 500}
@@ -28,11 +28,11 @@ func Load() bridgetest.Load {
 	return bridgetest.Load{Devices: 4, Messages: 100}
 }
 
-// every is how many numbers of a device come to one refused message.
+// every is the number of a device's valid messages per rejected message.
 const every = 30
 
-// KillBoth publishes Load to a broker whose bridge has settings, in YAML without its name, and
-// returns when nothing waits any more. Each of spoil in turn makes a message one to be refused.
+// KillBoth publishes Load and waits until the bridge's queue is empty. settings is the bridge's configuration
+// in YAML, without the name. The spoil functions are used in turn to make a message that the target rejects.
 func KillBoth(t *testing.T, settings string, other bridgetest.Other, spoil ...func(*packets.Publish)) {
 	t.Helper()
 	config := filepath.Join(t.TempDir(), "linnet.yaml")
@@ -40,7 +40,7 @@ func KillBoth(t *testing.T, settings string, other bridgetest.Other, spoil ...fu
 		t.Fatal(err)
 	}
 	broker := &crash.Process{Program: program.Linnet(t), Dir: t.TempDir(), Args: []string{"-c", config}}
-	t.Cleanup(func() { _ = broker.Kill() }) // it may be over
+	t.Cleanup(func() { _ = broker.Kill() }) // it may have exited
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	load := Load()
@@ -50,12 +50,12 @@ func KillBoth(t *testing.T, settings string, other bridgetest.Other, spoil ...fu
 			return nil
 		}
 		pk := &packets.Publish{Topic: next.Topic, Payload: []byte("0"), QoS: next.QoS}
-		pk.Properties.ContentType = next.Topic + " " + string(next.Payload) // by which it is known
+		pk.Properties.ContentType = next.Topic + " " + string(next.Payload) // identifies the message
 		spoil[n/every%len(spoil)](pk)
 		return pk
 	})
 	awaitEmpty(ctx, t, broker)
-	kept := map[string]bool{} // one may be there twice
+	kept := map[string]bool{} // a set, because duplicates are allowed
 	for line := range bytes.Lines(ask(ctx, t, broker, "bridges", "refused", "there", "--limit", "0")) {
 		var r struct {
 			Message struct {

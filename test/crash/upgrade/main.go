@@ -1,11 +1,10 @@
-// Command upgrade has a linnet take over from another one, with many clients connected and
-// messages on their way, and ends with 1 if a connection was refused, or anything was lost or
-// came twice that must not.
+// Command upgrade replaces a running linnet under load. It exits with 1 if a connection was refused, a
+// message or session was lost, or a QoS 2 message was duplicated.
 //
 //	go run ./test/crash/upgrade -program bin/linnet -clients 10000 -rate 5000
 //	go run ./test/crash/upgrade -program bin/linnet -broken
 //
-// What stands behind -- goes to linnet serve.
+// Arguments after -- are passed to linnet serve.
 package main
 
 import (
@@ -28,7 +27,7 @@ func main() {
 	os.Exit(code)
 }
 
-// run returns the exit code: 0 fine, 1 something went wrong, 2 wrong usage.
+// run returns the exit code: 0 for success, 1 for a failure, and 2 for a usage error.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	u := crash.Upgrade{Progress: stderr}
 	fs := flag.NewFlagSet("upgrade", flag.ContinueOnError)
@@ -50,7 +49,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	u.Broker = &crash.Process{Program: *program, Dir: dir, Args: fs.Args()}
 	report, err := u.Run(ctx)
 	if report != nil {
-		_, _ = io.WriteString(stdout, report.String()) // the exit code tells, too
+		_, _ = io.WriteString(stdout, report.String()) // the exit code also reports the result
 	}
 	if err == nil && report.Faults() > 0 {
 		err = errors.New("the broker has broken its promises")
@@ -64,8 +63,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// fail tells why and returns the exit code for it.
+// fail prints err and returns exit code 1.
 func fail(stderr io.Writer, err error) int {
-	_, _ = fmt.Fprintln(stderr, err) // there is nowhere else to tell
+	_, _ = fmt.Fprintln(stderr, err) // a failure cannot be reported
 	return 1
 }

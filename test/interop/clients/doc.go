@@ -1,5 +1,4 @@
-// Package clients has tests that drive the broker with client libraries and
-// programs of others: Eclipse Paho in Go and JavaScript, MQTT.js, and
-// mosquitto_pub and mosquitto_sub. It is a module of its own, so that whoever
-// builds on Linnet does not find these libraries among its requirements.
+// Package clients tests the broker with third-party libraries and programs: Eclipse Paho for Go and
+// JavaScript, MQTT.js, mosquitto_pub and mosquitto_sub. It is a separate module, so that these do not become
+// dependencies of programs that embed Linnet.
 package clients

@@ -10,13 +10,13 @@ import (
 
 // pair is a publisher and a receiver of its messages, both with durable sessions.
 type pair struct {
-	show     *show
+	load     *upgradeLoad
 	topic    string
 	interval time.Duration // between two messages
 
 	mu       sync.Mutex
-	sent     uint32          // the number of the last message; the first one has 1
-	flights  []flight        // not acknowledged completely, in their order
+	sent     uint32          // number of the last message, starting at 1
+	flights  []flight        // not yet fully acknowledged, in order
 	acked    map[uint32]bool // by PUBACK or PUBREC
 	received map[uint32]int
 }
@@ -24,15 +24,15 @@ type pair struct {
 // flight is a message that the publisher may have to send again.
 type flight struct {
 	number   uint32
-	released bool // PUBREC came
+	released bool // PUBREC was received
 }
 
-// most is how many messages may be in flight: each has a packet identifier of its own.
-const most = 10_000
+// maxPairInflight is the maximum number of in-flight messages. Each has its own packet identifier.
+const maxPairInflight = 10_000
 
-func (f flight) id() uint16 { return uint16(f.number%(2*most)) + 1 }
+func (f flight) id() uint16 { return uint16(f.number%(2*maxPairInflight)) + 1 }
 
-// packet is what is to be sent for it now.
+// packet returns the next packet to send for an in-flight message.
 func (p *pair) packet(f flight, dup bool) packets.Packet {
 	if f.released {
 		return &packets.Pubrel{PacketID: f.id()}
@@ -42,7 +42,8 @@ func (p *pair) packet(f flight, dup bool) packets.Packet {
 	}
 }
 
-// progress reports whether all was acknowledged, and has come, and how much has.
+// progress reports whether all messages were acknowledged and received, and returns a counter that grows with
+// progress.
 func (p *pair) progress() (settled bool, happened int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,27 +54,27 @@ func (p *pair) progress() (settled bool, happened int) {
 	return settled, len(p.acked) + len(p.received)
 }
 
-// publish is the publisher.
+// publish is the publisher's goroutine.
 func (p *pair) publish() {
 	began := time.Now()
 	tick := time.NewTicker(max(p.interval, time.Millisecond))
 	defer tick.Stop()
 	for again := false; ; again = true {
-		l := p.show.connect(connectAs(p.topic+"/publisher"), again)
+		l := p.load.connect(connectAs(p.topic+"/publisher"), again)
 		if l == nil {
 			return
 		}
-		_ = l.send(p.unfinished()...) // a lost connection shows below
+		_ = l.send(p.unfinished()...) // a lost connection closes l.in
 		for connected := true; connected; {
 			var pk packets.Packet
 			select {
 			case pk, connected = <-l.in:
 				if answer := p.answered(pk); answer != nil {
-					_ = l.send(answer) // the same
+					_ = l.send(answer) // a lost connection closes l.in
 				}
 			case <-tick.C:
-				_ = l.send(p.due(began)...) // the same
-			case <-p.show.over:
+				_ = l.send(p.due(began)...) // a lost connection closes l.in
+			case <-p.load.over:
 				l.close()
 				return
 			}
@@ -82,7 +83,7 @@ func (p *pair) publish() {
 	}
 }
 
-// unfinished is what is sent again after a connection was lost.
+// unfinished returns the packets to resend after a reconnect.
 func (p *pair) unfinished() (again []packets.Packet) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,14 +93,14 @@ func (p *pair) unfinished() (again []packets.Packet) {
 	return again
 }
 
-// due returns the messages whose time has come.
+// due returns the messages that are scheduled to be sent by now.
 func (p *pair) due(began time.Time) (pks []packets.Packet) {
-	if isOver(p.show.quiet) {
+	if isOver(p.load.quiet) {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for last := uint32(time.Since(began) / p.interval); p.sent < last && len(p.flights) < most; {
+	for last := uint32(time.Since(began) / p.interval); p.sent < last && len(p.flights) < maxPairInflight; {
 		p.sent++
 		f := flight{number: p.sent}
 		p.flights = append(p.flights, f)
@@ -108,7 +109,7 @@ func (p *pair) due(began time.Time) (pks []packets.Packet) {
 	return pks
 }
 
-// answered takes an acknowledgement and returns what follows it, nil for nothing.
+// answered handles an acknowledgment and returns the response, or nil.
 func (p *pair) answered(pk packets.Packet) packets.Packet {
 	switch pk := pk.(type) {
 	case *packets.Puback:
@@ -123,7 +124,7 @@ func (p *pair) answered(pk packets.Packet) packets.Packet {
 	return nil
 }
 
-// acknowledge notes an answer. One that refuses the message ends it, too.
+// acknowledge records an acknowledgment. A rejection also ends the message's flow.
 func (p *pair) acknowledge(id uint16, code packets.Code, last bool) (known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +135,7 @@ func (p *pair) acknowledge(id uint16, code packets.Code, last bool) (known bool)
 		}
 		if !code.Failed() {
 			p.acked[f.number] = true
-			p.show.acknowledged()
+			p.load.acknowledged()
 		}
 		f.released = true
 		if last || code.Failed() {
@@ -145,25 +146,25 @@ func (p *pair) acknowledge(id uint16, code packets.Code, last bool) (known bool)
 	return false
 }
 
-// receive is the receiver.
+// receive is the receiver's goroutine.
 func (p *pair) receive() {
 	unreleased := make(map[uint16]bool)
 	for again := false; ; again = true {
-		l := p.show.connect(connectAs(p.topic+"/receiver"), again)
+		l := p.load.connect(connectAs(p.topic+"/receiver"), again)
 		if l == nil {
 			return
 		}
 		if !again {
-			_ = l.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: p.topic, QoS: 2}}}) // a lost connection shows below
+			_ = l.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: p.topic, QoS: 2}}}) // a lost connection closes l.in
 		}
 		for connected := true; connected; {
 			var pk packets.Packet
 			select {
 			case pk, connected = <-l.in:
-				if answer := p.take(pk, unreleased); answer != nil {
-					_ = l.send(answer) // the same
+				if answer := p.handle(pk, unreleased); answer != nil {
+					_ = l.send(answer) // a lost connection closes l.in
 				}
-			case <-p.show.over:
+			case <-p.load.over:
 				l.close()
 				return
 			}
@@ -172,11 +173,11 @@ func (p *pair) receive() {
 	}
 }
 
-// take takes what comes, and returns its answer, nil for none.
-func (p *pair) take(pk packets.Packet, unreleased map[uint16]bool) packets.Packet {
+// handle processes a packet for the receiver and returns the response, or nil.
+func (p *pair) handle(pk packets.Packet, unreleased map[uint16]bool) packets.Packet {
 	switch pk := pk.(type) {
 	case *packets.Suback:
-		p.show.arrivals.Done()
+		p.load.arrivals.Done()
 	case *packets.Publish:
 		if pk.QoS == 1 || !unreleased[pk.PacketID] {
 			p.note(number(pk.Payload))

@@ -12,27 +12,27 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// show is what the clients of one Upgrade share.
-type show struct {
+// upgradeLoad is the state that the clients of one Upgrade share.
+type upgradeLoad struct {
 	dial    dialer
 	clients int
 	pairs   []*pair
-	quiet   chan struct{} // closed when nothing new is to be published
-	over    chan struct{} // closed when all are to leave
+	quiet   chan struct{} // closed to stop publishing
+	over    chan struct{} // closed to disconnect all clients
 	answer  string
 
 	mu       sync.Mutex
 	seen     UpgradeReport
 	lastAck  time.Time
-	arrivals sync.WaitGroup // of first CONNACKs
+	arrivals sync.WaitGroup // waits for the first CONNACKs
 }
 
-func newShow(dial dialer, u Upgrade) *show {
-	s := &show{dial: dial, clients: u.Clients, quiet: make(chan struct{}), over: make(chan struct{})}
+func newUpgradeLoad(dial dialer, u Upgrade) *upgradeLoad {
+	s := &upgradeLoad{dial: dial, clients: u.Clients, quiet: make(chan struct{}), over: make(chan struct{})}
 	n := max(1, min(u.Clients/4, maximumPublishers))
 	for i := range n {
 		s.pairs = append(s.pairs, &pair{
-			show: s, topic: fmt.Sprint("upgrade/", i), interval: time.Duration(n) * time.Second / time.Duration(u.Rate),
+			load: s, topic: fmt.Sprint("upgrade/", i), interval: time.Duration(n) * time.Second / time.Duration(u.Rate),
 			received: make(map[uint32]int), acked: make(map[uint32]bool),
 		})
 	}
@@ -40,7 +40,7 @@ func newShow(dial dialer, u Upgrade) *show {
 }
 
 // begin starts the clients and returns when all are connected.
-func (s *show) begin(ctx context.Context, clients *sync.WaitGroup) error {
+func (s *upgradeLoad) begin(ctx context.Context, clients *sync.WaitGroup) error {
 	for range s.clients - 2*len(s.pairs) {
 		s.arrivals.Add(1)
 		clients.Go(s.idle)
@@ -49,7 +49,7 @@ func (s *show) begin(ctx context.Context, clients *sync.WaitGroup) error {
 	for _, p := range s.pairs {
 		clients.Go(p.receive)
 	}
-	if err := s.allHere(ctx); err != nil { // subscribers are there before the first message
+	if err := s.awaitConnects(ctx); err != nil { // subscribe before the first message
 		return err
 	}
 	s.lastAck = time.Now()
@@ -59,7 +59,7 @@ func (s *show) begin(ctx context.Context, clients *sync.WaitGroup) error {
 	return nil
 }
 
-func (s *show) allHere(ctx context.Context) error {
+func (s *upgradeLoad) awaitConnects(ctx context.Context) error {
 	here := make(chan struct{})
 	go func() { //arch:ok ends when all have come, or with the process
 		s.arrivals.Wait()
@@ -68,16 +68,16 @@ func (s *show) allHere(ctx context.Context) error {
 	select {
 	case <-here:
 		return nil
-	case <-time.After(silence):
+	case <-time.After(upgradeTimeout):
 		return errors.New("not all clients are connected after a minute")
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// allBack waits until every client has connected again. The report shows it if some never do.
-func (s *show) allBack(ctx context.Context) error {
-	for since := time.Now(); time.Since(since) < silence; {
+// awaitReconnects waits until every client has reconnected. The report shows it if some never do.
+func (s *upgradeLoad) awaitReconnects(ctx context.Context) error {
+	for since := time.Now(); time.Since(since) < upgradeTimeout; {
 		s.mu.Lock()
 		back := s.seen.Connects >= 2*s.clients
 		s.mu.Unlock()
@@ -91,11 +91,11 @@ func (s *show) allBack(ctx context.Context) error {
 	return nil
 }
 
-// end lets the publishers finish what they have begun, and the receivers take it, until all
-// is settled or nothing happens any more.
-func (s *show) end() {
+// end stops publishing and waits until all messages are acknowledged and received, or until there is no more
+// progress.
+func (s *upgradeLoad) end() {
 	close(s.quiet)
-	for seen, since := 0, time.Now(); time.Since(since) < silence; {
+	for seen, since := 0, time.Now(); time.Since(since) < upgradeTimeout; {
 		left, happened := false, 0
 		for _, p := range s.pairs {
 			settled, n := p.progress()
@@ -112,11 +112,11 @@ func (s *show) end() {
 	close(s.over)
 }
 
-// silence is how long nothing may happen before messages count as lost, and how long a
-// client waits for its CONNACK: longer than any pause between two brokers.
-const silence = time.Minute
+// upgradeTimeout is how long a client waits for its CONNACK, and how long there may be no progress before
+// messages count as lost. It is longer than any pause during an upgrade.
+const upgradeTimeout = time.Minute
 
-func (s *show) report() *UpgradeReport {
+func (s *upgradeLoad) report() *UpgradeReport {
 	r := s.seen
 	r.Clients, r.Answer = s.clients, s.answer
 	for _, p := range s.pairs {
@@ -136,8 +136,8 @@ func (s *show) report() *UpgradeReport {
 	return &r
 }
 
-// acknowledged notes that a publisher got an acknowledgement.
-func (s *show) acknowledged() {
+// acknowledged records that a publisher received an acknowledgment.
+func (s *upgradeLoad) acknowledged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -145,8 +145,8 @@ func (s *show) acknowledged() {
 	s.lastAck = now
 }
 
-// connect connects a client, again and again until it is or all are to leave; nil then.
-func (s *show) connect(pk *packets.Connect, again bool) *link {
+// connect retries until the client is connected. It returns nil if the run ends first.
+func (s *upgradeLoad) connect(pk *packets.Connect, again bool) *link {
 	since := time.Now()
 	for !isOver(s.over) {
 		l, err := s.tryConnect(pk, again)
@@ -174,8 +174,8 @@ func (s *show) connect(pk *packets.Connect, again bool) *link {
 	return nil
 }
 
-func (s *show) tryConnect(pk *packets.Connect, again bool) (*link, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), silence)
+func (s *upgradeLoad) tryConnect(pk *packets.Connect, again bool) (*link, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), upgradeTimeout)
 	defer cancel()
 	conn, err := s.dial(ctx)
 	if err != nil {
@@ -184,7 +184,7 @@ func (s *show) tryConnect(pk *packets.Connect, again bool) (*link, error) {
 	l := newLink(conn, 0, packets.V5)
 	if err = l.send(pk); err == nil {
 		var answer packets.Packet
-		for since := time.Now(); time.Since(since) < silence; {
+		for since := time.Now(); time.Since(since) < upgradeTimeout; {
 			if answer, err = l.receiveUntil(s.over); !errors.Is(err, errSilent) {
 				break
 			}
@@ -200,7 +200,7 @@ func (s *show) tryConnect(pk *packets.Connect, again bool) (*link, error) {
 	return l, nil
 }
 
-func (s *show) accepted(answer packets.Packet, pk *packets.Connect, again bool) error {
+func (s *upgradeLoad) accepted(answer packets.Packet, pk *packets.Connect, again bool) error {
 	ack, ok := answer.(*packets.Connack)
 	if !ok || ack.Code.Failed() {
 		return fmt.Errorf("CONNECT was answered by %+v", answer)
@@ -222,8 +222,8 @@ func isOver(over <-chan struct{}) bool {
 	}
 }
 
-// idle is a client that is connected, and comes back at once when it is not.
-func (s *show) idle() {
+// idle runs a client that only stays connected, and reconnects immediately.
+func (s *upgradeLoad) idle() {
 	pk := &packets.Connect{Version: packets.V5, CleanStart: true}
 	for again := false; ; again = true {
 		l := s.connect(pk, again)
@@ -252,7 +252,7 @@ func connectAs(clientID string) *packets.Connect {
 	return pk
 }
 
-// number reads which message a payload is.
+// number decodes the message number from a payload.
 func number(payload []byte) uint32 {
 	if len(payload) != 4 {
 		return 0 // which is never sent

@@ -7,37 +7,37 @@ import (
 	"time"
 )
 
-// weather is the state of a wire.
-type weather int
+// linkState is the simulated condition of a faultyProxy.
+type linkState int
 
 const (
-	fair    weather = iota
-	slow            // each piece takes wireDelay
-	silent          // nothing passes, and nobody is told
-	severed         // connections end, with what was under way, and new ones at once
+	linkUp     linkState = iota
+	linkSlow             // each chunk is delayed by proxyDelay
+	linkSilent           // nothing is forwarded, but connections stay open
+	linkCut              // connections are closed, losing data in transit; new ones are closed immediately
 )
 
-const wireDelay = 50 * time.Millisecond
+const proxyDelay = 50 * time.Millisecond
 
-// wire is the way from one member to a machine of another: a proxy that can fail.
-type wire struct {
+// faultyProxy forwards connections from one member to a node of another, and injects network faults.
+type faultyProxy struct {
 	from, to int // members
 	listener net.Listener
 	target   string
 	wg       sync.WaitGroup
 
 	mu      sync.Mutex
-	weather weather
-	changed chan struct{} // closed, and replaced, when weather changes
+	state   linkState
+	changed chan struct{} // closed and replaced when state changes
 	conns   map[net.Conn]bool
 }
 
-func newWire(ctx context.Context, from, to int, host, target string) (*wire, error) {
+func newFaultyProxy(ctx context.Context, from, to int, host, target string) (*faultyProxy, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
 		return nil, err
 	}
-	w := &wire{from: from, to: to, listener: l, target: target, changed: make(chan struct{}), conns: map[net.Conn]bool{}}
+	w := &faultyProxy{from: from, to: to, listener: l, target: target, changed: make(chan struct{}), conns: map[net.Conn]bool{}}
 	w.wg.Go(func() {
 		for {
 			near, err := l.Accept()
@@ -50,7 +50,7 @@ func newWire(ctx context.Context, from, to int, host, target string) (*wire, err
 	return w, nil
 }
 
-func (w *wire) carry(ctx context.Context, near net.Conn) {
+func (w *faultyProxy) carry(ctx context.Context, near net.Conn) {
 	defer near.Close()
 	far, err := new(net.Dialer).DialContext(ctx, "tcp", w.target)
 	if err != nil {
@@ -59,7 +59,7 @@ func (w *wire) carry(ctx context.Context, near net.Conn) {
 	defer far.Close()
 	w.mu.Lock()
 	w.conns[near], w.conns[far] = true, true
-	isSevered := w.weather == severed
+	isSevered := w.state == linkCut
 	w.mu.Unlock()
 	if !isSevered {
 		var back sync.WaitGroup
@@ -73,7 +73,7 @@ func (w *wire) carry(ctx context.Context, near net.Conn) {
 	delete(w.conns, far)
 }
 
-func (w *wire) pass(to, from net.Conn) {
+func (w *faultyProxy) pass(to, from net.Conn) {
 	defer to.Close()
 	for buf := make([]byte, 64<<10); ; {
 		n, err := from.Read(buf)
@@ -84,17 +84,17 @@ func (w *wire) pass(to, from net.Conn) {
 	}
 }
 
-// hold returns when a piece may go on.
-func (w *wire) hold() {
+// hold blocks until the next chunk may be forwarded.
+func (w *faultyProxy) hold() {
 	for {
 		w.mu.Lock()
-		now, changed := w.weather, w.changed
+		now, changed := w.state, w.changed
 		w.mu.Unlock()
 		switch now {
-		case silent:
+		case linkSilent:
 			<-changed
-		case slow:
-			<-time.After(wireDelay)
+		case linkSlow:
+			<-time.After(proxyDelay)
 			return
 		default:
 			return
@@ -102,27 +102,27 @@ func (w *wire) hold() {
 	}
 }
 
-func (w *wire) set(next weather) {
+func (w *faultyProxy) set(next linkState) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if next == severed {
+	if next == linkCut {
 		for conn := range w.conns {
 			_ = conn.Close()
 		}
 	}
-	w.weather = next
+	w.state = next
 	close(w.changed)
 	w.changed = make(chan struct{})
 }
 
-func (w *wire) close() {
+func (w *faultyProxy) close() {
 	_ = w.listener.Close()
-	w.set(severed)
+	w.set(linkCut)
 	w.wg.Wait()
 }
 
-// listens reports whether somebody accepts connections at an address.
+// listens reports whether an address accepts connections.
 func listens(address string) bool {
-	conn, err := net.DialTimeout("tcp", address, attempt) //nolint:noctx // it has a time-out
+	conn, err := net.DialTimeout("tcp", address, attemptTimeout) //nolint:noctx // it has a time-out
 	return err == nil && conn.Close() == nil
 }

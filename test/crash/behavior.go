@@ -9,17 +9,17 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// profile is what a client likes to do: the odds of every step it may take.
+// profile describes a client's behavior by the relative weight of each action.
 type profile struct {
 	publish, subscribe, unsubscribe int
-	leave, takeOver                 int // come and go, be replaced
+	leave, takeOver                 int // disconnect; take over the own connection
 	discard, endSession             int // clean start; DISCONNECT with expiry 0
 	expireNow                       int // resume the session for this connection only
 	slow, rest                      int
 	volatile                        bool   // the session ends with every connection
 	shares                          bool   // takes part in shared subscriptions
 	mute                            bool   // acknowledges nothing before the end of the run
-	filter                          string // the only one it subscribes to, at QoS 2
+	filter                          string // if set, the only filter it subscribes to, at QoS 2
 }
 
 var (
@@ -33,14 +33,14 @@ var (
 	forgetfulProfile = profile{subscribe: 30, unsubscribe: 5, leave: 10, takeOver: 5, discard: 4, endSession: 2, expireNow: 2, slow: 5, rest: 35}
 )
 
-// The topics without retained messages, and the filters. Retained ones are
-// below r/, with the ClientID of their only publisher.
+// The topics of non-retained messages, and the filters. Retained messages use topics under r/ that contain
+// the ClientID of their only publisher.
 var (
 	liveTopics  = []string{"a/x", "a/y", "b/x", "b/y/z"}
 	someFilters = []string{"a/x", "a/+", "a/#", "+/x", "b/#", "b/y/z", "r/+/0", "r/#"}
 )
 
-// The topics of shared subscriptions, and those. No other filter matches them.
+// The topics and filters of shared subscriptions. No other filter matches these topics.
 var (
 	sharedTopics  = []string{"s/1", "s/2", "t/1"}
 	sharedFilters = []string{"$share/g/s/#", "$share/h/t/+"}
@@ -70,7 +70,7 @@ func (c *client) main() {
 // step takes one random step.
 func (c *client) step() {
 	if c.link == nil {
-		c.comeBack(!c.profile.volatile && c.random.IntN(100) >= c.profile.expireNow)
+		c.reconnect(!c.profile.volatile && c.random.IntN(100) >= c.profile.expireNow)
 		return
 	}
 	p := &c.profile
@@ -81,7 +81,7 @@ func (c *client) step() {
 		{p.publish, func() { c.publishSome(1 + c.random.IntN(8)) }},
 		{p.subscribe, c.subscribe},
 		{p.unsubscribe, c.unsubscribe},
-		{p.leave, c.goAway},
+		{p.leave, c.goOffline},
 		{p.takeOver, func() { c.connect(!p.volatile) }},
 		{p.discard, func() { c.clean = true; c.connect(true) }},
 		{p.endSession, c.tryEndSession},
@@ -102,15 +102,15 @@ func (c *client) step() {
 	c.wait(time.Duration(c.random.IntN(3000)) * time.Microsecond)
 }
 
-// comeBack connects, or waits a little for a broker that can be reached.
-func (c *client) comeBack(durable bool) {
+// reconnect connects, or pauses briefly if that fails.
+func (c *client) reconnect(durable bool) {
 	if !c.connect(durable) {
 		c.wait(2 * time.Millisecond)
 	}
 }
 
-// goAway leaves for a while.
-func (c *client) goAway() {
+// goOffline disconnects for a random time.
+func (c *client) goOffline() {
 	c.leave(c.random.IntN(2) == 0)
 	c.wait(time.Duration(c.random.IntN(60)) * time.Millisecond)
 }
@@ -121,11 +121,11 @@ func (c *client) tryEndSession() {
 	}
 }
 
-// settle comes back, finishes what is unfinished, and waits for messages.
+// settle reconnects, completes all open flows, and waits for messages.
 func (c *client) settle() {
 	if c.link == nil {
 		c.unsettled.Store("it is offline")
-		c.comeBack(!c.profile.volatile)
+		c.reconnect(!c.profile.volatile)
 		return
 	}
 	c.flush()
@@ -137,7 +137,7 @@ func (c *client) settle() {
 	c.unsettled.Store(c.unfinished())
 }
 
-// unfinished says what the client waits for, "" if for nothing.
+// unfinished describes what the client is waiting for, or returns "".
 func (c *client) unfinished() string {
 	switch {
 	case c.link == nil:
@@ -167,7 +167,7 @@ func (c *client) publishSome(n int) {
 	}
 }
 
-// probe publishes to every topic, so that every subscription must show itself.
+// probe publishes to every topic, which reveals lost subscriptions.
 func (c *client) probe() {
 	var pks []packets.Packet
 	for _, topic := range slices.Concat(liveTopics, sharedTopics) {
@@ -189,8 +189,8 @@ func (c *client) randomMessage() packets.Packet {
 	return c.message(&packets.Publish{Topic: names[c.random.IntN(len(names))], QoS: qos}, size)
 }
 
-// retainedMessage is for a topic of this client alone, which has one QoS: so it
-// is clear which message is the last.
+// retainedMessage creates a message for a topic that only this client uses, with a fixed QoS, so that the
+// topic's messages have a defined order.
 func (c *client) retainedMessage(size int) packets.Packet {
 	k := c.random.IntN(3)
 	pk := &packets.Publish{Topic: "r/" + c.id + "/" + strconv.Itoa(k), QoS: byte(1 + k%2), Retain: true}
@@ -215,8 +215,8 @@ func (c *client) message(pk *packets.Publish, size int) packets.Packet {
 	return pk
 }
 
-// randomFilter returns one of a shared subscription to durable sessions only, so
-// that what is given to a member is stored.
+// randomFilter picks a filter. Only durable sessions get shared subscriptions, so that the messages assigned
+// to them are stored.
 func (c *client) randomFilter() string {
 	filters := someFilters
 	if c.profile.shares && c.durable && c.random.IntN(3) == 0 {
