@@ -155,7 +155,7 @@ func (p *publisher) admitDue(to *route, pub *publication) error {
 
 // needsStore reports whether publishing a message may write to the store.
 func (s *Server) needsStore(to *route, pub *publication) bool {
-	if pub.retain || to.collectors != nil || s.histories.match(pub.topic) != nil {
+	if pub.retain || to.collectors != nil || s.histories.Match(pub.topic) != nil {
 		return true
 	}
 	return pub.qos > 0 && (s.members != nil || slices.ContainsFunc(to.receivers, func(rc receiver) bool {

@@ -35,7 +35,7 @@ func (l *link) deferToNextLink(rt *route, pk *packets.Publish) bool {
 		return false
 	}
 	to := l.recv.receivers(rt, pk.Properties.SubscriptionIDs)
-	stores := pk.QoS == 2 || pk.Retain || s.histories.match(to.topic) != nil
+	stores := pk.QoS == 2 || pk.Retain || s.histories.Match(to.topic) != nil
 	for i := range to.receivers {
 		stores = stores || to.receivers[i].needsStore()
 	}

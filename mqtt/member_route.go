@@ -230,7 +230,7 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 			in.traffic.matched++
 			pub.countDropped(DropNoMember, nil)
 		}
-	} else if in.server.histories.active != nil && !n.Has(linkproto.DegradedCopy) {
+	} else if in.server.histories.enabled && !n.Has(linkproto.DegradedCopy) {
 		to = in.appendToHistory(pub, found, to, l.provenanceOf(n))
 	}
 	in.unroutedID = 0

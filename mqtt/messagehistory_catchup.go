@@ -3,10 +3,10 @@ package mqtt
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -53,7 +53,7 @@ func (st peerHistoryState) append(dst []byte) []byte {
 
 func (l *link) state() peerHistoryState {
 	s := l.session
-	st := peerHistoryState{latest: s.server.histories.latest(), dropped: s.losses().Total()}
+	st := peerHistoryState{latest: s.server.histories.Latest(), dropped: s.losses().Total()}
 	s.mu.Lock()
 	defer s.unlock()
 	b := s.backlog
@@ -75,7 +75,7 @@ func (l *link) state() peerHistoryState {
 // startCatchingUp is called for a new link before anything is read from it. Its goroutine ends with the link.
 func (l *link) startCatchingUp() {
 	s := l.members.server
-	if s.histories.active == nil {
+	if !s.histories.enabled {
 		return
 	}
 	c, caughtUp := &catchUp{link: l, histories: &s.histories, awaited: true}, s.histories.links.fallBehind()
@@ -99,7 +99,7 @@ func (c *catchUp) round(ctx context.Context) error {
 		return err
 	}
 	x := c.histories
-	if err := x.acquire(ctx, x.links.fetching); err != nil {
+	if err := x.links.startFetching(ctx); err != nil {
 		return err
 	}
 	defer func() { <-x.links.fetching }()
@@ -108,7 +108,7 @@ func (c *catchUp) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	has, losses := c.previous, st.dropped+x.unstored.Load() // later QoS 0 messages may still be dropped
+	has, losses := c.previous, st.dropped+x.Failures() // later QoS 0 messages may still be dropped
 	if !c.hasBegun || losses != c.losses {
 		if err := c.fetch(ctx, q); err != nil {
 			return err
@@ -213,45 +213,47 @@ func readPageRequest(fields *bucket.Reader) pageRequest {
 
 func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 	s := l.members.server
-	if q.after < 0 || q.after >= q.until || q.until > s.histories.latest() {
+	if q.after < 0 || q.after >= q.until || q.until > s.histories.Latest() {
 		return nil, linkproto.Unexpected("question about a history")
 	}
 	reader := l.history.reader.Swap(nil)
-	if reader == nil || reader.began != q.until || reader.member != q.member {
-		reader = s.histories.reader("", q.until)
-		reader.member = q.member
+	if reader == nil || reader.Began != q.until || reader.Member != q.member {
+		reader = s.histories.NewReader("", q.until)
+		reader.Member = q.member
 	}
-	page, reached, err := reader.page(l.client.Context(), q.after, q.until)
+	page, reached, err := reader.Page(l.client.Context(), q.after, q.until)
 	if reached < q.until {
 		l.history.reader.Store(reader)
 	}
 	dst, now := bucket.AppendNumbers(dst, int64(reached)), s.clock.Now()
-	for _, found := range page {
-		m, left := found.message, int64(0)
+	for i := range page {
+		found := &page[i]
+		m, left := found.Message(), int64(0)
 		if isSystemTopic(m.Topic) { // each member has its own $SYS
 			continue
 		}
-		if m.expires != 0 {
-			left = max(1, int64(m.expires-now))
+		if m.Expires != 0 {
+			left = max(1, int64(m.Expires-now))
 		}
-		dst = bucket.AppendNumbers(dst, int64(found.time), int64(flagsOf(m.QoS, m.Retain)), left)
-		dst = bucket.AppendField(bucket.AppendField(bucket.AppendField(dst, found.member), m.Topic), m.Origin)
-		dst = bucket.AppendField(bucket.AppendField(dst, m.properties), m.Payload)
+		dst = bucket.AppendNumbers(dst, int64(found.Time), int64(m.Flags()), left)
+		dst = bucket.AppendField(bucket.AppendField(bucket.AppendField(dst, found.Member), m.Topic), m.Publisher)
+		dst = bucket.AppendField(bucket.AppendField(dst, m.Properties), m.Payload)
 	}
 	return dst, err
 }
 
 // readCopy decodes one message that appendPage wrote.
 func readCopy(fields *bucket.Reader, pub *publication) (from provenance, err error) {
-	from = provenance{time: seqTime(fields.Number()), copied: true}
-	flags := byte(fields.Number())
+	from = provenance{Time: seqTime(fields.Number()), Copied: true}
+	var m history.Message
+	m.SetFlags(byte(fields.Number()))
 	if left := fields.Number(); left > 0 {
 		pub.expires = pub.router.now + instant(left)
 	}
-	pub.qos, pub.retain = min(flags&flagQoSMask, 2), flags&flagRetain != 0
-	from.member, pub.topic, pub.originID = string(fields.Field()), string(fields.Field()), string(fields.Field())
+	pub.qos, pub.retain = m.QoS, m.Retain
+	from.Member, pub.topic, pub.originID = string(fields.Field()), string(fields.Field()), string(fields.Field())
 	pub.properties, pub.payload = fields.Field(), fields.Field()
-	if fields.Short || from.time <= 0 || from.member == "" || topics.ValidName(pub.topic) != nil {
+	if fields.Short || from.Time <= 0 || from.Member == "" || topics.ValidName(pub.topic) != nil {
 		return from, linkproto.Unexpected("message of a history")
 	}
 	return from, nil
@@ -261,12 +263,10 @@ func readCopy(fields *bucket.Reader, pub *publication) (from provenance, err err
 // an interrupted fetch continues from there.
 func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 	x := c.histories
-	own := x.reader("", x.latest())
-	own.member = q.member
-	if err := x.awaitCommitted(ctx, own.began); err != nil {
+	known, err := x.NewIndex(ctx, q.member, q.after)
+	if err != nil {
 		return err
 	}
-	known := knownMessages{sweep: own.newIterator(q.after, own.began, keysInOrder)}
 	began, fetched := x.server.clock.Now(), 0
 	for q.after < q.until {
 		fields, err := c.request(ctx, q.encode())
@@ -277,7 +277,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 		if reached <= q.after {
 			return linkproto.Unexpected("page of a history")
 		}
-		n, err := c.recordMissing(ctx, fields, &known)
+		n, err := c.recordMissing(ctx, fields, known)
 		if err == nil && reached < q.until {
 			err = c.storeCheckpoint(ctx, reached, q.member == "")
 		}
@@ -294,7 +294,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 }
 
 // recordMissing stores the messages of a page that are not yet known, and returns their number.
-func (c *catchUp) recordMissing(ctx context.Context, page *bucket.Reader, known *knownMessages) (kept int, err error) {
+func (c *catchUp) recordMissing(ctx context.Context, page *bucket.Reader, known *history.Index) (kept int, err error) {
 	s := c.histories.server
 	in := s.newPublisher(nil)
 	var pubs []publication
@@ -305,14 +305,14 @@ func (c *catchUp) recordMissing(ctx context.Context, page *bucket.Reader, known 
 		if err != nil {
 			return 0, err
 		}
-		if has, err := known.has(ctx, p); err != nil {
+		if has, err := known.Has(ctx, p); err != nil {
 			return 0, err
 		} else if !has {
 			pubs, from = append(pubs, pub), append(from, p)
 		}
 	}
 	for i := range pubs {
-		if in.appendRecord(in.server.histories.match(pubs[i].topic), &pubs[i], from[i]) {
+		if in.appendRecord(in.server.histories.Match(pubs[i].topic), &pubs[i], from[i]) {
 			kept++
 		}
 	}
@@ -320,22 +320,4 @@ func (c *catchUp) recordMissing(ctx context.Context, page *bucket.Reader, known 
 		return 0, nil
 	}
 	return kept, <-in.commitAwaited(StoreWritten)
-}
-
-// knownMessages answers whether a message was already present when a fetch started. It must be queried in
-// time order.
-type knownMessages struct {
-	sweep *mergeIterator
-	page  []foundMessage
-}
-
-func (k *knownMessages) has(ctx context.Context, p provenance) (has bool, err error) {
-	for k.sweep.reached < p.time && !k.sweep.exhausted() {
-		if k.page, err = k.sweep.page(ctx); err != nil {
-			return false, err
-		}
-	}
-	sought := &foundMessage{positionedMessage: positionedMessage{at: p.time}, member: p.member}
-	_, has = slices.BinarySearchFunc(k.page, sought, func(m foundMessage, sought *foundMessage) int { return m.compare(sought) })
-	return has, nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
 
@@ -22,61 +23,19 @@ import (
 // not answer.
 var ErrMemberAway = errors.New("a member is away")
 
-// provenance says where and when a message was published. It is zero for a message of this member.
-type provenance struct {
-	member    string
-	time      seqTime // the maximum value if that member has no history for the topic
-	copied    bool    // the message was fetched, and goes to no subscriber
-	corrected bool    // the message is local, but its time is before its sequence timestamp; see correctTime
-}
-
-// hasTime reports whether the message's time differs from its sequence timestamp.
-func (p provenance) hasTime() bool { return p.member != "" || p.corrected }
-
-func (p provenance) flags() byte {
-	switch {
-	case p.copied:
-		return flagForeign | flagCopied
-	case p.hasTime():
-		return flagForeign
-	}
-	return 0
-}
-
-// timeOf returns the time of a message that was given the sequence timestamp at.
-func (p provenance) timeOf(at seqTime) seqTime {
-	if !p.hasTime() {
-		return at
-	}
-	return min(at, p.time)
-}
-
-// maximumClockLead is how far a peer's clock may be ahead of ours. Our sequence timestamps follow it up to
-// that limit, so that a response is later than its request at all members. A clock that is off by years must
-// not affect them.
-const clockLead = seqTime(time.Minute / time.Microsecond)
-
-// lowerBound returns the minimum sequence timestamp for the message.
-func (p provenance) lowerBound(now seqTime) seqTime {
-	if p.time > now+clockLead {
-		return 0
-	}
-	return p.time
-}
-
 // provenanceOf returns the provenance of a message that arrived with the given metadata.
 func (l *link) provenanceOf(n linkproto.Metadata) provenance {
 	at, ok := n.Timestamp()
 	if !ok {
-		return provenance{member: l.name, time: maxSeqTime}
+		return provenance{Member: l.name, Time: history.MaxTime}
 	}
-	return provenance{member: l.name, time: seqTime(at)}
+	return provenance{Member: l.name, Time: seqTime(at)}
 }
 
 // advertiseFilters advertises the histories' filters to all peers, as if a client had subscribed to them
 // permanently.
 func (x *messageHistories) advertiseFilters() {
-	for _, h := range x.active {
+	for _, h := range x.server.options.MessageHistories {
 		for _, filter := range h.Filters {
 			x.server.members.countFilter(filter, 1, 0)
 		}
@@ -157,11 +116,26 @@ func (x *historyLinks) awaitFetched(ctx context.Context) error {
 	if err := x.awaitCaughtUp(ctx, catchUpTimeout); err != nil {
 		return err
 	}
-	if err := x.server.histories.acquire(ctx, x.fetching); err != nil {
+	if err := x.startFetching(ctx); err != nil {
 		return err
 	}
 	<-x.fetching
 	return nil
+}
+
+// startFetching acquires the semaphore fetching.
+func (x *historyLinks) startFetching(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	select {
+	case x.fetching <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-x.server.done:
+		return ErrServerClosed
+	}
 }
 
 func (x *historyLinks) await(ctx context.Context, event <-chan struct{}, timeout <-chan time.Time) error {
@@ -179,7 +153,7 @@ func (x *historyLinks) await(ctx context.Context, event <-chan struct{}, timeout
 // deleteAtMembers makes all peers delete the messages that match a filter, if this member has a history.
 func (x *historyLinks) deleteAtMembers(ctx context.Context, filter string) (err error) {
 	m := x.server.members
-	if m == nil || x.server.histories.active == nil {
+	if m == nil || !x.server.histories.enabled {
 		return nil
 	}
 	var apart error // two peers are not linked, so the messages queued between them are not deleted
@@ -237,7 +211,7 @@ const (
 
 // historyRequests is the state of history requests on one link.
 type historyRequests struct {
-	reader atomic.Pointer[historyReader] // continues after the last page that the peer requested
+	reader atomic.Pointer[history.Reader] // continues after the last page that the peer requested
 
 	mu      sync.Mutex
 	asked   int64

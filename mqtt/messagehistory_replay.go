@@ -7,7 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // replay is the state of a subscription that requested history. While it runs, it delivers all recorded
@@ -27,7 +29,7 @@ type replay struct {
 	running atomic.Bool
 	after   atomic.Int64 // the position up to which everything has been queued
 
-	// See historyReader. began is notBegun while this member catches up with its peers.
+	// See history.Reader. began is notBegun while this member catches up with its peers.
 	last  int
 	began atomic.Int64
 
@@ -35,7 +37,7 @@ type replay struct {
 	held      []positionedMessage
 	heldBytes int64
 
-	reader    *historyReader
+	reader    *history.Reader
 	busy      bool                // a goroutine is reading for it, or waiting for its commit
 	page      []positionedMessage // with HistoryTimeProperty added
 	reached   seqTime             // the position that page reaches
@@ -43,6 +45,12 @@ type replay struct {
 }
 
 const notBegun = -1
+
+// positionedMessage is a message with its position.
+type positionedMessage struct {
+	at      seqTime
+	message *Message
+}
 
 // StoredReplay is the stored state of a subscription that requested history.
 type StoredReplay struct {
@@ -87,10 +95,10 @@ func (s *Server) newRequestedReplay(since string) (*replay, error) {
 	hs := &s.histories
 	behind := hs.links.isBehind()
 	if behind {
-		hs.advanceTo(seqTimeOf(s.clock.WallNow())) // older messages are still being fetched
+		hs.AdvanceTo(history.TimeOf(s.clock.WallNow())) // older messages are still being fetched
 	}
-	start := hs.latest()
-	after := min(max(0, seqTimeOf(q.From)-1), start)
+	start := hs.Latest()
+	after := min(max(0, history.TimeOf(q.From)-1), start)
 	if behind {
 		start = notBegun
 	}
@@ -117,8 +125,8 @@ func (s *session) startReplay(sub *subscription) {
 	if r.sub = sub; !isNew || !r.running.Load() {
 		return
 	}
-	hs.advanceTo(seqTime(max(r.after.Load(), r.began.Load()))) // they may date from before a restart
-	r.until = hs.latest()
+	hs.AdvanceTo(seqTime(max(r.after.Load(), r.began.Load()))) // they may date from before a restart
+	r.until = hs.Latest()
 	s.enqueueReplay(r)
 }
 
@@ -142,7 +150,7 @@ func (s *session) enqueueReplay(r *replay) {
 	q := s.replays
 	if q.list = append(q.list, r); len(q.list) > 2*s.subscriptions.len() {
 		if first := q.first(); !s.hasReplay(first) { // only the first has a reader
-			first.reader.release()
+			first.reader.Release()
 		}
 		q.list = slices.DeleteFunc(q.list, func(r *replay) bool { return !s.hasReplay(r) })
 	}
@@ -167,7 +175,7 @@ func (r *replay) intercept(s *session, pub *publication) bool {
 	}
 	pub.router.traffic.matched-- // counted when it is queued
 	mustBeStored := pub.sentQoS == 2 && s.backlog != nil
-	if s.replays.first() != r || s.client == nil || mustBeStored || len(r.held) >= s.replayBatch() || r.heldBytes >= pageBytes {
+	if s.replays.first() != r || s.client == nil || mustBeStored || len(r.held) >= s.replayBatch() || r.heldBytes >= history.PageBytes {
 		r.until = max(r.until, pub.historyTime)
 		r.releaseHeld()
 		return true
@@ -189,7 +197,7 @@ func (r *replay) releaseHeld() {
 func (s *session) suspendReplay() {
 	if r := s.replays.first(); r != nil {
 		r.releaseHeld()
-		r.reader.release()
+		r.reader.Release()
 		r.reader, r.page, r.reached = nil, nil, 0
 	}
 }
@@ -204,13 +212,13 @@ func (s *session) advanceReplay(c *Client) bool {
 	if r == nil || r.busy || s.hasQueued() || c.Ending() {
 		return false
 	}
-	if r.deletions != s.server.histories.deletions.Load() {
+	if r.deletions != s.server.histories.Deletions() {
 		r.page, r.reached = nil, 0
 	}
 	after := seqTime(r.after.Load())
 	switch {
 	case !r.running.Load() || !s.hasReplay(r):
-		r.reader.release()
+		r.reader.Release()
 		s.replays.list[0], s.replays.list = nil, s.replays.list[1:]
 	case r.began.Load() == notBegun:
 		s.beginReplay(c, r)
@@ -225,7 +233,7 @@ func (s *session) advanceReplay(c *Client) bool {
 		s.readReplay(c, r, after)
 	default:
 		held := slices.DeleteFunc(r.held, func(m positionedMessage) bool { return m.at <= after })
-		r.reader.release()
+		r.reader.Release()
 		r.held, r.reader = nil, nil
 		s.qos0Waits.Store(true) // until the queue has drained
 		r.running.Store(false)
@@ -276,7 +284,7 @@ func (s *session) beginReplay(c *Client, r *replay) {
 			return func() {}, err
 		}
 		return func() {
-			r.until = hs.latest()
+			r.until = hs.Latest()
 			r.began.Store(int64(r.until))
 		}, nil
 	})
@@ -286,30 +294,43 @@ func (s *session) beginReplay(c *Client, r *replay) {
 func (s *session) readReplay(c *Client, r *replay, after seqTime) {
 	hs := &s.server.histories
 	if r.reader == nil {
-		r.reader = hs.reader(r.sub.plain(), seqTime(r.began.Load()))
-		r.reader.last, r.reader.lastUntil = r.last, r.reader.began
+		r.reader = hs.NewReader(r.sub.plain(), seqTime(r.began.Load()))
+		r.reader.LimitToLast(r.last, r.reader.Began)
 	}
 	reader, until, filter := r.reader, r.until, r.sub.filter
-	r.deletions = hs.deletions.Load()
+	r.deletions = hs.Deletions()
 	s.inBackground(r, func() (func(), error) {
-		var found []foundMessage
+		var found []history.Entry
 		var err error
 		for ctx := c.Context(); err == nil && len(found) == 0 && after < until; {
-			found, after, err = reader.page(ctx, after, until)
+			found, after, err = reader.Page(ctx, after, until)
 		}
 		if errors.Is(err, ErrHistoryTopics) {
 			s.refuseReplay(c, filter, err)
 		}
 		page := make([]positionedMessage, len(found))
-		for i, m := range found {
-			m.message.properties = withTime(m.message.properties, m.time)
-			page[i] = m.positionedMessage
+		for i := range found {
+			m := messageOf(&found[i])
+			m.properties = withTime(m.properties, found[i].Time)
+			page[i] = positionedMessage{found[i].Position, &m}
 		}
 		if c.Ending() {
 			return func() {}, nil
 		}
 		return func() { r.page, r.reached = page, after }, err
 	})
+}
+
+// refuseReplay removes a subscription whose history cannot be read completely. Its SUBACK has been sent, so
+// the only way to notify the client is to disconnect it.
+func (s *session) refuseReplay(c *Client, filter string, err error) {
+	server := s.server
+	server.histories.refused.Add(1)
+	if server.limitedWarnings.allows() {
+		server.log.Warn("history subscription ended", "client_id", s.clientID, "filter", filter, "err", err)
+	}
+	server.unsubscribe(s, filter, nil)
+	c.stop(protocolErrorf(packets.ErrQuotaExceeded, "history: %v", err))
 }
 
 // queueReplayed queues the messages that the subscription may receive. before is the replay's position

@@ -154,7 +154,7 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 	if pub.isSparkplug() {
 		pub.recordBirth(provenance{})
 	}
-	if p.server.histories.active != nil {
+	if p.server.histories.enabled {
 		to = p.appendToHistory(pub, rt, to, provenance{})
 	}
 	p.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !p.client.isCollector

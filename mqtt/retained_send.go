@@ -44,7 +44,7 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 		}
 		return false, true
 	}
-	if m != nil && sub.replay != nil && s.server.histories.match(m.Topic) != nil { // the replay delivers it
+	if m != nil && sub.replay != nil && s.server.histories.Match(m.Topic) != nil { // the replay delivers it
 		return false, true
 	}
 	if m == nil || s.collector != nil && !s.collector.wantsRetained(m) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/mqtt/internal/interest"
 )
 
@@ -26,12 +27,12 @@ type route struct {
 	topic      string
 	generation uint64
 	receivers  []receiver
-	collectors []receiver      // the receivers that are collectors; they are not in receivers
-	denied     []*session      // sessions whose subscriptions match, but whose ACL denies the topic
-	plan       *collectorPlan  // built on first use
-	shared     bool            // a shared subscription matches
-	watched    *watchList      // nil if the topic is not watched
-	history    *messageHistory // nil if no history records the topic
+	collectors []receiver       // the receivers that are collectors; they are not in receivers
+	denied     []*session       // sessions whose subscriptions match, but whose ACL denies the topic
+	plan       *collectorPlan   // built on first use
+	shared     bool             // a shared subscription matches
+	watched    *watchList       // nil if the topic is not watched
+	history    *history.History // nil if no history records the topic
 
 	peers interest.Cache // the peers that subscribe to the topic
 }
@@ -68,7 +69,7 @@ func (r *router) find(topic string) *route {
 	}
 	rt.fill(r.matched, r.self)
 	clear(r.matched)
-	rt.watched, rt.history = r.server.watches.matching(topic), r.server.histories.match(topic)
+	rt.watched, rt.history = r.server.watches.matching(topic), r.server.histories.Match(topic)
 	r.cache(rt)
 	return rt
 }

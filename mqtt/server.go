@@ -259,8 +259,8 @@ func (s *Server) serveLocked() error {
 		s.goroutines.Go(s.maintainStore)
 	}
 	s.goroutines.Go(s.runDelayed)
-	if s.histories.active != nil {
-		s.goroutines.Go(s.histories.maintain)
+	if s.histories.enabled {
+		s.goroutines.Go(s.histories.Run)
 	}
 	if s.options.SysTopicResendInterval > 0 {
 		s.goroutines.Go(s.runSys)

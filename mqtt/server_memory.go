@@ -37,7 +37,7 @@ const (
 // checkMemory sums the accounted memory and updates the pressure flags. It counts each message once per
 // receiver, outbound buffers, retained messages, memory charged by hooks, and large packets being handled.
 func (s *Server) checkMemory() {
-	held := s.queueMemory() + s.longLivedMemory() + s.delayed.Memory() + s.histories.tailBytes.Load()
+	held := s.queueMemory() + s.longLivedMemory() + s.delayed.Memory() + s.histories.Memory()
 	for _, c := range s.connections() {
 		held += c.out.pendingHint.Load()
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -80,14 +81,10 @@ func (pub *publication) recordBirth(from provenance) {
 	if !s.isRecordedBirth(pub.topic) {
 		return
 	}
-	pub.report(sparkplugArrival{At: r.sparkplugTimestamp(), Member: from.member})
-	if rec := &s.histories; rec.active != nil {
-		now := seqTimeOf(s.clock.WallNow())
-		rec.mu.Lock()
-		rec.last = max(rec.last+1, now, from.lowerBound(now))
-		at := from.timeOf(rec.last)
-		rec.mu.Unlock()
-		pub.report(sparkplugArrival{At: at.time(), InHistory: true, Member: from.member, Late: from.member != "" && from.time != maxSeqTime})
+	pub.report(sparkplugArrival{At: r.sparkplugTimestamp(), Member: from.Member})
+	if s.histories.enabled {
+		at := s.histories.Tick(from)
+		pub.report(sparkplugArrival{At: at.Wall(), InHistory: true, Member: from.Member, Late: from.Member != "" && from.Time != history.MaxTime})
 	}
 	if pub.sentQoS > 0 && !pub.arrived && s.options.Store != nil {
 		r.begin() // commits are ordered, so the acknowledgement waits for the recorder's commit too
@@ -105,8 +102,8 @@ func (pub *publication) recordCollected() time.Time {
 
 // recordAppended reports a Sparkplug publication that a history has stored, unless recordBirth has done so.
 func (pub *publication) recordAppended(from provenance) {
-	if from.copied || !pub.router.server.isRecordedBirth(pub.topic) {
-		pub.report(sparkplugArrival{At: from.timeOf(pub.historyTime).time(), InHistory: true, Member: from.member, Late: from.copied})
+	if from.Copied || !pub.router.server.isRecordedBirth(pub.topic) {
+		pub.report(sparkplugArrival{At: from.TimeOf(pub.historyTime).Wall(), InHistory: true, Member: from.Member, Late: from.Copied})
 	}
 }
 

@@ -125,7 +125,7 @@ func (s *Server) loadStore() error {
 	start := time.Now()
 	s.options.Store.Watch(s.storeChanged)
 	connects, err := s.members.loadConnectTimes()
-	if err := errors.Join(err, s.histories.load(), s.delayed.Load()); err != nil {
+	if err := errors.Join(err, s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load the store: %w", err)
 	}
 	var state *StoredState

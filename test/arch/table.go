@@ -27,6 +27,7 @@ var doors = []door{
 	{packages: "topics"},
 	{packages: "mqtt/internal/bucket"},
 	{packages: "mqtt/internal/clock"},
+	{packages: "mqtt/internal/history", may: []string{"mqtt/internal/bucket", "mqtt/internal/clock", "packets", "topics"}},
 	{packages: "mqtt/internal/interest", may: []string{"mqtt/internal/clock", "mqtt/internal/linkproto", "packets", "topics"}},
 	{packages: "mqtt/internal/linkproto", may: []string{"packets"}},
 	{packages: "mqtt/internal/migration", may: []string{"mqtt/internal/clock", "mqtt/internal/linkproto", "packets", "topics"}},

@@ -1,4 +1,4 @@
-package mqtt
+package history
 
 import (
 	"encoding/binary"
@@ -8,23 +8,23 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/topics"
 )
 
 // A history is a sequence of segments, each holding the messages of a time range. Within a segment, records
 // are sorted by topic and then by time. So a message costs its publisher one record, a topic takes one seek
 // per segment, reading in time order sorts at most one segment at a time, and the oldest messages form one
-// key range. The keys, in the notebook "messages", are:
+// key range. The keys are:
 //
-//	name 0 'm' segment topic 0 seqTime   a message
+//	name 0 'm' segment topic 0 sequence timestamp   a message
 //	name 0 's' segment                   the totals of a sealed segment, so that startup need not scan it
-const messagesNotebook = "messages"
 
-// segment holds the totals of one segment, which is identified by its first seqTime.
+// segment holds the totals of one segment, which is identified by its first sequence timestamp.
 type segment struct {
-	first, last      seqTime
-	earliest, latest seqTime // range of its messages' times
-	began            seqTime // time of its first message, while it is open
+	first, last      Time
+	earliest, latest Time // range of its messages' times
+	began            Time // time of its first message, while it is open
 	messages, bytes  int64
 	sealed           bool // its totals are in the store
 }
@@ -45,13 +45,13 @@ const (
 )
 
 // isFull reports whether a message with the given time needs a new segment.
-func (h *messageHistory) isFull(seg *segment, time seqTime) bool {
+func (h *History) isFull(seg *segment, time Time) bool {
 	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, h.MaximumBytes/minimumSegments) ||
 		h.MaximumAge > 0 && int64(time-seg.began) >= h.MaximumAge.Microseconds()/minimumSegments
 }
 
 // segmentLocked returns the open segment for a message, starting a new one if needed. owner.mu is held.
-func (h *messageHistory) segmentLocked(at, time seqTime) *segment {
+func (h *History) segmentLocked(at, time Time) *segment {
 	open := &h.open[0]
 	if at-time > lateness {
 		open = &h.open[1]
@@ -64,12 +64,15 @@ func (h *messageHistory) segmentLocked(at, time seqTime) *segment {
 	}
 	*open = &segment{first: at, earliest: time, began: time}
 	h.segments = append(h.segments, *open)
-	signal(h.owner.wake)
+	select {
+	case h.owner.wake <- struct{}{}:
+	default:
+	}
 	return *open
 }
 
 // closeLocked closes the open segments for which chosen returns true. owner.mu is held.
-func (h *messageHistory) closeLocked(chosen func(*segment) bool) {
+func (h *History) closeLocked(chosen func(*segment) bool) {
 	for i, seg := range h.open {
 		if seg != nil && chosen(seg) {
 			h.open[i] = nil
@@ -78,14 +81,14 @@ func (h *messageHistory) closeLocked(chosen func(*segment) bool) {
 }
 
 // count adds a message to the totals.
-func (seg *segment) count(at, time seqTime, size int64) {
+func (seg *segment) count(at, time Time, size int64) {
 	seg.last, seg.earliest, seg.latest = max(seg.last, at), min(seg.earliest, time), max(seg.latest, time)
 	seg.messages++
 	seg.bytes += size
 }
 
-// indexLocked returns the index of the first segment that starts at or after a seqTime. owner.mu is held.
-func (h *messageHistory) indexLocked(at seqTime) int {
+// indexLocked returns the index of the first segment that starts at or after a sequence timestamp. owner.mu is held.
+func (h *History) indexLocked(at Time) int {
 	return sort.Search(len(h.segments), func(i int) bool { return h.segments[i].first >= at })
 }
 
@@ -94,92 +97,116 @@ const topicInKey = 1024
 
 func keyPart(topic string) string { return topic[:min(len(topic), topicInKey)] }
 
-func (h *messageHistory) keySize(topic string) int {
+func (h *History) keySize(topic string) int {
 	return len(h.prefix) + 1 + bucket.OrderedSize + len(keyPart(topic)) + 1 + bucket.OrderedSize
 }
 
-func (h *messageHistory) messageKey(seg seqTime, topic string, at seqTime) string {
+func (h *History) messageKey(seg Time, topic string, at Time) string {
 	key := append(append(make([]byte, 0, 128), h.prefix...), 'm')
 	key = append(append(bucket.AppendOrdered(key, int64(seg)), keyPart(topic)...), 0)
 	return string(bucket.AppendOrdered(key, int64(at)))
 }
 
 // segmentKey returns the key that precedes all messages of a segment.
-func (h *messageHistory) segmentKey(seg seqTime) string {
+func (h *History) segmentKey(seg Time) string {
 	return string(bucket.AppendOrdered([]byte(h.prefix+"m"), int64(seg)))
 }
 
-func (h *messageHistory) totalsKey(seg seqTime) string {
+func (h *History) totalsKey(seg Time) string {
 	return string(bucket.AppendOrdered([]byte(h.prefix+"s"), int64(seg)))
 }
 
 // parseKey decodes the key of a message.
-func (h *messageHistory) parseKey(key string) (seg seqTime, topic string, at seqTime, ok bool) {
+func (h *History) parseKey(key string) (seg Time, topic string, at Time, ok bool) {
 	if len(key) <= h.keySize("") {
 		return 0, "", 0, false
 	}
 	key = key[len(h.prefix)+1:]
 	end := len(key) - bucket.OrderedSize
-	return seqTime(bucket.Ordered(key)), key[bucket.OrderedSize : end-1], seqTime(bucket.Ordered(key[end:])), true
+	return Time(bucket.Ordered(key)), key[bucket.OrderedSize : end-1], Time(bucket.Ordered(key[end:])), true
 }
 
 // Flags in the first byte of a record.
 const (
 	flagQoSMask = 3
 	flagRetain  = 4
-	// See provenance for these two.
+	// See Provenance for these two.
 	flagForeign = 8
 	flagCopied  = 16
 )
 
-func flagsOf(qos byte, retain bool) byte {
-	if retain {
-		return qos | flagRetain
-	}
-	return qos
+// Message is a message that is appended to a history or read from one.
+type Message struct {
+	Topic      string
+	Payload    []byte
+	Properties []byte // encoded
+	QoS        byte
+	Retain     bool
+	Publisher  string        // its ClientID
+	Expires    clock.Instant // 0 means never
 }
 
-// encodeHistoryRecord appends the value of a message's record.
-func (s *Server) encodeHistoryRecord(dst []byte, pub *publication, from provenance) []byte {
+// Flags encodes QoS and Retain as a number.
+func (m *Message) Flags() byte {
+	if m.Retain {
+		return m.QoS | flagRetain
+	}
+	return m.QoS
+}
+
+// SetFlags is the inverse of Flags. It ignores other bits.
+func (m *Message) SetFlags(flags byte) {
+	m.QoS, m.Retain = min(flags&flagQoSMask, 2), flags&flagRetain != 0
+}
+
+// encode appends the value of a message's record.
+func (h *History) encode(dst []byte, m *Message, from Provenance) []byte {
 	var expires int64
-	if pub.expires != 0 {
-		expires = s.clock.Stored(pub.expires)
+	if m.Expires != 0 {
+		expires = h.owner.opts.Clock.Stored(m.Expires)
 	}
-	dst = bucket.AppendField(append(dst, flagsOf(pub.qos, pub.retain)|from.flags()), pub.topic[len(keyPart(pub.topic)):])
-	dst = bucket.AppendField(bucket.AppendField(binary.AppendUvarint(dst, uint64(expires)), pub.originID), pub.properties)
+	dst = bucket.AppendField(append(dst, m.Flags()|from.flags()), m.Topic[len(keyPart(m.Topic)):])
+	dst = bucket.AppendField(bucket.AppendField(binary.AppendUvarint(dst, uint64(expires)), m.Publisher), m.Properties)
 	if from.hasTime() {
-		dst = bucket.AppendField(binary.AppendUvarint(dst, uint64(from.time)), from.member)
+		dst = bucket.AppendField(binary.AppendUvarint(dst, uint64(from.Time)), from.Member)
 	}
-	return append(dst, pub.payload...)
+	return append(dst, m.Payload...)
 }
 
-// historyRecord is a decoded message record. Its slices point into the store's buffer.
-type historyRecord struct {
+// storedMessage is a decoded message record. Its slices point into the store's buffer.
+type storedMessage struct {
 	key                         string
 	size                        int64
-	at, time                    seqTime
+	at, time                    Time
 	topic                       string
 	member                      string // where it was published
 	flags                       byte
-	expires                     int64 // in stored form, see clock.stored
+	expires                     int64 // in stored form, see clock.Clock.Stored
+	value                       []byte
 	origin, properties, payload []byte
 }
 
 // parse decodes a record, and reports whether it is a valid message record.
-func (r *historyRecord) parse(h *messageHistory, key string, value []byte) (ok bool) {
+func (r *storedMessage) parse(h *History, key string, value []byte) (ok bool) {
 	if _, r.topic, r.at, ok = h.parseKey(key); !ok {
 		return false
 	}
+	r.key, r.size = key, int64(len(key)+len(value))
+	return r.parseValue(h, value)
+}
+
+// parseValue decodes the value of a record whose key has been decoded.
+func (r *storedMessage) parseValue(h *History, value []byte) (ok bool) {
 	fields := bucket.Reader{Rest: value}
-	r.key, r.size, r.flags = key, int64(len(key)+len(value)), byte(fields.Number())
+	r.value, r.flags = value, byte(fields.Number())
 	if rest := fields.Field(); len(rest) > 0 {
 		r.topic += string(rest)
 	}
 	r.expires, r.origin, r.properties = fields.Number(), fields.Field(), fields.Field()
 	if r.flags&flagForeign == 0 {
-		r.time, r.member = r.at, h.owner.links.name
+		r.time, r.member = r.at, h.owner.opts.Member
 	} else {
-		r.time = min(r.at, seqTime(fields.Number()))
+		r.time = min(r.at, Time(fields.Number()))
 		if member := fields.Field(); r.member != string(member) {
 			r.member = string(member)
 		}
@@ -189,11 +216,11 @@ func (r *historyRecord) parse(h *messageHistory, key string, value []byte) (ok b
 }
 
 // each calls f for the messages of a segment that may match a filter ("" for all), ordered by topic and then
-// by time. For a single topic it may skip those with a seqTime up to after.
-func (h *messageHistory) each(seg seqTime, filter string, after seqTime, f func(*historyRecord)) error {
+// by time. For a single topic it may skip those with a sequence timestamp up to after.
+func (h *History) each(seg Time, filter string, after Time, f func(*storedMessage)) error {
 	from, to := h.keysOf(seg, filter, after)
-	var r historyRecord
-	return h.owner.bucket.Range(from, to, func(key string, value []byte) bool {
+	var r storedMessage
+	return h.owner.opts.Bucket.Range(from, to, func(key string, value []byte) bool {
 		if r.parse(h, key, value) {
 			f(&r)
 		}
@@ -202,7 +229,7 @@ func (h *messageHistory) each(seg seqTime, filter string, after seqTime, f func(
 }
 
 // keysOf returns the key range that each reads.
-func (h *messageHistory) keysOf(seg seqTime, filter string, after seqTime) (from, to string) {
+func (h *History) keysOf(seg Time, filter string, after Time) (from, to string) {
 	stem, exact := topics.Stem(filter)
 	from = h.segmentKey(seg) + keyPart(stem)
 	switch {
@@ -214,23 +241,23 @@ func (h *messageHistory) keysOf(seg seqTime, filter string, after seqTime) (from
 	return from, from + "\xff" // 0xFF occurs in no topic
 }
 
-func (h *messageHistory) totalsRecord(seg segment) Note {
-	value := bucket.AppendNumbers(nil, int64(seg.last), int64(seg.earliest), max(0, seg.messages), max(0, seg.bytes), int64(seg.last-seg.latest))
-	return Note{Key: h.totalsKey(seg.first), Value: value}
+// putTotals writes the record that seals a segment.
+func (h *History) putTotals(w bucket.Writer, seg segment) {
+	w.Put(h.totalsKey(seg.first), bucket.AppendNumbers(nil, int64(seg.last), int64(seg.earliest), max(0, seg.messages), max(0, seg.bytes), int64(seg.last-seg.latest)))
 }
 
-// lastOf returns the latest seqTime in the segments.
-func lastOf(segments []*segment) (last seqTime) {
+// lastOf returns the latest sequence timestamp in the segments.
+func lastOf(segments []*segment) (last Time) {
 	for _, seg := range segments {
 		last = max(last, seg.last)
 	}
 	return last
 }
 
-// load reads the histories and their segments from the store.
-func (hs *messageHistories) load() error {
+// Load reads the histories and their segments from the store.
+func (hs *Set) Load() error {
 	for from := ""; ; {
-		key, err := hs.bucket.firstKey(from, "")
+		key, err := bucket.FirstKey(hs.opts.Bucket, from, "")
 		if err != nil || key == "" {
 			return err
 		}
@@ -242,56 +269,47 @@ func (hs *messageHistories) load() error {
 	}
 }
 
-// firstKey returns the first key with from <= key < to, "" if there is none.
-func (n *Notebook) firstKey(from, to string) (first string, err error) {
-	err = n.Range(from, to, func(key string, _ []byte) bool {
-		first = key
-		return false
-	})
-	return first, err
-}
-
-func (hs *messageHistories) loadHistory(name string) error {
-	segments, err := hs.newHistory(MessageHistory{Name: name}).loadSegments()
+func (hs *Set) loadHistory(name string) error {
+	segments, err := hs.newHistory(Config{Name: name}).loadSegments()
 	if err != nil || len(segments) == 0 {
 		return err
 	}
 	hs.mu.Lock()
-	i := slices.IndexFunc(hs.all, func(h *messageHistory) bool { return h.Name == name })
+	i := slices.IndexFunc(hs.all, func(h *History) bool { return h.Name == name })
 	if i < 0 {
-		i, hs.all = len(hs.all), append(hs.all, hs.newHistory(MessageHistory{Name: name}))
+		i, hs.all = len(hs.all), append(hs.all, hs.newHistory(Config{Name: name}))
 	}
 	hs.all[i].segments = segments
 	hs.last = max(hs.last, lastOf(segments))
 	hs.mu.Unlock()
 	if i >= len(hs.active) {
-		hs.server.log.Warn("the store has a message history that is not configured: its messages take space until they are deleted", "name", name)
+		hs.opts.Log.Warn("the store has a message history that is not configured: its messages take space until they are deleted", "name", name)
 	}
 	return nil
 }
 
 // loadSegments reads the totals of sealed segments, and scans the segments after them to compute theirs.
-func (h *messageHistory) loadSegments() (segments []*segment, err error) {
-	var next seqTime
-	err = h.owner.bucket.Range(h.totalsKey(0), h.totalsKey(maxSeqTime), func(key string, value []byte) bool {
+func (h *History) loadSegments() (segments []*segment, err error) {
+	var next Time
+	err = h.owner.opts.Bucket.Range(h.totalsKey(0), h.totalsKey(MaxTime), func(key string, value []byte) bool {
 		fields := bucket.Reader{Rest: value}
-		seg := &segment{last: seqTime(fields.Number()), earliest: seqTime(fields.Number()), messages: fields.Number(), bytes: fields.Number(), sealed: true}
+		seg := &segment{last: Time(fields.Number()), earliest: Time(fields.Number()), messages: fields.Number(), bytes: fields.Number(), sealed: true}
 		if len(key) == len(h.prefix)+1+bucket.OrderedSize && !fields.Short {
-			seg.first = seqTime(bucket.Ordered(key[len(h.prefix)+1:]))
-			seg.latest = seg.last - seqTime(fields.Number()) // older releases did not write this field
+			seg.first = Time(bucket.Ordered(key[len(h.prefix)+1:]))
+			seg.latest = seg.last - Time(fields.Number()) // older releases did not write this field
 			segments, next = append(segments, seg), seg.first+1
 		}
 		return true
 	})
 	for err == nil {
 		var key string
-		key, err = h.owner.bucket.firstKey(h.segmentKey(next), h.segmentKey(maxSeqTime))
+		key, err = bucket.FirstKey(h.owner.opts.Bucket, h.segmentKey(next), h.segmentKey(MaxTime))
 		first, _, _, ok := h.parseKey(key)
 		if !ok {
 			break
 		}
 		seg := &segment{first: first, last: first, earliest: first}
-		err = h.each(first, "", 0, func(r *historyRecord) { seg.count(r.at, r.time, r.size) })
+		err = h.each(first, "", 0, func(r *storedMessage) { seg.count(r.at, r.time, r.size) })
 		segments, next = append(segments, seg), first+1
 	}
 	return segments, err

@@ -1,13 +1,13 @@
-package mqtt
+package history
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -18,19 +18,18 @@ const (
 	compactBackoff = 20
 )
 
-// maintain enforces the retention limits and seals closed segments. Serve starts it if there are histories,
-// and it exits when the server stops.
-func (hs *messageHistories) maintain() {
+// Run enforces the retention limits and seals closed segments, until Options.Done is closed.
+func (hs *Set) Run() {
 	ticker := time.NewTicker(trimInterval)
 	defer ticker.Stop()
-	for s := hs.server; ; {
+	for {
 		for _, h := range hs.active {
-			if err := h.maintain(context.Background()); err != nil && !errors.Is(err, ErrServerClosed) && s.limitedWarnings.allows() {
-				s.log.Warn("a message history could not be kept within its bounds", "name", h.Name, "err", err)
+			if err := h.maintain(context.Background()); err != nil && !errors.Is(err, hs.opts.ErrClosed) && hs.opts.AllowWarning() {
+				hs.opts.Log.Warn("a message history could not be kept within its bounds", "name", h.Name, "err", err)
 			}
 		}
 		select {
-		case <-s.done:
+		case <-hs.opts.Done:
 			return
 		case <-ticker.C:
 		case <-hs.wake:
@@ -38,7 +37,7 @@ func (hs *messageHistories) maintain() {
 	}
 }
 
-func (h *messageHistory) maintain(ctx context.Context) error {
+func (h *History) maintain(ctx context.Context) error {
 	hs := h.owner
 	if err := hs.acquire(ctx, hs.writeSlot); err != nil {
 		return err
@@ -51,14 +50,14 @@ func (h *messageHistory) maintain(ctx context.Context) error {
 }
 
 // closedSegments returns the segments that accept no more messages, after waiting for their commits, and the
-// first seqTime of the open ones. It first closes any open segment that has no message later than closeUntil.
-func (h *messageHistory) closedSegments(ctx context.Context, closeUntil seqTime) (segments []*segment, firstOpen seqTime, err error) {
+// first sequence timestamp of the open ones. It first closes any open segment that has no message later than closeUntil.
+func (h *History) closedSegments(ctx context.Context, closeUntil Time) (segments []*segment, firstOpen Time, err error) {
 	hs := h.owner
 	hs.mu.Lock()
 	h.closeLocked(func(seg *segment) bool { return seg.latest <= closeUntil })
 	segments, open := slices.Clone(h.segments), h.open
 	hs.mu.Unlock()
-	firstOpen = maxSeqTime
+	firstOpen = MaxTime
 	segments = slices.DeleteFunc(segments, func(seg *segment) bool {
 		isOpen := slices.Contains(open[:], seg)
 		if isOpen {
@@ -70,7 +69,7 @@ func (h *messageHistory) closedSegments(ctx context.Context, closeUntil seqTime)
 }
 
 // trim deletes the oldest segments while the history exceeds its age or size limit.
-func (h *messageHistory) trim(ctx context.Context) error {
+func (h *History) trim(ctx context.Context) error {
 	hs, expired := h.owner, h.expiredUntil()
 	segments, _, err := h.closedSegments(ctx, expired)
 	if err != nil {
@@ -94,12 +93,12 @@ func (h *messageHistory) trim(ctx context.Context) error {
 }
 
 // drop deletes closed segments. Adjacent ones are deleted as one key range.
-func (h *messageHistory) drop(ctx context.Context, segments ...*segment) error {
+func (h *History) drop(ctx context.Context, segments ...*segment) error {
 	hs, doomed := h.owner, make(map[*segment]bool)
 	for _, seg := range segments {
 		doomed[seg] = true
 	}
-	var runs []struct{ first, last seqTime }
+	var runs []struct{ first, last Time }
 	hs.mu.Lock()
 	all := slices.Clone(h.segments)
 	hs.mu.Unlock()
@@ -108,14 +107,14 @@ func (h *messageHistory) drop(ctx context.Context, segments ...*segment) error {
 			continue
 		}
 		if i == 0 || !doomed[all[i-1]] {
-			runs = append(runs, struct{ first, last seqTime }{first: seg.first})
+			runs = append(runs, struct{ first, last Time }{first: seg.first})
 		}
 		runs[len(runs)-1].last = seg.first
 	}
-	if err := hs.bucket.commit(ctx, func(tx NoteTx) {
+	if err := hs.opts.Bucket.Update(ctx, func(w bucket.Writer) {
 		for _, run := range runs {
-			tx.DeleteNotes(messagesNotebook, h.segmentKey(run.first), h.segmentKey(run.last+1))
-			tx.DeleteNotes(messagesNotebook, h.totalsKey(run.first), h.totalsKey(run.last+1))
+			w.DeleteRange(h.segmentKey(run.first), h.segmentKey(run.last+1))
+			w.DeleteRange(h.totalsKey(run.first), h.totalsKey(run.last+1))
 		}
 	}); err != nil {
 		return err
@@ -128,15 +127,15 @@ func (h *messageHistory) drop(ctx context.Context, segments ...*segment) error {
 
 // seal stores the totals of the closed segments that are not sealed yet. Startup looks for unsealed segments
 // only after the last sealed one, so segments that follow an open one must wait.
-func (h *messageHistory) seal(ctx context.Context) error {
+func (h *History) seal(ctx context.Context) error {
 	segments, firstOpen, err := h.closedSegments(ctx, 0)
 	segments = slices.DeleteFunc(segments, func(seg *segment) bool { return seg.sealed || seg.first > firstOpen })
 	if err != nil || len(segments) == 0 {
 		return err
 	}
-	err = h.owner.bucket.commit(ctx, func(tx NoteTx) {
+	err = h.owner.opts.Bucket.Update(ctx, func(w bucket.Writer) {
 		for _, seg := range segments {
-			tx.PutNote(messagesNotebook, h.totalsRecord(*seg))
+			h.putTotals(w, *seg)
 		}
 	})
 	for _, seg := range segments {
@@ -147,24 +146,24 @@ func (h *messageHistory) seal(ctx context.Context) error {
 
 // compact trims each topic to MaximumMessages, if messages were appended since the last time. It reads the
 // whole history.
-func (h *messageHistory) compact(ctx context.Context) error {
+func (h *History) compact(ctx context.Context) error {
 	hs := h.owner
 	hs.mu.Lock()
 	appended, until := h.appended, hs.last
 	hs.mu.Unlock()
-	start := hs.server.clock.Now()
+	start := hs.opts.Clock.Now()
 	if h.MaximumMessages == 0 || appended == h.compactedAt || start < h.compactAfter {
 		return nil
 	}
 	defer func() {
-		h.compactAfter = hs.server.clock.After(max(trimInterval/2, compactBackoff*time.Duration(hs.server.clock.Now()-start)))
+		h.compactAfter = hs.opts.Clock.After(max(trimInterval/2, compactBackoff*time.Duration(hs.opts.Clock.Now()-start)))
 	}()
 	if err := hs.awaitCommitted(ctx, until); err != nil {
 		return err
 	}
 	for part := uint64(0); part < h.compactParts; {
 		switch err := h.compactPart(ctx, until, part); {
-		case errors.Is(err, ErrHistoryTopics) && h.compactParts < maximumCompactParts:
+		case errors.Is(err, ErrTooManyTopics) && h.compactParts < maximumCompactParts:
 			h.compactParts *= 2 // the current part is split in two; retry its first half
 		case err != nil:
 			return err
@@ -180,22 +179,22 @@ func (h *messageHistory) compact(ctx context.Context) error {
 const maximumCompactParts = 1 << 10
 
 // compactPart compacts one hash partition of the topics, small enough for a reader's memory limit.
-func (h *messageHistory) compactPart(ctx context.Context, until seqTime, part uint64) error {
-	reader := &historyReader{
-		owner: h.owner, sources: []*messageHistory{h}, began: until, last: h.MaximumMessages, lastUntil: until, part: part, parts: h.compactParts,
+func (h *History) compactPart(ctx context.Context, until Time, part uint64) error {
+	reader := &Reader{
+		owner: h.owner, sources: []*History{h}, Began: until, last: h.MaximumMessages, lastUntil: until, part: part, parts: h.compactParts,
 	}
-	defer reader.release()
+	defer reader.Release()
 	if err := reader.findTails(ctx, 0); err != nil || !reader.surplus {
 		return err
 	}
-	_, err := h.remove(ctx, "", func(r *historyRecord) bool { return reader.isInPart(r.topic) && !reader.isInTail(r) })
+	_, err := h.remove(ctx, "", func(r *storedMessage) bool { return reader.isInPart(r.topic) && !reader.isInTail(r) })
 	return err
 }
 
 // remove deletes the messages that may match a filter and for which chosen returns true, and returns their
 // number.
-func (h *messageHistory) remove(ctx context.Context, filter string, chosen func(*historyRecord) bool) (removed int64, err error) {
-	segments, _, err := h.closedSegments(ctx, maxSeqTime)
+func (h *History) remove(ctx context.Context, filter string, chosen func(*storedMessage) bool) (removed int64, err error) {
+	segments, _, err := h.closedSegments(ctx, MaxTime)
 	if err != nil {
 		return 0, err
 	}
@@ -209,14 +208,14 @@ func (h *messageHistory) remove(ctx context.Context, filter string, chosen func(
 }
 
 // removeIn is remove for one closed segment. Adjacent messages are deleted as one key range.
-func (h *messageHistory) removeIn(ctx context.Context, seg *segment, filter string, chosen func(*historyRecord) bool) (removed int64, err error) {
+func (h *History) removeIn(ctx context.Context, seg *segment, filter string, chosen func(*storedMessage) bool) (removed int64, err error) {
 	hs := h.owner
 	if err := hs.acquire(ctx, hs.readSlots); err != nil {
 		return 0, err
 	}
 	var runs []struct{ first, last string }
 	left, inRun := *seg, false
-	err = h.each(seg.first, filter, 0, func(r *historyRecord) {
+	err = h.each(seg.first, filter, 0, func(r *storedMessage) {
 		was := inRun
 		if inRun = chosen(r); !inRun {
 			return
@@ -232,21 +231,21 @@ func (h *messageHistory) removeIn(ctx context.Context, seg *segment, filter stri
 	if left.messages -= removed; err != nil || removed == 0 {
 		return 0, err
 	}
-	write := func(tx NoteTx) {
+	write := func(w bucket.Writer) {
 		for _, run := range runs {
 			if run.first == run.last {
-				tx.PutNote(messagesNotebook, Note{Key: run.first})
+				w.Put(run.first, nil)
 			} else {
-				tx.DeleteNotes(messagesNotebook, run.first, run.last+"\x00")
+				w.DeleteRange(run.first, run.last+"\x00")
 			}
 		}
 		if seg.sealed {
-			tx.PutNote(messagesNotebook, h.totalsRecord(left))
+			h.putTotals(w, left)
 		}
 	}
-	if err = hs.bucket.commit(ctx, write); errors.Is(err, ErrStoreFull) && seg.sealed {
+	if err = hs.opts.Bucket.Update(ctx, write); errors.Is(err, hs.opts.ErrFull) && seg.sealed {
 		seg.sealed = false // a full store accepts only deletions; seal writes the totals later
-		err = hs.bucket.commit(ctx, write)
+		err = hs.opts.Bucket.Update(ctx, write)
 	}
 	if err != nil {
 		return 0, err
@@ -261,52 +260,20 @@ func (h *messageHistory) removeIn(ctx context.Context, seg *segment, filter stri
 }
 
 // isEmpty checks the store, since the totals may be too low after a commit with an unknown outcome.
-func (h *messageHistory) isEmpty(seg *segment) bool {
-	key, err := h.owner.bucket.firstKey(h.segmentKey(seg.first), h.segmentKey(seg.first+1))
+func (h *History) isEmpty(seg *segment) bool {
+	key, err := bucket.FirstKey(h.owner.opts.Bucket, h.segmentKey(seg.first), h.segmentKey(seg.first+1))
 	return err == nil && key == ""
 }
 
-// DeleteMessageHistory deletes the messages on topics that match a filter from all histories. It returns the
-// number deleted, even after an error. Retained messages and messages queued for a session are not affected.
-//
-// The other members delete their copies too. If one is unreachable, the error matches ErrMemberAway; call
-// again once it is back.
-func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (deleted int64, err error) {
-	hs := &s.histories
-	if err = errors.Join(validPlainFilter(filter), s.prepare()); err == nil {
-		deleted, err = hs.deleteEverywhere(ctx, filter)
-	}
-	if err == nil && s.members != nil { // again: a member may have fetched from one that had not deleted yet
-		var fetched int64
-		fetched, err = hs.deleteEverywhere(ctx, filter)
-		deleted += fetched
-	}
-	if err != nil {
-		return deleted, fmt.Errorf("delete the history of %.200q: %w", filter, err)
-	}
-	return deleted, nil
-}
-
-// deleteEverywhere deletes locally, then on all peers.
-func (hs *messageHistories) deleteEverywhere(ctx context.Context, filter string) (deleted int64, err error) {
-	if deleted, err = hs.delete(ctx, filter); err != nil {
-		return deleted, err
-	}
-	return deleted, hs.links.deleteAtMembers(ctx, filter)
-}
-
-// delete deletes the matching messages on this member only.
-func (hs *messageHistories) delete(ctx context.Context, filter string) (deleted int64, err error) {
-	if err = hs.links.awaitFetched(ctx); err == nil {
-		err = hs.acquire(ctx, hs.writeSlot)
-	}
-	if err != nil {
+// Delete deletes the messages that match a filter from all histories. It returns their number, even after an error.
+func (hs *Set) Delete(ctx context.Context, filter string) (deleted int64, err error) {
+	if err := hs.acquire(ctx, hs.writeSlot); err != nil {
 		return 0, err
 	}
 	defer func() { <-hs.writeSlot }()
 	defer hs.deletions.Add(1)
 	for _, h := range hs.all { // immutable once the store is loaded
-		n, err := h.remove(ctx, filter, func(r *historyRecord) bool { return topics.Match(filter, r.topic) })
+		n, err := h.remove(ctx, filter, func(r *storedMessage) bool { return topics.Match(filter, r.topic) })
 		if deleted += n; err != nil {
 			return deleted, err
 		}

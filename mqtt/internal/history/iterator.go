@@ -1,23 +1,22 @@
-package mqtt
+package history
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // mergeIterator merges segments into pages, ordered by the reader's positions. Segments overlap in time if
 // they belong to different histories, or hold late messages from a peer. So the iterator tracks the next
 // position in each, and rescans a segment only if that position falls on the current page.
 type mergeIterator struct {
-	reader       *historyReader
+	reader       *Reader
 	mode         iterMode
-	after, until seqTime // it covers after < position <= until
-	reached      seqTime // the step up to which it has returned everything
+	after, until Time    // it covers after < position <= until
+	reached      Time    // the step up to which it has returned everything
 	spans        []*span // sorted by next
 	ahead        int     // number of spans in the last preload
 }
@@ -32,28 +31,54 @@ const (
 
 // span is the part of a segment that an iterator has yet to return. next and last are steps.
 type span struct {
-	history    *messageHistory
-	segment    seqTime
-	next, last seqTime
+	history    *History
+	segment    Time
+	next, last Time
 	preloaded  bool
 }
 
-// foundMessage is a message on a page. Its time and member identify it.
-type foundMessage struct {
-	positionedMessage // at is its step
-	time              seqTime
-	topic, member     string
-	span              *span
+// Entry is a message on a page. Its Time and Member identify it.
+type Entry struct {
+	Position Time // its place in the reader's order; within an iterator, its step
+	Time     Time
+	Topic    string
+	Member   string // where it was published
+
+	value []byte // a copy of its record's value; nil if the iterator omits bodies
+	span  *span
 }
 
-func (m *foundMessage) compare(other *foundMessage) int {
-	if m.at != other.at {
-		return cmp.Compare(m.at, other.at)
+// Message decodes the message. The caller may keep it.
+func (m *Entry) Message() Message {
+	h, r := m.span.history, storedMessage{member: m.Member}
+	r.parseValue(h, m.value) // it was valid when it was scanned
+	decoded := Message{Topic: m.Topic, Payload: slices.Clip(r.payload), Properties: r.properties, Publisher: string(r.origin)}
+	decoded.SetFlags(r.flags)
+	if r.expires != 0 {
+		decoded.Expires = h.owner.opts.Clock.Restored(r.expires)
 	}
-	return strings.Compare(m.member, other.member)
+	return decoded
 }
 
-func (r *historyReader) newIterator(after, until seqTime, mode iterMode) *mergeIterator {
+// entryOverhead is the approximate memory of an Entry apart from its topic and value.
+const entryOverhead = 128
+
+// size returns what the entry counts toward PageBytes. Without bodies, a whole segment fits on a page.
+func (m *Entry) size() int64 {
+	if m.value == nil {
+		return PageBytes / (2 * segmentMessages)
+	}
+	return int64(len(m.Topic) + len(m.value) + entryOverhead)
+}
+
+func (m *Entry) compare(other *Entry) int {
+	if m.Position != other.Position {
+		return cmp.Compare(m.Position, other.Position)
+	}
+	return strings.Compare(m.Member, other.Member)
+}
+
+func (r *Reader) newIterator(after, until Time, mode iterMode) *mergeIterator {
 	it := &mergeIterator{reader: r, mode: mode, after: after, until: until, reached: after}
 	for _, h := range r.sources {
 		it.addSpans(h)
@@ -64,16 +89,16 @@ func (r *historyReader) newIterator(after, until seqTime, mode iterMode) *mergeI
 
 func compareSpans(a, b *span) int { return cmp.Compare(a.next, b.next) }
 
-func (it *mergeIterator) addSpans(h *messageHistory) {
+func (it *mergeIterator) addSpans(h *History) {
 	after := max(it.after, h.expiredUntil())
 	h.owner.mu.Lock()
 	defer h.owner.mu.Unlock()
 	for _, seg := range h.segments[max(0, h.indexLocked(after+1)-openSegments):] {
 		first, last := seg.first, min(seg.last, it.until)
-		if first <= it.reader.began {
+		if first <= it.reader.Began {
 			first = seg.earliest
 		}
-		if seg.last <= it.reader.began {
+		if seg.last <= it.reader.Began {
 			last = min(last, seg.latest)
 		}
 		if first = max(first, after+1); first <= last {
@@ -85,7 +110,7 @@ func (it *mergeIterator) addSpans(h *messageHistory) {
 
 // step maps a position to the iteration order. Going backward it mirrors the position between after and
 // until, so that steps always increase.
-func (it *mergeIterator) step(pos seqTime) seqTime {
+func (it *mergeIterator) step(pos Time) Time {
 	if it.mode == keysBackward {
 		return it.after + 1 + (it.until - pos)
 	}
@@ -95,8 +120,8 @@ func (it *mergeIterator) step(pos seqTime) seqTime {
 func (it *mergeIterator) exhausted() bool { return it.reached >= it.until }
 
 // page returns the next messages, possibly none. After an error the iterator must not be used.
-func (it *mergeIterator) page(ctx context.Context) ([]foundMessage, error) {
-	var page historyPage
+func (it *mergeIterator) page(ctx context.Context) ([]Entry, error) {
+	var page pageBuilder
 	var scanned []*span
 	if len(it.spans) > 0 {
 		page.until = it.spans[0].last
@@ -164,89 +189,68 @@ func (s *span) preload(filter string) {
 	s.preloaded = true
 	from, to := s.history.keysOf(s.segment, filter, 0)
 	left := preloadBytes
-	_ = s.history.owner.bucket.Range(from, to, func(key string, value []byte) bool { // the scan reports any error
+	_ = s.history.owner.opts.Bucket.Range(from, to, func(key string, value []byte) bool { // the scan reports any error
 		left -= len(key) + len(value)
 		return left > 0
 	})
 }
 
 // scan adds a span's messages to a page.
-func (it *mergeIterator) scan(ctx context.Context, s *span, page *historyPage) error {
+func (it *mergeIterator) scan(ctx context.Context, s *span, page *pageBuilder) error {
 	r, after := it.reader, it.reached
 	if it.mode == keysBackward {
 		after = it.after
 	}
-	s.next = maxSeqTime
-	err := r.scan(ctx, s.history, s.segment, after, func(record *historyRecord) {
+	s.next = MaxTime
+	err := r.scan(ctx, s.history, s.segment, after, func(record *storedMessage) {
 		switch step := it.step(r.positionOf(record)); {
 		case step <= it.reached:
 		case step > page.until:
 			s.next = min(s.next, step)
-		case it.mode == inOrder:
-			page.add(foundMessage{positionedMessage{step, record.message(r.owner.server.clock)}, record.time, record.topic, record.member, s})
 		default:
-			page.add(foundMessage{positionedMessage{at: step}, record.time, record.topic, record.member, s})
+			e := Entry{Position: step, Time: record.time, Topic: record.topic, Member: record.member, span: s}
+			if it.mode == inOrder {
+				e.value = bytes.Clone(record.value)
+			}
+			page.add(e)
 		}
 	})
-	if page.bytes >= pageBytes {
+	if page.bytes >= PageBytes {
 		page.truncate()
 	}
 	return err
 }
 
-// message returns a copy of the record as a Message.
-func (r *historyRecord) message(clk clock.Clock) *Message {
-	m, b := newMessage(len(r.payload) + len(r.properties))
-	b = append(append(b, r.payload...), r.properties...)
-	n := len(r.payload)
-	*m = Message{
-		Topic: r.topic, Payload: b[:n:n], QoS: min(r.flags&flagQoSMask, 2), Retain: r.flags&flagRetain != 0, Origin: string(r.origin),
-		properties: b[n:],
-	}
-	if r.expires != 0 {
-		m.expires = clk.Restored(r.expires)
-	}
-	return m
-}
+// PageBytes is the approximate size of a page.
+const PageBytes = 1 << 20
 
-// pageBytes is the approximate size of a page.
-const pageBytes = 1 << 20
-
-// historyPage collects the earliest of the messages added to it, in any order.
-type historyPage struct {
-	messages []foundMessage
+// pageBuilder collects the earliest of the messages added to it, in any order.
+type pageBuilder struct {
+	messages []Entry
 	bytes    int64
-	until    seqTime // later ones are left to the next page
+	until    Time // later ones are left to the next page
 }
 
-// size returns what the message counts toward pageBytes. Without bodies, a whole segment fits on a page.
-func (m *foundMessage) size() int64 {
-	if m.message == nil {
-		return pageBytes / (2 * segmentMessages)
-	}
-	return m.message.size()
-}
-
-func (p *historyPage) add(m foundMessage) {
+func (p *pageBuilder) add(m Entry) {
 	p.messages = append(p.messages, m)
-	if p.bytes += m.size(); p.bytes > 2*pageBytes {
+	if p.bytes += m.size(); p.bytes > 2*PageBytes {
 		p.truncate()
 	}
 }
 
 // truncate sorts the messages and keeps those that fit, at least one. It removes duplicates that a peer sent
 // twice, and never splits messages with the same step.
-func (p *historyPage) truncate() {
-	slices.SortFunc(p.messages, func(a, b foundMessage) int { return a.compare(&b) })
-	p.messages = slices.CompactFunc(p.messages, func(a, b foundMessage) bool { return a.member != "" && a.compare(&b) == 0 })
+func (p *pageBuilder) truncate() {
+	slices.SortFunc(p.messages, func(a, b Entry) int { return a.compare(&b) })
+	p.messages = slices.CompactFunc(p.messages, func(a, b Entry) bool { return a.Member != "" && a.compare(&b) == 0 })
 	p.bytes = 0
 	for i, m := range p.messages {
-		if p.bytes >= pageBytes && m.at != p.messages[i-1].at {
+		if p.bytes >= PageBytes && m.Position != p.messages[i-1].Position {
 			for _, left := range p.messages[i:] {
-				left.span.next = min(left.span.next, left.at)
+				left.span.next = min(left.span.next, left.Position)
 			}
 			clear(p.messages[i:])
-			p.messages, p.until = p.messages[:i], m.at-1
+			p.messages, p.until = p.messages[:i], m.Position-1
 			return
 		}
 		p.bytes += m.size()
