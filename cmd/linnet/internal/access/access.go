@@ -1,5 +1,5 @@
-// Package access decides who may connect and what they may do: it turns the configured
-// users, rules, limits and bans into hooks and sources.
+// Package access sets up authentication and authorization. It turns the configured users, ACLs, limits and
+// bans into hooks and authentication backends (auth.Source).
 package access
 
 import (
@@ -25,7 +25,7 @@ import (
 // Access decides who may connect and what they may do.
 type Access struct {
 	server    *mqtt.Server
-	config    *config.Config // that it was opened with
+	config    *config.Config // the initial configuration
 	log       *slog.Logger
 	bans      *limits.Bans
 	anonymous *Anonymous
@@ -34,11 +34,11 @@ type Access struct {
 	ledger    *auth.LedgerSource  // nil without one
 	databases []*directory.Source
 	tokens    *jwt.Source  // nil if tokens are not accepted
-	guard     *guard.Guard // of all passwords; nil where no file has any
-	rules     *auth.Hook   // nil without any file: then anonymous decides alone
-	explains  *auth.Hook   // decides as the broker does, and can say why
+	guard     *guard.Guard // limits all password checks; nil if no backend has passwords
+	rules     *auth.Hook   // nil without any backend, in which case anonymous decides alone
+	explainer *auth.Hook   // makes the same decisions as the broker, and can explain them
 
-	rechecks sync.WaitGroup // those of RecheckSoon
+	rechecks sync.WaitGroup // the goroutines of RecheckSoon
 }
 
 // Mosquitto never delivers messages to these topics, which carry commands for its plugins.
@@ -47,8 +47,8 @@ const (
 	controlRefusal = "Linnet has no $CONTROL API: use its management API, or set capabilities.control_topics_reserved to false to allow these topics"
 )
 
-// lookAgain is how often files are checked for changes.
-const lookAgain = time.Second
+// filePollInterval is how often files are checked for changes.
+const filePollInterval = time.Second
 
 // Add reads the files and adds all access hooks to a server that has no other hooks. Those
 // that identify a client come first, since limits and rules depend on its name. After an
@@ -67,27 +67,27 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 		return nil, err
 	}
 	addRules := func() error { return a.addRules(sources) }
-	for _, add := range []func() error{a.addNameless, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, addRules} {
+	for _, add := range []func() error{a.addIgnoreUsers, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, addRules} {
 		if err := add(); err != nil {
 			a.closeDatabases()
 			return nil, err
 		}
 	}
-	a.noteRules()
-	return a, addNotices(srv, &cfg.Notices, log)
+	a.recordLedgerRules()
+	return a, addPresence(srv, &cfg.Notices, log)
 }
 
-// addRules adds the hook that decides.
+// addRules adds the hook that authenticates and authorizes clients.
 func (a *Access) addRules(sources []auth.Source) error {
 	if len(sources) == 1 && !a.config.KnowsUsers() && !a.config.Access.Order.Given() {
-		if err := a.explains.Init(&auth.Options{Sources: sources, Private: a.anonymous.private}); err != nil {
+		if err := a.explainer.Init(&auth.Options{Sources: sources, Private: a.anonymous.private}); err != nil {
 			return err
 		}
 		return a.server.AddHook(a.anonymous, nil)
 	}
-	a.rules = a.explains
-	o := &auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private, ReloadInterval: lookAgain, Logger: a.log, PartialSubscriptions: a.config.Access.PartialSubscriptions}
-	o.SoleAuthenticator = func(listener string) bool { // certificates admit clients by a hook of their own
+	a.rules = a.explainer
+	o := &auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private, ReloadInterval: filePollInterval, Logger: a.log, PartialSubscriptions: a.config.Access.PartialSubscriptions}
+	o.SoleAuthenticator = func(listener string) bool { // certificates are authenticated by a separate hook
 		return slices.ContainsFunc(a.config.Listeners, func(l config.Listener) bool { return l.ID == listener && l.TLS.Identity == "" })
 	}
 	if a.guard != nil {
@@ -107,11 +107,11 @@ func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, erro
 	for _, file := range Exposed(cfg) {
 		log.Warn("everybody on this machine can read a file with users", "file", file, "cure", "chmod o= "+file)
 	}
-	return a, a.explains.Init(&auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private})
+	return a, a.explainer.Init(&auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private})
 }
 
 func newAccess(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) *Access {
-	return &Access{server: srv, config: cfg, log: log, bans: new(limits.Bans), anonymous: NewAnonymous(cfg), explains: new(auth.Hook)}
+	return &Access{server: srv, config: cfg, log: log, bans: new(limits.Bans), anonymous: NewAnonymous(cfg), explainer: new(auth.Hook)}
 }
 
 // Check reads the files of a configuration. The error lists every bad file; the warnings
@@ -128,27 +128,26 @@ func Check(cfg *config.Config) (warnings []string, err error) {
 	return warnings, err
 }
 
-// chain returns the sources that decide, ending with the rule for clients that
-// no file knows.
+// chain returns the backends, ending with the one for anonymous clients.
 func (a *Access) chain(cfg *config.Config, log *slog.Logger) ([]auth.Source, error) {
 	sources, err := a.open(cfg, log)
 	return append(sources, &anonymousSource{a.anonymous}), err
 }
 
-// open reads the files: those that know users, in the order in which they are asked, and among
-// them those with rules. Databases come last. The error lists every bad file.
+// open opens the backends in the order in which they are consulted: tokens, files, and then databases. The
+// error lists every bad file.
 func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Source, err error) {
-	var mistakes []error
+	var errs []error
 	add := func(s auth.Source, err error) {
-		sources, mistakes = append(sources, s), append(mistakes, err)
+		sources, errs = append(sources, s), append(errs, err)
 	}
 	a.verified, err = openVerified(cfg, log)
-	mistakes = append(mistakes, err)
-	if cfg.Access.JWT.Given() { // first: a token is no password of a file
+	errs = append(errs, err)
+	if cfg.Access.JWT.Given() { // first, because a token must not be checked as a password
 		a.tokens, err = openTokens(&cfg.Access.JWT, log)
 		add(a.tokens, err)
 	}
-	if a.passwords, err = openPasswords(cfg, a.verified, func(lost []string) { a.tellLeftSoon(lost); a.RecheckSoon() }, log); a.passwords != nil || err != nil {
+	if a.passwords, err = openPasswords(cfg, a.verified, func(lost []string) { a.logOrphanedSessionsAsync(lost); a.RecheckSoon() }, log); a.passwords != nil || err != nil {
 		add(a.passwords, err)
 	}
 	if rules, err := openACLFiles(cfg); rules != nil {
@@ -156,15 +155,15 @@ func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Sour
 	}
 	if cfg.Access.LedgerFile != "" {
 		a.ledger, err = openLedger(cfg)
-		a.ledger.OnLost(a.tellLeftSoon)
+		a.ledger.OnLost(a.logOrphanedSessionsAsync)
 		add(a.ledger, err)
 	}
 	a.databases, err = openDatabases(&cfg.Access, a.verified, log)
-	mistakes = append(mistakes, err)
+	errs = append(errs, err)
 	for _, d := range a.databases {
 		sources = append(sources, d)
 	}
-	if err := errors.Join(mistakes...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		a.closeDatabases()
 		return nil, err
 	}
@@ -193,10 +192,10 @@ func (a *Access) RecheckSoon() { a.rechecks.Go(a.Recheck) }
 // Close waits for the rechecks that are still running.
 func (a *Access) Close() {
 	a.rechecks.Wait()
-	a.noteRules()
+	a.recordLedgerRules()
 }
 
-// Prepare is the applier of access: it reads the files again.
+// Prepare reads the files again for a reload. apply puts them into effect.
 func (a *Access) Prepare(next *config.Config) (apply func(), err error) {
 	var rules func()
 	if a.rules != nil {
@@ -218,8 +217,8 @@ func (a *Access) Prepare(next *config.Config) (apply func(), err error) {
 	}, nil
 }
 
-// addNotices adds the hook that announces clients as they connect and disconnect.
-func addNotices(srv *mqtt.Server, cfg *config.Notices, log *slog.Logger) error {
+// addPresence adds the hook that publishes presence events when clients connect and disconnect.
+func addPresence(srv *mqtt.Server, cfg *config.Notices, log *slog.Logger) error {
 	if !cfg.Enabled {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 // aclFiles are the ACL files of listeners, and the general one for the others.
 type aclFiles struct {
 	byListener[*auth.ACLFile]
-	without bool // some listener for clients has neither
+	without bool // some client listener has no ACL file at all
 }
 
 // openACLFiles reads the ACL files of a configuration; nil if it has none.
@@ -58,15 +58,15 @@ func (f *aclFiles) Warnings() (all []string) {
 // Prepare reads all files again.
 func (f *aclFiles) Prepare() (apply func(), err error) {
 	var applies []func()
-	var mistakes []error
+	var errs []error
 	for _, one := range f.all {
 		apply, err := one.Prepare()
-		mistakes = append(mistakes, err)
+		errs = append(errs, err)
 		if apply != nil {
 			applies = append(applies, apply)
 		}
 	}
-	if err := errors.Join(mistakes...); err != nil || len(applies) == 0 {
+	if err := errors.Join(errs...); err != nil || len(applies) == 0 {
 		return nil, err
 	}
 	return func() {
@@ -79,7 +79,7 @@ func (f *aclFiles) Prepare() (apply func(), err error) {
 // Changed reports whether a file has changed and is not being written.
 func (f *aclFiles) Changed() (yes bool) {
 	for _, one := range f.all {
-		yes = one.Changed() || yes // all are looked at
+		yes = one.Changed() || yes // check every file
 	}
 	return yes
 }

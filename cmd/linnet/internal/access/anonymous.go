@@ -14,17 +14,17 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Anonymous admits clients by their origin, as long as no other rules are
-// configured. Each listener admits everybody, local clients only, or nobody.
+// Anonymous authenticates clients without credentials, by their origin. Each listener allows everybody, local
+// clients only, or nobody.
 type Anonymous struct {
 	rules   atomic.Pointer[anonymousRules]
 	private auth.Private // a reload does not change it
 }
 
-// anonymousRules are the rule of each listener.
+// anonymousRules holds the anonymous access rule of each listener.
 type anonymousRules struct {
 	listeners map[string]string
-	users     bool // files or certificates know users, so that a user name is a claim
+	users     bool // a backend or certificate defines users, so a user name must be authenticated
 }
 
 // NewAnonymous makes the hook for the listeners of a configuration.
@@ -55,39 +55,38 @@ func (*Anonymous) ID() string { return "anonymous" }
 // admits, and denies others. The reason is for the log; clients get only the
 // Reason Code.
 func (h *Anonymous) OnConnectAuthenticate(cl *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return mqtt.Allow, nil
 	}
-	why := h.rules.Load().objection(cl)
+	why := h.rules.Load().denialReason(cl)
 	if why == "" {
 		return mqtt.Allow, nil
 	}
 	return mqtt.Deny, fmt.Errorf("%w: %s", packets.ErrNotAuthorized, why)
 }
 
-// OnReadmit refuses clients whom the rule of their listener does not admit any
-// more.
+// OnReadmit rejects connected clients that their listener's rule no longer allows.
 func (h *Anonymous) OnReadmit(cl *mqtt.Client) error {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return nil
 	}
-	if why := h.rules.Load().objection(cl); why != "" {
+	if why := h.rules.Load().denialReason(cl); why != "" {
 		return fmt.Errorf("%w: %s", packets.ErrNotAuthorized, why)
 	}
 	return nil
 }
 
-// OnACLCheck allows admitted clients to do whatever needs no rule.
+// OnACLCheck allows everything except subscriptions to private topics.
 func (h *Anonymous) OnACLCheck(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
-	if write || ofDashboard(cl) {
+	if write || isDashboardClient(cl) {
 		return mqtt.Allow, nil
 	}
 	return h.private.WithoutRules(auth.Subscribe, topic).Decision, nil
 }
 
-// OnDeliveryCheck withholds messages that need a rule from wider subscriptions.
+// OnDeliveryCheck withholds messages on private topics from wildcard subscriptions.
 func (h *Anonymous) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic string) bool {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return nil
 	}
 	if v := h.private.WithoutRules(auth.Subscribe, filter); v.Decision == mqtt.Allow && !v.Narrower {
@@ -96,8 +95,8 @@ func (h *Anonymous) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic s
 	return func(topic string) bool { return h.private.WithoutRules(auth.Receive, topic).Decision == mqtt.Allow }
 }
 
-// objection says why a client is not admitted, "" if it is.
-func (r *anonymousRules) objection(cl *mqtt.Client) string {
+// denialReason returns why a client may not connect, or "" if it may.
+func (r *anonymousRules) denialReason(cl *mqtt.Client) string {
 	switch r.listeners[cl.Listener()] {
 	case config.Everybody:
 		return ""
@@ -105,13 +104,13 @@ func (r *anonymousRules) objection(cl *mqtt.Client) string {
 		if cl.Remote().Local {
 			return ""
 		}
-		return "without credentials only clients of this machine are admitted: " + loopback.Elsewhere(cl.Conn()) + "; " + wayIn(cl.Conn())
+		return "without credentials only clients of this machine are admitted: " + loopback.Elsewhere(cl.Conn()) + "; " + accessHint(cl.Conn())
 	}
 	return "the configuration admits nobody without credentials at this listener"
 }
 
-// wayIn explains how a client that does not count as local can be admitted.
-func wayIn(conn net.Conn) string {
+// accessHint explains how to allow a client that is not treated as local.
+func accessHint(conn net.Conn) string {
 	remote, _, _ := net.SplitHostPort(fmt.Sprint(conn.RemoteAddr())) // an address without a port is not local
 	local, _, _ := net.SplitHostPort(fmt.Sprint(conn.LocalAddr()))
 	if remote != "" && remote == local && !loopback.Host(remote) {
@@ -120,7 +119,7 @@ func wayIn(conn net.Conn) string {
 	return "to let others in, add users: linnet passwd add FILE USER, then --password-file FILE; or admit everybody with --allow-anonymous"
 }
 
-// anonymousSource asks about clients that no file knows.
+// anonymousSource is the last backend. It decides about clients that no other one knows.
 type anonymousSource struct{ *Anonymous }
 
 // Name returns the name.
@@ -132,13 +131,13 @@ func (s *anonymousSource) Authenticate(_ context.Context, r *auth.Request) (mqtt
 	return s.Recheck(r)
 }
 
-// Recheck is Authenticate.
+// Recheck makes the same decision as Authenticate.
 func (s *anonymousSource) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 	rules := s.rules.Load()
 	if rules.users && r.Username != "" {
 		return mqtt.Pass, "", nil
 	}
-	if why := rules.objection(r.Client); why != "" {
+	if why := rules.denialReason(r.Client); why != "" {
 		return mqtt.Deny, why, nil
 	}
 	return mqtt.Allow, "access.anonymous", nil
@@ -150,10 +149,10 @@ func (s *anonymousSource) CheckUser(_ context.Context, r *auth.Request) (bool, e
 	return step.Decision == mqtt.Allow, nil
 }
 
-// Proves is false: it looks at no password.
+// Proves returns false, because no password is checked.
 func (*anonymousSource) Proves(*auth.Request) bool { return false }
 
-// Foretell is Authenticate for a hypothetical client.
+// Foretell is a dry run of Authenticate.
 func (s *anonymousSource) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	rules := s.rules.Load()
 	step = auth.Step{Rule: s.Name(), Decision: mqtt.Deny}

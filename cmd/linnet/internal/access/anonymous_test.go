@@ -27,7 +27,7 @@ func TestWayIn(t *testing.T) {
 		{"192.168.1.6:4711", "192.168.1.5:1883", "add users: linnet passwd add"},
 		{"127.0.0.1:4711", "127.0.0.1:1883", "add users: linnet passwd add"}, // a proxy's client
 	} {
-		if got := wayIn(between{from: tt.from, to: tt.to}); !strings.Contains(got, tt.want) {
+		if got := accessHint(between{from: tt.from, to: tt.to}); !strings.Contains(got, tt.want) {
 			t.Errorf("from %s to %s: %q, want %q", tt.from, tt.to, got, tt.want)
 		}
 	}

@@ -22,12 +22,12 @@ type byListener[F comparable] struct {
 // of its listeners, each once. The error lists every bad file.
 func openByListener[F comparable](cfg *config.Config, key, general string, own func(l *config.Listener) string, open func(path string) (F, error)) (byListener[F], error) {
 	var none F
-	var mistakes []error
+	var errs []error
 	opened := map[string]F{"": none}
 	once := func(key, path string) F {
 		if _, known := opened[path]; !known {
 			f, err := open(path)
-			opened[path], mistakes = f, append(mistakes, blameMissing(cfg, key, err))
+			opened[path], errs = f, append(errs, annotateOpenError(cfg, key, err))
 		}
 		return opened[path]
 	}
@@ -39,12 +39,12 @@ func openByListener[F comparable](cfg *config.Config, key, general string, own f
 	}
 	delete(opened, "")
 	files.all = slices.Collect(maps.Values(opened))
-	return files, errors.Join(mistakes...)
+	return files, errors.Join(errs...)
 }
 
-// blameMissing names the key of a file that cannot be opened. Errors inside a file
-// are reported with its own line numbers.
-func blameMissing(cfg *config.Config, key string, err error) error {
+// annotateOpenError adds the option's name to the error for a file that cannot be opened. Errors inside a
+// file already have its line numbers.
+func annotateOpenError(cfg *config.Config, key string, err error) error {
 	if _, missing := errors.AsType[*fs.PathError](err); missing {
 		return cfg.Blame(key, err)
 	}

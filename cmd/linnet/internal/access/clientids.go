@@ -10,8 +10,8 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// clientIDs refuse clients whose identifier is not theirs, however they are admitted: it
-// belongs to the dashboard or, according to client_ids, to other users.
+// clientIDs is a hook that rejects client identifiers reserved for the dashboard or, according to client_ids,
+// for other users.
 type clientIDs map[string]string // client_ids by listener
 
 func clientIDsOf(cfg *config.Config) clientIDs {
@@ -22,7 +22,7 @@ func clientIDsOf(cfg *config.Config) clientIDs {
 	return all
 }
 
-// addClientIDs adds the hook, after those that say who a client is.
+// addClientIDs adds the hook. It must follow the hooks that set the user name.
 func (a *Access) addClientIDs() error { return a.server.AddHook(clientIDsOf(a.config), nil) }
 
 // ID names the hook.
@@ -30,17 +30,17 @@ func (clientIDs) ID() string { return "client-ids" }
 
 // OnConnect refuses such an identifier, even one that the server assigned.
 func (all clientIDs) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return nil
 	}
-	if why := all.objection(cl.ID(), pk.Username, cl.Listener()); why != "" {
+	if why := all.denialReason(cl.ID(), pk.Username, cl.Listener()); why != "" {
 		return fmt.Errorf("%w: %s", packets.ErrClientIdentifierNotValid, why)
 	}
 	return nil
 }
 
-// objection says why a user may not have a client identifier, "" if it may.
-func (all clientIDs) objection(clientID, username, listener string) string {
+// denialReason returns why a user may not use a client identifier, or "" if it may.
+func (all clientIDs) denialReason(clientID, username, listener string) string {
 	if strings.HasPrefix(clientID, rest.TryPrefix) {
 		return "identifiers that begin with " + rest.TryPrefix + " are those of the dashboard"
 	}

@@ -7,24 +7,24 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// ofDashboard reports whether a client is one of the dashboard's test clients. The
+// isDashboardClient reports whether a client is one of the dashboard's test clients. The
 // management API has already authenticated and authorized those.
-func ofDashboard(cl *mqtt.Client) bool { return cl.Listener() == config.TryID }
+func isDashboardClient(cl *mqtt.Client) bool { return cl.Listener() == config.TryID }
 
-// accessRules are asked about all clients but those of the dashboard.
+// accessRules applies auth.Hook to all clients except the dashboard's test clients.
 type accessRules struct{ *auth.Hook }
 
 // OnConnectAuthenticate asks the sources.
 func (r accessRules) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return mqtt.Allow, nil
 	}
 	return r.Hook.OnConnectAuthenticate(cl, pk)
 }
 
-// OnACLCheck asks the sources, or remembers what they said.
+// OnACLCheck consults the backends, or the cache of their answers.
 func (r accessRules) OnACLCheck(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return mqtt.Allow, nil
 	}
 	return r.Hook.OnACLCheck(cl, topic, write)
@@ -32,7 +32,7 @@ func (r accessRules) OnACLCheck(cl *mqtt.Client, topic string, write bool) (mqtt
 
 // OnDeliveryCheck asks the sources about single messages, where that is necessary.
 func (r accessRules) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic string) bool {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return nil
 	}
 	return r.Hook.OnDeliveryCheck(cl, filter)
@@ -40,7 +40,7 @@ func (r accessRules) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic 
 
 // OnExclusiveCheck asks the sources.
 func (r accessRules) OnExclusiveCheck(cl *mqtt.Client, filter string) error {
-	if ofDashboard(cl) {
+	if isDashboardClient(cl) {
 		return nil
 	}
 	return r.Hook.OnExclusiveCheck(cl, filter)

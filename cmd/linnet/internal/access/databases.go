@@ -26,9 +26,9 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// openDatabases creates a source for each user database, without waiting for any.
+// openDatabases creates a backend for each user database, without waiting for a connection.
 func openDatabases(a *config.Access, remembered *verified.Passwords, log *slog.Logger) (all []*directory.Source, err error) {
-	var mistakes []error
+	var errs []error
 	add := func(name string, d *config.Directory, open func(url string, o directory.Options) (*directory.Source, error)) {
 		if !d.URL.Given() {
 			return
@@ -44,7 +44,7 @@ func openDatabases(a *config.Access, remembered *verified.Passwords, log *slog.L
 			source, err = open(url, o)
 		}
 		if err != nil {
-			mistakes = append(mistakes, fmt.Errorf("access.%s: %w", name, err))
+			errs = append(errs, fmt.Errorf("access.%s: %w", name, err))
 			return
 		}
 		all = append(all, source)
@@ -60,7 +60,7 @@ func openDatabases(a *config.Access, remembered *verified.Passwords, log *slog.L
 	add("redis", &a.Redis.Directory, func(url string, o directory.Options) (*directory.Source, error) {
 		c := &a.Redis
 		client.SetLogger(driverLog{log}) // else it writes to standard error
-		authorities, err := authoritiesIn(c.CAFile)
+		authorities, err := loadCAs(c.CAFile)
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +68,7 @@ func openDatabases(a *config.Access, remembered *verified.Passwords, log *slog.L
 		return redis.New(redis.Options{URL: url, Layout: redis.Layout(c.Layout), Users: users, Rights: rights, ByClientID: c.ByClientID, Authorities: authorities, Options: o})
 	})
 	add("http", &a.HTTP.Directory, func(url string, o directory.Options) (*directory.Source, error) { return openHTTP(&a.HTTP, url, o) })
-	return all, errors.Join(mistakes...)
+	return all, errors.Join(errs...)
 }
 
 // driverLog receives the log output of go-redis, which also returns its errors.
@@ -100,7 +100,7 @@ func openHTTP(c *config.HTTPUsers, url string, o directory.Options) (*directory.
 			maps.Copy(h.EMQX.RightsParameters, pairs(slices.DeleteFunc(slices.Clone(c.RightsParameters), func(p string) bool { return p == config.None })))
 		}
 	}
-	authorities, err := authoritiesIn(c.CAFile)
+	authorities, err := loadCAs(c.CAFile)
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +112,8 @@ func openHTTP(c *config.HTTPUsers, url string, o directory.Options) (*directory.
 	return httpauth.New(h)
 }
 
-// authoritiesIn reads the CA certificates in ca_file, nil without one.
-func authoritiesIn(file string) (*x509.CertPool, error) {
+// loadCAs reads the CA certificates in ca_file, nil without one.
+func loadCAs(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
@@ -133,10 +133,10 @@ func directoryOptions(name string, d *config.Directory, log *slog.Logger) (direc
 	return o, err
 }
 
-// closeDatabases closes those that no server will stop.
+// closeDatabases closes the backends when no server will stop them.
 func (a *Access) closeDatabases() {
 	for _, d := range a.databases {
-		_ = d.Stop() // it was never asked
+		_ = d.Stop() // it was never used
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Manage gives the management API explanations, bans and users.
+// Manage adds access explanations, bans and users to the management API's options.
 func (a *Access) Manage(o *rest.Options) {
 	o.Explain, o.Bans, o.UserFile = a.Explain, a.Bans(), a.users()
 }
@@ -28,7 +28,7 @@ func (a *Access) Explain(ctx context.Context, q rest.AccessQuestion) (rest.Acces
 	return adapt.Explain(a.explainNow)(ctx, q)
 }
 
-// explainNow is explain with what the running broker knows: the client's connection, and bans.
+// explainNow is like explain, but also considers bans and the client's live connection.
 func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
 	asked := r.Remote.Addr()
 	if err := completeListener(a.config, r); err != nil {
@@ -53,7 +53,7 @@ func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
 // request has one, then the access chain.
 func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
 	if r.Action == auth.Connect && r.ClientID != "" {
-		if why := clientIDsOf(a.config).objection(r.ClientID, r.Username, r.Listener); why != "" {
+		if why := clientIDsOf(a.config).denialReason(r.ClientID, r.Username, r.Listener); why != "" {
 			return auth.Explanation{Decision: mqtt.Deny, Rule: "the client identifier is not the client's: " + why}, nil
 		}
 	}
@@ -61,11 +61,10 @@ func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
 		topics.FirstLevel(topics.DelayedPrefix.ParseName(r.Topic).Topic) == controlTopics {
 		return auth.Explanation{Decision: mqtt.Deny, Rule: controlRefusal}, nil
 	}
-	return a.explains.Explain(r)
+	return a.explainer.Explain(r)
 }
 
-// completeListener fills in the listener, and whether a client at the address would count as
-// local there.
+// completeListener fills in the listener, and whether a client at the address would be local there.
 func completeListener(cfg *config.Config, r *auth.Request) error {
 	var ids []string
 	for i := range cfg.Listeners {

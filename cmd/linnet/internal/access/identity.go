@@ -7,8 +7,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// identities make certificates the user names of clients, for each listener in
-// its own way.
+// identities sets the user name from the client certificate, as configured for each listener.
 type identities map[string]*tlsid.Hook // by listener
 
 // identityFields maps the values used in the configuration to fields.
@@ -16,8 +15,7 @@ var identityFields = map[string]tlsid.Field{
 	config.CommonName: tlsid.CommonName, config.SANDNS: tlsid.DNSName, config.SANEmail: tlsid.Email, config.SANURI: tlsid.URI,
 }
 
-// addIdentities adds the hook, if a listener wants it, before those that go by
-// user names.
+// addIdentities adds the hook if a listener needs it. It must precede the hooks that use the user name.
 func (a *Access) addIdentities() error {
 	all := identities{}
 	for i := range a.config.Listeners {
@@ -56,11 +54,11 @@ func (all identities) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect
 	return mqtt.Pass, nil
 }
 
-// nameless are the listeners where user names and passwords do not count.
-type nameless map[string]bool
+// ignoreUsers is a hook with the set of listeners that ignore user names and passwords.
+type ignoreUsers map[string]bool
 
-func (a *Access) nameless() nameless {
-	all := nameless{}
+func (a *Access) ignoreUsersListeners() ignoreUsers {
+	all := ignoreUsers{}
 	for i := range a.config.Listeners {
 		if a.config.Listeners[i].IgnoreUsers {
 			all[a.config.Listeners[i].ID] = true
@@ -69,10 +67,9 @@ func (a *Access) nameless() nameless {
 	return all
 }
 
-// addNameless adds the hook, if a listener wants it, before those that go by user
-// names.
-func (a *Access) addNameless() error {
-	all := a.nameless()
+// addIgnoreUsers adds the hook if a listener needs it. It must precede the hooks that use the user name.
+func (a *Access) addIgnoreUsers() error {
+	all := a.ignoreUsersListeners()
 	if len(all) == 0 {
 		return nil
 	}
@@ -80,10 +77,10 @@ func (a *Access) addNameless() error {
 }
 
 // ID names the hook.
-func (nameless) ID() string { return "ignore-users" }
+func (ignoreUsers) ID() string { return "ignore-users" }
 
-// OnConnect takes the credentials away.
-func (all nameless) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
+// OnConnect removes the credentials.
+func (all ignoreUsers) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	if all[cl.Listener()] {
 		pk.Username, pk.UsernameFlag, pk.Password, pk.PasswordFlag = "", false, nil, false
 	}
@@ -91,7 +88,7 @@ func (all nameless) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 }
 
 var (
-	_ mqtt.OnConnect            = nameless(nil)
+	_ mqtt.OnConnect            = ignoreUsers(nil)
 	_ mqtt.OnConnect            = identities(nil)
 	_ mqtt.ConnectAuthenticator = identities(nil)
 )

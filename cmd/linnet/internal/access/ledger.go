@@ -10,21 +10,21 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// openLedger opens the ledger. One that had ACL rules in an earlier run, and has none now,
-// denies everything, as it did until that run ended.
+// openLedger opens the auth.Ledger file. If it had ACL rules in an earlier run and has none now, it denies
+// everything, as it did until that run ended.
 func openLedger(cfg *config.Config) (*auth.LedgerSource, error) {
 	ledger, err := auth.OpenLedger(cfg.Access.LedgerFile)
 	if err != nil {
-		return ledger, blameMissing(cfg, "access.ledger_file", err)
+		return ledger, annotateOpenError(cfg, "access.ledger_file", err)
 	}
-	if note, err := os.ReadFile(filepath.Join(cfg.DataDir, datadir.RuledFile)); err == nil && string(note) == ruledNote(cfg) {
+	if marker, err := os.ReadFile(filepath.Join(cfg.DataDir, datadir.RuledFile)); err == nil && string(marker) == ledgerMarker(cfg) {
 		ledger.ExpectRules()
 	}
 	return ledger, nil
 }
 
-// ruledNote marks, in the data directory, that the ledger has ACL rules.
-func ruledNote(cfg *config.Config) string {
+// ledgerMarker returns the content of the file that records that the ledger has ACL rules.
+func ledgerMarker(cfg *config.Config) string {
 	path, err := filepath.Abs(cfg.Access.LedgerFile)
 	if err != nil {
 		path = cfg.Access.LedgerFile
@@ -32,17 +32,17 @@ func ruledNote(cfg *config.Config) string {
 	return path + "\n"
 }
 
-// noteRules notes that the ledger has ACL rules, for the next run. It is called at the start
-// and at the end: rules that come and go in between are forgotten if the process is killed.
-func (a *Access) noteRules() {
+// recordLedgerRules persists that the ledger has ACL rules, for the next run. It is called at startup and
+// shutdown, so rules that are added and removed in between are not recorded if the process is killed.
+func (a *Access) recordLedgerRules() {
 	if a.ledger == nil || !a.ledger.HasRules() {
 		return
 	}
-	path, note := filepath.Join(a.config.DataDir, datadir.RuledFile), ruledNote(a.config)
-	if old, err := os.ReadFile(path); err == nil && string(old) == note {
+	path, marker := filepath.Join(a.config.DataDir, datadir.RuledFile), ledgerMarker(a.config)
+	if old, err := os.ReadFile(path); err == nil && string(old) == marker {
 		return
 	}
-	if err := wholefile.Replace(path, []byte(note), wholefile.Own); err != nil {
+	if err := wholefile.Replace(path, []byte(marker), wholefile.Own); err != nil {
 		a.log.Warn("cannot record that the ledger has ACL rules: if they are all removed, everything is allowed after a restart", "err", err)
 	}
 }

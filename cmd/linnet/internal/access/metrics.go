@@ -13,13 +13,13 @@ func (a *Access) Collectors() []prometheus.Collector {
 	if a.guard != nil {
 		all = append(all, loginMetrics{a.guard}, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "linnet_logins_waiting", Help: "Logins that wait for their turn to hash a password or to ask a database.",
-		}, a.waiting))
+		}, a.queuedLogins))
 	}
 	return all
 }
 
-// waiting returns how many logins wait for their turn.
-func (a *Access) waiting() float64 {
+// queuedLogins returns how many logins are waiting for a password hash or a database query.
+func (a *Access) queuedLogins() float64 {
 	n := a.guard.Stats().Waiting
 	for _, d := range a.databases {
 		n += d.Stats().Waiting
@@ -55,7 +55,7 @@ type databaseMetrics []*directory.Source
 var (
 	databaseUp = prometheus.NewDesc("linnet_access_source_up",
 		"Whether a database with users answers.", []string{"source"}, nil)
-	databaseQuestions = prometheus.NewDesc("linnet_access_source_questions_total",
+	databaseQueries = prometheus.NewDesc("linnet_access_source_questions_total",
 		"Questions to a database with users, answered or failed.", []string{"source", "outcome"}, nil)
 	databaseUsers = prometheus.NewDesc("linnet_access_source_users",
 		"Users of a database that are remembered.", []string{"source"}, nil)
@@ -64,7 +64,7 @@ var (
 // Describe sends the descriptions.
 func (databaseMetrics) Describe(c chan<- *prometheus.Desc) {
 	c <- databaseUp
-	c <- databaseQuestions
+	c <- databaseQueries
 	c <- databaseUsers
 }
 
@@ -76,8 +76,8 @@ func (all databaseMetrics) Collect(c chan<- prometheus.Metric) {
 			up = 0
 		}
 		c <- prometheus.MustNewConstMetric(databaseUp, prometheus.GaugeValue, up, d.Name())
-		c <- prometheus.MustNewConstMetric(databaseQuestions, prometheus.CounterValue, float64(s.Questions-s.Failures), d.Name(), "answered")
-		c <- prometheus.MustNewConstMetric(databaseQuestions, prometheus.CounterValue, float64(s.Failures), d.Name(), "failed")
+		c <- prometheus.MustNewConstMetric(databaseQueries, prometheus.CounterValue, float64(s.Questions-s.Failures), d.Name(), "answered")
+		c <- prometheus.MustNewConstMetric(databaseQueries, prometheus.CounterValue, float64(s.Failures), d.Name(), "failed")
 		c <- prometheus.MustNewConstMetric(databaseUsers, prometheus.GaugeValue, float64(s.Users), d.Name())
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// order is the order in which the configuration wants the sources asked, nil for the usual
-// one.
+// order returns the configured order of the backends, or nil for the default.
 func (a *Access) order(sources []auth.Source) *auth.Order {
 	cfg := &a.config.Access.Order
 	if !cfg.Given() {
@@ -20,8 +19,8 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 	}
 	users, rights := cfg.Asked()
 	o := &auth.Order{AllowRest: cfg.Otherwise == "allow"}
-	if at := a.nameless(); len(at) > 0 {
-		o.Users = append(o.Users, &namelessSource{anonymousSource{a.anonymous}, at})
+	if at := a.ignoreUsersListeners(); len(at) > 0 {
+		o.Users = append(o.Users, &ignoreUsersSource{anonymousSource{a.anonymous}, at})
 	}
 	compared := false // a source that compares passwords came before, where EMQX refuses clients without one
 	for _, key := range users {
@@ -40,7 +39,7 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 		}
 	}
 	o.Users = append(o.Users, &anonymousSource{a.anonymous})
-	for _, key := range append([]string{"password_file"}, rights...) { // which knows who may only read
+	for _, key := range append([]string{"password_file"}, rights...) { // it defines the read-only users
 		if s, ok := byKey[key].(auth.Authorizer); ok {
 			o.Rights = append(o.Rights, s)
 		}
@@ -48,20 +47,20 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 	return o
 }
 
-// namelessSource decides at the listeners with ignore_users, before a service can admit a
+// ignoreUsersSource decides at the listeners with ignore_users, before a service can admit a
 // client by its identifier, address or certificate.
-type namelessSource struct {
+type ignoreUsersSource struct {
 	anonymousSource
-	at nameless
+	at ignoreUsers
 }
 
 // Authenticate admits clients of those listeners by their rule, and passes on others.
-func (s *namelessSource) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decision, string, error) {
+func (s *ignoreUsersSource) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decision, string, error) {
 	return s.Recheck(r)
 }
 
-// Recheck is Authenticate.
-func (s *namelessSource) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
+// Recheck makes the same decision as Authenticate.
+func (s *ignoreUsersSource) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 	if !s.at[r.Listener] {
 		return mqtt.Pass, "", nil
 	}
@@ -69,13 +68,13 @@ func (s *namelessSource) Recheck(r *auth.Request) (mqtt.Decision, string, error)
 }
 
 // CheckUser reports whether the client is one of those listeners' and admitted by its rule.
-func (s *namelessSource) CheckUser(_ context.Context, r *auth.Request) (bool, error) {
+func (s *ignoreUsersSource) CheckUser(_ context.Context, r *auth.Request) (bool, error) {
 	step, _ := s.Foretell(r)
 	return step.Decision == mqtt.Allow, nil
 }
 
-// Foretell is Authenticate for a hypothetical client.
-func (s *namelessSource) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
+// Foretell is a dry run of Authenticate.
+func (s *ignoreUsersSource) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	if !s.at[r.Listener] {
 		return auth.Step{Rule: "ignore_users", Why: "it is off at this listener"}, false
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// passwdFlags say where a password comes from and what is made of it.
+// passwdFlags specify where a password comes from and how it is hashed.
 type passwdFlags struct {
 	from, hash string
 	readOnly   bool
@@ -177,7 +177,7 @@ func (f *passwdFlags) password(std cli.Streams, prompt string, isNew bool) ([]by
 	if isNew {
 		return AskNew(std, in, prompt)
 	}
-	return ask(std, in, prompt)
+	return promptPassword(std, in, prompt)
 }
 
 // PasswordIn is the password in the first line of a file.
@@ -191,18 +191,18 @@ func PasswordIn(file string) ([]byte, error) {
 
 // AskNew asks for a new password on a terminal, and for confirmation unless it is empty.
 func AskNew(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
-	password, err := ask(std, in, prompt)
+	password, err := promptPassword(std, in, prompt)
 	if err != nil || len(password) == 0 {
 		return password, err
 	}
-	again, err := ask(std, in, "The same again: ")
+	again, err := promptPassword(std, in, "The same again: ")
 	if err == nil && !bytes.Equal(password, again) {
 		err = errors.New("the two passwords differ; nothing was changed")
 	}
 	return password, err
 }
 
-func ask(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
+func promptPassword(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
 	cli.Tell(std.Err, "%s", prompt)
 	password, err := term.ReadPassword(int(in.Fd()))
 	cli.Tell(std.Err, "\n")

@@ -17,31 +17,30 @@ import (
 	"github.com/linnetmq/linnet/rest/adapt"
 )
 
-// passwords are the password files of listeners, and the general one for the
-// others, as a source of access behind one guard.
+// passwords is the backend for the general and the per-listener password files, which share one guard.
 type passwords struct {
 	byListener[*userFile]
-	guard *guard.Guard
-	lost  func(usernames []string)
-	log   *slog.Logger
+	guard     *guard.Guard
+	onRevoked func(usernames []string)
+	log       *slog.Logger
 
-	mu       sync.Mutex             // never held while calling a file, which may call forget first
-	verified map[string]auth.Secret // by account, of users that have logged in since their password changed
-	asked    map[string]*question   // by account, of passwords that are being verified, unless they changed meanwhile
-	forgot   uint64                 // how often accounts were forgotten
+	mu         sync.Mutex               // never held while calling a file, which may call forget first
+	verified   map[string]auth.Secret   // by account, of users that have logged in since their password changed
+	pending    map[string]*pendingCheck // checks in progress, by account; removed if the password changes
+	generation uint64                   // incremented whenever accounts are invalidated
 }
 
-// question is shared by the logins of an account that wait for the same file.
-type question struct{ logins int }
+// pendingCheck counts the concurrent password checks of one account.
+type pendingCheck struct{ logins int }
 
 // openPasswords reads the password files of a configuration; nil if it has none. lost is called,
 // possibly on a client's goroutine, with users who were removed or whose password changed.
 func openPasswords(cfg *config.Config, remembered *verified.Passwords, lost func(usernames []string), log *slog.Logger) (*passwords, error) {
-	p := &passwords{lost: lost, log: log, verified: map[string]auth.Secret{}, asked: map[string]*question{}}
+	p := &passwords{onRevoked: lost, log: log, verified: map[string]auth.Secret{}, pending: map[string]*pendingCheck{}}
 	files, err := openByListener(cfg, "password_file", cfg.Access.PasswordFile, func(l *config.Listener) string { return l.PasswordFile },
 		func(path string) (*userFile, error) {
 			u := &userFile{path: path}
-			file, err := passwd.Open(path, &passwd.Options{Logger: log, OnReload: func(lost []string) { p.forget(u, lost) }})
+			file, err := passwd.Open(path, &passwd.Options{Logger: log, OnReload: func(lost []string) { p.invalidate(u, lost) }})
 			u.file, u.managed = file, adapt.UserFile(path, file)
 			return u, err
 		})
@@ -109,11 +108,11 @@ func (p *passwords) Encoded(account string) string {
 // leave it unchanged, so that the guard still remembers the others.
 func (p *passwords) Generation() uint64 {
 	for _, u := range p.all {
-		u.file.Generation() // looks at the file, which calls forget
+		u.file.Generation() // polls the file, which may call invalidate
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.forgot
+	return p.generation
 }
 
 // has reports whether any file has a user of that name.
@@ -132,38 +131,38 @@ func (p *passwords) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decis
 		return mqtt.Pass, "", nil
 	}
 	account := p.account(u, r.Username)
-	u.file.Generation() // looks at the file: a change that this login notices is older than it
-	q := p.ask(account)
+	u.file.Generation() // poll the file first, so that an earlier change does not invalidate this login
+	q := p.beginCheck(account)
 	d, err := p.guard.Verify(r.Client, r.Packet)
-	p.answered(account, q, d, r.Secret)
+	p.endCheck(account, q, d, r.Secret)
 	return d, u.path, err
 }
 
-// ask notes that a password of an account is being verified.
-func (p *passwords) ask(account string) *question {
+// beginCheck records that a password of the account is being verified.
+func (p *passwords) beginCheck(account string) *pendingCheck {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	q := p.asked[account]
+	q := p.pending[account]
 	if q == nil {
-		q = new(question)
-		p.asked[account] = q
+		q = new(pendingCheck)
+		p.pending[account] = q
 	}
 	q.logins++
 	return q
 }
 
-// answered remembers a password that was right, unless the account has been lost since ask.
-func (p *passwords) answered(account string, q *question, d mqtt.Decision, secret auth.Secret) {
+// endCheck caches a correct password, unless the account was invalidated since beginCheck.
+func (p *passwords) endCheck(account string, q *pendingCheck, d mqtt.Decision, secret auth.Secret) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.asked[account] != q {
+	if p.pending[account] != q {
 		return
 	}
 	if d == mqtt.Allow {
 		p.verified[account] = secret
 	}
 	if q.logins--; q.logins == 0 {
-		delete(p.asked, account)
+		delete(p.pending, account)
 	}
 }
 
@@ -196,7 +195,7 @@ func (p *passwords) Authorize(_ context.Context, r *auth.Request) (auth.Verdict,
 	return auth.OfReader(u.path, r.Action, u.file.ReadOnly(r.Username)), nil
 }
 
-// Foretell predicts the decision for a user name, ignoring the password.
+// Foretell is a dry run of Authenticate for a user name, ignoring the password.
 func (p *passwords) Foretell(r *auth.Request) (s auth.Step, byPassword bool) {
 	u := p.of(r.Listener)
 	if u == nil {
@@ -215,20 +214,20 @@ func (p *passwords) Foretell(r *auth.Request) (s auth.Step, byPassword bool) {
 	return s, false
 }
 
-// forget is called with the users of a file who were removed or whose password changed.
-func (p *passwords) forget(u *userFile, lost []string) {
+// invalidate is called with the users of a file who were removed or whose password changed.
+func (p *passwords) invalidate(u *userFile, lost []string) {
 	if len(lost) == 0 {
 		return
 	}
 	p.mu.Lock()
-	p.forgot++
+	p.generation++
 	for _, username := range lost {
 		account := p.account(u, username)
 		delete(p.verified, account)
-		delete(p.asked, account)
+		delete(p.pending, account)
 	}
 	p.mu.Unlock()
-	p.lost(lost)
+	p.onRevoked(lost)
 }
 
 // Changed checks the files. That alone applies any change and rechecks the current

@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 )
 
-// openVerified returns what remembers passwords over a restart; nil if there is no key for it.
+// openVerified returns the persistent cache of verified passwords, or nil if no key is configured for it.
 func openVerified(cfg *config.Config, log *slog.Logger) (*verified.Passwords, error) {
 	if !cfg.Access.RememberKey.Given() {
 		return nil, nil

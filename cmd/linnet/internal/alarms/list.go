@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	interval = 15 * time.Second // between two checks
-	fresh    = time.Second      // how old a check may be when answering a query
-	calm     = time.Minute      // how long a problem must be gone before its return counts as a new alarm
-	kept     = 200              // alarms, including those that have ended
-	longest  = 1000             // bytes of a subject, and of a text
+	interval     = 15 * time.Second // between two checks
+	maxStaleness = time.Second      // how old a check may be when a query is answered
+	clearDelay   = time.Minute      // how long a problem must be gone before its return is a new alarm
+	maxAlarms    = 200              // alarms, including those that have ended
+	maxTextBytes = 1000             // bytes of a subject, and of a text
 )
 
 // Source returns the current problems. Name and Subject identify an alarm; the List sets its times.
@@ -33,7 +33,7 @@ type Source func() []rest.Alarm
 // Options are what a List needs besides its sources. Log must be set.
 type Options struct {
 	Log *slog.Logger
-	// Notebook keeps alarms and pending notices across a restart; if nil, they are not kept.
+	// Notebook persists alarms and pending notifications across restarts. It may be nil.
 	Notebook *mqtt.Notebook
 	// Before is this process's previous list, or nil.
 	Before   *List
@@ -43,20 +43,20 @@ type Options struct {
 // List holds current and past alarms. It implements rest.Alarms and prometheus.Collector.
 type List struct {
 	log      *slog.Logger
-	book     *mqtt.Notebook
+	bucket   *mqtt.Notebook
 	channels []Channel
 	sources  []Source
 
-	looking sync.Mutex // held while the sources are asked
-	looked  time.Time
-	polled  atomic.Bool
+	polling  sync.Mutex // held while the sources are polled
+	lastPoll time.Time
+	polled   atomic.Bool
 
-	saving sync.Mutex // held while the notebook is written
+	saving sync.Mutex // held while the state is persisted
 
-	mu sync.Mutex // for what follows
+	mu sync.Mutex // guards the fields below
 	state
 	unsaved bool
-	changes int // how often any has begun or ended
+	changes int // incremented when an alarm begins or ends
 }
 
 type entry struct {
@@ -67,7 +67,7 @@ type entry struct {
 // New returns a List of the alarms that the sources report. It polls them whenever it is queried, and
 // every interval while it is watched.
 func New(o Options, sources ...Source) *List {
-	l := &List{log: o.Log, book: o.Notebook, channels: o.Channels, sources: sources}
+	l := &List{log: o.Log, bucket: o.Notebook, channels: o.Channels, sources: sources}
 	l.resume(o.Before)
 	outboxes := make(map[string]*outbox)
 	for _, c := range o.Channels {
@@ -77,8 +77,8 @@ func New(o Options, sources ...Source) *List {
 	return l
 }
 
-// Watch polls every interval until stop is called. It calls changed with the active alarms, initially
-// and on every change, and notifies the channels of alarms that have begun or ended for good.
+// Watch polls every interval until stop is called. It calls changed with the active alarms, initially and on
+// every change, and notifies the channels of alarms that have begun or finally ended.
 func (l *List) Watch(changed func(active []rest.Alarm)) (stop func()) {
 	ctx, end := context.WithCancel(context.Background())
 	var watcher sync.WaitGroup
@@ -90,9 +90,9 @@ func (l *List) Watch(changed func(active []rest.Alarm)) (stop func()) {
 	watcher.Go(func() {
 		tick := time.NewTicker(interval)
 		defer tick.Stop()
-		for told := -1; ; {
-			if active, changes := l.current(); changes != told {
-				told = changes
+		for reported := -1; ; {
+			if active, changes := l.current(); changes != reported {
+				reported = changes
 				changed(active)
 			}
 			l.save(ctx)
@@ -117,61 +117,61 @@ func (l *List) Watch(changed func(active []rest.Alarm)) (stop func()) {
 
 // current polls, and returns the active alarms and how often they have changed.
 func (l *List) current() (active []rest.Alarm, changes int) {
-	l.look()
+	l.poll()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.active(), l.changes
 }
 
-// look polls the sources, unless a poll has just finished or is under way. It waits for the first poll,
+// poll polls the sources, unless a poll has just finished or is under way. It waits for the first poll,
 // because the list is incomplete until then.
-func (l *List) look() {
+func (l *List) poll() {
 	if !l.polled.Load() {
-		l.looking.Lock()
-	} else if !l.looking.TryLock() {
+		l.polling.Lock()
+	} else if !l.polling.TryLock() {
 		return
 	}
-	defer l.looking.Unlock()
+	defer l.polling.Unlock()
 	defer l.polled.Store(true)
 	now := time.Now()
-	if now.Sub(l.looked) < fresh {
+	if now.Sub(l.lastPoll) < maxStaleness {
 		return
 	}
-	l.looked = now
+	l.lastPoll = now
 	var found []rest.Alarm
 	for _, source := range l.sources {
 		found = append(found, source()...)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.At = now; l.note(found, now) {
+	if l.At = now; l.reconcile(found, now) {
 		l.changes++
 		l.unsaved = true
 	}
 }
 
-// note compares what was found with what is known, and reports whether anything began or
-// ended. l.mu is held.
-func (l *List) note(found []rest.Alarm, now time.Time) (changed bool) {
-	lasts := make(map[int]bool)
+// reconcile updates the list from the problems found, and reports whether any alarm began or ended. l.mu must
+// be held.
+func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
+	stillActive := make(map[int]bool)
 	for _, alarm := range found {
-		alarm.Subject, alarm.Text = textfile.Excerpt(alarm.Subject, longest), textfile.Excerpt(alarm.Text, longest)
+		alarm.Subject, alarm.Text = textfile.Excerpt(alarm.Subject, maxTextBytes), textfile.Excerpt(alarm.Text, maxTextBytes)
 		i := slices.IndexFunc(l.All, func(e entry) bool { return !e.Over && e.Name == alarm.Name && e.Subject == alarm.Subject })
 		if i < 0 {
 			i = len(l.All)
 			l.All = append(l.All, entry{Alarm: rest.Alarm{Since: now, Ended: now}})
 			alarm.Since = now
-			l.inform(alarm)
+			l.enqueue(alarm)
 			l.log.Warn("alarm", "name", alarm.Name, "subject", alarm.Subject, "text", alarm.Text, "help", alarm.Help)
 		}
-		lasts[i] = true
+		stillActive[i] = true
 		e := &l.All[i]
 		changed = changed || !e.Ended.IsZero()
 		alarm.Since = e.Since
 		if e.Name != "" && e.Critical != alarm.Critical {
 			changed = true
 			if alarm.Critical {
-				l.inform(alarm)
+				l.enqueue(alarm)
 				l.log.Warn("alarm, critical now", "name", alarm.Name, "subject", alarm.Subject, "text", alarm.Text, "help", alarm.Help)
 			}
 		}
@@ -180,16 +180,16 @@ func (l *List) note(found []rest.Alarm, now time.Time) (changed bool) {
 	for i := range l.All {
 		e := &l.All[i]
 		switch {
-		case lasts[i] || e.Over:
+		case stillActive[i] || e.Over:
 		case e.Ended.IsZero():
 			e.Ended, changed = now, true
-		case now.Sub(e.Ended) >= calm:
+		case now.Sub(e.Ended) >= clearDelay:
 			e.Over = true
-			l.inform(e.Alarm)
+			l.enqueue(e.Alarm)
 			l.log.Info("alarm ended", "name", e.Name, "subject", e.Subject, "lasted", e.Ended.Sub(e.Since).Round(time.Second))
 		}
 	}
-	tooMany := len(l.All) - kept
+	tooMany := len(l.All) - maxAlarms
 	l.All = slices.DeleteFunc(l.All, func(e entry) bool {
 		if !e.Over || tooMany <= 0 {
 			return false
@@ -200,8 +200,8 @@ func (l *List) note(found []rest.Alarm, now time.Time) (changed bool) {
 	return changed
 }
 
-// inform queues news for the channels. l.mu is held.
-func (l *List) inform(a rest.Alarm) {
+// enqueue queues an alarm change for all channels. l.mu must be held.
+func (l *List) enqueue(a rest.Alarm) {
 	l.unsaved = true
 	for _, o := range l.Outboxes {
 		o.add(a)

@@ -115,11 +115,11 @@ func TestPastAlarmsAreBounded(t *testing.T) {
 			i++
 			return []rest.Alarm{{Name: "certificate"}, {Name: "client", Subject: fmt.Sprint(i)}} // the first lasts
 		})
-		for range 3 * kept {
+		for range 3 * maxAlarms {
 			<-time.After(interval)
 			l.Active()
 		}
-		if n := len(l.Past()); n < kept/2 || n > kept+10 {
+		if n := len(l.Past()); n < maxAlarms/2 || n > maxAlarms+10 {
 			t.Errorf("%d are kept", n)
 		}
 	})

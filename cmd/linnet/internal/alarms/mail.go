@@ -33,13 +33,13 @@ type mailer struct {
 
 // deferral has the alarms for a recipient that the server has refused temporarily.
 type deferral struct {
-	news   []rest.Alarm
-	pauses retry.Pauses
-	due    time.Time
+	alarms  []rest.Alarm
+	backoff retry.Pauses
+	due     time.Time
 }
 
-// mostDeferred is how many alarms are kept, in memory, for such a recipient.
-const mostDeferred = 200
+// maxDeferred is how many alarms are kept, in memory, for such a recipient.
+const maxDeferred = 200
 
 func newMailer(cfg *config.Mail, broker string) (*mailer, error) {
 	password, err := cfg.Password.Reveal()
@@ -50,22 +50,22 @@ func newMailer(cfg *config.Mail, broker string) (*mailer, error) {
 }
 
 // send returns an error only if nobody has received the mail.
-func (m *mailer) send(ctx context.Context, news []rest.Alarm) error {
+func (m *mailer) send(ctx context.Context, changes []rest.Alarm) error {
 	to := slices.DeleteFunc(slices.Clone(m.config.To), func(recipient string) bool { return m.deferred[recipient] != nil })
-	refused, err := m.deliver(ctx, to, news)
+	refused, err := m.deliver(ctx, to, changes)
 	if err != nil {
 		return errors.Join(err, m.followUp(ctx)) // or a deferred recipient would wait for as long as all others are refused
 	}
 	for recipient, err := range refused {
 		if m.refusals = append(m.refusals, err); !isPermanent(err) {
-			d := &deferral{pauses: retry.Pauses{First: interval, Longest: 10 * time.Minute}}
-			d.due, m.deferred[recipient] = time.Now().Add(d.pauses.Next()), d
+			d := &deferral{backoff: retry.Pauses{First: interval, Longest: 10 * time.Minute}}
+			d.due, m.deferred[recipient] = time.Now().Add(d.backoff.Next()), d
 		}
 	}
 	for recipient, d := range m.deferred {
-		if d.news = append(d.news, news...); len(d.news) > mostDeferred {
-			m.refusals = append(m.refusals, fmt.Errorf("more than %d alarms are queued for %s: dropping the oldest", mostDeferred, recipient))
-			d.news = d.news[len(d.news)-mostDeferred:]
+		if d.alarms = append(d.alarms, changes...); len(d.alarms) > maxDeferred {
+			m.refusals = append(m.refusals, fmt.Errorf("more than %d alarms are queued for %s: dropping the oldest", maxDeferred, recipient))
+			d.alarms = d.alarms[len(d.alarms)-maxDeferred:]
 		}
 	}
 	return nil
@@ -80,8 +80,8 @@ func (m *mailer) followUp(ctx context.Context) error {
 		if time.Now().Before(d.due) {
 			continue
 		}
-		_, err := m.deliver(ctx, []string{recipient}, d.news)
-		if all, d.due = append(all, err), time.Now().Add(d.pauses.Next()); err == nil || isPermanent(err) {
+		_, err := m.deliver(ctx, []string{recipient}, d.alarms)
+		if all, d.due = append(all, err), time.Now().Add(d.backoff.Next()); err == nil || isPermanent(err) {
 			delete(m.deferred, recipient)
 		}
 	}
@@ -96,16 +96,16 @@ func isPermanent(err error) bool {
 
 // deliver sends one mail, and returns why the server has refused some of the recipients. It returns an
 // error if it has refused all.
-func (m *mailer) deliver(ctx context.Context, to []string, news []rest.Alarm) (refused map[string]error, err error) {
+func (m *mailer) deliver(ctx context.Context, to []string, changes []rest.Alarm) (refused map[string]error, err error) {
 	msg := mail.NewMsg()
 	if err := errors.Join(msg.From(m.config.From), msg.To(m.config.To...)); err != nil {
 		return nil, err
 	}
-	msg.Subject(headline(m.broker, news))
+	msg.Subject(headline(m.broker, changes))
 	msg.SetDate()
 	msg.SetMessageID()
-	msg.SetBodyString(mail.TypeTextPlain, report(news))
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	msg.SetBodyString(mail.TypeTextPlain, report(changes))
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	return m.submit(ctx, msg, to)
 }

@@ -29,9 +29,9 @@ var (
 // submit sends a mail, and returns what deliver does. A server on localhost is first tried without TLS, and
 // again with STARTTLS if it insists.
 func (m *mailer) submit(ctx context.Context, msg *mail.Msg, to []string) (refused map[string]error, err error) {
-	for _, insists := range []bool{false, true} {
+	for _, requireTLS := range []bool{false, true} {
 		var canUpgrade bool
-		err = m.withSession(ctx, insists, func(session *smtp.Client, host string) (err error) {
+		err = m.withSession(ctx, requireTLS, func(session *smtp.Client, host string) (err error) {
 			if _, secure := session.TLSConnectionState(); !secure {
 				canUpgrade, _ = session.Extension("STARTTLS")
 			}
@@ -73,8 +73,8 @@ func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(sessio
 	config := &tls.Config{ServerName: host, RootCAs: m.roots, MinVersion: tls.VersionTLS12}
 	var session *smtp.Client
 	if port == implicitTLSPort {
-		session, err = greet(tls.Client(conn, config), host)
-	} else if session, err = greet(conn, host); err == nil && (!local || localTLS) {
+		session, err = sendEHLO(tls.Client(conn, config), host)
+	} else if session, err = sendEHLO(conn, host); err == nil && (!local || localTLS) {
 		config.InsecureSkipVerify = local // a local server is trusted even without TLS
 		err = startTLS(session, config)
 	}
@@ -85,13 +85,13 @@ func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(sessio
 		if session == nil && port != implicitTLSPort {
 			err = fmt.Errorf("%w; if it expects TLS from the start, use port %s", err, implicitTLSPort)
 		}
-		return fmt.Errorf("the mail server did not answer within %v: %w", patience, err)
+		return fmt.Errorf("the mail server did not answer within %v: %w", sendTimeout, err)
 	}
 	return explainCertificate(err)
 }
 
-// greet reads the server's greeting and sends EHLO.
-func greet(conn net.Conn, host string) (*smtp.Client, error) {
+// sendEHLO reads the server's greeting and sends EHLO.
+func sendEHLO(conn net.Conn, host string) (*smtp.Client, error) {
 	name, err := os.Hostname()
 	if err != nil {
 		return nil, fmt.Errorf("find the host name for EHLO: %w", err)

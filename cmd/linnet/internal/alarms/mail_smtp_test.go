@@ -253,7 +253,7 @@ func TestMailServerHangs(t *testing.T) {
 	t.Parallel()
 	for _, port := range []string{"587", implicitTLSPort} {
 		for _, step := range []string{"greeting", "EHLO", "handshake", "AUTH", "MAIL", "RCPT", "DATA", ".", "QUIT"} {
-			for ending, want := range map[string]time.Duration{"timeout": patience, "shutdown": 0} {
+			for ending, want := range map[string]time.Duration{"timeout": sendTimeout, "shutdown": 0} {
 				t.Run(port+" "+step+" "+ending, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						ctx, cancel := context.WithCancel(t.Context())

@@ -165,15 +165,15 @@ func TestMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	news := []rest.Alarm{
+	changes := []rest.Alarm{
 		{Name: "bridge", Text: "the target says:\r\nBcc: c@example.com\r\n\r\nüber", Help: "mend it", Since: began},
 		{Name: "silent_client", Subject: "x\r\n.\r\n", Text: "a client is silent", Since: began, Ended: began.Add(time.Hour)},
 	}
 	s.refuses <- true
-	if err := m.send(t.Context(), news); err == nil || len(s.mails) > 0 {
+	if err := m.send(t.Context(), changes); err == nil || len(s.mails) > 0 {
 		t.Fatal("a mail counts as sent that was refused")
 	}
-	if err := m.send(t.Context(), news); err != nil {
+	if err := m.send(t.Context(), changes); err != nil {
 		t.Fatal(err)
 	}
 	mail, err := netmail.ReadMessage(strings.NewReader(<-s.mails))

@@ -47,23 +47,23 @@ func Memory(s *mqtt.Server) Source {
 // Connections warns before the connection limit is reached.
 func Connections(s *mqtt.Server) Source {
 	return func() []rest.Alarm {
-		most, taken := s.Options().Capabilities.MaximumClients, s.Stats().ClientsConnected
-		if most <= 0 || taken < most-most/10 {
+		limit, taken := s.Options().Capabilities.MaximumClients, s.Stats().ClientsConnected
+		if limit <= 0 || taken < limit-limit/10 {
 			return nil
 		}
 		return []rest.Alarm{{
-			Name: "connections", Critical: taken >= most, Text: fmt.Sprintf("%d of %d connections are taken", taken, most),
+			Name: "connections", Critical: taken >= limit, Text: fmt.Sprintf("%d of %d connections are taken", taken, limit),
 			Help: "raise limits.maximum_clients and reload, or see in linnet clients who should not be there",
 		}}
 	}
 }
 
-// Standing reports bridges whose target shows no error but has accepted none of its waiting
-// messages for a minute.
+// Standing reports stalled bridges: their target shows no error, but has accepted no queued message for a
+// minute.
 func Standing(list func() []rest.Bridge) Source {
 	type progress struct {
 		done int64
-		at   time.Time // when it last moved, or had no need to
+		at   time.Time // when it last made progress, or was not expected to
 	}
 	var known map[string]progress
 	return func() (all []rest.Alarm) {
@@ -105,7 +105,7 @@ func Leaderless(leader func() string) Source {
 	}
 }
 
-// WithoutClients takes the names of clients out of a list, and returns it.
+// WithoutClients removes client IDs from a list, in place, and returns it.
 func WithoutClients(list []rest.Alarm) []rest.Alarm {
 	for i := range list {
 		if list[i].Name == SilentClient {
@@ -125,7 +125,7 @@ const SilentClient = "silent_client"
 func Clients(s *mqtt.Server) Source {
 	const (
 		silence = time.Minute
-		most    = 10
+		limit   = 10
 	)
 	var (
 		connected = true
@@ -133,11 +133,11 @@ func Clients(s *mqtt.Server) Source {
 		silent    []rest.Alarm
 	)
 	return func() []rest.Alarm {
-		if !looked.IsZero() && time.Since(looked) < interval-fresh {
+		if !looked.IsZero() && time.Since(looked) < interval-maxStaleness {
 			return slices.Clone(silent)
 		}
 		looked, silent = time.Now(), nil
-		page, err := s.Sessions(mqtt.SessionQuery{Order: mqtt.SessionsBySilence, Connected: &connected, Limit: most})
+		page, err := s.Sessions(mqtt.SessionQuery{Order: mqtt.SessionsBySilence, Connected: &connected, Limit: limit})
 		if err != nil {
 			return nil
 		}

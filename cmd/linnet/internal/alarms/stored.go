@@ -10,28 +10,28 @@ import (
 )
 
 const (
-	stateKey     = "state"         // in the notebook
-	savePatience = 3 * time.Second // for the store, which may be what is wrong
+	stateKey    = "state"         // in Options.Notebook
+	saveTimeout = 3 * time.Second // the store itself may be the problem
 )
 
-// state is what a List hands on to the next, in the notebook or in memory.
+// state is what a List passes to its successor, through the store or in memory.
 type state struct {
-	At       time.Time          `json:"at"`     // of the last look
+	At       time.Time          `json:"at"`     // the time of the last poll
 	All      []entry            `json:"alarms"` // in the order in which they began
 	Outboxes map[string]*outbox `json:"outboxes,omitempty"`
 }
 
-// resume continues from the previous list's state or the notebook's, whichever is newer: the
-// store may have refused writes, or another machine may have led meanwhile.
+// resume restores the previous list's state or the stored one, whichever is newer. The store may have
+// rejected writes, or another node may have led in the meantime.
 func (l *List) resume(before *List) {
 	if before != nil {
 		l.state = before.copyState()
 	}
-	if l.book == nil {
+	if l.bucket == nil {
 		return
 	}
 	var stored state
-	text, err := l.book.Get(stateKey)
+	text, err := l.bucket.Get(stateKey)
 	if text != nil {
 		err = json.Unmarshal(text, &stored)
 	}
@@ -55,7 +55,7 @@ func (l *List) copyState() state {
 	return s
 }
 
-// Adopt takes over the alarms of another list, which may be nil, and its unsent notices.
+// Adopt takes over the alarms and unsent notifications of another list, which may be nil.
 func (l *List) Adopt(other *List) {
 	if other == nil {
 		return
@@ -79,14 +79,14 @@ func (l *List) save(ctx context.Context) {
 	unsaved := l.unsaved
 	l.unsaved = false
 	l.mu.Unlock()
-	if !unsaved || l.book == nil {
+	if !unsaved || l.bucket == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, savePatience)
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
 	text, err := json.Marshal(l.copyState())
 	if err == nil {
-		err = l.book.Write(ctx, mqtt.Note{Key: stateKey, Value: text})
+		err = l.bucket.Write(ctx, mqtt.Note{Key: stateKey, Value: text})
 	}
 	if err != nil { // a store that refuses writes has its own alarm
 		l.mu.Lock()

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// webhook posts notices.
+// webhook sends notifications by HTTP POST.
 type webhook struct {
 	sender *eventpost.Sender
 	broker string
@@ -27,16 +27,16 @@ func newWebhook(cfg *config.AlarmWebhook, broker string) (*webhook, error) {
 	if err != nil {
 		return nil, fmt.Errorf("alarms.webhook.header: %w", err)
 	}
-	sender, err := eventpost.New(eventpost.Options{URL: cfg.URL, Secret: secret, Header: header, Timeout: patience})
+	sender, err := eventpost.New(eventpost.Options{URL: cfg.URL, Secret: secret, Header: header, Timeout: sendTimeout})
 	if err != nil {
 		return nil, fmt.Errorf("alarms.webhook: %w", err)
 	}
 	return &webhook{sender, broker}, nil
 }
 
-// notice is what is posted. Chat programs show text, and ignore the rest
+// notification is what is posted. Chat programs show text, and ignore the rest
 // (https://docs.mattermost.com/developers/integrate/webhooks/incoming).
-type notice struct {
+type notification struct {
 	Text   string       `json:"text"`
 	Broker string       `json:"broker"`
 	Alarms []rest.Alarm `json:"alarms"`
@@ -45,9 +45,9 @@ type notice struct {
 // chatMarkup escapes what Slack takes for links and mentions (https://api.slack.com/docs/formatting).
 var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
-func (w *webhook) send(ctx context.Context, news []rest.Alarm) error {
-	text := "Linnet " + w.broker + "\n" + report(WithoutClients(slices.Clone(news))) // a client could call itself @channel
-	body, err := json.Marshal(notice{chatMarkup.Replace(text), w.broker, news})
+func (w *webhook) send(ctx context.Context, changes []rest.Alarm) error {
+	text := "Linnet " + w.broker + "\n" + report(WithoutClients(slices.Clone(changes))) // a client could call itself @channel
+	body, err := json.Marshal(notification{chatMarkup.Replace(text), w.broker, changes})
 	if err != nil {
 		return err
 	}

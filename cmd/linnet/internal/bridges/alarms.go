@@ -9,8 +9,8 @@ import (
 )
 
 // Alarms reports targets that do not answer.
-func (x *Set) Alarms() (all []rest.Alarm) {
-	for _, b := range x.running() {
+func (set *Set) Alarms() (all []rest.Alarm) {
+	for _, b := range set.running() {
 		if s := b.hook.Status(); !s.Connected && s.LastError != "" {
 			all = append(all, rest.Alarm{
 				Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s does not answer: %s", s.Name, quote.Omit(s.LastError)),
@@ -23,14 +23,14 @@ func (x *Set) Alarms() (all []rest.Alarm) {
 
 // Alarms reports targets of bridges, rules and webhooks that refuse every message. Only the alarm of a bridge
 // has the reason, like its other alarm: a rule's reason may contain values of a message.
-func (x Refused) Alarms() (all []rest.Alarm) {
-	for _, b := range x.all() {
+func (set Refused) Alarms() (all []rest.Alarm) {
+	for _, b := range set.all() {
 		s := b.Status()
 		if !s.Refusing {
 			continue
 		}
 		text := fmt.Sprintf("the target of %s refuses every message (%d in the dead-letter queue, %d queued)", s.Name, s.Refused, s.Waiting)
-		if x.Bridges.named(s.Name) != nil {
+		if set.Bridges.named(s.Name) != nil {
 			text += ": " + quote.Omit(s.LastError)
 		}
 		all = append(all, rest.Alarm{
@@ -45,8 +45,8 @@ func (x Refused) Alarms() (all []rest.Alarm) {
 const limitAlarmTime = 10 * time.Minute
 
 // Alarms reports rules that have recently reached a limit, and those whose targets are down.
-func (x *Rules) Alarms() (all []rest.Alarm) {
-	for _, r := range x.running() {
+func (set *Rules) Alarms() (all []rest.Alarm) {
+	for _, r := range set.running() {
 		if s := r.hook.Stats(); s.LastLimit != nil && time.Since(s.LastLimitAt) < limitAlarmTime {
 			all = append(all, rest.Alarm{
 				Name: "rule_limit", Subject: r.name, Text: fmt.Sprintf("rule %s is at a limit: %v", r.name, s.LastLimit),

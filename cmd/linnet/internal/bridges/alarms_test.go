@@ -16,7 +16,7 @@ func TestAlarmsOfRules(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)
-		x, err := AddRules(s.Server, configOf(t, `
+		set, err := AddRules(s.Server, configOf(t, `
 rules:
   - {name: few, filters: [in/+], when: changed(payload), state: {maximum_keys: 2}, to: [{publish: a}]}
   - {name: wrong, filters: [in/+], refused: {maximum_messages: 10}, to: [{publish: "b/${payload.id}"}]}
@@ -43,7 +43,7 @@ rules:
 			<-time.After(step.wait)
 			synctest.Wait()
 			var got []string
-			for _, a := range slices.Concat(x.Alarms(), Refused{Bridges: new(Set), Rules: x}.Alarms()) {
+			for _, a := range slices.Concat(set.Alarms(), Refused{Bridges: new(Set), Rules: set}.Alarms()) {
 				if got = append(got, a.Name+" "+a.Subject); strings.Contains(a.Text+a.Help, "secret") {
 					t.Errorf("an alarm quotes a message: %+v", a)
 				}

@@ -10,8 +10,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// birthsNotebook has the records of payload.Births.
-const birthsNotebook = "sparkplug"
+// birthsBucket holds the records of payload.Births.
+const birthsBucket = "sparkplug"
 
 // Births is the hook that records Sparkplug birth certificates as they are published, for everything
 // that decodes payloads. It is also the prometheus.Collector of their metrics.
@@ -24,34 +24,34 @@ type Births struct {
 // AddBirths makes a decoder learn the births that are published on a server, and stores them in the
 // server's store. certificates says whether the retained messages under $sparkplug/certificates/ are up to date.
 func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slog.Logger) (*Births, error) {
-	x := &Births{births: d.Births(), server: srv, certificates: certificates}
+	set := &Births{births: d.Births(), server: srv, certificates: certificates}
 	var store payload.BirthStore
-	if notes, ok := srv.Options().Store.(mqtt.NoteStore); ok {
-		store = birthStore{notes}
+	if buckets, ok := srv.Options().Store.(mqtt.NoteStore); ok {
+		store = birthStore{buckets}
 	}
-	if err := x.births.Open(store, log); err != nil {
+	if err := set.births.Open(store, log); err != nil {
 		log.Warn("the metrics of Sparkplug devices are unknown until their next birth", "err", err)
 	}
-	return x, srv.AddHook(x, nil)
+	return set, srv.AddHook(set, nil)
 }
 
 // ID names the hook.
 func (*Births) ID() string { return "sparkplug-births" }
 
 // RecordSparkplug is called by the server, see mqtt/sparkplug.go.
-func (x *Births) RecordSparkplug(a payload.Arrival) { x.births.Record(a) }
+func (set *Births) RecordSparkplug(a payload.Arrival) { set.births.Record(a) }
 
-// OnStarting learns from certificates the births that a release without this hook has received.
-func (x *Births) OnStarting() {
-	if !x.certificates {
+// OnStarting imports the births that an earlier release received, from the retained certificates.
+func (set *Births) OnStarting() {
+	if !set.certificates {
 		return
 	}
 	now := time.Now()
-	_ = x.server.EachRetained("$sparkplug/certificates/#", func(m mqtt.RetainedMessage) bool { // the filter is valid
-		if pk := m.Packet(); !x.births.Knows(pk.Topic) {
-			x.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now})
-			if len(x.server.Options().MessageHistories) > 0 {
-				x.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now, InHistory: true})
+	_ = set.server.EachRetained("$sparkplug/certificates/#", func(m mqtt.RetainedMessage) bool { // the filter is valid
+		if pk := m.Packet(); !set.births.Knows(pk.Topic) {
+			set.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now})
+			if len(set.server.Options().MessageHistories) > 0 {
+				set.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now, InHistory: true})
 			}
 		}
 		return true
@@ -59,17 +59,17 @@ func (x *Births) OnStarting() {
 }
 
 // Stop is called before the store is closed.
-func (x *Births) Stop() error {
-	x.births.Flush()
+func (set *Births) Stop() error {
+	set.births.Flush()
 	return nil
 }
 
-// birthStore keeps births in a notebook. Unlike mqtt.Notebook, it does not wait for the disk: commits
-// are ordered, so a birth is stored no later than the messages that follow it.
+// birthStore persists births in a bucket. Unlike mqtt.Notebook, it does not wait for the disk: commits are
+// ordered, so a birth is stored no later than the messages that follow it.
 type birthStore struct{ store mqtt.NoteStore }
 
 func (s birthStore) Load(f func(key string, value []byte)) error {
-	return s.store.Notes(birthsNotebook, "", "", func(key string, value []byte) bool {
+	return s.store.Notes(birthsBucket, "", "", func(key string, value []byte) bool {
 		f(key, value)
 		return true
 	})
@@ -78,7 +78,7 @@ func (s birthStore) Load(f func(key string, value []byte)) error {
 func (s birthStore) Save(records map[string][]byte, done func(error)) {
 	tx := s.store.Begin()
 	for key, value := range records {
-		tx.(mqtt.NoteTx).PutNote(birthsNotebook, mqtt.Note{Key: key, Value: value}) //nolint:errcheck // as NoteStore promises
+		tx.(mqtt.NoteTx).PutNote(birthsBucket, mqtt.Note{Key: key, Value: value}) //nolint:errcheck // as NoteStore promises
 	}
 	tx.Commit(mqtt.StoreWritten, done)
 }
@@ -90,11 +90,11 @@ var (
 )
 
 // Describe sends the descriptions of the metrics.
-func (x *Births) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(x, c) }
+func (set *Births) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(set, c) }
 
 // Collect sends the current metrics.
-func (x *Births) Collect(c chan<- prometheus.Metric) {
-	stats := x.births.Stats()
+func (set *Births) Collect(c chan<- prometheus.Metric) {
+	stats := set.births.Stats()
 	c <- prometheus.MustNewConstMetric(birthsBytes, prometheus.GaugeValue, float64(stats.Bytes))
 	c <- prometheus.MustNewConstMetric(birthsEvicted, prometheus.CounterValue, float64(stats.Evicted))
 	c <- prometheus.MustNewConstMetric(birthsUnknown, prometheus.CounterValue, float64(stats.Unknown))

@@ -115,8 +115,8 @@ type modelSetup struct{ p *plantModel }
 
 func (*modelSetup) OnStarting() {}
 
-func (x *modelSetup) Attach(s *mqtt.Server) (err error) {
-	p, log := x.p, slog.New(slog.DiscardHandler)
+func (set *modelSetup) Attach(s *mqtt.Server) (err error) {
+	p, log := set.p, slog.New(slog.DiscardHandler)
 	_, err = AddBirths(s, p.decoder, false, log)
 	p.check(err)
 	p.check(s.AddHook(p.bridge, nil))

@@ -20,37 +20,37 @@ type Set struct {
 
 // Add attaches the bridges of a configuration to a server.
 func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Set, error) {
-	x := &Set{log: log}
-	x.server, x.list, x.create = srv, "bridges", bridge.New
-	apply, err := x.Prepare(cfg)
+	set := &Set{log: log}
+	set.server, set.list, set.create = srv, "bridges", bridge.New
+	apply, err := set.Prepare(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return x, apply()
+	return set, apply()
 }
 
-// Prepare makes the targets of bridges that are new, changed or not working. After apply
-// the set matches next; unchanged bridges run uninterrupted, and queued messages are kept.
-func (x *Set) Prepare(next *config.Config) (apply func() error, err error) {
+// Prepare creates the targets of bridges that are new, changed or not working. After apply the set matches
+// next; unchanged bridges run uninterrupted, and queued messages are preserved.
+func (set *Set) Prepare(next *config.Config) (apply func() error, err error) {
 	var entries []entry[config.Bridge, bridge.Options]
-	var mistakes []error
+	var errs []error
 	for i, b := range next.Bridges {
-		e := entry[config.Bridge, bridge.Options]{name: b.Name, config: b, basis: digestOf(b)} // first, so that the next reload notices a change made from now on
-		if old := x.named(b.Name); old == nil || !reflect.DeepEqual(old.config, b) || old.basis != e.basis || !isWorking(old.hook.Status()) {
-			o, err := x.optionsOf(&b)
+		e := entry[config.Bridge, bridge.Options]{name: b.Name, config: b, deps: digestOf(b)} // first, so that the next reload notices a change made from now on
+		if old := set.named(b.Name); old == nil || !reflect.DeepEqual(old.config, b) || old.deps != e.deps || !isWorking(old.hook.Status()) {
+			o, err := set.optionsOf(&b)
 			if err != nil {
-				mistakes = append(mistakes, next.Blame(config.Element("bridges", i)+"."+b.Target(), err))
+				errs = append(errs, next.Blame(config.Element("bridges", i)+"."+b.Target(), err))
 			}
 			e.options = &o
 		}
 		entries = append(entries, e)
 	}
-	return func() error { return x.apply(entries) }, errors.Join(mistakes...)
+	return func() error { return set.apply(entries) }, errors.Join(errs...)
 }
 
 // find returns the bridge with a name.
-func (x *Set) find(name string) (*bridge.Bridge, error) {
-	if b := x.named(name); b != nil {
+func (set *Set) find(name string) (*bridge.Bridge, error) {
+	if b := set.named(name); b != nil {
 		return b.hook, nil
 	}
 	return nil, rest.ErrNoBridge

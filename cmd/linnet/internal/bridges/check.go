@@ -8,8 +8,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/tables"
 )
 
-// Check reads everything that the configured bridges, rules, webhooks and sources need, without
-// connecting to anything. Each line of the error describes one mistake and names its key.
+// Check reads everything that the configured bridges, rules, webhooks and sources need, without connecting to
+// anything. Each line of the error describes one problem and names its option.
 func Check(cfg *config.Config) error {
 	log := slog.New(slog.DiscardHandler)
 	_, ofBridges := (&Set{log: log}).Prepare(cfg)

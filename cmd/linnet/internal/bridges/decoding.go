@@ -7,9 +7,8 @@ import (
 	"github.com/linnetmq/linnet/internal/payload"
 )
 
-// Decode has the templates of bridges read binary payloads as d does. It is called before the
-// server serves.
-func (x *Set) Decode(d *payload.Decoder) { x.formats.Decoder = d }
+// Decode makes the templates of bridges decode binary payloads with d. Call it before the server serves.
+func (set *Set) Decode(d *payload.Decoder) { set.formats.Decoder = d }
 
 // formats adapts a decoder to package bridge.
 type formats struct{ *payload.Decoder }
@@ -18,11 +17,11 @@ type formats struct{ *payload.Decoder }
 func (f *formats) Has(topic, contentType string) bool { return f.FormatOf(topic, contentType) != "" }
 
 // optionsOf returns a bridge's options, with a new target whose templates read binary payloads.
-func (x *Set) optionsOf(b *config.Bridge) (bridge.Options, error) {
-	o, err := bridgeOptions(b, x.log)
-	if err == nil && b.Target() != "mqtt" { // which has no templates, and is known to its bridge by its methods
+func (set *Set) optionsOf(b *config.Bridge) (bridge.Options, error) {
+	o, err := bridgeOptions(b, set.log)
+	if err == nil && b.Target() != "mqtt" { // an MQTT target has no templates, and a wrapper would hide its optional interfaces
 		files, _ := o.Target.(*file.Target)
-		if o.Target = bridge.Decoding(o.Target, &x.formats); files != nil {
+		if o.Target = bridge.Decoding(o.Target, &set.formats); files != nil {
 			o.Target = fileTarget{o.Target, files}
 		}
 	}

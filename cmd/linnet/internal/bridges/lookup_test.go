@@ -44,12 +44,12 @@ func TestLookupKeys(t *testing.T) {
 tables: [{name: t, file: '%s'%s}]
 rules: [{name: r, filters: [in], value: 'lookup("t", payload).v ?? "none"', to: [{publish: out}]}]`, file, tt.options))
 		synctest.Test(t, func(t *testing.T) {
-			s, x := ruling(t, cfg)
+			s, set := ruling(t, cfg)
 			c := mqtttest.Dial(t, s, mqtttest.Connect("device"))
 			c.Subscribe("out", 0)
 			mqtttest.Dial(t, s, mqtttest.Connect("sender")).Publish("in", tt.key, 1, false)
 			synctest.Wait()
-			if r := x.List()[0]; (r.Failed > 0) != (tt.want == "") {
+			if r := set.List()[0]; (r.Failed > 0) != (tt.want == "") {
 				t.Errorf("%s in %q: %d failures: %s", tt.key, tt.table, r.Failed, r.Failure)
 			} else if tt.want != "" {
 				if got := string(c.Message().Payload); got != tt.want {

@@ -25,8 +25,8 @@ func (*Set) Describe(c chan<- *prometheus.Desc) {
 }
 
 // Collect sends the current metrics.
-func (x *Set) Collect(c chan<- prometheus.Metric) {
-	for _, b := range x.running() {
+func (set *Set) Collect(c chan<- prometheus.Metric) {
+	for _, b := range set.running() {
 		s := b.hook.Status()
 		gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 			c <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{s.Name}, labels...)...)
@@ -35,7 +35,7 @@ func (x *Set) Collect(c chan<- prometheus.Metric) {
 			c <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value), append([]string{s.Name}, labels...)...)
 		}
 		connected, oldest := 0.0, 0.0
-		if s.Connected || isIdle(&b.config, &s) { // else there would be an alert
+		if s.Connected || isIdle(&b.config, &s) { // an idle bridge must not trigger an alert
 			connected = 1
 		}
 		if !s.Oldest.IsZero() {
@@ -51,7 +51,7 @@ func (x *Set) Collect(c chan<- prometheus.Metric) {
 			count(bridgeRemoved, t.files.Removed())
 		}
 		for _, usual := range []string{"queue_full", "expired", "refused"} {
-			s.Dropped[usual] += 0 // so that the first one is an increase
+			s.Dropped[usual] += 0 // export zero, so that the first drop shows as an increase
 		}
 		for reason, n := range s.Dropped {
 			count(bridgeDropped, n, reason)

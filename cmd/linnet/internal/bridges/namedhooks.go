@@ -30,82 +30,82 @@ type namedHook[C, H any] struct {
 	hook   H
 	name   string
 	config C
-	basis  any // what else it was built from; nil if changing to that failed
+	deps   any // its other inputs, such as file digests; nil after a failed change
 }
 
-// entry is what the next configuration says of a hook.
+// entry is the desired state of a hook in the next configuration.
 type entry[C, O any] struct {
 	name    string
 	config  C
-	basis   any
+	deps    any
 	options *O // nil: the hook is unchanged
 }
 
 // running returns the current hooks.
-func (x *namedHooks[C, O, H]) running() []*namedHook[C, H] {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.all
+func (set *namedHooks[C, O, H]) running() []*namedHook[C, H] {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	return set.all
 }
 
 // named returns the hook with a name, nil if there is none.
-func (x *namedHooks[C, O, H]) named(name string) *namedHook[C, H] {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.byName[name]
+func (set *namedHooks[C, O, H]) named(name string) *namedHook[C, H] {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	return set.byName[name]
 }
 
 // apply makes the hooks match next. One that cannot be changed keeps running as it is
 // until the next reload tries again.
-func (x *namedHooks[C, O, H]) apply(next []entry[C, O]) error {
-	x.changing.Lock()
-	defer x.changing.Unlock()
+func (set *namedHooks[C, O, H]) apply(next []entry[C, O]) error {
+	set.changing.Lock()
+	defer set.changing.Unlock()
 	var gone []any
 	wanted := make(map[string]bool)
 	for i := range next {
 		wanted[next[i].name] = true
 	}
-	for _, h := range x.running() {
+	for _, h := range set.running() {
 		if !wanted[h.name] {
 			gone = append(gone, h.hook)
 		}
 	}
-	failures := []error{x.server.RemoveHooks(gone...)}
+	failures := []error{set.server.RemoveHooks(gone...)}
 	var all []*namedHook[C, H]
 	byName := make(map[string]*namedHook[C, H])
 	for i := range next {
-		h, err := x.follow(&next[i])
+		h, err := set.applyEntry(&next[i])
 		if err != nil {
-			failures = append(failures, fmt.Errorf("%s[%d]: %w", x.list, i, err))
+			failures = append(failures, fmt.Errorf("%s[%d]: %w", set.list, i, err))
 		}
 		if h != nil {
 			all, byName[h.name] = append(all, h), h
 		}
 	}
-	x.mu.Lock()
-	x.all, x.byName = all, byName
-	x.mu.Unlock()
+	set.mu.Lock()
+	set.all, set.byName = all, byName
+	set.mu.Unlock()
 	return errors.Join(failures...)
 }
 
-// follow returns the hook for an entry, nil if there is none.
-func (x *namedHooks[C, O, H]) follow(e *entry[C, O]) (*namedHook[C, H], error) {
-	old := x.named(e.name)
+// applyEntry creates or updates the hook for an entry. It returns nil if the hook cannot be created.
+func (set *namedHooks[C, O, H]) applyEntry(e *entry[C, O]) (*namedHook[C, H], error) {
+	old := set.named(e.name)
 	switch {
 	case old == nil:
-		hook, err := x.create(*e.options)
+		hook, err := set.create(*e.options)
 		if err == nil {
-			err = x.server.AddHook(hook, nil)
+			err = set.server.AddHook(hook, nil)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return &namedHook[C, H]{hook, e.name, e.config, e.basis}, nil
+		return &namedHook[C, H]{hook, e.name, e.config, e.deps}, nil
 	case e.options == nil:
 		return old, nil
 	}
 	if err := old.hook.Change(*e.options); err != nil {
 		return &namedHook[C, H]{old.hook, old.name, old.config, nil}, err
 	}
-	return &namedHook[C, H]{old.hook, e.name, e.config, e.basis}, nil
+	return &namedHook[C, H]{old.hook, e.name, e.config, e.deps}, nil
 }

@@ -63,15 +63,15 @@ func ruling(t *testing.T, cfg *config.Config) (*mqtttest.Server, *Rules) {
 	if _, err := AddBirths(s.Server, decoder, false, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
-	x, err := AddRules(s.Server, cfg, decoder, slog.New(slog.DiscardHandler))
+	set, err := AddRules(s.Server, cfg, decoder, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s, x
+	return s, set
 }
 
 func cook(t *testing.T, cfg *config.Config, story string) {
-	s, x := ruling(t, cfg)
+	s, set := ruling(t, cfg)
 	var mu sync.Mutex
 	var got []string
 	if err := s.Subscribe("#", 1, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
@@ -114,7 +114,7 @@ func cook(t *testing.T, cfg *config.Config, story string) {
 	if now := strings.Join(told, "\n") + "\n"; now != story {
 		t.Errorf("have\n%s\nwant\n%s", now, story)
 	}
-	if r := x.List()[0]; r.Failed > 0 {
+	if r := set.List()[0]; r.Failed > 0 {
 		t.Errorf("it has failed: %s", r.Failure)
 	}
 }

@@ -12,26 +12,26 @@ import (
 	"github.com/linnetmq/linnet/rest/adapt"
 )
 
-// Refused shows the messages that bridges have set aside, including those of rules and webhooks.
+// Refused exposes the dead-letter queues of bridges, rules and webhooks.
 type Refused struct {
 	Bridges  *Set
 	Rules    *Rules
 	Webhooks Webhooks
 }
 
-// refusedOf is what becomes of refused messages.
+// refusedOf converts the dead-letter settings.
 func refusedOf(r *config.BridgeRefused) bridge.RefusedOptions {
 	return bridge.RefusedOptions{Tries: r.Tries, MaximumMessages: cmp.Or(r.MaximumMessages, -1), MaximumBytes: r.MaximumBytes, Topic: r.Topic}
 }
 
-func (x Refused) all() (all []*bridge.Bridge) {
-	for _, b := range x.Bridges.running() {
+func (set Refused) all() (all []*bridge.Bridge) {
+	for _, b := range set.Bridges.running() {
 		all = append(all, b.hook)
 	}
-	for _, r := range x.Rules.running() {
+	for _, r := range set.Rules.running() {
 		all = append(all, r.hook.Bridge)
 	}
-	for _, w := range x.Webhooks {
+	for _, w := range set.Webhooks {
 		if durable, is := w.(*durableWebhook); is {
 			all = append(all, durable.Bridge)
 		}
@@ -39,29 +39,29 @@ func (x Refused) all() (all []*bridge.Bridge) {
 	return all
 }
 
-// now is the management API's view of the current bridges: a reload changes them.
-func (x Refused) now() rest.Refused { return adapt.Refused(x.all()...) }
+// current returns the management API's view of the current bridges, which a reload may change.
+func (set Refused) current() rest.Refused { return adapt.Refused(set.all()...) }
 
-// Counts implements rest.Refused, as do the next three.
-func (x Refused) Counts() []rest.RefusedCount { return x.now().Counts() }
+// Counts implements rest.Refused.
+func (set Refused) Counts() []rest.RefusedCount { return set.current().Counts() }
 
 // Each calls f for the refused messages of a bridge.
-func (x Refused) Each(name string, from uint64, f func(*rest.RefusedMessage) bool) error {
-	return x.now().Each(name, from, f)
+func (set Refused) Each(name string, from uint64, f func(*rest.RefusedMessage) bool) error {
+	return set.current().Each(name, from, f)
 }
 
 // Resend sends refused messages again.
-func (x Refused) Resend(ctx context.Context, name string, ids []uint64) (int, error) {
-	return x.now().Resend(ctx, name, ids)
+func (set Refused) Resend(ctx context.Context, name string, ids []uint64) (int, error) {
+	return set.current().Resend(ctx, name, ids)
 }
 
 // Delete deletes refused messages.
-func (x Refused) Delete(ctx context.Context, name string, ids []uint64) (int, error) {
-	return x.now().Delete(ctx, name, ids)
+func (set Refused) Delete(ctx context.Context, name string, ids []uint64) (int, error) {
+	return set.current().Delete(ctx, name, ids)
 }
 
-// Manage gives the management API the refused messages.
-func (x Refused) Manage(o *rest.Options) { o.Refused = x }
+// Manage adds the dead-letter queues to the management API's options.
+func (set Refused) Manage(o *rest.Options) { o.Refused = set }
 
 var (
 	refusedMessages  = prometheus.NewDesc("linnet_bridge_refused_messages", "Messages that a bridge has put aside and keeps.", []string{"bridge"}, nil)
@@ -77,8 +77,8 @@ func (Refused) Describe(c chan<- *prometheus.Desc) {
 }
 
 // Collect sends the current metrics.
-func (x Refused) Collect(c chan<- prometheus.Metric) {
-	for _, n := range x.Counts() {
+func (set Refused) Collect(c chan<- prometheus.Metric) {
+	for _, n := range set.Counts() {
 		c <- prometheus.MustNewConstMetric(refusedMessages, prometheus.GaugeValue, float64(n.Messages), n.Name)
 		c <- prometheus.MustNewConstMetric(refusedBytes, prometheus.GaugeValue, float64(n.Bytes), n.Name)
 		c <- prometheus.MustNewConstMetric(refusedDiscarded, prometheus.CounterValue, float64(n.Discarded), n.Name)

@@ -16,17 +16,17 @@ var (
 )
 
 // Describe sends the descriptions of the metrics.
-func (x *Rules) Describe(c chan<- *prometheus.Desc) {
-	x.tables.Describe(c)
+func (set *Rules) Describe(c chan<- *prometheus.Desc) {
+	set.tables.Describe(c)
 	for _, d := range []*prometheus.Desc{ruleMatched, rulePassed, ruleFailed, ruleLimited, ruleKeys, ruleBytes, ruleExpired, ruleForwarded, ruleWaiting, ruleDropped} {
 		c <- d
 	}
 }
 
 // Collect sends the current metrics.
-func (x *Rules) Collect(c chan<- prometheus.Metric) {
-	x.tables.Collect(c)
-	for _, r := range x.running() {
+func (set *Rules) Collect(c chan<- prometheus.Metric) {
+	set.tables.Collect(c)
+	for _, r := range set.running() {
 		decided, sent, name := r.hook.Stats(), r.hook.Status(), r.name
 		for d, n := range map[*prometheus.Desc]int64{
 			ruleMatched: decided.Matched, rulePassed: decided.Passed, ruleFailed: decided.Failed, ruleForwarded: sent.Forwarded,

@@ -22,37 +22,37 @@ import (
 // Rules holds the rules of a configuration, and its tables. They end with their server.
 type Rules struct {
 	namedHooks[config.Rule, rules.HookOptions, *rules.Hook]
-	log     *slog.Logger
-	tables  *tables.Set
-	decoder *payload.Decoder
-	sources *rules.Sources // the same for all, so that they share their reading of a message
-	trying  *rules.Sources // for trials and examples
-	config  atomic.Pointer[config.Config]
+	log          *slog.Logger
+	tables       *tables.Set
+	decoder      *payload.Decoder
+	sources      *rules.Sources // shared by all rules, so that a message is parsed only once
+	trialSources *rules.Sources // for trials and examples
+	config       atomic.Pointer[config.Config]
 }
 
-// ruleBasis is what a rule is built from besides its own entry.
-type ruleBasis struct {
-	bridges []config.Bridge // that it forwards to
-	files   digest          // of theirs
+// ruleDeps is what a rule depends on besides its own entry.
+type ruleDeps struct {
+	bridges []config.Bridge // the bridges that it forwards to
+	files   digest          // the files of those bridges
 	tables  []string
 }
 
 // newRules returns Rules that have no server.
 func newRules(decoder *payload.Decoder, log *slog.Logger) *Rules {
-	x := &Rules{log: log, tables: tables.New(log), decoder: decoder}
-	x.sources = &rules.Sources{Lookup: x.tables.Lookup, LookupValue: x.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
-	x.sources.IsBinary = func(contentType string) bool { return decoder.FormatOf("", contentType) != "" }
-	x.trying = &rules.Sources{Lookup: x.tables.Lookup, LookupValue: x.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
-	return x
+	set := &Rules{log: log, tables: tables.New(log), decoder: decoder}
+	set.sources = &rules.Sources{Lookup: set.tables.Lookup, LookupValue: set.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
+	set.sources.IsBinary = func(contentType string) bool { return decoder.FormatOf("", contentType) != "" }
+	set.trialSources = &rules.Sources{Lookup: set.tables.Lookup, LookupValue: set.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
+	return set
 }
 
 // AddRules attaches the rules of a configuration to a server. decoder may be nil.
 func AddRules(srv *mqtt.Server, cfg *config.Config, decoder *payload.Decoder, log *slog.Logger) (*Rules, error) {
-	x := newRules(decoder, log)
-	x.server, x.list, x.create = srv, "rules", rules.NewHook
-	apply, err := x.Prepare(cfg)
+	set := newRules(decoder, log)
+	set.server, set.list, set.create = srv, "rules", rules.NewHook
+	apply, err := set.Prepare(cfg)
 	if err == nil {
-		err = srv.AddHook(x.tables, nil)
+		err = srv.AddHook(set.tables, nil)
 	}
 	if err == nil {
 		err = apply()
@@ -62,25 +62,25 @@ func AddRules(srv *mqtt.Server, cfg *config.Config, decoder *payload.Decoder, lo
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	if err := rules.Forget(ctx, srv, func(name string) bool { return x.named(name) != nil }); err != nil {
+	if err := rules.Forget(ctx, srv, func(name string) bool { return set.named(name) != nil }); err != nil {
 		log.Warn("cannot delete the state of rules that are no longer configured", "err", err)
 	}
-	return x, nil
+	return set, nil
 }
 
 // Prepare reads rules that are new or changed. After apply the set matches the enabled
 // rules of next; unchanged rules keep running with their state.
-func (x *Rules) Prepare(next *config.Config) (apply func() error, err error) {
+func (set *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 	var entries []entry[config.Rule, rules.HookOptions]
-	readTables, err := x.tables.Prepare(next)
-	mistakes := []error{err}
+	readTables, err := set.tables.Prepare(next)
+	errs := []error{err}
 	for i, r := range next.Rules {
 		to := bridgesOf(next, &r)
-		e := entry[config.Rule, rules.HookOptions]{name: r.Name, config: r, basis: ruleBasis{to, digestOf(to...), next.TableNames()}} // first, so that the next reload notices a change made from now on
-		if old := x.named(r.Name); old == nil || !reflect.DeepEqual(old.config, r) || !reflect.DeepEqual(old.basis, e.basis) {
-			o, err := x.optionsOf(next, &r, x.sources, x.log)
+		e := entry[config.Rule, rules.HookOptions]{name: r.Name, config: r, deps: ruleDeps{to, digestOf(to...), next.TableNames()}} // first, so that the next reload notices a change made from now on
+		if old := set.named(r.Name); old == nil || !reflect.DeepEqual(old.config, r) || !reflect.DeepEqual(old.deps, e.deps) {
+			o, err := set.optionsOf(next, &r, set.sources, set.log)
 			if err != nil {
-				mistakes = append(mistakes, blameRule(next, i, err))
+				errs = append(errs, annotateRuleError(next, i, err))
 			}
 			e.options = &o
 		}
@@ -90,13 +90,13 @@ func (x *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 	}
 	return func() error {
 		readTables()
-		x.config.Store(next)
-		return x.apply(entries)
-	}, errors.Join(mistakes...)
+		set.config.Store(next)
+		return set.apply(entries)
+	}, errors.Join(errs...)
 }
 
-// blameRule names the key of a rule's mistake.
-func blameRule(cfg *config.Config, number int, err error) error {
+// annotateRuleError adds the option's path to a rule's validation error.
+func annotateRuleError(cfg *config.Config, number int, err error) error {
 	key := fmt.Sprintf("rules[%d]", number)
 	if m, ok := errors.AsType[*rules.Mistake](err); ok {
 		key, err = key+"."+m.Option, m.Err
@@ -116,7 +116,7 @@ func bridgesOf(cfg *config.Config, r *config.Rule) []config.Bridge {
 }
 
 // optionsOf returns a rule's options, with new targets. An error names the key.
-func (x *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sources, log *slog.Logger) (rules.HookOptions, error) {
+func (set *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sources, log *slog.Logger) (rules.HookOptions, error) {
 	o := rules.HookOptions{
 		Name: r.Name, Filters: r.Filters, Watch: r.Watch, Window: r.Window, Every: r.Every, Silence: r.Silence, Logger: log,
 		Options: rules.Options{When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources},
@@ -144,7 +144,7 @@ func (x *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sou
 			return o, err
 		}
 		if r.To[i].Bridge != "" && !originOf(r, sources).Made { // for the bridge's own templates
-			t = bridge.Decoding(t, &formats{x.decoder})
+			t = bridge.Decoding(t, &formats{set.decoder})
 		}
 		if len(r.To) > 1 {
 			t = bridge.NamedPart(targetName(r, i), t)

@@ -43,14 +43,14 @@ func TestResendOfRuleWithSeveralTargets(t *testing.T) {
 		must(s.Subscribe("out/#", 1, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
 			arrived <- pk.Topic + " " + string(pk.Payload)
 		}))
-		x, err := AddRules(s.Server, configOf(t, fmt.Sprintf(rule, valve, `{publish: "out/${payload.id}"}`)), nil, slog.New(slog.DiscardHandler))
+		set, err := AddRules(s.Server, configOf(t, fmt.Sprintf(rule, valve, `{publish: "out/${payload.id}"}`)), nil, slog.New(slog.DiscardHandler))
 		must(err)
 		must(s.Publish("cmd", []byte("open"), false, 1)) // not JSON, so the second target refuses it
-		apply, err := x.Prepare(configOf(t, fmt.Sprintf(rule, "{publish: out/log}", valve)))
+		apply, err := set.Prepare(configOf(t, fmt.Sprintf(rule, "{publish: out/log}", valve)))
 		must(err)
 		must(apply())
 		must(s.Publish("cmd", []byte("closed"), false, 1))
-		_, err = Refused{Bridges: new(Set), Rules: x}.Resend(t.Context(), "rule:two", nil)
+		_, err = Refused{Bridges: new(Set), Rules: set}.Resend(t.Context(), "rule:two", nil)
 		must(err)
 		var got []string
 		for len(arrived) > 0 {

@@ -9,10 +9,10 @@ import (
 )
 
 // List implements rest.Rules.
-func (x *Rules) List() []rest.Rule {
+func (set *Rules) List() []rest.Rule {
 	list := []rest.Rule{}
-	for _, r := range x.running() {
-		one := viewOf(&r.config, x.trying).State(r.hook)
+	for _, r := range set.running() {
+		one := viewOf(&r.config, set.trialSources).State(r.hook)
 		one.To = targetsOf(&r.config)
 		list = append(list, one)
 	}
@@ -24,17 +24,17 @@ func targetsOf(r *config.Rule) []rest.RuleTarget {
 	for i := range r.To {
 		t := &r.To[i]
 		all[i] = rest.RuleTarget{Publish: t.Publish, Bridge: t.Bridge, Topic: t.Topic, Key: t.Key, Payload: t.Payload}
-		if t.Bridge == "" { // a bridge has them from its own settings
+		if t.Bridge == "" { // a bridge has its own QoS and retain settings
 			all[i].QoS, all[i].Retain = t.QoS, t.Retain
 		}
 	}
 	return all
 }
 
-// viewOf returns a function that shows the outcomes of a rule.
+// viewOf returns the management API's view of a rule.
 func viewOf(r *config.Rule, sources *rules.Sources) *ruleview.Rule {
 	view := &ruleview.Rule{Name: r.Name, Filters: r.Filters, Silence: r.Silence}
-	if len(r.To) == 0 { // of a trial
+	if len(r.To) == 0 { // a rule in a dry run may have no targets
 		return view
 	}
 	view.Outputs = func(m *bridge.Message) (all []rest.RuleOutput, failure error) {
@@ -77,5 +77,5 @@ func outputOf(r *config.Rule, t *config.RuleTarget, m *bridge.Message, sources *
 
 var _ rest.Rules = (*Rules)(nil)
 
-// Manage gives the management API the rules.
-func (x *Rules) Manage(o *rest.Options) { o.Rules = x }
+// Manage adds the rules to the management API's options.
+func (set *Rules) Manage(o *rest.Options) { o.Rules = set }

@@ -23,42 +23,41 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// trial is a rule that is being tried.
+// trial is a dry run of one rule.
 type trial struct {
 	*rules.Trial
 	config  *config.Rule
 	sources *rules.Sources
-	last    []*bridge.Message // of its topics, the oldest first
+	samples []*bridge.Message // recent messages on its topics, oldest first
 }
 
 const (
-	// mostLast is how many of the last messages a rule is tried with, largestLast how large they may
-	// be.
-	mostLast    = 20
-	largestLast = 16 << 10
+	// maxSamples and maxSampleSize limit the recent messages that a rule is tested with.
+	maxSamples    = 20
+	maxSampleSize = 16 << 10
 )
 
 // newTrials reads the selected rules of a configuration.
-func (x *Rules) newTrials(cfg *config.Config, chosen func(*config.Rule) bool) (all []*trial, mistakes config.Problems) {
+func (set *Rules) newTrials(cfg *config.Config, chosen func(*config.Rule) bool) (all []*trial, errs config.Problems) {
 	for i := range cfg.Rules {
 		r := &cfg.Rules[i]
 		if !chosen(r) {
 			continue
 		}
-		t := &trial{config: r, sources: x.trying}
-		o, err := x.optionsOf(cfg, r, x.trying, slog.New(slog.DiscardHandler))
+		t := &trial{config: r, sources: set.trialSources}
+		o, err := set.optionsOf(cfg, r, set.trialSources, slog.New(slog.DiscardHandler))
 		if err == nil {
 			t.Trial, err = rules.NewTrial(o)
 		}
 		if key := config.Element("rules", i); err == nil {
 			all = append(all, t)
 		} else if m, ok := errors.AsType[*rules.Mistake](err); ok {
-			mistakes = append(mistakes, config.Problem{Key: key + "." + m.Option, Text: m.Err.Error()})
+			errs = append(errs, config.Problem{Key: key + "." + m.Option, Text: m.Err.Error()})
 		} else {
-			mistakes = append(mistakes, config.Problem{Key: key, Text: err.Error()})
+			errs = append(errs, config.Problem{Key: key, Text: err.Error()})
 		}
 	}
-	return all, mistakes
+	return all, errs
 }
 
 // recordBirths does for a trial without a broker what the broker does for Sparkplug messages: it gives
@@ -82,8 +81,8 @@ func matchesAny(filters []string, topic string) bool {
 
 func (t *trial) filters() []string { return slices.Concat(t.config.Filters, t.Watches()) }
 
-// run asks the rule about messages, and lets time pass after them. others says whether a message
-// that it does not get has an outcome.
+// run evaluates the rule for the messages, and then advances its clock. If others is set, messages that do
+// not match its filters also get an outcome.
 func (t *trial) run(messages []*bridge.Message, others bool) []rest.RuleOutcome {
 	return viewOf(t.config, t.sources).Try(t.Trial, messages, others)
 }
@@ -96,43 +95,43 @@ func messagesOf(written []rest.RuleMessage) (all []*bridge.Message, err error) {
 		if err != nil {
 			return nil, config.Problems{{Key: fmt.Sprintf("messages[%d].payload_base64", i), Text: "it is not Base64"}}
 		}
-		at = m.At // one without a time comes with the one before
+		at = m.At // a message without a time gets that of the previous one
 		all = append(all, m)
 	}
 	return all, nil
 }
 
 // Try reports what each running rule does with a message.
-func (x *Rules) Try(m rest.RuleMessage) []rest.RuleOutcome {
-	outcomes := x.Trial(context.Background(), rest.RuleTrial{Messages: []rest.RuleMessage{m}}).Outcomes
+func (set *Rules) Try(m rest.RuleMessage) []rest.RuleOutcome {
+	outcomes := set.Trial(context.Background(), rest.RuleTrial{Messages: []rest.RuleMessage{m}}).Outcomes
 	return slices.CompactFunc(outcomes, func(a, b rest.RuleOutcome) bool { return a.Rule == b.Rule })
 }
 
 // Trial implements rest.RuleTrier.
-func (x *Rules) Trial(ctx context.Context, asked rest.RuleTrial) (result rest.RuleTrialResult) {
-	all, alone, err := x.trialsOf(&asked)
-	given, unread := messagesOf(asked.Messages)
+func (set *Rules) Trial(ctx context.Context, request rest.RuleTrial) (result rest.RuleTrialResult) {
+	all, alone, err := set.trialsOf(&request)
+	given, unread := messagesOf(request.Messages)
 	if err = errors.Join(err, unread); err != nil {
-		return rest.RuleTrialResult{Mistakes: mistakesOf(err, alone)}
+		return rest.RuleTrialResult{Mistakes: toRESTErrors(err, alone)}
 	}
 	if given == nil {
-		x.gather(ctx, all, time.Duration(asked.Listen)*time.Second)
+		set.collectSamples(ctx, all, time.Duration(request.Listen)*time.Second)
 	}
 	for _, t := range all {
 		for _, filter := range t.Watches() {
-			x.eachRetained(filter, math.MaxInt, t.Know) // the rule has its own limit, and reports it
+			set.eachRetained(filter, math.MaxInt, t.Know) // the rule has its own limit, and reports it
 		}
-		result.Outcomes = append(result.Outcomes, t.run(slices.Concat(given, t.last), true)...)
+		result.Outcomes = append(result.Outcomes, t.run(slices.Concat(given, t.samples), true)...)
 	}
 	return result
 }
 
-// trialsOf reads the rules that are asked for; alone reports whether that is one given with the request.
-func (x *Rules) trialsOf(asked *rest.RuleTrial) (all []*trial, alone bool, err error) {
-	cfg, text := x.config.Load(), []byte(asked.YAML)
-	chosen := func(r *config.Rule) bool { return r.Name == asked.Name || asked.Name == "" && r.Enabled }
-	if asked.Rule != nil {
-		if text, err = json.Marshal(asked.Rule); err != nil {
+// trialsOf compiles the requested rules. alone reports whether the request itself contained a single rule.
+func (set *Rules) trialsOf(request *rest.RuleTrial) (all []*trial, alone bool, err error) {
+	cfg, text := set.config.Load(), []byte(request.YAML)
+	chosen := func(r *config.Rule) bool { return r.Name == request.Name || request.Name == "" && r.Enabled }
+	if request.Rule != nil {
+		if text, err = json.Marshal(request.Rule); err != nil {
 			return nil, true, err
 		}
 	}
@@ -141,11 +140,11 @@ func (x *Rules) trialsOf(asked *rest.RuleTrial) (all []*trial, alone bool, err e
 		if chosen, alone = func(*config.Rule) bool { return true }, len(cfg.Rules) <= 1; err != nil {
 			return nil, alone, err
 		}
-	} else if err := hasRule(cfg, asked.Name); err != nil {
+	} else if err := hasRule(cfg, request.Name); err != nil {
 		return nil, false, err
 	}
-	all, mistakes := x.newTrials(cfg, chosen)
-	return all, alone, mistakes.Err()
+	all, errs := set.newTrials(cfg, chosen)
+	return all, alone, errs.Err()
 }
 
 // hasRule returns an error for a name, other than "", that no rule has.
@@ -156,7 +155,7 @@ func hasRule(cfg *config.Config, name string) error {
 	return nil
 }
 
-func mistakesOf(err error, alone bool) (all []rest.RuleMistake) {
+func toRESTErrors(err error, alone bool) (all []rest.RuleMistake) {
 	problems, ok := errors.AsType[config.Problems](err)
 	if !ok {
 		return []rest.RuleMistake{{Message: err.Error()}}
@@ -170,11 +169,11 @@ func mistakesOf(err error, alone bool) (all []rest.RuleMistake) {
 	return all
 }
 
-// gather gives each trial the last messages of its topics: what rules have seen, what arrives
-// during a period, and before these, while there is room, what is retained for other topics.
-func (x *Rules) gather(ctx context.Context, all []*trial, listen time.Duration) {
+// collectSamples gives each trial the recent messages on its topics: those that running rules have seen, and
+// those that arrive during listen. If there is space, retained messages on other topics are put before them.
+func (set *Rules) collectSamples(ctx context.Context, all []*trial, listen time.Duration) {
 	var seen []*bridge.Message
-	for _, r := range x.running() {
+	for _, r := range set.running() {
 		for _, e := range r.hook.Recent() {
 			if !e.Later {
 				seen = append(seen, &e.Message)
@@ -183,20 +182,20 @@ func (x *Rules) gather(ctx context.Context, all []*trial, listen time.Duration) 
 	}
 	slices.SortStableFunc(seen, func(a, b *bridge.Message) int { return a.At.Compare(b.At) })
 	seen = slices.CompactFunc(seen, func(a, b *bridge.Message) bool { return a.At.Equal(b.At) && a.Topic == b.Topic })
-	seen = append(seen, x.listen(ctx, all, listen)...)
+	seen = append(seen, set.listen(ctx, all, listen)...)
 	first := time.Now()
 	if len(seen) > 0 {
 		first = seen[0].At
 	}
 	for _, t := range all {
 		filters := t.filters()
-		t.last = slices.DeleteFunc(slices.Clone(seen), func(m *bridge.Message) bool { return !matchesAny(filters, m.Topic) })
-		t.last = t.last[max(0, len(t.last)-mostLast):]
+		t.samples = slices.DeleteFunc(slices.Clone(seen), func(m *bridge.Message) bool { return !matchesAny(filters, m.Topic) })
+		t.samples = t.samples[max(0, len(t.samples)-maxSamples):]
 		for _, filter := range t.config.Filters {
-			x.eachRetained(filter, 2*mostLast, func(m *bridge.Message) {
-				if len(t.last) < mostLast && !slices.ContainsFunc(t.last, func(other *bridge.Message) bool { return other.Topic == m.Topic }) {
+			set.eachRetained(filter, 2*maxSamples, func(m *bridge.Message) {
+				if len(t.samples) < maxSamples && !slices.ContainsFunc(t.samples, func(other *bridge.Message) bool { return other.Topic == m.Topic }) {
 					m.At = first
-					t.last = slices.Insert(t.last, 0, m)
+					t.samples = slices.Insert(t.samples, 0, m)
 				}
 			})
 		}
@@ -205,63 +204,63 @@ func (x *Rules) gather(ctx context.Context, all []*trial, listen time.Duration) 
 
 // eachRetained calls f for a limited number of retained messages, skipping large ones. They have no
 // timestamp.
-func (x *Rules) eachRetained(filter string, most int, f func(*bridge.Message)) {
-	_ = x.server.EachRetained(filter, func(r mqtt.RetainedMessage) bool { // the filter was checked
-		if pk := r.Packet(); len(pk.Payload) <= largestLast {
+func (set *Rules) eachRetained(filter string, limit int, f func(*bridge.Message)) {
+	_ = set.server.EachRetained(filter, func(r mqtt.RetainedMessage) bool { // the filter was checked
+		if pk := r.Packet(); len(pk.Payload) <= maxSampleSize {
 			f(&bridge.Message{
 				Event: bridge.Published, ClientID: r.Origin, Topic: pk.Topic, Payload: pk.Payload, QoS: pk.QoS, Retain: true, Properties: pk.Properties,
 			})
 		}
-		most--
-		return most > 0
+		limit--
+		return limit > 0
 	})
 }
 
-// listener is a hook that keeps the first messages of each trial's topics.
-type listener struct {
+// sampler is a hook that collects the first messages on each trial's topics.
+type sampler struct {
 	filters [][]string // by trial
 
-	mu   sync.Mutex
-	room []int // by trial; nil when the time is over
-	all  []*bridge.Message
+	mu        sync.Mutex
+	remaining []int // by trial; nil when the time is over
+	all       []*bridge.Message
 }
 
 // listen returns what is published during a period.
-func (x *Rules) listen(ctx context.Context, all []*trial, d time.Duration) []*bridge.Message {
-	l := &listener{room: slices.Repeat([]int{mostLast}, len(all))}
+func (set *Rules) listen(ctx context.Context, all []*trial, d time.Duration) []*bridge.Message {
+	l := &sampler{remaining: slices.Repeat([]int{maxSamples}, len(all))}
 	for _, t := range all {
 		l.filters = append(l.filters, t.filters())
 	}
-	if d == 0 || x.server.AddHook(l, nil) != nil { // the server stops
+	if d == 0 || set.server.AddHook(l, nil) != nil { // the server is stopping
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	select {
 	case <-ctx.Done():
-	case <-x.server.Stopping():
+	case <-set.server.Stopping():
 	}
-	_ = x.server.RemoveHook(l) // it has gone if the server has stopped
+	_ = set.server.RemoveHook(l) // fails only if the server has stopped
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.room = nil
+	l.remaining = nil
 	return l.all
 }
 
 // ID names the hook.
-func (l *listener) ID() string { return fmt.Sprintf("rule-trial-%p", l) }
+func (l *sampler) ID() string { return fmt.Sprintf("rule-trial-%p", l) }
 
 // OnPublished keeps a message if a trial has room for it.
-func (l *listener) OnPublished(c *mqtt.Client, pk *packets.Publish) {
-	if len(pk.Payload) > largestLast || !slices.ContainsFunc(l.filters, func(filters []string) bool { return matchesAny(filters, pk.Topic) }) {
+func (l *sampler) OnPublished(c *mqtt.Client, pk *packets.Publish) {
+	if len(pk.Payload) > maxSampleSize || !slices.ContainsFunc(l.filters, func(filters []string) bool { return matchesAny(filters, pk.Topic) }) {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	wanted := false
-	for i := range l.room {
-		if l.room[i] > 0 && matchesAny(l.filters[i], pk.Topic) {
-			l.room[i], wanted = l.room[i]-1, true
+	for i := range l.remaining {
+		if l.remaining[i] > 0 && matchesAny(l.filters[i], pk.Topic) {
+			l.remaining[i], wanted = l.remaining[i]-1, true
 		}
 	}
 	if wanted {
@@ -273,23 +272,23 @@ func (l *listener) OnPublished(c *mqtt.Client, pk *packets.Publish) {
 	}
 }
 
-// TryRules says what the rules of a valid configuration, or the one with a name, would make of the
-// messages that a function returns for their filters. It reads the configuration's tables.
+// TryRules does a dry run of a valid configuration's rules, or of the named rule, on the messages that the
+// function returns for their filters. It reads the configuration's tables.
 func TryRules(cfg *config.Config, name string, messages func(filters []string) ([]rest.RuleMessage, error)) (outcomes []rest.RuleOutcome, err error) {
 	choices, err := cfg.PayloadChoices()
-	x := newRules(new(payload.Decoder), slog.New(slog.DiscardHandler))
-	x.decoder.Choose(choices)
-	_, mistakes := x.Prepare(cfg)
-	if err := errors.Join(err, mistakes, hasRule(cfg, name)); err != nil {
+	set := newRules(new(payload.Decoder), slog.New(slog.DiscardHandler))
+	set.decoder.Choose(choices)
+	_, errs := set.Prepare(cfg)
+	if err := errors.Join(err, errs, hasRule(cfg, name)); err != nil {
 		return nil, err
 	}
-	readTables, err := x.tables.Prepare(cfg)
+	readTables, err := set.tables.Prepare(cfg)
 	if err != nil {
 		return nil, err
 	}
 	readTables()
-	defer x.tables.OnStopped()
-	all, _ := x.newTrials(cfg, func(r *config.Rule) bool { return name == "" || r.Name == name }) // Prepare has found their mistakes
+	defer set.tables.OnStopped()
+	all, _ := set.newTrials(cfg, func(r *config.Rule) bool { return name == "" || r.Name == name }) // Prepare has already reported any errors
 	var filters []string
 	for _, t := range all {
 		filters = append(filters, t.filters()...)
@@ -300,7 +299,7 @@ func TryRules(cfg *config.Config, name string, messages func(filters []string) (
 		return nil, err
 	}
 	given, err := messagesOf(written)
-	recordBirths(x.decoder, given)
+	recordBirths(set.decoder, given)
 	for _, t := range all {
 		for _, m := range given {
 			t.Know(m)

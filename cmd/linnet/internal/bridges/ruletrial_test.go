@@ -30,7 +30,7 @@ func brief(result rest.RuleTrialResult) string {
 
 func TestTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, x := ruling(t, configOf(t, `
+		s, set := ruling(t, configOf(t, `
 rules:
   - {name: running, filters: [t/a], when: "false", to: [{publish: out}]}
   - {name: "off", enabled: false, filters: [t/+], when: payload > 1, to: [{publish: out}]}`))
@@ -38,7 +38,7 @@ rules:
 		c.Publish("t/a", "1", 1, true)
 		c.Publish("t/b", "2", 1, true)
 		c.Publish("limit", "5", 1, true)
-		if list := x.List(); len(list) != 1 {
+		if list := set.List(); len(list) != 1 {
 			t.Errorf("%+v", list)
 		}
 		one := []rest.RuleMessage{{Topic: "t/a", Payload: "7"}}
@@ -58,7 +58,7 @@ rules:
 			{rest.RuleTrial{YAML: "{filters: [t], window: 5m, every: 2m}"}, "every: it must be a whole number of seconds that divides the window into 1 to 60 equal parts, like 1m for 5m"},
 			{rest.RuleTrial{YAML: "[{filters: [t]}, {name: b}]"}, "rules[1].filters: the rule looks at nothing: write topic filters like [sensors/#]"},
 		} {
-			if got := brief(x.Trial(t.Context(), tt.asked)); got != tt.want {
+			if got := brief(set.Trial(t.Context(), tt.asked)); got != tt.want {
 				t.Errorf("%+v\nhave %s\nwant %s", tt.asked, got, tt.want)
 			}
 		}
@@ -67,7 +67,7 @@ rules:
 			<-time.After(time.Second)
 			c.Publish("new", "3", 1, false)
 		})
-		if got := brief(x.Trial(t.Context(), rest.RuleTrial{YAML: "{filters: [new], value: client_id}", Listen: 2})); got != "new 3 passes => device" {
+		if got := brief(set.Trial(t.Context(), rest.RuleTrial{YAML: "{filters: [new], value: client_id}", Listen: 2})); got != "new 3 passes => device" {
 			t.Errorf("while it listens: %s", got)
 		}
 		publishing.Wait()

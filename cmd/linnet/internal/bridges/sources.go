@@ -23,34 +23,34 @@ type Sources struct {
 
 // AddSources attaches the sources of a configuration to a server.
 func AddSources(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Sources, error) {
-	x := &Sources{log: log}
-	x.server, x.list, x.create = srv, "sources", source.New
-	apply, err := x.Prepare(cfg)
+	set := &Sources{log: log}
+	set.server, set.list, set.create = srv, "sources", source.New
+	apply, err := set.Prepare(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return x, apply()
+	return set, apply()
 }
 
 // Prepare makes the origins of sources that are new or changed. After apply the set matches
 // next; unchanged sources run uninterrupted.
-func (x *Sources) Prepare(next *config.Config) (apply func() error, err error) {
+func (set *Sources) Prepare(next *config.Config) (apply func() error, err error) {
 	var entries []entry[config.Source, source.Options]
-	var mistakes []error
+	var errs []error
 	for i, s := range next.Sources {
-		e := entry[config.Source, source.Options]{name: s.Name, config: s, basis: digestOfFiles(s.Files())}
-		if old := x.named(s.Name); old == nil || !reflect.DeepEqual(old.config, s) || old.basis != e.basis {
+		e := entry[config.Source, source.Options]{name: s.Name, config: s, deps: digestOfFiles(s.Files())}
+		if old := set.named(s.Name); old == nil || !reflect.DeepEqual(old.config, s) || old.deps != e.deps {
 			path := config.Element("sources", i)
-			e.options = &source.Options{Name: s.Name, Topic: s.Publish, Within: s.Within, Payload: s.Payload, QoS: s.QoS, Retain: s.Retain, Logger: x.log}
-			if e.options.Origin, err = newOrigin(&s, x.log.With("source", s.Name)); err != nil {
-				mistakes = append(mistakes, next.Blame(path+"."+s.Kind(), err))
+			e.options = &source.Options{Name: s.Name, Topic: s.Publish, Within: s.Within, Payload: s.Payload, QoS: s.QoS, Retain: s.Retain, Logger: set.log}
+			if e.options.Origin, err = newOrigin(&s, set.log.With("source", s.Name)); err != nil {
+				errs = append(errs, next.Blame(path+"."+s.Kind(), err))
 			} else if err := e.options.Check(); err != nil {
-				mistakes = append(mistakes, next.Blame(path, err))
+				errs = append(errs, next.Blame(path, err))
 			}
 		}
 		entries = append(entries, e)
 	}
-	return func() error { return x.apply(entries) }, errors.Join(mistakes...)
+	return func() error { return set.apply(entries) }, errors.Join(errs...)
 }
 
 // newOrigin reads secrets and certificates, and connects to nothing.
@@ -94,9 +94,9 @@ func newReceiver(h *config.SourceHTTP) (_ source.Origin, err error) {
 
 // ServeHTTP gives a request to the source whose name its path begins with: some services add to the
 // path that they are given.
-func (x *Sources) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (set *Sources) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/") //arch:ok the path of a URL
-	if s := x.named(name); s != nil && s.config.Kind() == "http" {
+	if s := set.named(name); s != nil && s.config.Kind() == "http" {
 		s.hook.ServeHTTP(w, r)
 		return
 	}

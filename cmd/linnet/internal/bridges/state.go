@@ -10,10 +10,10 @@ import (
 	"github.com/linnetmq/linnet/rest/adapt"
 )
 
-// List implements rest.Bridges, as do the next three methods.
-func (x *Set) List() []rest.Bridge {
+// List implements rest.Bridges.
+func (set *Set) List() []rest.Bridge {
 	list := []rest.Bridge{}
-	for _, b := range x.running() {
+	for _, b := range set.running() {
 		one, q := adapt.Bridges(b.hook).List()[0], &b.config.Queue
 		one.Target, one.WaitingMaximum, one.WaitingBytesMaximum = b.config.Target(), q.MaximumMessages, q.MaximumBytes
 		list = append(list, one)
@@ -22,8 +22,8 @@ func (x *Set) List() []rest.Bridge {
 }
 
 // Pause holds messages back until Resume.
-func (x *Set) Pause(name string) error {
-	b, err := x.find(name)
+func (set *Set) Pause(name string) error {
+	b, err := set.find(name)
 	if err == nil {
 		b.Pause()
 	}
@@ -31,8 +31,8 @@ func (x *Set) Pause(name string) error {
 }
 
 // Resume ends Pause.
-func (x *Set) Resume(name string) error {
-	b, err := x.find(name)
+func (set *Set) Resume(name string) error {
+	b, err := set.find(name)
 	if err == nil {
 		b.Resume()
 	}
@@ -41,8 +41,8 @@ func (x *Set) Resume(name string) error {
 
 // Try reconnects with the current secrets, and waits until the target has accepted a waiting message, or
 // there is a reason why not.
-func (x *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error) {
-	b := x.named(name)
+func (set *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error) {
+	b := set.named(name)
 	if b == nil {
 		return rest.BridgeAttempt{}, rest.ErrNoBridge
 	}
@@ -51,28 +51,28 @@ func (x *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error) 
 		return rest.BridgeAttempt{Error: "a bridge with start: lazy connects when it has something to send, and there is nothing"}, nil
 	}
 	if !isWorking(before) {
-		if err := x.reconnect(name); err != nil {
+		if err := set.reconnect(name); err != nil {
 			return rest.BridgeAttempt{Error: err.Error()}, nil
 		}
 	}
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
 	for {
-		came, s := rest.BridgeAttempt{Seconds: time.Since(began).Seconds()}, b.hook.Status()
+		attempt, s := rest.BridgeAttempt{Seconds: time.Since(began).Seconds()}, b.hook.Status()
 		moved := before.Waiting == 0 || s.Paused || s.Waiting < before.Waiting || s.Forwarded > before.Forwarded
 		switch {
 		case isWorking(s) && moved:
-			came.Connected = true
-			return came, nil
+			attempt.Connected = true
+			return attempt, nil
 		case !isWorking(s) && s.LastErrorAt.After(began):
-			came.Error = s.LastError
-			return came, nil
+			attempt.Error = s.LastError
+			return attempt, nil
 		}
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			came.Error = "the target has not answered in time: see whether a firewall is in the way, or whether it is very busy"
-			return came, nil
+			attempt.Error = "the target has not answered in time: see whether a firewall is in the way, or whether it is very busy"
+			return attempt, nil
 		}
 	}
 }
@@ -88,14 +88,14 @@ func isIdle(b *config.Bridge, s *bridge.Status) bool {
 }
 
 // reconnect gives a bridge a new target, built like the previous one.
-func (x *Set) reconnect(name string) error {
-	x.changing.Lock()
-	defer x.changing.Unlock()
-	b := x.named(name)
+func (set *Set) reconnect(name string) error {
+	set.changing.Lock()
+	defer set.changing.Unlock()
+	b := set.named(name)
 	if b == nil {
 		return rest.ErrNoBridge
 	}
-	options, err := x.optionsOf(&b.config)
+	options, err := set.optionsOf(&b.config)
 	if err != nil {
 		return err
 	}
@@ -104,5 +104,5 @@ func (x *Set) reconnect(name string) error {
 
 var _ rest.Bridges = (*Set)(nil)
 
-// Manage gives the management API the bridges.
-func (x *Set) Manage(o *rest.Options) { o.Bridges = x }
+// Manage adds the bridges to the management API's options.
+func (set *Set) Manage(o *rest.Options) { o.Bridges = set }

@@ -8,8 +8,8 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
-// targets make the target of each kind of bridge. They read secrets and certificates, so that
-// "linnet config check" finds mistakes there too, but connect to nothing.
+// targets maps each kind of bridge to its constructor. The constructors read secrets and certificates, so
+// that "linnet config check" finds errors there too, but do not connect.
 var targets = map[string]func(b *config.Bridge, log *slog.Logger) (bridge.Target, error){
 	"mqtt":     newMQTT,
 	"kafka":    newKafka,
@@ -21,9 +21,9 @@ var targets = map[string]func(b *config.Bridge, log *slog.Logger) (bridge.Target
 }
 
 func newTarget(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
-	made := targets[b.Target()]
-	if made == nil {
+	create := targets[b.Target()]
+	if create == nil {
 		return nil, errors.New("there is no target: name one of those in docs/bridges.md")
 	}
-	return made(b, log.With("bridge", b.Name))
+	return create(b, log.With("bridge", b.Name))
 }

@@ -19,7 +19,7 @@ func encryption(e *config.BridgeEncryption, log *slog.Logger) (*tls.Config, erro
 	return certificates(&e.TLS, log)
 }
 
-// certificates reads them.
+// certificates builds the TLS configuration for a bridge's connections.
 func certificates(t *config.BridgeTLS, log *slog.Logger) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.MinimumVersion == "1.3" {
@@ -51,7 +51,7 @@ func certificates(t *config.BridgeTLS, log *slog.Logger) (*tls.Config, error) {
 	return c, nil
 }
 
-// verifyAuthority verifies a certificate for any host.
+// verifyAuthority verifies the certificate chain, but not the host name.
 func verifyAuthority(state tls.ConnectionState, roots *x509.CertPool) error {
 	if len(state.PeerCertificates) == 0 {
 		return errors.New("the target shows no certificate")

@@ -10,15 +10,14 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// durableWebhook is a webhook whose events wait in the store: a bridge to its address.
+// durableWebhook is a webhook whose events are queued in the store. It is implemented as a bridge.
 type durableWebhook struct{ *bridge.Bridge }
 
-// webhookQueueBytes is about how much waits for a webhook, as in package hooks/webhook.
+// webhookQueueBytes is the approximate size limit of a webhook's queue, as in package hooks/webhook.
 const webhookQueueBytes = 64 << 20
 
-// newDurableWebhook makes the bridge of a webhook. Its queue is keyed by the address, so
-// that reordering the configuration never sends events to the wrong one; names counts those
-// made.
+// newDurableWebhook makes the bridge of a webhook. Its queue is keyed by the address, so that reordering the
+// configuration never sends events to the wrong one; names counts the uses of each name.
 func newDurableWebhook(srv *mqtt.Server, o *webhook.Options, names map[string]int) (*durableWebhook, error) {
 	to, err := bridged.New(bridged.Options{
 		URL: o.URL, Secret: o.Secret, Header: o.Header, BatchSize: o.BatchSize, BatchDelay: o.BatchDelay, Attempts: o.Attempts,

@@ -16,10 +16,10 @@ import (
 )
 
 // Webhooks post events. They end with their server.
-type Webhooks []poster
+type Webhooks []webhookSender
 
-// poster is a webhook whose events wait in memory, or a durableWebhook.
-type poster interface{ Figures() webhook.Figures }
+// webhookSender is a webhook with an in-memory queue, or a durableWebhook.
+type webhookSender interface{ Figures() webhook.Figures }
 
 // AddWebhooks attaches the webhooks of a configuration to a server.
 func AddWebhooks(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (Webhooks, error) {
@@ -30,7 +30,7 @@ func AddWebhooks(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (Webhoo
 	var all Webhooks
 	names := map[string]int{}
 	for i := range options {
-		var h poster
+		var h webhookSender
 		if srv.Options().Store == nil {
 			h, err = webhook.New(options[i])
 		} else {
@@ -50,7 +50,7 @@ func AddWebhooks(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (Webhoo
 // webhookOptions reads the secrets of webhooks. Each line of the error names its key.
 func webhookOptions(cfg *config.Config, log *slog.Logger) ([]webhook.Options, error) {
 	var all []webhook.Options
-	var mistakes []error
+	var errs []error
 	for i := range cfg.Webhooks {
 		w := &cfg.Webhooks[i]
 		o := webhook.Options{
@@ -62,15 +62,15 @@ func webhookOptions(cfg *config.Config, log *slog.Logger) ([]webhook.Options, er
 		}
 		var err error
 		if o.Secret, err = w.Secret.Reveal(); err != nil {
-			mistakes = append(mistakes, cfg.Blame(config.Element("webhooks", i)+".secret_file", err))
+			errs = append(errs, cfg.Blame(config.Element("webhooks", i)+".secret_file", err))
 		}
 		if o.Header, err = config.HeaderOf(w.Header); err != nil {
-			mistakes = append(mistakes, cfg.Blame(config.Element("webhooks", i)+".header", err))
+			errs = append(errs, cfg.Blame(config.Element("webhooks", i)+".header", err))
 		}
 		o.Header = withMember(o.Header, cfg.Members.Name)
 		all = append(all, o)
 	}
-	return all, errors.Join(mistakes...)
+	return all, errors.Join(errs...)
 }
 
 // withMember adds the name of this member, if it is one, to a header that may be nil. All members post to the

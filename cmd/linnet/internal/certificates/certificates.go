@@ -56,9 +56,8 @@ func (c *Live) Config() *tls.Config {
 	}
 }
 
-// Load reads the files of a listener's certificates and, if clients are asked for
-// one, of its authorities. changed is called when new files take effect for
-// the authorities. Over WebSocket the protocol inside TLS is HTTP.
+// Load reads a listener's certificates and, if client certificates are requested, its CAs. changed is called
+// when new CA or CRL files take effect. For WebSocket listeners the ALPN protocol is HTTP.
 func Load(l *config.Listener, changed func(), log *slog.Logger) (*tlsconf.Source, error) {
 	return load(l, nil, changed, log)
 }
@@ -97,7 +96,7 @@ func load(l *config.Listener, tickets *tlsconf.Tickets, changed func(), log *slo
 // Set holds the certificates of all listeners that have any, by listener ID.
 type Set map[string]*Live
 
-// Clients are the clients that have presented a certificate.
+// Clients rechecks the clients that have presented a certificate.
 type Clients interface {
 	// Recheck checks again whether their certificates are valid; RecheckSoon does so shortly.
 	Recheck()
@@ -111,7 +110,7 @@ func (s Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (ap
 		return func() {}, nil
 	}
 	loaded := map[*Live]*tlsconf.Source{}
-	var mistakes []error
+	var errs []error
 	for _, l := range append(slices.Clone(next.Listeners), next.Admin.Listener()) {
 		certs := s[l.ID]
 		if certs == nil {
@@ -119,10 +118,10 @@ func (s Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (ap
 		}
 		c, err := load(&l, certs.tickets, clients.RecheckSoon, log)
 		if err == nil && certs.current.Load().Outdated() == nil {
-			err = c.Outdated() // the list in force is better
+			err = c.Outdated() // do not replace a valid CRL with an expired one
 		}
 		if err != nil {
-			mistakes = append(mistakes, fmt.Errorf("listener %s: %w", l.ID, err))
+			errs = append(errs, fmt.Errorf("listener %s: %w", l.ID, err))
 			continue
 		}
 		loaded[certs] = c
@@ -132,5 +131,5 @@ func (s Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (ap
 			certs.use(c)
 		}
 		clients.Recheck()
-	}, errors.Join(mistakes...)
+	}, errors.Join(errs...)
 }

@@ -25,14 +25,14 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// certsFlags say what certificates are made.
+// certsFlags specify which certificates to generate.
 type certsFlags struct {
-	dir      string
-	hosts    []string
-	clients  []string
-	machines []string
-	days     int
-	rsa      bool
+	dir     string
+	hosts   []string
+	clients []string
+	nodes   []string
+	days    int
+	rsa     bool
 }
 
 // NewCommand makes "linnet certs".
@@ -58,22 +58,21 @@ later. No file is ever overwritten.`,
 	flags.StringVar(&f.dir, "dir", "certs", "`directory` for the files, made when missing")
 	flags.StringSliceVar(&f.hosts, "host", nil, "`name` or IP address of the server, as clients write it (default localhost, 127.0.0.1, ::1)")
 	flags.StringSliceVar(&f.clients, "client", nil, "`name` of a client, its user name; without --host no server certificate is made if there is one")
-	flags.StringSliceVar(&f.machines, "machine", nil, "`host` of a machine of a cluster or of a member, as the others reach it")
+	flags.StringSliceVar(&f.nodes, "machine", nil, "`host` of a machine of a cluster or of a member, as the others reach it")
 	flags.BoolVar(&f.rsa, "rsa", false, "make RSA keys, for devices that do not take ECDSA")
 	flags.IntVar(&f.days, "days", 365, "`number` of days the certificates are valid")
 	return cmd
 }
 
-// MakeServer makes a certificate for the hosts of a server, and an authority that signs it if there
-// is none, as the command does. It is valid for 825 days, the most that Apple devices allow:
-// https://support.apple.com/103769
+// MakeServer makes a certificate for the hosts of a server, and a CA that signs it if there is none, as the
+// command does. It is valid for 825 days, the most that Apple devices allow: https://support.apple.com/103769
 func MakeServer(std cli.Streams, dir string, hosts []string) error {
-	f := certsFlags{dir: dir, hosts: hosts, days: 824} // and an hour, see make
+	f := certsFlags{dir: dir, hosts: hosts, days: 824} // plus one hour, see issue
 	return f.run(std)
 }
 
 func (f *certsFlags) run(std cli.Streams) error {
-	for _, name := range slices.Concat(f.clients, f.machines) {
+	for _, name := range slices.Concat(f.clients, f.nodes) {
 		if name == "ca" || name == "server" || name == "" || filepath.Base(name) != name || name[0] == '.' {
 			return cli.Usagef("%q: its name is that of a file; use another", name)
 		}
@@ -85,10 +84,10 @@ func (f *certsFlags) run(std cli.Streams) error {
 		return fmt.Errorf("certs: %w", err)
 	}
 	maker := &certMaker{dir: f.dir, until: time.Now().AddDate(0, 0, f.days), rsa: f.rsa, std: std}
-	if err := maker.authority(); err != nil {
+	if err := maker.loadOrCreateCA(); err != nil {
 		return err
 	}
-	if len(f.hosts) > 0 || len(f.machines) == 0 && (len(f.clients) == 0 || !maker.exists("server.pem")) {
+	if len(f.hosts) > 0 || len(f.nodes) == 0 && (len(f.clients) == 0 || !maker.exists("server.pem")) {
 		if err := maker.server(f.hosts); err != nil {
 			return err
 		}
@@ -98,9 +97,9 @@ func (f *certsFlags) run(std cli.Streams) error {
 			return err
 		}
 	}
-	maker.until = maker.ca.NotAfter // else they would lose each other one day
-	for _, host := range f.machines {
-		if err := maker.serve(host, []string{host}, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth); err != nil {
+	maker.until = maker.ca.NotAfter // so that the nodes do not lose contact after a year
+	for _, host := range f.nodes {
+		if err := maker.issueForHosts(host, []string{host}, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth); err != nil {
 			return err
 		}
 	}
@@ -141,10 +140,10 @@ func (m *certMaker) exists(name string) bool {
 	return err == nil
 }
 
-// authority loads the authority or makes one, which is valid for ten years.
-func (m *certMaker) authority() error {
+// loadOrCreateCA loads the CA, or creates one that is valid for ten years.
+func (m *certMaker) loadOrCreateCA() error {
 	if m.exists("ca.pem") || m.exists("ca.key") {
-		return m.loadAuthority()
+		return m.loadCA()
 	}
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Linnet test authority"}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
@@ -153,10 +152,10 @@ func (m *certMaker) authority() error {
 	saved := m.until
 	m.until = time.Now().AddDate(10, 0, 0)
 	defer func() { m.until = saved }()
-	return m.make("ca", template)
+	return m.issue("ca", template)
 }
 
-func (m *certMaker) loadAuthority() error {
+func (m *certMaker) loadCA() error {
 	certText, err := os.ReadFile(filepath.Join(m.dir, "ca.pem"))
 	if err != nil {
 		return fmt.Errorf("certs: load the authority: %w", err)
@@ -192,11 +191,11 @@ func (m *certMaker) server(hosts []string) error {
 	if len(hosts) == 0 {
 		hosts = []string{"localhost", "127.0.0.1", "::1"}
 	}
-	return m.serve("server", hosts, x509.ExtKeyUsageServerAuth)
+	return m.issueForHosts("server", hosts, x509.ExtKeyUsageServerAuth)
 }
 
-// serve makes a server certificate for some hosts.
-func (m *certMaker) serve(name string, hosts []string, usage ...x509.ExtKeyUsage) error {
+// issueForHosts makes a server certificate for some hosts.
+func (m *certMaker) issueForHosts(name string, hosts []string, usage ...x509.ExtKeyUsage) error {
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: hosts[0]}, ExtKeyUsage: usage, KeyUsage: x509.KeyUsageDigitalSignature}
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
@@ -205,19 +204,19 @@ func (m *certMaker) serve(name string, hosts []string, usage ...x509.ExtKeyUsage
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	return m.make(name, template)
+	return m.issue(name, template)
 }
 
 func (m *certMaker) client(name string) error {
-	return m.make(name, &x509.Certificate{
+	return m.issue(name, &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		KeyUsage: x509.KeyUsageDigitalSignature,
 	})
 }
 
-// make signs a certificate for a new key and writes both. Without an authority
-// the certificate signs itself and becomes the authority.
-func (m *certMaker) make(name string, template *x509.Certificate) error {
+// issue generates a key and a signed certificate, and writes both. If there is no CA yet, the certificate is
+// self-signed and becomes the CA.
+func (m *certMaker) issue(name string, template *x509.Certificate) error {
 	key, err := m.newKey()
 	if err != nil {
 		return fmt.Errorf("certs: %w", err)
@@ -228,7 +227,7 @@ func (m *certMaker) make(name string, template *x509.Certificate) error {
 	if m.rsa && !template.IsCA {
 		template.KeyUsage |= x509.KeyUsageKeyEncipherment // for RSA key exchange
 	}
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), m.until // clocks differ
+	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), m.until // allow for clock skew
 	parent, signer := m.ca, m.key
 	if parent == nil {
 		parent, signer = template, key
@@ -266,7 +265,7 @@ func (m *certMaker) write(name, kind string, der []byte) error {
 	if err == nil {
 		err = errors.Join(pem.Encode(file, &pem.Block{Type: kind, Bytes: der}), file.Close())
 	}
-	if err == nil && name != "ca.key" { // no broker needs that
+	if err == nil && name != "ca.key" { // the broker does not need the CA's key
 		err = wholefile.Share(path)
 	}
 	if err == nil {

@@ -128,7 +128,7 @@ func Ends(cfg *config.Config) (first time.Time) {
 	return first
 }
 
-// Manage gives the management API the certificates' expiry times.
+// Manage adds the certificates' expiry times to the management API's options.
 func (s Set) Manage(o *rest.Options) { o.Expires = s.Expires }
 
 var _ prometheus.Collector = Set{}

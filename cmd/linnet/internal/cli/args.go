@@ -12,7 +12,7 @@ func NoCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	return Usagef("there is no command %q: %s", args[0], meantByWord(cmd, args[0]))
+	return Usagef("there is no command %q: %s", args[0], suggestForWord(cmd, args[0]))
 }
 
 // NameCommand is the action of a command that needs a subcommand.
@@ -23,7 +23,7 @@ func NameCommand(cmd *cobra.Command, _ []string) error {
 // NoArgs refuses words that belong to no flag, and says what was probably meant.
 func NoArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return Usagef("%s takes no arguments, but got %q: %s", cmd.CommandPath(), args[0], meantByWord(cmd, args[0]))
+		return Usagef("%s takes no arguments, but got %q: %s", cmd.CommandPath(), args[0], suggestForWord(cmd, args[0]))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// Package cli is what all commands of linnet share: the standard streams, usage errors, exit
-// codes, argument checks and reading certificates. It knows no command and nothing of MQTT.
-// Only the packages of the program may use it.
+// Package cli holds what all linnet commands share: the standard streams, usage errors, exit codes, argument
+// checks and the version. It does not depend on any command, or on MQTT. Only packages under cmd/linnet may
+// use it.
 package cli

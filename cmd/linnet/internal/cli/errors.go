@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// The exit codes of every command: success, failure, wrong usage; and done, but with
-// something important missing, which has been reported.
+// The exit codes of every command. ExitIncomplete means that the command finished, but something important is
+// missing and has been reported.
 const (
 	ExitFine       = 0
 	ExitFailed     = 1
@@ -15,7 +15,7 @@ const (
 	ExitIncomplete = 3
 )
 
-// UsageError is a mistake on the command line: exit code 2.
+// UsageError is an error on the command line. It causes exit code 2.
 type UsageError struct{ error }
 
 // Unwrap returns what is wrong.

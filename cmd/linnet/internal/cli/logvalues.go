@@ -6,9 +6,9 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// longestLogValue limits each value in a log line: clients choose names and topics, which errors
+// maxLogValue limits each value in a log line: clients choose names and topics, which errors
 // may quote, of up to 64 KiB each.
-const longestLogValue = 2 << 10
+const maxLogValue = 2 << 10
 
 // LogOptions returns the options for all of the program's logs: values that clients could fill
 // the disk with are truncated and marked with their full length.
@@ -19,12 +19,12 @@ func LogOptions(level slog.Leveler) *slog.HandlerOptions {
 		}
 		switch v := a.Value.Any().(type) {
 		case string:
-			if len(v) > longestLogValue {
-				a.Value = slog.StringValue(textfile.Excerpt(v, longestLogValue))
+			if len(v) > maxLogValue {
+				a.Value = slog.StringValue(textfile.Excerpt(v, maxLogValue))
 			}
 		case error:
-			if text := v.Error(); len(text) > longestLogValue {
-				a.Value = slog.StringValue(textfile.Excerpt(text, longestLogValue))
+			if text := v.Error(); len(text) > maxLogValue {
+				a.Value = slog.StringValue(textfile.Excerpt(text, maxLogValue))
 			}
 		}
 		return a

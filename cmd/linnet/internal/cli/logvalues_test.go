@@ -13,7 +13,7 @@ import (
 func TestLongLogValues(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("é", 30_000)
-	short := textfile.Excerpt(long, longestLogValue)
+	short := textfile.Excerpt(long, maxLogValue)
 	for name, tt := range map[string]struct {
 		key   string
 		value any

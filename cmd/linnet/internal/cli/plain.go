@@ -11,9 +11,8 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// hidden is the rule for untrusted text, such as client names: invisible characters are
-// escaped. A terminal treats U+009B as the start of a command, and U+202E reverses the
-// text after it.
+// hidden reports whether a character in untrusted text, such as a client ID, must be escaped. A terminal
+// treats U+009B as the start of a command, and U+202E reverses the text after it.
 func hidden(r rune) bool { return !unicode.IsPrint(r) }
 
 // hiddenInJSON leaves out the control characters of ASCII: JSON has them between values only.
@@ -44,14 +43,14 @@ func Plain(text string) string {
 	return escaped(text, func(r rune) bool { return hidden(r) && r != '\n' && r != '\t' })
 }
 
-// longestLine is how much of a line is printed, in bytes.
-const longestLine = 4000
+// maxLineBytes is how much of a line is printed, in bytes.
+const maxLineBytes = 4000
 
-// plainLines is Plain with lines of bearable length.
+// plainLines is like Plain, but also truncates long lines.
 func plainLines(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
-		b.WriteString(Plain(textfile.Excerpt(line, longestLine)))
+		b.WriteString(Plain(textfile.Excerpt(line, maxLineBytes)))
 	}
 	return b.String()
 }

@@ -37,7 +37,7 @@ func TestTell(t *testing.T) {
 	if want := `linnet: \u202etxt.exe \u001b[2J \u009b é`; first != want {
 		t.Errorf("%q, want %q", first, want)
 	}
-	if len(second) > 2*longestLine || !strings.HasPrefix(second, "\tx") || !strings.HasSuffix(second, "x: use a number\n") {
+	if len(second) > 2*maxLineBytes || !strings.HasPrefix(second, "\tx") || !strings.HasSuffix(second, "x: use a number\n") {
 		t.Errorf("%d bytes: %.20q", len(second), second)
 	}
 }

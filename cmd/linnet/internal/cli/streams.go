@@ -17,12 +17,12 @@ type Streams struct {
 	Out, Err io.Writer
 }
 
-// Report tells the user about an error and chooses the exit code.
+// Report prints an error and returns the exit code for it.
 func (s Streams) Report(err error) int {
 	if err == nil {
 		return ExitFine
 	}
-	if code, told := errors.AsType[ExitCode](err); told {
+	if code, reported := errors.AsType[ExitCode](err); reported {
 		return int(code)
 	}
 	Tell(s.Err, "linnet: %s\n", strings.TrimPrefix(err.Error(), "linnet: "))
@@ -33,8 +33,8 @@ func (s Streams) Report(err error) int {
 	return ExitFailed
 }
 
-// Tell writes to standard error, as plain text: names that clients chose may be in it, or a
-// large value that is wrong. When that fails there is nobody else to tell.
+// Tell writes to standard error, escaped and truncated, since the text may contain names chosen by clients or
+// a large invalid value. Write errors are ignored.
 func Tell(stderr io.Writer, format string, args ...any) {
 	_, _ = io.WriteString(stderr, plainLines(fmt.Sprintf(format, args...)))
 }
@@ -62,7 +62,7 @@ func (s Streams) Terminal() (in *os.File, ok bool) {
 	return in, ok && term.IsTerminal(int(in.Fd()))
 }
 
-// IsTerminal reports whether somebody may be looking at w.
+// IsTerminal reports whether w is a character device, such as a terminal.
 func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {

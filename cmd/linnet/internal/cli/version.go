@@ -40,7 +40,7 @@ var (
 	pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})(\+dirty)?$`)
 )
 
-// describe reads what the go command noted about a build.
+// describe derives the version from the build information.
 func describe(info *debug.BuildInfo) string {
 	if tag := released.FindStringSubmatch(info.Main.Version); tag != nil {
 		return tag[1]

@@ -67,7 +67,7 @@ its data takes no part until that is removed.`,
 				err = fmt.Errorf("%s has no data of a cluster: name the broker's data directory by --data", cfg.DataDir)
 			}
 			if err == nil {
-				err = cluster.Force(cmd.Context(), o, func(p cluster.Prospect) error { return agree(std, yes, prospect(p)) })
+				err = cluster.Force(cmd.Context(), o, func(p cluster.Prospect) error { return confirmForce(std, yes, describeLoss(p)) })
 			}
 			if err != nil {
 				return err
@@ -83,8 +83,8 @@ its data takes no part until that is removed.`,
 	return cmd
 }
 
-// agree says what may be lost, and asks for confirmation on a terminal. Scripts need no answer.
-func agree(std cli.Streams, yes bool, text string) error {
+// confirmForce prints what may be lost, and asks for confirmation on a terminal. Scripts are not prompted.
+func confirmForce(std cli.Streams, yes bool, text string) error {
 	if _, typed := std.Terminal(); yes || !typed {
 		cli.Tell(std.Err, "%s\n", text)
 		return nil
@@ -95,8 +95,8 @@ func agree(std cli.Streams, yes bool, text string) error {
 	return nil
 }
 
-// prospect says what may be lost.
-func prospect(p cluster.Prospect) string {
+// describeLoss says what may be lost.
+func describeLoss(p cluster.Prospect) string {
 	var text strings.Builder
 	if len(p.Silent) > 0 {
 		fmt.Fprintf(&text, "No answer from %s: look whether they run, clients may be served there.\n", strings.Join(p.Silent, ", "))

@@ -34,12 +34,12 @@ func Main(args []string, in io.Reader, out, err io.Writer) int {
 
 func run(ctx context.Context, args []string, std cli.Streams) int {
 	root := newRoot(std)
-	args, mistake := prepareArgs(root, args)
-	if mistake == nil {
+	args, failure := prepareArgs(root, args)
+	if failure == nil {
 		root.SetArgs(args)
-		mistake = root.ExecuteContext(ctx)
+		failure = root.ExecuteContext(ctx)
 	}
-	return std.Report(mistake)
+	return std.Report(failure)
 }
 
 // All returns the linnet command with all its subcommands, for inspection only: they have

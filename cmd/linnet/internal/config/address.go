@@ -18,17 +18,17 @@ func Address(p *string, def, want string, check func(string) error) *Scalar {
 		}
 		return read(text)
 	}
-	s.hidden, s.open = true, s.write
-	s.write = func() string { return shownAddress(*p) }
+	s.secret, s.reveal = true, s.write
+	s.write = func() string { return redactURL(*p) }
 	return s
 }
 
-// longestWord is the length from which a path segment is treated as a key, as in the addresses of
+// minSecretSegment is the length from which a path segment is treated as a secret, as in the webhook URLs of
 // Slack, Discord and many others.
-const longestWord = 20
+const minSecretSegment = 20
 
-// shownAddress is an address without user, password, the values of its query, and keys in its path.
-func shownAddress(address string) string {
+// redactURL returns a URL without its user, password, query values and secret path segments.
+func redactURL(address string) string {
 	u, err := url.Parse(address)
 	if err != nil || hosts.CheckPassword(address) != nil {
 		return hiddenText
@@ -37,7 +37,7 @@ func shownAddress(address string) string {
 	u.User, u.Fragment, u.RawFragment = nil, "", ""
 	path := strings.Split(u.EscapedPath(), "/") //arch:ok the path of a URL
 	for i := range path {
-		if len(path[i]) >= longestWord {
+		if len(path[i]) >= minSecretSegment {
 			path[i] = hiddenText
 		}
 	}

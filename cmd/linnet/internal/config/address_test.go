@@ -20,7 +20,7 @@ func TestShownAddress(t *testing.T) {
 		"https://joe:hush/@example.com":           "***",
 		"wss://example.com/mqtt?X-Signature=hush": "wss://example.com/mqtt?X-Signature=***",
 	} {
-		if got := shownAddress(address); got != want {
+		if got := redactURL(address); got != want {
 			t.Errorf("%s is shown as %s, want %s", address, got, want)
 		}
 	}

@@ -19,14 +19,14 @@ type Admin struct {
 type AdminUser struct {
 	Name     string
 	Password Secret
-	Loopback bool // from this machine only, with any password, see ProxyTrusted
+	Loopback bool // may log in from localhost only, with a password of any length; see ProxyTrusted
 }
 
 // ShortestPassword is the minimum length of an administrator's password.
 const ShortestPassword = 8
 
-// Credentials returns the user names with their passwords, in two sets: users who
-// may log in from anywhere, and users who may log in from this machine only.
+// Credentials returns the user names with their passwords, in two sets: users who may log in from anywhere,
+// and users who may log in from localhost only.
 func (a *Admin) Credentials() (all, local map[string]string, err error) {
 	all, local = map[string]string{}, map[string]string{}
 	for i := range a.Users {
@@ -118,7 +118,7 @@ func (v *validation) adminUsers(users []AdminUser) {
 	}
 }
 
-// UnfitName says why a name cannot be used to log in.
+// UnfitName returns why a name cannot be used to log in, or "" if it can.
 func UnfitName(name string) string {
 	switch {
 	case name == "":

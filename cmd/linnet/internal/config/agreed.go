@@ -9,39 +9,39 @@ import (
 	"strings"
 )
 
-// What the machines of a cluster need not agree on: sections, and further keys.
+// The sections and options that may differ between the nodes of a cluster.
 var (
-	ownSections = []string{"data_dir", "cluster", "log", "profile"}
-	ownKeys     = []string{"admin.address", "store.mosquitto_db", "members.address", "members.listen"}
+	localSections = []string{"data_dir", "cluster", "log", "profile"}
+	localKeys     = []string{"admin.address", "store.mosquitto_db", "members.address", "members.listen"}
 )
 
 // accessFiles are the keys of files that say who may connect and what they may do.
 var accessFiles = []string{"password_file", "acl_file", "ledger_file", "public_key_file", "crl_file"}
 
-// Agreed returns what the machines of a cluster must agree on: for each top-level key, a string
-// that is equal wherever the settings are equal. It contains secrets. File names may differ;
-// access files are compared by content.
+// Agreed returns the settings that must match on all nodes of a cluster: for each top-level key, a string
+// that is equal wherever the settings are equal. It contains secrets. File names may differ; access files are
+// compared by content.
 func (c *Config) Agreed() map[string]string {
 	sections := map[string]string{}
 	c.keys().walk("", func(path string, k *Key) {
 		section, _, _ := strings.Cut(path, ".")
 		section, _, _ = strings.Cut(section, "[")
-		if slices.Contains(ownSections, section) {
+		if slices.Contains(localSections, section) {
 			return
 		}
 		var value string
 		switch v := k.Value.(type) {
 		case *Scalar:
-			value = compared(v)
+			value = comparable_(v)
 			switch {
 			case value == "", value == "off":
 			case slices.Contains(accessFiles, k.Name):
 				value = contentOf(value)
-			case v.what == "path", slices.Contains(ownKeys, path), k.Name == "address" && section == "listeners":
+			case v.typeName == "path", slices.Contains(localKeys, path), k.Name == "address" && section == "listeners":
 				value = "given"
 			}
-		case *words:
-			value = compared(v)
+		case *stringList:
+			value = comparable_(v)
 		default:
 			return
 		}
@@ -55,7 +55,7 @@ func (c *Config) Agreed() map[string]string {
 func (c *Config) Files() (all []string) {
 	c.keys().walk("", func(path string, k *Key) {
 		s, ok := k.Value.(*Scalar)
-		if !ok || s.what != "path" || !strings.HasSuffix(k.Name, "_file") || strings.HasPrefix(path, "profile.") {
+		if !ok || s.typeName != "path" || !strings.HasSuffix(k.Name, "_file") || strings.HasPrefix(path, "profile.") {
 			return
 		}
 		if name := s.write(); name != "" && name != "off" {
@@ -65,7 +65,7 @@ func (c *Config) Files() (all []string) {
 	return all
 }
 
-// contentOf represents the content of a file.
+// contentOf returns a digest of a file's content.
 func contentOf(path string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {

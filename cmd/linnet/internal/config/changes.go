@@ -19,8 +19,8 @@ type Change struct {
 func Changes(from, to *Config) []Change {
 	var all []Change
 	old := map[string]string{}
-	from.keys().walk("", func(path string, k *Key) { old[path] = compared(k.Value) })
-	same, waits := sameListeners(from, to), waiting(from, to)
+	from.keys().walk("", func(path string, k *Key) { old[path] = comparable_(k.Value) })
+	same, waits := sameListeners(from, to), needsRestart(from, to)
 	to.keys().walk("", func(path string, k *Key) {
 		inList := strings.Contains(path, "[")
 		switch {
@@ -30,7 +30,7 @@ func Changes(from, to *Config) []Change {
 			// reported by the inner list
 		case path == "listeners", inList && (!same || !strings.HasPrefix(path, "listeners[")):
 			// reported by its elements, or by the list
-		case old[path] != compared(k.Value):
+		case old[path] != comparable_(k.Value):
 			all = append(all, Change{path, !waits(path, k)})
 		}
 	})
@@ -43,9 +43,9 @@ func sameListeners(a, b *Config) bool {
 	return slices.EqualFunc(a.Listeners, b.Listeners, func(a, b Listener) bool { return a.ID == b.ID })
 }
 
-// waiting returns a function that reports whether a key needs a restart. Certificates need
+// needsRestart returns a function that reports whether a key needs a restart. Certificates need
 // one too if only one of the configurations uses TLS on the port.
-func waiting(from, to *Config) func(path string, k *Key) bool {
+func needsRestart(from, to *Config) func(path string, k *Key) bool {
 	var switched []string
 	if a, b := from.Admin.Listener(), to.Admin.Listener(); a.Secure() != b.Secure() {
 		switched = append(switched, "admin.tls.")
@@ -60,17 +60,17 @@ func waiting(from, to *Config) func(path string, k *Key) bool {
 	}
 }
 
-// compared returns a value as a string that differs when the value does.
-func compared(v Value) string {
+// comparable_ returns a value as a string that differs when the value does.
+func comparable_(v Value) string {
 	switch v := v.(type) {
 	case *Scalar:
-		return v.own()
-	case *words:
+		return v.revealed()
+	case *stringList:
 		return flowList(*v.p)
-	case *blocks:
+	case *mappingList:
 		var b strings.Builder
 		for i := range v.length() {
-			v.at(i).walk(strconv.Itoa(i), func(path string, k *Key) { b.WriteString(path + "=" + strconv.Quote(compared(k.Value)) + "\n") })
+			v.at(i).walk(strconv.Itoa(i), func(path string, k *Key) { b.WriteString(path + "=" + strconv.Quote(comparable_(k.Value)) + "\n") })
 		}
 		return b.String()
 	}
@@ -83,7 +83,7 @@ func (c *Config) Keep(old *Config) {
 	if !sameListeners(c, old) {
 		c.Listeners = slices.Clone(old.Listeners)
 	}
-	waits := waiting(old, c)
+	waits := needsRestart(old, c)
 	values := map[string]Value{}
 	old.keys().walk("", func(path string, k *Key) { values[path] = k.Value })
 	c.keys().walk("", func(path string, k *Key) {
@@ -91,14 +91,14 @@ func (c *Config) Keep(old *Config) {
 			return
 		}
 		switch v := k.Value.(type) {
-		case *blocks:
-			if from, ok := values[path].(*blocks); ok && path != "listeners" {
-				v.take(from)
+		case *mappingList:
+			if from, ok := values[path].(*mappingList); ok && path != "listeners" {
+				v.copyFrom(from)
 			}
 		case *Scalar:
 			v.copy(values[path])
-		case *words:
-			if from, ok := values[path].(*words); ok {
+		case *stringList:
+			if from, ok := values[path].(*stringList); ok {
 				*v.p = *from.p
 			}
 		}
@@ -111,7 +111,7 @@ func (s *Scalar) copy(v Value) {
 	if !ok {
 		return
 	}
-	if err := s.read(from.own()); err != nil && !errors.Is(err, errTwice) { // the twin in the way gets its own old value, too
+	if err := s.read(from.revealed()); err != nil && !errors.Is(err, errTwice) { // the conflicting _file option is reset as well
 		panic("config: a value is not valid any more: " + err.Error()) // it was read before
 	}
 }

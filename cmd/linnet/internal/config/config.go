@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Config holds all settings of a broker process. Default and Parse make one; the
-// tables in keys*.go say what each field means.
+// Config holds all settings of a broker process. Default and Parse create one. The tables in keys*.go
+// document each field.
 type Config struct {
 	DataDir         string
 	ShutdownTimeout time.Duration
@@ -49,19 +49,19 @@ type Config struct {
 	// Imported is nil if the file is Linnet's or there is none.
 	Imported *Imported
 
-	places map[string]Place // where each path was given
+	positions map[string]Place // where each path was given
 }
 
-// Access says who may connect and what they may do.
+// Access configures authentication and authorization.
 type Access struct {
 	Anonymous    string // "": Loopback as long as no users are defined, else Nobody
 	PasswordFile string
 	ACLFile      string
 	LedgerFile   string
-	ClientIDs    string // that a user may have; "": all
+	ClientIDs    string // pattern of the client IDs that a user may have; "" allows all
 	// PartialSubscriptions grants filters even if a client may receive only part of what they match.
 	PartialSubscriptions bool
-	// RememberKey protects what the store has of verified passwords; without it the store has nothing.
+	// RememberKey protects the stored cache of verified passwords. Without it, nothing is stored.
 	RememberKey Secret
 
 	PostgreSQL, MySQL SQLUsers
@@ -71,8 +71,8 @@ type Access struct {
 	Order             Order
 }
 
-// KnowsUsers reports whether files, databases or certificates say who the users are,
-// so that a user name is a claim.
+// KnowsUsers reports whether files, databases or certificates define users, so that a user name must be
+// authenticated.
 func (c *Config) KnowsUsers() bool {
 	if slices.Contains(c.Access.Order.Users, None) {
 		return c.KnowsCertificates()
@@ -80,7 +80,7 @@ func (c *Config) KnowsUsers() bool {
 	return len(c.UserFiles()) > 0 || len(c.Access.Databases()) > 0 || c.KnowsCertificates()
 }
 
-// UserFiles are the files that say who users are, each once.
+// UserFiles returns the files that define users, without duplicates.
 func (c *Config) UserFiles() []string {
 	files := []string{c.Access.PasswordFile, c.Access.LedgerFile}
 	for i := range c.Listeners {
@@ -91,12 +91,12 @@ func (c *Config) UserFiles() []string {
 	return slices.DeleteFunc(files, func(f string) bool { return f == "" })
 }
 
-// KnowsCertificates reports whether certificates say who some users are.
+// KnowsCertificates reports whether a listener takes user names from client certificates.
 func (c *Config) KnowsCertificates() bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS.Identity != "" })
 }
 
-// Notices announce clients as they connect and disconnect.
+// Notices configures the presence events that are published when clients connect and disconnect.
 type Notices struct {
 	Enabled                  bool
 	QoS                      byte
@@ -212,7 +212,7 @@ type Flapping struct {
 	Window, Ban time.Duration
 }
 
-// Sessions say how sessions are kept.
+// Sessions configures session behavior.
 type Sessions struct {
 	OpenToAnyUser  bool
 	SharedStrategy string
@@ -221,7 +221,7 @@ type Sessions struct {
 	WillRestartDelay time.Duration
 }
 
-// Queues bound what waits for a client.
+// Queues limits the messages queued for clients.
 type Queues struct {
 	MaximumMessages             int
 	MaximumBytes                int64
@@ -245,7 +245,7 @@ const (
 	OS    = "os"
 )
 
-// Store says what outlives the process, and what acknowledgements wait for.
+// Store configures persistence, and the durability that acknowledgments wait for.
 type Store struct {
 	Engine     string
 	Durability string
@@ -258,8 +258,7 @@ type Store struct {
 	MosquittoDB string
 }
 
-// Cluster says how this machine replicates its store with others; without an Address it
-// does not.
+// Cluster configures the replication of the store to other nodes. It is off without an Address.
 type Cluster struct {
 	Address  string // host:port at which the others reach it
 	Listen   string // "": Address
@@ -293,7 +292,7 @@ type Profile struct{ CPUFile, MemoryFile string }
 // Default is the configuration without any file, variable or flag: MQTT on port
 // 1883 and over WebSocket on port 8083.
 func Default() *Config {
-	c := &Config{places: map[string]Place{}}
+	c := &Config{positions: map[string]Place{}}
 	c.keys().reset()
 	return c
 }

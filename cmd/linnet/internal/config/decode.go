@@ -15,14 +15,14 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// decoder puts the values of YAML nodes where the table says, and notes every
-// mistake together with its place.
+// decoder stores the values of YAML nodes according to the key table, and collects every error with its
+// position.
 type decoder struct {
-	file     string
-	variable string // the environment variable that holds the text, instead of a file
-	places   map[string]Place
-	problems Problems
-	lax      bool // keys without a value count as left out, and quotes do not matter
+	file      string
+	variable  string // the environment variable that holds the text, instead of a file
+	positions map[string]Place
+	problems  Problems
+	lax       bool // keys without a value count as left out, and quotes do not matter
 }
 
 // Decode reads another broker's file, in YAML, into ks, on top of their defaults. It is
@@ -30,10 +30,10 @@ type decoder struct {
 // whether the file has a key, by its path. Errors are Problems and include the file name.
 func Decode(file string, text []byte, ks Keys) (has func(path string) bool, err error) {
 	ks.reset()
-	d := &decoder{file: file, places: map[string]Place{}, lax: true}
+	d := &decoder{file: file, positions: map[string]Place{}, lax: true}
 	d.document(text, "", Group(ks))
 	has = func(path string) bool {
-		_, ok := d.places[path]
+		_, ok := d.positions[path]
 		return ok
 	}
 	return has, d.problems.Err()
@@ -43,7 +43,7 @@ func Decode(file string, text []byte, ks Keys) (has func(path string) bool, err 
 func (d *decoder) document(text []byte, path string, v Value) {
 	var root yaml.Node
 	if err := yaml.Load(text, &root); err != nil {
-		d.broken(text, path, err)
+		d.syntaxError(text, path, err)
 		return
 	}
 	if len(root.Content) == 1 {
@@ -51,8 +51,8 @@ func (d *decoder) document(text []byte, path string, v Value) {
 	}
 }
 
-// broken notes what is wrong with a text that is not YAML.
-func (d *decoder) broken(text []byte, path string, err error) {
+// syntaxError records the error for input that is not valid YAML.
+func (d *decoder) syntaxError(text []byte, path string, err error) {
 	all, several := errors.AsType[*yaml.LoadErrors](err)
 	one, _ := errors.AsType[*yaml.LoadError](err)
 	if several && len(all.Errors) > 0 {
@@ -86,7 +86,7 @@ func (d *decoder) at(line, column int) Place {
 	return Place{File: d.file, Line: line, Column: column, variable: d.variable}
 }
 
-func (d *decoder) wrong(n *yaml.Node, path, format string, args ...any) {
+func (d *decoder) fail(n *yaml.Node, path, format string, args ...any) {
 	d.problems.Add(d.at(n.Line, n.Column), path, format, args...)
 }
 
@@ -95,16 +95,16 @@ func (d *decoder) value(n *yaml.Node, path string, v Value) {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	d.places[path] = d.at(n.Line, n.Column)
+	d.positions[path] = d.at(n.Line, n.Column)
 	switch v := v.(type) {
 	case *Scalar:
 		d.scalar(n, path, v)
-	case *words:
-		d.words(n, path, v)
+	case *stringList:
+		d.stringList(n, path, v)
 	case *group:
 		d.group(n, path, v.keys)
-	case *blocks:
-		d.blocks(n, path, v)
+	case *mappingList:
+		d.mappingList(n, path, v)
 	case *pairs:
 		d.pairs(n, path, v)
 	}
@@ -115,11 +115,11 @@ func (d *decoder) scalar(n *yaml.Node, path string, s *Scalar) {
 	switch {
 	case d.lax && n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null":
 	case n.Kind != yaml.ScalarNode:
-		d.wrong(n, path, "this is a %s: use %s", kindOf(n), s.want)
+		d.fail(n, path, "this is a %s: use %s", kindOf(n), s.want)
 	case n.ShortTag() == "!!null":
-		d.wrong(n, path, "there is no value: use %s, or leave the key out", s.want)
+		d.fail(n, path, "there is no value: use %s, or leave the key out", s.want)
 	case s.plain && !d.lax && n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0:
-		d.wrong(n, path, "%q is a text: use %s, without quotes", n.Value, s.want)
+		d.fail(n, path, "%q is a text: use %s, without quotes", n.Value, s.want)
 	default:
 		d.text(d.at(n.Line, n.Column), path, s, n.Value)
 	}
@@ -129,31 +129,31 @@ func (d *decoder) scalar(n *yaml.Node, path string, s *Scalar) {
 func (d *decoder) text(at Place, path string, s *Scalar, text string) {
 	err := s.read(text)
 	switch {
-	case s.what == "path" && curled(text):
+	case s.typeName == "path" && hasCurlyQuotes(text):
 		d.problems.Add(at, path, "%s stands in the quotes of a text program: write ' or \" around it, or none", strconv.Quote(text))
 	case errors.Is(err, hosts.ErrPassword):
 		d.problems.Add(at, path, "%v", err)
-	case err != nil && s.what == "secret":
+	case err != nil && s.typeName == "secret":
 		d.problems.Add(at, path, "use %s", s.want)
 	case err != nil:
-		if s.hidden {
-			text = shownAddress(text)
+		if s.secret {
+			text = redactURL(text)
 		}
 		d.problems.Add(at, path, "%s is not allowed: use %s", strconv.Quote(text), s.want)
 	}
 }
 
-// curled reports whether a text is in curly quotes, which YAML does not recognize.
-func curled(text string) bool {
+// hasCurlyQuotes reports whether a text is in curly quotes, which YAML does not recognize.
+func hasCurlyQuotes(text string) bool {
 	first, _ := utf8.DecodeRuneInString(text)
 	last, _ := utf8.DecodeLastRuneInString(text)
 	return strings.ContainsRune("\u201c\u201d\u201e\u2018\u2019\u201a", first) && strings.ContainsRune("\u201c\u201d\u2018\u2019", last)
 }
 
-// words decodes a list of strings.
-func (d *decoder) words(n *yaml.Node, path string, w *words) {
+// stringList decodes a list of strings.
+func (d *decoder) stringList(n *yaml.Node, path string, w *stringList) {
 	if n.Kind != yaml.SequenceNode {
-		d.wrong(n, path, "this is a %s: use %s, like [a, b]", kindOf(n), allowed(w))
+		d.fail(n, path, "this is a %s: use %s, like [a, b]", kindOf(n), allowed(w))
 		return
 	}
 	*w.p = nil
@@ -162,7 +162,7 @@ func (d *decoder) words(n *yaml.Node, path string, w *words) {
 			e = e.Alias
 		}
 		if e.Kind != yaml.ScalarNode || e.ShortTag() == "!!null" {
-			d.wrong(e, Element(path, i), "this is a %s: use %s", kindOf(e), w.want)
+			d.fail(e, Element(path, i), "this is a %s: use %s", kindOf(e), w.want)
 			continue
 		}
 		d.word(d.at(e.Line, e.Column), Element(path, i), w, e.Value)
@@ -170,7 +170,7 @@ func (d *decoder) words(n *yaml.Node, path string, w *words) {
 }
 
 // word appends one string to a list.
-func (d *decoder) word(at Place, path string, w *words, text string) {
+func (d *decoder) word(at Place, path string, w *stringList, text string) {
 	if w.check != nil && w.check(text) != nil {
 		d.problems.Add(at, path, "%s is not allowed: use %s", strconv.Quote(text), w.want)
 		return
@@ -178,13 +178,13 @@ func (d *decoder) word(at Place, path string, w *words, text string) {
 	*w.p = append(*w.p, text)
 }
 
-// blocks decodes a list of mappings. What the list held before is forgotten.
-func (d *decoder) blocks(n *yaml.Node, path string, b *blocks) {
+// mappingList decodes a list of mappings. What the list held before is forgotten.
+func (d *decoder) mappingList(n *yaml.Node, path string, b *mappingList) {
 	if d.lax && n.ShortTag() == "!!null" {
 		return
 	}
 	if n.Kind != yaml.SequenceNode {
-		d.wrong(n, path, "this is a %s: %s", kindOf(n), listFor(n, path, b))
+		d.fail(n, path, "this is a %s: %s", kindOf(n), listFor(n, path, b))
 		return
 	}
 	b.resize(0)
@@ -200,7 +200,7 @@ func (d *decoder) pairs(n *yaml.Node, path string, p *pairs) {
 		return
 	}
 	if n.Kind != yaml.MappingNode {
-		d.wrong(n, path, "this is a %s: use a mapping of names to %s", kindOf(n), p.want)
+		d.fail(n, path, "this is a %s: use a mapping of names to %s", kindOf(n), p.want)
 		return
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -210,9 +210,9 @@ func (d *decoder) pairs(n *yaml.Node, path string, p *pairs) {
 		}
 		switch at := join(path, name.Value); {
 		case name.Kind != yaml.ScalarNode || text.Kind != yaml.ScalarNode:
-			d.wrong(name, at, "use a name and one of %s", p.want)
+			d.fail(name, at, "use a name and one of %s", p.want)
 		case slices.ContainsFunc(*p.p, func(have Pair) bool { return have.Name == name.Value }):
-			d.wrong(name, at, "the name stands there already: leave one of them")
+			d.fail(name, at, "the name stands there already: leave one of them")
 		default:
 			*p.p = append(*p.p, Pair{name.Value, text.Value})
 		}
@@ -225,7 +225,7 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 		return // all its keys are commented out
 	}
 	if n.Kind != yaml.MappingNode {
-		d.wrong(n, path, "this is a %s: %s", kindOf(n), mappingFor(n, path, ks))
+		d.fail(n, path, "this is a %s: %s", kindOf(n), mappingFor(n, path, ks))
 		return
 	}
 	seen := map[string]int{}
@@ -234,11 +234,11 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 		k := ks.named(name.Value)
 		switch first, twice := seen[name.Value]; {
 		case name.Kind != yaml.ScalarNode:
-			d.wrong(name, path, "a key that is a %s: use %s", kindOf(name), Either(ks.Names()))
+			d.fail(name, path, "a key that is a %s: use %s", kindOf(name), Either(ks.Names()))
 		case k == nil:
-			d.wrong(name, join(path, name.Value), "%s", d.unknownKey(path, name.Value, ks.Names()))
+			d.fail(name, join(path, name.Value), "%s", d.unknownKey(path, name.Value, ks.Names()))
 		case twice:
-			d.wrong(name, join(path, name.Value), "the key stands in line %d already: leave one of them", first)
+			d.fail(name, join(path, name.Value), "the key stands in line %d already: leave one of them", first)
 		default:
 			seen[name.Value] = name.Line
 			d.value(n.Content[i+1], join(path, name.Value), k.Value)
@@ -247,12 +247,12 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 }
 
 // listFor says what to write in place of a node that is not a list of mappings.
-func listFor(n *yaml.Node, path string, b *blocks) string {
+func listFor(n *yaml.Node, path string, b *mappingList) string {
 	switch {
 	case n.Kind == yaml.MappingNode && len(n.Content) > 0 && strings.HasPrefix(n.Content[0].Value, "-"):
 		return "a blank is missing behind the dash: write - " + n.Content[0].Value[1:]
 	case path == "listeners":
-		return aListener
+		return listenerHint
 	}
 	return "use " + allowed(b) + ", each behind a dash"
 }
@@ -264,7 +264,7 @@ func mappingFor(n *yaml.Node, path string, ks Keys) string {
 	case found && ks.named(name) != nil:
 		return "a blank is missing behind the colon: write " + name + ": " + value
 	case parent(path) == "listeners":
-		return aListener
+		return listenerHint
 	}
 	return "use a mapping with the keys " + Either(ks.Names())
 }
@@ -276,7 +276,7 @@ func (d *decoder) unknownKey(path, name string, known []string) string {
 	case name == "<<":
 		return "merging with << is not supported: repeat the keys"
 	case !d.lax:
-		meant = meantKey(path, name, known)
+		meant = suggestKey(path, name, known)
 	default: // of another broker's file
 		if like := suggest.Nearest(name, known); like != "" {
 			meant = "did you mean " + like + "?"

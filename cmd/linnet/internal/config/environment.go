@@ -16,20 +16,20 @@ const (
 	FileVariable = envPrefix + "CONFIG"
 )
 
-// foreign are variables with our prefix that are not settings: those which
+// ignoredVariables are variables with our prefix that are not settings: those which
 // Kubernetes makes for a Service whose name begins with "linnet", those of the
 // commands that speak to the management API, the flags of the Debian package, and
 // those of the tests.
-var foreign = regexp.MustCompile(`^LINNET_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(ADDR|PORT|PROTO))?)$|^LINNET_(TEST_.*|LONG|LOAD_CLIENT|OPTS|API(_.*)?)$`)
+var ignoredVariables = regexp.MustCompile(`^LINNET_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(ADDR|PORT|PROTO))?)$|^LINNET_(TEST_.*|LONG|LOAD_CLIENT|OPTS|API(_.*)?)$`)
 
-// environment puts the values of environment variables, written NAME=value, on
-// top of what ks hold. A variable without a value counts as not set.
+// environment applies environment variables, written NAME=value, on top of ks. An empty variable is treated
+// as unset.
 func (d *decoder) environment(environ []string, ks Keys) {
 	type variable struct{ name, value string }
 	var all []variable
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if strings.HasPrefix(name, envPrefix) && name != FileVariable && value != "" && !foreign.MatchString(name) {
+		if strings.HasPrefix(name, envPrefix) && name != FileVariable && value != "" && !ignoredVariables.MatchString(name) {
 			all = append(all, variable{name, value})
 		}
 	}
@@ -51,16 +51,16 @@ func (d *decoder) environment(environ []string, ks Keys) {
 func LostPorts(environ []string) (names []string) {
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if strings.HasPrefix(name, envPrefix) && foreign.MatchString(name) && lostPort.MatchString(name) && ValidPort(value) == nil {
+		if strings.HasPrefix(name, envPrefix) && ignoredVariables.MatchString(name) && ignoredPort.MatchString(name) && ValidPort(value) == nil {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// lostPort matches none of Kubernetes' variables with a number: LINNET_SERVICE_PORT,
+// ignoredPort matches none of Kubernetes' variables with a number: LINNET_SERVICE_PORT,
 // LINNET_PORT_1883_TCP_PORT.
-var lostPort = regexp.MustCompile(`^LINNET_(LISTENERS_\d+_|ADMIN_|MQTT_|WS_)?PORT$`)
+var ignoredPort = regexp.MustCompile(`^LINNET_(LISTENERS_\d+_|ADMIN_|MQTT_|WS_)?PORT$`)
 
 // compareNumbered orders names by their words, numbers by their value.
 func compareNumbered(a, b string) int {
@@ -93,7 +93,7 @@ func (d *decoder) assign(rest, text, path string, ks Keys) bool {
 			if d.assign(below, text, at, v.keys) {
 				return true
 			}
-		case *blocks:
+		case *mappingList:
 			if d.assignElement(below, text, at, v) {
 				return true
 			}
@@ -102,15 +102,15 @@ func (d *decoder) assign(rest, text, path string, ks Keys) bool {
 	return false
 }
 
-// assignElement is assign for a list: the name continues with a number.
-func (d *decoder) assignElement(rest, text, path string, b *blocks) bool {
+// assignElement is like assign, for a list: the name continues with an index.
+func (d *decoder) assignElement(rest, text, path string, b *mappingList) bool {
 	number, below, ok := strings.Cut(rest, "_")
 	i, err := strconv.Atoi(number)
 	if !ok || err != nil || i < 0 || strconv.Itoa(i) != number {
 		return false
 	}
 	if i > b.length() {
-		d.problems.Add(Place{variable: d.variable}, path, "there are %d entries, so the next %s has the number %d", b.length(), b.one, b.length())
+		d.problems.Add(Place{variable: d.variable}, path, "there are %d entries, so the next %s has the number %d", b.length(), b.elemName, b.length())
 		return true
 	}
 	fresh := i == b.length()
@@ -130,11 +130,11 @@ func (d *decoder) assignElement(rest, text, path string, b *blocks) bool {
 // by commas; for whole mappings and lists the text is YAML.
 func (d *decoder) variableValue(text, path string, v Value) {
 	at := Place{variable: d.variable}
-	d.places[path] = at
+	d.positions[path] = at
 	switch v := v.(type) {
 	case *Scalar:
 		d.text(at, path, v, text)
-	case *words:
+	case *stringList:
 		*v.p = nil
 		for i, word := range strings.Split(text, ",") {
 			d.word(at, Element(path, i), v, strings.TrimSpace(word))
@@ -149,7 +149,7 @@ func unknownVariable(name string, ks Keys) string {
 	var known []string
 	ks.walk("", func(path string, k *Key) {
 		switch k.Value.(type) {
-		case *Scalar, *words:
+		case *Scalar, *stringList:
 			known = append(known, environmentName(path))
 		}
 	})

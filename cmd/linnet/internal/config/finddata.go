@@ -28,8 +28,8 @@ func ServiceFile() string {
 // ServiceData is the data directory of the Windows service.
 func ServiceData() string { return filepath.Join(filepath.Dir(ServiceFile()), "data") }
 
-// movedIn is the data directory of a broker that replaces Debian's Mosquitto.
-const movedIn = "/var/lib/mosquitto/" + MosquittoData
+// mosquittoDataDir is the data directory of a broker that replaces Debian's Mosquitto.
+const mosquittoDataDir = "/var/lib/mosquitto/" + MosquittoData
 
 const (
 	// MosquittoData is the data directory, below the one that Mosquitto's file names.
@@ -46,8 +46,8 @@ func FindData() string {
 		return dir
 	}
 	dirs := append([]string{DefaultData}, installed()...)
-	if _, err := os.Stat(movedIn); err == nil { // Mosquitto's own directory may be unreadable for this user
-		dirs = append(dirs, movedIn)
+	if _, err := os.Stat(mosquittoDataDir); err == nil { // Mosquitto's own directory may be unreadable for this user
+		dirs = append(dirs, mosquittoDataDir)
 	}
 	return findData(dirs)
 }
@@ -72,8 +72,8 @@ func has(dir, file string) bool {
 // DataStay reports whether a broker that runs with a Mosquitto file keeps using DefaultData, where
 // an earlier release left its data, instead of the location derived from the file, which does not
 // depend on the working directory.
-func DataStay(place string) bool {
+func DataStay(derived string) bool {
 	left := has(DefaultData, "store") || has(DefaultData, "admin-secret") // the store may be elsewhere
-	_, none := os.Stat(filepath.Join(place, "store"))
+	_, none := os.Stat(filepath.Join(derived, "store"))
 	return left && (none != nil || has(DefaultData, MosquittoMark))
 }

@@ -8,30 +8,30 @@ import (
 	"strings"
 )
 
-// Imported says what a configuration took from another broker's file, and what it did not.
+// Imported describes what was and was not imported from another broker's file.
 type Imported struct {
 	Broker string
 	File   string              // its name
 	Notes  map[string][]string // how a key differs from the setting it came from, by its path
-	Place  string              // of the data, "" if the file names none
+	Place  string              // the data directory, "" if the file names none
 	Stays  bool                // the data stays in DefaultData anyway, where an earlier release left it
 
-	Files map[string][]byte // that the import has made and the configuration needs, by their paths
+	Files map[string][]byte // generated files that the configuration needs, by path
 
-	Missing  []string // what has no equivalent and matters
-	Warnings []string // what else deserves a look
-	Unstored []string // what the broker's store has and ours will not, if Store.MosquittoDB is taken over
-	Lost     []string // what has no equivalent, and changes little
+	Missing  []string // important settings that have no equivalent
+	Warnings []string // other things to review
+	Unstored []string // what the other broker has stored that is not imported from Store.MosquittoDB
+	Lost     []string // minor settings that have no equivalent
 }
 
-// Told returns what to report about an import at startup: what matters, and what deserves a look.
+// Told returns the warnings to show at startup.
 func (im *Imported) Told(c *Config) []string {
 	all := slices.Concat(im.Missing, im.Warnings)
 	old, err := filepath.Abs(DefaultData)
 	switch {
 	case err != nil || im.Place == "":
 	case im.Stays && c.DataDir == DefaultData:
-		all = append(all, fmt.Sprintf("the data stay in %s, where a broker has left them before. To use them wherever it is started, stop it and move them: %s. To begin with what Mosquitto has stored, start with --data %s.", old, moving(old, im.Place), im.Place))
+		all = append(all, fmt.Sprintf("the data stay in %s, where a broker has left them before. To use them wherever it is started, stop it and move them: %s. To begin with what Mosquitto has stored, start with --data %s.", old, moveCommand(old, im.Place), im.Place))
 	case c.DataDir == im.Place && has(old, "store"):
 		all = append(all, fmt.Sprintf("the data are in %s. Those in %s are not used: start with --data %s to have them.", im.Place, old, old))
 	}
@@ -48,14 +48,14 @@ func (im *Imported) HasData(c *Config) bool {
 	return there(MosquittoMark) || c.DataDir == im.Place && there("store")
 }
 
-// moving returns the command that moves a directory to a path, even if a directory exists there:
+// moveCommand returns the command that moves a directory to a path, even if a directory exists there:
 // plain mv would move it inside.
-func moving(dir, place string) string {
-	aside := ""
-	if _, err := os.Lstat(place); err == nil {
-		aside = "mv " + place + " " + place + ".old && "
+func moveCommand(dir, dest string) string {
+	backup := ""
+	if _, err := os.Lstat(dest); err == nil {
+		backup = "mv " + dest + " " + dest + ".old && "
 	}
-	return aside + "mv " + dir + " " + place
+	return backup + "mv " + dir + " " + dest
 }
 
 // imported writes the comments that precede the keys of an import.

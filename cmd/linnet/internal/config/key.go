@@ -21,7 +21,7 @@ type Key struct {
 // Keys are the keys of one mapping, in the order of the documentation.
 type Keys []Key
 
-// when says what it takes for a changed value to take effect.
+// when specifies what a changed value needs in order to take effect.
 type when byte
 
 const (
@@ -44,15 +44,15 @@ type Value interface{ reset() }
 // Scalar is a single value and where it is stored. AnyText, Number and the like
 // make one.
 type Scalar struct {
-	what   string                  // its type in a word: "duration"
-	want   string                  // what is allowed: "a duration like 10s"
-	def    string                  // the default as text
-	plain  bool                    // numbers and booleans: never in quotes
-	read   func(text string) error // stores a text; the error is not shown
-	write  func() string           // the stored value as text
-	schema schema
-	hidden bool          // write hides a secret
-	open   func() string // the secret as it is
+	typeName string                  // its type in a word: "duration"
+	want     string                  // describes the allowed values: "a duration like 10s"
+	def      string                  // the default as text
+	plain    bool                    // numbers and booleans: never in quotes
+	read     func(text string) error // stores a text; the error is not shown
+	write    func() string           // the stored value as text
+	schema   schema
+	secret   bool          // write hides a secret
+	reveal   func() string // returns the secret in clear text
 }
 
 func (s *Scalar) reset() {
@@ -61,20 +61,20 @@ func (s *Scalar) reset() {
 	}
 }
 
-// words is a list of strings and where it is stored.
-type words struct {
+// stringList is a list of strings and where it is stored.
+type stringList struct {
 	p     *[]string
-	want  string                  // what one of them is
+	want  string                  // describes the elements
 	check func(text string) error // nil: every text is allowed
 }
 
 // Words holds a list of strings. want describes them, in the plural; a nil check
 // allows any string.
 func Words(p *[]string, want string, check func(text string) error) Value {
-	return &words{p, want, check}
+	return &stringList{p, want, check}
 }
 
-func (w *words) reset() { *w.p = nil }
+func (w *stringList) reset() { *w.p = nil }
 
 // group is a nested mapping.
 type group struct{ keys Keys }
@@ -109,20 +109,20 @@ func (ks Keys) Names() []string {
 	return all
 }
 
-// blocks is a list of mappings with the same keys.
-type blocks struct {
-	one    string // what one of them is called
-	length func() int
-	resize func(n int) // new ones hold their defaults
-	at     func(i int) Keys
-	fresh  func() Keys // the keys of a new element that is not in the list
-	def    func()      // fills in the default list
-	some   bool        // the default list is not empty
-	take   func(from *blocks)
-	list   any // the pointer to the list
+// mappingList is a list of mappings with the same keys.
+type mappingList struct {
+	elemName   string // what an element is called
+	length     func() int
+	resize     func(n int) // new ones hold their defaults
+	at         func(i int) Keys
+	fresh      func() Keys // the keys of a new element that is not in the list
+	def        func()      // fills in the default list
+	hasDefault bool        // the default list is not empty
+	copyFrom   func(from *mappingList)
+	list       any // the pointer to the list
 }
 
-func (b *blocks) reset() { b.def() }
+func (b *mappingList) reset() { b.def() }
 
 // ignored is a value that a file may hold but that is never read.
 type ignored struct{}
@@ -155,21 +155,21 @@ func ListOf[T any](one string, p *[]T, keysOf func(*T) Keys, def func() []T) Val
 		keysOf(e).reset()
 		return e
 	}
-	return &blocks{
-		one:    one,
-		length: func() int { return len(*p) },
+	return &mappingList{
+		elemName: one,
+		length:   func() int { return len(*p) },
 		resize: func(n int) {
 			*p = (*p)[:min(n, len(*p))]
 			for len(*p) < n {
 				*p = append(*p, *fresh())
 			}
 		},
-		at:    func(i int) Keys { return keysOf(&(*p)[i]) },
-		fresh: func() Keys { return keysOf(fresh()) },
-		def:   func() { *p = def() },
-		some:  len(def()) > 0,
-		list:  p,
-		take: func(from *blocks) {
+		at:         func(i int) Keys { return keysOf(&(*p)[i]) },
+		fresh:      func() Keys { return keysOf(fresh()) },
+		def:        func() { *p = def() },
+		hasDefault: len(def()) > 0,
+		list:       p,
+		copyFrom: func(from *mappingList) {
 			if list, ok := from.list.(*[]T); ok {
 				*p = slices.Clone(*list)
 			}
@@ -206,7 +206,7 @@ func (ks Keys) walk(path string, f func(path string, k *Key)) {
 		switch v := k.Value.(type) {
 		case *group:
 			v.keys.walk(at, f)
-		case *blocks:
+		case *mappingList:
 			for j := range v.length() {
 				v.at(j).walk(Element(at, j), f)
 			}
@@ -220,11 +220,11 @@ func text(v Value) string {
 	switch v := v.(type) {
 	case *Scalar:
 		return v.write()
-	case *words:
+	case *stringList:
 		shown := slices.Clone(*v.p)
 		for i := range shown {
 			if strings.Contains(shown[i], "://") {
-				shown[i] = shownAddress(shown[i])
+				shown[i] = redactURL(shown[i])
 			}
 		}
 		return strings.Join(shown, ", ")
@@ -232,10 +232,10 @@ func text(v Value) string {
 	return ""
 }
 
-// own is the value of a scalar as text, with secrets revealed.
-func (s *Scalar) own() string {
-	if s.hidden {
-		return s.open()
+// revealed is the value of a scalar as text, with secrets revealed.
+func (s *Scalar) revealed() string {
+	if s.secret {
+		return s.reveal()
 	}
 	return s.write()
 }
@@ -244,10 +244,10 @@ func (s *Scalar) own() string {
 func typeOf(v Value) string {
 	switch v := v.(type) {
 	case *Scalar:
-		return v.what
-	case *words:
+		return v.typeName
+	case *stringList:
 		return "list of texts"
-	case *blocks:
+	case *mappingList:
 		return "list of mappings"
 	}
 	return "mapping"
@@ -258,10 +258,10 @@ func allowed(v Value) string {
 	switch v := v.(type) {
 	case *Scalar:
 		return v.want
-	case *words:
+	case *stringList:
 		return "a list of " + cmp.Or(v.want, "texts")
-	case *blocks:
-		return "a list of mappings, one for each " + v.one
+	case *mappingList:
+		return "a list of mappings, one for each " + v.elemName
 	}
 	return "a mapping of keys"
 }

@@ -131,8 +131,8 @@ func (a *Access) keys() Keys {
 				"Not given: loopback as long as nothing knows users, that is no password_file, also of a listener, no ledger_file, no database and no identity by certificate; else nobody. " +
 				"Without these a user name is no credential. A listener may have its own rule. After a change, clients whom it does not admit any more are disconnected.",
 		},
-		{"password_file", restart, File(&a.PasswordFile, ""), "File of users and the hashes of their passwords, Linnet's or Mosquitto's. Whoever gives a user name must give its password. " + followed},
-		{"acl_file", restart, File(&a.ACLFile, ""), "File of access rules with five columns, as hmq has it, or in the form of Mosquitto or EMQX. What no rule allows is refused. " + followed},
+		{"password_file", restart, File(&a.PasswordFile, ""), "File of users and the hashes of their passwords, Linnet's or Mosquitto's. Whoever gives a user name must give its password. " + reloadedDoc},
+		{"acl_file", restart, File(&a.ACLFile, ""), "File of access rules with five columns, as hmq has it, or in the form of Mosquitto or EMQX. What no rule allows is refused. " + reloadedDoc},
 		{
 			"partial_subscriptions", restart, Boolean(&a.PartialSubscriptions, false),
 			"Whether a client may subscribe to a filter with wildcards, such as #, of which the rules allow it only a part: it gets that part. Else the subscription is refused. With an acl_file of Mosquitto's it may subscribe to every topic, too, and gets what the file allows from then on.",
@@ -142,7 +142,7 @@ func (a *Access) keys() Keys {
 			"Which client identifiers a user may have: %u stands for the user name, * at the end for any characters. With %u it is the user name itself, with %u:* it begins with it and a colon, " +
 				"so that nobody takes the place of another user's client. Clients that leave it to the broker get one that begins with capabilities.assigned_client_id_prefix, which may not fit. Not given: every one. See docs/security.md.",
 		},
-		{"ledger_file", restart, File(&a.LedgerFile, ""), "File of users and rules in YAML or JSON, as the ledger of comqtt and mochi. It is asked after the other two files. " + followed},
+		{"ledger_file", restart, File(&a.LedgerFile, ""), "File of users and rules in YAML or JSON, as the ledger of comqtt and mochi. It is asked after the other two files. " + reloadedDoc},
 		{"order", restart, Group(a.Order.keys()), "Which sources are asked, and when. See docs/security.md."},
 	}, append(secret("remember_key", &a.RememberKey,
 		"Random secret of at least 16 characters. With it the store remembers which passwords were right, so that they are not hashed again after a restart or a failover. "+
@@ -161,8 +161,8 @@ func validClientIDs(text string) error {
 
 var errClientIDs = errors.New("not a pattern for client identifiers")
 
-// followed is the documentation shared by files that are reloaded.
-const followed = "Changes of the file count within seconds, and at a reload; another name needs a restart."
+// reloadedDoc is the documentation shared by files that are reloaded automatically.
+const reloadedDoc = "Changes of the file count within seconds, and at a reload; another name needs a restart."
 
 func (c *Cluster) keys() Keys {
 	return Keys{
@@ -260,8 +260,8 @@ func (c *Compatibilities) keys() Keys {
 	}
 }
 
-// ownFilter refuses invalid topic filters, and those of shared subscriptions.
-func ownFilter(text string) error {
+// validPlainFilter refuses invalid topic filters, and those of shared subscriptions.
+func validPlainFilter(text string) error {
 	if _, _, shared := topics.SplitShare(text); shared {
 		return errors.New("write it without $share")
 	}
@@ -300,7 +300,7 @@ func (l *Limits) keys() Keys {
 		{"topic_levels", restart, noneOr(&l.TopicLevels), "Levels that a topic or filter may have. Refused with 0x90 or 0x8F."},
 		{"topic_bytes", restart, noneOr(&l.TopicBytes), "Bytes that a topic or filter may have. Refused with 0x90 or 0x8F."},
 		{
-			"refused_filters", restart, Words(&l.RefusedFilters, "topic filters like #, without $share", ownFilter),
+			"refused_filters", restart, Words(&l.RefusedFilters, "topic filters like #, without $share", validPlainFilter),
 			"Filters that nobody may subscribe to, such as one that matches everything. They are meant as they are written: access rules say who may receive what. Refused with 0x80.",
 		},
 		{"flapping", restart, Group(l.Flapping.keys()), "A ban for a while for clients that connect too often: for client identifier, user name and address together."},

@@ -27,7 +27,7 @@ type Bridge struct {
 	File     BridgeFile
 }
 
-// BridgeQueue bounds what waits for the target of a bridge.
+// BridgeQueue limits the queue for the target of a bridge.
 type BridgeQueue struct {
 	MaximumMessages int
 	MaximumBytes    int64
@@ -49,7 +49,7 @@ func (b *Bridge) keys() Keys {
 			"What it is called in commands, metrics and the log. What waits is found by it after a restart: a bridge with another name begins with an empty queue.",
 		},
 		{
-			"filters", reload, Words(&b.Filters, "topic filters like sensors/#, without $share", ownFilter),
+			"filters", reload, Words(&b.Filters, "topic filters like sensors/#, without $share", validPlainFilter),
 			"Topics whose messages are forwarded. A bridge to an MQTT broker has mqtt.topics.",
 		},
 		{
@@ -76,9 +76,9 @@ func isDefault(v Value) bool {
 	switch v := v.(type) {
 	case *Scalar:
 		return v.write() == v.def
-	case *words:
+	case *stringList:
 		return len(*v.p) == 0
-	case *blocks:
+	case *mappingList:
 		return v.length() == 0
 	case *group:
 		return !slices.ContainsFunc(v.keys, func(k Key) bool { return !isDefault(k.Value) })
@@ -145,14 +145,14 @@ func (v *validation) bridges() {
 	taken := map[string]string{}
 	for i := range v.c.Bridges {
 		b, path := &v.c.Bridges[i], Element("bridges", i)
-		v.ownName(taken, path, b.Name, "factory")
+		v.uniqueName(taken, path, b.Name, "factory")
 		v.bridge(path, b)
 	}
 }
 
-// ownName checks that a bridge or rule has a name not used before; taken maps the used
+// uniqueName checks that a bridge or rule has a name not used before; taken maps the used
 // names to where they are.
-func (v *validation) ownName(taken map[string]string, path, name, example string) {
+func (v *validation) uniqueName(taken map[string]string, path, name, example string) {
 	if before, twice := taken[name]; name == "" {
 		v.add(path+".name", "there is none: write one, like %s", example)
 	} else if twice {
@@ -174,7 +174,7 @@ func (v *validation) bridge(path string, b *Bridge) {
 	}
 	kind := &given[0]
 	switch {
-	case !kind.topics && len(b.Filters)+len(b.Events) == 0 && !v.c.ruled(b.Name):
+	case !kind.topics && len(b.Filters)+len(b.Events) == 0 && !v.c.usedByRule(b.Name):
 		v.add(path+".filters", "nothing is forwarded: write topic filters like [sensors/#], or events")
 	case kind.topics && len(b.Filters) > 0:
 		v.add(path+".filters", "it has no effect with %s: use %s.topics", kind.name, kind.name)

@@ -8,7 +8,7 @@ import (
 // BridgeHTTP is an HTTP address that a bridge sends requests to.
 type BridgeHTTP struct {
 	URL       string // template, as are the next five
-	SecretURL Secret // takes its place
+	SecretURL Secret // replaces URL
 	Method    string
 	Headers   []string // "Name: value"
 	Body      string
@@ -26,7 +26,7 @@ type BridgeHTTP struct {
 	Timeout    time.Duration
 	Attempts   int // 0: the bridge decides
 
-	Member string // that sends the requests, if this broker is one
+	Member string // the name of this member, if it is one
 }
 
 // BridgeAnswer holds paths into the responses of an HTTP address.

@@ -34,7 +34,7 @@ type BridgeMQTT struct {
 	State          string // both, here or off
 	StateTopic     string
 
-	Member string // ends the client identifier, where each member has a connection of its own
+	Member string // appended to the client identifier, since each member has its own connection
 }
 
 // BridgeTopic is what a bridge shares with an MQTT broker.

@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// BridgeRefused configures what happens to messages that the target of a bridge does not accept.
+// BridgeRefused configures the dead-letter queue for messages that the target of a bridge rejects.
 type BridgeRefused struct {
 	Tries           int
 	MaximumMessages int // 0: none is kept

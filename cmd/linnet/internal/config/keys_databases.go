@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Directory is a place outside the broker that knows users, such as a database.
+// Directory is an external authentication backend, such as a database.
 type Directory struct {
 	URL Secret
 
@@ -122,7 +122,7 @@ func pairOrNone(text string) error {
 	return pairLike("topic=${topic}")(text)
 }
 
-// database is a place outside the broker that knows users.
+// database is an entry in the table of external authentication backends.
 type database struct {
 	key   Key // of access
 	given bool
@@ -223,7 +223,7 @@ func (h *HTTPUsers) keys() Keys {
 		{"by_client_id", restart, Boolean(&h.ByClientID, false), "Whether users are called by their client identifier there."},
 		{"ca_file", restart, File(&h.CAFile, ""), "File of authorities in PEM that its certificate is verified by, in place of the system's."},
 	}...)
-	return append(append(ks, header(&h.Header)...), h.times()...)
+	return append(append(ks, header(&h.Header)...), h.timingKeys()...)
 }
 
 // passwordKeys are the keys of directories whose passwords the broker compares.
@@ -238,11 +238,11 @@ func (d *Directory) passwordKeys() Keys {
 		{"salt_encoding", restart, Choice(&d.SaltEncoding, "base64", "base64", "utf-8"), "How the salt is written in hashes of mosquitto-go-auth that begin with PBKDF2$: its hasher_salt_encoding."},
 		{"pbkdf2_digest", restart, Choice(&d.PBKDF2Digest, "sha256", "sha1", "sha256", "sha512"), "Digest of the hash pbkdf2."},
 		{"pbkdf2_rounds", restart, Number(&d.PBKDF2Rounds, 4096, 1, 10_000_000), "Its rounds."},
-	}...), d.times()...)
+	}...), d.timingKeys()...)
 }
 
-// times are the keys of every directory.
-func (d *Directory) times() Keys {
+// timingKeys are the keys of every directory.
+func (d *Directory) timingKeys() Keys {
 	return Keys{
 		{"timeout", restart, Duration(&d.Timeout, 5*time.Second, time.Millisecond, time.Minute, 1), "How long a question may take. Clients that need the answer are then refused as \"server unavailable\"."},
 		{"refresh", restart, Duration(&d.Refresh, time.Minute, time.Second, day, 1), "How often what is known of connected clients is read again. Changes count no later, and soon after a reload."},

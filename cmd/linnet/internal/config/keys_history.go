@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// MessageHistory says which messages are kept for those who ask later.
+// MessageHistory configures which messages are recorded for later retrieval.
 type MessageHistory struct {
 	Name     string
 	Filters  []string
@@ -23,7 +23,7 @@ func (h *MessageHistory) keys() Keys {
 			"What the store, the log and metrics call it. With another name it begins empty.",
 		},
 		{
-			"filters", restart, Words(&h.Filters, "topic filters like sensors/#, without $share", ownFilter),
+			"filters", restart, Words(&h.Filters, "topic filters like sensors/#, without $share", validPlainFilter),
 			"Topics whose messages it keeps, unless an earlier entry does.",
 		},
 		{"keep", restart, Group(Keys{
@@ -34,7 +34,7 @@ func (h *MessageHistory) keys() Keys {
 	}
 }
 
-// Delayed says what becomes of messages to $delayed/.
+// Delayed configures delayed messages, published to $delayed/.
 type Delayed struct {
 	Enabled         bool
 	MaximumMessages int
@@ -66,7 +66,7 @@ func (v *validation) messageHistories() {
 	taken := map[string]string{}
 	for i, h := range v.c.History {
 		path := Element("history", i)
-		v.ownName(taken, path, h.Name, "sensors")
+		v.uniqueName(taken, path, h.Name, "sensors")
 		if len(h.Filters) == 0 {
 			v.add(path+".filters", "there are none: write topic filters like [sensors/#]")
 		}

@@ -34,11 +34,11 @@ func (l *Listener) keys() Keys {
 		},
 		{
 			"password_file", restart, File(&l.PasswordFile, ""),
-			"File of users for clients of this listener, in place of access.password_file. The same name is the same user at every listener. " + followed,
+			"File of users for clients of this listener, in place of access.password_file. The same name is the same user at every listener. " + reloadedDoc,
 		},
 		{
 			"acl_file", restart, File(&l.ACLFile, ""),
-			"File of access rules for clients of this listener, in place of access.acl_file. What no rule allows is refused here. " + followed,
+			"File of access rules for clients of this listener, in place of access.acl_file. What no rule allows is refused here. " + reloadedDoc,
 		},
 		{
 			"client_ids", restart, Checked(&l.ClientIDs, "", clientIDsWant, validClientIDs),

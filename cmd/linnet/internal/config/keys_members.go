@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Members says with which brokers this one shares the load; without a Name it is alone.
+// Members configures the brokers that this one shares the load with. Without a Name it is standalone.
 type Members struct {
 	Name    string
 	Address string // host:port at which the others reach this machine; "": that of its entry in Others
@@ -22,11 +22,11 @@ type Members struct {
 
 	RefuseWhileAway bool
 
-	MaximumMessages int // that wait for each other member
+	MaximumMessages int // queued for each peer
 	MaximumBytes    int64
 }
 
-// Member is a broker among members: one machine, or those of a cluster.
+// Member is one of the brokers that share the load: a single node, or a cluster.
 type Member struct {
 	Name      string
 	Addresses []string
@@ -94,7 +94,7 @@ func (m *Members) HasCertificates() bool {
 	return m.CertFile != "" || m.KeyFile != "" || m.CAFile != ""
 }
 
-// members validates the members, and what cannot be with them.
+// members validates the members, and rejects settings that are incompatible with them.
 func (v *validation) members() {
 	m := &v.c.Members
 	if m.Name == "" {
@@ -157,7 +157,7 @@ func (v *validation) otherMembers() {
 	}
 }
 
-// memberAddresses refuses those at which anybody could claim to be a member.
+// memberAddresses rejects addresses at which anyone could pose as a member.
 func (v *validation) memberAddresses(path string, addresses ...string) {
 	for _, a := range addresses {
 		if host, _, err := net.SplitHostPort(a); err == nil && !loopback.Host(host) && !v.c.Members.HasCertificates() {
@@ -184,23 +184,23 @@ func (m *BridgeMQTT) directed(direction string) []BridgeTopic {
 	return slices.DeleteFunc(slices.Clone(m.Topics), func(t BridgeTopic) bool { return t.Direction != direction })
 }
 
-// HasIntake reports whether something comes in that only one member may fetch: records of Kafka, or
-// messages of another broker.
+// HasIntake reports whether there is inbound data that only the ingest leader may fetch: Kafka records, or
+// messages from another broker.
 func (c *Config) HasIntake() bool {
 	return slices.ContainsFunc(c.Sources, isFetched) || slices.ContainsFunc(c.Bridges, func(b Bridge) bool { return len(b.MQTT.directed("in")) > 0 })
 }
 
 func isFetched(s Source) bool { return s.Kind() == "kafka" }
 
-// AtMember returns the configuration with the bridges and sources that this member runs. What goes out
-// runs at each member; what is fetched, only at the one that has the intake. A bridge that does both
-// becomes two, NAME and NAME.in.
-func (c *Config) AtMember(intake bool) *Config {
+// AtMember returns the configuration with the bridges and sources that this member runs. Outbound bridges run
+// on every member, and inbound ones only on the ingest leader. A bridge that does both is split into NAME and
+// NAME.in.
+func (c *Config) AtMember(ingestLeader bool) *Config {
 	if c.Members.Name == "" {
 		return c
 	}
 	own := *c
-	if !intake {
+	if !ingestLeader {
 		own.Sources = slices.DeleteFunc(slices.Clone(c.Sources), isFetched)
 	}
 	own.Bridges = nil
@@ -217,7 +217,7 @@ func (c *Config) AtMember(intake bool) *Config {
 			own.Bridges = append(own.Bridges, out)
 			in.Name, in.MQTT.State, in.MQTT.StateTopic = b.Name+".in", "off", ""
 		}
-		if intake && len(in.MQTT.Topics) > 0 {
+		if ingestLeader && len(in.MQTT.Topics) > 0 {
 			own.Bridges = append(own.Bridges, in)
 		}
 	}

@@ -55,7 +55,7 @@ func header(p *Secret) Keys {
 // ratio holds a fraction.
 func ratio(p *float64, def float64) *Scalar {
 	return &Scalar{
-		what: "number", want: "a number from 0 to 1, like 0.01", def: strconv.FormatFloat(def, 'f', -1, 64), plain: true,
+		typeName: "number", want: "a number from 0 to 1, like 0.01", def: strconv.FormatFloat(def, 'f', -1, 64), plain: true,
 		read: func(text string) error {
 			f, err := strconv.ParseFloat(text, 64)
 			if err != nil || !(f >= 0 && f <= 1) {

@@ -2,7 +2,7 @@ package config
 
 import "slices"
 
-// Order says which sources of access are asked, and when.
+// Order specifies which authentication and authorization backends are consulted, and in what order.
 type Order struct {
 	Users, Rights []string // by their keys; none: all, in the usual order
 	Otherwise     string   // allow or deny

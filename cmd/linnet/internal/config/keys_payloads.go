@@ -16,7 +16,7 @@ type Payload struct {
 
 func (p *Payload) keys() Keys {
 	return Keys{
-		{"filters", reload, Words(&p.Filters, "topic filters like sensors/#, without $share", ownFilter), "Topics whose payloads have this format."},
+		{"filters", reload, Words(&p.Filters, "topic filters like sensors/#, without $share", validPlainFilter), "Topics whose payloads have this format."},
 		{
 			"format", reload, Choice(&p.Format, "", "cbor", "msgpack", "protobuf", "sparkplug"),
 			"How they are encoded. Not given: protobuf, if there is a schema_file.",

@@ -74,7 +74,7 @@ func (r *Rule) keys() Keys {
 			"What it is called in commands, metrics and the log. What waits is found by it after a restart.",
 		},
 		{"enabled", reload, Boolean(&r.Enabled, true), "Whether it runs. One that does not is still checked, and can be tried."},
-		{"filters", reload, Words(&r.Filters, "topic filters like sensors/#, without $share", ownFilter), "Topics whose messages the rule looks at."},
+		{"filters", reload, Words(&r.Filters, "topic filters like sensors/#, without $share", validPlainFilter), "Topics whose messages the rule looks at."},
 		{
 			"when", reload, AnyText(&r.When, "", `an expression like payload.temp > 30`),
 			"Which of them go on: an expression that is true or false. Not given: all.",
@@ -104,7 +104,7 @@ func (r *Rule) keys() Keys {
 			"For what windows, and functions like changed(), remember things separately: an expression. Not given: for each topic.",
 		},
 		{
-			"watch", reload, Words(&r.Watch, "topic filters like limits/+, without $share", ownFilter),
+			"watch", reload, Words(&r.Watch, "topic filters like limits/+, without $share", validPlainFilter),
 			"Topics whose last messages latest() knows, besides those that it names in quotes. Not given: those of filters.",
 		},
 		{
@@ -147,7 +147,7 @@ func (t *RuleTarget) keys() Keys {
 		{"qos", reload, Number(&t.QoS, 1, 0, 2), "QoS with which it is published."},
 		{"retain", reload, Boolean(&t.Retain, false), "Whether it is retained."},
 		{
-			"within", reload, Words(&t.Within, "topic filters like alarms/#", ownFilter),
+			"within", reload, Words(&t.Within, "topic filters like alarms/#", validPlainFilter),
 			"Filters that the topic must match. They are needed when its first level comes from a message.",
 		},
 		{
@@ -164,7 +164,7 @@ func (v *validation) rules() {
 	taken := map[string]string{}
 	for i := range v.c.Rules {
 		r, path := &v.c.Rules[i], Element("rules", i)
-		v.ownName(taken, path, r.Name, "hot")
+		v.uniqueName(taken, path, r.Name, "hot")
 		if len(r.Filters) == 0 {
 			v.add(path+".filters", "the rule looks at nothing: write topic filters like [sensors/#]")
 		}
@@ -228,8 +228,8 @@ func (c *Config) Bridge(name string) *Bridge {
 	return nil
 }
 
-// ruled reports whether a rule forwards to a bridge.
-func (c *Config) ruled(bridge string) bool {
+// usedByRule reports whether a rule forwards to a bridge.
+func (c *Config) usedByRule(bridge string) bool {
 	for i := range c.Rules {
 		if slices.ContainsFunc(c.Rules[i].To, func(t RuleTarget) bool { return t.Bridge == bridge }) {
 			return true
@@ -260,8 +260,8 @@ func (c *Config) BridgeForRule(r *Rule, number int) (b *Bridge, topic string) {
 	return &own, topic
 }
 
-// suffix tells the connections to a bridge's target apart: those of rules, and those of one
-// rule. No rule has a name with a tilde.
+// suffix distinguishes the connections that rules make to a bridge's target, including several of one rule.
+// Rule names cannot contain a tilde.
 func (r *Rule) suffix(number int) string {
 	suffix, nth := "."+r.Name, 1
 	for i := range number {

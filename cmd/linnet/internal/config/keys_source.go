@@ -53,7 +53,7 @@ func (s *Source) keys() Keys {
 			"What it is called in metrics and the log, and the path that services post to. How far it has come is found by it: a source with another name begins anew.",
 		},
 		{"publish", reload, AnyText(&s.Publish, "", "a topic like orders/${key}"), "Topic of its messages, with places."},
-		{"within", reload, Words(&s.Within, "topic filters like devices/#", ownFilter), "Topics that publish may give. It is needed if the first level comes from the records."},
+		{"within", reload, Words(&s.Within, "topic filters like devices/#", validPlainFilter), "Topics that publish may give. It is needed if the first level comes from the records."},
 		{"payload", reload, AnyText(&s.Payload, "", `a text like {"temp": ${payload.temp}}`), "Payload of its messages, with places. Not given: the record's value, or the body of the post."},
 		{"qos", reload, Number(&s.QoS, 2, 0, 2), "QoS with which they are published. Only with 2 does no subscriber get one twice."},
 		{"retain", reload, Boolean(&s.Retain, false), "Whether they are retained."},
@@ -120,7 +120,7 @@ func (v *validation) sources() {
 	taken := map[string]string{}
 	for i := range v.c.Sources {
 		s, path := &v.c.Sources[i], Element("sources", i)
-		v.ownName(taken, path, s.Name, "orders")
+		v.uniqueName(taken, path, s.Name, "orders")
 		if s.Publish == "" {
 			v.add(path+".publish", "there is none: write the topic of its messages, like orders/new")
 		}

@@ -45,7 +45,7 @@ func (v *validation) tables() {
 	taken := map[string]string{}
 	for i := range v.c.Tables {
 		t, path := &v.c.Tables[i], Element("tables", i)
-		v.ownName(taken, path, t.Name, "devices")
+		v.uniqueName(taken, path, t.Name, "devices")
 		switch {
 		case t.File == "" && !t.URL.Given():
 			v.add(path+".file", "the table has no rows: name a file like devices.csv, or write url and query")

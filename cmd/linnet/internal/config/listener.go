@@ -45,20 +45,20 @@ type Listener struct {
 	UnixMode         string        // octal
 }
 
-// Certificates are the files for TLS, in PEM.
+// Certificates are the TLS settings of a listener. The files are PEM.
 type Certificates struct {
 	CertFile, KeyFile string
 	Others            []CertificatePair // by the server name that a client asks for
 	ChainFile         string            // intermediate certificates, if CertFile does not include them
-	CAFile            string            // authorities for clients' certificates
+	CAFile            string            // CAs for client certificates
 	VerifyClient      string            // Optional, Required, "": they are not asked
 	Identity          string            // which part of their certificate is the user name; "": none
 	IgnoreUsername    bool              // of a CONNECT; else one that is not Identity is refused
 	CRLFile           string            // of revoked certificates
 	MinimumVersion    string            // "1.2", "1.3"
-	OldDevices        bool              // versions and ciphers that are broken are accepted, too
+	OldDevices        bool              // also accept insecure TLS versions and ciphers
 	ALPN              []string          // accepted protocol names; nil: the default
-	TicketsInMemory   bool              // their keys are not in the data directory
+	TicketsInMemory   bool              // do not persist the session ticket keys
 }
 
 // CertificatePair is a certificate and its key.
@@ -123,7 +123,7 @@ func (l *Listener) Secure() bool {
 	return slices.Contains([]string{TLS, WebSockets, QUIC, CoAPs}, l.Protocol) || !l.ForClients() && l.TLS.Given()
 }
 
-// ForClients reports whether clients of the broker come in here.
+// ForClients reports whether the listener accepts MQTT or CoAP clients.
 func (l *Listener) ForClients() bool { return l.Protocol != HTTP && l.Protocol != Sources }
 
 // collides reports whether the addresses of two listeners conflict. One without

@@ -47,13 +47,13 @@ func (c *Config) Remove(id string) {
 }
 
 // AskFor records that the listener with an ID was requested explicitly.
-func (c *Config) AskFor(id string) { c.places["listener "+id] = Place{} }
+func (c *Config) AskFor(id string) { c.positions["listener "+id] = Place{} }
 
 // AskedFor reports whether the listener was requested explicitly, or the file
 // or the environment configures any listeners. Otherwise it exists only by
 // default.
 func (c *Config) AskedFor(id string) bool {
-	for path := range c.places {
+	for path := range c.positions {
 		if strings.HasPrefix(path, "listeners") || path == "listener "+id {
 			return true
 		}

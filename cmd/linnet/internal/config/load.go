@@ -13,7 +13,7 @@ func Parse(name string, text []byte, environ ...string) (*Config, error) {
 	}
 	c := Default()
 	c.FileName = name
-	d := &decoder{file: name, places: c.places}
+	d := &decoder{file: name, positions: c.positions}
 	d.document(text, "", Group(c.keys()))
 	if err := c.overlay(d, environ); err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func Parse(name string, text []byte, environ ...string) (*Config, error) {
 // Overlay applies environment variables, written NAME=value, on top of c. All errors are
 // returned together, as Problems.
 func (c *Config) Overlay(environ []string) error {
-	return c.overlay(&decoder{places: c.places}, environ)
+	return c.overlay(&decoder{positions: c.positions}, environ)
 }
 
 func (c *Config) overlay(d *decoder, environ []string) error {

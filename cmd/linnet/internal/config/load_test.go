@@ -44,10 +44,10 @@ func TestMistakesInFiles(t *testing.T) {
 		{"a list instead of a value", "data_dir: [a]", []string{"f:1:11: data_dir: this is a list: use a path"}},
 		{"a mapping instead of a value", "data_dir: {a: b}", []string{"f:1:11: data_dir: this is a mapping: use a path"}},
 		{"a value instead of a mapping", "sys: 10s", []string{"f:1:6: sys: this is a single value: use a mapping with the keys interval"}},
-		{"a value instead of listeners", "listeners: tcp", []string{"f:1:12: listeners: this is a single value: " + aListener}},
+		{"a value instead of listeners", "listeners: tcp", []string{"f:1:12: listeners: this is a single value: " + listenerHint}},
 		{"a value instead of bridges", "bridges: mqtt", []string{"f:1:10: bridges: this is a single value: use a list of mappings, one for each bridge, each behind a dash"}},
 		{"a key that nothing is like", "log: {xyz: 1}", []string{"f:1:7: log.xyz: there is no such key (known here: compress, file, format, level, maximum_age, maximum_backups, maximum_size, output)"}},
-		{"a value instead of a listener", "listeners: [tcp]", []string{"f:1:13: listeners[0]: this is a single value: " + aListener}},
+		{"a value instead of a listener", "listeners: [tcp]", []string{"f:1:13: listeners[0]: this is a single value: " + listenerHint}},
 		{"a value instead of a list of texts", "listeners: [{proxy_trusted: all}]", []string{
 			"f:1:29: listeners[0].proxy_trusted: this is a single value: use a list of networks like 10.0.0.0/8, like [a, b]",
 		}},
@@ -121,7 +121,7 @@ func TestFilesThatAreFine(t *testing.T) {
 			}
 			want := Default()
 			tt.change(want)
-			c.places, c.FileName = want.places, want.FileName
+			c.positions, c.FileName = want.positions, want.FileName
 			if !reflect.DeepEqual(c, want) {
 				t.Errorf("have %+v\nwant %+v", c, want)
 			}
@@ -179,7 +179,7 @@ func TestEnvironment(t *testing.T) {
 			}
 			want := Default()
 			tt.change(want)
-			c.places, c.FileName = want.places, want.FileName
+			c.positions, c.FileName = want.positions, want.FileName
 			if !reflect.DeepEqual(c, want) {
 				t.Errorf("have %+v\nwant %+v", c, want)
 			}
@@ -231,7 +231,7 @@ func TestEnvironmentNamesAreUnique(t *testing.T) {
 			t.Errorf("%s is the variable of %s and of %s", e.Environment, other, e.Key)
 		}
 		keys[e.Environment] = e.Key
-		if foreign.MatchString(e.Environment) {
+		if ignoredVariables.MatchString(e.Environment) {
 			t.Errorf("%s is not read: it looks like one of Kubernetes", e.Environment)
 		}
 	}

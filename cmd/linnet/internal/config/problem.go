@@ -9,8 +9,8 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// Place is where a setting was given: a position in a file, or an environment
-// variable. The zero Place is nowhere: a default.
+// Place is where a setting was given: a position in a file, or an environment variable. The zero Place means
+// a default.
 type Place struct {
 	File         string
 	Line, Column int
@@ -29,7 +29,7 @@ func (p Place) String() string {
 	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column)
 }
 
-// Problem is one mistake in a configuration.
+// Problem is one validation error in a configuration.
 type Problem struct {
 	At   string // file:line:column or the environment variable, "" if neither
 	Key  string // path of the key: listeners[0].tls.cert_file; "" if there is none
@@ -38,7 +38,7 @@ type Problem struct {
 	place Place
 }
 
-// Error is the mistake in one line.
+// Error returns the problem as one line.
 func (p Problem) Error() string {
 	var b strings.Builder
 	for _, part := range []string{p.At, p.Key, p.Text} {
@@ -50,10 +50,10 @@ func (p Problem) Error() string {
 	return b.String()
 }
 
-// Problems are all mistakes of a configuration.
+// Problems are all validation errors of a configuration.
 type Problems []Problem
 
-// Error is the mistake, or a list of them, one per line.
+// Error returns the problems, one per line.
 func (ps Problems) Error() string {
 	if len(ps) == 1 {
 		return ps[0].Error()
@@ -66,12 +66,12 @@ func (ps Problems) Error() string {
 	return b.String()
 }
 
-// longestText limits the text of a problem, in bytes: a value that is wrong may be a whole file.
-const longestText = 3000
+// maxProblemText limits the text of a problem, in bytes: a value that is wrong may be a whole file.
+const maxProblemText = 3000
 
-// Add notes a mistake.
+// Add records a problem.
 func (ps *Problems) Add(at Place, key, format string, args ...any) {
-	text := textfile.Excerpt(fmt.Sprintf(format, args...), longestText)
+	text := textfile.Excerpt(fmt.Sprintf(format, args...), maxProblemText)
 	*ps = append(*ps, Problem{At: at.String(), Key: key, Text: text, place: at})
 }
 

@@ -1,6 +1,7 @@
 package config
 
-// HasProxyIdentity reports whether a proxy ends TLS for the listener, and names its clients' certificates.
+// HasProxyIdentity reports whether a proxy terminates TLS for the listener, and passes on the names in client
+// certificates.
 func (l *Listener) HasProxyIdentity() bool {
 	return l.ProxyProtocol && !l.Secure() && l.TLS.Identity != ""
 }

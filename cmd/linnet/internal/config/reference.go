@@ -35,7 +35,7 @@ func Reference() []Entry {
 				e.Holds = true
 				all = append(all, e)
 				add(e.Key, v.keys)
-			case *blocks:
+			case *mappingList:
 				e.Holds = true
 				all = append(all, e)
 				add(e.Key+"[N]", v.fresh())
@@ -146,7 +146,7 @@ func Lookup(key string) ([]Entry, error) {
 	if len(found) > 0 {
 		return found, nil
 	}
-	if meant := meantKey("", wanted, known); meant != "" {
+	if meant := suggestKey("", wanted, known); meant != "" {
 		return nil, fmt.Errorf("there is no key %s: %s", key, meant)
 	}
 	return nil, fmt.Errorf("there is no key %s: linnet config doc lists all", key)

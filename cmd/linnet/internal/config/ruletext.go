@@ -74,7 +74,7 @@ func ReadRules(name string, raw []byte) (*RulesText, error) {
 // oddLineEnds end a line for the parser, but not for editors.
 const oddLineEnds = "\u0085\u2028\u2029"
 
-// findEntries notes where the rules are, and reports whether they are a list of blocks.
+// findEntries locates the rules, and reports whether they are a block-style list.
 func (t *RulesText) findEntries() bool {
 	t.appendAt = len(t.lines)
 	if t.top == nil {
@@ -127,7 +127,7 @@ func (t *RulesText) Bytes() []byte {
 	return []byte(t.mark + strings.Join(t.lines, t.lineEnd) + t.lineEnd)
 }
 
-// Add returns the text with one more rule at the end. Its mistakes are Problems.
+// Add returns the text with one more rule at the end. Validation errors are Problems.
 func (t *RulesText) Add(text string) (*RulesText, error) {
 	entry, err := t.entryOf(text)
 	if err != nil {
@@ -147,7 +147,7 @@ func (t *RulesText) Add(text string) (*RulesText, error) {
 	return t.next(slices.Insert(lines, t.appendAt, entry...), len(t.entries), 0, 1)
 }
 
-// Replace returns the text with rule i replaced. Its mistakes are Problems.
+// Replace returns the text with rule i replaced. Validation errors are Problems.
 func (t *RulesText) Replace(i int, text string) (*RulesText, error) {
 	entry, err := t.entryOf(text)
 	if err != nil {
@@ -205,14 +205,14 @@ func (t *RulesText) Switch(i int, on bool) (*RulesText, error) {
 
 // next parses changed lines, in which some rules from i on were removed and some added. It
 // makes sure that nothing else changed meaning, as it could through an anchor.
-func (t *RulesText) next(lines []string, i, gone, come int) (*RulesText, error) {
+func (t *RulesText) next(lines []string, i, removed, added int) (*RulesText, error) {
 	changed := RulesText{mark: t.mark, lineEnd: t.lineEnd, lines: lines}
 	next, err := ReadRules(t.name, changed.Bytes())
 	if err != nil {
 		return nil, err
 	}
 	was, is := t.config.Rules, next.config.Rules
-	if len(is) != len(was)-gone+come || !sameRules(slices.Concat(was[:i], was[i+gone:]), slices.Concat(is[:i], is[i+come:])) ||
+	if len(is) != len(was)-removed+added || !sameRules(slices.Concat(was[:i], was[i+removed:]), slices.Concat(is[:i], is[i+added:])) ||
 		slices.ContainsFunc(Changes(t.config, next.config), func(c Change) bool { return c.Key != "rules" }) {
 		return nil, errors.New("this would change more than one rule: make the change in the file")
 	}
@@ -229,7 +229,7 @@ func (t *RulesText) entryOf(text string) ([]string, error) {
 	var root yaml.Node
 	d := &decoder{file: "the rule"}
 	if err := yaml.Load(plain, &root); err != nil {
-		d.broken(plain, "", err)
+		d.syntaxError(plain, "", err)
 	}
 	if err := d.problems.Err(); err != nil {
 		return nil, err
@@ -284,9 +284,9 @@ func (t *RulesText) With(c *Config, from *RulesText) (*Config, error) {
 		return nil, errors.New("environment variables say what the rules are, not the file: change those")
 	}
 	c.Rules = t.config.Rules
-	for path, place := range t.config.places {
+	for path, place := range t.config.positions {
 		if strings.HasPrefix(path, "rules") {
-			c.places[path] = place
+			c.positions[path] = place
 		}
 	}
 	return c, nil

@@ -8,14 +8,14 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// WithRules returns a configuration that has the rules of a text in place of c's, to be tried. The
-// text is one entry of rules, a list of them, or has the key rules; an entry needs neither "name"
-// nor "to". The configuration is never nil, and the mistakes are Problems.
+// WithRules returns a configuration that has the rules of a text in place of c's, to be tried. The text is
+// one entry of rules, a list of them, or has the key rules; an entry needs neither "name" nor "to". The
+// configuration is never nil, and validation errors are Problems.
 func (c *Config) WithRules(text []byte) (*Config, error) {
 	with := *c
-	with.Rules, with.places = nil, make(map[string]Place)
+	with.Rules, with.positions = nil, make(map[string]Place)
 	list := ListOf("rule", &with.Rules, (*Rule).keys, func() []Rule { return nil })
-	d := &decoder{file: "rule", places: with.places}
+	d := &decoder{file: "rule", positions: with.positions}
 	var shape any
 	_ = yaml.Unmarshal(text, &shape) // the decoder says what is wrong
 	if entry, ok := shape.(map[string]any); !ok {

@@ -15,7 +15,7 @@ var errNotAllowed = errors.New("not allowed")
 // AnyText holds any text; want describes it.
 func AnyText(p *string, def, want string) *Scalar {
 	return &Scalar{
-		what: "text", want: want, def: def,
+		typeName: "text", want: want, def: def,
 		read:   func(text string) error { *p = text; return nil },
 		write:  func() string { return *p },
 		schema: schema{"type": "string"},
@@ -25,7 +25,7 @@ func AnyText(p *string, def, want string) *Scalar {
 // File holds the name of a file or directory.
 func File(p *string, def string) *Scalar {
 	s := AnyText(p, def, "a path")
-	s.what = "path"
+	s.typeName = "path"
 	return s
 }
 
@@ -46,7 +46,7 @@ func Checked(p *string, def, want string, check func(string) error) *Scalar {
 // is not a word: "" in the file.
 func Choice(p *string, def string, words ...string) *Scalar {
 	s := AnyText(p, def, Either(words))
-	s.what = "word"
+	s.typeName = "word"
 	s.read = func(text string) error {
 		if !slices.Contains(words, text) && text != def {
 			return errNotAllowed
@@ -73,7 +73,7 @@ func Either(words []string) string {
 // Boolean holds true or false.
 func Boolean(p *bool, def bool) *Scalar {
 	return &Scalar{
-		what: "boolean", want: "true or false", def: strconv.FormatBool(def), plain: true,
+		typeName: "boolean", want: "true or false", def: strconv.FormatBool(def), plain: true,
 		read: func(text string) error {
 			switch text { // https://yaml.org/spec/1.2.2/#1032-tag-resolution
 			case "true", "True", "TRUE":
@@ -95,30 +95,30 @@ type integer interface {
 }
 
 // Number holds a whole number from least to most.
-func Number[T integer](p *T, def, least, most T) *Scalar {
+func Number[T integer](p *T, def, lo, hi T) *Scalar {
 	return &Scalar{
-		what: "number", want: fmt.Sprintf("a whole number from %d to %d", least, most), def: fmt.Sprint(def), plain: true,
+		typeName: "number", want: fmt.Sprintf("a whole number from %d to %d", lo, hi), def: fmt.Sprint(def), plain: true,
 		read: func(text string) error {
 			n, err := strconv.ParseInt(text, 10, 64)
-			if err != nil || n < int64(least) || n > int64(most) {
+			if err != nil || n < int64(lo) || n > int64(hi) {
 				return errNotAllowed
 			}
 			*p = T(n)
 			return nil
 		},
 		write:  func() string { return fmt.Sprint(*p) },
-		schema: schema{"type": "integer", "minimum": least, "maximum": most},
+		schema: schema{"type": "integer", "minimum": lo, "maximum": hi},
 	}
 }
 
 // Size holds a number of bytes from least to most.
-func Size[T integer](p *T, def, least, most T) *Scalar {
+func Size[T integer](p *T, def, lo, hi T) *Scalar {
 	return &Scalar{
-		what: "size", want: "a size from " + formatSize(int64(least)) + " to " + formatSize(int64(most)) + ", like 64KiB or 1MiB",
+		typeName: "size", want: "a size from " + formatSize(int64(lo)) + " to " + formatSize(int64(hi)) + ", like 64KiB or 1MiB",
 		def: formatSize(int64(def)),
 		read: func(text string) error {
 			n, err := parseSize(text)
-			if err != nil || n < int64(least) || n > int64(most) {
+			if err != nil || n < int64(lo) || n > int64(hi) {
 				return errNotAllowed
 			}
 			*p = T(n)
@@ -130,16 +130,16 @@ func Size[T integer](p *T, def, least, most T) *Scalar {
 }
 
 // Duration holds a time span from least to most, in whole steps.
-func Duration(p *time.Duration, def, least, most, step time.Duration) *Scalar {
-	want := "a duration from " + formatDuration(least) + " to " + formatDuration(most) + ", like 10s, 5m or 1h30m"
+func Duration(p *time.Duration, def, lo, hi, step time.Duration) *Scalar {
+	want := "a duration from " + formatDuration(lo) + " to " + formatDuration(hi) + ", like 10s, 5m or 1h30m"
 	if step == time.Second {
 		want += ", in whole seconds"
 	}
 	return &Scalar{
-		what: "duration", want: want, def: formatDuration(def),
+		typeName: "duration", want: want, def: formatDuration(def),
 		read: func(text string) error {
 			d, err := parseDuration(text)
-			if err != nil || d < least || d > most || d%step != 0 {
+			if err != nil || d < lo || d > hi || d%step != 0 {
 				return errNotAllowed
 			}
 			*p = d
@@ -153,7 +153,7 @@ func Duration(p *time.Duration, def, least, most, step time.Duration) *Scalar {
 // orZero lets a word stand for a zero, and makes it the default if the default
 // is zero: "none", "never", "off".
 func (s *Scalar) orZero(word string, zero func() bool, clear func()) *Scalar {
-	read, write, open := s.read, s.write, s.open
+	read, write, open := s.read, s.write, s.reveal
 	s.want += ", or " + word
 	s.plain = false
 	s.read = func(text string) error {
@@ -169,8 +169,8 @@ func (s *Scalar) orZero(word string, zero func() bool, clear func()) *Scalar {
 		}
 		return write()
 	}
-	if s.hidden {
-		s.open = func() string {
+	if s.secret {
+		s.reveal = func() string {
 			if zero() {
 				return word
 			}
@@ -186,7 +186,7 @@ func orOff(p *string, s *Scalar) *Scalar {
 	return s.orZero("off", func() bool { return *p == "" }, func() { *p = "" })
 }
 
-// or is orZero for the field at p, with the word as the default.
+// or is like orZero, for the integer field at p.
 func or[T integer](s *Scalar, p *T, word string) *Scalar {
 	return s.orZero(word, func() bool { return *p == 0 }, func() { *p = 0 })
 }

@@ -33,9 +33,9 @@ func schemaOf(v Value) schema {
 			s["default"] = defaultOf(v)
 		}
 		return s
-	case *words:
+	case *stringList:
 		return schema{"type": "array", "items": schema{"type": "string"}}
-	case *blocks:
+	case *mappingList:
 		return schema{"type": "array", "items": schemaOf(Group(v.fresh()))}
 	case *group:
 		properties := schema{}

@@ -69,14 +69,14 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 // in _file.
 func secret(name string, p *Secret, doc string) Keys {
 	open := &Scalar{
-		what: "secret", want: "a text", hidden: true,
-		read:   func(text string) error { p.text = text; return p.one() },
-		write:  p.hiddenOwn,
-		open:   func() string { return p.text },
+		typeName: "secret", want: "a text", secret: true,
+		read:   func(text string) error { p.text = text; return p.checkExclusive() },
+		write:  p.redacted,
+		reveal: func() string { return p.text },
 		schema: schema{"type": "string"},
 	}
 	twin := File(&p.file, "")
-	twin.read = func(text string) error { p.file = text; return p.one() }
+	twin.read = func(text string) error { p.file = text; return p.checkExclusive() }
 	twin.want = "a path, and only one of " + name + " and " + name + "_file"
 	open.want = "a text, and only one of " + name + " and " + name + "_file"
 	return Keys{
@@ -87,15 +87,15 @@ func secret(name string, p *Secret, doc string) Keys {
 
 var errTwice = errors.New("given twice")
 
-// one refuses a secret that is given both ways.
-func (s *Secret) one() error {
+// checkExclusive refuses a secret that is given both ways.
+func (s *Secret) checkExclusive() error {
 	if s.text != "" && s.file != "" {
 		return errTwice
 	}
 	return nil
 }
 
-func (s *Secret) hiddenOwn() string {
+func (s *Secret) redacted() string {
 	if s.text == "" {
 		return ""
 	}

@@ -58,9 +58,9 @@ const day = 24 * time.Hour
 // parseDuration reads Go's notation, and days: 10s, 1h30m, 7d, 1d12h. A number
 // alone has no unit and is refused, except for 0.
 func parseDuration(text string) (time.Duration, error) {
-	mistake := fmt.Errorf("duration %q: write a number with a unit, like 10s", text)
+	errInvalid := fmt.Errorf("duration %q: write a number with a unit, like 10s", text)
 	if strings.ContainsAny(text, "+-") {
-		return 0, mistake
+		return 0, errInvalid
 	}
 	days, rest, found := strings.Cut(text, "d")
 	if !found {
@@ -68,18 +68,18 @@ func parseDuration(text string) (time.Duration, error) {
 	}
 	n, err := strconv.ParseUint(days, 10, 31)
 	if err != nil || n > uint64(math.MaxInt64/day) {
-		return 0, mistake
+		return 0, errInvalid
 	}
 	var d time.Duration
 	if rest != "" || !found {
 		if d, err = time.ParseDuration(rest); err != nil {
-			return 0, mistake
+			return 0, errInvalid
 		}
 	}
 	if total := time.Duration(n)*day + d; total >= d {
 		return total, nil
 	}
-	return 0, mistake
+	return 0, errInvalid
 }
 
 // formatDuration writes a duration so that parseDuration reads it, without

@@ -80,33 +80,32 @@ type validation struct {
 // scalar checks that a value is allowed: flags and other brokers' files do not
 // go through the decoder.
 func (v *validation) scalar(path string, k *Key) {
-	if s, ok := k.Value.(*Scalar); ok && s.what != "secret" && s.read(s.own()) != nil {
+	if s, ok := k.Value.(*Scalar); ok && s.typeName != "secret" && s.read(s.revealed()) != nil {
 		v.add(path, "%q is not allowed: use %s", s.write(), s.want)
 	}
 }
 
-// add notes a problem at the place where the key was given, or the nearest one
-// around it.
+// add records a problem at the position of the key, or of the nearest enclosing key that was given.
 func (v *validation) add(path, format string, args ...any) {
-	v.problems.Add(v.c.placeOf(path), path, format, args...)
+	v.problems.Add(v.c.positionOf(path), path, format, args...)
 }
 
 // Locate records where in another broker's file the value of a key came from.
-func (c *Config) Locate(path string, at Place) { c.places[path] = at }
+func (c *Config) Locate(path string, at Place) { c.positions[path] = at }
 
-// placeOf is where a key was given, or the nearest one around it.
-func (c *Config) placeOf(path string) Place {
-	at, known := c.places[path]
+// positionOf is where a key was given, or the nearest one around it.
+func (c *Config) positionOf(path string) Place {
+	at, known := c.positions[path]
 	for up := path; !known && up != ""; {
 		up = parent(up)
-		at, known = c.places[up]
+		at, known = c.positions[up]
 	}
 	return at
 }
 
 // Blame adds to an error the key whose value is the cause, and where it was given.
 func (c *Config) Blame(key string, err error) error {
-	if at := c.placeOf(key).String(); at != "" {
+	if at := c.positionOf(key).String(); at != "" {
 		key = at + ": " + key
 	}
 	return fmt.Errorf("%s: %w", key, err)
@@ -145,45 +144,45 @@ func (v *validation) listener(path string, l *Listener) {
 	v.address(path+".address", l)
 	v.certificates(path+".tls", l)
 	if !l.IsWebSocket() {
-		v.useless(path+".path", l.Path != "", l, "ws and wss")
-		v.useless(path+".origins", len(l.Origins) > 0, l, "ws and wss")
+		v.rejectInapplicable(path+".path", l.Path != "", l, "ws and wss")
+		v.rejectInapplicable(path+".origins", len(l.Origins) > 0, l, "ws and wss")
 	}
-	v.useless(path+".proxy_protocol", l.ProxyProtocol && l.OverUDP(), l, "those over TCP")
+	v.rejectInapplicable(path+".proxy_protocol", l.ProxyProtocol && l.OverUDP(), l, "those over TCP")
 	if l.Protocol == CoAPs && l.TLS.MinimumVersion == "1.3" {
 		v.add(path+".tls.minimum_version", "coaps speaks DTLS 1.2 only: leave it out")
 	}
-	v.useless(path+".tls.old_devices", l.TLS.OldDevices && l.OverUDP(), l, "tls and wss")
-	v.useless(path+".tls.alpn", len(l.TLS.ALPN) > 0 && l.Protocol != TLS, l, "tls")
-	v.useless(path+".unix_mode", l.UnixMode != "" && l.Protocol != Unix, l, "unix")
-	v.useless(path+".anonymous", l.Anonymous != "" && !l.ForClients(), l, "the protocols of clients")
-	v.useless(path+".ignore_users", l.IgnoreUsers && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".tls.old_devices", l.TLS.OldDevices && l.OverUDP(), l, "tls and wss")
+	v.rejectInapplicable(path+".tls.alpn", len(l.TLS.ALPN) > 0 && l.Protocol != TLS, l, "tls")
+	v.rejectInapplicable(path+".unix_mode", l.UnixMode != "" && l.Protocol != Unix, l, "unix")
+	v.rejectInapplicable(path+".anonymous", l.Anonymous != "" && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".ignore_users", l.IgnoreUsers && !l.ForClients(), l, "the protocols of clients")
 	if l.IgnoreUsers && l.PasswordFile != "" {
 		v.add(path+".ignore_users", "the users of password_file could not log in: leave one of them out")
 	}
-	v.useless(path+".password_file", l.PasswordFile != "" && !l.ForClients(), l, "the protocols of clients")
-	v.useless(path+".acl_file", l.ACLFile != "" && !l.ForClients(), l, "the protocols of clients")
-	v.useless(path+".client_ids", l.ClientIDs != "" && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".password_file", l.PasswordFile != "" && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".acl_file", l.ACLFile != "" && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".client_ids", l.ClientIDs != "" && !l.ForClients(), l, "the protocols of clients")
 	if l.IgnoreUsers && strings.Contains(v.c.ClientIDsAt(l), "%u") {
 		v.add(path+".ignore_users", "client_ids would refuse every identifier, since no client has a user name here: give the listener client_ids of its own, * for every one")
 	}
-	v.useless(path+".durability", l.Durability != "" && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".durability", l.Durability != "" && !l.ForClients(), l, "the protocols of clients")
 	v.rates(path, l.Connects, l.Messages, l.Bytes)
 	for key, rate := range map[string]Rate{"connect_rate": l.Connects, "message_rate": l.Messages, "byte_rate": l.Bytes} {
-		v.useless(path+"."+key, rate != (Rate{}) && !l.ForClients(), l, "the protocols of clients")
+		v.rejectInapplicable(path+"."+key, rate != (Rate{}) && !l.ForClients(), l, "the protocols of clients")
 	}
-	v.useless(path+".maximum_packet_size", l.PacketSize != 0 && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".maximum_packet_size", l.PacketSize != 0 && !l.ForClients(), l, "the protocols of clients")
 	if l.PacketSize > v.c.Capabilities.MaximumPacketSize {
 		v.add(path+".maximum_packet_size", "it is larger than capabilities.maximum_packet_size, which no client may exceed: make that larger, too")
 	}
-	v.useless(path+".maximum_qos", l.MaximumQoS != 2 && !l.ForClients(), l, "the protocols of clients")
-	v.useless(path+".maximum_connections", l.Connections != 0 && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".maximum_qos", l.MaximumQoS != 2 && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".maximum_connections", l.Connections != 0 && !l.ForClients(), l, "the protocols of clients")
 	if len(l.ProxyTrusted) > 0 && !l.ProxyProtocol && !l.IsWebSocket() {
 		v.add(path+".proxy_trusted", "it has no effect without proxy_protocol: true, except with ws and wss")
 	}
 }
 
-// useless refuses a key that has no effect with the listener's protocol.
-func (v *validation) useless(path string, given bool, l *Listener, protocols string) {
+// rejectInapplicable refuses a key that has no effect with the listener's protocol.
+func (v *validation) rejectInapplicable(path string, given bool, l *Listener, protocols string) {
 	if given {
 		v.add(path, "it has no effect with the protocol %s, only with %s: leave it out", l.Protocol, protocols)
 	}
@@ -236,5 +235,5 @@ func (v *validation) certificates(path string, l *Listener) {
 			v.add(Element(path+".certificates", i), "a certificate needs both cert_file and key_file: name them")
 		}
 	}
-	v.useless(path+".identity", c.Identity != "" && !l.ForClients(), l, "the protocols of clients")
+	v.rejectInapplicable(path+".identity", c.Identity != "" && !l.ForClients(), l, "the protocols of clients")
 }

@@ -8,27 +8,27 @@ func (c *Config) Values() map[string]string {
 	all := map[string]string{}
 	c.keys().walk("", func(path string, k *Key) {
 		switch k.Value.(type) {
-		case *Scalar, *words:
+		case *Scalar, *stringList:
 			all[path] = text(k.Value)
 		}
 	})
 	return all
 }
 
-// Paths calls f for every file and directory that the configuration names, with its
-// key, and puts what f returns in their place.
+// Paths calls f for every file and directory that the configuration names, with its key, and replaces the
+// path with the result.
 func (c *Config) Paths(f func(key, path string) (string, error)) error {
-	var mistakes []error
+	var errs []error
 	c.keys().walk("", func(path string, k *Key) {
 		s, ok := k.Value.(*Scalar)
-		if !ok || s.what != "path" || s.write() == "" {
+		if !ok || s.typeName != "path" || s.write() == "" {
 			return
 		}
-		place, err := f(path, s.write())
+		replacement, err := f(path, s.write())
 		if err == nil {
-			err = s.read(place)
+			err = s.read(replacement)
 		}
-		mistakes = append(mistakes, err)
+		errs = append(errs, err)
 	})
-	return errors.Join(mistakes...)
+	return errors.Join(errs...)
 }

@@ -137,7 +137,7 @@ func TestSecretKeys(t *testing.T) {
 	read := func(text string) (Secret, Keys, error) {
 		p := new(Secret)
 		ks := secret("password", p, "The password.")
-		d := &decoder{file: "f", places: map[string]Place{}}
+		d := &decoder{file: "f", positions: map[string]Place{}}
 		d.document([]byte(text), "", Group(ks))
 		return *p, ks, d.problems.Err()
 	}
@@ -150,7 +150,7 @@ func TestSecretKeys(t *testing.T) {
 	if text := w.b.String(); strings.Contains(text, "sesame") || !strings.Contains(text, hiddenText) {
 		t.Errorf("written: %s", text)
 	}
-	if compared(ks[0].Value) != "sesame" {
+	if comparable_(ks[0].Value) != "sesame" {
 		t.Error("a changed secret is no change")
 	}
 	if s, _, err = read("password_file: f"); err != nil || !s.Given() || s.file != "f" {

@@ -36,7 +36,7 @@ type writer struct {
 	b        strings.Builder
 	comments bool                // explain every key; else write only what differs from its default
 	example  bool                // within the commented keys of an element
-	defaults map[string]string   // of every key, for the latter
+	defaults map[string]string   // the default of every key, if comments is false
 	notes    map[string][]string // comments of an import, by path
 	reveal   bool                // write secrets, for a file that took them from another file
 	narrow   int                 // columns by which the lines are to be shorter
@@ -104,22 +104,22 @@ func (w *writer) group(indent int, path string, ks Keys) {
 // explain writes the comment that precedes a key.
 func (w *writer) explain(indent int, path string, k *Key) {
 	if w.comments {
-		w.comment(indent, k.doc+more(k.Value))
+		w.comment(indent, k.doc+allowedHint(k.Value))
 	}
 	for _, note := range w.notes[path] {
 		w.comment(indent, note)
 	}
 }
 
-// more says what is allowed and is not clear from a default.
-func more(v Value) string {
+// allowedHint describes the allowed values, unless they are obvious.
+func allowedHint(v Value) string {
 	switch v := v.(type) {
 	case *Scalar:
-		if v.what == "boolean" || v.what == "path" || v.want == "a text" {
+		if v.typeName == "boolean" || v.typeName == "path" || v.want == "a text" {
 			return ""
 		}
 		return " Use " + v.want + "."
-	case *words:
+	case *stringList:
 		return " Use " + v.want + "."
 	}
 	return ""
@@ -129,15 +129,15 @@ func (w *writer) value(indent int, path string, k *Key) {
 	switch v := k.Value.(type) {
 	case *Scalar:
 		text := v.write()
-		if v.hidden && w.reveal {
-			text = v.open()
+		if v.secret && w.reveal {
+			text = v.reveal()
 		}
 		if w.comments && text == "" {
 			w.line(indent, "#"+k.Name+": \"\"")
 			return
 		}
 		w.line(indent, k.Name+": "+quoted(v, text))
-	case *words:
+	case *stringList:
 		if w.comments && len(*v.p) == 0 {
 			w.line(indent, "#"+k.Name+": []")
 			return
@@ -146,14 +146,14 @@ func (w *writer) value(indent int, path string, k *Key) {
 	case *group:
 		w.line(indent, k.Name+":")
 		w.group(indent+1, path, v.keys)
-	case *blocks:
-		w.blocks(indent, path, k.Name, v)
+	case *mappingList:
+		w.mappingList(indent, path, k.Name, v)
 	}
 }
 
-// blocks writes a list of mappings: only what differs from the defaults, and for
+// mappingList writes a list of mappings: only what differs from the defaults, and for
 // readers every key of an element once, commented out.
-func (w *writer) blocks(indent int, path, name string, b *blocks) {
+func (w *writer) mappingList(indent int, path, name string, b *mappingList) {
 	if w.example && b.length() == 0 {
 		w.line(indent, "#"+name+": []")
 		return
@@ -173,7 +173,7 @@ func (w *writer) blocks(indent int, path, name string, b *blocks) {
 	if !w.comments {
 		return
 	}
-	w.comment(indent+1, "All keys of one "+b.one+":")
+	w.comment(indent+1, "All keys of one "+b.elemName+":")
 	all := &writer{comments: true, example: true, narrow: 4}
 	all.group(1, "", b.fresh())
 	lead := "# - "
@@ -228,8 +228,8 @@ func (w *writer) wanted(path string, v Value) bool {
 			}
 		}
 		return false
-	case *blocks:
-		return v.length() > 0 || v.some
+	case *mappingList:
+		return v.length() > 0 || v.hasDefault
 	}
 	return text(v) != w.defaults[path]
 }
@@ -242,7 +242,7 @@ var confusing = regexp.MustCompile(`^(?i:true|false|yes|no|on|off|y|n|null|[-+.0
 
 // quoted writes the text of a scalar, in quotes where it needs them.
 func quoted(s *Scalar, text string) string {
-	if isText := s.what == "text" || s.what == "path" || s.what == "word" || s.hidden; !isText && text != "off" {
+	if isText := s.typeName == "text" || s.typeName == "path" || s.typeName == "word" || s.secret; !isText && text != "off" {
 		return text // a number, a size, a duration or a word beside them
 	}
 	return Quote(text)

@@ -37,7 +37,7 @@ func Open(path string) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: lock it: %w; see that this user may write there, or name another with --data", path, cli.PlainPath(err))
 	}
-	_ = writePID(lock) // a full disk has no room for it: then others read "another process"
+	_ = writePID(lock) // may fail on a full disk; others then report "another process"
 	return &Dir{path, lock}, nil
 }
 
@@ -51,7 +51,7 @@ func (e *inUseError) Error() string {
 // Unwrap returns ErrLocked.
 func (*inUseError) Unwrap() error { return ErrLocked }
 
-// writePID notes who holds the lock.
+// writePID records which process holds the lock.
 func writePID(lock *os.File) error {
 	if err := lock.Truncate(0); err != nil {
 		return err

@@ -21,12 +21,11 @@ const (
 	ClusterDir  = "cluster"           // this machine's part of a cluster
 
 	URLFile         = "admin-url"         // where the management API of the running broker is
-	CertificateFile = "admin-certificate" // names the file of its certificate, so that commands know whom to trust
+	CertificateFile = "admin-certificate" // holds the path of the API's certificate, so that commands can trust it
 )
 
-// Announce lets commands of this machine find the management API that listens at an address,
-// and returns its URL. certificate is the file of the certificate that it presents, ""
-// without TLS.
+// Announce lets local commands find the management API that listens at an address, and returns its URL.
+// certificate is the file of the certificate that it presents, "" without TLS.
 func Announce(dir, address, certificate string) (url string, err error) {
 	here, _ := loopback.Reach(address)
 	if url = "http://" + here; certificate != "" {

@@ -20,7 +20,7 @@ func lockFile(name string) (*os.File, error) {
 	if err == nil {
 		return file, nil
 	}
-	_ = file.Close() // the error that matters is the one before
+	_ = file.Close() // the earlier error is the one to report
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return nil, ErrLocked
 	}

@@ -16,7 +16,7 @@ import (
 // directory, for its owner only. If there is none it generates one of 128
 // random bits, and reports that it did, so that it can be shown this once. The
 // caller holds the directory's lock and shows the secret to nobody else.
-func Secret(dir string) (secret string, made bool, err error) {
+func Secret(dir string) (secret string, created bool, err error) {
 	path := filepath.Join(dir, SecretFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -55,8 +55,7 @@ func Tighten(dir string) error {
 	return errors.Join(loose...)
 }
 
-// writeSecret makes the file, which must not exist, and syncs it to disk before
-// anybody is told the secret.
+// writeSecret creates the file and syncs it to disk, before the secret is shown to anyone.
 func writeSecret(path, secret string) error {
 	if err := wholefile.Replace(path, []byte(secret+"\n"), wholefile.Own); err != nil {
 		return fmt.Errorf("admin secret: %w", err)

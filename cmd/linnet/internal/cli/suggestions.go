@@ -18,9 +18,9 @@ import (
 // clients are the commands that connect as clients.
 const clients = "linnet pub, linnet sub"
 
-// foreign lists words from other programs, the commands after which people type them here, and
-// what to do instead. Flags also apply to subcommands.
-var foreign = []struct{ commands, words, answer string }{
+// foreignWords lists commands and flags of other programs, the commands after which users type them here, and
+// what to use instead. Flags also apply to subcommands.
+var foreignWords = []struct{ commands, words, answer string }{
 	{"linnet", "publish mosquitto_pub emit send", "use linnet pub"},
 	{"linnet", "subscribe mosquitto_sub listen", "use linnet sub"},
 	{"linnet", "start run broker server up foreground console daemon", "use linnet serve"},
@@ -97,11 +97,11 @@ var foreign = []struct{ commands, words, answer string }{
 	{clients, "--lwt --will", "use --will-topic and --will-payload"},
 }
 
-// answers returns the table's entries for the words after a command.
-func answers(cmd *cobra.Command) map[string]string {
+// adviceFor returns the table's entries for the words after a command.
+func adviceFor(cmd *cobra.Command) map[string]string {
 	all := map[string]string{}
 	for at := cmd; at != nil; at = at.Parent() {
-		for _, f := range foreign {
+		for _, f := range foreignWords {
 			for word := range strings.FieldsSeq(f.words) {
 				if all[word] == "" && slices.Contains(strings.Split(f.commands, ", "), at.CommandPath()) && (at == cmd || word[0] == '-') {
 					all[word] = f.answer
@@ -112,10 +112,10 @@ func answers(cmd *cobra.Command) map[string]string {
 	return all
 }
 
-// meant returns the answer for the foreign word closest to one of these, or suggests the
-// nearest of our own words; "" if nothing is close.
-func meant(cmd *cobra.Command, ours []string, words ...string) string {
-	theirs := answers(cmd)
+// suggestion returns the advice for the closest foreign word, or suggests the closest of our own words. It
+// returns "" if nothing is close.
+func suggestion(cmd *cobra.Command, ours []string, words ...string) string {
+	theirs := adviceFor(cmd)
 	for _, word := range words {
 		if answer := theirs[word]; answer != "" {
 			return answer
@@ -129,8 +129,8 @@ func meant(cmd *cobra.Command, ours []string, words ...string) string {
 	return cmp.Or(theirs[like], "did you mean "+like+"?")
 }
 
-// meantByWord says what was probably meant by a word that is no command and no value.
-func meantByWord(cmd *cobra.Command, word string) string {
+// suggestForWord returns advice about an argument that is neither a command nor a value.
+func suggestForWord(cmd *cobra.Command, word string) string {
 	serves := !cmd.HasParent() || cmd.Name() == "serve"
 	_, noNumber := strconv.ParseUint(word, 10, 16)
 	_, noTruth := strconv.ParseBool(word)
@@ -142,7 +142,7 @@ func meantByWord(cmd *cobra.Command, word string) string {
 	case serves && isConfiguration(word):
 		return "use linnet -c " + word + " for a configuration file"
 	case cmd.HasSubCommands():
-		return meantCommand(cmd, word)
+		return suggestCommand(cmd, word)
 	case noTruth == nil || word == "yes" || word == "no" || word == "on" || word == "off":
 		return "a flag that is on or off takes its word with =, as in --flag=false"
 	case cmd.Flags().ShorthandLookup("t") != nil:
@@ -156,10 +156,10 @@ func isConfiguration(word string) bool {
 	return filepath.Base(word) != word || slices.Contains([]string{".conf", ".yaml", ".yml", ".json", ".toml"}, filepath.Ext(word))
 }
 
-// meantCommand names the command that is most like a word, or all.
-func meantCommand(cmd *cobra.Command, word string) string {
+// suggestCommand names the command that is most like a word, or all.
+func suggestCommand(cmd *cobra.Command, word string) string {
 	known := commandsOf(cmd)
-	return cmp.Or(meant(cmd, known, word), "there are "+strings.Join(known, ", "))
+	return cmp.Or(suggestion(cmd, known, word), "there are "+strings.Join(known, ", "))
 }
 
 func commandsOf(cmd *cobra.Command) (names []string) {
@@ -181,7 +181,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 	}
 	if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		f := wrong.GetFlag()
-		return Usagef("flag --%s: %q is not allowed: use %s", f.Name, wrong.GetValue(), cmp.Or(valuesOf[f.Value.Type()], wrong.Unwrap().Error()))
+		return Usagef("flag --%s: %q is not allowed: use %s", f.Name, wrong.GetValue(), cmp.Or(expectedValues[f.Value.Type()], wrong.Unwrap().Error()))
 	}
 	return WrongUsage(err)
 }
@@ -192,8 +192,8 @@ func NeedsValue(f *pflag.Flag) error {
 	return Usagef("flag --%s needs a value: %s", f.Name, usage)
 }
 
-// valuesOf says what flags take, by the types of pflag.
-var valuesOf = map[string]string{
+// expectedValues describes the values of each pflag type.
+var expectedValues = map[string]string{
 	"int": "a whole number", "int64": "a whole number", "uint": "a whole number from 0", "bool": "true or false", "duration": "a duration like 10s or 1m30s",
 }
 
@@ -208,5 +208,5 @@ func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) string {
 			known = append(known, "--"+f.Name)
 		}
 	})
-	return "there is no flag " + words[0] + ": " + cmp.Or(meant(cmd, known, words...), cmd.CommandPath()+" --help lists them")
+	return "there is no flag " + words[0] + ": " + cmp.Or(suggestion(cmd, known, words...), cmd.CommandPath()+" --help lists them")
 }

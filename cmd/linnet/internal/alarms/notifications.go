@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	noticesPerHour = 10               // per channel
-	keptForUrgent  = 3                // the last of these are reserved, since any client can cause a minor alarm
-	patience       = 30 * time.Second // timeout for the server that receives a notice
+	notificationsPerHour = 10               // per channel
+	reservedForUrgent    = 3                // the last of these are reserved, since any client can cause a minor alarm
+	sendTimeout          = 30 * time.Second // for the server that receives a notification
 )
 
-// Channel is a way to notify people who are not watching.
+// Channel is a destination for alarm notifications, such as email.
 type Channel struct {
 	Name string
-	// Send reports alarms that have begun or ended, in one notice.
-	Send func(ctx context.Context, news []rest.Alarm) error
+	// Send reports alarms that have begun or ended, in one notification.
+	Send func(ctx context.Context, changes []rest.Alarm) error
 
 	// followUp, if it is not nil, is called after each check. It retries the recipients that Send has not
 	// reached although it reached others, and reports them.
@@ -48,20 +48,20 @@ func Channels(cfg *config.Config, broker string) (all []Channel, err error) {
 	return all, nil
 }
 
-// outbox is what a channel has yet to send. News that comes too soon after other notices, or while the
-// channel's server is down, goes into the next notice.
+// outbox is a channel's queue. Alarm changes that are held back by the rate limit, or by an outage of the
+// channel's server, are combined into the next notification.
 type outbox struct {
 	Waiting []rest.Alarm `json:"waiting,omitempty"`
-	Sent    []time.Time  `json:"sent,omitempty"` // when the notices of the last hour were
+	Sent    []time.Time  `json:"sent,omitempty"` // the times of the notifications in the last hour
 }
 
-// urgent reports whether a is news that a critical alarm has begun.
+// urgent reports whether a is the start of a critical alarm.
 func urgent(a rest.Alarm) bool { return a.Critical && a.Ended.IsZero() }
 
-// add queues news. If too much is queued, the oldest is dropped, urgent news last.
-func (o *outbox) add(news rest.Alarm) {
-	o.Waiting = append(o.Waiting, news)
-	for len(o.Waiting) > kept {
+// add queues an alarm change. If the queue is full, the oldest is dropped, urgent ones last.
+func (o *outbox) add(changes rest.Alarm) {
+	o.Waiting = append(o.Waiting, changes)
+	for len(o.Waiting) > maxAlarms {
 		i := max(0, slices.IndexFunc(o.Waiting, func(a rest.Alarm) bool { return !urgent(a) }))
 		o.Waiting = slices.Delete(o.Waiting, i, i+1)
 	}
@@ -70,19 +70,19 @@ func (o *outbox) add(news rest.Alarm) {
 // due returns what may be sent now.
 func (o *outbox) due(now time.Time) []rest.Alarm {
 	o.Sent = slices.DeleteFunc(o.Sent, func(at time.Time) bool { return now.Sub(at).Abs() >= time.Hour })
-	most := noticesPerHour
+	limit := notificationsPerHour
 	if !slices.ContainsFunc(o.Waiting, urgent) {
-		most -= keptForUrgent
+		limit -= reservedForUrgent
 	}
-	if len(o.Sent) >= most {
+	if len(o.Sent) >= limit {
 		return nil
 	}
 	return slices.Clone(o.Waiting)
 }
 
-// deliver sends what is due on a channel, after each look. Watch starts it; it ends with ctx.
+// deliver sends a channel's due notifications after each poll, until ctx ends. Watch starts it.
 func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
-	pauses := retry.Pauses{First: interval, Longest: 10 * time.Minute}
+	backoff := retry.Pauses{First: interval, Longest: 10 * time.Minute}
 	for {
 		select {
 		case <-ctx.Done():
@@ -91,14 +91,14 @@ func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
 		}
 		err := l.send(ctx, c)
 		if err == nil {
-			pauses.Reset()
+			backoff.Reset()
 			l.followUp(ctx, c)
 			continue
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		pause := pauses.Next() // a wrong password that is tried again and again locks some accounts
+		pause := backoff.Next() // back off, because repeated failed logins lock some accounts
 		l.log.Warn("alarms are not sent, which is tried again", "channel", c.Name, "pause", pause, "err", err)
 		select {
 		case <-ctx.Done():
@@ -119,41 +119,41 @@ func (l *List) followUp(ctx context.Context, c Channel) {
 func (l *List) send(ctx context.Context, c Channel) error {
 	l.mu.Lock()
 	o := l.Outboxes[c.Name]
-	news := o.due(time.Now())
+	changes := o.due(time.Now())
 	l.mu.Unlock()
-	if len(news) == 0 {
+	if len(changes) == 0 {
 		return nil
 	}
-	sending, cancel := context.WithTimeout(ctx, patience)
+	sending, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	if err := c.Send(sending, news); err != nil {
+	if err := c.Send(sending, changes); err != nil {
 		return err
 	}
 	l.mu.Lock()
-	o.Waiting = slices.DeleteFunc(o.Waiting, func(a rest.Alarm) bool { return slices.Contains(news, a) })
+	o.Waiting = slices.DeleteFunc(o.Waiting, func(a rest.Alarm) bool { return slices.Contains(changes, a) })
 	o.Sent, l.unsaved = append(o.Sent, time.Now()), true
 	l.mu.Unlock()
 	l.save(ctx)
 	return nil
 }
 
-// headline sums up a notice in one line: its first urgent item, or else its first item.
-func headline(broker string, news []rest.Alarm) string {
-	first := news[max(0, slices.IndexFunc(news, urgent))]
+// headline summarizes a notification in one line: its first urgent item, or else its first item.
+func headline(broker string, changes []rest.Alarm) string {
+	first := changes[max(0, slices.IndexFunc(changes, urgent))]
 	what := oneLine(first.Text)
 	if !first.Ended.IsZero() {
 		what = "no longer: " + what
 	}
-	if more := len(news) - 1; more > 0 {
+	if more := len(changes) - 1; more > 0 {
 		what += fmt.Sprintf(" (and %d more)", more)
 	}
 	return "Linnet " + broker + ": " + what
 }
 
-// report is a notice for people to read.
-func report(news []rest.Alarm) string {
+// report formats a notification as text.
+func report(changes []rest.Alarm) string {
 	var b strings.Builder
-	for _, a := range news {
+	for _, a := range changes {
 		if a.Ended.IsZero() {
 			fmt.Fprintf(&b, "Since %s: %s", a.Since.Format(time.RFC1123), oneLine(a.Text))
 		} else {
@@ -171,5 +171,5 @@ func report(news []rest.Alarm) string {
 	return b.String()
 }
 
-// oneLine keeps line breaks in other systems' errors from splitting a notice.
+// oneLine keeps line breaks in other systems' errors from splitting a notification.
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

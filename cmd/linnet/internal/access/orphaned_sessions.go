@@ -6,12 +6,14 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// tellLeftSoon runs tellLeft in a new goroutine, as RecheckSoon does Recheck.
-func (a *Access) tellLeftSoon(usernames []string) { a.rechecks.Go(func() { a.tellLeft(usernames) }) }
+// logOrphanedSessionsAsync runs logOrphanedSessions in a new goroutine.
+func (a *Access) logOrphanedSessionsAsync(usernames []string) {
+	a.rechecks.Go(func() { a.logOrphanedSessions(usernames) })
+}
 
-// tellLeft logs how many sessions belong to users that are no longer in any file. None is
+// logOrphanedSessions logs how many sessions belong to users that are no longer in any file. None is
 // ended: the file may be wrong, or the users may be defined elsewhere by now.
-func (a *Access) tellLeft(usernames []string) {
+func (a *Access) logOrphanedSessions(usernames []string) {
 	gone := map[string]bool{}
 	for _, username := range usernames {
 		inPasswords, inLedger := a.passwords != nil && a.passwords.has(username), a.ledger != nil && a.ledger.Knows(username)

@@ -9,16 +9,16 @@ import (
 
 // How a listener and a bridge begin, shown to users who put their keys elsewhere.
 const (
-	aListener = `write listeners: [{protocol: tcp, address: ":1883"}]; the protocol may be tls, ws or wss, too`
-	aBridge   = `write mqtt: {addresses: ["mqtt://HOST:1883"]}, and topics there`
-	users     = "write access: {password_file: FILE}; linnet passwd add FILE USER makes the file"
+	listenerHint = `write listeners: [{protocol: tcp, address: ":1883"}]; the protocol may be tls, ws or wss, too`
+	bridgeHint   = `write mqtt: {addresses: ["mqtt://HOST:1883"]}, and topics there`
+	users        = "write access: {password_file: FILE}; linnet passwd add FILE USER makes the file"
 )
 
 // foreignKeys are keys of other programs, and what to write in place of them. One without
 // a path is at the top level.
 var foreignKeys = []struct{ keys, answer string }{
-	{"port host bind bind_address address listen ip interface protocol tcp mqtt server", aListener},
-	{"websocket websockets ws wss ws_port websocket_port tls_port ssl tls certfile keyfile cafile cert_file key_file", aListener},
+	{"port host bind bind_address address listen ip interface protocol tcp mqtt server", listenerHint},
+	{"websocket websockets ws wss ws_port websocket_port tls_port ssl tls certfile keyfile cafile cert_file key_file", listenerHint},
 	{"listeners.port listeners.host listeners.bind listeners.bind_address listeners.listen listeners.ip", `write address: ":1883", or with a host before the colon`},
 	{"listeners.certfile listeners.cert listeners.keyfile listeners.key", "write tls: {cert_file: FILE, key_file: FILE}"},
 	{"users user username password access.users access.user access.username access.password", users},
@@ -37,20 +37,20 @@ var foreignKeys = []struct{ keys, answer string }{
 	{"message_size_limit", "did you mean capabilities.maximum_payload_size?"},
 	{"keepalive keep_alive max_keepalive", "clients choose it; capabilities.server_keep_alive overrules them"},
 	{"bridge connection connections", "did you mean bridges?"},
-	{"bridges.url bridges.address bridges.addresses bridges.host bridges.remote bridges.mqtt.url bridges.mqtt.host bridges.mqtt.port bridges.mqtt.server", aBridge},
+	{"bridges.url bridges.address bridges.addresses bridges.host bridges.remote bridges.mqtt.url bridges.mqtt.host bridges.mqtt.port bridges.mqtt.server", bridgeHint},
 	{"plugin plugins", "there are none: access, bridges, rules and webhooks do what they are for elsewhere"},
 	{"include include_dir", "there is one file; environment variables can change parts of it"},
 	{"cluster.nodes cluster.peers cluster.members", "did you mean machines?"},
 }
 
-// meantKey says what was probably meant by a key that a mapping does not have, "" if nothing
+// suggestKey says what was probably meant by a key that a mapping does not have, "" if nothing
 // is like it. path is that of the mapping.
-func meantKey(path, name string, known []string) string {
+func suggestKey(path, name string, known []string) string {
 	path = indexes.ReplaceAllString(path, "")
 	if answer := foreignKey(join(path, name)); answer != "" {
 		return answer
 	}
-	if like := cmp.Or(elsewhere(path, name, true), suggest.Nearest(name, known), elsewhere(path, name, false)); like != "" {
+	if like := cmp.Or(findMisplacedKey(path, name, true), suggest.Nearest(name, known), findMisplacedKey(path, name, false)); like != "" {
 		return "did you mean " + like + "?"
 	}
 	return ""
@@ -68,9 +68,9 @@ func foreignKey(path string) string {
 	return ""
 }
 
-// elsewhere returns the path of a key with the same or a similar name, one mapping below where
-// it was written or in an enclosing one. If there are several, the shortest path wins.
-func elsewhere(path, name string, same bool) (best string) {
+// findMisplacedKey returns the path of a key with the same or a similar name, one mapping below where it was
+// written or in an enclosing one. If there are several, the shortest path wins.
+func findMisplacedKey(path, name string, same bool) (best string) {
 	var names, paths []string
 	for _, e := range Reference() {
 		in := strings.ReplaceAll(parent(e.Key), "[N]", "")

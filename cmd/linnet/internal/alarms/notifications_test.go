@@ -46,14 +46,14 @@ func (n *night) start() {
 	n.stop = n.list.Watch(func([]rest.Alarm) {})
 }
 
-func (n *night) send(_ context.Context, news []rest.Alarm) error {
+func (n *night) send(_ context.Context, changes []rest.Alarm) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.away {
 		return errors.New("away")
 	}
 	var words []string
-	for _, a := range news {
+	for _, a := range changes {
 		word := "+" + a.Name
 		if !a.Ended.IsZero() {
 			word = "-" + a.Name
@@ -150,11 +150,11 @@ func TestCriticalAmongMinor(t *testing.T) {
 	t.Parallel()
 	var o outbox
 	o.add(rest.Alarm{Text: "full", Critical: true})
-	for range 2 * kept {
+	for range 2 * maxAlarms {
 		o.add(rest.Alarm{Text: "silent"})
 	}
-	for _, news := range [][]rest.Alarm{o.Waiting, append(o.Waiting[1:], o.Waiting[0])} {
-		if got := headline("box", news); got != "Linnet box: full (and 199 more)" {
+	for _, changes := range [][]rest.Alarm{o.Waiting, append(o.Waiting[1:], o.Waiting[0])} {
+		if got := headline("box", changes); got != "Linnet box: full (and 199 more)" {
 			t.Error(got)
 		}
 	}
@@ -190,15 +190,15 @@ func TestWebhook(t *testing.T) {
 		bodies <- body
 	}))
 	defer s.Close()
-	news := []rest.Alarm{{Name: SilentClient, Subject: "@channel", Text: "it says <!here>", Help: "look"}}
+	changes := []rest.Alarm{{Name: SilentClient, Subject: "@channel", Text: "it says <!here>", Help: "look"}}
 	send := func(path string) error {
 		channels, err := Channels(&config.Config{AlarmWebhook: config.AlarmWebhook{URL: s.URL + path}}, "box")
 		if err != nil {
 			t.Fatal(err)
 		}
-		return channels[0].Send(t.Context(), news)
+		return channels[0].Send(t.Context(), changes)
 	}
-	var got notice
+	var got notification
 	if err := errors.Join(send("/right"), json.Unmarshal(<-bodies, &got)); err != nil {
 		t.Fatal(err)
 	}
