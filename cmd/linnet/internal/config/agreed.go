@@ -32,7 +32,7 @@ func (c *Config) Agreed() map[string]string {
 		var value string
 		switch v := k.Value.(type) {
 		case *Scalar:
-			value = comparable_(v)
+			value = comparisonKey(v)
 			switch {
 			case value == "", value == "off":
 			case slices.Contains(accessFiles, k.Name):
@@ -41,7 +41,7 @@ func (c *Config) Agreed() map[string]string {
 				value = "given"
 			}
 		case *stringList:
-			value = comparable_(v)
+			value = comparisonKey(v)
 		default:
 			return
 		}

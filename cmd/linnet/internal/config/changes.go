@@ -19,7 +19,7 @@ type Change struct {
 func Changes(from, to *Config) []Change {
 	var all []Change
 	old := map[string]string{}
-	from.keys().walk("", func(path string, k *Key) { old[path] = comparable_(k.Value) })
+	from.keys().walk("", func(path string, k *Key) { old[path] = comparisonKey(k.Value) })
 	same, waits := sameListeners(from, to), needsRestart(from, to)
 	to.keys().walk("", func(path string, k *Key) {
 		inList := strings.Contains(path, "[")
@@ -30,7 +30,7 @@ func Changes(from, to *Config) []Change {
 			// reported by the inner list
 		case path == "listeners", inList && (!same || !strings.HasPrefix(path, "listeners[")):
 			// reported by its elements, or by the list
-		case old[path] != comparable_(k.Value):
+		case old[path] != comparisonKey(k.Value):
 			all = append(all, Change{path, !waits(path, k)})
 		}
 	})
@@ -60,8 +60,8 @@ func needsRestart(from, to *Config) func(path string, k *Key) bool {
 	}
 }
 
-// comparable_ returns a value as a string that differs when the value does.
-func comparable_(v Value) string {
+// comparisonKey returns a value as a string that differs when the value does.
+func comparisonKey(v Value) string {
 	switch v := v.(type) {
 	case *Scalar:
 		return v.revealed()
@@ -70,7 +70,7 @@ func comparable_(v Value) string {
 	case *mappingList:
 		var b strings.Builder
 		for i := range v.length() {
-			v.at(i).walk(strconv.Itoa(i), func(path string, k *Key) { b.WriteString(path + "=" + strconv.Quote(comparable_(k.Value)) + "\n") })
+			v.at(i).walk(strconv.Itoa(i), func(path string, k *Key) { b.WriteString(path + "=" + strconv.Quote(comparisonKey(k.Value)) + "\n") })
 		}
 		return b.String()
 	}

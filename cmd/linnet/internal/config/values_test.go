@@ -150,7 +150,7 @@ func TestSecretKeys(t *testing.T) {
 	if text := w.b.String(); strings.Contains(text, "sesame") || !strings.Contains(text, hiddenText) {
 		t.Errorf("written: %s", text)
 	}
-	if comparable_(ks[0].Value) != "sesame" {
+	if comparisonKey(ks[0].Value) != "sesame" {
 		t.Error("a changed secret is no change")
 	}
 	if s, _, err = read("password_file: f"); err != nil || !s.Given() || s.file != "f" {

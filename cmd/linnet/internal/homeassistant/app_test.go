@@ -86,7 +86,7 @@ func newApp(t *testing.T) (*app, *standIn) {
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	a := &app{root: t.TempDir(), supervisor: supervisor{server.URL, token}}
-	a.environ = []string{"LINNET_LISTENERS=[{protocol: unix, address: " + a.at("s") + "}]", "LINNET_ADMIN_ADDRESS=off"}
+	a.environ = []string{"LINNET_LISTENERS=[{protocol: unix, address: " + a.path("s") + "}]", "LINNET_ADMIN_ADDRESS=off"}
 	return a, s
 }
 
@@ -100,7 +100,7 @@ func put(t *testing.T, file, text string) {
 // start runs the app until other apps know it.
 func start(t *testing.T, a *app, s *standIn, options string) (stop func() (log string)) {
 	t.Helper()
-	put(t, a.at("data", "options.json"), options)
+	put(t, a.path("data", "options.json"), options)
 	ctx, cancel := context.WithCancel(t.Context())
 	log, ended := new(logbuffer.Buffer), make(chan error, 1)
 	go func() { ended <- a.run(ctx, cli.Streams{Err: log}) }()
@@ -123,7 +123,7 @@ func start(t *testing.T, a *app, s *standIn, options string) (stop func() (log s
 // publishes reports whether a user is admitted, and fails if that user may not publish then.
 func publishes(t *testing.T, a *app, user, password string) bool {
 	t.Helper()
-	c, err := client.Dial(t.Context(), client.Options{URL: "unix://" + a.at("s"), Username: user, Password: []byte(password)})
+	c, err := client.Dial(t.Context(), client.Options{URL: "unix://" + a.path("s"), Username: user, Password: []byte(password)})
 	if _, refused := errors.AsType[*client.RefusedError](err); refused {
 		return false
 	}
@@ -167,7 +167,7 @@ func TestApp(t *testing.T) {
 
 	// A login is gone from the options, and a user was added in the dashboard.
 	password, hash, _ := passwd.NewSecret()
-	if _, err := passwd.Set(a.at("data", usersFile), "lamp", hash); err != nil {
+	if _, err := passwd.Set(a.path("data", usersFile), "lamp", hash); err != nil {
 		t.Fatal(err)
 	}
 	defer start(t, a, s, `{"logins": []}`)()
@@ -191,8 +191,8 @@ func TestMistakes(t *testing.T) {
 		{`{}`, "queues: {maximum: 1}", "linnet.yaml:1"},
 	} {
 		a, _ := newApp(t)
-		put(t, a.at("data", "options.json"), tt.options)
-		put(t, a.at("config", "linnet.yaml"), tt.file)
+		put(t, a.path("data", "options.json"), tt.options)
+		put(t, a.path("config", "linnet.yaml"), tt.file)
 		if err := a.run(t.Context(), cli.Streams{Err: io.Discard}); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %s", tt.options, err, tt.want)
 		}
@@ -212,8 +212,8 @@ func TestDescription(t *testing.T) {
 	}
 	a, _ := newApp(t)
 	a.environ = nil
-	put(t, a.at("ssl", "a: b.pem"), "")
-	put(t, a.at("config", "linnet.yaml"), "queues: {maximum_messages: 7}")
+	put(t, a.path("ssl", "a: b.pem"), "")
+	put(t, a.path("config", "linnet.yaml"), "queues: {maximum_messages: 7}")
 	cfg, err := a.config(&options{CertFile: "a: b.pem", KeyFile: "a: b.pem", DashboardPassword: "long enough"})
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,7 @@
-// Package homeassistant runs the broker as an app of Home Assistant, in place of the Mosquitto app:
-// it turns the app's options into a configuration, admits the users of Home Assistant, and tells
-// Home Assistant and other apps how to connect. deploy/homeassistant describes the app to the
-// Supervisor; https://developers.home-assistant.io/docs/apps says what that offers.
+// Package homeassistant runs the broker as a Home Assistant app, in place of the Mosquitto app. It turns the
+// app's options into a configuration, authenticates Home Assistant's users, and announces the broker to Home
+// Assistant and other apps. deploy/homeassistant describes the app to the Supervisor; see
+// https://developers.home-assistant.io/docs/apps.
 package homeassistant
 
 import (
@@ -21,7 +21,7 @@ import (
 
 // app is one run of the command.
 type app struct {
-	root       string // below which the Supervisor mounts data, config and ssl
+	root       string // the directory under which the Supervisor mounts data, config and ssl
 	environ    []string
 	supervisor supervisor
 }
@@ -40,14 +40,14 @@ func NewCommand(std cli.Streams) *cobra.Command {
 	}
 }
 
-// at is the path of a file that the Supervisor mounts.
-func (a *app) at(name ...string) string { return filepath.Join(a.root, filepath.Join(name...)) }
+// path is the path of a file that the Supervisor mounts.
+func (a *app) path(name ...string) string { return filepath.Join(a.root, filepath.Join(name...)) }
 
 func (a *app) run(ctx context.Context, std cli.Streams) error {
 	if a.supervisor.token == "" {
 		return errors.New(`SUPERVISOR_TOKEN is not set: this command is for the app of Home Assistant; elsewhere run "linnet serve"`)
 	}
-	opts, err := readOptions(a.at("data", "options.json"))
+	opts, err := readOptions(a.path("data", "options.json"))
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (a *app) run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	host, err := os.Hostname() // the Supervisor's DNS knows the app by it
+	host, err := os.Hostname() // the app's name in the Supervisor's DNS
 	if err != nil {
 		return err
 	}

@@ -42,9 +42,9 @@ func readOptions(file string) (*options, error) {
 	return opts, nil
 }
 
-// config is the user's linnet.yaml, if there is one, and on top of it what the app decides.
+// config returns the user's linnet.yaml, if there is one, overridden by the app's settings.
 func (a *app) config(opts *options) (*config.Config, error) {
-	file := a.at("config", "linnet.yaml")
+	file := a.path("config", "linnet.yaml")
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -63,18 +63,18 @@ func (a *app) config(opts *options) (*config.Config, error) {
 	return cfg, cfg.Validate()
 }
 
-// variables are the app's settings. The ports are those of the Mosquitto app, and so is the way to
-// ask about a login: POST /auth answers by its status.
+// variables returns the app's settings as environment variables. As in the Mosquitto app, whose ports it also
+// uses, logins are checked by the status of POST /auth.
 func (a *app) variables(opts *options) []string {
 	listeners := `{id: mqtt, address: ":1883"}, {id: websocket, protocol: ws, address: ":1884", path: "*"}`
 	if a.hasCertificate(opts) {
-		tls := fmt.Sprintf("tls: {cert_file: %q, key_file: %q}", a.at("ssl", opts.CertFile), a.at("ssl", opts.KeyFile))
+		tls := fmt.Sprintf("tls: {cert_file: %q, key_file: %q}", a.path("ssl", opts.CertFile), a.path("ssl", opts.KeyFile))
 		listeners += `, {id: tls, protocol: tls, address: ":8883", ` + tls + `}, {id: wss, protocol: wss, address: ":8884", path: "*", ` + tls + `}`
 	}
 	return []string{
-		"LINNET_DATA_DIR=" + a.at("data", "linnet"),
+		"LINNET_DATA_DIR=" + a.path("data", "linnet"),
 		"LINNET_LISTENERS=[" + listeners + "]",
-		"LINNET_ACCESS_PASSWORD_FILE=" + a.at("data", usersFile),
+		"LINNET_ACCESS_PASSWORD_FILE=" + a.path("data", usersFile),
 		"LINNET_ACCESS_HTTP_URL=" + a.supervisor.url + "/auth",
 		"LINNET_ACCESS_HTTP_HEADER=" + tokenHeader + ": " + a.supervisor.token,
 		"LINNET_ACCESS_HTTP_FORMAT=go-auth",
@@ -86,7 +86,7 @@ func (a *app) variables(opts *options) []string {
 
 func (a *app) hasCertificate(opts *options) bool {
 	for _, name := range []string{opts.CertFile, opts.KeyFile} {
-		if info, err := os.Stat(a.at("ssl", name)); err != nil || info.IsDir() {
+		if info, err := os.Stat(a.path("ssl", name)); err != nil || info.IsDir() {
 			return false
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// tokenHeader names the app in a request. Authorization would do elsewhere, but /auth takes that
-// for the login that it is asked about.
+// tokenHeader authenticates the app. Authorization would work elsewhere, but /auth treats that as the login
+// to check.
 const tokenHeader = "X-Supervisor-Token"
 
 // supervisor is the API of https://developers.home-assistant.io/docs/api/supervisor/endpoints.
@@ -30,7 +30,7 @@ type connection struct {
 	Password string `json:"password"`
 }
 
-// announce tells Home Assistant and other apps of the broker. It tries until that is done or ctx ends.
+// announce registers the broker with Home Assistant and other apps. It retries until it succeeds or ctx ends.
 func (s supervisor) announce(ctx context.Context, host string, own map[string]secret, log *slog.Logger) {
 	as := func(user string) connection {
 		return connection{Host: host, Port: 1883, Protocol: "3.1.1", Username: user, Password: own[user].Password}
@@ -38,7 +38,7 @@ func (s supervisor) announce(ctx context.Context, host string, own map[string]se
 	pauses := retry.Pauses{First: time.Second, Longest: time.Minute}
 	var state retry.State
 	for {
-		err := s.offer(ctx, as(coreUser), as(appsUser))
+		err := s.register(ctx, as(coreUser), as(appsUser))
 		if err == nil {
 			log.Info("home assistant and its apps know the broker", "host", host)
 			return
@@ -52,7 +52,7 @@ func (s supervisor) announce(ctx context.Context, host string, own map[string]se
 	}
 }
 
-func (s supervisor) offer(ctx context.Context, core, apps connection) error {
+func (s supervisor) register(ctx context.Context, core, apps connection) error {
 	if err := s.call(ctx, http.MethodPost, "/discovery", map[string]any{"service": "mqtt", "config": core}); err != nil {
 		return err
 	}
@@ -83,6 +83,6 @@ func (s supervisor) call(ctx context.Context, method, path string, body any) err
 		return nil
 	}
 	var answer struct{ Message string }
-	_ = json.NewDecoder(io.LimitReader(resp.Body, 4096)).Decode(&answer) // else the status says it all
+	_ = json.NewDecoder(io.LimitReader(resp.Body, 4096)).Decode(&answer) // on error, report only the status
 	return fmt.Errorf("%s %s: the Supervisor answers %s %s", method, path, resp.Status, answer.Message)
 }

@@ -28,10 +28,10 @@ const (
 // the dashboard, and stay.
 type accounts struct {
 	Own    map[string]secret `json:"own"`    // of coreUser and appsUser
-	Logins []string          `json:"logins"` // of the options at the last start
+	Logins []string          `json:"logins"` // the user names in the options at the last start
 }
 
-// secret does not change: Home Assistant and other apps keep what they were told.
+// secret is a generated password. It never changes, because Home Assistant and other apps store it.
 type secret struct {
 	Password string `json:"password"`
 	Hash     string `json:"hash"`
@@ -43,7 +43,7 @@ func (a *app) writeUsers(logins []login) (map[string]secret, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, users := a.at("data", accountsFile), a.at("data", usersFile)
+	file, users := a.path("data", accountsFile), a.path("data", usersFile)
 	known, err := readAccounts(file)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; remove it to get new passwords for Home Assistant and other apps", file, err)

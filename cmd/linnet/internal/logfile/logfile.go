@@ -1,6 +1,5 @@
-// Package logfile writes log lines to a file that is rotated to a timestamped
-// name when it grows large, and deleted when it is old. All it knows about log
-// lines is that each Write is one.
+// Package logfile writes log lines to a file that is rotated to a timestamped name when it grows large, and
+// deleted when it is old. Each Write must be one line.
 package logfile
 
 import (
@@ -34,14 +33,14 @@ type File struct {
 	file *os.File // nil after Close
 	size int64
 
-	tidy     sync.Mutex     // held by the one goroutine that looks after old files
-	tidying  sync.WaitGroup // waited for by Close
-	lastTidy error          // of the last one; guarded by tidy
+	cleanupMu  sync.Mutex     // held by the goroutine that compresses and removes old files
+	cleanups   sync.WaitGroup // waited for by Close
+	cleanupErr error          // the error of the last cleanup; guarded by cleanupMu
 }
 
 const (
 	filePermission = 0o640
-	stamp          = "20060102-150405.000"
+	timeLayout     = "20060102-150405.000"
 	compressed     = ".gz"
 )
 
@@ -77,13 +76,13 @@ func (f *File) Write(line []byte) (int, error) {
 	if f.file == nil {
 		return 0, os.ErrClosed
 	}
-	var mishap error
-	if most := f.opts.MaximumSize; most > 0 && f.size > 0 && f.size+int64(len(line)) > most {
-		mishap = f.rotateLocked()
+	var rotateErr error
+	if limit := f.opts.MaximumSize; limit > 0 && f.size > 0 && f.size+int64(len(line)) > limit {
+		rotateErr = f.rotateLocked()
 	}
 	n, err := f.file.Write(line)
 	f.size += int64(n)
-	return n, errors.Join(err, mishap)
+	return n, errors.Join(err, rotateErr)
 }
 
 // rotateLocked renames the file and starts a new one.
@@ -95,14 +94,14 @@ func (f *File) rotateLocked() error {
 	if err := f.openLocked(); err != nil {
 		return err // old is still written to, under its new name
 	}
-	f.tidying.Go(f.removeOld) // ends when old files are compressed and removed
+	f.cleanups.Go(f.removeOld) // ends when old files are compressed and removed
 	return old.Close()
 }
 
 // freeName returns an unused name with the time in it.
 func (f *File) freeName() string {
 	for at := time.Now(); ; at = at.Add(time.Millisecond) {
-		name := f.prefix() + at.UTC().Format(stamp) + filepath.Ext(f.name)
+		name := f.prefix() + at.UTC().Format(timeLayout) + filepath.Ext(f.name)
 		_, plain := os.Lstat(name)
 		_, zipped := os.Lstat(name + compressed)
 		if errors.Is(plain, os.ErrNotExist) && errors.Is(zipped, os.ErrNotExist) {
@@ -135,27 +134,27 @@ func (f *File) Close() error {
 	file := f.file
 	f.file = nil
 	f.mu.Unlock()
-	f.tidying.Wait()
-	f.tidy.Lock()
-	defer f.tidy.Unlock()
+	f.cleanups.Wait()
+	f.cleanupMu.Lock()
+	defer f.cleanupMu.Unlock()
 	if file == nil {
 		return nil
 	}
-	return errors.Join(file.Close(), f.lastTidy)
+	return errors.Join(file.Close(), f.cleanupErr)
 }
 
 // removeOld compresses and removes rotated files.
 func (f *File) removeOld() {
-	f.tidy.Lock()
-	defer f.tidy.Unlock()
-	f.lastTidy = nil
+	f.cleanupMu.Lock()
+	defer f.cleanupMu.Unlock()
+	f.cleanupErr = nil
 	names := f.backups()
 	for i, name := range names {
 		newer := len(names) - 1 - i
 		if f.opts.MaximumBackups > 0 && newer >= f.opts.MaximumBackups || f.tooOld(name) {
-			f.lastTidy = errors.Join(f.lastTidy, os.Remove(name))
+			f.cleanupErr = errors.Join(f.cleanupErr, os.Remove(name))
 		} else if f.opts.Compress && !strings.HasSuffix(name, compressed) {
-			f.lastTidy = errors.Join(f.lastTidy, compress(name))
+			f.cleanupErr = errors.Join(f.cleanupErr, compress(name))
 		}
 	}
 }
@@ -181,7 +180,7 @@ func (f *File) backups() []string {
 func (f *File) timeOf(name string) (at time.Time, ok bool) {
 	rest, ours := strings.CutPrefix(name, filepath.Clean(f.prefix()))
 	rest, proper := strings.CutSuffix(strings.TrimSuffix(rest, compressed), filepath.Ext(f.name))
-	at, err := time.Parse(stamp, rest)
+	at, err := time.Parse(timeLayout, rest)
 	return at, ours && proper && err == nil
 }
 

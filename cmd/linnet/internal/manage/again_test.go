@@ -27,10 +27,10 @@ func TestAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	write("http://127.0.0.1:2", "second")
-	if next := f.again(c); next.base != "http://127.0.0.1:2" || next.secret != "second" {
+	if next := f.refresh(c); next.base != "http://127.0.0.1:2" || next.secret != "second" {
 		t.Errorf("%s with %s", next.base, next.secret)
 	}
-	if next := f.again(&apiClient{key: "k"}); next.key != "k" || next.secret != "" {
+	if next := f.refresh(&apiClient{key: "k"}); next.key != "k" || next.secret != "" {
 		t.Errorf("the key %q became %q, %q", "k", next.key, next.secret)
 	}
 }

@@ -25,18 +25,18 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// How long commands wait for a query, other than a stream, and for an action: a reload, or
-// copying a large store on a slow disk.
+// Timeouts for a query, other than a stream, and for an action, which may be a reload or a copy of a large
+// store on a slow disk.
 const (
-	askPatience = 30 * time.Second
-	doPatience  = 24 * time.Hour
+	queryTimeout  = 30 * time.Second
+	actionTimeout = 24 * time.Hour
 )
 
-// apiFlags say where the management API is and who asks.
+// apiFlags specify the management API's address and the credentials for it.
 type apiFlags struct {
 	url, key, keyFile, data string
 	member                  string
-	trust                   trust
+	tls                     tlsFlags
 	json                    bool
 }
 
@@ -44,7 +44,7 @@ func (f *apiFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.url, "api", "", "`URL` of the management API (default: $LINNET_API, or what the data directory says)")
 	flags.StringVar(&f.key, "api-key", "", "API `key` (default: $LINNET_API_KEY, or the secret in the data directory)")
 	flags.StringVar(&f.keyFile, "api-key-file", "", "`file` whose first line is the API key")
-	f.trust.register(flags)
+	f.tls.register(flags)
 	flags.StringVar(&f.data, "data", config.FindData(), "data `directory` of the broker, to find its API and the secret")
 	flags.StringVar(&f.member, "member", "", "`name` of another member that is to answer; it makes no changes")
 	flags.BoolVar(&f.json, "json", false, "print JSON, lists one entry on each line")
@@ -70,16 +70,15 @@ func (f *apiFlags) client() (*apiClient, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, cli.Usagef("URL of the management API %q: write it like http://127.0.0.1:8081", c.base)
 	}
-	if c.http, err = f.trust.client(u.Scheme == "https", pinned); err != nil {
+	if c.http, err = f.tls.client(u.Scheme == "https", pinned); err != nil {
 		return nil, err
 	}
 	return c, f.credentials(c)
 }
 
-// again returns the client for a restarted broker: an API that was found through the data
-// directory may now be on another port, and a machine that joins a cluster gets the cluster's
-// secret.
-func (f *apiFlags) again(c *apiClient) *apiClient {
+// refresh returns the client for a restarted broker. An API that was found through the data directory may now
+// be on another port, and a node that joins a cluster gets the cluster's secret.
+func (f *apiFlags) refresh(c *apiClient) *apiClient {
 	next := *c
 	if f.url == "" && os.Getenv("LINNET_API") == "" {
 		if text, err := os.ReadFile(filepath.Join(f.data, datadir.URLFile)); err == nil {
@@ -119,7 +118,7 @@ func (f *apiFlags) credentials(c *apiClient) error {
 	return nil
 }
 
-// apiClient speaks to the management API.
+// apiClient is a client of the management API.
 type apiClient struct {
 	base, key, secret string
 	member            string // "": the one at base
@@ -129,23 +128,23 @@ type apiClient struct {
 	memberNotice  string // replaces the default notice about that; %s is the member
 }
 
-// apiError is a refusal by the API.
+// apiError is an error response from the API.
 type apiError struct {
 	status int
 	text   string
 }
 
-// Error says what the API said.
+// Error returns the API's message.
 func (e *apiError) Error() string { return e.text }
 
-// call makes a request. in, if not nil, is sent as JSON; out, if not nil, takes
-// the JSON of the answer.
+// call sends a request. If in is not nil, it is sent as JSON. If out is not nil, the response is decoded into
+// it.
 func (c *apiClient) call(ctx context.Context, method, path string, query url.Values, in, out any) error {
-	patience := doPatience
+	timeout := actionTimeout
 	if method == http.MethodGet {
-		patience = askPatience
+		timeout = queryTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var body io.Reader = http.NoBody
 	if in != nil {
@@ -201,12 +200,12 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 	if resp.StatusCode < http.StatusMultipleChoices {
 		return resp.Body, nil
 	}
-	defer func() { _ = resp.Body.Close() }() // the error that matters is the answer
-	return nil, refusalOf(resp)
+	defer func() { _ = resp.Body.Close() }() // the response has the error to report
+	return nil, errorFrom(resp)
 }
 
-// refusalOf reads a problem document.
-func refusalOf(resp *http.Response) error {
+// errorFrom reads an RFC 9457 problem document.
+func errorFrom(resp *http.Response) error {
 	var p struct {
 		Detail string
 		Errors []struct{ Message, Location string }

@@ -30,13 +30,13 @@ is the time. "linnet store restore" makes a data directory of it again.`, f, 0, 
 			if strings.ContainsAny(in.Name, `/\`) {
 				return cli.Usagef("backup: %s is a path: give a name, the broker makes that directory below %q in its data directory", in.Name, datadir.BackupDir)
 			}
-			var made rest.Backup
-			if err := api.call(ctx, http.MethodPost, "/backup", nil, in, &made); err != nil {
+			var created rest.Backup
+			if err := api.call(ctx, http.MethodPost, "/backup", nil, in, &created); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(std.Out, "backup %s: %d records, %d damaged\n", made.Directory, made.Records, made.Damaged)
-			if err == nil && made.Damaged > 0 {
-				return fmt.Errorf("backup %s is written, with what is damaged in the store: \"linnet store check\" lists that when the broker is stopped", made.Directory)
+			_, err := fmt.Fprintf(std.Out, "backup %s: %d records, %d damaged\n", created.Directory, created.Records, created.Damaged)
+			if err == nil && created.Damaged > 0 {
+				return fmt.Errorf("backup %s is written, with what is damaged in the store: \"linnet store check\" lists that when the broker is stopped", created.Directory)
 			}
 			return err
 		})

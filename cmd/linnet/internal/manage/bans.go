@@ -58,7 +58,7 @@ func (f *banFlags) check(command string) error {
 }
 
 func newAddBan() *cobra.Command {
-	f, reason, lasts := &banFlags{}, "", time.Duration(0)
+	f, reason, duration := &banFlags{}, "", time.Duration(0)
 	cmd := apiCommand("add", "Keep clients out, and disconnect those there are",
 		`Keep out the clients that fit everything given, and disconnect those there are. A
 ban outlives the broker; one with the same criteria is replaced.`, &f.apiFlags, 0, 0,
@@ -66,12 +66,12 @@ ban outlives the broker; one with the same criteria is replaced.`, &f.apiFlags, 
 			if err := f.check("bans add"); err != nil {
 				return err
 			}
-			if lasts < 0 {
-				return cli.Usagef("flag --for: %s: write a duration like 24h", lasts)
+			if duration < 0 {
+				return cli.Usagef("flag --for: %s: write a duration like 24h", duration)
 			}
 			in := rest.Ban{ClientID: f.client, Username: f.username, Network: f.network, Reason: reason}
-			if lasts > 0 {
-				in.Until = time.Now().Add(lasts).UTC().Truncate(time.Second)
+			if duration > 0 {
+				in.Until = time.Now().Add(duration).UTC().Truncate(time.Second)
 			}
 			if err := api.call(ctx, http.MethodPost, "/bans", nil, in, nil); err != nil {
 				return err
@@ -80,7 +80,7 @@ ban outlives the broker; one with the same criteria is replaced.`, &f.apiFlags, 
 			return nil
 		})
 	f.criteria(cmd)
-	cmd.Flags().DurationVar(&lasts, "for", 0, "how long, like 24h (default: until it is removed)")
+	cmd.Flags().DurationVar(&duration, "for", 0, "how long, like 24h (default: until it is removed)")
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` for operators")
 	return cmd
 }

@@ -87,13 +87,13 @@ func newTryBridge(std cli.Streams) *cobra.Command {
 	return apiCommand("try NAME", "Connect to the target now, and say what comes of it",
 		"Connect to the target now. Ends with 1 and the reason if the target cannot be reached.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			var came rest.BridgeAttempt
-			if err := api.call(ctx, http.MethodPost, bridgePath(args[0], "try"), nil, nil, &came); err != nil {
+			var attempt rest.BridgeAttempt
+			if err := api.call(ctx, http.MethodPost, bridgePath(args[0], "try"), nil, nil, &attempt); err != nil {
 				return err
 			}
-			if came.Connected {
+			if attempt.Connected {
 				return std.Print("connected\n")
 			}
-			return errors.New(came.Error)
+			return errors.New(attempt.Error)
 		})
 }

@@ -20,7 +20,7 @@ type busiestTopics struct {
 	Topics    []json.RawMessage `json:"topics"`
 }
 
-// busyTopic is one of them.
+// busyTopic is an element of busiestTopics.Topics.
 type busyTopic struct {
 	Topic         string
 	ReceivedRate  float64 `json:"received_rate"`

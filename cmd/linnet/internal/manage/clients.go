@@ -40,7 +40,7 @@ type clientEntry struct {
 	Seconds        float64    `json:"delivery_seconds"`
 }
 
-// clientColumns are the headings of apiClientEntry.cells.
+// clientColumns are the headings for clientEntry.cells.
 var clientColumns = []string{"CLIENT", "USER", "STATE", "SINCE", "MQTT", "REMOTE", "SUBS", "QUEUED", "INFLIGHT", "IN", "OUT", "DROPPED", "DELIVERY", "WHY DROPPED"}
 
 // clientFlags select and order clients.
@@ -122,7 +122,7 @@ func (c *clientEntry) cells() []string {
 	}
 }
 
-// counts are figures by name.
+// counts maps names to counters.
 type counts map[string]int64
 
 // String lists the largest first.
@@ -145,7 +145,7 @@ func (c *clientEntry) delivery() string {
 // clientPath is the path of one client.
 func clientPath(id string) string {
 	if id == "." || id == ".." {
-		return "/clients/" + strings.ReplaceAll(id, ".", "%2E") // plain dots would lead elsewhere
+		return "/clients/" + strings.ReplaceAll(id, ".", "%2E") // plain dots would be resolved as path segments
 	}
 	return "/clients/" + url.PathEscape(id)
 }
@@ -194,7 +194,7 @@ messages, or all that the flags select. For a selection it asks first.`, &f.apiF
 					return err
 				}
 			}
-			api.memberNotice = "this deletes sessions at member %s only: run it at the other members, too" // "linnet sessions" lists those of all
+			api.memberNotice = "this deletes sessions at member %s only: run it at the other members, too" // "linnet sessions" lists the sessions of all members
 			deleted, err := api.deleteAll(ctx, "/clients", query)
 			return errors.Join(err, std.Print(fmt.Sprintf("%d sessions deleted\n", deleted)))
 		})

@@ -39,7 +39,7 @@ take part, so that the next one may be restarted: releases and settings may diff
 			} else if err == nil {
 				err = showCluster(std, &s)
 			}
-			if err == nil && !isWell(&s) && (wait == 0 || !isWhole(&s)) {
+			if err == nil && !isHealthy(&s) && (wait == 0 || !allParticipate(&s)) {
 				err = cli.ExitCode(cli.ExitFailed)
 			}
 			return err
@@ -48,15 +48,15 @@ take part, so that the next one may be restarted: releases and settings may diff
 	return cmd
 }
 
-// awaitCluster polls the cluster until it is whole or time runs out. Brokers that are being
-// restarted may not answer meanwhile.
+// awaitCluster polls the cluster until all nodes participate or the time is up. Brokers that are being
+// restarted may not answer in the meantime.
 func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration) (raw json.RawMessage, s rest.ClusterState, err error) {
 	for end := time.Now().Add(wait); ; {
 		raw, s = nil, rest.ClusterState{}
-		if err = f.again(api).call(ctx, http.MethodGet, "/cluster", nil, nil, &raw); err == nil {
+		if err = f.refresh(api).call(ctx, http.MethodGet, "/cluster", nil, nil, &raw); err == nil {
 			err = json.Unmarshal(raw, &s)
 		}
-		if err == nil && isWhole(&s) || !time.Now().Before(end) {
+		if err == nil && allParticipate(&s) || !time.Now().Before(end) {
 			return raw, s, err
 		}
 		select {
@@ -67,14 +67,15 @@ func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Du
 	}
 }
 
-// isWell reports whether nothing is wrong.
-func isWell(s *rest.ClusterState) bool {
+// isHealthy reports whether nothing is wrong.
+func isHealthy(s *rest.ClusterState) bool {
 	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return len(m.Problems) > 0 })
 }
 
-// isWhole reports whether any machine may be restarted: all machines of the cluster take part. Until all
-// have been restarted their releases and settings may differ, and some may name a machine that was removed.
-func isWhole(s *rest.ClusterState) bool {
+// allParticipate reports whether all nodes of the cluster are participating, so that any one may be
+// restarted. During a rolling restart their releases and settings may differ, and some may list a node that
+// was removed.
+func allParticipate(s *rest.ClusterState) bool {
 	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return m.State == "joining" || m.State == "silent" })
 }
 
@@ -147,12 +148,12 @@ one serves.`, f, 0, 1,
 			if err != nil {
 				return err
 			}
-			_, pause, err := awaitNext(ctx, f.again, api, before)
+			_, pause, err := awaitRestart(ctx, f.refresh, api, before)
 			if err != nil {
 				return err
 			}
 			var s rest.ClusterState
-			if err := f.again(api).call(ctx, http.MethodGet, "/cluster", nil, nil, &s); err != nil {
+			if err := f.refresh(api).call(ctx, http.MethodGet, "/cluster", nil, nil, &s); err != nil {
 				return err
 			}
 			if s.Leader != next.Machine {

@@ -30,7 +30,7 @@ func TestHowTheClusterIs(t *testing.T) {
 			t.Parallel()
 			s := rest.ClusterState{Clustered: true, Machines: []rest.ClusterMachine{{State: "leads"}, {State: "follows"}}}
 			tt.change(&s, &s.Machines[1])
-			if well, whole := isWell(&s), isWhole(&s); well != tt.well || whole != tt.whole {
+			if well, whole := isHealthy(&s), allParticipate(&s); well != tt.well || whole != tt.whole {
 				t.Errorf("well %v, whole %v; want %v, %v", well, whole, tt.well, tt.whole)
 			}
 		})

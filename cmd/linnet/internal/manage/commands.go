@@ -30,18 +30,18 @@ func Commands(std cli.Streams, tryRules TryRules) []*cobra.Command {
 // apiRun is what a command does with the API.
 type apiRun func(ctx context.Context, api *apiClient, args []string) error
 
-// apiCommand makes a command that takes from least to most arguments.
-func apiCommand(use, short, long string, f *apiFlags, least, most int, run apiRun) *cobra.Command {
+// apiCommand creates a command that takes between minArgs and maxArgs arguments.
+func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run apiRun) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case len(args) < least:
+			case len(args) < minArgs:
 				return cli.Usagef("%s needs an argument: %s", cmd.CommandPath(), cmd.UseLine())
-			case len(args) > most && most == 0:
+			case len(args) > maxArgs && maxArgs == 0:
 				return cli.NoArgs(cmd, args)
-			case len(args) > most:
-				return cli.Usagef("%s takes fewer arguments: %q is one too many", cmd.CommandPath(), args[most])
+			case len(args) > maxArgs:
+				return cli.Usagef("%s takes fewer arguments: %q is one too many", cmd.CommandPath(), args[maxArgs])
 			}
 			return nil
 		},
@@ -70,9 +70,9 @@ func limitFlag(cmd *cobra.Command, limit *int) {
 // pageSize is how many entries a command asks for at once.
 const pageSize = 1000
 
-// pages are a listing that the API gives page by page.
+// pages describes a paginated listing.
 type pages struct {
-	path, key string // key is that of the entries in an answer
+	path, key string // key is the JSON field that holds the entries
 	query     url.Values
 	limit     int // entries to print; 0 for all
 }
@@ -82,7 +82,7 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 	if p.limit < 0 {
 		return cli.Usagef("--limit %d: give how many to print, or 0 for all", p.limit)
 	}
-	more, lacks := true, map[string]error{}
+	more, omitted := true, map[string]error{}
 	for left := p.limit; more && (p.limit == 0 || left > 0); {
 		size := pageSize
 		if p.limit > 0 {
@@ -97,7 +97,7 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 		if err != nil {
 			return err
 		}
-		addOmissions(lacks, body)
+		addOmissions(omitted, body)
 		left -= n
 		more = next != ""
 		p.query.Set("cursor", next)
@@ -108,10 +108,10 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 	if more {
 		cli.Tell(std.Err, "linnet: these are the first %d, there may be more: --limit 0 prints all\n", p.limit)
 	}
-	return errors.Join(slices.Collect(maps.Values(lacks))...)
+	return errors.Join(slices.Collect(maps.Values(omitted))...)
 }
 
-// listOf is a page whose entries may be under any key.
+// listOf decodes a page whose entries are under key.
 func listOf[T any](body json.RawMessage, key string) (list []T, next string, err error) {
 	var page map[string]json.RawMessage
 	if err := json.Unmarshal(body, &page); err != nil {

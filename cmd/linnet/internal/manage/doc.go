@@ -1,4 +1,4 @@
-// Package manage holds the commands for a running broker, such as clients, bans and
-// trace. They speak to the management API and find it by its URL or by the data
-// directory. The package knows nothing of how the broker is made.
+// Package manage holds the commands for a running broker, such as clients, bans and trace. They use the
+// management API, which they find by its URL or through the data directory. The package does not depend on
+// the broker's internals.
 package manage

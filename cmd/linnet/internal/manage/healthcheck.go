@@ -24,7 +24,7 @@ import (
 func newHealthcheck() *cobra.Command {
 	var url string
 	var timeout time.Duration
-	var server trust
+	var server tlsFlags
 	cmd := &cobra.Command{
 		Use:   "healthcheck [URL or host:port]",
 		Short: "Ask a broker whether it answers: exit code 0 if so, else 1",
@@ -40,7 +40,7 @@ it finds by the data directory, else mqtt://127.0.0.1:1883.`,
 			}
 			pinned := ""
 			if len(args) == 0 && !cmd.Flags().Changed("url") {
-				url, pinned = ownHealth(config.FindData())
+				url, pinned = localHealthURL(config.FindData())
 			}
 			if !strings.Contains(url, "://") {
 				if _, _, err := net.SplitHostPort(url); err != nil {
@@ -59,9 +59,9 @@ it finds by the data directory, else mqtt://127.0.0.1:1883.`,
 	return cmd
 }
 
-// ownHealth is where the broker of a data directory reports its health, and the
+// localHealthURL is where the broker of a data directory reports its health, and the
 // file that names its certificate.
-func ownHealth(data string) (url, pinned string) {
+func localHealthURL(data string) (url, pinned string) {
 	text, err := os.ReadFile(filepath.Join(data, datadir.URLFile))
 	if err != nil {
 		return "mqtt://127.0.0.1:1883", "" // it has no management API
@@ -69,7 +69,7 @@ func ownHealth(data string) (url, pinned string) {
 	return strings.TrimSpace(string(text)) + "/healthz", filepath.Join(data, datadir.CertificateFile)
 }
 
-func healthcheck(ctx context.Context, url, pinned string, server *trust) error {
+func healthcheck(ctx context.Context, url, pinned string, server *tlsFlags) error {
 	if strings.HasPrefix(url, "http://") || strings.HasPrefix(url, "https://") {
 		return healthOverHTTP(ctx, url, pinned, server)
 	}
@@ -87,7 +87,7 @@ func healthcheck(ctx context.Context, url, pinned string, server *trust) error {
 	return c.Disconnect(ctx, packets.CodeNormalDisconnection)
 }
 
-func healthOverHTTP(ctx context.Context, url, pinned string, server *trust) error {
+func healthOverHTTP(ctx context.Context, url, pinned string, server *tlsFlags) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return cli.Usagef("healthcheck: %w", err)

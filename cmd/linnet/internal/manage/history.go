@@ -16,15 +16,15 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 )
 
-// historyFlags are those of the commands that list the past.
+// historyFlags are the flags of the commands that list past events.
 type historyFlags struct {
 	apiFlags
 	search string
 	limit  int
 }
 
-// ask gets the latest entries of a listing.
-func (f *historyFlags) ask(ctx context.Context, api *apiClient, path string, query url.Values) (body json.RawMessage, err error) {
+// fetch gets the latest entries of a listing.
+func (f *historyFlags) fetch(ctx context.Context, api *apiClient, path string, query url.Values) (body json.RawMessage, err error) {
 	if f.limit < 1 || f.limit > pageSize {
 		return nil, cli.Usagef("--limit %d: give 1 to %d, and find others with --search", f.limit, pageSize)
 	}
@@ -39,8 +39,8 @@ func (f *historyFlags) add(cmd *cobra.Command, where string) {
 	cmd.Flags().IntVarP(&f.limit, "limit", "n", 100, "print at most so many")
 }
 
-// visitor is an entry of /connections/clients.
-type visitor struct {
+// connectionLogEntry is an entry of /connections/clients.
+type connectionLogEntry struct {
 	ClientID string `json:"client_id"`
 	Reasons  []struct {
 		Refused                  bool
@@ -59,25 +59,25 @@ func newConnections(std cli.Streams) *cobra.Command {
 			if refused {
 				query.Set("refused", "true")
 			}
-			body, err := f.ask(ctx, api, "/connections/clients", query)
+			body, err := f.fetch(ctx, api, "/connections/clients", query)
 			if err != nil {
 				return err
 			}
-			return printVisitors(newTable(std.Out, f.json, "CLIENT", "USER", "ADDRESS", "LAST", "COUNT", "REASON"), body, f.json)
+			return printConnectionLog(newTable(std.Out, f.json, "CLIENT", "USER", "ADDRESS", "LAST", "COUNT", "REASON"), body, f.json)
 		})
 	f.add(cmd, "client, user, address or reason")
 	cmd.Flags().BoolVar(&refused, "refused", false, "only refusals")
 	return cmd
 }
 
-// printVisitors prints a row for each reason, or as JSON a line for each client.
-func printVisitors(t *table, body json.RawMessage, asJSON bool) error {
+// printConnectionLog prints a row for each reason, or as JSON a line for each client.
+func printConnectionLog(t *table, body json.RawMessage, asJSON bool) error {
 	list, _, err := listOf[json.RawMessage](body, "clients")
 	if err != nil {
 		return err
 	}
 	for _, raw := range list {
-		var v visitor
+		var v connectionLogEntry
 		if err := json.Unmarshal(raw, &v); err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func newChanges(std cli.Streams) *cobra.Command {
 			if since != 0 {
 				query.Set("since", time.Now().Add(-since.Abs()).UTC().Format(time.RFC3339))
 			}
-			body, err := f.ask(ctx, api, "/changes", query)
+			body, err := f.fetch(ctx, api, "/changes", query)
 			if err != nil {
 				return err
 			}

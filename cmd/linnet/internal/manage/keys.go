@@ -42,12 +42,12 @@ func (k *keyEntry) cells() []string {
 func newCreateKey(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var scopes []string
-	var lasts time.Duration
+	var duration time.Duration
 	cmd := apiCommand("create NAME", "Create an API key and print it; it is shown this once", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			in := map[string]any{"name": args[0], "scopes": scopes}
-			if lasts > 0 {
-				in["expires"] = time.Now().Add(lasts)
+			if duration > 0 {
+				in["expires"] = time.Now().Add(duration)
 			}
 			var raw json.RawMessage
 			if err := api.call(ctx, http.MethodPost, "/keys", nil, in, &raw); err != nil {
@@ -56,15 +56,15 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 			if f.json {
 				return printJSON(std.Out, raw)
 			}
-			var made struct{ Token string }
-			if err := json.Unmarshal(raw, &made); err != nil {
+			var created struct{ Token string }
+			if err := json.Unmarshal(raw, &created); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(std.Out, made.Token)
+			_, err := fmt.Fprintln(std.Out, created.Token)
 			return err
 		})
 	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "what it may do: metrics (and health), inspect (all but payloads), read, publish, admin")
-	cmd.Flags().DurationVar(&lasts, "expires", 0, "`time` after which it ends, like 720h; never if it is missing")
+	cmd.Flags().DurationVar(&duration, "expires", 0, "`time` after which it ends, like 720h; never if it is missing")
 	return cmd
 }
 

@@ -52,7 +52,7 @@ linked, so that the next one may be restarted: releases and settings may differ 
 func awaitMembers(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration, wanted func(*rest.MembersState) bool) (raw json.RawMessage, s rest.MembersState, err error) {
 	for end := time.Now().Add(wait); ; {
 		raw, s = nil, rest.MembersState{}
-		if err = f.again(api).call(ctx, http.MethodGet, "/members", nil, nil, &raw); err == nil {
+		if err = f.refresh(api).call(ctx, http.MethodGet, "/members", nil, nil, &raw); err == nil {
 			err = json.Unmarshal(raw, &s)
 		}
 		if err == nil && wanted(&s) || !time.Now().Before(end) {
@@ -66,19 +66,21 @@ func awaitMembers(ctx context.Context, f *apiFlags, api *apiClient, wait time.Du
 	}
 }
 
-// memberName returns the name of the member that answers; "" if the broker is none, or does not say.
+// memberName returns the name of the member that answers, or "" if the broker is not a member or does not
+// report it.
 func (c *apiClient) memberName(ctx context.Context) string {
 	var s rest.MembersState
 	_ = c.call(ctx, http.MethodGet, "/members", nil, nil, &s) // older releases have no such route
 	return s.Member
 }
 
-// coversMembers reports whether a list is to be of all members: the broker is one, and --member names none.
+// coversMembers reports whether a listing should include all members: the broker is a member, and --member is
+// not given.
 func (c *apiClient) coversMembers(ctx context.Context) bool {
 	return c.member == "" && c.memberName(ctx) != ""
 }
 
-// omission is what an answer about all members lacks.
+// omission names a member that is missing from a combined response.
 type omission struct{ Member, Reason string }
 
 // Error says which member is missing, and why.
@@ -86,7 +88,7 @@ func (o omission) Error() string {
 	return "this lacks member " + printable(o.Member) + ": " + printableText(o.Reason)
 }
 
-// addOmissions adds those of a page, once for each member.
+// addOmissions adds the omissions of a page to all, once for each member.
 func addOmissions(all map[string]error, body json.RawMessage) {
 	var page struct{ Partial []omission }
 	_ = json.Unmarshal(body, &page) // its entries have been read
@@ -118,17 +120,17 @@ func showMembers(std cli.Streams, s *rest.MembersState) error {
 		if m.Intake {
 			intake = "yes"
 		}
-		if err := t.row(nil, slices.Concat([]string{m.Name, m.State, m.Release}, figureCells(m.Figures), []string{waiting, intake})...); err != nil {
+		if err := t.row(nil, slices.Concat([]string{m.Name, m.State, m.Release}, statsCells(m.Figures), []string{waiting, intake})...); err != nil {
 			return err
 		}
 		if m.Leaving {
-			problems.WriteString(m.Name + ": it is leaving, and has " + counted(m.SessionsLeft, "durable session") + " left\n")
+			problems.WriteString(m.Name + ": it is leaving, and has " + plural(m.SessionsLeft, "durable session") + " left\n")
 		}
 		for _, p := range m.Problems {
 			problems.WriteString(m.Name + ": " + printable(p) + "\n")
 		}
 	}
-	if err := t.row(nil, slices.Concat([]string{"(all)", "", ""}, figureCells(&s.Totals), []string{"", ""})...); err != nil {
+	if err := t.row(nil, slices.Concat([]string{"(all)", "", ""}, statsCells(&s.Totals), []string{"", ""})...); err != nil {
 		return err
 	}
 	if err := t.flush(); err != nil {
@@ -137,7 +139,7 @@ func showMembers(std cli.Streams, s *rest.MembersState) error {
 	return std.Print(problems.String())
 }
 
-func figureCells(f *rest.MemberFigures) []string {
+func statsCells(f *rest.MemberFigures) []string {
 	if f == nil {
 		return make([]string, 4)
 	}

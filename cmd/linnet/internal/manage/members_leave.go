@@ -31,15 +31,15 @@ for them. Leaving goes on if this command ends earlier: run it again to see how 
 			if err := api.call(ctx, http.MethodPost, "/members/leave", nil, nil, nil); err != nil {
 				return err
 			}
-			d := departure{std: std}
-			raw, s, err := awaitMembers(ctx, f, api, wait, d.isOver)
+			d := leaveProgress{std: std}
+			raw, s, err := awaitMembers(ctx, f, api, wait, d.isDone)
 			if err == nil {
 				err = d.outcome(&s, wait)
 			}
 			if err != nil {
 				return err
 			}
-			warnOfWhatStays(ctx, std, f.again(api))
+			warnAboutUnmoved(ctx, std, f.refresh(api))
 			if f.json {
 				return printJSON(std.Out, raw)
 			}
@@ -50,34 +50,34 @@ for them. Leaving goes on if this command ends earlier: run it again to see how 
 	return cmd
 }
 
-// departure follows a member that leaves.
-type departure struct {
-	std    cli.Streams
-	begun  bool // the status has said that it leaves
-	told   string
-	toldAt time.Time
+// leaveProgress tracks a member that is leaving.
+type leaveProgress struct {
+	std         cli.Streams
+	begun       bool // the status has shown it as leaving
+	lastShown   string
+	lastShownAt time.Time
 }
 
-// isOver reports whether there is nothing more to wait for, and else shows the progress.
-func (d *departure) isOver(s *rest.MembersState) bool {
-	if !own(s).Leaving {
+// isDone reports whether there is nothing more to wait for, and otherwise shows the progress.
+func (d *leaveProgress) isDone(s *rest.MembersState) bool {
+	if !localMember(s).Leaving {
 		return d.begun
 	}
 	d.begun = true
-	left := strings.Join(whatIsLeft(s), ", ")
-	if left != "" && left != d.told && time.Since(d.toldAt) >= time.Second {
-		d.told, d.toldAt = left, time.Now()
+	left := strings.Join(remaining(s), ", ")
+	if left != "" && left != d.lastShown && time.Since(d.lastShownAt) >= time.Second {
+		d.lastShown, d.lastShownAt = left, time.Now()
 		cli.Tell(d.std.Err, "moving to the other members: %s\n", left)
 	}
 	return left == ""
 }
 
 // outcome returns an error unless the member may be stopped.
-func (d *departure) outcome(s *rest.MembersState, wait time.Duration) error {
-	switch left := whatIsLeft(s); {
-	case !own(s).Leaving && d.begun:
+func (d *leaveProgress) outcome(s *rest.MembersState, wait time.Duration) error {
+	switch left := remaining(s); {
+	case !localMember(s).Leaving && d.begun:
 		return errors.New("the member has restarted, and no longer leaves: run this command again")
-	case !own(s).Leaving:
+	case !localMember(s).Leaving:
 		return errors.New("the member has not said yet that it leaves: run this command again")
 	case len(left) > 0:
 		return fmt.Errorf("still here after %v: %s; %s. Leaving goes on: do not stop the member, and run this command again",
@@ -86,22 +86,22 @@ func (d *departure) outcome(s *rest.MembersState, wait time.Duration) error {
 	return nil
 }
 
-// own returns the member that answers.
-func own(s *rest.MembersState) *rest.Member {
+// localMember returns the member that answers.
+func localMember(s *rest.MembersState) *rest.Member {
 	if i := slices.IndexFunc(s.Members, func(m rest.Member) bool { return m.Name == s.Member }); i >= 0 {
 		return &s.Members[i]
 	}
 	return &rest.Member{}
 }
 
-// whatIsLeft lists what would be lost with the member that answers.
-func whatIsLeft(s *rest.MembersState) (all []string) {
-	if n := own(s).SessionsLeft; n > 0 {
-		all = append(all, counted(n, "durable session"))
+// remaining lists what would be lost if the answering member stopped now.
+func remaining(s *rest.MembersState) (all []string) {
+	if n := localMember(s).SessionsLeft; n > 0 {
+		all = append(all, plural(n, "durable session"))
 	}
 	for i := range s.Members {
 		if l := s.Members[i].Link; l != nil && l.Waiting+l.Unanswered > 0 {
-			all = append(all, counted(l.Waiting+l.Unanswered, "message")+" for member "+printable(s.Members[i].Name))
+			all = append(all, plural(l.Waiting+l.Unanswered, "message")+" for member "+printable(s.Members[i].Name))
 		}
 		if m := &s.Members[i]; m.State == rest.MemberJoining && m.Name != s.Member {
 			all = append(all, "what member "+printable(m.Name)+" is copying")
@@ -127,8 +127,8 @@ func obstacles(s *rest.MembersState) (all []string) {
 	return all
 }
 
-// warnOfWhatStays names what does not move to other members.
-func warnOfWhatStays(ctx context.Context, std cli.Streams, api *apiClient) {
+// warnAboutUnmoved names what does not move to other members.
+func warnAboutUnmoved(ctx context.Context, std cli.Streams, api *apiClient) {
 	var found struct {
 		Total   int // of delayed messages
 		Bridges []rest.Bridge
@@ -141,7 +141,7 @@ func warnOfWhatStays(ctx context.Context, std cli.Streams, api *apiClient) {
 	}
 	warn := func(n int, noun, which string) {
 		if n > 0 {
-			cli.Tell(std.Err, "linnet: this does not move, and is lost if the member is removed now: %s %s\n", counted(n, noun), which)
+			cli.Tell(std.Err, "linnet: this does not move, and is lost if the member is removed now: %s %s\n", plural(n, noun), which)
 		}
 	}
 	warn(found.Total, "delayed message", "not yet due")
@@ -155,8 +155,8 @@ func warnOfWhatStays(ctx context.Context, std cli.Streams, api *apiClient) {
 	}
 }
 
-// counted is a number with a noun.
-func counted(n int, noun string) string {
+// plural formats a count with its noun.
+func plural(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

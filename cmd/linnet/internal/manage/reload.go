@@ -15,7 +15,7 @@ import (
 // newReload makes the command that has a broker read its configuration again.
 func newReload(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	var anew bool
+	var inPlace bool
 	cmd := apiCommand("reload", "Have a running broker read its configuration again",
 		`Have a running broker read its configuration and the files it names again, as SIGHUP
 does, and print what has changed. After a mistake everything is as it was.
@@ -23,7 +23,7 @@ does, and print what has changed. After a mistake everything is as it was.
 Some keys count after a restart only. With --restart the broker serves anew with
 them: clients are disconnected, and wait when they connect again until it does.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			if anew {
+			if inPlace {
 				return restart(ctx, std, f, api)
 			}
 			var raw json.RawMessage
@@ -39,7 +39,7 @@ them: clients are disconnected, and wait when they connect again until it does.`
 			}
 			return showReloaded(std, &done)
 		})
-	cmd.Flags().BoolVar(&anew, "restart", false, "serve anew, so that every key counts")
+	cmd.Flags().BoolVar(&inPlace, "restart", false, "serve anew, so that every key counts")
 	return cmd
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// newUpgrade makes the command that makes a newly installed program take over from a running one.
+// newUpgrade creates the command that replaces the running broker with a newly installed binary.
 func newUpgrade(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand("upgrade", "Have the newly installed program take over from the running broker",
@@ -22,11 +22,11 @@ Who connects meanwhile waits and is not refused. If the new program does not run
 does not accept the configuration or does not serve within a minute, the old one
 goes on.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			before, next, err := begin(ctx, api, "/upgrade")
+			before, next, err := requestRestart(ctx, api, "/upgrade")
 			if err != nil {
 				return err
 			}
-			after, pause, err := awaitNext(ctx, f.again, api, before)
+			after, pause, err := awaitRestart(ctx, f.refresh, api, before)
 			if err != nil {
 				return err
 			}
@@ -39,16 +39,16 @@ goes on.`, f, 0, 0,
 
 // restart restarts a broker within the same process.
 func restart(ctx context.Context, std cli.Streams, f *apiFlags, api *apiClient) error {
-	before, _, err := begin(ctx, api, "/restart")
+	before, _, err := requestRestart(ctx, api, "/restart")
 	if err != nil {
 		return err
 	}
-	_, pause, err := awaitNext(ctx, f.again, api, before)
+	_, pause, err := awaitRestart(ctx, f.refresh, api, before)
 	if err != nil {
 		return err
 	}
 	var left rest.Reloaded
-	if err := f.again(api).call(ctx, http.MethodPost, "/reload", nil, nil, &left); err != nil {
+	if err := f.refresh(api).call(ctx, http.MethodPost, "/reload", nil, nil, &left); err != nil {
 		return err
 	}
 	if len(left.WaitingForRestart) > 0 {
@@ -57,15 +57,15 @@ func restart(ctx context.Context, std cli.Streams, f *apiFlags, api *apiClient) 
 	return std.Print(fmt.Sprintf("the broker serves with its new configuration, after a pause of %v\n", pause))
 }
 
-// node is what /node says of a broker that may have been replaced by the next request.
+// node is the part of /node that identifies a running instance.
 type node struct {
 	Version string    `json:"version"`
 	PID     int       `json:"pid"`
 	Started time.Time `json:"started"`
 }
 
-// begin asks for a new server, and returns the previous one.
-func begin(ctx context.Context, api *apiClient, path string) (before node, next rest.Successor, err error) {
+// requestRestart requests a restart or an upgrade, and returns the instance that was running before.
+func requestRestart(ctx context.Context, api *apiClient, path string) (before node, next rest.Successor, err error) {
 	if err = api.call(ctx, http.MethodGet, "/node", nil, nil, &before); err == nil {
 		err = api.call(ctx, http.MethodPost, path, nil, nil, &next)
 	}
@@ -73,16 +73,16 @@ func begin(ctx context.Context, api *apiClient, path string) (before node, next 
 }
 
 const (
-	awaitPause = 20 * time.Millisecond
-	awaitLimit = 3 * time.Minute // a shutdown and an upgrade that fails at the last moment
+	restartPollInterval = 20 * time.Millisecond
+	restartTimeout      = 3 * time.Minute // covers a shutdown plus an upgrade that fails at the last moment
 )
 
-// awaitNext waits until a server other than the previous one answers.
-func awaitNext(ctx context.Context, again func(*apiClient) *apiClient, api *apiClient, before node) (after node, pause time.Duration, err error) {
+// awaitRestart waits until a server other than the previous one answers.
+func awaitRestart(ctx context.Context, again func(*apiClient) *apiClient, api *apiClient, before node) (after node, pause time.Duration, err error) {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, awaitLimit)
+	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 	defer cancel()
-	tick := time.NewTicker(awaitPause)
+	tick := time.NewTicker(restartPollInterval)
 	defer tick.Stop()
 	for {
 		err = again(api).call(ctx, http.MethodGet, "/node", nil, nil, &after)

@@ -75,13 +75,13 @@ func showFailures(out io.Writer, list []rest.Rule) error {
 // messageLine is a message on one line, its payload in hexadecimal if that is not text.
 func messageLine(m *rest.RuleMessage) string {
 	if raw, err := base64.StdEncoding.DecodeString(m.Base64); err == nil && len(raw) > 0 {
-		return m.Topic + " " + textfile.Excerpt(fmt.Sprintf("0x%x", raw), longestPayload)
+		return m.Topic + " " + textfile.Excerpt(fmt.Sprintf("0x%x", raw), maxPayloadShown)
 	}
-	return m.Topic + " " + textfile.Excerpt(m.Payload, longestPayload)
+	return m.Topic + " " + textfile.Excerpt(m.Payload, maxPayloadShown)
 }
 
-// longestPayload is how much of a payload is shown without --json, in bytes.
-const longestPayload = 300
+// maxPayloadShown is how much of a payload is shown without --json, in bytes.
+const maxPayloadShown = 300
 
 func (c *apiClient) rules(ctx context.Context) ([]rest.Rule, error) {
 	var raw json.RawMessage

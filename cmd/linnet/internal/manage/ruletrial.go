@@ -19,7 +19,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// ruleTrial is what "rules try" was asked.
+// ruleTrial holds the arguments of "rules try".
 type ruleTrial struct {
 	apiFlags
 	std             cli.Streams
@@ -30,8 +30,8 @@ type ruleTrial struct {
 	steps           bool
 }
 
-// longestListen is how long a broker waits for messages at most.
-const longestListen = 8 * time.Second
+// maxListen is how long a broker waits for messages at most.
+const maxListen = 8 * time.Second
 
 func newTryRules(std cli.Streams, local TryRules) *cobra.Command {
 	t := &ruleTrial{std: std, local: local}
@@ -68,8 +68,8 @@ Without any of these flags it shows what the running rules made of their last me
 			return cli.Usagef("rules try: --hex takes two hexadecimal digits for each byte, in the place of --message")
 		case m.Topic == "" && t.hex+m.Payload != "":
 			return cli.Usagef("rules try: a message needs a topic: give --topic")
-		case t.listen < 0 || t.listen > longestListen:
-			return cli.Usagef("rules try: --listen may be at most %s", longestListen)
+		case t.listen < 0 || t.listen > maxListen:
+			return cli.Usagef("rules try: --listen may be at most %s", maxListen)
 		case t.file != "" && m.Topic != "":
 			return t.run(cmd.Context(), nil)
 		}
@@ -78,25 +78,25 @@ Without any of these flags it shows what the running rules made of their last me
 	return cmd
 }
 
-// run needs no api for a file and a message.
+// run performs the dry run. api may be nil if both a file and a message are given.
 func (t *ruleTrial) run(ctx context.Context, api *apiClient) (err error) {
-	asked := rest.RuleTrial{Name: t.name, Listen: int((t.listen + time.Second - 1) / time.Second)}
+	request := rest.RuleTrial{Name: t.name, Listen: int((t.listen + time.Second - 1) / time.Second)}
 	if t.message.Topic != "" {
-		asked.Messages = []rest.RuleMessage{t.message}
+		request.Messages = []rest.RuleMessage{t.message}
 	}
 	var outcomes []rest.RuleOutcome
 	switch {
 	case t.file != "":
 		outcomes, err = t.local(t.file, t.name, func(filters []string) ([]rest.RuleMessage, error) {
-			if asked.Messages != nil {
-				return asked.Messages, nil
+			if request.Messages != nil {
+				return request.Messages, nil
 			}
-			return api.lastMessages(ctx, filters, asked.Listen)
+			return api.lastMessages(ctx, filters, request.Listen)
 		})
-	case asked.Messages == nil && asked.Listen == 0 && t.name == "":
+	case request.Messages == nil && request.Listen == 0 && t.name == "":
 		outcomes, err = api.recentOutcomes(ctx)
 	default:
-		outcomes, err = api.trial(ctx, &asked)
+		outcomes, err = api.trial(ctx, &request)
 	}
 	if err != nil {
 		return err
@@ -121,11 +121,11 @@ func (c *apiClient) trial(ctx context.Context, t *rest.RuleTrial) ([]rest.RuleOu
 	if err := c.call(ctx, http.MethodPost, "/rules/trial", nil, t, &result); err != nil {
 		return nil, err
 	}
-	var mistakes []error
+	var errs []error
 	for _, m := range result.Mistakes {
-		mistakes = append(mistakes, errors.New(strings.TrimPrefix(m.Key+": ", ": ")+m.Message))
+		errs = append(errs, errors.New(strings.TrimPrefix(m.Key+": ", ": ")+m.Message))
 	}
-	return result.Outcomes, errors.Join(mistakes...)
+	return result.Outcomes, errors.Join(errs...)
 }
 
 // lastMessages asks the broker for the last messages of some filters, by trying a pass-all rule for
@@ -158,8 +158,8 @@ func (t *ruleTrial) show(outcomes []rest.RuleOutcome) error {
 		o := &outcomes[i]
 		makes := make([]string, len(o.Makes))
 		for i := range o.Makes {
-			made := &o.Makes[i]
-			makes[i] = strings.TrimPrefix(made.Bridge+": ", ": ") + made.Topic + " " + made.Payload
+			created := &o.Makes[i]
+			makes[i] = strings.TrimPrefix(created.Bridge+": ", ": ") + created.Topic + " " + created.Payload
 		}
 		if err := table.row(o, o.Rule, messageLine(&o.Message), strings.ReplaceAll(o.Result, "_", " "), strings.Join(makes, "; "), o.Why); err != nil {
 			return err

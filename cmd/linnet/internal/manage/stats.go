@@ -34,11 +34,11 @@ func showObject(out io.Writer, asJSON bool, raw json.RawMessage) error {
 		width = max(width, len(name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		lines := []string{inWords(fields[name])}
+		lines := []string{formatValue(fields[name])}
 		if inner, ok := fields[name].(map[string]any); ok {
 			lines = nil
 			for _, key := range slices.Sorted(maps.Keys(inner)) {
-				lines = append(lines, key+": "+inWords(inner[key]))
+				lines = append(lines, key+": "+formatValue(inner[key]))
 			}
 		}
 		for _, line := range lines {
@@ -50,21 +50,21 @@ func showObject(out io.Writer, asJSON bool, raw json.RawMessage) error {
 	return nil
 }
 
-// inWords is a value of a JSON document as people write it.
-func inWords(v any) string {
+// formatValue is a value of a JSON document as people write it.
+func formatValue(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "none"
 	case map[string]any:
 		var words []string
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			words = append(words, key+" "+inWords(v[key]))
+			words = append(words, key+" "+formatValue(v[key]))
 		}
 		return strings.Join(words, ", ")
 	case []any:
 		var words []string
 		for _, each := range v {
-			words = append(words, inWords(each))
+			words = append(words, formatValue(each))
 		}
 		return "[" + strings.Join(words, " ") + "]"
 	}

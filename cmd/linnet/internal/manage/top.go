@@ -82,8 +82,8 @@ func (s *screen) run(ctx context.Context, v *topView, every time.Duration, round
 		return err
 	}
 	defer func() {
-		_, told := io.WriteString(s.out, leaveScreen)
-		err = errors.Join(err, told, term.Restore(int(s.in.Fd()), old))
+		_, writeErr := io.WriteString(s.out, leaveScreen)
+		err = errors.Join(err, writeErr, term.Restore(int(s.in.Fd()), old))
 	}()
 	if _, err := io.WriteString(s.out, enterScreen); err != nil {
 		return err

@@ -30,15 +30,15 @@ const topTopics = 5
 
 // topView makes the text of each round.
 type topView struct {
-	api    *apiClient
-	flags  *apiFlags
-	errOut io.Writer
-	width  int // of the screen, 0 if there is none
-	order  byte
-	seen   map[string]traffic // of the round before, to know rates
-	at     time.Time
-	known  bool // a round has succeeded
-	away   bool // the last one has not
+	api         *apiClient
+	flags       *apiFlags
+	errOut      io.Writer
+	width       int // of the screen, 0 if there is none
+	order       byte
+	seen        map[string]traffic // the previous round's counters, for computing rates
+	at          time.Time
+	known       bool // a round has succeeded
+	unreachable bool // the last round failed
 }
 
 // traffic counts the messages of a connection.
@@ -105,20 +105,20 @@ func durationText(seconds float64) string {
 func (v *topView) next(ctx context.Context) (string, error) {
 	text, err := v.round(ctx)
 	if err == nil {
-		v.known, v.away = true, false
+		v.known, v.unreachable = true, false
 		return text, nil
 	}
 	refusal, refused := errors.AsType[*apiError](err)
 	if !v.known || ctx.Err() != nil || refused && refusal.status < http.StatusInternalServerError {
 		return "", err
 	}
-	v.api = v.flags.again(v.api)
-	told := v.away
-	v.away = true
+	v.api = v.flags.refresh(v.api)
+	reported := v.unreachable
+	v.unreachable = true
 	switch {
 	case !v.flags.json:
 		return fmt.Sprintf("linnet top  %s  (q ends)\n\nthe broker does not answer, trying again:\n%s\n", time.Now().Format(time.TimeOnly), cli.Plain(err.Error())), nil
-	case !told:
+	case !reported:
 		cli.Tell(v.errOut, "linnet: the broker does not answer, trying again: %v\n", err)
 	}
 	return "", nil

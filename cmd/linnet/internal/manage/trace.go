@@ -21,7 +21,7 @@ import (
 func newTrace(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var client, user, ip, topic string
-	var lasts time.Duration
+	var duration time.Duration
 	var payload bool
 	cmd := apiCommand("trace", "Watch every packet and decision about a client or topic of a running broker",
 		`Print what happens to the packets of a client, a user or an address, or to the
@@ -32,7 +32,7 @@ by topic alone looks at every message, which slows the broker while it runs.`, f
 			if client == "" && user == "" && ip == "" && topic == "" {
 				return cli.Usagef("say what to trace: --client, --username, --ip or --topic")
 			}
-			q := url.Values{"seconds": {strconv.Itoa(int(lasts / time.Second))}}
+			q := url.Values{"seconds": {strconv.Itoa(int(duration / time.Second))}}
 			set(q, "client_id", client)
 			set(q, "username", user)
 			set(q, "ip", ip)
@@ -51,7 +51,7 @@ by topic alone looks at every message, which slows the broker while it runs.`, f
 	cmd.Flags().StringVarP(&user, "username", "u", "", "`user` whose clients to watch")
 	cmd.Flags().StringVar(&ip, "ip", "", "`address` whose clients to watch")
 	cmd.Flags().StringVarP(&topic, "topic", "t", "", "`filter` of topics whose messages to watch")
-	cmd.Flags().DurationVar(&lasts, "for", time.Minute, "`time` to watch, at most an hour")
+	cmd.Flags().DurationVar(&duration, "for", time.Minute, "`time` to watch, at most an hour")
 	cmd.Flags().BoolVar(&payload, "payload", false, "show payloads")
 	return cmd
 }

@@ -48,12 +48,12 @@ func page(root *cobra.Command, version, date string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH LINNET 1 %s \"Linnet %s\"\n.ad l\n.SH NAME\nlinnet \\- %s\n", date, version, escape(root.Short))
 	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B linnet\n[command] [flags]\n.SH DESCRIPTION\n%s\n.SH COMMANDS\n", paragraphs(root.Long))
-	below(&b, root)
+	writeSubcommands(&b, root)
 	return b.String() + ending
 }
 
-// below describes the commands below one, and theirs.
-func below(b *strings.Builder, parent *cobra.Command) {
+// writeSubcommands describes the commands below one, and theirs.
+func writeSubcommands(b *strings.Builder, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		if !cmd.IsAvailableCommand() {
 			continue
@@ -68,7 +68,7 @@ func below(b *strings.Builder, parent *cobra.Command) {
 				b.WriteString(flag(f))
 			}
 		})
-		below(b, cmd)
+		writeSubcommands(b, cmd)
 	}
 }
 

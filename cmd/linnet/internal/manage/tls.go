@@ -16,20 +16,18 @@ import (
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
-// trust says how a program verifies a broker's HTTP server, and how it
-// identifies itself.
-type trust struct{ caFile, certFile, keyFile string }
+// tlsFlags specify how a command verifies the broker's HTTPS server, and its own client certificate.
+type tlsFlags struct{ caFile, certFile, keyFile string }
 
-func (t *trust) register(flags *pflag.FlagSet) {
+func (t *tlsFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&t.caFile, "cacert", "", "PEM `file` with the authorities of an https server (default: $LINNET_API_CACERT, or the system's)")
 	flags.StringVar(&t.certFile, "api-cert", "", "PEM `file` with a certificate to show to an https server (default: $LINNET_API_CERT)")
 	flags.StringVar(&t.keyFile, "api-cert-key", "", "PEM `file` with that certificate's key (default: $LINNET_API_CERT_KEY)")
 }
 
-// client makes a client for http, or with secure for https. pinned may name a
-// file with the path of the one certificate that the server can have: that of
-// the broker whose data directory was found, which then needs no authority.
-func (t *trust) client(secure bool, pinned string) (*http.Client, error) {
+// client returns an HTTP client, with TLS if secure is set. pinned may name a file that holds the path of the
+// local broker's certificate. Only that certificate is then accepted, and no CA is needed.
+func (t *tlsFlags) client(secure bool, pinned string) (*http.Client, error) {
 	if !secure {
 		return http.DefaultClient, nil
 	}
@@ -47,13 +45,13 @@ func (t *trust) client(secure bool, pinned string) (*http.Client, error) {
 }
 
 // config returns the TLS configuration; see client for pinned.
-func (t *trust) config(pinned string) (*tls.Config, error) {
+func (t *tlsFlags) config(pinned string) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	return c, errors.Join(t.authorities(c, pinned), t.own(c))
+	return c, errors.Join(t.loadCAs(c, pinned), t.loadClientCert(c))
 }
 
-// own loads the certificate to present, if one is named.
-func (t *trust) own(c *tls.Config) error {
+// loadClientCert loads the certificate to present, if one is named.
+func (t *tlsFlags) loadClientCert(c *tls.Config) error {
 	cert, key := cmp.Or(t.certFile, os.Getenv("LINNET_API_CERT")), cmp.Or(t.keyFile, os.Getenv("LINNET_API_CERT_KEY"))
 	if cert == "" && key == "" {
 		return nil
@@ -69,9 +67,9 @@ func (t *trust) own(c *tls.Config) error {
 	return nil
 }
 
-// authorities says whom to trust: those of a file, else the pinned certificate,
-// else those of the system.
-func (t *trust) authorities(c *tls.Config, pinned string) error {
+// loadCAs configures whom to trust: the CAs in a file, or else the pinned certificate, or else the system's
+// CAs.
+func (t *tlsFlags) loadCAs(c *tls.Config, pinned string) error {
 	if file := cmp.Or(t.caFile, os.Getenv("LINNET_API_CACERT")); file != "" {
 		authorities, err := pemfile.Authorities(file)
 		c.RootCAs = pemfile.Pool(authorities)
@@ -85,8 +83,7 @@ func (t *trust) authorities(c *tls.Config, pinned string) error {
 	if len(known) == 0 {
 		return nil
 	}
-	// The name in the certificate is meant for other machines, and the pinned file
-	// proves more than the signature.
+	// The name in the certificate is meant for remote clients, and pinning proves more than a signature.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if slices.ContainsFunc(known, s.PeerCertificates[0].Equal) {
