@@ -107,7 +107,7 @@ type pendingWills struct {
 type pendingWill struct {
 	client    *Client
 	due       instant // 0 for a Will loaded from the store, until the server is serving
-	postponed bool    // see expectReturn
+	postponed bool    // see ExpectReturn
 }
 
 func (a *pendingWills) add(c *Client, due instant) {
