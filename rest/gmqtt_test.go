@@ -250,7 +250,7 @@ func TestGmqttPages(t *testing.T) {
 }
 
 // Listings that look at every session take turns, and give up in the end.
-func TestCostlyListingsTakeTurns(t *testing.T) {
+func TestCostlyListingsAreSerialized(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})

@@ -227,7 +227,7 @@ func TestRandomPasswords(t *testing.T) {
 	}
 }
 
-func TestGuessesOfOneVisitor(t *testing.T) {
+func TestGuessesFromOneNetwork(t *testing.T) {
 	t.Parallel()
 	for _, v := range proxytest.Visitors {
 		t.Run(v.Name, func(t *testing.T) {
@@ -328,7 +328,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 
 // Whoever fails to log in is noted, by any method, with name and address, but does not push out
 // what admins have changed.
-func TestStrangersAreNotedApart(t *testing.T) {
+func TestFailedLoginsAreRecordedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		audit := &logBuffer{}

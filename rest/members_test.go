@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestQuestionsForAnotherMember(t *testing.T) {
+func TestRequestsForAnotherMember(t *testing.T) {
 	t.Parallel()
 	other := newTestAPI(t)
 	other.lasting("pump")

@@ -230,7 +230,7 @@ func TestFloodsEvictNoRegularClient(t *testing.T) {
 }
 
 // What is kept of a refused login has no secret, and is short.
-func TestRefusedLoginsAreFitToKeep(t *testing.T) {
+func TestFailedLoginsAreRedacted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const secret = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"

@@ -72,7 +72,7 @@ func nextAs[T any](e *events, name string) (v T) {
 	return v
 }
 
-func TestLifeEvents(t *testing.T) {
+func TestClientEvents(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
 	all := a.stream(t, "/api/v1/events")

@@ -63,7 +63,7 @@ func TestTopicValues(t *testing.T) {
 	})
 }
 
-func TestSampler(t *testing.T) {
+func TestMessageLimiter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		x := messageLimiter{perSecond: 2}

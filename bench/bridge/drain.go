@@ -44,11 +44,11 @@ func (d *drainBench) measureAll(ctx context.Context, out io.Writer, only string)
 		if only != "" && !slices.Contains(strings.Split(only, ","), t.name) || only == "" && t.name == "rabbitmq" && d.rabbitmq == "" {
 			continue
 		}
-		figures, err := d.measure(ctx, t)
+		result, err := d.measure(ctx, t)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
-		if _, err := fmt.Fprintf(out, "%-11s %s\n", t.name, figures); err != nil {
+		if _, err := fmt.Fprintf(out, "%-11s %s\n", t.name, result); err != nil {
 			return err
 		}
 	}

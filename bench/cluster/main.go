@@ -1,7 +1,7 @@
 //go:build unix
 
 // Command cluster gives one broker and a cluster of three the same work, and
-// compares their processor time from start to end. Messages are queued for a durable session and
+// compares their CPU time from start to end. Messages are queued for a durable session and
 // then taken, often enough that compaction and shortening Raft's log count, too.
 //
 //	go build ./cmd/linnet && go run ./bench/cluster ./linnet

@@ -66,7 +66,7 @@ func cases(t times) []testCase {
 func (t times) fill(all []testCase) []testCase {
 	for i := range all {
 		c := &all[i].Config
-		c.Patience = cmp.Or(c.Patience, 5*time.Second)
+		c.IdleTimeout = cmp.Or(c.IdleTimeout, 5*time.Second)
 		switch c.Pattern {
 		case "connect", "sub", "retained", "offline", "stress", "wave":
 		default:

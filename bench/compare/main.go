@@ -211,7 +211,7 @@ const runTimeout = 90 * time.Second
 
 // measureOne performs one run with a fresh process. A failure is recorded in the result.
 func measureOne(ctx context.Context, b *contender, c *testCase) *loadgen.Result {
-	ctx, cancel := context.WithTimeout(ctx, runTimeout+c.Config.Idle+2*c.Config.Patience)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout+c.Config.Idle+2*c.Config.IdleTimeout)
 	defer cancel()
 	i, err := b.start(ctx, c.transport())
 	if err != nil {

@@ -36,8 +36,8 @@ func waveCases() []testCase {
 				Name: fmt.Sprintf("wave of %s, %s", thousands(devices), k.name), Transport: "tls", Brokers: waveBrokers, Restart: k.restart,
 				Config: loadgen.Config{
 					Pattern: "wave", Subscribers: devices, Size: 64, Resume: k.resume, Keep: true, Username: "device%i", Password: "secret%i",
-					Sources:  []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"},
-					Patience: 70 * time.Second, // a dropped SYN is repeated after up to a minute
+					Sources:     []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"},
+					IdleTimeout: 70 * time.Second, // a dropped SYN is repeated after up to a minute
 				},
 			}
 			if devices == 19_000 {

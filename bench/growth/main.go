@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command growth runs a broker with a usual number of things that users can have many of, and
-// with ten times as many, and compares processor time and memory. A ratio clearly above ten
+// with ten times as many, and compares CPU time and memory. A ratio clearly above ten
 // means that the cost of one grows with their number. What is allocated before the first garbage
 // collection counts as memory, too, so that less than 10 MB say nothing.
 //

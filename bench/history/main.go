@@ -1,5 +1,5 @@
 // Command history measures what a message history costs, with the store that the program has by default:
-// the broker's processor time for a message with and without one; then, with many messages, its memory, the
+// the broker's CPU time for a message with and without one; then, with many messages, its memory, the
 // time to find those of one topic, what a reader of all of them does to a publisher, and removing half.
 //
 //	go run ./bench/history

@@ -73,7 +73,7 @@ func TestPatterns(t *testing.T) {
 		name     string
 		args     string
 		expected int64
-		figures  []string
+		result   []string
 	}{
 		{"connect", "connect -clients 20", 20, nil},
 		{"connect at a rate", "connect -clients 10 -rate 1000", 10, nil},
@@ -125,7 +125,7 @@ func TestPatterns(t *testing.T) {
 			if res.Expected != tt.expected || res.Received != tt.expected {
 				t.Errorf("expected %d, received %d, want %d", res.Expected, res.Received, tt.expected)
 			}
-			for _, name := range tt.figures {
+			for _, name := range tt.result {
 				if res.Figure(name) <= 0 {
 					t.Errorf("figure %q is missing: %+v", name, res.Figures)
 				}

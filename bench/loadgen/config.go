@@ -74,8 +74,8 @@ type Config struct {
 	// Inflight bounds the QoS 1 and 2 messages of a publisher that the broker
 	// has not acknowledged; default 128.
 	Inflight int
-	// Patience is the idle timeout: the run is aborted if nothing arrives for this long. It defaults to 10 s.
-	Patience time.Duration
+	// IdleTimeout aborts the run if nothing arrives for this long. It defaults to 10 s.
+	IdleTimeout time.Duration
 	// Idle is how long connections stay idle before their memory is measured.
 	Idle time.Duration
 	// Resume makes the devices of a wave resume their TLS sessions.
@@ -153,7 +153,7 @@ func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.Rate, s.rate)
 	setDefault(&c.Size, max(s.size, stampSize))
 	setDefault(&c.Inflight, 128)
-	setDefault(&c.Patience, 10*time.Second)
+	setDefault(&c.IdleTimeout, 10*time.Second)
 	setDefault(&c.Topic, "bench/"+c.Pattern+"/%i")
 	setDefault(&c.Window, min(defaultWindow, max(16, defaultInFlight/(c.Size+len(c.Topic)+4))))
 	if c.Count == 0 && c.Duration == 0 {
@@ -188,7 +188,7 @@ func (c *Config) validate() error {
 		return fmt.Errorf("numbers of publishers, subscribers and filters must not be negative")
 	case c.Deaf+c.Slow+c.Brisk > 0 && !slices.Contains([]string{"p2p", "fanout", "latency"}, c.Pattern):
 		return fmt.Errorf("subscribers that do not read are for p2p, fanout and latency, not for %s", c.Pattern)
-	case c.Rate < 0 || c.Churn < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0 || c.Idle < 0 || c.Patience < 0:
+	case c.Rate < 0 || c.Churn < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0 || c.Idle < 0 || c.IdleTimeout < 0:
 		return fmt.Errorf("rate, count and times must not be negative")
 	case c.Inflight < 1 || c.Inflight > 65535:
 		return fmt.Errorf("%d messages in flight, want 1 to 65535", c.Inflight)

@@ -58,7 +58,7 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	fs.DurationVar(&c.Warmup, "warmup", 0, "time before the measurement")
 	fs.IntVar(&c.Window, "window", 0, "messages on their way to a subscriber (default about 1 MiB, at most 4096)")
 	fs.IntVar(&c.Inflight, "inflight", 128, "unacknowledged QoS 1 and 2 messages of a publisher")
-	fs.DurationVar(&c.Patience, "patience", 10*time.Second, "give up when nothing came for so long")
+	fs.DurationVar(&c.IdleTimeout, "patience", 10*time.Second, "give up when nothing came for so long")
 	fs.DurationVar(&c.Idle, "idle", 30*time.Second, "let connections rest before their memory is measured (connect with -pid)")
 	if s.name == "wave" {
 		fs.BoolVar(&c.Resume, "resume", false, "devices resume their TLS sessions")

@@ -117,8 +117,8 @@ const nonBlockingBytes = 32 << 10
 
 // sendDue sends the messages that are due. If that might block the caller, it leaves them to run.
 func (p *publisher) sendDue() {
-	underway := (p.sent.Load() + 1 - p.flow.arrived.Load()) * int64(p.b.cfg.Size)
-	if p.flow.window == 0 || underway > nonBlockingBytes {
+	inflight := (p.sent.Load() + 1 - p.flow.arrived.Load()) * int64(p.b.cfg.Size)
+	if p.flow.window == 0 || inflight > nonBlockingBytes {
 		p.flow.notify()
 		return
 	}
@@ -153,10 +153,10 @@ func (p *publisher) send(n int64) error {
 func packetID(n int64) uint16 { return uint16(n%65535) + 1 }
 
 // wait waits until the flow or an acknowledgement wakes the publisher. It returns false if there was no
-// progress for Config.Patience.
+// progress for Config.IdleTimeout.
 func (p *publisher) wait(stop <-chan struct{}) bool {
 	acked := p.acked.Load()
-	p.timer.Reset(p.b.cfg.Patience)
+	p.timer.Reset(p.b.cfg.IdleTimeout)
 	select {
 	case <-p.flow.wake:
 	case <-stop:
@@ -191,7 +191,7 @@ func (p *publisher) ping() error {
 	if err := p.conn.send(&packets.Pingreq{}); err != nil {
 		return fmt.Errorf("publisher %d: %w", p.number, err)
 	}
-	p.timer.Reset(p.b.cfg.Patience)
+	p.timer.Reset(p.b.cfg.IdleTimeout)
 	select {
 	case <-p.pong:
 	case <-p.b.failed:

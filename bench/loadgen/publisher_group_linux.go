@@ -56,7 +56,7 @@ func (b *bench) publishTogether() bool {
 }
 
 // run publishes until everything is acknowledged, or nothing arrives for
-// Patience.
+// IdleTimeout.
 func (g *publisherGroup) run() (err error) {
 	if g.poller, err = syscall.EpollCreate1(syscall.EPOLL_CLOEXEC); err != nil {
 		return os.NewSyscallError("epoll_create1", err)
@@ -82,7 +82,7 @@ func (g *publisherGroup) run() (err error) {
 			return os.NewSyscallError("epoll_wait", err)
 		case n > 0:
 			heard = now
-		case time.Duration(now-heard) > g.b.cfg.Patience:
+		case time.Duration(now-heard) > g.b.cfg.IdleTimeout:
 			return nil
 		}
 		if err := g.read(events[:max(n, 0)]); err != nil {

@@ -102,7 +102,7 @@ func (b *bench) publish() {
 	wg.Wait()
 }
 
-// await waits until a count reaches n, or makes no progress for Config.Patience.
+// await waits until a count reaches n, or makes no progress for Config.IdleTimeout.
 func (b *bench) await(count func() int64, n int64) {
 	last, since := int64(-1), b.now()
 	for {
@@ -113,7 +113,7 @@ func (b *bench) await(count func() int64, n int64) {
 		if have != last {
 			last, since = have, b.now()
 		}
-		if b.now()-since > int64(b.cfg.Patience) || !b.pause(2*time.Millisecond) {
+		if b.now()-since > int64(b.cfg.IdleTimeout) || !b.pause(2*time.Millisecond) {
 			return
 		}
 	}

@@ -78,7 +78,7 @@ func (r *receiver) barrier() {
 	if r.conn.send(&packets.Pingreq{}) != nil {
 		return // the reader reports the end of the connection
 	}
-	timer := time.NewTimer(r.b.cfg.Patience)
+	timer := time.NewTimer(r.b.cfg.IdleTimeout)
 	defer timer.Stop()
 	select {
 	case <-r.pong:

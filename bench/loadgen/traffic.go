@@ -309,7 +309,7 @@ func (b *bench) pauseOr(d time.Duration, publishers *sync.WaitGroup) {
 	}
 }
 
-// drain waits until every message has arrived, or nothing arrives for Config.Patience. It then waits for a
+// drain waits until every message has arrived, or nothing arrives for Config.IdleTimeout. It then waits for a
 // PINGRESP, which follows any duplicates.
 func (b *bench) drain() {
 	if len(b.receivers) == 0 {

@@ -101,7 +101,7 @@ func (w *wave) publishForAll(messages func(d *device) []packets.Publish) error {
 		batch = append(batch, messages(d)...)
 		for len(batch) >= window || len(batch) > 0 && i == len(w.devices)-1 {
 			n := min(len(batch), window)
-			if err := c.publishAll(batch[:n], w.cfg.Patience); err != nil {
+			if err := c.publishAll(batch[:n], w.cfg.IdleTimeout); err != nil {
 				return fmt.Errorf("publish for device %d: %w", i, err)
 			}
 			batch = batch[n:]
@@ -147,7 +147,7 @@ func (w *wave) restart() error {
 	if err != nil {
 		return fmt.Errorf("restart the broker: %w", err)
 	}
-	for until := time.Now().Add(w.cfg.Patience); ; {
+	for until := time.Now().Add(w.cfg.IdleTimeout); ; {
 		c, err := w.connect(w.ctx, identity{clientID: w.clientID("p", 0)})
 		if err == nil {
 			c.close()

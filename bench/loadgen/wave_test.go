@@ -48,7 +48,7 @@ func TestWave(t *testing.T) {
 			door := new(doorman)
 			res, err := Run(t.Context(), Config{
 				Pattern: "wave", URL: tt.listener.Protocol() + "://" + start(t, tt.listener, door), Insecure: true, Version: tt.version, Subscribers: 30,
-				Username: "u%i", Password: "p%i", Resume: tt.resume, Warmup: time.Millisecond, Patience: time.Minute,
+				Username: "u%i", Password: "p%i", Resume: tt.resume, Warmup: time.Millisecond, IdleTimeout: time.Minute,
 				Restart: func(context.Context) (int, error) { door.refusals.Store(tt.refusals); return 0, nil },
 			})
 			if err != nil || !res.OK() || res.Received != 30*6 || res.Figure("last served after") <= 0 {
@@ -65,7 +65,7 @@ func TestWaveWithADeviceThatIsNotServed(t *testing.T) {
 	t.Parallel()
 	door := new(doorman)
 	res, _ := Run(t.Context(), Config{
-		Pattern: "wave", URL: startTCP(t, door), Subscribers: 5, Username: "u%i", Password: "p%i", Warmup: time.Millisecond, Patience: 2 * time.Second,
+		Pattern: "wave", URL: startTCP(t, door), Subscribers: 5, Username: "u%i", Password: "p%i", Warmup: time.Millisecond, IdleTimeout: 2 * time.Second,
 		Restart: func(context.Context) (int, error) { door.refusals.Store(1000); return 0, nil },
 	})
 	if res.OK() {

@@ -54,11 +54,11 @@ func (b *broker) stop() {
 func (b *broker) cpuTime() (time.Duration, error) { return b.command("") }
 
 // command sends a line for followProfile, and returns the broker's CPU time.
-func (b *broker) command(line string) (processorTime time.Duration, err error) {
+func (b *broker) command(line string) (cpuTime time.Duration, err error) {
 	if _, err = fmt.Fprintln(b.process.Stdin, line); err == nil {
-		_, err = fmt.Fscanln(b.process.Stdout, (*int64)(&processorTime))
+		_, err = fmt.Fscanln(b.process.Stdout, (*int64)(&cpuTime))
 	}
-	return processorTime, err
+	return cpuTime, err
 }
 
 // serve is the main function of a broker process.

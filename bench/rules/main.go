@@ -3,7 +3,7 @@
 // Command rules measures what rules cost. One publisher sends JSON of 70 bytes at QoS 1 to one
 // subscriber with a clean session, through brokers that have the default store and differ in their
 // rules. They take turns, and each figure is the median of its rounds. "rate" is the share of the
-// rate without rules that is left, "processor" the same by the broker's processor time, which says
+// rate without rules that is left, "processor" the same by the broker's CPU time, which says
 // more on a busy machine.
 //
 //	go build ./cmd/linnet && go run ./bench/rules

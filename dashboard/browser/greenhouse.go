@@ -13,7 +13,7 @@ import (
 )
 
 // Greenhouse is a broker's clients: sensors that publish, pumps that listen, one
-// display that cannot keep up, and a truck that is away.
+// display that cannot keep up, and a truck that is offline.
 type Greenhouse struct {
 	url     string
 	clients []*client.Client

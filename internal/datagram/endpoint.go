@@ -15,7 +15,7 @@ import (
 )
 
 // Endpoint is the protocol-independent part of a UDP listener.
-type Door struct {
+type Endpoint struct {
 	id      string
 	relayed net.Listener
 	done    chan struct{} // closed by Close
@@ -32,22 +32,22 @@ type Door struct {
 
 // NewEndpoint returns an unbound endpoint. relayed, which may be nil, accepts the tunnels from the Forwarders
 // of other nodes.
-func NewDoor(id, address string, relayed net.Listener) *Door {
-	return &Door{id: id, address: address, relayed: relayed, done: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
+func NewEndpoint(id, address string, relayed net.Listener) *Endpoint {
+	return &Endpoint{id: id, address: address, relayed: relayed, done: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
 }
 
 // ID returns the listener's name.
-func (d *Door) ID() string { return d.id }
+func (d *Endpoint) ID() string { return d.id }
 
 // Address returns the bound address after Listen and the configured one before.
-func (d *Door) Address() string {
+func (d *Endpoint) Address() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.address
 }
 
 // Listen binds the address. A nil log disables logging.
-func (d *Door) Listen(log *slog.Logger) error {
+func (d *Endpoint) Listen(log *slog.Logger) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
@@ -72,7 +72,7 @@ func (d *Door) Listen(log *slog.Logger) error {
 
 // Serve calls serve for the socket and for each tunnel, closes each when its call returns, and waits for all
 // calls. After Close, serve must accept no new peers, and return when its peers are gone.
-func (d *Door) Serve(serve func(Conn) error) error {
+func (d *Endpoint) Serve(serve func(Conn) error) error {
 	d.mu.Lock()
 	socket, closed := d.socket, d.closed
 	if d.socket = nil; socket != nil {
@@ -94,7 +94,7 @@ func (d *Door) Serve(serve func(Conn) error) error {
 	return errors.Join(serve(socket), socket.Close())
 }
 
-func (d *Door) serveTunnels(serve func(Conn) error) {
+func (d *Endpoint) serveTunnels(serve func(Conn) error) {
 	var tunnels sync.WaitGroup
 	defer tunnels.Wait()
 	for {
@@ -114,7 +114,7 @@ func (d *Door) serveTunnels(serve func(Conn) error) {
 }
 
 // Close stops accepting new peers. Existing peers stay connected. A second call does nothing.
-func (d *Door) Close(context.Context) (err error) {
+func (d *Endpoint) Close(context.Context) (err error) {
 	d.mu.Lock()
 	socket, closed := d.socket, d.closed
 	d.socket, d.closed = nil, true
@@ -133,20 +133,20 @@ func (d *Door) Close(context.Context) (err error) {
 }
 
 // Done returns a channel that is closed by Close.
-func (d *Door) Done() <-chan struct{} { return d.done }
+func (d *Endpoint) Done() <-chan struct{} { return d.done }
 
 // Log returns the log of the listener, for use after Listen.
-func (d *Door) Log() *slog.Logger { return d.log }
+func (d *Endpoint) Log() *slog.Logger { return d.log }
 
 // MayWarn rate-limits warnings that peers can trigger. It reports whether another one may be logged.
-func (d *Door) MayWarn() bool {
+func (d *Endpoint) MayWarn() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.warned.Take(ratelimit.Rate{PerSecond: 0.1, Burst: 5}, 1, time.Now())
 }
 
 // Refuse counts and logs a peer that is rejected before it reaches the broker.
-func (d *Door) Refuse(remote net.Addr, err error) {
+func (d *Endpoint) Refuse(remote net.Addr, err error) {
 	d.refused.Add(1)
 	if d.MayWarn() {
 		d.log.Warn("connection refused", "remote", remote.String(), "err", err)
@@ -154,4 +154,4 @@ func (d *Door) Refuse(remote net.Addr, err error) {
 }
 
 // Refused returns how often Refuse was called.
-func (d *Door) Refused() uint64 { return d.refused.Load() }
+func (d *Endpoint) Refused() uint64 { return d.refused.Load() }

@@ -9,10 +9,10 @@ import (
 // Forwarder replaces a UDP listener on a cluster node that is not the leader. It sends the datagrams of all
 // peers through a single tunnel to the leader's Endpoint. The leader terminates the encryption, so it sees
 // the peers' certificates and addresses.
-type Forwarder struct{ *Door }
+type Forwarder struct{ *Endpoint }
 
 // NewForwarder returns an unbound Forwarder.
-func NewForwarder(id, address string) *Forwarder { return &Forwarder{NewDoor(id, address, nil)} }
+func NewForwarder(id, address string) *Forwarder { return &Forwarder{NewEndpoint(id, address, nil)} }
 
 // Protocol returns "udp".
 func (*Forwarder) Protocol() string { return "udp" }
@@ -21,7 +21,7 @@ func (*Forwarder) Protocol() string { return "udp" }
 func (f *Forwarder) Serve(proxy func(net.Conn) error) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	return f.Door.Serve(func(socket Conn) error {
+	return f.Endpoint.Serve(func(socket Conn) error {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		wg.Go(func() { forward(ctx, socket, proxy, &wg) })
@@ -32,7 +32,7 @@ func (f *Forwarder) Serve(proxy func(net.Conn) error) error {
 
 // Close closes the tunnel, and returns when the address is free for a listener.
 func (f *Forwarder) Close(ctx context.Context) error {
-	err := f.Door.Close(ctx)
+	err := f.Endpoint.Close(ctx)
 	f.bound.Wait()
 	return err
 }

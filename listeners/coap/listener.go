@@ -48,7 +48,7 @@ const maxUnauthenticated = 4096
 
 // Listener accepts CoAP.
 type Listener struct {
-	socket          *datagram.Door
+	socket          *datagram.Endpoint
 	server          *mqtt.Server
 	options         Options
 	unauthenticated ratelimit.Places
@@ -58,7 +58,7 @@ type Listener struct {
 // server is the server that it will be added to. Listen reports invalid options.
 func New(id, address string, server *mqtt.Server, o Options) *Listener {
 	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, 10*time.Second)
-	l := &Listener{socket: datagram.NewDoor(id, address, o.Relayed), server: server, options: o}
+	l := &Listener{socket: datagram.NewEndpoint(id, address, o.Relayed), server: server, options: o}
 	l.unauthenticated.Each, l.unauthenticated.All = o.ArrivingPerAddress, maxUnauthenticated
 	return l
 }

@@ -72,7 +72,7 @@ var errTooManyPending = errors.New("too many connections are not yet MQTT client
 
 // Listener accepts MQTT over QUIC.
 type Listener struct {
-	socket      *datagram.Door
+	socket      *datagram.Endpoint
 	options     Options
 	pending     ratelimit.Places // connections without a stream
 	unvalidated atomic.Int32
@@ -82,7 +82,7 @@ type Listener struct {
 // port). Listen reports invalid options.
 func New(id, address string, o Options) *Listener {
 	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, 10*time.Second)
-	l := &Listener{socket: datagram.NewDoor(id, address, o.Relayed), options: o}
+	l := &Listener{socket: datagram.NewEndpoint(id, address, o.Relayed), options: o}
 	l.pending.Each, l.pending.All = o.ArrivingPerAddress, maxPending
 	return l
 }

@@ -56,7 +56,7 @@ func TestSketchOfManyTopics(t *testing.T) {
 }
 
 // What is long ago counts less, and then nothing.
-func TestSketchFades(t *testing.T) {
+func TestSketchDecays(t *testing.T) {
 	t.Parallel()
 	var x sketch
 	x.add("old", 8, 8, 8)
