@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/duration"
 	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
@@ -56,17 +57,14 @@ func ParseHistoryQuery(text string, now time.Time) (HistoryQuery, error) {
 	return HistoryQuery{}, fmt.Errorf("%.40q is not a time like 1h or 7d, a date like 2026-12-21T10:00:00Z, or a number of messages", text)
 }
 
-// parseAge is time.ParseDuration with support for days. It rejects negative durations.
+// parseAge is duration.Parse, limited to 65535 days. After the days it accepts no sign or bare 0.
 func parseAge(text string) (time.Duration, bool) {
 	if days, rest, found := strings.Cut(text, "d"); found {
-		n, err := strconv.ParseUint(days, 10, 16)
-		if err != nil {
+		if _, err := strconv.ParseUint(days, 10, 16); err != nil || rest == "0" || strings.ContainsAny(rest, "+-") {
 			return 0, false
 		}
-		text = strconv.FormatUint(24*n, 10) + "h" + rest
 	}
-	d, err := time.ParseDuration(text)
-	return d, err == nil && d >= 0
+	return duration.Parse(text) //arch:ok a duration, not a time of day
 }
 
 // ReadMessageHistory calls f for the messages that match q and were recorded before the call, oldest first,

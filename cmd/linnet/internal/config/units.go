@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/duration"
 )
 
 // The units of sizes, the largest first of each kind.
@@ -53,33 +55,16 @@ func formatSize(n int64) string {
 	return strconv.FormatInt(n, 10) + "B"
 }
 
-const day = 24 * time.Hour
+const day = duration.Day
 
 // parseDuration reads Go's notation, and days: 10s, 1h30m, 7d, 1d12h. A number
 // alone has no unit and is refused, except for 0.
 func parseDuration(text string) (time.Duration, error) {
-	errInvalid := fmt.Errorf("duration %q: write a number with a unit, like 10s", text)
-	if strings.ContainsAny(text, "+-") {
-		return 0, errInvalid
+	d, ok := duration.Parse(text)
+	if !ok || strings.ContainsAny(text, "+-") {
+		return 0, fmt.Errorf("duration %q: write a number with a unit, like 10s", text)
 	}
-	days, rest, found := strings.Cut(text, "d")
-	if !found {
-		days, rest = "0", text
-	}
-	n, err := strconv.ParseUint(days, 10, 31)
-	if err != nil || n > uint64(math.MaxInt64/day) {
-		return 0, errInvalid
-	}
-	var d time.Duration
-	if rest != "" || !found {
-		if d, err = time.ParseDuration(rest); err != nil {
-			return 0, errInvalid
-		}
-	}
-	if total := time.Duration(n)*day + d; total >= d {
-		return total, nil
-	}
-	return 0, errInvalid
+	return d, nil
 }
 
 // formatDuration writes a duration so that parseDuration reads it, without
