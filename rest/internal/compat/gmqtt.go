@@ -219,7 +219,7 @@ func (h *handlers) gmqttForm(w http.ResponseWriter, r *http.Request) bool {
 	if r.Form != nil {
 		return true
 	}
-	err := r.ParseMultipartForm(1 << 20)
+	err := r.ParseMultipartForm(1 << 20) //nolint:gosec // MaxBytesReader limits the body above
 	if errors.Is(err, http.ErrNotMultipart) {
 		err = nil
 	}
