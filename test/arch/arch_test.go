@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// pkg is what "go list -json" tells of a package, as far as we ask.
+// pkg holds the fields of "go list -json" that the tests use.
 type pkg struct {
 	ImportPath string
 	Doc        string
@@ -46,7 +46,7 @@ func list(t *testing.T, goos string) []pkg {
 	}
 }
 
-func TestImportsGoThroughDoors(t *testing.T) {
+func TestImportsAreAllowed(t *testing.T) {
 	t.Parallel()
 	for _, goos := range []string{"linux", "darwin", "windows"} {
 		t.Run(goos, func(t *testing.T) {
@@ -74,7 +74,7 @@ func complaints(p pkg) []string {
 	var all []string
 	for _, imported := range p.Imports {
 		if !d.allows(imported) {
-			all = append(all, rel+" imports "+imported+", for which "+d.packages+" has no door: "+
+			all = append(all, rel+" imports "+imported+", which the rule for "+d.packages+" does not allow: "+
 				"move the code to the package that may, define a small interface here, or change test/arch/table.go and docs/dev/design.md with the reason")
 		}
 	}
@@ -85,7 +85,7 @@ func TestEveryPackageHasADocComment(t *testing.T) {
 	t.Parallel()
 	for _, p := range list(t, "linux") {
 		if len(p.GoFiles) > 0 && strings.TrimSpace(p.Doc) == "" {
-			t.Errorf("%s has no package comment: say in 3-10 lines what it is for, what it refuses to know and who may use it", p.ImportPath)
+			t.Errorf("%s has no package comment: say in 3-10 lines what it is for, what it does not depend on and who may use it", p.ImportPath)
 		}
 	}
 }
@@ -97,9 +97,9 @@ func TestComplaints(t *testing.T) {
 		wrong                    bool
 	}{
 		{"core imports the standard library", "mqtt", "net/http", false},
-		{"core imports its rooms", "mqtt", module + "/topics", false},
+		{"core imports topics", "mqtt", module + "/topics", false},
 		{"core imports a hook", "mqtt", module + "/hooks/auth", true},
-		{"core imports a stranger", "mqtt", "github.com/gobwas/ws", true},
+		{"core imports a third-party module", "mqtt", "github.com/gobwas/ws", true},
 		{"packets imports topics", "packets", module + "/topics", true},
 		{"listeners imports its library", "listeners", "github.com/gobwas/ws", false},
 		{"listeners imports a package of its library", "listeners", "github.com/gobwas/ws/wsutil", false},
@@ -109,7 +109,7 @@ func TestComplaints(t *testing.T) {
 		{"a store imports the storage contract", "hooks/storage/bolt", module + "/hooks/storage", false},
 		{"a store imports another store", "hooks/storage/bolt", module + "/hooks/storage/pebble", true},
 		{"main imports the broker", "cmd/linnet", module + "/mqtt", true},
-		{"the commands import every room of the program", "cmd/linnet/internal/commands", module + "/cmd/linnet/internal/serve", false},
+		{"the commands import every package of the binary", "cmd/linnet/internal/commands", module + "/cmd/linnet/internal/serve", false},
 		{"a package without a line", "utils", "fmt", true},
 	}
 	for _, tt := range tests {
@@ -123,34 +123,34 @@ func TestComplaints(t *testing.T) {
 	}
 }
 
-func TestEveryDoorHasItsPackage(t *testing.T) {
+func TestEveryRuleHasItsPackage(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range withoutPackage(list(t, "linux")) {
 		t.Errorf("test/arch/table.go names %s, which is no package: remove it until there is one", pattern)
 	}
 	if n := len(withoutPackage(nil)); n < len(doors) {
-		t.Errorf("without any package %d patterns are named in vain, want all of %d lines", n, len(doors))
+		t.Errorf("without any package %d patterns are unused, want all of %d lines", n, len(doors))
 	}
 }
 
-// The table lists the program's rooms as docs/dev/design.md does: from the whole to its parts.
+// The table lists the binary's packages in the order of docs/dev/design.md, from the top layer down.
 func TestProgramImportsDownwards(t *testing.T) {
 	t.Parallel()
-	const rooms = "cmd/linnet/internal/"
+	const prefix = "cmd/linnet/internal/"
 	above := map[string]bool{}
 	for _, d := range doors {
-		if !strings.HasPrefix(d.packages, rooms) {
+		if !strings.HasPrefix(d.packages, prefix) {
 			continue
 		}
 		above[d.packages] = true
 		for _, other := range d.may {
 			if above[other] {
-				t.Errorf("%s may import %s, which stands above it", d.packages, other)
+				t.Errorf("%s may import %s, which is above it", d.packages, other)
 			}
 		}
 	}
 	if len(above) < 3 {
-		t.Errorf("the table has %d rooms of the program", len(above))
+		t.Errorf("the table has %d packages of the binary", len(above))
 	}
 }
 

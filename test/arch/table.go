@@ -85,7 +85,7 @@ var doors = []door{
 	{packages: "rest/internal/traffic", may: append([]string{"rest/internal/format"}, core...)},
 	{packages: "rest", may: append([]string{"rest/internal/*", "internal/client", "internal/quote", "internal/ratelimit", "internal/textfile", "internal/wholefile"}, core...), modules: []string{"**"}},
 
-	// The program: each room imports only those below it.
+	// The binary: each package imports only those below it.
 	{packages: "cmd/linnet", may: []string{"cmd/linnet/internal/commands"}},
 	{packages: "cmd/linnet/internal/listcommands", may: []string{"cmd/linnet/internal/commands", "test/released"}},
 	{packages: "cmd/linnet/internal/manpage", may: []string{"cmd/linnet/internal/commands"}, modules: []string{"github.com/spf13"}},
@@ -150,7 +150,7 @@ var doors = []door{
 	{packages: "internal/wholefile"},
 	{packages: "internal/wrongport", may: []string{"packets"}},
 
-	// Proofs, and tools for builders.
+	// Tests, benchmarks and development tools.
 	{packages: "bench/internal/rawclient", may: []string{"internal/client", "packets"}},
 	{packages: "bench/loadgen", may: []string{"packets", "internal/bare", "internal/yield"}, modules: []string{"github.com/HdrHistogram/hdrhistogram-go"}},
 	{packages: "bench/testbroker", may: []string{"packets", "mqtt", "listeners", "hooks/auth", "hooks/storage", "hooks/storage/pebble"}},
