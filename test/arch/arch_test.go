@@ -67,7 +67,7 @@ func TestImportsAreAllowed(t *testing.T) {
 // complaints returns what is wrong with a package's imports.
 func complaints(p pkg) []string {
 	rel := strings.TrimPrefix(p.ImportPath, module+"/")
-	d := doorOf(rel)
+	d := ruleFor(rel)
 	if d == nil {
 		return []string{rel + " has no line in test/arch/table.go: add one that says what it may import"}
 	}
@@ -128,8 +128,8 @@ func TestEveryRuleHasItsPackage(t *testing.T) {
 	for _, pattern := range withoutPackage(list(t, "linux")) {
 		t.Errorf("test/arch/table.go names %s, which is no package: remove it until there is one", pattern)
 	}
-	if n := len(withoutPackage(nil)); n < len(doors) {
-		t.Errorf("without any package %d patterns are unused, want all of %d lines", n, len(doors))
+	if n := len(withoutPackage(nil)); n < len(importRules) {
+		t.Errorf("without any package %d patterns are unused, want all of %d lines", n, len(importRules))
 	}
 }
 
@@ -138,7 +138,7 @@ func TestProgramImportsDownwards(t *testing.T) {
 	t.Parallel()
 	const prefix = "cmd/linnet/internal/"
 	above := map[string]bool{}
-	for _, d := range doors {
+	for _, d := range importRules {
 		if !strings.HasPrefix(d.packages, prefix) {
 			continue
 		}
@@ -157,7 +157,7 @@ func TestProgramImportsDownwards(t *testing.T) {
 // withoutPackage returns the patterns of the table that no package needs: those of
 // lines that count for none, and what others may import though it does not exist.
 func withoutPackage(pkgs []pkg) (patterns []string) {
-	used := map[*door]bool{}
+	used := map[*importRule]bool{}
 	exists := func(pattern string) bool {
 		return pattern == "**" || slices.ContainsFunc(pkgs, func(p pkg) bool {
 			ok, _ := path.Match(pattern, strings.TrimPrefix(p.ImportPath, module+"/"))
@@ -165,10 +165,10 @@ func withoutPackage(pkgs []pkg) (patterns []string) {
 		})
 	}
 	for _, p := range pkgs {
-		used[doorOf(strings.TrimPrefix(p.ImportPath, module+"/"))] = true
+		used[ruleFor(strings.TrimPrefix(p.ImportPath, module+"/"))] = true
 	}
-	for i := range doors {
-		d := &doors[i]
+	for i := range importRules {
+		d := &importRules[i]
 		if !used[d] {
 			patterns = append(patterns, d.packages)
 		}
@@ -183,7 +183,7 @@ func withoutPackage(pkgs []pkg) (patterns []string) {
 
 func TestTablePatternsAreValid(t *testing.T) {
 	t.Parallel()
-	for _, d := range doors {
+	for _, d := range importRules {
 		if _, err := path.Match(d.packages, ""); err != nil {
 			t.Errorf("%s: %v", d.packages, err)
 		}

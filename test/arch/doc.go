@@ -1,5 +1,4 @@
-// Package arch tests the borders of the house: which package may import which
-// (the table in table.go), that every package says in a doc comment what it is
-// for, and two rules of the source no linter knows (source.go). It contains no
-// code for others; the tests ask "go list".
+// Package arch tests the architecture: which package may import which (table.go), that every package has a
+// doc comment, a few source rules that no linter checks (source.go), and which core files may depend on
+// members (members_test.go). It exports nothing.
 package arch

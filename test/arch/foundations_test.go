@@ -9,7 +9,7 @@ import (
 // because they import nothing of this module except each other, packets and topics.
 func TestInternalImportsOnlyFoundations(t *testing.T) {
 	t.Parallel()
-	for _, d := range doors {
+	for _, d := range importRules {
 		if !strings.HasPrefix(d.packages, "internal/") {
 			continue
 		}

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// unreached says why "make test" cannot run the tests of a file, "" if it can. It runs all on
-// Linux with the race detector, and those tagged !race without. Those tagged acceptance are for
-// "make acceptance".
+// unreached returns the reason why no test run covers a file, or "" if one does. "make test" runs on Linux
+// with the race detector, and runs the files tagged !race without it. "make acceptance" runs those tagged
+// acceptance.
 func unreached(src string) string {
 	for line := range strings.Lines(src) {
 		if strings.HasPrefix(line, "package ") {

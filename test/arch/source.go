@@ -9,32 +9,30 @@ import (
 	"strings"
 )
 
-// allowed is the comment that excuses a line from the rules of this file, with
-// the reason: //arch:ok the path of a URL, not a topic
-var allowed = regexp.MustCompile(`^//arch:ok \S+ \S+`)
+// exemption matches the comment that exempts a line from the rules of this file. It must give a reason.
+var exemption = regexp.MustCompile(`^//arch:ok \S+ \S+`)
 
-// splitters take a string apart at a separator.
+// splitters are the functions that split a string at a separator.
 var splitters = map[string]bool{
 	"Split": true, "SplitN": true, "SplitAfter": true, "SplitAfterN": true,
 	"SplitSeq": true, "SplitAfterSeq": true, "Cut": true,
 }
 
-// wallTimes are the functions and methods that give up a time's monotonic part,
-// or make times without one. Round is another if it rounds to nothing.
+// wallTimes are the functions and methods that drop a time's monotonic reading, or create a time without one.
+// Round(0) is handled separately.
 var wallTimes = map[string]bool{
 	"Unix": true, "UnixNano": true, "UnixMicro": true, "UnixMilli": true, "UTC": true, "Local": true, "In": true,
 	"Truncate": true, "AddDate": true, "Date": true, "Parse": true, "ParseInLocation": true,
 }
 
-// goByMonotonicTime are the packages whose timers must not mind who sets the
-// wall clock, without the one package that knows it.
-func goByMonotonicTime(name string) bool {
+// requiresMonotonicTime reports whether a file belongs to a package whose timers must not be affected by
+// changes to the wall clock. Only package clock may read that.
+func requiresMonotonicTime(name string) bool {
 	return !strings.HasPrefix(name, "mqtt/internal/clock/") && (strings.HasPrefix(name, "mqtt/") || strings.HasPrefix(name, "hooks/limits/"))
 }
 
-// sourceComplaints returns what is wrong with one source file that is not a
-// test: goroutines nobody waits for, topics split outside package topics, and
-// wall clock time where only monotonic time will do.
+// sourceComplaints returns the rule violations in one non-test file: goroutines that nothing waits for,
+// topics split outside package topics, and wall clock time where monotonic time is required.
 func sourceComplaints(name string, src []byte) ([]string, error) {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, name, src, parser.ParseComments|parser.SkipObjectResolution)
@@ -44,7 +42,7 @@ func sourceComplaints(name string, src []byte) ([]string, error) {
 	excused := map[int]bool{}
 	for _, group := range f.Comments {
 		for _, c := range group.List {
-			if allowed.MatchString(c.Text) {
+			if exemption.MatchString(c.Text) {
 				excused[fset.Position(c.Pos()).Line] = true
 			}
 		}
@@ -63,7 +61,7 @@ func sourceComplaints(name string, src []byte) ([]string, error) {
 			if splitsOnSlash(n) && !strings.HasPrefix(name, "topics/") {
 				complain(n, "only package topics takes topics apart")
 			}
-			if goByMonotonicTime(name) && leavesMonotonicTime(n) {
+			if requiresMonotonicTime(name) && leavesMonotonicTime(n) {
 				complain(n, "timers go by the monotonic clock; mqtt/internal/clock alone knows the wall clock")
 			}
 		}

@@ -8,21 +8,19 @@ import (
 
 const module = "github.com/linnetmq/linnet"
 
-// door says what the packages matching a pattern may import besides the
-// standard library.
-type door struct {
-	packages string   // relative to the module; * stands for one level
-	may      []string // our packages, patterns too; "**" is every one
-	modules  []string // modules of others; "**" is every one
+// importRule lists what the packages matching a pattern may import besides the standard library.
+type importRule struct {
+	packages string   // relative to the module; * matches one level
+	may      []string // patterns for our packages; "**" matches all
+	modules  []string // third-party modules; "**" matches all
 }
 
-// The broker's packages which everything at the rim may lean on.
+// core lists the broker's packages, which hooks and other outer packages may import.
 var core = []string{"mqtt", "packets", "topics"}
 
-// doors is the table. The first line that matches a package counts. A package
-// without a line fails the test: give it one, as narrow as it can be. So does a line
-// without a package.
-var doors = []door{
+// importRules is the table of allowed imports. The first rule that matches a package applies. A package
+// without a rule fails the test, and so does a rule without a package. Keep each rule as narrow as possible.
+var importRules = []importRule{
 	{packages: "packets"},
 	{packages: "topics"},
 	{packages: "mqtt/internal/bucket"},
@@ -50,7 +48,7 @@ var doors = []door{
 	{packages: "hooks/auth/tlsid", may: append([]string{"internal/clientcert"}, core...)},
 	{packages: "hooks/auth/jwt", may: append([]string{"hooks/auth", "internal/hosts"}, core...), modules: []string{"github.com/go-jose/go-jose/v4"}},
 	{packages: "hooks/auth/redis", may: []string{"hooks/auth", "hooks/auth/directory", "internal/redisurl"}, modules: []string{"github.com/redis/go-redis/v9"}},
-	{packages: "hooks/auth", may: append([]string{"internal/clientcert", "internal/erlang", "internal/filewatch", "internal/textfile"}, core...), modules: []string{"golang.org/x/crypto", "go.yaml.in/yaml/v4"}}, // mqtttest hands it to users
+	{packages: "hooks/auth", may: append([]string{"internal/clientcert", "internal/erlang", "internal/filewatch", "internal/textfile"}, core...), modules: []string{"golang.org/x/crypto", "go.yaml.in/yaml/v4"}}, // mqtttest exposes it to users
 	{packages: "hooks/auth/passwd", may: []string{"internal/filewatch", "internal/textfile", "internal/wholefile"}, modules: []string{"golang.org/x/crypto"}},
 	{packages: "hooks/storage", may: append([]string{"hooks/storage/kv", "internal/retry", "internal/yield"}, core...)},
 	{packages: "hooks/storage/kv", may: []string{"internal/retry"}},
@@ -67,7 +65,7 @@ var doors = []door{
 	{packages: "hooks/bridge/sql", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "internal/mysqlurl", "internal/pgurl", "internal/quote", "internal/retry"}, modules: []string{"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/pgconn"}},
 	{packages: "hooks/bridge/*", may: append([]string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/source", "internal/client", "internal/retry"}, core...), modules: []string{"**"}},
 	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/quote", "internal/ratelimit", "internal/retry"}, core...)},                                                            // for its templates
-	{packages: "hooks/rules", may: append([]string{"hooks/bridge", "hooks/rules/internal/value", "internal/emqxsql", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it decides about a bridge's messages
+	{packages: "hooks/rules", may: append([]string{"hooks/bridge", "hooks/rules/internal/value", "internal/emqxsql", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it filters a bridge's messages
 	{packages: "hooks/rules/internal/value", may: []string{"internal/jsonstring"}, modules: []string{"github.com/expr-lang/expr"}},
 	{packages: "hooks/limits", may: append([]string{"internal/ratelimit", "internal/wholefile"}, core...)},
 	{packages: "hooks/auth/guard", may: append([]string{"hooks/auth/internal/cachecheck", "hooks/auth/verified", "internal/boundedmap", "internal/ratelimit"}, core...)},
@@ -186,21 +184,20 @@ var doors = []door{
 	{packages: "test/udptest", may: []string{"internal/datagram"}},
 }
 
-// doorOf returns the line of the table for a package of ours, nil if it has
-// none. rel is its path below the module.
-func doorOf(rel string) *door {
-	for i := range doors {
-		if ok, _ := path.Match(doors[i].packages, rel); ok {
-			return &doors[i]
+// ruleFor returns the rule for one of our packages, or nil. rel is the package's path relative to the module.
+func ruleFor(rel string) *importRule {
+	for i := range importRules {
+		if ok, _ := path.Match(importRules[i].packages, rel); ok {
+			return &importRules[i]
 		}
 	}
 	return nil
 }
 
-// allows reports whether the import path may be imported through the door.
-func (d *door) allows(imported string) bool {
+// allows reports whether the rule permits an import path.
+func (r *importRule) allows(imported string) bool {
 	if rel, ours := strings.CutPrefix(imported, module+"/"); ours {
-		return slices.ContainsFunc(d.may, func(pattern string) bool {
+		return slices.ContainsFunc(r.may, func(pattern string) bool {
 			ok, _ := path.Match(pattern, rel)
 			return ok || pattern == "**"
 		})
@@ -208,7 +205,7 @@ func (d *door) allows(imported string) bool {
 	if first, _, _ := strings.Cut(imported, "/"); !strings.Contains(first, ".") { //arch:ok an import path
 		return true // the standard library
 	}
-	return slices.ContainsFunc(d.modules, func(m string) bool {
+	return slices.ContainsFunc(r.modules, func(m string) bool {
 		return m == "**" || imported == m || strings.HasPrefix(imported, m+"/")
 	})
 }
