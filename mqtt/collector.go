@@ -128,30 +128,30 @@ type collectorState struct {
 
 // collectors holds the collectors that have a session or will have one, by ClientID.
 type collectors struct {
-	mu   sync.Mutex // a leaf lock
-	byID map[string]*Collector
+	server *Server
+	mu     sync.Mutex // a leaf lock
+	byID   map[string]*Collector
 
 	epoch  atomic.Uint64 // incremented after any collector's options change
 	memory atomic.Int64  // see Server.CountMemory
 }
 
-// collectorOf returns the collector that owns the session with this ClientID, creating its state if needed.
+// get returns the collector that owns the session with this ClientID, creating its state if needed.
 // It returns nil for an ordinary client's ID.
-func (s *Server) collectorOf(clientID string) *Collector {
+func (cs *collectors) get(clientID string) *Collector {
 	if !strings.HasPrefix(clientID, CollectorPrefix) {
 		return nil
 	}
-	s.collectors.mu.Lock()
-	defer s.collectors.mu.Unlock()
-	return s.collectorOfLocked(clientID)
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.getLocked(clientID)
 }
 
-// collectorOfLocked implements collectorOf. collectors.mu is held.
-func (s *Server) collectorOfLocked(clientID string) *Collector {
-	cs := &s.collectors
+// getLocked implements get. collectors.mu is held.
+func (cs *collectors) getLocked(clientID string) *Collector {
 	c := cs.byID[clientID]
 	if c == nil {
-		c = &Collector{&collectorState{server: s, clientID: clientID}}
+		c = &Collector{&collectorState{server: cs.server, clientID: clientID}}
 		if cs.byID == nil {
 			cs.byID = make(map[string]*Collector)
 		}
@@ -160,11 +160,11 @@ func (s *Server) collectorOfLocked(clientID string) *Collector {
 	return c
 }
 
-// claimCollector returns a new handle for a ClientID, or nil if the ID is in use.
-func (s *Server) claimCollector(clientID string, o *CollectorOptions) *Collector {
-	s.collectors.mu.Lock()
-	defer s.collectors.mu.Unlock()
-	c := &Collector{s.collectorOfLocked(clientID).collectorState}
+// claim returns a new handle for a ClientID, or nil if the ID is in use.
+func (cs *collectors) claim(clientID string, o *CollectorOptions) *Collector {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c := &Collector{cs.getLocked(clientID).collectorState}
 	if !c.options.CompareAndSwap(nil, o) {
 		return nil
 	}
@@ -202,7 +202,7 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 	if strings.HasPrefix(clientID, MemberPrefix) {
 		return nil, fmt.Errorf("collector %q: ClientIDs that begin with %s are for members", clientID, MemberPrefix)
 	}
-	c := s.claimCollector(clientID, &o)
+	c := s.collectors.claim(clientID, &o)
 	if c == nil {
 		return nil, fmt.Errorf("collector %q: %w", clientID, ErrCollectorExists)
 	}
@@ -249,7 +249,7 @@ func (s *Server) newInternalSession(clientID string) *session {
 }
 
 // subscribe reconciles the session's subscriptions with the configured filters. If a write to the store
-// fails, repairStore repeats it.
+// fails, storeRepair.rewriteAll repeats it.
 func (c *Collector) subscribe(sess *session) {
 	c.subscribing.Lock()
 	defer c.subscribing.Unlock()
@@ -307,7 +307,7 @@ func (cs *collectors) any() bool {
 	return cs.byID != nil
 }
 
-// find is like Server.collectorOf, but creates nothing.
+// find is like get, but creates nothing.
 func (cs *collectors) find(clientID string) *Collector {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -453,10 +453,10 @@ func (c *Collector) Remove() {
 	}
 }
 
-// startCollectors subscribes the added collectors before the first message arrives, and unsubscribes those
+// startAll subscribes the added collectors before the first message arrives, and unsubscribes those
 // that exist only in the store.
-func (s *Server) startCollectors() {
-	for _, c := range s.collectors.all() {
+func (cs *collectors) startAll() {
+	for _, c := range cs.all() {
 		if c.options.Load() != nil {
 			c.start()
 		} else {

@@ -10,8 +10,5 @@ func (s *Server) CountMemory(bytes int64) { s.collectors.memory.Add(bytes) }
 func (s *Server) HasMemoryFor(bytes int64) bool {
 	budget := s.options.MemoryBudget
 	return budget == 0 ||
-		!s.memoryTight.Load() && s.collectors.memory.Load()+bytes <= budget/2 && s.longLivedMemory()+bytes <= budget/4*3
+		!s.memory.tight.Load() && s.collectors.memory.Load()+bytes <= budget/2 && s.memory.longLived()+bytes <= budget/4*3
 }
-
-// longLivedMemory returns the memory that is not freed as clients read their messages.
-func (s *Server) longLivedMemory() int64 { return s.retained.bytes.Load() + s.collectors.memory.Load() }

@@ -47,7 +47,7 @@ func (s *Server) runDelayed() {
 	s.delayed.Run(s.stopping, s.done)
 }
 
-func (h delayedHost) MemoryTight() bool { return h.server.memoryTight.Load() }
+func (h delayedHost) MemoryTight() bool { return h.server.memory.tight.Load() }
 
 func (h delayedHost) Ready() (storeFull bool, err error) {
 	s := h.server

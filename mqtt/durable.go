@@ -68,7 +68,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 // held.
 func (r *router) addReference(s *session, d *delivery) {
 	if s.server.repair.rollingBack.Load() {
-		s.server.runRollbacks() // roll back first: a crash must not restore older deliveries, or d under an earlier sequence number
+		s.server.repair.runRollbacks() // roll back first: a crash must not restore older deliveries, or d under an earlier sequence number
 	}
 	if s.peer != nil {
 		s.forPeer().storePassThrough()
@@ -259,7 +259,7 @@ func (s *session) withdrawUnstored(seq uint64, done *commit) (found bool) {
 }
 
 // sendPubrels sends the PUBRELs for PUBRECs that have just been stored, or leaves them to startSending if c
-// is not online. If the commit failed, repairStore retries.
+// is not online. If the commit failed, storeRepair.rewriteAll retries.
 func (s *session) sendPubrels(c *Client, ids []uint16, err error) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -270,7 +270,7 @@ func (s *session) sendPubrels(c *Client, ids []uint16, err error) {
 		}
 		switch {
 		case err != nil:
-			s.server.markStoreDirty()
+			s.server.repair.markDirty()
 		case c != nil && s.online.Load() == c:
 			d.state = awaitCmp
 			s.appendPubrel(c, id, packets.CodeSuccess)
@@ -284,7 +284,7 @@ func (s *session) sendPubrels(c *Client, ids []uint16, err error) {
 // s.mu is held.
 func (s *session) sendDurable(c *Client) bool {
 	b := s.backlog
-	if b.needsRefill() && (!s.server.queuesFillMemory() || s.hasRoom(c)) {
+	if b.needsRefill() && (!s.server.memory.mustSpill() || s.hasRoom(c)) {
 		s.startRefill()
 	}
 	next := b.loaded.peek()

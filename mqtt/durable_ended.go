@@ -91,7 +91,7 @@ func (s *session) eraseLocked(changes *storeChanges) {
 		if err == nil {
 			s.server.repair.markErased(s, n)
 		}
-		s.server.recordStoreResult(err)
+		s.server.repair.recordResult(err)
 		if changes != nil {
 			changes.done(err)
 		}

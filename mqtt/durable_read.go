@@ -50,7 +50,7 @@ const readBackoff = time.Second
 func (s *session) refill(from, to uint64, generation int) (read bool) {
 	var list []*StoredDelivery
 	bytes, maximum := 0, maximumLoadedBytes
-	if s.server.queuesFillMemory() {
+	if s.server.memory.mustSpill() {
 		maximum = minimumLoadedBytes
 	}
 	more := false

@@ -8,9 +8,9 @@ func (s *session) durability() string {
 	case s.backlog == nil:
 		return "memory"
 	case s.client != nil:
-		return s.server.effectiveDurability(s.client.durability()).String()
+		return s.server.options.effectiveDurability(s.client.durability()).String()
 	}
-	return s.server.effectiveDurability(s.server.options.Durability).String()
+	return s.server.options.effectiveDurability(s.server.options.Durability).String()
 }
 
 // storeLevel returns the commit level for the session's own changes. s.mu is held.

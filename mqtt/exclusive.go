@@ -18,6 +18,7 @@ import (
 // rechecked, with the identity of the client that last connected to its session. The notebook "exclusive"
 // preserves that client's listener and address across a restart.
 type exclusives struct {
+	server *Server
 	mu     sync.Mutex // a leaf lock
 	claims map[string]*exclusiveClaim
 }
@@ -47,9 +48,9 @@ func (c *Client) subscribeExclusive(set *hookSet, sess *session, filter string) 
 		return err
 	}
 	s, claim := c.server, c.exclusiveClaim(sess)
-	other := s.claimExclusive(filter, claim)
-	if other != nil && s.evictExclusive(filter, other) {
-		other = s.claimExclusive(filter, claim)
+	other := s.exclusives.claim(filter, claim)
+	if other != nil && s.exclusives.evict(filter, other) {
+		other = s.exclusives.claim(filter, claim)
 	}
 	if other != nil {
 		return errExclusiveTaken
@@ -75,10 +76,9 @@ func (set *hookSet) checkExclusive(c *Client, filter string) error {
 	return nil
 }
 
-// claimExclusive creates or renews a claim. If another session holds the filter, it returns that session's
+// claim creates or renews a claim. If another session holds the filter, it returns that session's
 // claim.
-func (s *Server) claimExclusive(filter string, claim *exclusiveClaim) (other *exclusiveClaim) {
-	ex := &s.exclusives
+func (ex *exclusives) claim(filter string, claim *exclusiveClaim) (other *exclusiveClaim) {
 	ex.mu.Lock()
 	defer ex.mu.Unlock()
 	if old := ex.claims[filter]; old != nil && old.session != claim.session {
@@ -96,35 +96,35 @@ func (s *Server) claimExclusive(filter string, claim *exclusiveClaim) (other *ex
 
 // renewExclusive updates the claim when a client resumes a session with an exclusive subscription.
 func (c *Client) renewExclusive(sess *session, filter string) {
-	if c.server.isExclusive(filter) && c.server.claimExclusive(filter, c.exclusiveClaim(sess)) == nil && sess.subscriptionTo(filter) == nil {
+	if c.server.isExclusive(filter) && c.server.exclusives.claim(filter, c.exclusiveClaim(sess)) == nil && sess.subscriptionTo(filter) == nil {
 		sess.releaseExclusive(filter) // it was unsubscribed meanwhile
 	}
 }
 
-// evictExclusive unsubscribes a holder that is no longer authorized for the filter, and reports whether it
+// evict unsubscribes a holder that is no longer authorized for the filter, and reports whether it
 // did.
-func (s *Server) evictExclusive(filter string, claim *exclusiveClaim) bool {
+func (ex *exclusives) evict(filter string, claim *exclusiveClaim) bool {
 	holder := claim.session.online.Load()
 	var err error
 	if holder == nil {
-		holder = s.offlineHolder(filter, claim)
+		holder = ex.offlineHolder(filter, claim)
 		err = holder.hooks().checkRevocation(holder)
 	}
 	if err == nil && holder.listener != "" { // ACLs may depend on the listener and address
 		err = holder.hooks().checkExclusive(holder, filter)
 	}
-	if err == nil || errors.Is(err, packets.ErrServerUnavailable) || !s.unsubscribe(claim.session, filter, nil) {
+	if err == nil || errors.Is(err, packets.ErrServerUnavailable) || !ex.server.unsubscribe(claim.session, filter, nil) {
 		return false
 	}
-	s.log.Info("exclusive subscription removed: its holder is no longer authorized", "client_id", holder.clientID, "filter", filter, "err", err)
+	ex.server.log.Info("exclusive subscription removed: its holder is no longer authorized", "client_id", holder.clientID, "filter", filter, "err", err)
 	return true
 }
 
 // offlineHolder returns a client without a connection that represents the holder. Its listener is "" if that is unknown.
-func (s *Server) offlineHolder(filter string, claim *exclusiveClaim) *Client {
+func (ex *exclusives) offlineHolder(filter string, claim *exclusiveClaim) *Client {
 	sess, listener, remote := claim.session, claim.listener, claim.remote
 	if listener == "" {
-		value, _ := s.Notebook(exclusiveNotebook).Get(exclusiveKey(filter)) // on error the origin is unknown
+		value, _ := ex.server.Notebook(exclusiveNotebook).Get(exclusiveKey(filter)) // on error the origin is unknown
 		if fields := (bucket.Reader{Rest: value}); value != nil && string(fields.Field()) == sess.clientID {
 			listener = string(fields.Field())
 			remote, _ = ParseRemote(string(fields.Field())) // an invalid address matches no address rule
@@ -192,10 +192,10 @@ func (s *Server) ExclusiveHolder(filter string) (clientID string, ok bool) {
 	return "", false
 }
 
-// claimExclusive reserves the filter of a restored or merged subscription if it is exclusive. It fails if
+// restoreExclusive reserves the filter of a restored or merged subscription if it is exclusive. It fails if
 // another session holds the filter.
-func (s *session) claimExclusive(filter string) error {
-	if s.server.isExclusive(filter) && s.server.claimExclusive(filter, &exclusiveClaim{session: s}) != nil {
+func (s *session) restoreExclusive(filter string) error {
+	if s.server.isExclusive(filter) && s.server.exclusives.claim(filter, &exclusiveClaim{session: s}) != nil {
 		return errExclusiveTaken
 	}
 	return nil

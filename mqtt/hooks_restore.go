@@ -198,7 +198,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	sess.disconnectedAt, sess.connectedAt = since, clock.Microseconds(s.clock.Wall(since))
 	var will *delayedWill
 	if from.Will != nil {
-		delay := s.willDelay(from.Will, false)
+		delay := s.options.willDelay(from.Will, false)
 		will = sess.offlineWill(from.Will, from.Listener, from.Remote, since+instant(delay))
 		if interrupted || delay == 0 { // without a delay, only an interruption explains why it is unpublished
 			will.due = max(will.due, s.clock.After(s.options.WillRestartDelay))
@@ -231,7 +231,7 @@ func (s *Server) loadSubscription(sess *session, from *StoredSubscription) {
 	sub.id = from.SubscriptionID
 	sub.newest = from.RetainedUntil
 	sub.prefix, sub.replay = s.prefixOf(sub.filter), newReplay(from.Replay)
-	_ = sess.claimExclusive(sub.filter) // if an older release granted it to several sessions, all keep it
+	_ = sess.restoreExclusive(sub.filter) // if an older release granted it to several sessions, all keep it
 	sess.mu.Lock()
 	defer sess.unlock()
 	sub.at = sess.disconnectedAt // the subscription's own time is not stored

@@ -112,7 +112,7 @@ func (in *inbound) run() (err error) {
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
-	in.server.throttle()
+	in.server.memory.throttle()
 	for {
 		err := in.read()
 		if reason := in.client.stopReason(); reason != nil {
@@ -183,7 +183,7 @@ func (in *inbound) onData(buf []byte, fresh int) ([]byte, error) {
 	}
 	if err == nil {
 		in.releaseInputWait(fresh)
-		in.server.throttle()
+		in.server.memory.throttle()
 		in.awaitPause()
 	}
 	buf, in.buf = in.buf, nil

@@ -148,13 +148,13 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an empty client identifier needs Clean Session")
 	case pk.ClientID == "" && capabilities.Compatibilities.RefuseEmptyClientIDs:
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an empty client identifier: this server requires clients to provide one")
-	case capabilities.Compatibilities.RefuseLongKeepAlive && pk.Version < packets.V5 && c.server.exceedsKeepAlive(pk.KeepAlive):
+	case capabilities.Compatibilities.RefuseLongKeepAlive && pk.Version < packets.V5 && c.server.options.exceedsKeepAlive(pk.KeepAlive):
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "a Keep Alive of %d s; at most %d s are accepted, and 0 is not", pk.KeepAlive, c.server.options.ServerKeepAlive)
 	case pk.WillFlag && pk.Will.QoS > maximumQoS: // [MQTT-3.2.2-12]
 		return protocolErrorf(packets.ErrQoSNotSupported, "a Will of QoS %d; the maximum is %d", pk.Will.QoS, maximumQoS)
 	case pk.WillFlag && pk.Will.Retain && capabilities.RetainAvailable == Unavailable: // [MQTT-3.2.2-13]
 		return protocolErrorf(packets.ErrRetainNotSupported, "a retained Will; retained messages are switched off here")
-	case c.server.memoryTight.Load():
+	case c.server.memory.tight.Load():
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory")
 	}
 	if pk.WillFlag {
@@ -223,7 +223,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 	if err := s.storeSession(c, &a, &changes); err != nil {
 		return err
 	}
-	s.resolvePendingWill(c)
+	s.pendingWills.resolve(c)
 	ack.SessionPresent = a.present && pk.Version != packets.V31
 	err = c.appendPacket(ack)
 	c.session.Store(a.session)
@@ -293,14 +293,14 @@ func (s *Server) sessionExpiry(c *Client, pk *packets.Connect) uint32 {
 // limitKeepAlive applies the server's Keep Alive to MQTT 5.0 clients, which learn it from the CONNACK
 // [MQTT-3.2.2-21].
 func (s *Server) limitKeepAlive(c *Client) {
-	if c.version == packets.V5 && !c.isCollector && s.exceedsKeepAlive(c.keepAlive) {
+	if c.version == packets.V5 && !c.isCollector && s.options.exceedsKeepAlive(c.keepAlive) {
 		c.keepAlive = s.options.ServerKeepAlive
 	}
 }
 
 // exceedsKeepAlive reports whether a Keep Alive is longer than the server's.
-func (s *Server) exceedsKeepAlive(keepAlive uint16) bool {
-	limit := s.options.ServerKeepAlive
+func (o *Options) exceedsKeepAlive(keepAlive uint16) bool {
+	limit := o.ServerKeepAlive
 	return limit > 0 && (keepAlive == 0 || keepAlive > limit)
 }
 
@@ -358,7 +358,7 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 		p.ResponseInformation = info // [MQTT-3.1.2-28]
 	}
 	if s.options.AnnounceDurability && s.options.Store != nil && c.sessionExpiry > 0 {
-		p.User = append(p.User, packets.UserProperty{Key: "durability", Value: s.effectiveDurability(c.durability()).String()})
+		p.User = append(p.User, packets.UserProperty{Key: "durability", Value: s.options.effectiveDurability(c.durability()).String()})
 	}
 	if c.authMethod != nil {
 		p.AuthenticationMethod, p.AuthenticationData = *c.authMethod, authData

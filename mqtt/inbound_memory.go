@@ -12,7 +12,7 @@ func (in *inbound) reservePartial(size int) error {
 		return nil
 	}
 	in.releaseMemory()
-	if !in.reserve(cap(in.buf)) || in.server.memoryTight.Load() && !in.client.resendsAll() {
+	if !in.reserve(cap(in.buf)) || in.server.memory.tight.Load() && !in.client.resendsAll() {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory for a packet of %d bytes", size)
 	}
 	return nil

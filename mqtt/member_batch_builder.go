@@ -168,7 +168,7 @@ func (r *router) sendBatch(p *peer) {
 func (x *batchBuilder) sendQoS0(r *router) {
 	o, reason := &x.link.out, DropSlowConnection
 	o.mu.Lock()
-	if !o.closed && o.pending <= r.server.pendingLimit() {
+	if !o.closed && o.pending <= r.server.memory.pendingLimit() {
 		x.appendLocked(r)
 		r.traffic.completed += int32(x.n)
 		o.mu.Unlock()

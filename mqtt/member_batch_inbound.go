@@ -142,7 +142,7 @@ func (s *session) sendInbound(r *router, list []inboundMessage) (sent int) {
 
 // appendInboundLocked is the part of sendInbound that runs under s.mu and c.out.mu.
 func (s *session) appendInboundLocked(c *Client, r *router, list []inboundMessage) (sent int) {
-	o, most := &c.out, s.server.pendingLimit()/2
+	o, most := &c.out, s.server.memory.pendingLimit()/2
 	var pub publication
 	pub.router = r
 	d := delivery{msg: zeroCopyPlaceholder, qos: 1, state: awaitAck, receivedAt: r.now}

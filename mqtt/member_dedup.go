@@ -240,7 +240,7 @@ func (set *dedupSet) hasRoom(limit int64) bool {
 	s := set.session
 	server := s.server
 	noted := server.members.dedupSets.entries.Load()
-	if noted < limit && !server.memoryTight.Load() {
+	if noted < limit && !server.memory.tight.Load() {
 		return true
 	}
 	if server.limitedWarnings.allows() {

@@ -165,12 +165,12 @@ func (h migrationHost) DurableSessions() (clientIDs []string) {
 
 func (h migrationHost) CreateTarget(theirs *migration.SessionInfo, announce func()) (store func()) {
 	s, changes := h.server, new(storeChanges)
-	if s.memoryTight.Load() || s.storeRefuses() {
+	if s.memory.tight.Load() || s.storeRefuses() {
 		return func() {}
 	}
 	var b *backlog
 	if s.options.Store != nil {
-		s.retryErase(theirs.ClientID, changes)
+		s.repair.retryErase(theirs.ClientID, changes)
 		b = newBacklog(s.lastSessionID.Add(1))
 		b.disconnectedAt = s.lastSeen()
 	}

@@ -239,7 +239,7 @@ func (s migratingSession) importSubscriptions(all []migration.Subscription, ende
 		}
 		err := quota.take(x.Filter)
 		if err == nil {
-			err = s.claimExclusive(x.Filter)
+			err = s.restoreExclusive(x.Filter)
 		}
 		if err != nil {
 			if server.limitedWarnings.allows() {

@@ -31,7 +31,7 @@ func (l *link) retain(pub *publication, pk *packets.Publish, st linkproto.Versio
 	if s.options.Capabilities.RetainAvailable == Unavailable {
 		return 0, 0
 	}
-	if !s.mayRetain(msg) {
+	if !s.memory.mayRetain(msg) {
 		s.stats.drop(DropNotRetained, nil)
 		if s.limitedWarnings.allows() {
 			s.log.Warn("message of another member not retained: there is no memory for another", "member", l.name, "topic", msg.Topic)

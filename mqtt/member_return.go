@@ -113,7 +113,7 @@ func (s *session) holdWill() bool {
 	if server.options.Store != nil && !will.client.willDenied {
 		server.addWillRecord(will.client)
 	}
-	server.publishWillAt(will.client, server.clock.Now())
+	server.pendingWills.publishAt(will.client, server.clock.Now())
 	s.will = nil
 	s.save(nil)
 	s.scheduleLocked()

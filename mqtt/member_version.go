@@ -56,7 +56,7 @@ func (h retainedHost) Current(topic string) retainsync.Message {
 
 func (h retainedHost) Charge(bytes int64) { h.server.retained.bytes.Add(bytes) }
 
-func (h retainedHost) MemoryLow() bool { return h.server.memoryTight.Load() }
+func (h retainedHost) MemoryLow() bool { return h.server.memory.tight.Load() }
 
 func (h retainedHost) PutTombstone(topic string, value []byte) { h.storeTombstone(topic, value, nil) }
 

@@ -357,7 +357,7 @@ func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 		c.appendAcks(a.t, a.id, 1+int(a.more), a.code, a.reason)
 		return false
 	}
-	if c.server.storeLost() != nil { // the client will resend to the server that takes over the store
+	if c.server.options.storeLost() != nil { // the client will resend to the server that takes over the store
 		c.server.spawn(func() { c.stop(errServerReplaced) })
 		return true
 	}

@@ -34,7 +34,7 @@ const seqRemoved = math.MaxUint64
 // receivers to route it to: to, or an updated route if subscriptions have changed since rt was looked up.
 func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *packets.Publish) (*route, error) {
 	s, c := p.server, p.client
-	if !s.mayRetain(pub.asMessage()) {
+	if !s.memory.mayRetain(pub.asMessage()) {
 		if pub.getsReasonCode() {
 			return nil, errNoRoomRetained
 		}
@@ -78,7 +78,7 @@ func (r *retained) replace(m *Message, changes *storeChanges) (result int64, seq
 	if len(m.Payload) == 0 {
 		return r.clear(m.Topic, changes), 0
 	}
-	return r.put(m, func(seq uint64) { r.server.storeRetained(m, seq, changes) })
+	return r.put(m, func(seq uint64) { r.store(m, seq, changes) })
 }
 
 // put inserts a message with a payload. store is called under the lock, so that commits are in order.
@@ -136,7 +136,7 @@ func (r *retained) clear(topic string, changes *storeChanges) int64 {
 	r.mu.Lock()
 	old := r.tree.delete(topic)
 	r.bytes.Add(-old.size())
-	r.server.deleteRetained(topic, changes) // even if old is nil: an earlier deletion may have failed
+	r.deleteStored(topic, changes) // even if old is nil: an earlier deletion may have failed
 	r.mu.Unlock()
 	if old == nil {
 		return 0
@@ -145,9 +145,9 @@ func (r *retained) clear(topic string, changes *storeChanges) int64 {
 	return -1
 }
 
-// storeRetained stores a retained message with its sequence number. The
-// retained tree is locked.
-func (s *Server) storeRetained(m *Message, seq uint64, changes *storeChanges) {
+// store commits a retained message with its sequence number. r.mu is held.
+func (r *retained) store(m *Message, seq uint64, changes *storeChanges) {
+	s := r.server
 	if s.options.Store == nil || isSystemTopic(m.Topic) {
 		return
 	}
@@ -158,21 +158,21 @@ func (s *Server) storeRetained(m *Message, seq uint64, changes *storeChanges) {
 		raiseFormat(tx)
 	}
 	tx.Retain(&body)
-	s.commitRetained(tx, m.Topic, changes)
+	r.commit(tx, m.Topic, changes)
 }
 
-// deleteRetained deletes a retained message from the store. The retained tree is locked.
-func (s *Server) deleteRetained(topic string, changes *storeChanges) {
-	if s.options.Store == nil || isSystemTopic(topic) {
+// deleteStored deletes a retained message from the store. r.mu is held.
+func (r *retained) deleteStored(topic string, changes *storeChanges) {
+	if r.server.options.Store == nil || isSystemTopic(topic) {
 		return
 	}
-	tx := s.options.Store.Begin()
+	tx := r.server.options.Store.Begin()
 	tx.Unretain(topic)
-	s.commitRetained(tx, topic, changes)
+	r.commit(tx, topic, changes)
 }
 
-func (s *Server) commitRetained(tx StoreTx, topic string, changes *storeChanges) {
-	s.commitChange(tx, changes, func() { s.repair.addTopic(topic) })
+func (r *retained) commit(tx StoreTx, topic string, changes *storeChanges) {
+	r.server.commitChange(tx, changes, func() { r.server.repair.addTopic(topic) })
 }
 
 // invalidate hides a replaced or cleared message from cursors that have already fetched it; e may be nil.
@@ -196,7 +196,7 @@ func (e *retainedMessage) Expire(instant) {
 	if gone {
 		r.tree.delete(topic)
 		r.bytes.Add(-e.size())
-		r.server.deleteRetained(topic, nil)
+		r.deleteStored(topic, nil)
 	}
 	r.mu.Unlock()
 	if notify := e.server.hooks.Load().onRetainedExpired; gone && notify != nil {

@@ -255,7 +255,7 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 		pub.countDropped(DropNotConnected, rc.session)
 		return
 	}
-	if o.pending > r.server.pendingLimit() {
+	if o.pending > r.server.memory.pendingLimit() {
 		o.mu.Unlock()
 		pub.countDropped(DropSlowConnection, rc.session)
 		return
@@ -325,7 +325,7 @@ func (c *Client) wouldDrop(out *outgoing) (DropReason, bool) {
 	pending := c.out.pending
 	c.out.mu.Unlock()
 	switch {
-	case pending > c.server.pendingLimit():
+	case pending > c.server.memory.pendingLimit():
 		return DropSlowConnection, true
 	case c.refusesSize(out):
 		return DropTooLarge, true

@@ -34,37 +34,35 @@ type Server struct {
 	clock    clock.Clock
 	started  time.Time
 
-	hooks           atomic.Pointer[hookSet]
-	registry        *registry
-	collectors      collectors
-	members         *Members // nil unless the server is a member
-	index           topics.Index[uint64, *subscription]
-	watches         watches
-	shares          shares
-	redistributor   redistributor
-	busyThreshold   queueLimits // see Capabilities.busyThreshold
-	retained        retained
-	notebooks       memoryNotebooks
-	histories       messageHistories
-	births          atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
-	delayed         *delayed.Scheduler
-	exclusives      exclusives
-	deadlines       *clock.Timers
-	stats           counters
-	timings         timings
-	completer       completer
-	lastSessionID   atomic.Uint64 // the highest session number used in the store
-	pendingWills    pendingWills
-	repair          storeRepair
-	coalescer       flushCoalescer
-	keys            atomic.Uint64
-	pausing         atomic.Int32  // number of sessions that are pausing between bursts of retained messages
-	streamer        atomic.Uint64 // key of the session that sent the last such burst
-	memoryTight     atomic.Bool   // the memory budget is nearly exhausted
-	memoryExhausted atomic.Bool   // it is exhausted: no queue or buffer may grow
+	hooks         atomic.Pointer[hookSet]
+	registry      *registry
+	collectors    collectors
+	members       *Members // nil unless the server is a member
+	index         topics.Index[uint64, *subscription]
+	watches       watches
+	shares        shares
+	redistributor redistributor
+	busyThreshold queueLimits // see Capabilities.busyThreshold
+	retained      retained
+	notebooks     memoryNotebooks
+	histories     messageHistories
+	births        atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
+	delayed       *delayed.Scheduler
+	exclusives    exclusives
+	deadlines     *clock.Timers
+	stats         counters
+	timings       timings
+	completer     completer
+	lastSessionID atomic.Uint64 // the highest session number used in the store
+	pendingWills  pendingWills
+	repair        storeRepair
+	coalescer     flushCoalescer
+	keys          atomic.Uint64
+	pausing       atomic.Int32  // number of sessions that are pausing between bursts of retained messages
+	streamer      atomic.Uint64 // key of the session that sent the last such burst
 
-	warnedFull atomic.Bool // the warning that all queues together are full has been logged
-	inline     *Client
+	memory memoryBudget
+	inline *Client
 
 	accessEpoch atomic.Uint64 // incremented by RecheckAccess
 	// These two override those in options, which are their initial values.
@@ -147,7 +145,9 @@ func New(opts *Options) *Server {
 	s.shares = shares{seed: s.registry.seed, groups: make(map[string]*shareGroup)}
 	s.redistributor = redistributor{server: s, wake: make(chan struct{}, 1)}
 	s.busyThreshold = s.options.Capabilities.busyThreshold()
-	s.retained.server = s
+	s.retained.server, s.exclusives.server, s.collectors.server, s.pendingWills.server = s, s, s, s
+	s.completer.server, s.repair.server = s, s
+	s.memory.init(s)
 	s.histories.init(s)
 	s.delayed = newDelayedScheduler(s)
 	s.deadlines = clock.NewTimers(s.clock)
@@ -235,7 +235,7 @@ func (s *Server) restoreOnce() error {
 		err = s.restore()
 	}
 	if err == nil {
-		s.startCollectors()
+		s.collectors.startAll()
 		s.members.start()
 	}
 	s.mu.Lock()
@@ -255,8 +255,8 @@ func (s *Server) serveLocked() error {
 	close(s.serving)
 	s.goroutines.Go(func() { s.deadlines.Run(s.done) })
 	if s.options.Store != nil {
-		s.goroutines.Go(func() { s.completer.run(s) })
-		s.goroutines.Go(s.maintainStore)
+		s.goroutines.Go(s.completer.run)
+		s.goroutines.Go(s.repair.run)
 	}
 	s.goroutines.Go(s.runDelayed)
 	if s.histories.enabled {
@@ -266,7 +266,7 @@ func (s *Server) serveLocked() error {
 		s.goroutines.Go(s.runSys)
 	}
 	if s.options.MemoryBudget > 0 {
-		s.goroutines.Go(s.watchMemory)
+		s.goroutines.Go(s.memory.run)
 	}
 	if s.options.RetryInterval > 0 {
 		s.goroutines.Go(s.runRetries)
@@ -293,7 +293,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	timeout, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	return errors.Join(s.Shutdown(timeout), s.storeLost())
+	return errors.Join(s.Shutdown(timeout), s.options.storeLost())
 }
 
 const shutdownTimeout = 5 * time.Second

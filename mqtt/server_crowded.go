@@ -5,7 +5,7 @@ import "github.com/linnetmq/linnet/packets"
 // Crowded returns an error if the server is rejecting new clients for lack of capacity, with the Reason Code
 // that they get. Otherwise it returns nil.
 func (s *Server) Crowded() error {
-	if s.memoryTight.Load() {
+	if s.memory.tight.Load() {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory")
 	}
 	if limit, full := s.atClientLimit(); full {

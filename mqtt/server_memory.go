@@ -1,15 +1,31 @@
 package mqtt
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// watchMemory compares memory use with the budget several times a second. Serve starts it, and it exits when
+// memoryBudget enforces the server-wide limits on memory and on queued messages.
+type memoryBudget struct {
+	server         *Server
+	maximumPending int // Capabilities.MaximumClientWritesPending
+
+	tight      atomic.Bool // Options.MemoryBudget is nearly exhausted
+	exhausted  atomic.Bool // it is exhausted: no queue or buffer may grow
+	warnedFull atomic.Bool // the warning that all queues together are full has been logged
+}
+
+func (mb *memoryBudget) init(s *Server) {
+	mb.server, mb.maximumPending = s, int(s.options.Capabilities.MaximumClientWritesPending)
+}
+
+// run compares memory use with the budget several times a second. Serve starts it, and it exits when
 // the server stops.
-func (s *Server) watchMemory() {
+func (mb *memoryBudget) run() {
+	s := mb.server
 	timer := time.NewTimer(memoryInterval)
 	defer timer.Stop()
 	for {
@@ -19,7 +35,7 @@ func (s *Server) watchMemory() {
 		case <-timer.C:
 		}
 		begin := s.clock.Now()
-		s.checkMemory()
+		mb.check()
 		took := time.Duration(s.clock.Now() - begin)
 		timer.Reset(pauseAfter(memoryInterval, took))
 	}
@@ -34,18 +50,19 @@ const (
 	slowReading    = 10 * time.Millisecond
 )
 
-// checkMemory sums the accounted memory and updates the pressure flags. It counts each message once per
+// check sums the accounted memory and updates the pressure flags. It counts each message once per
 // receiver, outbound buffers, retained messages, memory charged by hooks, and large packets being handled.
-func (s *Server) checkMemory() {
-	held := s.queueMemory() + s.longLivedMemory() + s.delayed.Memory() + s.histories.Memory()
+func (mb *memoryBudget) check() {
+	s := mb.server
+	held := mb.inQueues() + mb.longLived() + s.delayed.Memory() + s.histories.Memory()
 	for _, c := range s.connections() {
 		held += c.out.pendingHint.Load()
 	}
 	s.stats.held.Store(held)
 	held += s.stats.reading.Load()
-	s.memoryExhausted.Store(held >= s.options.MemoryBudget)
+	mb.exhausted.Store(held >= s.options.MemoryBudget)
 	tight := held >= s.options.MemoryBudget/8*7
-	if tight != s.memoryTight.Swap(tight) {
+	if tight != mb.tight.Swap(tight) {
 		if tight {
 			s.log.Warn("the memory budget is nearly spent: new connections and large packets are refused, publishers slowed down",
 				"held_bytes", held, "budget_bytes", s.options.MemoryBudget)
@@ -60,11 +77,12 @@ func (s *Server) checkMemory() {
 // count toward the total, but cannot spill.
 const maximumQueueMemory = 256 << 20
 
-// queuesFillMemory reports whether the queues together have reached maximumQueueMemory.
-func (s *Server) queuesFillMemory() bool { return s.queueMemory() >= maximumQueueMemory }
+// mustSpill reports whether the queues together have reached maximumQueueMemory.
+func (mb *memoryBudget) mustSpill() bool { return mb.inQueues() >= maximumQueueMemory }
 
-// queueMemory returns the bytes in all queues and in-flight windows, counting a message once per receiver.
-func (s *Server) queueMemory() int64 {
+// inQueues returns the bytes in all queues and in-flight windows, counting a message once per receiver.
+func (mb *memoryBudget) inQueues() int64 {
+	s := mb.server
 	held := s.stats.queuedBytes.Load()
 	for i := range s.stats.shards {
 		held += s.stats.shards[i].inflightBytes.Load()
@@ -74,24 +92,25 @@ func (s *Server) queueMemory() int64 {
 
 // queuesFull reports whether all queues together have reached MaximumQueuedMessages. It logs that once, and
 // again only after usage has dropped to half.
-func (s *Server) queuesFull() bool {
-	full := s.atMaximumQueued()
-	switch limit := s.options.Capabilities.MaximumQueuedMessages; {
-	case full && !s.warnedFull.Swap(true):
-		s.log.Warn("the queues of all sessions together are full", "maximum", limit)
-	case !full && s.warnedFull.Load():
-		s.warnedFull.Store(s.allQueued() > limit/2)
+func (mb *memoryBudget) queuesFull() bool {
+	full := mb.atMaximumQueued()
+	switch limit := mb.server.options.Capabilities.MaximumQueuedMessages; {
+	case full && !mb.warnedFull.Swap(true):
+		mb.server.log.Warn("the queues of all sessions together are full", "maximum", limit)
+	case !full && mb.warnedFull.Load():
+		mb.warnedFull.Store(mb.allQueued() > limit/2)
 	}
 	return full
 }
 
-func (s *Server) atMaximumQueued() bool {
-	limit := s.options.Capabilities.MaximumQueuedMessages
-	return limit > 0 && s.allQueued() >= limit
+func (mb *memoryBudget) atMaximumQueued() bool {
+	limit := mb.server.options.Capabilities.MaximumQueuedMessages
+	return limit > 0 && mb.allQueued() >= limit
 }
 
 // allQueued returns the number of queued messages, excluding those for peers, which have their own limits.
-func (s *Server) allQueued() int64 {
+func (mb *memoryBudget) allQueued() int64 {
+	s := mb.server
 	return s.stats.queued.Load() + s.stats.spilled.Load() - s.members.queued()
 }
 
@@ -100,28 +119,33 @@ var errNoRoomRetained = protocolErrorf(packets.ErrQuotaExceeded, "there is no me
 
 // mayRetain reports whether the memory budget allows retaining m. Retained messages may use three quarters of
 // the budget, so that they alone cannot lock clients out, and may not grow while memory is tight.
-func (s *Server) mayRetain(m *Message) bool {
+func (mb *memoryBudget) mayRetain(m *Message) bool {
+	s := mb.server
 	if s.options.MemoryBudget == 0 || len(m.Payload) == 0 {
 		return true
 	}
 	growth := m.size() - s.retained.sizeOf(m.Topic)
-	return growth <= 0 || !s.memoryTight.Load() && s.longLivedMemory()+growth <= s.options.MemoryBudget/4*3
+	return growth <= 0 || !mb.tight.Load() && mb.longLived()+growth <= s.options.MemoryBudget/4*3
 }
 
 // pendingLimit returns the outbound buffer size above which QoS 0 messages to a connection are dropped.
-func (s *Server) pendingLimit() int {
-	limit := int(s.options.Capabilities.MaximumClientWritesPending)
-	if s.memoryExhausted.Load() {
-		return min(limit, buffer.Large)
+func (mb *memoryBudget) pendingLimit() int {
+	if mb.exhausted.Load() {
+		return min(mb.maximumPending, buffer.Large)
 	}
-	return limit
+	return mb.maximumPending
 }
 
 // throttle delays a reader while the store is behind or memory is tight.
-func (s *Server) throttle() {
-	s.awaitPending()
-	if !s.memoryTight.Load() {
+func (mb *memoryBudget) throttle() {
+	mb.server.awaitPending()
+	if !mb.tight.Load() {
 		return
 	}
-	s.wait(slowReading)
+	mb.server.wait(slowReading)
+}
+
+// longLived returns the memory that is not freed as clients read their messages.
+func (mb *memoryBudget) longLived() int64 {
+	return mb.server.retained.bytes.Load() + mb.server.collectors.memory.Load()
 }

@@ -71,11 +71,11 @@ func (s *Server) endWithoutStore() {
 }
 
 // storeLost returns the store's error if it matches ErrStoreLost, otherwise nil.
-func (s *Server) storeLost() error {
-	if s.options.Store == nil {
+func (o *Options) storeLost() error {
+	if o.Store == nil {
 		return nil
 	}
-	if err := s.options.Store.Err(); errors.Is(err, ErrStoreLost) {
+	if err := o.Store.Err(); errors.Is(err, ErrStoreLost) {
 		return err
 	}
 	return nil

@@ -89,7 +89,7 @@ type session struct {
 func (s *Server) newSession(clientID, username string) *session {
 	sess := &session{server: s, key: s.nextKey(), clientID: clientID, username: username, peer: s.members.peerOf(clientID)}
 	if sess.peer == nil {
-		sess.collector = s.collectorOf(clientID)
+		sess.collector = s.collectors.get(clientID)
 	}
 	sess.deadline.Owner = sess
 	return sess

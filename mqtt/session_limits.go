@@ -14,10 +14,10 @@ func (s *session) limits(moves bool) queueLimits {
 	if moves || s.peer != nil && s.backlog != nil {
 		return limits
 	}
-	if s.server.memoryExhausted.Load() {
+	if s.server.memory.exhausted.Load() {
 		limits.bytes = min(limits.bytes, s.queuedBytes())
 	}
-	if s.server.queuesFull() {
+	if s.server.memory.queuesFull() {
 		limits.messages = min(limits.messages, max(1, s.queued()))
 	}
 	return limits
@@ -27,7 +27,7 @@ func (s *session) limits(moves bool) queueLimits {
 func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	limits := s.limits(pub.isMove)
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
-	if pub.arrived && s.backlog == nil && s.server.memoryExhausted.Load() {       // the peer may have a large backlog to send
+	if pub.arrived && s.backlog == nil && s.server.memory.exhausted.Load() {      // the peer may have a large backlog to send
 		limits.admitted = false
 	}
 	return limits
@@ -134,10 +134,10 @@ func (s *session) windowHasRoom(c *Client) bool {
 		return false
 	case n == 0:
 		return true
-	case n >= int(c.receiveMaximum) || s.server.memoryExhausted.Load():
+	case n >= int(c.receiveMaximum) || s.server.memory.exhausted.Load():
 		return false
 	case s.backlog != nil && s.inflightBytes >= minimumLoadedBytes &&
-		(s.inflightBytes >= maximumInflightBytes || s.server.queuesFillMemory()):
+		(s.inflightBytes >= maximumInflightBytes || s.server.memory.mustSpill()):
 		return false
 	case n < inflightOfAnySize:
 		return true
@@ -224,9 +224,9 @@ func (s *session) limitReached() (key string, limit int64) {
 	}
 	messages, bytes := float64(s.queued())/float64(limits.messages), float64(s.queuedBytes())/float64(limits.bytes)
 	switch {
-	case max(messages, bytes) < 1 && s.server.atMaximumQueued():
+	case max(messages, bytes) < 1 && s.server.memory.atMaximumQueued():
 		return "queues.total_maximum_messages", s.server.options.Capabilities.MaximumQueuedMessages
-	case max(messages, bytes) < 1 && s.server.memoryExhausted.Load():
+	case max(messages, bytes) < 1 && s.server.memory.exhausted.Load():
 		return "limits.memory_budget", s.server.options.MemoryBudget
 	case messages >= bytes:
 		return kind + "maximum_messages", int64(limits.messages)

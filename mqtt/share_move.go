@@ -155,10 +155,10 @@ func unassignedReason(d *delivery, now instant) DropReason {
 }
 
 // retryMoves retries the failed moves. It must run before the sessions' queues are rewritten.
-func (s *Server) retryMoves() {
-	for _, m := range s.repair.takeMoves() {
-		s.stats.spilled.Add(-1)
-		s.move(m)
+func (r *storeRepair) retryMoves() {
+	for _, m := range r.takeMoves() {
+		r.server.stats.spilled.Add(-1)
+		r.server.move(m)
 	}
 }
 
@@ -222,7 +222,7 @@ func (s *session) finishMoveOut(seq uint64, err error) {
 	delete(s.backlog.moving, seq)
 	if err != nil {
 		s.backlog.uncertain.add(seq)
-		s.server.scheduleRollback(new(rollback), durableDelivery{s, seq})
+		s.server.repair.scheduleRollback(new(rollback), durableDelivery{s, seq})
 	} else {
 		s.backlog.markDeleted(seq)
 	}

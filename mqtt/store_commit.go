@@ -180,7 +180,7 @@ func (c *commit) done(err error) {
 	if c.err != nil && (err == nil || c.rollback != nil) && !unknownOutcome(c.err) {
 		c.err = fmt.Errorf("some of it may be stored: %s", c.err.Error()) // no longer matches ErrStoreDown or ErrStoreFull, so the outcome counts as unknown
 	}
-	c.server.recordStoreResult(err)
+	c.server.repair.recordResult(err)
 	c.records.committed(err)
 	if c.waiting != nil {
 		c.waiting <- c.err
@@ -191,38 +191,39 @@ func (c *commit) done(err error) {
 // completer finishes commits in order on its own goroutine, so that the store can continue with the next
 // ones.
 type completer struct {
-	wake chan struct{} // capacity 1
+	server *Server
+	wake   chan struct{} // capacity 1
 
 	mu   sync.Mutex
 	list []*commit
 }
 
-func (p *completer) add(c *commit) {
-	p.mu.Lock()
-	p.list = append(p.list, c)
-	p.mu.Unlock()
-	signal(p.wake)
+func (cp *completer) add(c *commit) {
+	cp.mu.Lock()
+	cp.list = append(cp.list, c)
+	cp.mu.Unlock()
+	signal(cp.wake)
 }
 
-func (p *completer) take(spare []*commit) []*commit {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	list := p.list
-	p.list = spare[:0]
+func (cp *completer) take(spare []*commit) []*commit {
+	cp.mu.Lock()
+	defer cp.mu.Unlock()
+	list := cp.list
+	cp.list = spare[:0]
 	return list
 }
 
 // run is the completer's goroutine. Serve starts it if there is a store, and it exits when the server stops.
-func (p *completer) run(s *Server) {
+func (cp *completer) run() {
 	var spare []*commit
 	for {
 		select {
-		case <-s.done:
+		case <-cp.server.done:
 			return
-		case <-p.wake:
+		case <-cp.wake:
 		}
-		list := p.take(spare)
-		s.complete(list)
+		list := cp.take(spare)
+		cp.complete(list)
 		clear(list)
 		spare = list
 	}
@@ -230,7 +231,8 @@ func (p *completer) run(s *Server) {
 
 // complete runs the effects of finished commits. Each affected session is pumped, and each client flushed,
 // once for the whole list.
-func (s *Server) complete(list []*commit) {
+func (cp *completer) complete(list []*commit) {
+	s := cp.server
 	pump := make(map[*session]struct{})
 	flush := make(map[*Client]struct{})
 	for _, done := range list {
@@ -242,8 +244,8 @@ func (s *Server) complete(list []*commit) {
 		if done.move != nil {
 			s.finishMove(done.move, done.err)
 		}
-		s.rollBackIfUnknown(done, pump)
-		s.finishRollbacks(done, pump)
+		s.repair.rollBackIfUnknown(done, pump)
+		s.repair.finishRollbacks(done, pump)
 		if done.completed != nil {
 			close(done.completed)
 		}
@@ -300,7 +302,7 @@ func (s *Server) commitChange(tx StoreTx, changes *storeChanges, onFailure func(
 		if err != nil && onFailure != nil {
 			onFailure()
 		}
-		s.recordStoreResult(err)
+		s.repair.recordResult(err)
 		if changes != nil {
 			changes.done(err)
 		}
@@ -321,10 +323,10 @@ func (s *Server) await(changes *storeChanges, d Durability) error {
 }
 
 // commitLazily commits changes whose loss would only cause extra work.
-func (s *Server) commitLazily(tx StoreTx) { tx.Commit(StoreLazy, s.recordStoreResult) }
+func (s *Server) commitLazily(tx StoreTx) { tx.Commit(StoreLazy, s.repair.recordResult) }
 
-func (s *Server) recordStoreResult(err error) {
+func (r *storeRepair) recordResult(err error) {
 	if err != nil {
-		s.markStoreDirty()
+		r.markDirty()
 	}
 }

@@ -63,14 +63,14 @@ func (s *Server) DurabilityOf(listener string) string {
 	if s.options.Store == nil {
 		return "memory"
 	}
-	return s.effectiveDurability(s.listenerDurability(listener)).String()
+	return s.options.effectiveDurability(s.options.listenerDurability(listener)).String()
 }
 
-func (s *Server) listenerDurability(listener string) Durability {
-	if d, ok := s.options.ListenerDurability[listener]; ok {
+func (o *Options) listenerDurability(listener string) Durability {
+	if d, ok := o.ListenerDurability[listener]; ok {
 		return d
 	}
-	return s.options.Durability
+	return o.Durability
 }
 
 // durability returns the durability of a client's session: its listener's, or the server's.
@@ -78,7 +78,7 @@ func (c *Client) durability() Durability {
 	if c.isLink() {
 		return c.server.members.durability
 	}
-	return c.server.listenerDurability(c.listener)
+	return c.server.options.listenerDurability(c.listener)
 }
 
 // strictestDurability returns the strongest durability of any listener.
@@ -92,8 +92,8 @@ func (o *Options) strictestDurability() Durability {
 
 // effectiveDurability returns d, lowered to DurabilityOS if the store cannot guarantee more, such as a
 // database server that does not sync its writes.
-func (s *Server) effectiveDurability(d Durability) Durability {
-	store, says := s.options.Store.(interface{ Synced() bool })
+func (o *Options) effectiveDurability(d Durability) Durability {
+	store, says := o.Store.(interface{ Synced() bool })
 	if d == DurabilityFsync && says && !store.Synced() {
 		return DurabilityOS
 	}

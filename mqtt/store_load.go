@@ -33,7 +33,7 @@ func storeUnavailable(err error) error {
 // updated later. changes already includes the sessions that the CONNECT ended.
 func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) error {
 	waits := a.session.backlog != nil || a.ended != nil && a.ended.backlog != nil
-	if !a.present && s.retryErase(c.clientID, changes) { // otherwise an earlier session could reappear after a restart
+	if !a.present && s.repair.retryErase(c.clientID, changes) { // otherwise an earlier session could reappear after a restart
 		waits = true
 	}
 	if !waits {
@@ -69,19 +69,19 @@ func (s *Server) closeStore() {
 		return
 	}
 	if s.storeLoaded.Load() { // otherwise keep the stored totals
-		s.completeRemaining()
+		s.completer.drain()
 		s.storeTotals()
 	}
-	if err := s.options.Store.Close(); err != nil && s.storeLost() == nil {
+	if err := s.options.Store.Close(); err != nil && s.options.storeLost() == nil {
 		s.log.Error("close the store", "err", err)
 	}
 }
 
-// completeRemaining deletes deliveries that were acknowledged before their commit finished, which would
+// drain deletes deliveries that were acknowledged before their commit finished, which would
 // otherwise be resent after the restart. All other goroutines have exited.
-func (s *Server) completeRemaining() {
-	if s.await(new(storeChanges), DurabilityOS) == nil {
-		s.complete(s.completer.take(nil))
+func (cp *completer) drain() {
+	if cp.server.await(new(storeChanges), DurabilityOS) == nil {
+		cp.complete(cp.take(nil))
 	}
 }
 
@@ -123,7 +123,7 @@ func (s *Server) loadStore() error {
 		return nil
 	}
 	start := time.Now()
-	s.options.Store.Watch(s.storeChanged)
+	s.options.Store.Watch(s.repair.storeChanged)
 	connects, err := s.members.loadConnectTimes()
 	if err := errors.Join(err, s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load the store: %w", err)
@@ -150,7 +150,7 @@ func (s *Server) loadStore() error {
 		s.stats.base = *state.Totals
 	}
 	for _, topic := range expiredTopics {
-		s.deleteRetained(topic, nil)
+		s.retained.deleteStored(topic, nil)
 		s.stats.drop(DropExpired, nil)
 	}
 	for _, sess := range sessions {
@@ -171,7 +171,7 @@ func (s *Server) loadStore() error {
 
 // finishLoad does the work that loadStore deferred to Serve.
 func (s *Server) finishLoad() {
-	s.startRestartDelay()
+	s.pendingWills.startRestartDelay()
 	left := s.deferredLoad
 	s.deferredLoad = deferredLoad{}
 	for _, sess := range left.expired {
@@ -205,7 +205,7 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 			continue // it has ended
 		}
 		if isWillRecord(&state.Sessions[i]) {
-			s.addPendingWill(&state.Sessions[i])
+			s.pendingWills.load(&state.Sessions[i])
 			continue
 		}
 		if sess := s.loadSession(&state.Sessions[i], state.At); sess != nil {

@@ -12,6 +12,7 @@ import (
 // storeRepair tracks what must be rewritten after a store failure, so that the store matches the server's
 // memory again.
 type storeRepair struct {
+	server      *Server
 	dirty       atomic.Bool   // something must be rewritten
 	down        atomic.Bool   // the store has failed
 	rollingBack atomic.Bool   // rollbacks is not empty
@@ -120,24 +121,25 @@ func (r *storeRepair) takeTopics() (topics []string) {
 	return topics
 }
 
-// markStoreDirty records that a commit failed, so that repairStore runs.
-func (s *Server) markStoreDirty() { s.repair.dirty.Store(true) }
+// markDirty records that a commit failed, so that rewriteAll runs.
+func (r *storeRepair) markDirty() { r.dirty.Store(true) }
 
 // storeChanged is called by the store when it fails, when its error changes, and when it recovers.
-func (s *Server) storeChanged(err error) {
-	s.repair.down.Store(err != nil)
+func (r *storeRepair) storeChanged(err error) {
+	s := r.server
+	r.down.Store(err != nil)
 	if errors.Is(err, ErrStoreLost) {
 		s.log.Error("the store is lost, the server stops: its sessions and messages are no longer valid", "err", err)
 		go s.endWithoutStore() //arch:ok it waits for all others, and ends with the server
 		return
 	}
 	if err != nil {
-		s.markStoreDirty()
+		r.markDirty()
 		s.log.Error("the store has failed: nothing that needs it is acknowledged until it has recovered", "err", err)
 		return
 	}
 	s.log.Info("the store has recovered")
-	signal(s.repair.wake)
+	signal(r.wake)
 }
 
 const (
@@ -146,57 +148,59 @@ const (
 	maximumRepairPause = time.Minute
 )
 
-// maintainStore periodically writes the totals, and repairs the store as soon as it has recovered from a
+// run periodically writes the totals, and repairs the store as soon as it has recovered from a
 // failure. Serve starts it if there is a store, and it exits when the server stops.
-func (s *Server) maintainStore() {
+func (r *storeRepair) run() {
+	s := r.server
 	var repaired instant
 	pause := repairPause
-	for s.awaitMaintenance() {
+	for r.awaitWork() {
 		if s.options.Store.Err() != nil {
 			continue
 		}
 		s.storeTotals()
-		if s.repair.rollingBack.Load() {
-			s.runRollbacks()
+		if r.rollingBack.Load() {
+			r.runRollbacks()
 		}
 		now := s.clock.Now()
-		if !s.repair.dirty.Load() {
+		if !r.dirty.Load() {
 			pause = repairPause
 		} else if repaired == 0 || now-repaired >= instant(pause) {
 			repaired, pause = now, min(2*pause, maximumRepairPause)
-			s.repairStore()
+			r.rewriteAll()
 		}
 	}
 }
 
-// awaitMaintenance waits for the next interval or for a recovery. It returns false if the server has stopped.
-func (s *Server) awaitMaintenance() bool {
+// awaitWork waits for the next interval or for a recovery. It returns false if the server has stopped.
+func (r *storeRepair) awaitWork() bool {
 	timer := time.NewTimer(maintainInterval)
 	defer timer.Stop()
 	select {
-	case <-s.done:
+	case <-r.server.done:
 		return false
 	case <-timer.C:
-	case <-s.repair.wake:
+	case <-r.wake:
 	}
 	return true
 }
 
-// repairStore rewrites everything that may be out of date in the store.
-func (s *Server) repairStore() {
+// rewriteAll rewrites everything that may be out of date in the store.
+func (r *storeRepair) rewriteAll() {
+	s := r.server
 	start, n := time.Now(), 0
-	s.repair.dirty.Store(false)
-	for _, clientID := range s.repair.allEnded() {
-		s.retryErase(clientID, nil)
+	r.dirty.Store(false)
+	for _, clientID := range r.allEnded() {
+		r.retryErase(clientID, nil)
 	}
-	s.retryMoves()
-	for _, sess := range s.repair.takeUnread() {
+	r.retryMoves()
+	for _, sess := range r.takeUnread() {
 		sess.dropSpilled()
 	}
-	for _, number := range s.repair.takeWillRecords() {
+	for _, number := range r.takeWillRecords() {
 		s.removeWillRecord(number)
 	}
-	topics := s.repair.takeTopics()
+	topics := r.takeTopics()
 	for _, topic := range topics {
 		s.retained.rewrite(topic)
 	}
@@ -216,8 +220,8 @@ func (s *Server) repairStore() {
 
 // retryErase deletes the ended sessions of a ClientID that may still be stored, and reports whether there
 // were any.
-func (s *Server) retryErase(clientID string, changes *storeChanges) bool {
-	ended := s.repair.endedOf(clientID)
+func (r *storeRepair) retryErase(clientID string, changes *storeChanges) bool {
+	ended := r.endedOf(clientID)
 	for _, sess := range ended {
 		sess.erase(changes)
 	}
@@ -229,9 +233,9 @@ func (r *retained) rewrite(topic string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e := r.tree.get(topic); e != nil {
-		r.server.storeRetained(e.message, e.seq.Load(), nil)
+		r.store(e.message, e.seq.Load(), nil)
 	} else {
-		r.server.deleteRetained(topic, nil)
+		r.deleteStored(topic, nil)
 	}
 }
 

@@ -16,10 +16,10 @@ type rollback struct {
 }
 
 // scheduleRollback adds deliveries to u and runs it, immediately or once the store has recovered.
-func (s *Server) scheduleRollback(u *rollback, deliveries ...durableDelivery) {
-	s.repair.addRollback(u, deliveries...)
-	if !s.repair.down.Load() {
-		s.runRollbacks()
+func (r *storeRepair) scheduleRollback(u *rollback, deliveries ...durableDelivery) {
+	r.addRollback(u, deliveries...)
+	if !r.down.Load() {
+		r.runRollbacks()
 	}
 }
 
@@ -75,12 +75,11 @@ func (u *rollback) dequeue(tx StoreTx) {
 }
 
 // runRollbacks commits the pending rollbacks. The transaction only deletes, so even a full store accepts it.
-// maintainStore retries until it succeeds.
-func (s *Server) runRollbacks() {
-	r := &s.repair
+// storeRepair.run retries until it succeeds.
+func (r *storeRepair) runRollbacks() {
 	r.mu.Lock()
 	defer r.mu.Unlock() // orders this commit before that of any retransmission merged later
-	tx, c := s.options.Store.Begin(), &commit{server: s}
+	tx, c := r.server.options.Store.Begin(), &commit{server: r.server}
 	for u := range r.rollbacks {
 		if u.inFlight || u.merged {
 			continue
@@ -101,19 +100,19 @@ func (s *Server) runRollbacks() {
 }
 
 // finishRollbacks handles the result of a commit from runRollbacks.
-func (s *Server) finishRollbacks(c *commit, pump map[*session]struct{}) {
+func (r *storeRepair) finishRollbacks(c *commit, pump map[*session]struct{}) {
 	for _, u := range c.rolledBack {
 		if c.err != nil {
-			s.repair.retryRollback(u)
+			r.retryRollback(u)
 		} else {
-			s.rolledBack(u, pump)
+			r.rolledBack(u, pump)
 		}
 	}
 }
 
 // rolledBack records that u has succeeded, and adds the sessions that may resume sending to pump.
-func (s *Server) rolledBack(u *rollback, pump map[*session]struct{}) {
-	s.repair.removeRollback(u)
+func (r *storeRepair) rolledBack(u *rollback, pump map[*session]struct{}) {
+	r.removeRollback(u)
 	for _, k := range u.deliveries {
 		k.session.clearUncertain(k.seq)
 		pump[k.session] = struct{}{}
@@ -129,12 +128,12 @@ func (s *Server) rolledBack(u *rollback, pump map[*session]struct{}) {
 
 // rollBackIfUnknown schedules a rollback for a finished commit whose outcome is unknown. For a successful
 // commit that included a rollback, it completes that rollback.
-func (s *Server) rollBackIfUnknown(c *commit, pump map[*session]struct{}) {
+func (r *storeRepair) rollBackIfUnknown(c *commit, pump map[*session]struct{}) {
 	u := c.rollback
 	switch {
 	case c.err == nil:
 		if u != nil {
-			s.rolledBack(u, pump)
+			r.rolledBack(u, pump)
 		}
 		return
 	case !unknownOutcome(c.err) || u == nil && c.publisher == nil && c.completed == nil && c.records == nil && len(c.uncertain) == 0:
@@ -147,8 +146,8 @@ func (s *Server) rollBackIfUnknown(c *commit, pump map[*session]struct{}) {
 		p.backlog.addRollback(u)
 		p.unlock()
 	}
-	s.repair.addRecords(u, c.records)
-	s.scheduleRollback(u, c.uncertain...)
+	r.addRecords(u, c.records)
+	r.scheduleRollback(u, c.uncertain...)
 }
 
 // clearUncertain records that a delivery with an unknown outcome has been deleted from the store.

@@ -37,7 +37,7 @@ func (c *Client) leave(sess *session) (held, ends bool) {
 	c.markIfSuspended()
 	ends = sess.beginDetach(c)
 	if ends && c.mayReturn() {
-		c.server.awaitReturn(c)
+		c.server.pendingWills.awaitReturn(c)
 		return sess.detach(c, nil)
 	}
 	held, ends = sess.detach(c, c.resolveWill(ends))
@@ -65,7 +65,7 @@ func (c *Client) resolveWill(due bool) *delayedWill {
 	if will == nil || c.session.Load() == nil { // the CONNECT was rejected
 		return nil
 	}
-	if delay := c.server.willDelay(will, c.mayReturn()); delay > 0 && !due {
+	if delay := c.server.options.willDelay(will, c.mayReturn()); delay > 0 && !due {
 		return &delayedWill{client: c, will: will, due: c.server.clock.After(delay)}
 	}
 	c.will.Store(nil)
@@ -88,10 +88,10 @@ func (c *Client) mayReturn() bool {
 
 // willDelay returns how long a Will Message waits for its client to reconnect: the Will Delay Interval, and
 // at least WillRestartDelay if mayReturn is set.
-func (s *Server) willDelay(will *packets.Will, mayReturn bool) time.Duration {
+func (o *Options) willDelay(will *packets.Will, mayReturn bool) time.Duration {
 	delay := time.Duration(will.Properties.WillDelayInterval) * time.Second
 	if mayReturn {
-		return max(delay, s.options.WillRestartDelay)
+		return max(delay, o.WillRestartDelay)
 	}
 	return delay
 }

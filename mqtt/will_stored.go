@@ -95,12 +95,13 @@ func (s *Server) removeWillRecord(number uint64) {
 // pendingWills holds the Will Messages that wait for a client without a session to reconnect: clients that
 // were connected when the server last stopped, or whose proxy was interrupted.
 type pendingWills struct {
+	server   *Server
 	nonEmpty atomic.Bool // lets CONNECTs skip the lock when there are none
 	mu       sync.Mutex
 	byID     map[string]pendingWill // by ClientID
-	// watched reports whether publishPendingWills is running or about to start.
+	// watched reports whether run is running or about to start.
 	watched bool
-	wake    chan struct{} // capacity 1; makes publishPendingWills check again
+	wake    chan struct{} // capacity 1; makes run check again
 	next    instant       // when it will next check by itself
 }
 
@@ -110,74 +111,73 @@ type pendingWill struct {
 	postponed bool    // see ExpectReturn
 }
 
-func (a *pendingWills) add(c *Client, due instant) {
-	if a.byID == nil {
-		a.byID = make(map[string]pendingWill)
+func (pw *pendingWills) add(c *Client, due instant) {
+	if pw.byID == nil {
+		pw.byID = make(map[string]pendingWill)
 	}
-	a.byID[c.clientID] = pendingWill{client: c, due: due}
-	a.nonEmpty.Store(true)
+	pw.byID[c.clientID] = pendingWill{client: c, due: due}
+	pw.nonEmpty.Store(true)
 }
 
-// addPendingWill adds a Will Message loaded from the store.
-func (s *Server) addPendingWill(from *StoredSession) {
-	sess := s.newSession(from.ClientID, from.Username)
+// load adds a Will Message loaded from the store.
+func (pw *pendingWills) load(from *StoredSession) {
+	sess := pw.server.newSession(from.ClientID, from.Username)
 	sess.version = from.Version
 	c := sess.offlineClient()
 	c.listener = from.Listener
 	c.SetValue(remoteKey{}, from.Remote)
 	c.SetValue(willRecordKey{}, &willRecord{number: from.Session})
 	c.will.Store(from.Will)
-	s.pendingWills.mu.Lock()
-	defer s.pendingWills.mu.Unlock()
-	s.pendingWills.add(c, 0)
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	pw.add(c, 0)
 }
 
 // awaitReturn delays the Will of a client whose session ends with its connection, by WillRestartDelay.
-func (s *Server) awaitReturn(c *Client) {
+func (pw *pendingWills) awaitReturn(c *Client) {
 	if c.will.Load() != nil {
-		s.publishWillAt(c, s.clock.After(s.options.WillRestartDelay))
+		pw.publishAt(c, pw.server.clock.After(pw.server.options.WillRestartDelay))
 	}
 }
 
-// publishWillAt publishes a client's Will Message at the given time, unless the client returns before.
-func (s *Server) publishWillAt(c *Client, due instant) {
-	a := &s.pendingWills
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.add(c, max(1, due))
-	if s.watchPendingWillsLocked(); due < a.next {
-		signal(a.wake)
+// publishAt publishes a client's Will Message at the given time, unless the client returns before.
+func (pw *pendingWills) publishAt(c *Client, due instant) {
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	pw.add(c, max(1, due))
+	if pw.watchLocked(); due < pw.next {
+		signal(pw.wake)
 	}
 }
 
 // startRestartDelay starts the WillRestartDelay for the Wills loaded from the store.
-func (s *Server) startRestartDelay() {
-	a, due := &s.pendingWills, s.clock.After(s.options.WillRestartDelay)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, p := range a.byID {
+func (pw *pendingWills) startRestartDelay() {
+	due := pw.server.clock.After(pw.server.options.WillRestartDelay)
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	for _, p := range pw.byID {
 		if p.due == 0 {
-			a.add(p.client, due)
+			pw.add(p.client, due)
 		}
 	}
-	s.watchPendingWillsLocked()
+	pw.watchLocked()
 }
 
-// watchPendingWillsLocked starts publishPendingWills if needed. s.pendingWills.mu is held.
-func (s *Server) watchPendingWillsLocked() {
-	if a := &s.pendingWills; len(a.byID) > 0 && !a.watched {
-		a.wake = make(chan struct{}, 1)
-		a.watched = s.spawn(s.publishPendingWills)
+// watchLocked starts run if needed. pw.mu is held.
+func (pw *pendingWills) watchLocked() {
+	if len(pw.byID) > 0 && !pw.watched {
+		pw.wake = make(chan struct{}, 1)
+		pw.watched = pw.server.spawn(pw.run)
 	}
 }
 
-// resolvePendingWill cancels the pending Will of an earlier connection with c's ClientID, or publishes it if
+// resolve cancels the pending Will of an earlier connection with c's ClientID, or publishes it if
 // that connection belonged to another user. If the Will is being published, it waits for that to finish.
-func (s *Server) resolvePendingWill(c *Client) {
-	if !s.pendingWills.nonEmpty.Load() {
+func (pw *pendingWills) resolve(c *Client) {
+	if !pw.nonEmpty.Load() {
 		return
 	}
-	earlier := s.pendingWills.take(c.clientID, func(*Client) bool { return true })
+	earlier := pw.take(c.clientID, func(*Client) bool { return true })
 	switch {
 	case earlier == nil:
 		return
@@ -186,16 +186,17 @@ func (s *Server) resolvePendingWill(c *Client) {
 	default:
 		earlier.publishLastWill()
 	}
-	s.deleteWill(earlier)
+	pw.server.deleteWill(earlier)
 }
 
 // willBatch is how many clients the peers are asked about at a time.
 const willBatch = 256
 
-// publishPendingWills publishes the Will Messages of clients that do not reconnect in time. Those still
+// run publishes the Will Messages of clients that do not reconnect in time. Those still
 // pending when the server stops stay stored for the next start.
-func (s *Server) publishPendingWills() {
-	for s.awaitPendingWill() {
+func (pw *pendingWills) run() {
+	s := pw.server
+	for pw.awaitDue() {
 		if s.members.awaitsReports() {
 			if !s.wait(reportPoll) {
 				return
@@ -203,7 +204,7 @@ func (s *Server) publishPendingWills() {
 			continue
 		}
 		published := 0
-		for clients := range slices.Chunk(s.pendingWills.overdue(s.clock.Now()), willBatch) {
+		for clients := range slices.Chunk(pw.overdue(s.clock.Now()), willBatch) {
 			s.members.cancelReturned(clients)
 			for _, c := range clients {
 				if c.will.Load() != nil {
@@ -211,7 +212,7 @@ func (s *Server) publishPendingWills() {
 				}
 				c.publishLastWill()
 				s.deleteWill(c)
-				s.pendingWills.take(c.clientID, func(other *Client) bool { return other == c })
+				pw.take(c.clientID, func(other *Client) bool { return other == c })
 			}
 		}
 		if published > 0 {
@@ -221,10 +222,10 @@ func (s *Server) publishPendingWills() {
 }
 
 // overdue returns the clients that have not reconnected in time.
-func (a *pendingWills) overdue(now instant) (clients []*Client) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, p := range a.byID {
+func (pw *pendingWills) overdue(now instant) (clients []*Client) {
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	for _, p := range pw.byID {
 		if p.due <= now {
 			clients = append(clients, p.client)
 		}
@@ -233,36 +234,35 @@ func (a *pendingWills) overdue(now instant) (clients []*Client) {
 }
 
 // take removes and returns the client with a ClientID if it matches, else nil.
-func (a *pendingWills) take(clientID string, matches func(*Client) bool) *Client {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	c := a.byID[clientID].client
+func (pw *pendingWills) take(clientID string, matches func(*Client) bool) *Client {
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	c := pw.byID[clientID].client
 	if c == nil || !matches(c) {
 		return nil
 	}
-	delete(a.byID, clientID)
+	delete(pw.byID, clientID)
 	return c
 }
 
-// awaitPendingWill waits until a Will Message may be due. It returns false if there is none, or the server has stopped.
-func (s *Server) awaitPendingWill() bool {
-	a := &s.pendingWills
-	a.mu.Lock()
-	if len(a.byID) == 0 {
-		a.watched = false
-		a.nonEmpty.Store(false)
-		a.mu.Unlock()
+// awaitDue waits until a Will Message may be due. It returns false if there is none, or the server has stopped.
+func (pw *pendingWills) awaitDue() bool {
+	pw.mu.Lock()
+	if len(pw.byID) == 0 {
+		pw.watched = false
+		pw.nonEmpty.Store(false)
+		pw.mu.Unlock()
 		return false
 	}
-	a.next = instant(forever)
-	for _, p := range a.byID {
-		a.next = min(a.next, p.due)
+	pw.next = instant(forever)
+	for _, p := range pw.byID {
+		pw.next = min(pw.next, p.due)
 	}
-	timer, wake := time.NewTimer(time.Duration(a.next-s.clock.Now())), a.wake
-	a.mu.Unlock()
+	timer, wake := time.NewTimer(time.Duration(pw.next-pw.server.clock.Now())), pw.wake
+	pw.mu.Unlock()
 	defer timer.Stop()
 	select {
-	case <-s.done:
+	case <-pw.server.done:
 		return false
 	case <-wake:
 	case <-timer.C:
