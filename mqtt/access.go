@@ -226,7 +226,7 @@ func queueCheck(subs []*subscription) *deliveryCheck {
 func (s *session) invalidateRoutes(sub *subscription) {
 	s.mu.Lock()
 	defer s.unlock()
-	if !s.ended && s.subscriptions.get(sub.filter) == sub {
+	if !s.ended && s.subscriptions.has(sub) {
 		s.server.index.Put(sub.plain(), sub.indexKey(), sub)
 	}
 }
@@ -263,9 +263,9 @@ func (s *session) setBacklogCheck(check *deliveryCheck) {
 // from a shared subscription goes to another subscriber. s.mu is held.
 func (s *session) dropDeniedDurable(d delivery) {
 	switch {
-	case d.group == nil || s.sentEarlier(&d):
+	case d.group == nil || s.backlog.sentEarlier(&d):
 		s.dropDurable(d, DropNotAuthorized)
-	case s.isStored(&d): // it must be stored for another subscriber before it is deleted here
+	case s.backlog.isStored(&d): // it must be stored for another subscriber before it is deleted here
 		s.countQueued(-1, d)
 		s.reassign(d)
 	default:

@@ -317,7 +317,7 @@ func (s *session) info() SessionInfo {
 		QueuedBytes: s.queuedBytes(), QueuedBytesMaximum: limits.bytes, QueuePolicy: limits.policy,
 		RaisesQoS0: s.collector.keepsQoS0(),
 		Inflight:   int(s.window.used), InflightMaximum: int(s.server.options.Capabilities.MaximumInflight),
-		InflightReceived: len(s.received), Lost: s.losses(),
+		InflightReceived: len(s.qos2.received), Lost: s.losses(),
 	}
 	clk := s.server.clock
 	info.Dropped = info.Lost.Total()

@@ -383,8 +383,8 @@ func (s *session) trim() {
 	if b := s.backlog; b != nil && b.loaded.len == 0 {
 		b.loaded.ring = nil
 	}
-	if len(s.received) == 0 {
-		s.received = nil
+	if len(s.qos2.received) == 0 {
+		s.qos2.received = nil
 	}
 	if len(s.resend) == 0 {
 		s.resend = nil

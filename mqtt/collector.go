@@ -420,10 +420,10 @@ func (in *inbound) connectCollector(pk *packets.Connect) error {
 func (in *inbound) discardReceived() {
 	sess := in.session()
 	sess.mu.Lock()
-	left := slices.Collect(maps.Keys(sess.received))
+	left := slices.Collect(maps.Keys(sess.qos2.received))
+	clear(sess.qos2.received)
 	sess.unlock()
 	for _, id := range left {
-		sess.removeReceived(id)
 		in.deleteReceived(id)
 	}
 	in.commitRemaining()

@@ -227,7 +227,7 @@ func (s *session) withdrawUnstored(seq uint64, done *commit) (found bool) {
 	b, moved := s.backlog, done.move != nil
 	_, waited := b.pendingShared[seq]
 	delete(b.pendingShared, seq)
-	if s.inFlight(seq) {
+	if s.window.hasSeq(seq) {
 		if !moved && done.isAwaited() { // the publisher will resend it and that copy is routed again, so this one must not be reassigned
 			s.window.find(packetIDFor(seq)).group = nil
 		}

@@ -209,6 +209,36 @@ func (b *backlog) hasSharedMessages() bool {
 	return b.unread || len(b.pendingShared) > 0 || len(b.moving) > 0
 }
 
+// sentEarlier reports whether a QoS 2 message may have been sent to its session before the restart. It must
+// then not go to another subscriber [MQTT-4.8.2-4] [MQTT-4.8.2-5]. b may be nil.
+func (b *backlog) sentEarlier(d *delivery) bool {
+	return b != nil && d.qos == 2 && d.seq < b.sentBefore
+}
+
+// commitPending reports whether a delivery's commit could still fail. Its publisher would then resend it, so
+// it must not move yet. b may be nil.
+func (b *backlog) commitPending(d *delivery) bool {
+	return b != nil && d.qos > 0 && !b.commitDone(d.seq)
+}
+
+// isStored reports whether a delivery is stored in its session's backlog. b may be nil.
+func (b *backlog) isStored(d *delivery) bool {
+	return b != nil && d.qos > 0 && d.seq > 0 && b.commitDone(d.seq)
+}
+
+// needsDurable reports whether a delivery may move only to another durable session. That applies to QoS 2:
+// after a crash just after sending it to a non-durable subscriber, it would still be stored here and be
+// delivered twice. b may be nil.
+func (b *backlog) needsDurable(d *delivery) bool { return b != nil && d.msg.QoS == 2 }
+
+// peek returns the oldest delivery in memory, or nil. b may be nil.
+func (b *backlog) peek() *delivery {
+	if b == nil {
+		return nil
+	}
+	return b.loaded.peek()
+}
+
 // seqStates tracks the state of each sequence number of a backlog. The comment on backlog describes the
 // states.
 type seqStates struct {

@@ -7,7 +7,7 @@ package mqtt
 // dropEnded drops a delivery that an ended session had in memory. One from a shared subscription whose commit
 // is pending is held until the commit finishes. s.mu is held.
 func (s *session) dropEnded(d delivery) {
-	if d.group != nil && s.commitPending(&d) {
+	if d.group != nil && s.backlog.commitPending(&d) {
 		s.countSpilled(1)
 		s.backlog.holdPending(d)
 		return

@@ -122,7 +122,7 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	b := s.backlog
 	ref := &sd.Reference
 	b.from, b.fromTotal = ref.Place+1, ref.Total
-	if b.isExcluded(ref.Place) || s.inFlight(ref.Place) {
+	if b.isExcluded(ref.Place) || s.window.hasSeq(ref.Place) {
 		return false
 	}
 	if sd.Released {
@@ -132,13 +132,6 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	b.loaded.append(d)
 	s.countQueued(1, d)
 	return true
-}
-
-// inFlight reports whether the delivery with a sequence number is in flight. That can be true at or after
-// from, since a canceled move rewinds from. s.mu is held.
-func (s *session) inFlight(seq uint64) bool {
-	d := s.window.find(packetIDFor(seq))
-	return d != nil && d.seq == seq
 }
 
 // resumeRelease resumes a QoS 2 flow from before the restart whose PUBREL is still due. It returns false if
@@ -234,7 +227,7 @@ func (s *session) eachSpilled(from, to uint64, f func(delivery) bool) (complete 
 		defer s.addReaders(-1)
 		err = s.server.options.Store.Queue(s.backlog.sessionID, from, to, func(d *StoredDelivery) bool {
 			s.mu.Lock()
-			waits := !d.Released && !s.inFlight(d.Reference.Place) && !s.backlog.isExcluded(d.Reference.Place)
+			waits := !d.Released && !s.window.hasSeq(d.Reference.Place) && !s.backlog.isExcluded(d.Reference.Place)
 			s.unlock()
 			return !waits || f(s.restoreDelivery(d))
 		})

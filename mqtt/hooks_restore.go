@@ -184,7 +184,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 		sess.version = packets.V311
 	}
 	for _, id := range from.Received {
-		sess.addReceived(id, receipt{stored: true})
+		sess.qos2.add(id, receipt{stored: true})
 	}
 	sess.mu.Lock() // the server may be serving, so a client could find the session
 	defer sess.mu.Unlock()
@@ -237,7 +237,7 @@ func (s *Server) loadSubscription(sess *session, from *StoredSubscription) {
 	sub.at = sess.disconnectedAt // the subscription's own time is not stored
 	s.addSubscription(sess, sub, false)
 	if from.RetainedUntil > 0 {
-		sess.addCursor(s.retained.resume(sub, from.RetainedAfter))
+		sess.cursors.add(s.retained.resume(sub, from.RetainedAfter), &sess.subscriptions)
 	}
 }
 

@@ -155,8 +155,8 @@ func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
 	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, received := s.received[packetIDFor(place)]
-	first, given := s.failedAttempts[packetIDFor(place)]
+	_, received := s.qos2.received[packetIDFor(place)]
+	first, given := s.qos2.failed[packetIDFor(place)]
 	return !received && (!given || first.contentHash != hashContent(pk))
 }
 

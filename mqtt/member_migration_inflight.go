@@ -18,7 +18,7 @@ func (s migratingSession) ExportInflightState(leaving, late bool, keepWill func(
 	x := &migration.InflightState{Flows: s.unfinishedFlows()}
 	s.mu.Lock()
 	defer s.unlock()
-	for packetID, r := range s.received {
+	for packetID, r := range s.qos2.received {
 		switch {
 		case r.released:
 		case r.stored || s.backlog == nil:
@@ -91,13 +91,13 @@ func (s migratingSession) importInflightState(x *migration.InflightState) {
 
 // replaceReceived sets the packet identifiers of the client's PUBLISHes that await PUBREL. s.mu is held.
 func (s migratingSession) replaceReceived(all []uint16) {
-	for packetID := range s.received {
-		if delete(s.received, packetID); s.backlog != nil {
+	for packetID := range s.qos2.received {
+		if delete(s.qos2.received, packetID); s.backlog != nil {
 			s.lockedTx().DeleteReceived(s.backlog.sessionID, packetID)
 		}
 	}
 	for _, packetID := range all {
-		if s.addReceived(packetID, receipt{stored: true}); s.backlog != nil {
+		if s.qos2.add(packetID, receipt{stored: true}); s.backlog != nil {
 			s.lockedTx().PutReceived(s.backlog.sessionID, packetID)
 		}
 	}

@@ -127,7 +127,10 @@ func (s *session) startReplay(sub *subscription) {
 	}
 	hs.AdvanceTo(seqTime(max(r.after.Load(), r.began.Load()))) // they may date from before a restart
 	r.until = hs.Latest()
-	s.enqueueReplay(r)
+	if s.replays == nil {
+		s.replays = new(replayQueue)
+	}
+	s.replays.add(r, &s.subscriptions)
 }
 
 // replayQueue holds the replays of a session, which run one at a time.
@@ -141,22 +144,33 @@ func (q *replayQueue) first() *replay {
 	return q.list[0]
 }
 
-// enqueueReplay appends r to the session's replays. Unsubscribed ones are removed only once they are the
-// majority, so that many filters take linear time. s.mu is held.
-func (s *session) enqueueReplay(r *replay) {
-	if s.replays == nil {
-		s.replays = new(replayQueue)
+// add appends r. Replays whose subscriptions are no longer in subs are removed only once they are the majority, so
+// that many filters take linear time.
+func (q *replayQueue) add(r *replay, subs *subscriptionSet) {
+	q.list = append(q.list, r)
+	if len(q.list) <= 2*subs.len() {
+		return
 	}
-	q := s.replays
-	if q.list = append(q.list, r); len(q.list) > 2*s.subscriptions.len() {
-		if first := q.first(); !s.hasReplay(first) { // only the first has a reader
-			first.reader.Release()
-		}
-		q.list = slices.DeleteFunc(q.list, func(r *replay) bool { return !s.hasReplay(r) })
+	if first := q.first(); !subs.has(first.sub) { // only the first has a reader
+		first.reader.Release()
 	}
+	q.list = slices.DeleteFunc(q.list, func(r *replay) bool { return !subs.has(r.sub) })
 }
 
-func (s *session) hasReplay(r *replay) bool { return s.subscriptions.get(r.sub.filter) == r.sub }
+// pop removes the current replay.
+func (q *replayQueue) pop() {
+	q.list[0].reader.Release()
+	q.list[0], q.list = nil, q.list[1:]
+}
+
+// suspend frees the memory of the current replay after its client has disconnected. q may be nil.
+func (q *replayQueue) suspend() {
+	if r := q.first(); r != nil {
+		r.releaseHeld()
+		r.reader.Release()
+		r.reader, r.page, r.reached = nil, nil, 0
+	}
+}
 
 // replayQoS returns the QoS at which a history subscription receives a recorded message. It is at least 1 if
 // that was granted, because QoS 0 could leave a gap when the connection is lost, and is not ordered with the
@@ -193,15 +207,6 @@ func (r *replay) releaseHeld() {
 	r.held, r.heldBytes = nil, 0
 }
 
-// suspendReplay frees the memory of a replay whose client has disconnected. s.mu is held.
-func (s *session) suspendReplay() {
-	if r := s.replays.first(); r != nil {
-		r.releaseHeld()
-		r.reader.Release()
-		r.reader, r.page, r.reached = nil, nil, 0
-	}
-}
-
 // replayBatch returns how many messages a replay queues at a time, leaving room for others.
 func (s *session) replayBatch() int { return max(1, min(maximumLoaded, s.ownLimits().messages/2)) }
 
@@ -217,9 +222,8 @@ func (s *session) advanceReplay(c *Client) bool {
 	}
 	after := seqTime(r.after.Load())
 	switch {
-	case !r.running.Load() || !s.hasReplay(r):
-		r.reader.Release()
-		s.replays.list[0], s.replays.list = nil, s.replays.list[1:]
+	case !r.running.Load() || !s.subscriptions.has(r.sub):
+		s.replays.pop()
 	case r.began.Load() == notBegun:
 		s.beginReplay(c, r)
 	case len(r.page) > 0:
@@ -361,21 +365,10 @@ func (s *session) queueReplayed(r *replay, messages []positionedMessage, before 
 		s.pushDurable(d)
 	}
 	if s.backlog != nil {
-		rt.begin().tx.PutSubscription(s.backlog.sessionID, s.storedWithCursor(sub))
+		rt.begin().tx.PutSubscription(s.backlog.sessionID, s.cursors.storedWith(sub))
 		stored := rt.commitAwaited(min(s.storeLevel(), StoreWritten))
 		s.awaitReplayStored(r, messages, before, func() error { return <-stored })
 	}
-}
-
-// storedWithCursor returns the stored form of a subscription, including its retained cursor if it has one.
-// s.mu is held.
-func (s *session) storedWithCursor(sub *subscription) *StoredSubscription {
-	for _, cur := range s.cursors {
-		if cur.sub == sub && cur.isStored() {
-			return cur.stored()
-		}
-	}
-	return sub.stored()
 }
 
 // awaitReplayStored pauses the replay until messages are stored in the session's backlog. If that fails, it

@@ -7,15 +7,6 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// receipt is a session's state for an incoming QoS 2 PUBLISH until its PUBREL arrives.
-type receipt struct {
-	contentHash uint64 // hash of topic and payload; 0 if not needed
-	stored      bool   // the packet identifier is in the store, if the session is durable
-	released    bool   // PUBREL arrived, but its commit failed
-	// earlier describes the previous attempt, which could not be stored; nil if there was none.
-	earlier *failedAttempt
-}
-
 // receive records the packet identifier of a QoS 2 PUBLISH. duplicate reports whether it was already
 // recorded, in which case the message must not be delivered again [MQTT-4.3.3-10].
 func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate bool, err error) {
@@ -28,19 +19,14 @@ func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate boo
 		content = hashContent(pk)
 	}
 	sess.mu.Lock()
-	_, duplicate = sess.received[pk.PacketID]
+	_, duplicate = sess.qos2.received[pk.PacketID]
 	duplicate = duplicate && (pk.Dup || sess.peer == nil) // without DUP, a peer has dropped the earlier message with this identifier
-	full := !duplicate && sess.peer == nil && in.client.version == packets.V5 && len(sess.received) >= int(in.server.options.Capabilities.ReceiveMaximum)
+	full := !duplicate && sess.peer == nil && in.client.version == packets.V5 && len(sess.qos2.received) >= int(in.server.options.Capabilities.ReceiveMaximum)
 	if !duplicate && !full {
 		in.unroutedID = pk.PacketID
-		entry := receipt{contentHash: content}
-		earlier, given := sess.failedAttempts[pk.PacketID]
-		delete(sess.failedAttempts, pk.PacketID)
-		if given && pk.Dup && earlier.contentHash == content {
+		if earlier := sess.qos2.begin(pk.PacketID, content, pk.Dup); earlier != nil {
 			pub.repeated, pub.groups = true, earlier.groups
-			entry.earlier = &failedAttempt{content, earlier.groups}
 		}
-		sess.addReceived(pk.PacketID, entry)
 	}
 	sess.unlock()
 	if full { // [MQTT-3.3.4-7]
@@ -59,7 +45,9 @@ func (in *inbound) storeReceived(sess *session, pub *publication) {
 		in.server.repair.merge(st.rollback, st.tx)
 	}
 	if len(pub.groups) > 0 {
-		sess.recordAttempt(id, pub.groups)
+		sess.mu.Lock()
+		sess.qos2.recordAttempt(id, pub.groups)
+		sess.unlock()
 	}
 }
 
@@ -77,7 +65,10 @@ func (in *inbound) releasePacketID(pub *publication) (free bool) {
 // pubrel handles PUBREL: the client will not send this message again
 // [MQTT-4.3.3-11].
 func (in *inbound) pubrel(pk *packets.Pubrel) error {
-	known := in.session().removeReceived(pk.PacketID)
+	sess := in.session()
+	sess.mu.Lock()
+	known := sess.qos2.remove(pk.PacketID)
+	sess.unlock()
 	in.deleteReceived(pk.PacketID)
 	in.commitReleases(in.sendPubcomp(pk.PacketID, known))
 	return nil
@@ -118,13 +109,6 @@ func (in *inbound) commitReleases(waiting int) {
 	in.awaitRoom()
 }
 
-// failedAttempt records a QoS 2 PUBLISH that could not be stored. Receivers without a durable session already
-// have the message, and must not get the retransmission.
-type failedAttempt struct {
-	contentHash uint64        // after a rejection, the packet identifier may be reused for another message
-	groups      []*shareGroup // shared subscriptions whose subscriber got it from memory
-}
-
 var hashSeed = maphash.MakeSeed()
 
 // hashContent distinguishes messages that arrive with the same packet identifier.
@@ -132,90 +116,21 @@ func hashContent(pk *packets.Publish) uint64 {
 	return maphash.String(hashSeed, pk.Topic) ^ bits.RotateLeft64(maphash.Bytes(hashSeed, pk.Payload), 1)
 }
 
-// addReceived records a packet identifier until its PUBREL arrives. s.mu is held, or the session is not
-// shared yet.
-func (s *session) addReceived(id uint16, r receipt) {
-	if s.received == nil {
-		s.received = make(map[uint16]receipt)
-	}
-	s.received[id] = r
+// withdrawReceived removes the packet identifier of a QoS 2 PUBLISH that was not routed.
+func (s *session) withdrawReceived(id uint16) {
+	s.mu.Lock()
+	defer s.unlock()
+	s.qos2.withdraw(id)
 }
 
-// markReceivedStored records that a packet identifier is in the store, unless its PUBREL has already arrived.
+// markReceivedStored records that the packet identifier of a QoS 2 PUBLISH is in the store.
 func (s *session) markReceivedStored(id uint16) {
 	if s.backlog == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.unlock()
-	if _, entry := s.received[id]; entry {
-		s.received[id] = receipt{stored: true}
-	}
-	delete(s.failedAttempts, id)
-}
-
-// markReceivedFailed replaces the receipt of a QoS 2 PUBLISH that could not be stored with a failedAttempt.
-func (s *session) markReceivedFailed(id uint16) {
-	s.mu.Lock()
-	defer s.unlock()
-	if !s.ended {
-		s.recordAttemptLocked(id, s.failedAttempts[id].groups)
-	}
-	delete(s.received, id)
-}
-
-// recordAttempt records the shared subscriptions that already have a QoS 2 PUBLISH, in case its commit fails.
-func (s *session) recordAttempt(id uint16, groups []*shareGroup) {
-	s.mu.Lock()
-	defer s.unlock()
-	s.recordAttemptLocked(id, groups)
-}
-
-// recordAttemptLocked implements recordAttempt. s.mu is held.
-func (s *session) recordAttemptLocked(id uint16, groups []*shareGroup) {
-	if s.failedAttempts == nil {
-		s.failedAttempts = make(map[uint16]failedAttempt)
-	}
-	s.failedAttempts[id] = failedAttempt{s.received[id].contentHash, groups}
-}
-
-// hasFailedAttempt reports whether the last PUBLISH with a packet identifier could not be stored.
-func (s *session) hasFailedAttempt(id uint16) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, entry := s.received[id]
-	_, given := s.failedAttempts[id]
-	return given && !entry
-}
-
-// removeReceived removes a packet identifier and reports whether it was recorded.
-func (s *session) removeReceived(id uint16) bool {
-	s.mu.Lock()
-	defer s.unlock()
-	_, known := s.received[id]
-	delete(s.received, id)
-	return known
-}
-
-// withdrawReceived removes the packet identifier of a PUBLISH that was not routed. It restores the record of
-// an earlier failed attempt, whose receivers still have the message.
-func (s *session) withdrawReceived(id uint16) {
-	s.mu.Lock()
-	defer s.unlock()
-	if earlier := s.received[id].earlier; earlier != nil {
-		s.failedAttempts[id] = *earlier
-	}
-	delete(s.received, id)
-}
-
-// removeIfReleased removes a packet identifier that is recorded only because the commit of an earlier PUBREL
-// failed. Otherwise the identifier already belongs to the next message.
-func (s *session) removeIfReleased(id uint16) {
-	s.mu.Lock()
-	defer s.unlock()
-	if s.received[id].released {
-		delete(s.received, id)
-	}
+	s.qos2.markStored(id)
 }
 
 // pendingRollback returns the rollback that is pending for a packet identifier, or nil.
@@ -250,7 +165,10 @@ func (c *Client) updateReceipt(a *pendingAck) error {
 	switch {
 	case sess == nil || a.t == packets.TypePuback:
 	case a.duplicate:
-		if a.failure == nil && sess.hasFailedAttempt(a.id) { // the original was not stored
+		sess.mu.Lock()
+		failed := sess.qos2.hasFailed(a.id)
+		sess.mu.Unlock()
+		if a.failure == nil && failed { // the original was not stored
 			return storeRefusal(ErrStoreDown)
 		}
 	case a.failure == nil:
@@ -258,13 +176,17 @@ func (c *Client) updateReceipt(a *pendingAck) error {
 		case a.t == packets.TypePubrec && !a.code.Failed():
 			sess.markReceivedStored(a.id)
 		case a.t == packets.TypePubcomp && a.code == packets.ErrPacketIDNotFound:
-			sess.removeIfReleased(a.id)
+			sess.mu.Lock()
+			sess.qos2.removeIfReleased(a.id)
+			sess.unlock()
 		}
 	case a.t == packets.TypePubrec:
-		sess.markReceivedFailed(a.id) // [MQTT-4.3.3-9]
+		sess.mu.Lock()
+		sess.qos2.markFailed(a.id, !sess.ended) // [MQTT-4.3.3-9]
+		sess.unlock()
 	case a.t == packets.TypePubcomp && a.code == packets.CodeSuccess:
 		sess.mu.Lock()
-		sess.addReceived(a.id, receipt{stored: true, released: true}) // until the next PUBREL
+		sess.qos2.add(a.id, receipt{stored: true, released: true}) // until the next PUBREL
 		sess.unlock()
 	}
 	if a.failure == nil {

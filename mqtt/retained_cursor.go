@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/linnetmq/linnet/topics"
@@ -152,4 +153,43 @@ func (r *retained) resume(sub *subscription, after string) *retainedCursor {
 	cur := newCursor(sub, sub.plain())
 	cur.newest, cur.last, cur.queued, cur.begun = sub.newest, after, after, after != ""
 	return cur
+}
+
+// cursorQueue holds a session's retained cursors, which are served in order. session.mu guards it.
+type cursorQueue []*retainedCursor
+
+// add queues a cursor. Those of subscriptions that are no longer in subs are removed once they outnumber the others.
+func (q *cursorQueue) add(cur *retainedCursor, subs *subscriptionSet) {
+	if len(*q) >= 2*subs.len()+8 {
+		*q = slices.DeleteFunc(*q, func(old *retainedCursor) bool { return !subs.has(old.sub) })
+	}
+	*q = append(*q, cur)
+}
+
+// pop removes the first cursor.
+func (q *cursorQueue) pop() {
+	(*q)[0] = nil
+	*q = (*q)[1:]
+	if len(*q) == 0 {
+		*q = nil // an empty slice would keep the array reachable
+	}
+}
+
+// store adds the positions of the cursors whose subscriptions are in subs to a transaction.
+func (q *cursorQueue) store(tx StoreTx, sessionID uint64, subs *subscriptionSet) {
+	for _, cur := range *q {
+		if cur.isStored() && subs.has(cur.sub) {
+			tx.PutSubscription(sessionID, cur.stored())
+		}
+	}
+}
+
+// storedWith returns the stored form of a subscription, including its cursor if it has one.
+func (q *cursorQueue) storedWith(sub *subscription) *StoredSubscription {
+	for _, cur := range *q {
+		if cur.sub == sub && cur.isStored() {
+			return cur.stored()
+		}
+	}
+	return sub.stored()
 }

@@ -2,23 +2,10 @@ package mqtt
 
 import (
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
 )
-
-// addCursor queues a new subscription's retained messages. Cursors of
-// subscriptions that were replaced or ended are removed when they outnumber the
-// others. s.mu is held.
-func (s *session) addCursor(cur *retainedCursor) {
-	if len(s.cursors) >= 2*s.subscriptions.len()+8 {
-		s.cursors = slices.DeleteFunc(s.cursors, func(old *retainedCursor) bool {
-			return s.subscriptions.get(old.sub.filter) != old.sub
-		})
-	}
-	s.cursors = append(s.cursors, cur)
-}
 
 // sendRetained sends the next retained message of the first cursor, and
 // reports whether it found one and whether there is room for another.
@@ -33,15 +20,12 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 		return false, true // wait until the backlog has drained somewhat
 	}
 	m, done := cur.take(&s.server.retained, now)
-	replaced := s.subscriptions.get(sub.filter) != sub
+	replaced := !s.subscriptions.has(sub)
 	if done || replaced {
 		if !replaced && s.backlog != nil && cur.isStored() {
 			s.lockedTx().PutSubscription(s.backlog.sessionID, sub.stored())
 		}
-		s.cursors[0] = nil
-		if s.cursors = s.cursors[1:]; len(s.cursors) == 0 {
-			s.cursors = nil // an empty slice would keep the array reachable
-		}
+		s.cursors.pop()
 		return false, true
 	}
 	if m != nil && sub.replay != nil && s.server.histories.Match(m.Topic) != nil { // the replay delivers it
@@ -137,15 +121,6 @@ func (s *session) pause(d time.Duration) {
 // store is down. s.mu is held.
 func (s *session) cursorsWait() bool {
 	return s.backlog != nil && s.cursors[0].isStored() && s.server.repair.down.Load()
-}
-
-// storeCursors rewrites all cursors to the store. s.mu is held.
-func (s *session) storeCursors(tx StoreTx) {
-	for _, cur := range s.cursors {
-		if cur.isStored() && s.subscriptions.get(cur.sub.filter) == cur.sub {
-			tx.PutSubscription(s.backlog.sessionID, cur.stored())
-		}
-	}
 }
 
 // sendRetainedDurable sends a retained message of QoS 1 or 2 for a new

@@ -23,6 +23,7 @@ import (
 //	session_send.go           sending and resending
 //	session_window.go         the in-flight window
 //	session_acks.go           acknowledgements from the client
+//	session_qos2.go           QoS 2 messages from the client
 //	session_end.go            ending a session
 
 // session is the state of a client that may survive its Network Connection. A
@@ -56,12 +57,11 @@ type session struct {
 	subscriptions    subscriptionSet
 	queue            queue
 	window           window
-	inflightBytes    int64                    // total size of the deliveries in the window
-	outstanding      int                      // deliveries in the window that count against this connection's Receive Maximum
-	resend           []uint16                 // packet identifiers to resend on this connection, in order
-	received         map[uint16]receipt       // the client's QoS 2 messages that await PUBREL, by packet identifier
-	failedAttempts   map[uint16]failedAttempt // the client's QoS 2 messages that could not be stored, by packet identifier
-	cursors          []*retainedCursor        // retained messages still to be sent
+	inflightBytes    int64    // total size of the deliveries in the window
+	outstanding      int      // deliveries in the window that count against this connection's Receive Maximum
+	resend           []uint16 // packet identifiers to resend on this connection, in order
+	qos2             incomingQoS2
+	cursors          cursorQueue // retained messages still to be sent
 	pace             retainedPace
 	replays          *replayQueue // nil until the session requests history
 	will             *delayedWill // waits for its Will Delay Interval
@@ -81,9 +81,7 @@ type session struct {
 	lost           atomic.Pointer[losses] // nil until a message is dropped
 	// connectedAt is the time of its last CONNECT, in microseconds since 1970. Only members persist it.
 	connectedAt int64
-	// deliveryTime is the moving average of the acknowledgement latency.
-	deliveryTime instant
-	ackedAt      instant // when the client last acknowledged a message
+	latency     ackLatency
 }
 
 func (s *Server) newSession(clientID, username string) *session {
@@ -166,8 +164,8 @@ func (s *session) discardLocked(d delivery, reason DropReason) {
 // discardUncounted drops a delivery that is not counted as queued. One from a shared subscription whose
 // subscriber is gone goes to another subscriber. All others are counted as dropped and reported to hooks.
 func (s *session) discardUncounted(d delivery, reason DropReason) {
-	if d.group != nil && reason == DropSessionEnded && !s.sentEarlier(&d) {
-		if s.isStored(&d) {
+	if d.group != nil && reason == DropSessionEnded && !s.backlog.sentEarlier(&d) {
+		if s.backlog.isStored(&d) {
 			s.reassign(d)
 		} else {
 			m := &move{delivery: d, from: s, connected: !s.ended && !s.ending}

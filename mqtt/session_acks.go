@@ -160,8 +160,7 @@ func (s *session) advanceAll(c *Client, acks []shortAck) (current bool) {
 		ack := &acks[i]
 		switch ack.packet {
 		case packets.TypePubrel:
-			_, ack.known = s.received[ack.id]
-			delete(s.received, ack.id)
+			ack.known = s.qos2.remove(ack.id)
 		default:
 			known := s.advanceLocked(c, ack.packet, ack.id, packets.CodeSuccess)
 			if !known && ack.packet == packets.TypePubrec {

@@ -14,7 +14,7 @@ func TestPubrelOnReplacedConnection(t *testing.T) {
 	s := New(nil)
 	defer s.Close()
 	sess := s.newSession("c", "")
-	sess.received = map[uint16]receipt{7: {}}
+	sess.qos2.received = map[uint16]receipt{7: {}}
 	old, next := s.newClient(nil, "l"), s.newClient(nil, "l")
 	for _, c := range []*Client{old, next} {
 		c.version = packets.V5
@@ -29,7 +29,7 @@ func TestPubrelOnReplacedConnection(t *testing.T) {
 		in := &inbound{publisher: publisher{router: router{server: s}, client: tt.client}}
 		in.batchAck(byte(packets.TypePubrel)<<4|2, []byte{0, 7})
 		in.handleAckBatch()
-		_, known := sess.received[7]
+		_, known := sess.qos2.received[7]
 		if len(in.ackBuf) != tt.answers || known != (tt.answers == 0) {
 			t.Errorf("%s: %d bytes of answers, identifier known: %t", tt.name, len(in.ackBuf), known)
 		}

@@ -94,7 +94,7 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	}
 	s.client = nil
 	s.setOnline(nil)
-	s.suspendReplay()
+	s.replays.suspend()
 	if s.expiry.Load() == 0 {
 		s.ending = true
 		return true, true

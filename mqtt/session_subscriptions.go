@@ -119,7 +119,7 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 		return nil
 	}
 	cur := s.retained.cursor(sub, filter, put)
-	sess.addCursor(cur)
+	sess.cursors.add(cur, &sess.subscriptions)
 	return cur
 }
 
@@ -189,6 +189,9 @@ func (set *subscriptionSet) get(filter string) *subscription {
 	}
 	return nil
 }
+
+// has reports whether sub is in the set, and has not been replaced.
+func (set *subscriptionSet) has(sub *subscription) bool { return set.get(sub.filter) == sub }
 
 func (set *subscriptionSet) len() int { return len(set.list) + len(set.named) }
 

@@ -194,3 +194,10 @@ func (w *window) ordered() []*delivery {
 	})
 	return list
 }
+
+// hasSeq reports whether the delivery with a backlog sequence number is in flight. That can be true even for a
+// spilled one, since a canceled move rewinds the backlog.
+func (w *window) hasSeq(seq uint64) bool {
+	d := w.find(packetIDFor(seq))
+	return d != nil && d.seq == seq
+}

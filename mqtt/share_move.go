@@ -15,28 +15,6 @@ type move struct {
 // maximumMoves limits the failed moves that are kept in memory while the store is down.
 const maximumMoves = 10_000
 
-// sentEarlier reports whether a QoS 2 message may have been sent to this session before the restart. It must
-// then not go to another subscriber [MQTT-4.8.2-4] [MQTT-4.8.2-5].
-func (s *session) sentEarlier(d *delivery) bool {
-	return s.backlog != nil && d.qos == 2 && d.seq < s.backlog.sentBefore
-}
-
-// commitPending reports whether a delivery's commit could still fail. Its publisher would then resend it, so
-// it must not move yet. s.mu is held.
-func (s *session) commitPending(d *delivery) bool {
-	return s.backlog != nil && d.qos > 0 && !s.backlog.commitDone(d.seq)
-}
-
-// isStored reports whether a delivery is stored in this session's backlog. s.mu is held.
-func (s *session) isStored(d *delivery) bool {
-	return s.backlog != nil && d.qos > 0 && d.seq > 0 && s.backlog.commitDone(d.seq)
-}
-
-// needsDurable reports whether a delivery may move only to another durable session. That applies to QoS 2:
-// after a crash just after sending it to a non-durable subscriber, it would still be stored here and be
-// delivered twice.
-func (s *session) needsDurable(d *delivery) bool { return s.backlog != nil && d.msg.QoS == 2 }
-
 // reassign starts moving a stored delivery to another subscriber. s.mu is held.
 func (s *session) reassign(d delivery) {
 	m := &move{delivery: d, from: s, sources: []durableDelivery{{s, d.seq}}, connected: !s.ended}
@@ -61,7 +39,7 @@ func (s *session) reassignCommitted(seq uint64) {
 	}
 	ready := readyNow
 	if !s.ended {
-		ready = d.group.ready(s, s.needsDurable(&d), d.msg.Topic)
+		ready = d.group.ready(s, s.backlog.needsDurable(&d), d.msg.Topic)
 	}
 	switch ready {
 	case readyNow:
@@ -89,7 +67,7 @@ func (s *Server) move(m *move) {
 	pub := publication{router: &r, isMove: true}
 	g, d := m.delivery.group, m.delivery
 	d.storeFirst = len(m.sources) > 0
-	bound := d.storeFirst && m.from.needsDurable(&d)
+	bound := d.storeFirst && m.from.backlog.needsDurable(&d)
 	switch {
 	case pub.redispatch(g, d, candidates{except: m.from, durable: bound, connected: m.connected}):
 	case s.returnToSource(m):

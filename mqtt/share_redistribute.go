@@ -189,7 +189,7 @@ func (s *session) redistribute() (moved, more bool) {
 	from, to, generation := b.from, b.stable, b.generation
 	s.unlock()
 	complete := s.eachSpilled(from, to, func(d delivery) bool {
-		if d.group == nil || s.sentEarlier(&d) {
+		if d.group == nil || s.backlog.sentEarlier(&d) {
 			return true
 		}
 		switch cache.ready(s, &d) {
@@ -227,7 +227,7 @@ func (r readinessCache) ready(s *session, d *delivery) readiness {
 	if d.msg.expired(s.server.clock.Now()) {
 		return noneReady // its current session drops it
 	}
-	o := readinessKey{d.group, s.needsDurable(d)}
+	o := readinessKey{d.group, s.backlog.needsDurable(d)}
 	if known, is := r[o]; is {
 		return known
 	}
@@ -244,7 +244,7 @@ func (r readinessCache) ready(s *session, d *delivery) readiness {
 func (s *session) redistributeLoaded(cache readinessCache) (moved, more bool) {
 	given := 0
 	elsewhere := func(d *delivery) bool {
-		if d.group == nil || s.sentEarlier(d) || s.commitPending(d) {
+		if d.group == nil || s.backlog.sentEarlier(d) || s.backlog.commitPending(d) {
 			return false
 		}
 		if given == maximumLoaded {

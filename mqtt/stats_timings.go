@@ -186,22 +186,33 @@ func (c *Client) observeWriteLocked() {
 	}
 }
 
+// ackLatency tracks how long a session's client takes to acknowledge messages.
+type ackLatency struct {
+	average instant // exponential moving average
+	lastAck instant
+}
+
+// observe records an acknowledgement for a message that arrived at receivedAt, which is 0 if that is unknown.
+func (l *ackLatency) observe(receivedAt, now instant) (took instant, known bool) {
+	l.lastAck = now
+	if receivedAt == 0 {
+		return 0, false
+	}
+	took = max(0, now-receivedAt)
+	if l.average == 0 {
+		l.average = took
+	}
+	l.average += (took - l.average) / 8
+	return took, true
+}
+
 // observeAck adds a delivery's duration to the session's moving average.
 // s.mu is held.
 func (s *session) observeAck(receivedAt instant, id uint16) {
 	if s.client == nil {
 		return
 	}
-	s.ackedAt = instant(s.client.lastReceived.Load())
-	if receivedAt == 0 {
-		return
-	}
-	took := max(0, s.ackedAt-receivedAt)
-	if s.deliveryTime == 0 {
-		s.deliveryTime = took
-	}
-	s.deliveryTime += (took - s.deliveryTime) / 8
-	if isSampled(id) {
+	if took, known := s.latency.observe(receivedAt, instant(s.client.lastReceived.Load())); known && isSampled(id) {
 		s.server.timings.acknowledgement.observe(took)
 	}
 }
@@ -218,12 +229,12 @@ func (s *session) slowness(now instant) time.Duration {
 			oldest = min(oldest, d.receivedAt)
 		}
 	})
-	for _, next := range []*delivery{s.queue.peek(), s.backlogNext()} {
+	for _, next := range []*delivery{s.queue.peek(), s.backlog.peek()} {
 		if next != nil && next.arrivalTime() > 0 {
 			oldest = min(oldest, next.arrivalTime())
 		}
 	}
-	return time.Duration(max(s.deliveryTime, now-oldest))
+	return time.Duration(max(s.latency.average, now-oldest))
 }
 
 // silence returns how long a connected client has acknowledged nothing while messages are in flight. s.mu is
@@ -235,13 +246,5 @@ func (s *session) silence(now instant) time.Duration {
 	since := now
 	s.window.all(func(d *delivery) { since = min(since, d.receivedAt) })
 	connected := now - instant(time.Since(s.client.connectedAt))
-	return time.Duration(max(0, now-max(since, s.ackedAt, connected)))
-}
-
-// backlogNext is the oldest delivery of the backlog that is in memory.
-func (s *session) backlogNext() *delivery {
-	if s.backlog == nil {
-		return nil
-	}
-	return s.backlog.loaded.peek()
+	return time.Duration(max(0, now-max(since, s.latency.lastAck, connected)))
 }

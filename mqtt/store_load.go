@@ -219,7 +219,7 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 	}
 	for _, from := range state.Received {
 		if sess := sessions[from.Session]; sess != nil {
-			sess.addReceived(from.PacketID, receipt{stored: true})
+			sess.qos2.add(from.PacketID, receipt{stored: true})
 		}
 	}
 	return sessions

@@ -252,23 +252,22 @@ func (s *session) rewrite() {
 	tx.ResetSession(b.sessionID, slices.Sorted(maps.Keys(uncertain))...)
 	tx.PutSession(s.record())
 	s.subscriptions.all(func(sub *subscription) { tx.PutSubscription(b.sessionID, sub.stored()) })
-	s.storeCursors(tx)
-	for id := range s.received {
+	s.cursors.store(tx, b.sessionID, &s.subscriptions)
+	for id := range s.qos2.received {
 		if _, is := uncertain[id]; !is {
 			tx.PutReceived(b.sessionID, id)
 		}
 	}
 	if b.opened.Load() {
-		s.rewriteQueue(tx)
+		b.rewrite(tx, &s.window)
 	}
 }
 
-// rewriteQueue deletes the stored deliveries that the session no longer has, and records which in-flight
-// messages got their PUBREC. s.mu is held.
-func (s *session) rewriteQueue(tx StoreTx) {
-	b := s.backlog
-	has := make(map[uint64]struct{}, int(s.window.used)+b.loaded.len)
-	for _, d := range s.window.ordered() {
+// rewrite deletes the stored deliveries that the session no longer has, and records which in-flight
+// messages got their PUBREC.
+func (b *backlog) rewrite(tx StoreTx, w *window) {
+	has := make(map[uint64]struct{}, int(w.used)+b.loaded.len)
+	for _, d := range w.ordered() {
 		has[d.seq] = struct{}{}
 		if !b.commitDone(d.seq) {
 			continue

@@ -170,7 +170,7 @@ func (b *backlog) addRollback(u *rollback) {
 // pending rollbacks take care of them. s.mu is held.
 func (s *session) uncertainIDs() map[uint16]struct{} {
 	uncertain := make(map[uint16]struct{})
-	for id, r := range s.received {
+	for id, r := range s.qos2.received {
 		if !r.stored {
 			uncertain[id] = struct{}{}
 		}
