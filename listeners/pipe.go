@@ -198,7 +198,7 @@ func (h *pipeHalf) close(side *pipeSide) {
 	side.closed = true
 	side.stopLocked()
 	if h.reading.closed {
-		h.ring, h.start, h.size = nil, 0, 0 // nobody can read it any more
+		h.ring, h.start, h.size = nil, 0, 0 // nobody can read it anymore
 	}
 	h.changed.Broadcast()
 }

@@ -97,7 +97,7 @@ func (p *preparation) noTLS(conn net.Conn, first []byte, err error) error {
 	return wrong
 }
 
-// withDeadline runs f while conn has a deadline, which is removed afterwards.
+// withDeadline runs f while conn has a deadline, which is removed afterward.
 func withDeadline(conn net.Conn, timeout time.Duration, f func() error) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return fmt.Errorf("set deadline: %w", err)

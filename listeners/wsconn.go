@@ -192,7 +192,7 @@ func (c *WebsocketConn) Write(b []byte) (int, error) {
 }
 
 // CloseWrite sends a close frame, which the client answers with its own: Read returns
-// io.EOF then (RFC 6455, 7.1.1). Nothing can be written any more.
+// io.EOF then (RFC 6455, 7.1.1). Nothing can be written anymore.
 func (c *WebsocketConn) CloseWrite() error {
 	c.sendClose(ws.StatusNormalClosure, "")
 	return nil

@@ -60,7 +60,7 @@ type device struct {
 	read, notified *download // block-wise downloads started by a GET and by the last notification
 }
 
-// confirmable is a notification or a ping that waits for its acknowledgement.
+// confirmable is a notification or a ping that waits for its acknowledgment.
 type confirmable struct {
 	*message.Message
 	of *observation // nil: a ping, or the error that has ended an observation

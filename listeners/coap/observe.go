@@ -25,7 +25,7 @@ type observation struct {
 	sequence uint32
 }
 
-// numbered makes an answer the next notification of the observation.
+// numbered makes a response the next notification of the observation.
 func (o *observation) numbered(m *message.Message) *message.Message {
 	o.sequence = (o.sequence + 1) % (1 << 24)
 	m.Token, m.Options = o.token, m.Options.Set(number(message.Observe, o.sequence))

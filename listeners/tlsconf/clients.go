@@ -172,7 +172,7 @@ func (r revocations) carryOver(before revocations, now time.Time) (kept bool) {
 	return kept
 }
 
-// outdated names an issuer that no longer has a list in force.
+// outdated names an issuer that no longer has a list in effect.
 func (r revocations) outdated(now time.Time) error {
 	for _, issuer := range slices.Sorted(maps.Keys(r)) {
 		last := slices.MaxFunc(r[issuer], func(a, b *revocationList) int { return a.until.Compare(b.until) })
@@ -200,8 +200,8 @@ func (r revocations) verify(chains [][]*x509.Certificate, now time.Time) error {
 // errNoList means that it is unknown whether a certificate is revoked.
 var errNoList = errors.New("no revocation list of the issuer")
 
-// verifyChain requires a list in force that covers the client's certificate,
-// and respects those about the others. At the zero time every list is in force.
+// verifyChain requires a list in effect that covers the client's certificate,
+// and respects those about the others. At the zero time every list is in effect.
 func (r revocations) verifyChain(chain []*x509.Certificate, now time.Time) error {
 	for i, c := range chain {
 		if err := r.verifyOne(c, now); err != nil && (i == 0 || !errors.Is(err, errNoList)) {
@@ -211,7 +211,7 @@ func (r revocations) verifyChain(chain []*x509.Certificate, now time.Time) error
 	return nil
 }
 
-// verifyOne requires a list in force that covers the certificate, and none that
+// verifyOne requires a list in effect that covers the certificate, and none that
 // revokes it, even one that is otherwise unusable.
 func (r revocations) verifyOne(c *x509.Certificate, now time.Time) error {
 	missing := fmt.Errorf("%w %q", errNoList, c.Issuer)

@@ -189,7 +189,7 @@ func pick(all []tls.Certificate, hello *tls.ClientHelloInfo) *tls.Certificate {
 	return &all[0]
 }
 
-// Reload reads the files now. After an error the old ones stay in force.
+// Reload reads the files now. After an error the old ones stay in effect.
 func (s *Source) Reload() error {
 	s.watch.Look()
 	err := s.load()
@@ -218,7 +218,7 @@ type Expiry struct {
 	NotAfter time.Time
 }
 
-// Expiries returns the expiry times of the certificates in force.
+// Expiries returns the expiry times of the certificates in effect.
 func (s *Source) Expiries() []Expiry {
 	var all []Expiry
 	for i, c := range s.current.Load().config.Certificates {
@@ -243,7 +243,7 @@ func (s *Source) fresh() *loaded {
 	return s.current.Load()
 }
 
-// load reads all files and puts them in force, or none.
+// load reads all files and puts them in effect, or none.
 func (s *Source) load() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

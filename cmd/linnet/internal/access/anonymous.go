@@ -27,7 +27,7 @@ type anonymousRules struct {
 	users     bool // a backend or certificate defines users, so a user name must be authenticated
 }
 
-// NewAnonymous makes the hook for the listeners of a configuration.
+// NewAnonymous creates the hook for the listeners of a configuration.
 func NewAnonymous(cfg *config.Config) *Anonymous {
 	h := new(Anonymous)
 	if cfg.EMQX.Enabled {

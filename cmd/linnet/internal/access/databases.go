@@ -59,7 +59,7 @@ func openDatabases(a *config.Access, remembered *verified.Passwords, log *slog.L
 	})
 	add("redis", &a.Redis.Directory, func(url string, o directory.Options) (*directory.Source, error) {
 		c := &a.Redis
-		client.SetLogger(driverLog{log}) // else it writes to standard error
+		client.SetLogger(driverLog{log}) // otherwise it writes to standard error
 		authorities, err := loadCAs(c.CAFile)
 		if err != nil {
 			return nil, err

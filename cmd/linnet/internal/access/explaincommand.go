@@ -25,7 +25,7 @@ type explainFlags struct {
 	topic, listener              string
 }
 
-// NewExplainCommand makes "linnet acl explain".
+// NewExplainCommand creates "linnet acl explain".
 func NewExplainCommand(std cli.Streams) *cobra.Command {
 	var f explainFlags
 	cmd := &cobra.Command{

@@ -17,7 +17,7 @@ func openLedger(cfg *config.Config) (*auth.LedgerSource, error) {
 	if err != nil {
 		return ledger, annotateOpenError(cfg, "access.ledger_file", err)
 	}
-	if marker, err := os.ReadFile(filepath.Join(cfg.DataDir, datadir.RuledFile)); err == nil && string(marker) == ledgerMarker(cfg) {
+	if marker, err := os.ReadFile(filepath.Join(cfg.DataDir, datadir.LedgerMarkerFile)); err == nil && string(marker) == ledgerMarker(cfg) {
 		ledger.ExpectRules()
 	}
 	return ledger, nil
@@ -38,7 +38,7 @@ func (a *Access) recordLedgerRules() {
 	if a.ledger == nil || !a.ledger.HasRules() {
 		return
 	}
-	path, marker := filepath.Join(a.config.DataDir, datadir.RuledFile), ledgerMarker(a.config)
+	path, marker := filepath.Join(a.config.DataDir, datadir.LedgerMarkerFile), ledgerMarker(a.config)
 	if old, err := os.ReadFile(path); err == nil && string(old) == marker {
 		return
 	}

@@ -22,7 +22,7 @@ type passwdFlags struct {
 	readOnly   bool
 }
 
-// NewPasswdCommand makes "linnet passwd".
+// NewPasswdCommand creates "linnet passwd".
 func NewPasswdCommand(std cli.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "passwd",
@@ -98,7 +98,7 @@ func newPasswdDelete(std cli.Streams) *cobra.Command {
 			if err := passwd.Delete(args[0], args[1]); err != nil {
 				return err
 			}
-			cli.Tell(std.Err, "To end the user's sessions, too, at a running broker: linnet sessions delete --username %q\n", args[1])
+			cli.Eprintf(std.Err, "To end the user's sessions, too, at a running broker: linnet sessions delete --username %q\n", args[1])
 			_, err := fmt.Fprintf(std.Out, "user %s deleted\n", args[1])
 			return err
 		},
@@ -203,9 +203,9 @@ func AskNew(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
 }
 
 func promptPassword(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
-	cli.Tell(std.Err, "%s", prompt)
+	cli.Eprintf(std.Err, "%s", prompt)
 	password, err := term.ReadPassword(int(in.Fd()))
-	cli.Tell(std.Err, "\n")
+	cli.Eprintf(std.Err, "\n")
 	if err != nil {
 		return nil, fmt.Errorf("read password: %w", err)
 	}

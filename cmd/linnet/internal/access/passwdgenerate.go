@@ -84,7 +84,7 @@ func generate(std cli.Streams, path string, users []string) error {
 		return err
 	}
 	if replaced > 0 {
-		cli.Tell(std.Err, "%d of them had another password, which does not count any more\n", replaced)
+		cli.Eprintf(std.Err, "%d of them had another password, which does not count any more\n", replaced)
 	}
 	return std.Print(lines.String())
 }

@@ -241,7 +241,7 @@ func (p *passwords) Changed() bool {
 // does not keep other sources from getting their new rules.
 func (*passwords) Prepare() (apply func(), err error) { return nil, nil }
 
-// reload reads the files now. One that is not valid leaves the old one in force.
+// reload reads the files now. One that is not valid leaves the old one in effect.
 func (p *passwords) reload() {
 	for _, u := range p.all {
 		if err := u.file.Reload(); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// openTokens makes the source for JSON Web Tokens.
+// openTokens creates the source for JSON Web Tokens.
 func openTokens(c *config.Tokens, log *slog.Logger) (*jwt.Source, error) {
 	secret, err := c.Secret.Reveal()
 	if err != nil {

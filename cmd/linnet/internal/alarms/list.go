@@ -84,7 +84,7 @@ func (l *List) Watch(changed func(active []rest.Alarm)) (stop func()) {
 	var watcher sync.WaitGroup
 	wakes := make([]chan struct{}, len(l.channels))
 	for i, c := range l.channels {
-		wakes[i] = make(chan struct{}, 1) // a busy channel checks once more afterwards
+		wakes[i] = make(chan struct{}, 1) // a busy channel checks once more afterward
 		watcher.Go(func() { l.deliver(ctx, c, wakes[i]) })
 	}
 	watcher.Go(func() {

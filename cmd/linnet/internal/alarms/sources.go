@@ -58,9 +58,9 @@ func Connections(s *mqtt.Server) Source {
 	}
 }
 
-// Standing reports stalled bridges: their target shows no error, but has accepted no queued message for a
+// StalledBridges reports stalled bridges: their target shows no error, but has accepted no queued message for a
 // minute.
-func Standing(list func() []rest.Bridge) Source {
+func StalledBridges(list func() []rest.Bridge) Source {
 	type progress struct {
 		done int64
 		at   time.Time // when it last made progress, or was not expected to

@@ -102,7 +102,7 @@ func TestStandingBridges(t *testing.T) {
 			{Name: "down", Waiting: 9, LastError: "refused"},
 			{Name: "refusing", Connected: true, Refusing: true, Waiting: 9},
 		}
-		look := Standing(func() []rest.Bridge { return bridges })
+		look := StalledBridges(func() []rest.Bridge { return bridges })
 		for i := range 6 {
 			if got := look(); len(got) != i/4 || i >= 4 && got[0].Subject != "stands" {
 				t.Errorf("after %d looks: %+v", i, got)

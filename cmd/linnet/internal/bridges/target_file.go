@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/file"
 )
 
-// newFile makes the target that is a directory.
+// newFile creates the target that is a directory.
 func newFile(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	f := &b.File
 	return file.New(file.Options{

@@ -14,7 +14,7 @@ import (
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
-// newHTTP makes the target that is an HTTP address.
+// newHTTP creates the target that is an HTTP address.
 func newHTTP(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	h := &b.HTTP
 	o := webhook.Options{

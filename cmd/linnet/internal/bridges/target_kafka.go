@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/kafka"
 )
 
-// newKafka makes the target that is a Kafka cluster.
+// newKafka creates the target that is a Kafka cluster.
 func newKafka(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	k := &b.Kafka
 	password, err := k.Password.Reveal()

@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// newMQTT makes the target that is an MQTT broker.
+// newMQTT creates the target that is an MQTT broker.
 func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	m := &b.MQTT
 	password, err := m.Password.Reveal()

@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/rabbitmq"
 )
 
-// newRabbitMQ makes the target that is a RabbitMQ server.
+// newRabbitMQ creates the target that is a RabbitMQ server.
 func newRabbitMQ(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	r := &b.RabbitMQ
 	password, err := r.Password.Reveal()

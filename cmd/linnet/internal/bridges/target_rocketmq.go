@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/rocketmq"
 )
 
-// newRocketMQ makes the target that is Apache RocketMQ.
+// newRocketMQ creates the target that is Apache RocketMQ.
 func newRocketMQ(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	r := &b.RocketMQ
 	secret, err := r.SecretKey.Reveal()

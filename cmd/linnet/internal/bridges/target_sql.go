@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/sql"
 )
 
-// newSQL makes the target that is a database.
+// newSQL creates the target that is a database.
 func newSQL(b *config.Bridge, _ *slog.Logger) (bridge.Target, error) {
 	s := &b.SQL
 	url, err := s.URL.Reveal()

@@ -35,7 +35,7 @@ type certsFlags struct {
 	rsa     bool
 }
 
-// NewCommand makes "linnet certs".
+// NewCommand creates "linnet certs".
 func NewCommand(std cli.Streams) *cobra.Command {
 	var f certsFlags
 	cmd := &cobra.Command{
@@ -64,7 +64,7 @@ later. No file is ever overwritten.`,
 	return cmd
 }
 
-// MakeServer makes a certificate for the hosts of a server, and a CA that signs it if there is none, as the
+// MakeServer creates a certificate for the hosts of a server, and a CA that signs it if there is none, as the
 // command does. It is valid for 825 days, the most that Apple devices allow: https://support.apple.com/103769
 func MakeServer(std cli.Streams, dir string, hosts []string) error {
 	f := certsFlags{dir: dir, hosts: hosts, days: 824} // plus one hour, see issue
@@ -106,7 +106,7 @@ func (f *certsFlags) run(std cli.Streams) error {
 	return nil
 }
 
-// makeDir makes the directory for the files if it is missing.
+// makeDir creates the directory for the files if it is missing.
 func makeDir(dir string) error {
 	if _, err := os.Stat(dir); err == nil {
 		return nil
@@ -127,7 +127,7 @@ type certMaker struct {
 	key   crypto.Signer
 }
 
-// newKey makes a key of the kind that is wanted.
+// newKey creates a key of the kind that is wanted.
 func (m *certMaker) newKey() (crypto.Signer, error) {
 	if m.rsa {
 		return rsa.GenerateKey(rand.Reader, 2048)
@@ -194,7 +194,7 @@ func (m *certMaker) server(hosts []string) error {
 	return m.issueForHosts("server", hosts, x509.ExtKeyUsageServerAuth)
 }
 
-// issueForHosts makes a server certificate for some hosts.
+// issueForHosts creates a server certificate for some hosts.
 func (m *certMaker) issueForHosts(name string, hosts []string, usage ...x509.ExtKeyUsage) error {
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: hosts[0]}, ExtKeyUsage: usage, KeyUsage: x509.KeyUsageDigitalSignature}
 	for _, host := range hosts {

@@ -9,7 +9,7 @@ import (
 // The exit codes of every command. ExitIncomplete means that the command finished, but something important is
 // missing and has been reported.
 const (
-	ExitFine       = 0
+	ExitOK         = 0
 	ExitFailed     = 1
 	exitUsage      = 2
 	ExitIncomplete = 3

@@ -32,7 +32,7 @@ func TestPlainJSON(t *testing.T) {
 func TestTell(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	Tell(&out, "linnet: %s\n\t%s\n", "\u202etxt.exe \x1b[2J \u009b é", strings.Repeat("x", 1_000_000)+": use a number")
+	Eprintf(&out, "linnet: %s\n\t%s\n", "\u202etxt.exe \x1b[2J \u009b é", strings.Repeat("x", 1_000_000)+": use a number")
 	first, second, _ := strings.Cut(out.String(), "\n")
 	if want := `linnet: \u202etxt.exe \u001b[2J \u009b é`; first != want {
 		t.Errorf("%q, want %q", first, want)

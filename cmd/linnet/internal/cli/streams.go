@@ -20,22 +20,22 @@ type Streams struct {
 // Report prints an error and returns the exit code for it.
 func (s Streams) Report(err error) int {
 	if err == nil {
-		return ExitFine
+		return ExitOK
 	}
 	if code, reported := errors.AsType[ExitCode](err); reported {
 		return int(code)
 	}
-	Tell(s.Err, "linnet: %s\n", strings.TrimPrefix(err.Error(), "linnet: "))
+	Eprintf(s.Err, "linnet: %s\n", strings.TrimPrefix(err.Error(), "linnet: "))
 	if _, wrong := errors.AsType[UsageError](err); wrong {
-		Tell(s.Err, "Run \"linnet --help\" or \"linnet <command> --help\" for usage.\n")
+		Eprintf(s.Err, "Run \"linnet --help\" or \"linnet <command> --help\" for usage.\n")
 		return exitUsage
 	}
 	return ExitFailed
 }
 
-// Tell writes to standard error, escaped and truncated, since the text may contain names chosen by clients or
+// Eprintf writes to standard error, escaped and truncated, since the text may contain names chosen by clients or
 // a large invalid value. Write errors are ignored.
-func Tell(stderr io.Writer, format string, args ...any) {
+func Eprintf(stderr io.Writer, format string, args ...any) {
 	_, _ = io.WriteString(stderr, plainLines(fmt.Sprintf(format, args...)))
 }
 
@@ -47,7 +47,7 @@ func (s Streams) Print(text string) error {
 
 // Confirm asks a question on standard error, and reports whether the answer is yes.
 func (s Streams) Confirm(question string) bool {
-	Tell(s.Err, "%s [y/N] ", question)
+	Eprintf(s.Err, "%s [y/N] ", question)
 	line, _ := bufio.NewReader(s.In).ReadString('\n') // without an answer it is no
 	switch strings.ToLower(strings.TrimSpace(line)) {
 	case "y", "yes":

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// NewVersionCommand makes "linnet version".
+// NewVersionCommand creates "linnet version".
 func NewVersionCommand(std Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",

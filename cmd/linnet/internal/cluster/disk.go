@@ -61,7 +61,7 @@ func (n *Node) transferIfDiskFull(own report) {
 		n.wg.Go(func() {
 			defer n.changing.Store(false)
 			n.opts.Logger.Warn("the disk of this machine is full: make room; another one leads meanwhile", "machine", m.Address)
-			if err := n.HandOverTo(m.Address); err != nil {
+			if err := n.TransferLeadershipTo(m.Address); err != nil {
 				n.opts.Logger.Warn("no other machine leads yet", "err", err)
 			}
 		})

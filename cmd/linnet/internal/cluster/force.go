@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Prospect describes the consequences of Force.
-type Prospect struct {
+// ForcePreview describes the consequences of Force.
+type ForcePreview struct {
 	Current time.Time // when this node was last up to date, to the minute; zero if unknown
 	Silent  []string  // the unreachable nodes
 	Answer  []string  // the reachable nodes, which are too few for a quorum
@@ -23,7 +23,7 @@ type Prospect struct {
 // quorum with this one, and calls agree before it changes anything. The Node must not be open. A lost node
 // that returns with its data detects that it was superseded and stays out; with an empty directory it is
 // readmitted.
-func Force(ctx context.Context, o Options, agree func(Prospect) error) (err error) {
+func Force(ctx context.Context, o Options, agree func(ForcePreview) error) (err error) {
 	o, err = o.withDefaults()
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (n *Node) storedVoters() (all []string, err error) {
 }
 
 // checkForce probes all other nodes, and returns an error if this one must not be forced.
-func (n *Node) checkForce(ctx context.Context, voters []string) (p Prospect, err error) {
+func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview, err error) {
 	if p.Current, err = n.log.readTime(upToDateKey); err != nil {
 		return p, err
 	}
@@ -126,7 +126,7 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p Prospect, err
 		case r.servedSince(2*stableTimeouts*n.opts.Timeout) && !n.sameGeneration(r):
 			return p, fmt.Errorf("%s serves, and %s", m, Apart)
 		case r.servedSince(2*stableTimeouts*n.opts.Timeout) && r.Outside:
-			return p, fmt.Errorf("%s serves in the cluster, from which this machine was removed%s: %s", m, after(p.Current), Rejoin)
+			return p, fmt.Errorf("%s serves in the cluster, from which this machine was removed%s: %s", m, after(p.Current), RejoinRemedy)
 		case r.servedSince(2 * stableTimeouts * n.opts.Timeout):
 			return p, fmt.Errorf("%s is in a cluster that serves: start this machine's broker, and it gets what it missed", m)
 		}
@@ -147,8 +147,8 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p Prospect, err
 // probeTimeout is how long Force waits for the other nodes.
 const probeTimeout = 5 * time.Second
 
-// Rejoin explains how to readmit a machine that was removed.
-const Rejoin = `to take it in again, move its data directory away, start it with an empty one, and run "linnet cluster add"`
+// RejoinRemedy explains how to readmit a node that was removed.
+const RejoinRemedy = `to take it in again, move its data directory away, start it with an empty one, and run "linnet cluster add"`
 
 func after(t time.Time) string {
 	if t.IsZero() {

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-func agree(Prospect) error { return nil }
+func agree(ForcePreview) error { return nil }
 
 // Of two generations that meet, the one goes on that has served all the time.
 func TestParted(t *testing.T) {
@@ -111,7 +111,7 @@ func TestForcedBesideACluster(t *testing.T) {
 
 	l.isolate(o.Address, true)
 	cut := time.Now()
-	if err := Force(t.Context(), o, func(p Prospect) error {
+	if err := Force(t.Context(), o, func(p ForcePreview) error {
 		if len(p.Silent) != 2 || time.Since(p.Current) > time.Hour {
 			t.Errorf("the prospect is %+v", p)
 		}
@@ -354,7 +354,7 @@ func TestForceFails(t *testing.T) {
 	g.stop(0, 1, 2)
 	o, err := g.opts[0].withDefaults()
 	for takes := int64(0); !errors.Is(err, errAlone); takes++ {
-		err = Force(t.Context(), o, func(Prospect) error { disk.takes.Store(takes); return nil })
+		err = Force(t.Context(), o, func(ForcePreview) error { disk.takes.Store(takes); return nil })
 		disk.takes.Store(all)
 		n := &Node{opts: o}
 		if err := n.openFiles(); err != nil {
@@ -400,7 +400,7 @@ func TestForceWhereTwoAreLeft(t *testing.T) {
 	g.write("b", 10)
 	g.stop(lost)
 	eventually(t, "the end of service", func() bool {
-		err := Force(t.Context(), g.opts[behind], func(Prospect) error { return errCut })
+		err := Force(t.Context(), g.opts[behind], func(ForcePreview) error { return errCut })
 		return err != nil && strings.Contains(err.Error(), "forms a majority with this machine")
 	})
 }

@@ -51,8 +51,8 @@ func TestBegun(t *testing.T) {
 	g := newGroup(t, t.TempDir(), 2, quick)
 	expect := func(want bool) {
 		t.Helper()
-		if begun, err := Begun(g.opts[0].Dir); begun != want || err != nil {
-			t.Errorf("Begun = %v, %v, want %v", begun, err, want)
+		if begun, err := Bootstrapped(g.opts[0].Dir); begun != want || err != nil {
+			t.Errorf("Bootstrapped = %v, %v, want %v", begun, err, want)
 		}
 	}
 	expect(false)

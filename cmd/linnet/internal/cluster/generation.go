@@ -28,7 +28,7 @@ type generation struct {
 	began  time.Time // when it was last forced; zero if unknown
 }
 
-// is reports whether two machines may exchange entries.
+// is reports whether two nodes may exchange entries.
 func (g generation) is(other generation) bool {
 	return g.number == other.number && (g.began.Equal(other.began) || g.began.IsZero() || other.began.IsZero())
 }
@@ -92,10 +92,10 @@ func (s *serviceTracker) ago(now time.Time) time.Duration {
 	return max(now.Sub(s.lasted), 1)
 }
 
-// servedSince reports whether the cluster of a machine has served within the given time.
+// servedSince reports whether the cluster of a node has served within the given time.
 func (r *report) servedSince(ago time.Duration) bool { return r.Served > 0 && r.Served < ago }
 
-// generation returns the machine's generation.
+// generation returns the node's generation.
 func (r *report) generation() generation { return generation{r.Generation, r.Forced} }
 
 // ago returns the age of t by the reporting node's clock. It returns the maximum duration if the age is
@@ -195,7 +195,7 @@ func (n *Node) trackSplit(o *peer, now time.Time) {
 	}
 }
 
-// Apart is the remedy when two machines cannot settle which one continues.
+// Apart is the remedy when two nodes cannot settle which one continues.
 const Apart = `one of the two was forced to go on alone, or both were, and each may have what the other lacks: ` +
 	`decide which one goes on, stop the other, move its data directory away, and start it`
 

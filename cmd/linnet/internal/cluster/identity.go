@@ -35,7 +35,7 @@ func Identity(certFile, keyFile, authorityFile string) (*tls.Config, error) {
 	}, nil
 }
 
-// expires returns when this machine's certificate expires, the zero time if that is not known.
+// expires returns when this node's certificate expires, the zero time if that is not known.
 func (o *Options) expires() (end time.Time) {
 	if o.TLS == nil || o.TLS.GetCertificate == nil {
 		return end
@@ -56,7 +56,7 @@ const (
 // operator replaces a certificate.
 type CertificateError string
 
-// Error returns the reason, worded with the other machine as its subject.
+// Error returns the reason, worded with the other node as its subject.
 func (e CertificateError) Error() string { return string(e) }
 
 // asCertificateError converts err to a CertificateError if a certificate is the cause, and otherwise returns
@@ -112,7 +112,7 @@ func (n *Node) serverTLS(conf *tls.Config) *tls.Config {
 	}
 	conf = conf.Clone()
 	conf.ClientAuth = tls.RequireAndVerifyClientCert
-	conf.SessionTicketsDisabled = true // a removed machine must not get back in with a ticket
+	conf.SessionTicketsDisabled = true // a removed node must not get back in with a ticket
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		names := n.opts.Machines
 		if n.log.running.Load() { // otherwise n.raft is not set yet

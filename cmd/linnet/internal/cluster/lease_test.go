@@ -79,7 +79,7 @@ func TestMessageToAFormerLeader(t *testing.T) {
 		publisher.Publish("t", "while it leads", 1, false)
 		reader := dialFormer(t, server, "reader")
 
-		if err := g.nodes[former].HandOver(); err != nil {
+		if err := g.nodes[former].TransferLeadership(); err != nil {
 			t.Fatal(err)
 		}
 		_, next := g.lead()
@@ -151,7 +151,7 @@ func TestMessageToAFormerServer(t *testing.T) {
 		mqtttest.Dial(t, former, durable("away")).Subscribe("t", 1) // so that messages are stored
 		publisher := dialFormer(t, former, "publisher")
 		handOver := func() *Term {
-			if err := g.nodes[leader].HandOver(); err != nil {
+			if err := g.nodes[leader].TransferLeadership(); err != nil {
 				t.Fatal(err)
 			}
 			leader, term = g.lead()

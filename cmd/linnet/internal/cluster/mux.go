@@ -51,7 +51,7 @@ type multiplexer struct {
 	dial dialer
 
 	mu sync.Mutex
-	to map[string]*muxConn // by machine
+	to map[string]*muxConn // by node
 }
 
 type muxConn struct {
@@ -61,7 +61,7 @@ type muxConn struct {
 	noMuxUntil time.Time      // until then, use one connection per client
 }
 
-// open returns a connection to a machine for one client.
+// open returns a connection to a node for one client.
 func (s *multiplexer) open(ctx context.Context, node string) (net.Conn, error) {
 	s.mu.Lock()
 	c := s.to[node]
@@ -106,7 +106,7 @@ func ping(ctx context.Context, session *yamux.Session) error {
 	}
 }
 
-// connected returns the session with a machine, nil if that has an earlier release.
+// connected returns the session with a node, nil if that has an earlier release.
 func (c *muxConn) connected(ctx context.Context, node string, dial dialer) (*yamux.Session, error) {
 	select {
 	case c.lock <- struct{}{}:

@@ -53,7 +53,7 @@ type Node struct {
 
 	fillTo        atomic.Uint64 // a blank node has caught up once it has applied this index
 	changing      atomic.Bool   // a membership change or leadership transfer is in progress
-	diskHung      atomic.Bool   // writes to this machine's disk do not return
+	diskHung      atomic.Bool   // writes to this node's disk do not return
 	diskExhausted atomic.Bool   // there is no space even for deletions
 
 	settings             atomic.Pointer[map[string]string] // see SetSettings
@@ -61,13 +61,13 @@ type Node struct {
 	time                 atomic.Pointer[clockSample]
 	lastDiskFullTransfer time.Time // owned by watch
 
-	twoStores sync.Once // logs once that two machines each have a store
+	twoStores sync.Once // logs once that two nodes each have a store
 
 	mu      sync.Mutex
 	leading *Term       // the term that Raft has granted; nil while another node leads
 	claim   leaderClaim // the latest leadership claim of a peer
 	term    *Term       // same as leading, once the term is ready to serve the store
-	err     error       // why this machine can no longer take part
+	err     error       // why this node can no longer take part
 	peers   map[string]*peer
 	changed chan struct{} // closed, and replaced, when the above or the leader changes
 }
@@ -215,7 +215,7 @@ func (n *Node) raftConfig() *raft.Config {
 	return conf
 }
 
-// fail records why this machine can no longer take part.
+// fail records why this node can no longer take part.
 func (n *Node) fail(err error) {
 	select {
 	case n.failures <- err:
@@ -338,7 +338,7 @@ type leaderClaim struct {
 	at   time.Time // when it was last repeated
 }
 
-// Leader returns the address of the machine that leads, empty if none is known, and a channel
+// Leader returns the address of the leader, empty if none is known, and a channel
 // that is closed when that may have changed.
 func (n *Node) Leader() (address string, changed <-chan struct{}) {
 	n.mu.Lock()
@@ -355,7 +355,7 @@ func (n *Node) Leader() (address string, changed <-chan struct{}) {
 	return string(id), changed
 }
 
-// Clients returns the listener for clients that other machines have accepted.
+// Clients returns the listener for clients that other nodes have accepted.
 func (n *Node) Clients() net.Listener { return n.port.queues[kindClient] }
 
 // DialLeader connects to the leader on behalf of a client accepted here. It also returns that node's address,
@@ -389,13 +389,13 @@ func (n *Node) withoutLeader() error {
 
 var errNoLeader = errors.New("no machine leads the cluster now: more than half of them must run and reach each other")
 
-// HandOver ends this node's term and transfers leadership to an up-to-date node. Close the broker first,
+// TransferLeadership ends this node's term and transfers leadership to an up-to-date node. Close the broker first,
 // because the store becomes unusable when the term ends.
-func (n *Node) HandOver() error { return n.HandOverTo("") }
+func (n *Node) TransferLeadership() error { return n.TransferLeadershipTo("") }
 
-// HandOverTo is like HandOver, but transfers to a node that Successor has returned. "" selects any suitable
+// TransferLeadershipTo is like TransferLeadership, but transfers to a node that Successor has returned. "" selects any suitable
 // node.
-func (n *Node) HandOverTo(node string) error {
+func (n *Node) TransferLeadershipTo(node string) error {
 	n.mu.Lock()
 	leads := n.leading != nil
 	n.mu.Unlock()

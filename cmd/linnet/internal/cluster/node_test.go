@@ -247,7 +247,7 @@ func TestHandOver(t *testing.T) {
 	defer g.stop(0, 1, 2)
 	leader, term := g.lead()
 	began := time.Now()
-	if err := g.nodes[leader].HandOver(); err != nil {
+	if err := g.nodes[leader].TransferLeadership(); err != nil {
 		t.Fatal(err)
 	}
 	if !errors.Is(term.Err(), kv.ErrFenced) {
@@ -260,8 +260,8 @@ func TestHandOver(t *testing.T) {
 	if took := time.Since(began); took > g.opts[0].Timeout/2 {
 		t.Errorf("the hand-over took %s", took)
 	}
-	if err := g.nodes[leader].HandOver(); err != nil {
-		t.Errorf("HandOver of a machine that does not lead: %v", err)
+	if err := g.nodes[leader].TransferLeadership(); err != nil {
+		t.Errorf("TransferLeadership of a machine that does not lead: %v", err)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestHandOverInVain(t *testing.T) {
 	leader := g.write("a", 1)
 	node := g.nodes[leader]
 	eventually(t, "a vote for all", node.allVote)
-	if err := node.HandOverTo(g.opts[(leader+1)%3].Address); err == nil {
+	if err := node.TransferLeadershipTo(g.opts[(leader+1)%3].Address); err == nil {
 		t.Log("a busy processor has ended the term")
 	} else if err := node.raft.Barrier(0).Error(); !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		t.Logf("Raft is not busy with the hand-over: %v", err)

@@ -15,16 +15,16 @@ import (
 
 // Status is one node's view of the cluster.
 type Status struct {
-	Leader   string    // the address of the machine that leads; empty if none is known
-	Serves   bool      // this machine leads and has the store
-	Err      error     // why this machine can no longer take part, nil if it can
+	Leader   string    // the address of the leader; empty if none is known
+	Serves   bool      // this node leads and has the store
+	Err      error     // why this node can no longer take part, nil if it can
 	Machines []Machine // this one first
 }
 
 // Machine is the status of one node.
 type Machine struct {
 	Address string
-	Listed  bool // this machine's options list it; otherwise it is removed once it is gone
+	Listed  bool // this node's options list it; otherwise it is removed once it is gone
 	Release string
 	Vote    bool          // it is a voter, and counts toward the quorum
 	Filling bool          // it is catching up, and does not vote yet
@@ -35,12 +35,12 @@ type Machine struct {
 	Free    uint64        // free bytes on its disk
 	Full    bool          // free space is below the reserve
 	Hangs   bool          // its disk writes do not return
-	Ahead   time.Duration // how far its wall clock is ahead of this machine's
+	Ahead   time.Duration // how far its wall clock is ahead of this node's
 	Expires time.Time     // when its cluster certificate expires; zero: not known
 	Clients time.Time     // when its first certificate for clients expires; zero: there is none
-	Differs []string      // sections of the configuration that differ from this machine's
+	Differs []string      // sections of the configuration that differ from this node's
 	Unfit   string        // why it could not serve as the leader; empty if it could
-	Removed bool          // it is in a cluster that serves, from which this machine was removed
+	Removed bool          // it is in a cluster that serves, from which this node was removed
 	Apart   bool          // it belongs to another generation (split brain)
 	Settles bool          // the split may still resolve itself; otherwise see the constant Apart
 }
@@ -137,13 +137,13 @@ func (m *Machine) canVote() error {
 	return nil
 }
 
-// ErrNoMachine is returned for the address of a machine that is not in the cluster.
+// ErrNoMachine is returned for the address of a node that is not in the cluster.
 var ErrNoMachine = errors.New("there is no such machine")
 
 // NotLeaderError is returned for operations that only the leader can perform.
 type NotLeaderError struct{ Leader string } // its address; empty if none is known
 
-// Error names the machine to ask.
+// Error names the node to ask.
 func (e *NotLeaderError) Error() string {
 	if e.Leader == "" {
 		return errNoLeader.Error()
@@ -162,7 +162,7 @@ func (n *Node) mustLead() error {
 	return &NotLeaderError{Leader: leader}
 }
 
-// Add adds a machine, which must be running with an empty directory, to the cluster. It
+// Add adds a node, which must be running with an empty directory, to the cluster. It
 // gets a vote once it has caught up; Status shows when.
 func (n *Node) Add(ctx context.Context, node string) error {
 	if err := n.mustLead(); err != nil {
@@ -254,7 +254,7 @@ func (n *Node) Successor(node string) (string, error) {
 // shut down without completing the future.
 func (n *Node) await(ctx context.Context, request raft.Future) error {
 	result := make(chan error, 1)
-	go func() { result <- request.Error() }() //arch:ok waits for ever if Raft never answers, and uses nothing of the Node
+	go func() { result <- request.Error() }() //arch:ok waits forever if Raft never answers, and uses nothing of the Node
 	select {
 	case err := <-result:
 		return err

@@ -16,13 +16,13 @@ import (
 
 // Options of a Node. Zero fields mean the default.
 type Options struct {
-	// Address is the host and port at which the other machines reach this one, and its name
+	// Address is the host and port at which the other nodes reach this one, and its name
 	// among them. Required.
 	Address string
-	// Listen is the host and port on which this machine listens. The default is Address or,
+	// Listen is the host and port on which this node listens. The default is Address or,
 	// with certificates and a host name in Address, just its port.
 	Listen string
-	// Machines are the addresses of all machines, with or without this one. With empty
+	// Machines are the addresses of all nodes, with or without this one. With empty
 	// directories they form a cluster when all are up.
 	Machines []string
 	// Dir is this node's directory. It is required, and created if missing. If it is lost, the node
@@ -33,16 +33,16 @@ type Options struct {
 	// nil, only loopback addresses are allowed.
 	TLS *tls.Config
 
-	// Release is reported to the other machines.
+	// Release is reported to the other nodes.
 	Release string
 
 	// Timeout is how long the leader may be silent before the others elect another one; default 1.5 s.
 	Timeout time.Duration
 
-	// Reserve is the free space that is left alone on each machine's disk; default 64 MiB.
+	// Reserve is the free space that is left alone on each node's disk; default 64 MiB.
 	Reserve int64
 
-	// MaximumBytes bounds the store's files on each machine, as in pebble.Options.
+	// MaximumBytes bounds the store's files on each node, as in pebble.Options.
 	MaximumBytes uint64
 
 	Logger *slog.Logger // nil: none
@@ -60,7 +60,7 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.Listen == "" {
 		o.Listen = o.Address
-		// Some systems resolve their own name to a loopback address, which other machines cannot reach.
+		// Some systems resolve their own name to a loopback address, which other nodes cannot reach.
 		if host, port, err := net.SplitHostPort(o.Address); err == nil && o.TLS != nil && !loopback.Host(host) && net.ParseIP(host) == nil {
 			o.Listen = ":" + port
 		}

@@ -93,7 +93,7 @@ func (p *packed) Read(buf []byte) (n int, err error) {
 // Close removes the directory.
 func (p *packed) Close() error {
 	if p.file != nil {
-		_ = p.file.Close() // it was only read
+		_ = p.file.Close() // read-only, so the error does not matter
 	}
 	return os.RemoveAll(p.dir)
 }

@@ -21,14 +21,14 @@ type kind byte
 const (
 	kindRaft   kind = 'r' // Raft's own messages
 	kindReport kind = 's' // reports, see report
-	kindClient kind = 'c' // a client that another machine has accepted
+	kindClient kind = 'c' // a client that another node has accepted
 	kindMux    kind = 'm' // multiplexed clients, see multiplexer
 )
 
 // Limits on connections that have not yet sent their kind.
 const (
 	handshakeTimeout = 10 * time.Second
-	maxHandshakes    = 1024 // per host: all clients of a machine may reconnect at once
+	maxHandshakes    = 1024 // per host: all clients of a node may reconnect at once
 )
 
 // port is the single TCP port for all traffic between nodes.
@@ -63,7 +63,7 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// newPort returns a port from which a machine can dial.
+// newPort returns a port from which a node can dial.
 func newPort(conf *tls.Config) *port {
 	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[CertificateError]time.Time{}, conns: map[net.Conn]struct{}{}}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -157,7 +157,7 @@ func (p *port) handshake(raw net.Conn) {
 	}
 }
 
-// logRefusal logs why another machine's certificate is refused, once an hour for each reason.
+// logRefusal logs why another node's certificate is refused, once an hour for each reason.
 func (p *port) logRefusal(raw net.Conn, err error) {
 	reason, ok := errors.AsType[CertificateError](asCertificateError(err))
 	p.mu.Lock()
@@ -245,14 +245,14 @@ func (q *queue) Close() error {
 	return nil
 }
 
-// Addr returns this machine's address as the others know it.
+// Addr returns this node's address as the others know it.
 func (q *queue) Addr() net.Addr { return q.addr }
 
-// dial connects to another machine.
+// dial connects to another node.
 func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(p.ctx, cancel)() // shutdown must not wait for a machine that is gone
+	defer context.AfterFunc(p.ctx, cancel)() // shutdown must not wait for a node that is gone
 	raw, err := (&net.Dialer{Control: setUserTimeout}).DialContext(ctx, "tcp", to)
 	if err != nil {
 		return nil, err
@@ -311,7 +311,7 @@ type streams struct {
 
 type dialer func(ctx context.Context, to string, k kind) (net.Conn, error)
 
-// Dial connects to another machine for Raft.
+// Dial connects to another node for Raft.
 func (s streams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 // fastPollInterval replaces pollInterval while nodes are joining or an election is due.
 const fastPollInterval = 10 * time.Millisecond
 
-// watch polls the other machines and acts on their reports until the Node is closed.
+// watch polls the other nodes and acts on their reports until the Node is closed.
 func (n *Node) watch() {
 	for {
 		peers := n.allPeers()
@@ -138,7 +138,7 @@ func (n *Node) stepDownWithoutLease(t *Term) {
 		n.wg.Go(func() {
 			defer n.changing.Store(false)
 			n.opts.Logger.Warn("too few machines of the cluster confirm that this one leads: trying to step down")
-			if err := n.HandOver(); err != nil {
+			if err := n.TransferLeadership(); err != nil {
 				n.opts.Logger.Warn("no other machine leads yet", "err", err)
 			}
 		})
@@ -190,7 +190,7 @@ func (n *Node) isReachable(node string) bool {
 // unreachable before it is removed.
 const removeAfter = 10
 
-// unreachableFor returns for how long the machine has not answered.
+// unreachableFor returns for how long the node has not answered.
 func (o *peer) unreachableFor() time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -24,7 +24,7 @@ type report struct {
 	Generation uint64        `json:"generation,omitempty"`
 	Forced     time.Time     `json:"forced_at,omitzero"` // when it was last forced; zero if unknown
 	Served     time.Duration `json:"served,omitempty"`   // how long ago the cluster last served stably; 0 if never
-	Noted      time.Time     `json:"served_at,omitzero"` // when it had served before this machine's last start; zero: not known
+	Noted      time.Time     `json:"served_at,omitzero"` // when it had served before this node's last start; zero: not known
 	Unfit      string        `json:"unfit,omitempty"`    // why it could not serve if it led
 	Outside    bool          `json:"outside,omitempty"`  // the requesting node is not in the cluster
 
@@ -76,7 +76,7 @@ type peer struct {
 	refused sync.Once // logs once that it has a store of its own
 }
 
-// ownReport returns this machine's report.
+// ownReport returns this node's report.
 func (n *Node) ownReport() report {
 	r := report{Machine: n.opts.Address, Release: n.opts.Release, Time: n.wallClock(), Blank: n.grant.isBlank(), Last: n.raft.LastIndex(), Settings: n.digests(), Hangs: n.diskHung.Load(), Expires: n.opts.expires()}
 	g := n.generation.Load()
@@ -173,7 +173,7 @@ func readReport(lines *bufio.Reader, r *report) error {
 	return json.Unmarshal(line, r)
 }
 
-// maxSkew is how far the wall clocks of two machines may differ: expiry uses the median of
+// maxSkew is how far the wall clocks of two nodes may differ: expiry uses the median of
 // all clocks.
 const maxSkew = time.Second
 
@@ -205,7 +205,7 @@ func (o *peer) trackLag(answer report, last uint64) {
 	o.wanted = last
 }
 
-// lags returns for how long the machine has not kept up, 0 if that is not worth reporting.
+// lags returns for how long the node has not kept up, 0 if that is not worth reporting.
 func (o *peer) lags(timeout time.Duration) time.Duration {
 	if lag := time.Since(o.caughtUpAt); !o.caughtUpAt.IsZero() && lag > lagsAfter*timeout {
 		return lag
@@ -213,7 +213,7 @@ func (o *peer) lags(timeout time.Duration) time.Duration {
 	return 0
 }
 
-// lagsAfter is how long, in multiples of Options.Timeout, a machine may be behind before that is
+// lagsAfter is how long, in multiples of Options.Timeout, a node may be behind before that is
 // reported.
 const lagsAfter = 20
 
@@ -323,7 +323,7 @@ func (n *Node) configuration() []raft.Server {
 	return f.Configuration().Servers
 }
 
-// isOutside reports whether there is a cluster, and a machine is not in it.
+// isOutside reports whether there is a cluster, and a node is not in it.
 func (n *Node) isOutside(node string) bool {
 	all := n.configuration()
 	return len(all) > 0 && !slices.ContainsFunc(all, func(s raft.Server) bool { return string(s.ID) == node })

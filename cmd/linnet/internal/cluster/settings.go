@@ -18,11 +18,11 @@ import (
 // settingsKey is the name of the replicated file that holds the key.
 const settingsKey = "settings-key"
 
-// SetSettings records this machine's settings by section, each as a string that is equal
+// SetSettings records this node's settings by section, each as a string that is equal
 // wherever the settings are equal.
 func (n *Node) SetSettings(sections map[string]string) { n.settings.Store(&sections) }
 
-// makeSettingsKey makes the key if there is none. Without it the settings are not compared.
+// makeSettingsKey creates the key if there is none. Without it the settings are not compared.
 func (t *Term) makeSettingsKey() {
 	_, err := t.node.File(settingsKey)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +75,7 @@ func differing(a, b report) (sections []string) {
 // reported, since a change reaches the nodes one after another.
 const settingsGracePeriod = 2
 
-// compareSettings records which settings of another machine differ.
+// compareSettings records which settings of another node differ.
 func (n *Node) compareSettings(o *peer, own, answer report) {
 	now := differing(own, answer)
 	o.mu.Lock()

@@ -77,7 +77,7 @@ func recoverReplica(dir string) error {
 	return errors.Join(err, install(dir))
 }
 
-// Create begins a snapshot, of this machine's replica or of one that the leader sends.
+// Create begins a snapshot, of this node's replica or of one that the leader sends.
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, nodes raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	return &sink{snapshots: s, meta: raft.SnapshotMeta{
 		Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term, Configuration: nodes, ConfigurationIndex: at,

@@ -37,7 +37,7 @@ type state struct {
 	fileChanges atomic.Uint64 // see files.go
 }
 
-// Directories of a machine.
+// Directories of a node.
 const (
 	logDir      = "log"
 	stateDir    = "state"
@@ -45,13 +45,13 @@ const (
 	partSuffix  = ".part"    // marks a replica that is being received or sent
 )
 
-// Replica returns where the replica is in a machine's directory. A store that is there before
-// the cluster is founded becomes the initial state of all machines.
+// Replica returns where the replica is in a node's directory. A store that is there before
+// the cluster is founded becomes the initial state of all nodes.
 func Replica(dir string) string { return filepath.Join(dir, stateDir) }
 
-// Begun reports whether the node in dir belongs to a bootstrapped cluster. Until then, any store in dir is
+// Bootstrapped reports whether the node in dir belongs to a bootstrapped cluster. Until then, any store in dir is
 // only a copy.
-func Begun(dir string) (begun bool, err error) {
+func Bootstrapped(dir string) (begun bool, err error) {
 	dir = filepath.Join(dir, logDir)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -53,7 +53,7 @@ func (s *store) readError(err error) error {
 }
 
 // Apply implements kv.KV. Regardless of durable, b is on the disks of a majority when it
-// returns: a machine that dies must lose nothing.
+// returns: a node that dies must lose nothing.
 func (s *store) Apply(b *kv.Batch, _ bool) error {
 	if err := errors.Join(s.err(), b.Err()); err != nil {
 		return err
@@ -76,7 +76,7 @@ const ackEarlyDelay = 20 * time.Millisecond
 // hangs, so apply also returns when the term ends.
 func (t *Term) apply(entry []byte) error {
 	result := make(chan error, 1)
-	go func() { //arch:ok waits for ever if Raft never answers, and uses nothing of the Node then
+	go func() { //arch:ok waits forever if Raft never answers, and uses nothing of the Node then
 		done := t.node.raft.Apply(entry, 0)
 		err := done.Error()
 		if err == nil {
@@ -136,7 +136,7 @@ func (s *store) Snapshot(dir string) error {
 	return s.readError(s.term.node.state.current().Snapshot(dir))
 }
 
-// Compact implements kv.Compacter, for this machine.
+// Compact implements kv.Compacter, for this node.
 func (s *store) Compact() error {
 	if err := s.err(); err != nil {
 		return err
@@ -144,10 +144,10 @@ func (s *store) Compact() error {
 	return s.readError(s.term.node.state.current().Compact())
 }
 
-// Stats implements kv.Stater, for this machine.
+// Stats implements kv.Stater, for this node.
 func (s *store) Stats() kv.Stats { return s.term.node.state.current().Stats() }
 
-// FreeSpace implements kv.FreeSpacer, for this machine.
+// FreeSpace implements kv.FreeSpacer, for this node.
 func (s *store) FreeSpace() (uint64, error) { return s.term.node.state.current().FreeSpace() }
 
 // DeletesRanges returns true, as the replicas do.

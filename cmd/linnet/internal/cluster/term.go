@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Term is an unbroken period in which this machine leads. It provides the store.
+// Term is an unbroken period in which this node leads. It provides the store.
 type Term struct {
 	node   *Node
 	number uint64

@@ -24,7 +24,7 @@ type transport struct {
 	raft          atomic.Pointer[raft.Raft] // nil during startup
 	silent        atomic.Bool               // send nothing to followers, see Node.stepDownSilently
 	isReachable   func(node string) bool    // whether a node answered the last poll
-	mayCampaign   func() error              // why this machine could not serve as the leader
+	mayCampaign   func() error              // why this node could not serve as the leader
 }
 
 var (
@@ -32,10 +32,10 @@ var (
 	errSilent       = errors.New("this machine gives its lead up: its disk hangs")
 )
 
-// Consumer delivers the requests of the other machines.
+// Consumer delivers the requests of the other nodes.
 func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
 
-// filter forwards the requests of the other machines until stop is closed.
+// filter forwards the requests of the other nodes until stop is closed.
 func (t *transport) filter() {
 	for {
 		select {
@@ -114,7 +114,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, entri
 	return t.NetworkTransport.AppendEntries(id, to, entries, answer)
 }
 
-// peerRetryInterval is the time between checks of whether a machine is back.
+// peerRetryInterval is the time between checks of whether a node is back.
 const peerRetryInterval = 100 * time.Millisecond
 
 // awaitPeer waits until a node is reachable. Raft's own backoff grows to ten seconds, so a node that has
@@ -148,13 +148,13 @@ func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, vote *r
 	if !t.grant.allows(t.name, vote.Term, vote.LeadershipTransfer, time.Now()) {
 		return errLeaseGranted
 	}
-	if err := t.mayCampaign(); err != nil { // a departing leader may have chosen this machine
+	if err := t.mayCampaign(); err != nil { // a departing leader may have chosen this node
 		return err
 	}
 	return retryStaleConns(func() error { return t.NetworkTransport.RequestVote(id, to, vote, answer) })
 }
 
-// maxPool is how many connections to a machine are kept for reuse.
+// maxPool is how many connections to a node are kept for reuse.
 const maxPool = 3
 
 // retryStaleConns retries until it has used up all pooled connections, which may predate a restart of the

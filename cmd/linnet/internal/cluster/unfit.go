@@ -27,7 +27,7 @@ func (n *Node) SetUnfit(err error) {
 // It is reported to the other nodes, so that they can warn before this one leads.
 func (n *Node) SetExpiry(end time.Time) { n.expiry.Store(&end) }
 
-// Unfit returns the reason given to SetUnfit, truncated; empty: this machine could serve.
+// Unfit returns the reason given to SetUnfit, truncated; empty: this node could serve.
 func (n *Node) Unfit() string {
 	if reason := n.unfit.Load(); reason != nil {
 		return *reason
@@ -35,10 +35,10 @@ func (n *Node) Unfit() string {
 	return ""
 }
 
-// IsBlank reports whether this machine still lacks the cluster's data, if there is a cluster.
+// IsBlank reports whether this node still lacks the cluster's data, if there is a cluster.
 func (n *Node) IsBlank() bool { return n.grant.isBlank() }
 
-// mayCampaign returns why this machine must not stand for election, nil if it may.
+// mayCampaign returns why this node must not stand for election, nil if it may.
 func (n *Node) mayCampaign() error {
 	if reason := n.Unfit(); reason != "" {
 		return unfitError(reason)

@@ -24,7 +24,7 @@ func TestUnfitMachine(t *testing.T) {
 			return m.Address == g.opts[unfit].Address && strings.HasPrefix(m.Unfit, "no users") && m.canLead() != nil
 		})
 	})
-	if err := g.nodes[leader].HandOver(); err != nil {
+	if err := g.nodes[leader].TransferLeadership(); err != nil {
 		t.Error(err)
 	}
 	g.stop(leader)

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tcpUserTimeout is how long a machine may leave sent data unacknowledged before its
+// tcpUserTimeout is how long a node may leave sent data unacknowledged before its
 // connection ends. A long transfer, such as a large message over a slow link, does not end
 // it.
 const tcpUserTimeout = 10 * time.Second

@@ -20,7 +20,7 @@ func newBench(std cli.Streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			if code := loadgen.Main(ctx, args, std.Out, std.Err); code != cli.ExitFine {
+			if code := loadgen.Main(ctx, args, std.Out, std.Err); code != cli.ExitOK {
 				return cli.ExitCode(code)
 			}
 			return nil

@@ -62,12 +62,12 @@ its data takes no part until that is removed.`,
 			if err != nil {
 				return err
 			}
-			begun, err := cluster.Begun(o.Dir)
+			begun, err := cluster.Bootstrapped(o.Dir)
 			if err == nil && !begun {
 				err = fmt.Errorf("%s has no data of a cluster: name the broker's data directory by --data", cfg.DataDir)
 			}
 			if err == nil {
-				err = cluster.Force(cmd.Context(), o, func(p cluster.Prospect) error { return confirmForce(std, yes, describeLoss(p)) })
+				err = cluster.Force(cmd.Context(), o, func(p cluster.ForcePreview) error { return confirmForce(std, yes, describeLoss(p)) })
 			}
 			if err != nil {
 				return err
@@ -86,7 +86,7 @@ its data takes no part until that is removed.`,
 // confirmForce prints what may be lost, and asks for confirmation on a terminal. Scripts are not prompted.
 func confirmForce(std cli.Streams, yes bool, text string) error {
 	if _, typed := std.Terminal(); yes || !typed {
-		cli.Tell(std.Err, "%s\n", text)
+		cli.Eprintf(std.Err, "%s\n", text)
 		return nil
 	}
 	if !std.Confirm(text + "\nLet it go on alone?") {
@@ -96,7 +96,7 @@ func confirmForce(std cli.Streams, yes bool, text string) error {
 }
 
 // describeLoss says what may be lost.
-func describeLoss(p cluster.Prospect) string {
+func describeLoss(p cluster.ForcePreview) string {
 	var text strings.Builder
 	if len(p.Silent) > 0 {
 		fmt.Fprintf(&text, "No answer from %s: look whether they run, clients may be served there.\n", strings.Join(p.Silent, ", "))

@@ -123,7 +123,7 @@ func prepareArgs(root *cobra.Command, args []string) ([]string, error) {
 	rest, err := args[1:], error(nil)
 	switch cmd.Name() {
 	case "serve":
-		rest, err = migrate.NormaliseFlags(cmd.Flags(), rest)
+		rest, err = migrate.NormalizeFlags(cmd.Flags(), rest)
 	case "pub", "sub":
 		rest, err = pubsub.JoinProperties(cmd.Flags(), rest)
 	}

@@ -239,7 +239,7 @@ func TestSlips(t *testing.T) {
 	hold := func(args []string, s slip) {
 		var said bytes.Buffer
 		code := run(ended, args, cli.Streams{In: strings.NewReader(""), Out: io.Discard, Err: &said})
-		if code == cli.ExitFine || !strings.Contains(said.String(), s.answer) {
+		if code == cli.ExitOK || !strings.Contains(said.String(), s.answer) {
 			t.Errorf("%s\nends with %d and says: %swant: %s", s.written, code, said.String(), s.answer)
 		}
 	}

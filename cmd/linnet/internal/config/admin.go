@@ -22,8 +22,8 @@ type AdminUser struct {
 	Loopback bool // may log in from localhost only, with a password of any length; see ProxyTrusted
 }
 
-// ShortestPassword is the minimum length of an administrator's password.
-const ShortestPassword = 8
+// MinPasswordLength is the minimum length of an administrator's password.
+const MinPasswordLength = 8
 
 // Credentials returns the user names with their passwords, in two sets: users who may log in from anywhere,
 // and users who may log in from localhost only.
@@ -32,7 +32,7 @@ func (a *Admin) Credentials() (all, local map[string]string, err error) {
 	for i := range a.Users {
 		u := &a.Users[i]
 		password, err := u.Password.Reveal()
-		if err == nil && len(password) < ShortestPassword && !u.Loopback {
+		if err == nil && len(password) < MinPasswordLength && !u.Loopback {
 			err = errShortPassword
 		}
 		if err != nil {
@@ -47,7 +47,7 @@ func (a *Admin) Credentials() (all, local map[string]string, err error) {
 	return all, local, nil
 }
 
-var errShortPassword = fmt.Errorf("the password has fewer than %d characters, which can be guessed: use a longer one, or loopback: true", ShortestPassword)
+var errShortPassword = fmt.Errorf("the password has fewer than %d characters, which can be guessed: use a longer one, or loopback: true", MinPasswordLength)
 
 // AdminID is the ID of the listener of the management API, TryID that of the
 // dashboard's test clients.
@@ -105,7 +105,7 @@ func (v *validation) adminUsers(users []AdminUser) {
 	first := map[string]int{}
 	for i := range users {
 		path, name := Element("admin.users", i), users[i].Name
-		if why := UnfitName(name); why != "" {
+		if why := LoginNameProblem(name); why != "" {
 			v.add(path+".name", "%s", why)
 		} else if j, twice := first[name]; twice {
 			v.add(path+".name", "%q is the name of %s already", name, Element("admin.users", j))
@@ -118,8 +118,8 @@ func (v *validation) adminUsers(users []AdminUser) {
 	}
 }
 
-// UnfitName returns why a name cannot be used to log in, or "" if it can.
-func UnfitName(name string) string {
+// LoginNameProblem returns why a name cannot be used to log in, or "" if it can.
+func LoginNameProblem(name string) string {
 	switch {
 	case name == "":
 		return "there is none: write one"

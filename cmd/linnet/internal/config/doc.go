@@ -1,6 +1,6 @@
 // Package config defines the settings of a broker process. Config holds the values, and one table, in the
 // files keys*.go, gives each key's name, type, bounds, default and meaning (key.go, scalar.go). Everything
-// else is driven by that table.
+// otherwise is driven by that table.
 //
 // A configuration is loaded in layers, each of which overrides the previous one:
 //

@@ -46,9 +46,9 @@ func (d *decoder) environment(environ []string, ks Keys) {
 	d.variable = ""
 }
 
-// LostPorts returns variables that hold a port but are ignored, because Kubernetes creates
+// IgnoredPorts returns variables that hold a port but are ignored, because Kubernetes creates
 // variables with these names. Its own hold a URL.
-func LostPorts(environ []string) (names []string) {
+func IgnoredPorts(environ []string) (names []string) {
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
 		if strings.HasPrefix(name, envPrefix) && ignoredVariables.MatchString(name) && ignoredPort.MatchString(name) && ValidPort(value) == nil {

@@ -69,10 +69,10 @@ func has(dir, file string) bool {
 	return err == nil || errors.Is(err, fs.ErrPermission)
 }
 
-// DataStay reports whether a broker that runs with a Mosquitto file keeps using DefaultData, where
+// KeepDefaultData reports whether a broker that runs with a Mosquitto file keeps using DefaultData, where
 // an earlier release left its data, instead of the location derived from the file, which does not
 // depend on the working directory.
-func DataStay(derived string) bool {
+func KeepDefaultData(derived string) bool {
 	left := has(DefaultData, "store") || has(DefaultData, "admin-secret") // the store may be elsewhere
 	_, none := os.Stat(filepath.Join(derived, "store"))
 	return left && (none != nil || has(DefaultData, MosquittoMark))

@@ -24,8 +24,8 @@ type Imported struct {
 	Lost     []string // minor settings that have no equivalent
 }
 
-// Told returns the warnings to show at startup.
-func (im *Imported) Told(c *Config) []string {
+// StartupWarnings returns the warnings to show at startup.
+func (im *Imported) StartupWarnings(c *Config) []string {
 	all := slices.Concat(im.Missing, im.Warnings)
 	old, err := filepath.Abs(DefaultData)
 	switch {

@@ -177,7 +177,7 @@ func ListOf[T any](one string, p *[]T, keysOf func(*T) Keys, def func() []T) Val
 	}
 }
 
-// join makes the path of a key below another one.
+// join returns the path of a key below another one.
 func join(path, name string) string {
 	if path == "" {
 		return name
@@ -185,7 +185,7 @@ func join(path, name string) string {
 	return path + "." + name
 }
 
-// Element makes the path of an element of a list.
+// Element returns the path of an element of a list.
 func Element(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
 
 // parent is the path one step up, "" at the root.

@@ -117,7 +117,7 @@ func (c *Config) keys() Keys {
 
 func (u *AdminUser) keys() Keys {
 	name := Key{"name", restart, AnyText(&u.Name, "", "a text without a colon"), "The name."}
-	return append(append(Keys{name}, secret("password", &u.Password, fmt.Sprintf("The password, of %d characters or more.", ShortestPassword))...), Key{
+	return append(append(Keys{name}, secret("password", &u.Password, fmt.Sprintf("The password, of %d characters or more.", MinPasswordLength))...), Key{
 		"loopback", restart, Boolean(&u.Loopback, false),
 		"Whether the user may log in from this machine only, which needs admin.proxy_trusted. Then the password may be shorter.",
 	})
@@ -192,8 +192,8 @@ func (n *Notices) keys() Keys {
 	}
 }
 
-// LargestPacket is the size of the largest MQTT packet, with its header.
-const LargestPacket = 268_435_455 + 5
+// MaxPacketSize is the size of the largest MQTT packet, with its header.
+const MaxPacketSize = 268_435_455 + 5
 
 func (c *Capabilities) keys() Keys {
 	return Keys{
@@ -210,9 +210,9 @@ func (c *Capabilities) keys() Keys {
 		{"receive_maximum", restart, Number(&c.ReceiveMaximum, 1024, 1, math.MaxUint16), "Unacknowledged QoS 1 and 2 messages a client may have sent."},
 		{"maximum_inflight", restart, Number(&c.MaximumInflight, math.MaxUint16, 1, math.MaxUint16), "Unacknowledged QoS 1 and 2 messages sent to a client, if it does not allow less itself. Those beyond 1,024 are sent only while all hold less than limits.maximum_client_writes_pending."},
 		{"maximum_qos", restart, Number(&c.MaximumQoS, 2, 0, 2), "The highest QoS a client may publish with."},
-		{"maximum_packet_size", restart, Size(&c.MaximumPacketSize, 16<<20, 16, LargestPacket), "The largest packet a client may send. A larger one ends its connection."},
+		{"maximum_packet_size", restart, Size(&c.MaximumPacketSize, 16<<20, 16, MaxPacketSize), "The largest packet a client may send. A larger one ends its connection."},
 		{
-			"maximum_payload_size", restart, or(Size(&c.MaximumPayloadSize, 0, 1, LargestPacket), &c.MaximumPayloadSize, "none").defaulting("none"),
+			"maximum_payload_size", restart, or(Size(&c.MaximumPayloadSize, 0, 1, MaxPacketSize), &c.MaximumPayloadSize, "none").defaulting("none"),
 			"The largest payload of a message from a client. A larger message is dropped, its sender stays connected, and gets 0x99 by MQTT 5.0. None: maximum_packet_size alone counts.",
 		},
 		{"topic_alias_maximum", restart, Number(&c.TopicAliasMaximum, 32, 0, math.MaxUint16), "Topic aliases a client may use; 0 for none."},
@@ -281,7 +281,7 @@ func (l *Limits) keys() Keys {
 			"What queues and buffers of all clients may hold together. Near it new connections are refused and publishers slowed down, at it queues no longer grow.",
 		},
 		{"connect_timeout", restart, Duration(&l.ConnectTimeout, 10*time.Second, time.Millisecond, time.Hour, 1), "Time for a client from being accepted to the end of its CONNECT. Waiting for its turn to log in does not count."},
-		{"maximum_connect_packet_size", restart, Size(&l.MaximumConnectPacketSize, 64<<10, 16, LargestPacket), "The largest packet before a client is admitted."},
+		{"maximum_connect_packet_size", restart, Size(&l.MaximumConnectPacketSize, 64<<10, 16, MaxPacketSize), "The largest packet before a client is admitted."},
 		{
 			"maximum_client_writes_pending", restart, Size(&l.MaximumClientWritesPending, 4<<20, 1<<10, math.MaxInt32),
 			"Bytes that may wait for a slow connection. Beyond half of them QoS 1 and 2 wait in the queue, beyond all of them QoS 0 is dropped.",

@@ -41,7 +41,7 @@ func (f *BridgeFile) validate(v *validation, path string) {
 }
 
 func (f *BridgeFile) forRule(t *RuleTarget, suffix string) (topic string) {
-	if f.Name != "" { // else it is that of the bridge, which has the suffix
+	if f.Name != "" { // otherwise it is that of the bridge, which has the suffix
 		f.Name += suffix
 	}
 	if t.Payload != "" { // a line is what the rule makes

@@ -84,7 +84,7 @@ func (m *BridgeMQTT) keys() Keys {
 		{"idle_timeout", reload, Duration(&m.IdleTimeout, time.Minute, time.Second, day, 1), "With lazy: how long the connection lasts when there is nothing to send."},
 		{"receive_maximum", reload, Number(&m.ReceiveMaximum, math.MaxUint16, 1, math.MaxUint16), "Messages that a broker of MQTT 5.0 may send before the first of them is stored here. Those that the bridge sends are bounded by window."},
 		{
-			"maximum_packet_size", reload, or(Size(&m.MaximumPacket, 0, 20, LargestPacket), &m.MaximumPacket, "off").defaulting("off"),
+			"maximum_packet_size", reload, or(Size(&m.MaximumPacket, 0, 20, MaxPacketSize), &m.MaximumPacket, "off").defaulting("off"),
 			"Largest packet to send, for a broker of MQTT 3; those of 5.0 say it themselves. What is larger is dropped, counted and logged.",
 		},
 		{"retain", reload, Boolean(&m.Retain, true), "Whether retained messages are retained there, too."},
@@ -133,7 +133,7 @@ func (m *BridgeMQTT) validate(v *validation, path string) {
 
 func (m *BridgeMQTT) forRule(t *RuleTarget, suffix string) (topic string) {
 	topics := []BridgeTopic{{Filter: "#", Direction: "out", QoS: 1}}
-	if t.Topic == "" { // else it is used as is
+	if t.Topic == "" { // otherwise it is used as is
 		topics = append(outgoing(m.Topics), topics...)
 	}
 	m.Topics, m.State = topics, "off"

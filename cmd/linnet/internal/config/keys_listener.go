@@ -66,7 +66,7 @@ func (l *Listener) keys() Keys {
 			"What acknowledgements to clients of this listener wait for. Not given: as store.durability says.",
 		},
 		{
-			"maximum_packet_size", restart, or(Size(&l.PacketSize, 0, 16, LargestPacket), &l.PacketSize, "default").defaulting("default"),
+			"maximum_packet_size", restart, or(Size(&l.PacketSize, 0, 16, MaxPacketSize), &l.PacketSize, "default").defaulting("default"),
 			"The largest packet a client of this listener may send; default: as capabilities.maximum_packet_size says, which it cannot exceed.",
 		},
 		{"maximum_qos", restart, Number(&l.MaximumQoS, 2, 0, 2), "The highest QoS of clients of this listener, if capabilities.maximum_qos is not lower."},

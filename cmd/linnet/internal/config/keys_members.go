@@ -184,9 +184,9 @@ func (m *BridgeMQTT) directed(direction string) []BridgeTopic {
 	return slices.DeleteFunc(slices.Clone(m.Topics), func(t BridgeTopic) bool { return t.Direction != direction })
 }
 
-// HasIntake reports whether there is inbound data that only the ingest leader may fetch: Kafka records, or
+// HasIngest reports whether there is inbound data that only the ingest leader may fetch: Kafka records, or
 // messages from another broker.
-func (c *Config) HasIntake() bool {
+func (c *Config) HasIngest() bool {
 	return slices.ContainsFunc(c.Sources, isFetched) || slices.ContainsFunc(c.Bridges, func(b Bridge) bool { return len(b.MQTT.directed("in")) > 0 })
 }
 

@@ -217,7 +217,7 @@ func TestLostPorts(t *testing.T) {
 		"LINNET_PORT=1884", "LINNET_LISTENERS_0_PORT=1884", "PORT=1884",
 		"LINNET_PORT=tcp://10.0.0.1:1883", "LINNET_SERVICE_PORT=1883", "LINNET_PORT_1883_TCP_PORT=1883", "LINNET_MQTT_SERVICE_PORT_WS=8083",
 	}
-	if got := LostPorts(environ); !slices.Equal(got, []string{"LINNET_PORT", "LINNET_LISTENERS_0_PORT"}) {
+	if got := IgnoredPorts(environ); !slices.Equal(got, []string{"LINNET_PORT", "LINNET_LISTENERS_0_PORT"}) {
 		t.Errorf("have %q", got)
 	}
 }

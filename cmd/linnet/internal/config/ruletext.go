@@ -62,7 +62,7 @@ func ReadRules(name string, raw []byte) (*RulesText, error) {
 	text := textfile.Lines(raw)
 	t.lines = linesOf(string(text))
 	var root yaml.Node
-	if yaml.Load(text, &root) == nil && len(root.Content) == 1 && root.Content[0].Kind == yaml.MappingNode { // else it has comments alone
+	if yaml.Load(text, &root) == nil && len(root.Content) == 1 && root.Content[0].Kind == yaml.MappingNode { // otherwise it has comments alone
 		t.top = root.Content[0]
 	}
 	if bytes.ContainsAny(text, oddLineEnds) || !t.findEntries() {
@@ -223,7 +223,7 @@ func sameRules(a, b []Rule) bool {
 	return slices.EqualFunc(a, b, func(a, b Rule) bool { return reflect.DeepEqual(a, b) })
 }
 
-// entryOf makes the lines of an entry from the text of a rule, which may have its dash.
+// entryOf creates the lines of an entry from the text of a rule, which may have its dash.
 func (t *RulesText) entryOf(text string) ([]string, error) {
 	plain := textfile.Lines([]byte(text))
 	var root yaml.Node
@@ -278,7 +278,7 @@ func undashed(lines []string, dash int, node *yaml.Node) []string {
 }
 
 // With returns c with the rules of the text in place of its own. c was loaded from the file
-// whose text was from, and is not used any more.
+// whose text was from, and is not used anymore.
 func (t *RulesText) With(c *Config, from *RulesText) (*Config, error) {
 	if !sameRules(c.Rules, from.config.Rules) {
 		return nil, errors.New("environment variables say what the rules are, not the file: change those")

@@ -65,7 +65,7 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 // LogValue hides the secret in log lines.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// secret makes the two keys of a secret: the name itself, and its twin ending
+// secret creates the two keys of a secret: the name itself, and its twin ending
 // in _file.
 func secret(name string, p *Secret, doc string) Keys {
 	open := &Scalar{

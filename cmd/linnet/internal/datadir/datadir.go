@@ -23,7 +23,7 @@ type Dir struct {
 	lock *os.File
 }
 
-// Open makes the directory if it is missing, for its owner only, and
+// Open creates the directory if it is missing, for its owner only, and
 // locks it. The lock ends with the process, however that ends.
 func Open(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
@@ -66,7 +66,7 @@ func Holder(name string) string {
 	if err != nil {
 		return "another process"
 	}
-	defer func() { _ = file.Close() }() // it was only read
+	defer func() { _ = file.Close() }() // read-only, so the error does not matter
 	text, err := io.ReadAll(io.LimitReader(file, 32))
 	if pid := strings.TrimSpace(string(text)); err == nil && pid != "" {
 		return "process " + pid

@@ -11,14 +11,14 @@ import (
 
 // The files of the directory, besides those of the store.
 const (
-	SecretFile  = "admin-secret" // the administrator's secret
-	KeysFile    = "api-keys.json"
-	TicketsFile = "tls-ticket-keys"
-	AuditFile   = "audit.log"
-	BansFile    = "bans.json"
-	RuledFile   = "ledger-with-rules" // names the ledger that has, or had, ACL rules
-	BackupDir   = "backups"           // of a running broker
-	ClusterDir  = "cluster"           // this machine's part of a cluster
+	SecretFile       = "admin-secret" // the administrator's secret
+	KeysFile         = "api-keys.json"
+	TicketsFile      = "tls-ticket-keys"
+	AuditFile        = "audit.log"
+	BansFile         = "bans.json"
+	LedgerMarkerFile = "ledger-with-rules" // names the ledger that has, or had, ACL rules
+	BackupDir        = "backups"           // of a running broker
+	ClusterDir       = "cluster"           // this machine's part of a cluster
 
 	URLFile         = "admin-url"         // where the management API of the running broker is
 	CertificateFile = "admin-certificate" // holds the path of the API's certificate, so that commands can trust it

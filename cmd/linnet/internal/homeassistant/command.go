@@ -26,7 +26,7 @@ type app struct {
 	supervisor supervisor
 }
 
-// NewCommand makes "linnet homeassistant", which only the app's image runs.
+// NewCommand creates "linnet homeassistant", which only the app's image runs.
 func NewCommand(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:    "homeassistant",

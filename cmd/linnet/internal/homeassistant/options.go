@@ -36,8 +36,8 @@ func readOptions(file string) (*options, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the options of the app: %w", err)
 	}
-	if opts.DashboardPassword != "" && len(opts.DashboardPassword) < config.ShortestPassword {
-		return nil, fmt.Errorf("option dashboard_password: use at least %d characters", config.ShortestPassword)
+	if opts.DashboardPassword != "" && len(opts.DashboardPassword) < config.MinPasswordLength {
+		return nil, fmt.Errorf("option dashboard_password: use at least %d characters", config.MinPasswordLength)
 	}
 	return opts, nil
 }

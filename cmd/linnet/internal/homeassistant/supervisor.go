@@ -78,7 +78,7 @@ func (s supervisor) call(ctx context.Context, method, path string, body any) err
 	if err != nil {
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
+	defer func() { _ = resp.Body.Close() }() // read-only, so the error does not matter
 	if resp.StatusCode == http.StatusOK {
 		return nil
 	}

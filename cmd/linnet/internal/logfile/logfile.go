@@ -195,7 +195,7 @@ func compress(name string) error {
 	if err != nil {
 		return fmt.Errorf("compress log file: %w", err)
 	}
-	defer func() { _ = in.Close() }() // it was only read
+	defer func() { _ = in.Close() }() // read-only, so the error does not matter
 	unfinished := name + compressed + ".part"
 	out, err := os.OpenFile(unfinished, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, filePermission)
 	if err != nil {

@@ -158,7 +158,7 @@ func (c *apiClient) call(ctx context.Context, method, path string, query url.Val
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Close() }() // it was only read
+	defer func() { _ = answer.Close() }() // read-only, so the error does not matter
 	if out == nil {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (c *apiClient) call(ctx context.Context, method, path string, query url.Val
 	return nil
 }
 
-// open makes a request and returns the body of a successful response, which the
+// open sends a request and returns the body of a successful response, which the
 // caller closes.
 func (c *apiClient) open(ctx context.Context, method, path string, query url.Values, body io.Reader, kind string) (io.ReadCloser, error) {
 	target := c.base + "/api/v1" + path

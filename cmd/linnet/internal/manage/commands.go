@@ -53,7 +53,7 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 			err = run(cmd.Context(), api, args)
 			if api.changedMember != "" {
 				notice := cmp.Or(api.memberNotice, "this command acts on member %s only: to act on another member, run it there")
-				cli.Tell(cmd.ErrOrStderr(), "linnet: "+notice+"\n", printable(api.changedMember))
+				cli.Eprintf(cmd.ErrOrStderr(), "linnet: "+notice+"\n", printable(api.changedMember))
 			}
 			return err
 		},
@@ -106,7 +106,7 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 		return err
 	}
 	if more {
-		cli.Tell(std.Err, "linnet: these are the first %d, there may be more: --limit 0 prints all\n", p.limit)
+		cli.Eprintf(std.Err, "linnet: these are the first %d, there may be more: --limit 0 prints all\n", p.limit)
 	}
 	return errors.Join(slices.Collect(maps.Values(omitted))...)
 }

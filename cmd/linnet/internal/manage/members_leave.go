@@ -67,7 +67,7 @@ func (d *leaveProgress) isDone(s *rest.MembersState) bool {
 	left := strings.Join(remaining(s), ", ")
 	if left != "" && left != d.lastShown && time.Since(d.lastShownAt) >= time.Second {
 		d.lastShown, d.lastShownAt = left, time.Now()
-		cli.Tell(d.std.Err, "moving to the other members: %s\n", left)
+		cli.Eprintf(d.std.Err, "moving to the other members: %s\n", left)
 	}
 	return left == ""
 }
@@ -136,12 +136,12 @@ func warnAboutUnmoved(ctx context.Context, std cli.Streams, api *apiClient) {
 	}
 	for _, path := range []string{"/delayed", "/bridges", "/rules"} {
 		if err := api.call(ctx, http.MethodGet, path, nil, nil, &found); err != nil {
-			cli.Tell(std.Err, "linnet: messages may still wait in %s: %v\n", path, err)
+			cli.Eprintf(std.Err, "linnet: messages may still wait in %s: %v\n", path, err)
 		}
 	}
 	warn := func(n int, noun, which string) {
 		if n > 0 {
-			cli.Tell(std.Err, "linnet: this does not move, and is lost if the member is removed now: %s %s\n", plural(n, noun), which)
+			cli.Eprintf(std.Err, "linnet: this does not move, and is lost if the member is removed now: %s %s\n", plural(n, noun), which)
 		}
 	}
 	warn(found.Total, "delayed message", "not yet due")

@@ -67,7 +67,7 @@ func newExportHistory(std cli.Streams) *cobra.Command {
 
 // printExport copies an answer of unknown length, and closes it.
 func printExport(to io.Writer, body io.ReadCloser) error {
-	defer func() { _ = body.Close() }() // it was only read
+	defer func() { _ = body.Close() }() // read-only, so the error does not matter
 	out := bufio.NewWriterSize(to, 64<<10)
 	if _, err := io.Copy(out, body); err != nil {
 		return fmt.Errorf("the export is not complete: %w", err)

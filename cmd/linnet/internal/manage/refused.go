@@ -126,7 +126,7 @@ func newDeleteRefused(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-// changeRefused makes a request about refused messages, and returns how many it has dealt with.
+// changeRefused sends a request about refused messages, and returns how many it has dealt with.
 func (c *apiClient) changeRefused(ctx context.Context, method, path string, ids []string) (int, error) {
 	query, err := chosenRefused(ids)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// newReload makes the command that has a broker read its configuration again.
+// newReload creates the command that has a broker read its configuration again.
 func newReload(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var inPlace bool

@@ -123,7 +123,7 @@ func newImport(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer func() { _ = body.Close() }() // it was only read
+			defer func() { _ = body.Close() }() // read-only, so the error does not matter
 			var done struct{ Stored int }
 			if err := json.NewDecoder(body).Decode(&done); err != nil {
 				return err

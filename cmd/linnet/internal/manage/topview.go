@@ -28,7 +28,7 @@ const topLines = 50
 // topTopics is how many topics it lists.
 const topTopics = 5
 
-// topView makes the text of each round.
+// topView renders the text of each round.
 type topView struct {
 	api         *apiClient
 	flags       *apiFlags
@@ -119,7 +119,7 @@ func (v *topView) next(ctx context.Context) (string, error) {
 	case !v.flags.json:
 		return fmt.Sprintf("linnet top  %s  (q ends)\n\nthe broker does not answer, trying again:\n%s\n", time.Now().Format(time.TimeOnly), cli.Plain(err.Error())), nil
 	case !reported:
-		cli.Tell(v.errOut, "linnet: the broker does not answer, trying again: %v\n", err)
+		cli.Eprintf(v.errOut, "linnet: the broker does not answer, trying again: %v\n", err)
 	}
 	return "", nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 )
 
-// newTrace makes the command that watches packets and decisions.
+// newTrace creates the command that watches packets and decisions.
 func newTrace(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var client, user, ip, topic string
@@ -44,7 +44,7 @@ by topic alone looks at every message, which slows the broker while it runs.`, f
 			if err != nil {
 				return err
 			}
-			defer func() { _ = body.Close() }() // it was only read
+			defer func() { _ = body.Close() }() // read-only, so the error does not matter
 			return showTrace(body, std, f.json)
 		})
 	cmd.Flags().StringVar(&client, "client", "", "`client` to watch")
@@ -96,7 +96,7 @@ func showTrace(stream io.Reader, std cli.Streams, asJSON bool) error {
 			if err := json.Unmarshal([]byte(value), &o); err != nil {
 				return err
 			}
-			cli.Tell(std.Err, "linnet: the trace is partial: member %s: %s\n", printable(o.Member), printableText(o.Reason))
+			cli.Eprintf(std.Err, "linnet: the trace is partial: member %s: %s\n", printable(o.Member), printableText(o.Reason))
 		case asJSON:
 			if _, err := fmt.Fprintln(std.Out, value); err != nil {
 				return err

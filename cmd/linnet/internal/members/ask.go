@@ -21,9 +21,9 @@ type answerHead struct {
 	ContentType string `json:"content_type"`
 }
 
-// AnswerBy sets the management API that handles requests from other members. Call it before the server
+// SetAPI sets the management API that handles requests from other members. Call it before the server
 // serves.
-func (s *Set) AnswerBy(api *rest.Handler) {
+func (s *Set) SetAPI(api *rest.Handler) {
 	if s != nil {
 		s.api = api
 	}

@@ -70,7 +70,7 @@ func manage(t *testing.T) (a, b, c *managed) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.AnswerBy(api)
+		m.SetAPI(api)
 		web := httptest.NewServer(api)
 		t.Cleanup(web.Close)
 		t.Cleanup(api.Close)

@@ -32,8 +32,8 @@ const (
 	epochKey      = "turn"
 )
 
-// HasIntake reports whether this broker is the ingest leader, which runs the sources.
-func (s *Set) HasIntake() bool { return s == nil || s.ingest.leader.Load() }
+// IsIngestLeader reports whether this broker is the ingest leader, which runs the sources.
+func (s *Set) IsIngestLeader() bool { return s == nil || s.ingest.leader.Load() }
 
 // claim is a member's state in the election of the ingest leader.
 type claim struct {
@@ -92,12 +92,12 @@ func (s *Set) electIngestLeader() error {
 	}
 	if in.leader.Swap(lead) != lead {
 		in.applied = false
-		if s.program.Config().HasIntake() {
+		if s.program.Config().HasIngest() {
 			s.log.Info("the intake has moved: one member fetches what comes in", "here", lead)
 		}
 	}
 	if !in.applied {
-		if err := s.program.FollowIntake(); err != nil {
+		if err := s.program.ApplyIngestRole(); err != nil {
 			return err
 		}
 		in.applied = true

@@ -36,7 +36,7 @@ type member struct {
 	*Set
 	cfg     atomic.Pointer[config.Config]
 	clients mqtt.Listener
-	fetches atomic.Bool // what FollowIntake has found last
+	fetches atomic.Bool // what ApplyIngestRole has found last
 }
 
 // newMember makes one, with a certificate for host if there is an authority. Clients then speak TLS, too.
@@ -69,8 +69,8 @@ func newMember(t *testing.T, name string, ca *testcert.Certificate, host string,
 	}
 	err = errors.Join(srv.AddHook(new(auth.AllowHook), nil), srv.AddListener(m.clients), s.Attach(srv, Program{
 		Config: m.cfg.Load,
-		FollowIntake: func() error {
-			m.fetches.Store(s.HasIntake())
+		ApplyIngestRole: func() error {
+			m.fetches.Store(s.IsIngestLeader())
 			return nil
 		},
 	}))
@@ -363,7 +363,7 @@ func TestRemovedMemberIsToldNothingMore(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer api.Close()
-	a.AnswerBy(api)
+	a.SetAPI(api)
 	a.knows(t, config.Member{Name: "b", Addresses: []string{"127.0.0.1:1"}})
 	serve(t, a)
 	var streams []net.Conn

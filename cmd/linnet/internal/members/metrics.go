@@ -31,7 +31,7 @@ func (s *Set) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCollec
 // Collect implements prometheus.Collector.
 func (s *Set) Collect(to chan<- prometheus.Metric) {
 	one := map[bool]float64{true: 1}
-	to <- prometheus.MustNewConstMetric(ingestLeaderDesc, prometheus.GaugeValue, one[s.HasIntake()])
+	to <- prometheus.MustNewConstMetric(ingestLeaderDesc, prometheus.GaugeValue, one[s.IsIngestLeader()])
 	s.collectReported(to)
 	own, _ := s.latest()
 	links := s.links()

@@ -26,7 +26,7 @@ func newPort(m *config.Members, identity *tls.Config) *listeners.TCP {
 	on := m.Listen
 	if on == "" {
 		on = m.OwnAddress()
-		// Some systems resolve their own name to a loopback address, which other machines cannot reach.
+		// Some systems resolve their own name to a loopback address, which other nodes cannot reach.
 		if host, port, err := net.SplitHostPort(on); err == nil && !loopback.Host(host) && net.ParseIP(host) == nil {
 			on = ":" + port
 		}

@@ -94,8 +94,8 @@ func (s *Set) proxyClient(member string, c *mqtt.Client, read []byte) error {
 	o.proxied.Add(1)
 	defer o.proxied.Add(-1)
 	var back sync.WaitGroup
-	back.Go(func() { _ = replica.Pass(client, conn) }) // the other member logs how it ends
-	_ = replica.Pass(conn, client)
+	back.Go(func() { _ = replica.Pipe(client, conn) }) // the other member logs how it ends
+	_ = replica.Pipe(conn, client)
 	back.Wait()
 	return nil
 }

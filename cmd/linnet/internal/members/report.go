@@ -97,7 +97,7 @@ func (s *Set) names() []string {
 	return all
 }
 
-// expires returns when this machine's certificate expires, the zero time without one.
+// expires returns when this node's certificate expires, the zero time without one.
 func (s *Set) expires() (end time.Time) {
 	if s.tls == nil {
 		return end
@@ -114,7 +114,7 @@ var localSections = []string{"store", "admin", "alarms", "tracing", "metrics", "
 
 func (s *Set) digests() map[string]string {
 	cfg := s.program.Config()
-	all := cfg.Agreed()
+	all := cfg.SharedSettings()
 	all["members"] = fmt.Sprint(s.names(), cfg.Members.RefuseWhileAway)
 	if s.lists != nil {
 		maps.Copy(all, s.lists())

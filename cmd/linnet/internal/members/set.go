@@ -40,7 +40,7 @@ type Set struct {
 	*listeners.TCP
 
 	name    string
-	address string      // of this machine
+	address string      // of this node
 	tls     *tls.Config // nil: all are on loopback addresses
 	list    atomic.Pointer[[]*peer]
 	server  *mqtt.Server
@@ -67,10 +67,10 @@ type Set struct {
 
 // Program is what a Set needs of the rest of the program.
 type Program struct {
-	// Config returns the configuration in force.
+	// Config returns the configuration in effect.
 	Config func() *config.Config
-	// FollowIntake starts or stops the sources, according to HasIntake.
-	FollowIntake func() error
+	// ApplyIngestRole starts or stops the sources, according to IsIngestLeader.
+	ApplyIngestRole func() error
 }
 
 // New returns the Set of a configuration, nil if it has no members.

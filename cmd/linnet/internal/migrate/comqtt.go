@@ -155,8 +155,8 @@ func (im *importer) comqttCapabilities(o *comqttOptions) {
 	c.ReceiveMaximum = uint16(max(o.receiveMaximum, 1))
 	c.MaximumQoS = byte(o.maximumQoS)
 	c.MaximumPacketSize = uint32(o.packetSize)
-	if o.packetSize == 0 || o.packetSize > config.LargestPacket {
-		c.MaximumPacketSize = config.LargestPacket
+	if o.packetSize == 0 || o.packetSize > config.MaxPacketSize {
+		c.MaximumPacketSize = config.MaxPacketSize
 		im.note("capabilities.maximum_packet_size", "comqtt has no limit, so this is the largest that MQTT knows. Linnet's default is 16MiB.")
 	}
 	c.TopicAliasMaximum = uint16(o.aliases)

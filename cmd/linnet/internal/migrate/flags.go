@@ -39,11 +39,11 @@ var RefusedFlags = map[string]string{
 	"windowspipename": "named pipes are not offered; use --host 127.0.0.1",
 }
 
-// NormaliseFlags rewrites the spellings of hmq, gmqtt and comqtt, whose flags
+// NormalizeFlags rewrites the spellings of hmq, gmqtt and comqtt, whose flags
 // have one dash or two and whose booleans may be words of their own, into what
 // pflag reads: it would take -ws 8083 for -w s. The values of flags and
 // anything after -- are left alone.
-func NormaliseFlags(flags *pflag.FlagSet, args []string) ([]string, error) {
+func NormalizeFlags(flags *pflag.FlagSet, args []string) ([]string, error) {
 	var out []string
 	for i := 0; i < len(args); i++ {
 		name, value, hasValue, ok := flagName(args[i])

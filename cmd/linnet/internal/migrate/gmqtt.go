@@ -113,16 +113,16 @@ func (im *importer) gmqttAPI(g *gmqttFile) {
 // gmqttUsers imports the users of the management API.
 func (im *importer) gmqttUsers(g *gmqttFile) {
 	for _, user := range g.http.users {
-		switch why := config.UnfitName(user.Name); {
+		switch why := config.LoginNameProblem(user.Name); {
 		case why != "":
 			im.miss("http_server.user %s: %s.", strconv.Quote(user.Name), why)
 		case user.Text == "":
 			im.miss("http_server.user %s: there is no password.", strconv.Quote(user.Name))
 		default:
-			short := len(user.Text) < config.ShortestPassword
+			short := len(user.Text) < config.MinPasswordLength
 			im.Config.Admin.Users = append(im.Config.Admin.Users, config.AdminUser{Name: user.Name, Password: config.NewSecret(user.Text), Loopback: short})
 			if short {
-				im.warn("http_server.user %q: the password has fewer than %d characters, which can be guessed, so that it works from this machine only.", user.Name, config.ShortestPassword)
+				im.warn("http_server.user %q: the password has fewer than %d characters, which can be guessed, so that it works from this machine only.", user.Name, config.MinPasswordLength)
 				im.trustLoopback()
 			}
 			im.note("admin.users", "The users of http_server. Here they may do more, since the management API can; password_file keeps a password out of this file.")

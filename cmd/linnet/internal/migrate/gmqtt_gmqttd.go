@@ -116,7 +116,7 @@ func (o *gmqttdOptions) keys() config.Keys {
 	return config.Keys{
 		key("session_expiry", config.Duration(&o.sessionExpiry, 2*time.Hour, 0, math.MaxUint32*time.Second, 1)),
 		key("message_expiry", config.Duration(&o.messageExpiry, 2*time.Hour, 0, math.MaxUint32*time.Second, 1)),
-		key("max_packet_size", config.Number(&o.packetSize, config.LargestPacket, 0, math.MaxUint32)),
+		key("max_packet_size", config.Number(&o.packetSize, config.MaxPacketSize, 0, math.MaxUint32)),
 		key("server_receive_maximum", config.Number(&o.receiveMaximum, 100, 0, math.MaxUint16)),
 		key("max_keepalive", config.Number(&o.keepAlive, 300, 0, math.MaxUint16)),
 		key("topic_alias_maximum", config.Number(&o.aliases, 10, 0, math.MaxUint16)),
@@ -207,7 +207,7 @@ func (im *importer) gmqttdOptions(o *gmqttdOptions) {
 	c, q := &im.Config.Capabilities, &im.Config.Queues
 	c.MaximumSessionExpiryInterval = o.sessionExpiry.Truncate(time.Second)
 	q.MaximumDurableQueueAge = o.messageExpiry.Truncate(time.Second)
-	c.MaximumPacketSize = uint32(max(min(cmp.Or(o.packetSize, config.LargestPacket), config.LargestPacket), 16))
+	c.MaximumPacketSize = uint32(max(min(cmp.Or(o.packetSize, config.MaxPacketSize), config.MaxPacketSize), 16))
 	c.ReceiveMaximum, c.MaximumInflight = cmp.Or(o.receiveMaximum, math.MaxUint16), cmp.Or(o.inflight, math.MaxUint16)
 	c.ServerKeepAlive = time.Duration(o.keepAlive) * time.Second
 	c.TopicAliasMaximum, c.MaximumQoS, c.RetainAvailable = o.aliases, o.qos, o.retain

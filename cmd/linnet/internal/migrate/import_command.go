@@ -55,7 +55,7 @@ EMQX. They can also come from a file like emqx.env; with no file at all, only th
 			}
 			im := cfg.Imported
 			for _, text := range slices.Concat(im.Missing, im.Warnings, im.Unstored) {
-				cli.Tell(std.Err, "linnet: %s\n", text)
+				cli.Eprintf(std.Err, "linnet: %s\n", text)
 			}
 			if err == nil && dir != "" {
 				err = std.Print(nextStep(cfg, dir))

@@ -90,7 +90,7 @@ func (im *importer) mosquitto(text []byte) error {
 		return err
 	}
 	if c.Capabilities.MaximumPacketSize == 0 {
-		c.Capabilities.MaximumPacketSize = config.LargestPacket
+		c.Capabilities.MaximumPacketSize = config.MaxPacketSize
 		im.note("capabilities.maximum_packet_size", "Mosquitto 2.0 has no limit, so this is the largest that MQTT knows; that of 2.1 is 2000000B.")
 	}
 	m.databases()
@@ -217,7 +217,7 @@ func (m *mosquittoFile) access() *mosquittoSecurity {
 func (m *mosquittoFile) stored() {
 	if m.database.dir != "" {
 		m.im.Place = filepath.Join(m.database.dir, config.MosquittoData)
-		m.im.Stays = config.DataStay(m.im.Place)
+		m.im.Stays = config.KeepDefaultData(m.im.Place)
 		if !m.im.Stays {
 			m.im.Config.DataDir = m.im.Place
 			m.im.note("data_dir", "Below Mosquitto's persistence_location.")

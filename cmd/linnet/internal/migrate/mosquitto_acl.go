@@ -37,7 +37,7 @@ blacklist are access.ledger_file.`,
 				return err
 			}
 			for _, warning := range rules.Warnings() {
-				cli.Tell(std.Err, "warning: %s\n", warning)
+				cli.Eprintf(std.Err, "warning: %s\n", warning)
 			}
 			return std.Print(string(textfile.Lines(text)))
 		},

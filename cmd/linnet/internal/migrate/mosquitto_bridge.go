@@ -105,7 +105,7 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 		"bridge_attempt_unsubscribe": onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.Unsubscribe = on }),
 		"bridge_outgoing_retain":     onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.Retain = on }),
 		"bridge_bind_address":        textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.LocalAddress }),
-		"bridge_max_packet_size": countOfBridge(0, config.LargestPacket, func(b *mosquittoBridge, n int64) {
+		"bridge_max_packet_size": countOfBridge(0, config.MaxPacketSize, func(b *mosquittoBridge, n int64) {
 			if b.MQTT.MaximumPacket = uint32(n); n > 0 {
 				b.MQTT.MaximumPacket = max(uint32(n), 20)
 			}

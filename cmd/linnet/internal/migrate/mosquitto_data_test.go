@@ -46,12 +46,12 @@ func TestDataDirOfMosquitto(t *testing.T) {
 			if tt.stays {
 				want = config.DefaultData
 			}
-			told := strings.NewReplacer(db, "DB", here, "HERE").Replace(strings.Join(c.Imported.Told(c), "\n"))
+			told := strings.NewReplacer(db, "DB", here, "HERE").Replace(strings.Join(c.Imported.StartupWarnings(c), "\n"))
 			if c.DataDir != want || !strings.Contains(told, tt.told) || tt.told == "" && told != "" {
 				t.Errorf("data in %s, want %s; told %q, want %q", c.DataDir, want, told, tt.told)
 			}
 			c.DataDir = "elsewhere" // as --data says
-			if told := c.Imported.Told(c); len(told) > 0 {
+			if told := c.Imported.StartupWarnings(c); len(told) > 0 {
 				t.Errorf("told in vain: %q", told)
 			}
 		})

@@ -94,9 +94,9 @@ func mosquittoLimits() map[string]mosquittoSetting {
 			}
 		}),
 		"max_packet_size": count(20, math.MaxInt64, func(m *mosquittoFile, n int64) {
-			m.im.Config.Capabilities.MaximumPacketSize = uint32(min(n, config.LargestPacket))
+			m.im.Config.Capabilities.MaximumPacketSize = uint32(min(n, config.MaxPacketSize))
 		}),
-		"message_size_limit": count(0, config.LargestPacket-5, func(m *mosquittoFile, n int64) {
+		"message_size_limit": count(0, config.MaxPacketSize-5, func(m *mosquittoFile, n int64) {
 			m.im.Config.Capabilities.MaximumPayloadSize = uint32(n)
 		}),
 		"memory_limit": count(0, math.MaxInt64, func(m *mosquittoFile, n int64) {

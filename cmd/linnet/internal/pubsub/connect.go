@@ -72,7 +72,7 @@ func (f *connectFlags) register(flags *pflag.FlagSet) {
 // report says on standard error what happens, with -d.
 func (f *connectFlags) report(errOut io.Writer, format string, args ...any) {
 	if f.debug {
-		cli.Tell(errOut, "linnet: "+format+"\n", args...)
+		cli.Eprintf(errOut, "linnet: "+format+"\n", args...)
 	}
 }
 

@@ -91,7 +91,7 @@ func (f *follower) again(ctx context.Context, lost error) (*client.Client, error
 		}
 		wait := pauses.Next()
 		if !f.quiet {
-			cli.Tell(f.errOut, "linnet: %v; connecting again in %s\n", lost, wait)
+			cli.Eprintf(f.errOut, "linnet: %v; connecting again in %s\n", lost, wait)
 		}
 		if !retry.Wait(ctx.Done(), wait) {
 			return nil, nil
@@ -111,7 +111,7 @@ func (f *follower) again(ctx context.Context, lost error) (*client.Client, error
 			lost = err
 			continue
 		case !f.quiet:
-			cli.Tell(f.errOut, "linnet: connected again\n")
+			cli.Eprintf(f.errOut, "linnet: connected again\n")
 		}
 		return c, nil
 	}

@@ -162,7 +162,7 @@ func (f *subFlags) subscribe(ctx context.Context, c *client.Client, props packet
 			refusals++
 		}
 		if code.Failed() && !f.quiet {
-			cli.Tell(errOut, "linnet: the broker refused the subscription to %q: %s\n", f.filters[i], code)
+			cli.Eprintf(errOut, "linnet: the broker refused the subscription to %q: %s\n", f.filters[i], code)
 		}
 		if !code.Failed() {
 			f.report(errOut, "subscribed to %q with QoS %d", f.filters[i], code)

@@ -27,7 +27,7 @@ type Files struct {
 	node  *cluster.Node
 	log   *slog.Logger
 	files []*file
-	term  *cluster.Term // nil while another machine leads
+	term  *cluster.Term // nil while another node leads
 
 	mu sync.Mutex // serializes uploads, so that the last one has the latest content
 }
@@ -50,7 +50,7 @@ type file struct {
 const usersFile = "users"
 
 // Files returns the replicated files for a configuration.
-func (m *Member) Files(cfg *config.Config, log *slog.Logger) *Files {
+func (m *Replica) Files(cfg *config.Config, log *slog.Logger) *Files {
 	return newFiles(m.Node, cfg, log)
 }
 
@@ -70,7 +70,7 @@ func newFiles(node *cluster.Node, cfg *config.Config, log *slog.Logger) *Files {
 			return err
 		}},
 		{name: datadir.TicketsFile, path: in(datadir.TicketsFile), removable: true, valid: tlsconf.CheckTickets},
-		{name: datadir.RuledFile, path: in(datadir.RuledFile), valid: func(string) error { return nil }},
+		{name: datadir.LedgerMarkerFile, path: in(datadir.LedgerMarkerFile), valid: func(string) error { return nil }},
 	}}
 	if path := cfg.Access.PasswordFile; path != "" {
 		c.files = append(c.files, &file{name: usersFile, path: path, late: true, valid: func(path string) error {

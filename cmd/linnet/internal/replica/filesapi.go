@@ -5,7 +5,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// A change through the management API is complete when a majority of the cluster's machines
+// A change through the management API is complete when a majority of the cluster's nodes
 // have it. A broker outside a cluster has no Files, and changes only its own files.
 
 // Manage wraps the keys, bans and users in o so that their changes are replicated. They must already be set.

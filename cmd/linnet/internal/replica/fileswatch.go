@@ -46,7 +46,7 @@ func (c *Files) Lead(cfg func() *config.Config, check func(*config.Config) error
 type lastError string
 
 func (l *lastError) log(c *Files, err error) {
-	if err == nil || errors.Is(err, kv.ErrFenced) { // then another machine leads, or will
+	if err == nil || errors.Is(err, kv.ErrFenced) { // then another node leads, or will
 		*l = ""
 		return
 	}
@@ -73,7 +73,7 @@ func (c *Files) poll(cfg func() *config.Config, check func(*config.Config) error
 			known, watch, changed = now, filewatch.New(0, files...), true
 		}
 		if changed {
-			c.node.SetSettings(now.Agreed())
+			c.node.SetSettings(now.SharedSettings())
 			c.node.SetExpiry(certificates.Ends(now))
 		}
 		if do(changed) || unfit != nil {

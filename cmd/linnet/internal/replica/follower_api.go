@@ -27,10 +27,10 @@ import (
 // reachable, it answers health and cluster requests itself and without delay, so that load balancers and
 // operators learn what is wrong.
 type followerAPI struct {
-	member *Member
+	member *Replica
 	config *config.Config
 	log    *slog.Logger
-	conns  *Doors
+	conns  *Endpoints
 	api    atomic.Pointer[rest.Handler]
 
 	mu        sync.Mutex
@@ -44,7 +44,7 @@ type followerAPI struct {
 // leaderDialTimeout is how long a request may wait for a connection to the leader.
 const leaderDialTimeout = time.Second
 
-func newFollowerAPI(m *Member, cfg *config.Config, log *slog.Logger) *followerAPI {
+func newFollowerAPI(m *Replica, cfg *config.Config, log *slog.Logger) *followerAPI {
 	never := make(chan struct{})
 	return &followerAPI{member: m, config: cfg, log: log, conns: newEndpoints(func() (bool, <-chan struct{}) { return false, never })}
 }
@@ -130,7 +130,7 @@ func (s *followerAPI) serveLocked() error {
 		Handler: http.HandlerFunc(answer), ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 		ConnContext: listeners.ConnContext(trusted...),
 	}
-	s.server.SetKeepAlivesEnabled(false) // the next request may be for the machine that leads
+	s.server.SetKeepAlivesEnabled(false) // the next request may be for the leader
 	listener := s.conns.Open(config.AdminID)
 	if secure != nil {
 		listener = tls.NewListener(listener, secure)
@@ -157,7 +157,7 @@ func (s *followerAPI) openLocked(keysPath string) error {
 	emptyServer := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
 	api, err := rest.New(rest.Options{
 		Server: emptyServer, Logger: s.log, Secret: secret, Users: users, LocalUsers: localUsers, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
-		Cluster: s.member.Operated(nil), Away: "no machine leads the cluster now",
+		Cluster: s.member.ClusterAPI(nil), Away: "no machine leads the cluster now",
 	})
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func TestLoginWithoutLeader(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
 	cfg.DataDir = t.TempDir()
-	m := &Member{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
+	m := &Replica{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
 		return "", nil, errors.New("no machine leads")
 	}}}
 	s := newFollowerAPI(m, cfg, slog.New(slog.DiscardHandler))

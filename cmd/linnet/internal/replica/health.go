@@ -11,7 +11,7 @@ import (
 )
 
 // Alarms returns the cluster's problems, or none if there is no cluster.
-func (m *Member) Alarms() (all []rest.Alarm) {
+func (m *Replica) Alarms() (all []rest.Alarm) {
 	if m == nil {
 		return nil
 	}
@@ -41,10 +41,10 @@ func clusterWarnings(s rest.ClusterState) []string {
 	return all
 }
 
-// redundancyInterval is the time between checks of how many machines may be lost.
+// redundancyInterval is the time between checks of how many nodes may be lost.
 const redundancyInterval = 5 * time.Second
 
-// watchRedundancy warns when the loss of one more machine would end the service, until stop is
+// watchRedundancy warns when the loss of one more node would end the service, until stop is
 // called.
 func watchRedundancy(state func() rest.ClusterState, log *slog.Logger) (stop func()) {
 	done := make(chan struct{})
@@ -75,8 +75,8 @@ func watchRedundancy(state func() rest.ClusterState, log *slog.Logger) (stop fun
 	}
 }
 
-// Watch runs watchRedundancy while this machine leads; it does nothing if there is no cluster.
-func (m *Member) Watch(log *slog.Logger) (stop func()) {
+// Watch runs watchRedundancy while this node leads; it does nothing if there is no cluster.
+func (m *Replica) Watch(log *slog.Logger) (stop func()) {
 	if m == nil {
 		return func() {}
 	}

@@ -36,10 +36,10 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Member is this process's membership in a cluster. It outlives in-place restarts of the broker.
-type Member struct {
+// Replica is this process's membership in a cluster. It outlives in-place restarts of the broker.
+type Replica struct {
 	*cluster.Node
-	Doors *Doors
+	Endpoints *Endpoints
 
 	conf          config.Cluster
 	relay         *relay
@@ -50,16 +50,16 @@ type Member struct {
 }
 
 // Join starts this node in the cluster that the configuration describes.
-func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Member, error) {
+func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Replica, error) {
 	o, err := Options(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	m := &Member{conf: cfg.Cluster}
-	m.Doors = newEndpoints(m.isLedElsewhere)
+	m := &Replica{conf: cfg.Cluster}
+	m.Endpoints = newEndpoints(m.isLedElsewhere)
 	m.log.Store(log)
 	o.Logger = slog.New(&switchingHandler{to: &m.log})
-	begun, err := cluster.Begun(o.Dir)
+	begun, err := cluster.Bootstrapped(o.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Member, e
 	}
 	lasting, leave := context.WithCancel(context.WithoutCancel(ctx))
 	m.cancel, m.relay = leave, &relay{leader: m.Leader, dialLeader: m.DialLeader, ctx: lasting, log: m.log.Load}
-	m.wg.Go(func() { m.Doors.dispatch(m.Clients(), m.log.Load) })
+	m.wg.Go(func() { m.Endpoints.dispatch(m.Clients(), m.log.Load) })
 	return m, nil
 }
 
@@ -95,25 +95,25 @@ func Options(cfg *config.Config) (cluster.Options, error) {
 }
 
 // Is reports whether cfg has the cluster settings that m was started with.
-func (m *Member) Is(cfg *config.Config) bool { return reflect.DeepEqual(m.conf, cfg.Cluster) }
+func (m *Replica) Is(cfg *config.Config) bool { return reflect.DeepEqual(m.conf, cfg.Cluster) }
 
 // LogTo switches to the logger of a new broker instance.
-func (m *Member) LogTo(log *slog.Logger) { m.log.Store(log) }
+func (m *Replica) LogTo(log *slog.Logger) { m.log.Store(log) }
 
 // SecretIsNew reports, once, whether this node generated the management API's secret while it was a follower,
 // so that the secret has not been shown yet.
-func (m *Member) SecretIsNew() bool { return m.secretCreated.Swap(false) }
+func (m *Replica) SecretIsNew() bool { return m.secretCreated.Swap(false) }
 
-// isLedElsewhere implements Doors.elsewhere.
-func (m *Member) isLedElsewhere() (bool, <-chan struct{}) {
+// isLedElsewhere implements Endpoints.elsewhere.
+func (m *Replica) isLedElsewhere() (bool, <-chan struct{}) {
 	leader, changed := m.Leader()
 	return leader != "" && leader != m.conf.Address, changed
 }
 
-// Part stops this node. If it is the leader, another node takes over at once.
-func (m *Member) Part() error {
-	close(m.Doors.ended)
-	if err := m.HandOver(); err != nil {
+// Leave stops this node. If it is the leader, another node takes over at once.
+func (m *Replica) Leave() error {
+	close(m.Endpoints.ended)
+	if err := m.TransferLeadership(); err != nil {
 		m.log.Load().Warn("the other machines of the cluster will notice by themselves that this one has ended", "err", err)
 	}
 	m.cancel()
@@ -124,7 +124,7 @@ func (m *Member) Part() error {
 
 // Accept relays the listeners' clients to the leader until shut is called. Clients that have already
 // connected stay.
-func (m *Member) Accept(cfg *config.Config, sockets *listeners.Sockets, log *slog.Logger) (shut func(), err error) {
+func (m *Replica) Accept(cfg *config.Config, sockets *listeners.Sockets, log *slog.Logger) (shut func(), err error) {
 	var open []mqtt.Listener
 	api := newFollowerAPI(m, cfg, log)
 	shut = func() {

@@ -19,10 +19,10 @@ var (
 )
 
 // Describe implements prometheus.Collector.
-func (m *Member) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCollect(m, to) }
+func (m *Replica) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCollect(m, to) }
 
 // Collect implements prometheus.Collector.
-func (m *Member) Collect(to chan<- prometheus.Metric) {
+func (m *Replica) Collect(to chan<- prometheus.Metric) {
 	one := map[bool]float64{true: 1}
 	for _, node := range m.Status().Machines {
 		for desc, value := range map[*prometheus.Desc]float64{

@@ -20,10 +20,10 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Introduction is the header of a relayed connection, which identifies a client that another node has
+// RelayHeader is the header of a relayed connection, which identifies a client that another node has
 // accepted. It is sent as JSON with a two-byte length prefix, followed by the client's raw bytes. The
 // leader's listener with the same ID handles TLS, WebSocket and the PROXY protocol.
-type Introduction struct {
+type RelayHeader struct {
 	Listener string `json:"listener"`
 	Network  string `json:"network"`
 	Remote   string `json:"remote"` // the client's address
@@ -40,13 +40,13 @@ const (
 	relayTimeout = 15 * time.Second
 )
 
-// relayedConn is a client's connection on the machine that leads.
+// relayedConn is a client's connection on the leader.
 type relayedConn struct {
 	net.Conn
 	remote, local net.Addr
 }
 
-// Read returns mqtt.ErrInterrupted when the other machine has left, rather than the client.
+// Read returns mqtt.ErrInterrupted when the other node has left, rather than the client.
 func (c *relayedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -70,12 +70,12 @@ func (c *relayedConn) RemoteAddr() net.Addr { return c.remote }
 // LocalAddr returns where the client has connected.
 func (c *relayedConn) LocalAddr() net.Addr { return relayedAddr{c.local} }
 
-// relayedAddr is an address of another machine.
+// relayedAddr is an address of another node.
 type relayedAddr struct{ net.Addr }
 
-// IsMeant returns an error if a request that acts on this process was relayed by another node. An operator
+// RejectRelayed returns an error if a request that acts on this process was relayed by another node. An operator
 // who asks a follower to restart, for example, does not mean the leader.
-func (m *Member) IsMeant(ctx context.Context) error {
+func (m *Replica) RejectRelayed(ctx context.Context) error {
 	if _, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr); relayed {
 		return fmt.Errorf("this would act on %s, which leads the cluster, and not on the machine that was asked: "+
 			`run "systemctl restart linnet" there, or ask the one that leads`, m.conf.Address)
@@ -94,9 +94,9 @@ func addressOf(network, text string) net.Addr {
 	return addr
 }
 
-// ReadIntroduction reads the header of a relayed connection. It returns the ID of the client's listener, and
+// ReadRelayHeader reads the header of a relayed connection. It returns the ID of the client's listener, and
 // a connection that reports the client's addresses.
-func ReadIntroduction(conn net.Conn) (listener string, c net.Conn, err error) {
+func ReadRelayHeader(conn net.Conn) (listener string, c net.Conn, err error) {
 	var size [2]byte
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
 		return "", nil, err
@@ -108,20 +108,20 @@ func ReadIntroduction(conn net.Conn) (listener string, c net.Conn, err error) {
 	if _, err := io.ReadFull(conn, text); err != nil {
 		return "", nil, err
 	}
-	var in Introduction
+	var in RelayHeader
 	if err := json.Unmarshal(text, &in); err != nil {
 		return "", nil, err
 	}
 	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local)}, nil
 }
 
-// Doors delivers relayed clients to the running broker. It has one endpoint for each of the broker's
+// Endpoints delivers relayed clients to the running broker. It has one endpoint for each of the broker's
 // listeners.
-type Doors struct {
+type Endpoints struct {
 	wg sync.WaitGroup
 
 	ended chan struct{} // closed when the process leaves the cluster
-	// elsewhere reports whether another machine leads, and returns a channel that is closed when
+	// elsewhere reports whether another node leads, and returns a channel that is closed when
 	// that may have changed.
 	elsewhere func() (bool, <-chan struct{})
 
@@ -130,13 +130,13 @@ type Doors struct {
 	changed chan struct{}        // closed, and replaced, when open changes
 }
 
-func newEndpoints(elsewhere func() (bool, <-chan struct{})) *Doors {
-	return &Doors{elsewhere: elsewhere, ended: make(chan struct{}), open: map[string]*endpoint{}, changed: make(chan struct{})}
+func newEndpoints(elsewhere func() (bool, <-chan struct{})) *Endpoints {
+	return &Endpoints{elsewhere: elsewhere, ended: make(chan struct{}), open: map[string]*endpoint{}, changed: make(chan struct{})}
 }
 
 // endpoint is the listeners.Config.Relayed of one listener.
 type endpoint struct {
-	all   *Doors
+	all   *Endpoints
 	id    string
 	conns chan net.Conn
 	done  chan struct{}
@@ -144,7 +144,7 @@ type endpoint struct {
 }
 
 // Open returns the endpoint for a listener. The listener must close it.
-func (d *Doors) Open(id string) net.Listener {
+func (d *Endpoints) Open(id string) net.Listener {
 	at := &endpoint{all: d, id: id, conns: make(chan net.Conn), done: make(chan struct{})}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -156,7 +156,7 @@ func (d *Doors) Open(id string) net.Listener {
 
 // Keep closes all endpoints except those of the bound listeners. The other listeners' addresses were in use,
 // so their clients should not wait. It does nothing on a nil receiver, as for a standalone broker.
-func (d *Doors) Keep(bound []mqtt.Listener) {
+func (d *Endpoints) Keep(bound []mqtt.Listener) {
 	if d == nil {
 		return
 	}
@@ -201,7 +201,7 @@ func (*endpoint) Addr() net.Addr { return &net.TCPAddr{} }
 
 // dispatch routes relayed clients to their endpoints until the Node is closed. It logs once if a node with a
 // later release sends an unknown header.
-func (d *Doors) dispatch(clients net.Listener, log func() *slog.Logger) {
+func (d *Endpoints) dispatch(clients net.Listener, log func() *slog.Logger) {
 	defer d.wg.Wait()
 	var said sync.Once
 	for {
@@ -211,7 +211,7 @@ func (d *Doors) dispatch(clients net.Listener, log func() *slog.Logger) {
 		}
 		d.wg.Go(func() {
 			_ = conn.SetReadDeadline(time.Now().Add(relayTimeout)) // on error the next read fails
-			listener, client, err := ReadIntroduction(conn)
+			listener, client, err := ReadRelayHeader(conn)
 			if errors.Is(err, errRelayHeader) {
 				said.Do(func() {
 					log().Error("clients of another machine of the cluster are not served", "remote", conn.RemoteAddr().String(), "err", err)
@@ -227,7 +227,7 @@ func (d *Doors) dispatch(clients net.Listener, log func() *slog.Logger) {
 // deliver passes a client to its endpoint, waiting up to relayTimeout for the broker to serve. It returns
 // false at once if another node leads: a former leader that was restarted still receives clients until the
 // others notice.
-func (d *Doors) deliver(listener string, client net.Conn) bool {
+func (d *Endpoints) deliver(listener string, client net.Conn) bool {
 	timer := time.NewTimer(relayTimeout)
 	defer timer.Stop()
 	for {
@@ -271,7 +271,7 @@ type relay struct {
 	dialLeader func(ctx context.Context) (node string, conn net.Conn, err error) // as Node.DialLeader
 	ctx        context.Context                                                   // canceled when this node stops
 	log        func() *slog.Logger
-	reachable  retry.State // whether clients reach the machine that leads
+	reachable  retry.State // whether clients reach the leader
 }
 
 // forward relays a client to the leader until either side closes.
@@ -288,12 +288,12 @@ func (r *relay) forward(listener string, client net.Conn) error {
 }
 
 // connect copies data between a listener's client and the leader until one of them closes or
-// another machine leads.
+// another node leads.
 func (r *relay) connect(listener string, client net.Conn, node string, leader net.Conn) error {
 	defer client.Close()
 	defer leader.Close()
 	remote, local := client.RemoteAddr(), client.LocalAddr()
-	text, err := json.Marshal(Introduction{listener, remote.Network(), remote.String(), local.String()})
+	text, err := json.Marshal(RelayHeader{listener, remote.Network(), remote.String(), local.String()})
 	if err != nil {
 		return err
 	}
@@ -314,8 +314,8 @@ func (r *relay) connect(listener string, client net.Conn, node string, leader ne
 		_, _ = client.Close(), leader.Close()
 	}()
 	back := make(chan error, 1)
-	go func() { back <- Pass(client, leader) }() //arch:ok ends with the connections, and is waited for below
-	return errors.Join(Pass(leader, client), <-back)
+	go func() { back <- Pipe(client, leader) }() //arch:ok ends with the connections, and is waited for below
+	return errors.Join(Pipe(leader, client), <-back)
 }
 
 // awaitLeaderChange returns when a different node leads, done is closed, or this node stops. A former leader
@@ -339,8 +339,8 @@ func (r *relay) awaitLeaderChange(node string, done <-chan struct{}) {
 // halfCloseTimeout is how long one end may still send after the other has closed.
 const halfCloseTimeout = 5 * time.Second
 
-// Pass copies from one connection to the other until EOF or an error, and then closes the sending side of to.
-func Pass(to, from net.Conn) error {
+// Pipe copies from one connection to the other until EOF or an error, and then closes the sending side of to.
+func Pipe(to, from net.Conn) error {
 	_, err := io.Copy(to, from)
 	_ = to.SetReadDeadline(time.Now().Add(halfCloseTimeout))    // fails only if the connection is closed
 	_ = from.SetWriteDeadline(time.Now().Add(halfCloseTimeout)) // the other end may have stopped reading

@@ -60,7 +60,7 @@ func TestIntroductionFormat(t *testing.T) {
 	} {
 		client, node := net.Pipe()
 		go func() { _, _ = client.Write([]byte(tt.bytes + "CONNECT")) }()
-		listener, conn, err := ReadIntroduction(node)
+		listener, conn, err := ReadRelayHeader(node)
 		if !errors.Is(err, tt.want) || err == nil && (listener != "tls" || conn.RemoteAddr().String() != "192.0.2.1:5000" || conn.LocalAddr().String() != "192.0.2.2:8883") {
 			t.Errorf("%s: %s, %v, %v", name, listener, conn, err)
 		}
@@ -116,7 +116,7 @@ func TestLeaderChangesWhileDialling(t *testing.T) {
 		}
 		ended := make(chan error, 1)
 		go func() { ended <- r.forward("mqtt", here) }()
-		if _, _, err := ReadIntroduction(leader); err != nil {
+		if _, _, err := ReadRelayHeader(leader); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait() // whoever would end the connection has done so
@@ -211,7 +211,7 @@ func TestLeaderHearsWhoEnded(t *testing.T) {
 			there, leader := net.Pipe()
 			way, ended := &abortable{Conn: there}, make(chan error, 1)
 			go func() { ended <- r.connect("mqtt", here, "a:1", way) }()
-			if _, _, err := ReadIntroduction(leader); err != nil {
+			if _, _, err := ReadRelayHeader(leader); err != nil {
 				t.Fatal(err)
 			}
 			if node {

@@ -15,13 +15,13 @@ import (
 
 // clusterAPI implements rest.Cluster.
 type clusterAPI struct {
-	member   *Member
+	member   *Replica
 	transfer func(node string)
 }
 
-// Operated returns the cluster operations for the management API, or nil without a cluster. transfer moves
+// ClusterAPI returns the cluster operations for the management API, or nil without a cluster. transfer moves
 // leadership to the given node.
-func (m *Member) Operated(transfer func(node string)) rest.Cluster {
+func (m *Replica) ClusterAPI(transfer func(node string)) rest.Cluster {
 	if m == nil {
 		return nil
 	}
@@ -57,9 +57,9 @@ func toRESTError(err error) error {
 	return err
 }
 
-func (m *Member) state() rest.ClusterState { return clusterState(m.Status()) }
+func (m *Replica) state() rest.ClusterState { return clusterState(m.Status()) }
 
-// clusterState reports problems and their remedies, for each machine and for the whole cluster.
+// clusterState reports problems and their remedies, for each node and for the whole cluster.
 func clusterState(s cluster.Status) rest.ClusterState {
 	own := &s.Machines[0]
 	v := rest.ClusterState{Clustered: true, Machine: own.Address, Leader: s.Leader, Spare: max(s.Spare(), 0), Machines: []rest.ClusterMachine{}, Problems: []string{}}
@@ -69,7 +69,7 @@ func clusterState(s cluster.Status) rest.ClusterState {
 	case !slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Vote }):
 		v.Problems = append(v.Problems, "the cluster has not begun, so no client is served: it does when all its machines are there")
 	case slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Removed }):
-		v.Problems = append(v.Problems, fmt.Sprintf("%s was removed from the cluster, which serves without it: stop it; %s", own.Address, cluster.Rejoin))
+		v.Problems = append(v.Problems, fmt.Sprintf("%s was removed from the cluster, which serves without it: stop it; %s", own.Address, cluster.RejoinRemedy))
 	case s.Leader == "" && s.Reached():
 		v.Problems = append(v.Problems, "no machine leads, so no client is served, though enough of them answer: if that lasts, see what is wrong with each, and their logs")
 	case !s.Reached(): // the leader notices within a moment
@@ -113,7 +113,7 @@ func nodeState(m *cluster.Machine, leader string) string {
 }
 
 // clockTolerance is how far clocks may differ: sessions and messages expire by the median of the
-// machines' clocks.
+// nodes' clocks.
 const clockTolerance = time.Second
 
 func nodeProblems(m, own *cluster.Machine, state string) (all []string) {

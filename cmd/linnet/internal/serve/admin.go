@@ -105,7 +105,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	if a.handler, err = rest.New(options); err != nil {
 		return nil, errors.Join(err, a.audit.Close())
 	}
-	b.members.AnswerBy(a.handler)
+	b.members.SetAPI(a.handler)
 	if a.page, err = dashboard.New(dashboard.Options{API: a.handler, Name: brokerName(cfg), Notebook: srv.Notebook(stores.LoginsNotebook)}); err != nil {
 		return nil, errors.Join(err, a.Close())
 	}
@@ -129,13 +129,13 @@ func openLogins(dir string) (secret string, made bool, keys *rest.Keys, err erro
 	return secret, made, keys, err
 }
 
-// brokerName distinguishes this broker from others. It is the same after a restart, and on all machines
+// brokerName distinguishes this broker from others. It is the same after a restart, and on all nodes
 // of a cluster.
 func brokerName(cfg *config.Config) string {
 	if cfg.Cluster.Address != "" {
 		return strings.Join(slices.Sorted(slices.Values(cfg.Cluster.Machines)), " ")
 	}
-	host, _ := os.Hostname() // "" if the system does not know
+	host, _ := os.Hostname() // "" if unknown
 	path, err := filepath.Abs(cfg.DataDir)
 	if err != nil {
 		path = cfg.DataDir

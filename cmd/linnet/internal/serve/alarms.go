@@ -24,7 +24,7 @@ func (t *instance) openAlarms() error {
 		stores.Alarms(&t.config.Store, b.Options().Store), alarms.Disk(t.config.DataDir),
 		alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server),
 		alarms.Delayed(b.DelayedStats), alarms.History(b.MessageHistoryStats),
-		b.access.Alarms, b.bridges.Alarms, alarms.Standing(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.replica().Alarms, b.members.Alarms,
+		b.access.Alarms, b.bridges.Alarms, alarms.StalledBridges(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.replica().Alarms, b.members.Alarms,
 		b.rules.Alarms, bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}.Alarms)
 	t.alarms.Adopt(t.followerAlarms)
 	t.followerAlarms = nil
@@ -33,7 +33,7 @@ func (t *instance) openAlarms() error {
 
 // watchLeader sends notifications if the cluster has no leader, which only a follower can do. It runs until
 // stop is called.
-func (p *process) watchLeader(cfg *config.Config, m *replica.Member, log *slog.Logger) (stop func()) {
+func (p *process) watchLeader(cfg *config.Config, m *replica.Replica, log *slog.Logger) (stop func()) {
 	channels, err := alarmChannels(cfg)
 	if err != nil {
 		log.Warn("nobody is told if no machine leads", "err", err)
@@ -46,7 +46,7 @@ func (p *process) watchLeader(cfg *config.Config, m *replica.Member, log *slog.L
 }
 
 func alarmChannels(cfg *config.Config) ([]alarms.Channel, error) {
-	host, _ := os.Hostname() // "" if the system does not know
+	host, _ := os.Hostname() // "" if unknown
 	return alarms.Channels(cfg, host)
 }
 

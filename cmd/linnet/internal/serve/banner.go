@@ -184,7 +184,7 @@ func (s *summary) block() string {
 }
 
 // announce reports where the broker listens and how to try it: as a block of text when the
-// log is text or out is a terminal, and as log lines with the same facts for machines and in
+// log is text or out is a terminal, and as log lines with the same facts for nodes and in
 // files.
 func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out io.Writer, terminal bool) {
 	s := summarize(cfg, srv)

@@ -46,7 +46,7 @@ type broker struct {
 // environment holds the process resources that outlive a broker. The zero value gives a standalone broker.
 type environment struct {
 	sockets   *listeners.Sockets // nil: the broker opens its own sockets
-	endpoints *replica.Doors     // relayed clients; nil without a cluster
+	endpoints *replica.Endpoints // relayed clients; nil without a cluster
 	files     *replica.Files     // nil without a cluster
 	lease     func() bool        // see mqtt.Options
 	clock     func() time.Time   // see mqtt.Options.WallClock
@@ -167,7 +167,7 @@ var portFlags = map[string]string{config.TCP: "-p", config.TLS: "--tls-port", co
 // handler is set before the server serves.
 type sharedAPI struct{ http.Handler }
 
-// newListener makes a listener, not yet bound.
+// newListener creates a listener, not yet bound.
 func (b *broker) newListener(l *config.Listener) (mqtt.Listener, error) {
 	c, err := b.listenerConfig(l)
 	if err != nil {

@@ -39,7 +39,7 @@ type checker struct {
 // CheckConfig checks a configuration and prints the result. Warnings alone do not cause an error.
 func CheckConfig(std cli.Streams, name string, environ []string) error {
 	if name == "" {
-		cli.Tell(std.Err, "%s\n", describeSource(migrate.FileVariable(environ)))
+		cli.Eprintf(std.Err, "%s\n", describeSource(migrate.FileVariable(environ)))
 	}
 	cfg, err := migrate.Load(name, environ)
 	if err == nil {
@@ -49,23 +49,23 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 		return err
 	}
 	c := &checker{now: time.Now()}
-	for _, name := range config.LostPorts(environ) {
+	for _, name := range config.IgnoredPorts(environ) {
 		c.warn(name, "it has no effect: a port is part of an address, as in LINNET_LISTENERS_0_ADDRESS=:1884")
 	}
 	c.examine(cfg)
 	if im := cfg.Imported; im != nil {
-		c.warnings = append(c.warnings, im.Told(cfg)...)
+		c.warnings = append(c.warnings, im.StartupWarnings(cfg)...)
 		if stores.Imports(cfg) {
 			c.warnings = append(c.warnings, im.Unstored...)
 		}
 		for _, text := range im.Lost {
-			cli.Tell(std.Err, "no equivalent: %s\n", text)
+			cli.Eprintf(std.Err, "no equivalent: %s\n", text)
 		}
 	}
 	tables, ambiguous := bridges.DescribeTables(cfg)
 	c.warnings = append(c.warnings, ambiguous...)
 	for _, w := range c.warnings {
-		cli.Tell(std.Err, "warning: %s\n", w)
+		cli.Eprintf(std.Err, "warning: %s\n", w)
 	}
 	if err := c.err(); err != nil {
 		return err

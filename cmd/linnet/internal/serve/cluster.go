@@ -21,7 +21,7 @@ import (
 )
 
 // join returns the running cluster node, or starts one if there is none or its settings have changed.
-func (p *process) join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*replica.Member, error) {
+func (p *process) join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*replica.Replica, error) {
 	if p.replica != nil && p.replica.Is(cfg) {
 		p.replica.LogTo(log)
 		return p.replica, nil
@@ -43,7 +43,7 @@ func (p *process) leaveCluster() error {
 		return nil
 	}
 	p.replica = nil
-	return m.Part()
+	return m.Leave()
 }
 
 // leaveClusterWithLog is like leaveCluster, but first switches to the new instance's logger.
@@ -61,7 +61,7 @@ func (p *process) openStandalone(cfg *config.Config, log *slog.Logger) (mqtt.Sto
 		return nil, err
 	}
 	dir := filepath.Join(cfg.DataDir, datadir.ClusterDir)
-	begun, err := cluster.Begun(dir)
+	begun, err := cluster.Bootstrapped(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (p *process) openReplicated(ctx context.Context, cfg *config.Config, log *s
 		if err != nil {
 			return nil, nil, err
 		}
-		at.endpoints, at.lease, at.clock, at.files = p.replica.Doors, lead.Lease, p.replica.Now, files
+		at.endpoints, at.lease, at.clock, at.files = p.replica.Endpoints, lead.Lease, p.replica.Now, files
 		return store, nil, nil
 	}
 }

@@ -43,7 +43,7 @@ func TestBeginWithTheLatestStore(t *testing.T) {
 		}
 	}
 	p := &process{}
-	join := func(machines ...string) *replica.Member {
+	join := func(machines ...string) *replica.Replica {
 		t.Helper()
 		cfg.Cluster = config.Cluster{Address: addresses[0], Machines: machines}
 		m, err := p.join(t.Context(), cfg, log)

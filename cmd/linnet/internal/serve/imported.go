@@ -15,10 +15,10 @@ func logImportWarnings(cfg *config.Config, log *logs, stderr io.Writer) {
 		return
 	}
 	elsewhere := cfg.Log.Output == "off" || cfg.Log.Output != "both" && log.file != nil
-	for _, text := range im.Told(cfg) {
+	for _, text := range im.StartupWarnings(cfg) {
 		log.Warn("part of the other broker's configuration is not applied", "broker", im.Broker, "what", text)
 		if elsewhere {
-			cli.Tell(stderr, "linnet: %s\n", text)
+			cli.Eprintf(stderr, "linnet: %s\n", text)
 		}
 	}
 	if lost := im.Lost; len(lost) > 0 {

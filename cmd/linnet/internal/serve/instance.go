@@ -46,7 +46,7 @@ func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause
 	if err != nil {
 		return nil, false, err
 	}
-	if store == nil && in.config.Cluster.Address != "" { // this machine does not lead
+	if store == nil && in.config.Cluster.Address != "" { // this node does not lead
 		return next, true, nil
 	}
 	if err := in.openBroker(store); err != nil {
@@ -112,7 +112,7 @@ func (in *instance) openStore(ctx context.Context) (store mqtt.Store, next *rest
 	return store, nil, err
 }
 
-// openBroker makes the broker and its management API. After an error the store is closed.
+// openBroker creates the broker and its management API. After an error the store is closed.
 func (in *instance) openBroker(store mqtt.Store) (err error) {
 	stores.RemovePartial(in.log.Logger, in.config.DataDir, filepath.Join(in.config.DataDir, datadir.BackupDir))
 	if in.broker, err = newBrokerIn(in.env, in.config, in.log.Logger, store); err != nil {
@@ -143,7 +143,7 @@ func (in *instance) serve() (next *restartRequest, err error) {
 		return nil, nil
 	}
 	err = errors.Join(err, in.broker.Close())
-	if in.config.Cluster.Address != "" && errors.Is(err, kv.ErrFenced) { // another machine has become leader since the store was opened
+	if in.config.Cluster.Address != "" && errors.Is(err, kv.ErrFenced) { // another node has become leader since the store was opened
 		return &restartRequest{config: in.config, cause: storeLost}, err
 	}
 	return nil, err

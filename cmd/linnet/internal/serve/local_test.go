@@ -162,12 +162,12 @@ func TestThisMachine(t *testing.T) {
 	from := func(network, remote, local string) func() net.Conn {
 		return func() net.Conn {
 			here, there := net.Pipe()
-			intro, err := json.Marshal(replica.Introduction{Listener: "tcp", Network: network, Remote: remote, Local: local})
+			intro, err := json.Marshal(replica.RelayHeader{Listener: "tcp", Network: network, Remote: remote, Local: local})
 			if err != nil {
 				t.Fatal(err)
 			}
 			go func() { _, _ = here.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(intro))), intro...)) }()
-			_, conn, err := replica.ReadIntroduction(there)
+			_, conn, err := replica.ReadRelayHeader(there)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -20,7 +20,7 @@ type logs struct {
 	file  *logfile.File // nil if there is none
 }
 
-// openLogs makes the logger. The caller closes it. The file that another broker's
+// openLogs creates the logger. The caller closes it. The file that another broker's
 // configuration names may be accessible only to that broker's user, or in a folder
 // that is not there; then the log goes to stderr.
 func openLogs(of *config.Config, stderr io.Writer) (*logs, error) {

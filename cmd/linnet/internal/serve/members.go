@@ -15,14 +15,14 @@ import (
 // openMembers opens the port for other members, if there are any.
 func (t *instance) openMembers() error {
 	b, r := t.broker, t.reload
-	return b.members.Attach(b.Server, members.Program{Config: r.config, FollowIntake: func() error {
+	return b.members.Attach(b.Server, members.Program{Config: r.config, ApplyIngestRole: func() error {
 		return r.reapply(b.prepareBridges, b.prepareSources)
 	}})
 }
 
 // activeConfig returns cfg with only the bridges and sources that this member should currently run.
 func (b *broker) activeConfig(cfg *config.Config) *config.Config {
-	return cfg.AtMember(b.members.HasIntake())
+	return cfg.AtMember(b.members.IsIngestLeader())
 }
 
 func (b *broker) prepareBridges(next *config.Config) (func() error, error) {

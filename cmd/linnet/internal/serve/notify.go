@@ -64,8 +64,8 @@ func notifyStart(n *notifier, srv *mqtt.Server, log *slog.Logger) *service {
 	return s
 }
 
-// notifyFollowing is like notifyStart for a machine of a cluster that does not lead.
-func notifyFollowing(n *notifier, m *replica.Member, log *slog.Logger) *service {
+// notifyFollowing is like notifyStart for a node of a cluster that does not lead.
+func notifyFollowing(n *notifier, m *replica.Replica, log *slog.Logger) *service {
 	s := &service{n, log}
 	s.check(s.ready("handing clients on to the machine that leads"))
 	s.close()

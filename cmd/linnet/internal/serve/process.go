@@ -34,10 +34,10 @@ type process struct {
 	restarts       chan restartRequest // capacity 1: the first request ends the instance
 	served         *config.Config      // the configuration that the last instance ended with
 	starts         *prometheus.CounterVec
-	draining       sync.WaitGroup  // goroutines that disconnect the clients of earlier instances
-	replica        *replica.Member // nil without a cluster
-	alarms         *alarms.List    // the alarms of the last instance
-	followerAlarms *alarms.List    // the alarms raised since then, as a follower
+	draining       sync.WaitGroup   // goroutines that disconnect the clients of earlier instances
+	replica        *replica.Replica // nil without a cluster
+	alarms         *alarms.List     // the alarms of the last instance
+	followerAlarms *alarms.List     // the alarms raised since then, as a follower
 	inheritance
 }
 
@@ -129,7 +129,7 @@ func (p *process) run(ctx context.Context, cfg *config.Config) error {
 		}
 		why = next.cause
 		if next.leader != "" {
-			if err := p.replica.HandOverTo(next.leader); err != nil {
+			if err := p.replica.TransferLeadershipTo(next.leader); err != nil {
 				p.logRestartError(next.config, "another machine does not lead, this one may go on", err)
 			}
 		}

@@ -179,13 +179,13 @@ func (l *logs) prepare(next *config.Config) (apply func(), err error) {
 
 // clusterAPI returns the cluster operations for the management API, or nil without a cluster.
 func (r *reloader) clusterAPI() rest.Cluster {
-	return r.replica().Operated(func(machine string) {
+	return r.replica().ClusterAPI(func(machine string) {
 		r.process.requestRestart(restartRequest{config: r.config(), cause: handover, leader: machine})
 	})
 }
 
 // replica returns the local cluster node, or nil without a cluster.
-func (r *reloader) replica() *replica.Member {
+func (r *reloader) replica() *replica.Replica {
 	if r.process == nil {
 		return nil
 	}
@@ -197,7 +197,7 @@ func (r *reloader) Manage(o *rest.Options) {
 	o.Config = func() any { return r.config().Values() }
 	o.Cluster = r.clusterAPI()
 	o.Reload = func(ctx context.Context) (rest.Reloaded, error) {
-		if err := r.replica().IsMeant(ctx); err != nil {
+		if err := r.replica().RejectRelayed(ctx); err != nil {
 			return rest.Reloaded{}, err
 		}
 		return r.reload()

@@ -25,7 +25,7 @@ var flagGroups = []struct {
 	{"Common Options", []string{"help"}},
 }
 
-// NewCommand makes "linnet serve".
+// NewCommand creates "linnet serve".
 func NewCommand(std cli.Streams) *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{

@@ -49,7 +49,7 @@ func TestNormaliseFlags(t *testing.T) {
 	} {
 		t.Run(tt.args, func(t *testing.T) {
 			t.Parallel()
-			got, err := migrate.NormaliseFlags(NewCommand(cli.Streams{}).Flags(), strings.Fields(tt.args))
+			got, err := migrate.NormalizeFlags(NewCommand(cli.Streams{}).Flags(), strings.Fields(tt.args))
 			if err != nil || !slices.Equal(got, strings.Fields(tt.want)) {
 				t.Errorf("have %q, %v, want %q", got, err, tt.want)
 			}
@@ -61,7 +61,7 @@ func TestRefusedFlagsSayWhy(t *testing.T) {
 	t.Parallel()
 	flags := NewCommand(cli.Streams{}).Flags()
 	for name, why := range migrate.RefusedFlags {
-		_, err := migrate.NormaliseFlags(flags, []string{"-" + name, "1"})
+		_, err := migrate.NormalizeFlags(flags, []string{"-" + name, "1"})
 		if _, ok := errors.AsType[cli.UsageError](err); !ok || !strings.Contains(err.Error(), why) {
 			t.Errorf("-%s: %v, want %q", name, err, why)
 		}
@@ -101,7 +101,7 @@ func configOf(t *testing.T, args string) (*config.Config, error) {
 	var f serveFlags
 	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	f.register(flags)
-	words, err := migrate.NormaliseFlags(flags, strings.Fields(args))
+	words, err := migrate.NormalizeFlags(flags, strings.Fields(args))
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func addTracing(srv *mqtt.Server, cfg *config.Tracing, log *slog.Logger) (*traci
 		return nil, fmt.Errorf("tracing.endpoint: %w", err)
 	}
 	t := &tracing{spans: newSpanExporter(exporter, log)}
-	host, _ := os.Hostname() // "" if the system does not know
+	host, _ := os.Hostname() // "" if unknown
 	t.provider = trace.NewTracerProvider(
 		trace.WithBatcher(t.spans, trace.WithMaxQueueSize(spanQueue), trace.WithMaxExportBatchSize(spanBatch), trace.WithExportTimeout(spanExportTimeout)),
 		trace.WithSampler(trace.ParentBased(trace.TraceIDRatioBased(cfg.Ratio))),

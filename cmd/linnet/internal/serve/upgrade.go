@@ -94,7 +94,7 @@ func (h *inheritance) signalReady() error {
 // upgrade requests a switch to the binary that is now installed at this one's path, if that binary runs and
 // accepts the configuration. It returns the new version.
 func (p *process) upgrade(ctx context.Context) (version string, err error) {
-	if err := p.replica.IsMeant(ctx); err != nil {
+	if err := p.replica.RejectRelayed(ctx); err != nil {
 		return "", err
 	}
 	if runtime.GOOS == "windows" {
@@ -118,7 +118,7 @@ func (p *process) upgrade(ctx context.Context) (version string, err error) {
 
 // restart requests a new instance, if the configuration is valid.
 func (p *process) restart(ctx context.Context) error {
-	if err := p.replica.IsMeant(ctx); err != nil {
+	if err := p.replica.RejectRelayed(ctx); err != nil {
 		return err
 	}
 	next, err := p.load()
@@ -190,7 +190,7 @@ func (p *process) startSuccessor() (child *exec.Cmd, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer ready.Close() //nolint:errcheck // it was only read
+	defer ready.Close() //nolint:errcheck // read-only, so the error does not matter
 	files := []*os.File{waiting}
 	for _, s := range given {
 		h.Sockets = append(h.Sockets, inheritedSocket{s.ID, s.Address, s.Owned})

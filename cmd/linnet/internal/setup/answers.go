@@ -72,7 +72,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 		if given(q.flag) {
 			return nil
 		}
-		cli.Tell(s.std.Err, "%s [%s]: ", q.text, cmp.Or(*q.answer, "one is made"))
+		cli.Eprintf(s.std.Err, "%s [%s]: ", q.text, cmp.Or(*q.answer, "one is made"))
 		line, err := in.ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("read the answer: %w", err)
@@ -83,7 +83,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 		*q.answer = cmp.Or(strings.TrimSpace(line), *q.answer)
 		return nil
 	}
-	cli.Tell(s.std.Err, "Enter takes what stands in brackets.\n\n")
+	cli.Eprintf(s.std.Err, "Enter takes what stands in brackets.\n\n")
 	plain := "no"
 	s.host = cmp.Or(s.host, hostOfThisMachine())
 	for _, q := range []question{

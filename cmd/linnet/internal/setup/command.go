@@ -82,7 +82,7 @@ func (s *setup) at(name string) string { return filepath.ToSlash(filepath.Join(s
 func (s *setup) noteMosquitto() {
 	for _, file := range []string{"mosquitto.conf", "/etc/mosquitto/mosquitto.conf"} {
 		if _, err := os.Stat(file); err == nil {
-			cli.Tell(s.std.Err, "There is %s, which \"linnet -c %s\" runs as it is. What follows is a new configuration beside it.\n\n", file, file)
+			cli.Eprintf(s.std.Err, "There is %s, which \"linnet -c %s\" runs as it is. What follows is a new configuration beside it.\n\n", file, file)
 			return
 		}
 	}
@@ -116,7 +116,7 @@ func (s *setup) load() (*config.Config, error) {
 		return nil, err
 	}
 	if err := s.check(cli.Streams{Out: io.Discard, Err: s.std.Err}, s.at(configFile), os.Environ()); err != nil {
-		cli.Tell(s.std.Err, "\nThe broker would not start now:\n  %v\n", err)
+		cli.Eprintf(s.std.Err, "\nThe broker would not start now:\n  %v\n", err)
 	}
 	return cfg, nil
 }

@@ -114,7 +114,7 @@ func (s *setup) makeCertificate() error {
 	s.cert, s.key = dir+"/server.pem", dir+"/server.key"
 	if exists(s.cert) {
 		if there := pemfile.Certificates(s.cert); s.host != "" && len(there) > 0 && there[0].VerifyHostname(s.host) != nil {
-			cli.Tell(s.std.Err, "%s is there, and not valid for %s. For one that is, remove it and %s, and run: linnet certs --dir %s --host %s\n\n", s.cert, s.host, s.key, word(dir), s.host)
+			cli.Eprintf(s.std.Err, "%s is there, and not valid for %s. For one that is, remove it and %s, and run: linnet certs --dir %s --host %s\n\n", s.cert, s.host, s.key, word(dir), s.host)
 		}
 		return nil
 	}

@@ -79,7 +79,7 @@ func (s *storeCommand) newCheck() *cobra.Command {
 
 func (s *storeCommand) check(store offlineStore) error {
 	return store.use(func(opened kv.KV) error {
-		found, err := storage.Check(opened, store.dir, func(p *storage.Problem) { cli.Tell(s.std.Err, "%v\n", p) })
+		found, err := storage.Check(opened, store.dir, func(p *storage.Problem) { cli.Eprintf(s.std.Err, "%v\n", p) })
 		if err != nil {
 			return store.withCure(err)
 		}
@@ -182,7 +182,7 @@ func (s *storeCommand) dump(store offlineStore) error {
 		err := storage.Records(opened, store.dir, func(key, _ []byte, r *storage.Record, err error) bool {
 			if err != nil {
 				damaged++
-				cli.Tell(s.std.Err, "%s record, key %q: %v\n", r.Kind, key, err)
+				cli.Eprintf(s.std.Err, "%s record, key %q: %v\n", r.Kind, key, err)
 				return true
 			}
 			failed = encoder.Encode(r)
@@ -324,7 +324,7 @@ func (s *storeCommand) salvage(store offlineStore, data string) error {
 	lost := 0
 	lose := func(what string) {
 		lost++
-		cli.Tell(s.std.Err, "lost: %s\n", what)
+		cli.Eprintf(s.std.Err, "lost: %s\n", what)
 	}
 	from, cleanUp, err := store.openDamaged(target, lose)
 	if err != nil {

@@ -207,7 +207,7 @@ func (s *storeCommand) importMosquitto(file, kind string) error {
 		return err
 	}
 	for _, w := range found.Warnings(file) {
-		cli.Tell(s.std.Err, "warning: %s\n", w)
+		cli.Eprintf(s.std.Err, "warning: %s\n", w)
 	}
 	_, err = fmt.Fprintf(s.std.Out, "store %s: %s\n", target, strings.Join([]string{
 		count(found.Sessions, "session"), count(found.Subscriptions, "subscription"),

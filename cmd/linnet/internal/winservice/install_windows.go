@@ -56,7 +56,7 @@ func create(std cli.Streams, m *mgr.Mgr) (*mgr.Service, error) {
 	}
 	again := []mgr.RecoveryAction{{Type: mgr.ServiceRestart, Delay: 5 * time.Second}} // the last action repeats
 	if err := errors.Join(s.SetRecoveryActions(again, 0), s.SetRecoveryActionsOnNonCrashFailures(true)); err != nil {
-		cli.Tell(std.Err, "The service may not start again after a failure: %v\n", err)
+		cli.Eprintf(std.Err, "The service may not start again after a failure: %v\n", err)
 	}
 	return s, nil
 }
@@ -102,7 +102,7 @@ func remove(std cli.Streams, m *mgr.Mgr) error {
 		return fmt.Errorf("remove the service: %w", err)
 	}
 	if err := whenFree(func() error { return os.Remove(program()) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cli.Tell(std.Err, "%s is in use, perhaps by this command: delete its folder afterwards.\n", program())
+		cli.Eprintf(std.Err, "%s is in use, perhaps by this command: delete its folder afterwards.\n", program())
 	}
 	_ = os.Remove(filepath.Dir(program())) // unless something is in it
 	return std.Print("The service is removed. Configuration, data and log stay in " + home() + ".\n")

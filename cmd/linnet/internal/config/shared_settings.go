@@ -18,10 +18,10 @@ var (
 // accessFiles are the keys of files that say who may connect and what they may do.
 var accessFiles = []string{"password_file", "acl_file", "ledger_file", "public_key_file", "crl_file"}
 
-// Agreed returns the settings that must match on all nodes of a cluster: for each top-level key, a string
+// SharedSettings returns the settings that must match on all nodes of a cluster: for each top-level key, a string
 // that is equal wherever the settings are equal. It contains secrets. File names may differ; access files are
 // compared by content.
-func (c *Config) Agreed() map[string]string {
+func (c *Config) SharedSettings() map[string]string {
 	sections := map[string]string{}
 	c.keys().walk("", func(path string, k *Key) {
 		section, _, _ := strings.Cut(path, ".")

@@ -40,7 +40,7 @@ func TestAgreed(t *testing.T) {
 			c.Access.ACLFile, c.Listeners[0].TLS.CertFile = rules, "one.pem"
 		}
 		tt.change(other)
-		a, b := one.Agreed(), other.Agreed()
+		a, b := one.SharedSettings(), other.SharedSettings()
 		var differ []string
 		for _, section := range slices.Sorted(maps.Keys(a)) {
 			if a[section] != b[section] {
