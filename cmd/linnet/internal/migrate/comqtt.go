@@ -31,7 +31,7 @@ func (im *importer) comqtt(text []byte) error {
 	im.comqttStore(&q)
 	im.comqttCapabilities(&q.options)
 	im.comqttLog(&q.log, given)
-	im.comqttMisses(&q, given)
+	im.comqttUnsupported(&q, given)
 	return nil
 }
 
@@ -88,9 +88,9 @@ func (im *importer) comqttBlacklist(q *comqttFile) {
 	switch {
 	case q.blacklist == "":
 	case q.authWay == 0, q.authData == 0: // anyone its rules allow would be admitted
-		im.miss("auth.blacklist-path: comqtt does not read it with auth.way or auth.datasource 0. access.ledger_file takes such a file.")
+		im.skipMinor("auth.blacklist-path: comqtt does not read it with auth.way or auth.datasource 0. access.ledger_file takes such a file.")
 	case im.Config.Access.Anonymous == config.Nobody && im.withoutACL(q.blacklist): // anyone its rules allow could do everything
-		im.miss("auth.blacklist-path: it has no acl, and the data source that says what clients may do is missing. access.ledger_file takes such a file.")
+		im.skipMinor("auth.blacklist-path: it has no acl, and the data source that says what clients may do is missing. access.ledger_file takes such a file.")
 	default:
 		im.Config.Access.LedgerFile = q.blacklist
 		im.note("access.ledger_file", "comqtt's blacklist as it is. The first rule that fits decides, as in comqtt, but of several filters of a rule the most specific one; and what none of its rules decides is refused. For single clients there is linnet bans add, too.")
@@ -107,7 +107,7 @@ func (im *importer) withoutACL(path string) bool {
 	return err == nil && yaml.Unmarshal(text, &ledger) == nil && len(ledger.ACL) == 0
 }
 
-// comqttEngines are the engines in the order of comqtt's storage-way numbers.
+// comqttEngines lists the store engines in the order of comqtt's storage-way numbers.
 var comqttEngines = []string{config.None, config.Bolt, config.Badger, config.Redis}
 
 // redisURL is where a Redis server is. Without a password the user name is ignored.
@@ -139,7 +139,7 @@ func (im *importer) comqttStore(q *comqttFile) {
 	default:
 		im.note("store.engine", "Its files are in data_dir. Linnet's default, pebble, is faster.")
 	}
-	im.miss("What comqtt has stored is not read: its records are others.")
+	im.skipMinor("What comqtt has stored is not read: its records are others.")
 }
 
 func (im *importer) comqttCapabilities(o *comqttOptions) {
@@ -190,12 +190,12 @@ func (im *importer) comqttLog(from *comqttLog, given func(string) bool) {
 	}
 	for _, theirs := range []string{"age", "backups"} {
 		if given("log.max-" + theirs) {
-			im.miss("log.max-%s: comqtt does not read this key, but log.max%s. Here it is log.maximum_%s.", theirs, theirs, theirs)
+			im.skipMinor("log.max-%s: comqtt does not read this key, but log.max%s. Here it is log.maximum_%s.", theirs, theirs, theirs)
 		}
 	}
 }
 
-// levelWord is the word for a level of slog.
+// levelWord returns the configuration value for a slog level.
 func levelWord(level int64) string {
 	switch {
 	case level < 0:
@@ -208,7 +208,7 @@ func levelWord(level int64) string {
 	return "error"
 }
 
-func (im *importer) comqttMisses(q *comqttFile, given func(string) bool) {
+func (im *importer) comqttUnsupported(q *comqttFile, given func(string) bool) {
 	o := &q.options
 	for _, m := range []struct {
 		when bool
@@ -224,7 +224,7 @@ func (im *importer) comqttMisses(q *comqttFile, given func(string) bool) {
 		{o.inline, "mqtt.options.inline-client: publishing from Go is always possible."},
 	} {
 		if m.when {
-			im.miss("%s", m.text)
+			im.skipMinor("%s", m.text)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (im *importer) comqttBridge(path string) error {
 		err = errors.New("there is none")
 	}
 	if err != nil {
-		im.lack("bridge-path: %v. Run the import where the file is, or write a bridge yourself: docs/bridge-kafka.md. Until then nothing goes to Kafka.", err)
+		im.skipImportant("bridge-path: %v. Run the import where the file is, or write a bridge yourself: docs/bridge-kafka.md. Until then nothing goes to Kafka.", err)
 		return nil
 	}
 	f := new(comqttBridgeFile)
@@ -66,7 +66,7 @@ func (im *importer) comqttBridge(path string) error {
 	im.note(path+".kafka.key", "comqtt's keys spread the messages of a device over all partitions. Here its client identifier is the key, and they stay in order.")
 	im.note(path+".name", "Messages wait while Kafka is away, and count as sent when all its replicas in sync have them: async, required-acks and write-timeout have no equivalent.")
 	if len(f.filters) > 0 {
-		im.miss("rules.filters of %s: subscriptions to all filters are forwarded.", path)
+		im.skipMinor("rules.filters of %s: subscriptions to all filters are forwarded.", path)
 	}
 	im.Config.Bridges = append(im.Config.Bridges, b)
 	return nil

@@ -39,7 +39,7 @@ var comqttHashes = []string{"plain", "bcrypt", "md5", "sha1", "sha256", "sha512"
 
 func (f *comqttAuthFile) keys() config.Keys {
 	t := func(name string, p *string) config.Key { return key(name, config.AnyText(p, "", "a text")) }
-	n := func(name string, p *int64, most int64) config.Key { return key(name, config.Number(p, 0, 0, most)) }
+	n := func(name string, p *int64, hi int64) config.Key { return key(name, config.Number(p, 0, 0, hi)) }
 	hash := config.Keys{n("password-hash", &f.hash, 8), t("hash-key", &f.key)}
 	return append(config.Keys{
 		n("auth-mode", &f.authMode, 2), n("acl-mode", &f.aclMode, 2),
@@ -85,13 +85,13 @@ func (im *importer) readBeside(path string) ([]byte, error) {
 // to the main file.
 func (im *importer) comqttUsers(source int64, path string) error {
 	if path == "" {
-		im.miss("auth.conf-path: there is none, so that nobody is admitted by a password.")
+		im.skipMinor("auth.conf-path: there is none, so that nobody is admitted by a password.")
 		im.Config.Access.Anonymous = config.Nobody
 		return nil
 	}
 	text, err := im.readBeside(path)
 	if err != nil {
-		im.miss("auth.conf-path: %v. Run the import where the file is, or write access.%s yourself: docs/databases.md. Until then nobody is admitted by a password.", err, comqttSources[source])
+		im.skipMinor("auth.conf-path: %v. Run the import where the file is, or write access.%s yourself: docs/databases.md. Until then nobody is admitted by a password.", err, comqttSources[source])
 		im.Config.Access.Anonymous = config.Nobody
 		return nil
 	}
@@ -100,8 +100,8 @@ func (im *importer) comqttUsers(source int64, path string) error {
 		return err
 	}
 	switch {
-	case f.authMode == 0 && f.aclMode != 0: // rights of users who are not asked for a password
-		im.shutAll(narrowing(fmt.Sprintf("acl-mode %d with auth-mode 0", f.aclMode), "an auth-mode that asks for passwords"))
+	case f.authMode == 0 && f.aclMode != 0: // an ACL for users who are not authenticated
+		im.closeAllListeners(restriction(fmt.Sprintf("acl-mode %d with auth-mode 0", f.aclMode), "an auth-mode that asks for passwords"))
 		return nil
 	case f.authMode == 0:
 		im.Config.Access.Anonymous = config.Everybody
@@ -132,7 +132,7 @@ func (im *importer) comqttRedis(f *comqttAuthFile) {
 	r.Users, r.Rights, r.ByClientID = f.users, f.rights, f.authMode == 2
 	f.setHash(&r.Directory)
 	if f.aclMode == 0 {
-		im.lack("acl-mode 0: comqtt allows everything to users in Redis, here they may do what Redis says. For the same, write \"pattern readwrite #\" into a file and name it in access.acl_file.")
+		im.skipImportant("acl-mode 0: comqtt allows everything to users in Redis, here they may do what Redis says. For the same, write \"pattern readwrite #\" into a file and name it in access.acl_file.")
 	}
 	im.comqttModes(f, "access.redis", true)
 }
@@ -198,8 +198,8 @@ func (im *importer) comqttSQL(s *config.SQLUsers, f *comqttAuthFile, address, pa
 	return nil
 }
 
-// comqttModes warns about a rule that comqtt has, and its samples get wrong: passwords
-// by user name and rights by client identifier.
+// comqttModes warns about a combination that comqtt's own samples get wrong: authentication by user name with
+// authorization by client identifier.
 func (im *importer) comqttModes(f *comqttAuthFile, path string, one bool) {
 	if f.secret != "" || f.redis.password != "" {
 		im.note(path+".url", "There is a password in it: let only its owner read this file, or put the URL into a file of its own and name that in url_file.")
@@ -207,7 +207,7 @@ func (im *importer) comqttModes(f *comqttAuthFile, path string, one bool) {
 	switch {
 	case f.aclMode == 0 || f.aclMode == f.authMode:
 	case one:
-		im.miss("acl-mode %d: passwords and rights are looked up by the same name, that of auth-mode.", f.aclMode)
+		im.skipMinor("acl-mode %d: passwords and rights are looked up by the same name, that of auth-mode.", f.aclMode)
 	default:
 		im.note(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode %d. If the column has user names, as in its samples, write ${username} here.", f.aclMode, f.authMode)
 	}

@@ -18,7 +18,7 @@ import (
 type emqx struct {
 	*importer
 	variables map[string]string // the environment
-	dir       string            // where the files go that the import makes; "": they are not written
+	dir       string            // the directory for generated files; "" if they are not written
 
 	root      *hocon.Node
 	etc, data string         // EMQX's directories
@@ -27,47 +27,47 @@ type emqx struct {
 	partial   bool                      // there is no emqx.conf, which may say more
 	tables    map[string][]erlang.Tuple // of an export
 
-	logins   emqxLogins
+	logins   emqxAuthn
 	proxies  emqxProxies
 	zones    []string             // that listeners use
-	closed   []string             // sentences that say why all listeners are disabled
+	closed   []string             // the reasons why all listeners are disabled
 	used     map[*hocon.Node]bool // the connectors, actions and sources that were imported
 	mistakes []error
 }
 
 // importEMQX returns the equivalent of the files that describe an EMQX node, and of the environment.
 func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config, error) {
-	x := &emqx{
+	im := &emqx{
 		importer: newImporter(EMQX, "the environment"), dir: dir,
 		variables: map[string]string{}, tables: map[string][]erlang.Tuple{}, used: map[*hocon.Node]bool{},
 	}
 	if len(files) > 0 {
-		x.File = files[0].name
+		im.File = files[0].name
 	}
-	x.Files = map[string][]byte{}
+	im.Files = map[string][]byte{}
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		x.variables[name] = value
+		im.variables[name] = value
 	}
-	if err := x.read(files); err != nil {
+	if err := im.read(files); err != nil {
 		return nil, err
 	}
-	if x.root.Get("listener") != nil || x.root.Get("allow_anonymous") != nil {
-		return nil, errEMQX4(x.File)
+	if im.root.Get("listener") != nil || im.root.Get("allow_anonymous") != nil {
+		return nil, errEMQX4(im.File)
 	}
-	for _, step := range []func(){x.authentication, x.extensions, x.bans, x.listeners, x.authorization, x.behindProxies, x.limits, x.clients, x.rules, x.ignoredVariables, x.unread} {
+	for _, step := range []func(){im.authentication, im.extensions, im.bans, im.listeners, im.authorization, im.behindProxies, im.limits, im.clients, im.rules, im.ignoredVariables, im.unread} {
 		step()
 	}
-	if err := errors.Join(x.mistakes...); err != nil {
+	if err := errors.Join(im.mistakes...); err != nil {
 		return nil, err
 	}
-	if len(x.Config.Listeners) == 0 {
-		return nil, errors.New(strings.Join(append([]string{x.File + " has no listener that can be imported."}, x.Missing...), "\n"))
+	if len(im.Config.Listeners) == 0 {
+		return nil, errors.New(strings.Join(append([]string{im.File + " has no listener that can be imported."}, im.Missing...), "\n"))
 	}
-	if dir == "" && len(x.Files) > 0 {
-		x.lack("files that are written only with --dir: %s.", strings.Join(slices.Sorted(maps.Keys(x.Files)), ", "))
+	if dir == "" && len(im.Files) > 0 {
+		im.skipImportant("files that are written only with --dir: %s.", strings.Join(slices.Sorted(maps.Keys(im.Files)), ", "))
 	}
-	return x.finish()
+	return im.finish()
 }
 
 // emqx4 finds settings that only version 4 has.
@@ -78,7 +78,8 @@ func errEMQX4(name string) error {
 		"databases.md shows how to keep users that are in MySQL, PostgreSQL or Redis", name)
 }
 
-// setting says where a setting was given, and names it, like "emqx.conf:3: mqtt.upgrade_qos". A variable is its own name.
+// setting returns a setting's position and name, like "emqx.conf:3: mqtt.upgrade_qos". For an environment
+// variable it returns just the name.
 func setting(n *hocon.Node) string {
 	if variable := "EMQX_" + strings.Join(n.Path(), "__"); strings.EqualFold(variable, n.At()) {
 		return n.At()
@@ -86,41 +87,41 @@ func setting(n *hocon.Node) string {
 	return n.At() + ": " + strings.Join(n.Path(), ".")
 }
 
-// disableAll notes a reason for which no listener may admit clients, with what to do about it.
-func (x *emqx) disableAll(why, remedy string) {
-	if text := why + ". All listeners are disabled. " + remedy + "."; !slices.Contains(x.closed, text) {
-		x.closed = append(x.closed, text)
-		x.lack("%s", text)
+// disableAll records a reason why no listener may accept clients, and its remedy.
+func (im *emqx) disableAll(why, remedy string) {
+	if text := why + ". All listeners are disabled. " + remedy + "."; !slices.Contains(im.closed, text) {
+		im.closed = append(im.closed, text)
+		im.skipImportant("%s", text)
 	}
 }
 
-// wrong notes a value with which EMQX would not start.
-func (x *emqx) wrong(n *hocon.Node, format string, args ...any) {
-	x.mistakes = append(x.mistakes, fmt.Errorf("%s: %s", n.At(), fmt.Sprintf(format, args...)))
+// fail records a value with which EMQX would not start.
+func (im *emqx) fail(n *hocon.Node, format string, args ...any) {
+	im.mistakes = append(im.mistakes, fmt.Errorf("%s: %s", n.At(), fmt.Sprintf(format, args...)))
 }
 
 // choice reads one of some words, of which the first is the default.
-func (x *emqx) choice(n *hocon.Node, words ...string) string {
+func (im *emqx) choice(n *hocon.Node, words ...string) string {
 	if n == nil {
 		return words[0]
 	}
 	if !slices.Contains(words, n.Text("")) {
-		x.wrong(n, "%q is not allowed: use %s", n.Text(""), config.Either(words))
+		im.fail(n, "%q is not allowed: use %s", n.Text(""), config.Either(words))
 	}
 	return n.Text("")
 }
 
-// yes reads a boolean.
-func (x *emqx) yes(n *hocon.Node, def bool) bool {
+// boolean reads a boolean.
+func (im *emqx) boolean(n *hocon.Node, def bool) bool {
 	if n == nil {
 		return def
 	}
-	return x.choice(n, "true", "false") == "true"
+	return im.choice(n, "true", "false") == "true"
 }
 
 // enabled reports whether a part is given and not switched off. The settings of one that is off do not matter.
-func (x *emqx) enabled(n *hocon.Node) bool {
-	on := n != nil && x.yes(n.Get("enable"), true) && x.yes(n.Get("enabled"), true)
+func (im *emqx) enabled(n *hocon.Node) bool {
+	on := n != nil && im.boolean(n.Get("enable"), true) && im.boolean(n.Get("enabled"), true)
 	if !on {
 		n.Take()
 	}
@@ -135,33 +136,33 @@ var emqxGaps = []struct{ path, advice string }{
 	{"cluster.links", "Connect to the other clusters with bridges: see bridge-mqtt.md"},
 }
 
-// extensions names what runs beside the broker. Plugins and hooks may refuse any client.
-func (x *emqx) extensions() {
+// extensions reports plugins and external hooks, which may reject any client.
+func (im *emqx) extensions() {
 	for _, path := range []string{"exhook.servers", "plugins.states"} {
-		for _, n := range x.root.Get(path).List() {
-			if x.enabled(n) {
-				x.disableAll(setting(n.Take())+" is not imported, and might refuse clients", "Replace it with access.http, or with a hook in Go")
+		for _, n := range im.root.Get(path).List() {
+			if im.enabled(n) {
+				im.disableAll(setting(n.Take())+" is not imported, and might refuse clients", "Replace it with access.http, or with a hook in Go")
 			}
 		}
 	}
 	for _, gap := range emqxGaps {
-		if n := x.root.Get(gap.path); n.Unread() != nil {
-			x.lack("%s is not imported. %s.", setting(n.Take()), gap.advice)
+		if n := im.root.Get(gap.path); n.Unread() != nil {
+			im.skipImportant("%s is not imported. %s.", setting(n.Take()), gap.advice)
 		}
 	}
-	for _, n := range []*hocon.Node{x.root.Get("multi_tenancy.allow_only_managed_namespaces"), x.root.Get("multi_tenancy.post_auth_tns_expression")} {
+	for _, n := range []*hocon.Node{im.root.Get("multi_tenancy.allow_only_managed_namespaces"), im.root.Get("multi_tenancy.post_auth_tns_expression")} {
 		if !n.Empty() && n.Text("") != "false" {
-			x.disableAll(setting(n)+" is not imported, since Linnet has no namespaces", "Give each tenant its topics in an acl_file")
+			im.disableAll(setting(n)+" is not imported, since Linnet has no namespaces", "Give each tenant its topics in an acl_file")
 		}
 	}
 	for _, path := range []string{"psk_authentication", "file_transfer"} {
-		if n := x.root.Get(path).Take(); x.yes(n.Get("enable"), false) {
-			x.lack("%s is not imported, since Linnet has no such feature.", setting(n))
+		if n := im.root.Get(path).Take(); im.boolean(n.Get("enable"), false) {
+			im.skipImportant("%s is not imported, since Linnet has no such feature.", setting(n))
 		}
 	}
-	for name, n := range x.root.Get("gateway").Fields() {
-		if name != "coap" && x.enabled(n) {
-			x.lack("%s: the gateway for %s is not imported, since Linnet does not speak that protocol.", n.Take().At(), name)
+	for name, n := range im.root.Get("gateway").Fields() {
+		if name != "coap" && im.enabled(n) {
+			im.skipImportant("%s: the gateway for %s is not imported, since Linnet does not speak that protocol.", n.Take().At(), name)
 		}
 	}
 }

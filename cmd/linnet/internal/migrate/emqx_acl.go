@@ -22,14 +22,14 @@ const (
 // adaptACL rewrites the rules of an acl.conf that Linnet would read differently, and returns "" if there are none.
 // Each rule stays on its line. Conditions on the security profile are decided now. {allow, all} includes the topics
 // that start with $ in EMQX but not in Linnet, which matters if no_match denies them.
-func (x *emqx) adaptACL(forms []erlang.Form, rights *emqxRights) string {
+func (im *emqx) adaptACL(forms []erlang.Form, rights *emqxAuthz) string {
 	var b strings.Builder
 	line, changed := 1, false
 	for _, form := range forms {
-		term := x.decideProfile(form.Term)
+		term := im.decideProfile(form.Term)
 		if permission, rest := erlang.Tagged(term); len(rest) == 1 {
 			rights.complete = rights.complete || rest[0] == atomAll
-			if name, _ := erlang.Tagged(rest[0]); name == "or" || permission == "allow" && rest[0] == atomAll && x.Config.Access.Order.Otherwise == "deny" {
+			if name, _ := erlang.Tagged(rest[0]); name == "or" || permission == "allow" && rest[0] == atomAll && im.Config.Access.Order.Otherwise == "deny" {
 				term = erlang.Tuple{permission, rest[0], atomAll, atomAll}
 			}
 		}
@@ -48,9 +48,9 @@ func namesProfile(form erlang.Form) bool {
 }
 
 // decideProfile replaces {security_profile, ...} with a condition that always or never holds.
-func (x *emqx) decideProfile(term any) any {
+func (im *emqx) decideProfile(term any) any {
 	if name, rest := erlang.Tagged(term); name == atomProfile && len(rest) == 1 {
-		if (rest[0] == erlang.Atom("hardened")) == x.hardened() {
+		if (rest[0] == erlang.Atom("hardened")) == im.hardened() {
 			return atomAll
 		}
 		return erlang.Tuple{erlang.Atom("or"), erlang.List{}}
@@ -58,7 +58,7 @@ func (x *emqx) decideProfile(term any) any {
 	each := func(terms []any) []any {
 		terms = slices.Clone(terms)
 		for i := range terms {
-			terms[i] = x.decideProfile(terms[i])
+			terms[i] = im.decideProfile(terms[i])
 		}
 		return terms
 	}

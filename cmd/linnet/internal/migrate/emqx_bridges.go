@@ -25,21 +25,21 @@ type emqxAction struct {
 // emqxKinds are the names that kinds of bridges have had.
 var emqxKinds = [][]string{{"http", "webhook"}, {"kafka", "kafka_producer"}, {"pgsql", "timescale"}}
 
-// lookUp finds one like mqtt:cloud in a section, actions or sources.
-func (x *emqx) lookUp(section, id string) (a emqxAction, err error) {
+// lookUp finds an action or a source by an ID like mqtt:cloud.
+func (im *emqx) lookUp(section, id string) (a emqxAction, err error) {
 	a.kind, a.name, _ = strings.Cut(id, ":")
 	kinds := []string{a.kind}
 	if i := slices.IndexFunc(emqxKinds, func(names []string) bool { return slices.Contains(names, a.kind) }); i >= 0 {
 		kinds, a.kind = append(kinds, emqxKinds[i]...), emqxKinds[i][0]
 	}
 	for _, kind := range kinds {
-		n := x.root.Get(section).Field(kind).Field(a.name)
-		a.connector, a.parameters = x.root.Get("connectors").Field(kind).Field(n.Get("connector").Text("")), cmp.Or(n.Get("parameters"), n.Get("kafka"))
+		n := im.root.Get(section).Field(kind).Field(a.name)
+		a.connector, a.parameters = im.root.Get("connectors").Field(kind).Field(n.Get("connector").Text("")), cmp.Or(n.Get("parameters"), n.Get("kafka"))
 		if n == nil {
-			n = x.root.Get("bridges").Field(kind).Field(a.name)
+			n = im.root.Get("bridges").Field(kind).Field(a.name)
 			a.connector, a.parameters = n, cmp.Or(n.Get(map[string]string{"actions": "egress", "sources": "ingress"}[section]+".remote"), n.Get("kafka"), n)
 		}
-		if a.node = n; x.enabled(n) && x.enabled(a.connector) {
+		if a.node = n; im.enabled(n) && im.enabled(a.connector) {
 			return a, nil
 		}
 	}
@@ -47,46 +47,46 @@ func (x *emqx) lookUp(section, id string) (a emqxAction, err error) {
 }
 
 // action adds a bridge for a rule's action, and a rule that sends to it.
-func (x *emqx) action(r *emqxRule, id string) error {
-	a, err := x.lookUp("actions", id)
+func (im *emqx) action(r *emqxRule, id string) error {
+	a, err := im.lookUp("actions", id)
 	if err != nil {
 		return err
 	}
-	b := x.newBridge(a.name)
+	b := im.newBridge(a.name)
 	arguments := emqxArguments{"action": a.kind}
 	switch p := a.parameters; a.kind {
 	case emqxsql.MQTT:
-		x.mqttBridge(&b, a.connector)
+		im.mqttBridge(&b, a.connector)
 		b.MQTT.Topics = []config.BridgeTopic{{Filter: "$SYS/unused", Direction: "out", QoS: 1}}
-		x.note(config.Element("bridges", len(x.Config.Bridges))+".mqtt.topics", "Only a rule uses this bridge, which needs a topic all the same.")
+		im.note(config.Element("bridges", len(im.Config.Bridges))+".mqtt.topics", "Only a rule uses this bridge, which needs a topic all the same.")
 		arguments["topic"], arguments["payload"] = p.Get("topic").Text("${topic}"), p.Get("payload").Text(emqxsql.Whole)
 		arguments["qos"], arguments["retain"] = p.Get("qos").Text("1"), p.Get("retain").Text("false")
 		if topic := arguments["topic"]; strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "${") {
 			err = errors.New("a rule cannot send to a topic that starts with $: forward it with the bridge's topics and a remote_prefix")
 		}
 	case emqxsql.HTTP:
-		x.httpBridge(&b, a, arguments)
+		im.httpBridge(&b, a, arguments)
 	case emqxsql.Kafka:
-		err = x.kafkaBridge(&b, a, r.query, arguments)
+		err = im.kafkaBridge(&b, a, r.query, arguments)
 	case "pgsql", "mysql":
-		err = x.sqlBridge(&b, a, arguments)
+		err = im.sqlBridge(&b, a, arguments)
 	default:
 		err = errors.New("this kind of action is not supported: see bridges.md for those that Linnet has")
 	}
 	if err == nil {
-		err = x.check(r, a.node, arguments)
+		err = im.check(r, a.node, arguments)
 	}
 	if err != nil {
 		return fmt.Errorf("%s at %s: %w", id, a.connector.At(), err)
 	}
-	x.addBridge(&b, a)
-	x.addRule(r, config.RuleTarget{Bridge: b.Name, QoS: 1}, arguments)
+	im.addBridge(&b, a)
+	im.addRule(r, config.RuleTarget{Bridge: b.Name, QoS: 1}, arguments)
 	return nil
 }
 
-func (x *emqx) addBridge(b *config.Bridge, a emqxAction) {
-	x.used[a.node], x.used[a.connector] = true, true
-	x.Config.Bridges = append(x.Config.Bridges, *b)
+func (im *emqx) addBridge(b *config.Bridge, a emqxAction) {
+	im.used[a.node], im.used[a.connector] = true, true
+	im.Config.Bridges = append(im.Config.Bridges, *b)
 }
 
 // viaProperties translates a template for a part of a request. The rule computes each placeholder as a User Property,
@@ -104,42 +104,43 @@ func (arguments emqxArguments) viaProperties(prefix, text string) string {
 // literal escapes text for one of our templates.
 func literal(text string) string { return strings.ReplaceAll(text, "${", "$${") }
 
-func (x *emqx) newBridge(name string) config.Bridge {
+func (im *emqx) newBridge(name string) config.Bridge {
 	b := config.NewBridge()
-	b.Name = freeName(name, func(name string) bool { return x.Config.Bridge(name) != nil })
+	b.Name = freeName(name, func(name string) bool { return im.Config.Bridge(name) != nil })
 	return b
 }
 
 // mqttBridge imports a connection to another broker.
-func (x *emqx) mqttBridge(b *config.Bridge, n *hocon.Node) {
+func (im *emqx) mqttBridge(b *config.Bridge, n *hocon.Node) {
 	m := &b.MQTT
-	t, encrypted := x.clientTLS(n, b.Name)
+	t, encrypted := im.clientTLS(n, b.Name)
 	address := n.Get("server").Text("")
 	if !strings.Contains(address, "://") {
 		address = map[bool]string{false: "mqtt://", true: "mqtts://"}[encrypted] + address
 	}
 	m.Addresses, m.TLS, m.State = []string{address}, t, "here"
-	m.Username, m.Password = n.Get("username").Text(""), config.NewSecret(x.secret(n.Get("password")))
-	m.Version = map[string]string{"v3": "3.1", "v4": "3.1.1", "v5": "5.0"}[x.choice(n.Get("proto_ver"), "v4", "v3", "v5")]
-	m.CleanStart, m.Private = x.yes(n.Get("clean_start"), true), x.yes(n.Get("bridge_mode"), false)
+	m.Username, m.Password = n.Get("username").Text(""), config.NewSecret(im.secret(n.Get("password")))
+	m.Version = map[string]string{"v3": "3.1", "v4": "3.1.1", "v5": "5.0"}[im.choice(n.Get("proto_ver"), "v4", "v3", "v5")]
+	m.CleanStart, m.Private = im.boolean(n.Get("clean_start"), true), im.boolean(n.Get("bridge_mode"), false)
 	if keepAlive := n.Get("keepalive"); keepAlive != nil {
-		m.KeepAlive = time.Duration(min(max(x.amount(keepAlive, "160s", asDuration)/1000, 5), 65535)) * time.Second
+		m.KeepAlive = time.Duration(min(max(im.amount(keepAlive, "160s", asDuration)/1000, 5), 65535)) * time.Second
 	}
 	if prefix := n.Get("clientid_prefix"); !prefix.Empty() {
 		m.ClientID = prefix.Text("") + ":" + b.Name
 	}
 }
 
-// incoming makes a bridge for a source whose messages are published here as local says. payload is the default template.
-func (x *emqx) incoming(id string, local *hocon.Node, payload string) error {
-	a, err := x.lookUp("sources", id)
+// incoming creates a bridge for a source whose messages are published locally as specified by local. payload
+// is the default template.
+func (im *emqx) incoming(id string, local *hocon.Node, payload string) error {
+	a, err := im.lookUp("sources", id)
 	if err != nil {
 		return err
 	}
 	remote := a.parameters.Get("topic").Text("")
 	t := config.BridgeTopic{Filter: remote, Direction: "in", QoS: 1}
 	if a.kind == emqxsql.MQTT {
-		t.QoS = map[string]byte{"1": 1, "2": 2}[x.choice(a.parameters.Get("qos"), "1", "0", "2")]
+		t.QoS = map[string]byte{"1": 1, "2": 2}[im.choice(a.parameters.Get("qos"), "1", "0", "2")]
 	}
 	var prefixed bool
 	if t.Local, prefixed = strings.CutSuffix(local.Get("topic").Text(""), "${topic}"); !prefixed {
@@ -152,19 +153,19 @@ func (x *emqx) incoming(id string, local *hocon.Node, payload string) error {
 		return errors.New("a bridge brings messages in as they are, below a local_prefix: let a rule change them from there")
 	}
 	if n := local.Get("retain"); n.Text("${retain}") != "${retain}" {
-		x.lack("%s = %s is not imported. The bridge keeps the retain flag with which it receives a message.", setting(n), n.Text(""))
+		im.skipImportant("%s = %s is not imported. The bridge keeps the retain flag with which it receives a message.", setting(n), n.Text(""))
 	}
 	if n := local.Get("qos"); n.Text("${qos}") != "${qos}" && (n.Text("") != "0" || t.QoS != 0) {
-		x.lack("%s = %s is not imported. The bridge keeps the QoS with which it receives a message.", setting(n), n.Text(""))
+		im.skipImportant("%s = %s is not imported. The bridge keeps the QoS with which it receives a message.", setting(n), n.Text(""))
 	}
-	b := x.newBridge(a.name)
-	x.mqttBridge(&b, a.connector)
+	b := im.newBridge(a.name)
+	im.mqttBridge(&b, a.connector)
 	b.MQTT.Topics = []config.BridgeTopic{t}
-	x.addBridge(&b, a)
+	im.addBridge(&b, a)
 	return nil
 }
 
-func (x *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) {
+func (im *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) {
 	h, p := &b.HTTP, a.parameters
 	address := a.connector.Get("url").Text("")
 	if path := p.Get("path").Text(""); strings.HasPrefix(path, "?") {
@@ -172,11 +173,11 @@ func (x *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArgument
 	} else if path != "" {
 		address = strings.TrimSuffix(address, "/") + "/" + strings.TrimPrefix(path, "/")
 	}
-	h.URL, h.Method = arguments.viaProperties("url", address), strings.ToUpper(x.choice(p.Get("method"), "post", "put", "get", "delete"))
+	h.URL, h.Method = arguments.viaProperties("url", address), strings.ToUpper(im.choice(p.Get("method"), "post", "put", "get", "delete"))
 	if path, _, _ := strings.Cut(h.URL, "?"); strings.Contains(path, "${") {
-		x.lack("%s has a placeholder in its URL path. Linnet escapes the value, so a slash in it becomes %%2F, while EMQX inserts it as it is.", setting(a.node))
+		im.skipImportant("%s has a placeholder in its URL path. Linnet escapes the value, so a slash in it becomes %%2F, while EMQX inserts it as it is.", setting(a.node))
 	}
-	h.TLS, _ = x.clientTLS(a.connector, b.Name)
+	h.TLS, _ = im.clientTLS(a.connector, b.Name)
 	headers := map[string]bool{}
 	for _, n := range []*hocon.Node{p, a.connector} {
 		for name, value := range n.Get("headers").Fields() {
@@ -199,10 +200,10 @@ func (x *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArgument
 }
 
 // sqlBridge imports a statement. The rule makes a JSON array of its values.
-func (x *emqx) sqlBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) error {
+func (im *emqx) sqlBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) error {
 	var values []string
 	statement := quotedPlaceholder.ReplaceAllString(strings.TrimSpace(a.parameters.Get("sql").Text("")), "$1")
-	b.SQL.URL = config.NewSecret(x.sqlURL(a.kind, a.connector, b.Name))
+	b.SQL.URL = config.NewSecret(im.sqlURL(a.kind, a.connector, b.Name))
 	b.SQL.Statement = emqxsql.ReplacePlaceholders(emqxsql.SQL, statement, literal, func(placeholder string) string {
 		values = append(values, placeholder)
 		return "${payload[" + strconv.Itoa(len(values)-1) + "]}"
@@ -217,7 +218,7 @@ func (x *emqx) sqlBridge(b *config.Bridge, a emqxAction, arguments emqxArguments
 // emqxMechanisms are the ways to log in to Kafka.
 var emqxMechanisms = map[string]string{"plain": "plain", "scram_sha_256": "scram-sha-256", "scram_sha_512": "scram-sha-512"}
 
-func (x *emqx) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query, arguments emqxArguments) error {
+func (im *emqx) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query, arguments emqxArguments) error {
 	k, p := &b.Kafka, a.parameters
 	k.Brokers, k.Topic = words(a.connector.Get("bootstrap_hosts")), arguments.viaProperties("topic", p.Get("topic").Text(""))
 	arguments["payload"] = p.Get("message.value").Text(emqxsql.Whole)
@@ -236,14 +237,14 @@ func (x *emqx) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query, arg
 		}
 		arguments[emqxsql.HeaderPrefix+name] = header.Get("kafka_ext_header_value").Text("")
 	}
-	x.note(config.Element("bridges", len(x.Config.Bridges))+".kafka.topic", "Records also have Linnet's own headers, and those with the same key share a partition.")
-	k.TLS, k.Encrypted = x.clientTLS(a.connector, b.Name)
-	k.CreateTopics = x.yes(a.connector.Get("allow_auto_topic_creation"), false)
-	if compression := x.choice(p.Get("compression"), "no_compression", "gzip", "snappy", "lz4", "zstd"); compression != "no_compression" {
+	im.note(config.Element("bridges", len(im.Config.Bridges))+".kafka.topic", "Records also have Linnet's own headers, and those with the same key share a partition.")
+	k.TLS, k.Encrypted = im.clientTLS(a.connector, b.Name)
+	k.CreateTopics = im.boolean(a.connector.Get("allow_auto_topic_creation"), false)
+	if compression := im.choice(p.Get("compression"), "no_compression", "gzip", "snappy", "lz4", "zstd"); compression != "no_compression" {
 		k.Compression = compression
 	}
 	if login := a.connector.Get("authentication"); login != nil && login.Text("") != "none" {
-		k.Username, k.Password = login.Get("username").Text(""), config.NewSecret(x.secret(login.Get("password")))
+		k.Username, k.Password = login.Get("username").Text(""), config.NewSecret(im.secret(login.Get("password")))
 		if k.Mechanism = emqxMechanisms[login.Get("mechanism").Text("")]; k.Mechanism == "" {
 			return errors.New("its authentication mechanism is not supported: see bridge-kafka.md")
 		}

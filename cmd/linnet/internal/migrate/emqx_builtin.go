@@ -26,8 +26,8 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// EMQX's built-in database has users, rights and bans. The records are those of
-// emqx_authn_mnesia.erl, emqx_authz_mnesia.erl and emqx_banned.erl.
+// EMQX's built-in database has users, ACL rules and bans. The records are those of emqx_authn_mnesia.erl,
+// emqx_authz_mnesia.erl and emqx_banned.erl.
 
 // needsExport says how to get at the built-in database.
 const needsExport = "run emqx ctl data export, and pass that archive to the import"
@@ -35,15 +35,15 @@ const needsExport = "run emqx ctl data export, and pass that archive to the impo
 // emqxUser is a user of the built-in database, or of the file that fills it.
 type emqxUser struct {
 	hash, salt string
-	password   string // in place of both
+	password   string // replaces the hash and the salt
 	super      bool
 }
 
 // hashFormat reads password_hash_algorithm.
-func (x *emqx) hashFormat(n *hocon.Node) (f passwd.Format, salted bool, err error) {
+func (im *emqx) hashFormat(n *hocon.Node) (f passwd.Format, salted bool, err error) {
 	a := n.Get("password_hash_algorithm")
 	ours := strings.NewReplacer("sha256", "sha256", "sha512", "sha512", "sha", "sha1")
-	place := x.choice(a.Get("salt_position"), "prefix", "suffix", "disable")
+	place := im.choice(a.Get("salt_position"), "prefix", "suffix", "disable")
 	f = passwd.Format{Hash: ours.Replace(a.Get("name").Text("sha256")), Salted: passwd.SaltBefore}
 	if place == "suffix" {
 		f.Salted = passwd.SaltBehind
@@ -56,16 +56,16 @@ func (x *emqx) hashFormat(n *hocon.Node) (f passwd.Format, salted bool, err erro
 }
 
 // builtInUsers makes a password file.
-func (x *emqx) builtInUsers(n *hocon.Node) error {
-	format, salted, err := x.hashFormat(n)
+func (im *emqx) builtInUsers(n *hocon.Node) error {
+	format, salted, err := im.hashFormat(n)
 	if err != nil {
 		return err
 	}
-	users, err := x.bootstrapUsers(n)
+	users, err := im.bootstrapUsers(n)
 	if err != nil {
 		return err
 	}
-	records, exported := x.tables["emqx_authn_mnesia"]
+	records, exported := im.tables["emqx_authn_mnesia"]
 	for _, r := range records {
 		if len(r) < 5 {
 			return errors.New("the export has users in an unknown form")
@@ -77,11 +77,11 @@ func (x *emqx) builtInUsers(n *hocon.Node) error {
 	if !exported && len(users) == 0 {
 		return errors.New("its users are in no file: " + needsExport)
 	}
-	if by := n.Get("user_id_type"); x.choice(by, "username", "clientid") == "clientid" {
-		x.logins.byClientID = by
+	if by := n.Get("user_id_type"); im.choice(by, "username", "clientid") == "clientid" {
+		im.logins.byClientID = by
 	}
-	if err = x.writeUsers(users, &format, salted); err == nil && !exported {
-		err = fmt.Errorf("%w, the users of its bootstrap_file with their first passwords. For what has changed since, %s", errPartly, needsExport)
+	if err = im.writeUsers(users, &format, salted); err == nil && !exported {
+		err = fmt.Errorf("%w, the users of its bootstrap_file with their first passwords. For what has changed since, %s", errPartialImport, needsExport)
 	}
 	return err
 }
@@ -94,7 +94,7 @@ func textOf(term any) string {
 // slowHashes is how many passwords get a slow hash, so that an import takes seconds.
 const slowHashes = 100
 
-func (x *emqx) writeUsers(users map[string]emqxUser, format *passwd.Format, salted bool) error {
+func (im *emqx) writeUsers(users map[string]emqxUser, format *passwd.Format, salted bool) error {
 	var file strings.Builder
 	var refused []error
 	for _, name := range slices.Sorted(maps.Keys(users)) {
@@ -106,15 +106,15 @@ func (x *emqx) writeUsers(users map[string]emqxUser, format *passwd.Format, salt
 		}
 		file.WriteString(name + ":" + line + "\n")
 		if u.super {
-			x.logins.superusers = append(x.logins.superusers, name)
+			im.logins.superusers = append(im.logins.superusers, name)
 		}
 	}
-	x.Config.Access.PasswordFile = x.write("emqx-users", file.String())
+	im.Config.Access.PasswordFile = im.write("emqx-users", file.String())
 	if weak := format.Weak(); weak != "" && format.Hash != "plain" {
-		x.note("access.password_file", "EMQX has hashed these passwords with %s: %s. linnet passwd add hashes a new one better.", format.Hash, weak)
+		im.note("access.password_file", "EMQX has hashed these passwords with %s: %s. linnet passwd add hashes a new one better.", format.Hash, weak)
 	}
 	if len(refused) > 0 {
-		return fmt.Errorf("%w. Left out: %d of %d users, such as %w", errPartly, len(refused), len(users), refused[0])
+		return fmt.Errorf("%w. Left out: %d of %d users, such as %w", errPartialImport, len(refused), len(users), refused[0])
 	}
 	return nil
 }
@@ -140,14 +140,14 @@ func (u emqxUser) line(format *passwd.Format, salted, slow bool) (string, error)
 }
 
 // bootstrapUsers reads the file, in CSV or JSON, whose users EMQX adds at each start.
-func (x *emqx) bootstrapUsers(n *hocon.Node) (map[string]emqxUser, error) {
+func (im *emqx) bootstrapUsers(n *hocon.Node) (map[string]emqxUser, error) {
 	users, given := map[string]emqxUser{}, n.Get("bootstrap_file")
 	name := given.Text("${EMQX_ETC_DIR}/auth-built-in-db-bootstrap.csv")
-	plain := x.choice(n.Get("bootstrap_type"), "plain", "hash") == "plain"
-	if name == "" || x.partial {
+	plain := im.choice(n.Get("bootstrap_type"), "plain", "hash") == "plain"
+	if name == "" || im.partial {
 		return users, nil
 	}
-	text, err := textfile.Read(x.file(name))
+	text, err := textfile.Read(im.file(name))
 	if errors.Is(err, fs.ErrNotExist) { // EMQX starts without it
 		return users, nil
 	}
@@ -187,10 +187,10 @@ func rowsOf(name string, text []byte) (rows []map[string]any, err error) {
 	return rows, err
 }
 
-// builtInRights returns the rights as rules of an acl.conf: first those of client identifiers,
-// then of user names, then for all.
-func (x *emqx) builtInRights() (string, error) {
-	records, exported := x.tables["emqx_acl"]
+// builtInRights returns the ACL as rules of an acl.conf: first those for client identifiers, then for user
+// names, then for all.
+func (im *emqx) builtInRights() (string, error) {
+	records, exported := im.tables["emqx_acl"]
 	if !exported {
 		return "", errors.New("its rules are in no file: " + needsExport)
 	}
@@ -200,7 +200,7 @@ func (x *emqx) builtInRights() (string, error) {
 		if len(r) != 3 {
 			return "", unknown
 		}
-		who, group, ok := whoseRights(r[1])
+		who, group, ok := aclSubject(r[1])
 		rules, isList := r[2].(erlang.List)
 		if !ok || !isList {
 			return "", unknown
@@ -221,8 +221,8 @@ func (x *emqx) builtInRights() (string, error) {
 	return groups[0].String() + groups[1].String() + groups[2].String(), nil
 }
 
-// whoseRights reads the key of a record: {2, ClientID}, {1, Username}, or 0 for all.
-func whoseRights(key any) (who any, group int, ok bool) {
+// aclSubject reads the key of a record: {2, ClientID}, {1, Username}, or 0 for all.
+func aclSubject(key any) (who any, group int, ok bool) {
 	switch t, _ := key.(erlang.Tuple); {
 	case len(t) == 2 && t[0] == int64(2):
 		return erlang.Tuple{erlang.Atom("clientid"), t[1]}, 0, true
@@ -232,32 +232,32 @@ func whoseRights(key any) (who any, group int, ok bool) {
 	return erlang.Atom("all"), 2, key == int64(0)
 }
 
-// bans writes the bans that still hold into the new data directory.
-func (x *emqx) bans() {
-	if _, exported := x.tables["emqx_banned"]; !exported {
-		x.warn("Banned clients are not imported, since EMQX keeps them in its database. If there are any, %s.", needsExport)
+// bans writes the unexpired bans into the new data directory.
+func (im *emqx) bans() {
+	if _, exported := im.tables["emqx_banned"]; !exported {
+		im.warn("Banned clients are not imported, since EMQX keeps them in its database. If there are any, %s.", needsExport)
 	}
-	if n := x.root.Get("banned.bootstrap_file").Take(); !n.Empty() && x.tables["emqx_banned"] == nil {
-		x.disableAll(setting(n)+" is not imported, so banned clients could connect", "To import the bans, "+needsExport)
+	if n := im.root.Get("banned.bootstrap_file").Take(); !n.Empty() && im.tables["emqx_banned"] == nil {
+		im.disableAll(setting(n)+" is not imported, so banned clients could connect", "To import the bans, "+needsExport)
 	}
 	var all []limits.Ban
-	for _, r := range slices.Concat(x.tables["emqx_banned"], x.tables["emqx_banned_rules"]) {
+	for _, r := range slices.Concat(im.tables["emqx_banned"], im.tables["emqx_banned_rules"]) {
 		ban, ok := banOf(r)
 		if !ban.Until.IsZero() && ban.Until.Before(time.Now()) {
 			continue
 		}
 		all = append(all, ban)
 		if ban.Network != "" {
-			x.decidesByAddress("the ban of " + ban.Network)
+			im.decidesByAddress("the ban of " + ban.Network)
 		}
 		if !ok {
-			x.disableAll("The export has bans by regular expression, which Linnet does not support", "Ban each client with linnet bans")
+			im.disableAll("The export has bans by regular expression, which Linnet does not support", "Ban each client with linnet bans")
 		}
 	}
 	if all = slices.DeleteFunc(all, func(b limits.Ban) bool { return b.ClientID+b.Username+b.Network == "" }); len(all) > 0 {
 		text, err := json.MarshalIndent(map[string]any{"bans": all}, "", "  ")
-		x.mistakes = append(x.mistakes, err)
-		x.write(filepath.Join(importedData, datadir.BansFile), string(text)+"\n")
+		im.mistakes = append(im.mistakes, err)
+		im.write(filepath.Join(importedData, datadir.BansFile), string(text)+"\n")
 	}
 }
 
@@ -266,7 +266,7 @@ func banOf(r erlang.Tuple) (ban limits.Ban, ok bool) {
 	if len(r) < 6 {
 		return ban, false
 	}
-	if until, ok := r[5].(int64); ok && until < 1<<37 { // else infinity, or as good as that
+	if until, ok := r[5].(int64); ok && until < 1<<37 { // later values mean no expiry
 		ban.Until = time.Unix(until, 0).UTC()
 	}
 	ban.Reason = strings.TrimSpace(textOf(r[3]))

@@ -8,28 +8,28 @@ import (
 
 // coap returns the gateway for CoAP, nil if it does not run.
 // https://docs.emqx.com/en/emqx/v5.8/gateway/coap.html
-func (x *emqx) coap() *hocon.Node {
-	if n := x.root.Get("gateway.coap"); x.enabled(n) {
+func (im *emqx) coap() *hocon.Node {
+	if n := im.root.Get("gateway.coap"); im.enabled(n) {
 		return n
 	}
 	return nil
 }
 
 // coapListener imports what the gateway says for each of its listeners.
-func (x *emqx) coapListener(l *emqxListener) {
-	gateway := x.coap()
+func (im *emqx) coapListener(l *emqxListener) {
+	gateway := im.coap()
 	if n := gateway.Get("authentication"); !n.Empty() {
-		l.keepsOut(n, "the gateway's own authentication", "the listener's password_file")
+		l.unsupportedRestriction(n, "the gateway's own authentication", "the listener's password_file")
 	}
 	if n := gateway.Get("mountpoint"); !n.Empty() {
-		l.keepsOut(n, "mountpoint", "an acl_file that gives each client its topics")
+		l.unsupportedRestriction(n, "mountpoint", "an acl_file that gives each client its topics")
 	}
 	if n := cmp.Or(gateway.Get("clientinfo_override.username"), gateway.Get("clientinfo_override.clientid")); !n.Empty() {
-		l.keepsOut(n, "clientinfo_override", "client_ids")
+		l.unsupportedRestriction(n, "clientinfo_override", "client_ids")
 	}
-	if n := gateway.Get("connection_required"); x.yes(n, false) {
-		x.lack("%s: at %s there is no /mqtt/connection: devices give their login with each request. See coap.md.", n.At(), l.ID)
-	} else if l.asks {
-		x.lack("%s: at %s devices must log in as MQTT clients do, which EMQX does not ask of them. See coap.md.", gateway.At(), l.ID)
+	if n := gateway.Get("connection_required"); im.boolean(n, false) {
+		im.skipImportant("%s: at %s there is no /mqtt/connection: devices give their login with each request. See coap.md.", n.At(), l.ID)
+	} else if l.authenticates {
+		im.skipImportant("%s: at %s devices must log in as MQTT clients do, which EMQX does not ask of them. See coap.md.", gateway.At(), l.ID)
 	}
 }

@@ -49,7 +49,7 @@ type compose struct {
 var emqxImage = regexp.MustCompile(`(?:^|/)emqx(?:-enterprise|-ee)?(?::([\w.-]+))?(?:@.*)?$`)
 
 // readCompose reads the variables, mounts and ports of the service that runs EMQX.
-func (x *emqx) readCompose(f emqxFile, process map[string]string) (err error) {
+func (im *emqx) readCompose(f emqxFile, process map[string]string) (err error) {
 	var file struct {
 		Services map[string]composeService `yaml:"services"`
 	}
@@ -72,32 +72,32 @@ func (x *emqx) readCompose(f emqxFile, process map[string]string) (err error) {
 		return errors.New("no service has an image like emqx/emqx: pass the output of `docker exec CONTAINER env` as emqx.env instead")
 	}
 	if len(names) > 1 {
-		x.lack("%s has several EMQX services, and only %s is imported. To run Linnet on several nodes, see cluster.md.", f.name, names[0])
+		im.skipImportant("%s has several EMQX services, and only %s is imported. To run Linnet on several nodes, see cluster.md.", f.name, names[0])
 	}
 	c.unset = nil
-	return x.readService(c, new(file.Services[names[0]]))
+	return im.readService(c, new(file.Services[names[0]]))
 }
 
-func (x *emqx) readService(c *compose, s *composeService) error {
+func (im *emqx) readService(c *compose, s *composeService) error {
 	tag := emqxImage.FindStringSubmatch(c.expand(s.Image))
-	if tag != nil && x.version == (emqxVersion{}) {
-		x.version = versionIn(tag[1])
+	if tag != nil && im.version == (emqxVersion{}) {
+		im.version = versionIn(tag[1])
 	}
-	if x.version.major > 0 && x.version.major < 5 {
+	if im.version.major > 0 && im.version.major < 5 {
 		return errEMQX4("the image " + c.expand(s.Image))
 	}
 	if s.Extends != nil {
 		return errors.New("extends is not supported: import the output of `docker compose config`")
 	}
 	variables, err := c.environment(s)
-	maps.Copy(x.variables, variables)
-	x.container = &emqxContainer{mounts: c.mounts(s), custom: s.Build != nil || s.Configs != nil || s.VolumesFrom != nil || s.Entrypoint != nil}
+	maps.Copy(im.variables, variables)
+	im.container = &emqxContainer{mounts: c.mounts(s), custom: s.Build != nil || s.Configs != nil || s.VolumesFrom != nil || s.Entrypoint != nil}
 	if s.NetworkMode != "host" {
-		x.container.ports = c.ports(s)
+		im.container.ports = c.ports(s)
 	}
 	if len(c.unset) > 0 {
 		slices.Sort(c.unset)
-		x.lack("The Compose file uses variables that are not set, and so are empty: %s. Set them as you do for docker compose.", strings.Join(slices.Compact(c.unset), ", "))
+		im.skipImportant("The Compose file uses variables that are not set, and so are empty: %s. Set them as you do for docker compose.", strings.Join(slices.Compact(c.unset), ", "))
 	}
 	return err
 }

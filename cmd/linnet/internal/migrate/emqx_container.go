@@ -21,29 +21,29 @@ type emqxContainer struct {
 }
 
 // mainOfContainer returns the emqx.conf of a container, which is empty if it is the image's.
-func (x *emqx) mainOfContainer() (*emqxFile, error) {
-	if x.container == nil {
-		if !slices.ContainsFunc(x.variableNames(), func(name string) bool {
-			return settingOf(name, x.variables[name]) != nil || emqx4Variable.MatchString(name)
+func (im *emqx) mainOfContainer() (*emqxFile, error) {
+	if im.container == nil {
+		if !slices.ContainsFunc(im.variableNames(), func(name string) bool {
+			return settingOf(name, im.variables[name]) != nil || emqx4Variable.MatchString(name)
 		}) {
 			return nil, errors.New("there is nothing to import: name emqx.conf, a Compose file or an export, or set EMQX's variables")
 		}
-		x.container = &emqxContainer{}
-		x.warn("Only variables were given, so the import assumes the default emqx.conf and acl.conf of EMQX's image. If you changed those, name emqx.conf too.")
+		im.container = &emqxContainer{}
+		im.warn("Only variables were given, so the import assumes the default emqx.conf and acl.conf of EMQX's image. If you changed those, name emqx.conf too.")
 	}
-	x.etc = cmp.Or(x.variables["EMQX_ETC_DIR"], filepath.Join(imageHome, "etc"))
-	found, err := x.filesIn(x.etc, "emqx.conf")
+	im.etc = cmp.Or(im.variables["EMQX_ETC_DIR"], filepath.Join(imageHome, "etc"))
+	found, err := im.filesIn(im.etc, "emqx.conf")
 	if err != nil {
 		return nil, err
 	} else if len(found) > 0 {
 		return &found[0], nil
 	}
-	name := filepath.Join(x.etc, "emqx.conf")
-	if !x.isFromImage(name, "emqx.conf") {
-		x.disableAll("Cannot read "+x.onHost(name)+", which is not the default file of EMQX's image",
+	name := filepath.Join(im.etc, "emqx.conf")
+	if !im.isFromImage(name, "emqx.conf") {
+		im.disableAll("Cannot read "+im.onHost(name)+", which is not the default file of EMQX's image",
 			"Copy the directory with `docker compose cp SERVICE:/opt/emqx/etc .`, and also name etc/emqx.conf")
 	}
-	return &emqxFile{name: x.File}, nil
+	return &emqxFile{name: im.File}, nil
 }
 
 // mountOf finds the innermost mount that has a path. The source is "" for a volume.
@@ -61,12 +61,12 @@ func (c *emqxContainer) mountOf(name string) (source, rest string, found bool) {
 
 // onHost returns where a path of EMQX's is on this machine: in a bind mount, or in a copy of the container's etc
 // and data directories.
-func (x *emqx) onHost(name string) string {
-	if source, rest, _ := x.container.mountOf(name); source != "" {
+func (im *emqx) onHost(name string) string {
+	if source, rest, _ := im.container.mountOf(name); source != "" {
 		return filepath.Join(source, rest)
 	}
 	if rest, ok := strings.CutPrefix(name, imageHome+string(filepath.Separator)); ok && !exists(name) {
-		if copied := filepath.Join(filepath.Dir(x.etc), rest); exists(copied) {
+		if copied := filepath.Join(filepath.Dir(im.etc), rest); exists(copied) {
 			return copied
 		}
 	}
@@ -79,34 +79,34 @@ func exists(name string) bool {
 }
 
 // isFromImage reports whether a path is that of a file in etc which comes with EMQX's image, and is not mounted over.
-func (x *emqx) isFromImage(path, name string) bool {
-	_, _, mounted := x.container.mountOf(path)
-	return x.container != nil && !x.container.custom && !mounted && path == filepath.Join(imageHome, "etc", name)
+func (im *emqx) isFromImage(path, name string) bool {
+	_, _, mounted := im.container.mountOf(path)
+	return im.container != nil && !im.container.custom && !mounted && path == filepath.Join(imageHome, "etc", name)
 }
 
 // publishedPort gives a listener the address at which clients reach it. One that only other containers could reach
 // stays on loopback.
-func (x *emqx) publishedPort(l *emqxListener) {
-	if x.container == nil || x.container.ports == nil {
+func (im *emqx) publishedPort(l *emqxListener) {
+	if im.container == nil || im.container.ports == nil {
 		return
 	}
 	host, port, _ := net.SplitHostPort(l.Address) // bindAddress has joined them
-	if published := x.published(l); published != "" && !local(host) {
+	if published := im.published(l); published != "" && !local(host) {
 		l.Address = published
 		return
 	}
 	l.Address = net.JoinHostPort("127.0.0.1", port)
-	x.warn("The listener %s is bound to %s, since the Compose file does not publish its port. If other containers use it, change its address.", l.ID, l.Address)
+	im.warn("The listener %s is bound to %s, since the Compose file does not publish its port. If other containers use it, change its address.", l.ID, l.Address)
 }
 
 // published returns the address at which the Compose file publishes a listener's port, "" if it does not.
-func (x *emqx) published(l *emqxListener) string {
-	if x.container == nil {
+func (im *emqx) published(l *emqxListener) string {
+	if im.container == nil {
 		return ""
 	}
 	_, port, _ := net.SplitHostPort(l.Address) // bindAddress has joined them
 	if l.OverUDP() {
-		return x.container.ports[port+"/udp"]
+		return im.container.ports[port+"/udp"]
 	}
-	return x.container.ports[port+"/tcp"]
+	return im.container.ports[port+"/tcp"]
 }

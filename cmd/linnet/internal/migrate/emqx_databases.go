@@ -19,7 +19,7 @@ var (
 	quotedPlaceholder = regexp.MustCompile(`['"](\$\{[^}]*\})['"]`)
 )
 
-// checkPlaceholders refuses those that are neither about the client nor among more.
+// checkPlaceholders rejects placeholders that are neither client attributes nor listed in more.
 func checkPlaceholders(text string, more ...string) error {
 	known := append([]string{"username", "clientid", "peerhost", "peerport", "listener", "cert_common_name", "cert_subject"}, more...)
 	for _, found := range placeholder.FindAllStringSubmatch(text, -1) {
@@ -31,10 +31,10 @@ func checkPlaceholders(text string, more ...string) error {
 }
 
 // serverURL makes the URL of a database from server, username, password and database.
-func (x *emqx) serverURL(scheme string, n *hocon.Node, query url.Values) string {
+func (im *emqx) serverURL(scheme string, n *hocon.Node, query url.Values) string {
 	u := url.URL{Scheme: scheme, Host: strings.Join(words(cmp.Or(n.Get("server"), n.Get("servers"))), ","), Path: "/" + n.Get("database").Text(""), RawQuery: query.Encode()}
 	user := n.Get("username").Text(map[string]string{"mysql": "root"}[scheme])
-	if password := x.secret(n.Get("password")); password != "" {
+	if password := im.secret(n.Get("password")); password != "" {
 		u.User = url.UserPassword(user, password)
 	} else if user != "" {
 		u.User = url.User(user)
@@ -43,32 +43,32 @@ func (x *emqx) serverURL(scheme string, n *hocon.Node, query url.Values) string 
 }
 
 // usesTLS reports whether EMQX encrypts its connection to something, and checks the certificate.
-func (x *emqx) usesTLS(n *hocon.Node, address string) (on, verified bool) {
+func (im *emqx) usesTLS(n *hocon.Node, address string) (on, verified bool) {
 	ssl := n.Get("ssl")
-	if on = x.yes(ssl.Get("enable"), false) || strings.HasPrefix(address, "https://"); !on {
+	if on = im.boolean(ssl.Get("enable"), false) || strings.HasPrefix(address, "https://"); !on {
 		ssl.Take()
 		return false, false
 	}
 	modes := []string{"verify_none", "verify_peer"}
-	if x.hardened() {
+	if im.hardened() {
 		slices.Reverse(modes)
 	}
-	if verified = x.choice(ssl.Get("verify"), modes...) == "verify_peer"; !verified {
+	if verified = im.choice(ssl.Get("verify"), modes...) == "verify_peer"; !verified {
 		ssl.Get("cacertfile").Take()
 	}
 	return on, verified
 }
 
 // clientTLS reads the key ssl of something that EMQX connects to.
-func (x *emqx) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on bool) {
+func (im *emqx) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on bool) {
 	t = config.NewBridge().MQTT.TLS
-	on, verified := x.usesTLS(n, n.Get("url").Text(""))
+	on, verified := im.usesTLS(n, n.Get("url").Text(""))
 	if !on {
 		return t, false
 	}
-	t.CertFile, t.KeyFile = x.pem(n.Get("ssl.certfile"), "", name+"-cert"), x.pem(n.Get("ssl.keyfile"), "", name+"-key")
+	t.CertFile, t.KeyFile = im.pem(n.Get("ssl.certfile"), "", name+"-cert"), im.pem(n.Get("ssl.keyfile"), "", name+"-key")
 	if verified {
-		t.CAFile = x.pem(n.Get("ssl.cacertfile"), "", name+"-ca")
+		t.CAFile = im.pem(n.Get("ssl.cacertfile"), "", name+"-ca")
 	} else {
 		t.Verify = config.None
 	}
@@ -76,32 +76,32 @@ func (x *emqx) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on boo
 }
 
 // alwaysVerified is usesTLS for a server whose certificate Linnet always checks, and reports it if EMQX does not.
-func (x *emqx) alwaysVerified(n *hocon.Node, address, remedy string) (on, verified bool) {
-	if on, verified = x.usesTLS(n, address); on && !verified {
-		x.lack("%s has ssl.verify = verify_none, but Linnet always checks this server's certificate, and refuses clients if that fails. %s.", setting(n), remedy)
+func (im *emqx) alwaysVerified(n *hocon.Node, address, remedy string) (on, verified bool) {
+	if on, verified = im.usesTLS(n, address); on && !verified {
+		im.skipImportant("%s has ssl.verify = verify_none, but Linnet always checks this server's certificate, and refuses clients if that fails. %s.", setting(n), remedy)
 	}
 	return on, verified
 }
 
 // serverCA returns the CA file for Redis or an HTTP service. Client certificates are left unread, and so are reported.
-func (x *emqx) serverCA(n *hocon.Node, kind string) (file string, on bool) {
-	on, verified := x.alwaysVerified(n, n.Get("url").Text(""), "If the system does not trust it, set access."+kind+".ca_file")
+func (im *emqx) serverCA(n *hocon.Node, kind string) (file string, on bool) {
+	on, verified := im.alwaysVerified(n, n.Get("url").Text(""), "If the system does not trust it, set access."+kind+".ca_file")
 	if verified {
-		file = x.pem(n.Get("ssl.cacertfile"), "", kind+"-"+n.Path()[0]+"-ca")
+		file = im.pem(n.Get("ssl.cacertfile"), "", kind+"-"+n.Path()[0]+"-ca")
 	}
 	return file, on
 }
 
 // timeout imports how long a backend may take. An authenticator and an authorizer share the longer time.
-func (x *emqx) timeout(d *config.Directory, n *hocon.Node) {
+func (im *emqx) timeout(d *config.Directory, n *hocon.Node) {
 	if n != nil {
-		d.Timeout = max(d.Timeout, time.Duration(min(x.amount(n, "5s", asDuration), time.Minute.Milliseconds()))*time.Millisecond)
+		d.Timeout = max(d.Timeout, time.Duration(min(im.amount(n, "5s", asDuration), time.Minute.Milliseconds()))*time.Millisecond)
 	}
 }
 
 // sqlURL makes the URL of PostgreSQL or MySQL.
-func (x *emqx) sqlURL(kind string, n *hocon.Node, name string) string {
-	t, encrypted := x.clientTLS(n, name)
+func (im *emqx) sqlURL(kind string, n *hocon.Node, name string) string {
+	t, encrypted := im.clientTLS(n, name)
 	scheme, keys, modes := "postgres", []string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, []string{"disable", "require", "verify-full"}
 	if kind == "mysql" {
 		scheme, keys, modes = "mysql", []string{"tls", "ca", "cert", "key"}, []string{"", "skip-verify", "true"}
@@ -116,30 +116,30 @@ func (x *emqx) sqlURL(kind string, n *hocon.Node, name string) string {
 			query.Set(keys[i], value)
 		}
 	}
-	return x.serverURL(scheme, n, query)
+	return im.serverURL(scheme, n, query)
 }
 
-func (x *emqx) sqlOf(kind string) *config.SQLUsers {
+func (im *emqx) sqlOf(kind string) *config.SQLUsers {
 	if kind == "mysql" {
-		return &x.Config.Access.MySQL
+		return &im.Config.Access.MySQL
 	}
-	return &x.Config.Access.PostgreSQL
+	return &im.Config.Access.PostgreSQL
 }
 
-func (x *emqx) queryOf(n *hocon.Node) (string, error) {
+func (im *emqx) queryOf(n *hocon.Node) (string, error) {
 	query := quotedPlaceholder.ReplaceAllString(strings.TrimSpace(n.Get("query").Text("")), "$1")
 	if !placeholder.MatchString(query) {
 		return "", errors.New("its query has no placeholder, and Linnet needs one")
 	}
-	x.readsPeerHost(n, query)
+	im.readsPeerHost(n, query)
 	return query, checkPlaceholders(query)
 }
 
 // storedAs imports how a database stores passwords.
-func (x *emqx) storedAs(d *config.Directory, n *hocon.Node, readsSalt bool) error {
-	f, salted, err := x.hashFormat(n)
+func (im *emqx) storedAs(d *config.Directory, n *hocon.Node, readsSalt bool) error {
+	f, salted, err := im.hashFormat(n)
 	if !salted && readsSalt {
-		x.lack("%s = disable is not imported. Linnet uses a salt whenever the database returns one, so remove the salts or leave them out of the query.",
+		im.skipImportant("%s = disable is not imported. Linnet uses a salt whenever the database returns one, so remove the salts or leave them out of the query.",
 			setting(n.Get("password_hash_algorithm.salt_position")))
 	}
 	if d.Hash, d.Salted = f.Hash, f.Salted; f.Hash == "pbkdf2" {
@@ -148,33 +148,33 @@ func (x *emqx) storedAs(d *config.Directory, n *hocon.Node, readsSalt bool) erro
 	return err
 }
 
-func (x *emqx) sqlUsers(kind string, n *hocon.Node) (err error) {
-	s := x.sqlOf(kind)
-	if s.Users, err = x.queryOf(n); err != nil {
+func (im *emqx) sqlUsers(kind string, n *hocon.Node) (err error) {
+	s := im.sqlOf(kind)
+	if s.Users, err = im.queryOf(n); err != nil {
 		return err
 	}
-	s.URL, s.Rights = config.NewSecret(x.sqlURL(kind, n, kind)), config.None
-	x.logins.nameless = x.logins.nameless || !strings.Contains(s.Users, "${username}")
-	x.timeout(&s.Directory, n.Get("query_timeout"))
-	return x.storedAs(&s.Directory, n, strings.Contains(strings.ToLower(s.Users), "salt") || strings.Contains(s.Users, "*"))
+	s.URL, s.Rights = config.NewSecret(im.sqlURL(kind, n, kind)), config.None
+	im.logins.nameless = im.logins.nameless || !strings.Contains(s.Users, "${username}")
+	im.timeout(&s.Directory, n.Get("query_timeout"))
+	return im.storedAs(&s.Directory, n, strings.Contains(strings.ToLower(s.Users), "salt") || strings.Contains(s.Users, "*"))
 }
 
-// sqlRights imports an authorizer. Linnet reads the rights of those for whom users_query has a row.
-func (x *emqx) sqlRights(kind string, n *hocon.Node) (err error) {
-	s := x.sqlOf(kind)
-	if s.Rights, err = x.queryOf(n); err != nil {
+// sqlRights imports an authorizer. Linnet reads the ACL only for users for whom users_query returns a row.
+func (im *emqx) sqlRights(kind string, n *hocon.Node) (err error) {
+	s := im.sqlOf(kind)
+	if s.Rights, err = im.queryOf(n); err != nil {
 		return err
 	}
-	x.note("access."+kind+".rights_query", "Rows that allow and have a qos, retain or ipaddress are ignored. In topics only ${username} and ${clientid} are filled in: with another placeholder a row allows nothing, or denies whatever it may stand for.")
-	address := config.NewSecret(x.sqlURL(kind, n, kind))
+	im.note("access."+kind+".rights_query", "Rows that allow and have a qos, retain or ipaddress are ignored. In topics only ${username} and ${clientid} are filled in: with another placeholder a row allows nothing, or denies whatever it may stand for.")
+	address := config.NewSecret(im.sqlURL(kind, n, kind))
 	switch {
 	case !s.URL.Given():
 		s.URL, s.Users = address, "SELECT '' AS password FROM (SELECT 1 AS one) AS everybody WHERE length(${clientid}) >= 0"
-		x.note("access."+kind+".users_query", "This database has only rights. The query gives every client a row, and admits nobody.")
+		im.note("access."+kind+".users_query", "This database has only rights. The query gives every client a row, and admits nobody.")
 	case s.URL != address:
 		return errors.New("users and rights must be in the same database, with the same login")
-	case len(x.logins.order) > 1 || x.Config.KnowsCertificates() || slices.ContainsFunc(x.Config.Listeners, func(l config.Listener) bool { return l.Anonymous == config.Everybody }):
-		return fmt.Errorf("%w: its rules apply only to users who are in its table of users", errPartly)
+	case len(im.logins.order) > 1 || im.Config.KnowsCertificates() || slices.ContainsFunc(im.Config.Listeners, func(l config.Listener) bool { return l.Anonymous == config.Everybody }):
+		return fmt.Errorf("%w: its rules apply only to users who are in its table of users", errPartialImport)
 	}
 	return nil
 }
@@ -184,44 +184,44 @@ var (
 	redisRights = regexp.MustCompile(`^(?i:HGETALL) +([^ $]+):\$\{(username|clientid)\}$`)
 )
 
-func (x *emqx) redisURL(n *hocon.Node) (address config.Secret, authorities string) {
-	authorities, encrypted := x.serverCA(n, "redis")
+func (im *emqx) redisURL(n *hocon.Node) (address config.Secret, authorities string) {
+	authorities, encrypted := im.serverCA(n, "redis")
 	query := url.Values{}
 	if n.Get("redis_type").Text("") == "sentinel" {
 		query.Set("master_name", n.Get("sentinel").Text(""))
 	}
-	return config.NewSecret(x.serverURL(map[bool]string{false: "redis", true: "rediss"}[encrypted], n, query)), authorities
+	return config.NewSecret(im.serverURL(map[bool]string{false: "redis", true: "rediss"}[encrypted], n, query)), authorities
 }
 
-func (x *emqx) redisUsers(n *hocon.Node) error {
+func (im *emqx) redisUsers(n *hocon.Node) error {
 	found := redisUsers.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
 	if found == nil {
 		return errors.New("its cmd is not like HMGET mqtt_user:${username} password_hash salt")
 	}
-	r := &x.Config.Access.Redis
+	r := &im.Config.Access.Redis
 	r.Layout, r.Users, r.ByClientID = "emqx", found[1], found[2] == "clientid"
-	r.URL, r.CAFile = x.redisURL(n)
-	x.logins.nameless = x.logins.nameless || r.ByClientID
+	r.URL, r.CAFile = im.redisURL(n)
+	im.logins.nameless = im.logins.nameless || r.ByClientID
 	if !strings.Contains(found[3], "is_superuser") {
-		x.lack("%s: a user whose hash in Redis has is_superuser may do everything here, although cmd does not read that field. Remove it from users who are not superusers.", n.At())
+		im.skipImportant("%s: a user whose hash in Redis has is_superuser may do everything here, although cmd does not read that field. Remove it from users who are not superusers.", n.At())
 	}
-	return x.storedAs(&r.Directory, n, true)
+	return im.storedAs(&r.Directory, n, true)
 }
 
-func (x *emqx) redisRights(n *hocon.Node) error {
-	r := &x.Config.Access.Redis
+func (im *emqx) redisRights(n *hocon.Node) error {
+	r := &im.Config.Access.Redis
 	found := redisRights.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
 	if found == nil {
 		return errors.New("its cmd is not like HGETALL mqtt_acl:${username}")
 	}
-	if address, _ := x.redisURL(n); r.URL != address || r.ByClientID != (found[2] == "clientid") {
+	if address, _ := im.redisURL(n); r.URL != address || r.ByClientID != (found[2] == "clientid") {
 		return errors.New("Redis gives rights only to users that it has itself, in the same database and by the same name") //nolint:staticcheck // a name
 	}
 	r.Rights = found[1]
 	return nil
 }
 
-// emqxService is how an HTTP service is asked.
+// emqxService describes the requests to an HTTP authentication service.
 type emqxService struct {
 	url                 string
 	method, body        string
@@ -232,11 +232,11 @@ type emqxService struct {
 // ownHeaders are set by every HTTP client.
 var ownHeaders = []string{"accept", "cache-control", "connection", "keep-alive", "content-type"}
 
-// service reads an authenticator or authorizer; asked are the placeholders of its question.
-func (x *emqx) service(n *hocon.Node, asked ...string) (s emqxService, err error) {
-	authorities, _ := x.serverCA(n, "http")
-	x.timeout(&x.Config.Access.HTTP.Directory, n.Get("request_timeout"))
-	s = emqxService{url: n.Get("url").Text(""), method: x.choice(n.Get("method"), "post", "get"), body: "json", authorities: authorities}
+// service reads an HTTP authenticator or authorizer. asked lists the placeholders allowed in its request.
+func (im *emqx) service(n *hocon.Node, asked ...string) (s emqxService, err error) {
+	authorities, _ := im.serverCA(n, "http")
+	im.timeout(&im.Config.Access.HTTP.Directory, n.Get("request_timeout"))
+	s = emqxService{url: n.Get("url").Text(""), method: im.choice(n.Get("method"), "post", "get"), body: "json", authorities: authorities}
 	for name, value := range n.Get("headers").Fields() {
 		switch text := value.Text(""); {
 		case strings.EqualFold(name, "content-type") && strings.Contains(text, "urlencoded"):
@@ -258,7 +258,7 @@ func (x *emqx) service(n *hocon.Node, asked ...string) (s emqxService, err error
 		return s, errors.New("its url may have placeholders only after the question mark")
 	}
 	sent := s.url + strings.Join(s.parameters, " ")
-	x.readsPeerHost(n, sent)
+	im.readsPeerHost(n, sent)
 	return s, checkPlaceholders(sent, asked...)
 }
 
@@ -267,29 +267,29 @@ func (s *emqxService) to(h *config.HTTPUsers) {
 	h.CAFile, h.Parameters = s.authorities, s.parameters
 }
 
-func (x *emqx) httpUsers(n *hocon.Node) error {
-	s, err := x.service(n, "password")
-	s.to(&x.Config.Access.HTTP)
-	x.logins.nameless = true
+func (im *emqx) httpUsers(n *hocon.Node) error {
+	s, err := im.service(n, "password")
+	s.to(&im.Config.Access.HTTP)
+	im.logins.nameless = true
 	return err
 }
 
-// httpRights imports an authorizer, which shares the way to ask with the authenticator.
-func (x *emqx) httpRights(n *hocon.Node) error {
-	h := &x.Config.Access.HTTP
-	s, err := x.service(n, "topic", "action")
+// httpRights imports an HTTP authorizer, which shares its request settings with the authenticator.
+func (im *emqx) httpRights(n *hocon.Node) error {
+	h := &im.Config.Access.HTTP
+	s, err := im.service(n, "topic", "action")
 	if err != nil {
 		return err
 	}
 	if !h.URL.Given() {
 		s.to(h)
-		x.note("access.http.url", "It is not asked about logins, since order.users does not name http.")
+		im.note("access.http.url", "It is not asked about logins, since order.users does not name http.")
 	}
 	if h.Method != s.method || h.Body != s.body || h.Header != config.NewSecret(s.header) {
 		return errors.New("it must be asked as the authenticator is: by the same method and with the same headers")
 	}
-	if x.contentOf(h.CAFile) != x.contentOf(s.authorities) {
-		x.lack("%s has another CA certificate than the authenticator. Put both into one file, and name it in access.http.ca_file.", setting(n))
+	if im.contentOf(h.CAFile) != im.contentOf(s.authorities) {
+		im.skipImportant("%s has another CA certificate than the authenticator. Put both into one file, and name it in access.http.ca_file.", setting(n))
 	}
 	h.Rights, h.Wildcards = s.url, true
 	switch {
@@ -302,4 +302,4 @@ func (x *emqx) httpRights(n *hocon.Node) error {
 }
 
 // contentOf identifies a PEM file: by its content if the import writes it, and otherwise by its name.
-func (x *emqx) contentOf(name string) string { return cmp.Or(string(x.Files[name]), name) }
+func (im *emqx) contentOf(name string) string { return cmp.Or(string(im.Files[name]), name) }

@@ -38,7 +38,7 @@ var emqxTables = []string{"emqx_authn_mnesia", "emqx_acl", "emqx_banned", "emqx_
 
 // unpack reads an export: a directory with cluster.hocon, and a backup of each table below mnesia
 // (apps/emqx_management/src/emqx_mgmt_data_backup.erl of EMQX).
-func (x *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
+func (im *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 	unzipped, err := gzip.NewReader(bytes.NewReader(export.text))
 	if err != nil {
 		return nil, err
@@ -57,14 +57,14 @@ func (x *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 			continue
 		}
 		text, err := io.ReadAll(files)
-		if _, twice := x.tables[name]; twice || name == "cluster.hocon" && cluster != nil {
+		if _, twice := im.tables[name]; twice || name == "cluster.hocon" && cluster != nil {
 			err = errors.New("there are several, as with namespaces, which have no equivalent")
 		} else if err == nil && name == "cluster.hocon" {
 			cluster = &emqxFile{filepath.Join(export.name, name), text}
 		} else if err == nil && name == "META.hocon" {
-			x.version = versionIn(string(text))
+			im.version = versionIn(string(text))
 		} else if err == nil {
-			x.tables[name], err = erlang.Backup(text)
+			im.tables[name], err = erlang.Backup(text)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -73,22 +73,22 @@ func (x *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 }
 
 // read gathers the settings from the files that were named.
-func (x *emqx) read(files []emqxFile) (err error) {
+func (im *emqx) read(files []emqxFile) (err error) {
 	var main, cluster *emqxFile
-	process, hasVariables := maps.Clone(x.variables), len(files) == 0
+	process, hasVariables := maps.Clone(im.variables), len(files) == 0
 	for i, f := range files {
 		switch {
 		case isExport(f.text) && cluster == nil:
-			if cluster, err = x.unpack(f); err != nil {
+			if cluster, err = im.unpack(f); err != nil {
 				return fmt.Errorf("read export %s: %w", f.name, err)
 			}
-		case isCompose(f) && x.container == nil:
-			if err := x.readCompose(f, process); err != nil {
+		case isCompose(f) && im.container == nil:
+			if err := im.readCompose(f, process); err != nil {
 				return fmt.Errorf("read Compose file %s: %w", f.name, err)
 			}
 		case isEnvFile(f):
 			hasVariables = true
-			maps.Copy(x.variables, parseEnvFile(f.text, nil))
+			maps.Copy(im.variables, parseEnvFile(f.text, nil))
 		case filepath.Base(f.name) == "cluster.hocon" && cluster == nil:
 			cluster = &files[i]
 		case main == nil && !isExport(f.text) && !isCompose(f):
@@ -97,47 +97,47 @@ func (x *emqx) read(files []emqxFile) (err error) {
 			return fmt.Errorf("%s is one file too many: name at most one emqx.conf, one Compose file and one export", f.name)
 		}
 	}
-	maps.Copy(x.variables, process)
+	maps.Copy(im.variables, process)
 	switch {
 	case main != nil:
-		x.etc, err = filepath.Abs(filepath.Dir(main.name))
-	case x.container != nil || hasVariables:
-		main, err = x.mainOfContainer()
+		im.etc, err = filepath.Abs(filepath.Dir(main.name))
+	case im.container != nil || hasVariables:
+		main, err = im.mainOfContainer()
 	default:
-		x.partial, x.etc = true, cmp.Or(x.variables["EMQX_ETC_DIR"], "/etc/emqx")
-		x.warn("%s has only what was set in the dashboard or by the API. Also name emqx.conf or the Compose file, which may override it.", x.File)
-		x.root, err = x.layers(&hocon.Document{Alone: true}, []emqxFile{*cluster}, nil)
+		im.partial, im.etc = true, cmp.Or(im.variables["EMQX_ETC_DIR"], "/etc/emqx")
+		im.warn("%s has only what was set in the dashboard or by the API. Also name emqx.conf or the Compose file, which may override it.", im.File)
+		im.root, err = im.layers(&hocon.Document{Alone: true}, []emqxFile{*cluster}, nil)
 		return err
 	}
 	if err != nil {
 		return err
 	}
-	return x.readInstalled(*main, cluster)
+	return im.readInstalled(*main, cluster)
 }
 
-// readInstalled lays the files over each other as EMQX does: base.hocon, cluster.hocon,
-// emqx.conf, the environment, and last what version 5.0 has saved.
+// readInstalled merges the files as EMQX does: base.hocon, cluster.hocon, emqx.conf, the environment, and
+// finally the overrides that version 5.0 saved. See
 // https://docs.emqx.com/en/emqx/latest/configuration/configuration.html#config-override-rules
-func (x *emqx) readInstalled(main emqxFile, exported *emqxFile) error {
-	x.findData(main)
-	configs := filepath.Join(x.data, "configs")
-	base, err1 := x.filesIn(x.etc, "base.hocon")
-	cluster, err2 := x.filesIn(configs, "cluster.hocon")
-	overrides, err3 := x.filesIn(configs, "cluster-override.conf", "local-override.conf")
+func (im *emqx) readInstalled(main emqxFile, exported *emqxFile) error {
+	im.findData(main)
+	configs := filepath.Join(im.data, "configs")
+	base, err1 := im.filesIn(im.etc, "base.hocon")
+	cluster, err2 := im.filesIn(configs, "cluster.hocon")
+	overrides, err3 := im.filesIn(configs, "cluster-override.conf", "local-override.conf")
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return fmt.Errorf("read what EMQX has saved: %w", err)
 	}
-	switch _, err := os.Stat(x.onHost(configs)); {
+	switch _, err := os.Stat(im.onHost(configs)); {
 	case len(overrides) > 0:
 		base, cluster = nil, nil
 	case len(cluster) == 0 && exported != nil:
 		cluster = []emqxFile{*exported}
-	case err != nil && len(cluster) == 0 && !isEmptyDir(x.onHost(x.data)):
-		x.disableAll("Cannot read "+configs+", where EMQX saves dashboard changes",
+	case err != nil && len(cluster) == 0 && !isEmptyDir(im.onHost(im.data)):
+		im.disableAll("Cannot read "+configs+", where EMQX saves dashboard changes",
 			"Pass the archive from `emqx ctl data export`, or set EMQX_NODE__DATA_DIR to an empty directory if you never used the dashboard")
 	}
 	var err error
-	x.root, err = x.layers(&hocon.Document{Dirs: []string{x.onHost(configs)}}, slices.Concat(base, cluster, []emqxFile{main}), overrides)
+	im.root, err = im.layers(&hocon.Document{Dirs: []string{im.onHost(configs)}}, slices.Concat(base, cluster, []emqxFile{main}), overrides)
 	return err
 }
 
@@ -147,23 +147,23 @@ func isEmptyDir(name string) bool {
 }
 
 // findData finds node.data_dir. EMQX runs in the directory above its configuration.
-func (x *emqx) findData(main emqxFile) {
+func (im *emqx) findData(main emqxFile) {
 	d := new(hocon.Document)
 	var root *hocon.Node
 	if d.Add(main.name, main.text) == nil { // mistakes are reported when all files are read
-		root, _ = d.Resolve(func(name string) (string, bool) { return x.variables[name], x.variables[name] != "" })
+		root, _ = d.Resolve(func(name string) (string, bool) { return im.variables[name], im.variables[name] != "" })
 	}
-	given := strings.Trim(x.variables["EMQX_NODE__DATA_DIR"], `"`)
-	x.data = x.absolute(cmp.Or(given, root.Get("node.data_dir").Text("data")))
-	if here, err := filepath.Abs(given); given != "" && err == nil && !exists(x.onHost(x.data)) && exists(here) {
-		x.data = here // it was set for the import, and is relative to where that runs
+	given := strings.Trim(im.variables["EMQX_NODE__DATA_DIR"], `"`)
+	im.data = im.absolute(cmp.Or(given, root.Get("node.data_dir").Text("data")))
+	if here, err := filepath.Abs(given); given != "" && err == nil && !exists(im.onHost(im.data)) && exists(here) {
+		im.data = here // it was set for the import, and is relative to where that runs
 	}
 }
 
 // filesIn reads those of the files that exist.
-func (x *emqx) filesIn(dir string, names ...string) (all []emqxFile, err error) {
+func (im *emqx) filesIn(dir string, names ...string) (all []emqxFile, err error) {
 	for _, name := range names {
-		name = x.onHost(filepath.Join(dir, name))
+		name = im.onHost(filepath.Join(dir, name))
 		text, err := textfile.ReadPEM(name)
 		if err == nil {
 			all = append(all, emqxFile{name, text})
@@ -175,20 +175,20 @@ func (x *emqx) filesIn(dir string, names ...string) (all []emqxFile, err error) 
 }
 
 // layers reads files, then variables like EMQX_LISTENERS__TCP__DEFAULT__BIND, then more files.
-func (x *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node, error) {
-	var mistakes []error
+func (im *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node, error) {
+	var errs []error
 	for _, f := range before {
-		mistakes = append(mistakes, d.Add(f.name, f.text))
+		errs = append(errs, d.Add(f.name, f.text))
 	}
-	for _, name := range x.variableNames() {
-		if path := settingOf(name, x.variables[name]); path != nil {
-			mistakes = append(mistakes, d.Set(name, path, x.variables[name]))
+	for _, name := range im.variableNames() {
+		if path := settingOf(name, im.variables[name]); path != nil {
+			errs = append(errs, d.Set(name, path, im.variables[name]))
 		}
 	}
 	for _, f := range after {
-		mistakes = append(mistakes, d.Add(f.name, f.text))
+		errs = append(errs, d.Add(f.name, f.text))
 	}
-	if err := errors.Join(mistakes...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		for _, f := range before {
 			if emqx4.Match(f.text) {
 				return nil, errEMQX4(f.name)
@@ -197,59 +197,59 @@ func (x *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node,
 		return nil, err
 	}
 	return d.Resolve(func(name string) (string, bool) {
-		value, ok := x.variables[name]
+		value, ok := im.variables[name]
 		return value, ok
 	})
 }
 
-// file is where a file is that the configuration names.
-func (x *emqx) file(name string) string { return x.onHost(x.absolute(name)) }
+// file returns the host path of a file that the configuration names.
+func (im *emqx) file(name string) string { return im.onHost(im.absolute(name)) }
 
 // absolute is the path of such a file as EMQX sees it.
-func (x *emqx) absolute(name string) string {
+func (im *emqx) absolute(name string) string {
 	if strings.HasPrefix(name, "$") {
 		name = os.Expand(name, func(variable string) string {
 			if variable == "EMQX_ETC_DIR" {
-				return x.etc
+				return im.etc
 			}
-			return cmp.Or(x.variables[variable], "$"+variable)
+			return cmp.Or(im.variables[variable], "$"+variable)
 		})
 	}
 	if filepath.IsAbs(name) {
 		return filepath.Clean(name)
 	}
-	return filepath.Join(filepath.Dir(x.etc), name)
+	return filepath.Join(filepath.Dir(im.etc), name)
 }
 
 // pem returns the file with a certificate or key, "" for none. An export has the content in
 // place of the name.
-func (x *emqx) pem(n *hocon.Node, def, as string) string {
+func (im *emqx) pem(n *hocon.Node, def, as string) string {
 	switch text := n.Text(def); {
 	case text == "":
 		return ""
 	case strings.Contains(text, "-----BEGIN "):
-		return x.write("emqx-"+plainName(as)+".pem", text)
+		return im.write("emqx-"+plainName(as)+".pem", text)
 	default:
-		return x.file(text)
+		return im.file(text)
 	}
 }
 
 // write adds a file to those that the import makes, and returns its path.
-func (x *emqx) write(name, text string) string {
-	name = filepath.Join(x.dir, name)
-	x.Files[name] = []byte(text)
+func (im *emqx) write(name, text string) string {
+	name = filepath.Join(im.dir, name)
+	im.Files[name] = []byte(text)
 	return name
 }
 
 // secret returns a password, which EMQX may keep in a file.
-func (x *emqx) secret(n *hocon.Node) string {
+func (im *emqx) secret(n *hocon.Node) string {
 	name, inFile := strings.CutPrefix(n.Text(""), "file://")
 	if !inFile {
 		return name
 	}
-	text, err := textfile.Read(x.file(name))
+	text, err := textfile.Read(im.file(name))
 	if err != nil {
-		x.wrong(n, "%v", err)
+		im.fail(n, "%v", err)
 	}
 	return strings.TrimSpace(string(text))
 }

@@ -38,9 +38,9 @@ func emqxDuration(text string) (time.Duration, bool) {
 }
 
 // mqtt returns a setting below mqtt, as it is in a zone.
-func (x *emqx) mqtt(zone, key string) *hocon.Node {
-	general := x.root.Get("mqtt." + key)
-	if own := x.root.Get("zones").Field(zone).Get("mqtt." + key); own != nil {
+func (im *emqx) mqtt(zone, key string) *hocon.Node {
+	general := im.root.Get("mqtt." + key)
+	if own := im.root.Get("zones").Field(zone).Get("mqtt." + key); own != nil {
 		general.Take() // it is overridden
 		return own
 	}
@@ -83,12 +83,12 @@ var emqxUnlimited = map[string]int64{
 }
 
 // amount reads a limit as a number; false is 0.
-func (x *emqx) amount(n *hocon.Node, def, unit string) int64 {
+func (im *emqx) amount(n *hocon.Node, def, unit string) int64 {
 	text := n.Text(def)
 	amount, ok := emqxSize(text)
 	switch {
 	case unit == asBoolean:
-		return map[bool]int64{true: 1}[x.yes(n, def == "true")]
+		return map[bool]int64{true: 1}[im.boolean(n, def == "true")]
 	case text == "infinity" || text == "disabled":
 		return noLimit
 	case unit == asDuration:
@@ -97,13 +97,13 @@ func (x *emqx) amount(n *hocon.Node, def, unit string) int64 {
 		amount = d.Milliseconds()
 	}
 	if !ok {
-		x.wrong(n, "%q is not allowed: use something like %s", text, def)
+		im.fail(n, "%q is not allowed: use something like %s", text, def)
 	}
 	return amount
 }
 
-// set gives one of our keys an amount, if it takes it.
-func (x *emqx) set(from *hocon.Node, path string, amount int64, unit string) {
+// set assigns an amount to one of our options, if it is in range.
+func (im *emqx) set(from *hocon.Node, path string, amount int64, unit string) {
 	text := strconv.FormatInt(amount, 10) + unit
 	if unit == asBoolean {
 		text = strconv.FormatBool(amount != 0)
@@ -111,22 +111,21 @@ func (x *emqx) set(from *hocon.Node, path string, amount int64, unit string) {
 	if amount == noLimit {
 		return
 	}
-	if err := x.Config.Overlay([]string{"LINNET_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_")) + "=" + text}); err != nil {
-		x.lack("%s is not imported, since Linnet's %s cannot be %s.", setting(from), path, text)
+	if err := im.Config.Overlay([]string{"LINNET_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_")) + "=" + text}); err != nil {
+		im.skipImportant("%s is not imported, since Linnet's %s cannot be %s.", setting(from), path, text)
 	}
 }
 
-// limits imports the settings below mqtt. They count for all listeners here, so that of
-// several zones the strictest one does.
-func (x *emqx) limits() {
+// limits imports the settings under mqtt. Here they apply to all listeners, so the strictest zone wins.
+func (im *emqx) limits() {
 	for _, l := range emqxLimits {
 		var from *hocon.Node
 		var amounts []int64
-		for _, zone := range x.zones {
-			n := x.mqtt(zone, l.key)
-			amount := x.amount(n, l.def, l.unit)
-			if most, ok := emqxUnlimited[l.key]; ok && (amount == 0 || amount == noLimit) {
-				amount = most
+		for _, zone := range im.zones {
+			n := im.mqtt(zone, l.key)
+			amount := im.amount(n, l.def, l.unit)
+			if hi, ok := emqxUnlimited[l.key]; ok && (amount == 0 || amount == noLimit) {
+				amount = hi
 			}
 			if amounts = append(amounts, amount); amount == slices.Min(amounts) {
 				from = n
@@ -135,29 +134,29 @@ func (x *emqx) limits() {
 		if len(amounts) == 0 {
 			return
 		}
-		least := slices.Min(amounts)
-		if least != slices.Max(amounts) {
-			x.lack("mqtt.%s differs between zones. Linnet has one value, %s, so the lowest applies to all listeners.", l.key, l.ours)
+		lo := slices.Min(amounts)
+		if lo != slices.Max(amounts) {
+			im.skipImportant("mqtt.%s differs between zones. Linnet has one value, %s, so the lowest applies to all listeners.", l.key, l.ours)
 		}
 		if l.unit == asSize {
-			least = min(least, 268_435_455) // 256MB stands for the most that MQTT allows
+			lo = min(lo, 268_435_455) // 256MB stands for the most that MQTT allows
 		}
-		x.set(from, l.ours, least, l.unit)
+		im.set(from, l.ours, lo, l.unit)
 	}
-	for name, zone := range x.root.Get("zones").Fields() {
-		if !slices.Contains(x.zones, name) && zone.Unread() != nil {
-			x.miss("%s, which no imported listener uses.", setting(zone.Take()))
+	for name, zone := range im.root.Get("zones").Fields() {
+		if !slices.Contains(im.zones, name) && zone.Unread() != nil {
+			im.skipMinor("%s, which no imported listener uses.", setting(zone.Take()))
 		}
 	}
-	x.sessions()
-	x.retainer()
-	x.delayed()
-	if n := x.root.Get("flapping_detect"); !x.yes(n.Get("enable"), false) {
+	im.sessions()
+	im.retainer()
+	im.delayed()
+	if n := im.root.Get("flapping_detect"); !im.boolean(n.Get("enable"), false) {
 		n.Take()
 	} else {
-		x.set(n, "limits.flapping.count", x.amount(n.Get("max_count"), "15", asCount), asCount)
-		x.set(n, "limits.flapping.window", x.amount(n.Get("window_time"), "1m", asDuration), asDuration)
-		x.set(n, "limits.flapping.ban", x.amount(n.Get("ban_time"), "5m", asDuration), asDuration)
+		im.set(n, "limits.flapping.count", im.amount(n.Get("max_count"), "15", asCount), asCount)
+		im.set(n, "limits.flapping.window", im.amount(n.Get("window_time"), "1m", asDuration), asDuration)
+		im.set(n, "limits.flapping.ban", im.amount(n.Get("ban_time"), "5m", asDuration), asDuration)
 	}
 }
 
@@ -167,79 +166,79 @@ var emqxStrategies = map[string]string{
 	"hash_clientid": "hash_client", "hash_topic": "hash_topic",
 }
 
-func (x *emqx) sessions() {
-	c := x.Config
+func (im *emqx) sessions() {
+	c := im.Config
 	c.Capabilities.Compatibilities.LongClientIDs = true
-	c.Capabilities.ResponseInformation = x.mqtt("default", "response_information").Text("")
+	c.Capabilities.ResponseInformation = im.mqtt("default", "response_information").Text("")
 	c.Queues.Policy = "drop_oldest"
 	c.Queues.MaximumDurableQueueMessages = max(c.Queues.MaximumDurableQueueMessages, c.Queues.MaximumMessages)
-	strategy := cmp.Or(x.mqtt("default", "shared_subscription_strategy"), x.root.Get("broker.shared_subscription_strategy").Take())
+	strategy := cmp.Or(im.mqtt("default", "shared_subscription_strategy"), im.root.Get("broker.shared_subscription_strategy").Take())
 	if c.Sessions.SharedStrategy = emqxStrategies[strategy.Text("round_robin")]; c.Sessions.SharedStrategy == "" {
-		x.wrong(strategy, "%q is not allowed: use %s", strategy.Text(""), config.Either(slices.Sorted(maps.Keys(emqxStrategies))))
+		im.fail(strategy, "%q is not allowed: use %s", strategy.Text(""), config.Either(slices.Sorted(maps.Keys(emqxStrategies))))
 	}
-	x.note("capabilities.maximum_session_expiry_interval", "EMQX expires durable sessions of MQTT 3 after 2h by default. A time here would also limit those of MQTT 5.0.")
+	im.note("capabilities.maximum_session_expiry_interval", "EMQX expires durable sessions of MQTT 3 after 2h by default. A time here would also limit those of MQTT 5.0.")
 }
 
-func (x *emqx) retainer() {
-	if n := x.root.Get("retainer"); n != nil && (!x.enabled(n) || !x.yes(n.Get("backend.enable"), true)) {
-		x.Config.Capabilities.RetainAvailable = false
+func (im *emqx) retainer() {
+	if n := im.root.Get("retainer"); n != nil && (!im.enabled(n) || !im.boolean(n.Get("backend.enable"), true)) {
+		im.Config.Capabilities.RetainAvailable = false
 	}
 }
 
-func (x *emqx) delayed() {
-	x.Config.Delayed.Enabled = x.yes(x.root.Get("delayed.enable"), true)
-	if n := x.root.Get("delayed.max_delayed_messages"); n.Text("0") != "0" {
-		x.set(n, "delayed.maximum_messages", x.amount(n, "1000", asCount), asCount)
-	} else if x.Config.Delayed.Enabled {
-		x.note("delayed.maximum_messages", "EMQX has no limit.")
+func (im *emqx) delayed() {
+	im.Config.Delayed.Enabled = im.boolean(im.root.Get("delayed.enable"), true)
+	if n := im.root.Get("delayed.max_delayed_messages"); n.Text("0") != "0" {
+		im.set(n, "delayed.maximum_messages", im.amount(n, "1000", asCount), asCount)
+	} else if im.Config.Delayed.Enabled {
+		im.note("delayed.maximum_messages", "EMQX has no limit.")
 	}
 }
 
 // clients imports what EMQX does for its clients beyond MQTT.
-func (x *emqx) clients() {
-	e := &x.Config.EMQX
-	e.Enabled, e.Node = true, cmp.Or(x.variables["EMQX_NODE_NAME"], x.root.Get("node.name").Text(e.Node))
-	if host := x.variables["EMQX_HOST"]; x.container != nil && host != "" && x.variables["EMQX_NODE_NAME"]+x.variables["EMQX_NODE__NAME"] == "" {
-		e.Node = cmp.Or(x.variables["EMQX_NAME"], "emqx") + "@" + host // as the image's entry point does
+func (im *emqx) clients() {
+	e := &im.Config.EMQX
+	e.Enabled, e.Node = true, cmp.Or(im.variables["EMQX_NODE_NAME"], im.root.Get("node.name").Text(e.Node))
+	if host := im.variables["EMQX_HOST"]; im.container != nil && host != "" && im.variables["EMQX_NODE_NAME"]+im.variables["EMQX_NODE__NAME"] == "" {
+		e.Node = cmp.Or(im.variables["EMQX_NAME"], "emqx") + "@" + host // as the image's entry point does
 	}
-	sys := x.root.Get("sys_topics")
+	sys := im.root.Get("sys_topics")
 	if n := sys.Get("sys_msg_interval"); n.Text("") == "disabled" {
-		x.Config.Sys.Interval = 0
+		im.Config.Sys.Interval = 0
 	} else if n != nil {
-		x.set(n, "sys.interval", x.amount(n, "1m", asDuration), asDuration)
+		im.set(n, "sys.interval", im.amount(n, "1m", asDuration), asDuration)
 	}
 	for i, event := range []string{"connected", "disconnected", "subscribed", "unsubscribed"} {
-		if x.yes(sys.Get("sys_event_messages.client_"+event), i < 2) {
+		if im.boolean(sys.Get("sys_event_messages.client_"+event), i < 2) {
 			e.Events = append(e.Events, event)
 		}
 	}
 	if e.Events == nil {
 		e.Events = []string{config.None}
 	}
-	for _, n := range x.root.Get("auto_subscribe.topics").List() {
-		number := func(key string) byte { return byte(x.amount(n.Get(key), "0", asCount)) }
+	for _, n := range im.root.Get("auto_subscribe.topics").List() {
+		number := func(key string) byte { return byte(im.amount(n.Get(key), "0", asCount)) }
 		e.Subscriptions = append(e.Subscriptions, config.AutoSubscription{
 			Filter: n.Get("topic").Text(""), QoS: number("qos"), RetainHandling: number("rh"), NoLocal: number("nl") > 0, RetainAsPublished: number("rap") > 0,
 		})
-		x.note("emqx.subscriptions", "Unlike in EMQX, the ACL must allow these, and they are not made for a client whose identifier or user name has a slash.")
+		im.note("emqx.subscriptions", "Unlike in EMQX, the ACL must allow these, and they are not made for a client whose identifier or user name has a slash.")
 	}
-	x.rewrites()
+	im.rewrites()
 }
 
 // rewrites imports the rules in reverse, since EMQX tries the last one first.
-func (x *emqx) rewrites() {
-	for _, n := range slices.Backward(x.root.Get("rewrite").List()) {
+func (im *emqx) rewrites() {
+	for _, n := range slices.Backward(im.root.Get("rewrite").List()) {
 		r := config.Rewrite{
-			Action: x.choice(n.Get("action"), "all", "publish", "subscribe"),
+			Action: im.choice(n.Get("action"), "all", "publish", "subscribe"),
 			Filter: n.Get("source_topic").Text(""), Match: n.Get("re").Text(""), To: n.Get("dest_topic").Text(""),
 		}
 		if _, err := regexp.Compile(r.Match); err != nil || topics.ValidFilter(r.Filter) != nil {
-			x.lack("%s: the rule that rewrites %s is left out: write its regular expression without what only PCRE has.", n.At(), r.Filter)
+			im.skipImportant("%s: the rule that rewrites %s is left out: write its regular expression without what only PCRE has.", n.At(), r.Filter)
 			continue
 		}
-		x.Config.EMQX.Rewrites = append(x.Config.EMQX.Rewrites, r)
+		im.Config.EMQX.Rewrites = append(im.Config.EMQX.Rewrites, r)
 		if r.Action != "publish" {
-			x.lack("%s: write the access rules that allow or deny these subscriptions for %s. EMQX asks them before it rewrites a filter, Linnet afterwards.", n.At(), r.To)
+			im.skipImportant("%s: write the access rules that allow or deny these subscriptions for %s. EMQX asks them before it rewrites a filter, Linnet afterwards.", n.At(), r.To)
 		}
 	}
 }

@@ -14,15 +14,17 @@ import (
 // address from X-Forwarded-For, whoever sends it; Linnet must know the proxy, which no file names.
 type emqxProxies struct {
 	listeners []string // that admit clients, and read that header in EMQX
-	byAddress string   // the first thing that decides by addresses; "" if nothing does
+	byAddress string   // the first setting that depends on client addresses; "" if there is none
 }
 
-func (x *emqx) decidesByAddress(what string) { x.proxies.byAddress = cmp.Or(x.proxies.byAddress, what) }
+func (im *emqx) decidesByAddress(what string) {
+	im.proxies.byAddress = cmp.Or(im.proxies.byAddress, what)
+}
 
-// readsPeerHost notes a source whose question has the client's address.
-func (x *emqx) readsPeerHost(n *hocon.Node, question string) {
-	if strings.Contains(question, "${peerhost}") {
-		x.decidesByAddress("${peerhost} at " + n.At())
+// readsPeerHost records a backend whose query includes the client's address.
+func (im *emqx) readsPeerHost(n *hocon.Node, query string) {
+	if strings.Contains(query, "${peerhost}") {
+		im.decidesByAddress("${peerhost} at " + n.At())
 	}
 }
 
@@ -48,10 +50,10 @@ func namesAddress(term any) bool {
 	return false
 }
 
-// behindProxies names the listeners at which a proxy would hide the addresses that decide.
-func (x *emqx) behindProxies() {
-	if p := &x.proxies; p.byAddress != "" && len(p.listeners) > 0 {
-		x.lack("%s depends on the client's address, but behind a proxy Linnet sees the proxy's at %s. If there is one, name it in the listener's proxy_trusted.",
+// behindProxies reports the listeners where a proxy would hide client addresses that access depends on.
+func (im *emqx) behindProxies() {
+	if p := &im.proxies; p.byAddress != "" && len(p.listeners) > 0 {
+		im.skipImportant("%s depends on the client's address, but behind a proxy Linnet sees the proxy's at %s. If there is one, name it in the listener's proxy_trusted.",
 			p.byAddress, strings.Join(p.listeners, ", "))
 	}
 }

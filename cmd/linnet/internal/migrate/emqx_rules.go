@@ -25,32 +25,32 @@ type emqxRule struct {
 type emqxArguments map[string]string
 
 // rules imports the rules, the actions and sources that work without one, and the connectors that they use.
-func (x *emqx) rules() {
-	for name, n := range x.root.Get("rule_engine.rules").Fields() {
-		if !x.enabled(n) || len(n.Get("actions").List()) == 0 {
-			x.miss("%s: the rule %s, which is disabled or has no action.", n.Take().At(), name)
-		} else if err := x.rule(name, n); err != nil {
-			x.lack("%s: the rule %s is left out: %v.", cmp.Or(n.Take().Get("sql"), n).At(), name, err)
+func (im *emqx) rules() {
+	for name, n := range im.root.Get("rule_engine.rules").Fields() {
+		if !im.enabled(n) || len(n.Get("actions").List()) == 0 {
+			im.skipMinor("%s: the rule %s, which is disabled or has no action.", n.Take().At(), name)
+		} else if err := im.rule(name, n); err != nil {
+			im.skipImportant("%s: the rule %s is left out: %v.", cmp.Or(n.Take().Get("sql"), n).At(), name, err)
 		}
 	}
-	x.eachIntegration([]string{"actions", "sources", "bridges"}, func(id string, n *hocon.Node) {
-		if err := x.withoutRule(id, n); err != nil {
-			x.lack("%s works without a rule, but is not imported: %v.", setting(n.Take()), err)
+	im.eachIntegration([]string{"actions", "sources", "bridges"}, func(id string, n *hocon.Node) {
+		if err := im.withoutRule(id, n); err != nil {
+			im.skipImportant("%s works without a rule, but is not imported: %v.", setting(n.Take()), err)
 		}
 	})
-	x.eachIntegration([]string{"actions", "sources", "bridges", "connectors"}, func(_ string, n *hocon.Node) {
-		if !x.used[n] && n.Unread() != nil {
-			x.miss("%s, which no imported rule uses.", setting(n.Take()))
+	im.eachIntegration([]string{"actions", "sources", "bridges", "connectors"}, func(_ string, n *hocon.Node) {
+		if !im.used[n] && n.Unread() != nil {
+			im.skipMinor("%s, which no imported rule uses.", setting(n.Take()))
 		}
 	})
 }
 
 // eachIntegration visits what is enabled in some sections, with IDs like mqtt:cloud.
-func (x *emqx) eachIntegration(sections []string, visit func(id string, n *hocon.Node)) {
+func (im *emqx) eachIntegration(sections []string, visit func(id string, n *hocon.Node)) {
 	for _, section := range sections {
-		for kind, all := range x.root.Get(section).Fields() {
+		for kind, all := range im.root.Get(section).Fields() {
 			for name, n := range all.Fields() {
-				if x.enabled(n) {
+				if im.enabled(n) {
 					visit(kind+":"+name, n)
 				}
 			}
@@ -58,7 +58,7 @@ func (x *emqx) eachIntegration(sections []string, visit func(id string, n *hocon
 	}
 }
 
-func (x *emqx) rule(name string, n *hocon.Node) (err error) {
+func (im *emqx) rule(name string, n *hocon.Node) (err error) {
 	r := &emqxRule{name: name, sql: strings.TrimSpace(n.Get("sql").Text(""))}
 	if r.query, err = emqxsql.Parse(r.sql); err != nil {
 		return err
@@ -68,26 +68,26 @@ func (x *emqx) rule(name string, n *hocon.Node) (err error) {
 		if len(r.query.From) > 1 || len(actions) > 1 || !r.query.Plain() || actions[0].Get("function").Text("") != "republish" {
 			return errors.New("bring the messages in by a bridge with direction: in, and let a rule read those topics")
 		}
-		return x.incoming(source, actions[0].Get("args"), "${payload}")
+		return im.incoming(source, actions[0].Get("args"), "${payload}")
 	}
 	if err := r.checkFilters(); err != nil {
 		return err
 	}
 	var republished []emqxArguments
 	var failed []string
-	before := len(x.Config.Rules)
+	before := len(im.Config.Rules)
 	for _, action := range actions {
 		switch function := action.Get("function").Text(""); {
 		case action.IsText():
-			err = x.action(r, action.Text(""))
+			err = im.action(r, action.Text(""))
 		case function == "republish":
 			var arguments emqxArguments
-			if arguments, err = x.republish(r, action.Get("args")); err == nil {
+			if arguments, err = im.republish(r, action.Get("args")); err == nil {
 				republished = append(republished, arguments)
 			}
 		case function == "console":
 			err = nil
-			x.miss("%s: the action console of the rule %s. linnet rules try shows what a rule does.", action.Take().At(), name)
+			im.skipMinor("%s: the action console of the rule %s. linnet rules try shows what a rule does.", action.Take().At(), name)
 		default:
 			err = fmt.Errorf("the action %s has no equivalent", function)
 		}
@@ -96,13 +96,13 @@ func (x *emqx) rule(name string, n *hocon.Node) (err error) {
 			failed = append(failed, err.Error())
 		}
 	}
-	if len(republished) > 0 { // in one rule, so that none of them takes what another has published
-		x.addRule(r, publishTarget(republished), republished...)
+	if len(republished) > 0 { // in one rule, so that none of them matches what another has published
+		im.addRule(r, publishTarget(republished), republished...)
 	}
-	if len(failed) > 0 && len(x.Config.Rules) == before {
+	if len(failed) > 0 && len(im.Config.Rules) == before {
 		return errors.New(strings.Join(failed, "; "))
 	} else if len(failed) > 0 {
-		x.lack("%s: the rule %s lacks an action: %s.", n.At(), name, strings.Join(failed, "; "))
+		im.skipImportant("%s: the rule %s lacks an action: %s.", n.At(), name, strings.Join(failed, "; "))
 	}
 	return nil
 }
@@ -122,19 +122,19 @@ func (r *emqxRule) checkFilters() error {
 }
 
 // check refuses an action that cannot run, and reports one that sends less than in EMQX.
-func (x *emqx) check(r *emqxRule, n *hocon.Node, arguments emqxArguments) error {
+func (im *emqx) check(r *emqxRule, n *hocon.Node, arguments emqxArguments) error {
 	action, err := emqxsql.NewAction(r.query, arguments)
 	if err == nil && action.Incomplete {
-		x.lack("%s sends the whole message as JSON, which in Linnet lacks the fields %s.", setting(n), emqxsql.MissingColumns)
+		im.skipImportant("%s sends the whole message as JSON, which in Linnet lacks the fields %s.", setting(n), emqxsql.MissingColumns)
 	}
 	return err
 }
 
 // addRule adds a rule that sends what some actions make to a target.
-func (x *emqx) addRule(from *emqxRule, to config.RuleTarget, actions ...emqxArguments) {
+func (im *emqx) addRule(from *emqxRule, to config.RuleTarget, actions ...emqxArguments) {
 	r := config.NewRule()
 	r.Name = freeName(from.name, func(name string) bool {
-		return slices.ContainsFunc(x.Config.Rules, func(r config.Rule) bool { return r.Name == name })
+		return slices.ContainsFunc(im.Config.Rules, func(r config.Rule) bool { return r.Name == name })
 	})
 	parts := []string{quote(from.sql)}
 	for _, arguments := range actions {
@@ -149,8 +149,8 @@ func (x *emqx) addRule(from *emqxRule, to config.RuleTarget, actions ...emqxArgu
 		parts = append(parts, "{"+strings.Join(pairs, ", ")+"}")
 	}
 	r.Filters, r.Split, r.Envelope, r.To = from.query.From, "emqx("+strings.Join(parts, ", ")+")", true, []config.RuleTarget{to}
-	x.Config.Rules = append(x.Config.Rules, r)
-	x.note("rules", "emqx(...) runs EMQX's SQL and fills in its templates as EMQX does: see coming-from-emqx.md. Test these with linnet rules try.")
+	im.Config.Rules = append(im.Config.Rules, r)
+	im.note("rules", "emqx(...) runs EMQX's SQL and fills in its templates as EMQX does: see coming-from-emqx.md. Test these with linnet rules try.")
 }
 
 // quote writes a string for an expression, without escapes if it can.
@@ -172,7 +172,7 @@ func freeName(name string, taken func(string) bool) string {
 }
 
 // republish imports the action that publishes to a topic.
-func (x *emqx) republish(r *emqxRule, args *hocon.Node) (emqxArguments, error) {
+func (im *emqx) republish(r *emqxRule, args *hocon.Node) (emqxArguments, error) {
 	a := emqxArguments{
 		"action": emqxsql.Republish, "topic": args.Get("topic").Text(""), "payload": cmp.Or(args.Get("payload").Text("${payload}"), emqxsql.Whole),
 		"qos": args.Get("qos").Text("${qos}"), "retain": args.Get("retain").Text("${retain}"),
@@ -186,7 +186,7 @@ func (x *emqx) republish(r *emqxRule, args *hocon.Node) (emqxArguments, error) {
 	if topic := a["topic"]; topic == "" || topic[0] == '$' && !strings.HasPrefix(topic, "${") {
 		return nil, fmt.Errorf("a rule cannot publish to %q", topic)
 	}
-	return a, x.check(r, args, a)
+	return a, im.check(r, args, a)
 }
 
 // publishTarget allows the topics that the actions can make.
@@ -206,13 +206,13 @@ func publishTarget(actions []emqxArguments) config.RuleTarget {
 
 // withoutRule imports what an action, a source or a bridge of the older form does by itself
 // (get_matched_egress_bridges in emqx_bridge_v2.erl, maybe_publish_local in emqx_bridge_mqtt_ingress.erl).
-func (x *emqx) withoutRule(id string, n *hocon.Node) error {
+func (im *emqx) withoutRule(id string, n *hocon.Node) error {
 	if !cmp.Or(n.Get("parameters.topic_mapping"), n.Get("topic_mapping")).Empty() {
 		return errors.New("write a source for its topic_mapping: see sources.md")
 	}
 	local := cmp.Or(n.Get("ingress.local"), n.Get("parameters.local"))
 	if n.Path()[0] != "actions" && !local.Get("topic").Empty() {
-		if err := x.incoming(id, local, emqxsql.Whole); err != nil {
+		if err := im.incoming(id, local, emqxsql.Whole); err != nil {
 			return err
 		}
 	}
@@ -229,5 +229,5 @@ func (x *emqx) withoutRule(id string, n *hocon.Node) error {
 	if err != nil {
 		return err
 	}
-	return x.action(r, id)
+	return im.action(r, id)
 }

@@ -12,19 +12,19 @@ import (
 // A setting is imported only if a step has read its value. unread reports all others. It assumes that a setting
 // affects messages or access, unless it has EMQX's default or emqx_settings.go lists it as harmless. So a setting
 // that is new in EMQX, misspelled, or forgotten by the import is never dropped silently.
-func (x *emqx) unread() {
-	if n := x.root.Get("cluster.discovery_strategy"); n.Text("manual") != "manual" && n.Text("") != "singleton" {
-		x.warn("%s is not imported: this configuration is for one node. For several, see cluster.md.", setting(n))
+func (im *emqx) unread() {
+	if n := im.root.Get("cluster.discovery_strategy"); n.Text("manual") != "manual" && n.Text("") != "singleton" {
+		im.warn("%s is not imported: this configuration is for one node. For several, see cluster.md.", setting(n))
 	}
 	var groups []string // of harmless settings, in their order
 	members := map[string][]string{}
-	for _, n := range x.root.Unread() {
+	for _, n := range im.root.Unread() {
 		keys := n.Path()
 		if len(keys) > 2 && keys[0] == "zones" {
 			keys = keys[2:]
 		}
 		if i := slices.IndexFunc(emqxDefaults, func(d emqxDefault) bool { return matchesAny(d.patterns, keys) }); i >= 0 {
-			x.unlessDefault(n, &emqxDefaults[i])
+			im.unlessDefault(n, &emqxDefaults[i])
 		} else if i := slices.IndexFunc(emqxHarmless, func(h emqxGroup) bool { return matchesAny(h.patterns, keys) }); i >= 0 {
 			why := emqxHarmless[i].why
 			if members[why] == nil {
@@ -32,15 +32,15 @@ func (x *emqx) unread() {
 			}
 			members[why] = append(members[why], strings.Join(n.Path(), "."))
 		} else {
-			x.lack("%s is not imported, and may affect messages or access. Look for an equivalent in configuration-reference.md.", setting(n))
+			im.skipImportant("%s is not imported, and may affect messages or access. Look for an equivalent in configuration-reference.md.", setting(n))
 		}
 	}
 	for _, why := range groups {
-		x.miss("%s: %s.", why, strings.Join(members[why], ", "))
+		im.skipMinor("%s: %s.", why, strings.Join(members[why], ", "))
 	}
 }
 
-func (x *emqx) unlessDefault(n *hocon.Node, d *emqxDefault) {
+func (im *emqx) unlessDefault(n *hocon.Node, d *emqxDefault) {
 	value := strings.Join(words(n), ",")
 	if slices.ContainsFunc(strings.Fields(d.values), func(def string) bool { return sameValue(value, def) }) {
 		return
@@ -49,7 +49,7 @@ func (x *emqx) unlessDefault(n *hocon.Node, d *emqxDefault) {
 	if d.values != "" && len(value) <= 40 { // settings without a default may be secrets
 		name += " = " + value
 	}
-	x.lack("%s is not imported. %s.", name, d.effect)
+	im.skipImportant("%s is not imported. %s.", name, d.effect)
 }
 
 // sameValue reports whether two values are equal, even if they are in different units.

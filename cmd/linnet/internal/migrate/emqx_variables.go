@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// emqxVersion is zero if no file tells it.
+// emqxVersion is zero if no file reveals the version.
 type emqxVersion struct{ major, minor int }
 
 var versionNumber = regexp.MustCompile(`(?:^|version\s*[=:]\s*"?)[ve]?(\d+)(?:\.(\d+))?`)
@@ -25,11 +25,11 @@ func versionIn(text string) (v emqxVersion) {
 }
 
 // hardened reports whether EMQX has the security profile of that name, which its acl.conf announces as the default from 6.3.
-func (x *emqx) hardened() bool {
-	if profile := x.variables["EMQX_SECURITY_PROFILE"]; profile != "" {
+func (im *emqx) hardened() bool {
+	if profile := im.variables["EMQX_SECURITY_PROFILE"]; profile != "" {
 		return profile == "hardened"
 	}
-	return cmp.Or(x.version.major-6, x.version.minor-3) >= 0
+	return cmp.Or(im.version.major-6, im.version.minor-3) >= 0
 }
 
 var (
@@ -49,16 +49,16 @@ func settingOf(name, value string) []string {
 }
 
 // ignoredVariables reports those that look like settings and are none.
-func (x *emqx) ignoredVariables() {
-	for _, name := range x.variableNames() {
-		switch value := x.variables[name]; {
+func (im *emqx) ignoredVariables() {
+	for _, name := range im.variableNames() {
+		switch value := im.variables[name]; {
 		case !strings.HasPrefix(name, "EMQX_") || settingOf(name, value) != nil:
-		case name == "EMQX_ALLOW_ANONYMOUS" && strings.Trim(value, `"'`) != "true" && !x.logins.any:
-			x.lack("%s has no effect since EMQX 5, which lets anybody connect unless an authenticator is configured. To require passwords, add a password_file under access.", name)
+		case name == "EMQX_ALLOW_ANONYMOUS" && strings.Trim(value, `"'`) != "true" && !im.logins.any:
+			im.skipImportant("%s has no effect since EMQX 5, which lets anybody connect unless an authenticator is configured. To require passwords, add a password_file under access.", name)
 		case emqx4Variable.MatchString(name):
-			x.lack("%s is a setting of EMQX 4. Later versions ignore it, and so does the import.", name)
+			im.skipImportant("%s is a setting of EMQX 4. Later versions ignore it, and so does the import.", name)
 		case !startupVariable.MatchString(name):
-			x.warn("%s is ignored, since it names no setting of EMQX. The parts of a setting's name are joined by two underscores.", name)
+			im.warn("%s is ignored, since it names no setting of EMQX. The parts of a setting's name are joined by two underscores.", name)
 		}
 	}
 }
@@ -100,4 +100,4 @@ func parseEnvFile(text []byte, expand func(value string, earlier map[string]stri
 	return all
 }
 
-func (x *emqx) variableNames() []string { return slices.Sorted(maps.Keys(x.variables)) }
+func (im *emqx) variableNames() []string { return slices.Sorted(maps.Keys(im.variables)) }

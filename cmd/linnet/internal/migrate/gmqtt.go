@@ -90,7 +90,7 @@ func (im *importer) gmqttAPI(g *gmqttFile) {
 			continue
 		}
 		if im.Config.Listeners[i].Protocol != config.WebSocket {
-			im.miss("http_server.addr: %s, which is the %s listener's, too. The management API has a port of its own, admin.address, by default %s.", g.http.addr, l.protocol, config.DefaultAdmin)
+			im.skipMinor("http_server.addr: %s, which is the %s listener's, too. The management API has a port of its own, admin.address, by default %s.", g.http.addr, l.protocol, config.DefaultAdmin)
 			im.gmqttUsers(g)
 			return
 		}
@@ -101,7 +101,7 @@ func (im *importer) gmqttAPI(g *gmqttFile) {
 		return
 	}
 	if _, _, err := net.SplitHostPort(g.http.addr); err != nil {
-		im.miss("http_server.addr: %s is no address like :9090; admin.address keeps its default.", g.http.addr)
+		im.skipMinor("http_server.addr: %s is no address like :9090; admin.address keeps its default.", g.http.addr)
 		return
 	}
 	im.Config.Admin.Address = g.http.addr
@@ -115,9 +115,9 @@ func (im *importer) gmqttUsers(g *gmqttFile) {
 	for _, user := range g.http.users {
 		switch why := config.LoginNameProblem(user.Name); {
 		case why != "":
-			im.miss("http_server.user %s: %s.", strconv.Quote(user.Name), why)
+			im.skipMinor("http_server.user %s: %s.", strconv.Quote(user.Name), why)
 		case user.Text == "":
-			im.miss("http_server.user %s: there is no password.", strconv.Quote(user.Name))
+			im.skipMinor("http_server.user %s: there is no password.", strconv.Quote(user.Name))
 		default:
 			short := len(user.Text) < config.MinPasswordLength
 			im.Config.Admin.Users = append(im.Config.Admin.Users, config.AdminUser{Name: user.Name, Password: config.NewSecret(user.Text), Loopback: short})

@@ -160,30 +160,30 @@ func (im *importer) gmqttd(text []byte) error {
 	if g.store == "redis" {
 		c.Store.Engine = config.Redis
 		c.Store.RedisURL = redisURL(g.redis.addr, "", g.redis.password, g.redis.database)
-		im.miss("What gmqtt has stored is not read: its records are others.")
+		im.skipMinor("What gmqtt has stored is not read: its records are others.")
 	}
 	for _, api := range g.http {
 		address, isTCP := strings.CutPrefix(api.address, "tcp://")
 		if _, _, err := net.SplitHostPort(address); err != nil || !isTCP && strings.Contains(address, "://") {
-			im.miss("api.http %s: the management API has an address like 127.0.0.1:8083.", api.address)
+			im.skipMinor("api.http %s: the management API has an address like 127.0.0.1:8083.", api.address)
 			continue
 		}
 		c.Admin.Address = address
 		api.tls.put(&c.Admin.TLS)
 		im.openAdmin("api.http")
-		im.miss("api.http: programs find other routes here: docs/rest.md.")
+		im.skipMinor("api.http: programs find other routes here: docs/rest.md.")
 		break
 	}
 	if slices.Contains(g.order, "federation") {
-		im.lack("plugin federation: the clients of other nodes are not reached. Use a bridge, see docs/bridge-mqtt.md, or a cluster, see docs/cluster.md.")
+		im.skipImportant("plugin federation: the clients of other nodes are not reached. Use a bridge, see docs/bridge-mqtt.md, or a cluster, see docs/cluster.md.")
 	}
 	for _, name := range g.order {
 		if !slices.Contains([]string{"prometheus", "admin", "federation"}, name) { // auth, or one of the operator's own
-			im.shutAll(narrowing("the plugin "+name, "access.password_file"))
+			im.closeAllListeners(restriction("the plugin "+name, "access.password_file"))
 		}
 	}
 	if given("plugins.prometheus") || slices.Contains(g.order, "prometheus") {
-		im.miss("plugin prometheus: metrics are at /metrics of the management API.")
+		im.skipMinor("plugin prometheus: metrics are at /metrics of the management API.")
 	}
 	return nil
 }
@@ -215,6 +215,6 @@ func (im *importer) gmqttdOptions(o *gmqttdOptions) {
 	q.MaximumMessages, q.MaximumDurableQueueMessages = cmp.Or(o.queue, math.MaxInt32), cmp.Or(o.queue, math.MaxInt32)
 	q.QoS0 = o.qos0
 	if !o.anonymousIDs {
-		im.miss("mqtt.allow_zero_length_clientid: clients without an identifier get one.")
+		im.skipMinor("mqtt.allow_zero_length_clientid: clients without an identifier get one.")
 	}
 }

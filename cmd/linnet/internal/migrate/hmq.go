@@ -22,7 +22,7 @@ func (im *importer) hmq(text []byte) error {
 	}
 	im.Config.Notices.Enabled = true
 	if h.workers > 0 {
-		im.miss("workerNum: %d. Linnet needs no workers.", h.workers)
+		im.skipMinor("workerNum: %d. Linnet needs no workers.", h.workers)
 	}
 	for i := range im.Config.Listeners {
 		l, path := &im.Config.Listeners[i], config.Element("listeners", i)
@@ -83,22 +83,22 @@ func (im *importer) hmqRest(h *hmqFile) {
 		im.Config.Log.Level = "debug"
 	}
 	if h.pipe != "" {
-		im.miss("windowsPipeName: named pipes are not offered.")
+		im.skipMinor("windowsPipeName: named pipes are not offered.")
 	}
 	switch {
 	case h.router != "":
-		im.lack("router %s: this broker begins alone, and the clients of other nodes are not reached. cluster.address and cluster.machines join machines without a router, see docs/cluster.md.", h.router)
+		im.skipImportant("router %s: this broker begins alone, and the clients of other nodes are not reached. cluster.address and cluster.machines join machines without a router, see docs/cluster.md.", h.router)
 	case h.cluster:
-		im.miss("cluster: this broker begins alone. cluster.address is in place of host and port, see docs/cluster.md.")
+		im.skipMinor("cluster: this broker begins alone. cluster.address is in place of host and port, see docs/cluster.md.")
 	}
 	if h.bridging == "kafka" || h.bridging == "csvlog" {
-		im.lack("plugins.bridge %s: nothing is bridged: write a bridge yourself, see docs/bridges.md.", h.bridging)
+		im.skipImportant("plugins.bridge %s: nothing is bridged: write a bridge yourself, see docs/bridges.md.", h.bridging)
 	}
 	switch h.authPlugin {
 	case "authhttp":
-		im.shutAll(narrowing("plugins.auth authhttp", "access.http"))
+		im.closeAllListeners(restriction("plugins.auth authhttp", "access.http"))
 	case "authfile":
-		im.shutAll(narrowing("plugins.auth authfile", "access.password_file"))
+		im.closeAllListeners(restriction("plugins.auth authfile", "access.password_file"))
 	}
 }
 

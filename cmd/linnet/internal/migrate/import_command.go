@@ -110,7 +110,7 @@ func writeImport(cfg *config.Config, dir string, check func(*config.Config) erro
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	into := importDir{dir: dir, dataStay: cfg.Imported.HasData(cfg), copied: map[string]string{}}
+	into := importDir{dir: dir, keepData: cfg.Imported.HasData(cfg), copied: map[string]string{}}
 	for path, text := range cfg.Imported.Files {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, text, 0o600)); err != nil {
 			return err
@@ -118,7 +118,7 @@ func writeImport(cfg *config.Config, dir string, check func(*config.Config) erro
 		into.copied[path] = path
 	}
 	delete(cfg.Imported.Notes, "data_dir") // which says where they were to be
-	if err := cfg.Paths(into.place); err != nil {
+	if err := cfg.Paths(into.relocate); err != nil {
 		return err
 	}
 	if err := os.WriteFile(name, []byte(cfg.File()), 0o600); err != nil {
@@ -148,16 +148,15 @@ func nextStep(cfg *config.Config, dir string) (text string) {
 // importDir decides where the files of an import go.
 type importDir struct {
 	dir      string
-	dataStay bool              // the broker has run before, and keeps its data
+	keepData bool              // the broker has run before, and keeps its data
 	copied   map[string]string // destination by source path
 }
 
-// place copies files of users and rules, which Linnet's commands change; what the
-// broker writes goes into the directory. Certificates stay where they are, since
-// whoever renews them writes there.
-func (d *importDir) place(key, path string) (string, error) {
+// relocate copies password and ACL files, which Linnet's commands change, and moves the paths that the broker
+// writes to into the directory. Certificates stay where they are, since they are renewed there.
+func (d *importDir) relocate(key, path string) (string, error) {
 	switch {
-	case key == "data_dir" && !d.dataStay:
+	case key == "data_dir" && !d.keepData:
 		return filepath.Join(d.dir, importedData), nil
 	case key == "log.file", strings.HasPrefix(key, "profile."):
 		return filepath.Join(d.dir, filepath.Base(path)), nil

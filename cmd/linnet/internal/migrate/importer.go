@@ -23,7 +23,7 @@ func newImporter(broker, file string) *importer {
 	return &importer{c.Imported, c}
 }
 
-// note says how a key of ours differs from the setting it came from.
+// note records how one of our options differs from the setting it came from.
 func (im *importer) note(path, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if !slices.Contains(im.Notes[path], text) {
@@ -31,31 +31,31 @@ func (im *importer) note(path, format string, args ...any) {
 	}
 }
 
-// miss says what was not imported, and why.
-func (im *importer) miss(format string, args ...any) {
+// skipMinor records a minor setting that was not imported, and why.
+func (im *importer) skipMinor(format string, args ...any) {
 	im.Lost = append(im.Lost, fmt.Sprintf(format, args...))
 }
 
-// warn says what deserves a look.
+// warn records something that the user should review.
 func (im *importer) warn(format string, args ...any) {
 	im.Warnings = append(im.Warnings, fmt.Sprintf(format, args...))
 }
 
-// lack says what was not imported although it matters, and why.
-func (im *importer) lack(format string, args ...any) {
+// skipImportant records an important setting that was not imported, and why.
+func (im *importer) skipImportant(format string, args ...any) {
 	im.Missing = append(im.Missing, fmt.Sprintf(format, args...))
 }
 
-// shut admits nobody at a listener, since its access restrictions have no equivalent
-// here. It also gets a local address, so that opening it to others takes a separate
-// decision.
-func (im *importer) shut(l *config.Listener, path, name, what string) {
+// closeListener makes a listener reject all clients, because its access restrictions have no equivalent here.
+// It also gets a loopback address, so that exposing it is a separate decision.
+func (im *importer) closeListener(l *config.Listener, path, name, what string) {
 	if im.disable(l, path, "there is no equivalent of "+what) {
-		im.lack("listener %s: nobody is admitted, since there is no equivalent of %s.", name, what)
+		im.skipImportant("listener %s: nobody is admitted, since there is no equivalent of %s.", name, what)
 	}
 }
 
-// disable is shut without the report. It returns false for a listener that is not for clients.
+// disable is like closeListener, but does not report it. It returns false for a listener that is not for
+// clients.
 func (im *importer) disable(l *config.Listener, path, why string) bool {
 	if host, port, err := net.SplitHostPort(l.Address); err == nil && l.Protocol != config.Unix && !local(host) {
 		l.Address = net.JoinHostPort("127.0.0.1", port)
@@ -78,13 +78,13 @@ func admitsNobody(c *config.Config) bool {
 	})
 }
 
-// shutAll shuts every listener.
-func (im *importer) shutAll(what string) {
+// closeAllListeners calls closeListener for every listener.
+func (im *importer) closeAllListeners(what string) {
 	im.Config.Access.Anonymous = config.Nobody
 	delete(im.Notes, "access.anonymous")
 	for i := range im.Config.Listeners {
 		l := &im.Config.Listeners[i]
-		im.shut(l, config.Element("listeners", i), l.Address, what)
+		im.closeListener(l, config.Element("listeners", i), l.Address, what)
 		l.Anonymous = ""
 	}
 }
@@ -130,10 +130,10 @@ func (im *importer) openWebSocket(l *config.Listener, path string) {
 	im.note(path+".origins", "%s lets every web page connect; name the origins of your own pages instead.", im.Broker)
 }
 
-// narrowing names a setting that restricts access, and what to use instead.
-func narrowing(what, cure string) string { return what + " (use " + cure + ")" }
+// restriction names a setting that restricts access, and what to use instead.
+func restriction(what, remedy string) string { return what + " (use " + remedy + ")" }
 
-// local reports whether only this machine reaches an address.
+// local reports whether an address is reachable only from localhost.
 func local(host string) bool {
 	return loopback.Host(host) || strings.HasPrefix(host, "/")
 }

@@ -43,7 +43,7 @@ func FileVariable(environ []string) string {
 	return name
 }
 
-// parse finds out whose file it is, and has it read.
+// parse detects which broker's file it is given, and reads it.
 func parse(name string, text []byte, environ []string) (*config.Config, error) {
 	if theirs := textfile.Lines(text); isMosquitto(name, theirs) { // its comments may be in any encoding
 		im := newImporter(Mosquitto, name)
@@ -58,10 +58,10 @@ func parse(name string, text []byte, environ []string) (*config.Config, error) {
 		return im.run(im.hmqAsItIs(text), environ)
 	}
 	c, err := config.Parse(name, text, environ...)
-	if mistakes, ok := errors.AsType[config.Problems](err); ok {
+	if errs, ok := errors.AsType[config.Problems](err); ok {
 		if broker := brokerOf(name, text); broker != "" {
 			like := config.Problem{At: name, Text: fmt.Sprintf("this looks like a file of %s: linnet config import %s %s prints the equivalent", broker, broker, name)}
-			return nil, append(config.Problems{like}, mistakes...)
+			return nil, append(config.Problems{like}, errs...)
 		}
 	}
 	return c, err

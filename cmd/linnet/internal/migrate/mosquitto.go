@@ -31,10 +31,10 @@ type mosquittoFile struct {
 	first     *mosquittoListener   // whose settings come before any "listener" line of a file
 	listeners []*mosquittoListener // from the "listener" lines, followed by first if it is opened
 	current   *mosquittoListener
-	reachable bool // a line says where to listen; else Mosquitto serves this machine only
+	reachable bool // a line specifies where to listen; otherwise Mosquitto serves localhost only
 
 	perListener bool              // settings about access are of the current listener
-	secured     bool              // there has been such a setting
+	secured     bool              // an access setting has been seen
 	above       []string          // lines with one of the first listener, perListener
 	security    mosquittoSecurity // of all listeners, unless perListener
 	plugins     map[string]string // files by the names that plugin_load gives them
@@ -55,24 +55,24 @@ type mosquittoFile struct {
 type mosquittoSecurity struct {
 	anonymous        string   // one of our rules, "" if nothing is said
 	passwords, rules string   // files
-	narrow           []string // restrictions on clients that cannot be expressed here
+	restrictions     []string // restrictions on clients that cannot be expressed here
 }
 
 type mosquittoListener struct {
-	at          config.Place // of its line
-	given       bool         // it has a setting, so the first listener is opened
-	port        int64        // 0: host is the path of a Unix socket
-	host        string
-	protocol    string
-	tls         config.Certificates
-	authorities string // capath
-	origins     []string
-	proxy       bool
-	connections int
-	qos         byte
-	security    mosquittoSecurity
-	named       bool     // client identifiers are user names
-	narrow      []string // as in mosquittoSecurity
+	at           config.Place // of its line
+	given        bool         // it has a setting, so the first listener is opened
+	port         int64        // 0: host is the path of a Unix socket
+	host         string
+	protocol     string
+	tls          config.Certificates
+	authorities  string // capath
+	origins      []string
+	proxy        bool
+	connections  int
+	qos          byte
+	security     mosquittoSecurity
+	named        bool     // client identifiers are user names
+	restrictions []string // as in mosquittoSecurity
 }
 
 func newMosquittoListener() *mosquittoListener { return &mosquittoListener{protocol: "mqtt", qos: 2} }
@@ -130,31 +130,31 @@ func (m *mosquittoFile) line(line string) {
 	case strings.HasPrefix(name, "auth_opt_"), strings.HasPrefix(name, "plugin_opt_"): // of a plugin, which was already reported
 		m.option(name, value)
 	case set == nil:
-		m.wrong(name, "Mosquitto has no such setting%s", m.like(name))
+		m.fail(name, "Mosquitto has no such setting%s", m.suggestSetting(name))
 	case value == "":
-		m.wrong(name, "there is no value")
+		m.fail(name, "there is no value")
 	case strings.HasPrefix(value, "= "):
-		m.wrong(name, "a file of Mosquitto has no =: write %s %s", name, value[2:])
+		m.fail(name, "a file of Mosquitto has no =: write %s %s", name, value[2:])
 	case !utf8.ValidString(value):
-		m.wrong(name, "the value is not in UTF-8: convert the file")
+		m.fail(name, "the value is not in UTF-8: convert the file")
 	default:
 		set(m, name, value)
 	}
 }
 
-func (m *mosquittoFile) wrong(name, format string, args ...any) {
+func (m *mosquittoFile) fail(name, format string, args ...any) {
 	m.problems.Add(m.at, strings.ToValidUTF8(name, "?"), format, args...)
 }
 
-// like names the setting that was probably meant.
-func (m *mosquittoFile) like(name string) string {
+// suggestSetting returns the setting that was probably meant.
+func (m *mosquittoFile) suggestSetting(name string) string {
 	if like := suggest.Nearest(name, slices.Sorted(maps.Keys(m.settings))); like != "" {
 		return "; did you mean " + like + "?"
 	}
 	return ""
 }
 
-// where names the line for people.
+// where returns the position of the current line, for messages.
 func (m *mosquittoFile) where() string {
 	if m.at.File == m.im.File {
 		return fmt.Sprintf("line %d", m.at.Line)
@@ -170,7 +170,7 @@ func (m *mosquittoFile) include(dir string) {
 	}
 	files, err := filepath.Glob(filepath.Join(globEscape(dir), "*.conf"))
 	if _, missing := os.Stat(dir); err != nil || missing != nil {
-		m.wrong("include_dir", "%v", errors.Join(err, missing))
+		m.fail("include_dir", "%v", errors.Join(err, missing))
 		return
 	}
 	slices.SortFunc(files, func(a, b string) int { return slices.CompareFunc([]byte(a), []byte(b), mosquittoOrder) })
@@ -180,7 +180,7 @@ func (m *mosquittoFile) include(dir string) {
 		}
 		text, err := textfile.ReadPEM(file)
 		if err != nil {
-			m.wrong("include_dir", "%v", err)
+			m.fail("include_dir", "%v", err)
 			continue
 		}
 		m.read(file, textfile.Lines(text))
@@ -234,7 +234,7 @@ func (m *mosquittoFile) stored() {
 			m.im.Unstored = append(m.im.Unstored, "what waits in Mosquitto for other brokers is not taken over: let its bridges connect before you stop it.")
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		m.im.lack("persistence: what Mosquitto has stored is not taken over: %v.", err)
+		m.im.skipImportant("persistence: what Mosquitto has stored is not taken over: %v.", err)
 	}
 }
 
@@ -251,7 +251,7 @@ func (m *mosquittoFile) logging() {
 		case "stdout", "stderr":
 			console = true
 		case "syslog", "topic", "dlt", "android":
-			m.im.miss("log_dest %s: the log goes to standard error or to a file.", kind)
+			m.im.skipMinor("log_dest %s: the log goes to standard error or to a file.", kind)
 		}
 	}
 	switch {
@@ -260,16 +260,16 @@ func (m *mosquittoFile) logging() {
 	case l.File != "" || console:
 		l.Output = ""
 	}
-	least := len(mosquittoLevels)
+	lo := len(mosquittoLevels)
 	for _, kind := range m.levels {
 		for i, kinds := range mosquittoLevels {
 			if slices.Contains(kinds.words, kind) {
-				least = min(least, i)
+				lo = min(lo, i)
 			}
 		}
 	}
-	if least < len(mosquittoLevels) {
-		l.Level = mosquittoLevels[least].level
+	if lo < len(mosquittoLevels) {
+		l.Level = mosquittoLevels[lo].level
 	} else if len(m.levels) > 0 { // none
 		l.Output, l.File = "off", ""
 	}

@@ -35,11 +35,11 @@ func (m *mosquittoFile) connection(_, name string) {
 	m.bridges = append(m.bridges, b)
 }
 
-// ofBridge is for a setting of the preceding connection.
+// ofBridge wraps a setting that belongs to the preceding "connection" line.
 func ofBridge(setting func(b *mosquittoBridge) mosquittoSetting) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if m.bridge == nil {
-			m.wrong(name, "it is about a bridge: write it behind a line that begins with connection")
+			m.fail(name, "it is about a bridge: write it behind a line that begins with connection")
 			return
 		}
 		setting(m.bridge)(m, name, value)
@@ -56,9 +56,9 @@ func onOffOfBridge(set func(b *mosquittoBridge, on bool)) mosquittoSetting {
 	})
 }
 
-func countOfBridge(least, most int64, set func(b *mosquittoBridge, n int64)) mosquittoSetting {
+func countOfBridge(lo, hi int64, set func(b *mosquittoBridge, n int64)) mosquittoSetting {
 	return ofBridge(func(b *mosquittoBridge) mosquittoSetting {
-		return count(math.MinInt32, math.MaxUint32, func(_ *mosquittoFile, n int64) { set(b, min(max(n, least), most)) })
+		return count(math.MinInt32, math.MaxUint32, func(_ *mosquittoFile, n int64) { set(b, min(max(n, lo), hi)) })
 	})
 }
 
@@ -68,8 +68,8 @@ func wordOfBridge(words []string, set func(b *mosquittoBridge, word string)) mos
 	})
 }
 
-// unequalled is for what protects a bridge and has no equivalent: it is left out.
-func unequalled(m *mosquittoFile, name, _ string) {
+// unsupportedSecurity handles a bridge security setting that has no equivalent. The bridge is omitted.
+func unsupportedSecurity(m *mosquittoFile, name, _ string) {
 	m.bridge.unequalled = append(m.bridge.unequalled, name)
 }
 
@@ -85,16 +85,16 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 		"clientid": clientID, "remote_clientid": clientID,
 		"username": username, "remote_username": username,
 		"password": password, "remote_password": password,
-		"local_clientid":     noted("the queue of a bridge is found by the bridge's name"),
-		"local_username":     noted("a bridge needs no login here"),
-		"local_password":     noted("a bridge needs no login here"),
-		"local_cleansession": noted("what waits for a bridge waits over a restart too"),
+		"local_clientid":     ignoredSetting("the queue of a bridge is found by the bridge's name"),
+		"local_username":     ignoredSetting("a bridge needs no login here"),
+		"local_password":     ignoredSetting("a bridge needs no login here"),
+		"local_cleansession": ignoredSetting("what waits for a bridge waits over a restart too"),
 		"cleansession":       onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.CleanStart = on }),
 		"round_robin":        onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.RoundRobin = on }),
 		"try_private":        onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.Private = on }),
 		"keepalive_interval": countOfBridge(5, math.MaxUint16, func(b *mosquittoBridge, n int64) { b.MQTT.KeepAlive = time.Duration(n * seconds) }),
 		"idle_timeout":       countOfBridge(1, 86400, func(b *mosquittoBridge, n int64) { b.MQTT.IdleTimeout = time.Duration(n * seconds) }),
-		"threshold":          noted("a lazy bridge connects for the first message"),
+		"threshold":          ignoredSetting("a lazy bridge connects for the first message"),
 		"restart_timeout":    ofBridge(func(b *mosquittoBridge) mosquittoSetting { return b.restart }),
 		"start_type":         wordOfBridge([]string{"automatic", "lazy", "once"}, func(b *mosquittoBridge, word string) { b.MQTT.Start = word }),
 
@@ -128,19 +128,19 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 		"bridge_tls_version": wordOfBridge([]string{"tlsv1.3", "tlsv1.2", "tlsv1.1"}, func(b *mosquittoBridge, word string) {
 			b.MQTT.TLS.MinimumVersion = map[bool]string{true: "1.3", false: "1.2"}[word == "tlsv1.3"]
 		}),
-		"bridge_psk":          ofBridge(func(*mosquittoBridge) mosquittoSetting { return unequalled }),
-		"bridge_identity":     ofBridge(func(*mosquittoBridge) mosquittoSetting { return unequalled }),
-		"bridge_require_ocsp": ofBridge(func(*mosquittoBridge) mosquittoSetting { return ifOn(unequalled) }),
+		"bridge_psk":          ofBridge(func(*mosquittoBridge) mosquittoSetting { return unsupportedSecurity }),
+		"bridge_identity":     ofBridge(func(*mosquittoBridge) mosquittoSetting { return unsupportedSecurity }),
+		"bridge_require_ocsp": ofBridge(func(*mosquittoBridge) mosquittoSetting { return ifOn(unsupportedSecurity) }),
 
-		"bridge_ciphers": noted(noCiphers), "bridge_ciphers_tls1.3": noted(noCiphers),
-		"bridge_max_topic_alias":  noted("bridges use no aliases"),
-		"bridge_reload_type":      noted("a bridge that changed connects anew at a reload, and the others stay"),
-		"bridge_tcp_keepalive":    noted("keep_alive finds dead connections"),
-		"bridge_tcp_user_timeout": noted("keep_alive finds dead connections"),
+		"bridge_ciphers": ignoredSetting(noCiphers), "bridge_ciphers_tls1.3": ignoredSetting(noCiphers),
+		"bridge_max_topic_alias":  ignoredSetting("bridges use no aliases"),
+		"bridge_reload_type":      ignoredSetting("a bridge that changed connects anew at a reload, and the others stay"),
+		"bridge_tcp_keepalive":    ignoredSetting("keep_alive finds dead connections"),
+		"bridge_tcp_user_timeout": ignoredSetting("keep_alive finds dead connections"),
 	}
 }
 
-// authoritiesOfBridge takes a file or directory of authorities, which make it speak TLS.
+// authoritiesOfBridge reads a CA file or directory, which enables TLS.
 func authoritiesOfBridge(b *mosquittoBridge) mosquittoSetting {
 	b.secure = true
 	return rest(func(*mosquittoFile) *string { return &b.MQTT.TLS.CAFile })
@@ -157,7 +157,7 @@ func untilComment(value string) []string {
 
 func (b *mosquittoBridge) address(m *mosquittoFile, name, value string) {
 	if len(b.addresses) > 0 {
-		m.wrong(name, "there is such a line for this bridge already: write all addresses into one")
+		m.fail(name, "there is such a line for this bridge already: write all addresses into one")
 	}
 	for _, word := range untilComment(value) {
 		host, port := word, "1883"
@@ -165,7 +165,7 @@ func (b *mosquittoBridge) address(m *mosquittoFile, name, value string) {
 			host, port = word[:i], word[i+1:]
 		}
 		if n, ok := atoi(port); !ok || n < 1 || n > math.MaxUint16 || host == "" {
-			m.wrong(name, "%q is not allowed: use host:port", word)
+			m.fail(name, "%q is not allowed: use host:port", word)
 		}
 		b.addresses = append(b.addresses, net.JoinHostPort(strings.Trim(host, "[]"), port))
 	}
@@ -186,12 +186,12 @@ func (b *mosquittoBridge) topic(m *mosquittoFile, name, value string) {
 		switch i {
 		case 0:
 			if t.Direction = strings.ToLower(word); !slices.Contains([]string{"out", "in", "both"}, t.Direction) {
-				m.wrong(name, "%q is not allowed: use out, in or both", word)
+				m.fail(name, "%q is not allowed: use out, in or both", word)
 			}
 		case 1:
 			n, _ := atoi(word) // else it is 0, as in Mosquitto
 			if t.QoS = byte(n); n < 0 || n > 2 {
-				m.wrong(name, "%q is not allowed: use QoS 0, 1 or 2", word)
+				m.fail(name, "%q is not allowed: use QoS 0, 1 or 2", word)
 			}
 		case 2:
 			t.Local = word
@@ -209,7 +209,7 @@ func (b *mosquittoBridge) restart(m *mosquittoFile, name, value string) {
 	for _, word := range words[:min(len(words), 2)] {
 		n, ok := atoi(word)
 		if !ok {
-			m.wrong(name, "%q is not allowed: use a number of seconds", word)
+			m.fail(name, "%q is not allowed: use a number of seconds", word)
 		}
 		pauses = append(pauses, time.Duration(min(max(n, 1), 3600))*time.Second)
 	}
@@ -222,7 +222,7 @@ func (b *mosquittoBridge) restart(m *mosquittoFile, name, value string) {
 func (m *mosquittoFile) bridging() {
 	for _, b := range m.bridges {
 		if len(b.unequalled) > 0 {
-			m.im.lack("connection %s: nothing is bridged, since there is no equivalent of %s: use certificates, and write the bridge yourself.", b.name, strings.Join(b.unequalled, ", "))
+			m.im.skipImportant("connection %s: nothing is bridged, since there is no equivalent of %s: use certificates, and write the bridge yourself.", b.name, strings.Join(b.unequalled, ", "))
 			continue
 		}
 		scheme := "mqtt://"
@@ -241,7 +241,7 @@ func (m *mosquittoFile) bridging() {
 		}
 		// In Mosquitto, topics with prefixes also rename what other topics share unchanged,
 		// whatever their order.
-		slices.SortStableFunc(b.MQTT.Topics, func(x, y config.BridgeTopic) int { return renames(y) - renames(x) })
+		slices.SortStableFunc(b.MQTT.Topics, func(im, y config.BridgeTopic) int { return renames(y) - renames(im) })
 		if b.Name != b.name && b.MQTT.ClientID == "" {
 			m.im.note(config.Element("bridges", len(m.im.Config.Bridges))+".name", "Mosquitto's client identifier ends with %s; give client_id to go on with the session there.", b.name)
 		}

@@ -13,8 +13,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// goAuth reports whether a plugin is mosquitto-go-auth, whose databases can be asked
-// here.
+// goAuth reports whether a plugin is mosquitto-go-auth, whose databases Linnet can query.
 func goAuth(file string) bool { return filepath.Base(file) == "go-auth.so" }
 
 // option keeps an option of a plugin, without the common prefix.
@@ -33,15 +32,15 @@ func (m *mosquittoFile) databases() {
 		return
 	}
 	if m.security.passwords != "" || m.security.rules != "" { // in Mosquitto only one of them decides, depending on the version
-		m.security.narrow = append(m.security.narrow, narrowing("go-auth.so beside password_file or acl_file", useDatabase))
+		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so beside password_file or acl_file", useDatabase))
 	}
 	if m.options["use_clientid_as_username"] == "true" {
-		m.im.lack("auth_opt_use_clientid_as_username: clients log in by their user name here, so it must be what their identifier was.")
+		m.im.skipImportant("auth_opt_use_clientid_as_username: clients log in by their user name here, so it must be what their identifier was.")
 	}
 	a := &m.im.Config.Access
 	for backend := range strings.SplitSeq(strings.ReplaceAll(m.options["backends"], " ", ""), ",") {
-		if prefix := goAuthPrefixes[backend]; !m.asks(prefix, "user") || !m.asks(prefix, "acl") {
-			m.security.narrow = append(m.security.narrow, narrowing("auth_opt_"+prefix+"register "+m.options[prefix+"register"], useDatabase))
+		if prefix := goAuthPrefixes[backend]; !m.usesBackendFor(prefix, "user") || !m.usesBackendFor(prefix, "acl") {
+			m.security.restrictions = append(m.security.restrictions, restriction("auth_opt_"+prefix+"register "+m.options[prefix+"register"], useDatabase))
 			continue
 		}
 		switch backend {
@@ -70,7 +69,7 @@ func (m *mosquittoFile) databases() {
 		case "files":
 			m.files()
 		default:
-			m.security.narrow = append(m.security.narrow, narrowing("the backend "+backend+" of go-auth.so", useDatabase))
+			m.security.restrictions = append(m.security.restrictions, restriction("the backend "+backend+" of go-auth.so", useDatabase))
 		}
 	}
 }
@@ -80,8 +79,8 @@ func (m *mosquittoFile) service(h *config.HTTPUsers) {
 	option := func(name string) string { return m.options["http_"+name] }
 	for _, name := range []string{"host", "port", "getuser_uri", "aclcheck_uri"} {
 		if option(name) == "" {
-			m.im.miss("auth_opt_http_%s: there is none, so that nobody is admitted by access.http.", name)
-			m.security.narrow = append(m.security.narrow, narrowing("go-auth.so without http_"+name, useDatabase))
+			m.im.skipMinor("auth_opt_http_%s: there is none, so that nobody is admitted by access.http.", name)
+			m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so without http_"+name, useDatabase))
 			return
 		}
 	}
@@ -94,7 +93,7 @@ func (m *mosquittoFile) service(h *config.HTTPUsers) {
 	}
 	h.Format, h.URL, h.Rights = "go-auth", config.NewSecret(at+option("getuser_uri")), at+option("aclcheck_uri")
 	m.im.note("access.http.rights_url", "Mosquitto asks about each message that it delivers, Linnet about the subscription: filters with wildcards are refused unless wildcards is true. See docs/databases.md.")
-	if uri := option("superuser_uri"); uri != "" && m.asksSuperusers("http_") {
+	if uri := option("superuser_uri"); uri != "" && m.checksSuperusers("http_") {
 		h.Superuser = at + uri
 	}
 	h.Answer = "status"
@@ -140,15 +139,15 @@ func (m *mosquittoFile) databaseURL(prefix, scheme string) url.URL {
 	return u
 }
 
-// asks reports whether go-auth asks a backend, by the prefix of its options, about
-// this: user, acl or superuser.
-func (m *mosquittoFile) asks(prefix, what string) bool {
+// usesBackendFor reports whether go-auth uses a backend, identified by its option prefix, for a check: user,
+// acl or superuser.
+func (m *mosquittoFile) usesBackendFor(prefix, what string) bool {
 	list, given := m.options[prefix+"register"]
 	return !given || slices.Contains(strings.Split(strings.ReplaceAll(list, " ", ""), ","), what)
 }
 
-func (m *mosquittoFile) asksSuperusers(prefix string) bool {
-	return m.options["disable_superuser"] != "true" && m.asks(prefix, "superuser")
+func (m *mosquittoFile) checksSuperusers(prefix string) bool {
+	return m.options["disable_superuser"] != "true" && m.usesBackendFor(prefix, "superuser")
 }
 
 const keepURLPrivate = "There is a password in it: let only its owner read this file, or put the URL into a file of its own and name that in url_file."
@@ -165,12 +164,12 @@ func (m *mosquittoFile) queries(s *config.SQLUsers, u url.URL, prefix, path stri
 	}
 	users, super, rights := m.options[prefix+"userquery"], m.options[prefix+"superquery"], m.options[prefix+"aclquery"]
 	if users == "" {
-		m.im.miss("auth_opt_%suserquery: there is none, so that nobody is admitted by %s.", prefix, path)
-		m.security.narrow = append(m.security.narrow, narrowing("go-auth.so without a query for users", useDatabase))
+		m.im.skipMinor("auth_opt_%suserquery: there is none, so that nobody is admitted by %s.", prefix, path)
+		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so without a query for users", useDatabase))
 		return
 	}
 	s.URL, s.Users, s.Rights = config.NewSecret(u.String()), named(users), "none"
-	if super != "" && m.asksSuperusers(prefix) {
+	if super != "" && m.checksSuperusers(prefix) {
 		s.Users = "SELECT (" + s.Users + ") AS password, (" + named(super) + ") AS is_superuser"
 		m.im.note(path+".users_query", "Made of go-auth's userquery and superquery. Each must have one row at most.")
 	}

@@ -23,8 +23,8 @@ func (m *mosquittoFile) textSalts(prefix string) bool {
 // redis imports the backend of that name, with its defaults (backends/redis.go).
 func (m *mosquittoFile) redis(r *config.RedisUsers) {
 	option := func(name string) string { return m.options["redis_"+name] }
-	if option("disable_superuser") == "true" || !m.asksSuperusers("redis_") {
-		m.security.narrow = append(m.security.narrow, narrowing("go-auth.so that ignores the superusers in Redis", "no such option, and delete the keys that end in :su"))
+	if option("disable_superuser") == "true" || !m.checksSuperusers("redis_") {
+		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so that ignores the superusers in Redis", "no such option, and delete the keys that end in :su"))
 		return
 	}
 	at := net.JoinHostPort(cmp.Or(option("host"), "localhost"), cmp.Or(option("port"), "6379")) + "/" + cmp.Or(option("db"), "1")
@@ -45,22 +45,22 @@ func (m *mosquittoFile) redis(r *config.RedisUsers) {
 func (m *mosquittoFile) files() {
 	s := &m.security
 	passwords, rules := cmp.Or(m.options["files_password_path"], m.options["password_path"]), cmp.Or(m.options["files_acl_path"], m.options["acl_path"])
-	switch what, cure := otherMeaning(rules); {
+	switch what, remedy := findACLDifference(rules); {
 	case passwords == "":
-		s.narrow = append(s.narrow, narrowing("go-auth.so without files_password_path", "password_file"))
+		s.restrictions = append(s.restrictions, restriction("go-auth.so without files_password_path", "password_file"))
 	case m.textSalts("files_"):
-		s.narrow = append(s.narrow, narrowing("a password file of go-auth.so with hasher_salt_encoding utf-8", "salts in base64, or "+useDatabase))
+		s.restrictions = append(s.restrictions, restriction("a password file of go-auth.so with hasher_salt_encoding utf-8", "salts in base64, or "+useDatabase))
 	case what != "":
-		s.narrow = append(s.narrow, narrowing(what, cure))
+		s.restrictions = append(s.restrictions, restriction(what, remedy))
 	default:
 		s.passwords, s.rules = passwords, rules
 	}
 }
 
-// otherMeaning finds the first line of an ACL file that means something else to go-auth
+// findACLDifference finds the first line of an ACL file that means something else to go-auth
 // (backends/files/files.go) than to Mosquitto, whose meaning applies here. A file that cannot
 // be read is left for startup to report.
-func otherMeaning(file string) (what, cure string) {
+func findACLDifference(file string) (what, remedy string) {
 	if file == "" {
 		return "", ""
 	}
@@ -78,14 +78,14 @@ func otherMeaning(file string) (what, cure string) {
 			ofUser = true
 		case kind != "topic" && kind != "pattern":
 		case access == "subscribe":
-			cure = "read in place of subscribe"
+			remedy = "read in place of subscribe"
 		case access == "deny" && (kind == "pattern" || !ofUser): // in go-auth it overrides what a user's own lines allow
-			cure = "a line topic deny below each user"
+			remedy = "a line topic deny below each user"
 		case kind == "topic" && !ofUser: // in go-auth it applies to everybody
-			cure = "pattern in place of topic above the first user"
+			remedy = "pattern in place of topic above the first user"
 		}
-		if cure != "" {
-			return fmt.Sprintf("go-auth.so's meaning of %s, line %d", file, n), cure
+		if remedy != "" {
+			return fmt.Sprintf("go-auth.so's meaning of %s, line %d", file, n), remedy
 		}
 	}
 	return "", ""

@@ -34,7 +34,7 @@ func TestGoAuthRedis(t *testing.T) {
 // The files are taken as they are, unless a line would mean something else here.
 func TestGoAuthFiles(t *testing.T) {
 	t.Parallel()
-	for rules, cure := range map[string]string{
+	for rules, remedy := range map[string]string{
 		"pattern read news\r\n\r\nuser ann\r\ntopic deny a/b\r\ntopic a/#\r\ntopic subscribe\r\n": "",
 		"# all\ntopic read news\n":        "line 2 (use pattern in place of topic",
 		"user ann\ntopic subscribe a/#\n": "line 2 (use read in place of subscribe",
@@ -50,8 +50,8 @@ func TestGoAuthFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		missing, taken := strings.Join(cfg.Imported.Missing, "\n"), cfg.Access.PasswordFile == "p" && cfg.Access.ACLFile == file
-		if !strings.Contains(missing, cure) || taken != (cure == "") || taken == strings.HasSuffix(where(cfg)[0], "shut") {
-			t.Errorf("%q: taken %v, %s, missing %q, want %q", rules, taken, where(cfg), missing, cure)
+		if !strings.Contains(missing, remedy) || taken != (remedy == "") || taken == strings.HasSuffix(where(cfg)[0], "shut") {
+			t.Errorf("%q: taken %v, %s, missing %q, want %q", rules, taken, where(cfg), missing, remedy)
 		}
 	}
 }

@@ -23,8 +23,8 @@ func (m *mosquittoFile) listen() {
 		m.first.port = cmp.Or(m.first.port, 1883)
 		m.listeners = append(m.listeners, m.first)
 	default:
-		m.nobodys("password_file", m.first.security.passwords)
-		m.nobodys("acl_file", m.first.security.rules)
+		m.warnUnusedFile("password_file", m.first.security.passwords)
+		m.warnUnusedFile("acl_file", m.first.security.rules)
 	}
 	c.Access.PasswordFile, c.Access.ACLFile = m.security.passwords, m.security.rules
 	if m.prefix != "" && !strings.ContainsAny(m.prefix, "*%") {
@@ -37,7 +37,7 @@ func (m *mosquittoFile) listen() {
 			m.listener(l)
 		}
 	}
-	m.admit()
+	m.hoistAnonymous()
 }
 
 // collisions finds "listener" lines for the port that settings above them have opened.
@@ -45,13 +45,13 @@ func (m *mosquittoFile) collisions() {
 	for _, l := range m.listeners {
 		if m.first.given && l.port == cmp.Or(m.first.port, 1883) && l.host == m.first.host {
 			m.at = l.at
-			m.wrong("listener", "the default listener is at this port, since settings of a listener stand above this line: write them below")
+			m.fail("listener", "the default listener is at this port, since settings of a listener stand above this line: write them below")
 		}
 	}
 }
 
-// nobodys warns about a file that belongs to the first listener, if that is not opened.
-func (m *mosquittoFile) nobodys(name, file string) {
+// warnUnusedFile warns about a file that belongs to the first listener, if that is not opened.
+func (m *mosquittoFile) warnUnusedFile(name, file string) {
 	if file != "" {
 		m.im.warn("%s %s: with per_listener_settings it is of the default listener, which there is not.", name, file)
 	}
@@ -62,41 +62,41 @@ func (m *mosquittoFile) securityOf(l *mosquittoListener) mosquittoSecurity {
 	s := m.security
 	if m.perListener {
 		s = l.security
-		s.narrow = slices.Concat(s.narrow, m.security.narrow)
+		s.restrictions = slices.Concat(s.restrictions, m.security.restrictions)
 	}
-	s.narrow = slices.Concat(l.narrow, s.narrow)
+	s.restrictions = slices.Concat(l.restrictions, s.restrictions)
 	s.anonymous = cmp.Or(l.security.anonymous, s.anonymous)
 	if m.goAuth { // which refuses clients without a user name, whatever allow_anonymous says
 		s.anonymous = config.Nobody
 	}
 	if l.named && m.prefix != "" {
-		s.narrow = append(s.narrow, narrowing("use_username_as_clientid beside clientid_prefixes", "one of them"))
+		s.restrictions = append(s.restrictions, restriction("use_username_as_clientid beside clientid_prefixes", "one of them"))
 	}
 	switch {
 	case l.port == 0 && l.tls.CertFile != "":
-		s.narrow = append(s.narrow, narrowing("certfile "+l.tls.CertFile+" at a Unix socket", "a port"))
+		s.restrictions = append(s.restrictions, restriction("certfile "+l.tls.CertFile+" at a Unix socket", "a port"))
 	case l.tls.CertFile == "" && (l.tls.VerifyClient != "" || l.tls.Identity != ""):
-		s.narrow = append(s.narrow, narrowing("require_certificate or use_identity_as_username without a certfile", "a certfile and a keyfile"))
-	case l.tls.Identity != "" && l.tls.VerifyClient == "": // Mosquitto asks nobody for the certificate that it wants
-		s.narrow = append(s.narrow, narrowing("use_identity_as_username without require_certificate", "both"))
+		s.restrictions = append(s.restrictions, restriction("require_certificate or use_identity_as_username without a certfile", "a certfile and a keyfile"))
+	case l.tls.Identity != "" && l.tls.VerifyClient == "": // Mosquitto needs a certificate here, but never requests one
+		s.restrictions = append(s.restrictions, restriction("use_identity_as_username without require_certificate", "both"))
 	}
 	return s
 }
 
-// listener makes one of our listeners, which is shut if it has access restrictions that
-// cannot be expressed here.
+// listener creates one of our listeners. It rejects all clients if it has access restrictions that cannot be
+// expressed here.
 func (m *mosquittoFile) listener(l *mosquittoListener) {
 	s := m.securityOf(l)
 	rule := cmp.Or(s.anonymous, config.Nobody)
 	if s.anonymous == "" && !m.reachable {
 		rule = config.Loopback
 	}
-	what, name := strings.Join(s.narrow, ", "), l.name()
+	what, name := strings.Join(s.restrictions, ", "), l.name()
 	if what != "" && !local(l.host) {
 		if slices.ContainsFunc(m.listeners, func(o *mosquittoListener) bool {
 			return o != l && o.port == l.port && (o.host == "" || local(o.host))
 		}) {
-			m.im.lack("listener %s: it is left out, since there is no equivalent of %s.", name, what)
+			m.im.skipImportant("listener %s: it is left out, since there is no equivalent of %s.", name, what)
 			return
 		}
 		l.host = "127.0.0.1"
@@ -130,7 +130,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	}
 	switch {
 	case what != "":
-		m.im.shut(out, path, name, what)
+		m.im.closeListener(out, path, name, what)
 	case rule != config.Nobody || m.goAuth:
 	case !m.reachable, s.anonymous == "" && m.perListener && l == m.first: // contrary to its manual
 		m.im.warn("listener %s: clients without a user name are refused, though Mosquitto 2.0 admits them at its default listener: to admit them, write allow_anonymous true.", name)
@@ -142,11 +142,11 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 // warnOfNobody warns about a listener that admits nobody because the file has no access
 // settings for it. They may be in the wrong place.
 func (m *mosquittoFile) warnOfNobody(name string) {
-	cure := "add one of them."
+	remedy := "add one of them."
 	if len(m.above) > 0 {
-		cure = fmt.Sprintf("with per_listener_settings, what stands above the line listener (%s) is for the default listener: write it below.", strings.Join(m.above, ", "))
+		remedy = fmt.Sprintf("with per_listener_settings, what stands above the line listener (%s) is for the default listener: write it below.", strings.Join(m.above, ", "))
 	}
-	m.im.warn("listener %s: nobody is admitted, as in Mosquitto, since it has neither password_file nor allow_anonymous true: %s", name, cure)
+	m.im.warn("listener %s: nobody is admitted, as in Mosquitto, since it has neither password_file nor allow_anonymous true: %s", name, remedy)
 }
 
 // name is what its line says.
@@ -171,11 +171,11 @@ func (m *mosquittoFile) certificates(l *mosquittoListener) config.Certificates {
 func (m *mosquittoFile) api(l *mosquittoListener) {
 	a := &m.im.Config.Admin
 	if a.Address != config.DefaultAdmin {
-		m.im.miss("listener %s: there is one management API, at admin.address.", l.name())
+		m.im.skipMinor("listener %s: there is one management API, at admin.address.", l.name())
 		return
 	}
-	if len(l.narrow) > 0 && !local(l.host) {
-		m.im.lack("listener %s: only this machine reaches the management API, since there is no equivalent of %s.", l.name(), strings.Join(l.narrow, ", "))
+	if len(l.restrictions) > 0 && !local(l.host) {
+		m.im.skipImportant("listener %s: only this machine reaches the management API, since there is no equivalent of %s.", l.name(), strings.Join(l.restrictions, ", "))
 		l.host = "127.0.0.1"
 	}
 	a.Address = net.JoinHostPort(l.host, strconv.FormatInt(l.port, 10))
@@ -186,15 +186,15 @@ func (m *mosquittoFile) api(l *mosquittoListener) {
 	m.im.openAdmin("http_api")
 }
 
-// admit moves a rule for clients without credentials to the general setting if
+// hoistAnonymous moves a rule for clients without credentials to the general setting if
 // all listeners share it, and leaves out defaults.
-func (m *mosquittoFile) admit() {
+func (m *mosquittoFile) hoistAnonymous() {
 	c := m.im.Config
 	usual := (&config.Config{Access: config.Access{PasswordFile: c.Access.PasswordFile}, Listeners: c.Listeners}).AnonymousAt(&config.Listener{})
 	same := !slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.Anonymous != c.Listeners[0].Anonymous })
 	if same && len(c.Listeners) > 0 && c.Listeners[0].Anonymous != usual {
 		c.Access.Anonymous = c.Listeners[0].Anonymous
-		if !c.Listeners[0].IgnoreUsers { // a listener that is shut says why
+		if !c.Listeners[0].IgnoreUsers { // a disabled listener has its own note
 			m.explain("access", c.Access.Anonymous)
 		}
 	}
@@ -209,7 +209,7 @@ func (m *mosquittoFile) admit() {
 		}
 		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" && c.KnowsUsers() {
 			if l.ClientIDs != "" {
-				m.im.shut(l, path, l.Address, narrowing("use_username_as_clientid where nobody has to log in", "users"))
+				m.im.closeListener(l, path, l.Address, restriction("use_username_as_clientid where nobody has to log in", "users"))
 				continue
 			}
 			l.IgnoreUsers = true

@@ -35,26 +35,26 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 		}),
 		"websockets_origin": func(m *mosquittoFile, name, value string) {
 			if origin.Valid(value) != nil {
-				m.wrong(name, `%q is not allowed: use scheme and host like https://app.example.com`, value)
+				m.fail(name, `%q is not allowed: use scheme and host like https://app.example.com`, value)
 				return
 			}
 			m.current.origins = append(m.current.origins, value)
 		},
 		"enable_proxy_protocol":    count(1, 2, here(func(l *mosquittoListener, _ int64) { l.proxy = true })),
-		"http_dir":                 noted("files are not served"),
-		"accept_protocol_versions": warned("capabilities.minimum_protocol_version is for all listeners"),
+		"http_dir":                 ignoredSetting("files are not served"),
+		"accept_protocol_versions": warnedSetting("capabilities.minimum_protocol_version is for all listeners"),
 
-		"certfile": fileHere(func(l *mosquittoListener) *string { return &l.tls.CertFile }),
-		"keyfile":  fileHere(func(l *mosquittoListener) *string { return &l.tls.KeyFile }),
-		"crlfile":  fileHere(func(l *mosquittoListener) *string { return &l.tls.CRLFile }),
-		"cafile":   fileHere(func(l *mosquittoListener) *string { return &l.tls.CAFile }),
-		"capath":   fileHere(func(l *mosquittoListener) *string { return &l.authorities }),
-		"require_certificate": onHere(func(l *mosquittoListener, on bool) {
+		"certfile": listenerFile(func(l *mosquittoListener) *string { return &l.tls.CertFile }),
+		"keyfile":  listenerFile(func(l *mosquittoListener) *string { return &l.tls.KeyFile }),
+		"crlfile":  listenerFile(func(l *mosquittoListener) *string { return &l.tls.CRLFile }),
+		"cafile":   listenerFile(func(l *mosquittoListener) *string { return &l.tls.CAFile }),
+		"capath":   listenerFile(func(l *mosquittoListener) *string { return &l.authorities }),
+		"require_certificate": listenerFlag(func(l *mosquittoListener, on bool) {
 			if l.tls.VerifyClient = ""; on {
 				l.tls.VerifyClient = config.Required
 			}
 		}),
-		"use_identity_as_username": onHere(func(l *mosquittoListener, on bool) {
+		"use_identity_as_username": listenerFlag(func(l *mosquittoListener, on bool) {
 			if l.tls.Identity = ""; on {
 				l.tls.Identity = config.CommonName
 			}
@@ -65,18 +65,18 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 				m.current.tls.MinimumVersion = "1.3"
 			case "tlsv1.2":
 			default:
-				m.im.miss("%s, tls_version %s: the oldest version offered is 1.2; old_devices: true below tls accepts older ones.", m.where(), version)
+				m.im.skipMinor("%s, tls_version %s: the oldest version offered is 1.2; old_devices: true below tls accepts older ones.", m.where(), version)
 			}
 		}),
-		"ciphers": noted(noCiphers), "ciphers_tls1.3": noted(noCiphers), "dhparamfile": noted(noCiphers),
-		"tls_engine": noted(noEngine), "tls_engine_kpass_sha1": noted(noEngine), "tls_keyform": noted(noEngine),
-		"disable_client_cert_date_checks": ifOn(warned("certificates that have expired are refused")),
+		"ciphers": ignoredSetting(noCiphers), "ciphers_tls1.3": ignoredSetting(noCiphers), "dhparamfile": ignoredSetting(noCiphers),
+		"tls_engine": ignoredSetting(noEngine), "tls_engine_kpass_sha1": ignoredSetting(noEngine), "tls_keyform": ignoredSetting(noEngine),
+		"disable_client_cert_date_checks": ifOn(warnedSetting("certificates that have expired are refused")),
 
-		"psk_hint":                      narrows("certificates"),
-		"mount_point":                   narrows(useRules),
-		"use_subject_as_username":       ifOn(narrows("use_identity_as_username")),
-		"use_username_as_clientid":      onHere(func(l *mosquittoListener, on bool) { l.named = on }),
-		"proxy_protocol_v2_require_tls": ifOn(narrows("a port that the proxy offers with TLS alone")),
+		"psk_hint":                      unsupportedRestriction("certificates"),
+		"mount_point":                   unsupportedRestriction(useRules),
+		"use_subject_as_username":       ifOn(unsupportedRestriction("use_identity_as_username")),
+		"use_username_as_clientid":      listenerFlag(func(l *mosquittoListener, on bool) { l.named = on }),
+		"proxy_protocol_v2_require_tls": ifOn(unsupportedRestriction("a port that the proxy offers with TLS alone")),
 		"bind_interface": func(m *mosquittoFile, name, value string) {
 			if value == "lo" {
 				if m.current.given = true; !local(m.current.host) {
@@ -84,11 +84,11 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 				}
 				return
 			}
-			narrows("the address of the interface")(m, name, value)
+			unsupportedRestriction("the address of the interface")(m, name, value)
 		},
 		"socket_domain": word([]string{"ipv4", "ipv6"}, func(m *mosquittoFile, word string) {
 			if m.current.given = true; word == "ipv6" {
-				narrows("an IPv6 address")(m, "socket_domain", word)
+				unsupportedRestriction("an IPv6 address")(m, "socket_domain", word)
 			} else if m.current.host == "" {
 				m.current.host = config.DefaultHost
 			}
@@ -102,7 +102,7 @@ func mosquittoListenerLine(m *mosquittoFile, name, value string) {
 	words := strings.Fields(value)
 	port, ok := atoi(words[0])
 	if !ok || port < 0 || port > math.MaxUint16 {
-		m.wrong(name, "port %q is not allowed: use a whole number from 0 to %d", words[0], math.MaxUint16)
+		m.fail(name, "port %q is not allowed: use a whole number from 0 to %d", words[0], math.MaxUint16)
 		return
 	}
 	l := newMosquittoListener()
@@ -111,7 +111,7 @@ func mosquittoListenerLine(m *mosquittoFile, name, value string) {
 		l.host = words[1]
 	}
 	if port == 0 && l.host == "" {
-		m.wrong(name, "port 0 stands for a Unix socket: name its path behind it")
+		m.fail(name, "port 0 stands for a Unix socket: name its path behind it")
 	}
 	m.listeners = append(m.listeners, l)
 	m.current = l

@@ -44,26 +44,26 @@ func mosquittoSettings() map[string]mosquittoSetting {
 			"none", "error", "warning", "notice", "information", "debug", "subscribe", "unsubscribe", "internal", "websockets", "all",
 		}, func(m *mosquittoFile, kind string) { m.levels = append(m.levels, kind) }),
 
-		"autosave_interval": noted(noSaving), "autosave_on_changes": noted(noSaving),
-		"pid_file":                 noted("the data directory holds the process number, in the file lock"),
-		"user":                     noted("start it as the user it is to run as"),
-		"log_timestamp":            noted("each line has its time"),
-		"log_timestamp_format":     noted("each line has its time"),
-		"log_facility":             noted("the log goes to standard error or to a file"),
-		"connection_messages":      noted("log.level says what is logged"),
-		"websockets_log_level":     noted("log.level says what is logged"),
-		"websockets_headers_size":  noted("limits.read_buffer_size has the size of buffers"),
-		"packet_buffer_size":       noted("limits.read_buffer_size has the size of buffers"),
-		"set_tcp_nodelay":          noted("it is always on"),
-		"allow_duplicate_messages": noted("a client with several subscriptions that match gets a message once for each"),
-		"upgrade_outgoing_qos":     noted("no message is sent with a higher QoS than it was published with"),
-		"check_retain_source":      ifOn(warned("retained messages stay when who published them may not do so any more")),
-		"retain_expiry_interval":   warned("capabilities.maximum_message_expiry_interval is for all messages, not for retained ones alone"),
-		"retry_interval":           noted("Mosquitto ignores it, too"),
-		"max_inflight_bytes":       noted("limits.maximum_client_writes_pending bounds what is sent at a time"),
-		"global_max_clients":       noted("limits.maximum_clients counts connected clients only"),
-		"enable_control_api":       noted("the management API does what topics below $CONTROL are for"),
-		"max_topic_alias_broker":   noted("clients say how many aliases they take"),
+		"autosave_interval": ignoredSetting(noSaving), "autosave_on_changes": ignoredSetting(noSaving),
+		"pid_file":                 ignoredSetting("the data directory holds the process number, in the file lock"),
+		"user":                     ignoredSetting("start it as the user it is to run as"),
+		"log_timestamp":            ignoredSetting("each line has its time"),
+		"log_timestamp_format":     ignoredSetting("each line has its time"),
+		"log_facility":             ignoredSetting("the log goes to standard error or to a file"),
+		"connection_messages":      ignoredSetting("log.level says what is logged"),
+		"websockets_log_level":     ignoredSetting("log.level says what is logged"),
+		"websockets_headers_size":  ignoredSetting("limits.read_buffer_size has the size of buffers"),
+		"packet_buffer_size":       ignoredSetting("limits.read_buffer_size has the size of buffers"),
+		"set_tcp_nodelay":          ignoredSetting("it is always on"),
+		"allow_duplicate_messages": ignoredSetting("a client with several subscriptions that match gets a message once for each"),
+		"upgrade_outgoing_qos":     ignoredSetting("no message is sent with a higher QoS than it was published with"),
+		"check_retain_source":      ifOn(warnedSetting("retained messages stay when who published them may not do so any more")),
+		"retain_expiry_interval":   warnedSetting("capabilities.maximum_message_expiry_interval is for all messages, not for retained ones alone"),
+		"retry_interval":           ignoredSetting("Mosquitto ignores it, too"),
+		"max_inflight_bytes":       ignoredSetting("limits.maximum_client_writes_pending bounds what is sent at a time"),
+		"global_max_clients":       ignoredSetting("limits.maximum_clients counts connected clients only"),
+		"enable_control_api":       ignoredSetting("the management API does what topics below $CONTROL are for"),
+		"max_topic_alias_broker":   ignoredSetting("clients say how many aliases they take"),
 	}
 	maps.Copy(all, mosquittoLimits())
 	maps.Copy(all, mosquittoAccessSettings())
@@ -134,7 +134,7 @@ func (m *mosquittoFile) expiry(name, value string) time.Duration {
 	unit := units[value[len(value)-1]]
 	n, ok := atoi(value)
 	if unit == 0 || !ok || n < 1 || n > int64(math.MaxUint32*time.Second/unit) {
-		m.wrong(name, "%q is not allowed: use a number with h, d, w, m or y", value)
+		m.fail(name, "%q is not allowed: use a number with h, d, w, m or y", value)
 		return 0
 	}
 	return time.Duration(n) * unit
@@ -143,7 +143,7 @@ func (m *mosquittoFile) expiry(name, value string) time.Duration {
 func mosquittoPerListener(m *mosquittoFile, name, value string) {
 	onOff(func(m *mosquittoFile, on bool) {
 		if on && m.secured {
-			m.wrong(name, "it must stand before every other setting about access")
+			m.fail(name, "it must stand before every other setting about access")
 		}
 		m.perListener = on
 	})(m, name, value)
@@ -159,7 +159,7 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		if s := m.access(); goAuth(file) && !m.perListener { // a database applies to every listener
 			m.goAuth = true
 		} else if !m.takePlugin(file) {
-			s.narrow = append(s.narrow, narrowing(name+" "+file, useFiles))
+			s.restrictions = append(s.restrictions, restriction(name+" "+file, useFiles))
 		}
 	}
 	return map[string]mosquittoSetting{
@@ -174,12 +174,12 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		"acl_file": rest(func(m *mosquittoFile) *string { return &m.access().rules }),
 		"psk_file": func(m *mosquittoFile, name, value string) {
 			m.access()
-			noted("it counts at listeners with a psk_hint, which are shut")(m, name, value)
+			ignoredSetting("it counts at listeners with a psk_hint, which are shut")(m, name, value)
 		},
 		"plugin": plugin, "auth_plugin": plugin,
 		"global_plugin": func(m *mosquittoFile, name, file string) {
 			if !m.takePlugin(file) {
-				m.security.narrow = append(m.security.narrow, narrowing(name+" "+file, useFiles))
+				m.security.restrictions = append(m.security.restrictions, restriction(name+" "+file, useFiles))
 			}
 		},
 		"plugin_load": func(m *mosquittoFile, _, value string) {
@@ -188,17 +188,17 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		},
 		"plugin_use": func(m *mosquittoFile, name, value string) {
 			if file, loaded := m.plugins[value]; !loaded {
-				m.wrong(name, "no plugin_load before it names %s", value)
+				m.fail(name, "no plugin_load before it names %s", value)
 			} else if !m.takePlugin(file) {
-				narrows(useFiles)(m, name, value)
+				unsupportedRestriction(useFiles)(m, name, value)
 			}
 		},
 		"clientid_prefixes": func(m *mosquittoFile, name, value string) {
 			if m.prefix = value; strings.ContainsAny(value, "*%") {
-				m.security.narrow = append(m.security.narrow, narrowing(name+" "+value, "a prefix without * and %"))
+				m.security.restrictions = append(m.security.restrictions, restriction(name+" "+value, "a prefix without * and %"))
 			}
 		},
-		"auth_plugin_deny_special_chars": noted("there are no plugins"),
+		"auth_plugin_deny_special_chars": ignoredSetting("there are no plugins"),
 		"allow_zero_length_clientid": onOff(func(m *mosquittoFile, on bool) {
 			c := &m.im.Config.Capabilities.Compatibilities
 			c.RefuseEmptyClientIDs = c.RefuseEmptyClientIDs || !on
@@ -207,12 +207,12 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 			}
 		}),
 		"auto_id_prefix":          rest(func(m *mosquittoFile) *string { return &m.im.Config.Capabilities.AssignedClientIDPrefix }),
-		"listener_auto_id_prefix": noted("clients without an identifier get one that the server chooses"),
+		"listener_auto_id_prefix": ignoredSetting("clients without an identifier get one that the server chooses"),
 	}
 }
 
-// takePlugin switches on what stands in for a plugin of Mosquitto's, and reports whether that has nothing
-// to do with access.
+// takePlugin enables the replacement for a Mosquitto plugin, and reports whether the plugin is unrelated to
+// access control.
 func (m *mosquittoFile) takePlugin(file string) (harmless bool) {
 	if strings.Contains(filepath.Base(file), "sparkplug_aware") {
 		m.im.Config.Sparkplug = true

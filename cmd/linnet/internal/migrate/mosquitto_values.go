@@ -15,7 +15,7 @@ type mosquittoSetting func(m *mosquittoFile, name, value string)
 func rest(to func(m *mosquittoFile) *string) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if p := to(m); *p != "" && *p != value {
-			m.wrong(name, "%s was named before: leave one of them", *p)
+			m.fail(name, "%s was named before: leave one of them", *p)
 		} else {
 			*p = value
 		}
@@ -26,7 +26,7 @@ func rest(to func(m *mosquittoFile) *string) mosquittoSetting {
 func word(words []string, set func(m *mosquittoFile, word string)) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if value = strings.Fields(value)[0]; !slices.Contains(words, value) {
-			m.wrong(name, "%q is not allowed: use %s", value, config.Either(words))
+			m.fail(name, "%q is not allowed: use %s", value, config.Either(words))
 			return
 		}
 		set(m, value)
@@ -42,18 +42,18 @@ func onOff(set func(m *mosquittoFile, on bool)) mosquittoSetting {
 		case "false", "0":
 			set(m, false)
 		default:
-			m.wrong(name, "%q is not allowed: use true or false", value)
+			m.fail(name, "%q is not allowed: use true or false", value)
 		}
 	}
 }
 
 // count takes a number from least to most.
-func count(least, most int64, set func(m *mosquittoFile, n int64)) mosquittoSetting {
+func count(lo, hi int64, set func(m *mosquittoFile, n int64)) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		value = strings.Fields(value)[0]
 		n, ok := atoi(value)
-		if !ok || n < least || n > most {
-			m.wrong(name, "%q is not allowed: use a whole number from %d to %d", value, least, most)
+		if !ok || n < lo || n > hi {
+			m.fail(name, "%q is not allowed: use a whole number from %d to %d", value, lo, hi)
 			return
 		}
 		set(m, n)
@@ -71,7 +71,7 @@ func atoi(text string) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// here is for what belongs to the current listener.
+// here adapts a setter for the current listener.
 func here[T any](set func(l *mosquittoListener, value T)) func(m *mosquittoFile, value T) {
 	return func(m *mosquittoFile, value T) {
 		m.current.given = true
@@ -79,39 +79,38 @@ func here[T any](set func(l *mosquittoListener, value T)) func(m *mosquittoFile,
 	}
 }
 
-// onHere takes true or false for the current listener. The first one is not opened for false.
-func onHere(set func(l *mosquittoListener, on bool)) mosquittoSetting {
+// listenerFlag takes true or false for the current listener. The first one is not opened for false.
+func listenerFlag(set func(l *mosquittoListener, on bool)) mosquittoSetting {
 	return onOff(func(m *mosquittoFile, on bool) {
 		m.current.given = m.current.given || on
 		set(m.current, on)
 	})
 }
 
-// fileHere takes the name of a file of the current listener.
-func fileHere(to func(l *mosquittoListener) *string) mosquittoSetting {
+// listenerFile takes the name of a file of the current listener.
+func listenerFile(to func(l *mosquittoListener) *string) mosquittoSetting {
 	return rest(func(m *mosquittoFile) *string {
 		m.current.given = true
 		return to(m.current)
 	})
 }
 
-// noted is for a setting without an equivalent that changes little.
-func noted(why string) mosquittoSetting {
-	return func(m *mosquittoFile, name, _ string) { m.im.miss("%s, %s: %s.", m.where(), name, why) }
+// ignoredSetting handles a minor setting that has no equivalent.
+func ignoredSetting(why string) mosquittoSetting {
+	return func(m *mosquittoFile, name, _ string) { m.im.skipMinor("%s, %s: %s.", m.where(), name, why) }
 }
 
-// warned is for a setting without an equivalent that decides who may connect, or what becomes
-// of retained messages.
-func warned(why string) mosquittoSetting {
+// warnedSetting handles a setting without an equivalent that affects who may connect, or retained messages.
+func warnedSetting(why string) mosquittoSetting {
 	return func(m *mosquittoFile, name, _ string) { m.im.warn("%s, %s: %s.", m.where(), name, why) }
 }
 
-// narrows is for a setting that keeps clients out or restricts them, and has no
-// equivalent, so that its listener is shut. cure is what to use instead.
-func narrows(cure string) mosquittoSetting {
+// unsupportedRestriction handles an access restriction that has no equivalent, so its listener is disabled.
+// remedy is what to use instead.
+func unsupportedRestriction(remedy string) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		m.current.given = true
-		m.current.narrow = append(m.current.narrow, narrowing(name+" "+value, cure))
+		m.current.restrictions = append(m.current.restrictions, restriction(name+" "+value, remedy))
 	}
 }
 

@@ -24,8 +24,8 @@ func (f *decodeFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.message, "schema-message", "", "`name` of the payloads' type, if the schema has several")
 }
 
-// decoder returns a function that converts a message's payload to JSON. One that cannot be
-// decoded stays as it is, and errOut is told why.
+// decoder returns a function that converts a message's payload to JSON. A payload that cannot be decoded
+// stays unchanged, and the reason is written to errOut.
 func (f *decodeFlags) decoder(filters []string, errOut io.Writer) (func(*packets.Publish) *packets.Publish, error) {
 	if *f == (decodeFlags{}) {
 		return func(pk *packets.Publish) *packets.Publish { return pk }, nil
@@ -49,7 +49,7 @@ func (f *decodeFlags) decoder(filters []string, errOut io.Writer) (func(*packets
 			return pk
 		}
 		if err != nil {
-			_, _ = fmt.Fprintln(errOut, cli.Plain(fmt.Sprintf("%s: %v", pk.Topic, err))) // there is nobody else to tell
+			_, _ = fmt.Fprintln(errOut, cli.Plain(fmt.Sprintf("%s: %v", pk.Topic, err))) // a write error cannot be reported
 			return pk
 		}
 		shown := *pk

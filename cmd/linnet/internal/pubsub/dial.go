@@ -18,13 +18,13 @@ func dial(ctx context.Context, o client.Options) (*client.Client, error) {
 	if err == nil {
 		return c, nil
 	}
-	if cure := cureFor(err); cure != "" {
+	if cure := remedyFor(err); cure != "" {
 		err = fmt.Errorf("%w: %s", err, cure)
 	}
 	return nil, err
 }
 
-func cureFor(err error) string {
+func remedyFor(err error) string {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):

@@ -31,9 +31,9 @@ type output struct {
 	terminal bool
 }
 
-// foreign writes publisher-controlled text. It is escaped for a terminal; a file or another
+// untrusted writes publisher-controlled text. It is escaped for a terminal; a file or another
 // program gets it unchanged.
-func (o output) foreign(text string) {
+func (o output) untrusted(text string) {
 	if o.terminal {
 		text = cli.Plain(text)
 	}
@@ -93,7 +93,7 @@ func literal(s string) piece {
 
 // text makes a piece from a function of the message.
 func text(f func(pk *packets.Publish) string) piece {
-	return func(out output, pk *packets.Publish, _ time.Time) { out.foreign(f(pk)) }
+	return func(out output, pk *packets.Publish, _ time.Time) { out.untrusted(f(pk)) }
 }
 
 // sequences are the tables for the characters that begin a sequence.

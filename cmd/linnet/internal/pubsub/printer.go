@@ -9,9 +9,9 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// retainedPause is how long after the last retained message a non-retained one means
+// retainedQuietTime is how long after the last retained message a non-retained one means
 // that all have arrived: brokers interleave the two.
-const retainedPause = time.Second
+const retainedQuietTime = time.Second
 
 // printer prints messages as they come, on the client's goroutine.
 type printer struct {
@@ -61,7 +61,7 @@ func (p *printer) isRetained(pk *packets.Publish) bool {
 	switch now := time.Now(); {
 	case pk.Retain || p.stale.IsZero():
 		p.stale = now
-	case now.Sub(p.stale) >= retainedPause:
+	case now.Sub(p.stale) >= retainedQuietTime:
 		p.end(nil)
 	}
 	return pk.Retain

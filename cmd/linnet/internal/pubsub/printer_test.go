@@ -18,13 +18,13 @@ func TestRetainedOnlyEnds(t *testing.T) {
 		var out bytes.Buffer
 		p := &printer{flags: &subFlags{retainedOnly: true}, out: output{Writer: bufio.NewWriter(&out)}, enough: make(chan struct{})}
 		for _, retained := range []bool{false, true, false, true} {
-			<-time.After(retainedPause / 2)
+			<-time.After(retainedQuietTime / 2)
 			p.print(&packets.Publish{Topic: "t", Retain: retained})
 		}
 		if p.over || out.String() != "\n\n" {
 			t.Errorf("over: %t, printed %q", p.over, out.String())
 		}
-		<-time.After(retainedPause)
+		<-time.After(retainedQuietTime)
 		p.print(&packets.Publish{Topic: "t"})
 		<-p.enough
 	})

@@ -74,8 +74,8 @@ func parse(value string, maximum uint64) (uint64, error) {
 	return n, nil
 }
 
-// propertyPlaces are the packets of -D and their types.
-var propertyPlaces = map[string]packets.Type{
+// propertyPackets are the packets of -D and their types.
+var propertyPackets = map[string]packets.Type{
 	"connect": packets.TypeConnect, "publish": packets.TypePublish, "subscribe": packets.TypeSubscribe,
 	"unsubscribe": packets.TypeUnsubscribe, "disconnect": packets.TypeDisconnect, "will": packets.TypeWill,
 }
@@ -110,8 +110,8 @@ func JoinProperties(flags *pflag.FlagSet, args []string) ([]string, error) {
 		if i+words >= len(args) {
 			return nil, cli.Usagef("flag -D needs a packet, a property and its value: -D publish content-type text/plain")
 		}
-		place := strings.ToLower(args[i+1]) // mosquitto_pub's manual has capitals
-		out = append(out, "--property="+place+separator+strings.Join(args[i+2:i+1+words], separator))
+		packet := strings.ToLower(args[i+1]) // mosquitto_pub's manual has capitals
+		out = append(out, "--property="+packet+separator+strings.Join(args[i+2:i+1+words], separator))
 		i += words
 	}
 	return out, nil
@@ -140,10 +140,10 @@ func takesWord(flags *pflag.FlagSet, arg string) bool {
 }
 
 // applyProperties sets those of the -D properties that are for one packet.
-func applyProperties(all []string, place string, p *packets.Properties, v packets.Version) error {
+func applyProperties(all []string, packet string, p *packets.Properties, v packets.Version) error {
 	for _, joined := range all {
 		words := strings.Split(joined, separator)
-		t, ok := propertyPlaces[words[0]]
+		t, ok := propertyPackets[words[0]]
 		if !ok || len(words) < 3 {
 			return cli.Usagef("flag -D: %q: use connect, publish, subscribe, unsubscribe, disconnect or will, then the property and its value", words[0])
 		}
@@ -154,7 +154,7 @@ func applyProperties(all []string, place string, p *packets.Properties, v packet
 		if v != packets.V5 {
 			return cli.Usagef("flag -D needs MQTT 5 (-V 5)")
 		}
-		if words[0] != place {
+		if words[0] != packet {
 			continue
 		}
 		p.Set(prop.id)
@@ -172,17 +172,17 @@ func applyProperties(all []string, place string, p *packets.Properties, v packet
 }
 
 // allowedIn reports whether a packet may carry the property.
-func (x *property) allowedIn(t packets.Type) bool {
+func (prop *property) allowedIn(t packets.Type) bool {
 	var p packets.Properties
-	p.Set(x.id)
-	return x.set(&p, []string{"1", "1"}) == nil && !p.Empty(t)
+	p.Set(prop.id)
+	return prop.set(&p, []string{"1", "1"}) == nil && !p.Empty(t)
 }
 
-// unusedPlaces refuses properties for packets that a command never sends.
-func unusedPlaces(all []string, used ...string) error {
+// rejectUnusedPackets refuses properties for packets that a command never sends.
+func rejectUnusedPackets(all []string, used ...string) error {
 	for _, joined := range all {
-		if place, _, _ := strings.Cut(joined, separator); !slices.Contains(used, place) {
-			return cli.Usagef("flag -D: this command sets no properties of %q; it sets those of %s", place, strings.Join(used, ", "))
+		if packet, _, _ := strings.Cut(joined, separator); !slices.Contains(used, packet) {
+			return cli.Usagef("flag -D: this command sets no properties of %q; it sets those of %s", packet, strings.Join(used, ", "))
 		}
 	}
 	return nil

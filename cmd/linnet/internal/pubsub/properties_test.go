@@ -37,7 +37,7 @@ func TestEveryPropertyCanBeSet(t *testing.T) {
 	t.Parallel()
 	for name, prop := range properties {
 		placed := false
-		for place, typ := range propertyPlaces {
+		for place, typ := range propertyPackets {
 			var p packets.Properties
 			err := applyProperties([]string{strings.Join([]string{place, name, "1", "1"}, separator)}, place, &p, packets.V5)
 			if err == nil {

@@ -99,13 +99,13 @@ func (f *pubFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 	if f.qos > 0 {
 		f.report(std.Err, "the broker has acknowledged every message")
 	}
-	patience, cancel := context.WithTimeout(ctx, goodbye)
+	patience, cancel := context.WithTimeout(ctx, disconnectTimeout)
 	defer cancel()
 	return c.Disconnect(patience, packets.CodeNormalDisconnection)
 }
 
-// goodbye is how long the broker may take to close the connection.
-const goodbye = 2 * time.Second
+// disconnectTimeout is how long the broker may take to close the connection.
+const disconnectTimeout = 2 * time.Second
 
 // publish makes the packet without its payload.
 func (f *pubFlags) publish(urlTopic string, v packets.Version) (*packets.Publish, error) {
@@ -116,7 +116,7 @@ func (f *pubFlags) publish(urlTopic string, v packets.Version) (*packets.Publish
 	if err := applyProperties(f.properties, "publish", &pk.Properties, v); err != nil {
 		return nil, err
 	}
-	if err := unusedPlaces(f.properties, "connect", "publish", "will"); err != nil {
+	if err := rejectUnusedPackets(f.properties, "connect", "publish", "will"); err != nil {
 		return nil, err
 	}
 	if pk.Topic == "" {
@@ -191,9 +191,9 @@ func (f *pubFlags) payload(in io.Reader) ([]byte, error) {
 	return []byte(f.message), nil
 }
 
-// maxWaiting is how many lines are sent before the acknowledgements of the
+// maxUnacked is how many lines are sent before the acknowledgements of the
 // earlier ones are looked at.
-const maxWaiting = 1024
+const maxUnacked = 1024
 
 // sendLines publishes line by line. It does not wait for one acknowledgement
 // before it sends the next line, but for all of them at the end.
@@ -214,18 +214,18 @@ func (f *pubFlags) sendLines(ctx context.Context, c *client.Client, pk *packets.
 			return err
 		}
 		f.reportSent(std.Err, pk)
-		if waiting = append(waiting, flow); len(waiting) == maxWaiting {
-			if waiting, err = settle(ctx, waiting, maxWaiting/2); err != nil {
+		if waiting = append(waiting, flow); len(waiting) == maxUnacked {
+			if waiting, err = awaitFlows(ctx, waiting, maxUnacked/2); err != nil {
 				return err
 			}
 		}
 	}
-	_, err := settle(ctx, waiting, len(waiting))
+	_, err := awaitFlows(ctx, waiting, len(waiting))
 	return err
 }
 
-// settle waits for the first n flows and returns the others.
-func settle(ctx context.Context, flows []*client.Flow, n int) ([]*client.Flow, error) {
+// awaitFlows waits for the first n flows and returns the others.
+func awaitFlows(ctx context.Context, flows []*client.Flow, n int) ([]*client.Flow, error) {
 	for _, flow := range flows[:n] {
 		if err := flow.Wait(ctx); err != nil {
 			return nil, err

@@ -8,8 +8,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// askSince has the subscriptions ask for history: with a User Property, or with a prefix where MQTT 3 has none.
-func (f *subFlags) askSince(props *packets.Properties, v packets.Version) error {
+// requestHistory makes the subscriptions request history: with a User Property or, in MQTT 3, with a prefix.
+func (f *subFlags) requestHistory(props *packets.Properties, v packets.Version) error {
 	if f.since == "" {
 		return nil
 	}

@@ -102,8 +102,8 @@ func (f *subFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 	}
 	p := newPrinter(f, form, std.Out)
 	o.Accept = func(pk *packets.Publish) bool { return p.print(decode(pk)) }
-	all := &follower{subFlags: f, options: o, props: props, printer: p, errOut: std.Err}
-	return all.follow(untilTimeout, ctx)
+	all := &subscriber{subFlags: f, options: o, props: props, printer: p, errOut: std.Err}
+	return all.run(untilTimeout, ctx)
 }
 
 // check refuses what cannot work and returns the properties of SUBSCRIBE.
@@ -125,7 +125,7 @@ func (f *subFlags) check(v packets.Version) (props packets.Properties, err error
 			}
 		}
 	}
-	if err := unusedPlaces(f.properties, "connect", "subscribe", "unsubscribe", "will"); err != nil {
+	if err := rejectUnusedPackets(f.properties, "connect", "subscribe", "unsubscribe", "will"); err != nil {
 		return props, err
 	}
 	if err := applyProperties(f.properties, "unsubscribe", &f.unsubscribing, v); err != nil {
@@ -134,7 +134,7 @@ func (f *subFlags) check(v packets.Version) (props packets.Properties, err error
 	if err := applyProperties(f.properties, "subscribe", &props, v); err != nil {
 		return props, err
 	}
-	err = f.askSince(&props, v)
+	err = f.requestHistory(&props, v)
 	return props, err
 }
 

@@ -16,14 +16,14 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 )
 
-// answers say what is to be made.
+// answers specify what to create.
 type answers struct {
 	dir          string // "": here
 	host         string
-	cert, key    string // "": to be made
+	cert, key    string // "": generate them
 	user         string
 	passwordFile string
-	password     string // "": to be made
+	password     string // "": generate one
 	plain        bool
 }
 
@@ -38,7 +38,7 @@ func (a *answers) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&a.plain, "plain", false, "let other machines connect without encryption, too, at port 1883")
 }
 
-// question is one that somebody at a terminal is asked if its flag was not given.
+// question is a prompt that is shown on a terminal if its flag was not given.
 type question struct {
 	flag, text string
 	answer     *string
@@ -85,7 +85,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 	}
 	cli.Eprintf(s.std.Err, "Enter takes what stands in brackets.\n\n")
 	plain := "no"
-	s.host = cmp.Or(s.host, hostOfThisMachine())
+	s.host = cmp.Or(s.host, localHostName())
 	for _, q := range []question{
 		{"cert", "File of a certificate, if you have one, such as Let's Encrypt's fullchain.pem", &s.cert},
 		{"key", "File of its key", &s.key},

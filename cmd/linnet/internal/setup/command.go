@@ -49,37 +49,37 @@ nothing: where linnet.yaml is there, it says how to use it, and what it lacks.`,
   linnet setup --user alice --cert fullchain.pem --key privkey.pem`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := s.place(); err != nil {
+			if err := s.resolvePaths(); err != nil {
 				return err
 			}
-			if exists(s.at(configFile)) {
-				return s.again()
+			if exists(s.path(configFile)) {
+				return s.handleExisting()
 			}
-			s.noteMosquitto()
+			s.mentionMosquitto()
 			if err := s.ask(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			return s.make()
+			return s.createFiles()
 		},
 	}
 	s.register(cmd.Flags())
 	return cmd
 }
 
-// place finds out where the files are to be. Outside the current directory their paths are
-// absolute: a service starts in another directory.
-func (s *setup) place() (err error) {
+// resolvePaths decides where the files go. Paths outside the current directory are absolute, because a
+// service starts in another directory.
+func (s *setup) resolvePaths() (err error) {
 	if s.dir != "" {
 		s.dir, err = filepath.Abs(s.dir)
 	}
 	return err
 }
 
-// at is the path of a file.
-func (s *setup) at(name string) string { return filepath.ToSlash(filepath.Join(s.dir, name)) }
+// path is the path of a file.
+func (s *setup) path(name string) string { return filepath.ToSlash(filepath.Join(s.dir, name)) }
 
-// noteMosquitto points to a file that the user may want to keep using.
-func (s *setup) noteMosquitto() {
+// mentionMosquitto points to a file that the user may want to keep using.
+func (s *setup) mentionMosquitto() {
 	for _, file := range []string{"mosquitto.conf", "/etc/mosquitto/mosquitto.conf"} {
 		if _, err := os.Stat(file); err == nil {
 			cli.Eprintf(s.std.Err, "There is %s, which \"linnet -c %s\" runs as it is. What follows is a new configuration beside it.\n\n", file, file)
@@ -88,15 +88,15 @@ func (s *setup) noteMosquitto() {
 	}
 }
 
-// again handles a configuration that already exists.
-func (s *setup) again() error {
+// handleExisting handles a configuration that already exists.
+func (s *setup) handleExisting() error {
 	cfg, err := s.load()
 	if err != nil {
-		return fmt.Errorf("%s is there, and stays as it is: %w", s.at(configFile), err)
+		return fmt.Errorf("%s is there, and stays as it is: %w", s.path(configFile), err)
 	}
-	d := s.doors(cfg)
+	d := s.endpoints(cfg)
 	missing := d.missing()
-	if err := s.std.Print(s.at(configFile) + " is there, and stays as it is.\n" + missing + d.next("NAME", "PASSWORD")); err != nil {
+	if err := s.std.Print(s.path(configFile) + " is there, and stays as it is.\n" + missing + d.next("NAME", "PASSWORD")); err != nil {
 		return err
 	}
 	if missing != "" {
@@ -108,14 +108,14 @@ func (s *setup) again() error {
 // load reads the configuration that is there now, and reports what would keep the broker
 // from starting, such as another one at the same port.
 func (s *setup) load() (*config.Config, error) {
-	cfg, err := migrate.Load(s.at(configFile), os.Environ())
+	cfg, err := migrate.Load(s.path(configFile), os.Environ())
 	if err == nil {
 		err = cfg.Validate()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := s.check(cli.Streams{Out: io.Discard, Err: s.std.Err}, s.at(configFile), os.Environ()); err != nil {
+	if err := s.check(cli.Streams{Out: io.Discard, Err: s.std.Err}, s.path(configFile), os.Environ()); err != nil {
 		cli.Eprintf(s.std.Err, "\nThe broker would not start now:\n  %v\n", err)
 	}
 	return cfg, nil

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// hostOfThisMachine returns the host by which others on the network probably reach this machine.
-func hostOfThisMachine() string {
+// localHostName returns the host by which others on the network probably reach this machine.
+func localHostName() string {
 	addresses, _ := net.InterfaceAddrs() // without any there is localhost
 	return hosts(addresses, "")[0]
 }
 
-// hostsOfThisMachine are all that a certificate should be for, the chosen one first.
-func hostsOfThisMachine(chosen string) []string {
+// localHostNames are all that a certificate should be for, the chosen one first.
+func localHostNames(chosen string) []string {
 	addresses, _ := net.InterfaceAddrs()
 	name, _ := os.Hostname()
 	all := append([]string{chosen}, hosts(addresses, name)...)

@@ -49,12 +49,13 @@ access:
 //go:embed browser.html
 var page string
 
-// make makes the files, the configuration last: with it the work is done.
-func (s *setup) make() error {
+// createFiles creates the files. The configuration comes last, because its presence marks the setup as
+// complete.
+func (s *setup) createFiles() error {
 	if err := passwd.ValidUsername(s.user); err != nil {
 		return cli.WrongUsage(err)
 	}
-	if err := os.MkdirAll(s.at("."), 0o700); err != nil {
+	if err := os.MkdirAll(s.path("."), 0o700); err != nil {
 		return err
 	}
 	if err := s.certificate(); err != nil {
@@ -65,15 +66,15 @@ func (s *setup) make() error {
 		return err
 	}
 	plain := map[bool]string{false: "127.0.0.1:1883", true: ":1883"}[s.plain]
-	text := fmt.Sprintf(configuration, config.Quote(plain), config.Quote(s.cert), config.Quote(s.key), config.Quote(s.at(usersFile)), s.data())
+	text := fmt.Sprintf(configuration, config.Quote(plain), config.Quote(s.cert), config.Quote(s.key), config.Quote(s.path(usersFile)), s.data())
 	if err := s.write(configFile, text); err != nil {
 		return err
 	}
 	cfg, err := s.load()
 	if err != nil {
-		return fmt.Errorf("%s is written, but not valid: %w", s.at(configFile), err)
+		return fmt.Errorf("%s is written, but not valid: %w", s.path(configFile), err)
 	}
-	d := s.doors(cfg)
+	d := s.endpoints(cfg)
 	text = strings.NewReplacer("{{url}}", html.EscapeString(d.page()), "{{user}}", html.EscapeString(s.user)).Replace(page)
 	if err := s.write(pageFile, text); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -96,7 +97,7 @@ func (s *setup) certificate() error {
 			return err
 		}
 	}
-	if s.dir != "" { // see place
+	if s.dir != "" { // see resolvePaths
 		cert, err := filepath.Abs(s.cert)
 		key, wrong := filepath.Abs(s.key)
 		if err := errors.Join(err, wrong); err != nil {
@@ -110,22 +111,22 @@ func (s *setup) certificate() error {
 
 // makeCertificate makes one, unless an earlier run or linnet certs did.
 func (s *setup) makeCertificate() error {
-	dir := s.at(certsDir)
+	dir := s.path(certsDir)
 	s.cert, s.key = dir+"/server.pem", dir+"/server.key"
 	if exists(s.cert) {
 		if there := pemfile.Certificates(s.cert); s.host != "" && len(there) > 0 && there[0].VerifyHostname(s.host) != nil {
-			cli.Eprintf(s.std.Err, "%s is there, and not valid for %s. For one that is, remove it and %s, and run: linnet certs --dir %s --host %s\n\n", s.cert, s.host, s.key, word(dir), s.host)
+			cli.Eprintf(s.std.Err, "%s is there, and not valid for %s. For one that is, remove it and %s, and run: linnet certs --dir %s --host %s\n\n", s.cert, s.host, s.key, shellQuote(dir), s.host)
 		}
 		return nil
 	}
-	return certificates.MakeServer(s.std, dir, hostsOfThisMachine(cmp.Or(s.host, hostOfThisMachine())))
+	return certificates.MakeServer(s.std, dir, localHostNames(cmp.Or(s.host, localHostName())))
 }
 
 // makeUser adds the first user, unless the file has one of that name, and returns what is to be
 // shown of the password.
 func (s *setup) makeUser() (shown string, err error) {
 	const known = "PASSWORD"
-	file := s.at(usersFile)
+	file := s.path(usersFile)
 	if exists(file) {
 		entries, err := passwd.List(file)
 		if err != nil {
@@ -148,7 +149,7 @@ func (s *setup) makeUser() (shown string, err error) {
 		return "", err
 	}
 	made := file + "\n"
-	if s.password == "" { // now, since what comes next may fail, and nobody else knows it
+	if s.password == "" { // show it now, since a later step may fail and it is stored only as a hash
 		made += "The password of " + s.user + " is " + password + "\n"
 	}
 	return shown, s.std.Print(made)
@@ -156,7 +157,7 @@ func (s *setup) makeUser() (shown string, err error) {
 
 // write makes a file, which must not exist.
 func (s *setup) write(name, text string) error {
-	path := s.at(name)
+	path := s.path(name)
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

@@ -75,7 +75,7 @@ func TestHosts(t *testing.T) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
-	if all := hostsOfThisMachine("localhost"); all[0] != "localhost" || slices.Contains(all[1:], "localhost") || !slices.Contains(all, "::1") {
+	if all := localHostNames("localhost"); all[0] != "localhost" || slices.Contains(all[1:], "localhost") || !slices.Contains(all, "::1") {
 		t.Errorf("%q", all)
 	}
 }

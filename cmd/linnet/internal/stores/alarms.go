@@ -38,7 +38,7 @@ func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 	}
 }
 
-// notReady says why no client should be sent here: nothing could be kept for it.
+// notReady returns why the broker should not receive clients: it could store nothing for them.
 func notReady(store mqtt.Store) []string {
 	why := Trouble(store)
 	if s, ok := store.(*storage.Store); ok && why == nil && s.Full() {

@@ -72,11 +72,12 @@ func (c cancelableKV) Range(from, to []byte, reverse bool, fn func(k, v []byte) 
 	return cmp.Or(c.canceled(), err)
 }
 
-// LoginsNotebook is the name of the notebook with the logins to the dashboard.
+// LoginsNotebook is the name of the bucket that holds the dashboard's login sessions.
 const LoginsNotebook = "logins"
 
-// endLogins deletes the dashboard logins: those in a backup may have been ended since it was made.
-func (s offlineStore) endLogins() error {
+// deleteLogins deletes the dashboard's login sessions, since those in a backup may have been revoked after it
+// was made.
+func (s offlineStore) deleteLogins() error {
 	opened, err := storage.New(func() (kv.KV, error) { return s.open(s.dir) }, storage.Options{Name: s.dir})
 	if err != nil {
 		return err

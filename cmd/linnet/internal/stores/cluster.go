@@ -21,7 +21,7 @@ func OpenReplicated(open func() (kv.KV, error), cfg *config.Config, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	return begun(s, cfg, log)
+	return initialize(s, cfg, log)
 }
 
 // CopyForCluster copies the broker's standalone store, if it has one, to where its cluster
@@ -37,9 +37,9 @@ func CopyForCluster(cfg *config.Config, replica string, log *slog.Logger) error 
 	}
 	store, err := pebble.Open(pebble.Options{Dir: dir, Logger: log})
 	if err != nil {
-		return there.withCure(err)
+		return there.withRemedy(err)
 	}
-	part := replica + ".part" // which a cluster removes
+	part := replica + ".part" // the cluster removes leftovers with this suffix
 	// Pebble would create the parent directory world-readable, and the cluster has secrets there.
 	err = errors.Join(os.MkdirAll(filepath.Dir(replica), 0o700), os.RemoveAll(part), store.Snapshot(part), store.Close())
 	if err == nil {

@@ -81,7 +81,7 @@ func (s *storeCommand) check(store offlineStore) error {
 	return store.use(func(opened kv.KV) error {
 		found, err := storage.Check(opened, store.dir, func(p *storage.Problem) { cli.Eprintf(s.std.Err, "%v\n", p) })
 		if err != nil {
-			return store.withCure(err)
+			return store.withRemedy(err)
 		}
 		if found.Damaged > 0 {
 			return fmt.Errorf("store %s: %d problems in %d records", store.dir, found.Damaged, records(found))
@@ -121,7 +121,7 @@ func (s *storeCommand) stats(store offlineStore) error {
 	return store.use(func(opened kv.KV) error {
 		found, err := storage.Check(opened, store.dir, func(*storage.Problem) {})
 		if err != nil {
-			return store.withCure(err)
+			return store.withRemedy(err)
 		}
 		stats := storeStats{Engine: store.name, Directory: store.dir, Inventory: found}
 		if e, ok := opened.(kv.Stater); ok {
@@ -189,7 +189,7 @@ func (s *storeCommand) dump(store offlineStore) error {
 			return failed == nil
 		})
 		if err = errors.Join(err, failed, out.Flush()); err != nil {
-			return store.withCure(err)
+			return store.withRemedy(err)
 		}
 		if damaged > 0 {
 			return fmt.Errorf("store %s: %d records cannot be read", store.dir, damaged)
@@ -210,13 +210,13 @@ func (s *storeCommand) newCompact() *cobra.Command {
 func (s *storeCommand) compact(store offlineStore) error {
 	opened, err := storage.New(func() (kv.KV, error) { return store.open(store.dir) }, storage.Options{Name: store.dir})
 	if err != nil {
-		return store.withCure(err)
+		return store.withRemedy(err)
 	}
 	before := opened.Stats().Engine.DiskBytes
 	err = opened.Compact()
 	after := opened.Stats().Engine.DiskBytes
 	if err = errors.Join(err, opened.Close()); err != nil {
-		return store.withCure(err)
+		return store.withRemedy(err)
 	}
 	_, err = fmt.Fprintf(s.std.Out, "store %s: %d bytes on the disk, %d before\n", store.dir, after, before)
 	return err
@@ -241,7 +241,7 @@ func (s *storeCommand) backup(store offlineStore, dir string) error {
 		}
 		m, err := storage.Backup(source, dir, store.name, store.inspect(context.Background()))
 		if err != nil {
-			return store.withCure(err)
+			return store.withRemedy(err)
 		}
 		if m.Inventory.Damaged > 0 {
 			return fmt.Errorf("backup %s is written, with %d problems that the store has: \"linnet store check\" lists them", dir, m.Inventory.Damaged)
@@ -277,7 +277,7 @@ func (s *storeCommand) restore(dir string) error {
 	if m, err = storage.Restore(dir, target, with.inspect(context.Background())); err != nil {
 		return err
 	}
-	if err := (offlineStore{with, target}).endLogins(); err != nil {
+	if err := (offlineStore{with, target}).deleteLogins(); err != nil {
 		return fmt.Errorf("store %s is restored, but its logins to the dashboard still hold: log everybody out there: %w", target, err)
 	}
 	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records restored, as of %s\n", target, records(&m.Inventory), m.Made.Format("2006-01-02 15:04:05 UTC"))

@@ -44,7 +44,7 @@ func openBolt(dir string) (kv.KV, error) { return engineOf(bolt.Open(bolt.Option
 
 func openBadger(dir string) (kv.KV, error) { return engineOf(badger.Open(badger.Options{Dir: dir})) }
 
-// engineOf keeps a nil pointer from becoming an engine.
+// engineOf avoids returning a nil pointer in a non-nil interface.
 func engineOf[S kv.KV](s S, err error) (kv.KV, error) {
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func engineOf[S kv.KV](s S, err error) (kv.KV, error) {
 	return s, nil
 }
 
-// findEngine tells by its files which engine wrote the store in dir.
+// findEngine detects from its files which engine wrote the store in dir.
 func findEngine(dir string) (engine, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -87,20 +87,20 @@ func find(data string) (offlineStore, error) {
 func (s offlineStore) use(do func(kv.KV) error) error {
 	opened, err := s.open(s.dir)
 	if err != nil {
-		return s.withCure(err)
+		return s.withRemedy(err)
 	}
 	return errors.Join(do(opened), opened.Close())
 }
 
-// withCure adds the cure to the error of a store that refuses to open. Salvage opens the
-// others as a start does.
-func (e engine) withCure(err error) error {
+// withRemedy adds the remedy to the error of a store that fails to open. Salvage opens the other stores as
+// startup does.
+func (e engine) withRemedy(err error) error {
 	if _, damaged := errors.AsType[*kv.CorruptError](err); !damaged {
 		return err
 	}
-	cure := "restore a backup with \"linnet store restore\""
+	remedy := "restore a backup with \"linnet store restore\""
 	if e.name == config.Pebble {
-		cure += ", or recover what can be read with \"linnet store salvage\""
+		remedy += ", or recover what can be read with \"linnet store salvage\""
 	}
-	return fmt.Errorf("%w\n%s", err, cure)
+	return fmt.Errorf("%w\n%s", err, remedy)
 }

@@ -61,9 +61,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	count := func(name string, v uint64) {
 		out <- prometheus.MustNewConstMetric(c.descs[name], prometheus.CounterValue, float64(v))
 	}
-	gauge("up", yes(Trouble(c.store) == nil))
-	gauge("full", yes(st.Full))
-	gauge("synced", yes(st.Durability == kv.Disk))
+	gauge("up", boolToFloat(Trouble(c.store) == nil))
+	gauge("full", boolToFloat(st.Full))
+	gauge("synced", boolToFloat(st.Durability == kv.Disk))
 	gauge("pending_bytes", float64(n.Pending))
 	gauge("disk_bytes", float64(st.Engine.DiskBytes))
 	gauge("memory_bytes", float64(st.Engine.MemoryBytes))
@@ -80,7 +80,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	out <- constHistogram(c.descs["commit_batch_transactions"], &n.BatchSize, 1)
 }
 
-func yes(v bool) float64 {
+func boolToFloat(v bool) float64 {
 	if v {
 		return 1
 	}

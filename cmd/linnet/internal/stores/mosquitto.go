@@ -20,8 +20,8 @@ import (
 
 // Files of a data directory.
 const (
-	importMark = config.MosquittoMark // store.mosquitto_db is dealt with
-	beginMark  = "mosquitto.part"     // the store may have a part of it
+	importMark = config.MosquittoMark // store.mosquitto_db has been imported or skipped
+	beginMark  = "mosquitto.part"     // the store may hold a partial import
 )
 
 func markImport(data string) error {
@@ -44,9 +44,9 @@ func imported(cfg *config.Config) bool {
 	return err == nil
 }
 
-// takeOver makes the store in dir from what Mosquitto has stored. After an error there is none,
-// so that the next start tries again.
-func takeOver(cfg *config.Config, dir string, log *slog.Logger) error {
+// importMosquittoDB creates the store in dir from Mosquitto's data. After an error no store exists, so the
+// next start tries again.
+func importMosquittoDB(cfg *config.Config, dir string, log *slog.Logger) error {
 	if info, err := os.Lstat(dir); err == nil && (!info.IsDir() || os.Remove(dir) != nil) {
 		return nil // a link to another disk, or a mounted one: that is filled in place
 	}
@@ -63,7 +63,7 @@ func takeOver(cfg *config.Config, dir string, log *slog.Logger) error {
 		return errors.Join(importInto(s, cfg, log), s.Close())
 	})
 	if err == nil {
-		noteImport(cfg, log)
+		recordImport(cfg, log)
 	}
 	return err
 }
@@ -92,7 +92,7 @@ func fill(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
 	if err := importInto(s, cfg, log); err != nil {
 		return err
 	}
-	noteImport(cfg, log)
+	recordImport(cfg, log)
 	return os.Remove(begun)
 }
 
@@ -135,7 +135,7 @@ func importInto(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
 	return nil
 }
 
-func noteImport(cfg *config.Config, log *slog.Logger) {
+func recordImport(cfg *config.Config, log *slog.Logger) {
 	if err := markImport(cfg.DataDir); err != nil {
 		log.Warn("the next start will not know that Mosquitto's data was taken over", "err", err)
 	}

@@ -31,23 +31,23 @@ func Open(cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 		return nil, err
 	}
 	if Imports(cfg) {
-		if err := takeOver(cfg, dir, log); err != nil {
+		if err := importMosquittoDB(cfg, dir, log); err != nil {
 			return nil, err
 		}
 	}
 	s, err := storage.New(open, storage.Options{Name: name, Logger: log})
 	if err != nil {
-		return nil, engines[cfg.Store.Engine].withCure(err)
+		return nil, engines[cfg.Store.Engine].withRemedy(err)
 	}
-	store, err := begun(s, cfg, log)
+	store, err := initialize(s, cfg, log)
 	if im := cfg.Imported; err == nil && im != nil && im.Stays && cfg.DataDir == config.DefaultData {
-		noteImport(cfg, log) // so that it stays when another start has made the new place
+		recordImport(cfg, log) // so that it stays when another start has made the new place
 	}
 	return store, err
 }
 
-// begun gives a new store its initial data and returns it, or closes it.
-func begun(s *storage.Store, cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
+// initialize gives a new store its initial data and returns it, or closes it.
+func initialize(s *storage.Store, cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	if err := fill(s, cfg, log); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -62,9 +62,9 @@ func openRedis(cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	}
 	s, err := redis.NewStore(redis.Options{URL: url, Prefix: cfg.Store.RedisName}, storage.Options{Logger: log})
 	if err != nil {
-		return nil, err // and no nil pointer as a store
+		return nil, err // avoid a nil pointer in a non-nil interface
 	}
-	return begun(s, cfg, log)
+	return initialize(s, cfg, log)
 }
 
 // Close closes a store, if there is one.
@@ -92,11 +92,11 @@ func opener(cfg *config.Store, dir string, log *slog.Logger) (open func() (kv.KV
 	return func() (kv.KV, error) { return engines[cfg.Engine].open(dir) }, dir, nil
 }
 
-// hangsAfter is how long a write must take for the disk to count as hung: a busy one may need
+// diskHangThreshold is how long a write must take for the disk to count as hung: a busy one may need
 // seconds.
-const hangsAfter = 5 * time.Second
+const diskHangThreshold = 5 * time.Second
 
-// Trouble says why a store does not accept what must be stored.
+// Trouble returns the reasons why a store is not accepting writes.
 func Trouble(s mqtt.Store) []string {
 	if s == nil {
 		return nil
@@ -104,7 +104,7 @@ func Trouble(s mqtt.Store) []string {
 	if err := s.Err(); err != nil {
 		return []string{"the store has failed: " + err.Error()}
 	}
-	if ours, ok := s.(*storage.Store); ok && ours.Waits() > hangsAfter {
+	if ours, ok := s.(*storage.Store); ok && ours.Waits() > diskHangThreshold {
 		return []string{fmt.Sprintf("the store does not answer, a write has taken %v: see the system's log about its disk", ours.Waits().Round(time.Second))}
 	}
 	return nil

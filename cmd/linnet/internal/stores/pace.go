@@ -6,11 +6,11 @@ import (
 	"github.com/linnetmq/linnet/internal/yield"
 )
 
-// pacedFS has Pebble make way for the broker while it opens a backup: it replays the log then,
-// and writes what was in it to tables. What follows is paced by storage.Backup.
+// pacedFS throttles Pebble while it opens a backup, so that it does not starve the broker. Pebble replays its
+// log then, and writes the contents to tables. storage.Backup throttles the rest.
 type pacedFS struct {
 	vfs.FS
-	canceled func() error // with an error it hurries: Pebble cannot be interrupted there
+	canceled func() error // once it returns an error, throttling stops; Pebble cannot be interrupted here
 }
 
 // Open implements vfs.FS.

@@ -63,7 +63,7 @@ func readCSV(found *rows, text []byte, c *config.Table) error {
 
 // nameColumns sets the names and the key, and applies the settings for columns.
 func (s *sheet) nameColumns(found *rows, columns []column, c *config.Table) error {
-	if err := found.head(s.header, c.Key); err != nil {
+	if err := found.setColumns(s.header, c.Key); err != nil {
 		return err
 	}
 	for c.Key == "" && s.header[found.key] == "" && columns[found.key].values == 0 { // an empty margin

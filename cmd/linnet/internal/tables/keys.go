@@ -11,7 +11,7 @@ import (
 // 2,5 or 2.50 for 2.5. Most tables have none.
 type valueIndex struct {
 	rows     map[string][]byte // by the key as rules write it; nil if several keys have that value
-	misleads map[string]bool   // keys that look like another number than they are, such as 1.234 for 1234
+	misleads map[string]bool   // keys that look like a different number, such as 1.234 for 1234
 }
 
 // indexValue indexes the row that was added with a key. value is that key as JSON.

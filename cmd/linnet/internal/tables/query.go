@@ -41,7 +41,7 @@ func queryPostgreSQL(ctx context.Context, database *pgurl.Database, c *config.Ta
 	for i := range fields {
 		columns[i] = fields[i].Name
 	}
-	unfit := found.head(columns, c.Key)
+	unfit := found.setColumns(columns, c.Key)
 	for unfit == nil && result.NextRow() {
 		cells := result.Values()
 		unfit = found.addCells(string(cells[found.key]), func(i int) []byte { return cellOfPostgreSQL(cells[i], fields[i].DataTypeOID) })
@@ -91,7 +91,7 @@ func queryMySQL(ctx context.Context, database *mysqlurl.Database, c *config.Tabl
 	for i := range types {
 		columns[i], places[i] = types[i].Name(), &cells[i]
 	}
-	for err = found.head(columns, c.Key); err == nil && result.Next(); {
+	for err = found.setColumns(columns, c.Key); err == nil && result.Next(); {
 		if err = result.Scan(places...); err == nil {
 			err = found.addCells(cells[found.key].String, func(i int) []byte { return cellOfMySQL(cells[i], types[i].DatabaseTypeName()) })
 		}

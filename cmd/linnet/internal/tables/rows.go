@@ -34,14 +34,14 @@ type rows struct {
 	warned   map[string]bool
 }
 
-// mostWarnings bounds the warnings about one table.
-const mostWarnings = 20
+// maxWarnings bounds the warnings about one table.
+const maxWarnings = 20
 
 // warn adds a warning, unless there is one about the same subject.
 func (r *rows) warn(subject, format string, args ...any) {
 	switch {
-	case r.warned[subject] || len(r.warnings) > mostWarnings:
-	case len(r.warnings) == mostWarnings:
+	case r.warned[subject] || len(r.warnings) > maxWarnings:
+	case len(r.warnings) == maxWarnings:
 		r.warnings = append(r.warnings, "there are more warnings: fix these to see them")
 	default:
 		r.warned[subject], r.warnings = true, append(r.warnings, fmt.Sprintf(format, args...))
@@ -52,8 +52,8 @@ func excerpt(text string) string { return textfile.Excerpt(text, 200) }
 
 func newRows() *rows { return &rows{byKey: make(map[string][]byte), warned: make(map[string]bool)} }
 
-// head notes the names of the columns, and which has the keys: the first, if key is "".
-func (r *rows) head(columns []string, key string) error {
+// setColumns records the column names and the key column, which is the first if key is "".
+func (r *rows) setColumns(columns []string, key string) error {
 	if len(columns) == 0 {
 		return errors.New("it has no columns")
 	}

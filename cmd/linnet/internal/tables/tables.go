@@ -1,6 +1,6 @@
-// Package tables keeps the tables of a configuration in memory, so that rules can look things up
-// without waiting: it reads files again when they change, and runs queries again from time to
-// time. A table that cannot be read stays as it was. The package knows nothing of rules.
+// Package tables keeps the configured lookup tables in memory, so that rules can use them without blocking.
+// It rereads files when they change, and reruns queries periodically. A table that cannot be read keeps its
+// previous rows. The package does not depend on rules.
 package tables
 
 import (
@@ -30,13 +30,13 @@ type Set struct {
 	stopped bool
 }
 
-// table is one of them.
+// table is one lookup table.
 type table struct {
 	config  config.Table
 	read    func(context.Context) (*rows, error)
 	watcher *filewatch.Watcher // nil for a query
 	rows    atomic.Pointer[rows]
-	unread  atomic.Pointer[error] // why there are no rows
+	loadErr atomic.Pointer[error] // why there are no rows
 	tried   chan struct{}         // closed after the first attempt to read it
 	failing atomic.Bool
 }
@@ -71,7 +71,7 @@ func (s *Set) Prepare(cfg *config.Config) (apply func(), err error) {
 		} else {
 			key = ".url"
 			t.read, err = queryOf(&c)
-			t.unread.Store(new(fmt.Errorf("table %s is not read yet: its database has not answered", c.Name)))
+			t.loadErr.Store(new(fmt.Errorf("table %s is not read yet: its database has not answered", c.Name)))
 		}
 		if next[c.Name] = t; err != nil {
 			mistakes = append(mistakes, cfg.Blame(config.Element("tables", i)+key, err))
@@ -107,7 +107,7 @@ func (s *Set) replace(next map[string]*table) {
 		if t.watcher != nil {
 			s.logWarnings(t, t.rows.Load())
 		}
-		s.readers.Go(func() { s.follow(ctx, t) })
+		s.readers.Go(func() { s.watch(ctx, t) })
 	}
 	patience, stop := context.WithTimeout(ctx, firstWait)
 	defer stop()
@@ -122,8 +122,8 @@ func (s *Set) replace(next map[string]*table) {
 	s.all.Store(&next)
 }
 
-// follow reads a table repeatedly until ctx ends.
-func (s *Set) follow(ctx context.Context, t *table) {
+// watch reads a table repeatedly until ctx ends.
+func (s *Set) watch(ctx context.Context, t *table) {
 	if t.watcher != nil {
 		for retry.Wait(ctx.Done(), filewatch.Every) {
 			if t.watcher.Settled(time.Time{}) {
@@ -156,7 +156,7 @@ func (s *Set) refresh(ctx context.Context, t *table) {
 	}
 	wasFailing := t.failing.Swap(err != nil)
 	if err != nil {
-		t.unread.Store(new(fmt.Errorf("table %s cannot be read: %w", t.config.Name, err)))
+		t.loadErr.Store(new(fmt.Errorf("table %s cannot be read: %w", t.config.Name, err)))
 		if !wasFailing || t.watcher != nil {
 			s.log.Warn("a table cannot be read; rules go on with the rows that it had, if any", "table", t.config.Name, "err", err)
 		}
@@ -183,7 +183,7 @@ func (s *Set) Lookup(name, key string) ([]byte, error) {
 	return found.byKey[key], nil
 }
 
-// LookupValue is Lookup for a number or a Boolean in JSON. It finds the key however the table writes it.
+// LookupValue is like Lookup, for a JSON number or Boolean. It finds the key however the table spells it.
 func (s *Set) LookupValue(name, key string) ([]byte, error) {
 	found, err := s.rowsOf(name)
 	if err != nil {
@@ -200,7 +200,7 @@ func (s *Set) rowsOf(name string) (*rows, error) {
 	if found := t.rows.Load(); found != nil {
 		return found, nil
 	}
-	return nil, *t.unread.Load()
+	return nil, *t.loadErr.Load()
 }
 
 // OnStopped ends the reading of tables.

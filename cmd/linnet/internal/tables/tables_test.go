@@ -168,10 +168,10 @@ func TestSeparatorsAgree(t *testing.T) {
 func TestTooManyWarnings(t *testing.T) {
 	t.Parallel()
 	got := newRows()
-	for i := range 2 * mostWarnings {
+	for i := range 2 * maxWarnings {
 		got.warn(strconv.Itoa(i), "warning")
 	}
-	if len(got.warnings) != mostWarnings+1 || !strings.Contains(got.warnings[mostWarnings], "more warnings") {
+	if len(got.warnings) != maxWarnings+1 || !strings.Contains(got.warnings[maxWarnings], "more warnings") {
 		t.Errorf("%q", got.warnings)
 	}
 }

@@ -12,13 +12,13 @@ import (
 // the SHA-1 of the service's name, as "sc showsid linnet" shows.
 const account = "S-1-5-80-3207912094-1632506223-4247457782-4168291828-1693007960"
 
-// rights makes administrators the owners of home, and lets only them, the system and the service
-// in. Without it all users could read what is below ProgramData, and add files there.
-const rights = "O:BAD:P(A;OICI;FA;;;BA)(A;OICI;FA;;;SY)(A;OICI;FA;;;" + account + ")"
+// homeACL makes administrators the owners of home, and grants access only to them, the system and the
+// service. Without it all users could read what is under ProgramData, and add files there.
+const homeACL = "O:BAD:P(A;OICI;FA;;;BA)(A;OICI;FA;;;SY)(A;OICI;FA;;;" + account + ")"
 
 // makeHome makes the service's folder, or restricts access to one that an administrator has made.
 func makeHome() error {
-	wanted, err := windows.SecurityDescriptorFromString(rights)
+	wanted, err := windows.SecurityDescriptorFromString(homeACL)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func makeHome() error {
 	attributes := windows.SecurityAttributes{SecurityDescriptor: wanted}
 	attributes.Length = uint32(unsafe.Sizeof(attributes))
 	if err = windows.CreateDirectory(path, &attributes); errors.Is(err, windows.ERROR_ALREADY_EXISTS) {
-		err = closeHome(wanted)
+		err = restrictHome(wanted)
 	}
 	if err != nil {
 		return fmt.Errorf("folder %s: %w", home(), err)
@@ -37,7 +37,7 @@ func makeHome() error {
 	return nil
 }
 
-func closeHome(wanted *windows.SECURITY_DESCRIPTOR) error {
+func restrictHome(wanted *windows.SECURITY_DESCRIPTOR) error {
 	there, err := windows.GetNamedSecurityInfo(home(), windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION)
 	if err != nil {
 		return err

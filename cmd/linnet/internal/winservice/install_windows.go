@@ -45,7 +45,7 @@ func install(std cli.Streams, m *mgr.Mgr) error {
 		name, program(), config.ServiceFile(), config.ServiceData(), logFile()))
 }
 
-// create makes a service with a virtual account, which has no password and no rights but in home:
+// create makes a service with a virtual account, which has no password and no permissions outside home:
 // https://learn.microsoft.com/windows-server/identity/ad-ds/manage/understand-service-accounts
 func create(std cli.Streams, m *mgr.Mgr) (*mgr.Service, error) {
 	s, err := m.CreateService(name, program(), mgr.Config{
@@ -108,40 +108,40 @@ func remove(std cli.Streams, m *mgr.Mgr) error {
 	return std.Print("The service is removed. Configuration, data and log stay in " + home() + ".\n")
 }
 
-// look is the pause between checks of the service's state.
-const look = 100 * time.Millisecond
+// pollInterval is the pause between checks of the service's state.
+const pollInterval = 100 * time.Millisecond
 
 // whenFree changes the program's file, which is locked until a moment after the service has stopped.
 func whenFree(change func() error) (err error) {
-	for range 5 * time.Second / look {
+	for range 5 * time.Second / pollInterval {
 		if err = change(); err == nil || errors.Is(err, fs.ErrNotExist) {
 			break
 		}
-		retry.Wait(nil, look)
+		retry.Wait(nil, pollInterval)
 	}
 	return err
 }
 
-// settled waits until the service is neither starting nor stopping. Both may take as long as the
+// awaitStable waits until the service is neither starting nor stopping. Both may take as long as the
 // store needs.
-func settled(s *mgr.Service) (svc.State, error) {
+func awaitStable(s *mgr.Service) (svc.State, error) {
 	for {
 		status, err := s.Query()
 		if err != nil || status.State != svc.StartPending && status.State != svc.StopPending {
 			return status.State, err
 		}
-		retry.Wait(nil, look)
+		retry.Wait(nil, pollInterval)
 	}
 }
 
 func stop(s *mgr.Service) error {
-	state, err := settled(s)
+	state, err := awaitStable(s)
 	if err == nil && state != svc.Stopped {
 		_, err = s.Control(svc.Stop)
 	}
 	for err == nil && state != svc.Stopped {
-		retry.Wait(nil, look)
-		state, err = settled(s)
+		retry.Wait(nil, pollInterval)
+		state, err = awaitStable(s)
 	}
 	if err != nil {
 		return fmt.Errorf("stop the service: %w", err)
@@ -153,7 +153,7 @@ func start(s *mgr.Service) error {
 	if err := s.Start(); err != nil && !errors.Is(err, windows.ERROR_SERVICE_ALREADY_RUNNING) {
 		return fmt.Errorf("start the service: %w; see %s", err, logFile())
 	}
-	state, err := settled(s)
+	state, err := awaitStable(s)
 	if err == nil && state != svc.Running {
 		err = fmt.Errorf("the service is installed, but does not run: the last line of %s says why", logFile())
 	}

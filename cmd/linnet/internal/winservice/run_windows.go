@@ -42,7 +42,7 @@ func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status c
 	}
 	if file, unopened := logfile.Open(logFile(), logLimits); unopened == nil {
 		slog.New(slog.NewJSONHandler(cli.PlainJSON(file), cli.LogOptions(slog.LevelInfo))).Error("the service has ended", "err", err)
-		_ = file.Close() // there is nobody else to tell
+		_ = file.Close() // a write error cannot be reported
 	}
 	return true, cli.ExitFailed
 }
@@ -50,7 +50,7 @@ func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status c
 // logLimits apply unless the configuration names a log file.
 var logLimits = logfile.Options{MaximumSize: 100 << 20, MaximumBackups: 5}
 
-// supervise runs the broker, tells the service manager its state, and ends it when asked to.
+// supervise runs the broker, reports its state to the service manager, and stops it on request.
 func supervise(ctx context.Context, requests <-chan svc.ChangeRequest, status chan<- svc.Status) error {
 	if err := os.Chdir(home()); err != nil { // names in the configuration are relative to it
 		return err
@@ -65,8 +65,8 @@ func supervise(ctx context.Context, requests <-chan svc.ChangeRequest, status ch
 		ended <- serve.Run(ctx, load, cli.Streams{Out: io.Discard, Err: io.Discard}, func(*slog.Logger) { tell() })
 	})
 
-	const patience = 30_000 // milliseconds that the manager waits for the next check point
-	now := svc.Status{State: svc.StartPending, WaitHint: patience}
+	const waitHint = 30_000 // milliseconds that the manager waits for the next check point
+	now := svc.Status{State: svc.StartPending, WaitHint: waitHint}
 	tick := time.NewTicker(5 * time.Second)
 	defer tick.Stop()
 	for {
@@ -82,7 +82,7 @@ func supervise(ctx context.Context, requests <-chan svc.ChangeRequest, status ch
 			}
 		case r := <-requests:
 			if r.Cmd == svc.Stop || r.Cmd == svc.Shutdown {
-				now = svc.Status{State: svc.StopPending, WaitHint: patience}
+				now = svc.Status{State: svc.StopPending, WaitHint: waitHint}
 				stop()
 			}
 		}

@@ -21,10 +21,10 @@ const (
 	list
 	object
 	reference // ${path}
-	pending   // parts that are joined, and laid over a base, once all files are read
+	pending   // parts that are concatenated and merged onto a base once all files are read
 )
 
-// Node is a value. nil stands for one that is not given, and all methods take it.
+// Node is a value. A nil Node is a missing value, and all methods accept it.
 type Node struct {
 	at     string
 	kind   kind
@@ -183,7 +183,7 @@ func (n *Node) setPaths(path []string) {
 
 func (n *Node) unresolved() bool { return n != nil && n.kind == pending }
 
-// merge lays one value over another, and may change both.
+// merge merges top onto base, and may modify both.
 func merge(base, top *Node) *Node {
 	switch {
 	case base == nil || top == nil:

@@ -18,7 +18,7 @@ const (
 	maximumIncludes = 1000
 )
 
-// Document gathers files and variables; later ones are laid over earlier ones.
+// Document collects files and variables. Later ones override earlier ones.
 type Document struct {
 	// Dirs are where includes are looked for that are not beside their file.
 	Dirs []string
@@ -55,7 +55,7 @@ func (d *Document) Set(variable string, path []string, value string) error {
 			return err
 		}
 		if p.tokens[0].mark != "" {
-			return p.wrong("there is more than one value")
+			return p.syntaxError("there is more than one value")
 		}
 	}
 	d.root = merge(d.root, below(path, n))
@@ -77,7 +77,7 @@ func (d *Document) parse(name string, content []byte, depth int) (*Node, error) 
 	}
 	n, err := p.object("}", depth)
 	if err == nil && !p.take("") {
-		err = p.wrong("the file goes on after its last }")
+		err = p.syntaxError("the file goes on after its last }")
 	}
 	return n, err
 }
@@ -90,7 +90,7 @@ type parser struct {
 
 func (p *parser) at() string { return fmt.Sprintf("%s:%d", p.name, p.tokens[0].line) }
 
-func (p *parser) wrong(text string) error { return errors.New(p.at() + ": " + text) }
+func (p *parser) syntaxError(text string) error { return errors.New(p.at() + ": " + text) }
 
 func (p *parser) next() token {
 	t := p.tokens[0]
@@ -152,9 +152,9 @@ func (p *parser) field(depth int) (*Node, error) {
 	case n == 0 && p.atInclude():
 		return p.include(depth)
 	case p.tokens[0].mark == "":
-		return nil, p.wrong("a } is missing")
+		return nil, p.syntaxError("a } is missing")
 	case n == 0:
-		return nil, p.wrong("expected key = value; a text with : or other special characters needs quotes")
+		return nil, p.syntaxError("expected key = value; a text with : or other special characters needs quotes")
 	}
 	p.tokens = p.tokens[n:]
 	appends := p.take("+=")
@@ -213,7 +213,7 @@ func (p *parser) value(depth int) (*Node, error) {
 	}
 	switch {
 	case len(n.items) == 0:
-		return nil, p.wrong("a value is missing, or a ]")
+		return nil, p.syntaxError("a value is missing, or a ]")
 	case len(n.items) == 1 && n.items[0].kind != reference:
 		return n.items[0], nil
 	}
@@ -222,7 +222,7 @@ func (p *parser) value(depth int) (*Node, error) {
 
 func (p *parser) part(depth int) (*Node, error) {
 	if depth > maximumDepth {
-		return nil, p.wrong("values are nested too deeply")
+		return nil, p.syntaxError("values are nested too deeply")
 	}
 	n := &Node{at: p.at(), kind: text}
 	switch t := p.next(); {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// maximumWork bounds the values and bytes that substitutions may make.
-const maximumWork = 4 << 20
+// maxWork bounds the values and bytes that substitutions may make.
+const maxWork = 4 << 20
 
 // Resolve returns what the document says, with its substitutions made. One that names no key
 // takes the variable of that name.
@@ -41,7 +41,7 @@ func (r *resolver) resolve(n *Node) *Node {
 		r.work += 8 + len(n.text)
 	}
 	switch {
-	case r.work > maximumWork || r.depth > maximumDepth:
+	case r.work > maxWork || r.depth > maximumDepth:
 		r.fail(n, "substitutions make too much of this value")
 		return nil
 	case n.kind == reference:

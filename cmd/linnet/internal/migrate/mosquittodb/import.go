@@ -59,16 +59,16 @@ func Import(file string, to mqtt.Store) (*Imported, error) {
 	if err != nil {
 		return nil, fmt.Errorf("import %s: %w", file, err)
 	}
-	x := &importer{
+	im := &importer{
 		file: file, written: info.ModTime(), store: to, next: state.NextSession,
 		sessions: map[string]*session{}, unreleased: map[uint64]*message{}, lastRetained: map[string]uint64{},
 	}
 	// Most of the heap is one list without pointers: it costs little to collect garbage often.
 	defer debug.SetGCPercent(debug.SetGCPercent(20))
-	if err := x.run(state); err != nil {
+	if err := im.run(state); err != nil {
 		return nil, fmt.Errorf("import from Mosquitto: %w", err)
 	}
-	found := x.found // the rest of x is not needed any more
+	found := im.found // the rest of x is not needed any more
 	return &found, nil
 }
 
@@ -95,74 +95,74 @@ type importer struct {
 type session struct {
 	mqtt.StoredSession
 	index uint32 // from 1, in the order of the file
-	next  uint64 // place of its next message
+	next  uint64 // the queue position of its next message
 	total uint64 // size of all its messages
 }
 
-func (x *importer) run(before *mqtt.StoredState) error {
-	clients, err := x.count() // finds damage, too, before anything is written
+func (im *importer) run(before *mqtt.StoredState) error {
+	clients, err := im.count() // finds damage, too, before anything is written
 	if err != nil {
 		return err
 	}
-	x.tx = x.store.Begin()
-	x.clear(before, clients)
+	im.tx = im.store.Begin()
+	im.clear(before, clients)
 	// No number up to that of a deleted session is reused: if this import is interrupted, no
 	// session of the next one gets the messages that it leaves.
-	x.tx.DeleteSession(x.next + clients)
-	if err := x.each(x.first); err != nil {
+	im.tx.DeleteSession(im.next + clients)
+	if err := im.each(im.first); err != nil {
 		return err
 	}
-	if len(x.unreleased) > 0 {
-		if err := x.each(x.release); err != nil {
+	if len(im.unreleased) > 0 {
+		if err := im.each(im.release); err != nil {
 			return err
 		}
 	}
-	if err := x.each(x.second); err != nil {
+	if err := im.each(im.second); err != nil {
 		return err
 	}
-	for _, s := range x.sessions {
-		x.tx.PutSession(&s.StoredSession)
-		if err := x.wrote(len(s.ClientID)); err != nil {
+	for _, s := range im.sessions {
+		im.tx.PutSession(&s.StoredSession)
+		if err := im.wrote(len(s.ClientID)); err != nil {
 			return err
 		}
 	}
-	x.tx.PutTotals(time.Now(), nil)
-	return x.commit(mqtt.StoreSynced)
+	im.tx.PutTotals(time.Now(), nil)
+	return im.commit(mqtt.StoreSynced)
 }
 
-// count returns how many sessions the file has at most, and notes its messages.
-func (x *importer) count() (clients uint64, err error) {
+// count returns an upper bound on the sessions in the file, and indexes its messages.
+func (im *importer) count() (clients uint64, err error) {
 	named := 0 // messages, once for each receiver
-	err = x.each(func(record any) error {
+	err = im.each(func(record any) error {
 		switch r := record.(type) {
 		case *client:
 			clients++
 		case *message:
-			x.receivers.add(r.number, len(r.topic)+len(r.payload)+messageOverhead)
+			im.receivers.add(r.number, len(r.topic)+len(r.payload)+messageOverhead)
 		case *delivery, retained:
 			named++
 		}
 		return nil
 	})
-	x.receivers.expect(named)
+	im.receivers.expect(named)
 	return clients, err
 }
 
 // clear removes what an interrupted attempt left behind. Sessions are written last, so there
 // may be only data under their numbers, for as many sessions as the file has. A store reserves
 // up to 1024 numbers after the used ones.
-func (x *importer) clear(before *mqtt.StoredState, clients uint64) {
-	for n := x.next - min(x.next-1, clients+1024); n < x.next; n++ {
-		x.tx.DeleteSession(n)
+func (im *importer) clear(before *mqtt.StoredState, clients uint64) {
+	for n := im.next - min(im.next-1, clients+1024); n < im.next; n++ {
+		im.tx.DeleteSession(n)
 	}
 	for i := range before.Retained {
-		x.tx.Unretain(before.Retained[i].Topic)
+		im.tx.Unretain(before.Retained[i].Topic)
 	}
 }
 
 // each calls f for each record of the file.
-func (x *importer) each(f func(record any) error) error {
-	for record, err := range records(x.file) {
+func (im *importer) each(f func(record any) error) error {
+	for record, err := range records(im.file) {
 		if err == nil {
 			err = f(record)
 		}
@@ -173,20 +173,20 @@ func (x *importer) each(f func(record any) error) error {
 	return nil
 }
 
-// first finds out who is to get which message.
-func (x *importer) first(record any) error {
+// first is the first pass, which determines the recipients of each message.
+func (im *importer) first(record any) error {
 	switch r := record.(type) {
 	case header:
-		x.found.Final = r.final
+		im.found.Final = r.final
 	case *client:
-		x.client(r)
+		im.client(r)
 	case *delivery:
-		return x.delivery(r)
+		return im.delivery(r)
 	case *subscription:
-		return x.subscription(r)
+		return im.subscription(r)
 	case retained:
-		if m := x.receivers.find(uint64(r)); m != nil {
-			x.receivers.give(m, receiver{})
+		if m := im.receivers.find(uint64(r)); m != nil {
+			im.receivers.give(m, receiver{})
 		}
 	}
 	return nil
@@ -195,50 +195,50 @@ func (x *importer) first(record any) error {
 // messageOverhead is what a queued message counts for besides its bytes.
 const messageOverhead = 128
 
-func (x *importer) client(r *client) {
+func (im *importer) client(r *client) {
 	if r.clientID == "" || !utf8.ValidString(r.clientID) {
-		x.found.LeftOut++
+		im.found.LeftOut++
 		return
 	}
-	x.found.Sessions++
-	s := &session{index: uint32(x.found.Sessions), next: 1}
-	s.Session, s.ClientID, s.SessionExpiryInterval = x.next, r.clientID, r.expiry
+	im.found.Sessions++
+	s := &session{index: uint32(im.found.Sessions), next: 1}
+	s.Session, s.ClientID, s.SessionExpiryInterval = im.next, r.clientID, r.expiry
 	s.Version, s.SentBefore, s.DisconnectedAt = packets.V5, 1, r.left
 	if r.expiry == expiryNever {
 		s.Version = packets.V311
 	}
 	if r.left.IsZero() {
-		s.DisconnectedAt = x.written
+		s.DisconnectedAt = im.written
 	}
-	x.sessions[r.clientID] = s
-	x.next++
+	im.sessions[r.clientID] = s
+	im.next++
 }
 
-func (x *importer) subscription(r *subscription) error {
-	s := x.sessions[r.clientID]
+func (im *importer) subscription(r *subscription) error {
+	s := im.sessions[r.clientID]
 	if s == nil || r.QoS > 2 || topics.ValidFilter(r.Filter) != nil {
-		x.found.LeftOut++
+		im.found.LeftOut++
 		return nil
 	}
-	x.found.Subscriptions++
-	x.tx.PutSubscription(s.Session, &mqtt.StoredSubscription{Session: s.Session, Subscription: r.Subscription, SubscriptionID: r.id})
-	return x.wrote(len(r.Filter))
+	im.found.Subscriptions++
+	im.tx.PutSubscription(s.Session, &mqtt.StoredSubscription{Session: s.Session, Subscription: r.Subscription, SubscriptionID: r.id})
+	return im.wrote(len(r.Filter))
 }
 
 // delivery gives a message its place in the queue of a session. One that was sent keeps its
 // packet identifier [MQTT-4.4.0-1], which follows from the place.
-func (x *importer) delivery(r *delivery) error {
-	s, m := x.sessions[r.clientID], x.receivers.find(r.message)
+func (im *importer) delivery(r *delivery) error {
+	s, m := im.sessions[r.clientID], im.receivers.find(r.message)
 	switch {
 	case m == nil: // the message has expired
 		return nil
 	case s == nil || r.qos == 0 || r.qos > 2:
-		x.found.LeftOut++
+		im.found.LeftOut++
 		return nil
 	case r.inbound:
-		x.tx.PutReceived(s.Session, r.packetID)
-		x.unreleased[r.message] = nil
-		return x.wrote(0)
+		im.tx.PutReceived(s.Session, r.packetID)
+		im.unreleased[r.message] = nil
+		return im.wrote(0)
 	}
 	sent := r.state != queued && r.packetID != 0
 	if sent {
@@ -246,16 +246,16 @@ func (x *importer) delivery(r *delivery) error {
 		s.next += (uint64(r.packetID) + identifiers - 1 - (s.next-1)%identifiers) % identifiers
 	}
 	to := s.receive(m)
-	to.qos, to.retain, to.ids = r.qos, r.retain, x.receivers.shared(r.ids)
-	x.found.Messages++
+	to.qos, to.retain, to.ids = r.qos, r.retain, im.receivers.shared(r.ids)
+	im.found.Messages++
 	if sent {
 		s.SentBefore = s.next
 	}
 	if r.state.released() {
-		x.tx.Release(s.Session, to.place, to.total)
-		return x.wrote(0)
+		im.tx.Release(s.Session, to.place, to.total)
+		return im.wrote(0)
 	}
-	x.receivers.give(m, to)
+	im.receivers.give(m, to)
 	return nil
 }
 
@@ -268,18 +268,18 @@ func (s *session) receive(m *known) receiver {
 }
 
 // second writes the messages.
-func (x *importer) second(record any) error {
+func (im *importer) second(record any) error {
 	r, ok := record.(*message)
 	if !ok {
 		return nil
 	}
-	to, isRetained := x.references(r)
+	to, isRetained := im.references(r)
 	if len(to) == 0 && !isRetained {
 		return nil
 	}
 	if topics.ValidName(r.topic) != nil || r.qos > 2 {
-		x.found.LeftOut++
-		x.found.Messages -= len(to)
+		im.found.LeftOut++
+		im.found.Messages -= len(to)
 		return nil
 	}
 	body := &mqtt.StoredBody{Topic: r.topic, Payload: r.payload, Origin: r.origin, QoS: r.qos, Retain: r.retain}
@@ -288,38 +288,38 @@ func (x *importer) second(record any) error {
 	}
 	var err error
 	if body.Properties, err = forwarded(&r.properties); err != nil {
-		return fmt.Errorf("%s: a message to %q: %w", x.file, r.topic, err)
+		return fmt.Errorf("%s: a message to %q: %w", im.file, r.topic, err)
 	}
 	if len(to) > 0 {
-		x.tx.Enqueue(body, to)
+		im.tx.Enqueue(body, to)
 	}
 	if isRetained && len(r.payload) > 0 {
 		body.Retain, body.Seq = true, r.number&(1<<62-1)
-		x.tx.Retain(body)
-		x.found.Retained++
+		im.tx.Retain(body)
+		im.found.Retained++
 	}
-	return x.wrote(2 * len(r.payload))
+	return im.wrote(2 * len(r.payload))
 }
 
 // references returns who gets a message, and whether it is retained.
-func (x *importer) references(r *message) (to []mqtt.StoredReference, isRetained bool) {
-	m := x.receivers.find(r.number)
+func (im *importer) references(r *message) (to []mqtt.StoredReference, isRetained bool) {
+	m := im.receivers.find(r.number)
 	if m == nil { // Mosquitto has rewritten the file
 		return nil, false
 	}
-	to = x.to[:0]
-	for one := range x.receivers.of(m) {
+	to = im.to[:0]
+	for one := range im.receivers.of(m) {
 		if one.session == 0 {
-			isRetained = r.number >= x.lastRetained[r.topic]
+			isRetained = r.number >= im.lastRetained[r.topic]
 			continue
 		}
 		to = append(to, mqtt.StoredReference{
-			Session: x.next - uint64(x.found.Sessions) + uint64(one.session) - 1,
-			Place:   one.place, Total: one.total, QoS: one.qos, Retain: one.retain, IDs: x.receivers.ids[one.ids],
+			Session: im.next - uint64(im.found.Sessions) + uint64(one.session) - 1,
+			Place:   one.place, Total: one.total, QoS: one.qos, Retain: one.retain, IDs: im.receivers.ids[one.ids],
 		})
 	}
 	slices.Reverse(to)
-	x.to = to
+	im.to = to
 	return to, isRetained
 }
 
@@ -342,18 +342,18 @@ func forwarded(p *packets.Properties) ([]byte, error) {
 const portion = 1 << 20
 
 // wrote commits what was written once there is enough.
-func (x *importer) wrote(bytes int) error {
-	x.pending += int64(bytes) + messageOverhead
-	if x.pending < portion {
+func (im *importer) wrote(bytes int) error {
+	im.pending += int64(bytes) + messageOverhead
+	if im.pending < portion {
 		return nil
 	}
-	err := x.commit(mqtt.StoreWritten)
-	x.tx, x.pending = x.store.Begin(), 0
+	err := im.commit(mqtt.StoreWritten)
+	im.tx, im.pending = im.store.Begin(), 0
 	return err
 }
 
-func (x *importer) commit(level mqtt.StoreLevel) error {
+func (im *importer) commit(level mqtt.StoreLevel) error {
 	done := make(chan error, 1)
-	x.tx.Commit(level, func(err error) { done <- err })
+	im.tx.Commit(level, func(err error) { done <- err })
 	return <-done
 }

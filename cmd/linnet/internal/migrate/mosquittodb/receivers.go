@@ -35,53 +35,53 @@ type receiver struct {
 }
 
 // add notes a message. Call it only before expect.
-func (x *receivers) add(number uint64, size int) {
-	x.messages = append(x.messages, known{number: number, size: uint32(size)})
+func (im *receivers) add(number uint64, size int) {
+	im.messages = append(im.messages, known{number: number, size: uint32(size)})
 }
 
 // expect makes room for n receivers.
-func (x *receivers) expect(n int) {
+func (im *receivers) expect(n int) {
 	byNumber := func(a, b known) int { return cmp.Compare(a.number, b.number) }
-	if !slices.IsSortedFunc(x.messages, byNumber) {
-		slices.SortFunc(x.messages, byNumber)
+	if !slices.IsSortedFunc(im.messages, byNumber) {
+		slices.SortFunc(im.messages, byNumber)
 	}
-	x.all, x.ids, x.idsAt = make([]receiver, 1, n+1), make([][]uint32, 1), map[string]uint32{}
+	im.all, im.ids, im.idsAt = make([]receiver, 1, n+1), make([][]uint32, 1), map[string]uint32{}
 }
 
 // find returns a message, nil if the file does not have it.
-func (x *receivers) find(number uint64) *known {
-	i, found := slices.BinarySearchFunc(x.messages, number, func(m known, number uint64) int { return cmp.Compare(m.number, number) })
+func (im *receivers) find(number uint64) *known {
+	i, found := slices.BinarySearchFunc(im.messages, number, func(m known, number uint64) int { return cmp.Compare(m.number, number) })
 	if !found {
 		return nil
 	}
-	return &x.messages[i]
+	return &im.messages[i]
 }
 
 // give adds a receiver of a message. It may be changed until the next is added.
-func (x *receivers) give(m *known, to receiver) *receiver {
-	to.before, m.last = m.last, uint32(len(x.all))
-	x.all = append(x.all, to)
-	return &x.all[m.last]
+func (im *receivers) give(m *known, to receiver) *receiver {
+	to.before, m.last = m.last, uint32(len(im.all))
+	im.all = append(im.all, to)
+	return &im.all[m.last]
 }
 
 // of returns the receivers of a message, the last one first.
-func (x *receivers) of(m *known) iter.Seq[*receiver] {
+func (im *receivers) of(m *known) iter.Seq[*receiver] {
 	return func(yield func(*receiver) bool) {
-		for i := m.last; i != 0 && yield(&x.all[i]); i = x.all[i].before {
+		for i := m.last; i != 0 && yield(&im.all[i]); i = im.all[i].before {
 		}
 	}
 }
 
 // shared returns where in x.ids a list is.
-func (x *receivers) shared(ids []uint32) uint32 {
+func (im *receivers) shared(ids []uint32) uint32 {
 	if len(ids) == 0 {
 		return 0
 	}
 	text := fmt.Sprint(ids)
-	at, known := x.idsAt[text]
+	at, known := im.idsAt[text]
 	if !known {
-		at = uint32(len(x.ids))
-		x.ids, x.idsAt[text] = append(x.ids, ids), at
+		at = uint32(len(im.ids))
+		im.ids, im.idsAt[text] = append(im.ids, ids), at
 	}
 	return at
 }

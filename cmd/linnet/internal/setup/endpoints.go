@@ -17,20 +17,20 @@ import (
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
-// doors are the ways in which a broker's configuration lets others connect.
-type doors struct {
+// endpoints describes how clients can connect to the configured broker.
+type endpoints struct {
 	cfg        *config.Config
 	file, try  string           // the configuration, and the page that connects
 	users, dir string           // where to make users and certificates
 	tls, pages *config.Listener // nil without one
 	host       string           // that clients use: the requested one if the certificate is valid for it
-	authority  string           // the file that clients need to trust the certificate, "" if systems do
+	caFile     string           // the file that clients need to trust the certificate, "" if systems do
 	issuer     string           // whose certificate that must be, "" if it is there
 }
 
-func (s *setup) doors(cfg *config.Config) *doors {
-	d := &doors{
-		cfg: cfg, file: s.at(configFile), try: s.at(pageFile), users: s.at(usersFile), dir: s.at(certsDir), host: hostOfThisMachine(),
+func (s *setup) endpoints(cfg *config.Config) *endpoints {
+	d := &endpoints{
+		cfg: cfg, file: s.path(configFile), try: s.path(pageFile), users: s.path(usersFile), dir: s.path(certsDir), host: localHostName(),
 	}
 	for i := range cfg.Listeners {
 		switch l := &cfg.Listeners[i]; {
@@ -42,20 +42,20 @@ func (s *setup) doors(cfg *config.Config) *doors {
 	}
 	for _, l := range []*config.Listener{d.pages, d.tls} {
 		if l != nil {
-			d.look(l.TLS.CertFile, s.host)
+			d.inspectCertificate(l.TLS.CertFile, s.host)
 		}
 	}
 	return d
 }
 
-// look finds out the name in a certificate, and what clients need to trust it.
-func (d *doors) look(file, asked string) {
+// inspectCertificate determines the host name in a certificate, and what clients need in order to trust it.
+func (d *endpoints) inspectCertificate(file, asked string) {
 	sent := pemfile.Certificates(file)
 	if len(sent) == 0 {
 		return
 	}
 	d.host = cmp.Or(hostIn(sent[0], asked), d.host)
-	d.authority, d.issuer = "", ""
+	d.caFile, d.issuer = "", ""
 	trusted := func(roots *x509.CertPool) bool {
 		_, err := sent[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: pemfile.Pool(sent[1:])})
 		return err == nil
@@ -64,11 +64,11 @@ func (d *doors) look(file, asked string) {
 	switch {
 	case trusted(nil):
 	case trusted(pemfile.Pool(pemfile.Certificates(beside))):
-		d.authority = beside
+		d.caFile = beside
 	case bytes.Equal(sent[0].RawIssuer, sent[0].RawSubject):
-		d.authority = file
+		d.caFile = file
 	default:
-		d.authority, d.issuer = "AUTHORITY.pem", sent[len(sent)-1].Issuer.String()
+		d.caFile, d.issuer = "AUTHORITY.pem", sent[len(sent)-1].Issuer.String()
 	}
 }
 
@@ -93,15 +93,15 @@ func port(l *config.Listener) string {
 }
 
 // page is the URL for web pages, "" without one.
-func (d *doors) page() string {
+func (d *endpoints) page() string {
 	if d.pages == nil {
 		return ""
 	}
 	return "wss://" + net.JoinHostPort(d.host, port(d.pages)) + d.pages.Path
 }
 
-// word quotes a string so that a shell reads it as one word.
-func word(text string) string {
+// shellQuote quotes a string so that a shell reads it as one word.
+func shellQuote(text string) string {
 	if strings.Contains(text, " ") {
 		return strconv.Quote(text)
 	}
@@ -109,15 +109,15 @@ func word(text string) string {
 }
 
 // missing says what others could need and the configuration does not have.
-func (d *doors) missing() string {
+func (d *endpoints) missing() string {
 	var b strings.Builder
 	lack := func(what, where, lines string) {
 		fmt.Fprintf(&b, "\nIt has no %s. Add below %s:\n\n%s\n", what, where, lines)
 	}
 	certificate := fmt.Sprintf("tls: {cert_file: %s, key_file: %s}}   # linnet certs --dir %s --host %s makes them",
-		config.Quote(d.dir+"/server.pem"), config.Quote(d.dir+"/server.key"), word(d.dir), d.host)
+		config.Quote(d.dir+"/server.pem"), config.Quote(d.dir+"/server.key"), shellQuote(d.dir), d.host)
 	if !d.cfg.KnowsUsers() {
-		lack("users", "access", "  password_file: "+config.Quote(d.users)+"   # linnet passwd add "+word(d.users)+" NAME")
+		lack("users", "access", "  password_file: "+config.Quote(d.users)+"   # linnet passwd add "+shellQuote(d.users)+" NAME")
 	}
 	if !d.cfg.AskedFor("") {
 		var defaults []string
@@ -150,15 +150,15 @@ func start(file string) string {
 }
 
 // next says what to type next.
-func (d *doors) next(user, password string) string {
+func (d *endpoints) next(user, password string) string {
 	var b strings.Builder
 	b.WriteString("\nStart the broker:\n\n  " + start(d.file) + "\n")
 	if d.tls != nil {
 		trust := " --tls"
-		if d.authority != "" {
-			trust = " --cafile " + d.authority
+		if d.caFile != "" {
+			trust = " --cafile " + d.caFile
 		}
-		to := fmt.Sprintf(" -h %s -p %s%s -u %s -P %s", d.host, port(d.tls), trust, word(user), password)
+		to := fmt.Sprintf(" -h %s -p %s%s -u %s -P %s", d.host, port(d.tls), trust, shellQuote(user), password)
 		fmt.Fprintf(&b, "\nTry it in two other terminals, here or on other machines:\n\n  linnet sub%s -t 'hello/#' -v\n  linnet pub%s -t hello/world -m hi\n", to, to)
 		fmt.Fprintf(&b, "\nAn app on a telephone: server %s, port %s, with TLS, user %s, password %s.\n", d.host, port(d.tls), user, password)
 	}
@@ -169,14 +169,14 @@ func (d *doors) next(user, password string) string {
 		}
 		b.WriteString(".\n")
 	}
-	if d.authority != "" {
-		fmt.Fprintf(&b, "First import %s on the telephone and in the browser, as a certificate authority.\n", d.authority)
+	if d.caFile != "" {
+		fmt.Fprintf(&b, "First import %s on the telephone and in the browser, as a certificate authority.\n", d.caFile)
 	}
-	if dir, made := strings.CutSuffix(d.authority, "ca.pem"); made && exists(dir+"ca.key") {
-		fmt.Fprintf(&b, "\nMove %sca.key off this machine: whoever gets it can pose as any web site to those who have\nimported %s. Only linnet certs needs it, to make more certificates.\n", dir, d.authority)
+	if dir, made := strings.CutSuffix(d.caFile, "ca.pem"); made && exists(dir+"ca.key") {
+		fmt.Fprintf(&b, "\nMove %sca.key off this machine: whoever gets it can pose as any web site to those who have\nimported %s. Only linnet certs needs it, to make more certificates.\n", dir, d.caFile)
 	}
 	if d.issuer != "" {
-		fmt.Fprintf(&b, "%s stands for the certificate of %s, which signed yours.\n", d.authority, d.issuer)
+		fmt.Fprintf(&b, "%s stands for the certificate of %s, which signed yours.\n", d.caFile, d.issuer)
 	}
 	if d.cfg.Access.PasswordFile != "" {
 		fmt.Fprintf(&b, "\nSomebody who may only read, also while the broker runs:\n\n  linnet passwd add %s NAME --read-only\n", d.cfg.Access.PasswordFile)

@@ -14,28 +14,27 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// The pauses before sub connects again: each is twice the one before.
+// The exponential backoff before sub reconnects.
 const (
 	firstPause   = 250 * time.Millisecond
 	longestPause = 30 * time.Second
 )
 
-// passing are the transient Reason Codes, after which another connection may succeed.
-var passing = []packets.Code{
+// transientCodes are the transient Reason Codes, after which another connection may succeed.
+var transientCodes = []packets.Code{
 	packets.ErrServerShuttingDown, packets.ErrServerUnavailable, packets.ErrServerBusy, packets.ErrKeepAliveTimeout,
 	packets.ErrConnectionRateExceeded,
 }
 
-// mayPass reports whether another connection may succeed after one that was lost
-// or failed. After any other answer of the server reconnecting would only get
-// the same answer, or take the session from whoever has it now.
-func mayPass(err error) bool {
+// isTransient reports whether reconnecting may succeed after a connection was lost or failed. After any other
+// response, reconnecting would only get the same response, or take the session over from its current client.
+func isTransient(err error) bool {
 	code, answered := errors.AsType[packets.Code](err)
-	return !answered || slices.Contains(passing, code)
+	return !answered || slices.Contains(transientCodes, code)
 }
 
-// follower receives messages over one connection after another.
-type follower struct {
+// subscriber receives messages over one connection after another.
+type subscriber struct {
 	*subFlags
 	options client.Options
 	props   packets.Properties // of SUBSCRIBE
@@ -43,41 +42,40 @@ type follower struct {
 	errOut  io.Writer
 }
 
-// follow prints messages until there are enough, ctx ends or the server refuses.
-// A connection that is lost is made again. ctx ends with -W, too; interrupted only
-// when the user ends the command.
-func (f *follower) follow(ctx, interrupted context.Context) error {
+// run prints messages until there are enough, ctx ends or the server rejects the client. It reconnects after
+// a lost connection. ctx also ends with -W; interrupted ends only when the user stops the command.
+func (f *subscriber) run(ctx, interrupted context.Context) error {
 	c, err := dial(interrupted, f.options)
 	if err != nil {
 		return err
 	}
 	if err := f.subscribe(interrupted, c, f.props, f.errOut); err != nil {
-		return errors.Join(err, leave(c))
+		return errors.Join(err, disconnect(c))
 	}
 	for {
 		select {
 		case <-f.printer.enough:
-			return errors.Join(f.printer.err(), leave(c))
+			return errors.Join(f.printer.err(), disconnect(c))
 		case <-ctx.Done():
-			return errors.Join(f.timeIsOver(interrupted), leave(c))
+			return errors.Join(f.timeoutError(interrupted), disconnect(c))
 		case <-c.Done():
 		}
 		err := c.Err()
 		if err := c.Close(); err != nil { // nothing is printed after it
 			return err
 		}
-		if c, err = f.again(ctx, err); err != nil {
+		if c, err = f.reconnect(ctx, err); err != nil {
 			return err
 		}
 		if c == nil {
-			return f.timeIsOver(interrupted)
+			return f.timeoutError(interrupted)
 		}
 	}
 }
 
-// again connects and subscribes once more after a connection was lost. It returns
+// reconnect connects and subscribes once more after a connection was lost. It returns
 // neither a client nor an error when ctx ends, or when enough was printed already.
-func (f *follower) again(ctx context.Context, lost error) (*client.Client, error) {
+func (f *subscriber) reconnect(ctx context.Context, lost error) (*client.Client, error) {
 	unfinished := false // a SUBSCRIBE may have been lost in a session that is there now
 	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
 	for {
@@ -86,7 +84,7 @@ func (f *follower) again(ctx context.Context, lost error) (*client.Client, error
 			return nil, f.printer.err()
 		default:
 		}
-		if !mayPass(lost) {
+		if !isTransient(lost) {
 			return nil, lost
 		}
 		wait := pauses.Next()
@@ -101,7 +99,7 @@ func (f *follower) again(ctx context.Context, lost error) (*client.Client, error
 		if err == nil && (unfinished || !c.Connack().SessionPresent) { // else the server has the subscriptions
 			if err = f.subscribe(ctx, c, f.props, f.errOut); err != nil {
 				unfinished = true
-				err = errors.Join(err, leave(c))
+				err = errors.Join(err, disconnect(c))
 			}
 		}
 		switch {
@@ -117,18 +115,18 @@ func (f *follower) again(ctx context.Context, lost error) (*client.Client, error
 	}
 }
 
-// timeIsOver is the error of -W before -C messages have come; nil if the user has
+// timeoutError is the error of -W before -C messages have come; nil if the user has
 // ended the command, or enough have come.
-func (f *follower) timeIsOver(interrupted context.Context) error {
+func (f *subscriber) timeoutError(interrupted context.Context) error {
 	if n := f.printer.printed.Load(); interrupted.Err() == nil && n < int64(f.count) {
 		return fmt.Errorf("%d seconds are over, and %d of %d messages have come", f.seconds, n, f.count)
 	}
 	return nil
 }
 
-// leave ends a connection with DISCONNECT. It is no error if the server was first.
-func leave(c *client.Client) error {
-	patience, cancel := context.WithTimeout(context.Background(), goodbye)
+// disconnect ends a connection with DISCONNECT. It is no error if the server was first.
+func disconnect(c *client.Client) error {
+	patience, cancel := context.WithTimeout(context.Background(), disconnectTimeout)
 	defer cancel()
 	err := c.Disconnect(patience, packets.CodeNormalDisconnection)
 	if _, ended := errors.AsType[*client.DisconnectedError](err); ended {
