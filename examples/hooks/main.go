@@ -34,7 +34,7 @@ func (shouter) OnACLCheck(cl *mqtt.Client, topic string, _ bool) bool {
 
 func (shouter) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 	if len(pk.Payload) > 1000 {
-		return nil, packets.ErrQuotaExceeded // the publisher is told
+		return nil, packets.ErrQuotaExceeded // the publisher gets this Reason Code
 	}
 	pk.Payload = bytes.ToUpper(pk.Payload)
 	return pk, nil

@@ -23,7 +23,7 @@ import (
 // turnstile implements mqtt.Listener.
 type turnstile struct {
 	addr  string
-	seats chan struct{} // one token for each connection
+	slots chan struct{} // one token for each connection
 	net.Listener
 }
 
@@ -40,20 +40,20 @@ func (t *turnstile) Serve(establish func(net.Conn) error) error {
 	var connections sync.WaitGroup
 	defer connections.Wait()
 	for {
-		t.seats <- struct{}{}
+		t.slots <- struct{}{}
 		conn, err := t.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return nil
 		}
 		if err != nil { // temporary, such as too many open files
 			log.Print(err)
-			<-t.seats
+			<-t.slots
 			time.Sleep(100 * time.Millisecond)
 			continue
 		}
 		connections.Go(func() {
-			defer func() { <-t.seats }()
-			fmt.Println("seated", len(t.seats))
+			defer func() { <-t.slots }()
+			fmt.Println("seated", len(t.slots))
 			_ = establish(conn) // the server has logged it
 		})
 	}
@@ -76,7 +76,7 @@ func main() {
 	defer stop()
 
 	server := mqtt.New(nil)
-	own := &turnstile{addr: *addr, seats: make(chan struct{}, *seats)}
+	own := &turnstile{addr: *addr, slots: make(chan struct{}, *seats)}
 	if err := errors.Join(server.AddHook(new(auth.AllowHook), nil), server.AddListener(own)); err != nil {
 		log.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Command tcp is the smallest broker: one TCP port, everybody is admitted.
+// Command tcp is the smallest broker: one TCP port, open to all clients.
 package main
 
 import (
@@ -24,7 +24,7 @@ func main() {
 
 	server := mqtt.New(nil)
 	tcp := listeners.NewTCP("t1", *addr, nil)
-	// Without a hook that admits clients, everybody is refused.
+	// Without an authentication hook, every client is rejected.
 	if err := errors.Join(server.AddHook(new(auth.AllowHook), nil), server.AddListener(tcp)); err != nil {
 		log.Fatal(err)
 	}

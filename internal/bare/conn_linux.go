@@ -13,19 +13,19 @@ import (
 	"time"
 )
 
-// Conn is a TCP connection that is bare or open. While it is bare it is read and
-// written through IfBare without blocking; anything that has to block opens it, and
-// Strip makes it bare again. It is a net.Conn that anybody may use.
+// Conn is a TCP connection that is either bare or open. A bare connection is just a descriptor, which is read
+// and written through IfBare without blocking. Anything that has to block opens it, which registers it with
+// Go's poller, and Strip makes it bare again. It implements net.Conn.
 type Conn struct {
 	remote netip.AddrPort
 	open   atomic.Pointer[Open] // nil while it is bare
 
-	mu        sync.Mutex // held while a bare descriptor is used
-	fd        int32      // -1 while it is open and not ours
-	readOver  bool       // a read deadline set since it became bare has expired
-	writeOver bool       // likewise for a write deadline
-	users     int32      // holders of the descriptor; the last one closes it if Close was called
-	closed    bool
+	mu           sync.Mutex // held while a bare descriptor is used
+	fd           int32      // -1 while it is open and not ours
+	readExpired  bool       // a read deadline set since it became bare has expired
+	writeExpired bool       // likewise for a write deadline
+	users        int32      // holders of the descriptor; the last one closes it if Close was called
+	closed       bool
 }
 
 // Open is an open connection, which Go's poller can wait for.
@@ -60,8 +60,8 @@ func Of(conn net.Conn) *Conn {
 	return c
 }
 
-// Stripped takes over a *net.TCPConn and makes it bare; whoever still has conn has a closed
-// connection. Any other connection is returned as it is.
+// Stripped takes over a *net.TCPConn and makes it bare. The original conn is closed. Any other connection is
+// returned unchanged.
 func Stripped(conn net.Conn) net.Conn {
 	c := Of(conn)
 	if c == nil {
@@ -96,13 +96,13 @@ func (c *Conn) openLocked() (*Open, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.readOver {
-		_ = file.SetReadDeadline(time.Now()) // without deadlines, nobody can be waiting
+	if c.readExpired {
+		_ = file.SetReadDeadline(time.Now()) // if deadlines are unsupported, there can be no waiter
 	}
-	if c.writeOver {
+	if c.writeExpired {
 		_ = file.SetWriteDeadline(time.Now()) // the same
 	}
-	c.readOver, c.writeOver = false, false
+	c.readExpired, c.writeExpired = false, false
 	open := &Open{raw, file}
 	c.open.Store(open)
 	return open, nil
@@ -296,7 +296,7 @@ func (c *Conn) SetDeadline(t time.Time) error {
 // SetReadDeadline bounds future reads. An expired deadline wakes any waiter. A bare
 // connection has none; the deadline then applies to whoever opens it to wait.
 func (c *Conn) SetReadDeadline(t time.Time) error {
-	open, err := c.toWait(t, &c.readOver)
+	open, err := c.openForDeadline(t, &c.readExpired)
 	if open == nil {
 		return err
 	}
@@ -305,16 +305,16 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 
 // SetWriteDeadline bounds future writes.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
-	open, err := c.toWait(t, &c.writeOver)
+	open, err := c.openForDeadline(t, &c.writeExpired)
 	if open == nil {
 		return err
 	}
 	return open.conn.SetWriteDeadline(t)
 }
 
-// toWait opens the connection if somebody is to wait for it until t. If it stays
-// bare, over records whether t has passed.
-func (c *Conn) toWait(t time.Time, over *bool) (*Open, error) {
+// openForDeadline opens the connection if a caller may wait on it until t. If it stays bare, over records
+// whether t has passed.
+func (c *Conn) openForDeadline(t time.Time, over *bool) (*Open, error) {
 	if open := c.open.Load(); open != nil {
 		return open, nil
 	}

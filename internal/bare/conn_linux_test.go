@@ -111,8 +111,8 @@ func TestReceiveTellsWhetherThereIsMore(t *testing.T) {
 func TestKernelThatSaysNothing(t *testing.T) {
 	t.Parallel()
 	for _, said := range [][]byte{nil, make([]byte, inqSize), bytes.Repeat([]byte{1}, syscall.SizeofCmsghdr)} {
-		if left(said) >= 0 {
-			t.Errorf("%v says %d", said, left(said))
+		if bytesLeft(said) >= 0 {
+			t.Errorf("%v says %d", said, bytesLeft(said))
 		}
 	}
 }

@@ -1,5 +1,4 @@
-// Package bare has TCP connections that can be bare: nothing but a descriptor,
-// without the net.Conn and the entry in Go's poller, which cost more than
-// everything else a broker keeps for an idle client. On systems other than Linux
-// the functions return what they were given.
+// Package bare provides TCP connections that can be reduced to a bare file descriptor, without the net.Conn
+// and the entry in Go's poller. Those cost more memory than everything else a broker holds for an idle
+// client. On systems other than Linux the functions return their arguments unchanged.
 package bare

@@ -15,13 +15,13 @@ func SayLeft(fd int) { _ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, tcpInq
 // inqSize is the size of the kernel's report: a header and a number.
 const inqSize = syscall.SizeofCmsghdr + 8
 
-// left is what the kernel says is left to read, -1 if it says nothing. It counts
-// the end of the connection as one byte.
-func left(said []byte) int32 {
-	if len(said) < syscall.SizeofCmsghdr+4 ||
-		binary.NativeEndian.Uint32(said[syscall.SizeofCmsghdr-8:]) != syscall.IPPROTO_TCP ||
-		binary.NativeEndian.Uint32(said[syscall.SizeofCmsghdr-4:]) != tcpInq {
+// bytesLeft returns the number of unread bytes in a TCP_INQ control message, or -1 if there is none. The
+// kernel counts the end of the stream as one byte.
+func bytesLeft(cmsg []byte) int32 {
+	if len(cmsg) < syscall.SizeofCmsghdr+4 ||
+		binary.NativeEndian.Uint32(cmsg[syscall.SizeofCmsghdr-8:]) != syscall.IPPROTO_TCP ||
+		binary.NativeEndian.Uint32(cmsg[syscall.SizeofCmsghdr-4:]) != tcpInq {
 		return -1
 	}
-	return int32(binary.NativeEndian.Uint32(said[syscall.SizeofCmsghdr:]))
+	return int32(binary.NativeEndian.Uint32(cmsg[syscall.SizeofCmsghdr:]))
 }

@@ -7,10 +7,9 @@ import (
 	"unsafe"
 )
 
-// The calls here do not tell Go's scheduler that they may block, since they do not:
-// that overhead matters when a call moves only a few bytes. Each call requests
-// non-blocking mode itself, since a descriptor that someone has made blocking would
-// stall the whole process.
+// The calls here do not notify Go's scheduler that they may block, since they do not: that overhead matters
+// when a call moves only a few bytes. Each call requests non-blocking mode itself, since a descriptor that
+// someone has made blocking would stall the whole process.
 
 // Receive reads once from a socket without waiting, into a buffer of at least one byte.
 // more reports whether there may be more to read, the end of the connection included; if
@@ -27,7 +26,7 @@ func Receive(fd int, b []byte) (n int, more bool, err error) {
 	if errno != 0 {
 		return 0, false, errno
 	}
-	return int(got), left(said[:msg.Controllen]) != 0, nil
+	return int(got), bytesLeft(said[:msg.Controllen]) != 0, nil
 }
 
 // Send writes once to a socket without waiting, at least one byte.
@@ -39,15 +38,15 @@ func Send(fd int, b []byte) (n int, err error) {
 	return int(sent), nil
 }
 
-// maximumParts is the most parts that SendParts writes: enough for the large packets
+// maxParts is the most parts that SendParts writes: enough for the large packets
 // read at one time, and the bytes between them.
-const maximumParts = 72
+const maxParts = 72
 
 // SendParts is like Send for several slices, of which it may write only the first few.
 // No part may be empty.
 func SendParts(fd int, parts [][]byte) (n int, err error) {
-	var from [maximumParts]syscall.Iovec
-	count := min(len(parts), maximumParts)
+	var from [maxParts]syscall.Iovec
+	count := min(len(parts), maxParts)
 	for i, part := range parts[:count] {
 		from[i].Base = &part[0]
 		from[i].SetLen(len(part))

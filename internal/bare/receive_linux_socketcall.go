@@ -17,7 +17,7 @@ func Receive(fd int, b []byte) (n int, more bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	return n, left(said[:size]) != 0, nil
+	return n, bytesLeft(said[:size]) != 0, nil
 }
 
 // Send writes once to a socket without waiting, at least one byte.

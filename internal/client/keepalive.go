@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-var errSilent = errors.New("the server has not answered PINGREQ within the keep alive")
+var errPingTimeout = errors.New("the server has not answered PINGREQ within the keep alive")
 
 // ping keeps the connection alive [MQTT-3.1.2-20]: it sends PINGREQ when nothing was sent
 // for three quarters of the Keep Alive, and ends a connection on which nothing
@@ -23,7 +23,7 @@ func (c *Client) ping() {
 		case <-timer.C:
 		}
 		if c.unanswered.Load() && !c.busy.Load() {
-			c.finish(errSilent)
+			c.finish(errPingTimeout)
 			return
 		}
 		idle := time.Since(time.Unix(0, c.lastWrite.Load()))

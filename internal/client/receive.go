@@ -17,14 +17,14 @@ func (c *Client) read() {
 			err = c.handle(pk)
 		}
 		if err != nil {
-			c.finish(ended(err))
+			c.finish(describeEOF(err))
 			return
 		}
 	}
 }
 
-// ended turns the end of the stream into a descriptive error.
-func ended(err error) error {
+// describeEOF turns the end of the stream into a descriptive error.
+func describeEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the server closed the connection")
 	}

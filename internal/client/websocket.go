@@ -102,12 +102,12 @@ func (c *webSocketConn) frame(f ws.Frame) error {
 	return err
 }
 
-// goodbyePatience is how long a peer that is not reading may hold up Close.
-const goodbyePatience = time.Second
+// closeTimeout is how long a peer that is not reading may delay Close.
+const closeTimeout = time.Second
 
 // Close sends a close frame and closes the connection.
 func (c *webSocketConn) Close() error {
-	_ = c.Conn.SetWriteDeadline(time.Now().Add(goodbyePatience))                    // frees a writer that is stuck, too
+	_ = c.Conn.SetWriteDeadline(time.Now().Add(closeTimeout))                       // frees a writer that is stuck, too
 	_ = c.frame(ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusNormalClosure, ""))) // the server may be gone already
 	return c.Conn.Close()
 }

@@ -1,5 +1,5 @@
-// Package clientcert finds the certificate that a client authenticated with. It trusts
-// nothing that TLS has not verified, here or at a proxy that the listener believes.
+// Package clientcert finds the certificate that a client authenticated with. It trusts nothing that TLS has
+// not verified, here or at a proxy that the listener trusts.
 package clientcert
 
 import (
@@ -14,7 +14,7 @@ import (
 func Of(conn net.Conn) *x509.Certificate {
 	state := State(conn)
 	if state == nil {
-		return passedOn(conn)
+		return fromProxy(conn)
 	}
 	if !state.HandshakeComplete || len(state.VerifiedChains) == 0 {
 		return nil
@@ -22,7 +22,7 @@ func Of(conn net.Conn) *x509.Certificate {
 	return state.VerifiedChains[0][0]
 }
 
-// State returns what TLS knows about a connection, nil without TLS.
+// State returns the TLS state of a connection, or nil without TLS.
 func State(conn net.Conn) *tls.ConnectionState {
 	for conn != nil {
 		if secured, ok := conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
@@ -38,8 +38,8 @@ func State(conn net.Conn) *tls.ConnectionState {
 	return nil
 }
 
-// passedOn returns the certificate that a proxy has named, nil if there is none.
-func passedOn(conn net.Conn) *x509.Certificate {
+// fromProxy returns the certificate that a proxy has reported, or nil.
+func fromProxy(conn net.Conn) *x509.Certificate {
 	for conn != nil {
 		if named, ok := conn.(interface{ CertificateName() string }); ok && named.CertificateName() != "" {
 			return &x509.Certificate{Subject: pkix.Name{CommonName: named.CertificateName()}}

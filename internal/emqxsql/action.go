@@ -27,7 +27,7 @@ const HeaderPrefix = "properties."
 // originalUserProperties is how republish names those of the message, whether or not they are selected.
 var originalUserProperties = []string{"${pub_props.'User-Property'}", "${.pub_props.'User-Property'}"}
 
-// Action makes a message of what a query has selected. It is safe for concurrent use.
+// Action builds a message from the row that a query has selected. It is safe for concurrent use.
 type Action struct {
 	// Incomplete reports that it sends all of SELECT * as JSON, which lacks the MissingColumns.
 	Incomplete bool
@@ -74,8 +74,8 @@ func NewAction(q *Query, arguments map[string]string) (*Action, error) {
 	return a, nil
 }
 
-// Run returns what each action makes of a message, or nothing if the query does not select it. It takes at most
-// the given steps, each of which is an operation or 16 bytes, and returns how many it took.
+// Run returns the message that each action builds, or nothing if the query does not select m. steps is the
+// evaluation budget, in which a step is one operation or 16 bytes. Run also returns the steps used.
 func (q *Query) Run(m *Message, actions []*Action, steps int) (made []Message, used int, err error) {
 	e := &evaluation{steps: steps}
 	if row := e.selectRow(q, columns(m)); row != nil {

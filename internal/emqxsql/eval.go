@@ -182,7 +182,7 @@ var integerOperators = map[string]func(z, m, n *big.Int) *big.Int{
 }
 
 func (e *evaluation) integers(op string, m, n *big.Int) any {
-	if (op == "DIV" || op == "MOD") && n.Sign() == 0 || m.BitLen()+n.BitLen() > 8*maximumDigits {
+	if (op == "DIV" || op == "MOD") && n.Sign() == 0 || m.BitLen()+n.BitLen() > 8*maxDigits {
 		return e.fail(errRange)
 	}
 	return integerOperators[op](new(big.Int), m, n)

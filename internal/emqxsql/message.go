@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Message is what a rule reads, or what an action makes of it.
+// Message is the input of a rule, or the output of an action.
 type Message struct {
 	Topic      string
 	Payload    []byte
@@ -18,7 +18,7 @@ type Message struct {
 	Retain     bool
 	Properties packets.Properties
 
-	// Only of what a rule reads.
+	// Set only for input.
 	ClientID, Username string
 	At                 time.Time
 }

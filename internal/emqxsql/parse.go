@@ -37,7 +37,7 @@ const (
 	opName     = "name"
 	opCall     = "call"
 	opList     = "list"
-	opCase     = "case"   // operands: conditions and results in turns, then the result for ELSE
+	opCase     = "case"   // operands: alternating conditions and results, then the result for ELSE
 	opSwitch   = "switch" // the same after the value that is compared
 )
 
@@ -55,8 +55,8 @@ var (
 // comparisonLevel is the position of comparisons in operators.
 const comparisonLevel = 2
 
-// maximumTokens bounds a query, and so how deeply it is nested.
-const maximumTokens = 2000
+// maxTokens bounds a query, and so how deeply it is nested.
+const maxTokens = 2000
 
 // Parse reads a query. An error says what is not supported.
 func Parse(sql string) (*Query, error) {
@@ -66,7 +66,7 @@ func Parse(sql string) (*Query, error) {
 			break
 		}
 		token := lexeme.FindString(sql)
-		if token == "" || len(p.tokens) == maximumTokens {
+		if token == "" || len(p.tokens) == maxTokens {
 			return nil, fmt.Errorf("the SQL is not understood from %.20q on", sql)
 		}
 		p.tokens, sql = append(p.tokens, token), sql[len(token):]

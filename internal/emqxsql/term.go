@@ -39,12 +39,12 @@ var (
 	errTooCostly = errors.New("it takes too many steps for this message")
 )
 
-// maximumDigits bounds integers, and thus the time that arithmetic takes.
-const maximumDigits = 1000
+// maxDigits bounds integers, and thus the time that arithmetic takes.
+const maxDigits = 1000
 
 // evaluation is the work on one message. After the first error its results have no meaning.
 type evaluation struct {
-	steps   int // that are left
+	steps   int // the remaining budget
 	err     error
 	decoded any // the payload as JSON; nil until it is needed
 
@@ -100,7 +100,7 @@ var (
 // number reads a string as binary_to_integer does, or else binary_to_float.
 func (e *evaluation) number(text string) any {
 	switch {
-	case len(text) > maximumDigits:
+	case len(text) > maxDigits:
 		return e.fail(errRange)
 	case integerText.MatchString(text):
 		n, _ := new(big.Int).SetString(text, 10)

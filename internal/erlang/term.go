@@ -1,8 +1,8 @@
-// Package erlang reads Erlang terms, in which EMQX keeps its access rules and backups: as
-// text, and in the backup files of Mnesia. It knows nothing of what they mean.
+// Package erlang reads Erlang terms, in which EMQX keeps its access rules and backups: as text, and in the
+// backup files of Mnesia. It does not interpret them.
 //
-// A term is an Atom, a Tuple, a List, a string (also for binaries), an int64, or nil for
-// what nobody here looks at, such as a map.
+// A term is an Atom, a Tuple, a List, a string (also for binaries), an int64, or nil for what nobody here
+// looks at, such as a map.
 package erlang
 
 import (

@@ -25,9 +25,9 @@ type Request struct {
 	Body        []byte
 }
 
-// Result is what became of one event of a request.
+// Result is the outcome of one event of a request.
 type Result struct {
-	Status int    // as if it had been alone
+	Status int    // the status that the event would have had on its own
 	Reason string // in the receiver's words
 }
 
@@ -50,7 +50,7 @@ func (s *Sender) webhookRequest(body []byte) *Request {
 
 // settleEach finishes the events that a 2xx answer accepts or refuses, and returns the others.
 // The answer becomes what was said of the first of those.
-func (s *Sender) settleEach(a *answer, r *Request, events []Event) (left []Event) {
+func (s *Sender) settleEach(a *response, r *Request, events []Event) (left []Event) {
 	if s.options.Form == nil || a.err != nil {
 		return events
 	}

@@ -37,7 +37,7 @@ const (
 )
 
 // post makes a request once.
-func (s *Sender) post(ctx context.Context, r *Request) answer {
+func (s *Sender) post(ctx context.Context, r *Request) response {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	var connected atomic.Bool
@@ -50,10 +50,10 @@ func (s *Sender) post(ctx context.Context, r *Request) answer {
 	}
 	if err != nil {
 		reached, isLate := connected.Load() && !errors.Is(err, ErrLogin), errors.Is(err, context.DeadlineExceeded)
-		return answer{err: err, hungUp: reached && ctx.Err() == nil && !isLate, silent: reached && isLate}
+		return response{err: err, hungUp: reached && ctx.Err() == nil && !isLate, timedOut: reached && isLate}
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
-	a := answer{status: resp.StatusCode, after: retry.After(resp.Header, time.Now(), longestWait)}
+	a := response{status: resp.StatusCode, after: retry.After(resp.Header, time.Now(), longestWait)}
 	if verdictOf(a.status) != taken {
 		a.err = fmt.Errorf("the answer is %s", resp.Status)
 	}

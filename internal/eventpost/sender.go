@@ -109,7 +109,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 			return false
 		}
 		events = s.settleEach(&answer, request, events)
-		verdict := s.judge(ctx, &answer)
+		verdict := s.classify(ctx, &answer)
 		switch verdict {
 		case taken:
 			link.Up()
@@ -132,12 +132,12 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 			if failures == s.options.Attempts || failures >= 2 && len(events) > 1 { // the first failure may have been transient
 				return s.refuse(ctx, link, events, fmt.Errorf("post to %s, %d attempts: %w", s.address, failures, answer.err))
 			}
-		case away:
-			if s.options.SuspectOrAway == nil || !answer.mayBeEvent() {
+		case unavailable:
+			if s.options.SuspectOrAway == nil || !answer.mayBePoison() {
 				break
 			}
 			if len(events) == 1 {
-				if answer.silent {
+				if answer.timedOut {
 					s.setTimeout(2 * s.timeout) // until the receiver is quick with another one
 				}
 				finish(events, s.options.SuspectOrAway(s.explain(&answer)))
@@ -147,7 +147,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 				return s.refuse(ctx, link, events, answer.err)
 			}
 		}
-		if verdict == away || len(events) == 1 || !s.searching {
+		if verdict == unavailable || len(events) == 1 || !s.searching {
 			link.Down(s.explain(&answer))
 		}
 		if answer.isLate() && len(events) > 1 {

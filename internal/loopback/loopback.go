@@ -1,7 +1,6 @@
-// Package loopback defines what "this machine" means, for addresses, host names and
-// connections. Every rule about local clients asks it. It knows nothing of HTTP:
-// code that handles requests adds what they reveal to the connection, through an
-// Elsewhere method.
+// Package loopback decides what is local, for addresses, host names and connections. Every rule about local
+// clients uses it. It does not handle HTTP: code that handles requests adds what they reveal to the
+// connection, through an Elsewhere method.
 package loopback
 
 import (
@@ -14,8 +13,8 @@ import (
 // Addr reports whether an address is a loopback address, including an IPv4-mapped one.
 func Addr(addr netip.Addr) bool { return addr.Unmap().IsLoopback() }
 
-// Host reports whether a host is this machine by its name: localhost, a name below it
-// (RFC 6761, 6.3), or a loopback address, in brackets or not.
+// Host reports whether a host name is localhost, a subdomain of it (RFC 6761, 6.3), or a loopback address,
+// with or without brackets.
 func Host(host string) bool {
 	if addr, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
 		return Addr(addr)
@@ -24,8 +23,8 @@ func Host(host string) bool {
 	return host == "localhost" || strings.HasSuffix(host, ".localhost")
 }
 
-// End reports whether an end of a connection, or the address of a listener, is for this
-// machine only: a loopback address, a Unix socket, or memory.
+// End reports whether an end of a connection, or the address of a listener, is local only: a loopback
+// address, a Unix socket, or in-process.
 func End(addr net.Addr) bool {
 	switch addr := addr.(type) {
 	case nil:
@@ -43,13 +42,12 @@ func End(addr net.Addr) bool {
 	return err == nil && Addr(bare)
 }
 
-// Elsewhere says why the client of a connection does not count as local, "" if it
-// does: it has connected to a loopback address from a loopback address, over a Unix
-// socket, or in memory. A service mesh relays clients of any origin from a loopback
-// address, but to a non-loopback one.
+// Elsewhere returns why the client of a connection is not treated as local, or "" if it is. A local client
+// has connected from a loopback address to a loopback address, over a Unix socket, or in-process. A service
+// mesh relays clients of any origin from a loopback address, but to a non-loopback one.
 //
-// The same must hold for each wrapped connection that NetConn returns, such as a proxy's.
-// A connection with an Elsewhere method is asked as well.
+// The same must hold for each wrapped connection that NetConn returns, such as a proxy's. If a connection has
+// an Elsewhere method, that is consulted as well.
 func Elsewhere(conn net.Conn) string {
 	for conn != nil {
 		if remote := conn.RemoteAddr(); !End(remote) {

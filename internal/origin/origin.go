@@ -1,5 +1,5 @@
-// Package origin knows how browsers write the web origin of a page, for
-// allowlists. It does not know what they are allowed to do.
+// Package origin validates web origins for allowlists, in the form that browsers send them. It does not
+// decide what an origin may do.
 package origin
 
 import (
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Want says what Valid accepts.
+// Want describes what Valid accepts.
 const Want = `scheme and host like https://app.example.com, without a wildcard and without the port that the scheme has anyway, or "*" or "null"`
 
 var errNever = errors.New("no browser sends such an origin: use " + Want)

@@ -37,16 +37,16 @@ type Births struct {
 const (
 	// birthsSize bounds the memory of all births, and with it their records in the store.
 	birthsSize = 128 << 20
-	// birthsOfDevice is how many different births of one device are kept, so that a device that
+	// maxBirthsPerDevice is how many different births of one device are kept, so that a device that
 	// changes its metrics all the time does not evict the births of others.
-	birthsOfDevice = 1000
-	// longestDevice, in bytes, bounds group, node and device together, which are part of a record's key.
-	longestDevice = 1024
+	maxBirthsPerDevice = 1000
+	// maxDeviceBytes, in bytes, bounds group, node and device together, which are part of a record's key.
+	maxDeviceBytes = 1024
 	// birthOverhead is the approximate memory of a birth and its timeline, without the layout and the name.
 	birthOverhead = 850
-	// longestStep is the largest backward step of the clock after which overlapping times are treated as
+	// maxClockStep is the largest backward step of the clock after which overlapping times are treated as
 	// ambiguous. After a larger one, the earlier times are considered wrong.
-	longestStep = int64(24 * time.Hour / time.Microsecond)
+	maxClockStep = int64(24 * time.Hour / time.Microsecond)
 )
 
 type timelineKey struct {
@@ -124,7 +124,7 @@ func (s *Births) Stats() BirthStats {
 func (s *Births) Record(a Arrival) {
 	device, kind := sparkplugTopic(a.Topic)
 	key, at := timelineKey{device, a.InHistory}, a.At.UnixMicro()
-	if len(device) > longestDevice || len(a.Payload) == 0 || kind != birthMessage && (kind != dataMessage || a.Late) {
+	if len(device) > maxDeviceBytes || len(a.Payload) == 0 || kind != birthMessage && (kind != dataMessage || a.Late) {
 		return
 	}
 	var l *layout
@@ -175,7 +175,7 @@ func (s *Births) readBirth(b []byte) (*layout, error) {
 
 func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
 	if !key.inHistory {
-		s.journal.noteTime(at)
+		s.journal.recordTime(at)
 	}
 	t := s.timelines[key]
 	if t == nil {
@@ -191,7 +191,7 @@ func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
 	default: // it was queued at another member, and belongs to an earlier birth
 		return
 	}
-	if t.last = at; at > t.latest || t.latest-at > longestStep {
+	if t.last = at; at > t.latest || t.latest-at > maxClockStep {
 		t.latest = at
 	}
 	s.used.MoveToBack(t.used)
@@ -216,7 +216,7 @@ func (s *Births) recordBirth(key timelineKey, at int64, l *layout) {
 			break
 		}
 	}
-	if next.ambiguous < at || next.ambiguous-at > longestStep {
+	if next.ambiguous < at || next.ambiguous-at > maxClockStep {
 		next.ambiguous = 0
 	}
 	if len(t.births) > 0 && !t.current().layout.equal(l) {
@@ -284,8 +284,8 @@ func (s *Births) insert(t *timeline, b birth) {
 	}
 	t.births = slices.Insert(t.births, t.index(b.from)+1, b)
 	s.size += t.sizeOf(&b)
-	s.journal.noteChange(t, b.from)
-	if len(t.births) > birthsOfDevice {
+	s.journal.markChanged(t, b.from)
+	if len(t.births) > maxBirthsPerDevice {
 		s.evictOldest(t)
 	}
 }
@@ -296,7 +296,7 @@ func (s *Births) remove(t *timeline, i int) {
 		t.replaced = t.replaced[1:]
 	}
 	s.size -= t.sizeOf(&t.births[i])
-	s.journal.noteChange(t, t.births[i].from)
+	s.journal.markChanged(t, t.births[i].from)
 	t.births = slices.Delete(t.births, i, i+1)
 }
 
@@ -331,7 +331,7 @@ func (s *Births) find(device string, when moment) *layout {
 		return t.current().layout
 	}
 	i := t.index(at)
-	if i < 0 || at <= t.births[i].ambiguous || !when.inHistory && at-time.Now().UnixMicro() > longestStep {
+	if i < 0 || at <= t.births[i].ambiguous || !when.inHistory && at-time.Now().UnixMicro() > maxClockStep {
 		return nil
 	}
 	return t.births[i].layout

@@ -31,8 +31,8 @@ const (
 	// clockInterval, in microseconds, is how often the time is stored while data messages arrive. It
 	// shows after a restart whether the clock was set back.
 	clockInterval = int64(10 * time.Second / time.Microsecond)
-	// retryPause is the minimum time between two attempts to save after a failure.
-	retryPause = time.Second
+	// saveRetryInterval is the minimum time between two attempts to save after a failure.
+	saveRetryInterval = time.Second
 )
 
 // journal tracks the changes that are not stored yet. Births.mu guards it.
@@ -130,14 +130,14 @@ func decodeBirth(from int64, value []byte) birth {
 	return b
 }
 
-func (j *journal) noteChange(t *timeline, from int64) {
+func (j *journal) markChanged(t *timeline, from int64) {
 	if j.store != nil {
 		j.changed[birthKey{t.timelineKey, from}] = struct{}{}
 	}
 }
 
-func (j *journal) noteTime(at int64) {
-	if at < j.clock-longestStep || at >= j.clock+clockInterval {
+func (j *journal) recordTime(at int64) {
+	if at < j.clock-maxClockStep || at >= j.clock+clockInterval {
 		j.clock = at
 	}
 }
@@ -148,7 +148,7 @@ func (s *Births) flush(force bool) {
 	if err := j.collect(); err != nil {
 		s.warn("cannot store Sparkplug birth certificates; retrying", "err", err)
 	}
-	if j.store == nil || len(j.changed) == 0 && j.clock == j.savedClock || !force && !j.failed.IsZero() && time.Since(j.failed) < retryPause {
+	if j.store == nil || len(j.changed) == 0 && j.clock == j.savedClock || !force && !j.failed.IsZero() && time.Since(j.failed) < saveRetryInterval {
 		return
 	}
 	records := map[string][]byte{string(keyClock): binary.BigEndian.AppendUint64(nil, uint64(j.clock))}

@@ -14,7 +14,7 @@ import (
 
 // cborMode checks that a payload is well-formed before it takes memory for any part of it.
 var cborMode, _ = cbor.DecOptions{ // the options are valid, or no test passes
-	MaxNestedLevels: maximumDepth, MaxArrayElements: MaximumSize, MaxMapPairs: MaximumSize,
+	MaxNestedLevels: maxDepth, MaxArrayElements: MaximumSize, MaxMapPairs: MaximumSize,
 }.DecMode()
 
 // CBOR decodes one data item of RFC 8949. A time becomes an RFC 3339 string, and a decimal fraction
@@ -149,8 +149,8 @@ func hasFewDigits(f float64) bool {
 	return rounded == f
 }
 
-// longestNumber, in bits, keeps the time for writing digits small.
-const longestNumber = 4096
+// maxNumberBits, in bits, keeps the time for writing digits small.
+const maxNumberBits = 4096
 
 func bigNumber(n *big.Int) (any, error) {
 	switch {
@@ -158,8 +158,8 @@ func bigNumber(n *big.Int) (any, error) {
 		return n.Int64(), nil
 	case n.IsUint64():
 		return n.Uint64(), nil
-	case n.BitLen() > longestNumber:
-		return nil, fmt.Errorf("it has a number of more than %d bits", longestNumber)
+	case n.BitLen() > maxNumberBits:
+		return nil, fmt.Errorf("it has a number of more than %d bits", maxNumberBits)
 	}
 	return n.String(), nil
 }
@@ -174,8 +174,8 @@ func fraction(tag uint64, content any) (any, error) {
 	}
 	exponent, isInteger := pair[0].(int64)
 	digits, _ := keyText(pair[1]) // empty after an error
-	mantissa, ok := new(big.Int).SetString(digits[:min(len(digits), longestNumber)], 10)
-	if !isInteger || !ok || mantissa.BitLen() > longestNumber || exponent < math.MinInt16 || exponent > math.MaxInt16 {
+	mantissa, ok := new(big.Int).SetString(digits[:min(len(digits), maxNumberBits)], 10)
+	if !isInteger || !ok || mantissa.BitLen() > maxNumberBits || exponent < math.MinInt16 || exponent > math.MaxInt16 {
 		return nil, errFraction
 	}
 	if tag == tagBigfloat {

@@ -28,9 +28,8 @@ type Choice struct {
 	Schema  *Schema // for FormatProtobuf
 }
 
-// Decoder knows which payloads have which format. The zero value and nil recognize only what a
-// message itself declares, by its Content Type or a Sparkplug topic. It may be used from any
-// goroutine.
+// Decoder selects the format of each payload and decodes it. The zero value and nil recognize only what a
+// message itself declares, by its Content Type or a Sparkplug topic. It may be used from any goroutine.
 type Decoder struct {
 	choices atomic.Pointer[[]Choice]
 	births  Births

@@ -32,7 +32,7 @@ func (r *packReader) value(depth int) (any, error) {
 		return r.extension()
 	case kind != msgp.ArrayType && kind != msgp.MapType:
 		return r.scalar()
-	case depth == maximumDepth:
+	case depth == maxDepth:
 		return nil, errDepth
 	case kind == msgp.ArrayType:
 		return r.list(depth + 1)

@@ -16,20 +16,20 @@ import (
 func (s *Schema) Decode(b []byte) (any, error) {
 	return decode("a Protobuf message "+s.Name(), b, func() (any, error) {
 		message := dynamicpb.NewMessage(s.message)
-		if err := (proto.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maximumDepth}).Unmarshal(b, message); err != nil {
+		if err := (proto.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxDepth}).Unmarshal(b, message); err != nil {
 			return nil, err
 		}
 		var r messageReader
 		value := r.message(message)
-		if r.fields > maximumFields {
-			return nil, fmt.Errorf("it has more than %d fields, with those that are not sent", maximumFields)
+		if r.fields > maxFields {
+			return nil, fmt.Errorf("it has more than %d fields, with those that are not sent", maxFields)
 		}
 		return value, nil
 	})
 }
 
-// maximumFields bounds memory where size does not: two bytes make a message with all its defaults.
-const maximumFields = 1 << 20
+// maxFields bounds memory where size does not: two bytes make a message with all its defaults.
+const maxFields = 1 << 20
 
 // messageReader turns messages into maps, and counts their fields.
 type messageReader struct{ fields int }
@@ -39,7 +39,7 @@ func (r *messageReader) message(m protoreflect.Message) any {
 	if m.Descriptor().FullName() == "google.protobuf.Timestamp" {
 		return time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int()).UTC().Format(time.RFC3339Nano)
 	}
-	if r.fields += fields.Len(); r.fields > maximumFields {
+	if r.fields += fields.Len(); r.fields > maxFields {
 		return nil
 	}
 	switch m.Descriptor().FullName() { // protobuf.dev/programming-guides/json

@@ -9,9 +9,9 @@ import (
 // The numbers of fields and types in the sparkplug files are those of Sparkplug 3.0,
 // section 6.4.1, "Google Protocol Buffer Schema", and 6.4.16, "Data Types".
 
-// maximumNames, in bytes, bounds the JSON of a message where its size does not: an alias of four
+// maxNameBytes, in bytes, bounds the JSON of a message where its size does not: an alias of four
 // bytes stands for a name of hundreds.
-const maximumNames = 8 * MaximumSize
+const maxNameBytes = 8 * MaximumSize
 
 // Sparkplug decodes a Sparkplug B payload without a birth certificate. The result is a map of
 // timestamp, seq, uuid and body, where present, plus two forms of its metrics:
@@ -54,8 +54,8 @@ func (r *sparkplugReader) read(b []byte, born *scope) (any, error) {
 		}
 		return out, err
 	})
-	if r.names > maximumNames {
-		return nil, fmt.Errorf("the names of the payload's metrics have %d bytes, and at most %d are read", r.names, maximumNames)
+	if r.names > maxNameBytes {
+		return nil, fmt.Errorf("the names of the payload's metrics have %d bytes, and at most %d are read", r.names, maxNameBytes)
 	}
 	return value, err
 }
@@ -222,7 +222,7 @@ func eachProperty(b []byte, f func(name string, t datatype, value field) error) 
 
 // properties returns a PropertySet as a map.
 func (r *sparkplugReader) properties(b []byte, born *scope, depth int) (any, error) {
-	if depth >= maximumDepth {
+	if depth >= maxDepth {
 		return nil, errDepth
 	}
 	out := map[string]any{}
@@ -251,7 +251,7 @@ func (r *sparkplugReader) properties(b []byte, born *scope, depth int) (any, err
 // template returns a map of version, template_ref, is_definition, parameters and metrics, the
 // last two as maps from names to values.
 func (r *sparkplugReader) template(b []byte, born *scope, depth int) (any, error) {
-	if depth >= maximumDepth {
+	if depth >= maxDepth {
 		return nil, errDepth
 	}
 	members, parameters := newMetrics(), map[string]any{}

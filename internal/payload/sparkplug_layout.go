@@ -112,7 +112,7 @@ func appendDefinition(all [][]byte, d *definition, nested [][]byte) [][]byte {
 }
 
 func appendMetricDefinition(all [][]byte, b []byte, depth int) ([][]byte, error) {
-	if depth >= maximumDepth {
+	if depth >= maxDepth {
 		return nil, errDepth
 	}
 	var d definition
@@ -168,7 +168,7 @@ func (d *definition) set(f field) {
 }
 
 func countDefinitions(encoded []byte, depth int) (n int, err error) {
-	if depth > maximumDepth {
+	if depth > maxDepth {
 		return 0, errDepth
 	}
 	err = eachField(encoded, func(item field) error {

@@ -13,11 +13,11 @@ const (
 	// values take about ten times as much memory, and two hundred times if it consists of
 	// empty maps.
 	MaximumSize = 1 << 20
-	// maximumDepth is how deeply lists and maps may be nested.
-	maximumDepth = 64
+	// maxDepth is how deeply lists and maps may be nested.
+	maxDepth = 64
 )
 
-var errDepth = fmt.Errorf("it has more than %d levels", maximumDepth)
+var errDepth = fmt.Errorf("it has more than %d levels", maxDepth)
 
 // decode gives the errors of all formats one shape, and enforces MaximumSize.
 func decode(what string, b []byte, read func() (any, error)) (any, error) {

@@ -1,5 +1,5 @@
-// Package pemfile reads certificates and keys as people save them, and says what is
-// wrong with them and what to do. It does not know who presents them.
+// Package pemfile reads certificates and keys in the forms that people save them, with errors that name the
+// problem and its fix.
 package pemfile
 
 import (
@@ -91,9 +91,9 @@ func Pool(all []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// MissingIssuer names the authority whose certificate a server should send after
-// its own and does not, "" if clients that trust the roots can do without it. Only
-// the root itself may be left out (RFC 5246, section 7.4.2).
+// MissingIssuer names the intermediate CA whose certificate a server should send after its own and does not,
+// "" if clients that trust the roots can do without it. Only the root itself may be left out (RFC 5246,
+// section 7.4.2).
 func MissingIssuer(chain []*x509.Certificate, roots *x509.CertPool) string {
 	if len(chain) == 0 {
 		return ""

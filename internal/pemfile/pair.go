@@ -30,7 +30,7 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	return pair, err
 }
 
-// cause names the mistake behind err if it is a common one.
+// cause describes the problem behind err, if it is a common one.
 func cause(chain, key []byte, err error) error {
 	certificates, private := certificatesIn(chain), blocksIn(key)
 	switch {
@@ -56,7 +56,7 @@ func cause(chain, key []byte, err error) error {
 	return err
 }
 
-// isEncrypted knows the forms of RFC 7468, section 11, and RFC 1421, section 4.6.1.1.
+// isEncrypted recognizes the forms of RFC 7468, section 11, and RFC 1421, section 4.6.1.1.
 func isEncrypted(key []*pem.Block) bool {
 	for _, b := range key {
 		if b.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(b.Headers["Proc-Type"], "ENCRYPTED") {

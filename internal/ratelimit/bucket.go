@@ -1,6 +1,6 @@
-// Package ratelimit counts how often somebody tries something, or how much arrives: connects,
-// guessed passwords, messages. It also defines what counts as one visitor. It does not know
-// what is counted, nor what happens to whoever exceeds a limit. The caller supplies the time.
+// Package ratelimit limits rates and concurrency: of connects, password guesses, messages or bytes. It also
+// defines what is treated as one source address. It does not know what is counted, nor what happens when a
+// limit is exceeded. The caller supplies the time.
 package ratelimit
 
 import "time"

@@ -16,9 +16,9 @@ type Counter[K comparable] struct {
 	buckets boundedmap.Map[K, Bucket]
 }
 
-// NewCounter returns a Counter for a Rate that tracks up to most keys.
-func NewCounter[K comparable](r Rate, most int) *Counter[K] {
-	return &Counter[K]{rate: r, buckets: boundedmap.New[K, Bucket](most)}
+// NewCounter returns a Counter for a Rate that tracks up to maxKeys keys.
+func NewCounter[K comparable](r Rate, maxKeys int) *Counter[K] {
+	return &Counter[K]{rate: r, buckets: boundedmap.New[K, Bucket](maxKeys)}
 }
 
 // Wait returns how long it takes until there is room for one more event for a key, 0 if there

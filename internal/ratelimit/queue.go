@@ -6,29 +6,28 @@ import (
 	"sync"
 )
 
-// Queue limits how many visitors work at a time, and makes the others wait. Visitors are served
-// in rotation, each one's callers in the order of their arrival: a thousand callers from one
-// address delay another address by one turn. One address may have all turns while nobody else
-// wants any. It is safe for concurrent use.
+// Queue is a fair semaphore. Waiting sources are served round-robin, and each source's callers in FIFO order,
+// so a thousand callers from one address delay another address by one slot. One address may use all slots
+// while no other wants any. It is safe for concurrent use.
 type Queue struct {
 	mu      sync.Mutex
 	free    int
 	waiting int
-	lines   map[netip.Prefix]*line
-	round   list.List // of *line; the first is served next
+	lines   map[netip.Prefix]*waitList
+	round   list.List // of *waitList; the first is served next
 }
 
-// line is the callers of one visitor. It exists only while there are any.
-type line struct {
+// waitList holds the waiting callers of one source. It exists only while there are any.
+type waitList struct {
 	visitor netip.Prefix
-	callers list.List     // of chan struct{}, which is closed to give the turn
-	place   *list.Element // in the round
+	callers list.List     // of chan struct{}, which is closed to grant the slot
+	elem    *list.Element // its element in Queue.round
 }
 
-// NewQueue returns a Queue with n turns.
-func NewQueue(n int) *Queue { return &Queue{free: n, lines: map[netip.Prefix]*line{}} }
+// NewQueue returns a Queue with n slots.
+func NewQueue(n int) *Queue { return &Queue{free: n, lines: map[netip.Prefix]*waitList{}} }
 
-// TryTake takes a turn if one is free. Leave gives it back.
+// TryTake acquires a slot if one is free. Leave releases it.
 func (q *Queue) TryTake() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -43,32 +42,32 @@ func (q *Queue) takeLocked() bool {
 	return true
 }
 
-// Take waits for a turn, which Leave gives back. It reports false if done is closed first.
-func (q *Queue) Take(visitor netip.Prefix, done <-chan struct{}) bool {
+// Take waits for a slot, which Leave releases. It returns false if done is closed first.
+func (q *Queue) Take(source netip.Prefix, done <-chan struct{}) bool {
 	q.mu.Lock()
 	if q.takeLocked() {
 		q.mu.Unlock()
 		return true
 	}
-	l := q.lines[visitor]
+	l := q.lines[source]
 	if l == nil {
-		l = &line{visitor: visitor}
-		l.place, q.lines[visitor] = q.round.PushBack(l), l
+		l = &waitList{visitor: source}
+		l.elem, q.lines[source] = q.round.PushBack(l), l
 	}
-	turn := make(chan struct{})
-	caller := l.callers.PushBack(turn)
+	slot := make(chan struct{})
+	caller := l.callers.PushBack(slot)
 	q.waiting++
 	q.mu.Unlock()
 
 	select {
-	case <-turn:
+	case <-slot:
 		return true
 	case <-done:
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	select {
-	case <-turn: // it came meanwhile
+	case <-slot: // it was granted in the meantime
 		q.leaveLocked()
 	default:
 		q.removeLocked(l, caller)
@@ -76,7 +75,7 @@ func (q *Queue) Take(visitor netip.Prefix, done <-chan struct{}) bool {
 	return false
 }
 
-// Leave gives a turn back, to the next caller if there is one.
+// Leave releases a slot, and grants it to the next caller if there is one.
 func (q *Queue) Leave() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -88,24 +87,24 @@ func (q *Queue) leaveLocked() {
 		q.free++
 		return
 	}
-	l, _ := q.round.Front().Value.(*line) // the round holds nothing else
-	q.round.MoveToBack(l.place)
+	l, _ := q.round.Front().Value.(*waitList) // the list holds no other type
+	q.round.MoveToBack(l.elem)
 	close(q.removeLocked(l, l.callers.Front()))
 }
 
-func (q *Queue) removeLocked(l *line, caller *list.Element) chan struct{} {
-	turn, _ := l.callers.Remove(caller).(chan struct{}) // a line holds nothing else
+func (q *Queue) removeLocked(l *waitList, caller *list.Element) chan struct{} {
+	slot, _ := l.callers.Remove(caller).(chan struct{}) // the list holds no other type
 	if l.callers.Len() == 0 {
-		q.round.Remove(l.place)
+		q.round.Remove(l.elem)
 		delete(q.lines, l.visitor)
 	}
 	if q.waiting--; q.waiting == 0 {
-		q.lines = map[netip.Prefix]*line{} // a map never shrinks
+		q.lines = map[netip.Prefix]*waitList{} // a map never shrinks
 	}
-	return turn
+	return slot
 }
 
-// Waiting returns how many callers wait for a turn.
+// Waiting returns how many callers are waiting for a slot.
 func (q *Queue) Waiting() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,11 +11,11 @@ import (
 // when it recovers, not one per attempt. The zero State means that it has not answered
 // yet.
 type State struct {
-	mu       sync.Mutex
-	standing Standing
-	reason   string // of the last Down
-	refused  int64
-	toldAt   time.Time // when a refusal was last reported as new
+	mu         sync.Mutex
+	standing   Standing
+	reason     string // of the last Down
+	refused    int64
+	reportedAt time.Time // when a refusal was last reported as new
 }
 
 // Standing is a snapshot of a State.
@@ -26,7 +26,7 @@ type Standing struct {
 	ErrAt   time.Time // when it did
 }
 
-// Up notes that the other system answers.
+// Up records that the other system is reachable.
 func (s *State) Up() (isNews bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,8 +36,8 @@ func (s *State) Up() (isNews bool) {
 	return isNews
 }
 
-// Down notes why it does not answer; nil means that nobody asks it. The same reason is
-// reported as new only once.
+// Down records why it is unreachable; nil means that it is not being contacted. The same reason is reported
+// as new only once.
 func (s *State) Down(err error) (isNews bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,19 +53,19 @@ func (s *State) Down(err error) (isNews bool) {
 	return isNews
 }
 
-// ownPort matches the local port in errors from package net.
-var ownPort = regexp.MustCompile(`:\d+->`)
+// localPort matches the local port in errors from package net.
+var localPort = regexp.MustCompile(`:\d+->`)
 
 // reasonOf returns an error's text without the port, which changes with each attempt.
 func reasonOf(err error) string {
 	if err == nil {
 		return ""
 	}
-	return ownPort.ReplaceAllString(err.Error(), "->")
+	return localPort.ReplaceAllString(err.Error(), "->")
 }
 
-// refusalPause is the minimum time between two refusals reported as new.
-const refusalPause = 10 * time.Second
+// refusalLogInterval is the minimum time between two refusals reported as new.
+const refusalLogInterval = 10 * time.Second
 
 // Refuse records why the other system, although it answers, permanently rejects
 // something. It returns the number of refusals. Not every one is reported as new: there
@@ -75,8 +75,8 @@ func (s *State) Refuse(err error) (refused int64, isNews bool) {
 	defer s.mu.Unlock()
 	now := time.Now()
 	s.refused++
-	if isNews = now.Sub(s.toldAt) > refusalPause; isNews {
-		s.toldAt = now
+	if isNews = now.Sub(s.reportedAt) > refusalLogInterval; isNews {
+		s.reportedAt = now
 	}
 	s.standing.Err, s.standing.ErrAt = err, now
 	return s.refused, isNews

@@ -43,7 +43,7 @@ func TestStateIsToldOnce(t *testing.T) {
 		if now := s.Standing(); now.Answers || !now.Since.Equal(began) || now.Err != nil || !now.ErrAt.IsZero() {
 			t.Errorf("at the end: %+v", now)
 		}
-		<-time.After(refusalPause + 1)
+		<-time.After(refusalLogInterval + 1)
 		if refused, isNews := s.Refuse(away); refused != 4 || !isNews {
 			t.Errorf("later refusal %d, news %t", refused, isNews)
 		}

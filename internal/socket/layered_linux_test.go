@@ -35,7 +35,7 @@ func (h *hollow) Read(p []byte) (int, error) {
 func TestDeadlineEndsFruitlessReads(t *testing.T) {
 	t.Parallel()
 	const size = 2 << 10
-	sent := make([]byte, (maximumFruitless+4)*size)
+	sent := make([]byte, (maxEmptyReads+4)*size)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -13,25 +13,24 @@ import (
 	"github.com/linnetmq/linnet/internal/buffer"
 )
 
-// layeredTransport serves a socket with layers above it, TLS or WebSocket or
-// both, which read and write here instead of the socket. Incoming bytes are read
-// in one piece and passed through the layers until they are dry; what the layers
-// write is gathered and written in one piece. So neither blocks, and the
-// connection parks like a plain one.
+// layeredTransport serves a socket that has TLS, WebSocket or both on top. Those layers read from and write
+// to this transport instead of the socket. Incoming bytes are read in one call and passed through the layers
+// until they are drained, and the layers' output is buffered and written in one call. So neither direction
+// blocks, and the connection can be parked like a plain one.
 type layeredTransport struct {
 	wire
-	conn   net.Conn // the outermost layer
-	socket net.Conn
-	owing  func() // requests a flush of what the layers wrote on their own
+	conn           net.Conn // the outermost layer
+	socket         net.Conn
+	onPendingWrite func() // requests a flush of what the layers wrote on their own
 
 	// Owned by the reader.
-	sealed []byte      // read from the socket
-	used   int         // of sealed, by the layers
-	dry    atomic.Bool // the layers have no data until the socket does; any goroutine may ask
+	rawIn   []byte      // raw bytes read from the socket
+	used    int         // how much of rawIn the layers have consumed
+	drained atomic.Bool // the layers have no data until the socket does; any goroutine may read it
 
 	mu       sync.Mutex
 	out      []byte // written by the layers, not yet to the socket
-	writing  bool   // somebody writes to the socket
+	writing  bool   // a goroutine is writing to the socket
 	blocking bool   // the layers use the socket itself
 	closed   bool
 }
@@ -43,15 +42,15 @@ type wire interface {
 	Unpark() error
 }
 
-// junction is a connection whose bytes can be redirected.
-type junction interface {
+// divertible is a connection whose I/O can be redirected; see rawTransport in package listeners.
+type divertible interface {
 	NetConn() net.Conn
 	Strip()
 	Divert(other io.ReadWriteCloser)
 }
 
-// layeredOf returns the transport of a connection with layers; nil if it has no junction,
-// or no socket below that.
+// layeredOf returns the transport for a connection with layers, or nil if there is no divertible connection
+// with a socket under them.
 func layeredOf(conn net.Conn, size int) *layeredTransport {
 	j := layersOf(conn)
 	if j == nil {
@@ -71,10 +70,10 @@ func layeredOf(conn net.Conn, size int) *layeredTransport {
 	return t
 }
 
-// layersOf finds the junction below the layers of conn; nil if there is none.
-func layersOf(conn net.Conn) junction {
+// layersOf finds the divertible connection under the layers of conn, or returns nil.
+func layersOf(conn net.Conn) divertible {
 	for {
-		if j, ok := conn.(junction); ok {
+		if j, ok := conn.(divertible); ok {
 			return j
 		}
 		outer, ok := conn.(interface{ NetConn() net.Conn })
@@ -87,27 +86,26 @@ func layersOf(conn net.Conn) junction {
 
 // OnOwing sets the function called when the layers have written on their own,
 // such as the answer to a ping. The reader calls it.
-func (t *layeredTransport) OnOwing(f func()) { t.owing = f }
+func (t *layeredTransport) OnOwing(f func()) { t.onPendingWrite = f }
 
-// maximumFruitless is how many reads in a row may bring nothing through the layers, such as
-// pings of WebSocket, before the read deadline is looked at. Otherwise it is the Feeder that
-// ends the reading of a socket that never runs dry.
-const maximumFruitless = 16
+// maxEmptyReads is how many consecutive reads may yield no payload, as with WebSocket pings, before the read
+// deadline is checked. Otherwise only the Feeder ends the reading of a socket that always has data.
+const maxEmptyReads = 16
 
-var errFruitless = errors.New("nothing came through the layers")
+var errNoPayload = errors.New("nothing came through the layers")
 
 func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	fruitless := 0
 	pass := func(sealed []byte, _ int) (_ []byte, err error) {
-		t.sealed, t.used = sealed, 0
-		t.dry.Store(false)
+		t.rawIn, t.used = sealed, 0
+		t.drained.Store(false)
 		fed := false
 		if buf, fed, err = t.drain(buf, feed); fed || err != nil {
 			fruitless = 0
 			return nil, err
 		}
-		if fruitless++; fruitless%maximumFruitless == 0 {
-			return nil, errFruitless
+		if fruitless++; fruitless%maxEmptyReads == 0 {
+			return nil, errNoPayload
 		}
 		return nil, nil
 	}
@@ -116,23 +114,22 @@ func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
 		var empty []byte
 		empty, err = t.wire.Serve(nil, pass)
 		buffer.GiveBack(empty)
-		if errors.Is(err, errFruitless) {
+		if errors.Is(err, errNoPayload) {
 			err = t.Unpark() // a bare socket has no deadline
 		}
 	}
 	return buf, err
 }
 
-// drain hands to feed what the layers make of what was read, until they are dry, and reports
-// whether that was anything.
+// drain passes the layers' output to feed until they are drained, and reports whether there was any.
 func (t *layeredTransport) drain(buf []byte, feed Feeder) (_ []byte, fed bool, err error) {
-	for err == nil && !t.dry.Load() {
+	for err == nil && !t.drained.Load() {
 		held := len(buf)
-		buf, err = t.open(buf)
-		if t.owes() {
-			t.owing()
+		buf, err = t.decode(buf)
+		if t.needsFlush() {
+			t.onPendingWrite()
 		}
-		if len(buf) > held { // then open has returned no error
+		if len(buf) > held { // so decode returned no error
 			buf, err = feed(buf, len(buf)-held)
 			fed = true
 		}
@@ -143,18 +140,17 @@ func (t *layeredTransport) drain(buf []byte, feed Feeder) (_ []byte, fed bool, e
 	return buf, fed, err
 }
 
-// open appends to buf what the layers make of what was read, until buf is full
-// or they are dry.
-func (t *layeredTransport) open(buf []byte) ([]byte, error) {
+// decode appends the layers' output to buf, until buf is full or they are drained.
+func (t *layeredTransport) decode(buf []byte) ([]byte, error) {
 	held := len(buf)
-	buf = roomToRead(buf, len(t.sealed)) // the layers' output is no larger
+	buf = roomToRead(buf, len(t.rawIn)) // the layers' output is no larger
 	for len(buf) < cap(buf) {
 		n, err := t.conn.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
 		if errors.Is(err, ErrDry) {
-			t.dry.Store(true)
-			buffer.GiveBack(t.sealed)
-			t.sealed, t.used = nil, 0
+			t.drained.Store(true)
+			buffer.GiveBack(t.rawIn)
+			t.rawIn, t.used = nil, 0
 			break
 		}
 		if err != nil {
@@ -169,7 +165,7 @@ func (t *layeredTransport) open(buf []byte) ([]byte, error) {
 
 // Unread looks at the layers, then at the socket.
 func (t *layeredTransport) Unread() (more, known bool) {
-	if !t.dry.Load() {
+	if !t.drained.Load() {
 		return true, true
 	}
 	return t.wire.Unread()
@@ -177,8 +173,8 @@ func (t *layeredTransport) Unread() (more, known bool) {
 
 // Read gives the layers what was read from the socket.
 func (t *layeredTransport) Read(p []byte) (int, error) {
-	if t.used < len(t.sealed) {
-		n := copy(p, t.sealed[t.used:])
+	if t.used < len(t.rawIn) {
+		n := copy(p, t.rawIn[t.used:])
 		t.used += n
 		return n, nil
 	}
@@ -188,28 +184,27 @@ func (t *layeredTransport) Read(p []byte) (int, error) {
 	return 0, ErrDry
 }
 
-// sealAtOnce is how much is passed through the layers before it is written:
+// encodeChunkSize is how much is passed through the layers before it is written:
 // three full TLS records including a frame header, which fit in a buffer
 // together with their overhead.
-const sealAtOnce = 48<<10 - 16
+const encodeChunkSize = 48<<10 - 16
 
 func (t *layeredTransport) TryWrite(b []byte) (n int, all bool, err error) {
-	return t.seal(b, t.wire.TryWrite)
+	return t.encode(b, t.wire.TryWrite)
 }
 
 func (t *layeredTransport) WriteAll(b []byte) error {
-	_, _, err := t.seal(b, func(b []byte) (int, bool, error) { return len(b), true, t.wire.WriteAll(b) })
+	_, _, err := t.encode(b, func(b []byte) (int, bool, error) { return len(b), true, t.wire.WriteAll(b) })
 	return err
 }
 
-// seal passes b through the layers and to the socket, piece by piece, as long
-// as the socket takes it.
-func (t *layeredTransport) seal(b []byte, write func([]byte) (int, bool, error)) (n int, all bool, err error) {
+// encode passes b through the layers and to the socket, in chunks, as long as the socket accepts them.
+func (t *layeredTransport) encode(b []byte, write func([]byte) (int, bool, error)) (n int, all bool, err error) {
 	for {
 		if all, err = t.push(write); !all || err != nil || n == len(b) {
 			return n, all, err
 		}
-		m, err := t.conn.Write(b[n:min(n+sealAtOnce, len(b))])
+		m, err := t.conn.Write(b[n:min(n+encodeChunkSize, len(b))])
 		if n += m; err != nil {
 			return n, false, err
 		}
@@ -260,8 +255,8 @@ func (t *layeredTransport) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// owes reports whether the layers wrote something that nobody is flushing yet.
-func (t *layeredTransport) owes() bool {
+// needsFlush reports whether the layers have written data that no goroutine is flushing yet.
+func (t *layeredTransport) needsFlush() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.out) > 0 && !t.closed

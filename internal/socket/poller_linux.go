@@ -55,7 +55,7 @@ func (p *Poller) arm(fd int32, generation uint32, again bool) error {
 
 // forget undoes arm, for a descriptor that is closed while its socket lives on.
 func (p *Poller) forget(fd int32) {
-	_ = p.raw.Control(func(epoll uintptr) { // a closed poller knows nothing any more
+	_ = p.raw.Control(func(epoll uintptr) { // a closed poller has nothing to remove
 		_ = syscall.EpollCtl(int(epoll), syscall.EPOLL_CTL_DEL, int(fd), nil)
 	})
 }
@@ -83,8 +83,8 @@ func (p *Poller) Wait(ready func(fd int32, generation uint32)) error {
 	}
 }
 
-// readyNow is epoll_wait without waiting. It does not tell Go's scheduler that it may block, which
-// in a quiet program wakes a thread that watches over it, and costs more than the call.
+// readyNow calls epoll_wait with a zero timeout. It bypasses Go's scheduler, because in an idle program
+// notifying the scheduler wakes the sysmon thread, which costs more than the call.
 func readyNow(epoll uintptr, events []syscall.EpollEvent) (int, error) {
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, epoll, uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0) //nolint:gosec // the kernel uses it during the call only
 	if errno != 0 {

@@ -16,10 +16,10 @@ import (
 // without a buffer, and writes without blocking. Reads belong to the reader
 // goroutine, writes to the holder of outbound.writing.
 type rawTransport struct {
-	raw    syscall.RawConn
-	most   int32 // maximum bytes per read
-	size   int32 // of the next one
-	polled bool  // the poller knows the descriptor
+	raw     syscall.RawConn
+	maxSize int32 // maximum bytes per read
+	size    int32 // of the next one
+	polled  bool  // the poller knows the descriptor
 }
 
 // rawCall is one call of a rawTransport with its prebound callbacks, so that
@@ -56,9 +56,8 @@ func (c *rawCall) finish(err error) error {
 	return err
 }
 
-// NewTransport picks the transport for TCP and for other sockets, and the layered
-// one for sockets below TLS and WebSocket that have a junction. One that is a
-// net.Conn itself has taken the connection over.
+// NewTransport picks the transport for TCP or other sockets, or the layered one for divertible sockets under
+// TLS and WebSocket. If the result is itself a net.Conn, it has taken the connection over.
 func NewTransport(conn net.Conn, size int) Transport {
 	if t := socketOf(conn, size); t != nil {
 		return t
@@ -97,7 +96,7 @@ func rawTransportOf(conn net.Conn, size int) (t rawTransport, ok bool) {
 		return t, false
 	}
 	raw, err := socket.SyscallConn()
-	return rawTransport{raw: raw, most: int32(size)}, err == nil
+	return rawTransport{raw: raw, maxSize: int32(size)}, err == nil
 }
 
 func (t *rawTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
@@ -110,7 +109,7 @@ func (t *rawTransport) read(buf []byte) ([]byte, error) {
 	call := borrowCall(buf, max(int(t.size), buffer.Small))
 	err := t.raw.Read(call.onRead)
 	buf = call.buf
-	t.size = int32(nextRead(len(buf)-held, int(t.most)))
+	t.size = int32(nextRead(len(buf)-held, int(t.maxSize)))
 	return buf, call.finish(err)
 }
 
@@ -198,7 +197,7 @@ func (c *rawCall) writeAll(fd uintptr) bool {
 // nextRead returns the size of the next read after one of n bytes, up to a maximum.
 // Under heavy traffic, a single read and write save as much as the copying costs; under
 // light traffic, a small buffer is still in the cache.
-func nextRead(n, most int) int { return min(max(4*n, buffer.Small), most) }
+func nextRead(n, limit int) int { return min(max(4*n, buffer.Small), limit) }
 
 // roomToRead returns b, which may be nil, with room for reads of that size, or for as
 // much as it holds if that is more.

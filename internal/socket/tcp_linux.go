@@ -62,7 +62,7 @@ func (s *socket) Unpark() error {
 
 // waiting is the transport of the open socket.
 func (s *socket) waiting(open *bare.Open) rawTransport {
-	return rawTransport{raw: open.Raw, most: s.size}
+	return rawTransport{raw: open.Raw, maxSize: s.size}
 }
 
 // receive reads once.

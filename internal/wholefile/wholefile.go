@@ -1,6 +1,6 @@
-// Package wholefile replaces small files: API keys, bans, passwords, secrets. A reader, even
-// after a crash or a power cut, finds either the old content or the new one. It does not know
-// what is in them, and does not keep two writers from undoing each other's work.
+// Package wholefile atomically replaces small files: API keys, bans, passwords, secrets. A reader, even after
+// a crash or a power cut, finds either the old content or the new one. It does not know what is in them, and
+// does not keep two writers from undoing each other's work.
 package wholefile
 
 import (
@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// Rights says who may read the new file.
+// Rights specifies the owner and permissions of the new file.
 type Rights bool
 
 const (

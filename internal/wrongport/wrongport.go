@@ -24,8 +24,8 @@ const (
 // proxy begins a text PROXY header.
 var proxy = []byte("PROXY ")
 
-// enough is how many bytes tell TLS and HTTP from the beginning of an MQTT packet.
-const enough = 3
+// minBytes is how many bytes distinguish TLS and HTTP from the start of an MQTT packet.
+const minBytes = 3
 
 // Of returns the protocol of a client that sent these first bytes, "" if it is none of these or
 // not yet known.
@@ -33,14 +33,14 @@ func Of(first []byte) Speech {
 	switch {
 	case len(first) > 0 && first[0] == byte(packets.TypeConnect)<<4:
 		return MQTT
-	case len(first) < enough:
+	case len(first) < minBytes:
 		return ""
 	case first[0] == 0x16 && first[1] == 3: // a TLS handshake record
 		return TLS
 	case bytes.HasPrefix(first, proxy[:min(len(first), len(proxy))]): // which has a hint of its own
 		return ""
 	}
-	for _, letter := range first[:enough] { // GET, POST, ...
+	for _, letter := range first[:minBytes] { // GET, POST, ...
 		if letter < 'A' || letter > 'Z' {
 			return ""
 		}
@@ -48,13 +48,13 @@ func Of(first []byte) Speech {
 	return HTTP
 }
 
-// spokenAt says what ports are for, by the protocol of their listeners.
-var spokenAt = map[string]string{
+// portPurposes describes ports, by the protocol of their listeners.
+var portPurposes = map[string]string{
 	"tcp": "MQTT without TLS", "tls": "MQTT over TLS", "ws": "WebSocket without TLS", "wss": "WebSocket over TLS", "http": "HTTP", "https": "HTTPS",
 }
 
-// meant is the protocol of the listener that a client on the wrong port probably wanted.
-func meant(s Speech, here string) string {
+// intendedProtocol returns the protocol of the listener that a client on the wrong port probably wanted.
+func intendedProtocol(s Speech, here string) string {
 	switch {
 	case s == MQTT:
 		return "tcp"
@@ -72,13 +72,13 @@ func meant(s Speech, here string) string {
 // protocol of this listener, and port returns the port for another protocol, "" if there is
 // none. A nil port knows of none.
 func Explain(s Speech, here string, port func(protocol string) string) string {
-	text := "this port is for " + spokenAt[here]
+	text := "this port is for " + portPurposes[here]
 	if port == nil {
 		return text
 	}
-	there := meant(s, here)
+	there := intendedProtocol(s, here)
 	if number := port(there); number != "" {
-		text += fmt.Sprintf("; %s is at port %s", spokenAt[there], number)
+		text += fmt.Sprintf("; %s is at port %s", portPurposes[there], number)
 	}
 	return text
 }

@@ -14,7 +14,7 @@ func TestPace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		crowded := false
-		p := &Pace{crowded: func() bool { return crowded }}
+		p := &Pace{contended: func() bool { return crowded }}
 		for _, step := range []struct {
 			name       string
 			crowded    bool
@@ -24,7 +24,7 @@ func TestPace(t *testing.T) {
 			{"within a stretch", true, stretch / 2, 0},
 			{"at its end", true, stretch / 2, rest},
 			{"soon after", false, stretch, rest},
-			{"alone again", false, wary, 0},
+			{"alone again", false, contentionMemory, 0},
 		} {
 			crowded = step.crowded
 			<-time.After(step.work)
@@ -45,7 +45,7 @@ func TestPaceKeepsItsShare(t *testing.T) {
 		time.Minute:           maximumStretch,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := &Pace{crowded: func() bool { <-time.After(paused - rest); return true }}
+			p := &Pace{contended: func() bool { <-time.After(paused - rest); return true }}
 			p.Pass()
 			if got := time.Until(p.next); got != want {
 				t.Errorf("after a pause of %v it works for %v, want %v", paused, got, want)
@@ -60,7 +60,7 @@ func TestPaceSeesOthers(t *testing.T) { // not parallel: it counts goroutines
 	defer p.Close()
 	await := func(want bool) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); p.crowded() != want; <-time.After(time.Millisecond) {
+		for end := time.Now().Add(time.Minute); p.contended() != want; <-time.After(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("crowded is never %v", want)
 			}

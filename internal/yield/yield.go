@@ -1,7 +1,7 @@
-// Package yield lets a long row of work, such as accepting thousands of connections, make way for
-// connections that have input. Go looks at the network only when a processor has nothing to run,
-// or else every 10 ms, and runtime.Gosched does not change that. So the worker waits for a byte
-// that it sends to itself: it goes on when Go has looked, among all others that were ready.
+// Package yield lets a long run of work, such as accepting thousands of connections, yield to connections
+// that have input. Go polls the network only when a processor has nothing to run, or else every 10 ms, and
+// runtime.Gosched does not change that. So the worker waits for a byte that it sends to itself through a
+// pipe: it resumes after Go has polled, along with all other goroutines that were ready.
 package yield
 
 import (
@@ -10,11 +10,10 @@ import (
 	"time"
 )
 
-// every is how long work goes on between two pauses.
-const every = time.Millisecond
+// yieldInterval is how long the work runs between two pauses.
+const yieldInterval = time.Millisecond
 
-// Point is a place in a row of work where it may pause. It is safe for concurrent use. A nil
-// Point never pauses.
+// Point is a place in a loop where it may yield. It is safe for concurrent use. A nil Point never yields.
 type Point struct {
 	r, w *os.File
 
@@ -22,7 +21,7 @@ type Point struct {
 	next time.Time // of the next pause
 }
 
-// New returns a Point, which takes two descriptors until Close; nil if there are none, or the
+// New returns a Point, which holds two descriptors until Close. It returns nil if none are available, or the
 // system cannot poll a pipe.
 func New() *Point {
 	r, w, err := os.Pipe()
@@ -37,8 +36,8 @@ func New() *Point {
 	return p
 }
 
-// Pass pauses if it is time to, and nobody else does. On a machine that is busy all the time the
-// work keeps a fifth of it.
+// Pass yields if it is time to, and no other goroutine is doing so. On a host that is always busy, the work
+// keeps a fifth of the time.
 func (p *Point) Pass() {
 	if p == nil || !p.mu.TryLock() {
 		return
@@ -50,7 +49,7 @@ func (p *Point) Pass() {
 	}
 	p.awaitPoll()
 	now := time.Now()
-	p.next = now.Add(max(every, now.Sub(began)/4))
+	p.next = now.Add(max(yieldInterval, now.Sub(began)/4))
 }
 
 // awaitPoll returns when Go has polled the network, or at once after Close.
@@ -74,7 +73,7 @@ func (p *Point) awaitPoll() {
 	}
 }
 
-// Close gives the descriptors back.
+// Close releases the descriptors.
 func (p *Point) Close() {
 	if p != nil {
 		_, _ = p.r.Close(), p.w.Close() // nothing was written that matters

@@ -20,7 +20,7 @@ func TestPass(t *testing.T) {
 	for range 100 {
 		began := time.Now()
 		p.next = time.Time{}
-		if p.Pass(); p.next.Sub(began) < every {
+		if p.Pass(); p.next.Sub(began) < yieldInterval {
 			t.Fatalf("the next pause is due after %v", p.next.Sub(began))
 		}
 	}

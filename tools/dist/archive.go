@@ -41,8 +41,8 @@ func (e *entries) read(file string) []byte {
 
 func (e *entries) copy(name, file string) { e.add(name, 0o644, e.read(file)) }
 
-// archived are the files of a platform's archive.
-func (b *build) archived() *entries {
+// archiveFiles are the files of a platform's archive.
+func (b *build) archiveFiles() *entries {
 	e := new(entries)
 	if b.os == "windows" {
 		e.add("linnet.exe", 0o755, b.program)
@@ -51,20 +51,20 @@ func (b *build) archived() *entries {
 		e.copy("linnet.1", filepath.Join(b.work, "linnet.1"))
 	}
 	for _, name := range []string{"README.md", "CHANGELOG.md", "LICENSE"} {
-		e.copy(name, b.at(name))
+		e.copy(name, b.path(name))
 	}
 	e.add("NOTICES", 0o644, notices(b.modules))
 	if b.os == "linux" {
-		e.copy("linnet.service", b.at("deploy/systemd/linnet.service"))
-		e.copy("linnet.socket", b.at("deploy/systemd/linnet.socket"))
+		e.copy("linnet.service", b.path("deploy/systemd/linnet.service"))
+		e.copy("linnet.socket", b.path("deploy/systemd/linnet.socket"))
 	}
 	return e
 }
 
-func (b *build) tarball(w io.Writer) error { return b.tarGzip(w, b.archived()) }
+func (b *build) tarball(w io.Writer) error { return b.tarGzip(w, b.archiveFiles()) }
 
 func (b *build) zip(w io.Writer) error {
-	files, z := b.archived(), zip.NewWriter(w)
+	files, z := b.archiveFiles(), zip.NewWriter(w)
 	for _, e := range files.all {
 		header := &zip.FileHeader{Name: e.name, Method: zip.Deflate, Modified: b.time}
 		header.SetMode(fs.FileMode(e.mode))
@@ -86,11 +86,11 @@ var chartVersions = regexp.MustCompile(`(?m)^(version|appVersion): .+$`)
 // chart does what "helm package" does with a version, but for the time of the files.
 func (r *release) chart(w io.Writer) error {
 	e := new(entries)
-	err := fs.WalkDir(os.DirFS(r.at(chartDir)), ".", func(name string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(r.path(chartDir)), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		content := e.read(r.at(path.Join(chartDir, name)))
+		content := e.read(r.path(path.Join(chartDir, name)))
 		if name == "Chart.yaml" {
 			content = chartVersions.ReplaceAll(content, []byte("${1}: "+r.version))
 		}

@@ -27,26 +27,26 @@ Linnet is licensed under the Apache License, Version 2.0: see /usr/share/common-
 NOTICES.gz beside this file has the licenses of what the program contains from others.
 `
 
-// overrides tell lintian that this is a program in Go, and no upload to Debian.
+// overrides silences the lintian warnings that do not apply to a Go binary that is not uploaded to Debian.
 const overrides = `linnet: statically-linked-binary [usr/bin/linnet]
 linnet: initial-upload-closes-no-bugs *
 `
 
-// packaged are the files of the Debian package.
-func (b *build) packaged() *entries {
+// debFiles are the files of the Debian package.
+func (b *build) debFiles() *entries {
 	e := new(entries)
 	e.add("/usr/bin/linnet", 0o755, b.program)
-	e.copy("/usr/lib/systemd/system/linnet.service", b.at("deploy/systemd/linnet.service"))
-	e.copy(defaults, b.at("deploy/deb/default"))
+	e.copy("/usr/lib/systemd/system/linnet.service", b.path("deploy/systemd/linnet.service"))
+	e.copy(defaults, b.path("deploy/deb/default"))
 	e.add("/usr/share/man/man1/linnet.1.gz", 0o644, document(e.read(filepath.Join(b.work, "linnet.1"))))
 	e.copy("/usr/share/bash-completion/completions/linnet", filepath.Join(b.work, "linnet.bash"))
 	e.add("/usr/share/lintian/overrides/linnet", 0o644, []byte(overrides))
 	e.add(docs+"copyright", 0o644, fmt.Appendf(nil, copyright, b.time.Year(), b.homepage()))
 	e.add(docs+"NOTICES.gz", 0o644, document(notices(b.modules)))
-	e.add(docs+"changelog.gz", 0o644, document(e.read(b.at("CHANGELOG.md"))))
+	e.add(docs+"changelog.gz", 0o644, document(e.read(b.path("CHANGELOG.md"))))
 	e.add(docs+"changelog.Debian.gz", 0o644, document(fmt.Appendf(nil, "linnet (%s-1) stable; urgency=medium\n\n  * Built from commit %s.\n\n -- %s  %s\n",
 		strings.Replace(b.version, "-", "~", 1), b.commit, b.maintainer, b.time.Format(time.RFC1123Z))))
-	e.copy(docs+"examples/linnet.socket", b.at("deploy/systemd/linnet.socket"))
+	e.copy(docs+"examples/linnet.socket", b.path("deploy/systemd/linnet.socket"))
 	return e
 }
 
@@ -61,10 +61,10 @@ func (b *build) deb(w io.Writer) error {
 		Overridables: nfpm.Overridables{
 			Depends:    []string{"adduser"},
 			Recommends: []string{"ca-certificates"},
-			Scripts:    nfpm.Scripts{PostInstall: b.at("deploy/deb/postinst"), PreRemove: b.at("deploy/deb/prerm"), PostRemove: b.at("deploy/deb/postrm")},
+			Scripts:    nfpm.Scripts{PostInstall: b.path("deploy/deb/postinst"), PreRemove: b.path("deploy/deb/prerm"), PostRemove: b.path("deploy/deb/postrm")},
 		},
 	})
-	packaged := b.packaged()
+	packaged := b.debFiles()
 	if packaged.err != nil {
 		return packaged.err
 	}

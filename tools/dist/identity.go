@@ -20,8 +20,8 @@ const (
 // releaseTag is what "linnet version" takes for a release.
 var releaseTag = regexp.MustCompile(`^v(\d+\.\d+\.\d+(-(alpha|beta|rc)[.\d]*)?)$`)
 
-// identify finds what the files say of themselves. All of it comes from the commit and its tag,
-// so that it is the same for whoever builds.
+// identify determines the version and metadata of the release. All of it comes from the commit and its tag,
+// so that builds are reproducible.
 func (r *release) identify() error {
 	head, err := r.command(nil, "git", "log", "-1", "--no-show-signature", "--format=%H %ct %cn <%ce>")
 	if err != nil {
@@ -73,7 +73,7 @@ func (r *release) identifyUntagged() error {
 
 // checkApp refuses a release that Home Assistant would not offer: it reads the version in the repository.
 func (r *release) checkApp() error {
-	if strings.Contains(r.version, "-") { // nobody shall get a candidate unasked
+	if strings.Contains(r.version, "-") { // do not offer a release candidate to all users
 		return nil
 	}
 	version, err := r.find(appFile, `version: (\S+)`)
@@ -101,7 +101,7 @@ func (r *release) tags(option string) (found []tag, err error) {
 
 // find returns the group of a pattern, from the first line of a file that begins with it.
 func (r *release) find(file, pattern string) (string, error) {
-	text, err := os.ReadFile(r.at(file))
+	text, err := os.ReadFile(r.path(file))
 	if err != nil {
 		return "", err
 	}

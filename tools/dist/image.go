@@ -16,7 +16,7 @@ import (
 // nonRoot owns the data in the broker's image.
 const nonRoot = 65532
 
-// brokerConfig says what deploy/docker/Dockerfile does.
+// brokerConfig returns the image configuration, which matches deploy/docker/Dockerfile.
 func brokerConfig() v1.Config {
 	return v1.Config{
 		User: "65532:65532", Entrypoint: []string{"/usr/bin/linnet"}, Cmd: []string{"serve", "--data", "/data"},
@@ -48,7 +48,7 @@ func (b *build) image(w io.Writer, repository string, c v1.Config) error {
 		c.Labels["org.opencontainers.image."+key] = value
 	}
 	var layer bytes.Buffer
-	if err := b.tar(&layer, b.imaged()); err != nil {
+	if err := b.tar(&layer, b.imageFiles()); err != nil {
 		return err
 	}
 	created := v1.Time{Time: b.time}
@@ -79,24 +79,24 @@ func (b *build) image(w io.Writer, repository string, c v1.Config) error {
 
 const rootsNotice = "\nThe certificates in /etc/ssl/certs are those of Mozilla's NSS, under the Mozilla Public License 2.0: https://mozilla.org/MPL/2.0/\n"
 
-// imaged are the files of an image.
-func (b *build) imaged() *entries {
+// imageFiles are the files of an image.
+func (b *build) imageFiles() *entries {
 	e := &entries{all: []entry{{name: "data/", mode: 0o700, owner: nonRoot}}}
 	for dir := range strings.FieldsSeq("etc/ etc/ssl/ etc/ssl/certs/ usr/ usr/bin/ usr/share/ usr/share/doc/ usr/share/doc/linnet/") {
 		e.add(dir, 0o755, nil)
 	}
 	e.add("etc/ssl/certs/ca-certificates.crt", 0o644, roots())
 	e.add("usr/bin/linnet", 0o755, b.program)
-	e.copy("usr/share/doc/linnet/LICENSE", b.at("LICENSE"))
+	e.copy("usr/share/doc/linnet/LICENSE", b.path("LICENSE"))
 	e.add("usr/share/doc/linnet/NOTICES", 0o644, append(notices(b.modules), rootsNotice...))
 	return e
 }
 
-// roots are the authorities that bridges and webhooks trust. Those of the machine that builds would
-// differ from one to the next, and may have a company's own.
+// roots returns the CAs that bridges and webhooks trust. Those of the build host would vary, and may include
+// a company's own.
 func roots() (all []byte) {
 	for root := range bundle.Roots() {
-		if root.Constraint == nil { // which a file cannot say
+		if root.Constraint == nil { // a PEM file cannot express a constraint
 			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
 		}
 	}

@@ -90,7 +90,7 @@ func (r *release) makeFor(p platform) error {
 	return err
 }
 
-// platform is what a program is built for, and what others call it.
+// platform is a build target, with its names in Debian and Home Assistant.
 type platform struct {
 	os, arch              string
 	debian, homeAssistant string // "" where there is no such thing
@@ -131,5 +131,5 @@ func choose(names []string) (chosen []platform, err error) {
 	return chosen, nil
 }
 
-// at is the path of a file of the repository.
-func (r *release) at(name string) string { return filepath.Join(r.source, filepath.FromSlash(name)) }
+// path is the path of a file of the repository.
+func (r *release) path(name string) string { return filepath.Join(r.source, filepath.FromSlash(name)) }

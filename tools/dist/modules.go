@@ -16,7 +16,7 @@ import (
 	"github.com/google/licensecheck"
 )
 
-// module is the code of others in a program.
+// module is a third-party dependency of the binary.
 type module struct {
 	path, version string
 	texts         map[string][]byte // licenses and notices, by their names in it
@@ -24,8 +24,8 @@ type module struct {
 
 var legalFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)([-_][\w-]+)?(\.md|\.txt)?$`)
 
-// modules lists those in a platform's program, Go's own library too, with the texts that stand in or
-// above the packages that are used.
+// modules lists the dependencies of a platform's binary, including the standard library, with the license
+// files in or above the packages that are used.
 func (r *release) modules(p platform) ([]module, error) {
 	env, err := r.goCommand(p, "env", "GOVERSION", "GOROOT")
 	if err != nil {
@@ -75,7 +75,7 @@ func (m module) collect(root, dir string) error {
 	return nil
 }
 
-// notices are the texts that must go with the program.
+// notices returns the license texts that must be distributed with the binary.
 func notices(modules []module) []byte {
 	var b bytes.Buffer
 	b.WriteString("Linnet contains the Go modules below, unchanged. \"go mod download MODULE@VERSION\" gets their source code,\n" +
@@ -105,7 +105,7 @@ func (m module) licenses() *cyclonedx.Licenses {
 	return &all
 }
 
-// sbom says in CycloneDX what the program consists of.
+// sbom writes the software bill of materials, in CycloneDX.
 func (b *build) sbom(w io.Writer) error {
 	component := func(kind cyclonedx.ComponentType, path, version string, licenses *cyclonedx.Licenses) cyclonedx.Component {
 		url := "pkg:golang/" + path + "@" + strings.ReplaceAll(strings.TrimPrefix(version, "go"), "+", "%2B")

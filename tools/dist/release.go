@@ -14,19 +14,19 @@ import (
 	"time"
 )
 
-// release is what is made of one commit.
+// release is the set of artifacts built from one commit.
 type release struct {
 	source, out, work string
 	trial             bool
 
 	version, commit string
-	time            time.Time // of the commit; all files have it
+	time            time.Time // the commit time, used for all files
 	module          string    // its path
 	maintainer      string    // name and address
 	sums            map[string]string
 }
 
-// build is the program for one platform.
+// build is the binary for one platform.
 type build struct {
 	*release
 	platform
@@ -47,7 +47,7 @@ func (r *release) build(p platform) (*build, error) {
 	return b, err
 }
 
-// goCommand runs go for a platform, or for this machine, without the settings of whoever runs it.
+// goCommand runs go for a platform, or for the host, without the user's own settings.
 func (r *release) goCommand(p platform, args ...string) (string, error) {
 	flags := "-mod=readonly -trimpath -buildvcs=true"
 	if r.trial { // then other builds have compiled most of it

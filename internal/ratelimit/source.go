@@ -2,7 +2,7 @@ package ratelimit
 
 import "net/netip"
 
-// Visitor returns what counts as one visitor: an IPv4 address, including an IPv4-mapped one, or
+// Visitor returns the prefix that is treated as one source: an IPv4 address, including an IPv4-mapped one, or
 // the IPv6 /64 that one customer has. The result is invalid for an invalid address.
 func Visitor(addr netip.Addr) netip.Prefix {
 	addr = addr.Unmap()

@@ -1,6 +1,5 @@
-// Package retry helps with retrying: how long to wait before the next attempt, and what
-// to log. What is tried, and how often, is up to its users. It imports no other package
-// of ours.
+// Package retry provides exponential backoff, and tracks outages so that each is logged once. What is
+// retried, and how often, is up to the caller. It imports no other package of ours.
 package retry
 
 import (
@@ -8,8 +7,7 @@ import (
 	"time"
 )
 
-// Pauses yields the pauses between attempts. The first is First, and each later one
-// doubles, up to Longest.
+// Pauses is an exponential backoff. The first delay is First, and each later one doubles, up to Longest.
 type Pauses struct {
 	First, Longest time.Duration
 	// Random adds jitter, so that many clients that lost the same server do not reconnect
@@ -35,7 +33,7 @@ func (p *Pauses) Next() time.Duration {
 	return p.last
 }
 
-// Reset starts the pauses over, after a success.
+// Reset restarts the backoff, after a success.
 func (p *Pauses) Reset() { p.last = 0 }
 
 // Wait waits for the next pause, and reports whether it elapsed before end was closed.

@@ -5,12 +5,11 @@ import (
 	"sync"
 )
 
-// Places limits what visitors may hold at a time, such as connections or bytes. It keeps no
-// entry for a visitor that holds nothing. It is safe for concurrent use; the zero value has no
-// limit.
+// Places limits how much each source may hold at a time, such as connections or bytes. It has no entry for a
+// source that holds nothing. It is safe for concurrent use; the zero value has no limit.
 type Places struct {
-	// Each is the limit per visitor and All the total, of which one visitor gets at most half,
-	// to leave some for others. 0 means no limit. They must not change after the first Enter.
+	// Each is the limit per source and All the total, of which one source gets at most half, to leave some
+	// for others. 0 means no limit. They must not change after the first Enter.
 	Each, All int
 
 	mu    sync.Mutex
@@ -18,8 +17,8 @@ type Places struct {
 	sum   int
 }
 
-// Enter counts n more for an address, and reports whether that is within the bounds. Either way
-// Leave must follow. Visitors without an address are not limited.
+// Enter counts n more for an address, and reports whether that is within the bounds. Either way Leave must
+// follow. Sources without an address are not limited.
 func (p *Places) Enter(addr netip.Addr, n int) (within bool) {
 	if p.Each == 0 && p.All == 0 || !addr.IsValid() {
 		return true
