@@ -48,8 +48,7 @@ func ringTransfers(op uint8, all []Transfer) (made int) {
 	return made
 }
 
-// rings are those of this process, as many as were ever needed at a time and no more than
-// there are processors.
+// rings is the process's pool of rings. It grows on demand, up to the number of processors.
 var rings ringPool
 
 type ringPool struct {
@@ -97,10 +96,10 @@ type ring struct {
 	shared      [][]byte // shared with the kernel; the fields below point into it
 	submissions []submission
 	submitted   *atomic.Uint32 // total so far
-	taken       *atomic.Uint32 // by the kernel
+	taken       *atomic.Uint32 // consumed by the kernel
 	completions []completion
 	completed   *atomic.Uint32
-	seen        *atomic.Uint32 // of those completed
+	seen        *atomic.Uint32 // completions read so far
 
 	transfers []Transfer // in flight; keeps their bytes from moving
 }
@@ -207,7 +206,7 @@ func (r *ring) close() {
 	for _, b := range r.shared {
 		_ = syscall.Munmap(b) // it was mapped
 	}
-	_ = syscall.Close(r.fd) // nobody waits for it
+	_ = syscall.Close(r.fd) // the error cannot be handled
 }
 
 // at returns the kernel's value at an offset in the mapped memory.
@@ -232,13 +231,13 @@ func (r *ring) transfer(op uint8, all []Transfer) (made int) {
 	_, _, _ = syscall.RawSyscall6(enterRing, uintptr(r.fd), uintptr(n), uintptr(n), awaitAll, 0, 0) // taken has the result
 	n = r.taken.Load() - first
 	r.submitted.Store(first + n) // the others go back to the caller
-	r.note()
+	r.recordResults()
 	r.transfers = nil
 	return int(n)
 }
 
-// note records their results.
-func (r *ring) note() {
+// recordResults stores the results of the completed transfers.
+func (r *ring) recordResults() {
 	seen, completed := r.seen.Load(), r.completed.Load()
 	for ; seen != completed; seen++ {
 		c := &r.completions[seen%uint32(len(r.completions))]

@@ -1,5 +1,5 @@
-// Package boundedmap has a map of bounded size, for state keyed by client identities, which
-// anybody can make up. It does not know what it stores.
+// Package boundedmap provides a map of bounded size, for state keyed by client identities, which an attacker
+// can invent freely.
 package boundedmap
 
 // Map evicts roughly the least recently used entries: entries live in two generations, and when
@@ -9,10 +9,10 @@ type Map[K comparable, V any] struct {
 	young, old map[K]*V
 }
 
-// New returns a Map that holds up to most entries, and at least half as many before it
-// evicts one. If most is less than two, it holds two.
-func New[K comparable, V any](most int) Map[K, V] {
-	return Map[K, V]{size: max(most/2, 1), young: map[K]*V{}}
+// New returns a Map that holds up to limit entries, and at least half as many before it evicts one. If limit
+// is less than two, it holds two.
+func New[K comparable, V any](limit int) Map[K, V] {
+	return Map[K, V]{size: max(limit/2, 1), young: map[K]*V{}}
 }
 
 // Find returns the entry of k, nil if there is none.

@@ -1,8 +1,7 @@
-// Package buffer lends the buffers that connections read into and write from, so
-// that an idle connection has none. They come in three sizes; one of any other
-// capacity was grown for a backlog, and goes to the garbage collector. The package
-// knows neither connections nor packets. Whoever borrows a buffer gives it back
-// once, when nobody holds a slice of it any more.
+// Package buffer pools the buffers that connections read into and write from, so that an idle connection
+// holds none. They come in three sizes; a buffer of any other capacity was grown for a backlog, and is left
+// to the garbage collector. A borrowed buffer must be returned exactly once, when no slice of it is in use
+// anymore.
 package buffer
 
 import "sync"

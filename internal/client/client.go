@@ -87,7 +87,7 @@ func Handshake(ctx context.Context, conn net.Conn, pk *packets.Connect) (*packet
 		err = wrong
 	}
 	if !stop() {
-		err = because(ctx, err)
+		err = contextCause(ctx, err)
 	}
 	return ack, reader, err
 }
@@ -105,7 +105,7 @@ func handshake(conn net.Conn, reader *packets.Reader, pk *packets.Connect) (*pac
 		return nil, ErrNoAnswer
 	}
 	if _, wrong := errors.AsType[*packets.Error](err); wrong && pk.Version == packets.V5 {
-		return nil, fmt.Errorf("%w: the server may know older versions of MQTT only", err) // whose CONNACK has no properties
+		return nil, fmt.Errorf("%w: the server may know older versions of MQTT only", err) // an older CONNACK has no properties
 	}
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (c *Client) apply(o *Options) {
 // Connack is the server's answer to the CONNECT.
 func (c *Client) Connack() *packets.Connack { return c.connack }
 
-// Done is closed when the connection is over; Err tells why.
+// Done is closed when the connection has ended. Err returns the reason.
 func (c *Client) Done() <-chan struct{} { return c.done }
 
 // Err is nil while the connection lasts. After Disconnect and Close it is
@@ -216,7 +216,7 @@ func (c *Client) write(pk packets.Packet) error {
 		return fmt.Errorf("encode %s: %w", pk.Type(), err)
 	}
 	c.buf = b
-	if cap(c.buf) > maxKeptBuffer {
+	if cap(c.buf) > maxRetainedBuffer {
 		c.buf = nil
 	}
 	if most := c.connack.Properties.MaximumPacketSize; most > 0 && uint64(len(b)) > uint64(most) {
@@ -239,8 +239,8 @@ func (c *Client) write(pk packets.Packet) error {
 	return nil
 }
 
-// maxKeptBuffer is how large the encoding buffer may stay between packets.
-const maxKeptBuffer = 64 << 10
+// maxRetainedBuffer is how large the encoding buffer may stay between packets.
+const maxRetainedBuffer = 64 << 10
 
 // randomID makes a ClientID fit for MQTT 3.1.
 func randomID() string {

@@ -53,7 +53,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 func (t *Target) Dial(ctx context.Context, d *net.Dialer, config *tls.Config) (net.Conn, error) {
 	conn, err := t.dial(ctx, d, config)
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", t.Address, because(ctx, plain(err)))
+		return nil, fmt.Errorf("connect to %s: %w", t.Address, contextCause(ctx, plain(err)))
 	}
 	return conn, nil
 }
@@ -109,8 +109,8 @@ func (t *Target) dialWebSocket(ctx context.Context, tcp *net.Dialer, config *tls
 	return newWebSocketConn(conn, early), nil
 }
 
-// longestReason is how much of an answer is shown.
-const longestReason = 200
+// maxReasonBytes is how much of an answer is shown.
+const maxReasonBytes = 200
 
 // reasonIn returns the body of an HTTP response, if it is a short, human-readable text.
 func reasonIn(answer io.Reader) string {
@@ -118,8 +118,8 @@ func reasonIn(answer io.Reader) string {
 	if err != nil || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
 		return ""
 	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, longestReason)) // what has come is enough
-	_ = resp.Body.Close()                                           // it was only read
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxReasonBytes)) // what has come is enough
+	_ = resp.Body.Close()                                            // it was only read
 	if line, _, _ := strings.Cut(string(text), "\n"); line != "" {
 		return ": " + line
 	}
@@ -145,8 +145,8 @@ func plain(err error) error {
 	return err
 }
 
-// because returns why a context ended, if that is why the operation failed.
-func because(ctx context.Context, err error) error {
+// contextCause returns why a context ended, if that is why the operation failed.
+func contextCause(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}

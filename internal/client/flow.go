@@ -16,7 +16,7 @@ type Flow struct {
 	result chan result  // buffers the single result
 }
 
-// result is what an acknowledgement says.
+// result is the content of an acknowledgment.
 type result struct {
 	codes  []packets.Code
 	reason string

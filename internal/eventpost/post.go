@@ -26,14 +26,14 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// longestWait caps the delay that a receiver can request with Retry-After.
-const longestWait = 10 * time.Minute
+// maxRetryAfter caps the delay that a receiver can request with Retry-After.
+const maxRetryAfter = 10 * time.Minute
 
 // Limits on how much of an answer is read: when it is only drained so that the connection can be reused,
 // and when it may hold a result for each of 10,000 events.
 const (
-	longestIgnored = 64 << 10
-	longestRead    = 32 << 20
+	maxDrainBytes = 64 << 10
+	maxBodyBytes  = 32 << 20
 )
 
 // post makes a request once.
@@ -53,16 +53,16 @@ func (s *Sender) post(ctx context.Context, r *Request) response {
 		return response{err: err, hungUp: reached && ctx.Err() == nil && !isLate, timedOut: reached && isLate}
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
-	a := response{status: resp.StatusCode, after: retry.After(resp.Header, time.Now(), longestWait)}
+	a := response{status: resp.StatusCode, after: retry.After(resp.Header, time.Now(), maxRetryAfter)}
 	if verdictOf(a.status) != taken {
 		a.err = fmt.Errorf("the answer is %s", resp.Status)
 	}
 	if s.options.Form == nil {
-		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, longestIgnored)) // the status is all that matters
+		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxDrainBytes)) // the status is all that matters
 		return a
 	}
-	a.body, _ = io.ReadAll(io.LimitReader(resp.Body, longestRead)) // a longer body is truncated
-	a.after = max(a.after, min(s.options.Form.Wait(a.body), longestWait))
+	a.body, _ = io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // a longer body is truncated
+	a.after = max(a.after, min(s.options.Form.Wait(a.body), maxRetryAfter))
 	if a.err != nil && len(a.body) > 0 {
 		a.err = fmt.Errorf("%w: %s", a.err, s.excerpt(r, a.body))
 	}
@@ -87,11 +87,11 @@ func (s *Sender) do(ctx context.Context, r *Request) (*http.Response, error) {
 
 const (
 	longestExcerpt = 300
-	shortestKey    = 20 // the length from which a word of the address or a header is taken for a key
+	minSecretLen   = 20 // the length from which a word of the address or a header is taken for a key
 )
 
-// excerpt quotes the beginning of what a receiver says, in one line and without keys: an error
-// page may repeat the address.
+// excerpt quotes the start of a response body, on one line and with secrets removed, since an error page may
+// repeat the URL.
 func (s *Sender) excerpt(r *Request, body []byte) string {
 	text := string(body[:min(len(body), 4*longestExcerpt)])
 	sent := []string{strings.TrimPrefix(r.URL, s.address)}
@@ -99,7 +99,7 @@ func (s *Sender) excerpt(r *Request, body []byte) string {
 		sent = append(sent, values...)
 	}
 	for word := range strings.FieldsFuncSeq(strings.Join(sent, " "), func(c rune) bool { return strings.ContainsRune("/?&=: ", c) }) { //arch:ok a URL
-		if len(word) >= shortestKey {
+		if len(word) >= minSecretLen {
 			text = strings.ReplaceAll(text, word, "***")
 		}
 	}

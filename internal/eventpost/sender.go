@@ -19,7 +19,7 @@ type Event struct {
 	Done   func(error) // gets the final outcome: nil if the receiver has the event, else why it never will
 }
 
-// Link is told the receiver's state whenever it is known, even if it has not changed.
+// Link is notified of the receiver's state whenever it is known, even if it has not changed.
 type Link interface {
 	// Up reports that the receiver answers.
 	Up()
@@ -55,16 +55,16 @@ const (
 	firstPause     = 500 * time.Millisecond
 	longestPause   = 10 * time.Second
 	defaultTimeout = 10 * time.Second
-	longestTimeout = 2 * time.Minute // for a single event, if Options.Timeout is not longer
+	maxTimeout     = 2 * time.Minute // for a single event, if Options.Timeout is not longer
 )
 
-// Sender posts events in their order, until the receiver has them or will never take them.
-// Make one with New. It belongs to one goroutine.
+// Sender posts events in order, until the receiver has accepted or permanently rejected them. Create one with
+// New. It is not safe for concurrent use.
 type Sender struct {
-	options Options
-	address string        // what errors say of the URL: the rest may be secret
-	timeout time.Duration // of the next request
-	most    int           // how many events the receiver seems to manage in time
+	options    Options
+	address    string        // the part of the URL that errors show; the rest may be secret
+	timeout    time.Duration // of the next request
+	batchLimit int           // how many events the receiver seems to manage in time
 	// searching is true while halves are posted to find the event at fault. Their errors were already
 	// reported for the whole batch, and will be again for that event.
 	searching bool
@@ -84,14 +84,14 @@ func New(o Options) (*Sender, error) {
 	if o.Client == nil {
 		o.Client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	}
-	return &Sender{options: o, address: u.Scheme + "://" + u.Host, timeout: o.Timeout, most: math.MaxInt}, nil
+	return &Sender{options: o, address: u.Scheme + "://" + u.Host, timeout: o.Timeout, batchLimit: math.MaxInt}, nil
 }
 
-// Deliver posts events until each has a final outcome. When ctx ends, and after a suspect, it returns
-// false, and Done is not called for the rest.
+// Deliver posts events until each has a final outcome. When ctx ends, and after a suspected poison event, it
+// returns false, and Done is not called for the rest.
 func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bool) {
-	for len(events) > s.most {
-		first, rest := events[:s.most], events[s.most:]
+	for len(events) > s.batchLimit {
+		first, rest := events[:s.batchLimit], events[s.batchLimit:]
 		if !s.Deliver(ctx, link, first) {
 			return false
 		}
@@ -101,7 +101,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 	for failures := 0; ; {
 		request, err := s.request(events)
 		if err != nil { // a date beyond the year 9999
-			return s.refuse(ctx, link, events, err)
+			return s.bisect(ctx, link, events, err)
 		}
 		began, sent := time.Now(), len(events)
 		answer := s.post(ctx, request)
@@ -118,19 +118,19 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 			return true
 		case refused:
 			link.Up()
-			return s.refuse(ctx, link, events, fmt.Errorf("post to %s: %w", s.address, answer.err))
+			return s.bisect(ctx, link, events, fmt.Errorf("post to %s: %w", s.address, answer.err))
 		case failed:
 			if len(events) == 1 && s.options.Suspect != nil {
 				finish(events, s.options.Suspect(s.explain(&answer)))
 				return false
 			}
-			if s.options.Suspect != nil { // whoever gets the suspect does the pausing, unless the receiver asks for a pause
+			if s.options.Suspect != nil { // the caller backs off after a suspected poison event, unless the receiver requests a delay
 				retry.Wait(ctx.Done(), answer.after)
-				return s.refuse(ctx, link, events, answer.err)
+				return s.bisect(ctx, link, events, answer.err)
 			}
 			failures++
 			if failures == s.options.Attempts || failures >= 2 && len(events) > 1 { // the first failure may have been transient
-				return s.refuse(ctx, link, events, fmt.Errorf("post to %s, %d attempts: %w", s.address, failures, answer.err))
+				return s.bisect(ctx, link, events, fmt.Errorf("post to %s, %d attempts: %w", s.address, failures, answer.err))
 			}
 		case unavailable:
 			if s.options.SuspectOrAway == nil || !answer.mayBePoison() {
@@ -144,16 +144,16 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 				return false
 			}
 			if failures++; failures >= 2 && len(events) > 1 && !answer.isLate() {
-				return s.refuse(ctx, link, events, answer.err)
+				return s.bisect(ctx, link, events, answer.err)
 			}
 		}
 		if verdict == unavailable || len(events) == 1 || !s.searching {
 			link.Down(s.explain(&answer))
 		}
 		if answer.isLate() && len(events) > 1 {
-			s.most = len(events) / 2
+			s.batchLimit = len(events) / 2
 			retry.Wait(ctx.Done(), answer.after)
-			return s.deliverLate(ctx, link, events)
+			return s.deliverAfterTimeout(ctx, link, events)
 		}
 		if answer.isLate() {
 			s.setTimeout(2 * s.timeout)
@@ -162,10 +162,10 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 	}
 }
 
-// deliverLate posts a batch again that took too long. If the receiver hangs on one of its events, each
+// deliverAfterTimeout posts a batch again that took too long. If the receiver hangs on one of its events, each
 // half with that event would take a whole timeout. So the events go one by one, for as long as one
 // timeout lasts. Its result is the same as Deliver's.
-func (s *Sender) deliverLate(ctx context.Context, link Link, events []Event) (all bool) {
+func (s *Sender) deliverAfterTimeout(ctx context.Context, link Link, events []Event) (all bool) {
 	for began := time.Now(); s.options.SuspectOrAway != nil && len(events) > 1 && time.Since(began) < s.options.Timeout; events = events[1:] {
 		if !s.Deliver(ctx, link, events[:1]) {
 			return false
@@ -174,9 +174,9 @@ func (s *Sender) deliverLate(ctx context.Context, link Link, events []Event) (al
 	return s.Deliver(ctx, link, events)
 }
 
-// refuse posts the halves of a batch, since a single event may be at fault, and gives up on an event
+// bisect posts the halves of a batch, since a single event may be at fault, and gives up on an event
 // that is alone. Its result is the same as Deliver's.
-func (s *Sender) refuse(ctx context.Context, link Link, events []Event, err error) (all bool) {
+func (s *Sender) bisect(ctx context.Context, link Link, events []Event, err error) (all bool) {
 	half := len(events) / 2
 	if half == 0 {
 		finish(events, err)
@@ -198,8 +198,8 @@ func finish(events []Event, err error) {
 // adapt records how long the receiver took for a number of events: the next batch may have one more, and
 // may take as long.
 func (s *Sender) adapt(events int, took time.Duration) {
-	if events == s.most {
-		s.most++
+	if events == s.batchLimit {
+		s.batchLimit++
 	}
 	if events == 1 || 2*took < s.timeout {
 		s.setTimeout(2 * took)
@@ -208,5 +208,5 @@ func (s *Sender) adapt(events int, took time.Duration) {
 
 // setTimeout sets the timeout of the next requests, within the bounds.
 func (s *Sender) setTimeout(d time.Duration) {
-	s.timeout = max(s.options.Timeout, min(d, longestTimeout))
+	s.timeout = max(s.options.Timeout, min(d, maxTimeout))
 }

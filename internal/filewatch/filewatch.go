@@ -16,21 +16,21 @@ import (
 // Every is the default minimum interval between a Watcher's checks.
 const Every = time.Second
 
-// Watcher remembers how files looked. It is safe for concurrent use.
+// Watcher remembers the state of some files. It is safe for concurrent use.
 type Watcher struct {
 	every time.Duration
 	next  atomic.Int64 // time of the next check, in unix nanoseconds
 
-	mu    sync.Mutex
-	paths []string
-	seen  []stamp
-	again bool   // the next check reports a change
-	told  string // the last error passed to Tried
-	dirty bool   // there was a change since Known, seen by Settled
+	mu      sync.Mutex
+	paths   []string
+	seen    []fingerprint
+	again   bool   // the next check reports a change
+	lastErr string // the last error passed to Tried
+	dirty   bool   // there was a change since Known, seen by Settled
 }
 
-// stamp is what changes with a file's content. A missing file has the zero one.
-type stamp struct {
+// fingerprint is the metadata that changes with a file's content. A missing file has the zero value.
+type fingerprint struct {
 	modified time.Time
 	size     int64
 	info     os.FileInfo
@@ -74,7 +74,7 @@ func (w *Watcher) Settled(before time.Time) bool {
 		return w.dirty
 	}
 	w.dirty = true
-	return !slices.ContainsFunc(w.seen, func(s stamp) bool { return s.info == nil || s.modified.After(before) })
+	return !slices.ContainsFunc(w.seen, func(s fingerprint) bool { return s.info == nil || s.modified.After(before) })
 }
 
 // Known makes the files' current state the baseline. Call it before reading them.
@@ -106,22 +106,22 @@ func (w *Watcher) Tried(err error) (isNews bool) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	isNews = err != nil && text != w.told
-	w.told, w.again = text, err != nil
+	isNews = err != nil && text != w.lastErr
+	w.lastErr, w.again = text, err != nil
 	return isNews
 }
 
-func look(paths []string) []stamp {
-	all := make([]stamp, len(paths))
+func look(paths []string) []fingerprint {
+	all := make([]fingerprint, len(paths))
 	for i, path := range paths {
 		if info, err := os.Stat(path); err == nil {
-			all[i] = stamp{info.ModTime(), info.Size(), info}
+			all[i] = fingerprint{info.ModTime(), info.Size(), info}
 		}
 	}
 	return all
 }
 
-func (s stamp) same(other stamp) bool {
+func (s fingerprint) same(other fingerprint) bool {
 	if s.info == nil || other.info == nil {
 		return s.info == nil && other.info == nil
 	}

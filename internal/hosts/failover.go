@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// longestAttempt is how long one of several hosts may take.
-const longestAttempt = 10 * time.Second
+// attemptTimeout is how long one of several hosts may take.
+const attemptTimeout = 10 * time.Second
 
 // List has the hosts of a service, and remembers which answered last. It is safe for
 // concurrent use.
@@ -30,7 +30,7 @@ func (l *List) Try(ctx context.Context, connect func(ctx context.Context, host i
 	var all failures
 	first := int(l.first.Load())
 	for i := range l.Names {
-		host, share := (first+i)%len(l.Names), longestAttempt
+		host, share := (first+i)%len(l.Names), attemptTimeout
 		if deadline, ok := ctx.Deadline(); ok {
 			share = min(share, time.Until(deadline)/time.Duration(len(l.Names)-i))
 		}

@@ -38,7 +38,7 @@ type layeredTransport struct {
 // wire is the transport of the socket below the layers.
 type wire interface {
 	Transport
-	Park(poller *Poller, note func(fd int32, again bool) (generation uint32)) error
+	Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error
 	Unpark() error
 }
 

@@ -134,9 +134,9 @@ func (c *rawCall) readReady(fd uintptr) bool {
 }
 
 // Park has the poller wait for the socket.
-func (t *rawTransport) Park(poller *Poller, note func(fd int32, again bool) (generation uint32)) error {
+func (t *rawTransport) Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error {
 	var err error
-	closed := t.raw.Control(func(fd uintptr) { err = poller.arm(int32(fd), note(int32(fd), t.polled), t.polled) })
+	closed := t.raw.Control(func(fd uintptr) { err = poller.arm(int32(fd), register(int32(fd), t.polled), t.polled) })
 	t.polled = t.polled || closed == nil && err == nil
 	return errors.Join(closed, err)
 }

@@ -37,10 +37,9 @@ func bareWire(conn net.Conn, size int) wire {
 	return nil
 }
 
-// Park makes the socket bare and has the poller wait for it, with the generation that
-// note returns; again tells note that the poller knows the descriptor. Nobody writes
-// to it meanwhile.
-func (s *socket) Park(poller *Poller, note func(fd int32, again bool) (generation uint32)) error {
+// Park makes the socket bare and registers it with the poller, with the generation that register returns.
+// again is true if the poller already has the descriptor. There must be no concurrent write.
+func (s *socket) Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error {
 	forget := func(fd int) {
 		if s.polled {
 			poller.forget(int32(fd))
@@ -48,7 +47,7 @@ func (s *socket) Park(poller *Poller, note func(fd int32, again bool) (generatio
 		s.polled = false
 	}
 	return s.Strip(forget, func(fd int) error {
-		err := poller.arm(int32(fd), note(int32(fd), s.polled), s.polled)
+		err := poller.arm(int32(fd), register(int32(fd), s.polled), s.polled)
 		s.polled = s.polled || err == nil
 		return err
 	})
@@ -75,11 +74,11 @@ func send(fd int, b []byte) (int, error) { return bare.Send(fd, b) }
 type serveCall struct {
 	onReady func(fd uintptr) bool
 
-	most int // maximum bytes per read
-	size int // of the next one
-	buf  []byte
-	feed Feeder
-	err  error
+	maxSize int // maximum bytes per read
+	size    int // of the next one
+	buf     []byte
+	feed    Feeder
+	err     error
 }
 
 var serveCalls = sync.Pool{New: func() any {
@@ -91,8 +90,8 @@ var serveCalls = sync.Pool{New: func() any {
 // Serve avoids the final empty read when the kernel reports that nothing is left.
 func (s *socket) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	call, _ := serveCalls.Get().(*serveCall) // the pool holds nothing else
-	call.most, call.buf, call.feed = int(s.size), buf, feed
-	call.size = nextRead(0, call.most)
+	call.maxSize, call.buf, call.feed = int(s.size), buf, feed
+	call.size = nextRead(0, call.maxSize)
 	open, err := s.Opened(), error(nil)
 	if open == nil {
 		open, err = s.serveBare(call)
@@ -121,7 +120,7 @@ func (s *socket) serveBare(call *serveCall) (open *bare.Open, err error) {
 		case open != nil || err != nil || call.err != nil:
 			return open, err
 		case fresh > 0:
-			call.hand(fresh)
+			call.deliver(fresh)
 		}
 		if call.err != nil {
 			return nil, nil
@@ -140,7 +139,7 @@ func (c *serveCall) ready(fd uintptr) bool {
 	for more := true; more; {
 		fresh := 0
 		if fresh, more = c.receive(int(fd)); fresh > 0 {
-			c.hand(fresh)
+			c.deliver(fresh)
 		}
 		if c.err != nil {
 			return true
@@ -154,10 +153,10 @@ func (c *serveCall) ready(fd uintptr) bool {
 // were and whether there may be more.
 func (c *serveCall) receive(fd int) (fresh int, more bool) {
 	fresh, more = c.receiveOnce(fd)
-	if !more || len(c.buf) < cap(c.buf) || len(c.buf) >= c.most {
+	if !more || len(c.buf) < cap(c.buf) || len(c.buf) >= c.maxSize {
 		return fresh, more
 	}
-	c.buf = buffer.Grow(c.buf, c.most-len(c.buf)) // more arrived than last time
+	c.buf = buffer.Grow(c.buf, c.maxSize-len(c.buf)) // more arrived than last time
 	rest, more := c.receiveOnce(fd)
 	if c.err != nil {
 		c.err, more = nil, true // the error recurs once the earlier data is handled
@@ -180,14 +179,15 @@ func (c *serveCall) receiveOnce(fd int) (fresh int, more bool) {
 		c.err = io.EOF
 	default:
 		buf = buf[:held+n]
-		c.size = nextRead(n, c.most)
+		c.size = nextRead(n, c.maxSize)
 	}
 	c.buf = buf
 	return n, more
 }
 
-// hand passes on what was read for handling. It keeps no buffer meanwhile: that may take long.
-func (c *serveCall) hand(fresh int) {
+// deliver passes on the bytes read. It holds no other buffer in the meantime, since handling them may take
+// long.
+func (c *serveCall) deliver(fresh int) {
 	buf := c.buf
 	c.buf = nil
 	c.buf, c.err = c.feed(buf, fresh)

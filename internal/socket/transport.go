@@ -86,7 +86,7 @@ func (t *streamTransport) read(buf []byte) ([]byte, error) {
 	return buf, err
 }
 
-// Unread asks the connection, if it can tell.
+// Unread queries the connection, if it supports that.
 func (t *streamTransport) Unread() (more, known bool) {
 	c, known := t.conn.(interface{ Unread() bool })
 	return known && c.Unread(), known

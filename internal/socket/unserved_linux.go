@@ -8,8 +8,8 @@ import (
 	"github.com/linnetmq/linnet/internal/bare"
 )
 
-// Unserved keeps connections open that no server serves any more, so that not all of
-// their clients connect again at once.
+// Unserved keeps connections open after their server has stopped, so that their clients do not all reconnect
+// at once.
 type Unserved struct {
 	poller *Poller
 
@@ -20,8 +20,8 @@ type Unserved struct {
 }
 
 type unserved struct {
-	fd       int32 // -1 when it is closed
-	farewell []byte
+	fd         int32 // -1 when it is closed
+	finalBytes []byte
 }
 
 // NewUnserved returns an empty set, nil where that is unsupported.
@@ -33,10 +33,9 @@ func NewUnserved() *Unserved {
 	return &Unserved{poller: poller, none: make(chan struct{})}
 }
 
-// Keep keeps the connection of a parked transport open after the transport is closed.
-// The peer is sent farewell when it ends. Keep reports false if the connection is in
-// use or is not a socket.
-func (u *Unserved) Keep(t Transport, farewell []byte) bool {
+// Keep keeps the connection of a parked transport open after the transport is closed. finalBytes is sent to
+// the peer when the connection ends. Keep returns false if the connection is in use or is not a socket.
+func (u *Unserved) Keep(t Transport, finalBytes []byte) bool {
 	fd, err := duplicate(t)
 	if err != nil || fd < 0 {
 		return false
@@ -47,7 +46,7 @@ func (u *Unserved) Keep(t Transport, farewell []byte) bool {
 		_ = syscall.Close(fd) // the other descriptor is still there
 		return false
 	}
-	u.conns = append(u.conns, unserved{int32(fd), farewell})
+	u.conns = append(u.conns, unserved{int32(fd), finalBytes})
 	u.open++
 	return true
 }
@@ -96,7 +95,7 @@ func (u *Unserved) Len() int { return len(u.conns) }
 // afterwards.
 func (u *Unserved) End(over time.Duration) {
 	var heard sync.WaitGroup
-	heard.Go(func() { // ends with the poller; without it each connection still has its turn
+	heard.Go(func() { // ends with the poller; without it each connection is still closed on schedule
 		_ = u.poller.Wait(func(_ int32, i uint32) { u.end(int(i)) })
 	})
 	began := time.Now()
@@ -114,9 +113,8 @@ func (u *Unserved) End(over time.Duration) {
 	heard.Wait()
 }
 
-// end closes a connection if it is open. It first reads what the client has sent;
-// otherwise the system would reset the connection, and the client might not get the
-// farewell.
+// end closes a connection if it is open. It first reads what the client has sent; otherwise the system would
+// reset the connection, and the client might not get the final bytes.
 func (u *Unserved) end(i int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -125,8 +123,8 @@ func (u *Unserved) end(i int) {
 		return
 	}
 	fd := int(c.fd)
-	if len(c.farewell) > 0 {
-		_, _ = send(fd, c.farewell) // nothing depends on it
+	if len(c.finalBytes) > 0 {
+		_, _ = send(fd, c.finalBytes) // nothing depends on it
 	}
 	_ = syscall.Shutdown(fd, syscall.SHUT_WR) // the same
 	var said [4096]byte

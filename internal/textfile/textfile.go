@@ -110,13 +110,13 @@ func Unmark(raw []byte) []byte {
 	return []byte(string(utf16.Decode(units)))
 }
 
-// Excerpt returns the beginning, size and end of a text longer than most bytes, and
-// otherwise the text itself, so that an error can name its subject without being as large.
-func Excerpt(text string, most int) string {
-	if len(text) <= most {
+// Excerpt returns the beginning, size and end of a text longer than limit bytes, and otherwise the text
+// itself, so that an error can name its subject without being as large.
+func Excerpt(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
-	head, tail := 2*most/3, len(text)-most/3
+	head, tail := 2*limit/3, len(text)-limit/3
 	for head > 0 && !utf8.RuneStart(text[head]) {
 		head--
 	}
@@ -160,7 +160,7 @@ func WhyNotYAML(text []byte, line int, message string) string {
 	return message
 }
 
-// readFile is os.ReadFile with errors that tell where the file was looked for.
+// readFile is like os.ReadFile, but its errors include the full path.
 func readFile(path string) ([]byte, error) {
 	raw, err := os.ReadFile(path)
 	failed, ok := errors.AsType[*fs.PathError](err)

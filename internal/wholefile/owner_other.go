@@ -4,10 +4,10 @@ package wholefile
 
 import "os"
 
-// keepOwner has nothing to do: the new file inherits the directory's rights.
+// keepOwner has nothing to do: the new file inherits the directory's permissions.
 func keepOwner(*os.File, string) error { return nil }
 
-// writable cannot tell here: the write itself will show.
+// writable cannot check here, so any error comes from the write itself.
 func writable(string) error { return nil }
 
 // Share has nothing to do either.

@@ -41,7 +41,7 @@ type managed struct {
 	store  mqtt.Store
 }
 
-// Manage gives the management API the store's state and backups of it.
+// Manage adds the store's state and backups to the management API's options.
 func (m managed) Manage(o *rest.Options) {
 	o.NotReady = func() []string { return notReady(m.store) }
 	o.Backup = backups(m.config.Store.Engine, m.store, filepath.Join(m.config.DataDir, datadir.BackupDir))

@@ -68,7 +68,7 @@ func Import(file string, to mqtt.Store) (*Imported, error) {
 	if err := im.run(state); err != nil {
 		return nil, fmt.Errorf("import from Mosquitto: %w", err)
 	}
-	found := im.found // the rest of x is not needed any more
+	found := im.found // let the rest of the importer be freed
 	return &found, nil
 }
 
@@ -225,8 +225,8 @@ func (im *importer) subscription(r *subscription) error {
 	return im.wrote(len(r.Filter))
 }
 
-// delivery gives a message its place in the queue of a session. One that was sent keeps its
-// packet identifier [MQTT-4.4.0-1], which follows from the place.
+// delivery gives a message its position in a session's queue. A message that was sent keeps its packet
+// identifier [MQTT-4.4.0-1], which is derived from the position.
 func (im *importer) delivery(r *delivery) error {
 	s, m := im.sessions[r.clientID], im.receivers.find(r.message)
 	switch {
@@ -259,7 +259,7 @@ func (im *importer) delivery(r *delivery) error {
 	return nil
 }
 
-// receive gives a message the next place of a session.
+// receive gives a message the next position in a session's queue.
 func (s *session) receive(m *known) receiver {
 	s.total += uint64(m.size)
 	to := receiver{session: s.index, place: s.next, total: s.total}
@@ -267,7 +267,7 @@ func (s *session) receive(m *known) receiver {
 	return to
 }
 
-// second writes the messages.
+// second is the second pass, which writes the messages.
 func (im *importer) second(record any) error {
 	r, ok := record.(*message)
 	if !ok {
@@ -338,13 +338,13 @@ func forwarded(p *packets.Properties) ([]byte, error) {
 	return encoded[1:], nil
 }
 
-// portion is how many bytes are committed at a time.
-const portion = 1 << 20
+// commitBytes is how many bytes are committed at a time.
+const commitBytes = 1 << 20
 
 // wrote commits what was written once there is enough.
 func (im *importer) wrote(bytes int) error {
 	im.pending += int64(bytes) + messageOverhead
-	if im.pending < portion {
+	if im.pending < commitBytes {
 		return nil
 	}
 	err := im.commit(mqtt.StoreWritten)

@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// receivers remembers who is to get which message. A file has its messages before their
-// receivers, so all of this is held until the file is read again. Mosquitto may have queued
-// tens of millions: a message takes 16 bytes here, and each receiver 32.
+// receivers records the recipients of each message. In the file, messages precede their recipients, so all of
+// this is held until the second pass. Mosquitto may have queued tens of millions: a message takes 16 bytes
+// here, and each recipient 32.
 type receivers struct {
 	messages []known    // in the order of their numbers, after expect
 	all      []receiver // the first element stands for nobody
@@ -34,7 +34,7 @@ type receiver struct {
 	retain       bool
 }
 
-// add notes a message. Call it only before expect.
+// add records a message. Call it only before expect.
 func (im *receivers) add(number uint64, size int) {
 	im.messages = append(im.messages, known{number: number, size: uint32(size)})
 }
@@ -72,7 +72,7 @@ func (im *receivers) of(m *known) iter.Seq[*receiver] {
 	}
 }
 
-// shared returns where in x.ids a list is.
+// shared returns the index of a list in the ids field.
 func (im *receivers) shared(ids []uint32) uint32 {
 	if len(ids) == 0 {
 		return 0
