@@ -37,7 +37,7 @@ func (p *retryAcceptor) accept() (net.Conn, error) {
 	}
 	p.log.Warn("accept fails, trying again until it works", "listener", p.id, "err", err)
 	start, failures := time.Now(), 1
-	pauses := retry.Pauses{First: minAcceptBackoff, Longest: maxAcceptBackoff}
+	pauses := retry.Backoff{First: minAcceptBackoff, Longest: maxAcceptBackoff}
 	for {
 		if !pauses.Wait(p.done) {
 			return nil, net.ErrClosed

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/internal/crew"
 	"github.com/linnetmq/linnet/internal/loopback"
+	"github.com/linnetmq/linnet/internal/workerpool"
 	"github.com/linnetmq/linnet/internal/wrongport"
 	"github.com/linnetmq/linnet/internal/yield"
 )
@@ -32,7 +32,7 @@ type acceptor struct {
 
 	admission admission
 	refused   atomic.Uint64
-	handlers  *crew.Crew // connections between accept and the return of establish
+	handlers  *workerpool.Pool // connections between accept and the return of establish
 
 	ports func(protocol string) string // the port of another protocol; nil if not set
 
@@ -51,7 +51,7 @@ type acceptor struct {
 func newAcceptor(id, protocol, addr string, cfg *Config) acceptor {
 	return acceptor{
 		id: id, protocol: protocol, address: addr, cfg: cfg.withDefaults(), alpn: "mqtt",
-		log: slog.New(slog.DiscardHandler), pending: map[net.Conn]struct{}{}, handlers: crew.New(), done: make(chan struct{}),
+		log: slog.New(slog.DiscardHandler), pending: map[net.Conn]struct{}{}, handlers: workerpool.New(), done: make(chan struct{}),
 	}
 }
 

@@ -23,14 +23,14 @@ type admission struct {
 	timeout    time.Duration
 	done       <-chan struct{} // closed with the listener; ends all waits
 
-	perAddress  ratelimit.Places
-	memorySlots *ratelimit.Turns
+	perAddress  ratelimit.Quota
+	memorySlots *ratelimit.Semaphore
 }
 
 // init must be called once, before the first connection is accepted.
 func (a *admission) init(cfg *Config, done <-chan struct{}) {
 	a.sourceAddr, a.timeout, a.done = cfg.sourceAddr, cfg.HandshakeTimeout, done
-	a.perAddress.Each, a.memorySlots = cfg.ArrivingPerAddress, ratelimit.NewTurns(maxPendingHandshakes())
+	a.perAddress.Each, a.memorySlots = cfg.ArrivingPerAddress, ratelimit.NewSemaphore(maxPendingHandshakes())
 }
 
 // enter counts a connection and waits until there is memory for it: after a restart all devices connect at

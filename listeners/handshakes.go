@@ -108,7 +108,7 @@ func (h *handshakeLimiter) await(j *rawTransport) (waited time.Duration, err err
 		return 0, nil
 	}
 	began := time.Now()
-	if !h.queue.Take(ratelimit.Visitor(h.cfg.sourceAddr(j)), h.done) {
+	if !h.queue.Take(ratelimit.SourcePrefix(h.cfg.sourceAddr(j)), h.done) {
 		return 0, errClosedBefore
 	}
 	h.yieldPoint.Pass()

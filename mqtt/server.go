@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/crew"
 	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/internal/workerpool"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/delayed"
 	"github.com/linnetmq/linnet/packets"
@@ -76,9 +76,9 @@ type Server struct {
 	done         chan struct{} // closed when background goroutines must exit
 	loading      sync.Mutex    // held while the store is loaded
 	storeLoaded  atomic.Bool
-	deferredLoad deferredLoad  // written before storeLoaded, then owned by Serve
-	stopped      chan struct{} // closed when shutdown is complete
-	goroutines   *crew.Crew    // every goroutine of the server
+	deferredLoad deferredLoad     // written before storeLoaded, then owned by Serve
+	stopped      chan struct{}    // closed when shutdown is complete
+	goroutines   *workerpool.Pool // every goroutine of the server
 	parkOnce     sync.Once
 	parker       atomic.Pointer[parker] // nil until the first raw socket
 	spawnMu      sync.RWMutex           // keeps spawn from starting a goroutine while finishClose waits for them
@@ -95,8 +95,8 @@ type Server struct {
 	connecting map[string]int64     // number of connections without a session, by listener
 	drained    chan struct{}        // closed during shutdown, when the last client is gone
 
-	arriving        ratelimit.Places // connections without a session, by address
-	preConnectBytes ratelimit.Places // bytes that they have buffered, see inbound.reservePreConnect
+	arriving        ratelimit.Quota // connections without a session, by address
+	preConnectBytes ratelimit.Quota // bytes that they have buffered, see inbound.reservePreConnect
 
 	inlineMu   sync.Mutex
 	inlineSubs map[inlineKey]*inlineSubscription
@@ -127,7 +127,7 @@ func New(opts *Options) *Server {
 		connecting: make(map[string]int64),
 		binding:    make(map[string]struct{}),
 		inlineSubs: make(map[inlineKey]*inlineSubscription),
-		goroutines: crew.New(),
+		goroutines: workerpool.New(),
 	}
 	s.hooks.Store(new(hookSet))
 	s.options, s.invalid = opts.withDefaults()

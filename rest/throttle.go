@@ -18,7 +18,7 @@ type throttleKey struct {
 var nameSeed = maphash.MakeSeed()
 
 func throttleKeyOf(addr netip.Addr, name string) throttleKey {
-	return throttleKey{ratelimit.Visitor(addr), byte(maphash.String(nameSeed, name))}
+	return throttleKey{ratelimit.SourcePrefix(addr), byte(maphash.String(nameSeed, name))}
 }
 
 const (

@@ -29,7 +29,7 @@ func withRawSocket(conn net.Conn) net.Conn {
 		return conn
 	}
 	open, err := c.Open()
-	if err != nil || open.Raw.Control(func(fd uintptr) { bare.SayLeft(int(fd)) }) != nil {
+	if err != nil || open.Raw.Control(func(fd uintptr) { bare.EnableInq(int(fd)) }) != nil {
 		return conn // it is closed
 	}
 	s := &socket{Conn: c, open: open}

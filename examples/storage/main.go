@@ -1,5 +1,5 @@
 // Command storage is a broker that keeps durable sessions, their queues and
-// retained messages on disk: an acknowledgement means that the message is
+// retained messages on disk: an acknowledgment means that the message is
 // stored.
 package main
 

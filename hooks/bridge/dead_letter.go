@@ -137,7 +137,7 @@ func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
 		records = append(records, record)
 	}
 	var state retry.State
-	for pauses := (retry.Pauses{First: minBackoff, Longest: maxBackoff}); ; {
+	for pauses := (retry.Backoff{First: minBackoff, Longest: maxBackoff}); ; {
 		discarded, err := b.deadLetters.put(ctx, records, &c.refused)
 		if err == nil {
 			c.release(all)
@@ -172,7 +172,7 @@ func (c *forwarder) announce(ctx context.Context, all []pendingDeadLetter) bool 
 		return true
 	}
 	left := slices.DeleteFunc(slices.Clone(all), func(a pendingDeadLetter) bool { return Passed(a.Message.Properties.User, refusedMark) })
-	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	pauses := retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for isRetry := false; ; isRetry = true {
 		answers := c.publishRefused(left, isRetry)
 		var again []pendingDeadLetter

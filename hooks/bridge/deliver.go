@@ -60,7 +60,7 @@ func (t *funcTarget) Send(m *Message, done func(error)) {
 	r := t.current()
 	t.sem <- struct{}{}
 	defer func() { <-t.sem }()
-	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: 5 * time.Second}
+	pauses := retry.Backoff{First: 100 * time.Millisecond, Longest: 5 * time.Second}
 	for !isClosed(r.stopping) {
 		err := t.f(r.ctx, m)
 		if err != nil && r.ctx.Err() != nil {

@@ -124,8 +124,8 @@ func (c *forwarder) takeBack() []*inflight {
 
 // investigate retries a suspect until it is accepted or dead-lettered, or the forwarder stops.
 func (c *forwarder) investigate(u *inflight) {
-	t := investigation{forwarder: c, suspect: u, tries: 1, depth: shallowSearch, pauses: retry.Pauses{First: minBackoff, Longest: maxBackoff}}
-	t.downPauses, t.overtookAt = retry.Pauses{First: minDownBackoff, Longest: maxDownBackoff}, time.Now()
+	t := investigation{forwarder: c, suspect: u, tries: 1, depth: shallowSearch, pauses: retry.Backoff{First: minBackoff, Longest: maxBackoff}}
+	t.downPauses, t.overtookAt = retry.Backoff{First: minDownBackoff, Longest: maxDownBackoff}, time.Now()
 	left := c.refused.Tries - 1 // attempts left before dead-lettering, once a probe has succeeded
 	probed := c.failedBeforeProbe(u)
 	if !probed && mayBeDown(u.err) {
@@ -164,11 +164,11 @@ type investigation struct {
 	*forwarder
 	suspect        *inflight
 	tries          int
-	pauses         retry.Pauses
+	pauses         retry.Backoff
 	depth          int       // of the next deep search
 	nextDeepSearch time.Time // the earliest time for the next deep search
 
-	downPauses retry.Pauses
+	downPauses retry.Backoff
 	took       time.Duration // duration of the last attempt
 	overtookAt time.Time     // when an out-of-order probe was last sent, or the investigation began
 	overtook   bool          // an out-of-order probe has been sent
@@ -355,7 +355,7 @@ func candidates(waiting []*inflight, suspect *inflight, n int) []*inflight {
 // has overtaken other messages, it stays in the inbox until their outcome is known.
 func (t *investigation) probeSucceeded(u *inflight, waiting, failed []*inflight) {
 	t.recovered()
-	t.pauses = retry.Pauses{First: minBackoff / 5, Longest: maxBackoff} // the target works, and others wait
+	t.pauses = retry.Backoff{First: minBackoff / 5, Longest: maxBackoff} // the target works, and others wait
 	t.downPauses.Reset()
 	for _, x := range failed[:min(len(failed), maxProbedFailures)] {
 		x.ensureProbe().probedEpoch = t.poison.cleared + 1

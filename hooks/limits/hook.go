@@ -55,7 +55,7 @@ func (*connection) Detach() any { return nil }
 
 // quotaKeys returns the quotas that cl's connection counts against.
 func (c *connection) quotaKeys(cl *mqtt.Client) [3]quotaKey {
-	return [3]quotaKey{{user: c.user}, {listener: cl.Listener()}, {address: ratelimit.Visitor(c.addr)}}
+	return [3]quotaKey{{user: c.user}, {listener: cl.Listener()}, {address: ratelimit.SourcePrefix(c.addr)}}
 }
 
 // ID returns the hook's ID.
@@ -131,7 +131,7 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	if ban, banned := h.options.Bans.Find(cl.ID(), pk.Username, c.addr); banned {
 		return &packets.Error{Code: packets.ErrBanned, Detail: ban.describe()}
 	}
-	if from := ratelimit.Visitor(c.addr); from.IsValid() && !h.ratesAt(cl.Listener()).connects.Take(from, time.Now()) {
+	if from := ratelimit.SourcePrefix(c.addr); from.IsValid() && !h.ratesAt(cl.Listener()).connects.Take(from, time.Now()) {
 		return &packets.Error{Code: packets.ErrConnectionRateExceeded, Detail: "too many connects from this address"}
 	}
 	old, replaces := h.server.Client(cl.ID())

@@ -13,7 +13,7 @@ func (h *Hook) updateAddress(cl *mqtt.Client) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := cl.RemoteIP()
-	from, to := quotaKey{address: ratelimit.Visitor(c.addr)}, quotaKey{address: ratelimit.Visitor(now)}
+	from, to := quotaKey{address: ratelimit.SourcePrefix(c.addr)}, quotaKey{address: ratelimit.SourcePrefix(now)}
 	limit := h.limit(to)
 	if from == to || !c.counted || limit == 0 || h.limit(from) == 0 {
 		return nil

@@ -105,7 +105,7 @@ func newGuesses(o *ReceiverOptions) *ratelimit.Counter[netip.Prefix] {
 
 // attempt runs a check and counts its failure, unless there were too many from the address.
 func (l *authenticator) attempt(from netip.Addr, check func() error) error {
-	source := ratelimit.Visitor(from)
+	source := ratelimit.SourcePrefix(from)
 	if l.guesses.Wait(source, time.Now()) > 0 {
 		return errGuessing
 	}

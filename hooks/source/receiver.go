@@ -43,7 +43,7 @@ type Receiver struct {
 	auth    *authenticator
 	id      *strictTemplate // nil if there is none
 	maximum int64
-	slots   ratelimit.Places // limits the requests that are being read or stored
+	slots   ratelimit.Quota // limits the requests that are being read or stored
 
 	in    *Intake
 	dedup dedup
@@ -68,7 +68,7 @@ func NewReceiver(o ReceiverOptions) (rc *Receiver, err error) {
 		return nil, errors.New("MaximumIDs must not be negative")
 	}
 	rc = &Receiver{
-		maximum: cmp.Or(o.MaximumSize, 1<<20), slots: ratelimit.Places{All: maxRequests},
+		maximum: cmp.Or(o.MaximumSize, 1<<20), slots: ratelimit.Quota{All: maxRequests},
 		dedup: dedup{limit: cmp.Or(o.MaximumIDs, 1_000_000)},
 	}
 	if rc.auth, err = newAuthenticator(&o); err != nil {

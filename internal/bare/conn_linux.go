@@ -67,7 +67,7 @@ func Stripped(conn net.Conn) net.Conn {
 	if c == nil {
 		return conn
 	}
-	_ = c.Strip(func(int) {}, func(fd int) error { SayLeft(fd); return nil }) // without a free descriptor it stays open
+	_ = c.Strip(func(int) {}, func(fd int) error { EnableInq(fd); return nil }) // without a free descriptor it stays open
 	return c
 }
 

@@ -8,9 +8,9 @@ import (
 // tcpInq is TCP_INQ, which makes the kernel report with each read how much is left.
 const tcpInq = 36
 
-// SayLeft makes Receive report whether there is more to read on a connection that
+// EnableInq makes Receive report whether there is more to read on a connection that
 // did not come from Listener, if the kernel supports that.
-func SayLeft(fd int) { _ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, tcpInq, 1) }
+func EnableInq(fd int) { _ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, tcpInq, 1) }
 
 // inqSize is the size of the kernel's report: a header and a number.
 const inqSize = syscall.SizeofCmsghdr + 8

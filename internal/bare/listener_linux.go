@@ -35,7 +35,7 @@ func Listener(l net.Listener) (net.Listener, error) {
 		return nil, err
 	}
 	_ = raw.Control(func(fd uintptr) { // connections inherit it; without it Receive reports less
-		SayLeft(int(fd))
+		EnableInq(int(fd))
 	})
 	return &listener{file, raw, l.Addr()}, nil
 }

@@ -78,7 +78,7 @@ func (p *ringPool) borrow() *ring {
 	switch errno := syscall.Errno(0); {
 	case err == nil:
 		p.made++
-	case !errors.As(err, &errno) || !errno.Temporary(): // else the process has too many files open
+	case !errors.As(err, &errno) || !errno.Temporary(): // otherwise the process has too many files open
 		p.none.Store(true)
 	}
 	return r

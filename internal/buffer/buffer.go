@@ -35,7 +35,7 @@ func Borrow(n int) []byte {
 	return make([]byte, 0, n)
 }
 
-// GiveBack returns a borrowed buffer. Nobody may hold a slice of it any more.
+// GiveBack returns a borrowed buffer. Nobody may hold a slice of it anymore.
 func GiveBack(b []byte) {
 	switch cap(b) {
 	case Small:

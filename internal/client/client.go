@@ -33,7 +33,7 @@ type Client struct {
 	unanswered atomic.Bool  // a PINGREQ waits for any sign of life
 	busy       atomic.Bool  // OnMessage runs, so nothing is read
 
-	receiving chan struct{} // its one slot is held from OnMessage until the acknowledgement
+	receiving chan struct{} // its one slot is held from OnMessage until the acknowledgment
 
 	writeMu sync.Mutex // one packet at a time is encoded and written
 	buf     []byte
@@ -242,7 +242,7 @@ func (c *Client) write(pk packets.Packet) error {
 // maxRetainedBuffer is how large the encoding buffer may stay between packets.
 const maxRetainedBuffer = 64 << 10
 
-// randomID makes a ClientID fit for MQTT 3.1.
+// randomID creates a ClientID fit for MQTT 3.1.
 func randomID() string {
 	var b [6]byte
 	_, _ = rand.Read(b[:]) // crypto/rand never fails

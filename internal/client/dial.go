@@ -119,7 +119,7 @@ func reasonIn(answer io.Reader) string {
 		return ""
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxReasonBytes)) // what has come is enough
-	_ = resp.Body.Close()                                            // it was only read
+	_ = resp.Body.Close()                                            // read-only, so the error does not matter
 	if line, _, _ := strings.Cut(string(text), "\n"); line != "" {
 		return ": " + line
 	}

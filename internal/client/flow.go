@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Flow is a packet that was sent and waits for its acknowledgement.
+// Flow is a packet that was sent and waits for its acknowledgment.
 type Flow struct {
 	client *Client
 	ends   packets.Type // the packet that ends it
@@ -22,7 +22,7 @@ type result struct {
 	reason string
 }
 
-// RejectedError is an acknowledgement that refuses a message.
+// RejectedError is an acknowledgment that refuses a message.
 type RejectedError struct {
 	Code   packets.Code
 	Reason string // the server's text, if any
@@ -49,7 +49,7 @@ func (c *Client) Publish(ctx context.Context, pk *packets.Publish) error {
 
 // Start sends a message and returns as soon as it is written, blocking while
 // the inflight window is full. Messages started one after another arrive in
-// that order. pk may be reused afterwards; its PacketID is set.
+// that order. pk may be reused afterward; its PacketID is set.
 func (c *Client) Start(ctx context.Context, pk *packets.Publish) (*Flow, error) {
 	switch pk.QoS {
 	case 0:
@@ -176,7 +176,7 @@ func (c *Client) forget(id uint16, f *Flow) {
 	}
 }
 
-// complete ends the flow that waits for this acknowledgement.
+// complete ends the flow that waits for this acknowledgment.
 func (c *Client) complete(id uint16, by packets.Type, r result) error {
 	c.mu.Lock()
 	f := c.flows[id]

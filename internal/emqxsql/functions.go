@@ -114,7 +114,7 @@ func allowFinalLineFeed(re *syntax.Regexp) {
 	}
 }
 
-// latin1 makes a character of each byte.
+// latin1 converts each byte to a character.
 func latin1(text string) string {
 	var b strings.Builder
 	for i := range len(text) {

@@ -36,7 +36,7 @@ const (
 	maxBodyBytes  = 32 << 20
 )
 
-// post makes a request once.
+// post sends a request once.
 func (s *Sender) post(ctx context.Context, r *Request) response {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -52,7 +52,7 @@ func (s *Sender) post(ctx context.Context, r *Request) response {
 		reached, isLate := connected.Load() && !errors.Is(err, ErrLogin), errors.Is(err, context.DeadlineExceeded)
 		return response{err: err, hungUp: reached && ctx.Err() == nil && !isLate, timedOut: reached && isLate}
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was only read
+	defer resp.Body.Close() //nolint:errcheck // read-only, so the error does not matter
 	a := response{status: resp.StatusCode, after: retry.After(resp.Header, time.Now(), maxRetryAfter)}
 	if verdictOf(a.status) != taken {
 		a.err = fmt.Errorf("the answer is %s", resp.Status)

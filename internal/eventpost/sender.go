@@ -70,7 +70,7 @@ type Sender struct {
 	searching bool
 }
 
-// New makes a Sender, or says which option cannot work.
+// New creates a Sender, or says which option cannot work.
 func New(o Options) (*Sender, error) {
 	u, err := hosts.ParseHTTP(o.URL)
 	if err != nil {
@@ -97,7 +97,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 		}
 		events = rest
 	}
-	pauses := retry.Pauses{First: s.options.Pause, Longest: max(longestPause, s.options.Pause)}
+	pauses := retry.Backoff{First: s.options.Pause, Longest: max(longestPause, s.options.Pause)}
 	for failures := 0; ; {
 		request, err := s.request(events)
 		if err != nil { // a date beyond the year 9999

@@ -62,7 +62,7 @@ func hasStrayAt(text string) bool {
 	return strings.Contains(rest, "@")
 }
 
-// split makes a configuration for each host. The driver lists a host once or twice in a row:
+// split creates a configuration for each host. The driver lists a host once or twice in a row:
 // with TLS and without.
 func split(config *pgconn.Config) *Database {
 	d := new(Database)

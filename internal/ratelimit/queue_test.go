@@ -20,7 +20,7 @@ func TestQueue(t *testing.T) {
 				done = gone
 			}
 			go func() {
-				if q.Take(Visitor(netip.AddrFrom4([4]byte{192, 0, 2, name[0]})), done) {
+				if q.Take(SourcePrefix(netip.AddrFrom4([4]byte{192, 0, 2, name[0]})), done) {
 					served <- name
 				}
 			}()

@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// Places limits how much each source may hold at a time, such as connections or bytes. It has no entry for a
+// Quota limits how much each source may hold at a time, such as connections or bytes. It has no entry for a
 // source that holds nothing. It is safe for concurrent use; the zero value has no limit.
-type Places struct {
+type Quota struct {
 	// Each is the limit per source and All the total, of which one source gets at most half, to leave some
 	// for others. 0 means no limit. They must not change after the first Enter.
 	Each, All int
@@ -19,11 +19,11 @@ type Places struct {
 
 // Enter counts n more for an address, and reports whether that is within the bounds. Either way Leave must
 // follow. Sources without an address are not limited.
-func (p *Places) Enter(addr netip.Addr, n int) (within bool) {
+func (p *Quota) Enter(addr netip.Addr, n int) (within bool) {
 	if p.Each == 0 && p.All == 0 || !addr.IsValid() {
 		return true
 	}
-	v := Visitor(addr)
+	v := SourcePrefix(addr)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.taken == nil {
@@ -35,11 +35,11 @@ func (p *Places) Enter(addr netip.Addr, n int) (within bool) {
 }
 
 // Leave gives back what Enter has counted for the address.
-func (p *Places) Leave(addr netip.Addr, n int) {
+func (p *Quota) Leave(addr netip.Addr, n int) {
 	if p.Each == 0 && p.All == 0 || !addr.IsValid() {
 		return
 	}
-	v := Visitor(addr)
+	v := SourcePrefix(addr)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sum -= n

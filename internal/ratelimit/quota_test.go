@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPlaces(t *testing.T) {
+func TestQuota(t *testing.T) {
 	t.Parallel()
 	one, same := netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("2001:db8::2")
 	other, third := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
@@ -25,7 +25,7 @@ func TestPlaces(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			p := Places{Each: tt.each, All: tt.all}
+			p := Quota{Each: tt.each, All: tt.all}
 			for range 2 { // the second time as the first: all have left
 				for i, e := range tt.enters {
 					if p.Enter(e.addr, e.n) != e.want {

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Turns limits how many callers do memory-intensive work at a time, and makes the others wait. One address
+// Semaphore limits how many callers do memory-intensive work at a time, and makes the others wait. One address
 // gets at most half the slots, to leave some for others. It has no entry for a source that neither holds nor
 // awaits a slot.
-type Turns struct {
+type Semaphore struct {
 	all      chan struct{} // one token per slot in use
 	released atomic.Uint64 // slots released so far
 
@@ -24,17 +24,17 @@ type sourceSlots struct {
 	callers int // holding or awaiting a slot
 }
 
-// NewTurns returns a limiter with n slots. With none, as with a nil receiver, callers never wait.
-func NewTurns(n int) *Turns {
+// NewSemaphore returns a limiter with n slots. With none, as with a nil receiver, callers never wait.
+func NewSemaphore(n int) *Semaphore {
 	if n == 0 {
 		return nil
 	}
-	return &Turns{all: make(chan struct{}, n), of: make(map[netip.Prefix]*sourceSlots)}
+	return &Semaphore{all: make(chan struct{}, n), of: make(map[netip.Prefix]*sourceSlots)}
 }
 
 // Take waits for a slot, which Leave releases. It returns false if done is closed first, or if no slot has
 // been released for as long as the timeout. Callers without an address do not wait.
-func (t *Turns) Take(addr netip.Addr, timeout time.Duration, done <-chan struct{}) bool {
+func (t *Semaphore) Take(addr netip.Addr, timeout time.Duration, done <-chan struct{}) bool {
 	if t == nil || !addr.IsValid() {
 		return true
 	}
@@ -54,7 +54,7 @@ func (t *Turns) Take(addr netip.Addr, timeout time.Duration, done <-chan struct{
 
 // await puts a token into slots, and waits as long as the queue advances. It uses a single select, because a
 // second one would start at the end of the queue.
-func (t *Turns) await(slots chan<- struct{}, timeout time.Duration, done <-chan struct{}) bool {
+func (t *Semaphore) await(slots chan<- struct{}, timeout time.Duration, done <-chan struct{}) bool {
 	select {
 	case slots <- struct{}{}:
 		return true
@@ -72,7 +72,7 @@ func (t *Turns) await(slots chan<- struct{}, timeout time.Duration, done <-chan 
 }
 
 // watch returns a channel that is closed when no slot was released for a whole timeout.
-func (t *Turns) watch(timeout time.Duration) (stalled <-chan struct{}, stop func()) {
+func (t *Semaphore) watch(timeout time.Duration) (stalled <-chan struct{}, stop func()) {
 	c, left := make(chan struct{}), t.released.Load()
 	var timer *time.Timer // under t.mu; nil after stop
 	t.mu.Lock()
@@ -96,7 +96,7 @@ func (t *Turns) watch(timeout time.Duration) (stalled <-chan struct{}, stop func
 }
 
 // Leave releases the slot that Take acquired for the address.
-func (t *Turns) Leave(addr netip.Addr) {
+func (t *Semaphore) Leave(addr netip.Addr) {
 	if t == nil || !addr.IsValid() {
 		return
 	}
@@ -105,8 +105,8 @@ func (t *Turns) Leave(addr netip.Addr) {
 	<-t.removeCaller(addr).taken
 }
 
-func (t *Turns) addCaller(addr netip.Addr) *sourceSlots {
-	v := Visitor(addr)
+func (t *Semaphore) addCaller(addr netip.Addr) *sourceSlots {
+	v := SourcePrefix(addr)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	own := t.of[v]
@@ -118,8 +118,8 @@ func (t *Turns) addCaller(addr netip.Addr) *sourceSlots {
 	return own
 }
 
-func (t *Turns) removeCaller(addr netip.Addr) *sourceSlots {
-	v := Visitor(addr)
+func (t *Semaphore) removeCaller(addr netip.Addr) *sourceSlots {
+	v := SourcePrefix(addr)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	own := t.of[v]

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-func TestTurns(t *testing.T) {
+func TestSemaphore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		one, other, third := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("192.0.2.3")
-		turns, done := NewTurns(4), make(chan struct{})
+		turns, done := NewSemaphore(4), make(chan struct{})
 		take := func(addr netip.Addr, want bool, wait time.Duration) {
 			t.Helper()
 			began := time.Now()
@@ -37,7 +37,7 @@ func TestTurns(t *testing.T) {
 		if len(turns.of) != 0 || len(turns.all) != 0 {
 			t.Errorf("who has left is remembered: %v, %d", turns.of, len(turns.all))
 		}
-		if turns = NewTurns(0); !turns.Take(one, 0, nil) {
+		if turns = NewSemaphore(0); !turns.Take(one, 0, nil) {
 			t.Error("there is a bound without a number")
 		}
 		turns.Leave(one)
@@ -45,10 +45,10 @@ func TestTurns(t *testing.T) {
 }
 
 // Nobody is turned away while the line moves, however long it is.
-func TestTurnsWhileTheLineMoves(t *testing.T) {
+func TestSemaphoreWhileTheLineMoves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		addr, turns := netip.MustParseAddr("192.0.2.1"), NewTurns(2)
+		addr, turns := netip.MustParseAddr("192.0.2.1"), NewSemaphore(2)
 		var all sync.WaitGroup
 		for range 50 {
 			all.Go(func() {
@@ -65,10 +65,10 @@ func TestTurnsWhileTheLineMoves(t *testing.T) {
 }
 
 // A wait that outlasts the timeout keeps its place, so later callers cannot prolong it.
-func TestTurnsKeepTheirOrder(t *testing.T) {
+func TestSemaphoreKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		addr, turns, began := netip.MustParseAddr("192.0.2.1"), NewTurns(2), time.Now()
+		addr, turns, began := netip.MustParseAddr("192.0.2.1"), NewSemaphore(2), time.Now()
 		var all sync.WaitGroup
 		for i := range time.Duration(50) {
 			all.Go(func() {

@@ -2,9 +2,9 @@ package ratelimit
 
 import "net/netip"
 
-// Visitor returns the prefix that is treated as one source: an IPv4 address, including an IPv4-mapped one, or
+// SourcePrefix returns the prefix that is treated as one source: an IPv4 address, including an IPv4-mapped one, or
 // the IPv6 /64 that one customer has. The result is invalid for an invalid address.
-func Visitor(addr netip.Addr) netip.Prefix {
+func SourcePrefix(addr netip.Addr) netip.Prefix {
 	addr = addr.Unmap()
 	prefix, _ := addr.Prefix(min(addr.BitLen(), 64)) // the bits are right for the address
 	return prefix

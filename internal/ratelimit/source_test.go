@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/test/proxytest"
 )
 
-func TestVisitor(t *testing.T) {
+func TestSourcePrefix(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[netip.Addr]string{
 		netip.MustParseAddr("192.0.2.1"):         "192.0.2.1/32",
@@ -17,12 +17,12 @@ func TestVisitor(t *testing.T) {
 		netip.MustParseAddr("fe80::1%eth0"):      "fe80::/64",
 		{}:                                       netip.Prefix{}.String(),
 	} {
-		if got := ratelimit.Visitor(address).String(); got != want {
+		if got := ratelimit.SourcePrefix(address).String(); got != want {
 			t.Errorf("%v: %s, want %s", address, got, want)
 		}
 	}
 	for _, v := range proxytest.Visitors {
-		if one := ratelimit.Visitor(netip.MustParseAddr(v.First)) == ratelimit.Visitor(netip.MustParseAddr(v.Second)); one != v.One {
+		if one := ratelimit.SourcePrefix(netip.MustParseAddr(v.First)) == ratelimit.SourcePrefix(netip.MustParseAddr(v.Second)); one != v.One {
 			t.Errorf("%s: one visitor %t, want %t", v.Name, one, v.One)
 		}
 	}

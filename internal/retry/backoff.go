@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Pauses is an exponential backoff. The first delay is First, and each later one doubles, up to Longest.
-type Pauses struct {
+// Backoff is an exponential backoff. The first delay is First, and each later one doubles, up to Longest.
+type Backoff struct {
 	First, Longest time.Duration
 	// Random adds jitter, so that many clients that lost the same server do not reconnect
 	// together. Unless all pauses are equally long, the first is then between 0 and First.
@@ -18,7 +18,7 @@ type Pauses struct {
 }
 
 // Next returns how long to wait now.
-func (p *Pauses) Next() time.Duration {
+func (p *Backoff) Next() time.Duration {
 	switch {
 	case p.last == 0:
 		p.last = p.First
@@ -34,10 +34,10 @@ func (p *Pauses) Next() time.Duration {
 }
 
 // Reset restarts the backoff, after a success.
-func (p *Pauses) Reset() { p.last = 0 }
+func (p *Backoff) Reset() { p.last = 0 }
 
 // Wait waits for the next pause, and reports whether it elapsed before end was closed.
-func (p *Pauses) Wait(end <-chan struct{}) bool { return Wait(end, p.Next()) }
+func (p *Backoff) Wait(end <-chan struct{}) bool { return Wait(end, p.Next()) }
 
 // Wait waits for a duration, and reports whether it elapsed before end was closed.
 func Wait(end <-chan struct{}, pause time.Duration) bool {

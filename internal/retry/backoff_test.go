@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-func TestPausesGrow(t *testing.T) {
+func TestBackoffGrow(t *testing.T) {
 	t.Parallel()
-	p := Pauses{First: time.Second, Longest: 5 * time.Second}
+	p := Backoff{First: time.Second, Longest: 5 * time.Second}
 	for range 2 {
 		var got []time.Duration
 		for range 5 {
@@ -24,8 +24,8 @@ func TestPausesGrow(t *testing.T) {
 
 func TestRandomPauses(t *testing.T) {
 	t.Parallel()
-	same := Pauses{First: time.Second, Longest: time.Second, Random: true}
-	p := Pauses{First: time.Second, Longest: time.Minute, Random: true}
+	same := Backoff{First: time.Second, Longest: time.Second, Random: true}
+	p := Backoff{First: time.Second, Longest: time.Minute, Random: true}
 	var longest time.Duration
 	for i := range 1000 {
 		if d := same.Next(); d != time.Second {
@@ -48,7 +48,7 @@ func TestRandomPauses(t *testing.T) {
 func TestWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := Pauses{First: time.Second, Longest: time.Minute}
+		p := Backoff{First: time.Second, Longest: time.Minute}
 		began, end := time.Now(), make(chan struct{})
 		for _, want := range []time.Duration{time.Second, 3 * time.Second} {
 			if !p.Wait(end) || time.Since(began) != want {

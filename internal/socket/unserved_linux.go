@@ -92,7 +92,7 @@ func (u *Unserved) Len() int { return len(u.conns) }
 
 // End closes the connections, spread evenly over a period, or immediately if the
 // client sends something. It returns when all are closed. Keep must not be called
-// afterwards.
+// afterward.
 func (u *Unserved) End(over time.Duration) {
 	var heard sync.WaitGroup
 	heard.Go(func() { // ends with the poller; without it each connection is still closed on schedule

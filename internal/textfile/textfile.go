@@ -49,7 +49,7 @@ func ReadPEM(path string) ([]byte, error) {
 	return Unmark(raw), err
 }
 
-// Decode returns a text in UTF-8 without a byte order mark, in which each line
+// Decode returns a string in UTF-8 without a byte order mark, in which each line
 // ends with "\n" alone. name stands for the file in the error, an *Error.
 func Decode(name string, raw []byte) ([]byte, error) {
 	text := Lines(raw)
@@ -110,7 +110,7 @@ func Unmark(raw []byte) []byte {
 	return []byte(string(utf16.Decode(units)))
 }
 
-// Excerpt returns the beginning, size and end of a text longer than limit bytes, and otherwise the text
+// Excerpt returns the beginning, size and end of a string longer than limit bytes, and otherwise the text
 // itself, so that an error can name its subject without being as large.
 func Excerpt(text string, limit int) string {
 	if len(text) <= limit {
@@ -126,7 +126,7 @@ func Excerpt(text string, limit int) string {
 	return fmt.Sprintf("%s ... (%d bytes) ... %s", text[:head], len(text), text[tail:])
 }
 
-// yamlCauses are the real mistakes behind misleading YAML parser messages.
+// yamlCauses are the real errors behind misleading YAML parser messages.
 var yamlCauses = []struct{ message, cause string }{
 	{"unknown escape character", doubleQuotes},
 	{"hexadecimal number", doubleQuotes},

@@ -21,7 +21,7 @@ const (
 	TLS  Speech = "TLS"
 )
 
-// proxy begins a text PROXY header.
+// proxy begins a version 1 PROXY header.
 var proxy = []byte("PROXY ")
 
 // minBytes is how many bytes distinguish TLS and HTTP from the start of an MQTT packet.

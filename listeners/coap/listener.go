@@ -51,7 +51,7 @@ type Listener struct {
 	socket          *datagram.Endpoint
 	server          *mqtt.Server
 	options         Options
-	unauthenticated ratelimit.Places
+	unauthenticated ratelimit.Quota
 }
 
 // New returns a listener for a UDP address ("host:port"; ":5683" for all interfaces, port 0 for a free port).

@@ -74,7 +74,7 @@ var errTooManyPending = errors.New("too many connections are not yet MQTT client
 type Listener struct {
 	socket      *datagram.Endpoint
 	options     Options
-	pending     ratelimit.Places // connections without a stream
+	pending     ratelimit.Quota // connections without a stream
 	unvalidated atomic.Int32
 }
 

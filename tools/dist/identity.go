@@ -50,7 +50,7 @@ func (r *release) identify() error {
 	return r.checkApp()
 }
 
-// identifyUntagged makes a version that leads to the next release. That of a later commit is higher.
+// identifyUntagged creates a version that leads to the next release. That of a later commit is higher.
 func (r *release) identifyUntagged() error {
 	next, err := r.find(versionFile, `const nextRelease = "(.+)"`)
 	if err != nil {

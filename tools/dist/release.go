@@ -70,7 +70,7 @@ func (r *release) command(env []string, name string, args ...string) (string, er
 	return strings.TrimSpace(string(out)), nil
 }
 
-// write makes a file of the release.
+// write creates a file of the release.
 func (r *release) write(name string, content func(io.Writer) error) error {
 	var b bytes.Buffer
 	if err := content(&b); err != nil {

@@ -31,7 +31,7 @@ func waitContext(ctx context.Context, r *auth.Request) context.Context {
 
 // acquireSlot waits for a slot in a queue. If it succeeds, the caller must call Leave.
 func acquireSlot(ctx context.Context, q *ratelimit.Queue, r *auth.Request) error {
-	if q.TryTake() || q.Take(ratelimit.Visitor(r.Remote.Addr()), waitContext(ctx, r).Done()) {
+	if q.TryTake() || q.Take(ratelimit.SourcePrefix(r.Remote.Addr()), waitContext(ctx, r).Done()) {
 		return nil
 	}
 	return errGaveUp

@@ -51,7 +51,7 @@ func (s *Source) allowsCached(e *entry, r *auth.Request) bool {
 	if time.Since(s.confirmed(e)) > s.o.AdmitKnown {
 		return false
 	}
-	refund, ok := s.allowCacheCheck(e.where + "\x00" + ratelimit.Visitor(r.Remote.Addr()).String())
+	refund, ok := s.allowCacheCheck(e.where + "\x00" + ratelimit.SourcePrefix(r.Remote.Addr()).String())
 	if !ok || !e.proof.is(r) {
 		return false
 	}

@@ -25,7 +25,7 @@ func (g *Guard) loginOf(cl *mqtt.Client, pk *packets.Connect) login {
 	if pk.UsernameFlag && pk.Username != "" {
 		user = g.o.Account(cl, pk.Username)
 	}
-	return login{user, ratelimit.Visitor(cl.RemoteIP())}
+	return login{user, ratelimit.SourcePrefix(cl.RemoteIP())}
 }
 
 // Login guards ask, which authenticates a client that sends a user name or a password, using a chain that may

@@ -18,7 +18,7 @@ func newTestLimiter() *limiter {
 }
 
 func at(user, address string) login {
-	return login{user, ratelimit.Visitor(netip.MustParseAddr(address))}
+	return login{user, ratelimit.SourcePrefix(netip.MustParseAddr(address))}
 }
 
 func TestLimiter(t *testing.T) {

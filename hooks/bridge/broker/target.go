@@ -249,8 +249,8 @@ func (t *Target) run(ctx context.Context) {
 
 // pauses returns a backoff with jitter, so that bridges that have lost the same broker do not reconnect
 // together.
-func (t *Target) pauses() retry.Pauses {
-	return retry.Pauses{First: t.o.RestartBase, Longest: t.o.RestartCap, Random: true}
+func (t *Target) pauses() retry.Backoff {
+	return retry.Backoff{First: t.o.RestartBase, Longest: t.o.RestartCap, Random: true}
 }
 
 // waitForDemand blocks until there is something to send, if the Target connects on demand. It reports false

@@ -102,7 +102,7 @@ func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 
 // write writes the lines for one name, and reports whether to continue with the batch.
 func (t *Target) write(ctx context.Context, p *part) bool {
-	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	pauses := retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for {
 		err := t.files.open()
 		isDown := err != nil

@@ -131,7 +131,7 @@ func (t *Target) stuck(before uint64) (uint64, error) {
 // found.
 func (t *Target) resendFailed() {
 	queue := t.takeFailed()
-	size, pauses := len(queue), retry.Pauses{First: minBackoff, Longest: downCheckInterval}
+	size, pauses := len(queue), retry.Backoff{First: minBackoff, Longest: downCheckInterval}
 	for len(queue) > 0 {
 		size = min(size, len(queue))
 		t.resend(queue[:size])

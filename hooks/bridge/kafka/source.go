@@ -100,7 +100,7 @@ var errChanged = errors.New("kafka: the partitions have changed")
 
 // run reads until ctx is canceled. After any error it restarts from the stored position.
 func (r *Reader) run(ctx context.Context) {
-	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: 2 * time.Second}
+	pauses := retry.Backoff{First: 100 * time.Millisecond, Longest: 2 * time.Second}
 	for {
 		began := time.Now()
 		err := r.read(ctx)
@@ -185,7 +185,7 @@ func (r *Reader) readUntil(ctx context.Context, client *kgo.Client, at *position
 // publish returns when all records have been handled, or the store has failed. While it waits, it keeps the
 // consumer lag up to date.
 func (r *Reader) publish(ctx context.Context, client *kgo.Client, at *position, records []*kgo.Record) error {
-	pauses, fetchedAt := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}, time.Now()
+	pauses, fetchedAt := retry.Backoff{First: 10 * time.Millisecond, Longest: time.Second}, time.Now()
 	for b := batchOf(r.in, at, records); ; {
 		err := b.publish(ctx, r.in, at, r.waitBudget.shouldWait)
 		switch {

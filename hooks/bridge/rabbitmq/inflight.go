@@ -35,8 +35,8 @@ type inflight struct {
 	window         int
 	backoff        <-chan time.Time // nothing is published until it fires; nil if there is no backoff
 	blocked        bool             // by a RabbitMQ resource alarm
-	nackBackoff    retry.Pauses     // backoff after a nack; reset when a message is accepted
-	connectBackoff retry.Pauses     // backoff after all addresses have failed; reset likewise
+	nackBackoff    retry.Backoff    // backoff after a nack; reset when a message is accepted
+	connectBackoff retry.Backoff    // backoff after all addresses have failed; reset likewise
 	unverified     bool             // RabbitMQ has accepted no message since the last failure
 }
 

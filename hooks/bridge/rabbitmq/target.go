@@ -39,7 +39,7 @@ func New(o Options) (*Target, error) {
 	}
 	o.VirtualHost = cmp.Or(o.VirtualHost, "/") //arch:ok RabbitMQ's name for its first one
 	t := &Target{options: o, encoder: e, inbox: make(chan *outbound), stopping: make(chan struct{}), id: rand.Text()[:12]}
-	t.connectBackoff = retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	t.connectBackoff = retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	t.nackBackoff = t.connectBackoff
 	return t, nil
 }

@@ -36,7 +36,7 @@ type orderKey struct{ topic, group string }
 type lane struct {
 	orderKey
 	queue  []*outbound
-	pauses *retry.Pauses // nil until the first message was refused
+	pauses *retry.Backoff // nil until the first message was refused
 }
 
 func (f *inflight) init() {
@@ -187,7 +187,7 @@ func (t *Target) forward(l *lane, s *outbound) {
 	default:
 		t.health.refused(t.explain(s.topic, err), l.pauses == nil)
 		if l.pauses == nil {
-			l.pauses = &retry.Pauses{First: minBackoff, Longest: maxBackoff}
+			l.pauses = &retry.Backoff{First: minBackoff, Longest: maxBackoff}
 		}
 		t.retryAfter(l, l.pauses.Next())
 	}

@@ -106,7 +106,7 @@ const (
 
 // run maintains a connection to one of the endpoints. It is started by Open and stopped by Close.
 func (t *Target) run() {
-	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	pauses := retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for i := 0; ; i++ {
 		c, err := t.connect(t.options.Endpoints[i%len(t.options.Endpoints)])
 		served := err == nil

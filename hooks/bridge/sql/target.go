@@ -138,7 +138,7 @@ const maxSavepointRows = 64
 // deliver writes rows until each is stored or permanently rejected. A bad row fails its whole transaction, so
 // the batch is bisected until it is small enough for writeSkippingBad, or the row is alone.
 func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
-	size, failures, pauses := len(rows), 0, retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	size, failures, pauses := len(rows), 0, retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for len(rows) > 0 {
 		if size = min(size, len(rows)); t.skippingBad {
 			size = min(size, maxSavepointRows)

@@ -93,7 +93,7 @@ func (e *Exporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) 
 	if err != nil {
 		return fmt.Errorf("otlphttp: encode: %w", err)
 	}
-	pauses := retry.Pauses{First: minBackoff, Longest: maxBackoff}
+	pauses := retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for attempt := 1; ; attempt++ {
 		after, again, err := e.send(ctx, body)
 		if err == nil {

@@ -441,7 +441,7 @@ func (c *Committer) failHandle(err error) error {
 
 // reopen is started by failHandle. It returns when the store is open again or lost, or the Committer is done.
 func (c *Committer) reopen() {
-	pauses := retry.Pauses{First: c.opts.ReopenAfter, Longest: c.opts.ReopenMax}
+	pauses := retry.Backoff{First: c.opts.ReopenAfter, Longest: c.opts.ReopenMax}
 	for pauses.Wait(c.done) {
 		store, err := c.open()
 		if err == nil {

@@ -22,8 +22,8 @@ type compactionGuard struct {
 	closing chan struct{} // closed at shutdown, to end any wait
 
 	mu     sync.Mutex
-	pauses retry.Pauses // after compactions that had no room
-	until  time.Time    // when the next may be tried; zero when the last had room
+	pauses retry.Backoff // after compactions that had no room
+	until  time.Time     // when the next may be tried; zero when the last had room
 }
 
 const (

@@ -85,7 +85,7 @@ func TestCompactionLeavesSpace(t *testing.T) {
 func TestPausesOfCompactions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := compactionGuard{closing: make(chan struct{}), pauses: retry.Pauses{First: minBackoff, Longest: maxBackoff}}
+		s := compactionGuard{closing: make(chan struct{}), pauses: retry.Backoff{First: minBackoff, Longest: maxBackoff}}
 		rests := func(want time.Duration) {
 			t.Helper()
 			began := time.Now()

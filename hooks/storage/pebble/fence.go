@@ -46,7 +46,7 @@ type fence struct {
 func newFence(o Options) *fence {
 	return &fence{
 		FS: o.FS, dir: filepath.Clean(o.Dir), real: o.FS == vfs.Default, down: make(chan struct{}), files: map[*file]struct{}{},
-		compactions: compactionGuard{bytes: uint64(max(o.Reserve, 0)) / 4, closing: make(chan struct{}), pauses: retry.Pauses{First: minBackoff, Longest: maxBackoff}},
+		compactions: compactionGuard{bytes: uint64(max(o.Reserve, 0)) / 4, closing: make(chan struct{}), pauses: retry.Backoff{First: minBackoff, Longest: maxBackoff}},
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 	maxStaleness = time.Second      // how old a check may be when a query is answered
 	clearDelay   = time.Minute      // how long a problem must be gone before its return is a new alarm
 	maxAlarms    = 200              // alarms, including those that have ended
-	maxTextBytes = 1000             // bytes of a subject, and of a text
+	maxTextBytes = 1000             // bytes of a subject, and of a string
 )
 
 // Source returns the current problems. Name and Subject identify an alarm; the List sets its times.

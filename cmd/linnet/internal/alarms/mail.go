@@ -34,7 +34,7 @@ type mailer struct {
 // deferral has the alarms for a recipient that the server has refused temporarily.
 type deferral struct {
 	alarms  []rest.Alarm
-	backoff retry.Pauses
+	backoff retry.Backoff
 	due     time.Time
 }
 
@@ -58,7 +58,7 @@ func (m *mailer) send(ctx context.Context, changes []rest.Alarm) error {
 	}
 	for recipient, err := range refused {
 		if m.refusals = append(m.refusals, err); !isPermanent(err) {
-			d := &deferral{backoff: retry.Pauses{First: interval, Longest: 10 * time.Minute}}
+			d := &deferral{backoff: retry.Backoff{First: interval, Longest: 10 * time.Minute}}
 			d.due, m.deferred[recipient] = time.Now().Add(d.backoff.Next()), d
 		}
 	}

@@ -82,7 +82,7 @@ func (o *outbox) due(now time.Time) []rest.Alarm {
 
 // deliver sends a channel's due notifications after each poll, until ctx ends. Watch starts it.
 func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
-	backoff := retry.Pauses{First: interval, Longest: 10 * time.Minute}
+	backoff := retry.Backoff{First: interval, Longest: 10 * time.Minute}
 	for {
 		select {
 		case <-ctx.Done():

@@ -72,7 +72,7 @@ func IsTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// AsStarted rewrites the commands in a text to match how this program was started: ./linnet
+// AsStarted rewrites the commands in a string to match how this program was started: ./linnet
 // if it was run that way because it is not in PATH.
 func AsStarted(text string) string { return asStarted(os.Args[0], text) }
 

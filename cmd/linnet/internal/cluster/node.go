@@ -206,9 +206,9 @@ func (n *Node) raftConfig() *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(n.opts.Address)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = n.opts.Timeout, n.opts.Timeout
-	conf.LeaderLeaseTimeout = n.opts.Timeout - time.Millisecond // a little less, see hasten
+	conf.LeaderLeaseTimeout = n.opts.Timeout - time.Millisecond // a little less, see triggerElection
 	conf.MaxAppendEntries = 16                                  // an entry has up to a megabyte
-	conf.SnapshotThreshold = 1 << 62                            // see shorten
+	conf.SnapshotThreshold = 1 << 62                            // see compactLog
 	conf.NoSnapshotRestoreOnStart = true                        // the replica is persistent
 	conf.NotifyCh, conf.Logger = n.leads, newRaftLog(n.opts.Logger)
 	conf.NoLegacyTelemetry = true

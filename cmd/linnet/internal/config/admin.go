@@ -10,7 +10,7 @@ import (
 // Admin says where the management API listens; an empty address switches it off.
 type Admin struct {
 	Address      string       // host:port
-	TLS          Certificates // not Given: no encryption
+	TLS          Certificates // no encryption unless TLS.Given()
 	ProxyTrusted []string
 	Users        []AdminUser
 }

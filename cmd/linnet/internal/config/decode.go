@@ -39,7 +39,7 @@ func Decode(file string, text []byte, ks Keys) (has func(path string) bool, err 
 	return has, d.problems.Err()
 }
 
-// document decodes a whole text into ks. A text without any key is fine.
+// document decodes a whole text into ks. Input without any key is fine.
 func (d *decoder) document(text []byte, path string, v Value) {
 	var root yaml.Node
 	if err := yaml.Load(text, &root); err != nil {
@@ -72,7 +72,7 @@ func (d *decoder) syntaxError(text []byte, path string, err error) {
 	}
 }
 
-// onlyComments reports whether a text has nothing but comments.
+// onlyComments reports whether a string has nothing but comments.
 func onlyComments(text []byte) bool {
 	for line := range bytes.Lines(text) {
 		if line = bytes.TrimSpace(line); len(line) > 0 && line[0] != '#' && !bytes.Equal(line, []byte("---")) {
@@ -143,7 +143,7 @@ func (d *decoder) text(at Place, path string, s *Scalar, text string) {
 	}
 }
 
-// hasCurlyQuotes reports whether a text is in curly quotes, which YAML does not recognize.
+// hasCurlyQuotes reports whether a string is in curly quotes, which YAML does not recognize.
 func hasCurlyQuotes(text string) bool {
 	first, _ := utf8.DecodeRuneInString(text)
 	last, _ := utf8.DecodeLastRuneInString(text)

@@ -67,7 +67,7 @@ func (w *writer) imported(im *Imported) {
 	w.list("Not taken over:", im.Lost)
 }
 
-// list writes texts below a title, if there are any.
+// list writes strings below a title, if there are any.
 func (w *writer) list(title string, texts []string) {
 	if len(texts) == 0 {
 		return

@@ -48,7 +48,7 @@ type Scalar struct {
 	want     string                  // describes the allowed values: "a duration like 10s"
 	def      string                  // the default as text
 	plain    bool                    // numbers and booleans: never in quotes
-	read     func(text string) error // stores a text; the error is not shown
+	read     func(text string) error // stores a string; the error is not shown
 	write    func() string           // the stored value as text
 	schema   schema
 	secret   bool          // write hides a secret
@@ -138,7 +138,7 @@ type Pair struct{ Name, Text string }
 // pairs maps arbitrary names to strings.
 type pairs struct {
 	p    *[]Pair
-	want string // what the texts are
+	want string // what the strings are
 }
 
 // Pairs holds a mapping of arbitrary names to strings, in file order. want

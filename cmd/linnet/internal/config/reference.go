@@ -121,10 +121,10 @@ func code(text string) string {
 	return "`" + text + "`"
 }
 
-// pages matches the documentation pages that a text names.
+// pages matches the documentation pages that a string names.
 var pages = regexp.MustCompile(`docs/([\w-]+\.md)`)
 
-// escape keeps a text from being taken for Markdown, and makes links of the pages it names.
+// escape keeps a string from being taken for Markdown, and makes links of the pages it names.
 func escape(text string) string {
 	return pages.ReplaceAllString(strings.NewReplacer("|", `\|`, "*", `\*`, "_", `\_`, "<", "&lt;").Replace(text), "[$1]($1)")
 }

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// WithRules returns a configuration that has the rules of a text in place of c's, to be tried. The text is
+// WithRules returns a configuration that has the rules of a string in place of c's, to be tried. The text is
 // one entry of rules, a list of them, or has the key rules; an entry needs neither "name" nor "to". The
 // configuration is never nil, and validation errors are Problems.
 func (c *Config) WithRules(text []byte) (*Config, error) {

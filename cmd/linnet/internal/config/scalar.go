@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// errNotAllowed says that a text is not what Scalar.want describes.
+// errNotAllowed says that a string is not what Scalar.want describes.
 var errNotAllowed = errors.New("not allowed")
 
 // AnyText holds any text; want describes it.
@@ -191,7 +191,7 @@ func or[T integer](s *Scalar, p *T, word string) *Scalar {
 	return s.orZero(word, func() bool { return *p == 0 }, func() { *p = 0 })
 }
 
-// defaulting makes a text the default of a scalar.
+// defaulting makes a string the default of a scalar.
 func (s *Scalar) defaulting(text string) *Scalar {
 	s.def = text
 	return s

@@ -51,7 +51,7 @@ func (w *writer) line(indent int, text string) {
 	w.b.WriteByte('\n')
 }
 
-// comment writes a text as a comment, wrapped to a readable width.
+// comment writes a string as a comment, wrapped to a readable width.
 func (w *writer) comment(indent int, text string) {
 	for _, line := range wrap(printable(text), lineWidth-w.narrow-2*indent-2) {
 		w.line(indent, "# "+line)
@@ -68,7 +68,7 @@ func printable(text string) string {
 	}, text)
 }
 
-// wrap breaks a text into lines.
+// wrap breaks a string into lines.
 func wrap(text string, width int) []string {
 	var lines []string
 	line := ""
@@ -234,7 +234,7 @@ func (w *writer) wanted(path string, v Value) bool {
 	return text(v) != w.defaults[path]
 }
 
-// plainText matches texts that need no quotes in YAML.
+// plainText matches strings that need no quotes in YAML.
 var plainText = regexp.MustCompile(`^[A-Za-z0-9_./][A-Za-z0-9_./:-]*$`)
 
 // confusing matches strings that YAML would read as another type.

@@ -35,7 +35,7 @@ func (s supervisor) announce(ctx context.Context, host string, own map[string]se
 	as := func(user string) connection {
 		return connection{Host: host, Port: 1883, Protocol: "3.1.1", Username: user, Password: own[user].Password}
 	}
-	pauses := retry.Pauses{First: time.Second, Longest: time.Minute}
+	pauses := retry.Backoff{First: time.Second, Longest: time.Minute}
 	var state retry.State
 	for {
 		err := s.register(ctx, as(coreUser), as(appsUser))

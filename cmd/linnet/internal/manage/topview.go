@@ -272,7 +272,7 @@ func (v *topView) rates(list []clientEntry) map[string]traffic {
 	return rates
 }
 
-// fit fits a text to the screen: lines are truncated, and the previous content
+// fit fits a string to the screen: lines are truncated, and the previous content
 // is cleared.
 func fit(text string, width, height int) string {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")

@@ -169,7 +169,7 @@ func (im *emqx) extensions() {
 
 var notPlain = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
 
-// plainName makes a name for a file, a bridge or a rule.
+// plainName creates a name for a file, a bridge or a rule.
 func plainName(name string) string {
 	name = notPlain.ReplaceAllString(name, "-")
 	return name[:min(len(name), 56)]

@@ -125,7 +125,7 @@ func (im *emqx) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err error) 
 		return err
 	}
 	forms, err := erlang.Consult(name, text)
-	if err != nil { // else it could pass for a file of another kind
+	if err != nil { // otherwise it could pass for a file of another kind
 		return err
 	}
 	if path != "" && im.version == (emqxVersion{}) && slices.ContainsFunc(forms, namesProfile) {

@@ -55,7 +55,7 @@ func (im *emqx) hashFormat(n *hocon.Node) (f passwd.Format, salted bool, err err
 	return f, place != "disable", f.Check()
 }
 
-// builtInUsers makes a password file.
+// builtInUsers creates a password file.
 func (im *emqx) builtInUsers(n *hocon.Node) error {
 	format, salted, err := im.hashFormat(n)
 	if err != nil {

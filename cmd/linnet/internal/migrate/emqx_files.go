@@ -150,7 +150,7 @@ func isEmptyDir(name string) bool {
 func (im *emqx) findData(main emqxFile) {
 	d := new(hocon.Document)
 	var root *hocon.Node
-	if d.Add(main.name, main.text) == nil { // mistakes are reported when all files are read
+	if d.Add(main.name, main.text) == nil { // errors are reported when all files are read
 		root, _ = d.Resolve(func(name string) (string, bool) { return im.variables[name], im.variables[name] != "" })
 	}
 	given := strings.Trim(im.variables["EMQX_NODE__DATA_DIR"], `"`)

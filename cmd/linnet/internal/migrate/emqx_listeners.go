@@ -186,7 +186,7 @@ func (im *emqx) certificateChecks(l *emqxListener, o *hocon.Node) {
 	}
 }
 
-// words reads a list, or a text with commas.
+// words reads a list, or a string with commas.
 func words(n *hocon.Node) (all []string) {
 	for _, item := range n.List() {
 		all = append(all, strings.FieldsFunc(item.Text(""), func(r rune) bool { return r == ',' || r == ' ' })...)

@@ -161,7 +161,7 @@ func quote(text string) string {
 	return "`" + text + "`"
 }
 
-// freeName makes a name for a rule or bridge that is not taken.
+// freeName creates a name for a rule or bridge that is not taken.
 func freeName(name string, taken func(string) bool) string {
 	name = cmp.Or(strings.Trim(plainName(name), ".-"), "emqx")
 	free := name

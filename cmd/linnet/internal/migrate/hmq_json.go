@@ -29,7 +29,7 @@ type member struct {
 	at    int64 // where the value ends in the text
 }
 
-// errorAt makes an error that names the file and the line of an offset.
+// errorAt creates an error that names the file and the line of an offset.
 func (f *jsonFile) errorAt(offset int64, format string, args ...any) error {
 	offset = min(offset, int64(len(f.text)))
 	line := 1 + bytes.Count(f.text[:offset], []byte("\n"))

@@ -97,7 +97,7 @@ const (
 	importedData = "data"
 )
 
-// writeImport makes a directory from which the broker runs like the one it replaces.
+// writeImport creates a directory from which the broker runs like the one it replaces.
 func writeImport(cfg *config.Config, dir string, check func(*config.Config) error) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

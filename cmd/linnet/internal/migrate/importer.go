@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/internal/loopback"
 )
 
-// importer makes a configuration from another broker's file.
+// importer creates a configuration from another broker's file.
 type importer struct {
 	*config.Imported
 	Config *config.Config
@@ -97,7 +97,7 @@ func (im *importer) openAdmin(key string) {
 
 // warnOpenAdmin warns the importing user that other machines can reach the management API.
 func (im *importer) warnOpenAdmin(key string) {
-	host, _, _ := net.SplitHostPort(im.Config.Admin.Address) // Validate reports a mistake
+	host, _, _ := net.SplitHostPort(im.Config.Admin.Address) // Validate reports an error
 	if !local(host) {
 		im.warn("the management API is at %s, as %s of %s was, where other machines reach it. It asks for a login.", im.Config.Admin.Address, key, im.Broker)
 	}

@@ -105,7 +105,7 @@ func isMosquitto(name string, text []byte) bool {
 	return false
 }
 
-// isObject reports whether a text is a JSON object.
+// isObject reports whether a string is a JSON object.
 func isObject(text []byte) bool {
 	text = bytes.TrimLeft(text, " \t\r\n")
 	return len(text) > 0 && text[0] == '{'
@@ -117,7 +117,7 @@ var topKeys = map[string][]string{
 	Comqtt: {"storage-way:", "bridge-way:", "auth:", "mqtt:", "redis:", "pprof-enable:"},
 }
 
-// brokerOf names the broker whose file a text in YAML seems to be, "" if none: it has one of
+// brokerOf names the broker whose file a string in YAML seems to be, "" if none: it has one of
 // the broker's keys, and no others that the broker would not take.
 func brokerOf(name string, text []byte) string {
 	for _, broker := range []string{GMQTT, Comqtt} {

@@ -193,7 +193,7 @@ func mosquittoOrder(a, b byte) int {
 	return cmp.Or(cmp.Compare(unicode.ToUpper(rune(a)), unicode.ToUpper(rune(b))), cmp.Compare(a, b))
 }
 
-// globEscape makes a pattern that matches only the given path.
+// globEscape creates a pattern that matches only the given path.
 func globEscape(path string) string {
 	if filepath.Separator == '\\' {
 		return path // there is no escape, and no * or ? in a name

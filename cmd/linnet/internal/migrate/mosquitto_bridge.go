@@ -189,7 +189,7 @@ func (b *mosquittoBridge) topic(m *mosquittoFile, name, value string) {
 				m.fail(name, "%q is not allowed: use out, in or both", word)
 			}
 		case 1:
-			n, _ := atoi(word) // else it is 0, as in Mosquitto
+			n, _ := atoi(word) // otherwise it is 0, as in Mosquitto
 			if t.QoS = byte(n); n < 0 || n > 2 {
 				m.fail(name, "%q is not allowed: use QoS 0, 1 or 2", word)
 			}

@@ -91,7 +91,7 @@ func literal(s string) piece {
 	return func(out output, _ *packets.Publish, _ time.Time) { _, _ = out.WriteString(s) } // Flush reports errors
 }
 
-// text makes a piece from a function of the message.
+// text creates a piece from a function of the message.
 func text(f func(pk *packets.Publish) string) piece {
 	return func(out output, pk *packets.Publish, _ time.Time) { out.untrusted(f(pk)) }
 }

@@ -145,7 +145,7 @@ func (f *pubFlags) checkSource(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// send publishes what there is to publish and waits for every acknowledgement.
+// send publishes what there is to publish and waits for every acknowledgment.
 func (f *pubFlags) send(ctx context.Context, c *client.Client, pk *packets.Publish, std cli.Streams) error {
 	if f.lines {
 		return f.sendLines(ctx, c, pk, std)
@@ -191,11 +191,11 @@ func (f *pubFlags) payload(in io.Reader) ([]byte, error) {
 	return []byte(f.message), nil
 }
 
-// maxUnacked is how many lines are sent before the acknowledgements of the
+// maxUnacked is how many lines are sent before the acknowledgments of the
 // earlier ones are looked at.
 const maxUnacked = 1024
 
-// sendLines publishes line by line. It does not wait for one acknowledgement
+// sendLines publishes line by line. It does not wait for one acknowledgment
 // before it sends the next line, but for all of them at the end.
 func (f *pubFlags) sendLines(ctx context.Context, c *client.Client, pk *packets.Publish, std cli.Streams) error {
 	r := bufio.NewReader(std.In)

@@ -77,7 +77,7 @@ func (f *subscriber) run(ctx, interrupted context.Context) error {
 // neither a client nor an error when ctx ends, or when enough was printed already.
 func (f *subscriber) reconnect(ctx context.Context, lost error) (*client.Client, error) {
 	unfinished := false // a SUBSCRIBE may have been lost in a session that is there now
-	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
+	pauses := retry.Backoff{First: firstPause, Longest: longestPause}
 	for {
 		select {
 		case <-f.printer.enough:
@@ -96,7 +96,7 @@ func (f *subscriber) reconnect(ctx context.Context, lost error) (*client.Client,
 		}
 		f.printer.stale = time.Time{} // retained messages are sent again
 		c, err := dial(ctx, f.options)
-		if err == nil && (unfinished || !c.Connack().SessionPresent) { // else the server has the subscriptions
+		if err == nil && (unfinished || !c.Connack().SessionPresent) { // otherwise the server has the subscriptions
 			if err = f.subscribe(ctx, c, f.props, f.errOut); err != nil {
 				unfinished = true
 				err = errors.Join(err, disconnect(c))

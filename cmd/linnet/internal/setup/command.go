@@ -34,7 +34,7 @@ type setup struct {
 // Check examines a configuration and all that it refers to. The error says why a start would fail.
 type Check func(std cli.Streams, file string, environ []string) error
 
-// NewCommand makes "linnet setup".
+// NewCommand creates "linnet setup".
 func NewCommand(std cli.Streams, check Check) *cobra.Command {
 	s := &setup{std: std, check: check}
 	cmd := &cobra.Command{

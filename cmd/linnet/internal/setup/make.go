@@ -155,7 +155,7 @@ func (s *setup) makeUser() (shown string, err error) {
 	return shown, s.std.Print(made)
 }
 
-// write makes a file, which must not exist.
+// write creates a file, which must not exist.
 func (s *setup) write(name, text string) error {
 	path := s.path(name)
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

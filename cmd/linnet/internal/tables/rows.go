@@ -115,7 +115,7 @@ func quoted(text string) []byte {
 	return b
 }
 
-// numberOrText returns a text as JSON: as a number if that is what JSON reads it as.
+// numberOrText returns a string as JSON: as a number if that is what JSON reads it as.
 func numberOrText(text string) []byte {
 	if text != "" && strings.Trim(text, "-+.eE0123456789") == "" && json.Valid([]byte(text)) {
 		return []byte(text)

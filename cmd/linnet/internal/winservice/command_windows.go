@@ -53,7 +53,7 @@ func Commands(std cli.Streams) []*cobra.Command {
 	return []*cobra.Command{cmd}
 }
 
-// managing makes a command from a function that needs the service manager.
+// managing creates a command from a function that needs the service manager.
 func managing(std cli.Streams, do func(cli.Streams, *mgr.Mgr) error) func(*cobra.Command, []string) error {
 	return func(*cobra.Command, []string) error {
 		m, err := mgr.Connect()

@@ -45,7 +45,7 @@ func install(std cli.Streams, m *mgr.Mgr) error {
 		name, program(), config.ServiceFile(), config.ServiceData(), logFile()))
 }
 
-// create makes a service with a virtual account, which has no password and no permissions outside home:
+// create creates a service with a virtual account, which has no password and no permissions outside home:
 // https://learn.microsoft.com/windows-server/identity/ad-ds/manage/understand-service-accounts
 func create(std cli.Streams, m *mgr.Mgr) (*mgr.Service, error) {
 	s, err := m.CreateService(name, program(), mgr.Config{

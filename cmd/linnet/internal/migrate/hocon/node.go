@@ -1,6 +1,6 @@
 // Package hocon reads HOCON in the dialect of EMQX, and remembers where each value was given.
 // Unlike the specification, that dialect ignores blanks and line breaks between the parts of
-// a value, indents texts in """~, and reaches into lists by keys that are numbers.
+// a value, indents strings in """~, and reaches into lists by keys that are numbers.
 // https://github.com/emqx/hocon#divergence-from-spec-and-caveats
 package hocon
 
@@ -82,13 +82,13 @@ func (n *Node) Fields() iter.Seq2[string, *Node] {
 	}
 }
 
-// IsText reports whether the value is a text, a number or a word.
+// IsText reports whether the value is a string, a number or a word.
 func (n *Node) IsText() bool { return n != nil && n.kind == text }
 
 // Empty reports whether the value is missing, "", [] or {}.
 func (n *Node) Empty() bool { return n == nil || len(n.text)+len(n.items)+len(n.fields) == 0 }
 
-// Text returns a text, number or word as it is written, and otherwise def. The value then counts as read.
+// Text returns a string, number or word as it is written, and otherwise def. The value then counts as read.
 func (n *Node) Text(def string) string {
 	if !n.IsText() {
 		return def

@@ -22,7 +22,7 @@ const (
 type Document struct {
 	// Dirs are where includes are looked for that are not beside their file.
 	Dirs []string
-	// Alone refuses includes, for a text that is not a file of this machine.
+	// Alone refuses includes, for a string that is not a file of this machine.
 	Alone bool
 
 	root     *Node
@@ -42,7 +42,7 @@ func (d *Document) Add(name string, content []byte) error {
 var ipv6 = regexp.MustCompile(`^\[[[:xdigit:]:.]*\]:\d+$`)
 
 // Set lays the value of a variable over a path. What is not a list, an object or in quotes is
-// a text as it stands.
+// a string as it stands.
 func (d *Document) Set(variable string, path []string, value string) error {
 	n := &Node{at: variable, kind: text, text: value}
 	if value = strings.TrimSpace(value); value != "" && strings.ContainsAny(value[:1], `[{"`) && !ipv6.MatchString(value) {

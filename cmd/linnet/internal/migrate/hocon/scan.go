@@ -64,7 +64,7 @@ func unescape(sequence string) string {
 	return text
 }
 
-// unindent takes the common indentation from a text that begins with ~ and a line break.
+// unindent takes the common indentation from a string that begins with ~ and a line break.
 func unindent(text string) string {
 	text, indented := strings.CutPrefix(text, "~\n")
 	if !indented {

@@ -45,7 +45,7 @@ func records(name string) iter.Seq2[any, error] {
 			yield(nil, err)
 			return
 		}
-		defer func() { _ = f.Close() }() // it was only read
+		defer func() { _ = f.Close() }() // read-only, so the error does not matter
 		r := &reader{in: bufio.NewReaderSize(f, 64<<10)}
 		if info, err := f.Stat(); err == nil {
 			r.size = info.Size()

@@ -1,4 +1,4 @@
-package crew
+package workerpool
 
 import (
 	"runtime"
@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 )
 
-func TestCrewUsesItsGoroutinesAgain(t *testing.T) {
+func TestPoolUsesItsGoroutinesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, done := New(), 0
 		for range 100 {
@@ -21,9 +21,9 @@ func TestCrewUsesItsGoroutinesAgain(t *testing.T) {
 	})
 }
 
-func TestCrewRunsFunctionsSideBySide(t *testing.T) {
+func TestPoolRunsFunctionsSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const many = 3 * maximumIdle
+		const many = 3 * maxIdle
 		c, gate := New(), make(chan struct{})
 		var begun, ended atomic.Int32
 		for range many {
@@ -39,8 +39,8 @@ func TestCrewRunsFunctionsSideBySide(t *testing.T) {
 		}
 		close(gate)
 		synctest.Wait()
-		if idle := c.idle.Load(); idle != maximumIdle {
-			t.Errorf("%d goroutines stay for later, expected %d", idle, maximumIdle)
+		if idle := c.idle.Load(); idle != maxIdle {
+			t.Errorf("%d goroutines stay for later, expected %d", idle, maxIdle)
 		}
 		c.Wait()
 		if n := ended.Load(); n != many {

@@ -1,18 +1,18 @@
-// Package crew runs functions on reused goroutines. A new goroutine starts with a
+// Package workerpool runs functions on reused goroutines. A new goroutine starts with a
 // small stack, and for many short-lived ones, growing it costs more than
 // everything else the runtime does for them.
-package crew
+package workerpool
 
 import (
 	"sync"
 	"sync/atomic"
 )
 
-// maximumIdle is how many goroutines may wait for work.
-const maximumIdle = 64
+// maxIdle is how many goroutines may wait for work.
+const maxIdle = 64
 
-// Crew is like a sync.WaitGroup whose goroutines are reused. Create it with New.
-type Crew struct {
+// Pool is like a sync.WaitGroup whose goroutines are reused. Create it with New.
+type Pool struct {
 	work  chan func()
 	over  chan struct{} // closed when there will be no more work
 	end   sync.Once
@@ -20,14 +20,14 @@ type Crew struct {
 	alive sync.WaitGroup
 }
 
-// New returns a Crew without goroutines.
-func New() *Crew {
-	return &Crew{work: make(chan func()), over: make(chan struct{})}
+// New returns a Pool without goroutines.
+func New() *Pool {
+	return &Pool{work: make(chan func()), over: make(chan struct{})}
 }
 
 // Go runs f on a goroutine of its own. It must not be called after Wait has
 // returned. f must not panic.
-func (c *Crew) Go(f func()) {
+func (c *Pool) Go(f func()) {
 	select {
 	case c.work <- f:
 	default:
@@ -42,9 +42,9 @@ func (c *Crew) Go(f func()) {
 }
 
 // next waits for work, and returns nil if enough others are already waiting.
-func (c *Crew) next() (f func()) {
+func (c *Pool) next() (f func()) {
 	defer c.idle.Add(-1)
-	if c.idle.Add(1) > maximumIdle {
+	if c.idle.Add(1) > maxIdle {
 		return nil
 	}
 	select {
@@ -55,7 +55,7 @@ func (c *Crew) next() (f func()) {
 }
 
 // Wait waits until all functions have returned, and lets the goroutines end.
-func (c *Crew) Wait() {
+func (c *Pool) Wait() {
 	c.end.Do(func() { close(c.over) })
 	c.alive.Wait()
 }
