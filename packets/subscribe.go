@@ -40,7 +40,7 @@ func (p *Subscribe) Decode(flags byte, body []byte, v Version) error {
 	if v >= V5 {
 		r.properties(&p.Properties, TypeSubscribe)
 	}
-	p.Subscriptions = make([]Subscription, 0, r.countTexts(1))
+	p.Subscriptions = make([]Subscription, 0, r.countStrings(1))
 	for len(r.rest) > 0 {
 		s := Subscription{Filter: string(r.text("Topic Filter"))} // [MQTT-3.8.3-1]
 		options := r.byte("Subscription Options")

@@ -25,7 +25,7 @@ func (p *Unsubscribe) Decode(flags byte, body []byte, v Version) error {
 	if v >= V5 {
 		r.properties(&p.Properties, TypeUnsubscribe)
 	}
-	p.Filters = make([]string, 0, r.countTexts(0))
+	p.Filters = make([]string, 0, r.countStrings(0))
 	for len(r.rest) > 0 {
 		filter := r.text("Topic Filter") // [MQTT-3.10.3-1]
 		if r.err == nil {

@@ -70,9 +70,9 @@ func (r *bodyReader) text(what string) []byte {
 	return b
 }
 
-// countTexts returns how many strings make up the rest of the body, each followed by a
+// countStrings returns how many strings make up the rest of the body, each followed by a
 // fixed number of bytes, up to the first that is cut short.
-func (r *bodyReader) countTexts(followed int) (count int) {
+func (r *bodyReader) countStrings(followed int) (count int) {
 	for rest := r.rest; ; count++ {
 		_, n := scanBinary(rest)
 		if n == 0 || n+followed > len(rest) {

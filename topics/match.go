@@ -26,20 +26,20 @@ func Match(filter, topic string) bool {
 	}
 	f, t := 0, 0
 	for f <= len(filter) {
-		fend := levelEnd(filter, f)
-		level := filter[f:fend]
+		filterEnd := levelEnd(filter, f)
+		level := filter[f:filterEnd]
 		if level == "#" {
 			// Matches the parent level too: "a/#" matches "a".
-			return fend == len(filter)
+			return filterEnd == len(filter)
 		}
 		if t > len(topic) {
 			return false
 		}
-		tend := levelEnd(topic, t)
-		if level != "+" && level != topic[t:tend] {
+		topicEnd := levelEnd(topic, t)
+		if level != "+" && level != topic[t:topicEnd] {
 			return false
 		}
-		f, t = fend+1, tend+1
+		f, t = filterEnd+1, topicEnd+1
 	}
 	return t > len(topic)
 }

@@ -136,7 +136,7 @@ func (e *evaluation) inheritProperties(a *Action, m *Message, row object, to *pa
 // setting returns the value of qos or retain, which is a constant or a placeholder.
 func (e *evaluation) setting(t *template, row object, missing any) any {
 	if !t.isPlaceholder() {
-		return e.mustDecode(t.texts[0])
+		return e.mustDecode(t.literals[0])
 	}
 	if v := e.lookUp(t, 0, row); v != undefined {
 		return v

@@ -37,31 +37,31 @@ func ReplacePlaceholders(kind, text string, literal, replace func(string) string
 
 // template is a parsed one: texts[i] precedes paths[i], and the last text follows them all.
 type template struct {
-	texts []string
-	paths [][]string
-	old   bool
+	literals []string
+	paths    [][]string
+	old      bool
 }
 
 func parseTemplate(kind, text string) *template {
-	t, start := &template{texts: []string{""}, old: placeholderOf(kind) == oldPlaceholder}, 0
+	t, start := &template{literals: []string{""}, old: placeholderOf(kind) == oldPlaceholder}, 0
 	for _, found := range placeholderOf(kind).FindAllStringIndex(text, -1) {
-		t.texts[len(t.paths)] += text[start:found[0]]
+		t.literals[len(t.paths)] += text[start:found[0]]
 		name := strings.TrimPrefix(text[found[0]+2:found[1]-1], ".")
 		switch start = found[1]; {
 		case name == "$" && !t.old:
-			t.texts[len(t.paths)] += "$"
+			t.literals[len(t.paths)] += "$"
 		case name == "":
-			t.texts, t.paths = append(t.texts, ""), append(t.paths, nil)
+			t.literals, t.paths = append(t.literals, ""), append(t.paths, nil)
 		default:
-			t.texts, t.paths = append(t.texts, ""), append(t.paths, strings.Split(name, "."))
+			t.literals, t.paths = append(t.literals, ""), append(t.paths, strings.Split(name, "."))
 		}
 	}
-	t.texts[len(t.paths)] += text[start:]
+	t.literals[len(t.paths)] += text[start:]
 	return t
 }
 
 // isPlaceholder reports whether the template is one placeholder and nothing else.
-func (t *template) isPlaceholder() bool { return slices.Equal(t.texts, []string{"", ""}) }
+func (t *template) isPlaceholder() bool { return slices.Equal(t.literals, []string{"", ""}) }
 
 // lookUp returns the value of a placeholder. The newer engine reads at most one string on the way as JSON.
 func (e *evaluation) lookUp(t *template, i int, row object) any {
@@ -83,10 +83,10 @@ func (e *evaluation) lookUp(t *template, i int, row object) any {
 func (e *evaluation) render(t *template, row object) string {
 	var b strings.Builder
 	for i := range t.paths {
-		b.WriteString(t.texts[i])
+		b.WriteString(t.literals[i])
 		if v := e.lookUp(t, i, row); v != undefined || !t.old {
 			b.WriteString(e.text(v))
 		}
 	}
-	return b.String() + t.texts[len(t.paths)]
+	return b.String() + t.literals[len(t.paths)]
 }

@@ -85,15 +85,15 @@ var ErrLogin = errors.New("no login")
 
 // explain returns why an answer is a failure, and what to do about it.
 func (s *Sender) explain(a *response) error {
-	cure := remedies[a.status]
+	remedy := remedies[a.status]
 	if errors.Is(a.err, ErrLogin) {
-		cure = ""
+		remedy = ""
 	} else if a.hungUp {
-		cure = ": the connection ended without an answer, see the receiver's log and check url"
+		remedy = ": the connection ended without an answer, see the receiver's log and check url"
 	} else if _, ok := errors.AsType[x509.UnknownAuthorityError](a.err); ok {
-		cure = ": name the authority that has signed the receiver's certificate in tls.ca_file of a bridge"
+		remedy = ": name the authority that has signed the receiver's certificate in tls.ca_file of a bridge"
 	}
-	return fmt.Errorf("post to %s: %w%s", s.address, a.err, cure)
+	return fmt.Errorf("post to %s: %w%s", s.address, a.err, remedy)
 }
 
 // remedies suggests a fix for some status codes.

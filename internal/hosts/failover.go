@@ -60,9 +60,9 @@ type failures []error
 func (f failures) Unwrap() []error { return f }
 
 func (f failures) Error() string {
-	texts := make([]string, len(f))
+	messages := make([]string, len(f))
 	for i, err := range f {
-		texts[i] = err.Error()
+		messages[i] = err.Error()
 	}
-	return strings.Join(texts, "; ")
+	return strings.Join(messages, "; ")
 }

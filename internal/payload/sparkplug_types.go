@@ -113,13 +113,13 @@ func (t datatype) array(b []byte) (any, error) {
 	case t == typeBooleanArray:
 		return booleans(b)
 	case t == typeStringArray:
-		texts := []any{}
+		values := []any{}
 		for len(b) > 0 {
 			var text []byte
 			text, b, _ = bytes.Cut(b, []byte{0})
-			texts = append(texts, string(text))
+			values = append(values, string(text))
 		}
-		return texts, nil
+		return values, nil
 	}
 	return append([]byte{}, b...), nil
 }

@@ -19,7 +19,7 @@ type Queue struct {
 
 // waitList holds the waiting callers of one source. It exists only while there are any.
 type waitList struct {
-	visitor netip.Prefix
+	source  netip.Prefix
 	callers list.List     // of chan struct{}, which is closed to grant the slot
 	elem    *list.Element // its element in Queue.round
 }
@@ -51,7 +51,7 @@ func (q *Queue) Take(source netip.Prefix, done <-chan struct{}) bool {
 	}
 	l := q.lines[source]
 	if l == nil {
-		l = &waitList{visitor: source}
+		l = &waitList{source: source}
 		l.elem, q.lines[source] = q.round.PushBack(l), l
 	}
 	slot := make(chan struct{})
@@ -96,7 +96,7 @@ func (q *Queue) removeLocked(l *waitList, caller *list.Element) chan struct{} {
 	slot, _ := l.callers.Remove(caller).(chan struct{}) // the list holds no other type
 	if l.callers.Len() == 0 {
 		q.round.Remove(l.elem)
-		delete(q.lines, l.visitor)
+		delete(q.lines, l.source)
 	}
 	if q.waiting--; q.waiting == 0 {
 		q.lines = map[netip.Prefix]*waitList{} // a map never shrinks

@@ -56,9 +56,9 @@ func (h tokenNames) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 }
 
 // pairs converts name=value strings to a map.
-func pairs(texts []string) map[string]string {
+func pairs(items []string) map[string]string {
 	all := map[string]string{}
-	for _, text := range texts {
+	for _, text := range items {
 		name, value, _ := strings.Cut(text, "=")
 		all[name] = value
 	}

@@ -167,9 +167,9 @@ func TestSetHostMovesListenersForClients(t *testing.T) {
 }
 
 // admins gives the management API users, by names and passwords.
-func admins(texts ...string) func(*Config) {
+func admins(items ...string) func(*Config) {
 	return func(c *Config) {
-		for two := range slices.Chunk(texts, 2) {
+		for two := range slices.Chunk(items, 2) {
 			c.Admin.Users = append(c.Admin.Users, AdminUser{Name: two[0], Password: Secret{text: two[1]}})
 		}
 	}

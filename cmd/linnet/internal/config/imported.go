@@ -68,13 +68,13 @@ func (w *writer) imported(im *Imported) {
 }
 
 // list writes strings below a title, if there are any.
-func (w *writer) list(title string, texts []string) {
-	if len(texts) == 0 {
+func (w *writer) list(title string, items []string) {
+	if len(items) == 0 {
 		return
 	}
 	w.line(0, "#")
 	w.line(0, "# "+title)
-	for _, text := range texts {
+	for _, text := range items {
 		w.line(0, "# - "+strings.Join(wrap(printable(text), lineWidth-4), "\n#   "))
 	}
 }

@@ -256,9 +256,9 @@ func Quote(text string) string {
 	return strconv.Quote(text) // YAML knows all its escapes
 }
 
-func flowList(texts []string) string {
+func flowList(items []string) string {
 	var all []string
-	for _, t := range texts {
+	for _, t := range items {
 		all = append(all, Quote(t))
 	}
 	return "[" + strings.Join(all, ", ") + "]"

@@ -27,12 +27,12 @@ type emqx struct {
 	partial   bool                      // there is no emqx.conf, which may say more
 	tables    map[string][]erlang.Tuple // of an export
 
-	logins   emqxAuthn
-	proxies  emqxProxies
-	zones    []string             // that listeners use
-	closed   []string             // the reasons why all listeners are disabled
-	used     map[*hocon.Node]bool // the connectors, actions and sources that were imported
-	mistakes []error
+	logins  emqxAuthn
+	proxies emqxProxies
+	zones   []string             // that listeners use
+	closed  []string             // the reasons why all listeners are disabled
+	used    map[*hocon.Node]bool // the connectors, actions and sources that were imported
+	errs    []error
 }
 
 // importEMQX returns the equivalent of the files that describe an EMQX node, and of the environment.
@@ -58,7 +58,7 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 	for _, step := range []func(){im.authentication, im.extensions, im.bans, im.listeners, im.authorization, im.behindProxies, im.limits, im.clients, im.rules, im.ignoredVariables, im.unread} {
 		step()
 	}
-	if err := errors.Join(im.mistakes...); err != nil {
+	if err := errors.Join(im.errs...); err != nil {
 		return nil, err
 	}
 	if len(im.Config.Listeners) == 0 {
@@ -97,7 +97,7 @@ func (im *emqx) disableAll(why, remedy string) {
 
 // fail records a value with which EMQX would not start.
 func (im *emqx) fail(n *hocon.Node, format string, args ...any) {
-	im.mistakes = append(im.mistakes, fmt.Errorf("%s: %s", n.At(), fmt.Sprintf(format, args...)))
+	im.errs = append(im.errs, fmt.Errorf("%s: %s", n.At(), fmt.Sprintf(format, args...)))
 }
 
 // choice reads one of some words, of which the first is the default.

@@ -256,7 +256,7 @@ func (im *emqx) bans() {
 	}
 	if all = slices.DeleteFunc(all, func(b limits.Ban) bool { return b.ClientID+b.Username+b.Network == "" }); len(all) > 0 {
 		text, err := json.MarshalIndent(map[string]any{"bans": all}, "", "  ")
-		im.mistakes = append(im.mistakes, err)
+		im.errs = append(im.errs, err)
 		im.write(filepath.Join(importedData, datadir.BansFile), string(text)+"\n")
 	}
 }

@@ -18,8 +18,8 @@ func dial(ctx context.Context, o client.Options) (*client.Client, error) {
 	if err == nil {
 		return c, nil
 	}
-	if cure := remedyFor(err); cure != "" {
-		err = fmt.Errorf("%w: %s", err, cure)
+	if remedy := remedyFor(err); remedy != "" {
+		err = fmt.Errorf("%w: %s", err, remedy)
 	}
 	return nil, err
 }

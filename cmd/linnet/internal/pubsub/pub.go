@@ -99,9 +99,9 @@ func (f *pubFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 	if f.qos > 0 {
 		f.report(std.Err, "the broker has acknowledged every message")
 	}
-	patience, cancel := context.WithTimeout(ctx, disconnectTimeout)
+	timeoutCtx, cancel := context.WithTimeout(ctx, disconnectTimeout)
 	defer cancel()
-	return c.Disconnect(patience, packets.CodeNormalDisconnection)
+	return c.Disconnect(timeoutCtx, packets.CodeNormalDisconnection)
 }
 
 // disconnectTimeout is how long the broker may take to close the connection.

@@ -126,9 +126,9 @@ func (f *subscriber) timeoutError(interrupted context.Context) error {
 
 // disconnect ends a connection with DISCONNECT. It is no error if the server was first.
 func disconnect(c *client.Client) error {
-	patience, cancel := context.WithTimeout(context.Background(), disconnectTimeout)
+	timeoutCtx, cancel := context.WithTimeout(context.Background(), disconnectTimeout)
 	defer cancel()
-	err := c.Disconnect(patience, packets.CodeNormalDisconnection)
+	err := c.Disconnect(timeoutCtx, packets.CodeNormalDisconnection)
 	if _, ended := errors.AsType[*client.DisconnectedError](err); ended {
 		return nil
 	}

@@ -63,7 +63,7 @@ func (s *Set) ID() string { return "tables" }
 // tables are in effect, and their queries are run again.
 func (s *Set) Prepare(cfg *config.Config) (apply func(), err error) {
 	next := make(map[string]*table)
-	var mistakes []error
+	var errs []error
 	for i, c := range cfg.Tables {
 		t, key := &table{config: c, tried: make(chan struct{})}, ".file"
 		if c.File != "" {
@@ -74,10 +74,10 @@ func (s *Set) Prepare(cfg *config.Config) (apply func(), err error) {
 			t.loadErr.Store(new(fmt.Errorf("table %s is not read yet: its database has not answered", c.Name)))
 		}
 		if next[c.Name] = t; err != nil {
-			mistakes = append(mistakes, cfg.Blame(config.Element("tables", i)+key, err))
+			errs = append(errs, cfg.Blame(config.Element("tables", i)+key, err))
 		}
 	}
-	return func() { s.replace(next) }, errors.Join(mistakes...)
+	return func() { s.replace(next) }, errors.Join(errs...)
 }
 
 // open reads a file for the first time.
@@ -109,13 +109,13 @@ func (s *Set) replace(next map[string]*table) {
 		}
 		s.readers.Go(func() { s.watch(ctx, t) })
 	}
-	patience, stop := context.WithTimeout(ctx, firstWait)
+	timeout, stop := context.WithTimeout(ctx, firstWait)
 	defer stop()
 	for _, t := range next {
 		if t.rows.Load() == nil {
 			select {
 			case <-t.tried:
-			case <-patience.Done():
+			case <-timeout.Done():
 			}
 		}
 	}
