@@ -373,7 +373,7 @@ func awakeParker(n int) *parker {
 }
 
 // Looking for who is silent allocates nothing, and keeps nobody.
-func TestSweepAllocatesNothing(t *testing.T) {
+func TestParkScanAllocatesNothing(t *testing.T) {
 	p := awakeParker(1000)
 	list, asked := p.requestParkAll(nil, instant(time.Hour))
 	if allocated := testing.AllocsPerRun(20, func() { list, asked = p.requestParkAll(list, instant(time.Hour)) }); allocated != 0 || asked != 0 || len(list) != 1000 {

@@ -40,7 +40,7 @@ func expectAcknowledged(t *testing.T, s *mqtttest.Server) {
 
 // What is stored for a session that ends goes to others though an earlier message is not
 // decided yet: its publisher may take its time.
-func TestAnEndedSessionWithAnUndecidedPlace(t *testing.T) {
+func TestAnEndedSessionWithAPendingCommit(t *testing.T) {
 	for _, slows := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("slow ", slows), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

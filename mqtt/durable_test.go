@@ -417,7 +417,7 @@ func TestWillsSurviveACrash(t *testing.T) {
 
 // Rules about the connection that left a Will hold after a restart, when nobody
 // knows it any more.
-func TestWillsOfStrangersAreNotKept(t *testing.T) {
+func TestUnauthorizedWillsAreNotStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rules := fnACL(func(c *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
 			if c.Conn() != nil && topic == "will/secret" {

@@ -132,7 +132,6 @@ type peer struct {
 	since          instant
 	err            error
 	retainedSynced bool // the peer has answered a digest of retained messages
-
 }
 
 // peerSession is a session that queues messages for a peer. It holds the operations that the sessions of

@@ -95,14 +95,14 @@ func (x *historyLinks) isBehind() bool { return x.awaited() != nil }
 
 // awaitCaughtUp waits until the peers have had time to link and their messages have been fetched, or there
 // has been no progress for the given timeout.
-func (x *historyLinks) awaitCaughtUp(ctx context.Context, patience time.Duration) error {
+func (x *historyLinks) awaitCaughtUp(ctx context.Context, timeout time.Duration) error {
 	m := x.server.members
 	if m == nil || !m.serving.Load() {
 		return nil
 	}
 	err := x.await(ctx, m.Ready(), nil)
 	for caughtUp := x.awaited(); err == nil && caughtUp != nil; caughtUp = x.awaited() {
-		left := patience - time.Duration(x.server.clock.Now()-instant(x.advanced.Load()))
+		left := timeout - time.Duration(x.server.clock.Now()-instant(x.advanced.Load()))
 		if left <= 0 {
 			break
 		}

@@ -49,7 +49,7 @@ func (m *mesh) say(member, topic, payload string, qos byte) {
 	advance(100 * time.Millisecond)
 }
 
-func TestMemberThatWasAwayHasTheHistoryInTheOrderOfTime(t *testing.T) {
+func TestReturningMemberHasTheHistoryInTimeOrder(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b", "c")
 		m.say("c", "s/1", "1", 1)

@@ -36,7 +36,7 @@ func written(t *testing.T, ends []net.Conn) {
 // manyWriters are more than there may be.
 const manyWriters = 1 << 20
 
-func TestJointFlush(t *testing.T) {
+func TestFlushCoalescer(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
@@ -84,7 +84,7 @@ func TestJointFlush(t *testing.T) {
 }
 
 // Who has done his share hands over, and the list is empty at the end.
-func TestJointFlushHandsOver(t *testing.T) {
+func TestFlushCoalescerStartsAWriter(t *testing.T) {
 	t.Parallel()
 	s := New(nil)
 	j := &s.coalescer

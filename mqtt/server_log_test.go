@@ -145,7 +145,7 @@ func TestLogOfManyClientsIsBounded(t *testing.T) {
 }
 
 // Whoever sends garbage all day does not fill the disk with lines about it.
-func TestLogOfStrangersIsBounded(t *testing.T) {
+func TestLogOfUnauthenticatedClientsIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, logged := logging(t)

@@ -161,7 +161,7 @@ func TestShutdownDrainsSlowReaders(t *testing.T) {
 	})
 }
 
-func TestShutdownLosesPatience(t *testing.T) {
+func TestShutdownTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, _, _ := backlog(t)

@@ -17,7 +17,7 @@ const sharedT = "$share/g/t"
 
 // A member that leaves gives what waits for it to another one, once, wherever
 // it waits: in memory or in the store only.
-func TestSharedMessagesAreGivenAwayOnce(t *testing.T) {
+func TestSharedMessagesAreReassignedOnce(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			t.Parallel()

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestMembersAgainstMap plays seeded random histories on members and on a map.
-func TestMembersAgainstMap(t *testing.T) {
+// TestSubscriberTableAgainstMap plays seeded random histories on members and on a map.
+func TestSubscriberTableAgainstMap(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

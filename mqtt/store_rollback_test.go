@@ -28,7 +28,7 @@ func (d *disk) failUnmended(t *testing.T, s *mqtttest.Server, fail func(error)) 
 // A QoS 2 message of unknown outcome leaves the store whole: if its packet
 // identifier stayed behind alone, the copy that its publisher sends after a crash
 // would be swallowed [MQTT-4.3.3-10].
-func TestWhatIsUnknownIsUndoneWhole(t *testing.T) {
+func TestUnknownOutcomeIsRolledBackAtomically(t *testing.T) {
 	for _, mends := range []bool{false, true} {
 		for _, copied := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
