@@ -218,7 +218,7 @@ func (m *Members) Add(name string) error {
 	if m.configuredPeer(name) != nil {
 		return nil
 	}
-	if wanted, _ := m.listPeers(); len(wanted) == MaximumMembers-1 {
+	if configured, _ := m.listPeers(); len(configured) == MaximumMembers-1 {
 		return fmt.Errorf("add member %s: there may be %d members at most", name, MaximumMembers)
 	}
 	p := m.peerOf(MemberPrefix + name)
@@ -296,17 +296,17 @@ func (m *Members) configuredPeer(name string) *peer {
 func (p *peer) isConfigured() bool { return p != nil && p.members.configuredPeer(p.name) == p }
 
 // listPeers returns the current members, and the former members that still have a session in the store.
-func (m *Members) listPeers() (wanted, former []*peer) {
+func (m *Members) listPeers() (configured, former []*peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.byName {
 		if p.configured {
-			wanted = append(wanted, p)
+			configured = append(configured, p)
 		} else {
 			former = append(former, p)
 		}
 	}
-	return wanted, former
+	return configured, former
 }
 
 // start creates the peers' sessions and loads the state of an earlier run. It is called after the store is
@@ -318,9 +318,9 @@ func (m *Members) start() {
 	m.membershipMu.Lock()
 	first := !m.started
 	m.started = true
-	wanted, former := m.listPeers()
+	configured, former := m.listPeers()
 	if first {
-		for _, p := range wanted {
+		for _, p := range configured {
 			p.start()
 		}
 	}
@@ -363,9 +363,9 @@ func (p *peer) start() {
 // empty.
 func (s peerSession) retireMember() {
 	s.leaveGroups(nil)
-	if waits := s.undelivered(); waits > 0 {
+	if queued := s.undelivered(); queued > 0 {
 		s.server.log.Warn("messages wait for a member that is not configured any more: configure it again, or delete them with its session",
-			"client_id", s.clientID, "messages", waits)
+			"client_id", s.clientID, "messages", queued)
 		return
 	}
 	_ = s.server.DeleteSession(s.clientID) // fails only if it was already deleted

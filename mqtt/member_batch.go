@@ -49,16 +49,16 @@ func (s peerSession) acceptsBatch(n int) bool {
 }
 
 // trackBatch assigns sequence numbers to a batch that was sent, and counts it as in flight. s.mu is held.
-func (s peerSession) trackBatch(v outboundBatch) {
-	b, x := s.backlog, &s.peer.passThrough
-	v.seq, v.total = b.next, b.total
-	b.next += uint64(v.n)
-	b.total += uint64(v.size)
+func (s peerSession) trackBatch(batch outboundBatch) {
+	b, state := s.backlog, &s.peer.passThrough
+	batch.seq, batch.total = b.next, b.total
+	b.next += uint64(batch.n)
+	b.total += uint64(batch.size)
 	b.sent = max(b.sent, b.next)
 	b.advanceFrom()
-	x.batches.push(v)
-	s.countBatched(v.n, v.size)
-	s.outstanding += v.n
+	state.batches.push(batch)
+	s.countBatched(batch.n, batch.size)
+	s.outstanding += batch.n
 }
 
 // countBatched adds batched messages to the in-flight counters, or subtracts them.
@@ -95,15 +95,15 @@ const pubackHead, pubackSize = uint32(packets.TypePuback)<<28 | 2<<16, 4
 // batches to groups. Releasing a group may need a system call, so the caller does that after unlocking.
 func (s peerSession) ackBatches(b []byte, groups []*ackGroup) (used int, _ []*ackGroup) {
 	batches := &s.peer.passThrough.batches
-	for v := batches.first(); v != nil; v = batches.first() {
-		n, left := 0, v.n-v.acked
-		for ; n < left && len(b)-used >= pubackSize && binary.BigEndian.Uint32(b[used:]) == pubackHead|uint32(packetIDFor(v.expected(n))); n++ {
+	for batch := batches.first(); batch != nil; batch = batches.first() {
+		n, left := 0, batch.n-batch.acked
+		for ; n < left && len(b)-used >= pubackSize && binary.BigEndian.Uint32(b[used:]) == pubackHead|uint32(packetIDFor(batch.expected(n))); n++ {
 			used += pubackSize
 		}
 		if n == left {
-			groups, v.ackGroup = append(groups, v.ackGroup), nil
+			groups, batch.ackGroup = append(groups, batch.ackGroup), nil
 		}
-		if s.advanceBatch(v, n); n < left {
+		if s.advanceBatch(batch, n); n < left {
 			break
 		}
 	}
@@ -111,17 +111,17 @@ func (s peerSession) ackBatches(b []byte, groups []*ackGroup) (used int, _ []*ac
 }
 
 // expected returns the sequence number of the unacknowledged message at index n.
-func (v *outboundBatch) expected(n int) uint64 { return v.seq + uint64(v.acked+n) }
+func (batch *outboundBatch) expected(n int) uint64 { return batch.seq + uint64(batch.acked+n) }
 
 // ackBatched handles an acknowledgment if it is the PUBACK that the oldest batch expects next. If it may be
 // for another batched message, the batches are split, so that the caller finds the message in the window.
 // s.mu is held.
 func (s peerSession) ackBatched(t packets.Type, id uint16, code packets.Code) (handled bool) {
-	v := s.peer.passThrough.batches.first()
+	batch := s.peer.passThrough.batches.first()
 	switch {
-	case v == nil:
-	case t == packets.TypePuback && !code.Failed() && id == packetIDFor(v.expected(0)):
-		s.advanceBatch(v, 1)
+	case batch == nil:
+	case t == packets.TypePuback && !code.Failed() && id == packetIDFor(batch.expected(0)):
+		s.advanceBatch(batch, 1)
 		return true
 	case s.window.find(id) == nil:
 		s.splitBatches()
@@ -130,102 +130,102 @@ func (s peerSession) ackBatched(t packets.Type, id uint16, code packets.Code) (h
 }
 
 // advanceBatch completes the next n messages of the oldest batch. s.mu is held.
-func (s peerSession) advanceBatch(v *outboundBatch, n int) {
+func (s peerSession) advanceBatch(batch *outboundBatch, n int) {
 	for i := range n {
-		place := v.expected(i)
-		s.backlog.finishCommit(place)
-		v.ackSlots &= v.ackSlots - 1
-		if id := packetIDFor(place); i == 0 || isSampled(id) {
+		seq := batch.expected(i)
+		s.backlog.finishCommit(seq)
+		batch.ackSlots &= batch.ackSlots - 1
+		if id := packetIDFor(seq); i == 0 || isSampled(id) {
 			s.peer.passThrough.slow, s.peer.passThrough.acked = false, true
-			s.observeAck(v.receivedAt, id)
+			s.observeAck(batch.receivedAt, id)
 		}
 	}
 	s.outstanding -= n
 	s.tally.completed += int32(n)
 	s.countBatched(-n, 0)
-	if v.acked += n; v.acked == v.n {
+	if batch.acked += n; batch.acked == batch.n {
 		s.removeBatch()
 	}
 }
 
 // removeBatch removes the oldest batch and releases its buffer and ack group. s.mu is held.
 func (s peerSession) removeBatch() {
-	x := &s.peer.passThrough
-	v := x.batches.first()
-	s.countBatched(v.acked-v.n, -v.size)
-	v.ackGroup.release()
-	buffer.GiveBack(v.frames)
-	x.batches.pop()
+	state := &s.peer.passThrough
+	batch := state.batches.first()
+	s.countBatched(batch.acked-batch.n, -batch.size)
+	batch.ackGroup.release()
+	buffer.GiveBack(batch.frames)
+	state.batches.pop()
 }
 
 // splitBatches converts the unacknowledged messages of all batches into single pass-through deliveries in the
 // window. s.mu is held.
 func (s peerSession) splitBatches() {
-	x := &s.peer.passThrough
-	if x.batched == 0 {
+	state := &s.peer.passThrough
+	if state.batched == 0 {
 		return
 	}
-	for v := x.batches.first(); v != nil; v = x.batches.first() {
-		for i, m := range v.messages() {
-			if v.total += uint64(m.size()); i < v.acked {
+	for batch := state.batches.first(); batch != nil; batch = state.batches.first() {
+		for i, m := range batch.messages() {
+			if batch.total += uint64(m.size()); i < batch.acked {
 				continue
 			}
-			d := delivery{msg: m, seq: v.seq + uint64(i), receivedAt: v.receivedAt, qos: 1, state: awaitAck}
+			d := delivery{msg: m, seq: batch.seq + uint64(i), receivedAt: batch.receivedAt, qos: 1, state: awaitAck}
 			s.window.hasFree(packetIDFor(d.seq)) // always true; called because it frees the slot
 			s.window.addDurable(d)
 			s.countInflight(1, d)
-			x.singles.push(passThrough{seq: d.seq, ackSlot: v.nextSlot(), total: v.total, receivedAt: v.receivedAt})
+			state.singles.push(passThrough{seq: d.seq, ackSlot: batch.nextSlot(), total: batch.total, receivedAt: batch.receivedAt})
 		}
 		s.removeBatch()
 	}
-	slices.SortFunc(x.singles.all(), func(a, b passThrough) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(state.singles.all(), func(a, b passThrough) int { return cmp.Compare(a.seq, b.seq) })
 }
 
 // store queues the messages of a batch that cannot pass through in the peer's session. It uses one
 // transaction, which their publisher waits for. It may be called in the middle of a publication, so it uses
 // its own router.
-func (v *outboundBatch) store(s *session) {
-	r := router{server: s.server, now: v.receivedAt}
+func (batch *outboundBatch) store(s *session) {
+	r := router{server: s.server, now: batch.receivedAt}
 	defer r.flush()
 	defer r.commitRemaining() // in case of a panic
-	st := r.begin()
-	for _, m := range v.messages() {
+	txn := r.begin()
+	for _, m := range batch.messages() {
 		pub := publication{router: &r, durability: DurabilityFsync, admitted: true}
-		s.deliver(&pub, delivery{msg: m, qos: 1, storeFirst: v.ackGroup != nil && pub.storeFirst(s.server, 1), receivedAt: v.receivedAt})
-		if len(st.refs) > 0 {
-			st.enqueue(s.server, m)
+		s.deliver(&pub, delivery{msg: m, qos: 1, storeFirst: batch.ackGroup != nil && pub.storeFirst(s.server, 1), receivedAt: batch.receivedAt})
+		if len(txn.refs) > 0 {
+			txn.enqueue(s.server, m)
 		}
-		st.ackSlots = append(st.ackSlots, v.nextSlot())
+		txn.ackSlots = append(txn.ackSlots, batch.nextSlot())
 	}
-	v.ackGroup.release()
+	batch.ackGroup.release()
 	r.commit(StoreSynced, nil, 0)
 }
 
 // nextSlot returns the ack slot of the first remaining message, with its own reference to the ack group.
-func (v *outboundBatch) nextSlot() ackSlot {
-	if v.ackGroup == nil {
+func (batch *outboundBatch) nextSlot() ackSlot {
+	if batch.ackGroup == nil {
 		return ackSlot{}
 	}
-	number := uint8(bits.TrailingZeros64(v.ackSlots))
-	v.ackSlots &= v.ackSlots - 1
-	v.ackGroup.refs.Add(1)
-	return ackSlot{v.ackGroup, number}
+	number := uint8(bits.TrailingZeros64(batch.ackSlots))
+	batch.ackSlots &= batch.ackSlots - 1
+	batch.ackGroup.refs.Add(1)
+	return ackSlot{batch.ackGroup, number}
 }
 
 // messages decodes a QoS 1 batch. It is the inverse of batchBuilder.add.
-func (v *outboundBatch) messages() []*Message {
-	all, rest := make([]*Message, v.n), v.frames
+func (batch *outboundBatch) messages() []*Message {
+	all, rest := make([]*Message, batch.n), batch.frames
 	for i := range all {
 		_, head, size, _ := packets.ScanHeader(rest) // we encoded it ourselves
 		body := rest[head : head+size]
 		rest = rest[head+size:]
 		end := 2 + int(binary.BigEndian.Uint16(body))
-		pub := publication{topic: string(body[2:end]), qos: 1, originID: v.origin}
+		pub := publication{topic: string(body[2:end]), qos: 1, originID: batch.origin}
 		length, n := binary.Uvarint(body[end+2:])
 		body = body[end+2+n:]
 		pub.properties, pub.payload = body[:length], body[length:]
 		if p := pub.properties; length > 0 && p[0] == byte(packets.PropMessageExpiryInterval) {
-			pub.properties, pub.expires = p[5:], v.receivedAt+instant(binary.BigEndian.Uint32(p[1:]))*instant(time.Second)
+			pub.properties, pub.expires = p[5:], batch.receivedAt+instant(binary.BigEndian.Uint32(p[1:]))*instant(time.Second)
 		}
 		all[i] = pub.asMessage()
 	}

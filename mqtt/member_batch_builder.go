@@ -33,18 +33,18 @@ func (pub *publication) addToBatch(p *peer) bool {
 	if size >= minimumBorrowed || !pub.mayBatch(p.session) {
 		return false
 	}
-	var awaited ackSlot
+	var ack ackSlot
 	if pub.qos > 0 && pub.durability != DurabilityNone {
-		awaited = pub.reserveAckSlot()
+		ack = pub.reserveAckSlot()
 	}
 	x := *r.builderFor(p)
-	if x == nil || x.qos != pub.qos || x.ackGroup != awaited.group || x.n == ackGroupSize || len(x.frames)+int(size) > cap(x.frames) {
+	if x == nil || x.qos != pub.qos || x.ackGroup != ack.group || x.n == ackGroupSize || len(x.frames)+int(size) > cap(x.frames) {
 		r.sendBatch(p)
-		if x = pub.newBuilder(p, awaited.group); x == nil {
+		if x = pub.newBuilder(p, ack.group); x == nil {
 			return false
 		}
 	}
-	x.ackSlots |= 1 << awaited.number
+	x.ackSlots |= 1 << ack.number
 	x.size += size
 	x.add(pub)
 	return true
@@ -70,7 +70,7 @@ func (r *router) builderFor(p *peer) **batchBuilder {
 }
 
 // newBuilder starts a batch for a peer. It returns nil if the peer cannot accept a batch now.
-func (pub *publication) newBuilder(p *peer, awaited *ackGroup) *batchBuilder {
+func (pub *publication) newBuilder(p *peer, ack *ackGroup) *batchBuilder {
 	r, c, number := pub.router, p.session.online.Load(), uint64(0)
 	if pub.qos > 0 {
 		c, number = p.registerBuilder()
@@ -79,35 +79,35 @@ func (pub *publication) newBuilder(p *peer, awaited *ackGroup) *batchBuilder {
 		return nil
 	}
 	x, _ := builderPool.Get().(*batchBuilder) // the pool holds nothing else
-	x.outboundBatch = outboundBatch{frames: buffer.Borrow(buffer.Large), ackGroup: awaited, origin: pub.originID, receivedAt: r.now}
+	x.outboundBatch = outboundBatch{frames: buffer.Borrow(buffer.Large), ackGroup: ack, origin: pub.originID, receivedAt: r.now}
 	x.to, x.link, x.qos, x.number = p, c, pub.qos, number
 	x.next, r.builders = r.builders, x
-	if awaited != nil {
-		awaited.refs.Add(1)
+	if ack != nil {
+		ack.refs.Add(1)
 	}
 	return x
 }
 
 // add encodes a publication, leaving its packet identifier to be filled in.
-func (x *batchBuilder) add(pub *publication) {
+func (bb *batchBuilder) add(pub *publication) {
 	if pub.sampled {
-		x.sample = pub.sample()
+		bb.sample = pub.sample()
 	}
 	if len(pub.properties) == 0 && pub.expires == 0 {
-		b := packets.AppendHeader(x.frames, byte(packets.TypePublish)<<4|x.qos<<1, 2+len(pub.topic)+2*int(x.qos)+1+len(pub.payload))
+		b := packets.AppendHeader(bb.frames, byte(packets.TypePublish)<<4|bb.qos<<1, 2+len(pub.topic)+2*int(bb.qos)+1+len(pub.payload))
 		b = append(binary.BigEndian.AppendUint16(b, uint16(len(pub.topic))), pub.topic...)
-		if x.ids[x.n] = uint16(len(b)); x.qos > 0 {
+		if bb.ids[bb.n] = uint16(len(b)); bb.qos > 0 {
 			b = append(b, 0, 0)
 		}
-		x.frames = append(append(b, 0), pub.payload...)
+		bb.frames = append(append(b, 0), pub.payload...)
 	} else {
 		out := pub.outgoing(nil, false, pub.router.server.clock)
-		out.qos = x.qos
-		x.frames = out.append(x.frames, packets.V5)
+		out.qos = bb.qos
+		bb.frames = out.append(bb.frames, packets.V5)
 		n := out.propertiesSize()
-		x.ids[x.n] = uint16(len(x.frames) - len(pub.payload) - n - varintSize(uint32(n)) - 2)
+		bb.ids[bb.n] = uint16(len(bb.frames) - len(pub.payload) - n - varintSize(uint32(n)) - 2)
 	}
-	x.n++
+	bb.n++
 }
 
 // beforeUnbatched prepares for a message that is sent to a peer outside a batch: it sends the open batch
@@ -165,12 +165,12 @@ func (r *router) sendBatch(p *peer) {
 }
 
 // sendQoS0 queues the batch on the link, or drops it if the link is closed or too far behind.
-func (x *batchBuilder) sendQoS0(r *router) {
-	o, reason := &x.link.out, DropSlowConnection
+func (bb *batchBuilder) sendQoS0(r *router) {
+	o, reason := &bb.link.out, DropSlowConnection
 	o.mu.Lock()
 	if !o.closed && o.pending <= r.server.memory.pendingLimit() {
-		x.appendLocked(r)
-		r.traffic.completed += int32(x.n)
+		bb.appendLocked(r)
+		r.traffic.completed += int32(bb.n)
 		o.mu.Unlock()
 		return
 	}
@@ -178,57 +178,57 @@ func (x *batchBuilder) sendQoS0(r *router) {
 		reason = DropNotConnected
 	}
 	o.mu.Unlock()
-	r.server.stats.undelivered(reason, int64(x.n), x.to.session)
+	r.server.stats.undelivered(reason, int64(bb.n), bb.to.session)
 }
 
 // sendPassThrough sends the batch without storing it, if that is still allowed, and reports whether it did.
-func (x *batchBuilder) sendPassThrough(r *router) bool {
-	s, c, riding := x.to.session, x.link, x.outboundBatch
-	small := len(x.frames) < cap(x.frames)/8
+func (bb *batchBuilder) sendPassThrough(r *router) bool {
+	s, c, batch := bb.to.session, bb.link, bb.outboundBatch
+	small := len(bb.frames) < cap(bb.frames)/8
 	if small { // copy before locking, since all publishers share the lock; the copy's packet identifiers are never read
-		riding.frames = bytes.Clone(x.frames)
+		batch.frames = bytes.Clone(bb.frames)
 	}
 	s.mu.Lock()
 	defer s.unlockFor(r)
-	if s.forPeer().passThroughLink() != c || !s.forPeer().acceptsBatch(x.n) {
+	if s.forPeer().passThroughLink() != c || !s.forPeer().acceptsBatch(bb.n) {
 		return false
 	}
-	for i, at := range x.ids[:x.n] {
-		binary.BigEndian.PutUint16(x.frames[at:], packetIDFor(s.backlog.next+uint64(i)))
+	for i, at := range bb.ids[:bb.n] {
+		binary.BigEndian.PutUint16(bb.frames[at:], packetIDFor(s.backlog.next+uint64(i)))
 	}
 	c.out.mu.Lock()
 	if !c.out.closed {
-		x.appendLocked(r)
+		bb.appendLocked(r)
 	}
 	c.out.mu.Unlock()
 	if !small {
-		x.frames = nil
+		bb.frames = nil
 	}
-	s.forPeer().trackBatch(riding)
-	x.to.passThrough.unregister(x.number)
+	s.forPeer().trackBatch(batch)
+	bb.to.passThrough.unregister(bb.number)
 	return true
 }
 
 // sendStored queues the batch in the peer's session. The batch is marked as sent even if the store panics,
 // because barriers wait for that.
-func (x *batchBuilder) sendStored() {
-	s := x.to.session
+func (bb *batchBuilder) sendStored() {
+	s := bb.to.session
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		x.to.passThrough.unregister(x.number)
+		bb.to.passThrough.unregister(bb.number)
 	}()
-	x.store(s)
+	bb.store(s)
 }
 
 // appendLocked appends the batch to the link's outbound queue, which is open and locked.
-func (x *batchBuilder) appendLocked(r *router) {
-	o := &x.link.out
-	o.setBufferLocked(append(o.growLocked(len(x.frames)), x.frames...))
-	o.messages += int64(x.n)
-	o.recordSampleLocked(x.sample)
-	r.touchLocked(x.link)
-	r.traffic.bytesOut += int64(len(x.frames))
+func (bb *batchBuilder) appendLocked(r *router) {
+	o := &bb.link.out
+	o.setBufferLocked(append(o.growLocked(len(bb.frames)), bb.frames...))
+	o.messages += int64(bb.n)
+	o.recordSampleLocked(bb.sample)
+	r.touchLocked(bb.link)
+	r.traffic.bytesOut += int64(len(bb.frames))
 }
 
 // registerBuilder registers a QoS 1 batch that is about to be built, and returns the link's connection and
@@ -245,9 +245,9 @@ func (p *peer) registerBuilder() (c *Client, number uint64) {
 }
 
 // unregister records that the session has received the messages of a batch.
-func (x *passThroughState) unregister(number uint64) {
-	i := slices.Index(x.building, number)
-	x.building = slices.Delete(x.building, i, i+1)
+func (pt *passThroughState) unregister(number uint64) {
+	i := slices.Index(pt.building, number)
+	pt.building = slices.Delete(pt.building, i, i+1)
 }
 
 // builderPollInterval is how often awaitBuilders checks.

@@ -31,9 +31,9 @@ const inboundBatchSize = 64
 
 // lastRoute returns the route of the last message if it has the given topic, and nil otherwise. That route is
 // still valid for messages from the same read.
-func (x *inboundBatch) lastRoute(topic string) *route {
-	if n := len(x.list); n > 0 && x.list[n-1].route.topic == topic {
-		return x.list[n-1].route
+func (ib *inboundBatch) lastRoute(topic string) *route {
+	if n := len(ib.list); n > 0 && ib.list[n-1].route.topic == topic {
+		return ib.list[n-1].route
 	}
 	return nil
 }
@@ -55,20 +55,20 @@ func (l *link) addToInboundBatch(in *inbound, rt *route, pk *packets.Publish) (j
 	return true
 }
 
-func (x *inboundBatch) add(rt *route, payload []byte, id uint16, qos byte) {
-	x.list = append(x.list, inboundMessage{})
-	m := &x.list[len(x.list)-1] // a composite literal would be built elsewhere and copied
+func (ib *inboundBatch) add(rt *route, payload []byte, id uint16, qos byte) {
+	ib.list = append(ib.list, inboundMessage{})
+	m := &ib.list[len(ib.list)-1] // a composite literal would be built elsewhere and copied
 	m.route, m.payload, m.id, m.qos = rt, payload, id, qos
 }
 
 // extend adds the PUBLISH packets at the start of b for as long as they differ from the last message only in
 // packet identifier and payload, and returns the number of bytes consumed. That is the common case in a
 // peer's outbound batch, and such packets need no further checks.
-func (x *inboundBatch) extend(b []byte) (used int) {
-	rt, qos := x.list[len(x.list)-1].route, x.list[len(x.list)-1].qos
+func (ib *inboundBatch) extend(b []byte) (used int) {
+	rt, qos := ib.list[len(ib.list)-1].route, ib.list[len(ib.list)-1].qos
 	topicEnd := 2 + len(rt.topic)
 	head := topicEnd + 2*int(qos) + 1
-	for len(x.list) < inboundBatchSize {
+	for len(ib.list) < inboundBatchSize {
 		first, n, size, _ := packets.ScanHeader(b[used:]) // n is 0 on an error
 		if n == 0 || first != byte(packets.TypePublish)<<4|qos<<1 || size < head || size-head >= minimumBorrowed || used+n+size > len(b) {
 			break
@@ -80,7 +80,7 @@ func (x *inboundBatch) extend(b []byte) (used int) {
 		if int(binary.BigEndian.Uint16(body)) != len(rt.topic) || string(body[2:topicEnd]) != rt.topic || qos > 0 && id == 0 || body[head-1] != 0 {
 			break
 		}
-		x.add(rt, body[head:], id, qos)
+		ib.add(rt, body[head:], id, qos)
 		used += n + size
 	}
 	return used

@@ -34,38 +34,38 @@ const (
 type dedupKey uint64
 
 // assignID sets the ID that the message has in queues. If id is 0, it picks a random one.
-func (pub *publication) assignID(st linkproto.VersionID) {
+func (pub *publication) assignID(version linkproto.VersionID) {
 	if retained := pub.asMessage(); retained.versionID() != 0 {
 		queued := *retained
 		pub.message = &queued
 	}
-	if st == 0 {
-		st = linkproto.RandomID()
+	if version == 0 {
+		version = linkproto.RandomID()
 	}
-	pub.message.setVersionID(st)
+	pub.message.setVersionID(version)
 }
 
 // messageID returns the ID of the delivery's message. A session may legitimately receive a message again
 // through a shared subscription or as a retained message, so those deliveries get a different ID or none.
 func (d *delivery) messageID() linkproto.VersionID {
-	st := d.msg.versionID()
+	version := d.msg.versionID()
 	switch {
-	case d.qos == 0 || d.fromRetained || st == 0:
+	case d.qos == 0 || d.fromRetained || version == 0:
 		return 0
 	case d.group != nil:
-		return st ^ linkproto.VersionID(d.group.id)
+		return version ^ linkproto.VersionID(d.group.id)
 	}
-	return st
+	return version
 }
 
 // dedupKey combines the ID with the topic, because the retained messages of two topics may have the same
 // version.
 func (d *delivery) dedupKey() dedupKey {
-	st := d.messageID()
-	if st == 0 {
+	version := d.messageID()
+	if version == 0 {
 		return 0
 	}
-	return dedupKey(linkproto.Mix(linkproto.Hash(d.msg.Topic)+uint64(st)) | 1)
+	return dedupKey(linkproto.Mix(linkproto.Hash(d.msg.Topic)+uint64(version)) | 1)
 }
 
 // dedupSet is the deduplication state of a session that is provisional or the target of a merge. It is
@@ -171,7 +171,7 @@ func (set *dedupSet) skipDuplicate(c *Client, d *delivery, dup bool) bool {
 	if id == 0 {
 		return false
 	}
-	if _, had := set.acked[id]; !had {
+	if _, acked := set.acked[id]; !acked {
 		if first := s.window.find(set.sending[id]); first == nil || first == d || first.dedupKey() != id {
 			set.trackSending(d)
 			return false
@@ -189,7 +189,7 @@ func (set *dedupSet) skipDuplicate(c *Client, d *delivery, dup bool) bool {
 // skipAcked completes a new delivery without queuing it if the client has acknowledged its message, and
 // reports whether it did. session.mu is held.
 func (set *dedupSet) skipAcked(d *delivery) bool {
-	if _, had := set.acked[d.dedupKey()]; !had || d.group != nil { // a shared subscription's message may be moving between queues
+	if _, acked := set.acked[d.dedupKey()]; !acked || d.group != nil { // a shared subscription's message may be moving between queues
 		return false
 	}
 	set.session.tally.completed++
@@ -202,7 +202,7 @@ func (set *dedupSet) recordAck(d *delivery) {
 	if delete(set.sending, id); id != 0 && (d.qos == 2 || set.hasRoom(maximumDedupEntries/2)) {
 		set.add(id)
 	}
-	if _, had := set.acked[id]; !had && !d.fromRetained {
+	if _, acked := set.acked[id]; !acked && !d.fromRetained {
 		set.unrecorded.Add(1, d.msg.size())
 	}
 }

@@ -146,8 +146,8 @@ func (l *link) sendDegradedPage(from uint64) (next uint64, err error) {
 // acceptDegradedCopy converts a degraded copy back into the original message. It returns false if the
 // receivers that do not need the store already have that message.
 func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
-	n, place := linkproto.Metadata(pk.Properties.SubscriptionIDs).CutSequence()
-	l.degradedReceived.Store(place)
+	n, seq := linkproto.Metadata(pk.Properties.SubscriptionIDs).CutSequence()
+	l.degradedReceived.Store(seq)
 	pk.Properties.SubscriptionIDs, pk.QoS, pub.qos = n, n.QoS(), n.QoS()
 	if pk.QoS < 2 || !n.Has(linkproto.OriginalSent) {
 		return true
@@ -155,8 +155,8 @@ func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
 	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, received := s.qos2.received[packetIDFor(place)]
-	first, given := s.qos2.failed[packetIDFor(place)]
+	_, received := s.qos2.received[packetIDFor(seq)]
+	first, given := s.qos2.failed[packetIDFor(seq)]
 	return !received && (!given || first.contentHash != hashContent(pk))
 }
 

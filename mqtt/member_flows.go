@@ -47,15 +47,15 @@ type flowList struct {
 	bytes  int64
 }
 
-func (x *flowList) add(d *delivery, packetID uint16, received bool) {
-	if x.bytes += d.msg.size(); d.qos < 2 {
+func (l *flowList) add(d *delivery, packetID uint16, received bool) {
+	if l.bytes += d.msg.size(); d.qos < 2 {
 		return
 	}
-	f := &migration.Flow{Order: uint64(len(x.all)), PacketID: packetID}
-	if !received && x.bytes <= maximumFlowBytes {
-		f.Message = x.server.flowMessageOf(d)
+	f := &migration.Flow{Order: uint64(len(l.all)), PacketID: packetID}
+	if !received && l.bytes <= maximumFlowBytes {
+		f.Message = l.server.flowMessageOf(d)
 	}
-	x.all = append(x.all, f)
+	l.all = append(l.all, f)
 }
 
 // unfinishedFlows returns the flows of a session that has no client. It includes messages that may have been

@@ -166,7 +166,7 @@ func (m *Members) anyFull(rt *route, size int64) bool {
 }
 
 // mayWant reports whether the peer is in the set of matching peers, or has never advertised its filters.
-func (p *peer) mayWant(wanted uint32) bool { return wanted&p.bit != 0 || !p.filtersSynced.Load() }
+func (p *peer) mayWant(matching uint32) bool { return matching&p.bit != 0 || !p.filtersSynced.Load() }
 
 // shed drops a message that matches none of the peer's last known filters if the peer's queue is half full,
 // and reports whether it did. The other half is reserved for matching messages.

@@ -170,9 +170,9 @@ func (l *link) up(hasFlags bool) {
 	m.linkCount++
 	l.number = m.linkCount
 	l.link, l.since, l.err = l, m.server.clock.Now(), nil
-	wanted := l.configured
+	configured := l.configured
 	m.mu.Unlock()
-	if !wanted {
+	if !configured {
 		l.client.kill(errMemberRemoved)
 		return
 	}

@@ -31,14 +31,14 @@ func (s migratingSession) ExportInflightState(leaving, late bool, keepWill func(
 		s.save(nil)
 	}
 	x.Subscribes = leaving && s.subscriptions.len() > 0
-	own := s.openDedupSet(false)
-	x.Owner, x.LastPacketAt = s.username, clock.Microseconds(s.server.clock.Wall(own.lastPacketAt))
-	x.Extra, x.ConnectedAt = own.unrecorded, s.connectedAt
+	set := s.openDedupSet(false)
+	x.Owner, x.LastPacketAt = s.username, clock.Microseconds(s.server.clock.Wall(set.lastPacketAt))
+	x.Extra, x.ConnectedAt = set.unrecorded, s.connectedAt
 	x.Extra.Add(int(s.window.used), s.inflightBytes)
 	if !leaving { // otherwise the target session is new, and has as much room as this one
 		x.Extra.Add(s.queued(), s.queuedBytes())
 	}
-	for id := range own.acked {
+	for id := range set.acked {
 		x.Acked = binary.BigEndian.AppendUint64(x.Acked, uint64(id))
 	}
 	return x
@@ -52,26 +52,26 @@ func (s migratingSession) importInflightState(x *migration.InflightState) {
 	if s.ended {
 		return
 	}
-	own, clk := s.openDedupSet(true), s.server.clock
-	isNew := x.TransferID != 0 && x.TransferID != own.TransferID
+	set, clk := s.openDedupSet(true), s.server.clock
+	isNew := x.TransferID != 0 && x.TransferID != set.TransferID
 	if isNew {
-		own.TransferID = x.TransferID
-		own.Extra.Add(x.Extra.Messages, x.Extra.Bytes)
-		if had := len(own.acked) + len(x.Acked)/8; had > 0 && s.openQueueLocked() == nil { // some of those messages may already be queued here
-			own.Extra.Add(min(had, s.queued()), s.queuedBytes())
+		set.TransferID = x.TransferID
+		set.Extra.Add(x.Extra.Messages, x.Extra.Bytes)
+		if acked := len(set.acked) + len(x.Acked)/8; acked > 0 && s.openQueueLocked() == nil { // some of those messages may already be queued here
+			set.Extra.Add(min(acked, s.queued()), s.queuedBytes())
 		}
 	}
-	s.dedup.store(headerRecord, 0, asJSON(&own.dedupHeader))
+	s.dedup.store(headerRecord, 0, asJSON(&set.dedupHeader))
 	s.dedup.add(decodeDedupKeys(x.Acked)...)
 	if x.ConnectedBefore(s.connectedAt) && s.client == nil {
 		x.Will = nil // the client has connected since, here or at a third member
 	}
-	switch c, heardAt := s.client, clk.AtMicroseconds(x.LastPacketAt); {
+	switch c, lastPacketAt := s.client, clk.AtMicroseconds(x.LastPacketAt); {
 	case !isNew:
-	case c != nil && (clk.At(c.connectedAt) >= heardAt || x.ConnectedBefore(clock.Microseconds(c.connectedAt))):
+	case c != nil && (clk.At(c.connectedAt) >= lastPacketAt || x.ConnectedBefore(clock.Microseconds(c.connectedAt))):
 		s.dedup.replaceFlows(releasesOf(slices.DeleteFunc(x.Flows, func(f *migration.Flow) bool { return s.window.find(f.PacketID) != nil })))
 		s.later(s.sendWaiting)
-	case c == nil && own.lastPacketAt > heardAt:
+	case c == nil && set.lastPacketAt > lastPacketAt:
 		// The last packet here may have been the end of a connection that the client abandoned long before.
 		// So all packet identifiers are released: an identifier that only one side holds would cause a
 		// message to be discarded as a duplicate.
@@ -81,7 +81,7 @@ func (s migratingSession) importInflightState(x *migration.InflightState) {
 			s.importWill(x.Will, x.ConnectedAt)
 		}
 	default:
-		own.lastPacketAt = max(own.lastPacketAt, heardAt)
+		set.lastPacketAt = max(set.lastPacketAt, lastPacketAt)
 		s.supersede()
 		s.dedup.replaceFlows(x.Flows)
 		s.replaceReceived(x.Received)

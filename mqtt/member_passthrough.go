@@ -63,19 +63,19 @@ func (r *router) closeAckGroup() {
 }
 
 // release drops one reference, and wakes the completer if it was the last. g may be nil.
-func (x *ackGroup) release() {
-	if acks := x.unref(); acks != nil {
+func (g *ackGroup) release() {
+	if acks := g.unref(); acks != nil {
 		acks.poke()
 	}
 }
 
 // unref drops one reference. If it was the last, it returns the queue whose acknowledgments the caller must
 // now send.
-func (x *ackGroup) unref() *ackQueue {
-	if x == nil || x.refs.Add(-1) > 0 {
+func (g *ackGroup) unref() *ackQueue {
+	if g == nil || g.refs.Add(-1) > 0 {
 		return nil
 	}
-	return x.acks.Load()
+	return g.acks.Load()
 }
 
 // releaseGroups drops one reference from each ack group and sends the PUBACKs of those that are complete.
@@ -149,18 +149,18 @@ func (in *inbound) awaitAckGroup(x *ackGroup) {
 }
 
 // isComplete reports whether the group's acknowledgments may be sent. g may be nil.
-func (x *ackGroup) isComplete() bool { return x == nil || x.refs.Load() == 0 }
+func (g *ackGroup) isComplete() bool { return g == nil || g.refs.Load() == 0 }
 
 // appendOutcome appends a to acks. If any slot failed, a merged entry is expanded, so that each
 // acknowledgment carries its own result. g is complete or nil.
-func (x *ackGroup) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
-	if a.ackGroup = nil; x == nil || x.failedSlots.Load() == 0 {
+func (g *ackGroup) appendOutcome(acks []pendingAck, a pendingAck) []pendingAck {
+	if a.ackGroup = nil; g == nil || g.failedSlots.Load() == 0 {
 		return append(acks, a)
 	}
 	for i := range a.more + 1 {
 		one := a
-		if one.id, one.more = a.id+uint16(i), 0; x.failedSlots.Load()>>(a.ackSlot+i)&1 != 0 {
-			one.failure = worstError(a.failure, *x.failure.Load())
+		if one.id, one.more = a.id+uint16(i), 0; g.failedSlots.Load()>>(a.ackSlot+i)&1 != 0 {
+			one.failure = worstError(a.failure, *g.failure.Load())
 		}
 		acks = append(acks, one)
 	}
@@ -206,7 +206,7 @@ type fifo[T any] struct {
 
 func (l *fifo[T]) all() []T { return l.list[l.head:] }
 
-func (l *fifo[T]) push(v T) { l.list = append(l.list, v) }
+func (l *fifo[T]) push(batch T) { l.list = append(l.list, batch) }
 
 // first returns the oldest element, or nil if the queue is empty.
 func (l *fifo[T]) first() *T {
@@ -224,21 +224,21 @@ func (l *fifo[T]) pop() {
 }
 
 // single returns the unbatched delivery with a sequence number, or nil.
-func (x *passThroughState) single(place uint64) *passThrough {
-	if r := x.singles.first(); r == nil || r.seq == place {
+func (pt *passThroughState) single(seq uint64) *passThrough {
+	if r := pt.singles.first(); r == nil || r.seq == seq {
 		return r
 	}
-	all := x.singles.all()
-	if i, found := slices.BinarySearchFunc(all, place, func(r passThrough, place uint64) int { return cmp.Compare(r.seq, place) }); found {
+	all := pt.singles.all()
+	if i, found := slices.BinarySearchFunc(all, seq, func(r passThrough, seq uint64) int { return cmp.Compare(r.seq, seq) }); found {
 		return &all[i]
 	}
 	return nil
 }
 
 // hasOlderThan reports whether any pass-through delivery was received at or before the given time.
-func (x *passThroughState) hasOlderThan(at instant) bool {
-	r, v := x.singles.first(), x.batches.first()
-	return r != nil && r.receivedAt <= at || v != nil && v.receivedAt <= at
+func (pt *passThroughState) hasOlderThan(at instant) bool {
+	r, batch := pt.singles.first(), pt.batches.first()
+	return r != nil && r.receivedAt <= at || batch != nil && batch.receivedAt <= at
 }
 
 // sendPassThrough sends a delivery without storing it, if that is allowed, and reports whether it did. s.mu
@@ -271,7 +271,7 @@ func (s peerSession) passThroughLink() *Client {
 		!s.hasRoom(c) || !s.window.hasFree(packetIDFor(b.next)) {
 		return nil
 	}
-	if v := x.batches.first(); v != nil && b.next-v.seq >= linkWindow { // the window does not track the packet identifiers of batches
+	if batch := x.batches.first(); batch != nil && b.next-batch.seq >= linkWindow { // the window does not track the packet identifiers of batches
 		return nil
 	}
 	return c
@@ -279,13 +279,13 @@ func (s peerSession) passThroughLink() *Client {
 
 // ackPassThrough completes the delivery with a sequence number, and reports whether it was a pass-through
 // delivery. s.mu is held.
-func (s peerSession) ackPassThrough(place uint64) bool {
+func (s peerSession) ackPassThrough(seq uint64) bool {
 	x := &s.peer.passThrough
-	r := x.single(place)
+	r := x.single(seq)
 	if x.slow, x.acked = false, true; r == nil {
 		return false
 	}
-	s.backlog.finishCommit(place)
+	s.backlog.finishCommit(seq)
 	r.ackSlot.group.release()
 	r.ackSlot, r.acked = ackSlot{}, true
 	for r = x.singles.first(); r != nil && r.acked; r = x.singles.first() {

@@ -26,7 +26,7 @@ type digestRequest struct {
 
 // retain makes a message from the peer the retained message of its topic, unless a later version is present
 // or memory is short. The results are those of retained.set.
-func (l *link) retain(pub *publication, pk *packets.Publish, st linkproto.VersionID, changes *storeChanges) (result int64, seq uint64) {
+func (l *link) retain(pub *publication, pk *packets.Publish, version linkproto.VersionID, changes *storeChanges) (result int64, seq uint64) {
 	s, msg := l.members.server, pub.asMessage()
 	if s.options.Capabilities.RetainAvailable == Unavailable {
 		return 0, 0
@@ -38,7 +38,7 @@ func (l *link) retain(pub *publication, pk *packets.Publish, st linkproto.Versio
 		}
 		return 0, 0
 	}
-	msg.setVersionID(st)
+	msg.setVersionID(version)
 	if result, seq = l.members.retainIfLater(msg, changes); result != 0 {
 		for _, tell := range l.client.hooks().onRetainMessage {
 			tell(l.client, pk.Clone(), result)
@@ -121,13 +121,13 @@ func (l *link) sendDigest(d *retainsync.Digest, mutual bool) {
 // answerDigest sends our retained messages and tombstones in the partitions that differ.
 func (l *link) answerDigest(theirs digestRequest) {
 	m := l.members
-	own := m.server.retained.digest()
+	ours := m.server.retained.digest()
 	if theirs.mutual {
-		l.sendDigest(own, false)
+		l.sendDigest(ours, false)
 	}
-	if *own != *theirs.digest {
+	if *ours != *theirs.digest {
 		send := func(msg *Message) bool {
-			return !own.Differs(theirs.digest, msg.Topic) || l.sendCopy(msg)
+			return !ours.Differs(theirs.digest, msg.Topic) || l.sendCopy(msg)
 		}
 		m.eachTombstone(send)
 		m.server.retained.eachShared(send)
@@ -166,12 +166,12 @@ func (m *Members) eachTombstone(f func(*Message) bool) {
 
 // eachShared calls f for the retained messages that are replicated to all members, until f returns false. No
 // lock is held during a call.
-func (x *retained) eachShared(f func(*Message) bool) {
+func (r *retained) eachShared(f func(*Message) bool) {
 	found := make([]*retainedMessage, 0, lookahead)
 	for last := ""; ; last = found[len(found)-1].message.Topic {
-		x.mu.RLock()
-		found = x.tree.collect(last, true, found[:0])
-		x.mu.RUnlock()
+		r.mu.RLock()
+		found = r.tree.collect(last, true, found[:0])
+		r.mu.RUnlock()
 		if len(found) == 0 {
 			return
 		}
@@ -184,17 +184,17 @@ func (x *retained) eachShared(f func(*Message) bool) {
 }
 
 // hasAny reports whether there is any replicated retained message.
-func (x *retained) hasAny() (found bool) {
-	x.eachShared(func(*Message) bool {
+func (r *retained) hasAny() (found bool) {
+	r.eachShared(func(*Message) bool {
 		found = true
 		return false
 	})
 	return found
 }
 
-func (x *retained) digest() *retainsync.Digest {
+func (r *retained) digest() *retainsync.Digest {
 	d := new(retainsync.Digest)
-	x.eachShared(func(m *Message) bool {
+	r.eachShared(func(m *Message) bool {
 		d.Add(m.Topic, (*versionedMessage)(m))
 		return true
 	})

@@ -17,7 +17,7 @@ func (pub *publication) forward(local *route) (receivers int) {
 	if r.wallAt != r.now {
 		r.wall, r.wallAt = wallNow(), r.now
 	}
-	wanted := m.matchingPeers(pub.toMembers)
+	matching := m.matchingPeers(pub.toMembers)
 	var plain, except linkproto.Metadata
 	if pub.retained != 0 {
 		plain = linkproto.NewMetadata(linkproto.Retain, uint64(pub.retained))
@@ -37,7 +37,7 @@ func (pub *publication) forward(local *route) (receivers int) {
 			}
 			rc.subscriptionIDs = except
 			receivers++
-		case wanted&p.bit != 0:
+		case matching&p.bit != 0:
 			receivers++
 		case !plain.Has(linkproto.Retain):
 			continue
@@ -48,7 +48,7 @@ func (pub *publication) forward(local *route) (receivers int) {
 		if r.traffic.matched++; len(rc.subscriptionIDs) == 0 && !pub.retain && pub.addToBatch(p) {
 			continue
 		}
-		if r.beforeUnbatched(p); pub.qos == 0 || p.mayWant(wanted) || !p.shed(pub) {
+		if r.beforeUnbatched(p); pub.qos == 0 || p.mayWant(matching) || !p.shed(pub) {
 			pub.deliver(&rc)
 		}
 	}
@@ -76,14 +76,14 @@ func (t *traffic) countOut(c *Client, qos byte, size int) {
 
 // exceptGroupsOf returns the metadata for a peer that may have shared subscriptions unknown to us. It lists
 // the groups that are served from here.
-func exceptGroupsOf(n linkproto.Metadata, rt *route) linkproto.Metadata {
-	n = n.WithFlags(linkproto.ExceptGroups)
+func exceptGroupsOf(meta linkproto.Metadata, rt *route) linkproto.Metadata {
+	meta = meta.WithFlags(linkproto.ExceptGroups)
 	for i := range rt.receivers {
 		if g := rt.receivers[i].group; g != nil {
-			n = n.With(g.id)
+			meta = meta.With(g.id)
 		}
 	}
-	return n
+	return meta
 }
 
 // receiveState is the state of a link's reader.
@@ -124,8 +124,8 @@ func (l *link) receive(in *inbound, pk *packets.Publish, frame []byte) error {
 // receiveSingle handles a message that is not part of an inbound batch.
 func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame []byte) error {
 	pk.Topic = rt.topic
-	n := linkproto.Metadata(pk.Properties.SubscriptionIDs)
-	shares := pk.QoS == 1 && n.IsPlain() && !isSystemTopic(pk.Topic)
+	meta := linkproto.Metadata(pk.Properties.SubscriptionIDs)
+	shares := pk.QoS == 1 && meta.IsPlain() && !isSystemTopic(pk.Topic)
 	if !shares {
 		l.recv.commit(in)
 	}
@@ -136,11 +136,11 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 	if err := in.applyProperties(&pub, pk, frame); err != nil {
 		return err
 	}
-	if n.Has(linkproto.RetainedCopy) {
-		l.handleRetainedCopy(&pub, pk, n)
+	if meta.Has(linkproto.RetainedCopy) {
+		l.handleRetainedCopy(&pub, pk, meta)
 		return nil
 	}
-	if n.Has(linkproto.DegradedCopy) {
+	if meta.Has(linkproto.DegradedCopy) {
 		if pk.QoS == 0 && l.acceptDegradedCopy(&pub, pk) {
 			l.distribute(in, &pub, rt, pk)
 		}
@@ -172,21 +172,21 @@ func (l *link) receiveSingle(in *inbound, rt *route, pk *packets.Publish, frame 
 // deferCommit defers a message's PUBACK and leaves the router's transaction open for the next message. A
 // message that is recorded in a history is committed at once, because history readers wait for that commit,
 // including handlers of later messages on this goroutine.
-func (x *receiveState) deferCommit(in *inbound, pub *publication) {
-	if x.deferredAcks++; x.deferredAcks == 1 || pub.durability < x.durability {
-		x.durability = pub.durability
+func (rs *receiveState) deferCommit(in *inbound, pub *publication) {
+	if rs.deferredAcks++; rs.deferredAcks == 1 || pub.durability < rs.durability {
+		rs.durability = pub.durability
 	}
 	in.deferAck(pendingAck{t: packets.TypePuback, id: pub.packetID})
-	if x.deferredAcks == ackGroupSize || len(in.txn.records) > 0 {
-		x.commit(in)
+	if rs.deferredAcks == ackGroupSize || len(in.txn.records) > 0 {
+		rs.commit(in)
 	}
 }
 
 // commit commits the shared transaction, if there is one.
-func (x *receiveState) commit(in *inbound) {
-	if x.deferredAcks > 0 {
-		in.commit(x.durability.level(), in.acks, x.deferredAcks)
-		x.deferredAcks = 0
+func (rs *receiveState) commit(in *inbound) {
+	if rs.deferredAcks > 0 {
+		in.commit(rs.durability.level(), in.acks, rs.deferredAcks)
+		rs.deferredAcks = 0
 	}
 }
 
@@ -206,36 +206,36 @@ func (l *link) finishRead(in *inbound) {
 
 // distribute delivers a message from the peer to its local receivers, and retains it if the peer did.
 func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.Publish) {
-	set, n, watched, found := in.client.hooks(), linkproto.Metadata(pk.Properties.SubscriptionIDs), rt.watched, rt
+	set, meta, watched, found := in.client.hooks(), linkproto.Metadata(pk.Properties.SubscriptionIDs), rt.watched, rt
 	if set.seesMessages() {
 		copyStrings(&pk.Properties)
 	}
-	if n.Has(linkproto.Retain) {
+	if meta.Has(linkproto.Retain) {
 		var changes *storeChanges
-		if !n.Has(linkproto.DegradedCopy) {
+		if !meta.Has(linkproto.DegradedCopy) {
 			changes = in.changes(rt.topic)
 		}
-		_, seq := l.retain(pub, pk, linkproto.VersionID(n.Value()), changes)
+		_, seq := l.retain(pub, pk, linkproto.VersionID(meta.Value()), changes)
 		rt = in.lookupBefore(rt.topic, seq)
 	}
-	if pub.isSparkplug() && !n.Has(linkproto.OnlyGroup) && !n.Has(linkproto.DegradedCopy) {
-		pub.recordBirth(l.provenanceOf(n))
+	if pub.isSparkplug() && !meta.Has(linkproto.OnlyGroup) && !meta.Has(linkproto.DegradedCopy) {
+		pub.recordBirth(l.provenanceOf(meta))
 	}
-	to := in.selected(set, l.recv.receivers(rt, n), pk)
-	if n.Has(linkproto.OnlyGroup) {
-		if n.Value() != 0 {
-			pub.originID += ":" + strconv.FormatUint(n.Value(), 36)
+	to := in.selected(set, l.recv.receivers(rt, meta), pk)
+	if meta.Has(linkproto.OnlyGroup) {
+		if meta.Value() != 0 {
+			pub.originID += ":" + strconv.FormatUint(meta.Value(), 36)
 		}
 		if len(to.receivers) == 0 {
 			in.traffic.matched++
 			pub.countDropped(DropNoMember, nil)
 		}
-	} else if in.server.histories.enabled && !n.Has(linkproto.DegradedCopy) {
-		to = in.appendToHistory(pub, found, to, l.provenanceOf(n))
+	} else if in.server.histories.enabled && !meta.Has(linkproto.DegradedCopy) {
+		to = in.appendToHistory(pub, found, to, l.provenanceOf(meta))
 	}
 	in.unroutedID = 0
-	if st := n.QueuedID(l.name); pub.qos == 2 || pub.qos == 1 && st != 0 {
-		pub.assignID(st)
+	if id := meta.QueuedID(l.name); pub.qos == 2 || pub.qos == 1 && id != 0 {
+		pub.assignID(id)
 	}
 	if watched == nil {
 		pub.route(to)
@@ -249,38 +249,38 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 
 // receivers returns the part of a route that a message with the given metadata goes to. The result is valid
 // until the next call.
-func (x *receiveState) receivers(rt *route, n linkproto.Metadata) *route {
-	if len(n) == 0 && !rt.shared && rt.collectors == nil {
+func (rs *receiveState) receivers(rt *route, meta linkproto.Metadata) *route {
+	if len(meta) == 0 && !rt.shared && rt.collectors == nil {
 		return rt
 	}
-	return x.someReceivers(rt, n)
+	return rs.someReceivers(rt, meta)
 }
 
-func (x *receiveState) someReceivers(rt *route, n linkproto.Metadata) *route {
-	all := rt.collectors == nil && !n.Has(linkproto.OnlyGroup)
+func (rs *receiveState) someReceivers(rt *route, meta linkproto.Metadata) *route {
+	all := rt.collectors == nil && !meta.Has(linkproto.OnlyGroup)
 	for i := 0; all && i < len(rt.receivers); i++ {
-		all = rt.receivers[i].accepts(n)
+		all = rt.receivers[i].accepts(meta)
 	}
 	if all {
 		return rt
 	}
-	other := func(rc receiver) bool { return !rc.accepts(n) }
-	x.to = route{topic: rt.topic, receivers: slices.DeleteFunc(append(x.to.receivers[:0], rt.receivers...), other)}
-	if !n.Has(linkproto.OnlyGroup | linkproto.DegradedCopy) {
-		x.to.denied = rt.denied
+	other := func(rc receiver) bool { return !rc.accepts(meta) }
+	rs.to = route{topic: rt.topic, receivers: slices.DeleteFunc(append(rs.to.receivers[:0], rt.receivers...), other)}
+	if !meta.Has(linkproto.OnlyGroup | linkproto.DegradedCopy) {
+		rs.to.denied = rt.denied
 	}
-	return &x.to
+	return &rs.to
 }
 
 // accepts reports whether a message with the given metadata goes to the receiver.
-func (rc *receiver) accepts(n linkproto.Metadata) bool {
+func (rc *receiver) accepts(meta linkproto.Metadata) bool {
 	switch {
-	case n.Has(linkproto.DegradedCopy|linkproto.Remainder) && n.Has(linkproto.DegradedCopy) == rc.needsStore():
+	case meta.Has(linkproto.DegradedCopy|linkproto.Remainder) && meta.Has(linkproto.DegradedCopy) == rc.needsStore():
 		return false
 	case rc.group == nil:
-		return !n.Has(linkproto.OnlyGroup)
-	case n.Has(linkproto.OnlyGroup):
-		return n.ListsGroup(rc.group.id)
+		return !meta.Has(linkproto.OnlyGroup)
+	case meta.Has(linkproto.OnlyGroup):
+		return meta.ListsGroup(rc.group.id)
 	}
-	return n.Has(linkproto.ExceptGroups) && !n.ListsGroup(rc.group.id) && rc.group.hasLocalSubscriber()
+	return meta.Has(linkproto.ExceptGroups) && !meta.ListsGroup(rc.group.id) && rc.group.hasLocalSubscriber()
 }

@@ -77,12 +77,12 @@ type placement struct {
 }
 
 func (g *shareGroup) currentPlacement(x *shares) *placement {
-	comings, changes := x.connectionEpoch.Load(), g.subscribers.changes.Load()
-	if sp := g.placement.Load(); sp != nil && sp.epoch == comings && sp.changes == changes {
+	epoch, changes := x.connectionEpoch.Load(), g.subscribers.changes.Load()
+	if sp := g.placement.Load(); sp != nil && sp.epoch == epoch && sp.changes == changes {
 		return sp
 	}
 	all := g.subscribers.all()
-	sp := &placement{epoch: comings, changes: changes, local: make([]atomic.Pointer[subscription], 0, len(all))}
+	sp := &placement{epoch: epoch, changes: changes, local: make([]atomic.Pointer[subscription], 0, len(all))}
 	for _, m := range all {
 		if n := len(sp.local); m.session.peer != nil {
 			sp.remote = append(sp.remote, m)
@@ -100,18 +100,18 @@ func (g *shareGroup) currentPlacement(x *shares) *placement {
 // for a message that must be queued, and with the Sticky strategy.
 func (g *shareGroup) chooseAnywhere(c *choice, able func(*subscription) bool) *subscription {
 	sp, strategy := g.currentPlacement(&c.server.shares), c.server.options.SharedStrategy
-	inTurns, turn := c.connected && (strategy == RoundRobin || strategy == Random), c.start
+	rotates, turn := c.connected && (strategy == RoundRobin || strategy == Random), c.start
 	var m *subscription
 	switch {
 	case !c.connected || c.arrived || strategy == Sticky:
-	case inTurns:
+	case rotates:
 		m, turn = sp.weightedRoundRobin(turn, able)
 	case strategy == HashTopic:
 		m = sp.rendezvous(c.server.members.name, c.topic, able)
 	default:
 		m = sp.rendezvous(c.server.members.name, c.origin, able)
 	}
-	if m == nil && inTurns {
+	if m == nil && rotates {
 		m = roundRobin(sp.local, turn, len(sp.local), able)
 	}
 	if m == nil {
@@ -127,7 +127,7 @@ func (g *shareGroup) chooseAnywhere(c *choice, able func(*subscription) bool) *s
 
 // weightedRoundRobin returns the peer that is next in the rotation. If a local client is next, it returns nil
 // and that client's index.
-func (sp *placement) weightedRoundRobin(start uint64, able func(*subscription) bool) (there *subscription, here uint64) {
+func (sp *placement) weightedRoundRobin(start uint64, able func(*subscription) bool) (peer *subscription, localIndex uint64) {
 	var room [MaximumMembers]*subscription
 	ready, total := room[:0], uint64(len(sp.local))
 	for _, m := range sp.remote {

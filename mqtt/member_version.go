@@ -25,9 +25,9 @@ func (m *Message) versionID() linkproto.VersionID {
 }
 
 // setVersionID may be called only before the message is shared.
-func (m *Message) setVersionID(st linkproto.VersionID) {
-	binary.LittleEndian.PutUint32(m.version[:], uint32(st))
-	binary.LittleEndian.PutUint16(m.version[4:], uint16(st>>32))
+func (m *Message) setVersionID(version linkproto.VersionID) {
+	binary.LittleEndian.PutUint32(m.version[:], uint32(version))
+	binary.LittleEndian.PutUint16(m.version[4:], uint16(version>>32))
 }
 
 // versionedMessage is a Message as a retainsync.Message.

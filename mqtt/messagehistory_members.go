@@ -34,10 +34,10 @@ func (l *link) provenanceOf(n linkproto.Metadata) provenance {
 
 // advertiseFilters advertises the histories' filters to all peers, as if a client had subscribed to them
 // permanently.
-func (x *messageHistories) advertiseFilters() {
-	for _, h := range x.server.options.MessageHistories {
+func (hs *messageHistories) advertiseFilters() {
+	for _, h := range hs.server.options.MessageHistories {
 		for _, filter := range h.Filters {
-			x.server.members.countFilter(filter, 1, 0)
+			hs.server.members.countFilter(filter, 1, 0)
 		}
 	}
 }
@@ -57,103 +57,103 @@ type historyLinks struct {
 	caughtUp chan struct{} // closed when behind drops to 0
 }
 
-func (x *historyLinks) init(s *Server) {
-	x.server, x.checkpoints, x.fetching = s, s.internalNotebook(fetchedNotebook), make(chan struct{}, 1)
+func (hl *historyLinks) init(s *Server) {
+	hl.server, hl.checkpoints, hl.fetching = s, s.internalNotebook(fetchedNotebook), make(chan struct{}, 1)
 	if o := s.options.Members; o != nil {
-		x.name = o.Name
+		hl.name = o.Name
 	}
 }
 
 // fallBehind makes readers wait until the returned function is called. That function is idempotent.
-func (x *historyLinks) fallBehind() (caughtUp func()) {
-	x.advance()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.behind++; x.behind == 1 {
-		x.caughtUp = make(chan struct{})
+func (hl *historyLinks) fallBehind() (caughtUp func()) {
+	hl.advance()
+	hl.mu.Lock()
+	defer hl.mu.Unlock()
+	if hl.behind++; hl.behind == 1 {
+		hl.caughtUp = make(chan struct{})
 	}
 	return sync.OnceFunc(func() {
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		if x.behind--; x.behind == 0 {
-			close(x.caughtUp)
-			x.caughtUp = nil
+		hl.mu.Lock()
+		defer hl.mu.Unlock()
+		if hl.behind--; hl.behind == 0 {
+			close(hl.caughtUp)
+			hl.caughtUp = nil
 		}
 	})
 }
 
-func (x *historyLinks) advance() { x.advanced.Store(int64(x.server.clock.Now())) }
+func (hl *historyLinks) advance() { hl.advanced.Store(int64(hl.server.clock.Now())) }
 
 // awaited returns a channel that is closed when this member has caught up, or nil if it is not behind.
-func (x *historyLinks) awaited() <-chan struct{} {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.caughtUp
+func (hl *historyLinks) awaited() <-chan struct{} {
+	hl.mu.Lock()
+	defer hl.mu.Unlock()
+	return hl.caughtUp
 }
 
-func (x *historyLinks) isBehind() bool { return x.awaited() != nil }
+func (hl *historyLinks) isBehind() bool { return hl.awaited() != nil }
 
 // awaitCaughtUp waits until the peers have had time to link and their messages have been fetched, or there
 // has been no progress for the given timeout.
-func (x *historyLinks) awaitCaughtUp(ctx context.Context, timeout time.Duration) error {
-	m := x.server.members
+func (hl *historyLinks) awaitCaughtUp(ctx context.Context, timeout time.Duration) error {
+	m := hl.server.members
 	if m == nil || !m.serving.Load() {
 		return nil
 	}
-	err := x.await(ctx, m.Ready(), nil)
-	for caughtUp := x.awaited(); err == nil && caughtUp != nil; caughtUp = x.awaited() {
-		left := timeout - time.Duration(x.server.clock.Now()-instant(x.advanced.Load()))
+	err := hl.await(ctx, m.Ready(), nil)
+	for caughtUp := hl.awaited(); err == nil && caughtUp != nil; caughtUp = hl.awaited() {
+		left := timeout - time.Duration(hl.server.clock.Now()-instant(hl.advanced.Load()))
 		if left <= 0 {
 			break
 		}
-		err = x.await(ctx, caughtUp, time.After(left))
+		err = hl.await(ctx, caughtUp, time.After(left))
 	}
 	return err
 }
 
 // awaitFetched is like awaitCaughtUp, but also waits for a later round that is in progress.
-func (x *historyLinks) awaitFetched(ctx context.Context) error {
-	if err := x.awaitCaughtUp(ctx, catchUpTimeout); err != nil {
+func (hl *historyLinks) awaitFetched(ctx context.Context) error {
+	if err := hl.awaitCaughtUp(ctx, catchUpTimeout); err != nil {
 		return err
 	}
-	if err := x.startFetching(ctx); err != nil {
+	if err := hl.startFetching(ctx); err != nil {
 		return err
 	}
-	<-x.fetching
+	<-hl.fetching
 	return nil
 }
 
 // startFetching acquires the semaphore fetching.
-func (x *historyLinks) startFetching(ctx context.Context) error {
+func (hl *historyLinks) startFetching(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	select {
-	case x.fetching <- struct{}{}:
+	case hl.fetching <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-x.server.done:
+	case <-hl.server.done:
 		return ErrServerClosed
 	}
 }
 
-func (x *historyLinks) await(ctx context.Context, event <-chan struct{}, timeout <-chan time.Time) error {
+func (hl *historyLinks) await(ctx context.Context, event <-chan struct{}, timeout <-chan time.Time) error {
 	select {
 	case <-event:
 	case <-timeout:
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-x.server.done:
+	case <-hl.server.done:
 		return ErrServerClosed
 	}
 	return nil
 }
 
 // deleteAtMembers makes all peers delete the messages that match a filter, if this member has a history.
-func (x *historyLinks) deleteAtMembers(ctx context.Context, filter string) (err error) {
-	m := x.server.members
-	if m == nil || !x.server.histories.enabled {
+func (hl *historyLinks) deleteAtMembers(ctx context.Context, filter string) (err error) {
+	m := hl.server.members
+	if m == nil || !hl.server.histories.enabled {
 		return nil
 	}
 	var apart error // two peers are not linked, so the messages queued between them are not deleted
