@@ -138,7 +138,7 @@ config-docs: ## write the generated parts of docs/ about the configuration
 
 site: ## write the manual as a web site to bin/site, for any web server
 	rm -rf bin/site
-	$(GO) run ./internal/manual/gen bin/site
+	$(GO) run ./dashboard/internal/manual/gen bin/site
 
 cross: ## type-check for every supported platform
 	$(GO) run ./test/typecheck linux/amd64 linux/arm64 linux/arm linux/386 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64

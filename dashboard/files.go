@@ -14,7 +14,7 @@ import (
 
 	"github.com/klauspost/compress/gzhttp"
 
-	"github.com/linnetmq/linnet/internal/manual"
+	"github.com/linnetmq/linnet/dashboard/internal/manual"
 )
 
 //go:embed static

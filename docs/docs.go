@@ -1,5 +1,5 @@
 // Package docs has the pages of the manual for the program, which shows them by
-// internal/manual. It is no part of what the module promises.
+// dashboard/internal/manual. It is no part of what the module promises.
 package docs
 
 import "embed"

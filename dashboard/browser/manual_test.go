@@ -13,7 +13,7 @@ import (
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 
-	"github.com/linnetmq/linnet/internal/manual"
+	"github.com/linnetmq/linnet/dashboard/internal/manual"
 )
 
 // site writes the manual into a folder, as make site does, and returns its address.

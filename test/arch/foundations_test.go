@@ -14,9 +14,6 @@ func TestInternalImportsOnlyFoundations(t *testing.T) {
 			continue
 		}
 		for _, other := range d.may {
-			if d.packages == "internal/manual" && other == "docs" { // embedded Markdown, without imports of ours
-				continue
-			}
 			if !strings.HasPrefix(other, "internal/") && other != "packets" && other != "topics" {
 				t.Errorf("%s may import %s, so it is not a foundation: move it next to the packages that use it", d.packages, other)
 			}

@@ -1,6 +1,6 @@
 // Command gen writes the manual as a web site into a folder, for publishing:
 //
-//	go run ./internal/manual/gen bin/site
+//	go run ./dashboard/internal/manual/gen bin/site
 //
 // It is run in the repository, whose dashboard lends the site its look.
 package main
@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/linnetmq/linnet/internal/manual"
+	"github.com/linnetmq/linnet/dashboard/internal/manual"
 )
 
 func main() {

@@ -21,7 +21,7 @@ var (
 
 func made(t *testing.T) map[string][]byte {
 	t.Helper()
-	files, err := Files(os.DirFS("../../dashboard/static"))
+	files, err := Files(os.DirFS("../../static"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestLinks(t *testing.T) {
 			fragment := to.Fragment
 			to.Fragment = ""
 			if source, ours := strings.CutPrefix(to.String(), repository); ours {
-				if _, err := os.Stat("../../" + source); err != nil {
+				if _, err := os.Stat("../../../" + source); err != nil {
 					t.Errorf("%s: %v", file, err)
 				}
 				continue
