@@ -42,9 +42,9 @@ func main() {
 
 	work(ctx, server)
 
-	patience, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	timeout, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
-	if err := server.Shutdown(patience); err != nil {
+	if err := server.Shutdown(timeout); err != nil {
 		log.Print("some clients were cut off: ", err)
 	}
 	fmt.Println("stopped")

@@ -70,13 +70,13 @@ var _ mqtt.Listener = (*turnstile)(nil)
 
 func main() {
 	addr := flag.String("addr", ":1883", "address to listen on")
-	seats := flag.Int("seats", 100, "connections at a time")
+	slots := flag.Int("seats", 100, "connections at a time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
 	server := mqtt.New(nil)
-	own := &turnstile{addr: *addr, slots: make(chan struct{}, *seats)}
+	own := &turnstile{addr: *addr, slots: make(chan struct{}, *slots)}
 	if err := errors.Join(server.AddHook(new(auth.AllowHook), nil), server.AddListener(own)); err != nil {
 		log.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func ReplacePlaceholders(kind, text string, literal, replace func(string) string
 	return b.String() + literal(text[start:])
 }
 
-// template is a parsed one: texts[i] precedes paths[i], and the last text follows them all.
+// template is a parsed template: literals[i] precedes paths[i], and the last literal follows them all.
 type template struct {
 	literals []string
 	paths    [][]string

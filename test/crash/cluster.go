@@ -84,7 +84,7 @@ func (c *Cluster) prepare() error {
 			Program: c.Program, Env: c.Env, Dir: filepath.Join(c.Dir, fmt.Sprint("machine", i)), Address: net.JoinHostPort(h, "1883"),
 			Args: append([]string{"--allow-anonymous", "--cluster", peers[i], "--cluster-peers", strings.Join(peers, ",")}, c.Args...),
 		}}
-		m.said = func(message string) {
+		m.onLog = func(message string) {
 			switch message {
 			case "this machine leads the cluster":
 				c.leader.Store(int32(i))

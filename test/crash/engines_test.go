@@ -42,7 +42,7 @@ func redisServer(t *testing.T) string {
 		_, _ = server.Process.Kill(), server.Wait() // it was killed
 		_ = os.RemoveAll(dir)                       // best effort
 	})
-	deadline := time.After(startPatience)
+	deadline := time.After(startTimeout)
 	for {
 		var d net.Dialer
 		conn, err := d.DialContext(t.Context(), "unix", socket)

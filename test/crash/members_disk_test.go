@@ -25,7 +25,7 @@ func membersWithFullDisks(t *testing.T) {
 	var refusals atomic.Int64
 	for _, p := range m.nodes() {
 		mountSmall(t, p.Dir)
-		p.said = func(message string) {
+		p.onLog = func(message string) {
 			if strings.HasPrefix(message, "store is full") {
 				refusals.Add(1)
 			}

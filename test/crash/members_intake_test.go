@@ -43,7 +43,7 @@ func membersTakeOverKafka(t *testing.T) {
 func membersTakeOverBridge(t *testing.T) {
 	var connections atomic.Int64
 	other := linnet(t, "--admin", "off")
-	other.said = func(message string) {
+	other.onLog = func(message string) {
 		if message == "client connected" {
 			connections.Add(1)
 		}

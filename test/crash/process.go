@@ -13,29 +13,26 @@ import (
 	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
-// Process is the program linnet on a data directory, killed with SIGKILL. That
-// proves what the broker stores before it acknowledges, and how it starts again;
-// it does not prove that anything reached the disk, for the system keeps what
-// was written.
+// Process is the linnet binary running on a data directory, killed with SIGKILL. That tests what the broker
+// stores before it acknowledges, and how it recovers. It does not prove that anything reached the disk,
+// because the operating system keeps what was written.
 type Process struct {
-	// Program and Env, added to the environment, name the program; Args follow
-	// "serve" and its address.
+	// Program is the binary, and Env is added to its environment. Args follow "serve" and the address.
 	Program string
 	Env     []string
 	Args    []string
-	// Through is a command that runs the program, empty for none.
+	// Through is an optional wrapper command that runs the binary.
 	Through []string
-	// Address is where it listens for clients; a free port of 127.0.0.1.
+	// Address is where the broker listens for clients. The default is a free port on 127.0.0.1.
 	Address string
-	// Dir is the data directory. The process belongs to it alone.
+	// Dir is the data directory, which only this process uses.
 	Dir string
-	// Restart has Kill tell the broker to serve anew, so that the process goes on. End
-	// ends it.
+	// Restart makes Kill restart the broker in place, so that the process keeps running. End kills it.
 	Restart bool
-	// Patience is how long a start may take; 30 s.
+	// Patience is the timeout for a start. The default is 30 s.
 	Patience time.Duration
 
-	said func(message string) // is told each message of the log; nil: nobody
+	onLog func(message string) // called with each log message, if not nil
 
 	cmd  *brokerproc.Process // nil unless it is running
 	last *brokerproc.Process // the latest process, for its log
@@ -50,7 +47,7 @@ var (
 func (p *Process) launch() error {
 	args := []string{"serve", "-p", cmp.Or(p.Address, "127.0.0.1:0"), "--wsport", "off", "--data", p.Dir, "--log-format", "json"}
 	cmd, err := brokerproc.Start(context.Background(), brokerproc.Options{
-		Command: slices.Concat(p.Through, []string{p.Program}, args, p.Args), Env: p.Env, OnMessage: p.said,
+		Command: slices.Concat(p.Through, []string{p.Program}, args, p.Args), Env: p.Env, OnMessage: p.onLog,
 	})
 	if err == nil {
 		p.cmd, p.last = cmd, cmd
@@ -58,7 +55,7 @@ func (p *Process) launch() error {
 	return err
 }
 
-// command returns a command of the program.
+// command returns a command that runs the binary.
 func (p *Process) command(args ...string) *exec.Cmd {
 	all := slices.Concat(p.Through, []string{p.Program}, args)
 	cmd := exec.Command(all[0], all[1:]...) //nolint:gosec,noctx // the program under test; what serves is killed by Kill
@@ -66,21 +63,21 @@ func (p *Process) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// startPatience is the default of Process.Patience.
-const startPatience = 30 * time.Second
+// startTimeout is the default of Process.Patience.
+const startTimeout = 30 * time.Second
 
 // Start implements [Broker].
 func (p *Process) Start(ctx context.Context) (func(context.Context) (net.Conn, error), error) {
-	if p.cmd == nil { // else Kill has told it to serve anew
+	if p.cmd == nil { // otherwise Kill has restarted it in place
 		if err := p.launch(); err != nil {
 			return nil, err
 		}
 	}
-	patience := p.Patience
-	if patience == 0 {
-		patience = startPatience
+	timeout := p.Patience
+	if timeout == 0 {
+		timeout = startTimeout
 	}
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case address := <-p.cmd.Ready():
@@ -92,7 +89,7 @@ func (p *Process) Start(ctx context.Context) (func(context.Context) (net.Conn, e
 		p.cmd = nil
 		return nil, fmt.Errorf("%s ended at its start: %w\n%s", p.Program, p.last.Wait(), p.Log())
 	case <-timer.C:
-		return nil, fmt.Errorf("%s is not ready after %s\n%s", p.Program, patience, p.Log())
+		return nil, fmt.Errorf("%s is not ready after %s\n%s", p.Program, timeout, p.Log())
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -113,7 +110,7 @@ func (p *Process) StartInterrupted(ctx context.Context, d time.Duration) error {
 	return p.Kill()
 }
 
-// Kill implements [Broker]. A process that has ended by itself is an error.
+// Kill implements [Broker]. It returns an error if the process has already exited.
 func (p *Process) Kill() error {
 	if err := p.hasEnded(); err != nil || p.cmd == nil {
 		return err
@@ -124,7 +121,7 @@ func (p *Process) Kill() error {
 	return p.End()
 }
 
-// hasEnded returns an error if the process has ended by itself.
+// hasEnded returns an error if the process has exited.
 func (p *Process) hasEnded() error {
 	if p.cmd == nil {
 		return nil
@@ -148,17 +145,17 @@ func (p *Process) End() error {
 	return err
 }
 
-// Stop has the process end by itself, and with it a program that has taken over from it.
+// Stop shuts the process down gracefully, along with any process that has replaced it in an upgrade.
 func (p *Process) Stop() error {
 	if p.cmd == nil {
 		return nil
 	}
-	err := p.cmd.Stop(syscall.SIGTERM, startPatience)
+	err := p.cmd.Stop(syscall.SIGTERM, startTimeout)
 	p.cmd = nil
 	return err
 }
 
-// restart returns when the broker serves anew.
+// restart restarts the broker in place, and waits until it is serving again.
 func (p *Process) restart() error {
 	if out, err := p.command("reload", "--restart", "--data", p.Dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("restart %s: %w\n%s\n%s", p.Program, err, out, p.Log())

@@ -82,14 +82,14 @@ func TestSBOM(t *testing.T) {
 
 func TestTextsOfAModule(t *testing.T) {
 	t.Parallel()
-	root, m := t.TempDir(), module{path: "m", texts: map[string][]byte{}}
+	root, m := t.TempDir(), module{path: "m", files: map[string][]byte{}}
 	put(t, root, "used/deep/license.go", "", "unused/LICENSE", "")
 	if err := m.collect(root, filepath.Join(root, "used/deep")); err == nil {
 		t.Error("a module without a license is passed on")
 	}
 	put(t, root, "LICENSE-MIT", "", "NOTICE.txt", "", "used/COPYING", "")
 	err := m.collect(root, filepath.Join(root, "used/deep"))
-	if got := slices.Sorted(maps.Keys(m.texts)); err != nil || !slices.Equal(got, []string{"LICENSE-MIT", "NOTICE.txt", "used/COPYING"}) {
+	if got := slices.Sorted(maps.Keys(m.files)); err != nil || !slices.Equal(got, []string{"LICENSE-MIT", "NOTICE.txt", "used/COPYING"}) {
 		t.Errorf("%v, %v", got, err)
 	}
 }

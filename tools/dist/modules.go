@@ -19,7 +19,7 @@ import (
 // module is a third-party dependency of the binary.
 type module struct {
 	path, version string
-	texts         map[string][]byte // licenses and notices, by their names in it
+	files         map[string][]byte // license and notice files, by name
 }
 
 var legalFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)([-_][\w-]+)?(\.md|\.txt)?$`)
@@ -52,7 +52,7 @@ func (r *release) modules(p platform) ([]module, error) {
 	return slices.SortedFunc(maps.Values(found), func(a, b module) int { return strings.Compare(a.path, b.path) }), nil
 }
 
-// collect reads the texts from a package's directory up to the module's.
+// collect reads the license files from a package's directory up to the module's root.
 func (m module) collect(root, dir string) error {
 	for ; strings.HasPrefix(dir, root); dir = filepath.Dir(dir) {
 		files, err := os.ReadDir(dir)
@@ -64,12 +64,12 @@ func (m module) collect(root, dir string) error {
 				continue
 			}
 			path := filepath.Join(dir, f.Name())
-			if m.texts[filepath.ToSlash(path[len(root)+1:])], err = os.ReadFile(path); err != nil {
+			if m.files[filepath.ToSlash(path[len(root)+1:])], err = os.ReadFile(path); err != nil {
 				return err
 			}
 		}
 	}
-	if len(m.texts) == 0 {
+	if len(m.files) == 0 {
 		return fmt.Errorf("%s has no license in %s, so it may not be passed on", m.path, root)
 	}
 	return nil
@@ -81,19 +81,19 @@ func notices(modules []module) []byte {
 	b.WriteString("Linnet contains the Go modules below, unchanged. \"go mod download MODULE@VERSION\" gets their source code,\n" +
 		"and https://go.dev/dl/ has that of stdlib.\n")
 	for _, m := range modules {
-		for _, name := range slices.Sorted(maps.Keys(m.texts)) {
-			fmt.Fprintf(&b, "\n======== %s@%s: %s\n\n%s\n", m.path, m.version, name, bytes.TrimSpace(m.texts[name]))
+		for _, name := range slices.Sorted(maps.Keys(m.files)) {
+			fmt.Fprintf(&b, "\n======== %s@%s: %s\n\n%s\n", m.path, m.version, name, bytes.TrimSpace(m.files[name]))
 		}
 	}
 	return b.Bytes()
 }
 
-// licenses are those that a module's texts have, by their names at SPDX.
+// licenses returns the SPDX identifiers of a module's licenses.
 func (m module) licenses() *cyclonedx.Licenses {
 	ids := map[string]bool{}
-	for _, text := range m.texts {
+	for _, text := range m.files {
 		for _, match := range licensecheck.Scan(text).Match {
-			if !match.IsURL && !strings.HasPrefix(match.ID, "GooglePatent") { // which SPDX does not know
+			if !match.IsURL && !strings.HasPrefix(match.ID, "GooglePatent") { // SPDX has no identifier for Google's patent grant
 				ids[match.ID] = true
 			}
 		}

@@ -61,11 +61,11 @@ func (r *release) goCommand(p platform, args ...string) (string, error) {
 // command runs a program in the repository, and returns what it prints.
 func (r *release) command(env []string, name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
-	var mistakes bytes.Buffer
-	cmd.Dir, cmd.Env, cmd.Stderr = r.source, append(os.Environ(), env...), &mistakes
+	var problems bytes.Buffer
+	cmd.Dir, cmd.Env, cmd.Stderr = r.source, append(os.Environ(), env...), &problems
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, &mistakes)
+		return "", fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, &problems)
 	}
 	return strings.TrimSpace(string(out)), nil
 }
