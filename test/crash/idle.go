@@ -57,7 +57,7 @@ func isIdle(b Broker) bool {
 func isBusy(pid int) bool {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
 	return slices.ContainsFunc(threads, func(path string) bool {
-		stat, _ := os.ReadFile(path) //nolint:gosec // empty if the thread has exited
+		stat, _ := os.ReadFile(path) // empty if the thread has exited
 		state := bytes.LastIndexByte(stat, ')') + len(") ")
 		return state < len(stat) && slices.Contains([]byte("RDT"), stat[state])
 	})
