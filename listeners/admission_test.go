@@ -19,7 +19,7 @@ func startInLittleMemory(t *testing.T, l listener) {
 
 // Clients that come at once, as after a restart, wait for each other where memory is short. None
 // is closed, also if all have one address.
-func TestArrivalsWait(t *testing.T) { //nolint:paralleltest // see startInLittleMemory
+func TestAdmissionWaits(t *testing.T) { //nolint:paralleltest // see startInLittleMemory
 	for _, l := range []listener{
 		NewTLS("tls", "127.0.0.1:0", &Config{TLSConfig: serverConfig()}),
 		NewWebsocket("ws", "127.0.0.1:0", nil),
@@ -48,7 +48,7 @@ func TestArrivalsWait(t *testing.T) { //nolint:paralleltest // see startInLittle
 }
 
 // A listener ends without those who wait.
-func TestArrivalsWaitUntilClose(t *testing.T) { //nolint:paralleltest // see startInLittleMemory
+func TestAdmissionWaitsUntilClose(t *testing.T) { //nolint:paralleltest // see startInLittleMemory
 	for _, l := range []listener{
 		NewTLS("tls", "127.0.0.1:0", &Config{TLSConfig: serverConfig(), HandshakeTimeout: time.Hour}),
 		NewWebsocket("ws", "127.0.0.1:0", &Config{HandshakeTimeout: time.Hour}),

@@ -73,7 +73,7 @@ func (c deaf) Read(p []byte) (int, error) {
 }
 
 // Neither a client that stops after its ClientHello nor a callback that blocks keeps the turn.
-func TestStuckHandshakeKeepsNoTurn(t *testing.T) {
+func TestStuckHandshakeKeepsNoSlot(t *testing.T) {
 	t.Parallel()
 	server, stuck, free := serverConfig(), make(chan struct{}), make(chan struct{})
 	server.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {

@@ -282,7 +282,7 @@ func TestHandedOverTypes(t *testing.T) {
 	})
 }
 
-func TestListenErrorsNameAddressAndCure(t *testing.T) {
+func TestListenErrorsNameAddressAndRemedy(t *testing.T) {
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

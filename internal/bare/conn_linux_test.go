@@ -75,7 +75,7 @@ func TestAcceptedConnectionsAreBareUntilSomebodyWaits(t *testing.T) {
 
 // The kernel says with what it gives whether there is more, the end included, also
 // if that came with the last bytes.
-func TestReceiveTellsWhetherThereIsMore(t *testing.T) {
+func TestReceiveReportsWhetherThereIsMore(t *testing.T) {
 	t.Parallel()
 	c, peer := pair(t, "tcp", "127.0.0.1:0")
 	fd := held(t, c)

@@ -70,9 +70,9 @@ func deliver(ctx context.Context, t *testing.T, r receiver, names ...string) (ta
 	return taken, refused, told
 }
 
-// TestSearchIsNotTold has a receiver that fails for one event of many. Whoever reads the log
+// TestSearchIsNotReported has a receiver that fails for one event of many. Whoever reads the log
 // learns that of the batch and of the event, not of each part in which it is looked for.
-func TestSearchIsNotTold(t *testing.T) {
+func TestSearchIsNotReported(t *testing.T) {
 	t.Parallel()
 	for _, status := range []int{http.StatusInternalServerError, http.StatusForbidden} {
 		synctest.Test(t, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestDeliverEnds(t *testing.T) {
 	}
 }
 
-func TestAddressIsNotTold(t *testing.T) {
+func TestAddressIsNotRevealed(t *testing.T) {
 	t.Parallel()
 	s, err := New(Options{URL: "http://receiver/a/secret?token=secret", Client: &http.Client{Transport: broken{}}})
 	if err != nil {

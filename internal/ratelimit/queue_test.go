@@ -46,7 +46,7 @@ func TestQueue(t *testing.T) {
 }
 
 // A turn that comes while its caller gives up is not lost.
-func TestQueueLosesNoTurn(t *testing.T) {
+func TestQueueLosesNoSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := NewQueue(1)

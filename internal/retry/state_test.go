@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestStateIsToldOnce goes through the ways of a system that one keeps trying.
-func TestStateIsToldOnce(t *testing.T) {
+// TestStateIsReportedOnce goes through the ways of a system that one keeps trying.
+func TestStateIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	away, wrong := errors.New("it is away"), errors.New("the password is wrong")
 	synctest.Test(t, func(t *testing.T) {

@@ -250,7 +250,7 @@ func TestClientCertificates(t *testing.T) {
 	})
 }
 
-func TestArrivalsAreBounded(t *testing.T) {
+func TestPendingConnectionsAreLimited(t *testing.T) {
 	inWorld(t, Options{ArrivingPerAddress: 2}, nil, func(t *testing.T, w *world) {
 		var last *quic.Conn
 		for i := range maxUnvalidated + 3 {

@@ -80,7 +80,7 @@ func (n *night) pass(d time.Duration, away bool, wrong ...rest.Alarm) string {
 
 // There is one notice when an alarm begins, gets critical and ends, whatever restarts and servers
 // that are away come between.
-func TestNoticesOverRestarts(t *testing.T) {
+func TestNotificationsOverRestarts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := &night{book: mqtt.New(nil).Notebook("alarms")}
@@ -118,7 +118,7 @@ func TestNoticesOverRestarts(t *testing.T) {
 
 // Ten notices an hour are enough, also of a broker that restarts all the time, and minor alarms
 // leave three to critical ones; what comes then is told in the next one.
-func TestNoticesPerHour(t *testing.T) {
+func TestNotificationsPerHour(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		minor      int // alarms, before the critical ones

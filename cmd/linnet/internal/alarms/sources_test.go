@@ -91,7 +91,7 @@ func TestConnections(t *testing.T) {
 	}
 }
 
-func TestStandingBridges(t *testing.T) {
+func TestStalledBridges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bridges := []rest.Bridge{

@@ -23,14 +23,14 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 
 // Alarms reports targets of bridges, rules and webhooks that refuse every message. Only the alarm of a bridge
 // has the reason, like its other alarm: a rule's reason may contain values of a message.
-func (set Refused) Alarms() (all []rest.Alarm) {
-	for _, b := range set.all() {
+func (dlq Refused) Alarms() (all []rest.Alarm) {
+	for _, b := range dlq.all() {
 		s := b.Status()
 		if !s.Refusing {
 			continue
 		}
 		text := fmt.Sprintf("the target of %s refuses every message (%d in the dead-letter queue, %d queued)", s.Name, s.Refused, s.Waiting)
-		if set.Bridges.named(s.Name) != nil {
+		if dlq.Bridges.named(s.Name) != nil {
 			text += ": " + quote.Omit(s.LastError)
 		}
 		all = append(all, rest.Alarm{
@@ -45,8 +45,8 @@ func (set Refused) Alarms() (all []rest.Alarm) {
 const limitAlarmTime = 10 * time.Minute
 
 // Alarms reports rules that have recently reached a limit, and those whose targets are down.
-func (set *Rules) Alarms() (all []rest.Alarm) {
-	for _, r := range set.running() {
+func (rs *Rules) Alarms() (all []rest.Alarm) {
+	for _, r := range rs.running() {
 		if s := r.hook.Stats(); s.LastLimit != nil && time.Since(s.LastLimitAt) < limitAlarmTime {
 			all = append(all, rest.Alarm{
 				Name: "rule_limit", Subject: r.name, Text: fmt.Sprintf("rule %s is at a limit: %v", r.name, s.LastLimit),

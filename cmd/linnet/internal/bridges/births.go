@@ -39,19 +39,19 @@ func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slo
 func (*Births) ID() string { return "sparkplug-births" }
 
 // RecordSparkplug is called by the server, see mqtt/sparkplug.go.
-func (set *Births) RecordSparkplug(a payload.Arrival) { set.births.Record(a) }
+func (hook *Births) RecordSparkplug(a payload.Arrival) { hook.births.Record(a) }
 
 // OnStarting imports the births that an earlier release received, from the retained certificates.
-func (set *Births) OnStarting() {
-	if !set.certificates {
+func (hook *Births) OnStarting() {
+	if !hook.certificates {
 		return
 	}
 	now := time.Now()
-	_ = set.server.EachRetained("$sparkplug/certificates/#", func(m mqtt.RetainedMessage) bool { // the filter is valid
-		if pk := m.Packet(); !set.births.Knows(pk.Topic) {
-			set.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now})
-			if len(set.server.Options().MessageHistories) > 0 {
-				set.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now, InHistory: true})
+	_ = hook.server.EachRetained("$sparkplug/certificates/#", func(m mqtt.RetainedMessage) bool { // the filter is valid
+		if pk := m.Packet(); !hook.births.Knows(pk.Topic) {
+			hook.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now})
+			if len(hook.server.Options().MessageHistories) > 0 {
+				hook.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now, InHistory: true})
 			}
 		}
 		return true
@@ -59,8 +59,8 @@ func (set *Births) OnStarting() {
 }
 
 // Stop is called before the store is closed.
-func (set *Births) Stop() error {
-	set.births.Flush()
+func (hook *Births) Stop() error {
+	hook.births.Flush()
 	return nil
 }
 
@@ -90,11 +90,11 @@ var (
 )
 
 // Describe sends the descriptions of the metrics.
-func (set *Births) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(set, c) }
+func (hook *Births) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(hook, c) }
 
 // Collect sends the current metrics.
-func (set *Births) Collect(c chan<- prometheus.Metric) {
-	stats := set.births.Stats()
+func (hook *Births) Collect(c chan<- prometheus.Metric) {
+	stats := hook.births.Stats()
 	c <- prometheus.MustNewConstMetric(birthsBytes, prometheus.GaugeValue, float64(stats.Bytes))
 	c <- prometheus.MustNewConstMetric(birthsEvicted, prometheus.CounterValue, float64(stats.Evicted))
 	c <- prometheus.MustNewConstMetric(birthsUnknown, prometheus.CounterValue, float64(stats.Unknown))

@@ -42,60 +42,60 @@ type entry[C, O any] struct {
 }
 
 // running returns the current hooks.
-func (set *namedHooks[C, O, H]) running() []*namedHook[C, H] {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	return set.all
+func (nh *namedHooks[C, O, H]) running() []*namedHook[C, H] {
+	nh.mu.Lock()
+	defer nh.mu.Unlock()
+	return nh.all
 }
 
 // named returns the hook with a name, nil if there is none.
-func (set *namedHooks[C, O, H]) named(name string) *namedHook[C, H] {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	return set.byName[name]
+func (nh *namedHooks[C, O, H]) named(name string) *namedHook[C, H] {
+	nh.mu.Lock()
+	defer nh.mu.Unlock()
+	return nh.byName[name]
 }
 
 // apply makes the hooks match next. One that cannot be changed keeps running as it is
 // until the next reload tries again.
-func (set *namedHooks[C, O, H]) apply(next []entry[C, O]) error {
-	set.changing.Lock()
-	defer set.changing.Unlock()
+func (nh *namedHooks[C, O, H]) apply(next []entry[C, O]) error {
+	nh.changing.Lock()
+	defer nh.changing.Unlock()
 	var gone []any
 	wanted := make(map[string]bool)
 	for i := range next {
 		wanted[next[i].name] = true
 	}
-	for _, h := range set.running() {
+	for _, h := range nh.running() {
 		if !wanted[h.name] {
 			gone = append(gone, h.hook)
 		}
 	}
-	failures := []error{set.server.RemoveHooks(gone...)}
+	failures := []error{nh.server.RemoveHooks(gone...)}
 	var all []*namedHook[C, H]
 	byName := make(map[string]*namedHook[C, H])
 	for i := range next {
-		h, err := set.applyEntry(&next[i])
+		h, err := nh.applyEntry(&next[i])
 		if err != nil {
-			failures = append(failures, fmt.Errorf("%s[%d]: %w", set.list, i, err))
+			failures = append(failures, fmt.Errorf("%s[%d]: %w", nh.list, i, err))
 		}
 		if h != nil {
 			all, byName[h.name] = append(all, h), h
 		}
 	}
-	set.mu.Lock()
-	set.all, set.byName = all, byName
-	set.mu.Unlock()
+	nh.mu.Lock()
+	nh.all, nh.byName = all, byName
+	nh.mu.Unlock()
 	return errors.Join(failures...)
 }
 
 // applyEntry creates or updates the hook for an entry. It returns nil if the hook cannot be created.
-func (set *namedHooks[C, O, H]) applyEntry(e *entry[C, O]) (*namedHook[C, H], error) {
-	old := set.named(e.name)
+func (nh *namedHooks[C, O, H]) applyEntry(e *entry[C, O]) (*namedHook[C, H], error) {
+	old := nh.named(e.name)
 	switch {
 	case old == nil:
-		hook, err := set.create(*e.options)
+		hook, err := nh.create(*e.options)
 		if err == nil {
-			err = set.server.AddHook(hook, nil)
+			err = nh.server.AddHook(hook, nil)
 		}
 		if err != nil {
 			return nil, err

@@ -24,14 +24,14 @@ func refusedOf(r *config.BridgeRefused) bridge.RefusedOptions {
 	return bridge.RefusedOptions{Tries: r.Tries, MaximumMessages: cmp.Or(r.MaximumMessages, -1), MaximumBytes: r.MaximumBytes, Topic: r.Topic}
 }
 
-func (set Refused) all() (all []*bridge.Bridge) {
-	for _, b := range set.Bridges.running() {
+func (dlq Refused) all() (all []*bridge.Bridge) {
+	for _, b := range dlq.Bridges.running() {
 		all = append(all, b.hook)
 	}
-	for _, r := range set.Rules.running() {
+	for _, r := range dlq.Rules.running() {
 		all = append(all, r.hook.Bridge)
 	}
-	for _, w := range set.Webhooks {
+	for _, w := range dlq.Webhooks {
 		if durable, is := w.(*durableWebhook); is {
 			all = append(all, durable.Bridge)
 		}
@@ -40,28 +40,28 @@ func (set Refused) all() (all []*bridge.Bridge) {
 }
 
 // current returns the management API's view of the current bridges, which a reload may change.
-func (set Refused) current() rest.Refused { return adapt.Refused(set.all()...) }
+func (dlq Refused) current() rest.Refused { return adapt.Refused(dlq.all()...) }
 
 // Counts implements rest.Refused.
-func (set Refused) Counts() []rest.RefusedCount { return set.current().Counts() }
+func (dlq Refused) Counts() []rest.RefusedCount { return dlq.current().Counts() }
 
 // Each calls f for the refused messages of a bridge.
-func (set Refused) Each(name string, from uint64, f func(*rest.RefusedMessage) bool) error {
-	return set.current().Each(name, from, f)
+func (dlq Refused) Each(name string, from uint64, f func(*rest.RefusedMessage) bool) error {
+	return dlq.current().Each(name, from, f)
 }
 
 // Resend sends refused messages again.
-func (set Refused) Resend(ctx context.Context, name string, ids []uint64) (int, error) {
-	return set.current().Resend(ctx, name, ids)
+func (dlq Refused) Resend(ctx context.Context, name string, ids []uint64) (int, error) {
+	return dlq.current().Resend(ctx, name, ids)
 }
 
 // Delete deletes refused messages.
-func (set Refused) Delete(ctx context.Context, name string, ids []uint64) (int, error) {
-	return set.current().Delete(ctx, name, ids)
+func (dlq Refused) Delete(ctx context.Context, name string, ids []uint64) (int, error) {
+	return dlq.current().Delete(ctx, name, ids)
 }
 
 // Manage adds the dead-letter queues to the management API's options.
-func (set Refused) Manage(o *rest.Options) { o.Refused = set }
+func (dlq Refused) Manage(o *rest.Options) { o.Refused = dlq }
 
 var (
 	refusedMessages  = prometheus.NewDesc("linnet_bridge_refused_messages", "Messages that a bridge has put aside and keeps.", []string{"bridge"}, nil)
@@ -77,8 +77,8 @@ func (Refused) Describe(c chan<- *prometheus.Desc) {
 }
 
 // Collect sends the current metrics.
-func (set Refused) Collect(c chan<- prometheus.Metric) {
-	for _, n := range set.Counts() {
+func (dlq Refused) Collect(c chan<- prometheus.Metric) {
+	for _, n := range dlq.Counts() {
 		c <- prometheus.MustNewConstMetric(refusedMessages, prometheus.GaugeValue, float64(n.Messages), n.Name)
 		c <- prometheus.MustNewConstMetric(refusedBytes, prometheus.GaugeValue, float64(n.Bytes), n.Name)
 		c <- prometheus.MustNewConstMetric(refusedDiscarded, prometheus.CounterValue, float64(n.Discarded), n.Name)

@@ -16,17 +16,17 @@ var (
 )
 
 // Describe sends the descriptions of the metrics.
-func (set *Rules) Describe(c chan<- *prometheus.Desc) {
-	set.tables.Describe(c)
+func (rs *Rules) Describe(c chan<- *prometheus.Desc) {
+	rs.tables.Describe(c)
 	for _, d := range []*prometheus.Desc{ruleMatched, rulePassed, ruleFailed, ruleLimited, ruleKeys, ruleBytes, ruleExpired, ruleForwarded, ruleWaiting, ruleDropped} {
 		c <- d
 	}
 }
 
 // Collect sends the current metrics.
-func (set *Rules) Collect(c chan<- prometheus.Metric) {
-	set.tables.Collect(c)
-	for _, r := range set.running() {
+func (rs *Rules) Collect(c chan<- prometheus.Metric) {
+	rs.tables.Collect(c)
+	for _, r := range rs.running() {
 		decided, sent, name := r.hook.Stats(), r.hook.Status(), r.name
 		for d, n := range map[*prometheus.Desc]int64{
 			ruleMatched: decided.Matched, rulePassed: decided.Passed, ruleFailed: decided.Failed, ruleForwarded: sent.Forwarded,

@@ -70,15 +70,15 @@ func AddRules(srv *mqtt.Server, cfg *config.Config, decoder *payload.Decoder, lo
 
 // Prepare reads rules that are new or changed. After apply the set matches the enabled
 // rules of next; unchanged rules keep running with their state.
-func (set *Rules) Prepare(next *config.Config) (apply func() error, err error) {
+func (rs *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 	var entries []entry[config.Rule, rules.HookOptions]
-	readTables, err := set.tables.Prepare(next)
+	readTables, err := rs.tables.Prepare(next)
 	errs := []error{err}
 	for i, r := range next.Rules {
 		to := bridgesOf(next, &r)
 		e := entry[config.Rule, rules.HookOptions]{name: r.Name, config: r, deps: ruleDeps{to, digestOf(to...), next.TableNames()}} // first, so that the next reload notices a change made from now on
-		if old := set.named(r.Name); old == nil || !reflect.DeepEqual(old.config, r) || !reflect.DeepEqual(old.deps, e.deps) {
-			o, err := set.optionsOf(next, &r, set.sources, set.log)
+		if old := rs.named(r.Name); old == nil || !reflect.DeepEqual(old.config, r) || !reflect.DeepEqual(old.deps, e.deps) {
+			o, err := rs.optionsOf(next, &r, rs.sources, rs.log)
 			if err != nil {
 				errs = append(errs, annotateRuleError(next, i, err))
 			}
@@ -90,8 +90,8 @@ func (set *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 	}
 	return func() error {
 		readTables()
-		set.config.Store(next)
-		return set.apply(entries)
+		rs.config.Store(next)
+		return rs.apply(entries)
 	}, errors.Join(errs...)
 }
 
@@ -116,7 +116,7 @@ func bridgesOf(cfg *config.Config, r *config.Rule) []config.Bridge {
 }
 
 // optionsOf returns a rule's options, with new targets. An error names the key.
-func (set *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sources, log *slog.Logger) (rules.HookOptions, error) {
+func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sources, log *slog.Logger) (rules.HookOptions, error) {
 	o := rules.HookOptions{
 		Name: r.Name, Filters: r.Filters, Watch: r.Watch, Window: r.Window, Every: r.Every, Silence: r.Silence, Logger: log,
 		Options: rules.Options{When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources},
@@ -144,7 +144,7 @@ func (set *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.S
 			return o, err
 		}
 		if r.To[i].Bridge != "" && !originOf(r, sources).Made { // for the bridge's own templates
-			t = bridge.Decoding(t, &formats{set.decoder})
+			t = bridge.Decoding(t, &formats{rs.decoder})
 		}
 		if len(r.To) > 1 {
 			t = bridge.NamedPart(targetName(r, i), t)

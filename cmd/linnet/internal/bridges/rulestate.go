@@ -9,10 +9,10 @@ import (
 )
 
 // List implements rest.Rules.
-func (set *Rules) List() []rest.Rule {
+func (rs *Rules) List() []rest.Rule {
 	list := []rest.Rule{}
-	for _, r := range set.running() {
-		one := viewOf(&r.config, set.trialSources).State(r.hook)
+	for _, r := range rs.running() {
+		one := viewOf(&r.config, rs.trialSources).State(r.hook)
 		one.To = targetsOf(&r.config)
 		list = append(list, one)
 	}
@@ -78,4 +78,4 @@ func outputOf(r *config.Rule, t *config.RuleTarget, m *bridge.Message, sources *
 var _ rest.Rules = (*Rules)(nil)
 
 // Manage adds the rules to the management API's options.
-func (set *Rules) Manage(o *rest.Options) { o.Rules = set }
+func (rs *Rules) Manage(o *rest.Options) { o.Rules = rs }

@@ -38,14 +38,14 @@ const (
 )
 
 // newTrials reads the selected rules of a configuration.
-func (set *Rules) newTrials(cfg *config.Config, chosen func(*config.Rule) bool) (all []*trial, errs config.Problems) {
+func (rs *Rules) newTrials(cfg *config.Config, chosen func(*config.Rule) bool) (all []*trial, errs config.Problems) {
 	for i := range cfg.Rules {
 		r := &cfg.Rules[i]
 		if !chosen(r) {
 			continue
 		}
-		t := &trial{config: r, sources: set.trialSources}
-		o, err := set.optionsOf(cfg, r, set.trialSources, slog.New(slog.DiscardHandler))
+		t := &trial{config: r, sources: rs.trialSources}
+		o, err := rs.optionsOf(cfg, r, rs.trialSources, slog.New(slog.DiscardHandler))
 		if err == nil {
 			t.Trial, err = rules.NewTrial(o)
 		}
@@ -102,24 +102,24 @@ func messagesOf(written []rest.RuleMessage) (all []*bridge.Message, err error) {
 }
 
 // Try reports what each running rule does with a message.
-func (set *Rules) Try(m rest.RuleMessage) []rest.RuleOutcome {
-	outcomes := set.Trial(context.Background(), rest.RuleTrial{Messages: []rest.RuleMessage{m}}).Outcomes
+func (rs *Rules) Try(m rest.RuleMessage) []rest.RuleOutcome {
+	outcomes := rs.Trial(context.Background(), rest.RuleTrial{Messages: []rest.RuleMessage{m}}).Outcomes
 	return slices.CompactFunc(outcomes, func(a, b rest.RuleOutcome) bool { return a.Rule == b.Rule })
 }
 
 // Trial implements rest.RuleTrier.
-func (set *Rules) Trial(ctx context.Context, request rest.RuleTrial) (result rest.RuleTrialResult) {
-	all, alone, err := set.trialsOf(&request)
+func (rs *Rules) Trial(ctx context.Context, request rest.RuleTrial) (result rest.RuleTrialResult) {
+	all, alone, err := rs.trialsOf(&request)
 	given, unread := messagesOf(request.Messages)
 	if err = errors.Join(err, unread); err != nil {
 		return rest.RuleTrialResult{Mistakes: toRESTErrors(err, alone)}
 	}
 	if given == nil {
-		set.collectSamples(ctx, all, time.Duration(request.Listen)*time.Second)
+		rs.collectSamples(ctx, all, time.Duration(request.Listen)*time.Second)
 	}
 	for _, t := range all {
 		for _, filter := range t.Watches() {
-			set.eachRetained(filter, math.MaxInt, t.Know) // the rule has its own limit, and reports it
+			rs.eachRetained(filter, math.MaxInt, t.Know) // the rule has its own limit, and reports it
 		}
 		result.Outcomes = append(result.Outcomes, t.run(slices.Concat(given, t.samples), true)...)
 	}
@@ -127,8 +127,8 @@ func (set *Rules) Trial(ctx context.Context, request rest.RuleTrial) (result res
 }
 
 // trialsOf compiles the requested rules. alone reports whether the request itself contained a single rule.
-func (set *Rules) trialsOf(request *rest.RuleTrial) (all []*trial, alone bool, err error) {
-	cfg, text := set.config.Load(), []byte(request.YAML)
+func (rs *Rules) trialsOf(request *rest.RuleTrial) (all []*trial, alone bool, err error) {
+	cfg, text := rs.config.Load(), []byte(request.YAML)
 	chosen := func(r *config.Rule) bool { return r.Name == request.Name || request.Name == "" && r.Enabled }
 	if request.Rule != nil {
 		if text, err = json.Marshal(request.Rule); err != nil {
@@ -143,7 +143,7 @@ func (set *Rules) trialsOf(request *rest.RuleTrial) (all []*trial, alone bool, e
 	} else if err := hasRule(cfg, request.Name); err != nil {
 		return nil, false, err
 	}
-	all, errs := set.newTrials(cfg, chosen)
+	all, errs := rs.newTrials(cfg, chosen)
 	return all, alone, errs.Err()
 }
 
@@ -171,9 +171,9 @@ func toRESTErrors(err error, alone bool) (all []rest.RuleMistake) {
 
 // collectSamples gives each trial the recent messages on its topics: those that running rules have seen, and
 // those that arrive during listen. If there is space, retained messages on other topics are put before them.
-func (set *Rules) collectSamples(ctx context.Context, all []*trial, listen time.Duration) {
+func (rs *Rules) collectSamples(ctx context.Context, all []*trial, listen time.Duration) {
 	var seen []*bridge.Message
-	for _, r := range set.running() {
+	for _, r := range rs.running() {
 		for _, e := range r.hook.Recent() {
 			if !e.Later {
 				seen = append(seen, &e.Message)
@@ -182,7 +182,7 @@ func (set *Rules) collectSamples(ctx context.Context, all []*trial, listen time.
 	}
 	slices.SortStableFunc(seen, func(a, b *bridge.Message) int { return a.At.Compare(b.At) })
 	seen = slices.CompactFunc(seen, func(a, b *bridge.Message) bool { return a.At.Equal(b.At) && a.Topic == b.Topic })
-	seen = append(seen, set.listen(ctx, all, listen)...)
+	seen = append(seen, rs.listen(ctx, all, listen)...)
 	first := time.Now()
 	if len(seen) > 0 {
 		first = seen[0].At
@@ -192,7 +192,7 @@ func (set *Rules) collectSamples(ctx context.Context, all []*trial, listen time.
 		t.samples = slices.DeleteFunc(slices.Clone(seen), func(m *bridge.Message) bool { return !matchesAny(filters, m.Topic) })
 		t.samples = t.samples[max(0, len(t.samples)-maxSamples):]
 		for _, filter := range t.config.Filters {
-			set.eachRetained(filter, 2*maxSamples, func(m *bridge.Message) {
+			rs.eachRetained(filter, 2*maxSamples, func(m *bridge.Message) {
 				if len(t.samples) < maxSamples && !slices.ContainsFunc(t.samples, func(other *bridge.Message) bool { return other.Topic == m.Topic }) {
 					m.At = first
 					t.samples = slices.Insert(t.samples, 0, m)
@@ -204,8 +204,8 @@ func (set *Rules) collectSamples(ctx context.Context, all []*trial, listen time.
 
 // eachRetained calls f for a limited number of retained messages, skipping large ones. They have no
 // timestamp.
-func (set *Rules) eachRetained(filter string, limit int, f func(*bridge.Message)) {
-	_ = set.server.EachRetained(filter, func(r mqtt.RetainedMessage) bool { // the filter was checked
+func (rs *Rules) eachRetained(filter string, limit int, f func(*bridge.Message)) {
+	_ = rs.server.EachRetained(filter, func(r mqtt.RetainedMessage) bool { // the filter was checked
 		if pk := r.Packet(); len(pk.Payload) <= maxSampleSize {
 			f(&bridge.Message{
 				Event: bridge.Published, ClientID: r.Origin, Topic: pk.Topic, Payload: pk.Payload, QoS: pk.QoS, Retain: true, Properties: pk.Properties,
@@ -226,21 +226,21 @@ type sampler struct {
 }
 
 // listen returns what is published during a period.
-func (set *Rules) listen(ctx context.Context, all []*trial, d time.Duration) []*bridge.Message {
+func (rs *Rules) listen(ctx context.Context, all []*trial, d time.Duration) []*bridge.Message {
 	l := &sampler{remaining: slices.Repeat([]int{maxSamples}, len(all))}
 	for _, t := range all {
 		l.filters = append(l.filters, t.filters())
 	}
-	if d == 0 || set.server.AddHook(l, nil) != nil { // the server is stopping
+	if d == 0 || rs.server.AddHook(l, nil) != nil { // the server is stopping
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	select {
 	case <-ctx.Done():
-	case <-set.server.Stopping():
+	case <-rs.server.Stopping():
 	}
-	_ = set.server.RemoveHook(l) // fails only if the server has stopped
+	_ = rs.server.RemoveHook(l) // fails only if the server has stopped
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.remaining = nil

@@ -34,15 +34,15 @@ func AddSources(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Source
 
 // Prepare makes the origins of sources that are new or changed. After apply the set matches
 // next; unchanged sources run uninterrupted.
-func (set *Sources) Prepare(next *config.Config) (apply func() error, err error) {
+func (ss *Sources) Prepare(next *config.Config) (apply func() error, err error) {
 	var entries []entry[config.Source, source.Options]
 	var errs []error
 	for i, s := range next.Sources {
 		e := entry[config.Source, source.Options]{name: s.Name, config: s, deps: digestOfFiles(s.Files())}
-		if old := set.named(s.Name); old == nil || !reflect.DeepEqual(old.config, s) || old.deps != e.deps {
+		if old := ss.named(s.Name); old == nil || !reflect.DeepEqual(old.config, s) || old.deps != e.deps {
 			path := config.Element("sources", i)
-			e.options = &source.Options{Name: s.Name, Topic: s.Publish, Within: s.Within, Payload: s.Payload, QoS: s.QoS, Retain: s.Retain, Logger: set.log}
-			if e.options.Origin, err = newOrigin(&s, set.log.With("source", s.Name)); err != nil {
+			e.options = &source.Options{Name: s.Name, Topic: s.Publish, Within: s.Within, Payload: s.Payload, QoS: s.QoS, Retain: s.Retain, Logger: ss.log}
+			if e.options.Origin, err = newOrigin(&s, ss.log.With("source", s.Name)); err != nil {
 				errs = append(errs, next.Blame(path+"."+s.Kind(), err))
 			} else if err := e.options.Check(); err != nil {
 				errs = append(errs, next.Blame(path, err))
@@ -50,7 +50,7 @@ func (set *Sources) Prepare(next *config.Config) (apply func() error, err error)
 		}
 		entries = append(entries, e)
 	}
-	return func() error { return set.apply(entries) }, errors.Join(errs...)
+	return func() error { return ss.apply(entries) }, errors.Join(errs...)
 }
 
 // newOrigin reads secrets and certificates, and connects to nothing.
@@ -94,9 +94,9 @@ func newReceiver(h *config.SourceHTTP) (_ source.Origin, err error) {
 
 // ServeHTTP gives a request to the source whose name its path begins with: some services add to the
 // path that they are given.
-func (set *Sources) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (ss *Sources) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/") //arch:ok the path of a URL
-	if s := set.named(name); s != nil && s.config.Kind() == "http" {
+	if s := ss.named(name); s != nil && s.config.Kind() == "http" {
 		s.hook.ServeHTTP(w, r)
 		return
 	}

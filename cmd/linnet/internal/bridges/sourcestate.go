@@ -10,8 +10,8 @@ import (
 )
 
 // List implements rest.Sources.
-func (set *Sources) List() (list []rest.Source) {
-	for _, running := range set.running() {
+func (ss *Sources) List() (list []rest.Source) {
+	for _, running := range ss.running() {
 		s := running.hook.Status()
 		list = append(list, rest.Source{
 			Name: s.Name, Kind: running.config.Kind(), Connected: s.Connected, Since: s.Since, Blocked: s.Blocked, Behind: s.Behind,
@@ -23,11 +23,11 @@ func (set *Sources) List() (list []rest.Source) {
 }
 
 // Manage adds the sources to the management API's options.
-func (set *Sources) Manage(o *rest.Options) { o.Sources = set }
+func (ss *Sources) Manage(o *rest.Options) { o.Sources = ss }
 
 // Alarms reports sources that are not taking in messages.
-func (set *Sources) Alarms() (all []rest.Alarm) {
-	for _, s := range set.List() {
+func (ss *Sources) Alarms() (all []rest.Alarm) {
+	for _, s := range ss.List() {
 		if !s.Connected && s.LastError != "" {
 			all = append(all, rest.Alarm{
 				Name: "source", Subject: s.Name, Text: fmt.Sprintf("source %s takes no records: %s", s.Name, quote.Omit(s.LastError)),
@@ -54,8 +54,8 @@ func (*Sources) Describe(c chan<- *prometheus.Desc) {
 }
 
 // Collect sends the current metrics.
-func (set *Sources) Collect(c chan<- prometheus.Metric) {
-	for _, s := range set.List() {
+func (ss *Sources) Collect(c chan<- prometheus.Metric) {
+	for _, s := range ss.List() {
 		connected := 0.0
 		if s.Connected {
 			connected = 1

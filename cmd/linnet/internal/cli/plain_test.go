@@ -29,7 +29,7 @@ func TestPlainJSON(t *testing.T) {
 	}
 }
 
-func TestTell(t *testing.T) {
+func TestEprintf(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	Eprintf(&out, "linnet: %s\n\t%s\n", "\u202etxt.exe \x1b[2J \u009b é", strings.Repeat("x", 1_000_000)+": use a number")

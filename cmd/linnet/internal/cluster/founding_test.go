@@ -11,7 +11,7 @@ import (
 )
 
 // A machine that ended while it began the cluster, before the log had an entry, begins it anew.
-func TestEndWhileFounding(t *testing.T) {
+func TestExitDuringBootstrap(t *testing.T) {
 	t.Parallel()
 	for name, term := range map[string]uint64{"before Raft has stored anything": 0, "after its term": 1} {
 		t.Run(name, func(t *testing.T) {

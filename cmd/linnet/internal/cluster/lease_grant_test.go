@@ -6,7 +6,7 @@ import (
 )
 
 // No other machine gets a vote while a promise lasts, and no leader a promise that comes too late.
-func TestPromise(t *testing.T) {
+func TestLeaseGrant(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
 	at := func(seconds int) time.Time { return began.Add(time.Duration(seconds) * time.Second) }

@@ -204,7 +204,7 @@ func TestRefuseAnotherStore(t *testing.T) {
 }
 
 // Connections that say nothing keep out only others of their host, and nobody waits for them.
-func TestTooManyGreetings(t *testing.T) {
+func TestTooManyHandshakes(t *testing.T) {
 	t.Parallel()
 	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, nil)
 	if err != nil {

@@ -98,7 +98,7 @@ func (m inMemory) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 
 // A machine that has just started may have promised something. It answers a candidate when that is
 // over, since the candidate would wait for longer after a refusal.
-func TestCandidateWaitsForAPromise(t *testing.T) {
+func TestCandidateWaitsForALeaseGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		end := func() *queue {
 			return &queue{addr: address("m"), conns: make(chan net.Conn), done: make(chan struct{})}

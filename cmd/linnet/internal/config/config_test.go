@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestValidateNamesTheMistake(t *testing.T) {
+func TestValidateNamesTheError(t *testing.T) {
 	t.Parallel()
 	tls := func(change func(c *Certificates)) func(*Config) {
 		return func(c *Config) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMistakesInOrderAndEMQX(t *testing.T) {
+func TestErrorsInOrderAndEMQX(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"access: {order: {rights: [acl_file]}}":                             "access.order: it names acl_file, which is not given",

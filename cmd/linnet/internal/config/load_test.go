@@ -187,7 +187,7 @@ func TestEnvironment(t *testing.T) {
 	}
 }
 
-func TestMistakesInTheEnvironment(t *testing.T) {
+func TestErrorsInTheEnvironment(t *testing.T) {
 	t.Parallel()
 	const rule = " (the name is LINNET_ and the path of a key of the file, in upper case and with _ between)"
 	for _, tt := range []struct{ environ, want string }{

@@ -178,7 +178,7 @@ func TestApp(t *testing.T) {
 	admitted(false, "plug", `a: "b"`)
 }
 
-func TestMistakes(t *testing.T) {
+func TestInvalidInput(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ options, file, want string }{
 		{`{"logins": [{"username": "addons", "password": "x"}]}`, "", `user "addons": the app needs this name`},

@@ -226,7 +226,7 @@ type endings struct{ sync.Map }
 
 func (e *endings) OnDisconnect(cl *mqtt.Client, err error, _ bool) { e.Store(cl, err) }
 
-func TestClientIsHandedOn(t *testing.T) {
+func TestClientIsProxied(t *testing.T) {
 	t.Parallel()
 	ca := testcert.Authority("members")
 	a, b := newMember(t, "a", ca, "127.0.0.1"), newMember(t, "b", ca, "127.0.0.1")
@@ -257,7 +257,7 @@ func TestClientIsHandedOn(t *testing.T) {
 }
 
 // A client from elsewhere does not become a local one by being handed on over loopback.
-func TestPassenger(t *testing.T) {
+func TestProxiedClientInfo(t *testing.T) {
 	t.Parallel()
 	local := address{"tcp", "127.0.0.1:1883"}
 	for _, tt := range []struct {
@@ -355,7 +355,7 @@ func TestPortChecksCertificates(t *testing.T) {
 	}
 }
 
-func TestRemovedMemberIsToldNothingMore(t *testing.T) {
+func TestRemovedMemberGetsNoMoreReports(t *testing.T) {
 	t.Parallel()
 	a := newMember(t, "a", nil, "127.0.0.1")
 	api, err := rest.New(rest.Options{Server: a.server, Logger: a.log, Secret: "a secret that nobody sends"})
@@ -387,7 +387,7 @@ func TestRemovedMemberIsToldNothingMore(t *testing.T) {
 }
 
 // The server can read a dialed link as it reads those that it has accepted.
-func TestDialedTLSHasJunction(t *testing.T) {
+func TestDialedTLSHasRawTransport(t *testing.T) {
 	t.Parallel()
 	ca := testcert.Authority("members")
 	a, b := newMember(t, "a", ca, "127.0.0.1"), newMember(t, "b", ca, "127.0.0.1")
@@ -484,7 +484,7 @@ func TestOneMoreAndOneLess(t *testing.T) {
 	}
 }
 
-func TestIntakeMoves(t *testing.T) {
+func TestIngestLeadershipMoves(t *testing.T) {
 	t.Parallel()
 	a, b := newMember(t, "a", nil, "127.0.0.1"), newMember(t, "b", nil, "127.0.0.1")
 	b.peerTimeout = time.Second

@@ -269,7 +269,7 @@ func TestEMQXSettings(t *testing.T) {
 	}
 }
 
-func TestEMQXMistakes(t *testing.T) {
+func TestEMQXInvalidInput(t *testing.T) {
 	t.Parallel()
 	for conf, want := range map[string]string{
 		"allow_anonymous = false":                  "is for EMQX 4",

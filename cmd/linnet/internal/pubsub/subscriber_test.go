@@ -134,7 +134,7 @@ func TestSubConnectsAgain(t *testing.T) {
 	}
 }
 
-func TestPubTellsWhatItDoes(t *testing.T) {
+func TestPubReportsWhatItDoes(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ flags, want string }{
 		{"-d -m hi", "linnet: connected\nlinnet: sent 2 bytes to \"a/b\" with QoS 0\n"},

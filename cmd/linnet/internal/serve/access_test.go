@@ -346,7 +346,7 @@ func TestAnonymousRuleIsReloaded(t *testing.T) {
 	}
 }
 
-func TestNotices(t *testing.T) {
+func TestPresenceEvents(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "acl"), []byte("allow clientid watcher 2 $SYS/#\n"), 0o600); err != nil {

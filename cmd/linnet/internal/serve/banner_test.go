@@ -11,7 +11,7 @@ import (
 )
 
 // Who sits at a terminal is told that the broker is ready, wherever the log goes.
-func TestReadyIsTold(t *testing.T) {
+func TestReadyIsReported(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name           string

@@ -203,7 +203,7 @@ func admitsWith(t *testing.T, cfg *config.Config, password string) {
 
 // A database that is away is told of in health, metrics, log and explanations, and clients
 // learn that the server is not available.
-func TestDatabaseAwayIsTold(t *testing.T) {
+func TestDatabaseOutageIsReported(t *testing.T) {
 	t.Parallel()
 	cfg, err := config.Parse("f", []byte("access: {postgresql: {url: 'postgres://a@/a?host="+t.TempDir()+"'}}\nlisteners: [{id: mqtt, address: '127.0.0.1:0'}]"))
 	if err != nil {

@@ -124,8 +124,8 @@ func TestNotifierWithoutSystemd(t *testing.T) {
 	}
 }
 
-// TestBrokerTellsSystemd runs a broker under the eyes of systemd.
-func TestBrokerTellsSystemd(t *testing.T) {
+// TestBrokerNotifiesSystemd runs a broker under the eyes of systemd.
+func TestBrokerNotifiesSystemd(t *testing.T) {
 	conn := systemd(t)
 	cfg := config.Default()
 	cfg.Listeners = []config.Listener{{ID: "unix", Protocol: config.Unix, Address: filepath.Join(t.TempDir(), "s")}}
@@ -147,8 +147,8 @@ func TestBrokerTellsSystemd(t *testing.T) {
 	}
 }
 
-// TestFollowerTellsSystemd: a machine that leads nobody is alive, too.
-func TestFollowerTellsSystemd(t *testing.T) {
+// TestFollowerNotifiesSystemd: a machine that leads nobody is alive, too.
+func TestFollowerNotifiesSystemd(t *testing.T) {
 	conn := systemd(t)
 	t.Setenv("WATCHDOG_USEC", "3000")
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // the machine that is missing

@@ -204,7 +204,7 @@ func TestComqttFlags(t *testing.T) {
 	}
 }
 
-func TestFlagMistakes(t *testing.T) {
+func TestFlagErrors(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ args, want string }{
 		{"-p 65536", "flag --port: port"},
