@@ -63,7 +63,7 @@ package mqtt
 //	collector.go        internal durable consumers, for bridges and rules
 //	messagehistory.go   message history
 //	internal/delayed    delayed messages
-//	member.go           links to other brokers that share the load
+//	member_link.go      links to other brokers that share the load
 //
 // Lock order: registryShard.mu, then session.mu, then a leaf lock. Never lock two sessions at once. Leaf
 // locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription

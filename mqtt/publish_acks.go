@@ -12,7 +12,8 @@ import (
 
 // accept acknowledges a PUBLISH once its effects are stored: messages for
 // durable sessions, the retained message, and the packet identifier of QoS 2 if
-// the publisher's own session is durable.
+// the publisher's own session is durable. With members, it also waits for the peers that were sent the
+// message without storing it: its ack group (member_passthrough.go).
 func (in *inbound) accept(pub *publication, receivers int) {
 	if pub.sentQoS == 0 {
 		in.commitRemaining()
@@ -157,12 +158,12 @@ func (in *inbound) queueAcks() {
 	in.ackBuf = in.ackBuf[:0]
 }
 
-// errServerReplaced is the close reason for connections to a server that has lost its lease.
+// errServerReplaced is the close reason for connections to a server that has lost its cluster lease.
 var errServerReplaced = protocolErrorf(packets.ErrServerShuttingDown, "another server has taken over")
 
-// checkLeaseOrStop reports whether the server is still the active one, so that it may send acknowledgements
-// that do not depend on the store. If not, it closes the connection, and the client resends to the active
-// server.
+// checkLeaseOrStop reports whether the server still holds the cluster lease (Options.Lease), so that it may
+// send acknowledgements that do not depend on the store. If not, it closes the connection, and the client
+// resends to the active server.
 func (in *inbound) checkLeaseOrStop() bool {
 	err := in.server.options.checkLease()
 	if err != nil {

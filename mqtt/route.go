@@ -348,8 +348,8 @@ func (pub *publication) deliverShared(g *shareGroup) bool {
 
 // recordGroupDelivery records a shared subscription whose subscriber gets a QoS 2 message from memory, in
 // case the publisher retransmits it. qos is that of the delivery.
-func (pub *publication) recordGroupDelivery(g *shareGroup, member *session, qos byte) {
-	stored := qos > 0 && member.backlog != nil
+func (pub *publication) recordGroupDelivery(g *shareGroup, subscriber *session, qos byte) {
+	stored := qos > 0 && subscriber.backlog != nil
 	if self := pub.router.self; pub.sentQoS == 2 && !stored && self != nil && self.backlog != nil {
 		pub.groups = append(pub.groups, g)
 	}

@@ -15,7 +15,7 @@ import (
 //  2. router.commit submits the transaction to the store and returns immediately, so the reader can handle
 //     the next packet. The PUBACK or PUBREC waits in the client's ackQueue.
 //  3. The store writes the transaction, batched with others, and calls commit.done, in commit order.
-//  4. The completer goroutine takes over (Server.complete). It tells each session that its delivery is
+//  4. The completer goroutine takes over (completer.complete). It tells each session that its delivery is
 //     stored, sends the acknowledgements, and resumes the sessions that were waiting for the store.
 //
 // A commit has one of three outcomes. It succeeded; or it changed nothing, and the packet is rejected; or its

@@ -176,7 +176,7 @@ func (s *Store) commit(batch *pebble.Batch, durable bool) error {
 // receiving it and sending the result.
 func (s *Store) write() {
 	defer close(s.writer)
-	level := pebble.Sync
+	level := pebble.Sync // even if the caller needs no sync: fence.relaxed then makes logFile skip it
 	if s.opts.Replica {
 		level = pebble.NoSync
 	}

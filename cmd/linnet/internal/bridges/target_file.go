@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/file"
 )
 
-// newFile creates the target that is a directory.
+// newFile creates the target that writes messages to files.
 func newFile(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	f := &b.File
 	return file.New(file.Options{

@@ -21,6 +21,10 @@ func TestKindsAreKnownEverywhere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	adapter, err := os.ReadFile("../../../../rest/adapt/bridges.go")
+	if err != nil {
+		t.Fatal(err)
+	}
 	names, _, _ := strings.Cut(string(page[strings.Index(string(page), "const kinds = {"):]), "\n")
 	table, _, _ := strings.Cut(readPage(t, "bridges.md"), "```")
 	first := func(all [][]string) (words []string) {
@@ -34,6 +38,7 @@ func TestKindsAreKnownEverywhere(t *testing.T) {
 		"targets in targets.go":                      slices.Collect(maps.Keys(targets)),
 		"the enum of Bridge.Target in rest":          strings.Split(strings.TrimSuffix(target.Tag.Get("enum"), ",custom"), ","),
 		"kinds in dashboard/static/pages/bridges.js": first(regexp.MustCompile(`(\w+): '`).FindAllStringSubmatch(names, -1)),
+		"targetKinds in rest/adapt/bridges.go":       first(regexp.MustCompile(`\.Target": "(\w+)"`).FindAllStringSubmatch(string(adapter), -1)),
 		"the table in docs/bridges.md":               first(regexp.MustCompile("(?m)^\\| `(\\w+)`").FindAllStringSubmatch(table, -1)),
 	} {
 		if slices.Sort(kinds); !slices.Equal(kinds, want) {

@@ -3,23 +3,23 @@ package config
 // bridgeKind is a kind of system that a bridge forwards to. All that this package knows of
 // one is in its settings and in its row of the table.
 type bridgeKind struct {
-	name     string // of its key in a bridge
+	name     string // the name of its section in a bridge's configuration
 	settings bridgeSettings
-	topics   bool   // the settings name what is forwarded: filters and events do not
+	topics   bool   // the settings select the topics, so the bridge's filters and events do not apply
 	key      string // the setting that a rule's key replaces; "" if there is none
 	doc      string
 }
 
-// bridgeSettings are what a bridge must know of a system.
+// bridgeSettings are the settings for one kind of target.
 type bridgeSettings interface {
 	keys() Keys
 
 	// validate reports settings that cannot work.
 	validate(v *validation, path string)
 
-	// forRule adapts the settings for a rule's own connection, which sends messages as t
-	// says. What two connections cannot share gets the suffix. The topic is a template for
-	// the topic of the messages; "" leaves it as it is.
+	// forRule applies a rule's target t to the settings, for a rule that has its own connection. It appends
+	// suffix to names that must be unique for each connection. It returns a template for the topic of the
+	// messages, or "" to keep their topic.
 	forRule(t *RuleTarget, suffix string) (topic string)
 }
 
