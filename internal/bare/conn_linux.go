@@ -21,7 +21,7 @@ type Conn struct {
 	open   atomic.Pointer[Open] // nil while it is bare
 
 	mu           sync.Mutex // held while a bare descriptor is used
-	fd           int32      // -1 while it is open and not ours
+	fd           int32      // -1 while the connection is open and package net owns the descriptor
 	readExpired  bool       // a read deadline set since it became bare has expired
 	writeExpired bool       // likewise for a write deadline
 	users        int32      // holders of the descriptor; the last one closes it if Close was called
@@ -39,8 +39,8 @@ type Open struct {
 	}
 }
 
-// Of returns the Conn that conn is or, if it is a *net.TCPConn, one that takes it
-// over; nil if it is neither.
+// Of returns conn if it is a *Conn, or a new Conn that takes ownership of it if it is a *net.TCPConn.
+// Otherwise it returns nil.
 func Of(conn net.Conn) *Conn {
 	if c, ok := conn.(*Conn); ok {
 		return c
@@ -100,7 +100,7 @@ func (c *Conn) openLocked() (*Open, error) {
 		_ = file.SetReadDeadline(time.Now()) // if deadlines are unsupported, there can be no waiter
 	}
 	if c.writeExpired {
-		_ = file.SetWriteDeadline(time.Now()) // the same
+		_ = file.SetWriteDeadline(time.Now()) // likewise
 	}
 	c.readExpired, c.writeExpired = false, false
 	open := &Open{raw, file}
@@ -108,8 +108,8 @@ func (c *Conn) openLocked() (*Open, error) {
 	return open, nil
 }
 
-// IfBare calls f with the descriptor, which never blocks, if the connection is
-// bare; else it returns the open one.
+// IfBare calls f with the non-blocking descriptor if the connection is bare. Otherwise it returns the open
+// connection without calling f.
 func (c *Conn) IfBare(f func(fd int) error) (*Open, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,19 +122,19 @@ func (c *Conn) IfBare(f func(fd int) error) (*Open, error) {
 	return nil, f(int(c.fd))
 }
 
-// Serve calls f with the descriptor of the open connection at once, and whenever it
-// may be readable, until f returns true. Unlike a syscall.RawConn it lets f, and
-// whoever f waits for, call Close.
+// Serve calls f with the descriptor of the open connection, first immediately and then whenever it may be
+// readable, until f returns true. Unlike with a syscall.RawConn, f and any goroutine that f waits for may
+// call Close.
 func (c *Conn) Serve(open *Open, f func(fd uintptr) bool) error {
-	if err := c.use(); err != nil {
+	if err := c.acquire(); err != nil {
 		return err
 	}
 	defer c.Release()
 	return open.Raw.Read(f)
 }
 
-// use keeps the connection from being closed until Release.
-func (c *Conn) use() error {
+// acquire takes a reference that prevents the descriptor from being closed until Release.
+func (c *Conn) acquire() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -148,7 +148,7 @@ func (c *Conn) use() error {
 // called meanwhile. A connection taken over from package net has no descriptor to
 // return until it has been stripped: its creator may close it.
 func (c *Conn) Hold() (fd int, err error) {
-	if err := c.use(); err != nil {
+	if err := c.acquire(); err != nil {
 		return 0, err
 	}
 	if c.fd < 0 {
@@ -158,7 +158,7 @@ func (c *Conn) Hold() (fd int, err error) {
 	return int(c.fd), nil
 }
 
-// Release ends what Hold began.
+// Release drops the reference taken by Hold.
 func (c *Conn) Release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,9 +167,8 @@ func (c *Conn) Release() {
 	}
 }
 
-// Strip makes the connection bare and calls f with its descriptor. If it was open,
-// it gets a new descriptor, and forget is called with the old one before that is
-// closed. Nobody may read or write meanwhile.
+// Strip makes the connection bare and calls f with its descriptor. If it was open, it gets a new descriptor,
+// and forget is called with the old one before that is closed. There must be no concurrent reads or writes.
 func (c *Conn) Strip(forget func(fd int), f func(fd int) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -235,7 +234,7 @@ func (c *Conn) Close() error {
 		_ = syscall.Shutdown(int(c.fd), syscall.SHUT_RDWR) // the peer may be gone
 		return nil
 	}
-	_ = open.Raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) }) // the same
+	_ = open.Raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) }) // likewise
 	return open.conn.SetReadDeadline(time.Now())
 }
 
@@ -246,7 +245,7 @@ func (c *Conn) closeLocked() error {
 	return os.NewSyscallError("close", syscall.Close(int(c.fd)))
 }
 
-// CloseWrite ends this side of the connection.
+// CloseWrite shuts down the writing side of the connection.
 func (c *Conn) CloseWrite() error {
 	return c.Control(func(fd int) error { return os.NewSyscallError("shutdown", syscall.Shutdown(fd, syscall.SHUT_WR)) })
 }
@@ -261,7 +260,7 @@ func (c *Conn) Control(f func(fd int) error) error {
 	return errors.Join(closed, err)
 }
 
-// SyscallConn opens the connection.
+// SyscallConn opens the connection if it is bare, and returns its raw connection.
 func (c *Conn) SyscallConn() (syscall.RawConn, error) {
 	open, err := c.Open()
 	if err != nil {
@@ -270,7 +269,7 @@ func (c *Conn) SyscallConn() (syscall.RawConn, error) {
 	return open.Raw, nil
 }
 
-// Read opens the connection.
+// Read opens the connection if it is bare, and reads from it.
 func (c *Conn) Read(b []byte) (int, error) {
 	open, err := c.Open()
 	if err != nil {
@@ -279,7 +278,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return open.conn.Read(b)
 }
 
-// Write opens the connection.
+// Write opens the connection if it is bare, and writes to it.
 func (c *Conn) Write(b []byte) (int, error) {
 	open, err := c.Open()
 	if err != nil {
@@ -288,13 +287,13 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return open.conn.Write(b)
 }
 
-// SetDeadline is SetReadDeadline and SetWriteDeadline.
+// SetDeadline sets both the read and the write deadline.
 func (c *Conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// SetReadDeadline bounds future reads. An expired deadline wakes any waiter. A bare
-// connection has none; the deadline then applies to whoever opens it to wait.
+// SetReadDeadline sets the deadline for reads. An expired deadline wakes any blocked reader. A bare
+// connection has no blocked readers, so the deadline takes effect when it is next opened.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	open, err := c.openForDeadline(t, &c.readExpired)
 	if open == nil {
@@ -303,7 +302,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	return open.conn.SetReadDeadline(t)
 }
 
-// SetWriteDeadline bounds future writes.
+// SetWriteDeadline sets the deadline for writes.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	open, err := c.openForDeadline(t, &c.writeExpired)
 	if open == nil {
@@ -312,9 +311,9 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 	return open.conn.SetWriteDeadline(t)
 }
 
-// openForDeadline opens the connection if a caller may wait on it until t. If it stays bare, over records
-// whether t has passed.
-func (c *Conn) openForDeadline(t time.Time, over *bool) (*Open, error) {
+// openForDeadline opens the connection if t is in the future, since a caller may then block on it. If it
+// stays bare, expired records whether t has passed.
+func (c *Conn) openForDeadline(t time.Time, expired *bool) (*Open, error) {
 	if open := c.open.Load(); open != nil {
 		return open, nil
 	}
@@ -323,11 +322,11 @@ func (c *Conn) openForDeadline(t time.Time, over *bool) (*Open, error) {
 	if t.After(time.Now()) || c.open.Load() != nil || c.closed {
 		return c.openLocked()
 	}
-	*over = !t.IsZero()
+	*expired = !t.IsZero()
 	return nil, nil
 }
 
-// LocalAddr returns this end, a *net.TCPAddr.
+// LocalAddr returns the local address, a *net.TCPAddr.
 func (c *Conn) LocalAddr() net.Addr {
 	var name syscall.Sockaddr
 	err := c.Control(func(fd int) (err error) { name, err = syscall.Getsockname(fd); return err })
@@ -337,13 +336,13 @@ func (c *Conn) LocalAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(addrPort(name))
 }
 
-// RemoteAddr returns the other end, a *net.TCPAddr.
+// RemoteAddr returns the peer's address, a *net.TCPAddr.
 func (c *Conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
 // Remote returns the peer's address, with IPv4 addresses unmapped.
 func (c *Conn) Remote() netip.AddrPort { return c.remote }
 
-// addrPort is the address in a TCP socket's name.
+// addrPort converts a TCP socket address to a netip.AddrPort.
 func addrPort(name syscall.Sockaddr) netip.AddrPort {
 	switch name := name.(type) {
 	case *syscall.SockaddrInet4:
@@ -358,7 +357,7 @@ func addrPort(name syscall.Sockaddr) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// zone is the name of a network interface as package net writes it in addresses.
+// zone returns the IPv6 zone for an interface index, as package net formats it.
 func zone(index uint32) string {
 	if at, err := net.InterfaceByIndex(int(index)); err == nil {
 		return at.Name

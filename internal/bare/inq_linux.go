@@ -12,7 +12,7 @@ const tcpInq = 36
 // did not come from Listener, if the kernel supports that.
 func EnableInq(fd int) { _ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, tcpInq, 1) }
 
-// inqSize is the size of the kernel's report: a header and a number.
+// inqSize is the size of a TCP_INQ control message: a header and a padded integer.
 const inqSize = syscall.SizeofCmsghdr + 8
 
 // bytesLeft returns the number of unread bytes in a TCP_INQ control message, or -1 if there is none. The

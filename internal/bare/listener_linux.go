@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// listener accepts connections that are bare. Go's own would register each with
-// its poller, which costs more time than the accept.
+// listener accepts bare connections. A net.TCPListener would register each one with Go's poller, which takes
+// longer than the accept itself.
 type listener struct {
 	file *os.File // package net's listener cannot be waited on
 	raw  syscall.RawConn
@@ -34,7 +34,7 @@ func Listener(l net.Listener) (net.Listener, error) {
 		_ = file.Close() // the earlier error is the one that matters
 		return nil, err
 	}
-	_ = raw.Control(func(fd uintptr) { // connections inherit it; without it Receive reports less
+	_ = raw.Control(func(fd uintptr) { // accepted connections inherit it; without it, Receive always reports more data
 		EnableInq(int(fd))
 	})
 	return &listener{file, raw, l.Addr()}, nil
@@ -58,7 +58,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &Conn{fd: int32(fd), remote: addrPort(from)}, nil
 }
 
-// accept skips connections that left before they were accepted.
+// accept accepts one connection, skipping any that were aborted while in the backlog.
 func accept(listening int) (fd int, from syscall.Sockaddr, err error) {
 	for {
 		fd, from, err = syscall.Accept4(listening, syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC)
@@ -68,7 +68,7 @@ func accept(listening int) (fd int, from syscall.Sockaddr, err error) {
 	}
 }
 
-// Close ends Accept with net.ErrClosed.
+// Close closes the listener. A blocked Accept returns net.ErrClosed.
 func (l *listener) Close() error {
 	err := l.file.Close()
 	if errors.Is(err, os.ErrClosed) {

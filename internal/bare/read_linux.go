@@ -5,9 +5,8 @@ import (
 	"unsafe"
 )
 
-// Read reads once from a socket that does not block, without notifying Go's scheduler. Unlike Receive it
-// takes no control messages: on a Unix socket they can hold file descriptors, which would stay open. See
-// unix(7).
+// Read reads once from a non-blocking socket, without notifying Go's scheduler. Unlike Receive, it does not
+// accept control messages: on a Unix socket they can carry file descriptors, which would leak. See unix(7).
 func Read(fd int, b []byte) (n int, err error) {
 	got, _, errno := syscall.RawSyscall(syscall.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b))) //nolint:gosec // the kernel uses it during the call only
 	if errno != 0 {

@@ -11,25 +11,24 @@ import (
 // when a call moves only a few bytes. Each call requests non-blocking mode itself, since a descriptor that
 // someone has made blocking would stall the whole process.
 
-// Receive reads once from a socket without waiting, into a buffer of at least one byte.
-// more reports whether there may be more to read, the end of the connection included; if
-// it is false, Go's poller announces what comes next, except for a reset that arrived
-// before the read, which the next read finds. Connections from Listener avoid the final
+// Receive does one non-blocking read from a socket into b, which must not be empty. more reports whether
+// there may be more to read, including EOF. If it is false, Go's poller signals the next event, except for a
+// reset that arrived before the read, which the next read detects. Connections from Listener avoid the final
 // empty read.
 func Receive(fd int, b []byte) (n int, more bool, err error) {
-	var said [inqSize]byte
+	var cmsg [inqSize]byte
 	into := syscall.Iovec{Base: &b[0]}
 	into.SetLen(len(b))
-	msg := syscall.Msghdr{Iov: &into, Iovlen: 1, Control: &said[0]}
-	msg.SetControllen(len(said))
+	msg := syscall.Msghdr{Iov: &into, Iovlen: 1, Control: &cmsg[0]}
+	msg.SetControllen(len(cmsg))
 	got, _, errno := syscall.RawSyscall(syscall.SYS_RECVMSG, uintptr(fd), uintptr(unsafe.Pointer(&msg)), syscall.MSG_DONTWAIT) //nolint:gosec // the kernel uses it during the call only
 	if errno != 0 {
 		return 0, false, errno
 	}
-	return int(got), bytesLeft(said[:msg.Controllen]) != 0, nil
+	return int(got), bytesLeft(cmsg[:msg.Controllen]) != 0, nil
 }
 
-// Send writes once to a socket without waiting, at least one byte.
+// Send does one non-blocking write to a socket. b must not be empty.
 func Send(fd int, b []byte) (n int, err error) {
 	sent, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), syscall.MSG_DONTWAIT, 0, 0) //nolint:gosec // the kernel uses it during the call only
 	if errno != 0 {
@@ -38,8 +37,8 @@ func Send(fd int, b []byte) (n int, err error) {
 	return int(sent), nil
 }
 
-// maxParts is the most parts that SendParts writes: enough for the large packets
-// read at one time, and the bytes between them.
+// maxParts is the maximum number of parts that SendParts writes. It is enough for the large packets of one
+// read, and the bytes between them.
 const maxParts = 72
 
 // SendParts is like Send for several slices, of which it may write only the first few.

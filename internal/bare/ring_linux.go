@@ -23,45 +23,45 @@ func SendAll(all []Transfer) { transferAll(opSend, all, Send) }
 // ReceiveAll reads once from several sockets in the same way, without waiting.
 func ReceiveAll(all []Transfer) { transferAll(opReceive, all, receive) }
 
-// transferAll uses a ring for the transfers, and calls one for those that no ring makes.
-func transferAll(op uint8, all []Transfer, one func(fd int, b []byte) (int, error)) {
+// transferAll performs the transfers through a ring, and falls back to calling single for any that remain.
+func transferAll(op uint8, all []Transfer, single func(fd int, b []byte) (int, error)) {
 	if len(all) > 1 {
 		all = all[ringTransfers(op, all):]
 	}
-	transferEach(all, one)
+	transferEach(all, single)
 }
 
-// ringTransfers makes transfers through a ring, and returns how many it made.
-func ringTransfers(op uint8, all []Transfer) (made int) {
-	r := rings.borrow()
+// ringTransfers performs transfers through a ring, and returns how many it performed.
+func ringTransfers(op uint8, all []Transfer) (done int) {
+	r := rings.get()
 	if r == nil {
 		return 0
 	}
-	defer rings.giveBack(r)
-	for made < len(all) {
-		n := r.transfer(op, all[made:min(made+ringSize, len(all))])
+	defer rings.put(r)
+	for done < len(all) {
+		n := r.transfer(op, all[done:min(done+ringSize, len(all))])
 		if n == 0 {
 			break
 		}
-		made += n
+		done += n
 	}
-	return made
+	return done
 }
 
 // rings is the process's pool of rings. It grows on demand, up to the number of processors.
 var rings ringPool
 
 type ringPool struct {
-	none atomic.Bool // io_uring is not available to this process
+	unavailable atomic.Bool // io_uring is not available to this process
 
-	mu   sync.Mutex
-	free []*ring
-	made int
+	mu      sync.Mutex
+	free    []*ring
+	created int
 }
 
-// borrow returns a ring, nil if there is none.
-func (p *ringPool) borrow() *ring {
-	if p.none.Load() {
+// get returns a ring from the pool, or nil if none is available.
+func (p *ringPool) get() *ring {
+	if p.unavailable.Load() {
 		return nil
 	}
 	p.mu.Lock()
@@ -71,20 +71,20 @@ func (p *ringPool) borrow() *ring {
 		p.free = p.free[:n-1]
 		return r
 	}
-	if p.made == runtime.NumCPU() {
+	if p.created == runtime.NumCPU() {
 		return nil
 	}
 	r, err := newRing()
 	switch errno := syscall.Errno(0); {
 	case err == nil:
-		p.made++
-	case !errors.As(err, &errno) || !errno.Temporary(): // otherwise the process has too many files open
-		p.none.Store(true)
+		p.created++
+	case !errors.As(err, &errno) || !errno.Temporary(): // a temporary error means too many open files
+		p.unavailable.Store(true)
 	}
 	return r
 }
 
-func (p *ringPool) giveBack(r *ring) {
+func (p *ringPool) put(r *ring) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.free = append(p.free, r)
@@ -95,8 +95,8 @@ type ring struct {
 	fd          int
 	shared      [][]byte // shared with the kernel; the fields below point into it
 	submissions []submission
-	submitted   *atomic.Uint32 // total so far
-	taken       *atomic.Uint32 // consumed by the kernel
+	submitted   *atomic.Uint32 // tail of the submission queue: the total submitted so far
+	consumed    *atomic.Uint32 // head of the submission queue: the total consumed by the kernel
 	completions []completion
 	completed   *atomic.Uint32
 	seen        *atomic.Uint32 // completions read so far
@@ -104,8 +104,8 @@ type ring struct {
 	transfers []Transfer // in flight; keeps their bytes from moving
 }
 
-// ringSize is how many writes a ring makes with one call, a power of 2. The calling
-// thread is held up by all of them.
+// ringSize is the maximum number of transfers per system call, a power of 2. The calling thread is busy until
+// all of them are done.
 const ringSize = 32
 
 // submission is struct io_uring_sqe, as used for a send.
@@ -143,15 +143,15 @@ type ringParameters struct {
 }
 
 const (
-	setupRing = 425 // io_uring_setup
-	enterRing = 426 // io_uring_enter
+	sysRingSetup = 425 // io_uring_setup
+	sysRingEnter = 426 // io_uring_enter
 
-	ringAt        = 0 // offsets to map a ring and its submissions
-	submissionsAt = 0x10000000
+	ringOffset        = 0 // offsets to map a ring and its submissions
+	submissionsOffset = 0x10000000
 
-	opSend    = 26 // IORING_OP_SEND
-	opReceive = 27 // IORING_OP_RECV
-	awaitAll  = 1  // IORING_ENTER_GETEVENTS; there is nothing to wait for, since no transfer waits
+	opSend         = 26 // IORING_OP_SEND
+	opReceive      = 27 // IORING_OP_RECV
+	enterGetEvents = 1  // IORING_ENTER_GETEVENTS; there is nothing to wait for, since no transfer waits
 
 	// ringFeatures are IORING_FEAT_SINGLE_MMAP and NATIVE_WORKERS: the second came
 	// with Linux 5.12, by which time non-blocking writes had long been honored.
@@ -160,7 +160,7 @@ const (
 
 func newRing() (_ *ring, err error) {
 	var p ringParameters
-	fd, _, errno := syscall.Syscall(setupRing, ringSize, uintptr(unsafe.Pointer(&p)), 0) //nolint:gosec // the kernel uses it during the call only
+	fd, _, errno := syscall.Syscall(sysRingSetup, ringSize, uintptr(unsafe.Pointer(&p)), 0) //nolint:gosec // the kernel uses it during the call only
 	if errno != 0 {
 		return nil, os.NewSyscallError("io_uring_setup", errno)
 	}
@@ -174,26 +174,26 @@ func newRing() (_ *ring, err error) {
 		return nil, errors.ErrUnsupported
 	}
 	end := p.completion.entries + p.completions*uint32(unsafe.Sizeof(completion{}))
-	shared, err := r.share(ringAt, max(end, p.submission.array+4*p.submissions))
+	shared, err := r.mmap(ringOffset, max(end, p.submission.array+4*p.submissions))
 	if err != nil {
 		return nil, err
 	}
-	submissions, err := r.share(submissionsAt, p.submissions*uint32(unsafe.Sizeof(submission{})))
+	submissions, err := r.mmap(submissionsOffset, p.submissions*uint32(unsafe.Sizeof(submission{})))
 	if err != nil {
 		return nil, err
 	}
-	for i := range p.submissions { // the n-th submission is always at the n-th place
-		*at[uint32](shared, p.submission.array+4*i) = i
+	for i := range p.submissions { // submission n always uses slot n
+		*pointerAt[uint32](shared, p.submission.array+4*i) = i
 	}
-	r.submissions = unsafe.Slice(at[submission](submissions, 0), p.submissions) //nolint:gosec // as many were mapped
-	r.submitted, r.taken = at[atomic.Uint32](shared, p.submission.tail), at[atomic.Uint32](shared, p.submission.head)
-	r.completions = unsafe.Slice(at[completion](shared, p.completion.entries), p.completions) //nolint:gosec // the same
-	r.completed, r.seen = at[atomic.Uint32](shared, p.completion.tail), at[atomic.Uint32](shared, p.completion.head)
+	r.submissions = unsafe.Slice(pointerAt[submission](submissions, 0), p.submissions) //nolint:gosec // as many were mapped
+	r.submitted, r.consumed = pointerAt[atomic.Uint32](shared, p.submission.tail), pointerAt[atomic.Uint32](shared, p.submission.head)
+	r.completions = unsafe.Slice(pointerAt[completion](shared, p.completion.entries), p.completions) //nolint:gosec // the same
+	r.completed, r.seen = pointerAt[atomic.Uint32](shared, p.completion.tail), pointerAt[atomic.Uint32](shared, p.completion.head)
 	return r, nil
 }
 
-// share maps memory that the kernel shares with the process.
-func (r *ring) share(offset int64, size uint32) ([]byte, error) {
+// mmap maps memory that the kernel shares with the process.
+func (r *ring) mmap(offset int64, size uint32) ([]byte, error) {
 	b, err := syscall.Mmap(r.fd, offset, int(size), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED|syscall.MAP_POPULATE)
 	if err != nil {
 		return nil, os.NewSyscallError("mmap", err)
@@ -204,19 +204,19 @@ func (r *ring) share(offset int64, size uint32) ([]byte, error) {
 
 func (r *ring) close() {
 	for _, b := range r.shared {
-		_ = syscall.Munmap(b) // it was mapped
+		_ = syscall.Munmap(b) // cannot fail for a valid mapping
 	}
 	_ = syscall.Close(r.fd) // the error cannot be handled
 }
 
-// at returns the kernel's value at an offset in the mapped memory.
-func at[T any](mapped []byte, offset uint32) *T {
+// pointerAt returns a pointer to the value at an offset in the mapped memory.
+func pointerAt[T any](mapped []byte, offset uint32) *T {
 	return (*T)(unsafe.Pointer(&mapped[offset])) //nolint:gosec // the kernel says that it is there
 }
 
-// transfer makes the first transfers and returns how many: not all if the kernel refuses
-// one or is short of memory.
-func (r *ring) transfer(op uint8, all []Transfer) (made int) {
+// transfer performs the transfers in order and returns how many it performed. It stops early if the kernel
+// rejects one or is short of memory.
+func (r *ring) transfer(op uint8, all []Transfer) (done int) {
 	r.transfers = all
 	first := r.submitted.Load()
 	for i := range all {
@@ -228,9 +228,9 @@ func (r *ring) transfer(op uint8, all []Transfer) (made int) {
 	}
 	n := uint32(len(all))
 	r.submitted.Store(first + n)
-	_, _, _ = syscall.RawSyscall6(enterRing, uintptr(r.fd), uintptr(n), uintptr(n), awaitAll, 0, 0) // taken has the result
-	n = r.taken.Load() - first
-	r.submitted.Store(first + n) // the others go back to the caller
+	_, _, _ = syscall.RawSyscall6(sysRingEnter, uintptr(r.fd), uintptr(n), uintptr(n), enterGetEvents, 0, 0) // r.consumed shows the result
+	n = r.consumed.Load() - first
+	r.submitted.Store(first + n) // withdraw the rest, which the caller handles
 	r.recordResults()
 	r.transfers = nil
 	return int(n)

@@ -5,7 +5,7 @@ package boundedmap
 // Map evicts roughly the least recently used entries: entries live in two generations, and when
 // the younger is full, the older is dropped. It is not safe for concurrent use.
 type Map[K comparable, V any] struct {
-	size       int // of a generation
+	size       int // maximum entries per generation
 	young, old map[K]*V
 }
 
@@ -48,5 +48,5 @@ func (m *Map[K, V]) put(k K, v *V) {
 // Len returns how many entries there are.
 func (m *Map[K, V]) Len() int { return len(m.young) + len(m.old) }
 
-// Clear forgets all of them.
+// Clear removes all entries.
 func (m *Map[K, V]) Clear() { m.young, m.old = map[K]*V{}, nil }

@@ -35,7 +35,7 @@ func Borrow(n int) []byte {
 	return make([]byte, 0, n)
 }
 
-// GiveBack returns a borrowed buffer. Nobody may hold a slice of it anymore.
+// GiveBack returns a borrowed buffer to its pool. No slice of it may be used afterward.
 func GiveBack(b []byte) {
 	switch cap(b) {
 	case Small:
@@ -47,8 +47,8 @@ func GiveBack(b []byte) {
 	}
 }
 
-// Grow returns b with room for n more bytes, moved to a larger borrowed buffer if
-// need be; the old one is given back.
+// Grow returns b with room for n more bytes. If necessary, it copies b to a larger borrowed buffer and
+// returns the old one to its pool.
 func Grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -62,8 +62,8 @@ func Grow(b []byte, n int) []byte {
 	return grown
 }
 
-// Shrink reduces a buffer to what a waiting connection needs: nothing if it holds
-// no bytes, else about as much as it holds.
+// Shrink reduces a buffer for an idle connection. It returns nil if b is empty, and otherwise a buffer not
+// much larger than the contents.
 func Shrink(b []byte) []byte {
 	if len(b) == 0 {
 		GiveBack(b)

@@ -30,10 +30,10 @@ type Client struct {
 	aliases map[uint16]string   // Topic Aliases of the server; owned by the reader
 
 	lastWrite  atomic.Int64 // unix nanoseconds
-	unanswered atomic.Bool  // a PINGREQ waits for any sign of life
-	busy       atomic.Bool  // OnMessage runs, so nothing is read
+	unanswered atomic.Bool  // nothing has been received since the last PINGREQ
+	busy       atomic.Bool  // OnMessage is running, so nothing is being read
 
-	receiving chan struct{} // its one slot is held from OnMessage until the acknowledgment
+	receiving chan struct{} // a semaphore, held from OnMessage until the acknowledgment is sent
 
 	writeMu sync.Mutex // one packet at a time is encoded and written
 	buf     []byte
@@ -43,7 +43,7 @@ type Client struct {
 	nextID uint16
 	err    error
 
-	done       chan struct{} // closed with err set
+	done       chan struct{} // closed after err is set
 	goroutines sync.WaitGroup
 }
 
@@ -52,7 +52,7 @@ type Client struct {
 func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	o, err := o.withDefaults()
 	if err != nil {
-		conn.Close() // it was handed over
+		conn.Close() // Connect owns conn
 		return nil, err
 	}
 	connack, reader, err := Handshake(ctx, conn, o.connect())
@@ -78,13 +78,13 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 // from the Reader. A refusal is a *RefusedError, and the end of the stream is
 // ErrNoAnswer.
 func Handshake(ctx context.Context, conn net.Conn, pk *packets.Connect) (*packets.Connack, *packets.Reader, error) {
-	heard := &beginning{from: conn}
-	reader := packets.NewReader(heard, 0)
+	sniffer := &protocolSniffer{from: conn}
+	reader := packets.NewReader(sniffer, 0)
 	reader.SetVersion(pk.Version)
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) }) // a dead connection needs none
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) }) // fails only if the connection is already closed
 	ack, err := handshake(conn, reader, pk)
-	if wrong := heard.noMQTT(); wrong != nil && err != nil {
-		err = wrong
+	if mismatch := sniffer.protocolError(); mismatch != nil && err != nil {
+		err = mismatch
 	}
 	if !stop() {
 		err = contextCause(ctx, err)
@@ -104,7 +104,7 @@ func handshake(conn net.Conn, reader *packets.Reader, pk *packets.Connect) (*pac
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, ErrNoAnswer
 	}
-	if _, wrong := errors.AsType[*packets.Error](err); wrong && pk.Version == packets.V5 {
+	if _, mismatch := errors.AsType[*packets.Error](err); mismatch && pk.Version == packets.V5 {
 		return nil, fmt.Errorf("%w: the server may know older versions of MQTT only", err) // an older CONNACK has no properties
 	}
 	if err != nil {
@@ -126,21 +126,21 @@ func (c *Client) apply(o *Options) {
 	if p := &c.connack.Properties; p.Has(packets.PropServerKeepAlive) {
 		c.keepAlive = time.Duration(p.ServerKeepAlive) * time.Second
 	}
-	places := o.Inflight
-	if most := int(c.connack.Properties.ReceiveMaximum); most > 0 {
-		places = min(places, most)
+	slots := o.Inflight
+	if limit := int(c.connack.Properties.ReceiveMaximum); limit > 0 {
+		slots = min(slots, limit)
 	}
-	c.window = make(chan struct{}, places)
+	c.window = make(chan struct{}, slots)
 }
 
-// Connack is the server's answer to the CONNECT.
+// Connack returns the server's response to the CONNECT.
 func (c *Client) Connack() *packets.Connack { return c.connack }
 
 // Done is closed when the connection has ended. Err returns the reason.
 func (c *Client) Done() <-chan struct{} { return c.done }
 
-// Err is nil while the connection lasts. After Disconnect and Close it is
-// ErrClosed, after a DISCONNECT from the server a *DisconnectedError.
+// Err returns nil while the connection is open, ErrClosed after Disconnect or Close, and a *DisconnectedError
+// after a DISCONNECT from the server.
 func (c *Client) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +182,7 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// setErr keeps the first reason for the end.
+// setErr records why the connection ended, unless a reason is already set.
 func (c *Client) setErr(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -191,7 +191,7 @@ func (c *Client) setErr(err error) {
 	}
 }
 
-// finish ends the connection and every flow that waits.
+// finish closes the connection and fails all pending flows.
 func (c *Client) finish(err error) {
 	c.setErr(err)
 	c.mu.Lock()
@@ -204,7 +204,7 @@ func (c *Client) finish(err error) {
 	}
 }
 
-// write encodes and sends one packet. A connection error ends it.
+// write encodes and sends one packet. A write error closes the connection.
 func (c *Client) write(pk packets.Packet) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
@@ -219,8 +219,8 @@ func (c *Client) write(pk packets.Packet) error {
 	if cap(c.buf) > maxRetainedBuffer {
 		c.buf = nil
 	}
-	if most := c.connack.Properties.MaximumPacketSize; most > 0 && uint64(len(b)) > uint64(most) {
-		return fmt.Errorf("%s of %d bytes is too large: the server takes %d", pk.Type(), len(b), most)
+	if limit := c.connack.Properties.MaximumPacketSize; limit > 0 && uint64(len(b)) > uint64(limit) {
+		return fmt.Errorf("%s of %d bytes is too large: the server takes %d", pk.Type(), len(b), limit)
 	}
 	if pk.Type() == packets.TypeDisconnect {
 		c.setErr(ErrClosed) // nothing may follow it [MQTT-3.14.4-2]
@@ -228,7 +228,7 @@ func (c *Client) write(pk packets.Packet) error {
 	if _, err := c.conn.Write(b); err != nil {
 		select {
 		case <-c.done:
-			return c.Err() // the reader has closed the connection meanwhile, and knows why
+			return c.Err() // the reader has closed the connection and recorded the reason
 		default:
 		}
 		err = fmt.Errorf("send %s: %w", pk.Type(), err)
@@ -239,10 +239,10 @@ func (c *Client) write(pk packets.Packet) error {
 	return nil
 }
 
-// maxRetainedBuffer is how large the encoding buffer may stay between packets.
+// maxRetainedBuffer is the largest encoding buffer that is reused for the next packet.
 const maxRetainedBuffer = 64 << 10
 
-// randomID creates a ClientID fit for MQTT 3.1.
+// randomID generates a Client Identifier that is valid in MQTT 3.1.
 func randomID() string {
 	var b [6]byte
 	_, _ = rand.Read(b[:]) // crypto/rand never fails

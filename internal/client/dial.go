@@ -35,8 +35,8 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	defer cancel()
 	t.DialQUIC = o.DialQUIC
 	conn, err := t.Dial(ctx, new(net.Dialer), o.TLS)
-	if wrong, ok := errors.AsType[x509.HostnameError](err); ok {
-		return nil, fmt.Errorf("%w: connect by a name that the certificate has, or make one for %s, as linnet certs --host %s does", err, wrong.Host, wrong.Host)
+	if mismatch, ok := errors.AsType[x509.HostnameError](err); ok {
+		return nil, fmt.Errorf("%w: connect by a name that the certificate has, or make one for %s, as linnet certs --host %s does", err, mismatch.Host, mismatch.Host)
 	}
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 func (t *Target) Dial(ctx context.Context, d *net.Dialer, config *tls.Config) (net.Conn, error) {
 	conn, err := t.dial(ctx, d, config)
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", t.Address, contextCause(ctx, plain(err)))
+		return nil, fmt.Errorf("connect to %s: %w", t.Address, contextCause(ctx, unwrapDialError(err)))
 	}
 	return conn, nil
 }
@@ -65,7 +65,7 @@ func (t *Target) dial(ctx context.Context, d *net.Dialer, config *tls.Config) (n
 	case "mqtts":
 		secure := tls.Dialer{NetDialer: d, Config: config}
 		conn, err := secure.DialContext(ctx, "tcp", t.Address)
-		return conn, withoutTLS(err)
+		return conn, explainTLSError(err)
 	case "ws", "wss":
 		return t.dialWebSocket(ctx, d, config)
 	case "quic":
@@ -75,7 +75,7 @@ func (t *Target) dial(ctx context.Context, d *net.Dialer, config *tls.Config) (n
 	}
 }
 
-// DialFunc opens a stream to "host:port", from an address of this machine unless that is nil.
+// DialFunc opens a stream to "host:port". from is the local address to use, or nil for any.
 type DialFunc = func(ctx context.Context, address string, from net.IP, config *tls.Config) (net.Conn, error)
 
 func (t *Target) dialQUIC(ctx context.Context, d *net.Dialer, config *tls.Config) (net.Conn, error) {
@@ -93,32 +93,33 @@ func (t *Target) dialWebSocket(ctx context.Context, tcp *net.Dialer, config *tls
 	reason := ""
 	d := ws.Dialer{
 		Protocols: []string{"mqtt"}, TLSConfig: config, NetDial: tcp.DialContext,
-		OnStatusError: func(_ int, _ []byte, answer io.Reader) { reason = reasonIn(answer) },
+		OnStatusError: func(_ int, _ []byte, answer io.Reader) { reason = responseReason(answer) },
 	}
-	conn, early, handshake, err := d.Dial(ctx, t.Scheme+"://"+t.Address+t.Path)
+	conn, buffered, handshake, err := d.Dial(ctx, t.Scheme+"://"+t.Address+t.Path)
 	if status, ok := errors.AsType[ws.StatusError](err); ok {
 		return nil, fmt.Errorf("the server answered HTTP %d instead of a WebSocket at %s%s", int(status), t.Path, reason)
 	}
 	if err != nil {
-		return nil, withoutTLS(err)
+		return nil, explainTLSError(err)
 	}
 	if handshake.Protocol != "mqtt" { // [MQTT-6.0.0-4]
 		conn.Close() // the error that matters is this one
 		return nil, errors.New("the WebSocket server does not speak the subprotocol mqtt")
 	}
-	return newWebSocketConn(conn, early), nil
+	return newWebSocketConn(conn, buffered), nil
 }
 
-// maxReasonBytes is how much of an answer is shown.
+// maxReasonBytes limits how much of an HTTP response body an error includes.
 const maxReasonBytes = 200
 
-// reasonIn returns the body of an HTTP response, if it is a short, human-readable text.
-func reasonIn(answer io.Reader) string {
+// responseReason returns the first line of a plain text HTTP response body, as a suffix for an error message,
+// or "".
+func responseReason(answer io.Reader) string {
 	resp, err := http.ReadResponse(bufio.NewReader(answer), nil)
 	if err != nil || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
 		return ""
 	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxReasonBytes)) // what has come is enough
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxReasonBytes)) // a partial body is good enough
 	_ = resp.Body.Close()                                            // read-only, so the error does not matter
 	if line, _, _ := strings.Cut(string(text), "\n"); line != "" {
 		return ": " + line
@@ -126,8 +127,8 @@ func reasonIn(answer io.Reader) string {
 	return ""
 }
 
-// withoutTLS names the cause if a server does not answer with TLS.
-func withoutTLS(err error) error {
+// explainTLSError returns a more helpful error if the server does not seem to use TLS.
+func explainTLSError(err error) error {
 	if _, other := errors.AsType[tls.RecordHeaderError](err); other {
 		return ErrNoTLS
 	}
@@ -137,15 +138,15 @@ func withoutTLS(err error) error {
 	return err
 }
 
-// plain strips the error wrapper that only repeats the operation and the address.
-func plain(err error) error {
+// unwrapDialError strips the error wrapper that only repeats the operation and the address.
+func unwrapDialError(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return op.Err
 	}
 	return err
 }
 
-// contextCause returns why a context ended, if that is why the operation failed.
+// contextCause returns the cause of ctx if ctx is done, and err otherwise.
 func contextCause(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause

@@ -10,10 +10,10 @@ import (
 
 // Flow is a packet that was sent and waits for its acknowledgment.
 type Flow struct {
-	client *Client
-	ends   packets.Type // the packet that ends it
-	window bool         // it takes a slot in the inflight window
-	result chan result  // buffers the single result
+	client    *Client
+	finalAck  packets.Type // the acknowledgment that completes the flow
+	holdsSlot bool         // it takes a slot in the inflight window
+	result    chan result  // buffers the single result
 }
 
 // result is the content of an acknowledgment.
@@ -25,12 +25,12 @@ type result struct {
 // RejectedError is an acknowledgment that refuses a message.
 type RejectedError struct {
 	Code   packets.Code
-	Reason string // the server's text, if any
+	Reason string // the Reason String, if any
 }
 
-// Error returns the code's text, and the server's.
+// Error describes the code, and includes the server's Reason String.
 func (e *RejectedError) Error() string {
-	return "the server rejected the message: " + words(e.Code, e.Reason)
+	return "the server rejected the message: " + describeCode(e.Code, e.Reason)
 }
 
 // Unwrap returns the code.
@@ -64,7 +64,7 @@ func (c *Client) Start(ctx context.Context, pk *packets.Publish) (*Flow, error) 
 	return nil, fmt.Errorf("publish with QoS %d: use 0, 1 or 2", pk.QoS)
 }
 
-// Wait returns when the flow is over, ctx ends or the connection does.
+// Wait blocks until the flow completes, ctx is done, or the connection is closed.
 func (f *Flow) Wait(ctx context.Context) error {
 	r, err := f.wait(ctx)
 	if err != nil {
@@ -89,7 +89,7 @@ func (f *Flow) wait(ctx context.Context) (result, error) {
 		return result{}, context.Cause(ctx)
 	case <-f.client.done:
 		select {
-		case r := <-f.result: // it came before the end
+		case r := <-f.result: // it arrived before the connection was closed
 			return r, nil
 		default:
 			return result{}, f.client.Err()
@@ -113,8 +113,7 @@ func (c *Client) Subscribe(ctx context.Context, props packets.Properties, subs .
 	return r.codes, err
 }
 
-// Unsubscribe ends subscriptions and returns the server's codes, which only v5
-// servers send.
+// Unsubscribe removes subscriptions and returns the server's codes, which only v5 servers send.
 func (c *Client) Unsubscribe(ctx context.Context, props packets.Properties, filters ...string) ([]packets.Code, error) {
 	f, err := c.start(ctx, packets.TypeUnsuback, false, func(id uint16) packets.Packet {
 		return &packets.Unsubscribe{PacketID: id, Filters: filters, Properties: props}
@@ -126,9 +125,9 @@ func (c *Client) Unsubscribe(ctx context.Context, props packets.Properties, filt
 	return r.codes, err
 }
 
-// start gives a packet its identifier and sends it.
-func (c *Client) start(ctx context.Context, ends packets.Type, window bool, packet func(id uint16) packets.Packet) (*Flow, error) {
-	f := &Flow{client: c, ends: ends, window: window, result: make(chan result, 1)}
+// start assigns a Packet Identifier to a packet and sends it.
+func (c *Client) start(ctx context.Context, finalAck packets.Type, window bool, packet func(id uint16) packets.Packet) (*Flow, error) {
+	f := &Flow{client: c, finalAck: finalAck, holdsSlot: window, result: make(chan result, 1)}
 	if window {
 		select {
 		case c.window <- struct{}{}:
@@ -143,13 +142,13 @@ func (c *Client) start(ctx context.Context, ends packets.Type, window bool, pack
 		err = c.write(packet(id))
 	}
 	if err != nil {
-		c.forget(id, f)
+		c.unregister(id, f)
 		return nil, err
 	}
 	return f, nil
 }
 
-// register finds an identifier that is free [MQTT-2.2.1-3].
+// register stores a flow under an unused Packet Identifier, which it returns [MQTT-2.2.1-3].
 func (c *Client) register(f *Flow) (uint16, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -163,38 +162,38 @@ func (c *Client) register(f *Flow) (uint16, error) {
 	return 0, errors.New("all 65,535 packet identifiers are in use")
 }
 
-// forget removes a flow and releases its slot in the window.
-func (c *Client) forget(id uint16, f *Flow) {
+// unregister removes a flow and releases its slot in the window.
+func (c *Client) unregister(id uint16, f *Flow) {
 	c.mu.Lock()
 	known := c.flows[id] == f
 	if known {
 		delete(c.flows, id)
 	}
 	c.mu.Unlock()
-	if f.window && (known || id == 0) {
+	if f.holdsSlot && (known || id == 0) {
 		<-c.window
 	}
 }
 
-// complete ends the flow that waits for this acknowledgment.
-func (c *Client) complete(id uint16, by packets.Type, r result) error {
+// complete delivers an acknowledgment to the flow that is waiting for it.
+func (c *Client) complete(id uint16, ackType packets.Type, r result) error {
 	c.mu.Lock()
 	f := c.flows[id]
 	c.mu.Unlock()
 	if f == nil {
-		return nil // of a flow that an earlier connection began
+		return nil // the flow was started on an earlier connection
 	}
-	if f.ends != by {
-		return fmt.Errorf("the server answered %s to packet identifier %d, which waits for %s", by, id, f.ends)
+	if f.finalAck != ackType {
+		return fmt.Errorf("the server answered %s to packet identifier %d, which waits for %s", ackType, id, f.finalAck)
 	}
-	c.forget(id, f)
+	c.unregister(id, f)
 	f.result <- r
 	return nil
 }
 
-// received advances the flow of a QoS 2 message [MQTT-4.3.3-4], or ends it if
-// the server refuses.
-func (c *Client) received(pk *packets.Pubrec) error {
+// handlePubrec advances the flow of a QoS 2 message [MQTT-4.3.3-4], or completes it if the server rejected
+// the message.
+func (c *Client) handlePubrec(pk *packets.Pubrec) error {
 	if pk.Code.Failed() {
 		return c.complete(pk.PacketID, packets.TypePubcomp, result{codes: []packets.Code{pk.Code}, reason: pk.Properties.ReasonString})
 	}

@@ -33,7 +33,7 @@ func (c *Client) ping() {
 		}
 		c.unanswered.Store(true)
 		if c.write(&packets.Pingreq{}) != nil {
-			return // the connection is over
+			return // the connection is closed
 		}
 		timer.Reset(period)
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Options say how to connect. Only URL is required, and for Connect not even that.
+// Options configure a connection. Dial requires only URL, and Connect requires nothing.
 type Options struct {
-	// URL is where to connect, see ParseURL for its forms.
+	// URL is the server's address, in a form that ParseURL accepts.
 	URL string
 
 	// TLS is used for mqtts, wss and quic; nil means the system's certificate
@@ -23,8 +23,8 @@ type Options struct {
 	// Version is the protocol version; default 5.0.
 	Version packets.Version
 
-	// ClientID may be empty: a v5 or 3.1.1 server assigns one, and for 3.1,
-	// which has no such thing, a random one is made.
+	// ClientID may be empty: a v5 or 3.1.1 server then assigns one. MQTT 3.1 does not support that, so a
+	// random ID is generated.
 	ClientID string
 
 	// KeepSession resumes the session of this ClientID instead of a clean start.
@@ -104,7 +104,7 @@ func (o *Options) withDefaults() (Options, error) {
 	return out, nil
 }
 
-// connect is the CONNECT packet for the options.
+// connect builds the CONNECT packet for the options.
 func (o *Options) connect() *packets.Connect {
 	pk := &packets.Connect{
 		Version: o.Version, ClientID: o.ClientID, CleanStart: !o.KeepSession,

@@ -34,13 +34,13 @@ func describeEOF(err error) error {
 func (c *Client) handle(pk packets.Packet) error {
 	switch pk := pk.(type) {
 	case *packets.Publish:
-		return c.receive(pk)
+		return c.handlePublish(pk)
 	case *packets.Pubrel:
-		return c.release(pk)
+		return c.handlePubrel(pk)
 	case *packets.Puback:
 		return c.complete(pk.PacketID, packets.TypePuback, result{codes: []packets.Code{pk.Code}, reason: pk.Properties.ReasonString})
 	case *packets.Pubrec:
-		return c.received(pk)
+		return c.handlePubrec(pk)
 	case *packets.Pubcomp:
 		return c.complete(pk.PacketID, packets.TypePubcomp, result{codes: []packets.Code{pk.Code}, reason: pk.Properties.ReasonString})
 	case *packets.Suback:
@@ -55,17 +55,17 @@ func (c *Client) handle(pk packets.Packet) error {
 	return fmt.Errorf("the server sent %s, which clients do not expect", pk.Type())
 }
 
-// receive hands a message over and acknowledges it: a QoS 2 message only
-// once, however often it is resent before it is released [MQTT-4.3.3-10].
-func (c *Client) receive(pk *packets.Publish) error {
+// handlePublish delivers a message and acknowledges it. A QoS 2 message is delivered only once, however often
+// it is resent before it is released [MQTT-4.3.3-10].
+func (c *Client) handlePublish(pk *packets.Publish) error {
 	if err := c.resolveAlias(pk); err != nil {
 		return err
 	}
 	c.receiving <- struct{}{}
 	defer func() { <-c.receiving }()
-	_, again := c.inbound[pk.PacketID]
-	if (pk.QoS < 2 || !again) && !c.deliver(pk) {
-		return nil // the session keeps it
+	_, duplicate := c.inbound[pk.PacketID]
+	if (pk.QoS < 2 || !duplicate) && !c.deliver(pk) {
+		return nil // unacknowledged, so it stays in the session
 	}
 	switch pk.QoS {
 	case 1:
@@ -83,7 +83,7 @@ func (c *Client) deliver(pk *packets.Publish) (accepted bool) {
 	return c.accept(pk)
 }
 
-// resolveAlias gives the message its Topic Name.
+// resolveAlias records or resolves the message's Topic Alias.
 func (c *Client) resolveAlias(pk *packets.Publish) error {
 	alias := pk.Properties.TopicAlias
 	switch {
@@ -98,8 +98,8 @@ func (c *Client) resolveAlias(pk *packets.Publish) error {
 	return nil
 }
 
-// release ends the flow of a QoS 2 message that was received [MQTT-4.3.3-11].
-func (c *Client) release(pk *packets.Pubrel) error {
+// handlePubrel completes the flow of an inbound QoS 2 message [MQTT-4.3.3-11].
+func (c *Client) handlePubrel(pk *packets.Pubrel) error {
 	ack := &packets.Pubcomp{PacketID: pk.PacketID}
 	if _, known := c.inbound[pk.PacketID]; !known {
 		ack.Code = packets.ErrPacketIDNotFound

@@ -59,7 +59,7 @@ func ParseURL(raw string) (Target, error) {
 		t.Address = net.JoinHostPort(u.Hostname(), port)
 	}
 	if !t.webSocket() {
-		if strings.HasPrefix(t.Path, "/") && strings.Contains(raw, "#") { // of a Topic Filter
+		if strings.HasPrefix(t.Path, "/") && strings.Contains(raw, "#") { // the # is a Topic Filter wildcard
 			t.Path += "#" + u.Fragment
 		}
 		t.Path = strings.TrimPrefix(t.Path, "/")
@@ -91,7 +91,7 @@ func (t *Target) Secure() bool { return t.Scheme == "mqtts" || t.Scheme == "wss"
 
 func (t *Target) webSocket() bool { return t.Scheme == "ws" || t.Scheme == "wss" }
 
-// withoutURL drops the repetition of the URL, which may hold a password.
+// withoutURL removes the URL from a parse error, since it may contain a password.
 func withoutURL(err error) error {
 	if _, ok := errors.AsType[url.EscapeError](err); ok { // it quotes what follows the %
 		return errors.New("write %25 for %")

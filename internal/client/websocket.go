@@ -17,17 +17,17 @@ import (
 type webSocketConn struct {
 	net.Conn
 	in   *bufio.Reader
-	left int64 // of the payload of the frame being read
+	left int64 // unread payload bytes of the current frame
 
 	mu     sync.Mutex // one frame at a time is written
 	closed bool       // a close frame was sent
 }
 
-func newWebSocketConn(conn net.Conn, early *bufio.Reader) *webSocketConn {
-	if early == nil {
-		early = bufio.NewReader(conn)
+func newWebSocketConn(conn net.Conn, buffered *bufio.Reader) *webSocketConn {
+	if buffered == nil {
+		buffered = bufio.NewReader(conn)
 	}
-	return &webSocketConn{Conn: conn, in: early}
+	return &webSocketConn{Conn: conn, in: buffered}
 }
 
 // Read reads from the payload of data frames and answers control frames.
@@ -107,7 +107,7 @@ const closeTimeout = time.Second
 
 // Close sends a close frame and closes the connection.
 func (c *webSocketConn) Close() error {
-	_ = c.Conn.SetWriteDeadline(time.Now().Add(closeTimeout))                       // frees a writer that is stuck, too
+	_ = c.Conn.SetWriteDeadline(time.Now().Add(closeTimeout))                       // also unblocks a stuck writer
 	_ = c.frame(ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusNormalClosure, ""))) // the server may be gone already
 	return c.Conn.Close()
 }

@@ -9,8 +9,8 @@ import (
 	"net"
 )
 
-// Of returns the certificate of a connection's client, nil without TLS or where TLS did not
-// verify it. Of a certificate that a proxy has verified only the common name is known.
+// Of returns the client's certificate, or nil if the connection has none that was verified. If a proxy
+// verified the certificate, only its common name is set.
 func Of(conn net.Conn) *x509.Certificate {
 	state := State(conn)
 	if state == nil {
@@ -29,11 +29,11 @@ func State(conn net.Conn) *tls.ConnectionState {
 			state := secured.ConnectionState()
 			return &state
 		}
-		inside, ok := conn.(interface{ NetConn() net.Conn })
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
 			return nil
 		}
-		conn = inside.NetConn()
+		conn = wrapper.NetConn()
 	}
 	return nil
 }
@@ -44,11 +44,11 @@ func fromProxy(conn net.Conn) *x509.Certificate {
 		if named, ok := conn.(interface{ CertificateName() string }); ok && named.CertificateName() != "" {
 			return &x509.Certificate{Subject: pkix.Name{CommonName: named.CertificateName()}}
 		}
-		inside, ok := conn.(interface{ NetConn() net.Conn })
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
 			return nil
 		}
-		conn = inside.NetConn()
+		conn = wrapper.NetConn()
 	}
 	return nil
 }

@@ -23,11 +23,11 @@ type Endpoint struct {
 	log     *slog.Logger   // set by Listen
 	bound   sync.WaitGroup // held by Serve while it owns the socket
 
-	mu      sync.Mutex
-	address string
-	socket  *Socket // from Listen until Serve takes it
-	closed  bool
-	warned  ratelimit.Bucket
+	mu        sync.Mutex
+	address   string
+	socket    *Socket // set by Listen, cleared when Serve takes ownership
+	closed    bool
+	warnLimit ratelimit.Bucket
 }
 
 // NewEndpoint returns an unbound endpoint. relayed, which may be nil, accepts the tunnels from the Forwarders
@@ -37,48 +37,48 @@ func NewEndpoint(id, address string, relayed net.Listener) *Endpoint {
 }
 
 // ID returns the listener's name.
-func (d *Endpoint) ID() string { return d.id }
+func (e *Endpoint) ID() string { return e.id }
 
 // Address returns the bound address after Listen and the configured one before.
-func (d *Endpoint) Address() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.address
+func (e *Endpoint) Address() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.address
 }
 
 // Listen binds the address. A nil log disables logging.
-func (d *Endpoint) Listen(log *slog.Logger) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.closed {
+func (e *Endpoint) Listen(log *slog.Logger) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.closed {
 		return errors.New("the listener was closed: make a new one")
 	}
-	if d.socket != nil {
-		return fmt.Errorf("already listening on %s", d.address)
+	if e.socket != nil {
+		return fmt.Errorf("already listening on %s", e.address)
 	}
-	s, err := Listen(d.address)
+	s, err := Listen(e.address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen on UDP %s: %w: another program listens there; stop it or choose another address", d.address, syscall.EADDRINUSE)
+		return fmt.Errorf("listen on UDP %s: %w: another program listens there; stop it or choose another address", e.address, syscall.EADDRINUSE)
 	}
 	if err != nil {
 		return err
 	}
-	d.socket, d.address = s, s.bound.String()
+	e.socket, e.address = s, s.bound.String()
 	if log != nil {
-		d.log = log.With("listener", d.id)
+		e.log = log.With("listener", e.id)
 	}
 	return nil
 }
 
 // Serve calls serve for the socket and for each tunnel, closes each when its call returns, and waits for all
 // calls. After Close, serve must accept no new peers, and return when its peers are gone.
-func (d *Endpoint) Serve(serve func(Conn) error) error {
-	d.mu.Lock()
-	socket, closed := d.socket, d.closed
-	if d.socket = nil; socket != nil {
-		d.bound.Add(1)
+func (e *Endpoint) Serve(serve func(Conn) error) error {
+	e.mu.Lock()
+	socket, closed := e.socket, e.closed
+	if e.socket = nil; socket != nil {
+		e.bound.Add(1)
 	}
-	d.mu.Unlock()
+	e.mu.Unlock()
 	if closed {
 		return nil
 	}
@@ -87,18 +87,18 @@ func (d *Endpoint) Serve(serve func(Conn) error) error {
 	}
 	var tunnels sync.WaitGroup
 	defer tunnels.Wait()
-	if d.relayed != nil {
-		tunnels.Go(func() { d.serveTunnels(serve) })
+	if e.relayed != nil {
+		tunnels.Go(func() { e.serveTunnels(serve) })
 	}
-	defer d.bound.Done()
+	defer e.bound.Done()
 	return errors.Join(serve(socket), socket.Close())
 }
 
-func (d *Endpoint) serveTunnels(serve func(Conn) error) {
+func (e *Endpoint) serveTunnels(serve func(Conn) error) {
 	var tunnels sync.WaitGroup
 	defer tunnels.Wait()
 	for {
-		conn, err := d.relayed.Accept()
+		conn, err := e.relayed.Accept()
 		if err != nil {
 			return
 		}
@@ -108,23 +108,23 @@ func (d *Endpoint) serveTunnels(serve func(Conn) error) {
 			if err == nil {
 				err = serve(t)
 			}
-			d.log.Debug("another machine hands on no more datagrams", "err", err)
+			e.log.Debug("another machine hands on no more datagrams", "err", err)
 		})
 	}
 }
 
 // Close stops accepting new peers. Existing peers stay connected. A second call does nothing.
-func (d *Endpoint) Close(context.Context) (err error) {
-	d.mu.Lock()
-	socket, closed := d.socket, d.closed
-	d.socket, d.closed = nil, true
-	d.mu.Unlock()
+func (e *Endpoint) Close(context.Context) (err error) {
+	e.mu.Lock()
+	socket, closed := e.socket, e.closed
+	e.socket, e.closed = nil, true
+	e.mu.Unlock()
 	if closed {
 		return nil
 	}
-	close(d.done)
-	if d.relayed != nil {
-		err = d.relayed.Close()
+	close(e.done)
+	if e.relayed != nil {
+		err = e.relayed.Close()
 	}
 	if socket != nil {
 		err = errors.Join(err, socket.Close())
@@ -133,25 +133,25 @@ func (d *Endpoint) Close(context.Context) (err error) {
 }
 
 // Done returns a channel that is closed by Close.
-func (d *Endpoint) Done() <-chan struct{} { return d.done }
+func (e *Endpoint) Done() <-chan struct{} { return e.done }
 
 // Log returns the log of the listener, for use after Listen.
-func (d *Endpoint) Log() *slog.Logger { return d.log }
+func (e *Endpoint) Log() *slog.Logger { return e.log }
 
 // MayWarn rate-limits warnings that peers can trigger. It reports whether another one may be logged.
-func (d *Endpoint) MayWarn() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.warned.Take(ratelimit.Rate{PerSecond: 0.1, Burst: 5}, 1, time.Now())
+func (e *Endpoint) MayWarn() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.warnLimit.Take(ratelimit.Rate{PerSecond: 0.1, Burst: 5}, 1, time.Now())
 }
 
 // Refuse counts and logs a peer that is rejected before it reaches the broker.
-func (d *Endpoint) Refuse(remote net.Addr, err error) {
-	d.refused.Add(1)
-	if d.MayWarn() {
-		d.log.Warn("connection refused", "remote", remote.String(), "err", err)
+func (e *Endpoint) Refuse(remote net.Addr, err error) {
+	e.refused.Add(1)
+	if e.MayWarn() {
+		e.log.Warn("connection refused", "remote", remote.String(), "err", err)
 	}
 }
 
 // Refused returns how often Refuse was called.
-func (d *Endpoint) Refused() uint64 { return d.refused.Load() }
+func (e *Endpoint) Refused() uint64 { return e.refused.Load() }

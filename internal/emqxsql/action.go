@@ -24,22 +24,24 @@ const (
 // HeaderPrefix starts an argument that becomes a User Property, like properties.key.
 const HeaderPrefix = "properties."
 
-// originalUserProperties is how republish names those of the message, whether or not they are selected.
+// originalUserProperties are the placeholders by which republish refers to the message's own User Properties,
+// whether or not they are selected.
 var originalUserProperties = []string{"${pub_props.'User-Property'}", "${.pub_props.'User-Property'}"}
 
 // Action builds a message from the row that a query has selected. It is safe for concurrent use.
 type Action struct {
-	// Incomplete reports that it sends all of SELECT * as JSON, which lacks the MissingColumns.
+	// Incomplete reports that the action sends the whole result of SELECT * as JSON, which lacks the
+	// MissingColumns.
 	Incomplete bool
 
-	kind      string
-	templates map[string]*template // by argument
-	keepsUser bool
+	kind                string
+	templates           map[string]*template // by argument
+	keepsUserProperties bool
 }
 
 // NewAction reads the arguments of an action. "action" is its kind. All others are templates: topic, payload,
 // qos, retain, user_properties, MQTT properties by EMQX's names like Content-Type, and properties.NAME.
-// What is not given stays as in the message, except for properties.
+// Omitted arguments default to the values of the input message, except for properties.
 func NewAction(q *Query, arguments map[string]string) (*Action, error) {
 	a := &Action{kind: arguments["action"], templates: map[string]*template{}}
 	if !slices.Contains([]string{Republish, MQTT, HTTP, Kafka, SQL}, a.kind) {
@@ -52,7 +54,7 @@ func NewAction(q *Query, arguments map[string]string) (*Action, error) {
 		case name == "action":
 			continue
 		case name == "user_properties" && slices.Contains(originalUserProperties, text):
-			a.keepsUser = true
+			a.keepsUserProperties = true
 			continue
 		case name == "qos" && slices.Contains([]string{"0", "1", "2"}, text), name == "retain" && (text == "true" || text == "false"):
 		case name == "qos" || name == "retain" || name == "user_properties":
@@ -76,17 +78,17 @@ func NewAction(q *Query, arguments map[string]string) (*Action, error) {
 
 // Run returns the message that each action builds, or nothing if the query does not select m. steps is the
 // evaluation budget, in which a step is one operation or 16 bytes. Run also returns the steps used.
-func (q *Query) Run(m *Message, actions []*Action, steps int) (made []Message, used int, err error) {
+func (q *Query) Run(m *Message, actions []*Action, steps int) (results []Message, used int, err error) {
 	e := &evaluation{steps: steps}
 	if row := e.selectRow(q, columns(m)); row != nil {
 		for _, a := range actions {
-			made = append(made, e.act(a, m, row))
+			results = append(results, e.act(a, m, row))
 		}
 	}
 	if e.err != nil {
-		made = nil
+		results = nil
 	}
-	return made, steps - max(e.steps, 0), e.err
+	return results, steps - max(e.steps, 0), e.err
 }
 
 func (e *evaluation) act(a *Action, m *Message, row object) Message {
@@ -104,7 +106,7 @@ func (e *evaluation) act(a *Action, m *Message, row object) Message {
 		case name == "qos":
 			out.QoS = e.qos(e.setting(t, row, integer(0)))
 		case name == "retain":
-			out.Retain = e.holds(e.setting(t, row, no))
+			out.Retain = e.isTrue(e.setting(t, row, atomFalse))
 		case name == "user_properties":
 			out.Properties.User = append(out.Properties.User, e.userProperties(e.lookUp(t, 0, row))...)
 		case isHeader && a.kind == Kafka && t.isPlaceholder() && e.lookUp(t, 0, row) == undefined: // EMQX leaves it out
@@ -117,10 +119,11 @@ func (e *evaluation) act(a *Action, m *Message, row object) Message {
 	return out
 }
 
-// inheritProperties copies those that an action passes on. An MQTT action sends pub_props if that is selected.
+// inheritProperties copies the properties that an action forwards. An MQTT action sends pub_props if that is
+// selected.
 func (e *evaluation) inheritProperties(a *Action, m *Message, row object, to *packets.Properties) {
 	from, _ := row[atomKey+"pub_props"].(object)
-	if a.keepsUser {
+	if a.keepsUserProperties {
 		from = propertiesTerm(&m.Properties)
 	} else if a.kind != MQTT {
 		return

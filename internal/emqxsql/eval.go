@@ -29,20 +29,20 @@ func (e *evaluation) selectRow(q *Query, columns object) object {
 	}
 	both := maps.Clone(columns)
 	maps.Copy(both, row)
-	if !e.holds(e.eval(q.where, both)) {
+	if !e.isTrue(e.eval(q.where, both)) {
 		return nil
 	}
 	return row
 }
 
-func (e *evaluation) holds(v any) bool {
-	if v != yes && v != no {
+func (e *evaluation) isTrue(v any) bool {
+	if v != atomTrue && v != atomFalse {
 		e.fail(errType)
 	}
-	return v == yes
+	return v == atomTrue
 }
 
-// eval computes an expression. A name has the value in the first row that has one.
+// eval evaluates an expression. A name resolves to its value in the first row that defines it.
 func (e *evaluation) eval(n *node, rows ...object) any {
 	if !e.spend(0) {
 		return undefined
@@ -59,14 +59,14 @@ func (e *evaluation) eval(n *node, rows ...object) any {
 		}
 		return undefined
 	case "AND", "OR":
-		if left := e.holds(operand(0)); left == (n.op == "OR") {
-			return truth(left)
+		if left := e.isTrue(operand(0)); left == (n.op == "OR") {
+			return boolAtom(left)
 		}
 		return operand(1)
 	case opCase, opSwitch:
 		i := 1 - len(n.operands)%2
 		for ; i+1 < len(n.operands); i += 2 {
-			if v := operand(i); n.op == opCase && v == yes || n.op == opSwitch && e.order(operand(0), v, true) == 0 {
+			if v := operand(i); n.op == opCase && v == atomTrue || n.op == opSwitch && e.order(operand(0), v, true) == 0 {
 				return operand(i + 1)
 			}
 		}
@@ -89,17 +89,17 @@ func (e *evaluation) apply(n *node, v []any) any {
 	case n.op == opCall:
 		return n.function(e, v)
 	case n.op == "NOT":
-		return truth(v[0] == no)
+		return boolAtom(v[0] == atomFalse)
 	case n.op == "IN":
-		return e.member(v[0], v[1:])
+		return e.inList(v[0], v[1:])
 	case slices.Contains(comparisons, n.op):
-		return truth(e.compare(n.op, v[0], v[1]))
+		return boolAtom(e.compare(n.op, v[0], v[1]))
 	}
 	return e.arithmetic(n.op, v[0], v[1])
 }
 
-func (e *evaluation) member(v any, list []any) any {
-	return truth(slices.ContainsFunc(list, func(element any) bool { return e.order(v, element, true) == 0 }))
+func (e *evaluation) inList(v any, list []any) any {
+	return boolAtom(slices.ContainsFunc(list, func(element any) bool { return e.order(v, element, true) == 0 }))
 }
 
 // compare is emqx_rule_runtime:compare/3. Any comparison of a value with a missing one is false, even !=.

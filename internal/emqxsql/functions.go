@@ -15,14 +15,15 @@ import (
 
 type function func(e *evaluation, arguments []any) any
 
-// functions are the supported ones, by name and number of arguments. regex_match is in parser.call.
+// functions lists the supported SQL functions, by name and number of arguments. parser.call handles
+// regex_match.
 var functions = map[string]function{
-	"is_null/1":         func(_ *evaluation, v []any) any { return truth(v[0] == undefined) },
-	"is_not_null/1":     func(_ *evaluation, v []any) any { return truth(v[0] != undefined) },
-	"is_null_var/1":     func(_ *evaluation, v []any) any { return truth(v[0] == undefined || v[0] == null) },
-	"is_not_null_var/1": func(_ *evaluation, v []any) any { return truth(v[0] != undefined && v[0] != null) },
-	"is_str/1":          func(_ *evaluation, v []any) any { return truth(is[string](v[0])) },
-	"is_num/1":          func(_ *evaluation, v []any) any { return truth(rank(v[0]) == 0) },
+	"is_null/1":         func(_ *evaluation, v []any) any { return boolAtom(v[0] == undefined) },
+	"is_not_null/1":     func(_ *evaluation, v []any) any { return boolAtom(v[0] != undefined) },
+	"is_null_var/1":     func(_ *evaluation, v []any) any { return boolAtom(v[0] == undefined || v[0] == null) },
+	"is_not_null_var/1": func(_ *evaluation, v []any) any { return boolAtom(v[0] != undefined && v[0] != null) },
+	"is_str/1":          func(_ *evaluation, v []any) any { return boolAtom(is[string](v[0])) },
+	"is_num/1":          func(_ *evaluation, v []any) any { return boolAtom(rank(v[0]) == 0) },
 	"coalesce/2":        coalesce,
 
 	"abs/1":   abs,
@@ -65,7 +66,8 @@ func (p *parser) call(name string, arguments []*node) *node {
 	return n
 }
 
-// matcher makes regex_match for a pattern. EMQX's PCRE matches bytes, and its $ also matches before a final line feed.
+// matcher builds the regex_match function for a pattern. EMQX's PCRE matches bytes, and its $ also matches
+// before a final line feed.
 func matcher(pattern any) (function, error) {
 	text, ok := pattern.(string)
 	if !ok {
@@ -83,7 +85,7 @@ func matcher(pattern any) (function, error) {
 	program, err := syntax.Compile(tree.Simplify())
 	return func(e *evaluation, v []any) any {
 		text := e.flatten(v[0])
-		return truth(e.spend(min(len(text), 1<<15)*min(len(program.Inst), 1<<15)+len(text)) && re.MatchString(latin1(text)))
+		return boolAtom(e.spend(min(len(text), 1<<15)*min(len(program.Inst), 1<<15)+len(text)) && re.MatchString(latin1(text)))
 	}, err
 }
 
@@ -130,7 +132,7 @@ func coalesce(_ *evaluation, v []any) any {
 	return v[0]
 }
 
-// abs takes only integers, as EMQX's does.
+// abs accepts only integers, as in EMQX.
 func abs(e *evaluation, v []any) any {
 	if n, ok := v[0].(*big.Int); ok {
 		return new(big.Int).Abs(n)
@@ -159,9 +161,9 @@ func (e *evaluation) numeric(v any) any {
 
 func convertToInt(e *evaluation, v []any) any {
 	switch v[0] {
-	case yes:
+	case atomTrue:
 		return integer(1)
-	case no:
+	case atomFalse:
 		return integer(0)
 	}
 	return e.rounded(e.numeric(v[0]), math.Floor)
@@ -175,7 +177,8 @@ func convertToFloat(e *evaluation, v []any) any {
 }
 
 var (
-	// specialCasing covers the characters of Unicode's SpecialCasing.txt, other than ß, that become several.
+	// specialCasing covers the characters of Unicode's SpecialCasing.txt, other than ß, whose case mapping
+	// has several characters.
 	specialCasing    = regexp.MustCompile(`[\x{130}\x{149}\x{1F0}\x{390}\x{3B0}\x{587}\x{1E96}-\x{1E9A}\x{1F50}-\x{1FFC}\x{FB00}-\x{FB17}]`)
 	errSpecialCasing = errors.New("upper and lower do not support ligatures and other characters that become several")
 )

@@ -28,7 +28,7 @@ const MissingColumns = "id, peerhost, peername, node, metadata and client_attrs"
 
 var missingColumns = []string{"id", "peerhost", "peername", "node", "metadata", "client_attrs"}
 
-// checkName refuses a name that stands for one of the missing columns.
+// checkName returns an error if name refers to one of the missing columns.
 func (q *Query) checkName(name string) error {
 	if slices.Contains(missingColumns, name) && !q.defines(name) {
 		return fmt.Errorf("the field %s is not available to rules in Linnet", name)
@@ -64,7 +64,7 @@ func (q *Query) Keeps(name string) bool {
 	return kept
 }
 
-// columns is emqx_rule_events:eventmsg_publish.
+// columns returns the columns of a message, as emqx_rule_events:eventmsg_publish does.
 func columns(m *Message) object {
 	var username any = undefined
 	if m.Username != "" {
@@ -73,7 +73,7 @@ func columns(m *Message) object {
 	at := integer(m.At.UnixMilli())
 	return withAtomKeys(object{
 		"clientid": m.ClientID, "username": username, "topic": m.Topic, "payload": string(m.Payload), "qos": integer(m.QoS),
-		"flags": withAtomKeys(object{"dup": no, "retain": truth(m.Retain)}), "pub_props": propertiesTerm(&m.Properties),
+		"flags": withAtomKeys(object{"dup": atomFalse, "retain": boolAtom(m.Retain)}), "pub_props": propertiesTerm(&m.Properties),
 		"event": atom("message.publish"), "timestamp": at, "publish_received_at": at,
 	})
 }
@@ -118,7 +118,7 @@ func propertiesTerm(p *packets.Properties) object {
 	return withAtomKeys(all)
 }
 
-// setProperty sets one of propertyNames. As in EMQX, a number that cannot be read is left out.
+// setProperty sets one of propertyNames. As in EMQX, an invalid number is ignored.
 func setProperty(p *packets.Properties, name, text string) {
 	switch name {
 	case payloadFormat:
@@ -138,7 +138,7 @@ func setProperty(p *packets.Properties, name, text string) {
 	}
 }
 
-// userProperties makes User Properties of the fields of an object.
+// userProperties converts the fields of an object to User Properties.
 func (e *evaluation) userProperties(v any) (all []packets.UserProperty) {
 	fields, _ := v.(object)
 	for _, name := range slices.Sorted(maps.Keys(fields)) {

@@ -38,7 +38,7 @@ const (
 	opCall     = "call"
 	opList     = "list"
 	opCase     = "case"   // operands: alternating conditions and results, then the result for ELSE
-	opSwitch   = "switch" // the same after the value that is compared
+	opSwitch   = "switch" // like opCase, preceded by the value to compare
 )
 
 var (
@@ -48,7 +48,7 @@ var (
 
 	keywords    = []string{"SELECT", "FROM", "WHERE", "AS", "AND", "OR", "NOT", "IN", "CASE", "WHEN", "THEN", "ELSE", "END", "DIV", "MOD"}
 	comparisons = []string{"=", "!=", "<>", "<", "<=", ">", ">=", "=~"}
-	// operators are ordered from the loosest to the tightest.
+	// operators are ordered from lowest to highest precedence.
 	operators = [][]string{{"OR"}, {"AND"}, comparisons, {"+", "-"}, {"*", "/", "DIV", "MOD"}}
 )
 
@@ -58,7 +58,7 @@ const comparisonLevel = 2
 // maxTokens bounds a query, and so how deeply it is nested.
 const maxTokens = 2000
 
-// Parse reads a query. An error says what is not supported.
+// Parse parses a query. The error names any unsupported construct.
 func Parse(sql string) (*Query, error) {
 	p := &parser{q: new(Query)}
 	for sql = strings.TrimRight(sql, "; \t\r\n"); ; {
@@ -77,7 +77,7 @@ func Parse(sql string) (*Query, error) {
 	return p.q, nil
 }
 
-// parser has no tokens left after its first error.
+// parser parses a query. It discards the remaining tokens at the first error.
 type parser struct {
 	q      *Query
 	tokens []string
@@ -107,7 +107,7 @@ func (p *parser) next() string {
 	return token
 }
 
-func (p *parser) take(token string) bool {
+func (p *parser) accept(token string) bool {
 	found := strings.EqualFold(p.peek(), token)
 	if found {
 		p.next()
@@ -116,7 +116,7 @@ func (p *parser) take(token string) bool {
 }
 
 func (p *parser) expect(token string) {
-	if !p.take(token) {
+	if !p.accept(token) {
 		p.fail("%s is not understood where %s was expected", p.next(), token)
 	}
 }
@@ -127,18 +127,18 @@ func (p *parser) atName() bool {
 }
 
 func (p *parser) query() {
-	if p.take("FOREACH") {
+	if p.accept("FOREACH") {
 		p.fail("FOREACH is not supported: write a rule with split")
 	}
 	p.expect("SELECT")
-	for more := true; more; more = p.take(",") {
+	for more := true; more; more = p.accept(",") {
 		p.q.fields = append(p.q.fields, p.field())
 	}
 	p.expect("FROM")
-	for more := true; more; more = p.take(",") {
+	for more := true; more; more = p.accept(",") {
 		p.q.From = append(p.q.From, strings.Trim(p.next(), `"'`))
 	}
-	if p.take("WHERE") {
+	if p.accept("WHERE") {
 		p.q.where = p.condition(p.binary(0))
 	}
 	if len(p.tokens) > 0 {
@@ -147,11 +147,11 @@ func (p *parser) query() {
 }
 
 func (p *parser) field() (f field) {
-	if p.take("*") {
+	if p.accept("*") {
 		return f
 	}
 	switch f.value = p.scalar(); {
-	case p.take("AS") || p.atName():
+	case p.accept("AS") || p.atName():
 		f.alias = p.path()
 	case f.value.op != opName:
 		p.fail("a computed field has no name: give it one with AS")
@@ -167,15 +167,16 @@ func (n *node) isLogical() bool {
 	return n.op == "AND" || n.op == "OR" || n.op == "NOT" || n.op == "IN"
 }
 
-// condition checks an expression that decides. EMQX accepts others too, and then fails on every message.
+// condition checks that an expression can be used as a condition. EMQX accepts other expressions too, but
+// then fails on every message.
 func (p *parser) condition(n *node) *node {
-	if !n.isLogical() && !slices.Contains(comparisons, n.op) && n.op != opCall && n.value != yes && n.value != no {
+	if !n.isLogical() && !slices.Contains(comparisons, n.op) && n.op != opCall && n.value != atomTrue && n.value != atomFalse {
 		p.fail("EMQX cannot evaluate a condition that is only a value: compare it, like payload.on = true")
 	}
 	return n
 }
 
-// value checks an operand in the same way.
+// value checks that an expression can be used as an operand.
 func (p *parser) value(n *node) *node {
 	if n.isLogical() {
 		p.fail("EMQX cannot evaluate %s after NOT or as a value: write the condition with = and !=", n.op)
@@ -189,17 +190,17 @@ func (p *parser) binary(level int) *node {
 	if level == len(operators) {
 		return p.operand()
 	}
-	if level == comparisonLevel && p.take("NOT") {
+	if level == comparisonLevel && p.accept("NOT") {
 		return &node{op: "NOT", operands: []*node{p.scalar()}}
 	}
 	left, check := p.binary(level+1), p.value
 	if level < comparisonLevel {
 		check = p.condition
 	}
-	if level == comparisonLevel && p.take("NOT") {
+	if level == comparisonLevel && p.accept("NOT") {
 		p.fail("EMQX cannot evaluate NOT IN: write the condition with != and AND")
 	}
-	if level == comparisonLevel && p.take("IN") {
+	if level == comparisonLevel && p.accept("IN") {
 		p.expect("(")
 		return &node{op: "IN", operands: append([]*node{p.value(left)}, p.list(")")...)}
 	}
@@ -212,10 +213,10 @@ func (p *parser) binary(level int) *node {
 
 // list reads values up to a closing bracket.
 func (p *parser) list(end string) (all []*node) {
-	if p.take(end) {
+	if p.accept(end) {
 		return nil
 	}
-	for more := true; more; more = p.take(",") {
+	for more := true; more; more = p.accept(",") {
 		all = append(all, p.scalar())
 	}
 	p.expect(end)
@@ -226,16 +227,16 @@ func constant(v any) *node { return &node{op: opConstant, value: v} }
 
 func (p *parser) operand() *node {
 	switch token := p.peek(); {
-	case p.take("("):
+	case p.accept("("):
 		defer p.expect(")")
 		return p.binary(0)
-	case p.take("["):
+	case p.accept("["):
 		return &node{op: opList, operands: p.list("]")}
-	case p.take("+"):
+	case p.accept("+"):
 		return p.value(p.operand())
-	case p.take("-"):
+	case p.accept("-"):
 		return &node{op: "*", operands: []*node{constant(integer(-1)), p.value(p.operand())}}
-	case p.take("CASE"):
+	case p.accept("CASE"):
 		return p.cases()
 	case token[0] == '\'':
 		return constant(p.quoted())
@@ -250,7 +251,7 @@ func (p *parser) operand() *node {
 		return constant(atom(p.next()))
 	}
 	path := p.path()
-	if len(path) == 1 && p.take("(") {
+	if len(path) == 1 && p.accept("(") {
 		return p.call(path[0].key, p.list(")"))
 	}
 	if err := p.q.checkName(path[0].key); err != nil {
@@ -275,7 +276,7 @@ func (p *parser) cases() *node {
 		n.op, n.operands = opSwitch, []*node{p.scalar()}
 	}
 	p.expect("WHEN")
-	for more := true; more; more = p.take("WHEN") {
+	for more := true; more; more = p.accept("WHEN") {
 		if n.op == opCase {
 			n.operands = append(n.operands, p.condition(p.binary(0)))
 		} else {
@@ -285,7 +286,7 @@ func (p *parser) cases() *node {
 		n.operands = append(n.operands, p.scalar())
 	}
 	otherwise := constant(undefined)
-	if p.take("ELSE") {
+	if p.accept("ELSE") {
 		otherwise = p.scalar()
 	}
 	p.expect("END")
@@ -301,18 +302,18 @@ func (p *parser) path() []step {
 	path := []step{{key: strings.Trim(p.next(), `"`), isKey: true}}
 	for {
 		switch {
-		case p.take("."):
+		case p.accept("."):
 			if token := p.peek(); !word.MatchString(token) && token[0] != '\'' && !integerText.MatchString(token) {
 				p.fail("%s is not understood after a dot", token)
 			}
 			path = append(path, step{key: strings.Trim(p.next(), `"'`), isKey: true})
-		case p.take("["):
+		case p.accept("["):
 			sign := 1
-			if p.take("-") {
+			if p.accept("-") {
 				sign = -1
 			}
 			index, err := strconv.Atoi(p.next())
-			if err != nil || index == 0 || !p.take("]") {
+			if err != nil || index == 0 || !p.accept("]") {
 				p.fail("an index must be a number other than 0, like [1] or [-1]")
 			}
 			path = append(path, step{index: sign * index})

@@ -5,14 +5,16 @@ import (
 	"slices"
 )
 
-// step is a part of a name like payload.list[1]: a key, or else a position from 1, or from -1 at the end.
+// step is a part of a name like payload.list[1]: a key, or a list index. Indexes start at 1, and negative
+// ones count from the end.
 type step struct {
 	key   string
 	index int
 	isKey bool
 }
 
-// position is the step's index in a list of some length, -1 if it has none.
+// position returns the zero-based index of the step in a list of the given length, or -1 if it is out of
+// range.
 func (s step) position(length int) int {
 	i := s.index - 1
 	if s.index < 0 {

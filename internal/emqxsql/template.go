@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Whole is the template for all that a query selects, as JSON.
+// Whole is the template that renders the whole selected row as JSON.
 const Whole = "${.}"
 
 // EMQX has two template engines. republish and HTTP use emqx_template, which writes a missing value as
@@ -73,7 +73,7 @@ func (e *evaluation) lookUp(t *template, i int, row object) any {
 			decodes = t.old
 		}
 		fields, _ := v.(object)
-		if _, v = fields.find(name); v == undefined && !t.old { // an alias without a value hides nothing
+		if _, v = fields.find(name); v == undefined && !t.old { // an undefined alias does not shadow the message's field
 			_, v = fields.find(atomKey + name)
 		}
 	}

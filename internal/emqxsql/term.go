@@ -20,9 +20,9 @@ type (
 
 const (
 	undefined atom = "undefined" // a missing value
-	null      atom = "null"      // JSON's
-	yes       atom = "true"
-	no        atom = "false"
+	null      atom = "null"      // JSON's null
+	atomTrue  atom = "true"
+	atomFalse atom = "false"
 )
 
 // atomKey starts a key that is an atom, like those of a message's own fields. An alias of the same name is a
@@ -42,7 +42,8 @@ var (
 // maxDigits bounds integers, and thus the time that arithmetic takes.
 const maxDigits = 1000
 
-// evaluation is the work on one message. After the first error its results have no meaning.
+// evaluation is the state of evaluating a query for one message. After the first error, its results are
+// meaningless.
 type evaluation struct {
 	steps   int // the remaining budget
 	err     error
@@ -57,7 +58,8 @@ func (e *evaluation) fail(err error) any {
 	return undefined
 }
 
-// spend charges for an operation on a number of bytes, and reports whether the evaluation continues.
+// spend charges the budget for an operation on the given number of bytes, and reports whether the evaluation
+// may continue.
 func (e *evaluation) spend(bytes int) bool {
 	if e.steps -= 1 + bytes/16; e.steps < 0 {
 		e.fail(errTooCostly)
@@ -65,11 +67,11 @@ func (e *evaluation) spend(bytes int) bool {
 	return e.err == nil
 }
 
-func truth(holds bool) atom {
-	if holds {
-		return yes
+func boolAtom(b bool) atom {
+	if b {
+		return atomTrue
 	}
-	return no
+	return atomFalse
 }
 
 func integer[T int | int64 | uint32 | byte](n T) *big.Int { return big.NewInt(int64(n)) }
@@ -84,7 +86,7 @@ func toFloat(v any) (f float64, ok bool) {
 	return f, ok
 }
 
-// finite returns f, unless Erlang has no such float.
+// finite returns f, or fails if f is infinite or NaN, which Erlang cannot represent.
 func (e *evaluation) finite(f float64) any {
 	if math.IsInf(f, 0) || math.IsNaN(f) {
 		return e.fail(errRange)

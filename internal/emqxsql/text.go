@@ -13,7 +13,7 @@ import (
 
 // decode reads JSON, and reports whether the text is JSON.
 func (e *evaluation) decode(text string) (any, bool) {
-	if e.lastValue != nil && text == e.lastText { // as for each placeholder like ${payload.a}
+	if e.lastValue != nil && text == e.lastText { // common with several placeholders like ${payload.a}
 		return e.lastValue, true
 	}
 	if !e.spend(4*len(text)) || !utf8.ValidString(text) || !json.Valid([]byte(text)) {
@@ -43,7 +43,7 @@ func (e *evaluation) fromJSON(v any) any {
 	case nil:
 		return null
 	case bool:
-		return truth(v)
+		return boolAtom(v)
 	case json.Number:
 		if !strings.ContainsAny(v.String(), ".eE") {
 			return e.number(v.String())
@@ -70,7 +70,7 @@ func (e *evaluation) encode(dst []byte, v any) []byte {
 	}
 	switch v := v.(type) {
 	case atom:
-		if v == null || v == yes || v == no {
+		if v == null || v == atomTrue || v == atomFalse {
 			return append(dst, v...)
 		}
 		return e.encode(dst, string(v))
@@ -132,7 +132,8 @@ func (e *evaluation) text(v any) string {
 	return string(e.encode(nil, v))
 }
 
-// printable returns a list of printable code points, which Erlang takes for a string.
+// printable converts a list to runes if all its elements are printable code points. Erlang treats such a list
+// as a string.
 func (e *evaluation) printable(list []any) (runes []rune, ok bool) {
 	e.spend(16 * len(list))
 	for _, v := range list {
@@ -159,7 +160,7 @@ func tenDecimals(f float64) string {
 	return strconv.FormatFloat(math.Copysign(whole, f), 'f', 0, 64) + "." + decimals[:1] + strings.TrimRight(decimals[1:], "0")
 }
 
-// binary returns a term that must be a string.
+// binary returns a term as a string, and fails if it has another type.
 func (e *evaluation) binary(v any) string {
 	text, ok := v.(string)
 	if !ok {
@@ -171,7 +172,7 @@ func (e *evaluation) binary(v any) string {
 	return text
 }
 
-// unicode returns a term that must be a string in UTF-8.
+// unicode is like binary, but also fails if the string is not valid UTF-8.
 func (e *evaluation) unicode(v any) string {
 	text := e.binary(v)
 	if !utf8.ValidString(text) {

@@ -6,13 +6,13 @@ import (
 	"fmt"
 )
 
-// A backup of Mnesia is a disk_log: a header, then terms that each have a length and a
-// mark before them, and large ones a checksum (kernel/src/disk_log.hrl of Erlang/OTP).
+// A Mnesia backup is a disk_log: a header followed by terms. Each term is prefixed with its length, a magic
+// string and, if it is large, a checksum (kernel/src/disk_log.hrl of Erlang/OTP).
 const (
-	closedLog    = "\x01\x02\x03\x04cXM\x0b"
-	termMark     = "bWLA"
-	checksumFrom = 65528
-	checksumSize = 16
+	closedLog         = "\x01\x02\x03\x04cXM\x0b"
+	termMagic         = "bWLA"
+	checksumThreshold = 65528
+	checksumSize      = 16
 )
 
 // Backup returns the records in a backup file of Mnesia, without its header and schema.
@@ -26,14 +26,14 @@ func Backup(file []byte) ([]Tuple, error) {
 	for log := (&decoder{rest: rest}); len(log.rest) > 0; {
 		at := len(file) - len(log.rest)
 		size := log.number(4)
-		marked := string(log.bytes(len(termMark))) == termMark
-		if size >= checksumFrom {
+		marked := string(log.bytes(len(termMagic))) == termMagic
+		if size >= checksumThreshold {
 			log.bytes(checksumSize)
 		}
 		d := &decoder{rest: log.bytes(size)}
 		versioned := d.number(1) == 131
 		record, isTuple := d.term(0).(Tuple)
-		if !marked || !versioned || !isTuple || d.broken {
+		if !marked || !versioned || !isTuple || d.failed {
 			return nil, fmt.Errorf("the record at byte %d is damaged, or has an unknown form", at)
 		}
 		if name, _ := Tagged(record); name != "log_header" && name != "schema" {
@@ -43,14 +43,14 @@ func Backup(file []byte) ([]Tuple, error) {
 	return all, nil
 }
 
-// decoder reads the external term format. Once it is broken, it reads zeros.
+// decoder reads the external term format. After an error, all reads return zero values.
 // https://www.erlang.org/doc/apps/erts/erl_ext_dist.html
 type decoder struct {
 	rest   []byte
-	broken bool
+	failed bool
 }
 
-func (d *decoder) fail() { d.rest, d.broken = nil, true }
+func (d *decoder) fail() { d.rest, d.failed = nil, true }
 
 func (d *decoder) bytes(n int) (b []byte) {
 	if n < 0 || n > len(d.rest) {
@@ -69,7 +69,7 @@ func (d *decoder) number(size int) (n int) {
 }
 
 func (d *decoder) terms(n, depth int) (all []any) {
-	for ; n > 0 && !d.broken; n-- {
+	for ; n > 0 && !d.failed; n-- {
 		all = append(all, d.term(depth+1))
 	}
 	return all
@@ -120,7 +120,7 @@ func (d *decoder) term(depth int) any {
 	return nil
 }
 
-// bigNumber returns nil for one of more than seven bytes.
+// bigNumber reads a big integer. It returns nil if the integer has more than seven bytes.
 func (d *decoder) bigNumber() any {
 	size, negative := d.number(1), d.number(1) == 1
 	digits := d.bytes(size)

@@ -15,16 +15,15 @@ type Form struct {
 	Line int
 }
 
-// Consult reads terms that each end with a full stop, like Erlang's file:consult. An error
-// begins with the name and the line.
-// https://www.erlang.org/doc/system/data_types.html
+// Consult reads terms that each end with a period, like Erlang's file:consult. An error begins with the name
+// and the line. https://www.erlang.org/doc/system/data_types.html
 func Consult(name, text string) ([]Form, error) {
 	var all []Form
 	p := &parser{rest: text, line: 1}
 	for p.skip(); p.rest != ""; p.skip() {
 		line := p.line
 		term, err := p.term(0)
-		if err == nil && !p.take(".") {
+		if err == nil && !p.accept(".") {
 			p.line, err = line, errors.New("the full stop after this term is missing")
 		}
 		if err != nil {
@@ -53,8 +52,8 @@ func (p *parser) advance(n int) {
 
 func (p *parser) skip() { p.advance(len(blank.FindString(p.rest))) }
 
-// take consumes a token if it comes next.
-func (p *parser) take(token string) bool {
+// accept consumes a token if it comes next.
+func (p *parser) accept(token string) bool {
 	p.skip()
 	found := strings.HasPrefix(p.rest, token)
 	if found {
@@ -67,19 +66,19 @@ func (p *parser) term(depth int) (any, error) {
 	switch {
 	case depth > maximumDepth:
 		return nil, errors.New("terms are nested too deeply")
-	case p.take("{"):
+	case p.accept("{"):
 		all, err := p.terms("}", depth)
 		return Tuple(all), err
-	case p.take("["):
+	case p.accept("["):
 		all, err := p.terms("]", depth)
 		return List(all), err
-	case p.take("<<"):
+	case p.accept("<<"):
 		text, err := p.strings()
-		if p.take("/utf8"); err == nil && !p.take(">>") {
+		if p.accept("/utf8"); err == nil && !p.accept(">>") {
 			err = errors.New(`write a binary like <<"text">>`)
 		}
 		return text, err
-	case p.take("'"):
+	case p.accept("'"):
 		text, err := p.quoted('\'')
 		return Atom(text), err
 	case strings.HasPrefix(p.rest, `"`):
@@ -97,8 +96,8 @@ func (p *parser) term(depth int) (any, error) {
 }
 
 func (p *parser) terms(end string, depth int) (all []any, err error) {
-	for !p.take(end) {
-		if len(all) > 0 && !p.take(",") {
+	for !p.accept(end) {
+		if len(all) > 0 && !p.accept(",") {
 			return nil, fmt.Errorf("expected a comma or %s", end)
 		}
 		term, err := p.term(depth + 1)
@@ -110,10 +109,10 @@ func (p *parser) terms(end string, depth int) (all []any, err error) {
 	return all, nil
 }
 
-// strings reads adjacent strings, which are one.
+// strings reads adjacent string literals and concatenates them.
 func (p *parser) strings() (string, error) {
 	var b strings.Builder
-	for p.take(`"`) {
+	for p.accept(`"`) {
 		text, err := p.quoted('"')
 		if err != nil {
 			return "", err
@@ -123,12 +122,12 @@ func (p *parser) strings() (string, error) {
 	return b.String(), nil
 }
 
-// quoted reads up to the closing mark.
-func (p *parser) quoted(mark rune) (string, error) {
+// quoted reads up to the closing quote.
+func (p *parser) quoted(delimiter rune) (string, error) {
 	var b strings.Builder
 	for rest := p.rest; rest != ""; {
 		r, size := utf8.DecodeRuneInString(rest)
-		if r == mark {
+		if r == delimiter {
 			p.advance(len(p.rest) - len(rest) + size)
 			return b.String(), nil
 		}

@@ -32,7 +32,7 @@ func TestConsult(t *testing.T) {
 }
 
 // backup has the record {t, 256, <<"x">>, [1]}.
-const backup = closedLog + "\x00\x00\x00\x15" + termMark + "\x83h\x04w\x01tb\x00\x00\x01\x00m\x00\x00\x00\x01xk\x00\x01\x01"
+const backup = closedLog + "\x00\x00\x00\x15" + termMagic + "\x83h\x04w\x01tb\x00\x00\x01\x00m\x00\x00\x00\x01xk\x00\x01\x01"
 
 func TestBackup(t *testing.T) {
 	t.Parallel()

@@ -1,8 +1,8 @@
-// Package erlang reads Erlang terms, in which EMQX keeps its access rules and backups: as text, and in the
-// backup files of Mnesia. It does not interpret them.
+// Package erlang reads Erlang terms, in which EMQX stores its ACL and backups: as text, and in Mnesia backup
+// files. It does not interpret them.
 //
-// A term is an Atom, a Tuple, a List, a string (also for binaries), an int64, or nil for what nobody here
-// looks at, such as a map.
+// A term is an Atom, a Tuple, a List, a string (also for binaries), an int64, or nil for a type that no
+// caller needs, such as a map.
 package erlang
 
 import (
@@ -26,7 +26,7 @@ type (
 // maximumDepth bounds how deeply terms are nested.
 const maximumDepth = 100
 
-// Text returns a string, or a list of characters as one.
+// Text converts a string or a list of characters to a Go string.
 func Text(term any) (text string, ok bool) {
 	list, isList := term.(List)
 	if !isList {
@@ -34,8 +34,8 @@ func Text(term any) (text string, ok bool) {
 		return text, ok
 	}
 	runes := make([]rune, len(list))
-	for i, one := range list {
-		n, ok := one.(int64)
+	for i, element := range list {
+		n, ok := element.(int64)
 		if !ok || n < 0 || n > unicode.MaxRune {
 			return "", false
 		}
@@ -84,11 +84,11 @@ func formatAll(terms []any) string {
 	return strings.Join(all, ", ")
 }
 
-func quote(text string, mark rune) string {
+func quote(text string, delimiter rune) string {
 	var b strings.Builder
 	for _, r := range text {
 		switch {
-		case r == mark || r == '\\':
+		case r == delimiter || r == '\\':
 			b.WriteString(`\` + string(r))
 		case !unicode.IsPrint(r):
 			fmt.Fprintf(&b, `\x{%X}`, r)
@@ -96,5 +96,5 @@ func quote(text string, mark rune) string {
 			b.WriteRune(r)
 		}
 	}
-	return string(mark) + b.String() + string(mark)
+	return string(delimiter) + b.String() + string(delimiter)
 }

@@ -11,10 +11,11 @@ import (
 type Form interface {
 	// Request returns the request for some or all of the events of a Deliver call.
 	Request(events []Event) *Request
-	// Results reads a 2xx answer to the given number of events. It returns a Result for each, or
-	// none if the status says all. After an error the request counts as failed.
+	// Results parses a 2xx response to a request with the given number of events. It returns a Result for
+	// each event, or none if the status code applies to all. After an error, the request is treated as
+	// failed.
 	Results(body []byte, events int) ([]Result, error)
-	// Wait reads how long an answer asks the sender to wait; 0 if it does not.
+	// Wait returns the retry delay that a response body requests, or 0.
 	Wait(body []byte) time.Duration
 }
 
@@ -28,7 +29,7 @@ type Request struct {
 // Result is the outcome of one event of a request.
 type Result struct {
 	Status int    // the status that the event would have had on its own
-	Reason string // in the receiver's words
+	Reason string // the receiver's error message
 }
 
 // request returns the request for events.
@@ -36,11 +37,11 @@ func (s *Sender) request(events []Event) (*Request, error) {
 	if s.options.Form != nil {
 		return s.options.Form.Request(events), nil
 	}
-	notices := make([]any, len(events))
+	payloads := make([]any, len(events))
 	for i := range events {
-		notices[i] = events[i].Notice
+		payloads[i] = events[i].Notice
 	}
-	body, err := json.Marshal(map[string]any{"events": notices})
+	body, err := json.Marshal(map[string]any{"events": payloads})
 	return s.webhookRequest(body), err
 }
 
@@ -48,9 +49,9 @@ func (s *Sender) webhookRequest(body []byte) *Request {
 	return &Request{Method: http.MethodPost, URL: s.options.URL, Header: http.Header{"Content-Type": {"application/json"}}, Body: body}
 }
 
-// settleEach finishes the events that a 2xx answer accepts or refuses, and returns the others.
-// The answer becomes what was said of the first of those.
-func (s *Sender) settleEach(a *response, r *Request, events []Event) (left []Event) {
+// applyResults completes the events that a 2xx response accepts or rejects individually, and returns the
+// others. It replaces the status and error in a with those of the first event it returns.
+func (s *Sender) applyResults(a *response, r *Request, events []Event) (remaining []Event) {
 	if s.options.Form == nil || a.err != nil {
 		return events
 	}
@@ -63,16 +64,16 @@ func (s *Sender) settleEach(a *response, r *Request, events []Event) (left []Eve
 	}
 	for i, result := range results {
 		v := verdictOf(result.Status)
-		if v == taken {
+		if v == accepted {
 			events[i].Done(nil)
 			continue
 		}
 		err := fmt.Errorf("the answer about the message is %d: %s", result.Status, s.excerpt(r, []byte(result.Reason)))
-		if v == refused {
+		if v == rejected {
 			events[i].Done(fmt.Errorf("post to %s: %w", s.address, err))
-		} else if left = append(left, events[i]); len(left) == 1 {
+		} else if remaining = append(remaining, events[i]); len(remaining) == 1 {
 			a.status, a.err = result.Status, err
 		}
 	}
-	return left
+	return remaining
 }

@@ -2,7 +2,7 @@ package eventpost
 
 import "context"
 
-// Post posts a body of the caller's own once, signed like a batch. nil means that the receiver has it.
+// Post sends a custom body once, signed like a batch. It returns nil if the receiver accepted it.
 func (s *Sender) Post(ctx context.Context, body []byte) error {
 	return s.post(ctx, s.webhookRequest(body)).err
 }

@@ -29,8 +29,8 @@ import (
 // maxRetryAfter caps the delay that a receiver can request with Retry-After.
 const maxRetryAfter = 10 * time.Minute
 
-// Limits on how much of an answer is read: when it is only drained so that the connection can be reused,
-// and when it may hold a result for each of 10,000 events.
+// Limits on how much of a response is read: when it is only drained so that the connection can be reused, and
+// when it may hold a result for each of 10,000 events.
 const (
 	maxDrainBytes = 64 << 10
 	maxBodyBytes  = 32 << 20
@@ -49,12 +49,12 @@ func (s *Sender) post(ctx context.Context, r *Request) response {
 		err = e.Err // without the URL, of which a part may be secret
 	}
 	if err != nil {
-		reached, isLate := connected.Load() && !errors.Is(err, ErrLogin), errors.Is(err, context.DeadlineExceeded)
-		return response{err: err, hungUp: reached && ctx.Err() == nil && !isLate, timedOut: reached && isLate}
+		reached, expired := connected.Load() && !errors.Is(err, ErrLogin), errors.Is(err, context.DeadlineExceeded)
+		return response{err: err, hungUp: reached && ctx.Err() == nil && !expired, timedOut: reached && expired}
 	}
 	defer resp.Body.Close() //nolint:errcheck // read-only, so the error does not matter
-	a := response{status: resp.StatusCode, after: retry.After(resp.Header, time.Now(), maxRetryAfter)}
-	if verdictOf(a.status) != taken {
+	a := response{status: resp.StatusCode, retryAfter: retry.After(resp.Header, time.Now(), maxRetryAfter)}
+	if verdictOf(a.status) != accepted {
 		a.err = fmt.Errorf("the answer is %s", resp.Status)
 	}
 	if s.options.Form == nil {
@@ -62,7 +62,7 @@ func (s *Sender) post(ctx context.Context, r *Request) response {
 		return a
 	}
 	a.body, _ = io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // a longer body is truncated
-	a.after = max(a.after, min(s.options.Form.Wait(a.body), maxRetryAfter))
+	a.retryAfter = max(a.retryAfter, min(s.options.Form.Wait(a.body), maxRetryAfter))
 	if a.err != nil && len(a.body) > 0 {
 		a.err = fmt.Errorf("%w: %s", a.err, s.excerpt(r, a.body))
 	}
@@ -74,7 +74,7 @@ func (s *Sender) do(ctx context.Context, r *Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	request.Header["Idempotency-Key"] = []string{} // is not sent: http.Transport posts again if an idle connection turns out to be closed
+	request.Header["Idempotency-Key"] = []string{} // not sent, but makes http.Transport retry if an idle connection turns out to be closed
 	maps.Copy(request.Header, s.options.Header)
 	maps.Copy(request.Header, r.Header)
 	at := strconv.FormatInt(time.Now().Unix(), 10) //arch:ok it is told
@@ -86,14 +86,14 @@ func (s *Sender) do(ctx context.Context, r *Request) (*http.Response, error) {
 }
 
 const (
-	longestExcerpt = 300
-	minSecretLen   = 20 // the length from which a word of the address or a header is taken for a key
+	maxExcerptLen = 300
+	minSecretLen  = 20 // words of the URL or a header that are at least this long are treated as secrets
 )
 
 // excerpt quotes the start of a response body, on one line and with secrets removed, since an error page may
 // repeat the URL.
 func (s *Sender) excerpt(r *Request, body []byte) string {
-	text := string(body[:min(len(body), 4*longestExcerpt)])
+	text := string(body[:min(len(body), 4*maxExcerptLen)])
 	sent := []string{strings.TrimPrefix(r.URL, s.address)}
 	for _, values := range s.options.Header {
 		sent = append(sent, values...)
@@ -104,8 +104,8 @@ func (s *Sender) excerpt(r *Request, body []byte) string {
 		}
 	}
 	text = strings.Join(strings.FieldsFunc(text, func(c rune) bool { return c == ' ' || !unicode.IsPrint(c) }), " ")
-	if len(text) > longestExcerpt {
-		text = text[:longestExcerpt] + "..."
+	if len(text) > maxExcerptLen {
+		text = text[:maxExcerptLen] + "..."
 	}
 	return quote.Mark(strings.ToValidUTF8(text, ""))
 }

@@ -11,50 +11,50 @@ import (
 
 // response is the outcome of a request.
 type response struct {
-	status   int           // 0 if there was no response
-	after    time.Duration // how long the receiver asks us to wait
-	err      error         // nil if the receiver accepted the batch
-	body     []byte        // only for a Form
-	hungUp   bool          // there was a connection, and it ended without an answer
-	timedOut bool          // there was a connection, and no answer in time
+	status     int           // 0 if there was no response
+	retryAfter time.Duration // how long the receiver asks us to wait
+	err        error         // nil if the receiver accepted the batch
+	body       []byte        // only for a Form
+	hungUp     bool          // connected, but the connection closed without a response
+	timedOut   bool          // connected, but no response arrived in time
 }
 
-// isLate reports whether the receiver, or a proxy in front of it, needs more time.
-func (a *response) isLate() bool {
+// isTimeout reports whether the request timed out, here or at a proxy in front of the receiver.
+func (a *response) isTimeout() bool {
 	return errors.Is(a.err, context.DeadlineExceeded) || a.status == http.StatusGatewayTimeout
 }
 
 // mayBePoison reports whether an apparent outage may be caused by an event that makes the receiver hang, or
 // crash behind a proxy.
 func (a *response) mayBePoison() bool {
-	return a.after == 0 && (a.timedOut || a.status == http.StatusBadGateway || a.status == http.StatusGatewayTimeout)
+	return a.retryAfter == 0 && (a.timedOut || a.status == http.StatusBadGateway || a.status == http.StatusGatewayTimeout)
 }
 
 // verdict classifies a response.
 type verdict int
 
 const (
-	taken       verdict = iota
-	refused             // rejected because of its content
-	failed              // because of its content, or for another reason
+	accepted    verdict = iota
+	rejected            // rejected because of its content
+	failed              // failed because of its content, or for another reason
 	unavailable         // the receiver did not process it
 )
 
 func verdictOf(status int) verdict {
 	switch status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity:
-		return refused
+		return rejected
 	case 0, http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return unavailable
 	}
 	if status >= http.StatusOK && status < http.StatusMultipleChoices {
-		return taken
+		return accepted
 	}
 	return failed
 }
 
-// mayBeSettings reports whether an answer may point to a wrong address or login.
-func mayBeSettings(status int) bool {
+// mayBeMisconfigured reports whether a status code may indicate a wrong URL or wrong credentials.
+func mayBeMisconfigured(status int) bool {
 	return verdictOf(status) == failed && status < http.StatusInternalServerError
 }
 
@@ -63,18 +63,18 @@ func mayBeSettings(status int) bool {
 // at fault, and must not block the others forever: a firewall may reject something that any client can
 // publish. A Form has no side-effect-free request to probe with.
 func (s *Sender) classify(ctx context.Context, a *response) verdict {
-	if a.hungUp && s.options.Suspect != nil { // a firewall, or a handler that crashes, may do so for one event
+	if a.hungUp && s.options.Suspect != nil { // a single event can make a firewall or a crashing handler drop the connection
 		return failed
 	}
 	if s.options.Form != nil && a.status == http.StatusUnauthorized {
 		return unavailable
 	}
-	if s.options.Form != nil || !mayBeSettings(a.status) {
+	if s.options.Form != nil || !mayBeMisconfigured(a.status) {
 		return verdictOf(a.status)
 	}
 	empty := s.post(ctx, s.webhookRequest([]byte(`{"events":[]}`)))
-	a.after = max(a.after, empty.after)
-	if mayBeSettings(empty.status) || verdictOf(empty.status) == unavailable {
+	a.retryAfter = max(a.retryAfter, empty.retryAfter)
+	if mayBeMisconfigured(empty.status) || verdictOf(empty.status) == unavailable {
 		return unavailable
 	}
 	return failed
@@ -83,7 +83,7 @@ func (s *Sender) classify(ctx context.Context, a *response) verdict {
 // ErrLogin is matched by the errors of a Client that could not log in. They include their own remedy.
 var ErrLogin = errors.New("no login")
 
-// explain returns why an answer is a failure, and what to do about it.
+// explain returns the error of a failed response, with a suggested fix.
 func (s *Sender) explain(a *response) error {
 	remedy := remedies[a.status]
 	if errors.Is(a.err, ErrLogin) {
@@ -98,7 +98,7 @@ func (s *Sender) explain(a *response) error {
 
 // remedies suggests a fix for some status codes.
 var remedies = map[int]string{
-	0:                            ": start the receiver, or correct url", // nobody answers
+	0:                            ": start the receiver, or correct url", // no response
 	http.StatusUnauthorized:      ": check the credentials in header, and secret",
 	http.StatusForbidden:         ": check the credentials in header, and secret",
 	http.StatusNotFound:          ": check url",

@@ -21,9 +21,9 @@ type Event struct {
 
 // Link is notified of the receiver's state whenever it is known, even if it has not changed.
 type Link interface {
-	// Up reports that the receiver answers.
+	// Up reports that the receiver is responding.
 	Up()
-	// Down reports why the receiver accepts nothing now. Pending events wait.
+	// Down reports why the receiver is unavailable. Pending events stay queued.
 	Down(err error)
 }
 
@@ -40,11 +40,11 @@ type Options struct {
 	// Suspect, if not nil, replaces Attempts: an event that causes an error when posted alone is done at
 	// once, with the error that Suspect returns, and Deliver ends.
 	Suspect func(error) error
-	// SuspectOrAway, if not nil, is like Suspect for 502, 504, and no answer in time.
+	// SuspectOrAway, if not nil, is like Suspect for 502, 504, and timeouts.
 	SuspectOrAway func(error) error
 	// Form, if not nil, replaces the webhook format. URL then only names the receiver.
 	Form Form
-	// Pause is the first pause between attempts; 0 means 500 ms. It doubles up to ten seconds.
+	// Pause is the initial retry backoff; 0 means 500 ms. It doubles up to ten seconds.
 	Pause time.Duration
 	// Client makes the requests; nil means a client that follows no redirects, as a batch is meant only for
 	// the address given.
@@ -52,8 +52,8 @@ type Options struct {
 }
 
 const (
-	firstPause     = 500 * time.Millisecond
-	longestPause   = 10 * time.Second
+	initialBackoff = 500 * time.Millisecond
+	maxBackoff     = 10 * time.Second
 	defaultTimeout = 10 * time.Second
 	maxTimeout     = 2 * time.Minute // for a single event, if Options.Timeout is not longer
 )
@@ -64,13 +64,13 @@ type Sender struct {
 	options    Options
 	address    string        // the part of the URL that errors show; the rest may be secret
 	timeout    time.Duration // of the next request
-	batchLimit int           // how many events the receiver seems to manage in time
-	// searching is true while halves are posted to find the event at fault. Their errors were already
-	// reported for the whole batch, and will be again for that event.
-	searching bool
+	batchLimit int           // estimate of how many events the receiver can process within the timeout
+	// bisecting is true while halves of a batch are posted to find the event at fault. Their errors were
+	// already reported for the whole batch, and will be again for that event.
+	bisecting bool
 }
 
-// New creates a Sender, or says which option cannot work.
+// New creates a Sender. It returns an error if an option is invalid.
 func New(o Options) (*Sender, error) {
 	u, err := hosts.ParseHTTP(o.URL)
 	if err != nil {
@@ -79,7 +79,7 @@ func New(o Options) (*Sender, error) {
 	if o.Timeout < 0 || o.Attempts < 0 || o.Pause < 0 {
 		return nil, errors.New("times and attempts must not be negative")
 	}
-	o.Timeout, o.Pause = cmp.Or(o.Timeout, defaultTimeout), cmp.Or(o.Pause, firstPause)
+	o.Timeout, o.Pause = cmp.Or(o.Timeout, defaultTimeout), cmp.Or(o.Pause, initialBackoff)
 	o.Header = o.Header.Clone()
 	if o.Client == nil {
 		o.Client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -97,76 +97,76 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 		}
 		events = rest
 	}
-	pauses := retry.Backoff{First: s.options.Pause, Longest: max(longestPause, s.options.Pause)}
+	backoff := retry.Backoff{First: s.options.Pause, Longest: max(maxBackoff, s.options.Pause)}
 	for failures := 0; ; {
 		request, err := s.request(events)
 		if err != nil { // a date beyond the year 9999
 			return s.bisect(ctx, link, events, err)
 		}
-		began, sent := time.Now(), len(events)
-		answer := s.post(ctx, request)
-		if ctx.Err() != nil && answer.err != nil {
+		start, sent := time.Now(), len(events)
+		resp := s.post(ctx, request)
+		if ctx.Err() != nil && resp.err != nil {
 			return false
 		}
-		events = s.settleEach(&answer, request, events)
-		verdict := s.classify(ctx, &answer)
+		events = s.applyResults(&resp, request, events)
+		verdict := s.classify(ctx, &resp)
 		switch verdict {
-		case taken:
+		case accepted:
 			link.Up()
 			finish(events, nil)
-			s.adapt(sent, time.Since(began))
+			s.adapt(sent, time.Since(start))
 			return true
-		case refused:
+		case rejected:
 			link.Up()
-			return s.bisect(ctx, link, events, fmt.Errorf("post to %s: %w", s.address, answer.err))
+			return s.bisect(ctx, link, events, fmt.Errorf("post to %s: %w", s.address, resp.err))
 		case failed:
 			if len(events) == 1 && s.options.Suspect != nil {
-				finish(events, s.options.Suspect(s.explain(&answer)))
+				finish(events, s.options.Suspect(s.explain(&resp)))
 				return false
 			}
 			if s.options.Suspect != nil { // the caller backs off after a suspected poison event, unless the receiver requests a delay
-				retry.Wait(ctx.Done(), answer.after)
-				return s.bisect(ctx, link, events, answer.err)
+				retry.Wait(ctx.Done(), resp.retryAfter)
+				return s.bisect(ctx, link, events, resp.err)
 			}
 			failures++
 			if failures == s.options.Attempts || failures >= 2 && len(events) > 1 { // the first failure may have been transient
-				return s.bisect(ctx, link, events, fmt.Errorf("post to %s, %d attempts: %w", s.address, failures, answer.err))
+				return s.bisect(ctx, link, events, fmt.Errorf("post to %s, %d attempts: %w", s.address, failures, resp.err))
 			}
 		case unavailable:
-			if s.options.SuspectOrAway == nil || !answer.mayBePoison() {
+			if s.options.SuspectOrAway == nil || !resp.mayBePoison() {
 				break
 			}
 			if len(events) == 1 {
-				if answer.timedOut {
-					s.setTimeout(2 * s.timeout) // until the receiver is quick with another one
+				if resp.timedOut {
+					s.setTimeout(2 * s.timeout) // until the receiver responds quickly to another event
 				}
-				finish(events, s.options.SuspectOrAway(s.explain(&answer)))
+				finish(events, s.options.SuspectOrAway(s.explain(&resp)))
 				return false
 			}
-			if failures++; failures >= 2 && len(events) > 1 && !answer.isLate() {
-				return s.bisect(ctx, link, events, answer.err)
+			if failures++; failures >= 2 && len(events) > 1 && !resp.isTimeout() {
+				return s.bisect(ctx, link, events, resp.err)
 			}
 		}
-		if verdict == unavailable || len(events) == 1 || !s.searching {
-			link.Down(s.explain(&answer))
+		if verdict == unavailable || len(events) == 1 || !s.bisecting {
+			link.Down(s.explain(&resp))
 		}
-		if answer.isLate() && len(events) > 1 {
+		if resp.isTimeout() && len(events) > 1 {
 			s.batchLimit = len(events) / 2
-			retry.Wait(ctx.Done(), answer.after)
+			retry.Wait(ctx.Done(), resp.retryAfter)
 			return s.deliverAfterTimeout(ctx, link, events)
 		}
-		if answer.isLate() {
+		if resp.isTimeout() {
 			s.setTimeout(2 * s.timeout)
 		}
-		retry.Wait(ctx.Done(), max(pauses.Next(), answer.after))
+		retry.Wait(ctx.Done(), max(backoff.Next(), resp.retryAfter))
 	}
 }
 
-// deliverAfterTimeout posts a batch again that took too long. If the receiver hangs on one of its events, each
-// half with that event would take a whole timeout. So the events go one by one, for as long as one
-// timeout lasts. Its result is the same as Deliver's.
+// deliverAfterTimeout retries a batch that timed out. If the receiver hangs on one event, every half that
+// contains it would take a whole timeout. So for the length of one timeout, the events are sent one by one.
+// The result is the same as Deliver's.
 func (s *Sender) deliverAfterTimeout(ctx context.Context, link Link, events []Event) (all bool) {
-	for began := time.Now(); s.options.SuspectOrAway != nil && len(events) > 1 && time.Since(began) < s.options.Timeout; events = events[1:] {
+	for start := time.Now(); s.options.SuspectOrAway != nil && len(events) > 1 && time.Since(start) < s.options.Timeout; events = events[1:] {
 		if !s.Deliver(ctx, link, events[:1]) {
 			return false
 		}
@@ -182,10 +182,10 @@ func (s *Sender) bisect(ctx context.Context, link Link, events []Event, err erro
 		finish(events, err)
 		return true
 	}
-	before := s.searching
-	s.searching = true
+	before := s.bisecting
+	s.bisecting = true
 	all = s.Deliver(ctx, link, events[:half]) && s.Deliver(ctx, link, events[half:])
-	s.searching = before
+	s.bisecting = before
 	return all
 }
 
@@ -195,8 +195,8 @@ func finish(events []Event, err error) {
 	}
 }
 
-// adapt records how long the receiver took for a number of events: the next batch may have one more, and
-// may take as long.
+// adapt adjusts the batch limit and the timeout after a successful request. If the batch was full, the next
+// may have one more event. The timeout follows twice the response time.
 func (s *Sender) adapt(events int, took time.Duration) {
 	if events == s.batchLimit {
 		s.batchLimit++

@@ -18,13 +18,13 @@ const Every = time.Second
 
 // Watcher remembers the state of some files. It is safe for concurrent use.
 type Watcher struct {
-	every time.Duration
-	next  atomic.Int64 // time of the next check, in unix nanoseconds
+	interval time.Duration
+	next     atomic.Int64 // time of the next check, in unix nanoseconds
 
 	mu      sync.Mutex
 	paths   []string
 	seen    []fingerprint
-	again   bool   // the next check reports a change
+	retry   bool   // forces the next check to report a change
 	lastErr string // the last error passed to Tried
 	dirty   bool   // there was a change since Known, seen by Settled
 }
@@ -43,14 +43,14 @@ func New(every time.Duration, paths ...string) *Watcher {
 	if every <= 0 {
 		every = Every
 	}
-	return &Watcher{every: every, paths: paths, seen: look(paths)}
+	return &Watcher{interval: every, paths: paths, seen: fingerprints(paths)}
 }
 
 // Due reports whether it is time to check again; only one caller gets true. It
 // costs one atomic load.
 func (w *Watcher) Due(now time.Time) bool {
 	due := w.next.Load()
-	return now.UnixNano() >= due && w.next.CompareAndSwap(due, now.Add(w.every).UnixNano())
+	return now.UnixNano() >= due && w.next.CompareAndSwap(due, now.Add(w.interval).UnixNano())
 }
 
 // Changed reports whether a file has changed since the last check, if a check is
@@ -61,16 +61,16 @@ func (w *Watcher) Changed(now time.Time) bool { return w.Due(now) && w.Look() }
 func (w *Watcher) Look() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.lookLocked()
+	return w.checkLocked()
 }
 
-// Settled reports whether a file has changed since Known, and nobody is writing it: it
-// looks as it did the last time. A caller that polls too rarely to wait for a second
-// check passes a time: files written before it count as settled.
+// Settled reports whether a file has changed since Known and is no longer being written, that is, it is
+// unchanged since the previous check. A caller that polls too rarely to wait for a second check passes a
+// time: files written before it are considered settled.
 func (w *Watcher) Settled(before time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.lookLocked() {
+	if !w.checkLocked() {
 		return w.dirty
 	}
 	w.dirty = true
@@ -81,37 +81,37 @@ func (w *Watcher) Settled(before time.Time) bool {
 func (w *Watcher) Known() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.lookLocked()
+	w.checkLocked()
 	w.dirty = false
 }
 
-// lookLocked needs w.mu.
-func (w *Watcher) lookLocked() bool {
-	now := look(w.paths)
-	changed := w.again
+// checkLocked updates the fingerprints and reports whether any changed. The caller must hold w.mu.
+func (w *Watcher) checkLocked() bool {
+	now := fingerprints(w.paths)
+	changed := w.retry
 	for i, s := range now {
 		changed = changed || !s.same(w.seen[i])
 	}
-	w.seen, w.again = now, false
+	w.seen, w.retry = now, false
 	return changed
 }
 
 // Tried records the result of using the files, nil for success. After an error the next
 // check reports a change, since the problem may be fixed without a trace in the file, for
 // example by chmod. Tried reports whether the error differs from the last one.
-func (w *Watcher) Tried(err error) (isNews bool) {
+func (w *Watcher) Tried(err error) (isNewError bool) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	isNews = err != nil && text != w.lastErr
-	w.lastErr, w.again = text, err != nil
-	return isNews
+	isNewError = err != nil && text != w.lastErr
+	w.lastErr, w.retry = text, err != nil
+	return isNewError
 }
 
-func look(paths []string) []fingerprint {
+func fingerprints(paths []string) []fingerprint {
 	all := make([]fingerprint, len(paths))
 	for i, path := range paths {
 		if info, err := os.Stat(path); err == nil {

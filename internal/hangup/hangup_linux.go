@@ -10,7 +10,7 @@ const established = 1
 
 // Seen reports whether the TCP connection below conn's layers is known to be closed by its peer.
 func Seen(conn net.Conn) (closed bool) {
-	look := func(fd int) {
+	checkState := func(fd int) {
 		// The first byte of struct tcp_info is the state. Package syscall has no other way to get bytes.
 		info, err := syscall.GetsockoptInet4Addr(fd, syscall.IPPROTO_TCP, syscall.TCP_INFO)
 		closed = err == nil && info[0] != established
@@ -18,10 +18,10 @@ func Seen(conn net.Conn) (closed bool) {
 	for {
 		switch c := conn.(type) {
 		case interface{ Control(f func(int) error) error }:
-			return c.Control(func(fd int) error { look(fd); return nil }) != nil || closed
+			return c.Control(func(fd int) error { checkState(fd); return nil }) != nil || closed
 		case *net.TCPConn:
 			raw, err := c.SyscallConn()
-			return err != nil || raw.Control(func(fd uintptr) { look(int(fd)) }) != nil || closed
+			return err != nil || raw.Control(func(fd uintptr) { checkState(int(fd)) }) != nil || closed
 		case interface{ NetConn() net.Conn }:
 			conn = c.NetConn()
 		default:

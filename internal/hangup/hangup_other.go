@@ -4,5 +4,5 @@ package hangup
 
 import "net"
 
-// Seen reports false: only Linux is asked.
+// Seen returns false, because detection is implemented only on Linux.
 func Seen(net.Conn) bool { return false }

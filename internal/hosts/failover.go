@@ -12,8 +12,8 @@ import (
 // attemptTimeout is how long one of several hosts may take.
 const attemptTimeout = 10 * time.Second
 
-// List has the hosts of a service, and remembers which answered last. It is safe for
-// concurrent use.
+// List holds the hosts of a service, and remembers the last one that responded. It is safe for concurrent
+// use.
 type List struct {
 	// Names are the hosts, as they appear in errors.
 	Names []string

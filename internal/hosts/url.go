@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// ErrPassword is the error for a URL in which a part of the password would pass for the host
-// or the path, and so get into logs and DNS queries.
+// ErrPassword is returned for a URL in which part of the password would be parsed as the host or the path,
+// and so leak into logs and DNS queries.
 var ErrPassword = errors.New("there is an @ behind the host: in a password write %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %")
 
 // ErrSyntax is the error for a URL that cannot be read. It gives no details, which might
@@ -50,9 +50,9 @@ func Parse(text, port string) (*url.URL, []string, error) {
 	return first, addresses, nil
 }
 
-// CheckPassword returns ErrPassword if an unescaped /, ? or # seems to cut a URL's password short. It is
-// for HTTP and MQTT, where a path may contain an @: it objects only if what precedes the path is
-// not a plausible host. A password that starts with digits and a slash passes for a port.
+// CheckPassword returns ErrPassword if an unescaped /, ? or # seems to truncate a URL's password. It is for
+// HTTP and MQTT, where a path may contain an @, so it fails only if what precedes the path is not a plausible
+// host. A password that starts with digits and a slash is mistaken for a port.
 func CheckPassword(text string) error {
 	_, rest, _ := strings.Cut(text, "://")
 	authority, tail := cutAuthority(rest)

@@ -1,6 +1,6 @@
 // Package loopback decides what is local, for addresses, host names and connections. Every rule about local
-// clients uses it. It does not handle HTTP: code that handles requests adds what they reveal to the
-// connection, through an Elsewhere method.
+// clients uses it. It does not handle HTTP: HTTP handlers report what a request reveals about its origin
+// through an Elsewhere method on the connection.
 package loopback
 
 import (
@@ -38,7 +38,7 @@ func End(addr net.Addr) bool {
 	if ap, err := netip.ParseAddrPort(addr.String()); err == nil {
 		return Addr(ap.Addr())
 	}
-	bare, err := netip.ParseAddr(addr.String()) // as HTTP proxies name it
+	bare, err := netip.ParseAddr(addr.String()) // HTTP proxies report addresses without a port
 	return err == nil && Addr(bare)
 }
 

@@ -64,7 +64,7 @@ type Conn struct {
 	db *sql.DB // has only this connection
 }
 
-// Close ends it.
+// Close closes the connection.
 func (c *Conn) Close() error { return errors.Join(c.Conn.Close(), c.db.Close()) }
 
 // Connect connects to a host that answers.
@@ -119,7 +119,7 @@ func (c *Conn) writable(ctx context.Context) error {
 
 func configOf(u *url.URL) (c *driver.Config, err error) {
 	c = driver.NewConfig()
-	c.Logger = quiet{}
+	c.Logger = discardLogger{}
 	c.User, c.DBName = u.User.Username(), strings.TrimPrefix(u.Path, "/")
 	c.Passwd, _ = u.User.Password()
 	c.Net, c.Addr = "tcp", ":3306"
@@ -166,11 +166,10 @@ func readCertificates(c *tls.Config, ca, cert, key string) error {
 	return nil
 }
 
-// quiet discards what the driver would write to standard error: its errors are
-// returned, too.
-type quiet struct{}
+// discardLogger discards what the driver would write to standard error. The driver also returns those errors.
+type discardLogger struct{}
 
-func (quiet) Print(...any) {}
+func (discardLogger) Print(...any) {}
 
 // Away lists the error numbers of a server that refuses connections or is shutting
 // down: too many connections, no access to the database, shutdown, blocked or unknown

@@ -11,10 +11,10 @@ import (
 // Want describes what Valid accepts.
 const Want = `scheme and host like https://app.example.com, without a wildcard and without the port that the scheme has anyway, or "*" or "null"`
 
-var errNever = errors.New("no browser sends such an origin: use " + Want)
+var errInvalidOrigin = errors.New("no browser sends such an origin: use " + Want)
 
-// Valid refuses what no Origin header can ever equal. Browsers leave out the
-// scheme's default port (RFC 6454, section 6.2).
+// Valid returns an error if text can never match an Origin header. Browsers leave out the scheme's default
+// port (RFC 6454, section 6.2).
 func Valid(text string) error {
 	if text == "*" || text == "null" {
 		return nil
@@ -23,7 +23,7 @@ func Valid(text string) error {
 	if err != nil || u.Scheme == "" || u.Hostname() == "" || u.User != nil || !strings.EqualFold(u.Scheme+"://"+u.Host, text) ||
 		strings.Contains(u.Host, "*") || strings.HasSuffix(u.Host, ":") ||
 		u.Scheme == "https" && u.Port() == "443" || u.Scheme == "http" && u.Port() == "80" {
-		return errNever
+		return errInvalidOrigin
 	}
 	return nil
 }
