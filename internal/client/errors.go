@@ -32,21 +32,21 @@ type protocolSniffer struct {
 const sniffLen = 5
 
 // Read reads from the stream.
-func (b *protocolSniffer) Read(p []byte) (int, error) {
-	n, err := b.from.Read(p)
-	if missing := sniffLen - len(b.first); missing > 0 {
-		b.first = append(b.first, p[:min(n, missing)]...)
+func (s *protocolSniffer) Read(p []byte) (int, error) {
+	n, err := s.from.Read(p)
+	if missing := sniffLen - len(s.first); missing > 0 {
+		s.first = append(s.first, p[:min(n, missing)]...)
 	}
 	return n, err
 }
 
 // protocolError returns ErrHTTP or ErrTLS if the server responded to a CONNECT in that protocol, and nil
 // otherwise.
-func (b *protocolSniffer) protocolError() error {
+func (s *protocolSniffer) protocolError() error {
 	switch {
-	case string(b.first) == "HTTP/":
+	case string(s.first) == "HTTP/":
 		return ErrHTTP
-	case len(b.first) > 1 && b.first[0] == 0x15 && b.first[1] == 3: // a TLS alert record
+	case len(s.first) > 1 && s.first[0] == 0x15 && s.first[1] == 3: // a TLS alert record
 		return ErrTLS
 	}
 	return nil

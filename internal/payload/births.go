@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// Births records which Sparkplug birth certificate applied to each edge node and device at which
-// time, so that a message is decoded with the birth that preceded it, however late it is read. A
-// rebirth that defines the same metrics adds nothing. The zero value works, in memory. It is safe for
-// concurrent use.
+// Births records which Sparkplug birth certificate applied to each edge node and device at which time, so
+// that a message is decoded with the birth that preceded it, however late it is read. A rebirth that defines
+// the same metrics adds nothing. The zero value is ready to use, and does not persist anything. It is safe
+// for concurrent use.
 //
-// Queues and message histories date their messages by different clocks, so each device has one
-// timeline for each of the two. All times are microseconds since 1970.
+// Queues and message histories date their messages by different clocks, so each device has one timeline for
+// each of the two. All times are microseconds since 1970.
 type Births struct {
 	opened  atomic.Bool
 	unknown atomic.Int64 // see BirthStats
@@ -25,22 +25,22 @@ type Births struct {
 
 	mu        sync.Mutex
 	timelines map[timelineKey]*timeline
-	used      list.List // of *timeline, the least recently used first
-	replaced  list.List // of *timeline, once for each birth but its latest, the oldest first
+	lru       list.List // of *timeline, the least recently used first
+	replaced  list.List // of *timeline, one element for each superseded birth, oldest first
 	size      int       // estimated bytes of memory
 	evicted   int64
-	limit     int // of size; 0 means birthsSize
+	limit     int // maximum size; 0 means maxBirthsBytes
 	warned    map[string]time.Time
 	journal   journal
 }
 
 const (
-	// birthsSize bounds the memory of all births, and with it their records in the store.
-	birthsSize = 128 << 20
+	// maxBirthsBytes bounds the memory of all births, and thus also their records in the store.
+	maxBirthsBytes = 128 << 20
 	// maxBirthsPerDevice is how many different births of one device are kept, so that a device that
 	// changes its metrics all the time does not evict the births of others.
 	maxBirthsPerDevice = 1000
-	// maxDeviceBytes, in bytes, bounds group, node and device together, which are part of a record's key.
+	// maxDeviceBytes bounds the combined length of group, node and device, which are part of a record's key.
 	maxDeviceBytes = 1024
 	// birthOverhead is the approximate memory of a birth and its timeline, without the layout and the name.
 	birthOverhead = 850
@@ -54,18 +54,18 @@ type timelineKey struct {
 	inHistory bool
 }
 
-// timeline has the births of one device.
+// timeline holds the births of one device.
 type timeline struct {
 	timelineKey
 	births  []birth     // ordered by from, never empty
 	latest  int64       // the highest time of a data message
 	last    int64       // the time of the last data message of the latest birth
-	member  string      // from which the latest birth came without a time of its own, else ""
+	member  string      // the member that forwarded the latest birth, if it was dated on arrival here; else ""
 	local   *localBirth // nil unless a birth was published at this member since it started
 	renewed int64       // the time of the last birth, even if it changed nothing
 
-	used     *list.Element   // in Births.used
-	replaced []*list.Element // in Births.replaced
+	lruElement *list.Element   // in Births.used
+	replaced   []*list.Element // in Births.replaced
 }
 
 // localBirth is the last birth of a device that was published at this member. It applies to the data of the same
@@ -83,11 +83,11 @@ type birth struct {
 	layout    *layout // nil if the birth could not be read
 }
 
-// moment selects a birth.
-type moment struct {
+// birthSelector specifies which birth applies to a message.
+type birthSelector struct {
 	at        time.Time
 	inHistory bool
-	latest    bool // at is ignored
+	latest    bool // use the latest birth, and ignore at
 }
 
 // Arrival is a Sparkplug message that the broker has accepted. Package mqtt declares the same struct.
@@ -95,17 +95,17 @@ type Arrival = struct {
 	Topic   string
 	Payload []byte // not kept
 	At      time.Time
-	// InHistory says that At is by the clock of the message histories.
+	// InHistory is true if At comes from the clock of the message histories.
 	InHistory bool
-	// Late says that newer messages may have been recorded already.
+	// Late is true if newer messages may already have been recorded.
 	Late bool
-	// Member is the member of the cluster at which it was published, "" for this one.
+	// Member is the cluster member where the message was published, or "" for this one.
 	Member string
 	// ConnectedAt identifies the publisher's connection at this member.
 	ConnectedAt time.Time
 }
 
-// BirthStats describes Births at one moment.
+// BirthStats is a snapshot of the statistics of Births.
 type BirthStats struct {
 	Bytes   int   // estimated memory
 	Evicted int64 // births that were deleted to stay within the limits
@@ -119,8 +119,8 @@ func (s *Births) Stats() BirthStats {
 	return BirthStats{Bytes: s.size, Evicted: s.evicted, Unknown: s.unknown.Load()}
 }
 
-// Record learns a birth. It must also be called for data messages that are stored with their time,
-// which reveal that the clock was set back. It does not block.
+// Record records a birth. It must also be called for data messages that are stored with a timestamp, to
+// detect when the clock was set back. It does not block.
 func (s *Births) Record(a Arrival) {
 	device, kind := sparkplugTopic(a.Topic)
 	key, at := timelineKey{device, a.InHistory}, a.At.UnixMicro()
@@ -162,13 +162,13 @@ func (s *Births) Knows(topic string) bool {
 }
 
 func (s *Births) readBirth(b []byte) (*layout, error) {
-	most := cmp.Or(s.limit, birthsSize) / 4
-	if len(b) > most/2 {
-		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(b), most/2)
+	limit := cmp.Or(s.limit, maxBirthsBytes) / 4
+	if len(b) > limit/2 {
+		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(b), limit/2)
 	}
 	l, err := layoutOfBirth(b)
-	if err == nil && l.size > most {
-		return nil, fmt.Errorf("its metrics need %d bytes of memory, and the limit is %d", l.size, most)
+	if err == nil && l.size > limit {
+		return nil, fmt.Errorf("its metrics need %d bytes of memory, and the limit is %d", l.size, limit)
 	}
 	return l, err
 }
@@ -194,11 +194,11 @@ func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
 	if t.last = at; at > t.latest || t.latest-at > maxClockStep {
 		t.latest = at
 	}
-	s.used.MoveToBack(t.used)
+	s.lru.MoveToBack(t.lruElement)
 }
 
-// recordBirth makes a layout apply from a time on. Births with a later time were recorded before the
-// clock was set back, and are replaced.
+// recordBirth makes a layout apply from the given time onward. Births with a later time were recorded before
+// the clock was set back, and are replaced.
 func (s *Births) recordBirth(key timelineKey, at int64, l *layout) {
 	t := s.timeline(key)
 	t.renewed = at
@@ -228,7 +228,7 @@ func (s *Births) recordBirth(key timelineKey, at int64, l *layout) {
 	s.insert(t, next)
 }
 
-// recordLateBirth inserts a birth among the others.
+// recordLateBirth inserts a birth that arrived out of order.
 func (s *Births) recordLateBirth(key timelineKey, at int64, l *layout) {
 	t := s.timeline(key)
 	i := t.index(at)
@@ -236,7 +236,7 @@ func (s *Births) recordLateBirth(key timelineKey, at int64, l *layout) {
 		t.renewed = max(t.renewed, at)
 		return
 	}
-	if i >= 0 && i == len(t.births)-1 && t.renewed > at { // the birth before it was repeated after it
+	if i >= 0 && i == len(t.births)-1 && t.renewed > at { // the previous birth was repeated after this one
 		s.insert(t, birth{from: t.renewed, layout: t.current().layout})
 	}
 	if at > t.renewed {
@@ -245,18 +245,19 @@ func (s *Births) recordLateBirth(key timelineKey, at int64, l *layout) {
 	s.insert(t, birth{from: at, layout: l})
 }
 
-// timeline returns the timeline with a key, and creates it if needed. The caller adds a birth to a new one.
+// timeline returns the timeline for a key, creating it if needed. The caller must add a birth to a new
+// timeline.
 func (s *Births) timeline(key timelineKey) *timeline {
 	t := s.timelines[key]
 	if t != nil {
-		s.used.MoveToBack(t.used)
+		s.lru.MoveToBack(t.lruElement)
 		return t
 	}
 	if s.timelines == nil {
 		s.timelines = map[timelineKey]*timeline{}
 	}
 	t = &timeline{timelineKey: key}
-	t.used, s.timelines[key] = s.used.PushBack(t), t
+	t.lruElement, s.timelines[key] = s.lru.PushBack(t), t
 	return t
 }
 
@@ -300,18 +301,20 @@ func (s *Births) remove(t *timeline, i int) {
 	t.births = slices.Delete(t.births, i, i+1)
 }
 
-// evict enforces the memory limit: replaced births go first, then the devices that have been silent longest.
+// evict enforces the memory limit. It removes superseded births first, then the least recently active
+// devices.
 func (s *Births) evict() {
-	for s.size > cmp.Or(s.limit, birthsSize) {
-		t, _ := cmp.Or(s.replaced.Front(), s.used.Front()).Value.(*timeline) // the lists hold no other type
+	for s.size > cmp.Or(s.limit, maxBirthsBytes) {
+		t, _ := cmp.Or(s.replaced.Front(), s.lru.Front()).Value.(*timeline) // the lists hold no other type
 		s.evictOldest(t)
 	}
 }
 
-// evictOldest removes a device's first birth. Its messages then precede all that are known, so that no other is used for them.
+// evictOldest removes a device's oldest birth. Its messages are then older than all known births, so they are
+// never decoded with the wrong one.
 func (s *Births) evictOldest(t *timeline) {
 	if s.remove(t, 0); len(t.births) == 0 {
-		s.used.Remove(t.used)
+		s.lru.Remove(t.lruElement)
 		delete(s.timelines, t.timelineKey)
 	}
 	s.evicted++
@@ -319,7 +322,7 @@ func (s *Births) evictOldest(t *timeline) {
 }
 
 // find returns the layout for a message of a device, nil if it is unknown.
-func (s *Births) find(device string, when moment) *layout {
+func (s *Births) find(device string, when birthSelector) *layout {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.timelines[timelineKey{device, when.inHistory}]
@@ -355,7 +358,7 @@ func (s *Births) countUnknown(topic string) {
 	s.warn("a Sparkplug message has metrics that no known birth certificate defines: request a rebirth from the edge node", "topic", topic)
 }
 
-// warn logs each message at most once a minute. s.mu is held.
+// warn logs each message at most once a minute. The caller must hold s.mu.
 func (s *Births) warn(message string, attributes ...any) {
 	if last, ok := s.warned[message]; s.log == nil || ok && time.Since(last) < time.Minute {
 		return

@@ -22,8 +22,8 @@ type BirthStore interface {
 
 // The first byte of a record's key.
 const (
-	keyReceived = 'r' // a birth, by the time of arrival
-	keyHistory  = 'h' // a birth, by the time of the message histories
+	keyReceived = 'r' // a birth, dated by its arrival
+	keyHistory  = 'h' // a birth, dated by the clock of the message histories
 	keyClock    = 't' // the time of a recent data message
 )
 
@@ -37,10 +37,10 @@ const (
 
 // journal tracks the changes that are not stored yet. Births.mu guards it.
 type journal struct {
-	store   BirthStore // nil: nothing is stored
-	changed map[birthKey]struct{}
-	saving  []*save // oldest first
-	failed  time.Time
+	store    BirthStore // nil: nothing is stored
+	changed  map[birthKey]struct{}
+	saving   []*pendingSave // oldest first
+	failedAt time.Time
 
 	clock, savedClock int64
 }
@@ -50,8 +50,8 @@ type birthKey struct {
 	from int64
 }
 
-// save is one call of BirthStore.Save.
-type save struct {
+// pendingSave is one call of BirthStore.Save.
+type pendingSave struct {
 	keys   map[birthKey]struct{}
 	result atomic.Pointer[error] // nil while it is in progress
 }
@@ -88,7 +88,7 @@ func (s *Births) Open(store BirthStore, log *slog.Logger) error {
 	s.journal = journal{store: store, changed: map[birthKey]struct{}{}, clock: clock, savedClock: clock}
 	if err != nil {
 		s.timelines, s.size = nil, 0
-		s.used.Init()
+		s.lru.Init()
 		s.replaced.Init()
 		return fmt.Errorf("load Sparkplug births: %w", err)
 	}
@@ -104,7 +104,7 @@ func (s *Births) Open(store BirthStore, log *slog.Logger) error {
 	return nil
 }
 
-// Flush tries again to save the changes that could not be saved so far.
+// Flush retries saving any unsaved changes.
 func (s *Births) Flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,7 +120,8 @@ func (b *birth) encode() []byte {
 	return value
 }
 
-// decodeBirth reads a record. A damaged one becomes an unknown birth, which still ends the one before it.
+// decodeBirth decodes a record. A corrupt record becomes an unknown birth, which still supersedes the
+// previous one.
 func decodeBirth(from int64, value []byte) birth {
 	b := birth{from: from}
 	if ambiguous, n := binary.Uvarint(value); n > 0 && n < len(value) && value[n] == 1 {
@@ -142,13 +143,13 @@ func (j *journal) recordTime(at int64) {
 	}
 }
 
-// flush saves what has changed, and what earlier saves have failed to store. s.mu is held.
+// flush saves what has changed, and what earlier saves failed to store. The caller must hold s.mu.
 func (s *Births) flush(force bool) {
 	j := &s.journal
 	if err := j.collect(); err != nil {
 		s.warn("cannot store Sparkplug birth certificates; retrying", "err", err)
 	}
-	if j.store == nil || len(j.changed) == 0 && j.clock == j.savedClock || !force && !j.failed.IsZero() && time.Since(j.failed) < saveRetryInterval {
+	if j.store == nil || len(j.changed) == 0 && j.clock == j.savedClock || !force && !j.failedAt.IsZero() && time.Since(j.failedAt) < saveRetryInterval {
 		return
 	}
 	records := map[string][]byte{string(keyClock): binary.BigEndian.AppendUint64(nil, uint64(j.clock))}
@@ -161,19 +162,19 @@ func (s *Births) flush(force bool) {
 		}
 		records[key.String()] = value
 	}
-	x := &save{keys: j.changed}
-	j.saving, j.changed, j.savedClock = append(j.saving, x), map[birthKey]struct{}{}, j.clock
-	j.store.Save(records, func(err error) { x.result.Store(&err) })
+	pending := &pendingSave{keys: j.changed}
+	j.saving, j.changed, j.savedClock = append(j.saving, pending), map[birthKey]struct{}{}, j.clock
+	j.store.Save(records, func(err error) { pending.result.Store(&err) })
 }
 
 // collect removes the saves that have finished, and marks the records of failed ones as changed again.
 func (j *journal) collect() (err error) {
 	for len(j.saving) > 0 && j.saving[0].result.Load() != nil {
-		x := j.saving[0]
+		pending := j.saving[0]
 		j.saving = j.saving[1:]
-		if failure := *x.result.Load(); failure != nil {
-			err, j.failed = cmp.Or(err, failure), time.Now()
-			maps.Copy(j.changed, x.keys)
+		if failure := *pending.result.Load(); failure != nil {
+			err, j.failedAt = cmp.Or(err, failure), time.Now()
+			maps.Copy(j.changed, pending.keys)
 		}
 	}
 	return err

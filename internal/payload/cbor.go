@@ -12,8 +12,8 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// cborMode checks that a payload is well-formed before it takes memory for any part of it.
-var cborMode, _ = cbor.DecOptions{ // the options are valid, or no test passes
+// cborMode checks that a payload is well-formed before allocating memory for any part of it.
+var cborMode, _ = cbor.DecOptions{ // invalid options would fail every test
 	MaxNestedLevels: maxDepth, MaxArrayElements: MaximumSize, MaxMapPairs: MaximumSize,
 }.DecMode()
 
@@ -145,11 +145,11 @@ func (r *cborReader) scalar(item []byte) (value any, err error) {
 // a single if that loses nothing (RFC 8949, section 4.1), and one such as 1234567.25 must not be
 // rounded to the digits of a single.
 func hasFewDigits(f float64) bool {
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(f, 'g', 11, 64), 64) // it was a number just now
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(f, 'g', 11, 64), 64) // cannot fail on FormatFloat's output
 	return rounded == f
 }
 
-// maxNumberBits, in bits, keeps the time for writing digits small.
+// maxNumberBits limits the size of bignums, so that converting them to decimal stays fast.
 const maxNumberBits = 4096
 
 func bigNumber(n *big.Int) (any, error) {
@@ -173,7 +173,7 @@ func fraction(tag uint64, content any) (any, error) {
 		return nil, errFraction
 	}
 	exponent, isInteger := pair[0].(int64)
-	digits, _ := keyText(pair[1]) // empty after an error
+	digits, _ := keyText(pair[1]) // empty on error
 	mantissa, ok := new(big.Int).SetString(digits[:min(len(digits), maxNumberBits)], 10)
 	if !isInteger || !ok || mantissa.BitLen() > maxNumberBits || exponent < math.MinInt16 || exponent > math.MaxInt16 {
 		return nil, errFraction
@@ -189,7 +189,7 @@ func fraction(tag uint64, content any) (any, error) {
 		return bigNumber(mantissa)
 	}
 	text := fmt.Sprint(mantissa, "e", exponent)
-	f, _ := strconv.ParseFloat(text, 64) // an infinite one has other digits
+	f, _ := strconv.ParseFloat(text, 64) // an overflow fails the comparison below
 	if shortest, _, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e"); significant(shortest) != significant(digits) {
 		return text, nil
 	}

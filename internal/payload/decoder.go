@@ -21,7 +21,7 @@ const (
 	FormatSparkplug   Format = "sparkplug"
 )
 
-// Choice says how the payloads of some topics are encoded.
+// Choice specifies the payload format for a set of topic filters.
 type Choice struct {
 	Filters []string
 	Format  Format
@@ -39,12 +39,12 @@ type Decoder struct {
 // itself declares.
 func (d *Decoder) Choose(choices []Choice) { d.choices.Store(&choices) }
 
-// FormatOf returns the format of a message, "" if it has none of ours. It allocates nothing.
+// FormatOf returns the format of a message, or "" if it has no supported format. It does not allocate.
 func (d *Decoder) FormatOf(topic, contentType string) Format {
 	if c := d.choice(topic, ""); c != nil {
 		return c.Format
 	}
-	if own := strings.TrimPrefix(topic, sparkplugCertificates); strings.HasPrefix(own, "spBv1.0/") && topics.Match(sparkplugFilter, own) {
+	if trimmed := strings.TrimPrefix(topic, sparkplugCertificates); strings.HasPrefix(trimmed, "spBv1.0/") && topics.Match(sparkplugFilter, trimmed) {
 		return FormatSparkplug
 	}
 	return formatOfType(contentType)
@@ -57,10 +57,10 @@ func (d *Decoder) Births() *Births { return &d.births }
 // schema for the topic. Sparkplug metrics get their names and types from the device's latest birth;
 // see [Sparkplug] for the result if that is unknown.
 func (d *Decoder) Decode(format Format, topic string, b []byte) (any, error) {
-	return d.decode(format, topic, b, moment{latest: true})
+	return d.decode(format, topic, b, birthSelector{latest: true})
 }
 
-func (d *Decoder) decode(format Format, topic string, b []byte, when moment) (any, error) {
+func (d *Decoder) decode(format Format, topic string, b []byte, when birthSelector) (any, error) {
 	switch format {
 	case FormatCBOR:
 		return CBOR(b)
@@ -82,15 +82,15 @@ func (d *Decoder) decode(format Format, topic string, b []byte, when moment) (an
 // received the message, zero if that is unknown, and selects the Sparkplug birth. The result is
 // meant to be forwarded, so a Sparkplug integer whose sign is unknown is an error.
 func (d *Decoder) AsJSONAt(received time.Time, topic, contentType string, b []byte) ([]byte, error) {
-	return d.asJSON(topic, contentType, b, moment{at: received})
+	return d.asJSON(topic, contentType, b, birthSelector{at: received})
 }
 
-// AsJSON is AsJSONAt with the latest Sparkplug birth.
+// AsJSON is like AsJSONAt, but uses the latest Sparkplug birth.
 func (d *Decoder) AsJSON(topic, contentType string, b []byte) ([]byte, error) {
-	return d.asJSON(topic, contentType, b, moment{latest: true})
+	return d.asJSON(topic, contentType, b, birthSelector{latest: true})
 }
 
-func (d *Decoder) asJSON(topic, contentType string, b []byte, when moment) ([]byte, error) {
+func (d *Decoder) asJSON(topic, contentType string, b []byte, when birthSelector) ([]byte, error) {
 	var value any
 	var err error
 	switch format := d.FormatOf(topic, contentType); {
@@ -109,7 +109,7 @@ func (d *Decoder) asJSON(topic, contentType string, b []byte, when moment) ([]by
 
 var errUntyped = errors.New("the sign of a Sparkplug integer is unknown, because no known birth certificate defines its data type: request a rebirth from the edge node")
 
-func (d *Decoder) exactSparkplug(topic string, b []byte, when moment) (any, error) {
+func (d *Decoder) exactSparkplug(topic string, b []byte, when birthSelector) (any, error) {
 	var r sparkplugReader
 	value, err := r.read(b, d.birthOf(topic, when))
 	if err == nil && r.incomplete && d != nil {
@@ -122,7 +122,7 @@ func (d *Decoder) exactSparkplug(topic string, b []byte, when moment) (any, erro
 }
 
 // birthOf returns the definitions that apply to a message, nil if there are none. d may be nil.
-func (d *Decoder) birthOf(topic string, when moment) *scope {
+func (d *Decoder) birthOf(topic string, when birthSelector) *scope {
 	device, kind := sparkplugTopic(topic)
 	if d == nil || kind == notSparkplug || kind == birthMessage {
 		return nil
@@ -147,9 +147,8 @@ func (d *Decoder) choice(topic string, format Format) *Choice {
 	return nil
 }
 
-// mediaTypes are the endings of the media types registered with IANA (application/cbor, the
-// suffix +cbor, application/vnd.msgpack), and of two older ones for MessagePack that are still
-// common.
+// mediaTypes are the suffixes of the media types registered with IANA (application/cbor, +cbor,
+// application/vnd.msgpack), and of two older ones for MessagePack that are still common.
 var mediaTypes = []struct {
 	end    string
 	format Format

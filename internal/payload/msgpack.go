@@ -13,7 +13,7 @@ import (
 // extension a map of its type and data.
 func MessagePack(b []byte) (any, error) {
 	return decode("MessagePack", b, func() (any, error) {
-		r := packReader{rest: b}
+		r := msgpackReader{rest: b}
 		value, err := r.value(0)
 		if err == nil && len(r.rest) > 0 {
 			err = fmt.Errorf("%d bytes follow its end", len(r.rest))
@@ -22,11 +22,11 @@ func MessagePack(b []byte) (any, error) {
 	})
 }
 
-// packReader reads lists and maps itself: the library's own reader allocates for as many
-// elements as a header announces, and accepts only string keys.
-type packReader struct{ rest []byte }
+// msgpackReader decodes lists and maps itself, because the library's reader allocates for as many elements as
+// a header announces, and accepts only string keys.
+type msgpackReader struct{ rest []byte }
 
-func (r *packReader) value(depth int) (any, error) {
+func (r *msgpackReader) value(depth int) (any, error) {
 	switch kind := msgp.NextType(r.rest); {
 	case len(r.rest) > 0 && extensionSizes[r.rest[0]] != 0:
 		return r.extension()
@@ -41,7 +41,7 @@ func (r *packReader) value(depth int) (any, error) {
 	}
 }
 
-func (r *packReader) list(depth int) (_ any, err error) {
+func (r *msgpackReader) list(depth int) (_ any, err error) {
 	var n uint32
 	list := []any{}
 	for n, r.rest, err = msgp.ReadArrayHeaderBytes(r.rest); n > 0 && err == nil; n-- {
@@ -52,7 +52,7 @@ func (r *packReader) list(depth int) (_ any, err error) {
 	return list, err
 }
 
-func (r *packReader) pairs(depth int) (_ any, err error) {
+func (r *msgpackReader) pairs(depth int) (_ any, err error) {
 	var n uint32
 	pairs := map[string]any{}
 	for n, r.rest, err = msgp.ReadMapHeaderBytes(r.rest); n > 0 && err == nil; n-- {
@@ -61,7 +61,7 @@ func (r *packReader) pairs(depth int) (_ any, err error) {
 	return pairs, err
 }
 
-func (r *packReader) pair(to map[string]any, depth int) error {
+func (r *msgpackReader) pair(to map[string]any, depth int) error {
 	key, err := r.value(depth)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (r *packReader) pair(to map[string]any, depth int) error {
 	return put(to, text, value)
 }
 
-func (r *packReader) scalar() (value any, err error) {
+func (r *msgpackReader) scalar() (value any, err error) {
 	if value, r.rest, err = msgp.ReadIntfBytes(r.rest); err != nil {
 		return nil, err
 	}
@@ -95,14 +95,15 @@ func (r *packReader) scalar() (value any, err error) {
 	}
 }
 
-// extensionSizes has, by the first byte of an extension, the size of its data or, negated, of its length field.
+// extensionSizes maps the first byte of an extension to the size of its data or, if negative, of its length
+// field.
 var extensionSizes = [256]int8{0xc7: -1, -2, -4, 0xd4: 1, 2, 4, 8, 16}
 
 // timestampExtension is the only type that the MessagePack specification defines.
 const timestampExtension = -1
 
 // extension reads an extension. The library would give the application's types 3 to 5 meanings of its own.
-func (r *packReader) extension() (any, error) {
+func (r *msgpackReader) extension() (any, error) {
 	size, b := int64(extensionSizes[r.rest[0]]), r.rest[1:]
 	if width := -size; width > 0 && width < int64(len(b)) {
 		size, b = int64(bigEndian(b[:width])), b[width:]

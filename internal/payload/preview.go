@@ -12,16 +12,16 @@ var errNotUTF8 = errors.New("a string in the payload is not valid UTF-8, so it c
 // given, or else that of FormatOf. Without a format there is no JSON. Sparkplug is decoded
 // with the device's latest birth.
 func (d *Decoder) Preview(format, topic, contentType string, b []byte) (used string, json []byte, err error) {
-	return d.preview(format, topic, contentType, b, moment{latest: true})
+	return d.preview(format, topic, contentType, b, birthSelector{latest: true})
 }
 
-// PreviewAt is Preview with the Sparkplug birth that preceded a message. at is when the broker
+// PreviewAt is like Preview, but uses the Sparkplug birth that preceded the message. at is when the broker
 // received the message or, with inHistory, its time in a message history.
 func (d *Decoder) PreviewAt(at time.Time, inHistory bool, format, topic, contentType string, b []byte) (used string, json []byte, err error) {
-	return d.preview(format, topic, contentType, b, moment{at: at, inHistory: inHistory})
+	return d.preview(format, topic, contentType, b, birthSelector{at: at, inHistory: inHistory})
 }
 
-func (d *Decoder) preview(format, topic, contentType string, b []byte, when moment) (used string, json []byte, err error) {
+func (d *Decoder) preview(format, topic, contentType string, b []byte, when birthSelector) (used string, json []byte, err error) {
 	if format == "" {
 		format = string(d.FormatOf(topic, contentType))
 	}

@@ -28,7 +28,8 @@ func (s *Schema) Decode(b []byte) (any, error) {
 	})
 }
 
-// maxFields bounds memory where size does not: two bytes make a message with all its defaults.
+// maxFields bounds memory use, which the payload size does not: two bytes can expand to a message with all
+// its default values.
 const maxFields = 1 << 20
 
 // messageReader turns messages into maps, and counts their fields.

@@ -108,7 +108,7 @@ func readDescriptors(file string) (files []protoreflect.FileDescriptor, err erro
 }
 
 func findMessage(files []protoreflect.FileDescriptor, name string) (protoreflect.MessageDescriptor, error) {
-	var all, fitting []protoreflect.MessageDescriptor
+	var all, matching []protoreflect.MessageDescriptor
 	for _, f := range files {
 		all = appendMessages(all, f.Messages(), name != "")
 	}
@@ -117,14 +117,14 @@ func findMessage(files []protoreflect.FileDescriptor, name string) (protoreflect
 			return m, nil
 		}
 		if name == "" || strings.HasSuffix(string(m.FullName()), "."+name) {
-			fitting = append(fitting, m)
+			matching = append(matching, m)
 		}
 	}
 	switch {
-	case len(fitting) == 1:
-		return fitting[0], nil
-	case len(fitting) > 1:
-		return nil, fmt.Errorf("name the message, one of %s", messageNames(fitting))
+	case len(matching) == 1:
+		return matching[0], nil
+	case len(matching) > 1:
+		return nil, fmt.Errorf("name the message, one of %s", messageNames(matching))
 	case len(all) == 0:
 		return nil, errNoMessages
 	}

@@ -9,8 +9,8 @@ import (
 // The numbers of fields and types in the sparkplug files are those of Sparkplug 3.0,
 // section 6.4.1, "Google Protocol Buffer Schema", and 6.4.16, "Data Types".
 
-// maxNameBytes, in bytes, bounds the JSON of a message where its size does not: an alias of four
-// bytes stands for a name of hundreds.
+// maxNameBytes bounds the total length of metric names in the JSON output, which the payload size does not: a
+// four-byte alias can expand to a name of hundreds of bytes.
 const maxNameBytes = 8 * MaximumSize
 
 // Sparkplug decodes a Sparkplug B payload without a birth certificate. The result is a map of
@@ -31,7 +31,7 @@ type sparkplugReader struct {
 	untyped    bool // the sign of an integer is unknown
 }
 
-func (r *sparkplugReader) read(b []byte, born *scope) (any, error) {
+func (r *sparkplugReader) read(b []byte, defs *scope) (any, error) {
 	value, err := decode("Sparkplug B", b, func() (any, error) {
 		out, metrics := map[string]any{}, newMetrics()
 		err := eachField(b, func(f field) error {
@@ -39,7 +39,7 @@ func (r *sparkplugReader) read(b []byte, born *scope) (any, error) {
 			case 1:
 				out["timestamp"] = unsigned(f.number)
 			case 2:
-				return r.metric(metrics, f.bytes, born, 0)
+				return r.metric(metrics, f.bytes, defs, 0)
 			case 3:
 				out["seq"] = unsigned(f.number)
 			case 4:
@@ -60,7 +60,7 @@ func (r *sparkplugReader) read(b []byte, born *scope) (any, error) {
 	return value, err
 }
 
-// metrics are those of a payload or a template.
+// metrics holds the metrics of a payload or a template.
 type metrics struct {
 	values  map[string]any
 	list    []any
@@ -69,7 +69,7 @@ type metrics struct {
 
 func newMetrics() *metrics { return &metrics{values: map[string]any{}, list: []any{}} }
 
-func (r *sparkplugReader) metric(to *metrics, b []byte, born *scope, depth int) error {
+func (r *sparkplugReader) metric(to *metrics, b []byte, defs *scope, depth int) error {
 	var m definition
 	var value, properties field
 	entry := map[string]any{}
@@ -93,7 +93,7 @@ func (r *sparkplugReader) metric(to *metrics, b []byte, born *scope, depth int) 
 	if err != nil {
 		return err
 	}
-	born.complete(&m)
+	defs.complete(&m)
 	key := r.describe(&m, entry)
 	if properties.id != 0 {
 		if entry["properties"], err = r.properties(properties.bytes, m.nested, depth+1); err != nil {
@@ -106,10 +106,10 @@ func (r *sparkplugReader) metric(to *metrics, b []byte, born *scope, depth int) 
 	if entry["value"], err = r.metricValue(value, &m, depth); err != nil {
 		return err
 	}
-	if m.datatype.leavesSignOpen(value, 10) {
+	if m.datatype.signUnknown(value, 10) {
 		entry["raw_value"] = unsigned(value.number)
 	}
-	to.enter(key, entry)
+	to.add(key, entry)
 	return nil
 }
 
@@ -131,21 +131,21 @@ func (r *sparkplugReader) describe(m *definition, entry map[string]any) (key str
 	return m.name
 }
 
-// enter adds a metric. The schema says of is_historical that such a value "should not update real time tag".
-func (all *metrics) enter(key string, entry map[string]any) {
-	all.list = append(all.list, entry)
+// add adds a metric. The schema says of is_historical that such a value "should not update real time tag".
+func (m *metrics) add(key string, entry map[string]any) {
+	m.list = append(m.list, entry)
 	historical, _ := entry["is_historical"].(bool)
-	if historical && all.current == nil {
-		all.current = make(map[string]bool, len(all.values))
-		for earlier := range all.values {
-			all.current[earlier] = true
+	if historical && m.current == nil {
+		m.current = make(map[string]bool, len(m.values))
+		for earlier := range m.values {
+			m.current[earlier] = true
 		}
 	}
-	if historical && all.current[key] {
+	if historical && m.current[key] {
 		return
 	}
-	if all.values[key] = entry["value"]; !historical && all.current != nil {
-		all.current[key] = true
+	if m.values[key] = entry["value"]; !historical && m.current != nil {
+		m.current[key] = true
 	}
 }
 
@@ -163,9 +163,9 @@ func (r *sparkplugReader) metricValue(f field, m *definition, depth int) (any, e
 	}
 }
 
-// scalar is datatype.scalar, except that it returns nil for an integer of unknown sign.
+// scalar is like datatype.scalar, but returns nil for an integer of unknown sign.
 func (r *sparkplugReader) scalar(t datatype, f field, first int) any {
-	if t.leavesSignOpen(f, first) {
+	if t.signUnknown(f, first) {
 		r.incomplete, r.untyped = true, true
 		return nil
 	}
@@ -221,7 +221,7 @@ func eachProperty(b []byte, f func(name string, t datatype, value field) error) 
 }
 
 // properties returns a PropertySet as a map.
-func (r *sparkplugReader) properties(b []byte, born *scope, depth int) (any, error) {
+func (r *sparkplugReader) properties(b []byte, defs *scope, depth int) (any, error) {
 	if depth >= maxDepth {
 		return nil, errDepth
 	}
@@ -239,7 +239,7 @@ func (r *sparkplugReader) properties(b []byte, born *scope, depth int) (any, err
 			})
 			out[name] = sets
 		default:
-			if t = born.typeOf(kindProperty, name, t); t == 0 && name == "Quality" { // the specification fixes its type
+			if t = defs.typeOf(kindProperty, name, t); t == 0 && name == "Quality" { // the specification fixes its type
 				t = typeInt32
 			}
 			out[name] = r.scalar(t, value, 3)
@@ -250,7 +250,7 @@ func (r *sparkplugReader) properties(b []byte, born *scope, depth int) (any, err
 
 // template returns a map of version, template_ref, is_definition, parameters and metrics, the
 // last two as maps from names to values.
-func (r *sparkplugReader) template(b []byte, born *scope, depth int) (any, error) {
+func (r *sparkplugReader) template(b []byte, defs *scope, depth int) (any, error) {
 	if depth >= maxDepth {
 		return nil, errDepth
 	}
@@ -261,10 +261,10 @@ func (r *sparkplugReader) template(b []byte, born *scope, depth int) (any, error
 		case 1:
 			out["version"] = string(f.bytes)
 		case 2:
-			return r.metric(members, f.bytes, born, depth)
+			return r.metric(members, f.bytes, defs, depth)
 		case 3:
 			name, t, value, err := readParameter(f.bytes)
-			parameters[name] = r.scalar(born.typeOf(kindParameter, name, t), value, 3)
+			parameters[name] = r.scalar(defs.typeOf(kindParameter, name, t), value, 3)
 			return err
 		case 4:
 			out["template_ref"] = string(f.bytes)

@@ -28,17 +28,17 @@ func (s *dataSet) read(b []byte) error {
 }
 
 // dataSet returns a table as a map of its columns, a list of names, and its rows, lists of values.
-func (r *sparkplugReader) dataSet(b []byte, born *scope) (any, error) {
+func (r *sparkplugReader) dataSet(b []byte, defs *scope) (any, error) {
 	set := dataSet{columns: []any{}}
 	err := set.read(b)
 	rows := make([]any, len(set.rows))
 	for i := 0; i < len(rows) && err == nil; i++ {
-		rows[i], err = r.row(set.rows[i], set.types, born)
+		rows[i], err = r.row(set.rows[i], set.types, defs)
 	}
 	return map[string]any{"columns": set.columns, "rows": rows}, err
 }
 
-// appendTypes takes one type, or several that are packed, as encoders for proto3 write them.
+// appendTypes appends the types in a field: a single one, or a packed list as proto3 encoders write it.
 func appendTypes(types []datatype, f field) ([]datatype, error) {
 	if f.bytes == nil {
 		return append(types, datatype(f.number)), nil
@@ -53,7 +53,7 @@ func appendTypes(types []datatype, f field) ([]datatype, error) {
 	return types, nil
 }
 
-func (r *sparkplugReader) row(b []byte, types []datatype, born *scope) (any, error) {
+func (r *sparkplugReader) row(b []byte, types []datatype, defs *scope) (any, error) {
 	cells := []any{}
 	err := eachField(b, func(cell field) error {
 		if cell.id != 1 {
@@ -63,7 +63,7 @@ func (r *sparkplugReader) row(b []byte, types []datatype, born *scope) (any, err
 		if len(cells) < len(types) {
 			t = types[len(cells)]
 		} else {
-			t = born.typeOf(kindColumn, strconv.Itoa(len(cells)), 0)
+			t = defs.typeOf(kindColumn, strconv.Itoa(len(cells)), 0)
 		}
 		cells = append(cells, nil)
 		return eachField(cell.bytes, func(f field) error {

@@ -155,7 +155,8 @@ func appendTemplateDefinitions(all [][]byte, b []byte, depth int) ([][]byte, err
 	return all, err
 }
 
-// set applies the name, alias or data type field. A Metric and an encoded definition number them alike.
+// set applies the name, alias or data type field. They have the same field numbers in a Metric and in an
+// encoded definition.
 func (d *definition) set(f field) {
 	switch f.id {
 	case 1:
@@ -225,15 +226,15 @@ func (s *scope) complete(m *definition) {
 	if s == nil {
 		return
 	}
-	born := s.byName[m.itemKey]
+	defined := s.byName[m.itemKey]
 	if m.name == "" && m.aliased {
-		born = s.byAlias[m.alias]
+		defined = s.byAlias[m.alias]
 	}
-	if born == nil {
+	if defined == nil {
 		return
 	}
-	if m.name, m.nested = born.name, born.nested; m.datatype == 0 {
-		m.datatype = born.datatype
+	if m.name, m.nested = defined.name, defined.nested; m.datatype == 0 {
+		m.datatype = defined.datatype
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // topics of STATE, which have JSON.
 const sparkplugFilter = "spBv1.0/+/+/+/#"
 
-// sparkplugCertificates begins the topics at which a broker that is aware of Sparkplug retains births.
+// sparkplugCertificates is the topic prefix under which a Sparkplug-aware broker retains births.
 const sparkplugCertificates = "$sparkplug/certificates/"
 
 // messageKind classifies the message types of Sparkplug.

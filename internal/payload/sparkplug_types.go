@@ -24,7 +24,7 @@ const (
 	typeFloat
 	typeDouble
 
-	typeInt8Array     datatype = 22 // those of the other numbers follow in the same order
+	typeInt8Array     datatype = 22 // the other numeric array types follow in the same order
 	typeDoubleArray   datatype = 31
 	typeBooleanArray  datatype = 32
 	typeStringArray   datatype = 33
@@ -45,8 +45,8 @@ func (t datatype) String() string {
 	return strconv.FormatUint(uint64(t), 10)
 }
 
-// scalar returns the value in one of six fields that every message with a value has in this order,
-// from first on: int, long, float, double, boolean, string. It is nil for any other field.
+// scalar decodes a value field. Every message type with a value has six consecutive fields, starting at
+// number first: int, long, float, double, boolean, string. scalar returns nil for any other field.
 func (t datatype) scalar(f field, first int) any {
 	switch f.id - first {
 	case 0:
@@ -65,10 +65,10 @@ func (t datatype) scalar(f field, first int) any {
 	return nil
 }
 
-// leavesSignOpen reports whether the type is unknown and the field, numbered as for scalar, has an
-// integer that is negative in one of the signed types. Encoders differ in whether they extend the
-// sign of an Int8 or Int16 to 32 bits, so 233 may mean -23.
-func (t datatype) leavesSignOpen(f field, first int) bool {
+// signUnknown reports whether the type is unknown and the field, numbered as for scalar, has an integer that
+// is negative in one of the signed types. Encoders differ in whether they extend the sign of an Int8 or Int16
+// to 32 bits, so 233 may mean -23.
+func (t datatype) signUnknown(f field, first int) bool {
 	if t != 0 || f.id != first && f.id != first+1 {
 		return false
 	}

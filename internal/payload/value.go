@@ -19,7 +19,7 @@ const (
 
 var errDepth = fmt.Errorf("it has more than %d levels", maxDepth)
 
-// decode gives the errors of all formats one shape, and enforces MaximumSize.
+// decode enforces MaximumSize, calls read, and wraps errors in the same way for all formats.
 func decode(what string, b []byte, read func() (any, error)) (any, error) {
 	if len(b) > MaximumSize {
 		return nil, fmt.Errorf("the payload has %d bytes, and at most %d are read as %s", len(b), MaximumSize, what)
@@ -50,15 +50,15 @@ func double(f float64) any {
 	return f
 }
 
-// single returns the number that its sender meant: 21.7, not 21.700000762939453.
+// single converts a float32 to the number that the sender intended: 21.7, not 21.700000762939453.
 func single(f float32) any {
-	meant, _ := strconv.ParseFloat(strconv.FormatFloat(float64(f), 'g', -1, 32), 64) // it was a number just now
-	return double(meant)
+	intended, _ := strconv.ParseFloat(strconv.FormatFloat(float64(f), 'g', -1, 32), 64) // cannot fail on FormatFloat's output
+	return double(intended)
 }
 
 var errRepeatedKey = errors.New(`a map has a key twice, or two keys that become the same string, like 1 and "1"`)
 
-// put adds a pair to a map. It never replaces a value.
+// put adds a pair to a map, and returns an error if the key was already present.
 func put(pairs map[string]any, key string, value any) error {
 	before := len(pairs)
 	if pairs[key] = value; len(pairs) == before {

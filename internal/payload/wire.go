@@ -13,7 +13,7 @@ type field struct {
 	bytes  []byte // a view of a length-delimited field; otherwise nil
 }
 
-// eachField calls f for the fields of a message until it fails.
+// eachField calls f for each field of a message, and stops at the first error.
 func eachField(b []byte, f func(field) error) error {
 	for len(b) > 0 {
 		id, kind, n := protowire.ConsumeTag(b)

@@ -46,9 +46,8 @@ func Authorities(file string) (all []*x509.Certificate, err error) {
 	return all, nil
 }
 
-// hashed are the names by which OpenSSL finds certificates in a directory, see
-// openssl-rehash(1).
-var hashed = regexp.MustCompile(`^[0-9a-f]{8}\.[0-9]+$`)
+// hashedName matches the names by which OpenSSL finds certificates in a directory, see openssl-rehash(1).
+var hashedName = regexp.MustCompile(`^[0-9a-f]{8}\.[0-9]+$`)
 
 // AuthoritiesIn returns the certificates in a file or a directory.
 func AuthoritiesIn(path string) ([]*x509.Certificate, error) {
@@ -58,7 +57,7 @@ func AuthoritiesIn(path string) ([]*x509.Certificate, error) {
 	}
 	var all []*x509.Certificate
 	for _, e := range entries {
-		if !hashed.MatchString(e.Name()) {
+		if !hashedName.MatchString(e.Name()) {
 			continue
 		}
 		some, err := Authorities(filepath.Join(path, e.Name()))
@@ -91,9 +90,9 @@ func Pool(all []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// MissingIssuer names the intermediate CA whose certificate a server should send after its own and does not,
-// "" if clients that trust the roots can do without it. Only the root itself may be left out (RFC 5246,
-// section 7.4.2).
+// MissingIssuer returns the name of the intermediate CA whose certificate is missing from a server's chain,
+// or "" if clients that trust the roots can verify the chain without it. Only the root itself may be left out
+// (RFC 5246, section 7.4.2).
 func MissingIssuer(chain []*x509.Certificate, roots *x509.CertPool) string {
 	if len(chain) == 0 {
 		return ""

@@ -11,9 +11,8 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// Pair reads a certificate with its chain, and its key; an error names the cause
-// and the fix. A certificate that is expired is loaded: some clients do not mind,
-// and the others say so.
+// Pair loads a certificate chain and its key. An error names the cause and the fix. An expired certificate is
+// loaded: some clients accept it, and the others report the problem.
 func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	chain, err := textfile.ReadPEM(certFile)
 	if err != nil {
@@ -25,13 +24,13 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		err = fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, cause(chain, key, err))
+		err = fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, diagnose(chain, key, err))
 	}
 	return pair, err
 }
 
-// cause describes the problem behind err, if it is a common one.
-func cause(chain, key []byte, err error) error {
+// diagnose returns a more helpful error than err if the problem is a common one.
+func diagnose(chain, key []byte, err error) error {
 	certificates, private := certificatesIn(chain), blocksIn(key)
 	switch {
 	case len(certificates) == 0 && isDER(chain):
@@ -46,7 +45,7 @@ func cause(chain, key []byte, err error) error {
 		return errors.New("the key is encrypted, and nobody is there to type its passphrase: openssl pkey -in FILE -out plain.key writes it without")
 	}
 	for i, c := range certificates {
-		if _, wrong := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), key); wrong == nil {
+		if _, mismatch := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), key); mismatch == nil {
 			return fmt.Errorf("the key belongs to certificate %d of the file, %s: put that first, and the authorities behind it", i+1, c.Subject)
 		}
 	}

@@ -31,14 +31,14 @@ func Parse(text string, writes bool) (*Database, error) {
 		return nil, hosts.ErrPassword
 	}
 	config, err := pgconn.ParseConfig(text)
-	if file, ok := errors.AsType[*fs.PathError](err); ok { // of a certificate
+	if file, ok := errors.AsType[*fs.PathError](err); ok { // a certificate file could not be read
 		return nil, file
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: write it like postgres://user:password@host/database", hosts.ErrSyntax)
 	}
-	// Without client_encoding the server takes our bytes for text in the encoding of the database.
-	// PgBouncer passes both settings on (ignore_startup_parameters in its manual).
+	// Without client_encoding, the server interprets our bytes in the encoding of the database. PgBouncer
+	// passes both settings on (ignore_startup_parameters in its manual).
 	for name, value := range map[string]string{"application_name": "linnet", "client_encoding": "UTF8"} {
 		config.RuntimeParams[name] = cmp.Or(config.RuntimeParams[name], value)
 	}
@@ -67,15 +67,15 @@ func hasStrayAt(text string) bool {
 func split(config *pgconn.Config) *Database {
 	d := new(Database)
 	first := &pgconn.FallbackConfig{Host: config.Host, Port: config.Port, TLSConfig: config.TLSConfig}
-	for _, way := range append([]*pgconn.FallbackConfig{first}, config.Fallbacks...) {
-		_, name := pgconn.NetworkAddress(way.Host, way.Port)
+	for _, fallback := range append([]*pgconn.FallbackConfig{first}, config.Fallbacks...) {
+		_, name := pgconn.NetworkAddress(fallback.Host, fallback.Port)
 		if i := slices.Index(d.hosts.Names, name); i >= 0 {
-			d.configs[i].Fallbacks = append(d.configs[i].Fallbacks, way)
+			d.configs[i].Fallbacks = append(d.configs[i].Fallbacks, fallback)
 			continue
 		}
-		one := *config
-		one.Host, one.Port, one.TLSConfig, one.Fallbacks = way.Host, way.Port, way.TLSConfig, nil
-		d.hosts.Names, d.configs = append(d.hosts.Names, name), append(d.configs, &one)
+		hostConfig := *config
+		hostConfig.Host, hostConfig.Port, hostConfig.TLSConfig, hostConfig.Fallbacks = fallback.Host, fallback.Port, fallback.TLSConfig, nil
+		d.hosts.Names, d.configs = append(d.hosts.Names, name), append(d.configs, &hostConfig)
 	}
 	return d
 }
@@ -101,7 +101,7 @@ func (d *Database) Connect(ctx context.Context) (conn *pgconn.PgConn, err error)
 			}
 		}
 		if conn, err = pgconn.ConnectConfig(ctx, &config); err != nil {
-			return attempts{err}
+			return connectError{err}
 		}
 		return nil
 	})
@@ -111,14 +111,14 @@ func (d *Database) Connect(ctx context.Context) (conn *pgconn.PgConn, err error)
 	return conn, err
 }
 
-// attempts lists the distinct reasons why a host was not reached, on one line: the
-// driver has a line for each address, with TLS and without.
-type attempts struct{ error }
+// connectError lists the distinct reasons why a host was unreachable, on one line. The driver's error has a
+// line for each address, with and without TLS.
+type connectError struct{ error }
 
-func (a attempts) Unwrap() error { return a.error }
+func (e connectError) Unwrap() error { return e.error }
 
-func (a attempts) Error() string {
-	err := a.error
+func (e connectError) Error() string {
+	err := e.error
 	if whole, ok := errors.AsType[*pgconn.ConnectError](err); ok {
 		err = whole.Unwrap() // without a heading
 	}

@@ -15,7 +15,7 @@ func (r Rate) Limited() bool { return r.PerSecond > 0 }
 // Bucket is a leaky bucket: it counts events and drains over time. The zero value is empty.
 type Bucket struct {
 	used float64
-	at   time.Time // of used
+	at   time.Time // when used was last updated
 }
 
 // Wait returns how long it takes until there is room for n more, 0 if there is. An n larger

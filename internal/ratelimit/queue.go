@@ -10,11 +10,11 @@ import (
 // so a thousand callers from one address delay another address by one slot. One address may use all slots
 // while no other wants any. It is safe for concurrent use.
 type Queue struct {
-	mu      sync.Mutex
-	free    int
-	waiting int
-	lines   map[netip.Prefix]*waitList
-	round   list.List // of *waitList; the first is served next
+	mu        sync.Mutex
+	free      int
+	waiting   int
+	waitLists map[netip.Prefix]*waitList
+	round     list.List // of *waitList; the first is served next
 }
 
 // waitList holds the waiting callers of one source. It exists only while there are any.
@@ -25,7 +25,7 @@ type waitList struct {
 }
 
 // NewQueue returns a Queue with n slots.
-func NewQueue(n int) *Queue { return &Queue{free: n, lines: map[netip.Prefix]*waitList{}} }
+func NewQueue(n int) *Queue { return &Queue{free: n, waitLists: map[netip.Prefix]*waitList{}} }
 
 // TryTake acquires a slot if one is free. Leave releases it.
 func (q *Queue) TryTake() bool {
@@ -49,10 +49,10 @@ func (q *Queue) Take(source netip.Prefix, done <-chan struct{}) bool {
 		q.mu.Unlock()
 		return true
 	}
-	l := q.lines[source]
+	l := q.waitLists[source]
 	if l == nil {
 		l = &waitList{source: source}
-		l.elem, q.lines[source] = q.round.PushBack(l), l
+		l.elem, q.waitLists[source] = q.round.PushBack(l), l
 	}
 	slot := make(chan struct{})
 	caller := l.callers.PushBack(slot)
@@ -96,10 +96,10 @@ func (q *Queue) removeLocked(l *waitList, caller *list.Element) chan struct{} {
 	slot, _ := l.callers.Remove(caller).(chan struct{}) // the list holds no other type
 	if l.callers.Len() == 0 {
 		q.round.Remove(l.elem)
-		delete(q.lines, l.source)
+		delete(q.waitLists, l.source)
 	}
 	if q.waiting--; q.waiting == 0 {
-		q.lines = map[netip.Prefix]*waitList{} // a map never shrinks
+		q.waitLists = map[netip.Prefix]*waitList{} // a map never shrinks
 	}
 	return slot
 }

@@ -19,31 +19,31 @@ type Quota struct {
 
 // Enter counts n more for an address, and reports whether that is within the bounds. Either way Leave must
 // follow. Sources without an address are not limited.
-func (p *Quota) Enter(addr netip.Addr, n int) (within bool) {
-	if p.Each == 0 && p.All == 0 || !addr.IsValid() {
+func (q *Quota) Enter(addr netip.Addr, n int) (within bool) {
+	if q.Each == 0 && q.All == 0 || !addr.IsValid() {
 		return true
 	}
-	v := SourcePrefix(addr)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.taken == nil {
-		p.taken = make(map[netip.Prefix]int)
+	source := SourcePrefix(addr)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.taken == nil {
+		q.taken = make(map[netip.Prefix]int)
 	}
-	p.taken[v] += n
-	p.sum += n
-	return (p.Each == 0 || p.taken[v] <= p.Each) && (p.All == 0 || p.sum <= p.All && p.taken[v] <= (p.All+1)/2)
+	q.taken[source] += n
+	q.sum += n
+	return (q.Each == 0 || q.taken[source] <= q.Each) && (q.All == 0 || q.sum <= q.All && q.taken[source] <= (q.All+1)/2)
 }
 
-// Leave gives back what Enter has counted for the address.
-func (p *Quota) Leave(addr netip.Addr, n int) {
-	if p.Each == 0 && p.All == 0 || !addr.IsValid() {
+// Leave releases what Enter counted for the address.
+func (q *Quota) Leave(addr netip.Addr, n int) {
+	if q.Each == 0 && q.All == 0 || !addr.IsValid() {
 		return
 	}
-	v := SourcePrefix(addr)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.sum -= n
-	if p.taken[v] -= n; p.taken[v] <= 0 {
-		delete(p.taken, v)
+	source := SourcePrefix(addr)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.sum -= n
+	if q.taken[source] -= n; q.taken[source] <= 0 {
+		delete(q.taken, source)
 	}
 }

@@ -14,8 +14,8 @@ type Semaphore struct {
 	all      chan struct{} // one token per slot in use
 	released atomic.Uint64 // slots released so far
 
-	mu sync.Mutex
-	of map[netip.Prefix]*sourceSlots
+	mu       sync.Mutex
+	bySource map[netip.Prefix]*sourceSlots
 }
 
 // sourceSlots are the slots of one address.
@@ -29,24 +29,24 @@ func NewSemaphore(n int) *Semaphore {
 	if n == 0 {
 		return nil
 	}
-	return &Semaphore{all: make(chan struct{}, n), of: make(map[netip.Prefix]*sourceSlots)}
+	return &Semaphore{all: make(chan struct{}, n), bySource: make(map[netip.Prefix]*sourceSlots)}
 }
 
 // Take waits for a slot, which Leave releases. It returns false if done is closed first, or if no slot has
 // been released for as long as the timeout. Callers without an address do not wait.
-func (t *Semaphore) Take(addr netip.Addr, timeout time.Duration, done <-chan struct{}) bool {
-	if t == nil || !addr.IsValid() {
+func (s *Semaphore) Take(addr netip.Addr, timeout time.Duration, done <-chan struct{}) bool {
+	if s == nil || !addr.IsValid() {
 		return true
 	}
-	own := t.addCaller(addr)
-	for _, slots := range []chan struct{}{own.taken, t.all} {
-		if t.await(slots, timeout, done) {
+	own := s.addCaller(addr)
+	for _, slots := range []chan struct{}{own.taken, s.all} {
+		if s.await(slots, timeout, done) {
 			continue
 		}
-		if slots == t.all {
+		if slots == s.all {
 			<-own.taken
 		}
-		t.removeCaller(addr)
+		s.removeCaller(addr)
 		return false
 	}
 	return true
@@ -54,13 +54,13 @@ func (t *Semaphore) Take(addr netip.Addr, timeout time.Duration, done <-chan str
 
 // await puts a token into slots, and waits as long as the queue advances. It uses a single select, because a
 // second one would start at the end of the queue.
-func (t *Semaphore) await(slots chan<- struct{}, timeout time.Duration, done <-chan struct{}) bool {
+func (s *Semaphore) await(slots chan<- struct{}, timeout time.Duration, done <-chan struct{}) bool {
 	select {
 	case slots <- struct{}{}:
 		return true
 	default:
 	}
-	stalled, stop := t.watch(timeout)
+	stalled, stop := s.watch(timeout)
 	defer stop()
 	select {
 	case slots <- struct{}{}:
@@ -72,59 +72,59 @@ func (t *Semaphore) await(slots chan<- struct{}, timeout time.Duration, done <-c
 }
 
 // watch returns a channel that is closed when no slot was released for a whole timeout.
-func (t *Semaphore) watch(timeout time.Duration) (stalled <-chan struct{}, stop func()) {
-	c, left := make(chan struct{}), t.released.Load()
-	var timer *time.Timer // under t.mu; nil after stop
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (s *Semaphore) watch(timeout time.Duration) (stalled <-chan struct{}, stop func()) {
+	c, lastReleased := make(chan struct{}), s.released.Load()
+	var timer *time.Timer // guarded by s.mu; nil after stop
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	timer = time.AfterFunc(timeout, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if now := t.released.Load(); now != left && timer != nil {
-			left = now
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if now := s.released.Load(); now != lastReleased && timer != nil {
+			lastReleased = now
 			timer.Reset(timeout)
 			return
 		}
 		close(c)
 	})
 	return c, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		timer.Stop()
 		timer = nil
 	}
 }
 
 // Leave releases the slot that Take acquired for the address.
-func (t *Semaphore) Leave(addr netip.Addr) {
-	if t == nil || !addr.IsValid() {
+func (s *Semaphore) Leave(addr netip.Addr) {
+	if s == nil || !addr.IsValid() {
 		return
 	}
-	t.released.Add(1)
-	<-t.all
-	<-t.removeCaller(addr).taken
+	s.released.Add(1)
+	<-s.all
+	<-s.removeCaller(addr).taken
 }
 
-func (t *Semaphore) addCaller(addr netip.Addr) *sourceSlots {
-	v := SourcePrefix(addr)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	own := t.of[v]
+func (s *Semaphore) addCaller(addr netip.Addr) *sourceSlots {
+	source := SourcePrefix(addr)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.bySource[source]
 	if own == nil {
-		own = &sourceSlots{taken: make(chan struct{}, (cap(t.all)+1)/2)}
-		t.of[v] = own
+		own = &sourceSlots{taken: make(chan struct{}, (cap(s.all)+1)/2)}
+		s.bySource[source] = own
 	}
 	own.callers++
 	return own
 }
 
-func (t *Semaphore) removeCaller(addr netip.Addr) *sourceSlots {
-	v := SourcePrefix(addr)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	own := t.of[v]
+func (s *Semaphore) removeCaller(addr netip.Addr) *sourceSlots {
+	source := SourcePrefix(addr)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.bySource[source]
 	if own.callers--; own.callers == 0 {
-		delete(t.of, v)
+		delete(s.bySource, source)
 	}
 	return own
 }

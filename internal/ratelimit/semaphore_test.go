@@ -34,8 +34,8 @@ func TestSemaphore(t *testing.T) {
 		for _, addr := range []netip.Addr{one, one, other, other, {}} {
 			turns.Leave(addr)
 		}
-		if len(turns.of) != 0 || len(turns.all) != 0 {
-			t.Errorf("who has left is remembered: %v, %d", turns.of, len(turns.all))
+		if len(turns.bySource) != 0 || len(turns.all) != 0 {
+			t.Errorf("who has left is remembered: %v, %d", turns.bySource, len(turns.all))
 		}
 		if turns = NewSemaphore(0); !turns.Take(one, 0, nil) {
 			t.Error("there is a bound without a number")

@@ -14,14 +14,14 @@ import (
 	"github.com/linnetmq/linnet/internal/hosts"
 )
 
-// Servers are those that a URL names.
+// Servers describes the servers in a URL.
 type Servers struct {
 	// Options are for the servers with the data; Addr is the first host.
 	Options *redis.Options
-	// Hosts are all that the URL names: Sentinels if there is a Master.
+	// Hosts lists all hosts in the URL. They are Sentinels if Master is set.
 	Hosts hosts.List
-	// Master is the name by which Sentinels know the server, and SentinelUsername and
-	// SentinelPassword their own login.
+	// Master is the name under which the Sentinels monitor the server. SentinelUsername and SentinelPassword
+	// are the credentials for the Sentinels.
 	Master, SentinelUsername, SentinelPassword string
 }
 
@@ -114,9 +114,8 @@ func Explain(err error) error {
 	return err
 }
 
-// MovedTo returns the address in the reply of a server that does not own a key, "MOVED 3999
-// 127.0.0.1:6381". IPv6 addresses have no brackets there, and without a host it is the one that
-// was asked
+// MovedTo returns the address in the reply of a server that does not own a key, "MOVED 3999 127.0.0.1:6381".
+// IPv6 addresses have no brackets there, and an empty host means the host that was asked
 // (https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#moved-redirection).
 func MovedTo(err error, asked string) (address string, ok bool) {
 	var slot int

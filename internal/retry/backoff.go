@@ -14,37 +14,37 @@ type Backoff struct {
 	// together. Unless all pauses are equally long, the first is then between 0 and First.
 	Random bool
 
-	last time.Duration // 0: the next is the first
+	last time.Duration // the previous delay; 0 before the first
 }
 
-// Next returns how long to wait now.
-func (p *Backoff) Next() time.Duration {
+// Next returns the next delay.
+func (b *Backoff) Next() time.Duration {
 	switch {
-	case p.last == 0:
-		p.last = p.First
-		if p.Random && p.First < p.Longest {
-			return rand.N(p.First)
+	case b.last == 0:
+		b.last = b.First
+		if b.Random && b.First < b.Longest {
+			return rand.N(b.First)
 		}
-	case p.Random:
-		p.last = min(p.First+rand.N(3*p.last-p.First), p.Longest)
+	case b.Random:
+		b.last = min(b.First+rand.N(3*b.last-b.First), b.Longest)
 	default:
-		p.last = min(2*p.last, p.Longest)
+		b.last = min(2*b.last, b.Longest)
 	}
-	return p.last
+	return b.last
 }
 
 // Reset restarts the backoff, after a success.
-func (p *Backoff) Reset() { p.last = 0 }
+func (b *Backoff) Reset() { b.last = 0 }
 
-// Wait waits for the next pause, and reports whether it elapsed before end was closed.
-func (p *Backoff) Wait(end <-chan struct{}) bool { return Wait(end, p.Next()) }
+// Wait sleeps for the next delay, and reports whether it elapsed before done was closed.
+func (b *Backoff) Wait(done <-chan struct{}) bool { return Wait(done, b.Next()) }
 
-// Wait waits for a duration, and reports whether it elapsed before end was closed.
-func Wait(end <-chan struct{}, pause time.Duration) bool {
+// Wait sleeps for a duration, and reports whether it elapsed before done was closed.
+func Wait(done <-chan struct{}, pause time.Duration) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {
-	case <-end:
+	case <-done:
 		return false
 	case <-timer.C:
 		return true

@@ -22,27 +22,27 @@ type State struct {
 type Standing struct {
 	Answers bool
 	Since   time.Time // when that changed; zero if it never answered
-	Err     error     // the last thing that went wrong, nil if nothing has
-	ErrAt   time.Time // when it did
+	Err     error     // the most recent error, or nil
+	ErrAt   time.Time // when Err occurred
 }
 
 // Up records that the other system is reachable.
-func (s *State) Up() (isNews bool) {
+func (s *State) Up() (isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if isNews = !s.standing.Answers; isNews {
+	if isNew = !s.standing.Answers; isNew {
 		s.standing.Answers, s.standing.Since = true, time.Now()
 	}
-	return isNews
+	return isNew
 }
 
 // Down records why it is unreachable; nil means that it is not being contacted. The same reason is reported
 // as new only once.
-func (s *State) Down(err error) (isNews bool) {
+func (s *State) Down(err error) (isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, before, reason := time.Now(), &s.standing, reasonOf(err)
-	isNews = before.Answers || err != nil && reason != s.reason
+	isNew = before.Answers || err != nil && reason != s.reason
 	s.reason = reason
 	if before.Answers {
 		before.Answers, before.Since = false, now
@@ -50,7 +50,7 @@ func (s *State) Down(err error) (isNews bool) {
 	if before.Err, before.ErrAt = err, now; err == nil {
 		before.ErrAt = time.Time{}
 	}
-	return isNews
+	return isNew
 }
 
 // localPort matches the local port in errors from package net.
@@ -70,16 +70,16 @@ const refusalLogInterval = 10 * time.Second
 // Refuse records why the other system, although it answers, permanently rejects
 // something. It returns the number of refusals. Not every one is reported as new: there
 // may be a reason to reject everything.
-func (s *State) Refuse(err error) (refused int64, isNews bool) {
+func (s *State) Refuse(err error) (refused int64, isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	s.refused++
-	if isNews = now.Sub(s.reportedAt) > refusalLogInterval; isNews {
+	if isNew = now.Sub(s.reportedAt) > refusalLogInterval; isNew {
 		s.reportedAt = now
 	}
 	s.standing.Err, s.standing.ErrAt = err, now
-	return s.refused, isNews
+	return s.refused, isNew
 }
 
 // Note records a problem although the other system answers and accepts everything.
@@ -89,7 +89,7 @@ func (s *State) Note(err error) {
 	s.standing.Err, s.standing.ErrAt = err, time.Now()
 }
 
-// Standing returns what is known now.
+// Standing returns a snapshot of the state.
 func (s *State) Standing() Standing {
 	s.mu.Lock()
 	defer s.mu.Unlock()

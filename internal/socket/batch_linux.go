@@ -7,11 +7,11 @@ import (
 	"github.com/linnetmq/linnet/internal/bare"
 )
 
-// Batch is one write to each of several connections, all made with one system call
-// where the kernel supports that. The zero value is empty.
+// Batch collects one write for each of several connections, and performs them with one system call where the
+// kernel supports that. The zero value is empty.
 type Batch struct {
 	conns  []*bare.Conn
-	writes []bare.Transfer // one for each
+	writes []bare.Transfer // parallel to conns
 }
 
 // Add queues b for Write; b must not be used until then. It reports false if b has
@@ -23,24 +23,24 @@ func (w *Batch) Add(to Transport, b []byte) bool {
 	}
 	fd, err := s.Hold()
 	if err != nil {
-		return false // it is closed, which the write finds out, or somebody else may close it
+		return false // it is closed, which the separate write will report, or package net owns the descriptor
 	}
 	w.conns = append(w.conns, s.Conn)
 	w.writes = append(w.writes, bare.Transfer{FD: fd, B: b})
 	return true
 }
 
-// Write writes without waiting, and calls wrote for each that was added, in that order,
-// with how many bytes the socket has taken. The batch is then empty.
+// Write performs the writes without blocking. It calls wrote for each, in the order they were added, with the
+// number of bytes that the socket accepted. The batch is then empty.
 func (w *Batch) Write(wrote func(i int, b []byte, n int, err error)) {
 	bare.SendAll(w.writes)
 	for i, c := range w.conns {
-		x := &w.writes[i]
+		transfer := &w.writes[i]
 		c.Release()
-		if errors.Is(x.Err, syscall.EAGAIN) || errors.Is(x.Err, syscall.EINTR) {
-			x.N, x.Err = 0, nil
+		if errors.Is(transfer.Err, syscall.EAGAIN) || errors.Is(transfer.Err, syscall.EINTR) {
+			transfer.N, transfer.Err = 0, nil
 		}
-		wrote(i, x.B, x.N, x.Err)
+		wrote(i, transfer.B, transfer.N, transfer.Err)
 	}
 	clear(w.conns)
 	clear(w.writes)

@@ -2,7 +2,7 @@
 
 package socket
 
-// Batch writes nothing here: no system call writes to several sockets.
+// Batch is a stub on this system, which has no system call that writes to several sockets.
 type Batch struct{}
 
 // Add reports false.

@@ -18,7 +18,7 @@ import (
 // until they are drained, and the layers' output is buffered and written in one call. So neither direction
 // blocks, and the connection can be parked like a plain one.
 type layeredTransport struct {
-	wire
+	parkableTransport
 	conn           net.Conn // the outermost layer
 	socket         net.Conn
 	onPendingWrite func() // requests a flush of what the layers wrote on their own
@@ -35,8 +35,8 @@ type layeredTransport struct {
 	closed   bool
 }
 
-// wire is the transport of the socket below the layers.
-type wire interface {
+// parkableTransport is the transport of the socket under the layers.
+type parkableTransport interface {
 	Transport
 	Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error
 	Unpark() error
@@ -49,32 +49,32 @@ type divertible interface {
 	Divert(other io.ReadWriteCloser)
 }
 
-// layeredOf returns the transport for a connection with layers, or nil if there is no divertible connection
-// with a socket under them.
-func layeredOf(conn net.Conn, size int) *layeredTransport {
-	j := layersOf(conn)
-	if j == nil {
+// newLayeredTransport returns the transport for a connection with layers, or nil if there is no divertible
+// connection with a socket under them.
+func newLayeredTransport(conn net.Conn, size int) *layeredTransport {
+	inner := findDivertible(conn)
+	if inner == nil {
 		return nil
 	}
-	j.Strip()
-	below := bareWire(socketIn(j.NetConn()), size)
+	inner.Strip()
+	below := bareTransport(unwrapSocket(inner.NetConn()), size)
 	if below == nil {
-		raw, ok := rawTransportOf(j.NetConn(), size)
+		raw, ok := rawTransportOf(inner.NetConn(), size)
 		if !ok {
 			return nil
 		}
 		below = &raw
 	}
-	t := &layeredTransport{wire: below, conn: conn, socket: j.NetConn()}
-	j.Divert(t)
+	t := &layeredTransport{parkableTransport: below, conn: conn, socket: inner.NetConn()}
+	inner.Divert(t)
 	return t
 }
 
-// layersOf finds the divertible connection under the layers of conn, or returns nil.
-func layersOf(conn net.Conn) divertible {
+// findDivertible finds the divertible connection under the layers of conn, or returns nil.
+func findDivertible(conn net.Conn) divertible {
 	for {
-		if j, ok := conn.(divertible); ok {
-			return j
+		if inner, ok := conn.(divertible); ok {
+			return inner
 		}
 		outer, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
@@ -95,16 +95,16 @@ const maxEmptyReads = 16
 var errNoPayload = errors.New("nothing came through the layers")
 
 func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
-	fruitless := 0
-	pass := func(sealed []byte, _ int) (_ []byte, err error) {
-		t.rawIn, t.used = sealed, 0
+	emptyReads := 0
+	pass := func(rawBytes []byte, _ int) (_ []byte, err error) {
+		t.rawIn, t.used = rawBytes, 0
 		t.drained.Store(false)
 		fed := false
 		if buf, fed, err = t.drain(buf, feed); fed || err != nil {
-			fruitless = 0
+			emptyReads = 0
 			return nil, err
 		}
-		if fruitless++; fruitless%maxEmptyReads == 0 {
+		if emptyReads++; emptyReads%maxEmptyReads == 0 {
 			return nil, errNoPayload
 		}
 		return nil, nil
@@ -112,7 +112,7 @@ func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	buf, _, err := t.drain(buf, feed)
 	for err == nil {
 		var empty []byte
-		empty, err = t.wire.Serve(nil, pass)
+		empty, err = t.parkableTransport.Serve(nil, pass)
 		buffer.GiveBack(empty)
 		if errors.Is(err, errNoPayload) {
 			err = t.Unpark() // a bare socket has no deadline
@@ -143,7 +143,7 @@ func (t *layeredTransport) drain(buf []byte, feed Feeder) (_ []byte, fed bool, e
 // decode appends the layers' output to buf, until buf is full or they are drained.
 func (t *layeredTransport) decode(buf []byte) ([]byte, error) {
 	held := len(buf)
-	buf = roomToRead(buf, len(t.rawIn)) // the layers' output is no larger
+	buf = growForRead(buf, len(t.rawIn)) // the layers' output is no larger
 	for len(buf) < cap(buf) {
 		n, err := t.conn.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
@@ -163,12 +163,12 @@ func (t *layeredTransport) decode(buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// Unread looks at the layers, then at the socket.
+// Unread checks the layers for unread data, then the socket.
 func (t *layeredTransport) Unread() (more, known bool) {
 	if !t.drained.Load() {
 		return true, true
 	}
-	return t.wire.Unread()
+	return t.parkableTransport.Unread()
 }
 
 // Read gives the layers what was read from the socket.
@@ -190,18 +190,18 @@ func (t *layeredTransport) Read(p []byte) (int, error) {
 const encodeChunkSize = 48<<10 - 16
 
 func (t *layeredTransport) TryWrite(b []byte) (n int, all bool, err error) {
-	return t.encode(b, t.wire.TryWrite)
+	return t.encode(b, t.parkableTransport.TryWrite)
 }
 
 func (t *layeredTransport) WriteAll(b []byte) error {
-	_, _, err := t.encode(b, func(b []byte) (int, bool, error) { return len(b), true, t.wire.WriteAll(b) })
+	_, _, err := t.encode(b, func(b []byte) (int, bool, error) { return len(b), true, t.parkableTransport.WriteAll(b) })
 	return err
 }
 
 // encode passes b through the layers and to the socket, in chunks, as long as the socket accepts them.
 func (t *layeredTransport) encode(b []byte, write func([]byte) (int, bool, error)) (n int, all bool, err error) {
 	for {
-		if all, err = t.push(write); !all || err != nil || n == len(b) {
+		if all, err = t.flush(write); !all || err != nil || n == len(b) {
 			return n, all, err
 		}
 		m, err := t.conn.Write(b[n:min(n+encodeChunkSize, len(b))])
@@ -211,8 +211,8 @@ func (t *layeredTransport) encode(b []byte, write func([]byte) (int, bool, error
 	}
 }
 
-// push writes to the socket what the layers wrote.
-func (t *layeredTransport) push(write func([]byte) (int, bool, error)) (all bool, err error) {
+// flush writes the layers' buffered output to the socket.
+func (t *layeredTransport) flush(write func([]byte) (int, bool, error)) (all bool, err error) {
 	t.mu.Lock()
 	out := t.out
 	if len(out) == 0 || t.closed {
@@ -235,7 +235,7 @@ func (t *layeredTransport) push(write func([]byte) (int, bool, error)) (all bool
 	return all, err
 }
 
-// Write takes what a layer writes. While the transport is in use it only buffers.
+// Write receives the output of the layers. It only buffers, until Block is called.
 func (t *layeredTransport) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	closed, blocking := t.closed, t.blocking
@@ -262,13 +262,13 @@ func (t *layeredTransport) needsFlush() bool {
 	return len(t.out) > 0 && !t.closed
 }
 
-// Close is called before the socket is closed: final bytes, such as a close
-// frame, are sent if the socket takes it at once.
+// Close is called before the socket is closed. Final bytes, such as a close frame, are sent if that is
+// possible without blocking.
 func (t *layeredTransport) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.writing && !t.closed && len(t.out) > 0 && t.socket.SetWriteDeadline(time.Time{}) == nil { // clear the deadline that TLS has set
-		_, _, _ = t.wire.TryWrite(t.out) // nothing depends on it
+		_, _, _ = t.parkableTransport.TryWrite(t.out) // best effort
 	}
 	t.closed = true
 	return nil

@@ -8,10 +8,9 @@ import (
 	"unsafe"
 )
 
-// Poller is an epoll instance for parked sockets: level-triggered, so that
-// bytes which arrived before the socket was armed are reported, and one event
-// for each arming. The instance itself is waited for by Go's own poller, as
-// any socket is, so a parked connection wakes as quickly as a waiting one.
+// Poller is an epoll instance for parked sockets. It is level-triggered, so that bytes that arrived before a
+// socket was armed are reported, and one-shot. Go's own poller waits for the epoll descriptor like for any
+// socket, so a parked connection wakes as quickly as one with a blocked reader.
 type Poller struct {
 	file   *os.File
 	raw    syscall.RawConn
@@ -53,15 +52,14 @@ func (p *Poller) arm(fd int32, generation uint32, again bool) error {
 	return errors.Join(closed, err)
 }
 
-// forget undoes arm, for a descriptor that is closed while its socket lives on.
-func (p *Poller) forget(fd int32) {
+// remove undoes arm, for a descriptor that is closed while its socket stays open under another descriptor.
+func (p *Poller) remove(fd int32) {
 	_ = p.raw.Control(func(epoll uintptr) { // a closed poller has nothing to remove
 		_ = syscall.EpollCtl(int(epoll), syscall.EPOLL_CTL_DEL, int(fd), nil)
 	})
 }
 
-// Wait reports ready descriptors until Close, after which it returns nil, or until
-// they cannot be waited for.
+// Wait calls ready for each ready descriptor. It returns nil after Close, or an error if polling fails.
 func (p *Poller) Wait(ready func(fd int32, generation uint32)) error {
 	events := make([]syscall.EpollEvent, 128)
 	n, err := 0, error(nil)
@@ -72,9 +70,9 @@ func (p *Poller) Wait(ready func(fd int32, generation uint32)) error {
 		return n > 0 || err != nil
 	}
 	for {
-		if over := p.raw.Read(poll); p.closed.Load() {
+		if readErr := p.raw.Read(poll); p.closed.Load() {
 			return nil
-		} else if err = errors.Join(over, os.NewSyscallError("epoll_wait", err)); err != nil {
+		} else if err = errors.Join(readErr, os.NewSyscallError("epoll_wait", err)); err != nil {
 			return err
 		}
 		for _, e := range events[:n] {
@@ -93,8 +91,8 @@ func readyNow(epoll uintptr, events []syscall.EpollEvent) (int, error) {
 	return int(n), nil
 }
 
-// Close ends Wait.
+// Close closes the poller, which makes Wait return.
 func (p *Poller) Close() {
 	p.closed.Store(true)
-	_ = p.file.Close() // nothing is done about it
+	_ = p.file.Close() // the error cannot be handled
 }

@@ -2,7 +2,7 @@
 
 package socket
 
-// Poller does not exist here: idle connections keep their goroutines.
+// Poller is a stub on this system: idle connections keep their goroutines.
 type Poller struct{}
 
 // NewPoller returns nil.

@@ -18,8 +18,8 @@ import (
 type rawTransport struct {
 	raw     syscall.RawConn
 	maxSize int32 // maximum bytes per read
-	size    int32 // of the next one
-	polled  bool  // the poller knows the descriptor
+	size    int32 // size of the next read
+	polled  bool  // the descriptor is registered with the poller
 }
 
 // rawCall is one call of a rawTransport with its prebound callbacks, so that
@@ -39,14 +39,14 @@ var rawCalls = sync.Pool{New: func() any {
 	return call
 }}
 
-// borrowCall returns a call for a buffer; finish gives it back.
+// borrowCall takes a rawCall from the pool; finish returns it.
 func borrowCall(buf []byte, size int) *rawCall {
 	call, _ := rawCalls.Get().(*rawCall) // the pool holds nothing else
 	call.buf, call.size = buf, size
 	return call
 }
 
-// finish returns the call's error, or that of the connection.
+// finish puts the call back in the pool, and returns its error, or else err.
 func (c *rawCall) finish(err error) error {
 	if c.err != nil {
 		err = c.err
@@ -62,7 +62,7 @@ func NewTransport(conn net.Conn, size int) Transport {
 	if t := socketOf(conn, size); t != nil {
 		return t
 	}
-	if t := layeredOf(conn, size); t != nil {
+	if t := newLayeredTransport(conn, size); t != nil {
 		return t
 	}
 	if raw, ok := rawTransportOf(conn, size); ok {
@@ -71,10 +71,9 @@ func NewTransport(conn net.Conn, size int) Transport {
 	return &streamTransport{conn: conn, size: size}
 }
 
-// socketIn looks through a wrapper that only changes addresses, such as that of the PROXY
-// protocol. It exposes its socket through NetConn and reports through Buffered that it
-// holds no bytes back.
-func socketIn(conn net.Conn) net.Conn {
+// unwrapSocket removes a wrapper that only changes addresses, such as that of the PROXY protocol. The wrapper
+// must expose its socket through NetConn, and report through Buffered that it has no buffered bytes.
+func unwrapSocket(conn net.Conn) net.Conn {
 	if w, ok := conn.(interface {
 		NetConn() net.Conn
 		Buffered() []byte
@@ -87,7 +86,7 @@ func socketIn(conn net.Conn) net.Conn {
 // rawTransportOf returns the transport of a socket.
 func rawTransportOf(conn net.Conn, size int) (t rawTransport, ok bool) {
 	var socket syscall.Conn
-	switch c := socketIn(conn).(type) {
+	switch c := unwrapSocket(conn).(type) {
 	case *net.TCPConn:
 		socket = c
 	case *net.UnixConn:
@@ -103,20 +102,20 @@ func (t *rawTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	return serveReads(t.read, buf, feed)
 }
 
-// read waits for at least one byte and appends what there is to buf.
+// read waits for at least one byte and appends the available data to buf.
 func (t *rawTransport) read(buf []byte) ([]byte, error) {
 	held := len(buf)
 	call := borrowCall(buf, max(int(t.size), buffer.Small))
 	err := t.raw.Read(call.onRead)
 	buf = call.buf
-	t.size = int32(nextRead(len(buf)-held, int(t.maxSize)))
+	t.size = int32(nextReadSize(len(buf)-held, int(t.maxSize)))
 	return buf, call.finish(err)
 }
 
 // readReady is called when the socket may be readable, and once before any
 // waiting: Go's poller reports edges, so it reads until the kernel says EAGAIN.
 func (c *rawCall) readReady(fd uintptr) bool {
-	buf := roomToRead(c.buf, c.size)
+	buf := growForRead(c.buf, c.size)
 	held := len(buf)
 	n, err := ignoringEINTR(receive, int(fd), buf[held:cap(buf)])
 	switch {
@@ -133,7 +132,7 @@ func (c *rawCall) readReady(fd uintptr) bool {
 	return true
 }
 
-// Park has the poller wait for the socket.
+// Park registers the socket with the poller.
 func (t *rawTransport) Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error {
 	var err error
 	closed := t.raw.Control(func(fd uintptr) { err = poller.arm(int32(fd), register(int32(fd), t.polled), t.polled) })
@@ -144,13 +143,13 @@ func (t *rawTransport) Park(poller *Poller, register func(fd int32, again bool) 
 // Unpark has nothing to do: the socket was not released.
 func (*rawTransport) Unpark() error { return nil }
 
-// Unread looks at the socket.
+// Unread checks the socket for unread data.
 func (t *rawTransport) Unread() (more, known bool) {
 	closed := t.raw.Control(func(fd uintptr) { more = unread(int(fd)) })
 	return more || closed != nil, true
 }
 
-// unread reports whether a read would find something: bytes, the end, or an error.
+// unread reports whether a read would return immediately, with data, EOF or an error.
 func unread(fd int) bool {
 	_, err := ignoringEINTR(func(fd int, b []byte) (int, error) {
 		n, _, err := syscall.Recvfrom(fd, b, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
@@ -194,14 +193,14 @@ func (c *rawCall) writeAll(fd uintptr) bool {
 	return true
 }
 
-// nextRead returns the size of the next read after one of n bytes, up to a maximum.
-// Under heavy traffic, a single read and write save as much as the copying costs; under
-// light traffic, a small buffer is still in the cache.
-func nextRead(n, limit int) int { return min(max(4*n, buffer.Small), limit) }
+// nextReadSize returns the size of the next read after one of n bytes, up to a maximum. Under heavy traffic,
+// a single read and write save as much as the copying costs; under light traffic, a small buffer is still in
+// the cache.
+func nextReadSize(n, limit int) int { return min(max(4*n, buffer.Small), limit) }
 
-// roomToRead returns b, which may be nil, with room for reads of that size, or for as
-// much as it holds if that is more.
-func roomToRead(b []byte, size int) []byte {
+// growForRead returns b, which may be nil, with room to read. An empty b gets room for size bytes. Otherwise
+// it gets room for as much as it already holds, between buffer.Small and size.
+func growForRead(b []byte, size int) []byte {
 	if len(b) == 0 && cap(b) < size {
 		buffer.GiveBack(b)
 		b = buffer.Borrow(size)

@@ -16,11 +16,11 @@ import (
 // written without waiting, and opened for anything else.
 type socket struct {
 	*bare.Conn
-	size   int32 // of a read
-	polled bool  // the poller knows the descriptor; owned by the caller of Park
+	size   int32 // maximum bytes per read
+	polled bool  // the descriptor is registered with the poller; owned by the caller of Park
 }
 
-// socketOf takes over a TCP connection; nil if conn is not one.
+// socketOf takes ownership of a TCP connection. It returns nil for any other connection.
 func socketOf(conn net.Conn, size int) Transport {
 	c := bare.Of(conn)
 	if c == nil {
@@ -29,8 +29,8 @@ func socketOf(conn net.Conn, size int) Transport {
 	return &socket{Conn: c, size: int32(size)}
 }
 
-// bareWire returns the transport of a connection that can be bare; nil if conn is none.
-func bareWire(conn net.Conn, size int) wire {
+// bareTransport returns the transport of a connection that can be bare, or nil for any other connection.
+func bareTransport(conn net.Conn, size int) parkableTransport {
 	if c, ok := conn.(*bare.Conn); ok {
 		return &socket{Conn: c, size: int32(size)}
 	}
@@ -42,7 +42,7 @@ func bareWire(conn net.Conn, size int) wire {
 func (s *socket) Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error {
 	forget := func(fd int) {
 		if s.polled {
-			poller.forget(int32(fd))
+			poller.remove(int32(fd))
 		}
 		s.polled = false
 	}
@@ -59,8 +59,8 @@ func (s *socket) Unpark() error {
 	return err
 }
 
-// waiting is the transport of the open socket.
-func (s *socket) waiting(open *bare.Open) rawTransport {
+// openTransport returns a rawTransport for the open socket.
+func (s *socket) openTransport(open *bare.Open) rawTransport {
 	return rawTransport{raw: open.Raw, maxSize: s.size}
 }
 
@@ -75,7 +75,7 @@ type serveCall struct {
 	onReady func(fd uintptr) bool
 
 	maxSize int // maximum bytes per read
-	size    int // of the next one
+	size    int // size of the next read
 	buf     []byte
 	feed    Feeder
 	err     error
@@ -91,7 +91,7 @@ var serveCalls = sync.Pool{New: func() any {
 func (s *socket) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	call, _ := serveCalls.Get().(*serveCall) // the pool holds nothing else
 	call.maxSize, call.buf, call.feed = int(s.size), buf, feed
-	call.size = nextRead(0, call.maxSize)
+	call.size = nextReadSize(0, call.maxSize)
 	open, err := s.Opened(), error(nil)
 	if open == nil {
 		open, err = s.serveBare(call)
@@ -165,7 +165,7 @@ func (c *serveCall) receive(fd int) (fresh int, more bool) {
 }
 
 func (c *serveCall) receiveOnce(fd int) (fresh int, more bool) {
-	buf := roomToRead(c.buf, c.size)
+	buf := growForRead(c.buf, c.size)
 	held := len(buf)
 	n, more, err := bare.Receive(fd, buf[held:cap(buf)])
 	for errors.Is(err, syscall.EINTR) {
@@ -179,7 +179,7 @@ func (c *serveCall) receiveOnce(fd int) (fresh int, more bool) {
 		c.err = io.EOF
 	default:
 		buf = buf[:held+n]
-		c.size = nextRead(n, c.maxSize)
+		c.size = nextReadSize(n, c.maxSize)
 	}
 	c.buf = buf
 	return n, more
@@ -193,7 +193,7 @@ func (c *serveCall) deliver(fresh int) {
 	c.buf, c.err = c.feed(buf, fresh)
 }
 
-// Unread looks at the socket.
+// Unread checks the socket for unread data.
 func (s *socket) Unread() (more, known bool) {
 	err := s.Control(func(fd int) error { more = unread(fd); return nil })
 	return more || err != nil, true
@@ -210,7 +210,7 @@ func (s *socket) TryWrite(b []byte) (n int, all bool, err error) {
 		})
 	}
 	if open != nil {
-		t := s.waiting(open)
+		t := s.openTransport(open)
 		return t.TryWrite(b)
 	}
 	return n, n == len(b), err
@@ -257,7 +257,7 @@ func (s *socket) WriteAll(b []byte) error {
 	if err != nil {
 		return err
 	}
-	t := s.waiting(open)
+	t := s.openTransport(open)
 	return t.WriteAll(b)
 }
 

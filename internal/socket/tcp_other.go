@@ -10,11 +10,11 @@ import (
 // receive reads once.
 func receive(fd int, b []byte) (int, error) { return syscall.Read(fd, b) }
 
-// socketOf takes over no connection: where nothing parks, none is ever bare.
+// socketOf returns nil: connections are never parked or bare on this system.
 func socketOf(net.Conn, int) Transport { return nil }
 
 // send writes once.
 func send(fd int, b []byte) (int, error) { return syscall.Write(fd, b) }
 
-// bareWire returns nil: no connection is ever bare.
-func bareWire(net.Conn, int) wire { return nil }
+// bareTransport returns nil: no connection is ever bare.
+func bareTransport(net.Conn, int) parkableTransport { return nil }

@@ -13,37 +13,34 @@ import (
 //   - TryWriteParts: TryWrite from several slices at once.
 //   - OnOwing and Block: layers above the socket, TLS or WebSocket, write on their own.
 type Transport interface {
-	// Serve appends to buf what the peer sends and hands it to feed with the number of
-	// new bytes, repeatedly, until feed or reading returns an error. feed returns what
-	// it has not used, in a buffer that Serve continues with; Serve returns that at
-	// the end. While it waits it holds no more memory than those bytes; buf may be
-	// nil. If the transport does not wait, ErrDry means that there is nothing more.
+	// Serve repeatedly appends incoming bytes to buf and calls feed with the number of new bytes, until feed
+	// or a read returns an error. feed returns the unconsumed bytes, in a buffer that Serve continues with
+	// and finally returns. While it waits, Serve holds no more memory than those bytes. buf may be nil. A
+	// non-blocking transport returns ErrDry when there is no more data.
 	Serve(buf []byte, feed Feeder) ([]byte, error)
-	// Unread reports whether Serve would find something, even just the end of the
-	// connection; known is false if that cannot be told without reading. Any goroutine
-	// may call it.
+	// Unread reports whether Serve would find data or EOF. known is false if that cannot be determined
+	// without reading. Any goroutine may call it.
 	Unread() (more, known bool)
-	// TryWrite takes what can be written of b without blocking, and returns how
-	// much. Unless all is true, WriteAll must follow with the rest of b, even if
-	// that is empty.
+	// TryWrite writes as much of b as possible without blocking, and returns how much. Unless all is true,
+	// WriteAll must follow with the rest of b, even if that is empty.
 	TryWrite(b []byte) (n int, all bool, err error)
-	// WriteAll blocks until all of b and of what TryWrite took is written.
+	// WriteAll blocks until b, and anything that TryWrite has buffered, is written.
 	WriteAll(b []byte) error
 }
 
 // Feeder handles what was read; see Transport.
 type Feeder func(buf []byte, fresh int) ([]byte, error)
 
-// serveReads is Serve for a transport that reads once at a time.
+// serveReads implements Serve for a transport with a blocking read function.
 func serveReads(read func(buf []byte) ([]byte, error), buf []byte, feed Feeder) ([]byte, error) {
 	for {
 		held := len(buf)
-		var err, fed error
+		var err, feedErr error
 		if buf, err = read(buf); len(buf) > held {
-			buf, fed = feed(buf, len(buf)-held)
+			buf, feedErr = feed(buf, len(buf)-held)
 		}
-		if fed != nil {
-			err = fed
+		if feedErr != nil {
+			err = feedErr
 		}
 		if err != nil {
 			return buf, err
@@ -63,7 +60,7 @@ func (t *streamTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	return serveReads(t.read, buf, feed)
 }
 
-// read waits for at least one byte and appends what there is to buf.
+// read waits for at least one byte and appends the available data to buf.
 func (t *streamTransport) read(buf []byte) ([]byte, error) {
 	want := buffer.Small
 	if t.large {

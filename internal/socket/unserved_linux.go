@@ -13,13 +13,13 @@ import (
 type Unserved struct {
 	poller *Poller
 
-	mu    sync.Mutex
-	conns []unserved
-	open  int
-	none  chan struct{} // closed when all connections are
+	mu        sync.Mutex
+	conns     []unservedConn
+	open      int
+	allClosed chan struct{} // closed when the last connection is closed
 }
 
-type unserved struct {
+type unservedConn struct {
 	fd         int32 // -1 when it is closed
 	finalBytes []byte
 }
@@ -30,7 +30,7 @@ func NewUnserved() *Unserved {
 	if err != nil {
 		return nil
 	}
-	return &Unserved{poller: poller, none: make(chan struct{})}
+	return &Unserved{poller: poller, allClosed: make(chan struct{})}
 }
 
 // Keep keeps the connection of a parked transport open after the transport is closed. finalBytes is sent to
@@ -46,7 +46,7 @@ func (u *Unserved) Keep(t Transport, finalBytes []byte) bool {
 		_ = syscall.Close(fd) // the other descriptor is still there
 		return false
 	}
-	u.conns = append(u.conns, unserved{int32(fd), finalBytes})
+	u.conns = append(u.conns, unservedConn{int32(fd), finalBytes})
 	u.open++
 	return true
 }
@@ -56,9 +56,9 @@ func duplicate(t Transport) (fd int, err error) {
 	fd = -1
 	switch t := t.(type) {
 	case *socket:
-		_, err = t.IfBare(func(own int) (err error) { fd, err = bare.Duplicate(own); return err })
+		_, err = t.IfBare(func(original int) (err error) { fd, err = bare.Duplicate(original); return err })
 	case *layeredTransport:
-		if fd, err = duplicate(t.wire); fd >= 0 && !t.silence() {
+		if fd, err = duplicate(t.parkableTransport); fd >= 0 && !t.disableWrites() {
 			return -1, syscall.Close(fd)
 		}
 	case *rawTransport:
@@ -68,16 +68,16 @@ func duplicate(t Transport) (fd int, err error) {
 }
 
 func (t *rawTransport) duplicate() (fd int, err error) {
-	closed := t.raw.Control(func(own uintptr) { fd, err = bare.Duplicate(int(own)) })
+	closed := t.raw.Control(func(original uintptr) { fd, err = bare.Duplicate(int(original)) })
 	if closed != nil {
 		return -1, closed
 	}
 	return fd, err
 }
 
-// silence stops the layers from writing anything more, even on close. It reports false
-// if a write is pending.
-func (t *layeredTransport) silence() bool {
+// disableWrites stops the layers from writing anything more, even on close. It reports false if a write is
+// pending.
+func (t *layeredTransport) disableWrites() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.writing || len(t.out) > 0 {
@@ -94,28 +94,28 @@ func (u *Unserved) Len() int { return len(u.conns) }
 // client sends something. It returns when all are closed. Keep must not be called
 // afterward.
 func (u *Unserved) End(over time.Duration) {
-	var heard sync.WaitGroup
-	heard.Go(func() { // ends with the poller; without it each connection is still closed on schedule
-		_ = u.poller.Wait(func(_ int32, i uint32) { u.end(int(i)) })
+	var polling sync.WaitGroup
+	polling.Go(func() { // ends with the poller; without it each connection is still closed on schedule
+		_ = u.poller.Wait(func(_ int32, i uint32) { u.closeConn(int(i)) })
 	})
-	began := time.Now()
+	start := time.Now()
 	for i := range u.conns {
 		due := over / time.Duration(len(u.conns)) * time.Duration(i+1)
-		if wait := due - time.Since(began); wait > 0 {
+		if wait := due - time.Since(start); wait > 0 {
 			select {
 			case <-time.After(wait):
-			case <-u.none:
+			case <-u.allClosed:
 			}
 		}
-		u.end(i)
+		u.closeConn(i)
 	}
 	u.poller.Close()
-	heard.Wait()
+	polling.Wait()
 }
 
-// end closes a connection if it is open. It first reads what the client has sent; otherwise the system would
-// reset the connection, and the client might not get the final bytes.
-func (u *Unserved) end(i int) {
+// closeConn closes a connection if it is open. It first drains what the client has sent; otherwise the system
+// would reset the connection, and the client might not get the final bytes.
+func (u *Unserved) closeConn(i int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	c := &u.conns[i]
@@ -124,18 +124,18 @@ func (u *Unserved) end(i int) {
 	}
 	fd := int(c.fd)
 	if len(c.finalBytes) > 0 {
-		_, _ = send(fd, c.finalBytes) // nothing depends on it
+		_, _ = send(fd, c.finalBytes) // best effort
 	}
-	_ = syscall.Shutdown(fd, syscall.SHUT_WR) // the same
-	var said [4096]byte
+	_ = syscall.Shutdown(fd, syscall.SHUT_WR) // best effort
+	var discard [4096]byte
 	for range 16 {
-		if n, err := syscall.Read(fd, said[:]); n <= 0 || err != nil {
+		if n, err := syscall.Read(fd, discard[:]); n <= 0 || err != nil {
 			break
 		}
 	}
-	_ = syscall.Close(fd) // the same
-	*c = unserved{fd: -1}
+	_ = syscall.Close(fd) // best effort
+	*c = unservedConn{fd: -1}
 	if u.open--; u.open == 0 {
-		close(u.none)
+		close(u.allClosed)
 	}
 }

@@ -4,7 +4,7 @@ package socket
 
 import "time"
 
-// Unserved does not exist here: nobody would notice what clients send.
+// Unserved is a stub on this system, which has no Poller to detect what clients send.
 type Unserved struct{}
 
 // NewUnserved returns nil.

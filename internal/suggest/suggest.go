@@ -1,4 +1,4 @@
-// Package suggest finds the word that somebody meant, for commands, flags and keys alike.
+// Package suggest provides "did you mean" suggestions for commands, flags and configuration keys.
 package suggest
 
 import (
@@ -10,33 +10,33 @@ import (
 // three may be wrong. Case and separators are ignored, and parts may be shortened or left
 // out: max_clients is maximum_clients, and cert is cert_file.
 func Nearest(word string, known []string) string {
-	best, least := "", len(word)+len(strings.Join(known, ""))
+	best, bestDistance := "", len(word)+len(strings.Join(known, ""))
 	given := parts(word)
 	for _, k := range known {
 		have := parts(k)
 		joined := strings.Join(given, "")
 		d := distance(joined, strings.Join(have, ""))
-		if d < least && (d <= len(joined)/3 || within(given, have) || within(have, given)) {
-			best, least = k, d
+		if d < bestDistance && (d <= len(joined)/3 || isSubsequence(given, have) || isSubsequence(have, given)) {
+			best, bestDistance = k, d
 		}
 	}
 	return best
 }
 
-// parts are the words that a name is made of, in lower case.
+// parts splits a name into lowercase words.
 func parts(name string) []string {
 	return strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return strings.ContainsRune("-_. ", r) })
 }
 
-// shortest is the minimum length at which a prefix stands for a word.
-const shortest = 2
+// minPrefixLen is the minimum length at which a prefix matches a word.
+const minPrefixLen = 2
 
-// within reports whether all parts in one list appear in the other in order, either equal
+// isSubsequence reports whether all parts in one list appear in the other in order, either equal
 // or with one a prefix of the other.
-func within(some, others []string) bool {
+func isSubsequence(some, others []string) bool {
 	for _, s := range some {
 		i := slices.IndexFunc(others, func(o string) bool {
-			return min(len(s), len(o)) >= shortest && (strings.HasPrefix(o, s) || strings.HasPrefix(s, o))
+			return min(len(s), len(o)) >= minPrefixLen && (strings.HasPrefix(o, s) || strings.HasPrefix(s, o))
 		})
 		if i < 0 {
 			return false
@@ -46,8 +46,8 @@ func within(some, others []string) bool {
 	return len(some) > 0
 }
 
-// distance counts the letters to insert, remove, replace or swap with the next to turn a into
-// b.
+// distance returns the edit distance between a and b, counting insertions, deletions, substitutions and swaps
+// of adjacent letters.
 func distance(a, b string) int {
 	var before []int
 	row := make([]int, len(b)+1)

@@ -19,17 +19,17 @@ import (
 	"unicode/utf8"
 )
 
-// Error says in which line a file is not valid UTF-8.
+// Error reports a line of a file that is not valid UTF-8.
 type Error struct {
 	File string
-	Line int // from 1
+	Line int // 1-based
 	Err  error
 }
 
 // Error names the file, the line and the fix.
 func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Err) }
 
-// Unwrap returns what is wrong.
+// Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }
 
 // Read returns the text of a file as Decode does. An error about the file itself
@@ -49,8 +49,8 @@ func ReadPEM(path string) ([]byte, error) {
 	return Unmark(raw), err
 }
 
-// Decode returns a string in UTF-8 without a byte order mark, in which each line
-// ends with "\n" alone. name stands for the file in the error, an *Error.
+// Decode converts raw to UTF-8 without a byte order mark, with "\n" line endings. An error is an *Error,
+// which uses name as the file name.
 func Decode(name string, raw []byte) ([]byte, error) {
 	text := Lines(raw)
 	n := 0
@@ -63,7 +63,7 @@ func Decode(name string, raw []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Lines is Decode for a file whose comments may be in any encoding: the caller
+// Lines is like Decode without validation, for a file whose comments may be in any encoding. The caller
 // checks the lines that matter.
 func Lines(raw []byte) []byte {
 	text := Unmark(raw)
@@ -74,11 +74,11 @@ func Lines(raw []byte) []byte {
 	return text
 }
 
-// Check says why a line is not valid UTF-8, and what to do.
+// Check returns an error with a suggested fix if a line is not valid UTF-8.
 func Check(line []byte) error {
 	switch {
 	case bytes.IndexByte(line, 0) >= 0:
-		return errZero
+		return errZeroByte
 	case !utf8.Valid(line):
 		return errCodePage
 	}
@@ -86,7 +86,7 @@ func Check(line []byte) error {
 }
 
 var (
-	errZero     = errors.New("there is a zero byte, as in UTF-16: save the file as UTF-8")
+	errZeroByte = errors.New("there is a zero byte, as in UTF-16: save the file as UTF-8")
 	errCodePage = errors.New(`this line is not UTF-8, but probably Windows-1252 ("ANSI") or Latin-1: save the file as UTF-8`)
 )
 
@@ -128,18 +128,18 @@ func Excerpt(text string, limit int) string {
 
 // yamlCauses are the real errors behind misleading YAML parser messages.
 var yamlCauses = []struct{ message, cause string }{
-	{"unknown escape character", doubleQuotes},
-	{"hexadecimal number", doubleQuotes},
+	{"unknown escape character", hintDoubleQuotes},
+	{"hexadecimal number", hintDoubleQuotes},
 	{"unexpected end of stream", "a quote is opened and not closed"},
 	{"cannot start any token", "a value that begins with @, % or ` belongs in quotes"},
 	{"mapping values are not allowed", "either this line is indented more than the one above, or a value with a colon and a blank in it belongs in quotes"},
-	{"did not find expected '-' indicator", indented},
-	{"did not find expected key", indented},
+	{"did not find expected '-' indicator", hintIndentation},
+	{"did not find expected key", hintIndentation},
 }
 
 const (
-	doubleQuotes = `in double quotes \ has a meaning of its own: write the value, such as a path of Windows, in single quotes`
-	indented     = "this line is not indented as those that it belongs to"
+	hintDoubleQuotes = `in double quotes \ has a meaning of its own: write the value, such as a path of Windows, in single quotes`
+	hintIndentation  = "this line is not indented as those that it belongs to"
 )
 
 // WhyNotYAML returns a YAML parser's message about a line (1-based), or the real
@@ -163,15 +163,15 @@ func WhyNotYAML(text []byte, line int, message string) string {
 // readFile is like os.ReadFile, but its errors include the full path.
 func readFile(path string) ([]byte, error) {
 	raw, err := os.ReadFile(path)
-	failed, ok := errors.AsType[*fs.PathError](err)
+	pathErr, ok := errors.AsType[*fs.PathError](err)
 	if !ok {
 		return raw, err
 	}
-	if full, wrong := filepath.Abs(path); wrong == nil {
-		failed.Path = full
+	if full, absErr := filepath.Abs(path); absErr == nil {
+		pathErr.Path = full
 	}
 	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(path, "~") {
-		return nil, fmt.Errorf("%w: only a shell knows what ~ means, write the name of the home directory", failed)
+		return nil, fmt.Errorf("%w: only a shell knows what ~ means, write the name of the home directory", pathErr)
 	}
-	return nil, failed
+	return nil, pathErr
 }

@@ -10,5 +10,5 @@ func keepOwner(*os.File, string) error { return nil }
 // writable cannot check here, so any error comes from the write itself.
 func writable(string) error { return nil }
 
-// Share has nothing to do either.
+// Share does nothing on this system.
 func Share(string) error { return nil }

@@ -22,21 +22,21 @@ func keepOwner(file *os.File, path string) error {
 	if err != nil {
 		return err
 	}
-	made, err := file.Stat() // its group may be that of the directory
+	created, err := file.Stat() // its group may be that of the directory
 	if err != nil {
 		return err
 	}
-	was, _ := old.Sys().(*syscall.Stat_t)
-	is, _ := made.Sys().(*syscall.Stat_t)
-	if was.Uid != is.Uid || was.Gid != is.Gid {
-		if err := file.Chown(int(was.Uid), int(was.Gid)); err != nil {
+	oldStat, _ := old.Sys().(*syscall.Stat_t)
+	stat, _ := created.Sys().(*syscall.Stat_t)
+	if oldStat.Uid != stat.Uid || oldStat.Gid != stat.Gid {
+		if err := file.Chown(int(oldStat.Uid), int(oldStat.Gid)); err != nil {
 			return fmt.Errorf("keep its owner: %w; run it as the owner or as root", err)
 		}
 	}
 	return file.Chmod(0o600 | old.Mode().Perm()&0o040)
 }
 
-// writable says why this process may not write a file or directory.
+// writable returns an error if this process may not write a file or directory.
 func writable(path string) error {
 	const write = 2 // W_OK of access(2)
 	if err := syscall.Access(path, write); err != nil {
@@ -49,7 +49,7 @@ func writable(path string) error {
 // closed to others, as /etc/linnet is, a new file or directory that root creates in it is
 // opened to the same group.
 func Share(path string) error {
-	around, err := os.Stat(filepath.Dir(path))
+	parent, err := os.Stat(filepath.Dir(path))
 	if err != nil || os.Geteuid() != 0 {
 		return err
 	}
@@ -57,13 +57,13 @@ func Share(path string) error {
 	if err != nil {
 		return err
 	}
-	is, _ := around.Sys().(*syscall.Stat_t)
-	if is.Gid == 0 || around.Mode().Perm()&0o057 != 0o050 {
+	stat, _ := parent.Sys().(*syscall.Stat_t)
+	if stat.Gid == 0 || parent.Mode().Perm()&0o057 != 0o050 {
 		return nil
 	}
 	mode := os.FileMode(0o640)
 	if info.IsDir() {
 		mode = 0o750
 	}
-	return errors.Join(os.Chown(path, -1, int(is.Gid)), os.Chmod(path, mode))
+	return errors.Join(os.Chown(path, -1, int(stat.Gid)), os.Chmod(path, mode))
 }

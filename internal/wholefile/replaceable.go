@@ -7,9 +7,8 @@ import (
 	"path/filepath"
 )
 
-// Replaceable says why this process should not expect to replace a file that exists, without
-// touching it. A file that is marked read-only is not replaceable, even though root could
-// replace it.
+// Replaceable returns an error if this process probably cannot replace an existing file. It does not modify
+// the file. A file that is marked read-only is not replaceable, even though root could replace it.
 func Replaceable(path string) error {
 	path = Target(path)
 	info, err := os.Stat(path)

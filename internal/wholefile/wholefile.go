@@ -73,9 +73,9 @@ func Target(path string) string {
 	return Target(link)
 }
 
-// SyncDir makes the names in a directory survive a power cut. It does nothing where that is not
-// possible: on Windows, on file systems that cannot, and for directories that this process may
-// not open.
+// SyncDir flushes a directory's entries to disk, so that they survive a power failure. It does nothing where
+// that is not possible: on Windows, on file systems that do not support it, and for directories that this
+// process may not open.
 func SyncDir(dir string) error {
 	if runtime.GOOS == "windows" {
 		return nil

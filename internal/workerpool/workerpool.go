@@ -13,49 +13,49 @@ const maxIdle = 64
 
 // Pool is like a sync.WaitGroup whose goroutines are reused. Create it with New.
 type Pool struct {
-	work  chan func()
-	over  chan struct{} // closed when there will be no more work
-	end   sync.Once
-	idle  atomic.Int32
-	alive sync.WaitGroup
+	work      chan func()
+	done      chan struct{} // closed when there will be no more work
+	closeOnce sync.Once
+	idle      atomic.Int32
+	workers   sync.WaitGroup
 }
 
 // New returns a Pool without goroutines.
 func New() *Pool {
-	return &Pool{work: make(chan func()), over: make(chan struct{})}
+	return &Pool{work: make(chan func()), done: make(chan struct{})}
 }
 
 // Go runs f on a goroutine of its own. It must not be called after Wait has
 // returned. f must not panic.
-func (c *Pool) Go(f func()) {
+func (p *Pool) Go(f func()) {
 	select {
-	case c.work <- f:
+	case p.work <- f:
 	default:
-		c.alive.Go(func() {
+		p.workers.Go(func() {
 			for f != nil {
 				f()
 				f = nil // do not keep its references alive until the next one
-				f = c.next()
+				f = p.next()
 			}
 		})
 	}
 }
 
 // next waits for work, and returns nil if enough others are already waiting.
-func (c *Pool) next() (f func()) {
-	defer c.idle.Add(-1)
-	if c.idle.Add(1) > maxIdle {
+func (p *Pool) next() (f func()) {
+	defer p.idle.Add(-1)
+	if p.idle.Add(1) > maxIdle {
 		return nil
 	}
 	select {
-	case f = <-c.work:
-	case <-c.over:
+	case f = <-p.work:
+	case <-p.done:
 	}
 	return f
 }
 
 // Wait waits until all functions have returned, and lets the goroutines end.
-func (c *Pool) Wait() {
-	c.end.Do(func() { close(c.over) })
-	c.alive.Wait()
+func (p *Pool) Wait() {
+	p.closeOnce.Do(func() { close(p.done) })
+	p.workers.Wait()
 }

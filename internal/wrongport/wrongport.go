@@ -21,8 +21,8 @@ const (
 	TLS  Speech = "TLS"
 )
 
-// proxy begins a version 1 PROXY header.
-var proxy = []byte("PROXY ")
+// proxyPrefix begins a version 1 PROXY header.
+var proxyPrefix = []byte("PROXY ")
 
 // minBytes is how many bytes distinguish TLS and HTTP from the start of an MQTT packet.
 const minBytes = 3
@@ -37,7 +37,7 @@ func Of(first []byte) Speech {
 		return ""
 	case first[0] == 0x16 && first[1] == 3: // a TLS handshake record
 		return TLS
-	case bytes.HasPrefix(first, proxy[:min(len(first), len(proxy))]): // which has a hint of its own
+	case bytes.HasPrefix(first, proxyPrefix[:min(len(first), len(proxyPrefix))]): // a PROXY header gets its own hint
 		return ""
 	}
 	for _, letter := range first[:minBytes] { // GET, POST, ...
@@ -68,9 +68,8 @@ func intendedProtocol(s Speech, here string) string {
 	return "ws"
 }
 
-// Explain says what a port is for, and which port serves the client's protocol. here is the
-// protocol of this listener, and port returns the port for another protocol, "" if there is
-// none. A nil port knows of none.
+// Explain says what a port is for, and which port serves the client's protocol. here is the protocol of this
+// listener, and port returns the port for another protocol, "" if there is none. port may be nil.
 func Explain(s Speech, here string, port func(protocol string) string) string {
 	text := "this port is for " + portPurposes[here]
 	if port == nil {
@@ -88,16 +87,16 @@ func Explain(s Speech, here string, port func(protocol string) string) string {
 // the port has no TLS.
 func Answer(first []byte, text string) []byte {
 	if Of(first) == MQTT {
-		return refusal(first, text)
+		return connackRefusal(first, text)
 	}
 	return fmt.Appendf(nil, "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s\n", len(text)+1, text)
 }
 
-// refusal is a CONNACK for a client that sent this CONNECT.
-func refusal(first []byte, text string) []byte {
+// connackRefusal returns a CONNACK that rejects the CONNECT starting with these bytes.
+func connackRefusal(first []byte, text string) []byte {
 	ack := &packets.Connack{Code: packets.ErrUseAnotherServer}
 	version := packets.V311
-	_, length := binary.Uvarint(first[1:]) // the Remaining Length has the same form
+	_, length := binary.Uvarint(first[1:]) // the Remaining Length is encoded like a uvarint
 	if level := 1 + length + len("\x00\x04MQTT"); length > 0 && len(first) > level && first[level] == byte(packets.V5) {
 		version, ack.Properties.ReasonString = packets.V5, text
 	}

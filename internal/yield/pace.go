@@ -9,15 +9,15 @@ import (
 // Background work runs for a time slice, about as long as a message may be delayed, and may then sleep. Go's
 // timers are no finer than that sleep.
 const (
-	stretch = 200 * time.Microsecond
-	rest    = time.Millisecond
+	timeSlice     = 200 * time.Microsecond
+	throttleSleep = time.Millisecond
 )
 
 // If other goroutines compute without a break, the work gets its CPU back only after tens of milliseconds.
 // The next slice is then longer, so that the work keeps its share of the time.
 const (
-	pausePerWork   = 9
-	maximumStretch = 10 * time.Millisecond
+	pausePerWork = 9
+	maxTimeSlice = 10 * time.Millisecond
 )
 
 // contentionMemory is how long the work stays throttled after it has seen contention. A single check would
@@ -38,12 +38,12 @@ type Pace struct {
 // NewPace returns a Pace, which holds two descriptors until Close.
 func NewPace() *Pace {
 	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
-	crowded := func() bool {
+	contended := func() bool {
 		metrics.Read(samples)
 		others := int(samples[0].Value.Uint64()+samples[1].Value.Uint64()) - 1
 		return 2*others >= runtime.GOMAXPROCS(0)
 	}
-	return &Pace{point: New(), contended: crowded}
+	return &Pace{point: New(), contended: contended}
 }
 
 // Pass is called between two steps of the work, and pauses if it is time to.
@@ -56,12 +56,12 @@ func (p *Pace) Pass() {
 		p.throttleUntil = now.Add(contentionMemory)
 	}
 	if now.Before(p.throttleUntil) {
-		time.Sleep(rest) //nolint:forbidigo // it waits for nothing: it makes way
+		time.Sleep(throttleSleep) //nolint:forbidigo // it waits for nothing: it makes way
 	} else {
 		p.point.Pass() // goroutines whose input Go has not polled yet would not be counted
 	}
-	back := time.Now()
-	p.next = back.Add(min(max(stretch, back.Sub(now)/pausePerWork), maximumStretch))
+	resumed := time.Now()
+	p.next = resumed.Add(min(max(timeSlice, resumed.Sub(now)/pausePerWork), maxTimeSlice))
 }
 
 // Close releases the descriptors.

@@ -20,10 +20,10 @@ func TestPace(t *testing.T) {
 			crowded    bool
 			work, want time.Duration
 		}{
-			{"alone", false, stretch, 0},
-			{"within a stretch", true, stretch / 2, 0},
-			{"at its end", true, stretch / 2, rest},
-			{"soon after", false, stretch, rest},
+			{"alone", false, timeSlice, 0},
+			{"within a stretch", true, timeSlice / 2, 0},
+			{"at its end", true, timeSlice / 2, throttleSleep},
+			{"soon after", false, timeSlice, throttleSleep},
 			{"alone again", false, contentionMemory, 0},
 		} {
 			crowded = step.crowded
@@ -40,12 +40,12 @@ func TestPace(t *testing.T) {
 func TestPaceKeepsItsShare(t *testing.T) {
 	t.Parallel()
 	for paused, want := range map[time.Duration]time.Duration{
-		rest:                  stretch,
+		throttleSleep:         timeSlice,
 		27 * time.Millisecond: 3 * time.Millisecond,
-		time.Minute:           maximumStretch,
+		time.Minute:           maxTimeSlice,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := &Pace{contended: func() bool { <-time.After(paused - rest); return true }}
+			p := &Pace{contended: func() bool { <-time.After(paused - throttleSleep); return true }}
 			p.Pass()
 			if got := time.Until(p.next); got != want {
 				t.Errorf("after a pause of %v it works for %v, want %v", paused, got, want)

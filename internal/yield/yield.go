@@ -18,7 +18,7 @@ type Point struct {
 	r, w *os.File
 
 	mu   sync.Mutex
-	next time.Time // of the next pause
+	next time.Time // time of the next pause
 }
 
 // New returns a Point, which holds two descriptors until Close. It returns nil if none are available, or the
@@ -43,13 +43,13 @@ func (p *Point) Pass() {
 		return
 	}
 	defer p.mu.Unlock()
-	began := time.Now()
-	if began.Before(p.next) {
+	start := time.Now()
+	if start.Before(p.next) {
 		return
 	}
 	p.awaitPoll()
 	now := time.Now()
-	p.next = now.Add(max(yieldInterval, now.Sub(began)/4))
+	p.next = now.Add(max(yieldInterval, now.Sub(start)/4))
 }
 
 // awaitPoll returns when Go has polled the network, or at once after Close.
