@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// comqtt reads a file of comqtt's single or cluster program.
+// comqtt imports the configuration file of comqtt's single-node or cluster binary.
 func (im *importer) comqtt(text []byte) error {
 	var q comqttFile
 	given, err := config.Decode(im.File, text, q.keys())
@@ -39,7 +39,7 @@ func (im *importer) comqttListeners(q *comqttFile) {
 	im.Config.Listeners = nil
 	secure := q.tls.cert != "" || q.tls.key != ""
 	add := func(protocol, address string) {
-		l, path := im.listen(config.NewListener("", protocol, cmp.Or(address, ":0")))
+		l, path := im.addListener(config.NewListener("", protocol, cmp.Or(address, ":0")))
 		if address == "" {
 			im.note(path+".address", "comqtt takes a random port where none is named.")
 		}
@@ -82,14 +82,14 @@ func (im *importer) comqttAccess(q *comqttFile) error {
 	return nil
 }
 
-// comqttBlacklist imports the file that comqtt consults before its data source:
-// it is a ledger.
+// comqttBlacklist imports the file that comqtt consults before its data source. It has the format of an
+// auth.Ledger.
 func (im *importer) comqttBlacklist(q *comqttFile) {
 	switch {
 	case q.blacklist == "":
-	case q.authWay == 0, q.authData == 0: // anyone its rules allow would be admitted
+	case q.authWay == 0, q.authData == 0: // anyone its rules allow could connect
 		im.skipMinor("auth.blacklist-path: comqtt does not read it with auth.way or auth.datasource 0. access.ledger_file takes such a file.")
-	case im.Config.Access.Anonymous == config.Nobody && im.withoutACL(q.blacklist): // anyone its rules allow could do everything
+	case im.Config.Access.Anonymous == config.Nobody && im.lacksACL(q.blacklist): // anyone its rules allow could do everything
 		im.skipMinor("auth.blacklist-path: it has no acl, and the data source that says what clients may do is missing. access.ledger_file takes such a file.")
 	default:
 		im.Config.Access.LedgerFile = q.blacklist
@@ -97,10 +97,10 @@ func (im *importer) comqttBlacklist(q *comqttFile) {
 	}
 }
 
-// withoutACL reports whether a ledger has no rules about topics. One that cannot be
-// read keeps the broker from starting.
-func (im *importer) withoutACL(path string) bool {
-	text, err := im.readBeside(path)
+// lacksACL reports whether a ledger file has no topic rules. It returns false for an unreadable file, which
+// makes the broker fail at startup.
+func (im *importer) lacksACL(path string) bool {
+	text, err := im.readReferenced(path)
 	var ledger struct {
 		ACL []any `yaml:"acl"`
 	}
@@ -110,7 +110,7 @@ func (im *importer) withoutACL(path string) bool {
 // comqttEngines lists the store engines in the order of comqtt's storage-way numbers.
 var comqttEngines = []string{config.None, config.Bolt, config.Badger, config.Redis}
 
-// redisURL is where a Redis server is. Without a password the user name is ignored.
+// redisURL builds the URL of a Redis server. Without a password, the user name is ignored.
 func redisURL(address, username, password string, db int64) config.Secret {
 	u := url.URL{Scheme: "redis", Host: address, Path: "/" + strconv.FormatInt(db, 10)}
 	if password != "" {
@@ -182,7 +182,7 @@ func (im *importer) comqttLog(from *comqttLog, given func(string) bool) {
 		return
 	}
 	l.Format = []string{"text", "json"}[from.format]
-	l.Level = levelWord(from.level)
+	l.Level = levelName(from.level)
 	if from.output > 0 && from.file != "" {
 		l.Output, l.File = []string{"file", "both"}[from.output-1], from.file
 		l.MaximumSize = cmp.Or(from.size, 100) << 20
@@ -195,8 +195,8 @@ func (im *importer) comqttLog(from *comqttLog, given func(string) bool) {
 	}
 }
 
-// levelWord returns the configuration value for a slog level.
-func levelWord(level int64) string {
+// levelName returns the configuration value for a slog level.
+func levelName(level int64) string {
 	switch {
 	case level < 0:
 		return "debug"

@@ -15,7 +15,7 @@ type comqttBridgeFile struct {
 	compression              int64
 }
 
-// comqttCompressions are the words for comqtt's numbers.
+// comqttCompressions maps comqtt's compression numbers to names.
 var comqttCompressions = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 func (f *comqttBridgeFile) keys() config.Keys {
@@ -39,7 +39,7 @@ func (f *comqttBridgeFile) keys() config.Keys {
 // comqttBridge imports the bridge's file; path is relative to the working directory or
 // to the main file.
 func (im *importer) comqttBridge(path string) error {
-	text, err := im.readBeside(path)
+	text, err := im.readReferenced(path)
 	if path == "" {
 		err = errors.New("there is none")
 	}

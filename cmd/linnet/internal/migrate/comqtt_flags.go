@@ -28,7 +28,7 @@ func (f *ComqttFlags) Register(flags *pflag.FlagSet) {
 	}
 }
 
-// Apply puts the flags that were given on top of a configuration.
+// Apply overrides a configuration with the flags that were set.
 func (f *ComqttFlags) Apply(cfg *config.Config, flags *pflag.FlagSet) error {
 	if flags.Changed("storage-way") {
 		if f.storageWay >= uint(len(comqttEngines)) {

@@ -14,7 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// comqttAuthFile is the file of comqtt's plugin for users, whichever it is.
+// comqttAuthFile is the configuration file of a comqtt auth plugin. It has the keys of all of these plugins.
 type comqttAuthFile struct {
 	authMode, aclMode int64
 
@@ -22,7 +22,7 @@ type comqttAuthFile struct {
 		addr, username, password string
 		db                       int64
 	}
-	users, rights               string
+	authPrefix, aclPrefix       string
 	host, schema, login, secret string
 	port, connections           int64
 	sslmode                     string
@@ -34,7 +34,7 @@ type comqttAuthFile struct {
 	authURL, aclURL             string
 }
 
-// comqttHashes are the words for comqtt's numbers.
+// comqttHashes maps comqtt's password-hash numbers to names.
 var comqttHashes = []string{"plain", "bcrypt", "md5", "sha1", "sha256", "sha512", "hmac-sha1", "hmac-sha256", "hmac-sha512"}
 
 func (f *comqttAuthFile) keys() config.Keys {
@@ -46,8 +46,8 @@ func (f *comqttAuthFile) keys() config.Keys {
 		group("redis-options",
 			key("addr", config.AnyText(&f.redis.addr, "localhost:6379", "an address")), t("username", &f.redis.username), t("password", &f.redis.password), n("db", &f.redis.db, 1<<30),
 		),
-		key("auth-prefix", config.AnyText(&f.users, "comqtt:auth", "a text")),
-		key("acl-prefix", config.AnyText(&f.rights, "comqtt:acl", "a text")),
+		key("auth-prefix", config.AnyText(&f.authPrefix, "comqtt:auth", "a text")),
+		key("acl-prefix", config.AnyText(&f.aclPrefix, "comqtt:acl", "a text")),
 		group("dsn",
 			t("host", &f.host), n("port", &f.port, 65535), t("schema", &f.schema), t("login-name", &f.login), t("login-password", &f.secret),
 			t("sslmode", &f.sslmode), n("max-open-conns", &f.connections, 1000),
@@ -71,9 +71,9 @@ func (f *comqttAuthFile) keys() config.Keys {
 	}, hash...)
 }
 
-// readBeside reads a file that the main one names, relative to the working
-// directory or to the main file.
-func (im *importer) readBeside(path string) ([]byte, error) {
+// readReferenced reads a file that the main file refers to. A relative path is tried against the working
+// directory first, then against the main file's directory.
+func (im *importer) readReferenced(path string) ([]byte, error) {
 	text, err := readSmall(path)
 	if errors.Is(err, fs.ErrNotExist) && !filepath.IsAbs(path) {
 		text, err = readSmall(filepath.Join(filepath.Dir(im.File), path))
@@ -89,7 +89,7 @@ func (im *importer) comqttUsers(source int64, path string) error {
 		im.Config.Access.Anonymous = config.Nobody
 		return nil
 	}
-	text, err := im.readBeside(path)
+	text, err := im.readReferenced(path)
 	if err != nil {
 		im.skipMinor("auth.conf-path: %v. Run the import where the file is, or write access.%s yourself: docs/databases.md. Until then nobody is admitted by a password.", err, comqttSources[source])
 		im.Config.Access.Anonymous = config.Nobody
@@ -129,7 +129,7 @@ func (im *importer) comqttUsers(source int64, path string) error {
 func (im *importer) comqttRedis(f *comqttAuthFile) {
 	r := &im.Config.Access.Redis
 	r.URL = redisURL(f.redis.addr, f.redis.username, f.redis.password, f.redis.db)
-	r.Users, r.Rights, r.ByClientID = f.users, f.rights, f.authMode == 2
+	r.Users, r.Rights, r.ByClientID = f.authPrefix, f.aclPrefix, f.authMode == 2
 	f.setHash(&r.Directory)
 	if f.aclMode == 0 {
 		im.skipImportant("acl-mode 0: comqtt allows everything to users in Redis, here they may do what Redis says. For the same, write \"pattern readwrite #\" into a file and name it in access.acl_file.")
@@ -152,7 +152,7 @@ func (im *importer) comqttHTTP(f *comqttAuthFile) {
 	im.comqttModes(f, "access.http", true)
 }
 
-// comqttSources are the words for the numbers of auth.datasource.
+// comqttSources maps the numbers of auth.datasource to backend names.
 var comqttSources = []string{"", "redis", "mysql", "postgresql", "http"}
 
 func (f *comqttAuthFile) databaseURL(scheme string, port int64) url.URL {
@@ -182,11 +182,11 @@ func (im *importer) comqttSQL(s *config.SQLUsers, f *comqttAuthFile, address, pa
 		}
 		return column + " AS " + name
 	}
-	who := []string{"", "username", "clientid"}
+	identity := []string{"", "username", "clientid"}
 	s.URL = config.NewSecret(address)
 	s.Users = fmt.Sprintf("SELECT %s, %s, %s FROM %s WHERE %s = ${%s}", // with the name, since the database may ignore its case
-		as(f.auth.user, who[f.authMode]), as(f.auth.password, "password"), as(f.auth.allow, "allow"), f.auth.table, f.auth.user, who[f.authMode])
-	s.Rights = fmt.Sprintf("SELECT %s, %s FROM %s WHERE %s = ${%s}", as(f.acl.topic, "topic"), as(f.acl.access, "access"), f.acl.table, f.acl.user, who[f.aclMode])
+		as(f.auth.user, identity[f.authMode]), as(f.auth.password, "password"), as(f.auth.allow, "allow"), f.auth.table, f.auth.user, identity[f.authMode])
+	s.Rights = fmt.Sprintf("SELECT %s, %s FROM %s WHERE %s = ${%s}", as(f.acl.topic, "topic"), as(f.acl.access, "access"), f.acl.table, f.acl.user, identity[f.aclMode])
 	if f.aclMode == 0 {
 		s.Rights = "none"
 	}
@@ -200,13 +200,13 @@ func (im *importer) comqttSQL(s *config.SQLUsers, f *comqttAuthFile, address, pa
 
 // comqttModes warns about a combination that comqtt's own samples get wrong: authentication by user name with
 // authorization by client identifier.
-func (im *importer) comqttModes(f *comqttAuthFile, path string, one bool) {
+func (im *importer) comqttModes(f *comqttAuthFile, path string, sharedKey bool) {
 	if f.secret != "" || f.redis.password != "" {
 		im.note(path+".url", "There is a password in it: let only its owner read this file, or put the URL into a file of its own and name that in url_file.")
 	}
 	switch {
 	case f.aclMode == 0 || f.aclMode == f.authMode:
-	case one:
+	case sharedKey:
 		im.skipMinor("acl-mode %d: passwords and rights are looked up by the same name, that of auth-mode.", f.aclMode)
 	default:
 		im.note(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode %d. If the column has user names, as in its samples, write ${username} here.", f.aclMode, f.authMode)

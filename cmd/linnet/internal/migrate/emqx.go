@@ -13,9 +13,9 @@ import (
 	"github.com/linnetmq/linnet/internal/erlang"
 )
 
-// emqx imports the setup of EMQX 5. Defaults and meanings are those of version 5.8.
+// emqxImporter imports the setup of EMQX 5. Defaults and meanings are those of version 5.8.
 // https://docs.emqx.com/en/emqx/v5.8/configuration/configuration.html
-type emqx struct {
+type emqxImporter struct {
 	*importer
 	variables map[string]string // the environment
 	dir       string            // the directory for generated files; "" if they are not written
@@ -24,20 +24,20 @@ type emqx struct {
 	etc, data string         // EMQX's directories
 	container *emqxContainer // nil unless a Compose file or variables alone describe EMQX
 	version   emqxVersion
-	partial   bool                      // there is no emqx.conf, which may say more
-	tables    map[string][]erlang.Tuple // of an export
+	partial   bool                      // there is no emqx.conf, so settings may be missing
+	tables    map[string][]erlang.Tuple // the Mnesia tables of an export
 
-	logins  emqxAuthn
-	proxies emqxProxies
-	zones   []string             // that listeners use
-	closed  []string             // the reasons why all listeners are disabled
-	used    map[*hocon.Node]bool // the connectors, actions and sources that were imported
-	errs    []error
+	authn          emqxAuthn
+	proxies        emqxProxies
+	zones          []string             // the zones that listeners use
+	disableReasons []string             // the reasons why all listeners are disabled
+	used           map[*hocon.Node]bool // the connectors, actions and sources that were imported
+	errs           []error
 }
 
 // importEMQX returns the equivalent of the files that describe an EMQX node, and of the environment.
 func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config, error) {
-	im := &emqx{
+	im := &emqxImporter{
 		importer: newImporter(EMQX, "the environment"), dir: dir,
 		variables: map[string]string{}, tables: map[string][]erlang.Tuple{}, used: map[*hocon.Node]bool{},
 	}
@@ -55,7 +55,7 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 	if im.root.Get("listener") != nil || im.root.Get("allow_anonymous") != nil {
 		return nil, errEMQX4(im.File)
 	}
-	for _, step := range []func(){im.authentication, im.extensions, im.bans, im.listeners, im.authorization, im.behindProxies, im.limits, im.clients, im.rules, im.ignoredVariables, im.unread} {
+	for _, step := range []func(){im.authentication, im.extensions, im.bans, im.listeners, im.authorization, im.reportProxies, im.limits, im.clients, im.rules, im.reportIgnoredVariables, im.reportUnread} {
 		step()
 	}
 	if err := errors.Join(im.errs...); err != nil {
@@ -70,17 +70,17 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 	return im.finish()
 }
 
-// emqx4 finds settings that only version 4 has.
-var emqx4 = regexp.MustCompile(`(?m)^\s*(allow_anonymous\s*=|listener\.\w+\.)`)
+// emqx4Setting finds settings that only version 4 has.
+var emqx4Setting = regexp.MustCompile(`(?m)^\s*(allow_anonymous\s*=|listener\.\w+\.)`)
 
 func errEMQX4(name string) error {
 	return fmt.Errorf("%s is for EMQX 4, and the import reads only the settings of EMQX 5 and 6. Run linnet setup for a new configuration: "+
 		"databases.md shows how to keep users that are in MySQL, PostgreSQL or Redis", name)
 }
 
-// setting returns a setting's position and name, like "emqx.conf:3: mqtt.upgrade_qos". For an environment
-// variable it returns just the name.
-func setting(n *hocon.Node) string {
+// describeSetting returns a setting's position and name, like "emqx.conf:3: mqtt.upgrade_qos". For an
+// environment variable it returns just the name.
+func describeSetting(n *hocon.Node) string {
 	if variable := "EMQX_" + strings.Join(n.Path(), "__"); strings.EqualFold(variable, n.At()) {
 		return n.At()
 	}
@@ -88,20 +88,20 @@ func setting(n *hocon.Node) string {
 }
 
 // disableAll records a reason why no listener may accept clients, and its remedy.
-func (im *emqx) disableAll(why, remedy string) {
-	if text := why + ". All listeners are disabled. " + remedy + "."; !slices.Contains(im.closed, text) {
-		im.closed = append(im.closed, text)
+func (im *emqxImporter) disableAll(why, remedy string) {
+	if text := why + ". All listeners are disabled. " + remedy + "."; !slices.Contains(im.disableReasons, text) {
+		im.disableReasons = append(im.disableReasons, text)
 		im.skipImportant("%s", text)
 	}
 }
 
-// fail records a value with which EMQX would not start.
-func (im *emqx) fail(n *hocon.Node, format string, args ...any) {
+// fail records an error for a value that EMQX would reject at startup.
+func (im *emqxImporter) fail(n *hocon.Node, format string, args ...any) {
 	im.errs = append(im.errs, fmt.Errorf("%s: %s", n.At(), fmt.Sprintf(format, args...)))
 }
 
-// choice reads one of some words, of which the first is the default.
-func (im *emqx) choice(n *hocon.Node, words ...string) string {
+// choice reads a value that must be one of the given words. The first is the default.
+func (im *emqxImporter) choice(n *hocon.Node, words ...string) string {
 	if n == nil {
 		return words[0]
 	}
@@ -112,15 +112,16 @@ func (im *emqx) choice(n *hocon.Node, words ...string) string {
 }
 
 // boolean reads a boolean.
-func (im *emqx) boolean(n *hocon.Node, def bool) bool {
+func (im *emqxImporter) boolean(n *hocon.Node, def bool) bool {
 	if n == nil {
 		return def
 	}
 	return im.choice(n, "true", "false") == "true"
 }
 
-// enabled reports whether a part is given and not switched off. The settings of one that is off do not matter.
-func (im *emqx) enabled(n *hocon.Node) bool {
+// enabled reports whether a section exists and is not disabled. It marks the settings of a disabled section
+// as read.
+func (im *emqxImporter) enabled(n *hocon.Node) bool {
 	on := n != nil && im.boolean(n.Get("enable"), true) && im.boolean(n.Get("enabled"), true)
 	if !on {
 		n.Take()
@@ -128,8 +129,8 @@ func (im *emqx) enabled(n *hocon.Node) bool {
 	return on
 }
 
-// emqxGaps are features without an equivalent, and what to do about them.
-var emqxGaps = []struct{ path, advice string }{
+// emqxUnsupported lists features without an equivalent, and what to do about them.
+var emqxUnsupported = []struct{ path, advice string }{
 	{"schema_validation.validations", "Messages are not validated. A rule can republish the valid ones"},
 	{"message_transformation.transformations", "Messages are not transformed. A rule can republish them changed"},
 	{"schema_registry", "Linnet reads Protobuf schemas from files: see payloads.md"},
@@ -137,27 +138,27 @@ var emqxGaps = []struct{ path, advice string }{
 }
 
 // extensions reports plugins and external hooks, which may reject any client.
-func (im *emqx) extensions() {
+func (im *emqxImporter) extensions() {
 	for _, path := range []string{"exhook.servers", "plugins.states"} {
 		for _, n := range im.root.Get(path).List() {
 			if im.enabled(n) {
-				im.disableAll(setting(n.Take())+" is not imported, and might refuse clients", "Replace it with access.http, or with a hook in Go")
+				im.disableAll(describeSetting(n.Take())+" is not imported, and might refuse clients", "Replace it with access.http, or with a hook in Go")
 			}
 		}
 	}
-	for _, gap := range emqxGaps {
+	for _, gap := range emqxUnsupported {
 		if n := im.root.Get(gap.path); n.Unread() != nil {
-			im.skipImportant("%s is not imported. %s.", setting(n.Take()), gap.advice)
+			im.skipImportant("%s is not imported. %s.", describeSetting(n.Take()), gap.advice)
 		}
 	}
 	for _, n := range []*hocon.Node{im.root.Get("multi_tenancy.allow_only_managed_namespaces"), im.root.Get("multi_tenancy.post_auth_tns_expression")} {
 		if !n.Empty() && n.Text("") != "false" {
-			im.disableAll(setting(n)+" is not imported, since Linnet has no namespaces", "Give each tenant its topics in an acl_file")
+			im.disableAll(describeSetting(n)+" is not imported, since Linnet has no namespaces", "Give each tenant its topics in an acl_file")
 		}
 	}
 	for _, path := range []string{"psk_authentication", "file_transfer"} {
 		if n := im.root.Get(path).Take(); im.boolean(n.Get("enable"), false) {
-			im.skipImportant("%s is not imported, since Linnet has no such feature.", setting(n))
+			im.skipImportant("%s is not imported, since Linnet has no such feature.", describeSetting(n))
 		}
 	}
 	for name, n := range im.root.Get("gateway").Fields() {
@@ -167,10 +168,10 @@ func (im *emqx) extensions() {
 	}
 }
 
-var notPlain = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
+var invalidNameChars = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
 
-// plainName creates a name for a file, a bridge or a rule.
-func plainName(name string) string {
-	name = notPlain.ReplaceAllString(name, "-")
+// sanitizeName converts a name to one that is valid for a file, a bridge or a rule.
+func sanitizeName(name string) string {
+	name = invalidNameChars.ReplaceAllString(name, "-")
 	return name[:min(len(name), 56)]
 }

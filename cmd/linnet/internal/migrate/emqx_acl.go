@@ -19,16 +19,17 @@ const (
 	atomProfile = erlang.Atom("security_profile")
 )
 
-// adaptACL rewrites the rules of an acl.conf that Linnet would read differently, and returns "" if there are none.
-// Each rule stays on its line. Conditions on the security profile are decided now. {allow, all} includes the topics
-// that start with $ in EMQX but not in Linnet, which matters if no_match denies them.
-func (im *emqx) adaptACL(forms []erlang.Form, rights *emqxAuthz) string {
+// adaptACL rewrites the rules of an acl.conf that Linnet would read differently, and returns "" if there are
+// none. Each rule stays on its line. Conditions on the security profile are evaluated during the import.
+// {allow, all} includes the topics that start with $ in EMQX but not in Linnet, which matters if no_match
+// denies them.
+func (im *emqxImporter) adaptACL(forms []erlang.Form, authz *emqxAuthz) string {
 	var b strings.Builder
 	line, changed := 1, false
 	for _, form := range forms {
-		term := im.decideProfile(form.Term)
+		term := im.resolveProfile(form.Term)
 		if permission, rest := erlang.Tagged(term); len(rest) == 1 {
-			rights.complete = rights.complete || rest[0] == atomAll
+			authz.hasCatchAll = authz.hasCatchAll || rest[0] == atomAll
 			if name, _ := erlang.Tagged(rest[0]); name == "or" || permission == "allow" && rest[0] == atomAll && im.Config.Access.Order.Otherwise == "deny" {
 				term = erlang.Tuple{permission, rest[0], atomAll, atomAll}
 			}
@@ -43,12 +44,12 @@ func (im *emqx) adaptACL(forms []erlang.Form, rights *emqxAuthz) string {
 	return b.String() + "\n"
 }
 
-func namesProfile(form erlang.Form) bool {
+func mentionsProfile(form erlang.Form) bool {
 	return strings.Contains(erlang.Format(form.Term), string(atomProfile))
 }
 
-// decideProfile replaces {security_profile, ...} with a condition that always or never holds.
-func (im *emqx) decideProfile(term any) any {
+// resolveProfile replaces {security_profile, ...} with a condition that is always or never true.
+func (im *emqxImporter) resolveProfile(term any) any {
 	if name, rest := erlang.Tagged(term); name == atomProfile && len(rest) == 1 {
 		if (rest[0] == erlang.Atom("hardened")) == im.hardened() {
 			return atomAll
@@ -58,7 +59,7 @@ func (im *emqx) decideProfile(term any) any {
 	each := func(terms []any) []any {
 		terms = slices.Clone(terms)
 		for i := range terms {
-			terms[i] = im.decideProfile(terms[i])
+			terms[i] = im.resolveProfile(terms[i])
 		}
 		return terms
 	}

@@ -15,32 +15,32 @@ import (
 
 // emqxAuthn is the result of importing the authenticators.
 type emqxAuthn struct {
-	any        bool        // EMQX has at least one authenticator
-	order      []string    // the keys of our sources
-	nameless   bool        // one of them may admit a client without a user name
-	byClientID *hocon.Node // set if the built-in database identifies users by client ID
-	superusers []string    // of the built-in database
+	any              bool        // EMQX has at least one authenticator
+	order            []string    // the configuration keys of our backends, in order
+	usernameOptional bool        // one of them may accept a client without a user name
+	byClientID       *hocon.Node // set if the built-in database identifies users by client ID
+	superusers       []string    // of the built-in database
 
 	open, disabled []string // the listeners that need no login, and those left without an authenticator
 }
 
-// errPartialImport is wrapped by the error about a source that is imported, but not in full.
+// errPartialImport is wrapped by the error for a backend that is only partly imported.
 var errPartialImport = errors.New("only a part is imported")
 
 // authentication imports the authenticators in order. It stops after one that is not fully imported, since a
 // later one might accept a client that this one rejects. See
 // https://docs.emqx.com/en/emqx/v5.8/access-control/authn/authn.html#authentication-chain
-func (im *emqx) authentication() {
+func (im *emqxImporter) authentication() {
 	chain := im.root.Get("authentication")
 	if chain == nil && im.partial {
 		im.disableAll(im.File+" has no authentication, but emqx.conf or EMQX's variables may", "Also name emqx.conf or the Compose file")
 	}
-	var gap, tokenGap *hocon.Node // of the others only a service could admit a token
+	var gap, tokenGap *hocon.Node // the first one not imported; after a JWT authenticator, only an HTTP service could accept a token
 	for _, n := range chain.List() {
 		if !im.enabled(n) {
 			continue
 		}
-		im.logins.any = true
+		im.authn.any = true
 		mechanism := n.Get("mechanism").Text("")
 		kind := cmp.Or(n.Get("backend").Text(""), mechanism)
 		if kind == "http" {
@@ -62,28 +62,28 @@ func (im *emqx) authentication() {
 			}
 		}
 	}
-	if !im.logins.any && im.hardened() {
+	if !im.authn.any && im.hardened() {
 		im.disableAll("With the hardened security profile and no authenticator, EMQX refuses every client", "Add a password_file under access")
 	}
-	im.Config.Access.Order.Users = im.logins.order
-	if len(im.logins.order) == 0 {
+	im.Config.Access.Order.Users = im.authn.order
+	if len(im.authn.order) == 0 {
 		im.Config.Access.Order.Users = []string{config.None}
 	}
 }
 
-func (im *emqx) authenticator(kind string, n *hocon.Node) (err error) {
-	before, superusers := im.Config.Access, im.logins.superusers
+func (im *emqxImporter) authenticator(kind string, n *hocon.Node) (err error) {
+	before, superusers := im.Config.Access, im.authn.superusers
 	switch kind {
 	case "built_in_database":
 		kind, err = "password_file", im.builtInUsers(n)
 	case "jwt":
-		err = im.tokens(n)
+		err = im.importJWT(n)
 	case "postgresql", "mysql":
-		err = im.sqlUsers(kind, n)
+		err = im.sqlAuthenticator(kind, n)
 	case "redis":
-		err = im.redisUsers(n)
+		err = im.redisAuthenticator(n)
 	case "http":
-		err = im.httpUsers(n)
+		err = im.httpAuthenticator(n)
 	default:
 		err = errors.New("it has no equivalent, so its users are refused. A service for access.http can ask it")
 	}
@@ -91,30 +91,30 @@ func (im *emqx) authenticator(kind string, n *hocon.Node) (err error) {
 		err = errors.New("precondition has no equivalent, so its users are refused")
 	}
 	if err != nil && !errors.Is(err, errPartialImport) {
-		im.Config.Access, im.logins.superusers = before, superusers
+		im.Config.Access, im.authn.superusers = before, superusers
 		n.Take()
 		return err
 	}
 	checksPassword := func(before string) bool { return before != "jwt" && before != "http" }
-	if (kind == "http" || kind == "jwt" && im.Config.Access.JWT.In == "username") && slices.ContainsFunc(im.logins.order, checksPassword) {
+	if (kind == "http" || kind == "jwt" && im.Config.Access.JWT.In == "username") && slices.ContainsFunc(im.authn.order, checksPassword) {
 		im.warn("%s: this authenticator is not asked about clients without a password, as in EMQX 5.8. To admit them, put it first in access.order.users.", n.At())
 	}
-	im.logins.order = append(im.logins.order, kind)
+	im.authn.order = append(im.authn.order, kind)
 	return err
 }
 
-// minSecretSizes are the algorithms for a secret, and the bytes that each needs (RFC 7518, 3.2).
+// minSecretSizes lists the HMAC algorithms, and the minimum secret size of each (RFC 7518, 3.2).
 var minSecretSizes = []struct {
 	algorithm string
 	bytes     int
 }{{"HS256", 32}, {"HS384", 48}, {"HS512", 64}}
 
-// tokens imports the authenticator for JSON Web Tokens.
-func (im *emqx) tokens(n *hocon.Node) error {
+// importJWT imports the authenticator for JSON Web Tokens.
+func (im *emqxImporter) importJWT(n *hocon.Node) error {
 	t := &im.Config.Access.JWT
 	t.In, t.User, t.Rights = im.choice(n.Get("from"), "password", "username"), config.None, n.Get("acl_claim_name").Text("acl")
 	t.Algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"}
-	im.logins.nameless = true
+	im.authn.usernameOptional = true
 	t.LenientTimes = true
 	switch algorithm := n.Get("algorithm").Text(""); {
 	case im.boolean(n.Get("use_jwks"), false):
@@ -123,7 +123,7 @@ func (im *emqx) tokens(n *hocon.Node) error {
 	case algorithm == "public-key":
 		t.PublicKeyFile = im.pem(n.Get("public_key"), "", "jwt")
 	default:
-		if err := im.tokenSecret(n); err != nil {
+		if err := im.importJWTSecret(n); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (im *emqx) tokens(n *hocon.Node) error {
 	return nil
 }
 
-func (im *emqx) tokenSecret(n *hocon.Node) error {
+func (im *emqxImporter) importJWTSecret(n *hocon.Node) error {
 	t, secret := &im.Config.Access.JWT, im.secret(n.Get("secret"))
 	if im.boolean(n.Get("secret_base64_encoded"), false) {
 		decoded, err := base64.StdEncoding.DecodeString(secret)

@@ -18,18 +18,18 @@ import (
 // emqxAuthz is the result of importing the authorizers. The file and the built-in database share one
 // acl_file.
 type emqxAuthz struct {
-	order []string // the keys of our sources
-	parts []string // of the acl_file
-	file  string   // EMQX's own, if one part is that
+	order []string // the configuration keys of our backends, in order
+	parts []string // the sections of the generated acl_file
+	file  string   // the path of EMQX's acl.conf, if it can be used unchanged
 
-	complete bool // a catch-all rule exists, so no_match does not matter
+	hasCatchAll bool // a catch-all rule exists, so no_match does not matter
 }
 
-// authorization imports the authorizers in their order. After one that is not imported in full
-// everything is denied, since that one might deny it.
+// authorization imports the authorizers in their order. If one cannot be fully imported, everything that
+// reaches it is denied, since it might have denied the request.
 // https://docs.emqx.com/en/emqx/v5.8/access-control/authz/authz.html#authorization-chain
-func (im *emqx) authorization() {
-	var rights emqxAuthz
+func (im *emqxImporter) authorization() {
+	var authz emqxAuthz
 	n, order := im.root.Get("authorization"), &im.Config.Access.Order
 	order.Otherwise = im.noMatch(n)
 	sources := n.Get("sources").List()
@@ -41,7 +41,7 @@ func (im *emqx) authorization() {
 			continue
 		}
 		kind := source.Get("type").Text("file")
-		if err := im.authorizer(kind, source, &rights); err != nil {
+		if err := im.authorizer(kind, source, &authz); err != nil {
 			im.skipImportant("%s: the authorizer %s: %v. What it might deny stays closed: later authorizers and no_match allow nothing.", cmp.Or(source.At(), im.File), kind, err)
 			order.Otherwise = "deny"
 			for _, left := range sources[i:] {
@@ -54,25 +54,25 @@ func (im *emqx) authorization() {
 		order.Otherwise = "deny"
 		im.note("access.order.otherwise", "EMQX allows, unless emqx.conf has authorization.no_match = deny.")
 	}
-	if n.Get("no_match") == nil && order.Otherwise == "allow" && im.version == (emqxVersion{}) && !rights.complete {
+	if n.Get("no_match") == nil && order.Otherwise == "allow" && im.version == (emqxVersion{}) && !authz.hasCatchAll {
 		im.warn("authorization.no_match is not set. The import assumes EMQX 5, which allows what no rule matches. If this is EMQX 6, set access.order.otherwise to deny.")
 	}
 	if order.Otherwise == "allow" {
 		im.note("access.order.otherwise", "Unlike in EMQX, reading $SYS/brokers/+/clients/# still needs a rule.")
 	}
-	im.writeRights(&rights)
-	order.Rights = rights.order
+	im.writeACL(&authz)
+	order.Rights = authz.order
 }
 
 // noMatch returns the decision when no rule matches. Its default changed to deny in EMQX 6.0.
-func (im *emqx) noMatch(authorization *hocon.Node) string {
+func (im *emqxImporter) noMatch(authorization *hocon.Node) string {
 	if im.version.major >= 6 {
 		return im.choice(authorization.Get("no_match"), "deny", "allow")
 	}
 	return im.choice(authorization.Get("no_match"), "allow", "deny")
 }
 
-func (im *emqx) authorizer(kind string, n *hocon.Node, to *emqxAuthz) (err error) {
+func (im *emqxImporter) authorizer(kind string, n *hocon.Node, to *emqxAuthz) (err error) {
 	before := im.Config.Access
 	if !n.Get("precondition").Empty() {
 		return errors.New("its precondition has no equivalent")
@@ -81,11 +81,11 @@ func (im *emqx) authorizer(kind string, n *hocon.Node, to *emqxAuthz) (err error
 	case "file", "built_in_database":
 		return im.ruleFile(kind, n, to)
 	case "postgresql", "mysql":
-		err = im.sqlRights(kind, n)
+		err = im.sqlAuthorizer(kind, n)
 	case "http":
-		err = im.httpRights(n)
+		err = im.httpAuthorizer(n)
 	case "redis":
-		if err := im.redisRights(n); err != nil { // it only allows, so omitting it grants nothing
+		if err := im.redisAuthorizer(n); err != nil { // it only allows, so omitting it grants nothing
 			im.skipImportant("%s: the authorizer redis is left out: %v.", n.Take().At(), err)
 			return nil
 		}
@@ -101,14 +101,14 @@ func (im *emqx) authorizer(kind string, n *hocon.Node, to *emqxAuthz) (err error
 }
 
 // ruleFile adds the rules of acl.conf, or of the built-in database, to the acl_file.
-func (im *emqx) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err error) {
+func (im *emqxImporter) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err error) {
 	if len(to.parts) > 0 && to.order[len(to.order)-1] != "acl_file" {
 		return errors.New("the file and the built-in database become one acl_file, so no other source can come between them")
 	}
 	name, text, path := "the built-in database", n.Get("rules").Text(""), ""
 	switch {
 	case kind != "file":
-		text, err = im.builtInRights()
+		text, err = im.builtInACL()
 	case n.Get("rules") != nil:
 		name = "rules"
 	case im.partial:
@@ -125,11 +125,11 @@ func (im *emqx) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err error) 
 		return err
 	}
 	forms, err := erlang.Consult(name, text)
-	if err != nil { // otherwise it could pass for a file of another kind
+	if err != nil { // otherwise it could be mistaken for another ACL format
 		return err
 	}
-	if path != "" && im.version == (emqxVersion{}) && slices.ContainsFunc(forms, namesProfile) {
-		im.version = emqxVersion{6, 2} // which introduced it
+	if path != "" && im.version == (emqxVersion{}) && slices.ContainsFunc(forms, mentionsProfile) {
+		im.version = emqxVersion{6, 2} // the version that introduced security profiles
 		im.Config.Access.Order.Otherwise = im.noMatch(im.root.Get("authorization"))
 	}
 	if adapted := im.adaptACL(forms, to); adapted != "" {
@@ -140,8 +140,8 @@ func (im *emqx) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err error) 
 		return err
 	}
 	for _, form := range forms {
-		if namesAddress(form.Term) {
-			im.decidesByAddress(fmt.Sprintf("the rule at %s:%d", name, form.Line))
+		if matchesOnAddress(form.Term) {
+			im.recordAddressUse(fmt.Sprintf("the rule at %s:%d", name, form.Line))
 		}
 	}
 	for _, rule := range rules.Stricter() {
@@ -156,9 +156,9 @@ func (im *emqx) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err error) 
 
 func printableRune(r rune) rune { return max(r, ' ') }
 
-// aclPath is where acl.conf is. What the dashboard has saved is found in a data directory
-// that has moved, too.
-func (im *emqx) aclPath(n *hocon.Node) string {
+// aclPath returns the path of acl.conf. A file saved by the dashboard is found even if the data directory has
+// moved.
+func (im *emqxImporter) aclPath(n *hocon.Node) string {
 	path := im.file(n.Get("path").Text("${EMQX_ETC_DIR}/acl.conf"))
 	if _, err := os.Stat(path); err != nil && filepath.Base(filepath.Dir(path)) == "authz" {
 		return im.onHost(filepath.Join(im.data, "authz", filepath.Base(path)))
@@ -166,28 +166,28 @@ func (im *emqx) aclPath(n *hocon.Node) string {
 	return path
 }
 
-// writeRights makes the acl_file. There always is one, since without any rules everything is allowed.
-func (im *emqx) writeRights(rights *emqxAuthz) {
-	if len(rights.parts) == 0 {
-		rights.order = slices.Insert(rights.order, 0, "acl_file")
+// writeACL sets up the acl_file. There is always one, since without any rules everything would be allowed.
+func (im *emqxImporter) writeACL(authz *emqxAuthz) {
+	if len(authz.parts) == 0 {
+		authz.order = slices.Insert(authz.order, 0, "acl_file")
 	}
 	super := im.superusers()
-	if super == "" && len(rights.parts) == 1 && rights.file != "" {
-		im.Config.Access.ACLFile = rights.file
+	if super == "" && len(authz.parts) == 1 && authz.file != "" {
+		im.Config.Access.ACLFile = authz.file
 		return
 	}
-	text := "%% Access rules in the form of EMQX's acl.conf. The first that fits decides.\n\n" + super + strings.Join(rights.parts, "\n")
+	text := "%% Access rules in the form of EMQX's acl.conf. The first that fits decides.\n\n" + super + strings.Join(authz.parts, "\n")
 	im.Config.Access.ACLFile = im.write("emqx-acl.conf", text)
 }
 
 // superusers returns ACL rules for the superusers of the built-in database, if no one else can use their
 // names.
-func (im *emqx) superusers() string {
-	names := im.logins.superusers
+func (im *emqxImporter) superusers() string {
+	names := im.authn.superusers
 	if len(names) == 0 {
 		return ""
 	}
-	if im.logins.order[0] != "password_file" || im.Config.KnowsCertificates() {
+	if im.authn.order[0] != "password_file" || im.Config.KnowsCertificates() {
 		im.skipImportant("%d superusers, such as %q, are ordinary users: a client that is admitted in another way could have such a name. Give them rules in the acl_file.", len(names), names[0])
 		return ""
 	}

@@ -22,15 +22,15 @@ type emqxAction struct {
 	parameters      *hocon.Node
 }
 
-// emqxKinds are the names that kinds of bridges have had.
-var emqxKinds = [][]string{{"http", "webhook"}, {"kafka", "kafka_producer"}, {"pgsql", "timescale"}}
+// emqxKindAliases groups the names that each bridge type has had in different versions.
+var emqxKindAliases = [][]string{{"http", "webhook"}, {"kafka", "kafka_producer"}, {"pgsql", "timescale"}}
 
 // lookUp finds an action or a source by an ID like mqtt:cloud.
-func (im *emqx) lookUp(section, id string) (a emqxAction, err error) {
+func (im *emqxImporter) lookUp(section, id string) (a emqxAction, err error) {
 	a.kind, a.name, _ = strings.Cut(id, ":")
 	kinds := []string{a.kind}
-	if i := slices.IndexFunc(emqxKinds, func(names []string) bool { return slices.Contains(names, a.kind) }); i >= 0 {
-		kinds, a.kind = append(kinds, emqxKinds[i]...), emqxKinds[i][0]
+	if i := slices.IndexFunc(emqxKindAliases, func(names []string) bool { return slices.Contains(names, a.kind) }); i >= 0 {
+		kinds, a.kind = append(kinds, emqxKindAliases[i]...), emqxKindAliases[i][0]
 	}
 	for _, kind := range kinds {
 		n := im.root.Get(section).Field(kind).Field(a.name)
@@ -47,7 +47,7 @@ func (im *emqx) lookUp(section, id string) (a emqxAction, err error) {
 }
 
 // action adds a bridge for a rule's action, and a rule that sends to it.
-func (im *emqx) action(r *emqxRule, id string) error {
+func (im *emqxImporter) action(r *emqxRule, id string) error {
 	a, err := im.lookUp("actions", id)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func (im *emqx) action(r *emqxRule, id string) error {
 		err = errors.New("this kind of action is not supported: see bridges.md for those that Linnet has")
 	}
 	if err == nil {
-		err = im.check(r, a.node, arguments)
+		err = im.checkAction(r, a.node, arguments)
 	}
 	if err != nil {
 		return fmt.Errorf("%s at %s: %w", id, a.connector.At(), err)
@@ -84,7 +84,7 @@ func (im *emqx) action(r *emqxRule, id string) error {
 	return nil
 }
 
-func (im *emqx) addBridge(b *config.Bridge, a emqxAction) {
+func (im *emqxImporter) addBridge(b *config.Bridge, a emqxAction) {
 	im.used[a.node], im.used[a.connector] = true, true
 	im.Config.Bridges = append(im.Config.Bridges, *b)
 }
@@ -93,7 +93,7 @@ func (im *emqx) addBridge(b *config.Bridge, a emqxAction) {
 // whose name starts with prefix.
 func (arguments emqxArguments) viaProperties(prefix, text string) string {
 	count := 0
-	return emqxsql.ReplacePlaceholders(arguments["action"], text, literal, func(placeholder string) string {
+	return emqxsql.ReplacePlaceholders(arguments["action"], text, escapeLiteral, func(placeholder string) string {
 		count++
 		name := emqxsql.HeaderPrefix + prefix + "_" + strconv.Itoa(count)
 		arguments[name] = placeholder
@@ -101,17 +101,17 @@ func (arguments emqxArguments) viaProperties(prefix, text string) string {
 	})
 }
 
-// literal escapes text for one of our templates.
-func literal(text string) string { return strings.ReplaceAll(text, "${", "$${") }
+// escapeLiteral escapes text for one of our templates.
+func escapeLiteral(text string) string { return strings.ReplaceAll(text, "${", "$${") }
 
-func (im *emqx) newBridge(name string) config.Bridge {
+func (im *emqxImporter) newBridge(name string) config.Bridge {
 	b := config.NewBridge()
-	b.Name = freeName(name, func(name string) bool { return im.Config.Bridge(name) != nil })
+	b.Name = uniqueName(name, func(name string) bool { return im.Config.Bridge(name) != nil })
 	return b
 }
 
 // mqttBridge imports a connection to another broker.
-func (im *emqx) mqttBridge(b *config.Bridge, n *hocon.Node) {
+func (im *emqxImporter) mqttBridge(b *config.Bridge, n *hocon.Node) {
 	m := &b.MQTT
 	t, encrypted := im.clientTLS(n, b.Name)
 	address := n.Get("server").Text("")
@@ -130,9 +130,9 @@ func (im *emqx) mqttBridge(b *config.Bridge, n *hocon.Node) {
 	}
 }
 
-// incoming creates a bridge for a source whose messages are published locally as specified by local. payload
-// is the default template.
-func (im *emqx) incoming(id string, local *hocon.Node, payload string) error {
+// inboundBridge creates a bridge for a source whose messages are published locally as specified by local.
+// payload is the default template.
+func (im *emqxImporter) inboundBridge(id string, local *hocon.Node, payload string) error {
 	a, err := im.lookUp("sources", id)
 	if err != nil {
 		return err
@@ -153,10 +153,10 @@ func (im *emqx) incoming(id string, local *hocon.Node, payload string) error {
 		return errors.New("a bridge brings messages in as they are, below a local_prefix: let a rule change them from there")
 	}
 	if n := local.Get("retain"); n.Text("${retain}") != "${retain}" {
-		im.skipImportant("%s = %s is not imported. The bridge keeps the retain flag with which it receives a message.", setting(n), n.Text(""))
+		im.skipImportant("%s = %s is not imported. The bridge keeps the retain flag with which it receives a message.", describeSetting(n), n.Text(""))
 	}
 	if n := local.Get("qos"); n.Text("${qos}") != "${qos}" && (n.Text("") != "0" || t.QoS != 0) {
-		im.skipImportant("%s = %s is not imported. The bridge keeps the QoS with which it receives a message.", setting(n), n.Text(""))
+		im.skipImportant("%s = %s is not imported. The bridge keeps the QoS with which it receives a message.", describeSetting(n), n.Text(""))
 	}
 	b := im.newBridge(a.name)
 	im.mqttBridge(&b, a.connector)
@@ -165,7 +165,7 @@ func (im *emqx) incoming(id string, local *hocon.Node, payload string) error {
 	return nil
 }
 
-func (im *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) {
+func (im *emqxImporter) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) {
 	h, p := &b.HTTP, a.parameters
 	address := a.connector.Get("url").Text("")
 	if path := p.Get("path").Text(""); strings.HasPrefix(path, "?") {
@@ -175,7 +175,7 @@ func (im *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArgumen
 	}
 	h.URL, h.Method = arguments.viaProperties("url", address), strings.ToUpper(im.choice(p.Get("method"), "post", "put", "get", "delete"))
 	if path, _, _ := strings.Cut(h.URL, "?"); strings.Contains(path, "${") {
-		im.skipImportant("%s has a placeholder in its URL path. Linnet escapes the value, so a slash in it becomes %%2F, while EMQX inserts it as it is.", setting(a.node))
+		im.skipImportant("%s has a placeholder in its URL path. Linnet escapes the value, so a slash in it becomes %%2F, while EMQX inserts it as it is.", describeSetting(a.node))
 	}
 	h.TLS, _ = im.clientTLS(a.connector, b.Name)
 	headers := map[string]bool{}
@@ -199,12 +199,12 @@ func (im *emqx) httpBridge(b *config.Bridge, a emqxAction, arguments emqxArgumen
 	}
 }
 
-// sqlBridge imports a statement. The rule makes a JSON array of its values.
-func (im *emqx) sqlBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) error {
+// sqlBridge imports an SQL action. The rule passes the statement's parameters as a JSON array.
+func (im *emqxImporter) sqlBridge(b *config.Bridge, a emqxAction, arguments emqxArguments) error {
 	var values []string
 	statement := quotedPlaceholder.ReplaceAllString(strings.TrimSpace(a.parameters.Get("sql").Text("")), "$1")
 	b.SQL.URL = config.NewSecret(im.sqlURL(a.kind, a.connector, b.Name))
-	b.SQL.Statement = emqxsql.ReplacePlaceholders(emqxsql.SQL, statement, literal, func(placeholder string) string {
+	b.SQL.Statement = emqxsql.ReplacePlaceholders(emqxsql.SQL, statement, escapeLiteral, func(placeholder string) string {
 		values = append(values, placeholder)
 		return "${payload[" + strconv.Itoa(len(values)-1) + "]}"
 	})
@@ -215,12 +215,12 @@ func (im *emqx) sqlBridge(b *config.Bridge, a emqxAction, arguments emqxArgument
 	return nil
 }
 
-// emqxMechanisms are the ways to log in to Kafka.
+// emqxMechanisms maps EMQX's names for Kafka SASL mechanisms to ours.
 var emqxMechanisms = map[string]string{"plain": "plain", "scram_sha_256": "scram-sha-256", "scram_sha_512": "scram-sha-512"}
 
-func (im *emqx) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query, arguments emqxArguments) error {
+func (im *emqxImporter) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Query, arguments emqxArguments) error {
 	k, p := &b.Kafka, a.parameters
-	k.Brokers, k.Topic = words(a.connector.Get("bootstrap_hosts")), arguments.viaProperties("topic", p.Get("topic").Text(""))
+	k.Brokers, k.Topic = splitList(a.connector.Get("bootstrap_hosts")), arguments.viaProperties("topic", p.Get("topic").Text(""))
 	arguments["payload"] = p.Get("message.value").Text(emqxsql.Whole)
 	switch key := p.Get("message.key").Text("${.clientid}"); {
 	case (key == "${.clientid}" || key == "${clientid}") && q.Keeps("clientid"):

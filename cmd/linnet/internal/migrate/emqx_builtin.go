@@ -29,34 +29,34 @@ import (
 // EMQX's built-in database has users, ACL rules and bans. The records are those of emqx_authn_mnesia.erl,
 // emqx_authz_mnesia.erl and emqx_banned.erl.
 
-// needsExport says how to get at the built-in database.
-const needsExport = "run emqx ctl data export, and pass that archive to the import"
+// exportHint tells the user how to export the built-in database.
+const exportHint = "run emqx ctl data export, and pass that archive to the import"
 
-// emqxUser is a user of the built-in database, or of the file that fills it.
+// emqxUser is a user of the built-in database, or of its bootstrap file.
 type emqxUser struct {
 	hash, salt string
-	password   string // replaces the hash and the salt
+	password   string // plain text; used instead of hash and salt
 	super      bool
 }
 
 // hashFormat reads password_hash_algorithm.
-func (im *emqx) hashFormat(n *hocon.Node) (f passwd.Format, salted bool, err error) {
+func (im *emqxImporter) hashFormat(n *hocon.Node) (f passwd.Format, salted bool, err error) {
 	a := n.Get("password_hash_algorithm")
 	ours := strings.NewReplacer("sha256", "sha256", "sha512", "sha512", "sha", "sha1")
-	place := im.choice(a.Get("salt_position"), "prefix", "suffix", "disable")
+	saltPosition := im.choice(a.Get("salt_position"), "prefix", "suffix", "disable")
 	f = passwd.Format{Hash: ours.Replace(a.Get("name").Text("sha256")), Salted: passwd.SaltBefore}
-	if place == "suffix" {
+	if saltPosition == "suffix" {
 		f.Salted = passwd.SaltBehind
 	}
 	if f.Hash == "pbkdf2" {
 		f.Digest = ours.Replace(a.Get("mac_fun").Text(""))
 		f.Rounds, _ = strconv.Atoi(a.Get("iterations").Text("")) // Check refuses 0
 	}
-	return f, place != "disable", f.Check()
+	return f, saltPosition != "disable", f.Check()
 }
 
 // builtInUsers creates a password file.
-func (im *emqx) builtInUsers(n *hocon.Node) error {
+func (im *emqxImporter) builtInUsers(n *hocon.Node) error {
 	format, salted, err := im.hashFormat(n)
 	if err != nil {
 		return err
@@ -70,18 +70,18 @@ func (im *emqx) builtInUsers(n *hocon.Node) error {
 		if len(r) < 5 {
 			return errors.New("the export has users in an unknown form")
 		}
-		if group, name := erlang.Tagged(r[1]); group == "mqtt:global" && len(name) == 1 { // others are of listeners and gateways
+		if group, name := erlang.Tagged(r[1]); group == "mqtt:global" && len(name) == 1 { // other groups belong to listeners and gateways
 			users[textOf(name[0])] = emqxUser{hash: textOf(r[2]), salt: textOf(r[3]), super: r[4] == erlang.Atom("true")}
 		}
 	}
 	if !exported && len(users) == 0 {
-		return errors.New("its users are in no file: " + needsExport)
+		return errors.New("its users are in no file: " + exportHint)
 	}
 	if by := n.Get("user_id_type"); im.choice(by, "username", "clientid") == "clientid" {
-		im.logins.byClientID = by
+		im.authn.byClientID = by
 	}
 	if err = im.writeUsers(users, &format, salted); err == nil && !exported {
-		err = fmt.Errorf("%w, the users of its bootstrap_file with their first passwords. For what has changed since, %s", errPartialImport, needsExport)
+		err = fmt.Errorf("%w, the users of its bootstrap_file with their first passwords. For what has changed since, %s", errPartialImport, exportHint)
 	}
 	return err
 }
@@ -91,22 +91,23 @@ func textOf(term any) string {
 	return text
 }
 
-// slowHashes is how many passwords get a slow hash, so that an import takes seconds.
-const slowHashes = 100
+// maxSlowHashes is the largest number of users for which a slow hash is used, so that an import takes only
+// seconds.
+const maxSlowHashes = 100
 
-func (im *emqx) writeUsers(users map[string]emqxUser, format *passwd.Format, salted bool) error {
+func (im *emqxImporter) writeUsers(users map[string]emqxUser, format *passwd.Format, salted bool) error {
 	var file strings.Builder
 	var refused []error
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		u := users[name]
-		line, err := u.line(format, salted, len(users) <= slowHashes)
+		line, err := u.line(format, salted, len(users) <= maxSlowHashes)
 		if err = cmp.Or(passwd.ValidUsername(name), err); err != nil {
 			refused = append(refused, fmt.Errorf("%q: %w", name, err))
 			continue
 		}
 		file.WriteString(name + ":" + line + "\n")
 		if u.super {
-			im.logins.superusers = append(im.logins.superusers, name)
+			im.authn.superusers = append(im.authn.superusers, name)
 		}
 	}
 	im.Config.Access.PasswordFile = im.write("emqx-users", file.String())
@@ -119,7 +120,7 @@ func (im *emqx) writeUsers(users map[string]emqxUser, format *passwd.Format, sal
 	return nil
 }
 
-// line returns the user's password as a password file has it.
+// line returns the user's password hash in the format of a password file.
 func (u emqxUser) line(format *passwd.Format, salted, slow bool) (string, error) {
 	if !salted && format.Hash != "pbkdf2" {
 		u.salt = ""
@@ -140,7 +141,7 @@ func (u emqxUser) line(format *passwd.Format, salted, slow bool) (string, error)
 }
 
 // bootstrapUsers reads the file, in CSV or JSON, whose users EMQX adds at each start.
-func (im *emqx) bootstrapUsers(n *hocon.Node) (map[string]emqxUser, error) {
+func (im *emqxImporter) bootstrapUsers(n *hocon.Node) (map[string]emqxUser, error) {
 	users, given := map[string]emqxUser{}, n.Get("bootstrap_file")
 	name := given.Text("${EMQX_ETC_DIR}/auth-built-in-db-bootstrap.csv")
 	plain := im.choice(n.Get("bootstrap_type"), "plain", "hash") == "plain"
@@ -165,7 +166,7 @@ func (im *emqx) bootstrapUsers(n *hocon.Node) (map[string]emqxUser, error) {
 		} else {
 			u.hash, u.salt = textOf(row["password_hash"]), textOf(row["salt"])
 		}
-		if _, twice := users[textOf(row["user_id"])]; !twice {
+		if _, duplicate := users[textOf(row["user_id"])]; !duplicate {
 			users[textOf(row["user_id"])] = u
 		}
 	}
@@ -187,12 +188,12 @@ func rowsOf(name string, text []byte) (rows []map[string]any, err error) {
 	return rows, err
 }
 
-// builtInRights returns the ACL as rules of an acl.conf: first those for client identifiers, then for user
+// builtInACL returns the ACL as rules of an acl.conf: first those for client identifiers, then for user
 // names, then for all.
-func (im *emqx) builtInRights() (string, error) {
+func (im *emqxImporter) builtInACL() (string, error) {
 	records, exported := im.tables["emqx_acl"]
 	if !exported {
-		return "", errors.New("its rules are in no file: " + needsExport)
+		return "", errors.New("its rules are in no file: " + exportHint)
 	}
 	var groups [3]strings.Builder
 	unknown := errors.New("the export has rules in an unknown form")
@@ -233,12 +234,12 @@ func aclSubject(key any) (who any, group int, ok bool) {
 }
 
 // bans writes the unexpired bans into the new data directory.
-func (im *emqx) bans() {
+func (im *emqxImporter) bans() {
 	if _, exported := im.tables["emqx_banned"]; !exported {
-		im.warn("Banned clients are not imported, since EMQX keeps them in its database. If there are any, %s.", needsExport)
+		im.warn("Banned clients are not imported, since EMQX keeps them in its database. If there are any, %s.", exportHint)
 	}
 	if n := im.root.Get("banned.bootstrap_file").Take(); !n.Empty() && im.tables["emqx_banned"] == nil {
-		im.disableAll(setting(n)+" is not imported, so banned clients could connect", "To import the bans, "+needsExport)
+		im.disableAll(describeSetting(n)+" is not imported, so banned clients could connect", "To import the bans, "+exportHint)
 	}
 	var all []limits.Ban
 	for _, r := range slices.Concat(im.tables["emqx_banned"], im.tables["emqx_banned_rules"]) {
@@ -248,7 +249,7 @@ func (im *emqx) bans() {
 		}
 		all = append(all, ban)
 		if ban.Network != "" {
-			im.decidesByAddress("the ban of " + ban.Network)
+			im.recordAddressUse("the ban of " + ban.Network)
 		}
 		if !ok {
 			im.disableAll("The export has bans by regular expression, which Linnet does not support", "Ban each client with linnet bans")

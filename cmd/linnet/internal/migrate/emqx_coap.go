@@ -6,17 +6,17 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate/hocon"
 )
 
-// coap returns the gateway for CoAP, nil if it does not run.
+// coap returns the CoAP gateway's settings, or nil if it is disabled.
 // https://docs.emqx.com/en/emqx/v5.8/gateway/coap.html
-func (im *emqx) coap() *hocon.Node {
+func (im *emqxImporter) coap() *hocon.Node {
 	if n := im.root.Get("gateway.coap"); im.enabled(n) {
 		return n
 	}
 	return nil
 }
 
-// coapListener imports what the gateway says for each of its listeners.
-func (im *emqx) coapListener(l *emqxListener) {
+// coapListener applies the gateway's settings to one of its listeners.
+func (im *emqxImporter) coapListener(l *emqxListener) {
 	gateway := im.coap()
 	if n := gateway.Get("authentication"); !n.Empty() {
 		l.unsupportedRestriction(n, "the gateway's own authentication", "the listener's password_file")

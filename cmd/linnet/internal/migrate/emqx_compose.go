@@ -43,13 +43,13 @@ type composeService struct {
 type compose struct {
 	dir       string
 	variables map[string]string // for interpolation
-	unset     []string          // those that were needed and have no value
+	unset     []string          // variables that were used but have no value
 }
 
 var emqxImage = regexp.MustCompile(`(?:^|/)emqx(?:-enterprise|-ee)?(?::([\w.-]+))?(?:@.*)?$`)
 
 // readCompose reads the variables, mounts and ports of the service that runs EMQX.
-func (im *emqx) readCompose(f emqxFile, process map[string]string) (err error) {
+func (im *emqxImporter) readCompose(f emqxFile, process map[string]string) (err error) {
 	var file struct {
 		Services map[string]composeService `yaml:"services"`
 	}
@@ -78,7 +78,7 @@ func (im *emqx) readCompose(f emqxFile, process map[string]string) (err error) {
 	return im.readService(c, new(file.Services[names[0]]))
 }
 
-func (im *emqx) readService(c *compose, s *composeService) error {
+func (im *emqxImporter) readService(c *compose, s *composeService) error {
 	tag := emqxImage.FindStringSubmatch(c.expand(s.Image))
 	if tag != nil && im.version == (emqxVersion{}) {
 		im.version = versionIn(tag[1])
@@ -212,7 +212,7 @@ func (c *compose) mounts(s *composeService) map[string]string {
 // shortPort is [HOST:]PUBLISHED:TARGET[/PROTOCOL], in which ports may be ranges.
 var shortPort = regexp.MustCompile(`^(?:(.*):)?(\d+)(?:-\d+)?:(\d+)(?:-(\d+))?(?:/(\w+))?$`)
 
-// ports returns the published addresses. A port that Docker picks at random does not count.
+// ports returns the published addresses, except for ports that Docker picks at random.
 func (c *compose) ports(s *composeService) map[string]string {
 	all := map[string]string{}
 	for _, port := range s.Ports {

@@ -15,13 +15,14 @@ var imageHome = filepath.FromSlash("/opt/emqx")
 
 // emqxContainer is the container in which EMQX runs.
 type emqxContainer struct {
-	mounts map[string]string // paths on the host by those in the container; "" for a volume, which cannot be read
-	ports  map[string]string // published addresses by ports like 1883/tcp; nil if the container uses the host's network
-	custom bool              // its image may have other files than EMQX's own
+	mounts map[string]string // container path to host path; "" for a volume, which cannot be read
+	ports  map[string]string // port like 1883/tcp to published address; nil if the container uses the host's network
+	custom bool              // its files may differ from those of EMQX's official image
 }
 
-// mainOfContainer returns the emqx.conf of a container, which is empty if it is the image's.
-func (im *emqx) mainOfContainer() (*emqxFile, error) {
+// containerMainFile returns the emqx.conf of a container. The text is empty if it is the image's default
+// file.
+func (im *emqxImporter) containerMainFile() (*emqxFile, error) {
 	if im.container == nil {
 		if !slices.ContainsFunc(im.variableNames(), func(name string) bool {
 			return settingOf(name, im.variables[name]) != nil || emqx4Variable.MatchString(name)
@@ -46,7 +47,7 @@ func (im *emqx) mainOfContainer() (*emqxFile, error) {
 	return &emqxFile{name: im.File}, nil
 }
 
-// mountOf finds the innermost mount that has a path. The source is "" for a volume.
+// mountOf finds the innermost mount that contains a path. The source is "" for a volume.
 func (c *emqxContainer) mountOf(name string) (source, rest string, found bool) {
 	for dir := name; c != nil; dir = filepath.Dir(dir) {
 		if source, found := c.mounts[dir]; found {
@@ -59,9 +60,9 @@ func (c *emqxContainer) mountOf(name string) (source, rest string, found bool) {
 	return "", "", false
 }
 
-// onHost returns where a path of EMQX's is on this machine: in a bind mount, or in a copy of the container's etc
-// and data directories.
-func (im *emqx) onHost(name string) string {
+// onHost translates a path as EMQX sees it to a host path: in a bind mount, or in a copy of the container's
+// etc and data directories.
+func (im *emqxImporter) onHost(name string) string {
 	if source, rest, _ := im.container.mountOf(name); source != "" {
 		return filepath.Join(source, rest)
 	}
@@ -79,19 +80,19 @@ func exists(name string) bool {
 }
 
 // isFromImage reports whether a path is that of a file in etc which comes with EMQX's image, and is not mounted over.
-func (im *emqx) isFromImage(path, name string) bool {
+func (im *emqxImporter) isFromImage(path, name string) bool {
 	_, _, mounted := im.container.mountOf(path)
 	return im.container != nil && !im.container.custom && !mounted && path == filepath.Join(imageHome, "etc", name)
 }
 
-// publishedPort gives a listener the address at which clients reach it. One that only other containers could reach
-// stays on loopback.
-func (im *emqx) publishedPort(l *emqxListener) {
+// publishedPort sets a listener's address to the one that the Compose file publishes. An unpublished listener
+// is bound to loopback.
+func (im *emqxImporter) publishedPort(l *emqxListener) {
 	if im.container == nil || im.container.ports == nil {
 		return
 	}
-	host, port, _ := net.SplitHostPort(l.Address) // bindAddress has joined them
-	if published := im.published(l); published != "" && !local(host) {
+	host, port, _ := net.SplitHostPort(l.Address) // bindAddress built it, so it is valid
+	if published := im.published(l); published != "" && !isLocalHost(host) {
 		l.Address = published
 		return
 	}
@@ -100,11 +101,11 @@ func (im *emqx) publishedPort(l *emqxListener) {
 }
 
 // published returns the address at which the Compose file publishes a listener's port, "" if it does not.
-func (im *emqx) published(l *emqxListener) string {
+func (im *emqxImporter) published(l *emqxListener) string {
 	if im.container == nil {
 		return ""
 	}
-	_, port, _ := net.SplitHostPort(l.Address) // bindAddress has joined them
+	_, port, _ := net.SplitHostPort(l.Address) // bindAddress built it, so it is valid
 	if l.OverUDP() {
 		return im.container.ports[port+"/udp"]
 	}

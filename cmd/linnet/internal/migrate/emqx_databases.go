@@ -30,9 +30,9 @@ func checkPlaceholders(text string, more ...string) error {
 	return nil
 }
 
-// serverURL makes the URL of a database from server, username, password and database.
-func (im *emqx) serverURL(scheme string, n *hocon.Node, query url.Values) string {
-	u := url.URL{Scheme: scheme, Host: strings.Join(words(cmp.Or(n.Get("server"), n.Get("servers"))), ","), Path: "/" + n.Get("database").Text(""), RawQuery: query.Encode()}
+// serverURL builds the URL of a database from server, username, password and database.
+func (im *emqxImporter) serverURL(scheme string, n *hocon.Node, query url.Values) string {
+	u := url.URL{Scheme: scheme, Host: strings.Join(splitList(cmp.Or(n.Get("server"), n.Get("servers"))), ","), Path: "/" + n.Get("database").Text(""), RawQuery: query.Encode()}
 	user := n.Get("username").Text(map[string]string{"mysql": "root"}[scheme])
 	if password := im.secret(n.Get("password")); password != "" {
 		u.User = url.UserPassword(user, password)
@@ -42,8 +42,8 @@ func (im *emqx) serverURL(scheme string, n *hocon.Node, query url.Values) string
 	return u.String()
 }
 
-// usesTLS reports whether EMQX encrypts its connection to something, and checks the certificate.
-func (im *emqx) usesTLS(n *hocon.Node, address string) (on, verified bool) {
+// usesTLS reports whether EMQX uses TLS for an outbound connection, and whether it verifies the certificate.
+func (im *emqxImporter) usesTLS(n *hocon.Node, address string) (on, verified bool) {
 	ssl := n.Get("ssl")
 	if on = im.boolean(ssl.Get("enable"), false) || strings.HasPrefix(address, "https://"); !on {
 		ssl.Take()
@@ -59,8 +59,8 @@ func (im *emqx) usesTLS(n *hocon.Node, address string) (on, verified bool) {
 	return on, verified
 }
 
-// clientTLS reads the key ssl of something that EMQX connects to.
-func (im *emqx) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on bool) {
+// clientTLS reads the ssl settings of an outbound connection.
+func (im *emqxImporter) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on bool) {
 	t = config.NewBridge().MQTT.TLS
 	on, verified := im.usesTLS(n, n.Get("url").Text(""))
 	if !on {
@@ -75,16 +75,17 @@ func (im *emqx) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on bo
 	return t, true
 }
 
-// alwaysVerified is usesTLS for a server whose certificate Linnet always checks, and reports it if EMQX does not.
-func (im *emqx) alwaysVerified(n *hocon.Node, address, remedy string) (on, verified bool) {
+// alwaysVerified is like usesTLS, for a server whose certificate Linnet always verifies. It tells the user if
+// EMQX does not.
+func (im *emqxImporter) alwaysVerified(n *hocon.Node, address, remedy string) (on, verified bool) {
 	if on, verified = im.usesTLS(n, address); on && !verified {
-		im.skipImportant("%s has ssl.verify = verify_none, but Linnet always checks this server's certificate, and refuses clients if that fails. %s.", setting(n), remedy)
+		im.skipImportant("%s has ssl.verify = verify_none, but Linnet always checks this server's certificate, and refuses clients if that fails. %s.", describeSetting(n), remedy)
 	}
 	return on, verified
 }
 
 // serverCA returns the CA file for Redis or an HTTP service. Client certificates are left unread, and so are reported.
-func (im *emqx) serverCA(n *hocon.Node, kind string) (file string, on bool) {
+func (im *emqxImporter) serverCA(n *hocon.Node, kind string) (file string, on bool) {
 	on, verified := im.alwaysVerified(n, n.Get("url").Text(""), "If the system does not trust it, set access."+kind+".ca_file")
 	if verified {
 		file = im.pem(n.Get("ssl.cacertfile"), "", kind+"-"+n.Path()[0]+"-ca")
@@ -93,14 +94,14 @@ func (im *emqx) serverCA(n *hocon.Node, kind string) (file string, on bool) {
 }
 
 // timeout imports how long a backend may take. An authenticator and an authorizer share the longer time.
-func (im *emqx) timeout(d *config.Directory, n *hocon.Node) {
+func (im *emqxImporter) timeout(d *config.Directory, n *hocon.Node) {
 	if n != nil {
 		d.Timeout = max(d.Timeout, time.Duration(min(im.amount(n, "5s", asDuration), time.Minute.Milliseconds()))*time.Millisecond)
 	}
 }
 
-// sqlURL makes the URL of PostgreSQL or MySQL.
-func (im *emqx) sqlURL(kind string, n *hocon.Node, name string) string {
+// sqlURL builds the URL of a PostgreSQL or MySQL database.
+func (im *emqxImporter) sqlURL(kind string, n *hocon.Node, name string) string {
 	t, encrypted := im.clientTLS(n, name)
 	scheme, keys, modes := "postgres", []string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, []string{"disable", "require", "verify-full"}
 	if kind == "mysql" {
@@ -119,14 +120,14 @@ func (im *emqx) sqlURL(kind string, n *hocon.Node, name string) string {
 	return im.serverURL(scheme, n, query)
 }
 
-func (im *emqx) sqlOf(kind string) *config.SQLUsers {
+func (im *emqxImporter) sqlOf(kind string) *config.SQLUsers {
 	if kind == "mysql" {
 		return &im.Config.Access.MySQL
 	}
 	return &im.Config.Access.PostgreSQL
 }
 
-func (im *emqx) queryOf(n *hocon.Node) (string, error) {
+func (im *emqxImporter) queryOf(n *hocon.Node) (string, error) {
 	query := quotedPlaceholder.ReplaceAllString(strings.TrimSpace(n.Get("query").Text("")), "$1")
 	if !placeholder.MatchString(query) {
 		return "", errors.New("its query has no placeholder, and Linnet needs one")
@@ -135,12 +136,12 @@ func (im *emqx) queryOf(n *hocon.Node) (string, error) {
 	return query, checkPlaceholders(query)
 }
 
-// storedAs imports how a database stores passwords.
-func (im *emqx) storedAs(d *config.Directory, n *hocon.Node, readsSalt bool) error {
+// importPasswordHash imports the password hash settings of a database.
+func (im *emqxImporter) importPasswordHash(d *config.Directory, n *hocon.Node, readsSalt bool) error {
 	f, salted, err := im.hashFormat(n)
 	if !salted && readsSalt {
 		im.skipImportant("%s = disable is not imported. Linnet uses a salt whenever the database returns one, so remove the salts or leave them out of the query.",
-			setting(n.Get("password_hash_algorithm.salt_position")))
+			describeSetting(n.Get("password_hash_algorithm.salt_position")))
 	}
 	if d.Hash, d.Salted = f.Hash, f.Salted; f.Hash == "pbkdf2" {
 		d.PBKDF2Digest, d.PBKDF2Rounds = f.Digest, f.Rounds
@@ -148,19 +149,19 @@ func (im *emqx) storedAs(d *config.Directory, n *hocon.Node, readsSalt bool) err
 	return err
 }
 
-func (im *emqx) sqlUsers(kind string, n *hocon.Node) (err error) {
+func (im *emqxImporter) sqlAuthenticator(kind string, n *hocon.Node) (err error) {
 	s := im.sqlOf(kind)
 	if s.Users, err = im.queryOf(n); err != nil {
 		return err
 	}
 	s.URL, s.Rights = config.NewSecret(im.sqlURL(kind, n, kind)), config.None
-	im.logins.nameless = im.logins.nameless || !strings.Contains(s.Users, "${username}")
+	im.authn.usernameOptional = im.authn.usernameOptional || !strings.Contains(s.Users, "${username}")
 	im.timeout(&s.Directory, n.Get("query_timeout"))
-	return im.storedAs(&s.Directory, n, strings.Contains(strings.ToLower(s.Users), "salt") || strings.Contains(s.Users, "*"))
+	return im.importPasswordHash(&s.Directory, n, strings.Contains(strings.ToLower(s.Users), "salt") || strings.Contains(s.Users, "*"))
 }
 
-// sqlRights imports an authorizer. Linnet reads the ACL only for users for whom users_query returns a row.
-func (im *emqx) sqlRights(kind string, n *hocon.Node) (err error) {
+// sqlAuthorizer imports an authorizer. Linnet reads the ACL only for users for whom users_query returns a row.
+func (im *emqxImporter) sqlAuthorizer(kind string, n *hocon.Node) (err error) {
 	s := im.sqlOf(kind)
 	if s.Rights, err = im.queryOf(n); err != nil {
 		return err
@@ -173,44 +174,44 @@ func (im *emqx) sqlRights(kind string, n *hocon.Node) (err error) {
 		im.note("access."+kind+".users_query", "This database has only rights. The query gives every client a row, and admits nobody.")
 	case s.URL != address:
 		return errors.New("users and rights must be in the same database, with the same login")
-	case len(im.logins.order) > 1 || im.Config.KnowsCertificates() || slices.ContainsFunc(im.Config.Listeners, func(l config.Listener) bool { return l.Anonymous == config.Everybody }):
+	case len(im.authn.order) > 1 || im.Config.KnowsCertificates() || slices.ContainsFunc(im.Config.Listeners, func(l config.Listener) bool { return l.Anonymous == config.Everybody }):
 		return fmt.Errorf("%w: its rules apply only to users who are in its table of users", errPartialImport)
 	}
 	return nil
 }
 
 var (
-	redisUsers  = regexp.MustCompile(`^(?i:HM?GET) +([^ $]+):\$\{(username|clientid)\}((?: +(?:password_hash|password|salt|is_superuser))+)$`)
-	redisRights = regexp.MustCompile(`^(?i:HGETALL) +([^ $]+):\$\{(username|clientid)\}$`)
+	redisAuthnCommand = regexp.MustCompile(`^(?i:HM?GET) +([^ $]+):\$\{(username|clientid)\}((?: +(?:password_hash|password|salt|is_superuser))+)$`)
+	redisAuthzCommand = regexp.MustCompile(`^(?i:HGETALL) +([^ $]+):\$\{(username|clientid)\}$`)
 )
 
-func (im *emqx) redisURL(n *hocon.Node) (address config.Secret, authorities string) {
-	authorities, encrypted := im.serverCA(n, "redis")
+func (im *emqxImporter) redisURL(n *hocon.Node) (address config.Secret, caFile string) {
+	caFile, encrypted := im.serverCA(n, "redis")
 	query := url.Values{}
 	if n.Get("redis_type").Text("") == "sentinel" {
 		query.Set("master_name", n.Get("sentinel").Text(""))
 	}
-	return config.NewSecret(im.serverURL(map[bool]string{false: "redis", true: "rediss"}[encrypted], n, query)), authorities
+	return config.NewSecret(im.serverURL(map[bool]string{false: "redis", true: "rediss"}[encrypted], n, query)), caFile
 }
 
-func (im *emqx) redisUsers(n *hocon.Node) error {
-	found := redisUsers.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
+func (im *emqxImporter) redisAuthenticator(n *hocon.Node) error {
+	found := redisAuthnCommand.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
 	if found == nil {
 		return errors.New("its cmd is not like HMGET mqtt_user:${username} password_hash salt")
 	}
 	r := &im.Config.Access.Redis
 	r.Layout, r.Users, r.ByClientID = "emqx", found[1], found[2] == "clientid"
 	r.URL, r.CAFile = im.redisURL(n)
-	im.logins.nameless = im.logins.nameless || r.ByClientID
+	im.authn.usernameOptional = im.authn.usernameOptional || r.ByClientID
 	if !strings.Contains(found[3], "is_superuser") {
 		im.skipImportant("%s: a user whose hash in Redis has is_superuser may do everything here, although cmd does not read that field. Remove it from users who are not superusers.", n.At())
 	}
-	return im.storedAs(&r.Directory, n, true)
+	return im.importPasswordHash(&r.Directory, n, true)
 }
 
-func (im *emqx) redisRights(n *hocon.Node) error {
+func (im *emqxImporter) redisAuthorizer(n *hocon.Node) error {
 	r := &im.Config.Access.Redis
-	found := redisRights.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
+	found := redisAuthzCommand.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
 	if found == nil {
 		return errors.New("its cmd is not like HGETALL mqtt_acl:${username}")
 	}
@@ -223,25 +224,26 @@ func (im *emqx) redisRights(n *hocon.Node) error {
 
 // emqxService describes the requests to an HTTP authentication service.
 type emqxService struct {
-	url                 string
-	method, body        string
-	header, authorities string
-	parameters          []string
+	url            string
+	method, body   string
+	header, caFile string
+	parameters     []string
 }
 
-// ownHeaders are set by every HTTP client.
-var ownHeaders = []string{"accept", "cache-control", "connection", "keep-alive", "content-type"}
+// standardHeaders are set by every HTTP client.
+var standardHeaders = []string{"accept", "cache-control", "connection", "keep-alive", "content-type"}
 
-// service reads an HTTP authenticator or authorizer. asked lists the placeholders allowed in its request.
-func (im *emqx) service(n *hocon.Node, asked ...string) (s emqxService, err error) {
-	authorities, _ := im.serverCA(n, "http")
+// service reads an HTTP authenticator or authorizer. allowed lists the additional placeholders that its
+// request may use.
+func (im *emqxImporter) service(n *hocon.Node, allowed ...string) (s emqxService, err error) {
+	caFile, _ := im.serverCA(n, "http")
 	im.timeout(&im.Config.Access.HTTP.Directory, n.Get("request_timeout"))
-	s = emqxService{url: n.Get("url").Text(""), method: im.choice(n.Get("method"), "post", "get"), body: "json", authorities: authorities}
+	s = emqxService{url: n.Get("url").Text(""), method: im.choice(n.Get("method"), "post", "get"), body: "json", caFile: caFile}
 	for name, value := range n.Get("headers").Fields() {
 		switch text := value.Text(""); {
 		case strings.EqualFold(name, "content-type") && strings.Contains(text, "urlencoded"):
 			s.body = "form"
-		case slices.Contains(ownHeaders, strings.ToLower(name)):
+		case slices.Contains(standardHeaders, strings.ToLower(name)):
 		case s.header != "" || strings.Contains(text, "${"):
 			return s, errors.New("access.http sends one header of yours, without placeholders")
 		default:
@@ -259,37 +261,37 @@ func (im *emqx) service(n *hocon.Node, asked ...string) (s emqxService, err erro
 	}
 	sent := s.url + strings.Join(s.parameters, " ")
 	im.readsPeerHost(n, sent)
-	return s, checkPlaceholders(sent, asked...)
+	return s, checkPlaceholders(sent, allowed...)
 }
 
-func (s *emqxService) to(h *config.HTTPUsers) {
+func (s *emqxService) applyTo(h *config.HTTPUsers) {
 	h.URL, h.Format, h.Method, h.Body, h.Header = config.NewSecret(s.url), "emqx", s.method, s.body, config.NewSecret(s.header)
-	h.CAFile, h.Parameters = s.authorities, s.parameters
+	h.CAFile, h.Parameters = s.caFile, s.parameters
 }
 
-func (im *emqx) httpUsers(n *hocon.Node) error {
+func (im *emqxImporter) httpAuthenticator(n *hocon.Node) error {
 	s, err := im.service(n, "password")
-	s.to(&im.Config.Access.HTTP)
-	im.logins.nameless = true
+	s.applyTo(&im.Config.Access.HTTP)
+	im.authn.usernameOptional = true
 	return err
 }
 
-// httpRights imports an HTTP authorizer, which shares its request settings with the authenticator.
-func (im *emqx) httpRights(n *hocon.Node) error {
+// httpAuthorizer imports an HTTP authorizer, which shares its request settings with the authenticator.
+func (im *emqxImporter) httpAuthorizer(n *hocon.Node) error {
 	h := &im.Config.Access.HTTP
 	s, err := im.service(n, "topic", "action")
 	if err != nil {
 		return err
 	}
 	if !h.URL.Given() {
-		s.to(h)
+		s.applyTo(h)
 		im.note("access.http.url", "It is not asked about logins, since order.users does not name http.")
 	}
 	if h.Method != s.method || h.Body != s.body || h.Header != config.NewSecret(s.header) {
 		return errors.New("it must be asked as the authenticator is: by the same method and with the same headers")
 	}
-	if im.contentOf(h.CAFile) != im.contentOf(s.authorities) {
-		im.skipImportant("%s has another CA certificate than the authenticator. Put both into one file, and name it in access.http.ca_file.", setting(n))
+	if im.contentOf(h.CAFile) != im.contentOf(s.caFile) {
+		im.skipImportant("%s has another CA certificate than the authenticator. Put both into one file, and name it in access.http.ca_file.", describeSetting(n))
 	}
 	h.Rights, h.Wildcards = s.url, true
 	switch {
@@ -302,4 +304,4 @@ func (im *emqx) httpRights(n *hocon.Node) error {
 }
 
 // contentOf identifies a PEM file: by its content if the import writes it, and otherwise by its name.
-func (im *emqx) contentOf(name string) string { return cmp.Or(string(im.Files[name]), name) }
+func (im *emqxImporter) contentOf(name string) string { return cmp.Or(string(im.Files[name]), name) }

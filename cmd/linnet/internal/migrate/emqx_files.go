@@ -21,7 +21,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// emqxFile is a file that was named, or is in an export.
+// emqxFile is an input file, given on the command line or found in an export.
 type emqxFile struct {
 	name string
 	text []byte
@@ -30,20 +30,20 @@ type emqxFile struct {
 // isExport reports whether a file is an archive of "emqx ctl data export".
 func isExport(text []byte) bool { return bytes.HasPrefix(text, []byte("\x1f\x8b")) }
 
-// maximumExport bounds what is kept of an export.
-const maximumExport = 1 << 30
+// maxExportBytes limits how much of an uncompressed export is read.
+const maxExportBytes = 1 << 30
 
 // emqxTables are the tables of an export that are read.
 var emqxTables = []string{"emqx_authn_mnesia", "emqx_acl", "emqx_banned", "emqx_banned_rules"}
 
-// unpack reads an export: a directory with cluster.hocon, and a backup of each table below mnesia
+// unpack reads an export: a directory with cluster.hocon, and a backup of each table under mnesia
 // (apps/emqx_management/src/emqx_mgmt_data_backup.erl of EMQX).
-func (im *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
+func (im *emqxImporter) unpack(export emqxFile) (cluster *emqxFile, err error) {
 	unzipped, err := gzip.NewReader(bytes.NewReader(export.text))
 	if err != nil {
 		return nil, err
 	}
-	for files := tar.NewReader(io.LimitReader(unzipped, maximumExport)); ; {
+	for files := tar.NewReader(io.LimitReader(unzipped, maxExportBytes)); ; {
 		header, err := files.Next()
 		if errors.Is(err, io.EOF) && cluster == nil {
 			return nil, errors.New("it has no cluster.hocon: make it with emqx ctl data export of EMQX 5")
@@ -57,7 +57,7 @@ func (im *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 			continue
 		}
 		text, err := io.ReadAll(files)
-		if _, twice := im.tables[name]; twice || name == "cluster.hocon" && cluster != nil {
+		if _, duplicate := im.tables[name]; duplicate || name == "cluster.hocon" && cluster != nil {
 			err = errors.New("there are several, as with namespaces, which have no equivalent")
 		} else if err == nil && name == "cluster.hocon" {
 			cluster = &emqxFile{filepath.Join(export.name, name), text}
@@ -73,7 +73,7 @@ func (im *emqx) unpack(export emqxFile) (cluster *emqxFile, err error) {
 }
 
 // read gathers the settings from the files that were named.
-func (im *emqx) read(files []emqxFile) (err error) {
+func (im *emqxImporter) read(files []emqxFile) (err error) {
 	var main, cluster *emqxFile
 	process, hasVariables := maps.Clone(im.variables), len(files) == 0
 	for i, f := range files {
@@ -102,11 +102,11 @@ func (im *emqx) read(files []emqxFile) (err error) {
 	case main != nil:
 		im.etc, err = filepath.Abs(filepath.Dir(main.name))
 	case im.container != nil || hasVariables:
-		main, err = im.mainOfContainer()
+		main, err = im.containerMainFile()
 	default:
 		im.partial, im.etc = true, cmp.Or(im.variables["EMQX_ETC_DIR"], "/etc/emqx")
 		im.warn("%s has only what was set in the dashboard or by the API. Also name emqx.conf or the Compose file, which may override it.", im.File)
-		im.root, err = im.layers(&hocon.Document{Alone: true}, []emqxFile{*cluster}, nil)
+		im.root, err = im.mergeLayers(&hocon.Document{Alone: true}, []emqxFile{*cluster}, nil)
 		return err
 	}
 	if err != nil {
@@ -118,8 +118,8 @@ func (im *emqx) read(files []emqxFile) (err error) {
 // readInstalled merges the files as EMQX does: base.hocon, cluster.hocon, emqx.conf, the environment, and
 // finally the overrides that version 5.0 saved. See
 // https://docs.emqx.com/en/emqx/latest/configuration/configuration.html#config-override-rules
-func (im *emqx) readInstalled(main emqxFile, exported *emqxFile) error {
-	im.findData(main)
+func (im *emqxImporter) readInstalled(main emqxFile, exported *emqxFile) error {
+	im.findDataDir(main)
 	configs := filepath.Join(im.data, "configs")
 	base, err1 := im.filesIn(im.etc, "base.hocon")
 	cluster, err2 := im.filesIn(configs, "cluster.hocon")
@@ -137,7 +137,7 @@ func (im *emqx) readInstalled(main emqxFile, exported *emqxFile) error {
 			"Pass the archive from `emqx ctl data export`, or set EMQX_NODE__DATA_DIR to an empty directory if you never used the dashboard")
 	}
 	var err error
-	im.root, err = im.layers(&hocon.Document{Dirs: []string{im.onHost(configs)}}, slices.Concat(base, cluster, []emqxFile{main}), overrides)
+	im.root, err = im.mergeLayers(&hocon.Document{Dirs: []string{im.onHost(configs)}}, slices.Concat(base, cluster, []emqxFile{main}), overrides)
 	return err
 }
 
@@ -146,8 +146,8 @@ func isEmptyDir(name string) bool {
 	return err == nil && len(entries) == 0
 }
 
-// findData finds node.data_dir. EMQX runs in the directory above its configuration.
-func (im *emqx) findData(main emqxFile) {
+// findDataDir finds node.data_dir. EMQX runs in the parent of its configuration directory.
+func (im *emqxImporter) findDataDir(main emqxFile) {
 	d := new(hocon.Document)
 	var root *hocon.Node
 	if d.Add(main.name, main.text) == nil { // errors are reported when all files are read
@@ -156,12 +156,12 @@ func (im *emqx) findData(main emqxFile) {
 	given := strings.Trim(im.variables["EMQX_NODE__DATA_DIR"], `"`)
 	im.data = im.absolute(cmp.Or(given, root.Get("node.data_dir").Text("data")))
 	if here, err := filepath.Abs(given); given != "" && err == nil && !exists(im.onHost(im.data)) && exists(here) {
-		im.data = here // it was set for the import, and is relative to where that runs
+		im.data = here // it was set for the import, and is relative to its working directory
 	}
 }
 
-// filesIn reads those of the files that exist.
-func (im *emqx) filesIn(dir string, names ...string) (all []emqxFile, err error) {
+// filesIn reads the named files in dir, skipping those that do not exist.
+func (im *emqxImporter) filesIn(dir string, names ...string) (all []emqxFile, err error) {
 	for _, name := range names {
 		name = im.onHost(filepath.Join(dir, name))
 		text, err := textfile.ReadPEM(name)
@@ -174,8 +174,9 @@ func (im *emqx) filesIn(dir string, names ...string) (all []emqxFile, err error)
 	return all, nil
 }
 
-// layers reads files, then variables like EMQX_LISTENERS__TCP__DEFAULT__BIND, then more files.
-func (im *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node, error) {
+// mergeLayers merges the files in before, then variables like EMQX_LISTENERS__TCP__DEFAULT__BIND, then the
+// files in after.
+func (im *emqxImporter) mergeLayers(d *hocon.Document, before, after []emqxFile) (*hocon.Node, error) {
 	var errs []error
 	for _, f := range before {
 		errs = append(errs, d.Add(f.name, f.text))
@@ -190,7 +191,7 @@ func (im *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node
 	}
 	if err := errors.Join(errs...); err != nil {
 		for _, f := range before {
-			if emqx4.Match(f.text) {
+			if emqx4Setting.Match(f.text) {
 				return nil, errEMQX4(f.name)
 			}
 		}
@@ -203,10 +204,10 @@ func (im *emqx) layers(d *hocon.Document, before, after []emqxFile) (*hocon.Node
 }
 
 // file returns the host path of a file that the configuration names.
-func (im *emqx) file(name string) string { return im.onHost(im.absolute(name)) }
+func (im *emqxImporter) file(name string) string { return im.onHost(im.absolute(name)) }
 
-// absolute is the path of such a file as EMQX sees it.
-func (im *emqx) absolute(name string) string {
+// absolute returns the absolute path of a configured file, as EMQX sees it.
+func (im *emqxImporter) absolute(name string) string {
 	if strings.HasPrefix(name, "$") {
 		name = os.Expand(name, func(variable string) string {
 			if variable == "EMQX_ETC_DIR" {
@@ -221,28 +222,28 @@ func (im *emqx) absolute(name string) string {
 	return filepath.Join(filepath.Dir(im.etc), name)
 }
 
-// pem returns the file with a certificate or key, "" for none. An export has the content in
-// place of the name.
-func (im *emqx) pem(n *hocon.Node, def, as string) string {
+// pem returns the path of a certificate or key file, or "" for none. An export contains the PEM text instead
+// of a path, which is then written to a generated file.
+func (im *emqxImporter) pem(n *hocon.Node, def, as string) string {
 	switch text := n.Text(def); {
 	case text == "":
 		return ""
 	case strings.Contains(text, "-----BEGIN "):
-		return im.write("emqx-"+plainName(as)+".pem", text)
+		return im.write("emqx-"+sanitizeName(as)+".pem", text)
 	default:
 		return im.file(text)
 	}
 }
 
-// write adds a file to those that the import makes, and returns its path.
-func (im *emqx) write(name, text string) string {
+// write adds a file to those that the import generates, and returns its path.
+func (im *emqxImporter) write(name, text string) string {
 	name = filepath.Join(im.dir, name)
 	im.Files[name] = []byte(text)
 	return name
 }
 
 // secret returns a password, which EMQX may keep in a file.
-func (im *emqx) secret(n *hocon.Node) string {
+func (im *emqxImporter) secret(n *hocon.Node) string {
 	name, inFile := strings.CutPrefix(n.Text(""), "file://")
 	if !inFile {
 		return name

@@ -37,8 +37,8 @@ func emqxDuration(text string) (time.Duration, bool) {
 	return time.Duration(n)*24*time.Hour + d, err1 == nil && err2 == nil && d >= 0
 }
 
-// mqtt returns a setting below mqtt, as it is in a zone.
-func (im *emqx) mqtt(zone, key string) *hocon.Node {
+// mqtt returns a setting under mqtt, or the zone's override of it.
+func (im *emqxImporter) mqtt(zone, key string) *hocon.Node {
 	general := im.root.Get("mqtt." + key)
 	if own := im.root.Get("zones").Field(zone).Get("mqtt." + key); own != nil {
 		general.Take() // it is overridden
@@ -47,7 +47,7 @@ func (im *emqx) mqtt(zone, key string) *hocon.Node {
 	return general
 }
 
-// The units of limits, by what follows the number in our own configuration.
+// The units of limits. Each is the suffix that follows the number in our configuration.
 const (
 	asCount    = ""
 	asSize     = "B"
@@ -55,7 +55,7 @@ const (
 	asBoolean  = "?"
 )
 
-// emqxLimits are the settings below mqtt with an equivalent, and EMQX's defaults.
+// emqxLimits are the settings under mqtt that have an equivalent, with EMQX's defaults.
 var emqxLimits = []struct{ key, def, unit, ours string }{
 	{"max_packet_size", "1MB", asSize, "capabilities.maximum_packet_size"},
 	{"max_qos_allowed", "2", asCount, "capabilities.maximum_qos"},
@@ -74,7 +74,7 @@ var emqxLimits = []struct{ key, def, unit, ours string }{
 	{"retry_interval", "infinity", asDuration, "sessions.retry_interval"},
 }
 
-// noLimit is the amount of a limit that is switched off.
+// noLimit is the value of a disabled limit.
 const noLimit = math.MaxInt64
 
 // emqxUnlimited are the limits that 0 or infinity switches off, and the nearest value in Linnet.
@@ -83,7 +83,7 @@ var emqxUnlimited = map[string]int64{
 }
 
 // amount reads a limit as a number; false is 0.
-func (im *emqx) amount(n *hocon.Node, def, unit string) int64 {
+func (im *emqxImporter) amount(n *hocon.Node, def, unit string) int64 {
 	text := n.Text(def)
 	amount, ok := emqxSize(text)
 	switch {
@@ -103,7 +103,7 @@ func (im *emqx) amount(n *hocon.Node, def, unit string) int64 {
 }
 
 // set assigns an amount to one of our options, if it is in range.
-func (im *emqx) set(from *hocon.Node, path string, amount int64, unit string) {
+func (im *emqxImporter) set(from *hocon.Node, path string, amount int64, unit string) {
 	text := strconv.FormatInt(amount, 10) + unit
 	if unit == asBoolean {
 		text = strconv.FormatBool(amount != 0)
@@ -112,12 +112,12 @@ func (im *emqx) set(from *hocon.Node, path string, amount int64, unit string) {
 		return
 	}
 	if err := im.Config.Overlay([]string{"LINNET_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_")) + "=" + text}); err != nil {
-		im.skipImportant("%s is not imported, since Linnet's %s cannot be %s.", setting(from), path, text)
+		im.skipImportant("%s is not imported, since Linnet's %s cannot be %s.", describeSetting(from), path, text)
 	}
 }
 
 // limits imports the settings under mqtt. Here they apply to all listeners, so the strictest zone wins.
-func (im *emqx) limits() {
+func (im *emqxImporter) limits() {
 	for _, l := range emqxLimits {
 		var from *hocon.Node
 		var amounts []int64
@@ -145,7 +145,7 @@ func (im *emqx) limits() {
 	}
 	for name, zone := range im.root.Get("zones").Fields() {
 		if !slices.Contains(im.zones, name) && zone.Unread() != nil {
-			im.skipMinor("%s, which no imported listener uses.", setting(zone.Take()))
+			im.skipMinor("%s, which no imported listener uses.", describeSetting(zone.Take()))
 		}
 	}
 	im.sessions()
@@ -160,13 +160,14 @@ func (im *emqx) limits() {
 	}
 }
 
-// emqxStrategies are the ways to pick a member of a shared subscription. On one node, local is random.
+// emqxStrategies maps EMQX's shared subscription strategies to ours. On a single node, local is the same as
+// random.
 var emqxStrategies = map[string]string{
 	"round_robin": "round_robin", "round_robin_per_group": "round_robin", "random": "random", "local": "random", "sticky": "sticky",
 	"hash_clientid": "hash_client", "hash_topic": "hash_topic",
 }
 
-func (im *emqx) sessions() {
+func (im *emqxImporter) sessions() {
 	c := im.Config
 	c.Capabilities.Compatibilities.LongClientIDs = true
 	c.Capabilities.ResponseInformation = im.mqtt("default", "response_information").Text("")
@@ -179,13 +180,13 @@ func (im *emqx) sessions() {
 	im.note("capabilities.maximum_session_expiry_interval", "EMQX expires durable sessions of MQTT 3 after 2h by default. A time here would also limit those of MQTT 5.0.")
 }
 
-func (im *emqx) retainer() {
+func (im *emqxImporter) retainer() {
 	if n := im.root.Get("retainer"); n != nil && (!im.enabled(n) || !im.boolean(n.Get("backend.enable"), true)) {
 		im.Config.Capabilities.RetainAvailable = false
 	}
 }
 
-func (im *emqx) delayed() {
+func (im *emqxImporter) delayed() {
 	im.Config.Delayed.Enabled = im.boolean(im.root.Get("delayed.enable"), true)
 	if n := im.root.Get("delayed.max_delayed_messages"); n.Text("0") != "0" {
 		im.set(n, "delayed.maximum_messages", im.amount(n, "1000", asCount), asCount)
@@ -194,8 +195,9 @@ func (im *emqx) delayed() {
 	}
 }
 
-// clients imports what EMQX does for its clients beyond MQTT.
-func (im *emqx) clients() {
+// clients imports EMQX's extensions to MQTT: $SYS topics and events, automatic subscriptions and topic
+// rewrites.
+func (im *emqxImporter) clients() {
 	e := &im.Config.EMQX
 	e.Enabled, e.Node = true, cmp.Or(im.variables["EMQX_NODE_NAME"], im.root.Get("node.name").Text(e.Node))
 	if host := im.variables["EMQX_HOST"]; im.container != nil && host != "" && im.variables["EMQX_NODE_NAME"]+im.variables["EMQX_NODE__NAME"] == "" {
@@ -226,7 +228,7 @@ func (im *emqx) clients() {
 }
 
 // rewrites imports the rules in reverse, since EMQX tries the last one first.
-func (im *emqx) rewrites() {
+func (im *emqxImporter) rewrites() {
 	for _, n := range slices.Backward(im.root.Get("rewrite").List()) {
 		r := config.Rewrite{
 			Action: im.choice(n.Get("action"), "all", "publish", "subscribe"),

@@ -14,8 +14,8 @@ import (
 	"github.com/linnetmq/linnet/internal/origin"
 )
 
-// emqxProtocols are the kinds of listeners. A listener called default runs on the port of the first
-// four unless a file says otherwise.
+// emqxProtocols lists the listener types. For the first four, EMQX runs a listener called default on the
+// given port unless it is configured otherwise.
 var emqxProtocols = []struct{ path, kind, protocol, port string }{
 	{"listeners.tcp", "tcp", config.TCP, "1883"},
 	{"listeners.ssl", "ssl", config.TLS, "8883"},
@@ -34,15 +34,15 @@ type emqxListener struct {
 	zone          string
 	authenticates bool     // the authenticators apply to it
 	forwarded     bool     // EMQX takes the addresses of clients from an HTTP header
-	closed        []string // its access restrictions that have no equivalent
+	restrictions  []string // its access restrictions that have no equivalent
 }
 
 func (l *emqxListener) unsupportedRestriction(n *hocon.Node, what, remedy string) {
-	l.closed = append(l.closed, restriction(what+" at "+n.Take().At(), remedy))
+	l.restrictions = append(l.restrictions, restriction(what+" at "+n.Take().At(), remedy))
 }
 
 // listeners imports the listeners, with EMQX's own names for them, like tcp:default.
-func (im *emqx) listeners() {
+func (im *emqxImporter) listeners() {
 	im.Config.Listeners = nil
 	var all []*emqxListener
 	for i, p := range emqxProtocols {
@@ -54,14 +54,14 @@ func (im *emqx) listeners() {
 			}
 			return off
 		})
-		if i < 4 && im.root.Get(p.path+".default") == nil && !takesPort(given, p.port) {
+		if i < 4 && im.root.Get(p.path+".default") == nil && !usesPort(given, p.port) {
 			given["default"] = nil
 		}
 		for _, name := range slices.Sorted(maps.Keys(given)) {
-			made := config.NewListener(p.kind+":"+name, p.protocol, im.bind(given[name].Get("bind").Text(p.port)))
-			if l := (&emqxListener{Listener: &made, path: config.Element("listeners", len(all)), from: given[name]}); im.listener(l) {
+			created := config.NewListener(p.kind+":"+name, p.protocol, im.bind(given[name].Get("bind").Text(p.port)))
+			if l := (&emqxListener{Listener: &created, path: config.Element("listeners", len(all)), from: given[name]}); im.listener(l) {
 				all = append(all, l)
-				im.listen(made)
+				im.addListener(created)
 			}
 		}
 	}
@@ -69,23 +69,23 @@ func (im *emqx) listeners() {
 		l.Listener = &im.Config.Listeners[i]
 		im.setAnonymous(l)
 	}
-	if names := im.logins.disabled; len(names) > 0 {
+	if names := im.authn.disabled; len(names) > 0 {
 		im.skipImportant("No authenticator could be imported, so these listeners are disabled: %s. Add a password_file or a database under access.", strings.Join(names, ", "))
 	}
-	if names := im.logins.open; len(names) > 0 {
+	if names := im.authn.open; len(names) > 0 {
 		im.warn("Anybody can connect without a password at %s, as in the imported settings. If EMQX has more of them in EMQX_... variables, pass those too.", strings.Join(names, ", "))
 	}
 }
 
-// takesPort reports whether one of the listeners has the port of their kind.
-func takesPort(listeners map[string]*hocon.Node, port string) bool {
+// usesPort reports whether one of the listeners uses the default port of their type.
+func usesPort(listeners map[string]*hocon.Node, port string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(listeners)), func(n *hocon.Node) bool {
 		return strings.HasSuffix(bindAddress(n.Get("bind").Text(port)), ":"+port)
 	})
 }
 
-// bind is bindAddress for a listener. With the hardened security profile, a port alone is on loopback.
-func (im *emqx) bind(bind string) string {
+// bind is like bindAddress, but with the hardened security profile a bare port is bound to loopback.
+func (im *emqxImporter) bind(bind string) string {
 	if im.hardened() && !strings.Contains(bind, ":") {
 		bind = "127.0.0.1:" + bind
 	}
@@ -101,8 +101,8 @@ func bindAddress(bind string) string {
 	return net.JoinHostPort(cmp.Or(host, config.DefaultHost), port)
 }
 
-// listener imports the settings of one, and reports whether it can run.
-func (im *emqx) listener(l *emqxListener) bool {
+// listener imports the settings of one listener, and reports whether it can run.
+func (im *emqxImporter) listener(l *emqxListener) bool {
 	n := l.from
 	l.zone = n.Get("zone").Text("default")
 	l.ProxyProtocol = im.boolean(n.Get("proxy_protocol"), false) && !l.OverUDP()
@@ -124,21 +124,21 @@ func (im *emqx) listener(l *emqxListener) bool {
 	return true
 }
 
-func (im *emqx) certificates(l *emqxListener) bool {
+func (im *emqxImporter) certificates(l *emqxListener) bool {
 	o, t := cmp.Or(l.from.Get("ssl_options"), l.from.Get("dtls_options")), &l.TLS
 	t.CertFile = im.pem(cmp.Or(o.Get("certfile"), l.from.Get("certfile")), "${EMQX_ETC_DIR}/certs/cert.pem", l.ID+"-cert")
 	t.KeyFile = im.pem(cmp.Or(o.Get("keyfile"), l.from.Get("keyfile")), "${EMQX_ETC_DIR}/certs/key.pem", l.ID+"-key")
 	if _, err := os.Stat(t.CertFile); err != nil && im.Files[t.CertFile] == nil {
-		tell := im.skipImportant
+		report := im.skipImportant
 		if l.from == nil && im.published(l) == "" { // nothing suggests that it is used
-			tell = im.skipMinor
+			report = im.skipMinor
 		}
-		tell("the listener %s is left out, since its certificate cannot be read: %v. Copy the file there, and import again.", l.ID, err)
+		report("the listener %s is left out, since its certificate cannot be read: %v. Copy the file there, and import again.", l.ID, err)
 		return false
 	}
 	if im.choice(o.Get("verify"), "verify_none", "verify_peer") == "verify_peer" {
 		t.CAFile, t.VerifyClient = im.pem(o.Get("cacertfile"), "${EMQX_ETC_DIR}/certs/cacert.pem", l.ID+"-ca"), config.Optional
-		if im.boolean(o.Get("fail_if_no_peer_cert"), false) || l.Protocol == config.QUIC { // which has no such setting
+		if im.boolean(o.Get("fail_if_no_peer_cert"), false) || l.Protocol == config.QUIC { // QUIC has no such setting
 			t.VerifyClient = config.Required
 		}
 	} else {
@@ -147,9 +147,9 @@ func (im *emqx) certificates(l *emqxListener) bool {
 		}
 	}
 	if n := o.Get("password"); !n.Empty() {
-		im.skipImportant("%s is not imported, since Linnet reads only unencrypted keys. Decrypt the key with openssl pkey.", setting(n.Take()))
+		im.skipImportant("%s is not imported, since Linnet reads only unencrypted keys. Decrypt the key with openssl pkey.", describeSetting(n.Take()))
 	}
-	versions := words(o.Get("versions"))
+	versions := splitList(o.Get("versions"))
 	t.OldDevices = !l.OverUDP() && (slices.Contains(versions, "tlsv1") || slices.Contains(versions, "tlsv1.1"))
 	if slices.Equal(versions, []string{"tlsv1.3"}) && l.Protocol != config.CoAPs {
 		t.MinimumVersion = "1.3"
@@ -162,7 +162,7 @@ func (im *emqx) certificates(l *emqxListener) bool {
 const emqxDepth = 10
 
 // certificateChecks finds certificate checks that EMQX performs and Linnet would not.
-func (im *emqx) certificateChecks(l *emqxListener, o *hocon.Node) {
+func (im *emqxImporter) certificateChecks(l *emqxListener, o *hocon.Node) {
 	if n := o.Get("enable_crl_check"); im.boolean(n, false) {
 		l.unsupportedRestriction(n, "enable_crl_check", "tls.crl_file")
 	}
@@ -178,28 +178,28 @@ func (im *emqx) certificateChecks(l *emqxListener, o *hocon.Node) {
 		}
 	}
 	switch n := o.Get("ciphers"); {
-	case len(words(n)) == 0:
-	case !slices.ContainsFunc(words(n), func(c string) bool { return !strings.Contains(c, "PSK") }):
+	case len(splitList(n)) == 0:
+	case !slices.ContainsFunc(splitList(n), func(c string) bool { return !strings.Contains(c, "PSK") }):
 		l.unsupportedRestriction(n, "pre-shared keys", "certificates or passwords")
 	default:
-		im.skipImportant("%s is not imported. Linnet offers a fixed set of secure cipher suites; tls.old_devices adds older ones.", setting(n))
+		im.skipImportant("%s is not imported. Linnet offers a fixed set of secure cipher suites; tls.old_devices adds older ones.", describeSetting(n))
 	}
 }
 
-// words reads a list, or a string with commas.
-func words(n *hocon.Node) (all []string) {
+// splitList reads a list, or a string separated by commas or spaces.
+func splitList(n *hocon.Node) (all []string) {
 	for _, item := range n.List() {
 		all = append(all, strings.FieldsFunc(item.Text(""), func(r rune) bool { return r == ',' || r == ' ' })...)
 	}
 	return all
 }
 
-func (im *emqx) webSocket(l *emqxListener) {
+func (im *emqxImporter) webSocket(l *emqxListener) {
 	o := l.from.Get("websocket")
 	l.Path = o.Get("mqtt_path").Text(config.DefaultWSPath)
 	header := o.Get("proxy_address_header")
 	if name := header.Text(""); name != "" && !strings.EqualFold(name, "x-forwarded-for") {
-		im.skipImportant("%s is not imported. Linnet reads the client's address only from X-Forwarded-For and Forwarded.", setting(header))
+		im.skipImportant("%s is not imported. Linnet reads the client's address only from X-Forwarded-For and Forwarded.", describeSetting(header))
 	}
 	if l.forwarded = !l.ProxyProtocol && header.Text("x-forwarded-for") != ""; l.forwarded {
 		im.note(l.path+".proxy_trusted", "EMQX believes every X-Forwarded-For. Behind a proxy name it here, or rules and bans see its address.")
@@ -211,11 +211,11 @@ func (im *emqx) webSocket(l *emqxListener) {
 		im.note(l.path+".origins", "EMQX lets every web page connect; name the origins of your own pages instead.")
 		return
 	}
-	l.Origins = slices.DeleteFunc(words(o.Get("check_origins")), func(o string) bool { return o == "*" || origin.Valid(o) != nil })
+	l.Origins = slices.DeleteFunc(splitList(o.Get("check_origins")), func(o string) bool { return o == "*" || origin.Valid(o) != nil })
 }
 
 // listenerLimits imports max_connections and the rates, which are like 1000/s.
-func (im *emqx) listenerLimits(l *emqxListener) {
+func (im *emqxImporter) listenerLimits(l *emqxListener) {
 	if n, err := strconv.ParseInt(l.from.Get("max_connections").Text(""), 10, 32); err == nil {
 		l.Connections = int(n)
 	}
@@ -242,14 +242,14 @@ func (im *emqx) listenerLimits(l *emqxListener) {
 }
 
 // listenerAccess finds the access restrictions of one listener.
-func (im *emqx) listenerAccess(l *emqxListener) {
+func (im *emqxImporter) listenerAccess(l *emqxListener) {
 	n := l.from
 	authn := im.choice(n.Get("enable_authn"), "true", "false", "quick_deny_anonymous")
-	l.authenticates = authn != "false" && im.logins.any
+	l.authenticates = authn != "false" && im.authn.any
 	if own := n.Get("authentication").Take(); len(own.List()) > 0 && authn != "false" {
 		l.unsupportedRestriction(own, "its own authentication", "the listener's password_file")
 	}
-	if authn == "quick_deny_anonymous" && (!im.logins.any || im.logins.nameless) {
+	if authn == "quick_deny_anonymous" && (!im.authn.any || im.authn.usernameOptional) {
 		l.unsupportedRestriction(n.Get("enable_authn"), authn, "client_ids, or a password_file")
 	}
 	if rules := n.Get("access_rules").Take(); len(rules.List()) > 0 && strings.Join(strings.Fields(rules.List()[0].Text("")), " ") != "allow all" {
@@ -263,8 +263,9 @@ func (im *emqx) listenerAccess(l *emqxListener) {
 	}
 }
 
-// identity imports the settings that take a client's names from something else.
-func (im *emqx) identity(l *emqxListener) {
+// identity imports the settings that derive a client's user name or client ID from its certificate or from
+// each other.
+func (im *emqxImporter) identity(l *emqxListener) {
 	name, id := im.mqtt(l.zone, "peer_cert_as_username"), im.mqtt(l.zone, "peer_cert_as_clientid")
 	certified := l.TLS.VerifyClient != "" || l.ProxyProtocol
 	switch as := name.Text("disabled"); {
@@ -277,44 +278,44 @@ func (im *emqx) identity(l *emqxListener) {
 	tied := im.mqtt(l.zone, "use_username_as_clientid").Take() // a certificate overrides it
 	switch as := id.Text("disabled"); {
 	case certified && as == "cn" && l.TLS.Identity != "":
-		im.tieClientIDs(l, id)
+		im.bindClientIDs(l, id)
 	case certified && as != "disabled":
 		l.unsupportedRestriction(id, "peer_cert_as_clientid = "+as, `tls.identity with client_ids: "%u"`)
 	case im.boolean(tied, false):
-		im.tieClientIDs(l, tied)
-	case l.authenticates && im.logins.byClientID != nil:
-		im.tieClientIDs(l, im.logins.byClientID)
+		im.bindClientIDs(l, tied)
+	case l.authenticates && im.authn.byClientID != nil:
+		im.bindClientIDs(l, im.authn.byClientID)
 	}
 	if n := im.mqtt(l.zone, "clientid_override"); n.Text("disabled") != "disabled" {
 		l.unsupportedRestriction(n, "clientid_override", "client_ids")
 	}
 }
 
-func (im *emqx) tieClientIDs(l *emqxListener, why *hocon.Node) {
+func (im *emqxImporter) bindClientIDs(l *emqxListener, why *hocon.Node) {
 	l.ClientIDs = "%u"
-	im.skipImportant("%s is imported only in part: at %s, Linnet refuses clients whose user name and client identifier differ.", setting(why), l.ID)
+	im.skipImportant("%s is imported only in part: at %s, Linnet refuses clients whose user name and client identifier differ.", describeSetting(why), l.ID)
 }
 
 // setAnonymous decides whether a listener allows anonymous clients.
-func (im *emqx) setAnonymous(l *emqxListener) {
-	noUsers := l.authenticates && len(im.logins.order) == 0
-	if l.forwarded && len(l.closed)+len(im.closed) == 0 && !noUsers {
+func (im *emqxImporter) setAnonymous(l *emqxListener) {
+	noUsers := l.authenticates && len(im.authn.order) == 0
+	if l.forwarded && len(l.restrictions)+len(im.disableReasons) == 0 && !noUsers {
 		im.proxies.listeners = append(im.proxies.listeners, l.ID)
 	}
 	switch {
-	case len(l.closed) > 0:
-		im.closeListener(l.Listener, l.path, l.ID, strings.Join(l.closed, "; "))
-	case len(im.closed) > 0:
+	case len(l.restrictions) > 0:
+		im.closeListener(l.Listener, l.path, l.ID, strings.Join(l.restrictions, "; "))
+	case len(im.disableReasons) > 0:
 		im.disable(l.Listener, l.path, "the import is incomplete, as the top of this file explains")
 	case noUsers:
 		im.disable(l.Listener, l.path, "no authenticator could be imported")
-		im.logins.disabled = append(im.logins.disabled, l.ID)
+		im.authn.disabled = append(im.authn.disabled, l.ID)
 	case l.authenticates || l.TLS.VerifyClient == config.Required && l.TLS.Identity != "":
 		l.Anonymous = config.Nobody
 	default:
 		l.Anonymous = config.Everybody
-		im.logins.open = append(im.logins.open, l.ID)
-		if l.TLS.Identity == "" && (len(im.logins.order) > 0 || im.Config.KnowsCertificates()) {
+		im.authn.open = append(im.authn.open, l.ID)
+		if l.TLS.Identity == "" && (len(im.authn.order) > 0 || im.Config.KnowsCertificates()) {
 			l.IgnoreUsers, l.ClientIDs = true, ""
 			im.note(l.path+".ignore_users", "Nobody checks user names here, so rules about them do not apply. In EMQX they do.")
 		}

@@ -21,11 +21,11 @@ type emqxRule struct {
 	query     *emqxsql.Query
 }
 
-// emqxArguments are those of an action, as emqxsql.NewAction takes them.
+// emqxArguments are the arguments of an action, in the form that emqxsql.NewAction accepts.
 type emqxArguments map[string]string
 
 // rules imports the rules, the actions and sources that work without one, and the connectors that they use.
-func (im *emqx) rules() {
+func (im *emqxImporter) rules() {
 	for name, n := range im.root.Get("rule_engine.rules").Fields() {
 		if !im.enabled(n) || len(n.Get("actions").List()) == 0 {
 			im.skipMinor("%s: the rule %s, which is disabled or has no action.", n.Take().At(), name)
@@ -34,19 +34,19 @@ func (im *emqx) rules() {
 		}
 	}
 	im.eachIntegration([]string{"actions", "sources", "bridges"}, func(id string, n *hocon.Node) {
-		if err := im.withoutRule(id, n); err != nil {
-			im.skipImportant("%s works without a rule, but is not imported: %v.", setting(n.Take()), err)
+		if err := im.importStandalone(id, n); err != nil {
+			im.skipImportant("%s works without a rule, but is not imported: %v.", describeSetting(n.Take()), err)
 		}
 	})
 	im.eachIntegration([]string{"actions", "sources", "bridges", "connectors"}, func(_ string, n *hocon.Node) {
 		if !im.used[n] && n.Unread() != nil {
-			im.skipMinor("%s, which no imported rule uses.", setting(n.Take()))
+			im.skipMinor("%s, which no imported rule uses.", describeSetting(n.Take()))
 		}
 	})
 }
 
-// eachIntegration visits what is enabled in some sections, with IDs like mqtt:cloud.
-func (im *emqx) eachIntegration(sections []string, visit func(id string, n *hocon.Node)) {
+// eachIntegration visits the enabled entries of the given sections, with IDs like mqtt:cloud.
+func (im *emqxImporter) eachIntegration(sections []string, visit func(id string, n *hocon.Node)) {
 	for _, section := range sections {
 		for kind, all := range im.root.Get(section).Fields() {
 			for name, n := range all.Fields() {
@@ -58,7 +58,7 @@ func (im *emqx) eachIntegration(sections []string, visit func(id string, n *hoco
 	}
 }
 
-func (im *emqx) rule(name string, n *hocon.Node) (err error) {
+func (im *emqxImporter) rule(name string, n *hocon.Node) (err error) {
 	r := &emqxRule{name: name, sql: strings.TrimSpace(n.Get("sql").Text(""))}
 	if r.query, err = emqxsql.Parse(r.sql); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (im *emqx) rule(name string, n *hocon.Node) (err error) {
 		if len(r.query.From) > 1 || len(actions) > 1 || !r.query.Plain() || actions[0].Get("function").Text("") != "republish" {
 			return errors.New("bring the messages in by a bridge with direction: in, and let a rule read those topics")
 		}
-		return im.incoming(source, actions[0].Get("args"), "${payload}")
+		return im.inboundBridge(source, actions[0].Get("args"), "${payload}")
 	}
 	if err := r.checkFilters(); err != nil {
 		return err
@@ -121,19 +121,20 @@ func (r *emqxRule) checkFilters() error {
 	return nil
 }
 
-// check refuses an action that cannot run, and reports one that sends less than in EMQX.
-func (im *emqx) check(r *emqxRule, n *hocon.Node, arguments emqxArguments) error {
+// checkAction returns an error for an action that cannot run, and reports one that sends fewer fields than in
+// EMQX.
+func (im *emqxImporter) checkAction(r *emqxRule, n *hocon.Node, arguments emqxArguments) error {
 	action, err := emqxsql.NewAction(r.query, arguments)
 	if err == nil && action.Incomplete {
-		im.skipImportant("%s sends the whole message as JSON, which in Linnet lacks the fields %s.", setting(n), emqxsql.MissingColumns)
+		im.skipImportant("%s sends the whole message as JSON, which in Linnet lacks the fields %s.", describeSetting(n), emqxsql.MissingColumns)
 	}
 	return err
 }
 
-// addRule adds a rule that sends what some actions make to a target.
-func (im *emqx) addRule(from *emqxRule, to config.RuleTarget, actions ...emqxArguments) {
+// addRule adds a rule that sends the output of the given actions to a target.
+func (im *emqxImporter) addRule(from *emqxRule, to config.RuleTarget, actions ...emqxArguments) {
 	r := config.NewRule()
-	r.Name = freeName(from.name, func(name string) bool {
+	r.Name = uniqueName(from.name, func(name string) bool {
 		return slices.ContainsFunc(im.Config.Rules, func(r config.Rule) bool { return r.Name == name })
 	})
 	parts := []string{quote(from.sql)}
@@ -161,9 +162,9 @@ func quote(text string) string {
 	return "`" + text + "`"
 }
 
-// freeName creates a name for a rule or bridge that is not taken.
-func freeName(name string, taken func(string) bool) string {
-	name = cmp.Or(strings.Trim(plainName(name), ".-"), "emqx")
+// uniqueName returns an unused name for a rule or bridge.
+func uniqueName(name string, taken func(string) bool) string {
+	name = cmp.Or(strings.Trim(sanitizeName(name), ".-"), "emqx")
 	free := name
 	for n := 2; taken(free); n++ {
 		free = name + "-" + strconv.Itoa(n)
@@ -172,7 +173,7 @@ func freeName(name string, taken func(string) bool) string {
 }
 
 // republish imports the action that publishes to a topic.
-func (im *emqx) republish(r *emqxRule, args *hocon.Node) (emqxArguments, error) {
+func (im *emqxImporter) republish(r *emqxRule, args *hocon.Node) (emqxArguments, error) {
 	a := emqxArguments{
 		"action": emqxsql.Republish, "topic": args.Get("topic").Text(""), "payload": cmp.Or(args.Get("payload").Text("${payload}"), emqxsql.Whole),
 		"qos": args.Get("qos").Text("${qos}"), "retain": args.Get("retain").Text("${retain}"),
@@ -186,10 +187,10 @@ func (im *emqx) republish(r *emqxRule, args *hocon.Node) (emqxArguments, error) 
 	if topic := a["topic"]; topic == "" || topic[0] == '$' && !strings.HasPrefix(topic, "${") {
 		return nil, fmt.Errorf("a rule cannot publish to %q", topic)
 	}
-	return a, im.check(r, args, a)
+	return a, im.checkAction(r, args, a)
 }
 
-// publishTarget allows the topics that the actions can make.
+// publishTarget returns a target that may publish to the topics that the actions can produce.
 func publishTarget(actions []emqxArguments) config.RuleTarget {
 	t := config.RuleTarget{Publish: "${topic}", QoS: 1}
 	for _, a := range actions {
@@ -204,19 +205,19 @@ func publishTarget(actions []emqxArguments) config.RuleTarget {
 	return t
 }
 
-// withoutRule imports what an action, a source or a bridge of the older form does by itself
+// importStandalone imports what an action, a source or a bridge of the older form does by itself
 // (get_matched_egress_bridges in emqx_bridge_v2.erl, maybe_publish_local in emqx_bridge_mqtt_ingress.erl).
-func (im *emqx) withoutRule(id string, n *hocon.Node) error {
+func (im *emqxImporter) importStandalone(id string, n *hocon.Node) error {
 	if !cmp.Or(n.Get("parameters.topic_mapping"), n.Get("topic_mapping")).Empty() {
 		return errors.New("write a source for its topic_mapping: see sources.md")
 	}
 	local := cmp.Or(n.Get("ingress.local"), n.Get("parameters.local"))
 	if n.Path()[0] != "actions" && !local.Get("topic").Empty() {
-		if err := im.incoming(id, local, emqxsql.Whole); err != nil {
+		if err := im.inboundBridge(id, local, emqxsql.Whole); err != nil {
 			return err
 		}
 	}
-	local.Take() // without a topic it does nothing; an action's repeats local_topic
+	local.Take() // without a topic it does nothing; in an action it duplicates local_topic
 	filter := cmp.Or(n.Get("local_topic"), n.Get("egress.local.topic"))
 	if filter.Empty() {
 		return nil

@@ -1,9 +1,9 @@
 package migrate
 
-// What is known about the settings that the import does not read, from the schemas of EMQX 5.8 and 6.2
+// This file classifies the settings that the import does not read, based on the schemas of EMQX 5.8 and 6.2
 // (the files named *_schema.erl in https://github.com/emqx/emqx). See matchesAny for the patterns.
 
-// emqxPrefixes abbreviate the places at which the same settings occur.
+// emqxPrefixes are abbreviations for groups of paths under which the same settings occur.
 var emqxPrefixes = map[string]string{
 	"LISTENER":  "listeners.*.* gateway.coap.listeners.*.*",
 	"SERVERTLS": "listeners.*.*.ssl_options gateway.coap.listeners.*.*.dtls_options",
@@ -18,7 +18,7 @@ var emqxPrefixes = map[string]string{
 // emqxDefault describes settings that affect messages or access.
 type emqxDefault struct {
 	patterns string
-	values   string // that need no report: EMQX's defaults in any version, and what Linnet does anyway
+	values   string // values that need no report: EMQX's defaults in any version, and what Linnet does anyway
 	effect   string // what Linnet does instead
 }
 
@@ -115,7 +115,7 @@ const (
 	partitionEffect   = "Linnet chooses among all partitions by the record's key"
 )
 
-// emqxGroup are settings that do not change who may connect, or which messages go where.
+// emqxGroup is a group of settings that affect neither access nor message routing.
 type emqxGroup struct{ why, patterns string }
 
 // emqxHarmless are only listed at the top of the generated file.

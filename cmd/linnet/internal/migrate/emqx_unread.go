@@ -9,12 +9,12 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate/hocon"
 )
 
-// A setting is imported only if a step has read its value. unread reports all others. It assumes that a setting
-// affects messages or access, unless it has EMQX's default or emqx_settings.go lists it as harmless. So a setting
+// reportUnread reports every setting whose value no import step has read. It assumes that a setting affects
+// messages or access, unless it has EMQX's default or emqx_settings.go lists it as harmless. So a setting
 // that is new in EMQX, misspelled, or forgotten by the import is never dropped silently.
-func (im *emqx) unread() {
+func (im *emqxImporter) reportUnread() {
 	if n := im.root.Get("cluster.discovery_strategy"); n.Text("manual") != "manual" && n.Text("") != "singleton" {
-		im.warn("%s is not imported: this configuration is for one node. For several, see cluster.md.", setting(n))
+		im.warn("%s is not imported: this configuration is for one node. For several, see cluster.md.", describeSetting(n))
 	}
 	var groups []string // of harmless settings, in their order
 	members := map[string][]string{}
@@ -24,7 +24,7 @@ func (im *emqx) unread() {
 			keys = keys[2:]
 		}
 		if i := slices.IndexFunc(emqxDefaults, func(d emqxDefault) bool { return matchesAny(d.patterns, keys) }); i >= 0 {
-			im.unlessDefault(n, &emqxDefaults[i])
+			im.reportUnlessDefault(n, &emqxDefaults[i])
 		} else if i := slices.IndexFunc(emqxHarmless, func(h emqxGroup) bool { return matchesAny(h.patterns, keys) }); i >= 0 {
 			why := emqxHarmless[i].why
 			if members[why] == nil {
@@ -32,7 +32,7 @@ func (im *emqx) unread() {
 			}
 			members[why] = append(members[why], strings.Join(n.Path(), "."))
 		} else {
-			im.skipImportant("%s is not imported, and may affect messages or access. Look for an equivalent in configuration-reference.md.", setting(n))
+			im.skipImportant("%s is not imported, and may affect messages or access. Look for an equivalent in configuration-reference.md.", describeSetting(n))
 		}
 	}
 	for _, why := range groups {
@@ -40,12 +40,12 @@ func (im *emqx) unread() {
 	}
 }
 
-func (im *emqx) unlessDefault(n *hocon.Node, d *emqxDefault) {
-	value := strings.Join(words(n), ",")
+func (im *emqxImporter) reportUnlessDefault(n *hocon.Node, d *emqxDefault) {
+	value := strings.Join(splitList(n), ",")
 	if slices.ContainsFunc(strings.Fields(d.values), func(def string) bool { return sameValue(value, def) }) {
 		return
 	}
-	name := setting(n)
+	name := describeSetting(n)
 	if d.values != "" && len(value) <= 40 { // settings without a default may be secrets
 		name += " = " + value
 	}

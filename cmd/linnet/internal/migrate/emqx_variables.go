@@ -19,13 +19,14 @@ var versionNumber = regexp.MustCompile(`(?:^|version\s*[=:]\s*"?)[ve]?(\d+)(?:\.
 func versionIn(text string) (v emqxVersion) {
 	if found := versionNumber.FindStringSubmatch(text); found != nil {
 		v.major, _ = strconv.Atoi(found[1])
-		v.minor, _ = strconv.Atoi(found[2]) // 0 without one
+		v.minor, _ = strconv.Atoi(found[2]) // 0 if it is missing
 	}
 	return v
 }
 
-// hardened reports whether EMQX has the security profile of that name, which its acl.conf announces as the default from 6.3.
-func (im *emqx) hardened() bool {
+// hardened reports whether EMQX uses the hardened security profile. According to its acl.conf, that is the
+// default from version 6.3.
+func (im *emqxImporter) hardened() bool {
 	if profile := im.variables["EMQX_SECURITY_PROFILE"]; profile != "" {
 		return profile == "hardened"
 	}
@@ -48,12 +49,12 @@ func settingOf(name, value string) []string {
 	return strings.Split(strings.ToLower(key), "__")
 }
 
-// ignoredVariables reports those that look like settings and are none.
-func (im *emqx) ignoredVariables() {
+// reportIgnoredVariables reports EMQX_ variables that look like settings but have no effect.
+func (im *emqxImporter) reportIgnoredVariables() {
 	for _, name := range im.variableNames() {
 		switch value := im.variables[name]; {
 		case !strings.HasPrefix(name, "EMQX_") || settingOf(name, value) != nil:
-		case name == "EMQX_ALLOW_ANONYMOUS" && strings.Trim(value, `"'`) != "true" && !im.logins.any:
+		case name == "EMQX_ALLOW_ANONYMOUS" && strings.Trim(value, `"'`) != "true" && !im.authn.any:
 			im.skipImportant("%s has no effect since EMQX 5, which lets anybody connect unless an authenticator is configured. To require passwords, add a password_file under access.", name)
 		case emqx4Variable.MatchString(name):
 			im.skipImportant("%s is a setting of EMQX 4. Later versions ignore it, and so does the import.", name)
@@ -73,7 +74,8 @@ func isEnvFile(f emqxFile) bool {
 	return filepath.Ext(f.name) == ".env" || filepath.Ext(f.name) != ".conf" && !isExport(f.text) && emqxVariable.Match(f.text)
 }
 
-// parseEnvFile reads such a file. expand, which may be nil, is applied to values that are not in single quotes.
+// parseEnvFile parses a file of NAME=value lines. expand, which may be nil, is applied to values that are not
+// in single quotes.
 // https://docs.docker.com/compose/how-tos/environment-variables/variable-interpolation/#env-file-syntax
 func parseEnvFile(text []byte, expand func(value string, earlier map[string]string) string) map[string]string {
 	all := map[string]string{}
@@ -100,4 +102,4 @@ func parseEnvFile(text []byte, expand func(value string, earlier map[string]stri
 	return all
 }
 
-func (im *emqx) variableNames() []string { return slices.Sorted(maps.Keys(im.variables)) }
+func (im *emqxImporter) variableNames() []string { return slices.Sorted(maps.Keys(im.variables)) }

@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 )
 
-// FlagAliases are other brokers' names of flags that we have under another one.
+// FlagAliases maps other brokers' flag names to ours.
 var FlagAliases = map[string]string{
 	"ws": "wsport", "wsp": "wspath", // hmq; comqtt's -ws takes an address, which is read as well
 	"conf": "config",                                           // comqtt
@@ -39,18 +39,17 @@ var RefusedFlags = map[string]string{
 	"windowspipename": "named pipes are not offered; use --host 127.0.0.1",
 }
 
-// NormalizeFlags rewrites the spellings of hmq, gmqtt and comqtt, whose flags
-// have one dash or two and whose booleans may be words of their own, into what
-// pflag reads: it would take -ws 8083 for -w s. The values of flags and
-// anything after -- are left alone.
+// NormalizeFlags rewrites arguments in the style of hmq, gmqtt and comqtt into the form that pflag expects.
+// Their long flags may have a single dash, and their boolean values may be separate arguments; pflag would
+// read -ws 8083 as -w s. Flag values and anything after -- are left alone.
 func NormalizeFlags(flags *pflag.FlagSet, args []string) ([]string, error) {
 	var out []string
 	for i := 0; i < len(args); i++ {
-		name, value, hasValue, ok := flagName(args[i])
+		name, value, hasValue, ok := splitFlag(args[i])
 		if !ok {
 			return append(out, args[i:]...), nil // "--", or an argument that serve refuses
 		}
-		f := lookup(flags, name)
+		f := lookupFlag(flags, name)
 		if letter := flags.ShorthandLookup(name[:1]); f == nil && letter != nil && len(name) > 1 && name[1] >= '0' && name[1] <= '9' {
 			f, value, hasValue = letter, name[1:], true // -p1883
 		}
@@ -60,7 +59,7 @@ func NormalizeFlags(flags *pflag.FlagSet, args []string) ([]string, error) {
 			}
 			return append(out, args[i:]...), nil // pflag reports it
 		}
-		if !hasValue && i+1 < len(args) && takesNext(f, args[i+1]) {
+		if !hasValue && i+1 < len(args) && consumesNext(f, args[i+1]) {
 			i++
 			value, hasValue = args[i], true
 		}
@@ -74,17 +73,16 @@ func NormalizeFlags(flags *pflag.FlagSet, args []string) ([]string, error) {
 	return out, nil
 }
 
-// flagName takes "-name", "--name" and "-name=value" apart; ok is false for
-// anything that is not a flag.
-func flagName(arg string) (name, value string, hasValue, ok bool) {
+// splitFlag parses "-name", "--name" or "-name=value". ok is false for anything that is not a flag.
+func splitFlag(arg string) (name, value string, hasValue, ok bool) {
 	name, found := strings.CutPrefix(arg, "-")
 	name = strings.TrimPrefix(name, "-")
 	name, value, hasValue = strings.Cut(name, "=")
 	return name, value, hasValue, found && name != ""
 }
 
-// lookup finds a flag by its name, its letter or another broker's name.
-func lookup(flags *pflag.FlagSet, name string) *pflag.Flag {
+// lookupFlag finds a flag by its name, its letter or another broker's name.
+func lookupFlag(flags *pflag.FlagSet, name string) *pflag.Flag {
 	if ours, ok := FlagAliases[name]; ok {
 		name = ours
 	}
@@ -94,9 +92,9 @@ func lookup(flags *pflag.FlagSet, name string) *pflag.Flag {
 	return flags.Lookup(name)
 }
 
-// takesNext reports whether the next word is the flag's value. A boolean takes
-// only a word that is one.
-func takesNext(f *pflag.Flag, next string) bool {
+// consumesNext reports whether the next argument is the flag's value. A boolean flag consumes it only if it
+// is a boolean.
+func consumesNext(f *pflag.Flag, next string) bool {
 	if f.NoOptDefVal == "" {
 		return true
 	}

@@ -54,7 +54,7 @@ func (l *gmqttListener) keys() config.Keys {
 // letters.
 var wrappedComment = regexp.MustCompile(`(?m)^(#.*\n)([A-Z][^:\n]*)$`)
 
-// gmqtt reads a file of gmqtt.
+// gmqtt imports a gmqtt configuration file.
 func (im *importer) gmqtt(text []byte) error {
 	if isGMQTTD(text) {
 		return im.gmqttd(text)
@@ -78,8 +78,8 @@ func (im *importer) gmqtt(text []byte) error {
 	return nil
 }
 
-// gmqttAPI makes the management API of http_server. It can share a port with a
-// WebSocket listener without TLS, and with no other.
+// gmqttAPI imports http_server as the management API. The only listener it can share a port with is a
+// WebSocket listener without TLS.
 func (im *importer) gmqttAPI(g *gmqttFile) {
 	if g.http.addr == "" {
 		return
@@ -130,7 +130,7 @@ func (im *importer) gmqttUsers(g *gmqttFile) {
 	}
 }
 
-// trustLoopback lets requests from a loopback address count as local, which users with loopback: true need.
+// trustLoopback treats requests from a loopback address as local, which users with loopback: true need.
 func (im *importer) trustLoopback() {
 	trusted, path := &im.Config.Admin.ProxyTrusted, "admin.proxy_trusted"
 	for i := range im.Config.Listeners {
@@ -166,7 +166,7 @@ func (im *importer) gmqttListeners(g *gmqttFile) {
 	}
 	for _, from := range g.listeners {
 		web := from.protocol != "mqtt"
-		l, path := im.listen(config.NewListener("", protocolOf(web, from.cert != ""), from.addr))
+		l, path := im.addListener(config.NewListener("", protocolOf(web, from.cert != ""), from.addr))
 		l.TLS.CertFile, l.TLS.KeyFile = from.cert, from.key
 		if web {
 			im.openWebSocket(l, path)

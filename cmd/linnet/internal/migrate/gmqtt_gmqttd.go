@@ -29,7 +29,7 @@ type gmqttdFile struct {
 type gmqttdListener struct {
 	address string
 	tls     gmqttdTLS
-	path    string // of a WebSocket, "" if it is none
+	path    string // the WebSocket path; "" for a plain listener
 }
 
 type gmqttdAPI struct {
@@ -51,7 +51,7 @@ type gmqttdOptions struct {
 	qos                                  byte
 	queue                                int
 	inflight                             uint16
-	anonymousIDs                         bool
+	allowEmptyClientID                   bool
 }
 
 func (g *gmqttdFile) keys() config.Keys {
@@ -100,8 +100,8 @@ func (t *gmqttdTLS) keys() config.Keys {
 	}
 }
 
-// put imports them.
-func (t *gmqttdTLS) put(c *config.Certificates) {
+// applyTo copies the TLS settings to c, if there is a certificate.
+func (t *gmqttdTLS) applyTo(c *config.Certificates) {
 	if t.cert == "" {
 		return
 	}
@@ -128,12 +128,12 @@ func (o *gmqttdOptions) keys() config.Keys {
 		key("max_queued_messages", config.Number(&o.queue, 1000, 0, math.MaxInt32)),
 		key("max_inflight", config.Number(&o.inflight, 100, 0, math.MaxUint16)),
 		key("queue_qos0_messages", config.Boolean(&o.qos0, true)),
-		key("allow_zero_length_clientid", config.Boolean(&o.anonymousIDs, true)),
+		key("allow_zero_length_clientid", config.Boolean(&o.allowEmptyClientID, true)),
 		skip("session_expiry_check_timer"), skip("session_expiry_check_interval"), skip("inflight_expiry"), skip("delivery_mode"),
 	}
 }
 
-// isGMQTTD reports whether a file of gmqtt's is one of gmqttd, not of its first broker.
+// isGMQTTD reports whether a gmqtt file is for gmqttd rather than the original broker.
 func isGMQTTD(text []byte) bool {
 	for line := range strings.Lines(string(text)) {
 		name, _, _ := strings.Cut(line, ":")
@@ -144,7 +144,7 @@ func isGMQTTD(text []byte) bool {
 	return false
 }
 
-// gmqttd reads a file of gmqttd.
+// gmqttd imports a gmqttd configuration file.
 func (im *importer) gmqttd(text []byte) error {
 	var g gmqttdFile
 	given, err := config.Decode(im.File, text, g.keys())
@@ -169,7 +169,7 @@ func (im *importer) gmqttd(text []byte) error {
 			continue
 		}
 		c.Admin.Address = address
-		api.tls.put(&c.Admin.TLS)
+		api.tls.applyTo(&c.Admin.TLS)
 		im.openAdmin("api.http")
 		im.skipMinor("api.http: programs find other routes here: docs/rest.md.")
 		break
@@ -178,7 +178,7 @@ func (im *importer) gmqttd(text []byte) error {
 		im.skipImportant("plugin federation: the clients of other nodes are not reached. Use a bridge, see docs/bridge-mqtt.md, or a cluster, see docs/cluster.md.")
 	}
 	for _, name := range g.order {
-		if !slices.Contains([]string{"prometheus", "admin", "federation"}, name) { // auth, or one of the operator's own
+		if !slices.Contains([]string{"prometheus", "admin", "federation"}, name) { // the auth plugin, or a custom one
 			im.closeAllListeners(restriction("the plugin "+name, "access.password_file"))
 		}
 	}
@@ -194,8 +194,8 @@ func (im *importer) gmqttdListeners(g *gmqttdFile) {
 	}
 	im.Config.Listeners = nil
 	for _, from := range g.listeners {
-		l, path := im.listen(config.NewListener("", protocolOf(from.path != "", from.tls.cert != ""), from.address))
-		from.tls.put(&l.TLS)
+		l, path := im.addListener(config.NewListener("", protocolOf(from.path != "", from.tls.cert != ""), from.address))
+		from.tls.applyTo(&l.TLS)
 		if from.path != "" {
 			l.Path, l.Origins = from.path, []string{"*"}
 			im.note(path+".origins", "gmqtt lets every web page connect; name the origins of your own pages instead.")
@@ -214,7 +214,7 @@ func (im *importer) gmqttdOptions(o *gmqttdOptions) {
 	c.SubscriptionIdentifierAvailable, c.WildcardSubscriptionAvailable, c.SharedSubscriptionAvailable = o.ids, o.wildcards, o.shared
 	q.MaximumMessages, q.MaximumDurableQueueMessages = cmp.Or(o.queue, math.MaxInt32), cmp.Or(o.queue, math.MaxInt32)
 	q.QoS0 = o.qos0
-	if !o.anonymousIDs {
+	if !o.allowEmptyClientID {
 		im.skipMinor("mqtt.allow_zero_length_clientid: clients without an identifier get one.")
 	}
 }

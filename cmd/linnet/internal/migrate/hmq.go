@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// hmq reads a file of hmq, and makes the broker behave like hmq.
+// hmq imports an hmq configuration file, and makes the broker behave like hmq.
 func (im *importer) hmq(text []byte) error {
 	h, err := im.hmqSettings(text)
 	if err != nil {
@@ -37,24 +37,23 @@ func (im *importer) hmq(text []byte) error {
 			im.note(path+".origins", "hmq lets every web page connect; name the origins of your own pages instead.")
 		}
 	}
-	im.hmqRest(h)
+	im.hmqOtherSettings(h)
 	return nil
 }
 
-// hmqAsItIs reads a file of hmq for a broker that runs with it. Whatever the file does
-// not set keeps its default, including who is admitted.
-func (im *importer) hmqAsItIs(text []byte) error {
+// hmqDirect reads an hmq file for a broker that runs directly from it. Whatever the file does not set keeps
+// Linnet's default, including who may connect.
+func (im *importer) hmqDirect(text []byte) error {
 	h, err := im.hmqSettings(text)
 	if err == nil {
-		im.hmqRest(h)
+		im.hmqOtherSettings(h)
 	}
 	return err
 }
 
-// hmqSettings reads the text of an hmq file, and imports its listeners and access rules.
-// The file determines all listeners: as in hmq, a port it does not name is off; but if it
-// names none at all, the default ones stay. If the ACL file is switched on it decides
-// about every client, as in hmq; else the rule for anonymous clients stays.
+// hmqSettings parses an hmq file, and imports its listeners and ACL. As in hmq, a port that the file does not
+// name is disabled, but if it names none, the default listeners stay. If the ACL file is enabled, it alone
+// decides for every client, as in hmq. Otherwise the setting for anonymous clients is unchanged.
 func (im *importer) hmqSettings(text []byte) (*hmqFile, error) {
 	h, err := parseHMQ(im.File, text)
 	if err != nil {
@@ -70,11 +69,11 @@ func (im *importer) hmqSettings(text []byte) (*hmqFile, error) {
 	return &h, nil
 }
 
-// wantsACL reports whether the file's access rules are switched on.
+// wantsACL reports whether the file enables the ACL.
 func (h *hmqFile) wantsACL() bool { return h.acl != nil && *h.acl || h.acl == nil && h.aclConf != "" }
 
-// hmqRest imports the settings other than listeners, or reports that they are not imported.
-func (im *importer) hmqRest(h *hmqFile) {
+// hmqOtherSettings imports the settings other than listeners, or reports that they are not imported.
+func (im *importer) hmqOtherSettings(h *hmqFile) {
 	if h.httpPort != "" {
 		im.Config.Admin.Address = net.JoinHostPort(config.DefaultHost, h.httpPort)
 		im.openAdmin("httpPort")
@@ -138,7 +137,7 @@ func (h *hmqFile) apply(c *config.Config) error {
 	return nil
 }
 
-// usedCertificates are the files that hmq looks at.
+// usedCertificates returns the certificate settings that hmq actually uses.
 func (h *hmqFile) usedCertificates() config.Certificates {
 	certificates := h.certificates
 	certificates.MinimumVersion = "1.2"

@@ -17,7 +17,7 @@ var hmqPluginKeys = []string{"auth", "bridge"}
 
 var hmqTLSKeys = []string{"verify", "caFile", "certFile", "keyFile"}
 
-// hmqFile is what an hmq file says; ports are empty when they are off.
+// hmqFile is a parsed hmq configuration file. Disabled ports are empty.
 type hmqFile struct {
 	workers      int
 	port, host   string
@@ -37,8 +37,8 @@ type hmqFile struct {
 	authPlugin, bridging string
 }
 
-// parseHMQ reads the text of an hmq file, in JSON. It is strict: an unknown key, a key
-// that comes twice and a value of the wrong type are errors that name file, line and key.
+// parseHMQ reads the text of an hmq file, in JSON. It is strict: an unknown key, a duplicate key and a value
+// of the wrong type are errors that name file, line and key.
 func parseHMQ(name string, text []byte) (h hmqFile, err error) {
 	f := &jsonFile{name: name, text: textfile.Unmark(text)}
 	members, err := f.object(0, f.text, "", hmqKeys)
@@ -54,11 +54,11 @@ func parseHMQ(name string, text []byte) (h hmqFile, err error) {
 }
 
 // set imports one key of the file.
-func (h *hmqFile) set(m *member) (err error) {
+func (h *hmqFile) set(m *jsonMember) (err error) {
 	switch m.key {
 	case "workerNum":
 		if json.Unmarshal(m.value, &h.workers) != nil || h.workers < 0 || string(m.value) == "null" {
-			return m.wrong("a number of workers")
+			return m.typeError("a number of workers")
 		}
 	case "port":
 		h.port, err = m.port()
@@ -68,7 +68,7 @@ func (h *hmqFile) set(m *member) (err error) {
 		h.wsPort, err = m.port()
 	case "wsPath":
 		if h.wsPath, err = m.text(); err == nil && h.wsPath != "" && config.ValidPath(h.wsPath) != nil {
-			err = m.wrong(`a path like "/ws"`)
+			err = m.typeError(`a path like "/ws"`)
 		}
 	case "wsTLS":
 		h.wsTLS, err = m.bool()
@@ -102,8 +102,8 @@ func (h *hmqFile) set(m *member) (err error) {
 	return err
 }
 
-func (h *hmqFile) setPlugins(m *member) error {
-	members, err := m.file.object(m.at-int64(len(m.value)), m.value, "plugins.", hmqPluginKeys)
+func (h *hmqFile) setPlugins(m *jsonMember) error {
+	members, err := m.file.object(m.end-int64(len(m.value)), m.value, "plugins.", hmqPluginKeys)
 	for i := range members {
 		to := &h.authPlugin
 		if members[i].key == "bridge" {
@@ -116,8 +116,8 @@ func (h *hmqFile) setPlugins(m *member) error {
 	return err
 }
 
-func (h *hmqFile) setTLS(m *member) error {
-	members, err := m.file.object(m.at-int64(len(m.value)), m.value, "tlsInfo.", hmqTLSKeys)
+func (h *hmqFile) setTLS(m *jsonMember) error {
+	members, err := m.file.object(m.end-int64(len(m.value)), m.value, "tlsInfo.", hmqTLSKeys)
 	if err != nil {
 		return err
 	}

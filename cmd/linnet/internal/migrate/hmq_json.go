@@ -20,13 +20,13 @@ type jsonFile struct {
 	text []byte
 }
 
-// member is one key of an object and its value, not yet looked at.
-type member struct {
+// jsonMember is one key of an object and its unparsed value.
+type jsonMember struct {
 	file  *jsonFile
-	path  string // the key with those of the objects around it
+	path  string // the key, prefixed with those of the enclosing objects
 	key   string
 	value json.RawMessage
-	at    int64 // where the value ends in the text
+	end   int64 // where the value ends in the text
 }
 
 // errorAt creates an error that names the file and the line of an offset.
@@ -39,35 +39,35 @@ func (f *jsonFile) errorAt(offset int64, format string, args ...any) error {
 // object reads the members of the object at text[from:], after which there is
 // only white space. Each key must match a known one exactly, and appear only
 // once.
-func (f *jsonFile) object(from int64, text []byte, prefix string, known []string) ([]member, error) {
+func (f *jsonFile) object(from int64, text []byte, prefix string, known []string) ([]jsonMember, error) {
 	dec := json.NewDecoder(bytes.NewReader(text))
 	here := func() int64 { return from + dec.InputOffset() }
 	first, err := dec.Token()
 	if err != nil {
-		return nil, f.errorAt(here(), "%w", plainJSON(err))
+		return nil, f.errorAt(here(), "%w", explainJSONError(err))
 	}
 	if first != json.Delim('{') {
 		return nil, f.errorAt(here(), "want an object { ... }")
 	}
-	var all []member
+	var all []jsonMember
 	for dec.More() {
 		token, err := dec.Token()
 		if err != nil {
-			return nil, f.errorAt(here(), "%w", plainJSON(err))
+			return nil, f.errorAt(here(), "%w", explainJSONError(err))
 		}
 		key, _ := token.(string) // the decoder lets only strings be keys
-		m := member{file: f, key: key, path: prefix + key}
+		m := jsonMember{file: f, key: key, path: prefix + key}
 		if err := f.checkKey(m, known, all, here()); err != nil {
 			return nil, err
 		}
 		if err := dec.Decode(&m.value); err != nil {
-			return nil, f.errorAt(here(), "key %q: %w", m.path, plainJSON(err))
+			return nil, f.errorAt(here(), "key %q: %w", m.path, explainJSONError(err))
 		}
-		m.at = here()
+		m.end = here()
 		all = append(all, m)
 	}
 	if _, err := dec.Token(); err != nil {
-		return nil, f.errorAt(here(), "%w", plainJSON(err))
+		return nil, f.errorAt(here(), "%w", explainJSONError(err))
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return nil, f.errorAt(here(), "there is something behind the closing }")
@@ -76,7 +76,7 @@ func (f *jsonFile) object(from int64, text []byte, prefix string, known []string
 }
 
 // checkKey refuses keys that are unknown or repeated.
-func (f *jsonFile) checkKey(m member, known []string, before []member, at int64) error {
+func (f *jsonFile) checkKey(m jsonMember, known []string, before []jsonMember, at int64) error {
 	for _, b := range before {
 		if b.key == m.key {
 			return f.errorAt(at, "key %q comes twice", m.path)
@@ -91,49 +91,49 @@ func (f *jsonFile) checkKey(m member, known []string, before []member, at int64)
 	return f.errorAt(at, "unknown key %q; known keys: %s", m.path, strings.Join(known, ", "))
 }
 
-// plainJSON describes an unexpected end of input in plain words.
-func plainJSON(err error) error {
+// explainJSONError describes an unexpected end of input in plain words.
+func explainJSONError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the JSON text ends too early")
 	}
 	return err
 }
 
-func (m *member) wrong(want string) error {
-	return m.file.errorAt(m.at, "key %q is %s, want %s", m.path, m.value, want)
+func (m *jsonMember) typeError(want string) error {
+	return m.file.errorAt(m.end, "key %q is %s, want %s", m.path, m.value, want)
 }
 
-// text is the value as a string.
-func (m *member) text() (string, error) {
+// text returns the value as a string.
+func (m *jsonMember) text() (string, error) {
 	var s *string
 	if err := json.Unmarshal(m.value, &s); err != nil || s == nil {
-		return "", m.wrong("a string")
+		return "", m.typeError("a string")
 	}
 	return *s, nil
 }
 
-// bool is the value as true or false.
-func (m *member) bool() (bool, error) {
+// bool returns the value as a boolean.
+func (m *jsonMember) bool() (bool, error) {
 	var b *bool
 	if err := json.Unmarshal(m.value, &b); err != nil || b == nil {
-		return false, m.wrong("true or false")
+		return false, m.typeError("true or false")
 	}
 	return *b, nil
 }
 
-// port is a number, as a string or not; "" is none.
-func (m *member) port() (string, error) {
+// port returns the value as a port, which may be written as a number or a string. "" means none.
+func (m *jsonMember) port() (string, error) {
 	const want = "a port number like \"1883\", or \"\" for none"
 	s, err := m.text()
 	if err != nil {
 		var n int
 		if json.Unmarshal(m.value, &n) != nil || string(m.value) == "null" {
-			return "", m.wrong(want)
+			return "", m.typeError(want)
 		}
 		s = strconv.Itoa(n)
 	}
 	if s != "" && config.ValidPort(s) != nil {
-		return "", m.wrong(want)
+		return "", m.typeError(want)
 	}
 	return s, nil
 }

@@ -49,7 +49,7 @@ func TestImportHMQ(t *testing.T) {
 			t.Parallel()
 			im := newImporter(HMQ, "hmq.json")
 			c := im.Config
-			if err := im.hmqAsItIs([]byte(tt.text)); err != nil {
+			if err := im.hmqDirect([]byte(tt.text)); err != nil {
 				t.Fatal(err)
 			}
 			for i := range tt.want {
@@ -72,7 +72,7 @@ func TestImportHMQDebug(t *testing.T) {
 	for _, text := range []string{"debug", "DEBUG", " debug"} {
 		im := newImporter(HMQ, "hmq.json")
 		c := im.Config
-		if err := im.hmqAsItIs([]byte(`{"debug": "` + text + `"}`)); err != nil || c.Log.Level != "debug" {
+		if err := im.hmqDirect([]byte(`{"debug": "` + text + `"}`)); err != nil || c.Log.Level != "debug" {
 			t.Errorf("%q: level %q, error %v", text, c.Log.Level, err)
 		}
 	}
@@ -108,7 +108,7 @@ func TestImportHMQRefuses(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			err := newImporter(HMQ, "hmq.json").hmqAsItIs([]byte(tt.text))
+			err := newImporter(HMQ, "hmq.json").hmqDirect([]byte(tt.text))
 			if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.HasPrefix(err.Error(), "hmq.json") {
 				t.Errorf("error %v, want one of hmq.json with %q", err, tt.want)
 			}
@@ -129,7 +129,7 @@ func TestHMQAccess(t *testing.T) {
 	} {
 		im := newImporter(HMQ, "f")
 		c := im.Config
-		if err := im.hmqAsItIs([]byte(tt.text)); err != nil || c.Access.ACLFile != tt.file || c.Access.Anonymous != tt.anonymous {
+		if err := im.hmqDirect([]byte(tt.text)); err != nil || c.Access.ACLFile != tt.file || c.Access.Anonymous != tt.anonymous {
 			t.Errorf("%s: %+v, %v", tt.text, c.Access, err)
 		}
 	}
@@ -141,7 +141,7 @@ func FuzzImportHMQ(f *testing.F) {
 	f.Add([]byte("{\"port\"\n:"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		im := newImporter(HMQ, "f")
-		if im.hmqAsItIs(text) == nil {
+		if im.hmqDirect(text) == nil {
 			if err := im.Config.Validate(); err != nil {
 				t.Errorf("accepted %q, but it is not valid: %v", text, err)
 			}

@@ -19,7 +19,7 @@ const (
 // Importers lists the brokers whose files Import reads.
 func Importers() []string { return []string{HMQ, GMQTT, Comqtt, Mosquitto, EMQX} }
 
-func noImport(broker string) error {
+func errUnknownBroker(broker string) error {
 	return fmt.Errorf("there is no import from %q: use %s", broker, config.Either(Importers()))
 }
 
@@ -32,10 +32,10 @@ func Import(broker, name string, text []byte) (*config.Config, error) {
 	im := newImporter(broker, name)
 	read := map[string]func([]byte) error{HMQ: im.hmq, GMQTT: im.gmqtt, Comqtt: im.comqtt, Mosquitto: im.mosquitto}[broker]
 	if read == nil {
-		return nil, noImport(broker)
+		return nil, errUnknownBroker(broker)
 	}
 	text = textfile.Lines(text)
-	if broker != Mosquitto { // whose comments may be in any encoding
+	if broker != Mosquitto { // Mosquitto's comments may be in any encoding
 		var err error
 		if text, err = textfile.Decode(name, text); err != nil {
 			return nil, err

@@ -15,8 +15,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// NewConfigImport returns the command "config import". check examines the files that a
-// configuration names, as a start does.
+// NewConfigImport returns the command "config import". check validates the files that a configuration refers
+// to, as the broker does at startup.
 func NewConfigImport(std cli.Streams, check func(*config.Config) error) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
@@ -39,7 +39,7 @@ EMQX. They can also come from a file like emqx.env; with no file at all, only th
 				return cli.Usagef("name the broker (%s) and its file", strings.Join(Importers(), ", "))
 			}
 			if !slices.Contains(Importers(), args[0]) {
-				return noImport(args[0])
+				return errUnknownBroker(args[0])
 			}
 			return nil
 		},
@@ -91,7 +91,7 @@ func importFiles(broker string, names []string, dir string) (_ *config.Config, e
 	return importEMQX(files, os.Environ(), dir)
 }
 
-// The configuration and the data in a directory of an import.
+// The names of the configuration file and the data directory in an import's output directory.
 const (
 	importedFile = "linnet.yaml"
 	importedData = "data"
@@ -117,7 +117,7 @@ func writeImport(cfg *config.Config, dir string, check func(*config.Config) erro
 		}
 		into.copied[path] = path
 	}
-	delete(cfg.Imported.Notes, "data_dir") // which says where they were to be
+	delete(cfg.Imported.Notes, "data_dir") // the note describes the old location
 	if err := cfg.Paths(into.relocate); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func writeImport(cfg *config.Config, dir string, check func(*config.Config) erro
 	return nil
 }
 
-// nextStep says what to do with the directory that writeImport has made.
+// nextStep returns instructions for using the directory that writeImport has created.
 func nextStep(cfg *config.Config, dir string) (text string) {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
@@ -139,7 +139,7 @@ func nextStep(cfg *config.Config, dir string) (text string) {
 	if cfg.DataDir != filepath.Join(dir, importedData) {
 		text = "The data stay in " + cfg.DataDir + ", where Linnet has left them. Stop the broker that uses them.\n"
 	}
-	if admitsNobody(cfg) {
+	if allListenersDisabled(cfg) {
 		return text + "Wrote " + name + ", but no client can connect with it. Fix what is reported above and import again, or edit the file.\n"
 	}
 	return text + "To start the broker: linnet -c " + name + "\n"

@@ -57,7 +57,7 @@ func (im *importer) closeListener(l *config.Listener, path, name, what string) {
 // disable is like closeListener, but does not report it. It returns false for a listener that is not for
 // clients.
 func (im *importer) disable(l *config.Listener, path, why string) bool {
-	if host, port, err := net.SplitHostPort(l.Address); err == nil && l.Protocol != config.Unix && !local(host) {
+	if host, port, err := net.SplitHostPort(l.Address); err == nil && l.Protocol != config.Unix && !isLocalHost(host) {
 		l.Address = net.JoinHostPort("127.0.0.1", port)
 	}
 	if !l.ForClients() {
@@ -71,8 +71,8 @@ func (im *importer) disable(l *config.Listener, path, why string) bool {
 	return true
 }
 
-// admitsNobody reports whether all listeners for clients are disabled.
-func admitsNobody(c *config.Config) bool {
+// allListenersDisabled reports whether all listeners for clients are disabled.
+func allListenersDisabled(c *config.Config) bool {
 	return !slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
 		return l.ForClients() && (!l.IgnoreUsers || l.TLS.Identity != "" || cmp.Or(l.Anonymous, c.Access.Anonymous) != config.Nobody)
 	})
@@ -89,28 +89,28 @@ func (im *importer) closeAllListeners(what string) {
 	}
 }
 
-// openAdmin warns about the management API when it takes over the address of another broker's API.
+// openAdmin warns about the management API when it inherits the address of another broker's API.
 func (im *importer) openAdmin(key string) {
 	im.note("admin.address", "The address of %s's %s. Linnet's default is %s, for programs of this machine only.", im.Broker, key, config.DefaultAdmin)
 	im.warnOpenAdmin(key)
 }
 
-// warnOpenAdmin warns the importing user that other machines can reach the management API.
+// warnOpenAdmin warns the user if the management API is reachable from other hosts.
 func (im *importer) warnOpenAdmin(key string) {
 	host, _, _ := net.SplitHostPort(im.Config.Admin.Address) // Validate reports an error
-	if !local(host) {
+	if !isLocalHost(host) {
 		im.warn("the management API is at %s, as %s of %s was, where other machines reach it. It asks for a login.", im.Config.Admin.Address, key, im.Broker)
 	}
 }
 
-// listen adds a listener, and returns it and its path.
-func (im *importer) listen(l config.Listener) (added *config.Listener, path string) {
+// addListener adds a listener, and returns it and its path.
+func (im *importer) addListener(l config.Listener) (added *config.Listener, path string) {
 	im.Config.Listeners = append(im.Config.Listeners, l)
 	last := len(im.Config.Listeners) - 1
 	return &im.Config.Listeners[last], config.Element("listeners", last)
 }
 
-// protocolOf is the protocol of a listener with or without WebSocket and TLS.
+// protocolOf returns the protocol of a listener with or without WebSocket and TLS.
 func protocolOf(web, secure bool) string {
 	switch {
 	case web && secure:
@@ -123,7 +123,7 @@ func protocolOf(web, secure bool) string {
 	return config.TCP
 }
 
-// openWebSocket makes a WebSocket listener as permissive as those brokers are.
+// openWebSocket makes a WebSocket listener accept any path and origin, as the imported broker does.
 func (im *importer) openWebSocket(l *config.Listener, path string) {
 	l.Path, l.Origins = "*", []string{"*"}
 	im.note(path+".path", "%s accepts every path; name the one your clients use, like /mqtt.", im.Broker)
@@ -133,7 +133,7 @@ func (im *importer) openWebSocket(l *config.Listener, path string) {
 // restriction names a setting that restricts access, and what to use instead.
 func restriction(what, remedy string) string { return what + " (use " + remedy + ")" }
 
-// local reports whether an address is reachable only from localhost.
-func local(host string) bool {
+// isLocalHost reports whether a host is a loopback address or the path of a Unix socket.
+func isLocalHost(host string) bool {
 	return loopback.Host(host) || strings.HasPrefix(host, "/")
 }

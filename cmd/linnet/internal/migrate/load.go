@@ -13,11 +13,10 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// Load is the configuration of a process: the defaults, then the file, then the
-// environment, written NAME=value. Without a name the variable LINNET_CONFIG names the
-// file; without that there is none. The file may be Mosquitto's or hmq's, too. All
-// errors are returned together, as config.Problems. The caller puts flags on top and
-// calls Validate.
+// Load returns the configuration of a process: the defaults, overridden by the file, then by environ
+// (NAME=value entries). If name is empty, LINNET_CONFIG names the file, and if that is unset there is no
+// file. The file may also be Mosquitto's or hmq's. All errors are returned together, as config.Problems. The
+// caller applies flags and calls Validate.
 func Load(name string, environ []string) (*config.Config, error) {
 	if name == "" {
 		name = FileVariable(environ)
@@ -32,7 +31,7 @@ func Load(name string, environ []string) (*config.Config, error) {
 	return parse(name, text, environ)
 }
 
-// FileVariable is the value of LINNET_CONFIG.
+// FileVariable returns the value of LINNET_CONFIG.
 func FileVariable(environ []string) string {
 	var name string
 	for _, entry := range environ {
@@ -47,7 +46,7 @@ func FileVariable(environ []string) string {
 func parse(name string, text []byte, environ []string) (*config.Config, error) {
 	if theirs := textfile.Lines(text); isMosquitto(name, theirs) { // its comments may be in any encoding
 		im := newImporter(Mosquitto, name)
-		return im.run(im.mosquitto(theirs), environ)
+		return im.applyEnvironment(im.mosquitto(theirs), environ)
 	}
 	text, err := textfile.Decode(name, text)
 	if err != nil {
@@ -55,11 +54,11 @@ func parse(name string, text []byte, environ []string) (*config.Config, error) {
 	}
 	if isObject(text) {
 		im := newImporter(HMQ, name)
-		return im.run(im.hmqAsItIs(text), environ)
+		return im.applyEnvironment(im.hmqDirect(text), environ)
 	}
 	c, err := config.Parse(name, text, environ...)
 	if errs, ok := errors.AsType[config.Problems](err); ok {
-		if broker := brokerOf(name, text); broker != "" {
+		if broker := detectBroker(name, text); broker != "" {
 			like := config.Problem{At: name, Text: fmt.Sprintf("this looks like a file of %s: linnet config import %s %s prints the equivalent", broker, broker, name)}
 			return nil, append(config.Problems{like}, errs...)
 		}
@@ -67,9 +66,9 @@ func parse(name string, text []byte, environ []string) (*config.Config, error) {
 	return c, err
 }
 
-// run applies the environment on top of an import, given the import's error. Every
-// listener counts as requested: none is skipped because its port is taken.
-func (im *importer) run(err error, environ []string) (*config.Config, error) {
+// applyEnvironment applies the environment on top of an import, unless err reports that the import failed.
+// Every listener is treated as explicitly requested, so none is skipped because its port is in use.
+func (im *importer) applyEnvironment(err error, environ []string) (*config.Config, error) {
 	if err == nil {
 		err = im.Config.Overlay(environ)
 	}
@@ -82,9 +81,8 @@ func (im *importer) run(err error, environ []string) (*config.Config, error) {
 	return im.Config, nil
 }
 
-// isMosquitto reports whether a file is a mosquitto.conf: by its name, or by its lines. The
-// first significant line has no colon after its first word, unlike YAML, and one of them is a
-// setting.
+// isMosquitto reports whether a file is a mosquitto.conf: by its name, or by its lines. The first significant
+// line has no colon after its first word, unlike YAML, and some line is a Mosquitto setting.
 func isMosquitto(name string, text []byte) bool {
 	if filepath.Base(name) == "mosquitto.conf" {
 		return true
@@ -117,9 +115,9 @@ var topKeys = map[string][]string{
 	Comqtt: {"storage-way:", "bridge-way:", "auth:", "mqtt:", "redis:", "pprof-enable:"},
 }
 
-// brokerOf names the broker whose file a string in YAML seems to be, "" if none: it has one of
-// the broker's keys, and no others that the broker would not take.
-func brokerOf(name string, text []byte) string {
+// detectBroker returns the broker that a YAML file seems to belong to, or "". The file must have one of that
+// broker's topKeys, and no key that the broker would reject.
+func detectBroker(name string, text []byte) string {
 	for _, broker := range []string{GMQTT, Comqtt} {
 		for line := range strings.Lines(string(text)) {
 			if !slices.ContainsFunc(topKeys[broker], func(start string) bool { return strings.HasPrefix(line, start) }) {

@@ -19,30 +19,30 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// mosquittoFile is what is gathered from a mosquitto.conf and the files that it
-// includes. The meaning of their lines comes from mosquitto.conf(5) and, where
-// that is silent, by Mosquitto's src/conf.c, of version 2.0 where 2.1 differs.
+// mosquittoFile collects the settings of a mosquitto.conf and the files that it includes. Their meaning comes
+// from mosquitto.conf(5) and, where that is silent, from Mosquitto's src/conf.c. Where versions 2.0 and 2.1
+// differ, 2.0 is followed.
 type mosquittoFile struct {
 	im       *importer
 	settings map[string]mosquittoSetting
 	problems config.Problems
-	at       config.Place // of the line being read
+	at       config.Place // position of the line being read
 
-	first     *mosquittoListener   // whose settings come before any "listener" line of a file
-	listeners []*mosquittoListener // from the "listener" lines, followed by first if it is opened
-	current   *mosquittoListener
-	reachable bool // a line specifies where to listen; otherwise Mosquitto serves localhost only
+	defaultListener *mosquittoListener   // the default listener, whose settings come before any "listener" line of a file
+	listeners       []*mosquittoListener // from the "listener" lines, followed by defaultListener if it is opened
+	current         *mosquittoListener
+	reachable       bool // a line specifies where to listen; otherwise Mosquitto serves localhost only
 
-	perListener bool              // settings about access are of the current listener
-	secured     bool              // an access setting has been seen
-	above       []string          // lines with one of the first listener, perListener
-	security    mosquittoSecurity // of all listeners, unless perListener
-	plugins     map[string]string // files by the names that plugin_load gives them
-	options     map[string]string // of plugins
-	goAuth      bool              // mosquitto-go-auth is one of them
-	prefix      string            // clientid_prefixes: there is one
-	bridge      *mosquittoBridge  // from the last "connection" line of a file
-	bridges     []*mosquittoBridge
+	perListener        bool              // access settings apply to the current listener
+	accessSeen         bool              // an access setting has been seen
+	defaultAccessLines []string          // with perListener, the lines that have access settings of the default listener
+	security           mosquittoSecurity // applies to all listeners, unless perListener
+	plugins            map[string]string // plugin_load name to file
+	options            map[string]string // plugin options
+	goAuth             bool              // the mosquitto-go-auth plugin is loaded
+	prefix             string            // clientid_prefixes, which has a single value
+	bridge             *mosquittoBridge  // from the last "connection" line of a file
+	bridges            []*mosquittoBridge
 
 	logs, levels []string // log_dest and log_type
 	database     struct {
@@ -51,41 +51,41 @@ type mosquittoFile struct {
 	}
 }
 
-// mosquittoSecurity are settings about access.
+// mosquittoSecurity holds access settings.
 type mosquittoSecurity struct {
-	anonymous        string   // one of our rules, "" if nothing is said
-	passwords, rules string   // files
-	restrictions     []string // restrictions on clients that cannot be expressed here
+	anonymous             string   // one of our access.anonymous values; "" if not set
+	passwordFile, aclFile string   // paths of password_file and acl_file
+	restrictions          []string // restrictions on clients that cannot be expressed here
 }
 
 type mosquittoListener struct {
-	at           config.Place // of its line
-	given        bool         // it has a setting, so the first listener is opened
-	port         int64        // 0: host is the path of a Unix socket
-	host         string
-	protocol     string
-	tls          config.Certificates
-	authorities  string // capath
-	origins      []string
-	proxy        bool
-	connections  int
-	qos          byte
-	security     mosquittoSecurity
-	named        bool     // client identifiers are user names
-	restrictions []string // as in mosquittoSecurity
+	at                 config.Place // position of its "listener" line
+	configured         bool         // it has a setting, which makes Mosquitto open the default listener
+	port               int64        // 0: host is the path of a Unix socket
+	host               string
+	protocol           string
+	tls                config.Certificates
+	caPath             string // capath
+	origins            []string
+	proxy              bool
+	connections        int
+	qos                byte
+	security           mosquittoSecurity
+	usernameAsClientID bool     // use_username_as_clientid
+	restrictions       []string // as in mosquittoSecurity
 }
 
 func newMosquittoListener() *mosquittoListener { return &mosquittoListener{protocol: "mqtt", qos: 2} }
 
 // mosquitto reads a mosquitto.conf.
 func (im *importer) mosquitto(text []byte) error {
-	m := &mosquittoFile{im: im, settings: mosquittoSettings(), first: newMosquittoListener(), plugins: map[string]string{}, options: map[string]string{}}
+	m := &mosquittoFile{im: im, settings: mosquittoSettings(), defaultListener: newMosquittoListener(), plugins: map[string]string{}, options: map[string]string{}}
 	c := im.Config
 	c.Capabilities.MaximumInflight = 20
-	c.Capabilities.MaximumPacketSize = 0 // not given yet
+	c.Capabilities.MaximumPacketSize = 0 // not set yet
 	c.Queues.MaximumDurableQueueMessages = 1000
 	m.read(im.File, text)
-	m.collisions()
+	m.checkPortCollisions()
 	if err := m.problems.Err(); err != nil {
 		return err
 	}
@@ -93,20 +93,20 @@ func (im *importer) mosquitto(text []byte) error {
 		c.Capabilities.MaximumPacketSize = config.MaxPacketSize
 		im.note("capabilities.maximum_packet_size", "Mosquitto 2.0 has no limit, so this is the largest that MQTT knows; that of 2.1 is 2000000B.")
 	}
-	m.databases()
-	m.listen()
-	m.bridging()
-	m.logging()
-	m.stored()
+	m.importGoAuth()
+	m.importListeners()
+	m.importBridges()
+	m.importLogging()
+	m.importPersistence()
 	c.Capabilities.Compatibilities.MosquittoSys, c.Capabilities.Compatibilities.LongClientIDs = true, true
 	c.Access.PartialSubscriptions = c.Access.ACLFile != "" || slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.ACLFile != "" })
 	return nil
 }
 
-// read reads a file. Each begins with the first listener.
+// read reads a file. At the start of each file, the default listener is the current one.
 func (m *mosquittoFile) read(name string, text []byte) {
 	at, current, bridge := m.at, m.current, m.bridge
-	m.current, m.bridge = m.first, nil
+	m.current, m.bridge = m.defaultListener, nil
 	n := 0
 	for line := range bytes.Lines(text) {
 		n++
@@ -127,7 +127,7 @@ func (m *mosquittoFile) line(line string) {
 	}
 	set := m.settings[name]
 	switch {
-	case strings.HasPrefix(name, "auth_opt_"), strings.HasPrefix(name, "plugin_opt_"): // of a plugin, which was already reported
+	case strings.HasPrefix(name, "auth_opt_"), strings.HasPrefix(name, "plugin_opt_"): // a plugin option; the plugin was already reported
 		m.option(name, value)
 	case set == nil:
 		m.fail(name, "Mosquitto has no such setting%s", m.suggestSetting(name))
@@ -162,8 +162,7 @@ func (m *mosquittoFile) where() string {
 	return fmt.Sprintf("%s:%d", m.at.File, m.at.Line)
 }
 
-// include reads the files of a directory in Mosquitto's order. A file that is
-// included includes no others.
+// include reads the files of a directory in Mosquitto's order. Nested includes are ignored.
 func (m *mosquittoFile) include(dir string) {
 	if m.at.File != m.im.File {
 		return
@@ -187,8 +186,8 @@ func (m *mosquittoFile) include(dir string) {
 	}
 }
 
-// mosquittoOrder is the order of letters in the names of files: a capital comes right
-// before its lowercase letter.
+// mosquittoOrder compares the letters of file names as Mosquitto does: a capital comes right before its
+// lowercase letter.
 func mosquittoOrder(a, b byte) int {
 	return cmp.Or(cmp.Compare(unicode.ToUpper(rune(a)), unicode.ToUpper(rune(b))), cmp.Compare(a, b))
 }
@@ -203,18 +202,18 @@ func globEscape(path string) string {
 
 // access returns the access settings that a line applies to.
 func (m *mosquittoFile) access() *mosquittoSecurity {
-	m.secured = true
+	m.accessSeen = true
 	if !m.perListener {
 		return &m.security
 	}
-	if line := m.where(); m.current == m.first && !slices.Contains(m.above, line) {
-		m.above = append(m.above, line)
+	if line := m.where(); m.current == m.defaultListener && !slices.Contains(m.defaultAccessLines, line) {
+		m.defaultAccessLines = append(m.defaultAccessLines, line)
 	}
 	return &m.current.security
 }
 
-// stored makes a new store start with Mosquitto's stored data.
-func (m *mosquittoFile) stored() {
+// importPersistence makes a new store start with Mosquitto's stored data.
+func (m *mosquittoFile) importPersistence() {
 	if m.database.dir != "" {
 		m.im.Place = filepath.Join(m.database.dir, config.MosquittoData)
 		m.im.Stays = config.KeepDefaultData(m.im.Place)
@@ -238,8 +237,8 @@ func (m *mosquittoFile) stored() {
 	}
 }
 
-// logging configures the log from log_dest and log_type.
-func (m *mosquittoFile) logging() {
+// importLogging configures the log from log_dest and log_type.
+func (m *mosquittoFile) importLogging() {
 	l := &m.im.Config.Log
 	console := false
 	for _, dest := range m.logs {
@@ -270,12 +269,12 @@ func (m *mosquittoFile) logging() {
 	}
 	if lo < len(mosquittoLevels) {
 		l.Level = mosquittoLevels[lo].level
-	} else if len(m.levels) > 0 { // none
+	} else if len(m.levels) > 0 { // log_type none
 		l.Output, l.File = "off", ""
 	}
 }
 
-// mosquittoLevels are Mosquitto's kinds of log lines, by the level that has them.
+// mosquittoLevels maps our log levels to Mosquitto's log types.
 var mosquittoLevels = []struct {
 	level string
 	words []string

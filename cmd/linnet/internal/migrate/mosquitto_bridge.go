@@ -13,17 +13,17 @@ import (
 // mosquittoBridge holds the settings that follow a "connection" line.
 type mosquittoBridge struct {
 	config.Bridge
-	name       string
-	password   string
-	addresses  []string // host:port
-	secure     bool
-	states     bool // notifications
-	statesHere bool // notifications_local_only
-	unequalled []string
+	name               string
+	password           string
+	addresses          []string // host:port
+	secure             bool
+	notifications      bool // notifications
+	localNotifications bool // notifications_local_only
+	unsupported        []string
 }
 
 func (m *mosquittoFile) connection(_, name string) {
-	b := &mosquittoBridge{Bridge: config.NewBridge(), name: name, states: true}
+	b := &mosquittoBridge{Bridge: config.NewBridge(), name: name, notifications: true}
 	b.Name = strings.Map(func(r rune) rune {
 		if config.ValidBridgeName(string(r)) != nil {
 			return '-'
@@ -35,8 +35,8 @@ func (m *mosquittoFile) connection(_, name string) {
 	m.bridges = append(m.bridges, b)
 }
 
-// ofBridge wraps a setting that belongs to the preceding "connection" line.
-func ofBridge(setting func(b *mosquittoBridge) mosquittoSetting) mosquittoSetting {
+// bridgeSetting wraps a setting that belongs to the preceding "connection" line.
+func bridgeSetting(setting func(b *mosquittoBridge) mosquittoSetting) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if m.bridge == nil {
 			m.fail(name, "it is about a bridge: write it behind a line that begins with connection")
@@ -46,42 +46,44 @@ func ofBridge(setting func(b *mosquittoBridge) mosquittoSetting) mosquittoSettin
 	}
 }
 
-func textOfBridge(to func(b *mosquittoBridge) *string) mosquittoSetting {
-	return ofBridge(func(b *mosquittoBridge) mosquittoSetting { return rest(func(*mosquittoFile) *string { return to(b) }) })
-}
-
-func onOffOfBridge(set func(b *mosquittoBridge, on bool)) mosquittoSetting {
-	return ofBridge(func(b *mosquittoBridge) mosquittoSetting {
-		return onOff(func(_ *mosquittoFile, on bool) { set(b, on) })
+func bridgeString(to func(b *mosquittoBridge) *string) mosquittoSetting {
+	return bridgeSetting(func(b *mosquittoBridge) mosquittoSetting {
+		return stringSetting(func(*mosquittoFile) *string { return to(b) })
 	})
 }
 
-func countOfBridge(lo, hi int64, set func(b *mosquittoBridge, n int64)) mosquittoSetting {
-	return ofBridge(func(b *mosquittoBridge) mosquittoSetting {
-		return count(math.MinInt32, math.MaxUint32, func(_ *mosquittoFile, n int64) { set(b, min(max(n, lo), hi)) })
+func bridgeBool(set func(b *mosquittoBridge, on bool)) mosquittoSetting {
+	return bridgeSetting(func(b *mosquittoBridge) mosquittoSetting {
+		return boolSetting(func(_ *mosquittoFile, on bool) { set(b, on) })
 	})
 }
 
-func wordOfBridge(words []string, set func(b *mosquittoBridge, word string)) mosquittoSetting {
-	return ofBridge(func(b *mosquittoBridge) mosquittoSetting {
-		return word(words, func(_ *mosquittoFile, word string) { set(b, word) })
+func bridgeInt(lo, hi int64, set func(b *mosquittoBridge, n int64)) mosquittoSetting {
+	return bridgeSetting(func(b *mosquittoBridge) mosquittoSetting {
+		return intSetting(math.MinInt32, math.MaxUint32, func(_ *mosquittoFile, n int64) { set(b, min(max(n, lo), hi)) })
+	})
+}
+
+func bridgeEnum(words []string, set func(b *mosquittoBridge, word string)) mosquittoSetting {
+	return bridgeSetting(func(b *mosquittoBridge) mosquittoSetting {
+		return enumSetting(words, func(_ *mosquittoFile, word string) { set(b, word) })
 	})
 }
 
 // unsupportedSecurity handles a bridge security setting that has no equivalent. The bridge is omitted.
 func unsupportedSecurity(m *mosquittoFile, name, _ string) {
-	m.bridge.unequalled = append(m.bridge.unequalled, name)
+	m.bridge.unsupported = append(m.bridge.unsupported, name)
 }
 
 // mosquittoBridgeSettings are the settings that follow a "connection" line.
 func mosquittoBridgeSettings() map[string]mosquittoSetting {
-	addresses, seconds := ofBridge(func(b *mosquittoBridge) mosquittoSetting { return b.address }), int64(time.Second)
-	clientID := textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.ClientID })
-	username := textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.Username })
-	password := textOfBridge(func(b *mosquittoBridge) *string { return &b.password })
+	addresses, seconds := bridgeSetting(func(b *mosquittoBridge) mosquittoSetting { return b.address }), int64(time.Second)
+	clientID := bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.ClientID })
+	username := bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.Username })
+	password := bridgeString(func(b *mosquittoBridge) *string { return &b.password })
 	return map[string]mosquittoSetting{
 		"address": addresses, "addresses": addresses,
-		"topic":    ofBridge(func(b *mosquittoBridge) mosquittoSetting { return b.topic }),
+		"topic":    bridgeSetting(func(b *mosquittoBridge) mosquittoSetting { return b.topic }),
 		"clientid": clientID, "remote_clientid": clientID,
 		"username": username, "remote_username": username,
 		"password": password, "remote_password": password,
@@ -89,48 +91,48 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 		"local_username":     ignoredSetting("a bridge needs no login here"),
 		"local_password":     ignoredSetting("a bridge needs no login here"),
 		"local_cleansession": ignoredSetting("what waits for a bridge waits over a restart too"),
-		"cleansession":       onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.CleanStart = on }),
-		"round_robin":        onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.RoundRobin = on }),
-		"try_private":        onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.Private = on }),
-		"keepalive_interval": countOfBridge(5, math.MaxUint16, func(b *mosquittoBridge, n int64) { b.MQTT.KeepAlive = time.Duration(n * seconds) }),
-		"idle_timeout":       countOfBridge(1, 86400, func(b *mosquittoBridge, n int64) { b.MQTT.IdleTimeout = time.Duration(n * seconds) }),
+		"cleansession":       bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.CleanStart = on }),
+		"round_robin":        bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.RoundRobin = on }),
+		"try_private":        bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.Private = on }),
+		"keepalive_interval": bridgeInt(5, math.MaxUint16, func(b *mosquittoBridge, n int64) { b.MQTT.KeepAlive = time.Duration(n * seconds) }),
+		"idle_timeout":       bridgeInt(1, 86400, func(b *mosquittoBridge, n int64) { b.MQTT.IdleTimeout = time.Duration(n * seconds) }),
 		"threshold":          ignoredSetting("a lazy bridge connects for the first message"),
-		"restart_timeout":    ofBridge(func(b *mosquittoBridge) mosquittoSetting { return b.restart }),
-		"start_type":         wordOfBridge([]string{"automatic", "lazy", "once"}, func(b *mosquittoBridge, word string) { b.MQTT.Start = word }),
+		"restart_timeout":    bridgeSetting(func(b *mosquittoBridge) mosquittoSetting { return b.restart }),
+		"start_type":         bridgeEnum([]string{"automatic", "lazy", "once"}, func(b *mosquittoBridge, word string) { b.MQTT.Start = word }),
 
-		"notifications":            onOffOfBridge(func(b *mosquittoBridge, on bool) { b.states = on }),
-		"notifications_local_only": onOffOfBridge(func(b *mosquittoBridge, on bool) { b.statesHere = on }),
-		"notification_topic":       textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.StateTopic }),
+		"notifications":            bridgeBool(func(b *mosquittoBridge, on bool) { b.notifications = on }),
+		"notifications_local_only": bridgeBool(func(b *mosquittoBridge, on bool) { b.localNotifications = on }),
+		"notification_topic":       bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.StateTopic }),
 
-		"bridge_attempt_unsubscribe": onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.Unsubscribe = on }),
-		"bridge_outgoing_retain":     onOffOfBridge(func(b *mosquittoBridge, on bool) { b.MQTT.Retain = on }),
-		"bridge_bind_address":        textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.LocalAddress }),
-		"bridge_max_packet_size": countOfBridge(0, config.MaxPacketSize, func(b *mosquittoBridge, n int64) {
+		"bridge_attempt_unsubscribe": bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.Unsubscribe = on }),
+		"bridge_outgoing_retain":     bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.Retain = on }),
+		"bridge_bind_address":        bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.LocalAddress }),
+		"bridge_max_packet_size": bridgeInt(0, config.MaxPacketSize, func(b *mosquittoBridge, n int64) {
 			if b.MQTT.MaximumPacket = uint32(n); n > 0 {
 				b.MQTT.MaximumPacket = max(uint32(n), 20)
 			}
 		}),
-		"bridge_receive_maximum":         countOfBridge(1, math.MaxUint16, func(b *mosquittoBridge, n int64) { b.MQTT.ReceiveMaximum = uint16(n) }),
-		"bridge_session_expiry_interval": countOfBridge(0, math.MaxUint32, func(b *mosquittoBridge, n int64) { b.MQTT.SessionExpiry = time.Duration(n * seconds) }),
-		"bridge_protocol_version": wordOfBridge([]string{"mqttv50", "mqttv311", "mqttv31"}, func(b *mosquittoBridge, word string) {
+		"bridge_receive_maximum":         bridgeInt(1, math.MaxUint16, func(b *mosquittoBridge, n int64) { b.MQTT.ReceiveMaximum = uint16(n) }),
+		"bridge_session_expiry_interval": bridgeInt(0, math.MaxUint32, func(b *mosquittoBridge, n int64) { b.MQTT.SessionExpiry = time.Duration(n * seconds) }),
+		"bridge_protocol_version": bridgeEnum([]string{"mqttv50", "mqttv311", "mqttv31"}, func(b *mosquittoBridge, word string) {
 			b.MQTT.Version = map[string]string{"mqttv50": "5.0", "mqttv311": "3.1.1", "mqttv31": "3.1"}[word]
 		}),
 
-		"bridge_cafile":           ofBridge(authoritiesOfBridge),
-		"bridge_capath":           ofBridge(authoritiesOfBridge),
-		"bridge_certfile":         textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.CertFile }),
-		"bridge_keyfile":          textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.KeyFile }),
-		"bridge_alpn":             textOfBridge(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.ALPN }),
-		"bridge_tls_use_os_certs": onOffOfBridge(func(b *mosquittoBridge, on bool) { b.secure = b.secure || on }),
-		"bridge_insecure": onOffOfBridge(func(b *mosquittoBridge, on bool) {
+		"bridge_cafile":           bridgeSetting(bridgeCASetting),
+		"bridge_capath":           bridgeSetting(bridgeCASetting),
+		"bridge_certfile":         bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.CertFile }),
+		"bridge_keyfile":          bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.KeyFile }),
+		"bridge_alpn":             bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.ALPN }),
+		"bridge_tls_use_os_certs": bridgeBool(func(b *mosquittoBridge, on bool) { b.secure = b.secure || on }),
+		"bridge_insecure": bridgeBool(func(b *mosquittoBridge, on bool) {
 			b.MQTT.TLS.Verify = map[bool]string{true: "authority", false: "host"}[on]
 		}),
-		"bridge_tls_version": wordOfBridge([]string{"tlsv1.3", "tlsv1.2", "tlsv1.1"}, func(b *mosquittoBridge, word string) {
+		"bridge_tls_version": bridgeEnum([]string{"tlsv1.3", "tlsv1.2", "tlsv1.1"}, func(b *mosquittoBridge, word string) {
 			b.MQTT.TLS.MinimumVersion = map[bool]string{true: "1.3", false: "1.2"}[word == "tlsv1.3"]
 		}),
-		"bridge_psk":          ofBridge(func(*mosquittoBridge) mosquittoSetting { return unsupportedSecurity }),
-		"bridge_identity":     ofBridge(func(*mosquittoBridge) mosquittoSetting { return unsupportedSecurity }),
-		"bridge_require_ocsp": ofBridge(func(*mosquittoBridge) mosquittoSetting { return ifOn(unsupportedSecurity) }),
+		"bridge_psk":          bridgeSetting(func(*mosquittoBridge) mosquittoSetting { return unsupportedSecurity }),
+		"bridge_identity":     bridgeSetting(func(*mosquittoBridge) mosquittoSetting { return unsupportedSecurity }),
+		"bridge_require_ocsp": bridgeSetting(func(*mosquittoBridge) mosquittoSetting { return ifOn(unsupportedSecurity) }),
 
 		"bridge_ciphers": ignoredSetting(noCiphers), "bridge_ciphers_tls1.3": ignoredSetting(noCiphers),
 		"bridge_max_topic_alias":  ignoredSetting("bridges use no aliases"),
@@ -140,10 +142,10 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 	}
 }
 
-// authoritiesOfBridge reads a CA file or directory, which enables TLS.
-func authoritiesOfBridge(b *mosquittoBridge) mosquittoSetting {
+// bridgeCASetting reads a CA file or directory, which enables TLS.
+func bridgeCASetting(b *mosquittoBridge) mosquittoSetting {
 	b.secure = true
-	return rest(func(*mosquittoFile) *string { return &b.MQTT.TLS.CAFile })
+	return stringSetting(func(*mosquittoFile) *string { return &b.MQTT.TLS.CAFile })
 }
 
 // untilComment returns the words of a value, without the trailing comment.
@@ -174,7 +176,7 @@ func (b *mosquittoBridge) address(m *mosquittoFile, name, value string) {
 // topic reads: PATTERN [out|in|both] [QOS] [LOCAL-PREFIX] [REMOTE-PREFIX].
 func (b *mosquittoBridge) topic(m *mosquittoFile, name, value string) {
 	t := config.BridgeTopic{Direction: "out"}
-	if quotes := strings.SplitN(value, `"`, 3); len(quotes) == 3 && quotes[0] == "" { // a filter with blanks, or none
+	if quotes := strings.SplitN(value, `"`, 3); len(quotes) == 3 && quotes[0] == "" { // a filter with spaces, or an empty one
 		t.Filter, value = quotes[1], quotes[2]
 	} else {
 		t.Filter, value, _ = strings.Cut(strings.ReplaceAll(value, "\t", " "), " ")
@@ -218,11 +220,11 @@ func (b *mosquittoBridge) restart(m *mosquittoFile, name, value string) {
 	}
 }
 
-// bridging turns the connections into bridges.
-func (m *mosquittoFile) bridging() {
+// importBridges converts the connections to bridges.
+func (m *mosquittoFile) importBridges() {
 	for _, b := range m.bridges {
-		if len(b.unequalled) > 0 {
-			m.im.skipImportant("connection %s: nothing is bridged, since there is no equivalent of %s: use certificates, and write the bridge yourself.", b.name, strings.Join(b.unequalled, ", "))
+		if len(b.unsupported) > 0 {
+			m.im.skipImportant("connection %s: nothing is bridged, since there is no equivalent of %s: use certificates, and write the bridge yourself.", b.name, strings.Join(b.unsupported, ", "))
 			continue
 		}
 		scheme := "mqtt://"
@@ -234,14 +236,14 @@ func (m *mosquittoFile) bridging() {
 		}
 		b.MQTT.Password = config.NewSecret(b.password)
 		switch {
-		case !b.states:
+		case !b.notifications:
 			b.MQTT.State = "off"
-		case b.statesHere:
+		case b.localNotifications:
 			b.MQTT.State = "here"
 		}
-		// In Mosquitto, topics with prefixes also rename what other topics share unchanged,
-		// whatever their order.
-		slices.SortStableFunc(b.MQTT.Topics, func(im, y config.BridgeTopic) int { return renames(y) - renames(im) })
+		// In Mosquitto, a topic with prefixes also remaps messages that match a topic without any, regardless
+		// of their order. So topics with prefixes go first.
+		slices.SortStableFunc(b.MQTT.Topics, func(a, b config.BridgeTopic) int { return remapRank(b) - remapRank(a) })
 		if b.Name != b.name && b.MQTT.ClientID == "" {
 			m.im.note(config.Element("bridges", len(m.im.Config.Bridges))+".name", "Mosquitto's client identifier ends with %s; give client_id to go on with the session there.", b.name)
 		}
@@ -249,8 +251,8 @@ func (m *mosquittoFile) bridging() {
 	}
 }
 
-// renames is 1 if topics have different names on the other side, else 0.
-func renames(t config.BridgeTopic) int {
+// remapRank returns 1 if a bridge topic has a local or remote prefix, else 0.
+func remapRank(t config.BridgeTopic) int {
 	if t.Local+t.Remote == "" {
 		return 0
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// goAuth reports whether a plugin is mosquitto-go-auth, whose databases Linnet can query.
-func goAuth(file string) bool { return filepath.Base(file) == "go-auth.so" }
+// isGoAuth reports whether a plugin is mosquitto-go-auth, whose databases Linnet can query.
+func isGoAuth(file string) bool { return filepath.Base(file) == "go-auth.so" }
 
-// option keeps an option of a plugin, without the common prefix.
+// option records a plugin option, without the common prefix.
 func (m *mosquittoFile) option(name, value string) {
 	name = strings.TrimPrefix(strings.TrimPrefix(name, "auth_opt_"), "plugin_opt_")
 	m.options[name] = value
@@ -25,13 +25,13 @@ func (m *mosquittoFile) option(name, value string) {
 // goAuthPrefixes are the option prefixes of the backends supported here.
 var goAuthPrefixes = map[string]string{"postgres": "pg_", "mysql": "mysql_", "http": "http_", "redis": "redis_", "files": "files_"}
 
-// databases imports the databases, files and HTTP service of mosquitto-go-auth. Any other
-// backend keeps clients out.
-func (m *mosquittoFile) databases() {
+// importGoAuth imports the databases, files and HTTP service of mosquitto-go-auth. Any other backend is an
+// unsupported access restriction, which disables the listeners.
+func (m *mosquittoFile) importGoAuth() {
 	if !m.goAuth {
 		return
 	}
-	if m.security.passwords != "" || m.security.rules != "" { // in Mosquitto only one of them decides, depending on the version
+	if m.security.passwordFile != "" || m.security.aclFile != "" { // in Mosquitto only one of them decides, depending on the version
 		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so beside password_file or acl_file", useDatabase))
 	}
 	if m.options["use_clientid_as_username"] == "true" {
@@ -152,7 +152,8 @@ func (m *mosquittoFile) checksSuperusers(prefix string) bool {
 
 const keepURLPrivate = "There is a password in it: let only its owner read this file, or put the URL into a file of its own and name that in url_file."
 
-// queries imports the three queries. The one for administrators becomes a column.
+// queries imports the user, superuser and ACL queries. The superuser query becomes a column of the user
+// query.
 func (m *mosquittoFile) queries(s *config.SQLUsers, u url.URL, prefix, path string) {
 	named := func(query string) string {
 		query = strings.TrimSuffix(strings.TrimSpace(query), ";")
@@ -179,7 +180,7 @@ func (m *mosquittoFile) queries(s *config.SQLUsers, u url.URL, prefix, path stri
 	if m.options[prefix+"password"] != "" {
 		m.im.note(path+".url", keepURLPrivate)
 	}
-	if m.textSalts(prefix) {
+	if m.hasTextSalts(prefix) {
 		s.SaltEncoding = "utf-8"
 	}
 }

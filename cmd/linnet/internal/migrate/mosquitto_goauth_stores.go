@@ -11,16 +11,16 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// textSalts reports whether the salts of a backend are not in base64. Its own options count if it
-// names a hasher (hashing/hashing.go of mosquitto-go-auth).
-func (m *mosquittoFile) textSalts(prefix string) bool {
+// hasTextSalts reports whether a backend stores salts as text rather than base64. The backend's own options
+// apply if it names a hasher (hashing/hashing.go of mosquitto-go-auth).
+func (m *mosquittoFile) hasTextSalts(prefix string) bool {
 	if _, own := m.options[prefix+"hasher"]; !own {
 		prefix = ""
 	}
 	return m.options[prefix+"hasher_salt_encoding"] == "utf-8"
 }
 
-// redis imports the backend of that name, with its defaults (backends/redis.go).
+// redis imports go-auth's Redis backend, with its defaults (backends/redis.go).
 func (m *mosquittoFile) redis(r *config.RedisUsers) {
 	option := func(name string) string { return m.options["redis_"+name] }
 	if option("disable_superuser") == "true" || !m.checksSuperusers("redis_") {
@@ -36,24 +36,24 @@ func (m *mosquittoFile) redis(r *config.RedisUsers) {
 		m.im.note("access.redis.url", keepURLPrivate)
 	}
 	r.URL, r.Layout = config.NewSecret("redis://"+at), "go-auth"
-	if m.textSalts("redis_") {
+	if m.hasTextSalts("redis_") {
 		r.SaltEncoding = "utf-8"
 	}
 }
 
-// files imports the backend of that name, whose files look like Mosquitto's.
+// files imports go-auth's files backend, whose files look like Mosquitto's.
 func (m *mosquittoFile) files() {
 	s := &m.security
 	passwords, rules := cmp.Or(m.options["files_password_path"], m.options["password_path"]), cmp.Or(m.options["files_acl_path"], m.options["acl_path"])
 	switch what, remedy := findACLDifference(rules); {
 	case passwords == "":
 		s.restrictions = append(s.restrictions, restriction("go-auth.so without files_password_path", "password_file"))
-	case m.textSalts("files_"):
+	case m.hasTextSalts("files_"):
 		s.restrictions = append(s.restrictions, restriction("a password file of go-auth.so with hasher_salt_encoding utf-8", "salts in base64, or "+useDatabase))
 	case what != "":
 		s.restrictions = append(s.restrictions, restriction(what, remedy))
 	default:
-		s.passwords, s.rules = passwords, rules
+		s.passwordFile, s.aclFile = passwords, rules
 	}
 }
 

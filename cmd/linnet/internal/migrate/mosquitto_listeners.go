@@ -11,22 +11,22 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// listen builds the listeners and access settings from what was gathered.
-func (m *mosquittoFile) listen() {
+// importListeners builds the listeners and access settings from what was gathered.
+func (m *mosquittoFile) importListeners() {
 	c := m.im.Config
 	c.Listeners = nil
 	switch {
 	case !m.reachable:
-		m.first.host, m.first.port = "127.0.0.1", 1883
-		m.listeners = []*mosquittoListener{m.first}
-	case m.first.given:
-		m.first.port = cmp.Or(m.first.port, 1883)
-		m.listeners = append(m.listeners, m.first)
+		m.defaultListener.host, m.defaultListener.port = "127.0.0.1", 1883
+		m.listeners = []*mosquittoListener{m.defaultListener}
+	case m.defaultListener.configured:
+		m.defaultListener.port = cmp.Or(m.defaultListener.port, 1883)
+		m.listeners = append(m.listeners, m.defaultListener)
 	default:
-		m.warnUnusedFile("password_file", m.first.security.passwords)
-		m.warnUnusedFile("acl_file", m.first.security.rules)
+		m.warnUnusedFile("password_file", m.defaultListener.security.passwordFile)
+		m.warnUnusedFile("acl_file", m.defaultListener.security.aclFile)
 	}
-	c.Access.PasswordFile, c.Access.ACLFile = m.security.passwords, m.security.rules
+	c.Access.PasswordFile, c.Access.ACLFile = m.security.passwordFile, m.security.aclFile
 	if m.prefix != "" && !strings.ContainsAny(m.prefix, "*%") {
 		c.Access.ClientIDs = m.prefix + "*"
 	}
@@ -40,17 +40,18 @@ func (m *mosquittoFile) listen() {
 	m.hoistAnonymous()
 }
 
-// collisions finds "listener" lines for the port that settings above them have opened.
-func (m *mosquittoFile) collisions() {
+// checkPortCollisions rejects a "listener" line that uses the port of the default listener, if earlier
+// settings have opened that listener.
+func (m *mosquittoFile) checkPortCollisions() {
 	for _, l := range m.listeners {
-		if m.first.given && l.port == cmp.Or(m.first.port, 1883) && l.host == m.first.host {
+		if m.defaultListener.configured && l.port == cmp.Or(m.defaultListener.port, 1883) && l.host == m.defaultListener.host {
 			m.at = l.at
 			m.fail("listener", "the default listener is at this port, since settings of a listener stand above this line: write them below")
 		}
 	}
 }
 
-// warnUnusedFile warns about a file that belongs to the first listener, if that is not opened.
+// warnUnusedFile warns about a file that is set for the default listener, when that listener is not opened.
 func (m *mosquittoFile) warnUnusedFile(name, file string) {
 	if file != "" {
 		m.im.warn("%s %s: with per_listener_settings it is of the default listener, which there is not.", name, file)
@@ -66,10 +67,10 @@ func (m *mosquittoFile) securityOf(l *mosquittoListener) mosquittoSecurity {
 	}
 	s.restrictions = slices.Concat(l.restrictions, s.restrictions)
 	s.anonymous = cmp.Or(l.security.anonymous, s.anonymous)
-	if m.goAuth { // which refuses clients without a user name, whatever allow_anonymous says
+	if m.goAuth { // go-auth rejects clients without a user name, regardless of allow_anonymous
 		s.anonymous = config.Nobody
 	}
-	if l.named && m.prefix != "" {
+	if l.usernameAsClientID && m.prefix != "" {
 		s.restrictions = append(s.restrictions, restriction("use_username_as_clientid beside clientid_prefixes", "one of them"))
 	}
 	switch {
@@ -92,9 +93,9 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 		rule = config.Loopback
 	}
 	what, name := strings.Join(s.restrictions, ", "), l.name()
-	if what != "" && !local(l.host) {
+	if what != "" && !isLocalHost(l.host) {
 		if slices.ContainsFunc(m.listeners, func(o *mosquittoListener) bool {
-			return o != l && o.port == l.port && (o.host == "" || local(o.host))
+			return o != l && o.port == l.port && (o.host == "" || isLocalHost(o.host))
 		}) {
 			m.im.skipImportant("listener %s: it is left out, since there is no equivalent of %s.", name, what)
 			return
@@ -105,13 +106,13 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	if l.port == 0 {
 		protocol, address = config.Unix, l.host
 	}
-	out, path := m.im.listen(config.NewListener("", protocol, address))
+	out, path := m.im.addListener(config.NewListener("", protocol, address))
 	m.im.Config.Locate(path, l.at)
 	out.Anonymous, out.Connections, out.ProxyProtocol, out.MaximumQoS = rule, l.connections, l.proxy, l.qos
 	if m.perListener {
-		out.PasswordFile, out.ACLFile = s.passwords, s.rules
+		out.PasswordFile, out.ACLFile = s.passwordFile, s.aclFile
 	}
-	if l.named && what == "" {
+	if l.usernameAsClientID && what == "" {
 		out.ClientIDs = "%u"
 		m.im.warn("listener %s: clients whose identifier is not their user name are refused, though Mosquitto gives it to them (use_username_as_clientid): change it in the clients.", name)
 	}
@@ -132,24 +133,24 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	case what != "":
 		m.im.closeListener(out, path, name, what)
 	case rule != config.Nobody || m.goAuth:
-	case !m.reachable, s.anonymous == "" && m.perListener && l == m.first: // contrary to its manual
+	case !m.reachable, s.anonymous == "" && m.perListener && l == m.defaultListener: // contrary to its manual
 		m.im.warn("listener %s: clients without a user name are refused, though Mosquitto 2.0 admits them at its default listener: to admit them, write allow_anonymous true.", name)
-	case s.passwords == "" && l.tls.Identity == "":
-		m.warnOfNobody(name)
+	case s.passwordFile == "" && l.tls.Identity == "":
+		m.warnNoAccess(name)
 	}
 }
 
-// warnOfNobody warns about a listener that admits nobody because the file has no access
-// settings for it. They may be in the wrong place.
-func (m *mosquittoFile) warnOfNobody(name string) {
+// warnNoAccess warns about a listener that rejects all clients because the file has no access settings for
+// it. They may be in the wrong place.
+func (m *mosquittoFile) warnNoAccess(name string) {
 	remedy := "add one of them."
-	if len(m.above) > 0 {
-		remedy = fmt.Sprintf("with per_listener_settings, what stands above the line listener (%s) is for the default listener: write it below.", strings.Join(m.above, ", "))
+	if len(m.defaultAccessLines) > 0 {
+		remedy = fmt.Sprintf("with per_listener_settings, what stands above the line listener (%s) is for the default listener: write it below.", strings.Join(m.defaultAccessLines, ", "))
 	}
 	m.im.warn("listener %s: nobody is admitted, as in Mosquitto, since it has neither password_file nor allow_anonymous true: %s", name, remedy)
 }
 
-// name is what its line says.
+// name returns the listener's port and host, as in its "listener" line.
 func (l *mosquittoListener) name() string {
 	return strings.TrimSpace(strconv.FormatInt(l.port, 10) + " " + l.host)
 }
@@ -160,7 +161,7 @@ func (m *mosquittoFile) certificates(l *mosquittoListener) config.Certificates {
 	c.MinimumVersion = cmp.Or(c.MinimumVersion, "1.2")
 	c.ChainFile = c.CAFile
 	c.IgnoreUsername = c.Identity != ""
-	c.CAFile = cmp.Or(c.CAFile, l.authorities)
+	c.CAFile = cmp.Or(c.CAFile, l.caPath)
 	if c.VerifyClient == "" {
 		c.CAFile, c.CRLFile = "", ""
 	}
@@ -174,14 +175,14 @@ func (m *mosquittoFile) api(l *mosquittoListener) {
 		m.im.skipMinor("listener %s: there is one management API, at admin.address.", l.name())
 		return
 	}
-	if len(l.restrictions) > 0 && !local(l.host) {
+	if len(l.restrictions) > 0 && !isLocalHost(l.host) {
 		m.im.skipImportant("listener %s: only this machine reaches the management API, since there is no equivalent of %s.", l.name(), strings.Join(l.restrictions, ", "))
 		l.host = "127.0.0.1"
 	}
 	a.Address = net.JoinHostPort(l.host, strconv.FormatInt(l.port, 10))
 	if l.tls.CertFile != "" {
 		a.TLS = m.certificates(l)
-		a.TLS.Identity, a.TLS.IgnoreUsername = "", false // of clients
+		a.TLS.Identity, a.TLS.IgnoreUsername = "", false // these apply only to MQTT clients
 	}
 	m.im.openAdmin("http_api")
 }
@@ -195,7 +196,7 @@ func (m *mosquittoFile) hoistAnonymous() {
 	if same && len(c.Listeners) > 0 && c.Listeners[0].Anonymous != usual {
 		c.Access.Anonymous = c.Listeners[0].Anonymous
 		if !c.Listeners[0].IgnoreUsers { // a disabled listener has its own note
-			m.explain("access", c.Access.Anonymous)
+			m.noteAnonymous("access", c.Access.Anonymous)
 		}
 	}
 	for i := range c.Listeners {
@@ -205,7 +206,7 @@ func (m *mosquittoFile) hoistAnonymous() {
 		}
 		path := config.Element("listeners", i)
 		if !l.IgnoreUsers {
-			m.explain(path, l.Anonymous)
+			m.noteAnonymous(path, l.Anonymous)
 		}
 		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" && c.KnowsUsers() {
 			if l.ClientIDs != "" {
@@ -224,8 +225,8 @@ func (m *mosquittoFile) hoistAnonymous() {
 	}
 }
 
-// explain says where a rule for clients without credentials comes from.
-func (m *mosquittoFile) explain(path, rule string) {
+// noteAnonymous adds a note that explains the setting for anonymous clients.
+func (m *mosquittoFile) noteAnonymous(path, rule string) {
 	switch {
 	case rule == config.Everybody:
 		m.im.note(path+".anonymous", "Mosquitto admits everybody here. Linnet's default is loopback: clients of this machine only.")

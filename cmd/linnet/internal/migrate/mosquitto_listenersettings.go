@@ -10,26 +10,26 @@ import (
 
 // mosquittoListenerSettings are the settings of the current listener.
 func mosquittoListenerSettings() map[string]mosquittoSetting {
-	qos := count(0, 2, func(m *mosquittoFile, n int64) {
-		m.current.qos, m.current.given = byte(n), m.current.given || n < 2
+	qos := intSetting(0, 2, func(m *mosquittoFile, n int64) {
+		m.current.qos, m.current.configured = byte(n), m.current.configured || n < 2
 	})
 	return map[string]mosquittoSetting{
 		"listener": mosquittoListenerLine,
-		"port": count(1, math.MaxUint16, func(m *mosquittoFile, n int64) {
-			m.reachable, m.first.given, m.first.port = true, true, n
+		"port": intSetting(1, math.MaxUint16, func(m *mosquittoFile, n int64) {
+			m.reachable, m.defaultListener.configured, m.defaultListener.port = true, true, n
 		}),
-		"bind_address": rest(func(m *mosquittoFile) *string {
-			m.reachable, m.first.given = true, true
-			return &m.first.host
+		"bind_address": stringSetting(func(m *mosquittoFile) *string {
+			m.reachable, m.defaultListener.configured = true, true
+			return &m.defaultListener.host
 		}),
-		"protocol": word([]string{"mqtt", "websockets", "http_api"}, func(m *mosquittoFile, word string) {
-			m.current.protocol, m.current.given = word, m.current.given || word != "mqtt"
+		"protocol": enumSetting([]string{"mqtt", "websockets", "http_api"}, func(m *mosquittoFile, word string) {
+			m.current.protocol, m.current.configured = word, m.current.configured || word != "mqtt"
 		}),
-		"max_connections": count(math.MinInt32, math.MaxInt32, func(m *mosquittoFile, n int64) {
-			m.current.connections, m.current.given = int(unlimited(n, 0)), m.current.given || n >= 0
+		"max_connections": intSetting(math.MinInt32, math.MaxInt32, func(m *mosquittoFile, n int64) {
+			m.current.connections, m.current.configured = int(orUnlimited(n, 0)), m.current.configured || n >= 0
 		}),
 		"max_qos": qos, "maximum_qos": qos,
-		"max_topic_alias": count(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
+		"max_topic_alias": intSetting(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
 			c := &m.im.Config.Capabilities
 			c.TopicAliasMaximum = max(c.TopicAliasMaximum, uint16(n))
 		}),
@@ -40,7 +40,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 			}
 			m.current.origins = append(m.current.origins, value)
 		},
-		"enable_proxy_protocol":    count(1, 2, here(func(l *mosquittoListener, _ int64) { l.proxy = true })),
+		"enable_proxy_protocol":    intSetting(1, 2, onCurrentListener(func(l *mosquittoListener, _ int64) { l.proxy = true })),
 		"http_dir":                 ignoredSetting("files are not served"),
 		"accept_protocol_versions": warnedSetting("capabilities.minimum_protocol_version is for all listeners"),
 
@@ -48,7 +48,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 		"keyfile":  listenerFile(func(l *mosquittoListener) *string { return &l.tls.KeyFile }),
 		"crlfile":  listenerFile(func(l *mosquittoListener) *string { return &l.tls.CRLFile }),
 		"cafile":   listenerFile(func(l *mosquittoListener) *string { return &l.tls.CAFile }),
-		"capath":   listenerFile(func(l *mosquittoListener) *string { return &l.authorities }),
+		"capath":   listenerFile(func(l *mosquittoListener) *string { return &l.caPath }),
 		"require_certificate": listenerFlag(func(l *mosquittoListener, on bool) {
 			if l.tls.VerifyClient = ""; on {
 				l.tls.VerifyClient = config.Required
@@ -59,7 +59,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 				l.tls.Identity = config.CommonName
 			}
 		}),
-		"tls_version": word([]string{"tlsv1.3", "tlsv1.2", "tlsv1.1", "tlsv1"}, func(m *mosquittoFile, version string) {
+		"tls_version": enumSetting([]string{"tlsv1.3", "tlsv1.2", "tlsv1.1", "tlsv1"}, func(m *mosquittoFile, version string) {
 			switch m.current.tls.MinimumVersion = "1.2"; version {
 			case "tlsv1.3":
 				m.current.tls.MinimumVersion = "1.3"
@@ -75,19 +75,19 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 		"psk_hint":                      unsupportedRestriction("certificates"),
 		"mount_point":                   unsupportedRestriction(useRules),
 		"use_subject_as_username":       ifOn(unsupportedRestriction("use_identity_as_username")),
-		"use_username_as_clientid":      listenerFlag(func(l *mosquittoListener, on bool) { l.named = on }),
+		"use_username_as_clientid":      listenerFlag(func(l *mosquittoListener, on bool) { l.usernameAsClientID = on }),
 		"proxy_protocol_v2_require_tls": ifOn(unsupportedRestriction("a port that the proxy offers with TLS alone")),
 		"bind_interface": func(m *mosquittoFile, name, value string) {
 			if value == "lo" {
-				if m.current.given = true; !local(m.current.host) {
+				if m.current.configured = true; !isLocalHost(m.current.host) {
 					m.current.host = "127.0.0.1"
 				}
 				return
 			}
 			unsupportedRestriction("the address of the interface")(m, name, value)
 		},
-		"socket_domain": word([]string{"ipv4", "ipv6"}, func(m *mosquittoFile, word string) {
-			if m.current.given = true; word == "ipv6" {
+		"socket_domain": enumSetting([]string{"ipv4", "ipv6"}, func(m *mosquittoFile, word string) {
+			if m.current.configured = true; word == "ipv6" {
 				unsupportedRestriction("an IPv6 address")(m, "socket_domain", word)
 			} else if m.current.host == "" {
 				m.current.host = config.DefaultHost

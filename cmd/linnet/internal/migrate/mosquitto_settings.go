@@ -26,21 +26,21 @@ func mosquittoSettings() map[string]mosquittoSetting {
 		"include_dir":           func(m *mosquittoFile, _, dir string) { m.include(dir) },
 		"per_listener_settings": mosquittoPerListener,
 		"connection":            (*mosquittoFile).connection,
-		"retain_available":      onOff(func(m *mosquittoFile, on bool) { m.im.Config.Capabilities.RetainAvailable = on }),
-		"queue_qos0_messages":   onOff(func(m *mosquittoFile, on bool) { m.im.Config.Queues.QoS0 = on }),
-		"sys_interval": count(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
+		"retain_available":      boolSetting(func(m *mosquittoFile, on bool) { m.im.Config.Capabilities.RetainAvailable = on }),
+		"queue_qos0_messages":   boolSetting(func(m *mosquittoFile, on bool) { m.im.Config.Queues.QoS0 = on }),
+		"sys_interval": intSetting(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
 			m.im.Config.Sys.Interval = time.Duration(n) * time.Second
 		}),
-		"persistence":          onOff(func(m *mosquittoFile, on bool) { m.database.kept = on }),
-		"retained_persistence": onOff(func(m *mosquittoFile, on bool) { m.database.kept = on }),
-		"persistence_location": rest(func(m *mosquittoFile) *string { return &m.database.dir }),
-		"persistence_file":     rest(func(m *mosquittoFile) *string { return &m.database.file }),
+		"persistence":          boolSetting(func(m *mosquittoFile, on bool) { m.database.kept = on }),
+		"retained_persistence": boolSetting(func(m *mosquittoFile, on bool) { m.database.kept = on }),
+		"persistence_location": stringSetting(func(m *mosquittoFile) *string { return &m.database.dir }),
+		"persistence_file":     stringSetting(func(m *mosquittoFile) *string { return &m.database.file }),
 		"log_dest": func(m *mosquittoFile, name, value string) {
-			word([]string{"none", "syslog", "stdout", "stderr", "topic", "file", "dlt", "android"}, func(m *mosquittoFile, _ string) {
+			enumSetting([]string{"none", "syslog", "stdout", "stderr", "topic", "file", "dlt", "android"}, func(m *mosquittoFile, _ string) {
 				m.logs = append(m.logs, value)
 			})(m, name, value)
 		},
-		"log_type": word([]string{
+		"log_type": enumSetting([]string{
 			"none", "error", "warning", "notice", "information", "debug", "subscribe", "unsubscribe", "internal", "websockets", "all",
 		}, func(m *mosquittoFile, kind string) { m.levels = append(m.levels, kind) }),
 
@@ -75,42 +75,42 @@ func mosquittoSettings() map[string]mosquittoSetting {
 // mosquittoLimits are numeric settings for all clients.
 func mosquittoLimits() map[string]mosquittoSetting {
 	return map[string]mosquittoSetting{
-		"max_inflight_messages": count(math.MinInt32, math.MaxUint16, func(m *mosquittoFile, n int64) {
-			m.im.Config.Capabilities.MaximumInflight = uint16(unlimited(n, math.MaxUint16))
+		"max_inflight_messages": intSetting(math.MinInt32, math.MaxUint16, func(m *mosquittoFile, n int64) {
+			m.im.Config.Capabilities.MaximumInflight = uint16(orUnlimited(n, math.MaxUint16))
 		}),
-		"max_queued_messages": count(math.MinInt32, math.MaxInt32, func(m *mosquittoFile, n int64) {
+		"max_queued_messages": intSetting(math.MinInt32, math.MaxInt32, func(m *mosquittoFile, n int64) {
 			q := &m.im.Config.Queues
-			q.MaximumMessages = int(unlimited(n, math.MaxInt32))
+			q.MaximumMessages = int(orUnlimited(n, math.MaxInt32))
 			q.MaximumDurableQueueMessages = q.MaximumMessages
 			if n <= 0 {
 				m.im.note("queues.maximum_messages", "Mosquitto has no limit with 0; here the size of the queue is bounded too, by maximum_bytes and durable_maximum_bytes.")
 			}
 		}),
-		"max_queued_bytes": count(math.MinInt32, math.MaxInt64, func(m *mosquittoFile, n int64) {
+		"max_queued_bytes": intSetting(math.MinInt32, math.MaxInt64, func(m *mosquittoFile, n int64) {
 			if n > 0 {
 				q := &m.im.Config.Queues
 				q.MaximumBytes = max(n, 1<<10)
 				q.MaximumDurableQueueBytes = q.MaximumBytes
 			}
 		}),
-		"max_packet_size": count(20, math.MaxInt64, func(m *mosquittoFile, n int64) {
+		"max_packet_size": intSetting(20, math.MaxInt64, func(m *mosquittoFile, n int64) {
 			m.im.Config.Capabilities.MaximumPacketSize = uint32(min(n, config.MaxPacketSize))
 		}),
-		"message_size_limit": count(0, config.MaxPacketSize-5, func(m *mosquittoFile, n int64) {
+		"message_size_limit": intSetting(0, config.MaxPacketSize-5, func(m *mosquittoFile, n int64) {
 			m.im.Config.Capabilities.MaximumPayloadSize = uint32(n)
 		}),
-		"memory_limit": count(0, math.MaxInt64, func(m *mosquittoFile, n int64) {
+		"memory_limit": intSetting(0, math.MaxInt64, func(m *mosquittoFile, n int64) {
 			if n > 0 {
 				m.im.Config.Limits.MemoryBudget = max(n, 1<<20)
 				m.im.note("limits.memory_budget", "Mosquitto's memory_limit counts all memory; this counts what queues and buffers hold.")
 			}
 		}),
-		"max_keepalive": count(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
+		"max_keepalive": intSetting(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
 			c := &m.im.Config.Capabilities
 			c.ServerKeepAlive, c.Compatibilities.RefuseLongKeepAlive = time.Duration(n)*time.Second, n > 0
 		}),
-		"global_max_connections": count(math.MinInt32, math.MaxInt64, func(m *mosquittoFile, n int64) {
-			m.im.Config.Limits.MaximumClients = unlimited(n, 0)
+		"global_max_connections": intSetting(math.MinInt32, math.MaxInt64, func(m *mosquittoFile, n int64) {
+			m.im.Config.Limits.MaximumClients = orUnlimited(n, 0)
 		}),
 		"persistent_client_expiration": func(m *mosquittoFile, name, value string) {
 			m.im.Config.Capabilities.MaximumSessionExpiryInterval = m.expiry(name, strings.Fields(value)[0])
@@ -118,8 +118,8 @@ func mosquittoLimits() map[string]mosquittoSetting {
 	}
 }
 
-// unlimited gives our word for no limit where Mosquitto has 0 or less.
-func unlimited(n, none int64) int64 {
+// orUnlimited returns n, or none if n is 0 or less, which means no limit in Mosquitto.
+func orUnlimited(n, none int64) int64 {
 	if n <= 0 {
 		return none
 	}
@@ -141,44 +141,44 @@ func (m *mosquittoFile) expiry(name, value string) time.Duration {
 }
 
 func mosquittoPerListener(m *mosquittoFile, name, value string) {
-	onOff(func(m *mosquittoFile, on bool) {
-		if on && m.secured {
+	boolSetting(func(m *mosquittoFile, on bool) {
+		if on && m.accessSeen {
 			m.fail(name, "it must stand before every other setting about access")
 		}
 		m.perListener = on
 	})(m, name, value)
 }
 
-// anonymousWords are our values for allow_anonymous.
-var anonymousWords = map[bool]string{true: config.Everybody, false: config.Nobody}
+// anonymousValues are our values for allow_anonymous.
+var anonymousValues = map[bool]string{true: config.Everybody, false: config.Nobody}
 
-// mosquittoAccessSettings are those that belong to all listeners, or with
-// per_listener_settings to the current one.
+// mosquittoAccessSettings are the access settings. They apply to all listeners or, with
+// per_listener_settings, to the current one.
 func mosquittoAccessSettings() map[string]mosquittoSetting {
 	plugin := func(m *mosquittoFile, name, file string) {
-		if s := m.access(); goAuth(file) && !m.perListener { // a database applies to every listener
+		if s := m.access(); isGoAuth(file) && !m.perListener { // a database applies to every listener
 			m.goAuth = true
-		} else if !m.takePlugin(file) {
+		} else if !m.importPlugin(file) {
 			s.restrictions = append(s.restrictions, restriction(name+" "+file, useFiles))
 		}
 	}
 	return map[string]mosquittoSetting{
-		"allow_anonymous": onOff(func(m *mosquittoFile, on bool) { m.access().anonymous = anonymousWords[on] }),
-		"listener_allow_anonymous": onOff(here(func(l *mosquittoListener, on bool) {
-			l.security.anonymous = anonymousWords[on]
+		"allow_anonymous": boolSetting(func(m *mosquittoFile, on bool) { m.access().anonymous = anonymousValues[on] }),
+		"listener_allow_anonymous": boolSetting(onCurrentListener(func(l *mosquittoListener, on bool) {
+			l.security.anonymous = anonymousValues[on]
 		})),
-		"password_file": rest(func(m *mosquittoFile) *string {
-			m.current.given = m.current.given || m.perListener
-			return &m.access().passwords
+		"password_file": stringSetting(func(m *mosquittoFile) *string {
+			m.current.configured = m.current.configured || m.perListener
+			return &m.access().passwordFile
 		}),
-		"acl_file": rest(func(m *mosquittoFile) *string { return &m.access().rules }),
+		"acl_file": stringSetting(func(m *mosquittoFile) *string { return &m.access().aclFile }),
 		"psk_file": func(m *mosquittoFile, name, value string) {
 			m.access()
 			ignoredSetting("it counts at listeners with a psk_hint, which are shut")(m, name, value)
 		},
 		"plugin": plugin, "auth_plugin": plugin,
 		"global_plugin": func(m *mosquittoFile, name, file string) {
-			if !m.takePlugin(file) {
+			if !m.importPlugin(file) {
 				m.security.restrictions = append(m.security.restrictions, restriction(name+" "+file, useFiles))
 			}
 		},
@@ -189,7 +189,7 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		"plugin_use": func(m *mosquittoFile, name, value string) {
 			if file, loaded := m.plugins[value]; !loaded {
 				m.fail(name, "no plugin_load before it names %s", value)
-			} else if !m.takePlugin(file) {
+			} else if !m.importPlugin(file) {
 				unsupportedRestriction(useFiles)(m, name, value)
 			}
 		},
@@ -199,21 +199,21 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 			}
 		},
 		"auth_plugin_deny_special_chars": ignoredSetting("there are no plugins"),
-		"allow_zero_length_clientid": onOff(func(m *mosquittoFile, on bool) {
+		"allow_zero_length_clientid": boolSetting(func(m *mosquittoFile, on bool) {
 			c := &m.im.Config.Capabilities.Compatibilities
 			c.RefuseEmptyClientIDs = c.RefuseEmptyClientIDs || !on
 			if m.perListener && !on {
 				m.im.warn("%s, allow_zero_length_clientid: clients without an identifier are refused at all listeners.", m.where())
 			}
 		}),
-		"auto_id_prefix":          rest(func(m *mosquittoFile) *string { return &m.im.Config.Capabilities.AssignedClientIDPrefix }),
+		"auto_id_prefix":          stringSetting(func(m *mosquittoFile) *string { return &m.im.Config.Capabilities.AssignedClientIDPrefix }),
 		"listener_auto_id_prefix": ignoredSetting("clients without an identifier get one that the server chooses"),
 	}
 }
 
-// takePlugin enables the replacement for a Mosquitto plugin, and reports whether the plugin is unrelated to
+// importPlugin enables the replacement for a Mosquitto plugin, and reports whether the plugin is unrelated to
 // access control.
-func (m *mosquittoFile) takePlugin(file string) (harmless bool) {
+func (m *mosquittoFile) importPlugin(file string) (harmless bool) {
 	if strings.Contains(filepath.Base(file), "sparkplug_aware") {
 		m.im.Config.Sparkplug = true
 		return true

@@ -11,8 +11,8 @@ import (
 // mosquittoSetting imports one line. The value is not empty.
 type mosquittoSetting func(m *mosquittoFile, name, value string)
 
-// rest takes everything after the name, for a setting that is given once.
-func rest(to func(m *mosquittoFile) *string) mosquittoSetting {
+// stringSetting stores the rest of the line, for a setting that may have only one value.
+func stringSetting(to func(m *mosquittoFile) *string) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if p := to(m); *p != "" && *p != value {
 			m.fail(name, "%s was named before: leave one of them", *p)
@@ -22,8 +22,8 @@ func rest(to func(m *mosquittoFile) *string) mosquittoSetting {
 	}
 }
 
-// word takes one of the given words. Anything after it is a comment.
-func word(words []string, set func(m *mosquittoFile, word string)) mosquittoSetting {
+// enumSetting accepts one of the given words. Anything after it is a comment.
+func enumSetting(words []string, set func(m *mosquittoFile, word string)) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if value = strings.Fields(value)[0]; !slices.Contains(words, value) {
 			m.fail(name, "%q is not allowed: use %s", value, config.Either(words))
@@ -33,8 +33,8 @@ func word(words []string, set func(m *mosquittoFile, word string)) mosquittoSett
 	}
 }
 
-// onOff takes true or false, which may be 1 or 0.
-func onOff(set func(m *mosquittoFile, on bool)) mosquittoSetting {
+// boolSetting accepts true, false, 1 or 0.
+func boolSetting(set func(m *mosquittoFile, on bool)) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		switch value = strings.Fields(value)[0]; value {
 		case "true", "1":
@@ -47,8 +47,8 @@ func onOff(set func(m *mosquittoFile, on bool)) mosquittoSetting {
 	}
 }
 
-// count takes a number from least to most.
-func count(lo, hi int64, set func(m *mosquittoFile, n int64)) mosquittoSetting {
+// intSetting accepts a number from lo to hi.
+func intSetting(lo, hi int64, set func(m *mosquittoFile, n int64)) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		value = strings.Fields(value)[0]
 		n, ok := atoi(value)
@@ -71,26 +71,26 @@ func atoi(text string) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// here adapts a setter for the current listener.
-func here[T any](set func(l *mosquittoListener, value T)) func(m *mosquittoFile, value T) {
+// onCurrentListener adapts a setter for the current listener.
+func onCurrentListener[T any](set func(l *mosquittoListener, value T)) func(m *mosquittoFile, value T) {
 	return func(m *mosquittoFile, value T) {
-		m.current.given = true
+		m.current.configured = true
 		set(m.current, value)
 	}
 }
 
-// listenerFlag takes true or false for the current listener. The first one is not opened for false.
+// listenerFlag reads a boolean for the current listener. A false value does not open the default listener.
 func listenerFlag(set func(l *mosquittoListener, on bool)) mosquittoSetting {
-	return onOff(func(m *mosquittoFile, on bool) {
-		m.current.given = m.current.given || on
+	return boolSetting(func(m *mosquittoFile, on bool) {
+		m.current.configured = m.current.configured || on
 		set(m.current, on)
 	})
 }
 
-// listenerFile takes the name of a file of the current listener.
+// listenerFile reads a file name for the current listener.
 func listenerFile(to func(l *mosquittoListener) *string) mosquittoSetting {
-	return rest(func(m *mosquittoFile) *string {
-		m.current.given = true
+	return stringSetting(func(m *mosquittoFile) *string {
+		m.current.configured = true
 		return to(m.current)
 	})
 }
@@ -109,15 +109,15 @@ func warnedSetting(why string) mosquittoSetting {
 // remedy is what to use instead.
 func unsupportedRestriction(remedy string) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
-		m.current.given = true
+		m.current.configured = true
 		m.current.restrictions = append(m.current.restrictions, restriction(name+" "+value, remedy))
 	}
 }
 
-// ifOn is for one of these settings that may be false, and then has no effect.
+// ifOn wraps a boolean setting that has no effect when it is false.
 func ifOn(setting mosquittoSetting) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
-		onOff(func(m *mosquittoFile, on bool) {
+		boolSetting(func(m *mosquittoFile, on bool) {
 			if on {
 				setting(m, name, value)
 			}

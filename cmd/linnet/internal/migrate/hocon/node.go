@@ -29,16 +29,16 @@ type Node struct {
 	at     string
 	kind   kind
 	text   string
-	items  []*Node // of a list; the parts of what is pending
+	items  []*Node // the elements of a list, or the parts of a pending value
 	fields map[string]*Node
 
-	optional bool  // ${?path}
-	base     *Node // what the key had before
-	appends  bool  // +=
-	busy     bool  // it is being resolved
+	optional  bool  // ${?path}
+	base      *Node // the key's previous value
+	appends   bool  // +=
+	resolving bool  // it is being resolved
 
 	path  []string // from the root, once the document is resolved
-	taken bool     // its value was read, or all under it is accounted for
+	taken bool     // its value was read, or everything under it was marked as read
 }
 
 // At says where the value was given, like emqx.conf:12.
@@ -88,7 +88,8 @@ func (n *Node) IsText() bool { return n != nil && n.kind == text }
 // Empty reports whether the value is missing, "", [] or {}.
 func (n *Node) Empty() bool { return n == nil || len(n.text)+len(n.items)+len(n.fields) == 0 }
 
-// Text returns a string, number or word as it is written, and otherwise def. The value then counts as read.
+// Text returns a string, number or word as it is written, and marks it as read. For any other value it
+// returns def.
 func (n *Node) Text(def string) string {
 	if !n.IsText() {
 		return def
@@ -124,11 +125,11 @@ func (n *Node) indexes() []string {
 }
 
 func index(name string) int {
-	i, _ := strconv.Atoi(name) // 0 is no index
+	i, _ := strconv.Atoi(name) // 0 means it is not an index
 	return i
 }
 
-// Take marks all under the value as read, and returns it.
+// Take marks the value and everything under it as read, and returns it.
 func (n *Node) Take() *Node {
 	if n != nil {
 		n.taken = true
@@ -212,8 +213,8 @@ func merge(base, top *Node) *Node {
 	return top
 }
 
-// below puts a value at a path of new objects.
-func below(path []string, n *Node) *Node {
+// nest wraps a value in new objects, one for each key of the path.
+func nest(path []string, n *Node) *Node {
 	for _, name := range slices.Backward(path) {
 		n = &Node{at: n.at, kind: object, fields: map[string]*Node{name: n}}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// Bounds of what is read.
+// Limits on the input.
 const (
 	maximumDepth    = 100
 	maximumIncludes = 1000
@@ -20,9 +20,9 @@ const (
 
 // Document collects files and variables. Later ones override earlier ones.
 type Document struct {
-	// Dirs are where includes are looked for that are not beside their file.
+	// Dirs are searched for includes that are not next to the including file.
 	Dirs []string
-	// Alone refuses includes, for a string that is not a file of this machine.
+	// Alone rejects includes, for text that does not come from a local file.
 	Alone bool
 
 	root     *Node
@@ -41,8 +41,8 @@ func (d *Document) Add(name string, content []byte) error {
 // ipv6 is an address with a port, which only looks like a list.
 var ipv6 = regexp.MustCompile(`^\[[[:xdigit:]:.]*\]:\d+$`)
 
-// Set lays the value of a variable over a path. What is not a list, an object or in quotes is
-// a string as it stands.
+// Set overrides the value at a path with that of an environment variable. Anything other than a list, an
+// object or a quoted string is taken literally.
 func (d *Document) Set(variable string, path []string, value string) error {
 	n := &Node{at: variable, kind: text, text: value}
 	if value = strings.TrimSpace(value); value != "" && strings.ContainsAny(value[:1], `[{"`) && !ipv6.MatchString(value) {
@@ -58,7 +58,7 @@ func (d *Document) Set(variable string, path []string, value string) error {
 			return p.syntaxError("there is more than one value")
 		}
 	}
-	d.root = merge(d.root, below(path, n))
+	d.root = merge(d.root, nest(path, n))
 	return nil
 }
 
@@ -72,11 +72,11 @@ func (d *Document) parse(name string, content []byte, depth int) (*Node, error) 
 		return nil, err
 	}
 	p := &parser{d: d, name: name, tokens: tokens}
-	if !p.take("{") {
+	if !p.accept("{") {
 		return p.object("", depth)
 	}
 	n, err := p.object("}", depth)
-	if err == nil && !p.take("") {
+	if err == nil && !p.accept("") {
 		err = p.syntaxError("the file goes on after its last }")
 	}
 	return n, err
@@ -85,7 +85,7 @@ func (d *Document) parse(name string, content []byte, depth int) (*Node, error) 
 type parser struct {
 	d      *Document
 	name   string
-	tokens []token // the last one, which ends the file, stays
+	tokens []token // the final end-of-file token is never consumed
 }
 
 func (p *parser) at() string { return fmt.Sprintf("%s:%d", p.name, p.tokens[0].line) }
@@ -100,8 +100,8 @@ func (p *parser) next() token {
 	return t
 }
 
-// take consumes the next token if it has one of the marks.
-func (p *parser) take(marks ...string) bool {
+// accept consumes the next token if it is of one of the given kinds.
+func (p *parser) accept(marks ...string) bool {
 	found := slices.Contains(marks, p.tokens[0].mark)
 	if found {
 		p.next()
@@ -109,7 +109,7 @@ func (p *parser) take(marks ...string) bool {
 	return found
 }
 
-// key returns the path that the next tokens spell, and how many they are; none if no value follows.
+// key returns the path that the next tokens spell, and their number. It returns 0 if no value follows them.
 func (p *parser) key() (path []string, n int) {
 	for joined := true; joined; n++ {
 		switch t := p.tokens[n]; t.mark {
@@ -134,13 +134,13 @@ func (p *parser) atInclude() bool { return p.tokens[0].mark == "w" && p.tokens[0
 
 func (p *parser) object(end string, depth int) (*Node, error) {
 	n := &Node{at: p.at(), kind: object, fields: map[string]*Node{}}
-	for !p.take(end) {
+	for !p.accept(end) {
 		field, err := p.field(depth)
 		if err != nil {
 			return nil, err
 		}
 		n = merge(n, field)
-		p.take(",")
+		p.accept(",")
 	}
 	return n, nil
 }
@@ -157,8 +157,8 @@ func (p *parser) field(depth int) (*Node, error) {
 		return nil, p.syntaxError("expected key = value; a text with : or other special characters needs quotes")
 	}
 	p.tokens = p.tokens[n:]
-	appends := p.take("+=")
-	p.take("=", ":")
+	appends := p.accept("+=")
+	p.accept("=", ":")
 	value, err := p.value(depth + len(path))
 	if err != nil {
 		return nil, err
@@ -166,15 +166,15 @@ func (p *parser) field(depth int) (*Node, error) {
 	if appends {
 		value = &Node{at: value.at, kind: pending, appends: true, items: []*Node{{at: value.at, kind: list, items: []*Node{value}}}}
 	}
-	return below(path, value), nil
+	return nest(path, value), nil
 }
 
-// include reads include "file" or include required("file"). Both must exist: what is in a
-// missing one could have kept clients out.
+// include reads include "file" or include required("file"). In both forms the file must exist, because a
+// missing one might have contained access restrictions.
 func (p *parser) include(depth int) (*Node, error) {
 	at := p.at()
 	p.next()
-	required := p.tokens[0].text == "required(" && p.take("w")
+	required := p.tokens[0].text == "required(" && p.accept("w")
 	t := p.next()
 	if p.d.includes++; t.mark != `"` || required && p.next().text != ")" {
 		return nil, errors.New(at + `: write include "file"`)
@@ -233,7 +233,7 @@ func (p *parser) part(depth int) (*Node, error) {
 		}
 		return o, err
 	case t.mark == "[":
-		for n.kind = list; !p.take("]"); p.take(",") {
+		for n.kind = list; !p.accept("]"); p.accept(",") {
 			item, err := p.value(depth + 1)
 			if err != nil {
 				return nil, err

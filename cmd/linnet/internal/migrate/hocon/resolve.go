@@ -46,7 +46,7 @@ func (r *resolver) resolve(n *Node) *Node {
 		return nil
 	case n.kind == reference:
 		return r.substitute(n)
-	case n.busy:
+	case n.resolving:
 		return r.resolve(n.base)
 	case n.unresolved():
 		return r.join(n)
@@ -94,8 +94,8 @@ func (r *resolver) substitute(ref *Node) *Node {
 
 // join makes one value of the parts of a pending one.
 func (r *resolver) join(n *Node) *Node {
-	n.busy = true
-	defer func() { n.busy = false }()
+	n.resolving = true
+	defer func() { n.resolving = false }()
 	base := r.resolve(n.base)
 	var whole *Node
 	if n.appends {
