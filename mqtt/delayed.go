@@ -92,7 +92,7 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 	if err != nil {
 		return err
 	}
-	if memory := s.internalNotebook(delayedNotebook).memory; memory != nil {
+	if memory := s.delayedRecords.memory; memory != nil {
 		memory.Apply(func(w bucket.Writer) { w.Put(key, value) })
 		s.delayed.Committed(key, 0, true)
 		return nil

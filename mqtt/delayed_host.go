@@ -22,7 +22,7 @@ type delayedHost struct {
 }
 
 func newDelayedScheduler(s *Server) *delayed.Scheduler {
-	n, limits := s.internalNotebook(delayedNotebook), &s.options.Capabilities
+	n, limits := s.delayedRecords, &s.options.Capabilities
 	return delayed.New(delayed.Config{
 		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(),
 		Clock: s.clock, Log: s.log, AllowWarning: s.limitedWarnings.allows, ErrClosed: ErrServerClosed,

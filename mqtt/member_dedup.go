@@ -90,7 +90,7 @@ type dedupHeader struct {
 	ClientID   string `json:"client_id"`
 	Owner      string `json:"owner,omitempty"`
 	IsTarget   bool   `json:"heir,omitempty"`
-	TransferID uint64 `json:"migration.InflightState,omitempty"` // the last in-flight state that was imported
+	TransferID uint64 `json:"bequest,omitempty"` // the last in-flight state that was imported
 
 	Extra migration.ExtraRoom `json:"extra,omitzero"`
 }

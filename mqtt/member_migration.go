@@ -38,12 +38,12 @@ func (m *Members) recordConflicts(c *Client, a *attachment, answers migration.An
 		ClientID: c.clientID, Owner: a.session.owner(), At: clock.Microseconds(c.connectedAt),
 		CleanStart: c.cleanStart, SessionPresent: a.present, Answers: answers,
 	}
-	if m.migration.SessionOpened(connect, m.conflictWriter(changes)) {
+	m.migration.SessionOpened(connect, m.conflictWriter(changes), func() {
 		a.session.enableDedup(false)
 		if !a.present {
 			migratingSession{a.session}.offsetPacketIDs()
 		}
-	}
+	})
 }
 
 // recordUnsubscribe tells package migration about an UNSUBSCRIBE. m may be nil.

@@ -34,32 +34,33 @@ type Server struct {
 	clock    clock.Clock
 	started  time.Time
 
-	hooks         atomic.Pointer[hookSet]
-	registry      *registry
-	collectors    collectors
-	members       *Members // nil unless the server is a member
-	index         topics.Index[uint64, *subscription]
-	watches       watches
-	shares        shares
-	redistributor redistributor
-	busyThreshold queueLimits // see Capabilities.busyThreshold
-	retained      retained
-	notebooks     memoryNotebooks
-	histories     messageHistories
-	births        atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
-	delayed       *delayed.Scheduler
-	exclusives    exclusives
-	deadlines     *clock.Timers
-	stats         counters
-	timings       timings
-	completer     completer
-	lastSessionID atomic.Uint64 // the highest session number used in the store
-	pendingWills  pendingWills
-	repair        storeRepair
-	coalescer     flushCoalescer
-	keys          atomic.Uint64
-	pausing       atomic.Int32  // number of sessions that are pausing between bursts of retained messages
-	streamer      atomic.Uint64 // key of the session that sent the last such burst
+	hooks          atomic.Pointer[hookSet]
+	registry       *registry
+	collectors     collectors
+	members        *Members // nil unless the server is a member
+	index          topics.Index[uint64, *subscription]
+	watches        watches
+	shares         shares
+	redistributor  redistributor
+	busyThreshold  queueLimits // see Capabilities.busyThreshold
+	retained       retained
+	notebooks      memoryNotebooks
+	histories      messageHistories
+	births         atomic.Pointer[birthRecording] // nil: no hook records Sparkplug births
+	delayed        *delayed.Scheduler
+	delayedRecords *Notebook
+	exclusives     exclusives
+	deadlines      *clock.Timers
+	stats          counters
+	timings        timings
+	completer      completer
+	lastSessionID  atomic.Uint64 // the highest session number used in the store
+	pendingWills   pendingWills
+	repair         storeRepair
+	coalescer      flushCoalescer
+	keys           atomic.Uint64
+	pausing        atomic.Int32  // number of sessions that are pausing between bursts of retained messages
+	streamer       atomic.Uint64 // key of the session that sent the last such burst
 
 	memory memoryBudget
 	inline *Client
@@ -149,6 +150,7 @@ func New(opts *Options) *Server {
 	s.completer.server, s.repair.server = s, s
 	s.memory.init(s)
 	s.histories.init(s)
+	s.delayedRecords = s.internalNotebook(delayedNotebook)
 	s.delayed = newDelayedScheduler(s)
 	s.deadlines = clock.NewTimers(s.clock)
 	s.completer.wake = make(chan struct{}, 1)

@@ -82,9 +82,10 @@ type Connect struct {
 	Answers        Answers // zero if no claim was needed
 }
 
-// SessionOpened creates the conflict records for the session that a client has just been given, and reports
-// whether there are any. It must be called before the session is stored. A merge of that session is canceled.
-func (c *Coordinator) SessionOpened(connect Connect, put PutFunc) (provisional bool) {
+// SessionOpened creates the conflict records for the session that a client has just been given. If there are
+// any, it then calls prepare. It must be called before the session is stored. A merge of that session is canceled.
+func (c *Coordinator) SessionOpened(connect Connect, put PutFunc, prepare func()) {
+	provisional := false
 	notify := connect.Answers.unanswered | connect.Answers.haveWills
 	var crowded []*Peer
 	c.mu.Lock()
@@ -111,10 +112,12 @@ func (c *Coordinator) SessionOpened(connect Connect, put PutFunc) (provisional b
 		c.wakeLinksLocked()
 	}
 	c.mu.Unlock()
+	if provisional {
+		prepare()
+	}
 	for _, p := range crowded {
 		p.pruneConflicts()
 	}
-	return provisional
 }
 
 // newConflict returns the record for a CONNECT. old is the record that it replaces, or nil.

@@ -68,7 +68,7 @@ func (m *member) connect(clientID string, cleanStart bool, filters ...string) (o
 	}
 	now := time.Now().UnixMicro()
 	m.add(clientID, State{Expiry: 60, ConnectedAt: now}, filters)
-	m.SessionOpened(Connect{ClientID: clientID, At: now, CleanStart: cleanStart, Answers: claim.Answers()}, nil)
+	m.SessionOpened(Connect{ClientID: clientID, At: now, CleanStart: cleanStart, Answers: claim.Answers()}, nil, func() {})
 	return ""
 }
 

@@ -64,10 +64,10 @@ func (c *Coordinator) offer(clientIDs []string, round uint64) (offered []*confli
 		}
 	}
 	err := c.host.Commit(func(put PutFunc) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
 		for _, d := range offered {
+			c.mu.Lock()
 			c.storeLocked(d, put)
+			c.mu.Unlock()
 		}
 	})
 	c.mu.Lock()

@@ -143,8 +143,10 @@ func (r *Replica) Load(record []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	topic := string(record[8:])
-	r.tombstones[topic] = linkproto.VersionID(binary.BigEndian.Uint64(record))
-	r.host.Charge(tombstoneSize(topic))
+	if _, newer := r.tombstones[topic]; !newer { // a message may be deleted while the records are loaded
+		r.tombstones[topic] = linkproto.VersionID(binary.BigEndian.Uint64(record))
+		r.host.Charge(tombstoneSize(topic))
+	}
 }
 
 // Prune removes the tombstones that are older than TombstoneTTL. The caller must know that all peers have
