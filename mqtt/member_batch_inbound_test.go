@@ -88,7 +88,7 @@ func TestRunWaitsForTheReceiveMaximum(t *testing.T) {
 	})
 }
 
-// What comes behind such a message reaches the others as a preview, and is not answered.
+// What comes behind such a message reaches the others as a degraded copy, and is not answered.
 func TestNoRunOvertakesAMessageThatWaitsForTheStore(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")

@@ -51,7 +51,7 @@ func expectPubacks(t *testing.T, pub *mqtttest.Client, codes ...packets.Code) {
 	}
 }
 
-func TestConvoysKeepTheOrderOfAllThatIsReadTogether(t *testing.T) {
+func TestBatchesKeepTheOrderOfAllThatIsReadTogether(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		sub, pub := m.durable("b", "sub"), m.clean("a", "pub")
@@ -86,7 +86,7 @@ func TestConvoysKeepTheOrderOfAllThatIsReadTogether(t *testing.T) {
 	})
 }
 
-func TestStoredConvoyKeepsProperties(t *testing.T) {
+func TestStoredBatchKeepsProperties(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		sub, pub := m.durable("b", "sub"), m.clean("a", "pub")
@@ -113,7 +113,7 @@ func TestStoredConvoyKeepsProperties(t *testing.T) {
 	})
 }
 
-func TestConvoyIsStoredIfItsLinkEndsBeforeItDeparts(t *testing.T) {
+func TestBatchIsStoredIfItsLinkEndsBeforeItDeparts(t *testing.T) {
 	begin := func(t *testing.T) (m *mesh, pub *mqtttest.Client, release func()) {
 		m = newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "t", 1)
@@ -174,7 +174,7 @@ func playMember(t *testing.T, before ...func(*mesh)) (*mesh, *mqtttest.Client) {
 }
 
 // With a full disk, the publisher's answers show which messages counted as answered by the member.
-func TestConvoyIsAnsweredInAnyOrder(t *testing.T) {
+func TestBatchIsAnsweredInAnyOrder(t *testing.T) {
 	for name, answered := range map[string][]int{
 		"the first ones": {0, 1}, "the last one": {3}, "in order, then not": {0, 2}, "one twice": {0, 0}, "all backwards": {3, 2, 1, 0},
 	} {
@@ -207,7 +207,7 @@ func TestConvoyIsAnsweredInAnyOrder(t *testing.T) {
 	}
 }
 
-func TestConvoysOfQoS0AreDroppedForAMemberThatDoesNotRead(t *testing.T) {
+func TestBatchesOfQoS0AreDroppedForAMemberThatDoesNotRead(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m, _ := playMember(t)
 		pub, pk := m.clean("a", "pub"), &packets.Publish{Topic: "t", Payload: make([]byte, 4000)}
@@ -220,9 +220,9 @@ func TestConvoysOfQoS0AreDroppedForAMemberThatDoesNotRead(t *testing.T) {
 	})
 }
 
-// holdConvoyForStandIn holds a convoy from c to a, and then creates a provisional session there. In the other order the
-// message would have an ID, and be in no convoy.
-func (m *mesh) holdConvoyForStandIn() (pub *mqtttest.Client, release func()) {
+// holdBatchForProvisional holds a batch from c to a, and then creates a provisional session there. In the other order the
+// message would have an ID, and be in no batch.
+func (m *mesh) holdBatchForProvisional() (pub *mqtttest.Client, release func()) {
 	m.t.Helper()
 	m.clean("a", "other").Subscribe("new", 0)
 	pub, release = m.sendAndHold("c", qos1(1, "new", "gathered"))
@@ -230,11 +230,11 @@ func (m *mesh) holdConvoyForStandIn() (pub *mqtttest.Client, release func()) {
 	return pub, release
 }
 
-// The message was routed to the stand-in alone, which must not end before it has come.
-func TestMergeWaitsForAConvoyThatHasNotDeparted(t *testing.T) {
+// The message was routed to the provisional session alone, which must not end before it has come.
+func TestMergeWaitsForABatchThatHasNotDeparted(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
-		_, release := m.holdConvoyForStandIn()
+		_, release := m.holdBatchForProvisional()
 		m.wire("a", "b").mend()
 		advance(8 * time.Second)
 		release()
@@ -245,7 +245,7 @@ func TestMergeWaitsForAConvoyThatHasNotDeparted(t *testing.T) {
 }
 
 // Messages from a member share a transaction, which has the durability of the strictest.
-func TestPubacksOfAConvoyWaitForTheMembersDisk(t *testing.T) {
+func TestPubacksOfABatchWaitForTheMembersDisk(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "b" {
@@ -270,7 +270,7 @@ func TestPubacksOfAConvoyWaitForTheMembersDisk(t *testing.T) {
 }
 
 // The first message that the member leaves unanswered has no slot in the window.
-func TestPreviewsBeginInAConvoy(t *testing.T) {
+func TestDegradedCopiesBeginInABatch(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "t", 1)
@@ -301,7 +301,7 @@ func (h followingHook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
 	}
 }
 
-func TestWhatOnPublishedPublishesDoesNotOvertakeAConvoy(t *testing.T) {
+func TestWhatOnPublishedPublishesDoesNotOvertakeABatch(t *testing.T) {
 	for qos := range byte(2) {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
@@ -321,8 +321,8 @@ func TestWhatOnPublishedPublishesDoesNotOvertakeAConvoy(t *testing.T) {
 	}
 }
 
-// The link's reader sends the PUBACKs of long convoys, and the completer those that have waited for the store.
-func TestPubacksOfLongConvoysKeepTheirPlaces(t *testing.T) {
+// The link's reader sends the PUBACKs of long batches, and the completer those that have waited for the store.
+func TestPubacksOfLongBatchesKeepTheirPlaces(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("a"), durable("here"), "stored", 1)
@@ -374,7 +374,7 @@ func TestLinkDoesNotWaitForAHookThatSeesPubacks(t *testing.T) {
 }
 
 // Whoever learns of a PUBACK may publish next, and must not overtake that message.
-func TestPubackThatWaitsForNoMemberFollowsItsConvoy(t *testing.T) {
+func TestPubackThatWaitsForNoMemberFollowsItsBatch(t *testing.T) {
 	for name, batch := range map[string][]packets.Packet{
 		"at once":                {qos1(1, "here", ""), qos1(2, "t", "1"), new(packets.Pingreq)},
 		"behind one that waited": {qos1(1, "stored", ""), qos1(2, "t", "1")},
@@ -423,7 +423,7 @@ type panickingTx struct{ mqtt.StoreTx }
 
 func (panickingTx) Enqueue(*mqtt.StoredBody, []mqtt.StoredReference) { panic("a store's fault") }
 
-func TestMergeDoesNotWaitForAConvoyWhoseStoreHasPanicked(t *testing.T) {
+func TestMergeDoesNotWaitForABatchWhoseStoreHasPanicked(t *testing.T) {
 	for name, fault := range map[string]func(mqtt.StoreTx) mqtt.StoreTx{
 		"Begin":   func(mqtt.StoreTx) mqtt.StoreTx { panic("a store's fault") },
 		"Enqueue": func(tx mqtt.StoreTx) mqtt.StoreTx { return panickingTx{tx} },
@@ -437,7 +437,7 @@ func TestMergeDoesNotWaitForAConvoyWhoseStoreHasPanicked(t *testing.T) {
 					m.start(name)
 				}
 				advance(time.Second)
-				pub, release := m.holdConvoyForStandIn()
+				pub, release := m.holdBatchForProvisional()
 				m.wire("a", "c").cut()
 				synctest.Wait()
 				store.fault <- fault
@@ -453,7 +453,7 @@ func TestMergeDoesNotWaitForAConvoyWhoseStoreHasPanicked(t *testing.T) {
 }
 
 // Readers of a history wait for the commit of each message that it keeps.
-func TestHandlerReadsAKeptMessageThatCameInTheSameConvoy(t *testing.T) {
+func TestHandlerReadsAKeptMessageThatCameInTheSameBatch(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "b" {

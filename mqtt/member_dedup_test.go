@@ -36,7 +36,7 @@ func expectOnly(t *testing.T, c *mqtttest.Client, want ...string) {
 	expectAcross(t, c)
 }
 
-func (m *mesh) expectNoLedgers() {
+func (m *mesh) expectNoDedupSets() {
 	m.t.Helper()
 	advance(30 * time.Second)
 	for _, name := range m.names {
@@ -47,7 +47,7 @@ func (m *mesh) expectNoLedgers() {
 	}
 }
 
-func TestQoS2AtAStandInDoesNotComeAgain(t *testing.T) {
+func TestQoS2AtAProvisionalDoesNotComeAgain(t *testing.T) {
 	for name, tc := range map[string]struct {
 		messages      int
 		retain        bool
@@ -83,15 +83,15 @@ func TestQoS2AtAStandInDoesNotComeAgain(t *testing.T) {
 				advance(time.Minute)
 				publish(t, m.at("c"), "old", "the same", 2, tc.retain)
 				expectOnly(t, c, "the same")
-				m.expectNoLedgers()
+				m.expectNoDedupSets()
 				m.expectAccounted()
 			})
 		})
 	}
 }
 
-// The migration.InflightState is on its way when the client connects. b is linked a round trip before c, which dials.
-func TestClientWaitsForTheBequest(t *testing.T) {
+// The in-flight state is on its way when the client connects. b is linked a round trip before c, which dials.
+func TestClientWaitsForTheInflightState(t *testing.T) {
 	for name, wait := range map[string]func(*mesh, *mqtttest.Client){
 		"after the ruling": func(_ *mesh, c *mqtttest.Client) { c.ExpectDisconnect(packets.ErrSessionTakenOver) },
 		"before the doubt": func(m *mesh, c *mqtttest.Client) {
@@ -160,8 +160,8 @@ func expectRelease(t *testing.T, c *mqtttest.Client, id uint16) {
 	c.Send(&packets.Pubcomp{PacketID: id})
 }
 
-// They go first: the client would swallow a message of the heir that has the packet identifier of one.
-func TestHeirFinishesTheFlowsOfAStandIn(t *testing.T) {
+// They go first: the client would swallow a message of the target that has the packet identifier of one.
+func TestTargetFinishesTheFlowsOfAProvisional(t *testing.T) {
 	for name, tc := range map[string]struct{ before, after func(*mesh) }{
 		"nothing happens":       {},
 		"the stand-in restarts": {before: func(m *mesh) { m.crash("a") }},
@@ -193,14 +193,14 @@ func TestHeirFinishesTheFlowsOfAStandIn(t *testing.T) {
 				expectRelease(t, c, first)
 				expectFlow(t, c, first+1, "sent")
 				expectOnly(t, c, "gap")
-				m.expectNoLedgers()
+				m.expectNoDedupSets()
 				m.expectAccounted()
 			})
 		})
 	}
 }
 
-func TestFlowKeepsToTheHeirsAccessRules(t *testing.T) {
+func TestFlowKeepsToTheTargetsAccessRules(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		c := m.failOver()
@@ -218,8 +218,8 @@ func qos2(id uint16, payload string, dup bool) *packets.Publish {
 	return &packets.Publish{Topic: "out", Payload: []byte(payload), QoS: 2, PacketID: id, Dup: dup}
 }
 
-// The client has forgotten its flow at the heir, and has one at the stand-in.
-func TestHeirKnowsWhatTheClientHasPublished(t *testing.T) {
+// The client has forgotten its flow at the target, and has one at the provisional session.
+func TestTargetKnowsWhatTheClientHasPublished(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("a"), durable("sub"), "out", 2)
@@ -241,8 +241,8 @@ func TestHeirKnowsWhatTheClientHasPublished(t *testing.T) {
 	})
 }
 
-// The heir has not noticed that its client has left, and goes on sending to that connection.
-func TestHeirWithAConnectionThatItsClientHasLeft(t *testing.T) {
+// The target has not noticed that its client has left, and goes on sending to that connection.
+func TestTargetWithAConnectionThatItsClientHasLeft(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
 		left := m.durable("b", "x")
@@ -262,8 +262,8 @@ func TestHeirWithAConnectionThatItsClientHasLeft(t *testing.T) {
 	})
 }
 
-// The client was back at the heir before the migration.InflightState: the flows that it has are the heir's.
-func TestBequestSparesTheFlowsOfALaterConnection(t *testing.T) {
+// The client was back at the target before the in-flight state: the flows that it has are the target's.
+func TestInflightStateSparesTheFlowsOfALaterConnection(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "out", 2)
@@ -280,7 +280,7 @@ func TestBequestSparesTheFlowsOfALaterConnection(t *testing.T) {
 	})
 }
 
-// From when the heir has the filter until the stand-in ends, both get what it matches.
+// From when the target has the filter until the provisional session ends, both get what it matches.
 func TestMergeSendsQoS2OfANewFilterOnce(t *testing.T) {
 	for name, trouble := range map[string]func(*mesh){
 		"none":              func(*mesh) {},
@@ -319,7 +319,7 @@ func TestMergeSendsQoS2OfANewFilterOnce(t *testing.T) {
 }
 
 // A session gets these twice with one broker, too.
-func TestLedgerLeavesWhatIsNoSecondCopy(t *testing.T) {
+func TestDedupSetLeavesWhatIsNoSecondCopy(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		c := m.standIn()
@@ -336,7 +336,7 @@ func TestLedgerLeavesWhatIsNoSecondCopy(t *testing.T) {
 	})
 }
 
-func TestWhatAStrangerGotAtTheStandInComesAgain(t *testing.T) {
+func TestWhatAStrangerGotAtTheProvisionalComesAgain(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		owner := durable("x")
@@ -355,7 +355,7 @@ func TestWhatAStrangerGotAtTheStandInComesAgain(t *testing.T) {
 	})
 }
 
-func TestLedgerOfANewClientIsDeleted(t *testing.T) {
+func TestDedupSetOfANewClientIsDeleted(t *testing.T) {
 	for name, meanwhile := range map[string]func(*mesh){
 		"the member has no session": func(m *mesh) { m.start("b") },
 		"the session has ended": func(m *mesh) {
@@ -376,7 +376,7 @@ func TestLedgerOfANewClientIsDeleted(t *testing.T) {
 					t.Error("there is no ledger")
 				}
 				meanwhile(m)
-				m.expectNoLedgers()
+				m.expectNoDedupSets()
 			})
 		})
 	}
@@ -433,8 +433,8 @@ func drain(c *mqtttest.Client, held map[uint16]bool) (got []string) {
 	return got
 }
 
-// The stand-in has restarted, and its first migration.InflightState is lost with the link.
-func TestSecondBequestHasTheFlowsOfAnEarlierRun(t *testing.T) {
+// The provisional session has restarted, and its first in-flight state is lost with the link.
+func TestSecondInflightStateHasTheFlowsOfAnEarlierRun(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m, held := newMesh(t, "a", "b"), map[uint16]bool{}
 		c := m.failOver()
@@ -459,8 +459,8 @@ func TestSecondBequestHasTheFlowsOfAnEarlierRun(t *testing.T) {
 	})
 }
 
-// The client is back at the heir before the migration.InflightState. The identifier would swallow a message some day.
-func TestBequestFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
+// The client is back at the target before the in-flight state. The identifier would swallow a message some day.
+func TestInflightStateFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		c := m.standIn()
@@ -476,8 +476,8 @@ func TestBequestFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
 	})
 }
 
-// The heir notices late that its client has left, so it cannot tell where that was last.
-func TestIdentifiersOfBothSessionsAreFreedInDoubt(t *testing.T) {
+// The target notices late that its client has left, so it cannot tell where that was last.
+func TestIdentifiersOfBothSessionsAreFreedProvisional(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "out", 2)

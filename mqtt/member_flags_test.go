@@ -66,7 +66,7 @@ func TestAcknowledgedMessagesAreNotQueuedAgainInAMerge(t *testing.T) {
 						t.Errorf("%d messages were dropped", n)
 					}
 					expectOnly(t, m.durable("b", "x"), slices.Concat(before, during, after)...)
-					m.expectNoLedgers()
+					m.expectNoDedupSets()
 					m.expectAccounted()
 				})
 			})
@@ -110,7 +110,7 @@ func TestMergeOfTwoFullQueuesDropsNothing(t *testing.T) {
 				advance(5 * time.Second)
 				c := m.durable("b", "x")
 				expectOnly(t, c, want...)
-				m.expectNoLedgers()
+				m.expectNoDedupSets()
 				c.Close()
 				m.publishRow("a", "later", 25)
 				if n := m.at("b").Stats().MessagesDropped; n != 5 {

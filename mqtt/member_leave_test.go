@@ -188,7 +188,7 @@ func TestDelayedWillMovesWithItsSession(t *testing.T) {
 	}
 }
 
-// b's question reaches a before the heir is made, and c after the ruling.
+// b's question reaches a before the target is made, and c after the resolution.
 func TestClientFindsASessionThatIsMoving(t *testing.T) {
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
@@ -240,7 +240,7 @@ func TestLeavingWaitsForRoomInTheQueue(t *testing.T) {
 }
 
 // c leaves, then a too, and their link is away for a moment.
-func TestEmptyHeirDoesNotLeave(t *testing.T) {
+func TestEmptyTargetDoesNotLeave(t *testing.T) {
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {

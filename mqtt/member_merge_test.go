@@ -44,7 +44,7 @@ func expectByTopic(t *testing.T, c *mqtttest.Client, want map[string][]string) {
 	expectAcross(t, c)
 }
 
-func TestSessionAtAStandInIsMerged(t *testing.T) {
+func TestSessionAtAProvisionalIsMerged(t *testing.T) {
 	for name, tc := range map[string]struct {
 		messages  int
 		inMemory  bool
@@ -194,7 +194,7 @@ func TestMergeLosesNothingOfAThirdMemberThatIsAway(t *testing.T) {
 	}
 }
 
-// mergeWithoutThird lets a merge go as far as it can while c has a message for it, and cannot reach the stand-in.
+// mergeWithoutThird lets a merge go as far as it can while c has a message for it, and cannot reach the provisional session.
 func mergeWithoutThird(t *testing.T) *mesh {
 	m := newMesh(t, "a", "b", "c")
 	m.standIn().Close()
@@ -218,7 +218,7 @@ func TestMergeEndsWhenTheThirdMemberIsRemoved(t *testing.T) {
 	})
 }
 
-// The client's member is away, and then its stand-in is, too. The second stand-in is merged into the first,
+// The client's member is away, and then its provisional session is, too. The second provisional session is merged into the first,
 // which is merged into the oldest session.
 func TestMergeIntoASessionThatIsMergedItself(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
@@ -250,7 +250,7 @@ func leave(c *mqtttest.Client, filter string) *mqtttest.Client {
 	return c
 }
 
-func TestMergeMovesWhatTheHeirHasSubscribedToLater(t *testing.T) {
+func TestMergeMovesWhatTheTargetHasSubscribedToLater(t *testing.T) {
 	for name, meanwhile := range map[string]func(*mesh){
 		"nothing happens":       func(*mesh) {},
 		"the stand-in restarts": func(m *mesh) { m.crash("a") },
@@ -277,8 +277,8 @@ func TestMergeMovesWhatTheHeirHasSubscribedToLater(t *testing.T) {
 	}
 }
 
-// The usual case: the member dies under its client, which subscribes to the same filter at the stand-in.
-func TestMergeLeavesOutWhatTheHeirHas(t *testing.T) {
+// The usual case: the member dies under its client, which subscribes to the same filter at the provisional session.
+func TestMergeLeavesOutWhatTheTargetHas(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		m.durable("b", "x").Subscribe("old", 2)
@@ -318,8 +318,8 @@ func TestMergeAfterTheClientHasSubscribedAgain(t *testing.T) {
 	}
 }
 
-// The heir's filter is older than the stand-in, but has not queued the message.
-func TestMergeMovesWhatTheHeirHasMissed(t *testing.T) {
+// The target's filter is older than the provisional session, but has not queued the message.
+func TestMergeMovesWhatTheTargetHasMissed(t *testing.T) {
 	for name, pause := range map[string]func(*mqtttest.Client){
 		"QoS 0":       func(c *mqtttest.Client) { c.Subscribe("old", 0) },
 		"UNSUBSCRIBE": func(c *mqtttest.Client) { leave(c, "old") },
@@ -344,7 +344,7 @@ func TestMergeMovesWhatTheHeirHasMissed(t *testing.T) {
 }
 
 // The message comes late from a third member, and matches a filter that the client keeps.
-func TestMergeMovesWhatTheHeirUnsubscribesFrom(t *testing.T) {
+func TestMergeMovesWhatTheTargetUnsubscribesFrom(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
 		c := m.standIn()
@@ -362,7 +362,7 @@ func TestMergeMovesWhatTheHeirUnsubscribesFrom(t *testing.T) {
 	})
 }
 
-func TestClientComesToALingeringSession(t *testing.T) {
+func TestClientComesToADrainingSession(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before  func(*mesh)
 		present bool
@@ -395,7 +395,7 @@ func TestClientComesToALingeringSession(t *testing.T) {
 	}
 }
 
-// A client without a user name makes the stand-in, and then the owner of the older session resumes that.
+// A client without a user name makes the provisional session, and then the owner of the older session resumes that.
 func TestMergeIgnoresWhatAStrangerDid(t *testing.T) {
 	for name, clean := range map[string]bool{"UNSUBSCRIBE": false, "Clean Start": true} {
 		t.Run(name, func(t *testing.T) {
@@ -581,7 +581,7 @@ func TestMergeRenewsTheSessionThatStays(t *testing.T) {
 	})
 }
 
-func TestCleanStartAtAStandInCountsAfterItsRestart(t *testing.T) {
+func TestCleanStartAtAProvisionalCountsAfterItsRestart(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		m.standIn().Close()

@@ -54,7 +54,7 @@ func (tc roaming) run(t *testing.T, rnd *rand.Rand) {
 	tc.trouble(h, rnd)
 	h.silent.Store(true)
 	advance(20 * time.Second)
-	h.expectNoLedgers()
+	h.expectNoDedupSets()
 	h.expectAccounted()
 	close(h.over)
 	h.clients.Wait()

@@ -83,8 +83,8 @@ func TestLinkOverSockets(t *testing.T) {
 }
 
 // A payload with many receivers is not copied for a socket, but written from where it is at the end of the
-// batch. A convoy that is stored before that leaves its memory to the next one.
-func TestStoredRidersReachTheMemberUnchanged(t *testing.T) {
+// batch. A batch that is stored before that leaves its memory to the next one.
+func TestStoredPassThroughReachTheMemberUnchanged(t *testing.T) {
 	t.Parallel()
 	a, b := linkOverSockets(t, &mqtt.Options{Store: newDisk().store(t), Durability: mqtt.DurabilityNone}, noLayers)
 	for range 100 {
@@ -98,7 +98,7 @@ func TestStoredRidersReachTheMemberUnchanged(t *testing.T) {
 	const riders = 200
 	payload := func(i int) string { return fmt.Sprintf("%04d%508s", i, "") }
 	var batch []packets.Packet
-	for i := range riders { // QoS 2 stores what rides
+	for i := range riders { // QoS 2 stores what passes through
 		batch = append(batch, qos1(pub.PacketID(), "t", payload(i)), &packets.Publish{Topic: "stored", QoS: 2, PacketID: pub.PacketID()})
 	}
 	pub.Send(batch...)

@@ -372,8 +372,8 @@ func TestOrderSurvivesTheDeathOfThePublishersMember(t *testing.T) {
 	})
 }
 
-// Messages that ride use the memory of those before them again, but not of those that are unanswered.
-func TestRidersKeepTheirPayloads(t *testing.T) {
+// Messages that pass through use the memory of those before them again, but not of those that are unanswered.
+func TestPassThroughKeepTheirPayloads(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		sub, pub := m.clean("b", "sub"), m.clean("a", "pub")
@@ -391,8 +391,8 @@ func TestRidersKeepTheirPayloads(t *testing.T) {
 	})
 }
 
-// The memory of messages that ride is used again while the first of them still wait for their answers.
-func TestManyRidersKeepTheirPayloads(t *testing.T) {
+// The memory of messages that pass through is used again while the first of them still wait for their answers.
+func TestManyPassThroughKeepTheirPayloads(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		sub, pub := m.clean("b", "sub"), m.clean("a", "pub")
@@ -409,7 +409,7 @@ func TestManyRidersKeepTheirPayloads(t *testing.T) {
 		m.wire("a", "b").silence()
 		send(200)
 		advance(time.Millisecond)
-		want = append(want, "stored") // and so are those that ride
+		want = append(want, "stored") // and so are those that pass through
 		publish(t, m.at("a"), "t", "stored", 2, false)
 		send(200)
 		advance(4 * time.Second)

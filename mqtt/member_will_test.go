@@ -321,13 +321,13 @@ func TestDiscardedSessionStaysDiscarded(t *testing.T) {
 				c := m.dial("b", pk)
 				expectPresent(t, c, tc.want != nil)
 				expectAcross(t, c, tc.want...)
-				m.expectNoDoubts(m.names...)
+				m.expectNoConflicts(m.names...)
 			})
 		})
 	}
 }
 
-func (m *mesh) expectNoDoubts(names ...string) {
+func (m *mesh) expectNoConflicts(names ...string) {
 	m.t.Helper()
 	advance(time.Second)
 	for _, name := range names {
@@ -355,7 +355,7 @@ func TestRemovedMemberLeavesNoMergeBehind(t *testing.T) {
 		if err := members.Remove("b"); err != nil {
 			t.Fatal(err)
 		}
-		m.expectNoDoubts("a")
+		m.expectNoConflicts("a")
 		m.disks["b"] = newDisk()
 		m.start("b")
 		m.crash("a")

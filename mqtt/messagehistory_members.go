@@ -198,7 +198,7 @@ func (m *Members) anyUnlinked() string {
 	return ""
 }
 
-// linkproto.TopicHistory carries history requests (true) and their responses (false). A request consists of a number, a
+// History requests and responses are sent on linkproto.TopicHistory. A request consists of a number, a
 // kind and more fields. A response repeats the number, followed by an error text, or by an empty string and
 // the result.
 
