@@ -20,7 +20,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// connectFlags are what pub and sub share: where to connect, and as whom.
+// connectFlags are the flags that pub and sub share: where to connect, and as which client.
 type connectFlags struct {
 	host, port, url        string
 	username, password     string
@@ -69,22 +69,21 @@ func (f *connectFlags) register(flags *pflag.FlagSet) {
 	flags.Bool("help", false, "print this help")
 }
 
-// report says on standard error what happens, with -d.
-func (f *connectFlags) report(errOut io.Writer, format string, args ...any) {
+// debugf prints a progress message on standard error if -d is set.
+func (f *connectFlags) debugf(errOut io.Writer, format string, args ...any) {
 	if f.debug {
 		cli.Eprintf(errOut, "linnet: "+format+"\n", args...)
 	}
 }
 
-// versions are the spellings of -V.
+// versions maps the values of -V to protocol versions.
 var versions = map[string]packets.Version{
 	"5": packets.V5, "mqttv5": packets.V5, "5.0": packets.V5,
 	"311": packets.V311, "mqttv311": packets.V311, "3.1.1": packets.V311, "4": packets.V311,
 	"31": packets.V31, "mqttv31": packets.V31, "3.1": packets.V31, "3": packets.V31,
 }
 
-// options are the client's options for the flags, and the topic that the URL
-// ends in, if it does.
+// options returns the client options for the flags, and the topic at the end of the URL, if any.
 func (f *connectFlags) options(flags *pflag.FlagSet) (o client.Options, topic string, err error) {
 	o.Version = versions[strings.ToLower(f.version)]
 	switch {
@@ -165,8 +164,8 @@ func (f *connectFlags) will(o *client.Options, flags *pflag.FlagSet) error {
 	return applyProperties(f.properties, "will", &o.Will.Properties, o.Version)
 }
 
-// target sets the URL and how TLS is done, checks that a password has a user name, and returns the URL's
-// topic.
+// target sets the URL and the TLS configuration, checks that a password has a user name, and returns the
+// URL's topic.
 func (f *connectFlags) target(o *client.Options) (topic string, err error) {
 	if err := cli.HostAlone(f.host); err != nil {
 		return "", err
@@ -176,7 +175,7 @@ func (f *connectFlags) target(o *client.Options) (topic string, err error) {
 	if f.url == "" {
 		o.URL = f.hostURL(secure)
 	}
-	if f.url == "" && !flagPort(f.port) {
+	if f.url == "" && !validPort(f.port) {
 		return "", cli.Usagef("flag -p: %q: use a number from 1 to 65535", f.port)
 	}
 	t, err := client.ParseURL(o.URL)
@@ -202,13 +201,13 @@ func (f *connectFlags) hostURL(secure bool) string {
 	switch {
 	case strings.HasPrefix(f.host, "/"):
 		return "unix://" + f.host // as in mosquitto_pub
-	case secure || f.port == "8883": // as in mosquitto_pub: no password goes there in the clear
+	case secure || f.port == "8883": // as in mosquitto_pub, so that no password is sent to that port in clear text
 		return "mqtts://" + net.JoinHostPort(f.host, cmp.Or(f.port, "8883"))
 	}
 	return "mqtt://" + net.JoinHostPort(f.host, cmp.Or(f.port, "1883"))
 }
 
-func flagPort(port string) bool {
+func validPort(port string) bool {
 	n, err := strconv.Atoi(cmp.Or(port, "1883"))
 	return err == nil && n > 0 && n < 1<<16
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// decodeFlags say which binary payloads are printed as JSON.
+// decodeFlags select which binary payloads are printed as JSON.
 type decodeFlags struct {
 	as, schema, message string
 }

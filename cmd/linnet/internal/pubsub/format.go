@@ -22,7 +22,7 @@ topic, %S subscription identifiers, %P user properties; %% is %, \n \t \r \a \e 
 @ and one of aAbBcCdDeFgGhHIjklmMnpPrRsStTuUVwWxXyYzZ is the time as strftime writes
 it, as in @Y-@m-@d @H:@M:@S.@N with nanoseconds; @@ is @.`
 
-// format is a parsed -F: pieces that are written one after another.
+// format is a parsed -F format: a sequence of pieces.
 type format []piece
 
 // output is where messages are printed.
@@ -43,14 +43,14 @@ func (o output) untrusted(text string) {
 // piece writes one part of a line.
 type piece func(out output, pk *packets.Publish, now time.Time)
 
-// write writes a message. The writer keeps the error.
+// write writes a message. Errors are reported by the writer's Flush.
 func (f format) write(out output, pk *packets.Publish, now time.Time) {
 	for _, p := range f {
 		p(out, pk, now)
 	}
 }
 
-// formatter is the format of -F, or what -v and its absence mean.
+// formatter returns the format given with -F, or else the default, which depends on -v.
 func (f *subFlags) formatter() (format, error) {
 	switch {
 	case f.format != "":
@@ -61,7 +61,7 @@ func (f *subFlags) formatter() (format, error) {
 	return parseFormat("%p")
 }
 
-// parseFormat reads the language of -F.
+// parseFormat parses the value of -F.
 func parseFormat(s string) (format, error) {
 	var out format
 	for s != "" {
@@ -96,7 +96,7 @@ func text(f func(pk *packets.Publish) string) piece {
 	return func(out output, pk *packets.Publish, _ time.Time) { out.untrusted(f(pk)) }
 }
 
-// sequences are the tables for the characters that begin a sequence.
+// sequences maps the first character of a format sequence to the table for its second.
 var sequences = map[byte]map[byte]piece{'%': verbs, '@': dates, '\\': escapes}
 
 var escapes = map[byte]piece{
@@ -146,7 +146,7 @@ func zeroOne(b bool) string {
 	return "0"
 }
 
-// numberIf is a number that a message has, or nothing.
+// numberIf formats a numeric property, or returns "" if the message does not have it.
 func numberIf[N byte | uint16 | uint32](pk *packets.Publish, id packets.PropertyID, n N) string {
 	if !pk.Properties.Has(id) {
 		return ""
@@ -162,7 +162,7 @@ func userProperties(pk *packets.Publish) string {
 	return strings.Join(pairs, " ")
 }
 
-// message is a message as JSON.
+// message is the JSON form of a message.
 type message struct {
 	Time          string             `json:"tst"`
 	Topic         string             `json:"topic"`
@@ -174,7 +174,7 @@ type message struct {
 	Payload       any                `json:"payload"`
 }
 
-// messageProperties are those of MQTT 5.
+// messageProperties is the JSON form of the MQTT 5 properties.
 type messageProperties struct {
 	ContentType     string              `json:"content-type,omitempty"`
 	ResponseTopic   string              `json:"response-topic,omitempty"`

@@ -13,16 +13,16 @@ import (
 // that all have arrived: brokers interleave the two.
 const retainedQuietTime = time.Second
 
-// printer prints messages as they come, on the client's goroutine.
+// printer prints messages as they arrive, on the client's goroutine.
 type printer struct {
-	flags   *subFlags
-	form    format
-	out     output
-	printed atomic.Int64
-	enough  chan struct{} // closed when no more is wanted, or printing has failed
-	over    bool
-	stale   time.Time // when the last retained message came, or the first other one
-	failed  error     // set before enough is closed
+	flags          *subFlags
+	form           format
+	out            output
+	printed        atomic.Int64
+	done           chan struct{} // closed when no more messages are wanted, or printing has failed
+	stopped        bool
+	lastRetainedAt time.Time // arrival time of the last retained message, or else of the first message
+	failure        error     // set before done is closed
 }
 
 // print prints one message, unless it is filtered out. When enough were printed, or
@@ -30,7 +30,7 @@ type printer struct {
 // that resumes the session.
 func (p *printer) print(pk *packets.Publish) (accepted bool) {
 	f := p.flags
-	if p.over {
+	if p.stopped {
 		return false
 	}
 	if f.retainedOnly && !p.isRetained(pk) || f.noRetained && pk.Retain {
@@ -50,7 +50,7 @@ func (p *printer) print(pk *packets.Publish) (accepted bool) {
 		err = fmt.Errorf("print message: %w", err)
 	}
 	if n := p.printed.Add(1); err != nil || f.count > 0 && n >= int64(f.count) {
-		p.end(err)
+		p.stop(err)
 	}
 	return err == nil
 }
@@ -59,18 +59,18 @@ func (p *printer) print(pk *packets.Publish) (accepted bool) {
 // all retained ones have arrived.
 func (p *printer) isRetained(pk *packets.Publish) bool {
 	switch now := time.Now(); {
-	case pk.Retain || p.stale.IsZero():
-		p.stale = now
-	case now.Sub(p.stale) >= retainedQuietTime:
-		p.end(nil)
+	case pk.Retain || p.lastRetainedAt.IsZero():
+		p.lastRetainedAt = now
+	case now.Sub(p.lastRetainedAt) >= retainedQuietTime:
+		p.stop(nil)
 	}
 	return pk.Retain
 }
 
-func (p *printer) end(err error) {
-	p.over, p.failed = true, err
-	close(p.enough)
+func (p *printer) stop(err error) {
+	p.stopped, p.failure = true, err
+	close(p.done)
 }
 
-// err is why printing ended; it may be called once enough is closed.
-func (p *printer) err() error { return p.failed }
+// err returns the error that stopped printing. It may be called once done is closed.
+func (p *printer) err() error { return p.failure }

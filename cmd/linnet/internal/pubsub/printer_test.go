@@ -16,16 +16,16 @@ func TestRetainedOnlyEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		p := &printer{flags: &subFlags{retainedOnly: true}, out: output{Writer: bufio.NewWriter(&out)}, enough: make(chan struct{})}
+		p := &printer{flags: &subFlags{retainedOnly: true}, out: output{Writer: bufio.NewWriter(&out)}, done: make(chan struct{})}
 		for _, retained := range []bool{false, true, false, true} {
 			<-time.After(retainedQuietTime / 2)
 			p.print(&packets.Publish{Topic: "t", Retain: retained})
 		}
-		if p.over || out.String() != "\n\n" {
-			t.Errorf("over: %t, printed %q", p.over, out.String())
+		if p.stopped || out.String() != "\n\n" {
+			t.Errorf("over: %t, printed %q", p.stopped, out.String())
 		}
 		<-time.After(retainedQuietTime)
 		p.print(&packets.Publish{Topic: "t"})
-		<-p.enough
+		<-p.done
 	})
 }

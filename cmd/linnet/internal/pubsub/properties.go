@@ -11,13 +11,13 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// property is one that -D can set: set reads its value, or the two of a User Property.
+// property is a property that -D can set. set parses its value, or the name and value of a User Property.
 type property struct {
 	id  packets.PropertyID
 	set func(p *packets.Properties, words []string) error
 }
 
-// properties are those of -D, in the spelling of mosquitto_pub.
+// properties lists the properties of -D, named as in mosquitto_pub.
 var properties = map[string]property{
 	"payload-format-indicator":     {packets.PropPayloadFormatIndicator, asNumber(func(p *packets.Properties) *byte { return &p.PayloadFormatIndicator })},
 	"message-expiry-interval":      {packets.PropMessageExpiryInterval, asNumber(func(p *packets.Properties) *uint32 { return &p.MessageExpiryInterval })},
@@ -49,14 +49,14 @@ func asText[T string | []byte](field func(*packets.Properties) *T) func(*packets
 // asNumber sets a property that is a number of N's size.
 func asNumber[N byte | uint16 | uint32](field func(*packets.Properties) *N) func(*packets.Properties, []string) error {
 	return func(p *packets.Properties, words []string) error {
-		n, err := parse(words[0], uint64(^N(0)))
+		n, err := parseUint(words[0], uint64(^N(0)))
 		*field(p) = N(n)
 		return err
 	}
 }
 
 func addSubscriptionID(p *packets.Properties, words []string) error {
-	n, err := parse(words[0], 1<<28-1)
+	n, err := parseUint(words[0], 1<<28-1)
 	p.SubscriptionIDs = append(p.SubscriptionIDs, uint32(n))
 	return err
 }
@@ -66,7 +66,7 @@ func addUserProperty(p *packets.Properties, words []string) error {
 	return nil
 }
 
-func parse(value string, maximum uint64) (uint64, error) {
+func parseUint(value string, maximum uint64) (uint64, error) {
 	n, err := strconv.ParseUint(value, 10, 64)
 	if err != nil || n > maximum {
 		return 0, cli.Usagef("%q: use a number from 0 to %d", value, maximum)
@@ -74,7 +74,7 @@ func parse(value string, maximum uint64) (uint64, error) {
 	return n, nil
 }
 
-// propertyPackets are the packets of -D and their types.
+// propertyPackets maps the packet names of -D to packet types.
 var propertyPackets = map[string]packets.Type{
 	"connect": packets.TypeConnect, "publish": packets.TypePublish, "subscribe": packets.TypeSubscribe,
 	"unsubscribe": packets.TypeUnsubscribe, "disconnect": packets.TypeDisconnect, "will": packets.TypeWill,
@@ -97,7 +97,7 @@ func JoinProperties(flags *pflag.FlagSet, args []string) ([]string, error) {
 			return append(out, args[i:]...), nil
 		case args[i] != "-D" && args[i] != "--property":
 			out = append(out, args[i])
-			if takesWord(flags, args[i]) && i+1 < len(args) {
+			if consumesNext(flags, args[i]) && i+1 < len(args) {
 				i++
 				out = append(out, args[i])
 			}
@@ -117,8 +117,8 @@ func JoinProperties(flags *pflag.FlagSet, args []string) ([]string, error) {
 	return out, nil
 }
 
-// takesWord reports whether the word after a flag is its value.
-func takesWord(flags *pflag.FlagSet, arg string) bool {
+// consumesNext reports whether the argument after a flag is its value.
+func consumesNext(flags *pflag.FlagSet, arg string) bool {
 	name, long := strings.CutPrefix(arg, "--")
 	switch {
 	case long:
@@ -127,7 +127,7 @@ func takesWord(flags *pflag.FlagSet, arg string) bool {
 	case len(arg) < 2 || arg[0] != '-':
 		return false
 	}
-	for i := 1; i < len(arg); i++ { // -vt: the last letter counts, unless one before takes the rest
+	for i := 1; i < len(arg); i++ { // in -vt the last letter decides, unless an earlier one uses the rest as its value
 		f := flags.ShorthandLookup(arg[i : i+1])
 		if f == nil {
 			return false
@@ -139,7 +139,7 @@ func takesWord(flags *pflag.FlagSet, arg string) bool {
 	return false
 }
 
-// applyProperties sets those of the -D properties that are for one packet.
+// applyProperties sets the -D properties that are for the given packet.
 func applyProperties(all []string, packet string, p *packets.Properties, v packets.Version) error {
 	for _, joined := range all {
 		words := strings.Split(joined, separator)

@@ -30,7 +30,7 @@ type pubFlags struct {
 	delay                seconds
 }
 
-// seconds is the value of a flag: a duration, or a number of seconds as mosquitto_pub has it.
+// seconds is a flag value: a duration, or a number of seconds as in mosquitto_pub.
 type seconds time.Duration
 
 // Set reads the value.
@@ -43,10 +43,10 @@ func (s *seconds) Set(text string) error {
 	return err
 }
 
-// String is the value as a duration.
+// String formats the value as a duration.
 func (s *seconds) String() string { return time.Duration(*s).String() }
 
-// Type is the value's type in the help.
+// Type returns the type name shown in the help.
 func (s *seconds) Type() string { return "duration" }
 
 func NewPub(std cli.Streams) *cobra.Command {
@@ -91,13 +91,13 @@ func (f *pubFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 	if err != nil {
 		return err
 	}
-	f.report(std.Err, "connected")
+	f.debugf(std.Err, "connected")
 	err = f.send(ctx, c, pk, std)
 	if err != nil {
 		return errors.Join(err, c.Close())
 	}
 	if f.qos > 0 {
-		f.report(std.Err, "the broker has acknowledged every message")
+		f.debugf(std.Err, "the broker has acknowledged every message")
 	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, disconnectTimeout)
 	defer cancel()
@@ -107,7 +107,7 @@ func (f *pubFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 // disconnectTimeout is how long the broker may take to close the connection.
 const disconnectTimeout = 2 * time.Second
 
-// publish makes the packet without its payload.
+// publish builds the packet without its payload.
 func (f *pubFlags) publish(urlTopic string, v packets.Version) (*packets.Publish, error) {
 	pk := &packets.Publish{Topic: f.topic, QoS: byte(f.qos), Retain: f.retain}
 	if pk.Topic == "" {
@@ -128,7 +128,7 @@ func (f *pubFlags) publish(urlTopic string, v packets.Version) (*packets.Publish
 	return pk, nil
 }
 
-// checkSource checks that the message comes from one place.
+// checkSource checks that exactly one message source is given.
 func (f *pubFlags) checkSource(flags *pflag.FlagSet) error {
 	sources := 0
 	for _, name := range []string{"message", "file", "stdin-line", "stdin-file", "null-message"} {
@@ -145,7 +145,7 @@ func (f *pubFlags) checkSource(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// send publishes what there is to publish and waits for every acknowledgment.
+// send publishes the messages and waits for every acknowledgment.
 func (f *pubFlags) send(ctx context.Context, c *client.Client, pk *packets.Publish, std cli.Streams) error {
 	if f.lines {
 		return f.sendLines(ctx, c, pk, std)
@@ -168,7 +168,7 @@ func (f *pubFlags) send(ctx context.Context, c *client.Client, pk *packets.Publi
 }
 
 func (f *pubFlags) reportSent(errOut io.Writer, pk *packets.Publish) {
-	f.report(errOut, "sent %d bytes to %q with QoS %d", len(pk.Payload), pk.Topic, pk.QoS)
+	f.debugf(errOut, "sent %d bytes to %q with QoS %d", len(pk.Payload), pk.Topic, pk.QoS)
 }
 
 func (f *pubFlags) payload(in io.Reader) ([]byte, error) {
@@ -191,8 +191,7 @@ func (f *pubFlags) payload(in io.Reader) ([]byte, error) {
 	return []byte(f.message), nil
 }
 
-// maxUnacked is how many lines are sent before the acknowledgments of the
-// earlier ones are looked at.
+// maxUnacked is how many lines may be sent before waiting for the acknowledgments of earlier ones.
 const maxUnacked = 1024
 
 // sendLines publishes line by line. It does not wait for one acknowledgment

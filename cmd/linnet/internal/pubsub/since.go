@@ -29,7 +29,7 @@ func (f *subFlags) requestHistory(props *packets.Properties, v packets.Version) 
 	return nil
 }
 
-// timeOf returns when an old message was published, and the present time for others.
+// timeOf returns the publish time of a message from history, and the current time for others.
 func (f *subFlags) timeOf(pk *packets.Publish) time.Time {
 	if user := pk.Properties.User; f.since != "" && len(user) > 0 && user[0].Key == mqtt.HistoryTimeProperty {
 		if at, err := time.Parse(time.RFC3339, user[0].Value); err == nil {

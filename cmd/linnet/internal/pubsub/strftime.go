@@ -7,8 +7,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// dates are what may follow an @ in -F: strftime's letters in the C locale, and
-// @N of mosquitto_sub.
+// dates lists the letters that may follow an @ in -F: those of strftime in the C locale, and mosquitto_sub's
+// @N.
 var dates = map[byte]piece{
 	'@': literal("@"), 'n': literal("\n"), 't': literal("\t"),
 	'a': layout("Mon"), 'A': layout("Monday"), 'b': layout("Jan"), 'B': layout("January"), 'h': layout("Jan"),

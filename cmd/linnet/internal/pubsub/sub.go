@@ -26,12 +26,12 @@ type subFlags struct {
 	filters            []string
 	exclude            []string
 	unsubscribe        []string
-	unsubscribing      packets.Properties // of UNSUBSCRIBE
+	unsubscribeProps   packets.Properties // properties of the UNSUBSCRIBE
 	count              int
 	seconds            int
 	format             string
 	since              string
-	prefix             string // of the filters, which asks for history
+	prefix             string // filter prefix that requests history
 	verbose, noNewline bool
 	noRetained         bool
 	retainedOnly       bool
@@ -102,11 +102,11 @@ func (f *subFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 	}
 	p := newPrinter(f, form, std.Out)
 	o.Accept = func(pk *packets.Publish) bool { return p.print(decode(pk)) }
-	all := &subscriber{subFlags: f, options: o, props: props, printer: p, errOut: std.Err}
-	return all.run(untilTimeout, ctx)
+	sub := &subscriber{subFlags: f, options: o, props: props, printer: p, errOut: std.Err}
+	return sub.run(untilTimeout, ctx)
 }
 
-// check refuses what cannot work and returns the properties of SUBSCRIBE.
+// check validates the flags and returns the properties of the SUBSCRIBE.
 func (f *subFlags) check(v packets.Version) (props packets.Properties, err error) {
 	switch {
 	case len(f.filters) == 0 && len(f.unsubscribe) == 0:
@@ -128,7 +128,7 @@ func (f *subFlags) check(v packets.Version) (props packets.Properties, err error
 	if err := rejectUnusedPackets(f.properties, "connect", "subscribe", "unsubscribe", "will"); err != nil {
 		return props, err
 	}
-	if err := applyProperties(f.properties, "unsubscribe", &f.unsubscribing, v); err != nil {
+	if err := applyProperties(f.properties, "unsubscribe", &f.unsubscribeProps, v); err != nil {
 		return props, err
 	}
 	if err := applyProperties(f.properties, "subscribe", &props, v); err != nil {
@@ -141,7 +141,7 @@ func (f *subFlags) check(v packets.Version) (props packets.Properties, err error
 // subscribe sends the subscriptions and reports those that were refused.
 func (f *subFlags) subscribe(ctx context.Context, c *client.Client, props packets.Properties, errOut io.Writer) error {
 	if len(f.unsubscribe) > 0 {
-		if _, err := c.Unsubscribe(ctx, f.unsubscribing, f.unsubscribe...); err != nil {
+		if _, err := c.Unsubscribe(ctx, f.unsubscribeProps, f.unsubscribe...); err != nil {
 			return fmt.Errorf("unsubscribe: %w", err)
 		}
 	}
@@ -165,7 +165,7 @@ func (f *subFlags) subscribe(ctx context.Context, c *client.Client, props packet
 			cli.Eprintf(errOut, "linnet: the broker refused the subscription to %q: %s\n", f.filters[i], code)
 		}
 		if !code.Failed() {
-			f.report(errOut, "subscribed to %q with QoS %d", f.filters[i], code)
+			f.debugf(errOut, "subscribed to %q with QoS %d", f.filters[i], code)
 		}
 	}
 	if refusals == len(codes) {
@@ -174,7 +174,7 @@ func (f *subFlags) subscribe(ctx context.Context, c *client.Client, props packet
 	return nil
 }
 
-// newPrinter makes the message printer for sub.
+// newPrinter creates the message printer for sub.
 func newPrinter(f *subFlags, form format, out io.Writer) *printer {
-	return &printer{flags: f, form: form, out: output{bufio.NewWriter(out), cli.IsTerminal(out)}, enough: make(chan struct{})}
+	return &printer{flags: f, form: form, out: output{bufio.NewWriter(out), cli.IsTerminal(out)}, done: make(chan struct{})}
 }

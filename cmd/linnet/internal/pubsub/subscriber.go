@@ -16,8 +16,8 @@ import (
 
 // The exponential backoff before sub reconnects.
 const (
-	firstPause   = 250 * time.Millisecond
-	longestPause = 30 * time.Second
+	initialBackoff = 250 * time.Millisecond
+	maxBackoff     = 30 * time.Second
 )
 
 // transientCodes are the transient Reason Codes, after which another connection may succeed.
@@ -33,71 +33,71 @@ func isTransient(err error) bool {
 	return !answered || slices.Contains(transientCodes, code)
 }
 
-// subscriber receives messages over one connection after another.
+// subscriber receives messages, and reconnects when the connection is lost.
 type subscriber struct {
 	*subFlags
 	options client.Options
-	props   packets.Properties // of SUBSCRIBE
+	props   packets.Properties // properties of the SUBSCRIBE
 	printer *printer
 	errOut  io.Writer
 }
 
 // run prints messages until there are enough, ctx ends or the server rejects the client. It reconnects after
 // a lost connection. ctx also ends with -W; interrupted ends only when the user stops the command.
-func (f *subscriber) run(ctx, interrupted context.Context) error {
-	c, err := dial(interrupted, f.options)
+func (s *subscriber) run(ctx, interrupted context.Context) error {
+	c, err := dial(interrupted, s.options)
 	if err != nil {
 		return err
 	}
-	if err := f.subscribe(interrupted, c, f.props, f.errOut); err != nil {
+	if err := s.subscribe(interrupted, c, s.props, s.errOut); err != nil {
 		return errors.Join(err, disconnect(c))
 	}
 	for {
 		select {
-		case <-f.printer.enough:
-			return errors.Join(f.printer.err(), disconnect(c))
+		case <-s.printer.done:
+			return errors.Join(s.printer.err(), disconnect(c))
 		case <-ctx.Done():
-			return errors.Join(f.timeoutError(interrupted), disconnect(c))
+			return errors.Join(s.timeoutError(interrupted), disconnect(c))
 		case <-c.Done():
 		}
 		err := c.Err()
 		if err := c.Close(); err != nil { // nothing is printed after it
 			return err
 		}
-		if c, err = f.reconnect(ctx, err); err != nil {
+		if c, err = s.reconnect(ctx, err); err != nil {
 			return err
 		}
 		if c == nil {
-			return f.timeoutError(interrupted)
+			return s.timeoutError(interrupted)
 		}
 	}
 }
 
 // reconnect connects and subscribes once more after a connection was lost. It returns
 // neither a client nor an error when ctx ends, or when enough was printed already.
-func (f *subscriber) reconnect(ctx context.Context, lost error) (*client.Client, error) {
-	unfinished := false // a SUBSCRIBE may have been lost in a session that is there now
-	pauses := retry.Backoff{First: firstPause, Longest: longestPause}
+func (s *subscriber) reconnect(ctx context.Context, lost error) (*client.Client, error) {
+	unfinished := false // a SUBSCRIBE failed, so a resumed session may lack the subscriptions
+	backoff := retry.Backoff{First: initialBackoff, Longest: maxBackoff}
 	for {
 		select {
-		case <-f.printer.enough:
-			return nil, f.printer.err()
+		case <-s.printer.done:
+			return nil, s.printer.err()
 		default:
 		}
 		if !isTransient(lost) {
 			return nil, lost
 		}
-		wait := pauses.Next()
-		if !f.quiet {
-			cli.Eprintf(f.errOut, "linnet: %v; connecting again in %s\n", lost, wait)
+		wait := backoff.Next()
+		if !s.quiet {
+			cli.Eprintf(s.errOut, "linnet: %v; connecting again in %s\n", lost, wait)
 		}
 		if !retry.Wait(ctx.Done(), wait) {
 			return nil, nil
 		}
-		f.printer.stale = time.Time{} // retained messages are sent again
-		c, err := dial(ctx, f.options)
+		s.printer.lastRetainedAt = time.Time{} // retained messages are sent again
+		c, err := dial(ctx, s.options)
 		if err == nil && (unfinished || !c.Connack().SessionPresent) { // otherwise the server has the subscriptions
-			if err = f.subscribe(ctx, c, f.props, f.errOut); err != nil {
+			if err = s.subscribe(ctx, c, s.props, s.errOut); err != nil {
 				unfinished = true
 				err = errors.Join(err, disconnect(c))
 			}
@@ -108,23 +108,23 @@ func (f *subscriber) reconnect(ctx context.Context, lost error) (*client.Client,
 		case err != nil:
 			lost = err
 			continue
-		case !f.quiet:
-			cli.Eprintf(f.errOut, "linnet: connected again\n")
+		case !s.quiet:
+			cli.Eprintf(s.errOut, "linnet: connected again\n")
 		}
 		return c, nil
 	}
 }
 
-// timeoutError is the error of -W before -C messages have come; nil if the user has
-// ended the command, or enough have come.
-func (f *subscriber) timeoutError(interrupted context.Context) error {
-	if n := f.printer.printed.Load(); interrupted.Err() == nil && n < int64(f.count) {
-		return fmt.Errorf("%d seconds are over, and %d of %d messages have come", f.seconds, n, f.count)
+// timeoutError returns an error if -W expired before -C messages arrived. It returns nil if the user
+// interrupted the command, or enough messages arrived.
+func (s *subscriber) timeoutError(interrupted context.Context) error {
+	if n := s.printer.printed.Load(); interrupted.Err() == nil && n < int64(s.count) {
+		return fmt.Errorf("%d seconds are over, and %d of %d messages have come", s.seconds, n, s.count)
 	}
 	return nil
 }
 
-// disconnect ends a connection with DISCONNECT. It is no error if the server was first.
+// disconnect closes a connection with DISCONNECT. It is not an error if the server disconnected first.
 func disconnect(c *client.Client) error {
 	timeoutCtx, cancel := context.WithTimeout(context.Background(), disconnectTimeout)
 	defer cancel()

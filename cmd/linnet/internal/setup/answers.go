@@ -18,7 +18,7 @@ import (
 
 // answers specify what to create.
 type answers struct {
-	dir          string // "": here
+	dir          string // "": the current directory
 	host         string
 	cert, key    string // "": generate them
 	user         string
@@ -44,10 +44,10 @@ type question struct {
 	answer     *string
 }
 
-// ask completes the answers: by asking, if there is a terminal.
+// ask completes the answers, by prompting if there is a terminal.
 func (s *setup) ask(given func(flag string) bool) error {
-	in, typed := s.std.Terminal()
-	if typed {
+	in, interactive := s.std.Terminal()
+	if interactive {
 		if err := s.questions(bufio.NewReader(in), given); err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (s *setup) ask(given func(flag string) bool) error {
 	switch {
 	case s.passwordFile != "":
 		password, err = access.PasswordIn(s.passwordFile)
-	case typed:
+	case interactive:
 		password, err = access.AskNew(s.std, in, "Password of "+s.user+", not shown [one is made]: ")
 	}
 	s.password = string(password)
@@ -94,7 +94,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 		{"user", "Name of the first user", &s.user},
 	} {
 		switch {
-		case q.flag == "key" && s.cert == "", q.flag == "host" && s.cert != "": // the certificate says it
+		case q.flag == "key" && s.cert == "", q.flag == "host" && s.cert != "": // the certificate names the host
 			continue
 		case q.flag == "key":
 			s.key = cmp.Or(s.key, filepath.Join(filepath.Dir(s.cert), "privkey.pem"))
@@ -107,7 +107,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 	return nil
 }
 
-// exists reports whether a file is there.
+// exists reports whether a file exists.
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

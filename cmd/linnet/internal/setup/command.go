@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate"
 )
 
-// The files that it makes, besides the certificates.
+// The files that setup creates, besides the certificates.
 const (
 	configFile = "linnet.yaml"
 	usersFile  = "users"
@@ -31,7 +31,8 @@ type setup struct {
 	answers
 }
 
-// Check examines a configuration and all that it refers to. The error says why a start would fail.
+// Check validates a configuration and the files it refers to. The error says why the broker would fail to
+// start.
 type Check func(std cli.Streams, file string, environ []string) error
 
 // NewCommand creates "linnet setup".
@@ -75,7 +76,7 @@ func (s *setup) resolvePaths() (err error) {
 	return err
 }
 
-// path is the path of a file.
+// path returns the path of a file in the output directory.
 func (s *setup) path(name string) string { return filepath.ToSlash(filepath.Join(s.dir, name)) }
 
 // mentionMosquitto points to a file that the user may want to keep using.
@@ -96,7 +97,7 @@ func (s *setup) handleExisting() error {
 	}
 	d := s.endpoints(cfg)
 	missing := d.missing()
-	if err := s.std.Print(s.path(configFile) + " is there, and stays as it is.\n" + missing + d.next("NAME", "PASSWORD")); err != nil {
+	if err := s.std.Print(s.path(configFile) + " is there, and stays as it is.\n" + missing + d.nextSteps("NAME", "PASSWORD")); err != nil {
 		return err
 	}
 	if missing != "" {

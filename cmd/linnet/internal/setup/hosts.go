@@ -9,11 +9,11 @@ import (
 
 // localHostName returns the host by which others on the network probably reach this machine.
 func localHostName() string {
-	addresses, _ := net.InterfaceAddrs() // without any there is localhost
+	addresses, _ := net.InterfaceAddrs() // on error, localhost is used
 	return hosts(addresses, "")[0]
 }
 
-// localHostNames are all that a certificate should be for, the chosen one first.
+// localHostNames returns all the names that a certificate should cover, the chosen one first.
 func localHostNames(chosen string) []string {
 	addresses, _ := net.InterfaceAddrs()
 	name, _ := os.Hostname()
@@ -22,7 +22,8 @@ func localHostNames(chosen string) []string {
 	return append(all[:1], slices.DeleteFunc(slices.Compact(all[1:]), func(h string) bool { return h == chosen })...)
 }
 
-// hosts are the names and addresses of a machine. IPv6 addresses change too often.
+// hosts returns the names and addresses of a host. It omits IPv6 addresses other than ::1, which change too
+// often.
 func hosts(addresses []net.Addr, name string) (all []string) {
 	for _, a := range addresses {
 		if network, ok := a.(*net.IPNet); ok && network.IP.To4() != nil && network.IP.IsGlobalUnicast() {
@@ -33,7 +34,7 @@ func hosts(addresses []net.Addr, name string) (all []string) {
 		all = append(all, name)
 	}
 	if name != "" && name != "localhost" && !strings.Contains(name, ".") {
-		all = append(all, name+".local") // as multicast DNS has it
+		all = append(all, name+".local") // the multicast DNS name
 	}
 	return append(all, "localhost", "127.0.0.1", "::1")
 }

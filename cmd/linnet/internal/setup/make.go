@@ -21,9 +21,9 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// configuration is the file, with the address of the listener without TLS, certificate and key of
-// the others, the users, and a line for the data directory.
-const configuration = `# Made by linnet setup. After a change: linnet config check linnet.yaml, then linnet reload --restart
+// configTemplate is the configuration file. Its arguments are the address of the plain listener, the
+// certificate and key of the others, the password file, and a line for the data directory.
+const configTemplate = `# Made by linnet setup. After a change: linnet config check linnet.yaml, then linnet reload --restart
 # Every key: linnet config doc
 %[5]s
 listeners:
@@ -66,7 +66,7 @@ func (s *setup) createFiles() error {
 		return err
 	}
 	plain := map[bool]string{false: "127.0.0.1:1883", true: ":1883"}[s.plain]
-	text := fmt.Sprintf(configuration, config.Quote(plain), config.Quote(s.cert), config.Quote(s.key), config.Quote(s.path(usersFile)), s.data())
+	text := fmt.Sprintf(configTemplate, config.Quote(plain), config.Quote(s.cert), config.Quote(s.key), config.Quote(s.path(usersFile)), s.dataDirLine())
 	if err := s.write(configFile, text); err != nil {
 		return err
 	}
@@ -75,22 +75,23 @@ func (s *setup) createFiles() error {
 		return fmt.Errorf("%s is written, but not valid: %w", s.path(configFile), err)
 	}
 	d := s.endpoints(cfg)
-	text = strings.NewReplacer("{{url}}", html.EscapeString(d.page()), "{{user}}", html.EscapeString(s.user)).Replace(page)
+	text = strings.NewReplacer("{{url}}", html.EscapeString(d.webSocketURL()), "{{user}}", html.EscapeString(s.user)).Replace(page)
 	if err := s.write(pageFile, text); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return s.std.Print(d.next(s.user, password))
+	return s.std.Print(d.nextSteps(s.user, password))
 }
 
-// data names the data directory of an installed broker, which no other broker uses.
-func (s *setup) data() string {
+// dataDirLine returns the data_dir line for an installed broker, whose data directory no other broker uses.
+// Otherwise it returns "".
+func (s *setup) dataDirLine() string {
 	if dir := config.FindData(); s.dir != "" && filepath.IsAbs(dir) {
 		return "\ndata_dir: " + config.Quote(dir) + "\n"
 	}
 	return ""
 }
 
-// certificate examines the one that is given, or makes one.
+// certificate validates the given certificate, or generates one.
 func (s *setup) certificate() error {
 	if s.cert == "" {
 		if err := s.makeCertificate(); err != nil {
@@ -99,8 +100,8 @@ func (s *setup) certificate() error {
 	}
 	if s.dir != "" { // see resolvePaths
 		cert, err := filepath.Abs(s.cert)
-		key, wrong := filepath.Abs(s.key)
-		if err := errors.Join(err, wrong); err != nil {
+		key, keyErr := filepath.Abs(s.key)
+		if err := errors.Join(err, keyErr); err != nil {
 			return err
 		}
 		s.cert, s.key = cert, key
@@ -109,12 +110,12 @@ func (s *setup) certificate() error {
 	return err
 }
 
-// makeCertificate makes one, unless an earlier run or linnet certs did.
+// makeCertificate generates a certificate, unless an earlier run or linnet certs did.
 func (s *setup) makeCertificate() error {
 	dir := s.path(certsDir)
 	s.cert, s.key = dir+"/server.pem", dir+"/server.key"
 	if exists(s.cert) {
-		if there := pemfile.Certificates(s.cert); s.host != "" && len(there) > 0 && there[0].VerifyHostname(s.host) != nil {
+		if existing := pemfile.Certificates(s.cert); s.host != "" && len(existing) > 0 && existing[0].VerifyHostname(s.host) != nil {
 			cli.Eprintf(s.std.Err, "%s is there, and not valid for %s. For one that is, remove it and %s, and run: linnet certs --dir %s --host %s\n\n", s.cert, s.host, s.key, shellQuote(dir), s.host)
 		}
 		return nil
@@ -122,10 +123,10 @@ func (s *setup) makeCertificate() error {
 	return certificates.MakeServer(s.std, dir, localHostNames(cmp.Or(s.host, localHostName())))
 }
 
-// makeUser adds the first user, unless the file has one of that name, and returns what is to be
-// shown of the password.
+// makeUser adds the first user, unless the file already has that name. It returns the password to show in the
+// instructions, or a placeholder.
 func (s *setup) makeUser() (shown string, err error) {
-	const known = "PASSWORD"
+	const placeholder = "PASSWORD"
 	file := s.path(usersFile)
 	if exists(file) {
 		entries, err := passwd.List(file)
@@ -133,10 +134,10 @@ func (s *setup) makeUser() (shown string, err error) {
 			return "", err
 		}
 		if slices.ContainsFunc(entries, func(e passwd.Entry) bool { return e.Username == s.user }) {
-			return known, s.std.Print("The user " + s.user + " is in the file " + file + ", and keeps the password.\n")
+			return placeholder, s.std.Print("The user " + s.user + " is in the file " + file + ", and keeps the password.\n")
 		}
 	}
-	password, shown := s.password, known
+	password, shown := s.password, placeholder
 	if password == "" {
 		password = strings.ToLower(rand.Text()[:12]) // 60 bits behind a slow hash, and short enough for a phone
 		shown = password
@@ -148,11 +149,11 @@ func (s *setup) makeUser() (shown string, err error) {
 	if err != nil {
 		return "", err
 	}
-	made := file + "\n"
+	output := file + "\n"
 	if s.password == "" { // show it now, since a later step may fail and it is stored only as a hash
-		made += "The password of " + s.user + " is " + password + "\n"
+		output += "The password of " + s.user + " is " + password + "\n"
 	}
-	return shown, s.std.Print(made)
+	return shown, s.std.Print(output)
 }
 
 // write creates a file, which must not exist.

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	full = "the store is full: what has to be kept is refused"
-	room = "make room on its disk, raise store.maximum_bytes, or delete sessions that nobody uses: linnet sessions --sort queued"
+	fullText   = "the store is full: what has to be kept is refused"
+	fullRemedy = "make room on its disk, raise store.maximum_bytes, or delete sessions that nobody uses: linnet sessions --sort queued"
 )
 
 // Alarms reports a store that does not accept what must be stored, or is near its size limit.
 func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
-	now := state(cfg.Engine, store)
+	current := stateFunc(cfg.Engine, store)
 	return func() []rest.Alarm {
 		if trouble := Trouble(store); trouble != nil { // reading the statistics of a hung disk would block
 			return []rest.Alarm{{
@@ -25,14 +25,14 @@ func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 				Help: "it is tried again by itself; the system's log says what is wrong with the disk",
 			}}
 		}
-		if now == nil {
+		if current == nil {
 			return nil
 		}
-		switch s := now(); {
+		switch s := current(); {
 		case s.Full:
-			return []rest.Alarm{{Name: "store_full", Critical: true, Text: full, Help: room}}
+			return []rest.Alarm{{Name: "store_full", Critical: true, Text: fullText, Help: fullRemedy}}
 		case cfg.Maximum > 0 && s.DiskBytes > cfg.Maximum/10*9:
-			return []rest.Alarm{{Name: "store_nearly_full", Text: fmt.Sprintf("the store takes %d %% of store.maximum_bytes", s.DiskBytes*100/cfg.Maximum), Help: room}}
+			return []rest.Alarm{{Name: "store_nearly_full", Text: fmt.Sprintf("the store takes %d %% of store.maximum_bytes", s.DiskBytes*100/cfg.Maximum), Help: fullRemedy}}
 		}
 		return nil
 	}
@@ -42,7 +42,7 @@ func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 func notReady(store mqtt.Store) []string {
 	why := Trouble(store)
 	if s, ok := store.(*storage.Store); ok && why == nil && s.Full() {
-		why = []string{full}
+		why = []string{fullText}
 	}
 	return why
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// backups returns a function that backs up a running broker's store below the directory parent, or nil
-// if the broker stores nothing.
+// backups returns a function that backs up a running broker's store under the directory parent, or nil if the
+// broker stores nothing.
 func backups(kind string, store mqtt.Store, parent string) func(context.Context, string) (rest.Backup, error) {
 	if kind == config.Redis {
 		return func(context.Context, string) (rest.Backup, error) {
@@ -44,11 +44,12 @@ func backups(kind string, store mqtt.Store, parent string) func(context.Context,
 		if dir, err = filepath.Abs(dir); err != nil {
 			return rest.Backup{}, err
 		}
-		return rest.Backup{Directory: dir, Records: records(&m.Inventory), Damaged: m.Inventory.Damaged}, nil
+		return rest.Backup{Directory: dir, Records: countRecords(&m.Inventory), Damaged: m.Inventory.Damaged}, nil
 	}
 }
 
-// inspect opens a copy that is read once, beside a running broker. Reading fails when ctx ends.
+// inspect returns an opener for a copy that is read once, alongside a running broker. Reading fails when ctx
+// is done.
 func (e engine) inspect(ctx context.Context) storage.OpenDir {
 	open := e.open
 	if e.name == config.Pebble {
@@ -60,7 +61,7 @@ func (e engine) inspect(ctx context.Context) storage.OpenDir {
 	}
 }
 
-// cancelableKV ends a Range as soon as canceled returns an error.
+// cancelableKV stops a Range as soon as canceled returns an error.
 type cancelableKV struct {
 	kv.KV
 	canceled func() error

@@ -14,8 +14,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// OpenReplicated opens the store of a cluster. An error that matches kv.ErrFenced says that
-// another machine has it now.
+// OpenReplicated opens the store of a cluster. An error that matches kv.ErrFenced means that another node now
+// owns it.
 func OpenReplicated(open func() (kv.KV, error), cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	s, err := storage.New(open, storage.Options{Name: "cluster", Logger: log})
 	if err != nil {
@@ -24,20 +24,20 @@ func OpenReplicated(open func() (kv.KV, error), cfg *config.Config, log *slog.Lo
 	return initialize(s, cfg, log)
 }
 
-// CopyForCluster copies the broker's standalone store, if it has one, to where its cluster
-// starts from. An existing copy is replaced.
+// CopyForCluster copies the broker's standalone store, if it has one, to the directory that seeds its
+// cluster. An existing copy is replaced.
 func CopyForCluster(cfg *config.Config, replica string, log *slog.Logger) error {
 	dir := filepath.Join(cfg.DataDir, dirName)
-	there, err := findEngine(dir)
+	existing, err := findEngine(dir)
 	if err != nil {
 		return nil // there is none
 	}
-	if there.name != config.Pebble {
-		return fmt.Errorf("the store in %s is of %s, and machines of a cluster store with pebble: move the directory away to begin anew", dir, there.name)
+	if existing.name != config.Pebble {
+		return fmt.Errorf("the store in %s is of %s, and machines of a cluster store with pebble: move the directory away to begin anew", dir, existing.name)
 	}
 	store, err := pebble.Open(pebble.Options{Dir: dir, Logger: log})
 	if err != nil {
-		return there.withRemedy(err)
+		return existing.withRemedy(err)
 	}
 	part := replica + ".part" // the cluster removes leftovers with this suffix
 	// Pebble would create the parent directory world-readable, and the cluster has secrets there.

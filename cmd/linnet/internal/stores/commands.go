@@ -22,7 +22,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 )
 
-// storeCommand is what the store commands share.
+// storeCommand holds the state that the store commands share.
 type storeCommand struct {
 	std  cli.Streams
 	hold func(data string) (io.Closer, error)
@@ -47,10 +47,10 @@ messages, in the directory "store" of the data directory.`,
 	return cmd
 }
 
-// on makes the RunE of a command without arguments.
-func (s *storeCommand) on(do func(offlineStore) error) func(*cobra.Command, []string) error {
+// withStore returns a RunE function that finds the store and calls do with it.
+func (s *storeCommand) withStore(do func(offlineStore) error) func(*cobra.Command, []string) error {
 	return func(*cobra.Command, []string) error {
-		store, err := find(s.data)
+		store, err := findStore(s.data)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (s *storeCommand) on(do func(offlineStore) error) func(*cobra.Command, []st
 	}
 }
 
-// withPath makes the Args of a command with one argument.
+// withPath returns the Args validator for a command with one path argument.
 func withPath(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
@@ -73,7 +73,7 @@ func (s *storeCommand) newCheck() *cobra.Command {
 		Use:   "check",
 		Short: "Verify every record; exit code 1 if anything is damaged",
 		Args:  cli.NoArgs,
-		RunE:  s.on(s.check),
+		RunE:  s.withStore(s.check),
 	}
 }
 
@@ -84,14 +84,14 @@ func (s *storeCommand) check(store offlineStore) error {
 			return store.withRemedy(err)
 		}
 		if found.Damaged > 0 {
-			return fmt.Errorf("store %s: %d problems in %d records", store.dir, found.Damaged, records(found))
+			return fmt.Errorf("store %s: %d problems in %d records", store.dir, found.Damaged, countRecords(found))
 		}
-		_, err = fmt.Fprintf(s.std.Out, "store %s: %d records, all whole\n", store.dir, records(found))
+		_, err = fmt.Fprintf(s.std.Out, "store %s: %d records, all whole\n", store.dir, countRecords(found))
 		return err
 	})
 }
 
-func records(found *storage.Inventory) (n int64) {
+func countRecords(found *storage.Inventory) (n int64) {
 	for _, c := range found.Records {
 		n += c.Records
 	}
@@ -103,7 +103,7 @@ func (s *storeCommand) newStats() *cobra.Command {
 		Use:   "stats",
 		Short: "Count the records and their bytes",
 		Args:  cli.NoArgs,
-		RunE:  s.on(s.stats),
+		RunE:  s.withStore(s.stats),
 	}
 	cmd.Flags().BoolVar(&s.json, "json", false, "write JSON")
 	return cmd
@@ -169,7 +169,7 @@ func (s *storeCommand) newDump() *cobra.Command {
 		Long: `Write every record as a line of JSON, in the order of the keys. Payloads and
 properties are base64. It shows everything that clients sent.`,
 		Args: cli.NoArgs,
-		RunE: s.on(s.dump),
+		RunE: s.withStore(s.dump),
 	}
 }
 
@@ -203,7 +203,7 @@ func (s *storeCommand) newCompact() *cobra.Command {
 		Use:   "compact",
 		Short: "Remove what nobody needs and give space back",
 		Args:  cli.NoArgs,
-		RunE:  s.on(s.compact),
+		RunE:  s.withStore(s.compact),
 	}
 }
 
@@ -228,7 +228,7 @@ func (s *storeCommand) newBackup() *cobra.Command {
 		Short: "Copy the store to a directory that does not exist yet, and verify the copy",
 		Args:  withPath("a directory for the backup, which does not exist yet"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return s.on(func(store offlineStore) error { return s.backup(store, args[0]) })(nil, nil)
+			return s.withStore(func(store offlineStore) error { return s.backup(store, args[0]) })(nil, nil)
 		},
 	}
 }
@@ -246,7 +246,7 @@ func (s *storeCommand) backup(store offlineStore, dir string) error {
 		if m.Inventory.Damaged > 0 {
 			return fmt.Errorf("backup %s is written, with %d problems that the store has: \"linnet store check\" lists them", dir, m.Inventory.Damaged)
 		}
-		_, err = fmt.Fprintf(s.std.Out, "backup %s: %d records, all whole\n", dir, records(&m.Inventory))
+		_, err = fmt.Fprintf(s.std.Out, "backup %s: %d records, all whole\n", dir, countRecords(&m.Inventory))
 		return err
 	})
 }
@@ -265,7 +265,7 @@ func (s *storeCommand) restore(dir string) error {
 	if err != nil {
 		return err
 	}
-	with, known := engines[m.Engine]
+	eng, known := engines[m.Engine]
 	if !known {
 		return fmt.Errorf("backup %s is of a store of kind %q, which this release does not know", dir, m.Engine)
 	}
@@ -274,13 +274,13 @@ func (s *storeCommand) restore(dir string) error {
 		return err
 	}
 	defer release()
-	if m, err = storage.Restore(dir, target, with.inspect(context.Background())); err != nil {
+	if m, err = storage.Restore(dir, target, eng.inspect(context.Background())); err != nil {
 		return err
 	}
-	if err := (offlineStore{with, target}).deleteLogins(); err != nil {
+	if err := (offlineStore{eng, target}).deleteLogins(); err != nil {
 		return fmt.Errorf("store %s is restored, but its logins to the dashboard still hold: log everybody out there: %w", target, err)
 	}
-	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records restored, as of %s\n", target, records(&m.Inventory), m.Made.Format("2006-01-02 15:04:05 UTC"))
+	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records restored, as of %s\n", target, countRecords(&m.Inventory), m.Made.Format("2006-01-02 15:04:05 UTC"))
 	return err
 }
 
@@ -291,7 +291,7 @@ func (s *storeCommand) newDir(data string) (dir string, release func(), err erro
 	if err != nil {
 		return "", nil, err
 	}
-	release = func() { _ = held.Close() } // the lock ends with the process at the latest
+	release = func() { _ = held.Close() } // the lock is released at process exit at the latest
 	dir = filepath.Join(data, dirName)
 	if _, err := os.Lstat(dir); err == nil {
 		release()
@@ -310,7 +310,7 @@ the result is good, give it to the broker with --data, or put its directory
 "store" in the place of the damaged one.`,
 		Args: withPath("a new data directory for what is recovered"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return s.on(func(store offlineStore) error { return s.salvage(store, args[0]) })(nil, nil)
+			return s.withStore(func(store offlineStore) error { return s.salvage(store, args[0]) })(nil, nil)
 		},
 	}
 }
@@ -338,7 +338,7 @@ func (s *storeCommand) salvage(store offlineStore, data string) error {
 	if err = errors.Join(err, to.Close(), from.Close(), cleanUp()); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records recovered, %d losses\n", target, records(copied), lost)
+	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records recovered, %d losses\n", target, countRecords(copied), lost)
 	return err
 }
 

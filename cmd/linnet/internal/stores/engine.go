@@ -77,7 +77,7 @@ type offlineStore struct {
 	dir string
 }
 
-func find(data string) (offlineStore, error) {
+func findStore(data string) (offlineStore, error) {
 	dir := filepath.Join(data, dirName)
 	found, err := findEngine(dir)
 	return offlineStore{found, dir}, err
@@ -92,8 +92,8 @@ func (s offlineStore) use(do func(kv.KV) error) error {
 	return errors.Join(do(opened), opened.Close())
 }
 
-// withRemedy adds the remedy to the error of a store that fails to open. Salvage opens the other stores as
-// startup does.
+// withRemedy adds a suggested fix to the error of a corrupt store. It suggests salvage only for Pebble, since
+// salvage opens the other engines just as startup does.
 func (e engine) withRemedy(err error) error {
 	if _, damaged := errors.AsType[*kv.CorruptError](err); !damaged {
 		return err

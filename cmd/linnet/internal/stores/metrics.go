@@ -87,7 +87,7 @@ func boolToFloat(v bool) float64 {
 	return 0
 }
 
-// constHistogram is a histogram of the committer in a unit.
+// constHistogram converts a histogram of the committer, scaling its values by unit.
 func constHistogram(desc *prometheus.Desc, h *kv.Histogram, unit float64) prometheus.Metric {
 	buckets, total := make(map[float64]uint64), uint64(0)
 	for i, n := range h.Counts {

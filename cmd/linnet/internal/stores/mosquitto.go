@@ -18,18 +18,18 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Files of a data directory.
+// Marker files in a data directory.
 const (
-	importMark = config.MosquittoMark // store.mosquitto_db has been imported or skipped
-	beginMark  = "mosquitto.part"     // the store may hold a partial import
+	importMark        = config.MosquittoMark // store.mosquitto_db has been imported or skipped
+	partialImportMark = "mosquitto.part"     // the store may hold a partial import
 )
 
 func markImport(data string) error {
 	return os.WriteFile(filepath.Join(data, importMark), nil, 0o600)
 }
 
-// Imports reports whether the next start imports store.mosquitto_db: there is no store yet. It
-// does not know of one that a Redis server or a cluster has.
+// Imports reports whether the next start imports store.mosquitto_db, because there is no store yet. It
+// returns false for Redis and for a cluster, whose stores it cannot check.
 func Imports(cfg *config.Config) bool {
 	if cfg.Store.MosquittoDB == "" || cfg.Store.Engine == config.Redis || cfg.Cluster.Address != "" || imported(cfg) {
 		return false
@@ -38,7 +38,7 @@ func Imports(cfg *config.Config) bool {
 	return err != nil
 }
 
-// imported reports whether store.mosquitto_db is dealt with.
+// imported reports whether store.mosquitto_db has already been imported or skipped.
 func imported(cfg *config.Config) bool {
 	_, err := os.Stat(filepath.Join(cfg.DataDir, importMark))
 	return err == nil
@@ -48,9 +48,9 @@ func imported(cfg *config.Config) bool {
 // next start tries again.
 func importMosquittoDB(cfg *config.Config, dir string, log *slog.Logger) error {
 	if info, err := os.Lstat(dir); err == nil && (!info.IsDir() || os.Remove(dir) != nil) {
-		return nil // a link to another disk, or a mounted one: that is filled in place
+		return nil // a symbolic link or mount point; importIfNew fills it in place
 	}
-	RemovePartial(log, cfg.DataDir) // without a store nobody copies it
+	RemovePartial(log, cfg.DataDir) // without a store, no backup can be in progress
 	err := storage.Build(dir, func(partial string) error {
 		open, _, err := opener(&cfg.Store, partial, log)
 		if err != nil {
@@ -68,13 +68,13 @@ func importMosquittoDB(cfg *config.Config, dir string, log *slog.Logger) error {
 	return err
 }
 
-// fill initializes a store that was never used from a mosquitto.db.
-func fill(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
+// importIfNew initializes a store that was never used from a mosquitto.db.
+func importIfNew(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
 	if cfg.Store.MosquittoDB == "" {
 		return nil
 	}
-	begun := filepath.Join(cfg.DataDir, beginMark)
-	used, err := inUse(s, begun)
+	partialMark := filepath.Join(cfg.DataDir, partialImportMark)
+	used, err := inUse(s, partialMark)
 	if err != nil {
 		return err
 	}
@@ -86,24 +86,24 @@ func fill(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
 			"file", cfg.Store.MosquittoDB, "mark", filepath.Join(cfg.DataDir, importMark))
 		return nil
 	}
-	if err := os.WriteFile(begun, nil, 0o600); err != nil {
+	if err := os.WriteFile(partialMark, nil, 0o600); err != nil {
 		return fmt.Errorf("store.mosquitto_db: %w", err)
 	}
 	if err := importInto(s, cfg, log); err != nil {
 		return err
 	}
 	recordImport(cfg, log)
-	return os.Remove(begun)
+	return os.Remove(partialMark)
 }
 
-// inUse reports whether a store has what an import must not replace. One that was salvaged may
-// lack what Used checks for.
-func inUse(s *storage.Store, begun string) (bool, error) {
+// inUse reports whether a store has data that an import must not replace. A salvaged store may lack the
+// record that Used checks for.
+func inUse(s *storage.Store, partialMark string) (bool, error) {
 	used, err := s.Used()
 	if used || err != nil {
 		return used, err
 	}
-	if _, err := os.Stat(begun); err == nil {
+	if _, err := os.Stat(partialMark); err == nil {
 		return false, nil
 	}
 	empty, err := s.Empty()
@@ -182,7 +182,7 @@ not changed. Stop Mosquitto first: it writes the file when it ends.`,
 }
 
 func (s *storeCommand) importMosquitto(file, kind string) error {
-	with, known := engines[kind]
+	eng, known := engines[kind]
 	if !known {
 		return cli.Usagef("store import: engine %q: use pebble, bolt or badger; a store in a Redis server is filled by the broker, with store.mosquitto_db", kind)
 	}
@@ -193,7 +193,7 @@ func (s *storeCommand) importMosquitto(file, kind string) error {
 	defer release()
 	var found *mosquittodb.Imported
 	err = storage.Build(target, func(partial string) error {
-		store, err := storage.New(func() (kv.KV, error) { return with.open(partial) }, storage.Options{Name: target})
+		store, err := storage.New(func() (kv.KV, error) { return eng.open(partial) }, storage.Options{Name: target})
 		if err != nil {
 			return err
 		}
@@ -210,13 +210,13 @@ func (s *storeCommand) importMosquitto(file, kind string) error {
 		cli.Eprintf(s.std.Err, "warning: %s\n", w)
 	}
 	_, err = fmt.Fprintf(s.std.Out, "store %s: %s\n", target, strings.Join([]string{
-		count(found.Sessions, "session"), count(found.Subscriptions, "subscription"),
-		count(found.Messages, "queued message"), count(found.Retained, "retained message"),
+		pluralize(found.Sessions, "session"), pluralize(found.Subscriptions, "subscription"),
+		pluralize(found.Messages, "queued message"), pluralize(found.Retained, "retained message"),
 	}, ", "))
 	return err
 }
 
-func count(n int, what string) string {
+func pluralize(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}

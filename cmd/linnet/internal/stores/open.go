@@ -16,8 +16,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Open opens the store of a data directory that this process holds; nil if
-// there is to be none.
+// Open opens the store of a data directory that this process has locked. It returns nil if no store is
+// configured.
 func Open(cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	switch cfg.Store.Engine {
 	case config.None:
@@ -41,14 +41,14 @@ func Open(cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	}
 	store, err := initialize(s, cfg, log)
 	if im := cfg.Imported; err == nil && im != nil && im.Stays && cfg.DataDir == config.DefaultData {
-		recordImport(cfg, log) // so that it stays when another start has made the new place
+		recordImport(cfg, log) // so that this directory stays in use even if another start creates the new one
 	}
 	return store, err
 }
 
 // initialize gives a new store its initial data and returns it, or closes it.
 func initialize(s *storage.Store, cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
-	if err := fill(s, cfg, log); err != nil {
+	if err := importIfNew(s, cfg, log); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -75,13 +75,13 @@ func Close(s mqtt.Store) error {
 	return s.Close()
 }
 
-// opener returns what opens the engine of a store, and where it is, in words. A
-// directory with the files of another engine is refused.
+// opener returns a function that opens the store's engine, and a description of its location. It returns an
+// error for a directory with the files of another engine.
 func opener(cfg *config.Store, dir string, log *slog.Logger) (open func() (kv.KV, error), name string, err error) {
-	if there, err := findEngine(dir); err == nil && there.name != cfg.Engine {
-		return nil, "", fmt.Errorf("the store in %s is of %s, not of %s: set store.engine to %s, or move the directory away to begin anew", dir, there.name, cfg.Engine, there.name)
+	if existing, err := findEngine(dir); err == nil && existing.name != cfg.Engine {
+		return nil, "", fmt.Errorf("the store in %s is of %s, not of %s: set store.engine to %s, or move the directory away to begin anew", dir, existing.name, cfg.Engine, existing.name)
 	}
-	switch cfg.Engine { // the engines that log what they do
+	switch cfg.Engine { // the engines that take a logger
 	case config.Pebble:
 		o := pebble.Options{Dir: dir, Logger: log, MaximumBytes: uint64(cfg.Maximum)}
 		return func() (kv.KV, error) { return engineOf(pebble.Open(o)) }, dir, nil

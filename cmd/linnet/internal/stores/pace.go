@@ -26,11 +26,11 @@ func (p pacedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, 
 // Unwrap implements vfs.FS.
 func (p pacedFS) Unwrap() vfs.FS { return p.FS }
 
-// pacedFile is read and written in sequence at a pace. Tables are read by ReadAt, which has none.
+// pacedFile throttles sequential reads and writes. ReadAt, which reads tables, is not throttled.
 type pacedFile struct {
 	vfs.File
 	canceled func() error
-	pace     *yield.Pace // nil until it is needed: it takes descriptors
+	pace     *yield.Pace // created on first use, because it holds descriptors
 }
 
 func (p pacedFS) paced(f vfs.File, err error) (vfs.File, error) {

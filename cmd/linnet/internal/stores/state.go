@@ -14,8 +14,9 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// state returns what the management API shows of a store; nil if there is none.
-func state(engine string, store mqtt.Store) func() rest.StoreState {
+// stateFunc returns a function that reports a store's state for the management API, or nil if there is no
+// store.
+func stateFunc(engine string, store mqtt.Store) func() rest.StoreState {
 	s, ok := store.(*storage.Store)
 	if !ok {
 		return nil
@@ -33,7 +34,7 @@ func state(engine string, store mqtt.Store) func() rest.StoreState {
 	}
 }
 
-// Managed is a store as the management API sees it.
+// Managed adapts a store for the management API.
 func Managed(cfg *config.Config, store mqtt.Store) managed { return managed{cfg, store} }
 
 type managed struct {
@@ -45,13 +46,13 @@ type managed struct {
 func (m managed) Manage(o *rest.Options) {
 	o.NotReady = func() []string { return notReady(m.store) }
 	o.Backup = backups(m.config.Store.Engine, m.store, filepath.Join(m.config.DataDir, datadir.BackupDir))
-	if now := state(m.config.Store.Engine, m.store); now != nil {
-		o.Store = func() rest.StoreState { return m.withRoom(now()) }
+	if current := stateFunc(m.config.Store.Engine, m.store); current != nil {
+		o.Store = func() rest.StoreState { return m.withCapacity(current()) }
 	}
 }
 
-// withRoom adds how far the store may grow.
-func (m managed) withRoom(s rest.StoreState) rest.StoreState {
+// withCapacity adds the store's size limit and the disk's capacity.
+func (m managed) withCapacity(s rest.StoreState) rest.StoreState {
 	s.MaximumBytes = m.config.Store.Maximum
 	if disk, err := vfs.Default.GetDiskUsage(m.config.DataDir); err == nil {
 		s.DiskFreeBytes, s.DiskTotalBytes = new(int64(disk.AvailBytes)), int64(disk.TotalBytes)

@@ -10,12 +10,12 @@ type column struct {
 	name            string
 	isKey, isString bool
 
-	// What survey has found.
+	// Set by survey.
 	values, numbers int   // how many cells are not empty, and how many of them are numbers
-	proven          marks // the decimal marks of cells that can be read in only one way
+	proven          marks // the decimal marks seen in unambiguous cells
 	groupsByPoint   bool  // a cell may have a point as its thousands separator, like 1.800 or 1.234,5
 
-	// What chooseMarks has decided.
+	// Set by chooseMarks.
 	accepted marks // the decimal marks that make a cell a number
 	mark     byte  // the decimal mark in a cell like 1.800
 	certain  bool  // whether mark is more than a guess
@@ -41,7 +41,7 @@ func markOf(b byte) marks {
 type numeral struct {
 	mark      byte // its last '.' or ','; 0 for an integer
 	grouped   bool // it has thousands separators, like 1,234.5 or 1,234,567
-	whole     bool // it has only those, so mark is not its decimal mark
+	whole     bool // it has only thousands separators, so mark is not its decimal mark
 	ambiguous bool // like 1.800, whose mark may be either
 }
 
@@ -49,11 +49,11 @@ var (
 	// decimal is a number as people write it. 007 and 12e4 are more likely identifiers.
 	decimal = regexp.MustCompile(`^-?(0|[1-9]\d{0,99})([.,]\d+)?$`)
 	grouped = regexp.MustCompile(`^-?[1-9]\d{0,2}((,\d{3}){1,30}(\.\d+)?|(\.\d{3}){1,30}(,\d+)?)$`)
-	// formatted is a number with a sign, a unit of money or spaces that a spreadsheet has added.
+	// formatted matches a number with a sign, a currency symbol or spaces that a spreadsheet has added.
 	formatted = regexp.MustCompile(`^[-+−(\p{Sc}\p{Zs}]*[.,]?\d[\d.,'’\p{Zs}]*([eE][-+]\d+)?[-%)\p{Sc}\p{Zs}]*$`)
-	// scientific is how a spreadsheet rounds a long identifier.
-	scientific = regexp.MustCompile(`^-?\d([.,]\d+)?E[-+]\d+$`)
-	versions   = regexp.MustCompile(`(?i)version|firmware|release|revision|(^|[^a-z])(fw|sw|hw|ver|rev)($|[^a-z])`)
+	// scientific matches the scientific notation in which a spreadsheet rounds a long identifier.
+	scientific        = regexp.MustCompile(`^-?\d([.,]\d+)?E[-+]\d+$`)
+	versionColumnName = regexp.MustCompile(`(?i)version|firmware|release|revision|(^|[^a-z])(fw|sw|hw|ver|rev)($|[^a-z])`)
 )
 
 func parseNumeral(cell string) (n numeral, ok bool) {
@@ -95,7 +95,7 @@ func (c *column) survey(cell string) {
 func chooseMarks(columns []column, separator rune, declared string) {
 	var inFile marks
 	for i := range columns {
-		if c := &columns[i]; !c.isKey && !c.isString && !versions.MatchString(c.name) {
+		if c := &columns[i]; !c.isKey && !c.isString && !versionColumnName.MatchString(c.name) {
 			inFile |= c.proven
 		}
 	}
@@ -119,21 +119,21 @@ func chooseMarks(columns []column, separator rune, declared string) {
 }
 
 const (
-	setMark   = "set decimal_mark to point or comma, or add the column to string_columns"
-	setString = "add the column to string_columns"
+	hintSetMark   = "set decimal_mark to point or comma, or add the column to string_columns"
+	hintSetString = "add the column to string_columns"
 )
 
 // The kinds of warnings about a cell. Each continues the sentence "1.800 is read as".
 const (
-	mayBeNumber    = "a string: if it is a number, " + setMark
-	mayBeFraction  = "a whole number, because other cells have the other decimal mark: " + setMark
-	mayBeThousands = "a fraction, but may be a whole number with a thousands separator: " + setMark
-	mayBeVersion   = "a number, which drops the last zero: if it is a version, " + setString
+	mayBeNumber    = "a string: if it is a number, " + hintSetMark
+	mayBeFraction  = "a whole number, because other cells have the other decimal mark: " + hintSetMark
+	mayBeThousands = "a fraction, but may be a whole number with a thousands separator: " + hintSetMark
+	mayBeVersion   = "a number, which drops the last zero: if it is a version, " + hintSetString
 	mayBeRounded   = "a string, and the spreadsheet may have rounded it: save the column with all of its digits"
-	amongNumbers   = "a string, but other cells are numbers: save it as a plain number, or " + setString
+	amongNumbers   = "a string, but other cells are numbers: save it as a plain number, or " + hintSetString
 )
 
-// convert returns a cell as JSON. If the cell may mean something else, warning says so, and what settles it.
+// convert returns a cell as JSON. If the cell is ambiguous, warning explains that and how to resolve it.
 func (c *column) convert(cell string) (value []byte, warning string) {
 	switch {
 	case cell == "":
@@ -189,15 +189,16 @@ func withoutGrouping(cell string, mark byte) []byte {
 	return number
 }
 
-// warningAboutVersion notices that version 1.10 would become 1.1. A measurement like 30.50 loses nothing.
+// warningAboutVersion warns that version 1.10 would become 1.1. A measurement like 30.50 loses nothing.
 func (c *column) warningAboutVersion(cell string) string {
-	if !strings.HasSuffix(cell, "0") || !versions.MatchString(c.name) {
+	if !strings.HasSuffix(cell, "0") || !versionColumnName.MatchString(c.name) {
 		return ""
 	}
 	return mayBeVersion
 }
 
-// warningAboutString notices a number that a spreadsheet has formatted, and a cell like #DIV/0! among numbers.
+// warningAboutString warns about a number that a spreadsheet has formatted, and a cell like #DIV/0! among
+// numbers.
 func (c *column) warningAboutString(cell string) string {
 	switch {
 	case strings.Contains(cell, "E") && scientific.MatchString(cell):

@@ -19,7 +19,7 @@ type sheet struct {
 	text      []byte
 	separator rune
 	header    []string
-	line      int // of the header
+	line      int // line number of the header
 	titleLine int // the last line above the header that is not empty; 0 if there is none
 }
 
@@ -53,7 +53,7 @@ func readCSV(found *rows, text []byte, c *config.Table) error {
 		}
 		return found.addCells(cells[found.key], func(i int) []byte {
 			value, warning := columns[i].convert(cells[i])
-			if warning != "" { // one of each kind for a column, so that a harmless one hides no other
+			if warning != "" { // one warning of each kind per column, so that a harmless one does not hide another
 				found.warn(fmt.Sprint("column ", i, warning), "line %d, column %s: %s is read as %s", line, excerpt(s.header[i]), excerpt(cells[i]), warning)
 			}
 			return value
@@ -66,7 +66,7 @@ func (s *sheet) nameColumns(found *rows, columns []column, c *config.Table) erro
 	if err := found.setColumns(s.header, c.Key); err != nil {
 		return err
 	}
-	for c.Key == "" && s.header[found.key] == "" && columns[found.key].values == 0 { // an empty margin
+	for c.Key == "" && s.header[found.key] == "" && columns[found.key].values == 0 { // skip empty leading columns
 		found.key++
 		found.keyName = s.header[found.key]
 	}
@@ -91,7 +91,7 @@ var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([,;\t|])"?[,;\t|]*\n`)
 func openSheet(text []byte) (*sheet, error) {
 	separators := ",;\t|"
 	if m := separatorLine.FindSubmatch(text); m != nil {
-		separators, text = string(m[1]), text[len(m[0])-1:] // the line break keeps the numbers of the lines
+		separators, text = string(m[1]), text[len(m[0])-1:] // keep the line break, so that line numbers stay correct
 	}
 	var best *sheet
 	var bestErr error
@@ -100,7 +100,7 @@ func openSheet(text []byte) (*sheet, error) {
 		s := &sheet{text: text, separator: separator}
 		err := s.findHeader()
 		// The best separator gives a header of several columns, rows that fit it, the shortest title, and the most columns.
-		rank := []int{min(filled(s.header), 2), s.sampleFits(), -s.titleLine, len(s.header)}
+		rank := []int{min(countNonEmpty(s.header), 2), s.sampleFits(), -s.titleLine, len(s.header)}
 		if best == nil || slices.Compare(rank, bestRank) > 0 {
 			best, bestErr, bestRank = s, err, rank
 		}
@@ -108,41 +108,41 @@ func openSheet(text []byte) (*sheet, error) {
 	return best, bestErr
 }
 
-// How many lines that are not empty may be a title, and how many rows are examined to choose the separator.
+// The maximum number of non-empty title lines, and the number of rows examined to choose the separator.
 const (
-	longestTitle = 10
-	sampleRows   = 100
+	maxTitleLines = 10
+	sampleRows    = 100
 )
 
-var errEnough = errors.New("no more records are needed")
+var errStopIteration = errors.New("no more records are needed")
 
-// findHeader takes the first line for the header, unless that begins a title: lines with a single
-// value, followed by a line of several names and a row of several values.
+// findHeader uses the first line as the header, unless it begins a title: lines with a single value, followed
+// by a line of several names and a row of several values.
 func (s *sheet) findHeader() error {
 	seen, previous := 0, 0
-	var names *sheet // as it is if there is a title
+	var names *sheet // the result if there is a title
 	err := s.eachRecord(func(cells []string, line int) error {
-		isSeveral := filled(cells) > 1
+		isSeveral := countNonEmpty(cells) > 1
 		switch seen++; {
 		case seen == 1:
 			if s.header, s.line = slices.Clone(cells), line; isSeveral {
-				return errEnough
+				return errStopIteration
 			}
 		case names != nil:
 			if len(cells) > 1 {
 				*s = *names
 			}
-			return errEnough
+			return errStopIteration
 		case isSeveral && !slices.ContainsFunc(cells, isPlainNumber):
 			names = &sheet{text: s.text, separator: s.separator, header: slices.Clone(cells), line: line, titleLine: previous}
-		case isSeveral, seen > longestTitle:
-			return errEnough
+		case isSeveral, seen > maxTitleLines:
+			return errStopIteration
 		}
 		previous = line
 		return nil
 	})
 	switch {
-	case s.header != nil: // eachRow reports an error below it
+	case s.header != nil: // eachRow reports errors after the header
 		return nil
 	case err != nil:
 		return err
@@ -155,24 +155,24 @@ func (s *sheet) sampleFits() int {
 	n := 0
 	err := s.eachRow(func([]string, int) error {
 		if n++; n == sampleRows {
-			return errEnough
+			return errStopIteration
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, errEnough) {
+	if err != nil && !errors.Is(err, errStopIteration) {
 		return 0
 	}
 	return 1
 }
 
-// eachRow calls f for the rows below the header, each with as many cells as that has.
+// eachRow calls f for the rows after the header, each with as many cells as the header.
 func (s *sheet) eachRow(f func(cells []string, line int) error) error {
 	return s.eachRecord(func(cells []string, line int) error {
 		width := len(s.header)
 		switch {
 		case line <= s.line:
 			return nil
-		case len(cells) < width && filled(s.header[len(cells):]) > 0, len(cells) > width && filled(cells[width:]) > 0:
+		case len(cells) < width && countNonEmpty(s.header[len(cells):]) > 0, len(cells) > width && countNonEmpty(cells[width:]) > 0:
 			return fmt.Errorf("record on line %d: %w: each line needs as many as line %d, and a field with %q in it needs double quotes",
 				line, csv.ErrFieldCount, s.line, s.separator)
 		}
@@ -200,7 +200,7 @@ func (s *sheet) eachRecord(f func(cells []string, line int) error) error {
 		for i := range cells {
 			cells[i] = strings.TrimSpace(cells[i])
 		}
-		if line, _ := r.FieldPos(0); filled(cells) > 0 {
+		if line, _ := r.FieldPos(0); countNonEmpty(cells) > 0 {
 			if err := f(cells, line); err != nil {
 				return err
 			}
@@ -208,8 +208,8 @@ func (s *sheet) eachRecord(f func(cells []string, line int) error) error {
 	}
 }
 
-// filled counts the cells that are not empty.
-func filled(cells []string) (n int) {
+// countNonEmpty counts the cells that are not empty.
+func countNonEmpty(cells []string) (n int) {
 	for _, cell := range cells {
 		if cell != "" {
 			n++

@@ -20,7 +20,7 @@ var (
 
 // readFile reads JSON if the file begins like JSON, else CSV.
 func readFile(c *config.Table) (*rows, error) {
-	if info, err := os.Stat(c.File); err == nil && info.Size() > mostBytes {
+	if info, err := os.Stat(c.File); err == nil && info.Size() > maxBytes {
 		return nil, fmt.Errorf("%s: %w", c.File, errLarge)
 	}
 	extension := strings.ToLower(filepath.Ext(c.File))

@@ -48,14 +48,14 @@ func readJSON(found *rows, text []byte, key string) error {
 	return err
 }
 
-// fieldsOf returns the names in an object, in their order; none if it is no object.
+// fieldsOf returns the field names of an object in order, or nil if row is not an object.
 func fieldsOf(row []byte) (names []string) {
 	d := json.NewDecoder(bytes.NewReader(row))
 	if opening, _ := d.Token(); opening != json.Delim('{') {
 		return nil
 	}
 	for d.More() {
-		name, _ := d.Token() // it was checked
+		name, _ := d.Token() // the JSON was validated
 		if d.Decode(new(json.RawMessage)) != nil {
 			break
 		}
@@ -73,7 +73,7 @@ func (r *rows) keyIn(row []byte, key string, number int) (any, error) {
 	}
 	for d.More() {
 		var value any
-		name, _ := d.Token() // it was checked
+		name, _ := d.Token() // the JSON was validated
 		if d.Decode(&value) != nil || value == nil || key != "" && name != key {
 			continue
 		}
@@ -100,8 +100,8 @@ func (r *rows) checkDefaultKey() {
 
 // checkWrapper warns about an object like {"devices": [...]}, whose list was meant to be the table.
 func (r *rows) checkWrapper(key string) {
-	const mostMembers = 3 // the list, and perhaps a version and a count
-	if len(r.byKey) > mostMembers {
+	const maxMembers = 3 // the list, and perhaps a version and a count
+	if len(r.byKey) > maxMembers {
 		return
 	}
 	var lists []string

@@ -34,25 +34,25 @@ func queryPostgreSQL(ctx context.Context, database *pgurl.Database, c *config.Ta
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = conn.Close(ctx) }() // it has only read
+	defer func() { _ = conn.Close(ctx) }() // the connection was only used for reading
 	result := conn.ExecParams(ctx, c.Query, nil, nil, nil, nil)
 	fields, found := result.FieldDescriptions(), newRows()
 	columns := make([]string, len(fields))
 	for i := range fields {
 		columns[i] = fields[i].Name
 	}
-	unfit := found.setColumns(columns, c.Key)
-	for unfit == nil && result.NextRow() {
+	rowErr := found.setColumns(columns, c.Key)
+	for rowErr == nil && result.NextRow() {
 		cells := result.Values()
-		unfit = found.addCells(string(cells[found.key]), func(i int) []byte { return cellOfPostgreSQL(cells[i], fields[i].DataTypeOID) })
+		rowErr = found.addCells(string(cells[found.key]), func(i int) []byte { return cellOfPostgreSQL(cells[i], fields[i].DataTypeOID) })
 	}
-	if unfit != nil && len(fields) > 0 {
-		return nil, unfit
+	if rowErr != nil && len(fields) > 0 {
+		return nil, rowErr
 	}
 	if _, err := result.Close(); err != nil {
 		return nil, err
 	}
-	return found, unfit
+	return found, rowErr
 }
 
 // cellOfPostgreSQL returns a value in the text format as JSON. The types are from pg_type.dat of PostgreSQL.
@@ -76,23 +76,23 @@ func queryMySQL(ctx context.Context, database *mysqlurl.Database, c *config.Tabl
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = conn.Close() }() // it has only read
+	defer func() { _ = conn.Close() }() // the connection was only used for reading
 	result, err := conn.QueryContext(ctx, c.Query)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = result.Close() }() // Err has reported what went wrong
+	defer func() { _ = result.Close() }() // Err reports any error
 	types, err := result.ColumnTypes()
 	if err != nil {
 		return nil, err
 	}
 	found := newRows()
-	columns, cells, places := make([]string, len(types)), make([]sql.NullString, len(types)), make([]any, len(types))
+	columns, cells, targets := make([]string, len(types)), make([]sql.NullString, len(types)), make([]any, len(types))
 	for i := range types {
-		columns[i], places[i] = types[i].Name(), &cells[i]
+		columns[i], targets[i] = types[i].Name(), &cells[i]
 	}
 	for err = found.setColumns(columns, c.Key); err == nil && result.Next(); {
-		if err = result.Scan(places...); err == nil {
+		if err = result.Scan(targets...); err == nil {
 			err = found.addCells(cells[found.key].String, func(i int) []byte { return cellOfMySQL(cells[i], types[i].DatabaseTypeName()) })
 		}
 	}

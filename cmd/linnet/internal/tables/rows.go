@@ -11,10 +11,10 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// How large a table may be.
+// The size limits of a table.
 const (
-	mostRows  = 1_000_000
-	mostBytes = 256 << 20
+	maxRows  = 1_000_000
+	maxBytes = 256 << 20
 )
 
 var errLarge = errors.New("it has more than 1,000,000 rows, or more than 256 MiB: leave out what rules do not need")
@@ -25,8 +25,8 @@ type rows struct {
 	byValue valueIndex
 	bytes   int
 
-	names [][]byte // of the columns, as JSON; nil for one without a name
-	key   int      // the column
+	names [][]byte // column names as JSON; nil for an unnamed column
+	key   int      // index of the key column
 
 	keyName  string
 	columns  []string // the names, for display
@@ -95,14 +95,14 @@ func (r *rows) addCells(key string, asJSON func(column int) []byte) error {
 	return r.add(key, keyValue, slices.Concat(bytes.TrimSuffix(row, []byte(",")), []byte("}")))
 }
 
-// add leaves out a row without a key. keyValue is the key as JSON, and may be nil for a string.
+// add adds a row, unless its key is empty. keyValue is the key as JSON, and may be nil for a string.
 func (r *rows) add(key string, keyValue, row []byte) error {
 	switch r.bytes += len(key) + len(row); {
 	case key == "":
 		return nil
 	case r.byKey[key] != nil:
 		return fmt.Errorf("the key %s comes twice: remove one of the rows, or name another column in key", textfile.Excerpt(key, 100))
-	case len(r.byKey) >= mostRows || r.bytes > mostBytes:
+	case len(r.byKey) >= maxRows || r.bytes > maxBytes:
 		return errLarge
 	}
 	r.byKey[strings.Clone(key)] = row

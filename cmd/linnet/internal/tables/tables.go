@@ -19,13 +19,13 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// Set holds the current tables. It is a hook, which ends with its server.
+// Set holds the current tables. It is a hook, and stops with its server.
 type Set struct {
 	log *slog.Logger
 	all atomic.Pointer[map[string]*table]
 
 	mu      sync.Mutex         // held while tables are replaced
-	cancel  context.CancelFunc // ends their readers
+	cancel  context.CancelFunc // stops the readers
 	readers sync.WaitGroup
 	stopped bool
 }
@@ -42,11 +42,11 @@ type table struct {
 }
 
 const (
-	// firstWait is how long a start or reload waits for the queries of new tables.
-	firstWait = 5 * time.Second
-	queryTime = time.Minute
-	// retryTime is the longest pause before a query that failed is run again.
-	retryTime = 5 * time.Second
+	// initialLoadTimeout is how long startup or a reload waits for the queries of new tables.
+	initialLoadTimeout = 5 * time.Second
+	queryTimeout       = time.Minute
+	// maxRetryDelay is the longest delay before a failed query is retried.
+	maxRetryDelay = 5 * time.Second
 )
 
 // New returns a Set without tables.
@@ -59,8 +59,8 @@ func New(log *slog.Logger) *Set {
 // ID names the hook.
 func (s *Set) ID() string { return "tables" }
 
-// Prepare reads the files of a configuration's tables, and connects to nothing. After apply those
-// tables are in effect, and their queries are run again.
+// Prepare reads the files of a configuration's tables, without connecting to any database. Calling apply puts
+// those tables into effect and reruns their queries.
 func (s *Set) Prepare(cfg *config.Config) (apply func(), err error) {
 	next := make(map[string]*table)
 	var errs []error
@@ -109,7 +109,7 @@ func (s *Set) replace(next map[string]*table) {
 		}
 		s.readers.Go(func() { s.watch(ctx, t) })
 	}
-	timeout, stop := context.WithTimeout(ctx, firstWait)
+	timeout, stop := context.WithTimeout(ctx, initialLoadTimeout)
 	defer stop()
 	for _, t := range next {
 		if t.rows.Load() == nil {
@@ -138,7 +138,7 @@ func (s *Set) watch(ctx context.Context, t *table) {
 	for {
 		pause := t.config.Refresh
 		if t.failing.Load() {
-			pause = min(pause, retryTime)
+			pause = min(pause, maxRetryDelay)
 		}
 		if !retry.Wait(ctx.Done(), pause) {
 			return
@@ -148,7 +148,7 @@ func (s *Set) watch(ctx context.Context, t *table) {
 }
 
 func (s *Set) refresh(ctx context.Context, t *table) {
-	limited, cancel := context.WithTimeout(ctx, queryTime)
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	found, err := t.read(limited)
 	if ctx.Err() != nil {
@@ -203,7 +203,7 @@ func (s *Set) rowsOf(name string) (*rows, error) {
 	return nil, *t.loadErr.Load()
 }
 
-// OnStopped ends the reading of tables.
+// OnStopped stops refreshing the tables.
 func (s *Set) OnStopped() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

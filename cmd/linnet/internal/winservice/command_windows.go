@@ -17,10 +17,11 @@ import (
 // name is the service's name.
 const name = "linnet"
 
-// program is the copy that the service runs, where only administrators can change it.
+// program returns the path of the executable that the service runs, in a folder that only administrators can
+// change.
 func program() string { return filepath.Join(os.Getenv("ProgramFiles"), "Linnet", "linnet.exe") }
 
-// home holds the configuration, data and log.
+// home returns the folder that holds the configuration, data and log.
 func home() string { return filepath.Dir(config.ServiceFile()) }
 
 func logFile() string { return filepath.Join(home(), "linnet.log") }

@@ -8,15 +8,15 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// account is NT SERVICE\linnet, which has no name before the service exists. Windows derives it from
-// the SHA-1 of the service's name, as "sc showsid linnet" shows.
+// account is the SID of NT SERVICE\linnet, whose name cannot be resolved before the service exists. Windows
+// derives it from the SHA-1 of the service's name, as "sc showsid linnet" shows.
 const account = "S-1-5-80-3207912094-1632506223-4247457782-4168291828-1693007960"
 
 // homeACL makes administrators the owners of home, and grants access only to them, the system and the
 // service. Without it all users could read what is under ProgramData, and add files there.
 const homeACL = "O:BAD:P(A;OICI;FA;;;BA)(A;OICI;FA;;;SY)(A;OICI;FA;;;" + account + ")"
 
-// makeHome makes the service's folder, or restricts access to one that an administrator has made.
+// makeHome creates the service's folder, or restricts access to one that an administrator has created.
 func makeHome() error {
 	wanted, err := windows.SecurityDescriptorFromString(homeACL)
 	if err != nil {

@@ -18,12 +18,13 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// install leaves an existing service as its administrator set it up, except for the program.
+// install installs or upgrades the service and starts it. For an existing service, it replaces only the
+// executable, and keeps the administrator's settings.
 func install(std cli.Streams, m *mgr.Mgr) error {
 	if err := makeHome(); err != nil {
 		return err
 	}
-	if _, err := load(); err != nil { // while an older program still serves
+	if _, err := load(); err != nil { // check before stopping the running version
 		return fmt.Errorf("nothing is installed, since the service would not start: %w", err)
 	}
 	s, err := m.OpenService(name)
@@ -33,12 +34,12 @@ func install(std cli.Streams, m *mgr.Mgr) error {
 	if err != nil {
 		return fmt.Errorf("install the service: %w", err)
 	}
-	defer func() { _ = s.Close() }() // a handle
+	defer func() { _ = s.Close() }() // only closes the handle
 	if err := stop(s); err != nil {
 		return err
 	}
 	copied := copyProgram()
-	if err := errors.Join(copied, start(s)); err != nil { // if it was not copied, the older one
+	if err := errors.Join(copied, start(s)); err != nil { // if the copy failed, this restarts the old version
 		return err
 	}
 	return std.Print(fmt.Sprintf("The service %s runs, and starts with Windows.\n\n  program        %s\n  configuration  %s, if it is there\n  data           %s\n  log            %s\n",
@@ -104,14 +105,14 @@ func remove(std cli.Streams, m *mgr.Mgr) error {
 	if err := whenFree(func() error { return os.Remove(program()) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		cli.Eprintf(std.Err, "%s is in use, perhaps by this command: delete its folder afterwards.\n", program())
 	}
-	_ = os.Remove(filepath.Dir(program())) // unless something is in it
+	_ = os.Remove(filepath.Dir(program())) // fails if the folder is not empty
 	return std.Print("The service is removed. Configuration, data and log stay in " + home() + ".\n")
 }
 
 // pollInterval is the pause between checks of the service's state.
 const pollInterval = 100 * time.Millisecond
 
-// whenFree changes the program's file, which is locked until a moment after the service has stopped.
+// whenFree retries a change to the executable, which is locked until a moment after the service has stopped.
 func whenFree(change func() error) (err error) {
 	for range 5 * time.Second / pollInterval {
 		if err = change(); err == nil || errors.Is(err, fs.ErrNotExist) {

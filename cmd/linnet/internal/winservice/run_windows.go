@@ -20,7 +20,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/serve"
 )
 
-// run is the service.
+// run runs the broker as a service.
 func run(ctx context.Context) error {
 	err := svc.Run(name, handler(func(requests <-chan svc.ChangeRequest, status chan<- svc.Status) error {
 		return supervise(ctx, requests, status)
@@ -31,16 +31,16 @@ func run(ctx context.Context) error {
 	return err
 }
 
-// handler runs a service. Nobody sees its standard error, so the log gets what has ended it.
+// handler runs a service. Nobody sees its standard error, so a fatal error is written to the log.
 type handler func(requests <-chan svc.ChangeRequest, status chan<- svc.Status) error
 
 // Execute returns a service-specific exit code after an error, so that it is restarted.
-func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (own bool, code uint32) {
+func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (serviceSpecific bool, code uint32) {
 	err := h(requests, status)
 	if err == nil {
 		return false, 0
 	}
-	if file, unopened := logfile.Open(logFile(), logLimits); unopened == nil {
+	if file, openErr := logfile.Open(logFile(), logLimits); openErr == nil {
 		slog.New(slog.NewJSONHandler(cli.PlainJSON(file), cli.LogOptions(slog.LevelInfo))).Error("the service has ended", "err", err)
 		_ = file.Close() // a write error cannot be reported
 	}
@@ -52,7 +52,7 @@ var logLimits = logfile.Options{MaximumSize: 100 << 20, MaximumBackups: 5}
 
 // supervise runs the broker, reports its state to the service manager, and stops it on request.
 func supervise(ctx context.Context, requests <-chan svc.ChangeRequest, status chan<- svc.Status) error {
-	if err := os.Chdir(home()); err != nil { // names in the configuration are relative to it
+	if err := os.Chdir(home()); err != nil { // paths in the configuration are relative to it
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
@@ -60,9 +60,9 @@ func supervise(ctx context.Context, requests <-chan svc.ChangeRequest, status ch
 	defer broker.Wait()
 	defer stop()
 	ready, ended := make(chan struct{}, 1), make(chan error, 1) // one value each
-	tell := sync.OnceFunc(func() { ready <- struct{}{} })
+	signalReady := sync.OnceFunc(func() { ready <- struct{}{} })
 	broker.Go(func() {
-		ended <- serve.Run(ctx, load, cli.Streams{Out: io.Discard, Err: io.Discard}, func(*slog.Logger) { tell() })
+		ended <- serve.Run(ctx, load, cli.Streams{Out: io.Discard, Err: io.Discard}, func(*slog.Logger) { signalReady() })
 	})
 
 	const waitHint = 30_000 // milliseconds that the manager waits for the next check point

@@ -54,7 +54,7 @@ func (d *Document) Set(variable string, path []string, value string) error {
 		if n, err = p.value(0); err != nil {
 			return err
 		}
-		if p.tokens[0].mark != "" {
+		if p.tokens[0].kind != "" {
 			return p.syntaxError("there is more than one value")
 		}
 	}
@@ -94,15 +94,15 @@ func (p *parser) syntaxError(text string) error { return errors.New(p.at() + ": 
 
 func (p *parser) next() token {
 	t := p.tokens[0]
-	if t.mark != "" {
+	if t.kind != "" {
 		p.tokens = p.tokens[1:]
 	}
 	return t
 }
 
 // accept consumes the next token if it is of one of the given kinds.
-func (p *parser) accept(marks ...string) bool {
-	found := slices.Contains(marks, p.tokens[0].mark)
+func (p *parser) accept(kinds ...string) bool {
+	found := slices.Contains(kinds, p.tokens[0].kind)
 	if found {
 		p.next()
 	}
@@ -112,7 +112,7 @@ func (p *parser) accept(marks ...string) bool {
 // key returns the path that the next tokens spell, and their number. It returns 0 if no value follows them.
 func (p *parser) key() (path []string, n int) {
 	for joined := true; joined; n++ {
-		switch t := p.tokens[n]; t.mark {
+		switch t := p.tokens[n]; t.kind {
 		case `"`:
 			path = append(path, t.text)
 		case "w":
@@ -121,16 +121,16 @@ func (p *parser) key() (path []string, n int) {
 			return nil, 0
 		}
 		this, next := p.tokens[n], p.tokens[n+1]
-		joined = this.mark == "w" && strings.HasSuffix(this.text, ".") || next.mark == "w" && next.text[0] == '.'
+		joined = this.kind == "w" && strings.HasSuffix(this.text, ".") || next.kind == "w" && next.text[0] == '.'
 		joined = joined && n < maximumDepth
 	}
-	if len(path) == 0 || len(path) > maximumDepth || !slices.Contains([]string{"=", ":", "+=", "{"}, p.tokens[n].mark) {
+	if len(path) == 0 || len(path) > maximumDepth || !slices.Contains([]string{"=", ":", "+=", "{"}, p.tokens[n].kind) {
 		return nil, 0
 	}
 	return path, n
 }
 
-func (p *parser) atInclude() bool { return p.tokens[0].mark == "w" && p.tokens[0].text == "include" }
+func (p *parser) atInclude() bool { return p.tokens[0].kind == "w" && p.tokens[0].text == "include" }
 
 func (p *parser) object(end string, depth int) (*Node, error) {
 	n := &Node{at: p.at(), kind: object, fields: map[string]*Node{}}
@@ -151,7 +151,7 @@ func (p *parser) field(depth int) (*Node, error) {
 	switch {
 	case n == 0 && p.atInclude():
 		return p.include(depth)
-	case p.tokens[0].mark == "":
+	case p.tokens[0].kind == "":
 		return nil, p.syntaxError("a } is missing")
 	case n == 0:
 		return nil, p.syntaxError("expected key = value; a text with : or other special characters needs quotes")
@@ -176,7 +176,7 @@ func (p *parser) include(depth int) (*Node, error) {
 	p.next()
 	required := p.tokens[0].text == "required(" && p.accept("w")
 	t := p.next()
-	if p.d.includes++; t.mark != `"` || required && p.next().text != ")" {
+	if p.d.includes++; t.kind != `"` || required && p.next().text != ")" {
 		return nil, errors.New(at + `: write include "file"`)
 	}
 	if p.d.Alone || p.d.includes > maximumIncludes || depth > maximumDepth {
@@ -201,7 +201,7 @@ func (p *parser) include(depth int) (*Node, error) {
 // value reads the parts of a value, up to the next key.
 func (p *parser) value(depth int) (*Node, error) {
 	n := &Node{at: p.at(), kind: pending}
-	for slices.Contains([]string{"w", `"`, "$", "{", "["}, p.tokens[0].mark) {
+	for slices.Contains([]string{"w", `"`, "$", "{", "["}, p.tokens[0].kind) {
 		if _, length := p.key(); len(n.items) > 0 && (length > 0 || p.atInclude()) {
 			break
 		}
@@ -226,13 +226,13 @@ func (p *parser) part(depth int) (*Node, error) {
 	}
 	n := &Node{at: p.at(), kind: text}
 	switch t := p.next(); {
-	case t.mark == "{":
+	case t.kind == "{":
 		o, err := p.object("}", depth+1)
 		if err == nil {
 			o.at = n.at
 		}
 		return o, err
-	case t.mark == "[":
+	case t.kind == "[":
 		for n.kind = list; !p.accept("]"); p.accept(",") {
 			item, err := p.value(depth + 1)
 			if err != nil {
@@ -240,10 +240,10 @@ func (p *parser) part(depth int) (*Node, error) {
 			}
 			n.items = append(n.items, item)
 		}
-	case t.mark == "$":
+	case t.kind == "$":
 		n.kind = reference
 		n.text, n.optional = strings.CutPrefix(t.text, "?")
-	case t.mark == "w" && t.text == "null":
+	case t.kind == "w" && t.text == "null":
 		n.kind = null
 	default:
 		n.text = t.text

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// maxWork bounds the values and bytes that substitutions may make.
+// maxWork limits the values and bytes that substitutions may generate.
 const maxWork = 4 << 20
 
-// Resolve returns what the document says, with its substitutions made. One that names no key
-// takes the variable of that name.
+// Resolve returns the document with its substitutions applied. A substitution that names no key uses the
+// variable of that name.
 func (d *Document) Resolve(variable func(name string) (string, bool)) (*Node, error) {
 	r := &resolver{root: d.root, variable: variable}
 	n := r.resolve(d.root)
@@ -20,7 +20,7 @@ func (d *Document) Resolve(variable func(name string) (string, bool)) (*Node, er
 type resolver struct {
 	root     *Node
 	variable func(string) (string, bool)
-	depth    int // of substitutions
+	depth    int // nesting depth of substitutions
 	work     int
 	err      error
 }
@@ -31,8 +31,7 @@ func (r *resolver) fail(n *Node, format string, args ...any) {
 	}
 }
 
-// resolve returns a copy without substitutions. A value that refers to itself gets what
-// its key had before.
+// resolve returns a copy without substitutions. A self-reference resolves to the key's previous value.
 func (r *resolver) resolve(n *Node) *Node {
 	if n == nil || r.err != nil {
 		return nil
@@ -51,21 +50,21 @@ func (r *resolver) resolve(n *Node) *Node {
 	case n.unresolved():
 		return r.join(n)
 	}
-	made := &Node{at: n.at, kind: n.kind, text: n.text}
+	resolved := &Node{at: n.at, kind: n.kind, text: n.text}
 	for _, item := range n.items {
 		if item = r.resolve(item); item != nil {
-			made.items = append(made.items, item)
+			resolved.items = append(resolved.items, item)
 		}
 	}
 	if n.kind == object {
-		made.fields = map[string]*Node{}
+		resolved.fields = map[string]*Node{}
 	}
 	for name, field := range n.fields {
 		if field = r.resolve(field); field != nil {
-			made.fields[name] = field
+			resolved.fields[name] = field
 		}
 	}
-	return made
+	return resolved
 }
 
 func (r *resolver) substitute(ref *Node) *Node {
@@ -92,7 +91,7 @@ func (r *resolver) substitute(ref *Node) *Node {
 	return nil
 }
 
-// join makes one value of the parts of a pending one.
+// join concatenates the parts of a pending value.
 func (r *resolver) join(n *Node) *Node {
 	n.resolving = true
 	defer func() { n.resolving = false }()

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// token is punctuation, or by its mark a word (w), a quoted text (") or a substitution ($).
-// The end of a file has none.
+// token is a lexical token. Its kind is the punctuation itself, w for a word, " for a quoted string, $ for a
+// substitution, or empty at the end of the file.
 type token struct {
-	mark string
+	kind string
 	text string
 	line int
 }
@@ -34,20 +34,20 @@ func scan(name, rest string) (all []token, err error) {
 			return append(all, token{line: line}), nil
 		}
 		found := lexeme.FindStringSubmatch(rest)
-		t := token{mark: `"`, line: line}
+		t := token{kind: `"`, line: line}
 		switch {
 		case found == nil:
 			return nil, fmt.Errorf("%s:%d: %w", name, line, errQuote)
 		case found[1] != "":
-			t.mark = found[1]
+			t.kind = found[1]
 		case found[2] != "":
 			t.text = unindent(found[2])
 		case found[3] != "":
 			t.text = escaped.ReplaceAllStringFunc(found[3], unescape)
 		case found[4] != "":
-			t.mark, t.text = "$", found[4]
+			t.kind, t.text = "$", found[4]
 		case found[5] != "":
-			t.mark, t.text = "w", found[5]
+			t.kind, t.text = "w", found[5]
 		}
 		all = append(all, t)
 		advance(len(found[0]))
@@ -64,20 +64,20 @@ func unescape(sequence string) string {
 	return text
 }
 
-// unindent takes the common indentation from a string that begins with ~ and a line break.
+// unindent removes the common indentation from a string that begins with ~ and a line break.
 func unindent(text string) string {
 	text, indented := strings.CutPrefix(text, "~\n")
 	if !indented {
 		return text
 	}
-	lines, least := strings.Split(strings.TrimSuffix(text, "~"), "\n"), len(text)
+	lines, minIndent := strings.Split(strings.TrimSuffix(text, "~"), "\n"), len(text)
 	for _, line := range lines {
 		if rest := strings.TrimLeft(line, " "); rest != "" {
-			least = min(least, len(line)-len(rest))
+			minIndent = min(minIndent, len(line)-len(rest))
 		}
 	}
 	for i, line := range lines {
-		lines[i] = line[min(least, len(line)):]
+		lines[i] = line[min(minIndent, len(line)):]
 	}
 	return strings.Join(lines, "\n")
 }

@@ -18,7 +18,7 @@ import (
 // Imported counts what Import has imported.
 type Imported struct {
 	Sessions, Subscriptions int
-	// Messages are on their way to clients, queued or in flight.
+	// Messages counts the outbound messages, queued or in flight.
 	Messages int
 	Retained int
 	// LeftOut are records that cannot be imported: queued messages of QoS 0, and topics,
@@ -60,7 +60,7 @@ func Import(file string, to mqtt.Store) (*Imported, error) {
 		return nil, fmt.Errorf("import %s: %w", file, err)
 	}
 	im := &importer{
-		file: file, written: info.ModTime(), store: to, next: state.NextSession,
+		file: file, modTime: info.ModTime(), store: to, nextSession: state.NextSession,
 		sessions: map[string]*session{}, unreleased: map[uint64]*message{}, lastRetained: map[string]uint64{},
 	}
 	// Most of the heap is one list without pointers: it costs little to collect garbage often.
@@ -68,30 +68,30 @@ func Import(file string, to mqtt.Store) (*Imported, error) {
 	if err := im.run(state); err != nil {
 		return nil, fmt.Errorf("import from Mosquitto: %w", err)
 	}
-	found := im.found // let the rest of the importer be freed
+	found := im.result // let the rest of the importer be freed
 	return &found, nil
 }
 
-// importer reads the file several times: messages come before their receivers in it.
+// importer reads the file in several passes, because messages precede their recipients in it.
 type importer struct {
 	file    string
-	written time.Time
+	modTime time.Time
 	store   mqtt.Store
-	found   Imported
+	result  Imported
 
-	next     uint64 // number of the next session
-	sessions map[string]*session
+	nextSession uint64 // number of the next session
+	sessions    map[string]*session
 
 	receivers    receivers
 	unreleased   map[uint64]*message // QoS 2 messages that clients have yet to release, by number
-	lastRetained map[string]uint64   // of those, the last for a topic
+	lastRetained map[string]uint64   // the latest retained one of those, by topic
 
 	tx      mqtt.StoreTx
 	pending int64 // approximate bytes in tx
 	to      []mqtt.StoredReference
 }
 
-// session is one of those that are imported.
+// session is a session that is being imported.
 type session struct {
 	mqtt.StoredSession
 	index uint32 // from 1, in the order of the file
@@ -100,16 +100,16 @@ type session struct {
 }
 
 func (im *importer) run(before *mqtt.StoredState) error {
-	clients, err := im.count() // finds damage, too, before anything is written
+	clients, err := im.count() // also detects corruption before anything is written
 	if err != nil {
 		return err
 	}
 	im.tx = im.store.Begin()
 	im.clear(before, clients)
-	// No number up to that of a deleted session is reused: if this import is interrupted, no
-	// session of the next one gets the messages that it leaves.
-	im.tx.DeleteSession(im.next + clients)
-	if err := im.each(im.first); err != nil {
+	// Session numbers up to that of a deleted session are never reused. So if this import is interrupted, the
+	// sessions of the next one do not inherit its leftover messages.
+	im.tx.DeleteSession(im.nextSession + clients)
+	if err := im.each(im.firstPass); err != nil {
 		return err
 	}
 	if len(im.unreleased) > 0 {
@@ -117,12 +117,12 @@ func (im *importer) run(before *mqtt.StoredState) error {
 			return err
 		}
 	}
-	if err := im.each(im.second); err != nil {
+	if err := im.each(im.secondPass); err != nil {
 		return err
 	}
 	for _, s := range im.sessions {
 		im.tx.PutSession(&s.StoredSession)
-		if err := im.wrote(len(s.ClientID)); err != nil {
+		if err := im.maybeCommit(len(s.ClientID)); err != nil {
 			return err
 		}
 	}
@@ -132,7 +132,7 @@ func (im *importer) run(before *mqtt.StoredState) error {
 
 // count returns an upper bound on the sessions in the file, and indexes its messages.
 func (im *importer) count() (clients uint64, err error) {
-	named := 0 // messages, once for each receiver
+	references := 0 // counts each message once per recipient
 	err = im.each(func(record any) error {
 		switch r := record.(type) {
 		case *client:
@@ -140,11 +140,11 @@ func (im *importer) count() (clients uint64, err error) {
 		case *message:
 			im.receivers.add(r.number, len(r.topic)+len(r.payload)+messageOverhead)
 		case *delivery, retained:
-			named++
+			references++
 		}
 		return nil
 	})
-	im.receivers.expect(named)
+	im.receivers.reserve(references)
 	return clients, err
 }
 
@@ -152,7 +152,7 @@ func (im *importer) count() (clients uint64, err error) {
 // may be only data under their numbers, for as many sessions as the file has. A store reserves
 // up to 1024 numbers after the used ones.
 func (im *importer) clear(before *mqtt.StoredState, clients uint64) {
-	for n := im.next - min(im.next-1, clients+1024); n < im.next; n++ {
+	for n := im.nextSession - min(im.nextSession-1, clients+1024); n < im.nextSession; n++ {
 		im.tx.DeleteSession(n)
 	}
 	for i := range before.Retained {
@@ -173,11 +173,11 @@ func (im *importer) each(f func(record any) error) error {
 	return nil
 }
 
-// first is the first pass, which determines the recipients of each message.
-func (im *importer) first(record any) error {
+// firstPass imports sessions and subscriptions, and determines the recipients of each message.
+func (im *importer) firstPass(record any) error {
 	switch r := record.(type) {
 	case header:
-		im.found.Final = r.final
+		im.result.Final = r.final
 	case *client:
 		im.client(r)
 	case *delivery:
@@ -186,43 +186,43 @@ func (im *importer) first(record any) error {
 		return im.subscription(r)
 	case retained:
 		if m := im.receivers.find(uint64(r)); m != nil {
-			im.receivers.give(m, receiver{})
+			im.receivers.addReceiver(m, receiver{})
 		}
 	}
 	return nil
 }
 
-// messageOverhead is what a queued message counts for besides its bytes.
+// messageOverhead is the size charged for a queued message in addition to its bytes.
 const messageOverhead = 128
 
 func (im *importer) client(r *client) {
 	if r.clientID == "" || !utf8.ValidString(r.clientID) {
-		im.found.LeftOut++
+		im.result.LeftOut++
 		return
 	}
-	im.found.Sessions++
-	s := &session{index: uint32(im.found.Sessions), next: 1}
-	s.Session, s.ClientID, s.SessionExpiryInterval = im.next, r.clientID, r.expiry
-	s.Version, s.SentBefore, s.DisconnectedAt = packets.V5, 1, r.left
+	im.result.Sessions++
+	s := &session{index: uint32(im.result.Sessions), next: 1}
+	s.Session, s.ClientID, s.SessionExpiryInterval = im.nextSession, r.clientID, r.expiry
+	s.Version, s.SentBefore, s.DisconnectedAt = packets.V5, 1, r.disconnectedAt
 	if r.expiry == expiryNever {
 		s.Version = packets.V311
 	}
-	if r.left.IsZero() {
-		s.DisconnectedAt = im.written
+	if r.disconnectedAt.IsZero() {
+		s.DisconnectedAt = im.modTime
 	}
 	im.sessions[r.clientID] = s
-	im.next++
+	im.nextSession++
 }
 
 func (im *importer) subscription(r *subscription) error {
 	s := im.sessions[r.clientID]
 	if s == nil || r.QoS > 2 || topics.ValidFilter(r.Filter) != nil {
-		im.found.LeftOut++
+		im.result.LeftOut++
 		return nil
 	}
-	im.found.Subscriptions++
+	im.result.Subscriptions++
 	im.tx.PutSubscription(s.Session, &mqtt.StoredSubscription{Session: s.Session, Subscription: r.Subscription, SubscriptionID: r.id})
-	return im.wrote(len(r.Filter))
+	return im.maybeCommit(len(r.Filter))
 }
 
 // delivery gives a message its position in a session's queue. A message that was sent keeps its packet
@@ -233,42 +233,42 @@ func (im *importer) delivery(r *delivery) error {
 	case m == nil: // the message has expired
 		return nil
 	case s == nil || r.qos == 0 || r.qos > 2:
-		im.found.LeftOut++
+		im.result.LeftOut++
 		return nil
 	case r.inbound:
 		im.tx.PutReceived(s.Session, r.packetID)
 		im.unreleased[r.message] = nil
-		return im.wrote(0)
+		return im.maybeCommit(0)
 	}
 	sent := r.state != queued && r.packetID != 0
 	if sent {
 		const identifiers = math.MaxUint16
 		s.next += (uint64(r.packetID) + identifiers - 1 - (s.next-1)%identifiers) % identifiers
 	}
-	to := s.receive(m)
-	to.qos, to.retain, to.ids = r.qos, r.retain, im.receivers.shared(r.ids)
-	im.found.Messages++
+	to := s.enqueue(m)
+	to.qos, to.retain, to.ids = r.qos, r.retain, im.receivers.internIDs(r.ids)
+	im.result.Messages++
 	if sent {
 		s.SentBefore = s.next
 	}
 	if r.state.released() {
-		im.tx.Release(s.Session, to.place, to.total)
-		return im.wrote(0)
+		im.tx.Release(s.Session, to.position, to.total)
+		return im.maybeCommit(0)
 	}
-	im.receivers.give(m, to)
+	im.receivers.addReceiver(m, to)
 	return nil
 }
 
-// receive gives a message the next position in a session's queue.
-func (s *session) receive(m *known) receiver {
+// enqueue assigns a message the next position in a session's queue.
+func (s *session) enqueue(m *messageEntry) receiver {
 	s.total += uint64(m.size)
-	to := receiver{session: s.index, place: s.next, total: s.total}
+	to := receiver{session: s.index, position: s.next, total: s.total}
 	s.next++
 	return to
 }
 
-// second is the second pass, which writes the messages.
-func (im *importer) second(record any) error {
+// secondPass writes the messages.
+func (im *importer) secondPass(record any) error {
 	r, ok := record.(*message)
 	if !ok {
 		return nil
@@ -278,8 +278,8 @@ func (im *importer) second(record any) error {
 		return nil
 	}
 	if topics.ValidName(r.topic) != nil || r.qos > 2 {
-		im.found.LeftOut++
-		im.found.Messages -= len(to)
+		im.result.LeftOut++
+		im.result.Messages -= len(to)
 		return nil
 	}
 	body := &mqtt.StoredBody{Topic: r.topic, Payload: r.payload, Origin: r.origin, QoS: r.qos, Retain: r.retain}
@@ -287,7 +287,7 @@ func (im *importer) second(record any) error {
 		body.ExpiresAt = r.expires.UnixNano()
 	}
 	var err error
-	if body.Properties, err = forwarded(&r.properties); err != nil {
+	if body.Properties, err = forwardedProperties(&r.properties); err != nil {
 		return fmt.Errorf("%s: a message to %q: %w", im.file, r.topic, err)
 	}
 	if len(to) > 0 {
@@ -296,26 +296,26 @@ func (im *importer) second(record any) error {
 	if isRetained && len(r.payload) > 0 {
 		body.Retain, body.Seq = true, r.number&(1<<62-1)
 		im.tx.Retain(body)
-		im.found.Retained++
+		im.result.Retained++
 	}
-	return im.wrote(2 * len(r.payload))
+	return im.maybeCommit(2 * len(r.payload))
 }
 
-// references returns who gets a message, and whether it is retained.
+// references returns the recipients of a message, and whether it is retained.
 func (im *importer) references(r *message) (to []mqtt.StoredReference, isRetained bool) {
 	m := im.receivers.find(r.number)
 	if m == nil { // Mosquitto has rewritten the file
 		return nil, false
 	}
 	to = im.to[:0]
-	for one := range im.receivers.of(m) {
-		if one.session == 0 {
+	for recipient := range im.receivers.of(m) {
+		if recipient.session == 0 {
 			isRetained = r.number >= im.lastRetained[r.topic]
 			continue
 		}
 		to = append(to, mqtt.StoredReference{
-			Session: im.next - uint64(im.found.Sessions) + uint64(one.session) - 1,
-			Place:   one.place, Total: one.total, QoS: one.qos, Retain: one.retain, IDs: im.receivers.ids[one.ids],
+			Session: im.nextSession - uint64(im.result.Sessions) + uint64(recipient.session) - 1,
+			Place:   recipient.position, Total: recipient.total, QoS: recipient.qos, Retain: recipient.retain, IDs: im.receivers.ids[recipient.ids],
 		})
 	}
 	slices.Reverse(to)
@@ -323,8 +323,8 @@ func (im *importer) references(r *message) (to []mqtt.StoredReference, isRetaine
 	return to, isRetained
 }
 
-// forwarded encodes what a receiver gets of the properties, without their length.
-func forwarded(p *packets.Properties) ([]byte, error) {
+// forwardedProperties encodes the properties that are forwarded to recipients, without the length prefix.
+func forwardedProperties(p *packets.Properties) ([]byte, error) {
 	p.Unset(packets.PropSubscriptionID)
 	p.Unset(packets.PropTopicAlias)
 	p.Unset(packets.PropMessageExpiryInterval)
@@ -341,8 +341,8 @@ func forwarded(p *packets.Properties) ([]byte, error) {
 // commitBytes is how many bytes are committed at a time.
 const commitBytes = 1 << 20
 
-// wrote commits what was written once there is enough.
-func (im *importer) wrote(bytes int) error {
+// maybeCommit accounts for written bytes, and commits once there are commitBytes of them.
+func (im *importer) maybeCommit(bytes int) error {
 	im.pending += int64(bytes) + messageOverhead
 	if im.pending < commitBytes {
 		return nil

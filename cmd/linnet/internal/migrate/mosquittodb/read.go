@@ -50,7 +50,7 @@ func records(name string) iter.Seq2[any, error] {
 		if info, err := f.Stat(); err == nil {
 			r.size = info.Size()
 		}
-		for err = r.begin(); err == nil; {
+		for err = r.readHeader(); err == nil; {
 			var record any
 			if record, err = r.next(); err == nil && record != nil && !yield(record, nil) {
 				return
@@ -62,18 +62,18 @@ func records(name string) iter.Seq2[any, error] {
 	}
 }
 
-// reader reads one chunk after the other.
+// reader reads chunks sequentially.
 type reader struct {
 	in     *bufio.Reader
-	size   int64 // of the file
-	offset int64 // of what comes next
+	size   int64 // file size
+	offset int64 // offset of the next unread byte
 	format uint32
 	buffer []byte
 }
 
-// begin reads what precedes the chunks.
-func (r *reader) begin() error {
-	first, _ := r.in.Peek(len(magic) + 8) // what is missing matches nothing
+// readHeader reads the file header, which precedes the chunks.
+func (r *reader) readHeader() error {
+	first, _ := r.in.Peek(len(magic) + 8) // a short result fails the checks below
 	if bytes.HasPrefix(first, []byte(magicSQLite)) {
 		return errSQLite
 	}
@@ -84,10 +84,10 @@ func (r *reader) begin() error {
 	if r.format < oldestFormat || r.format > newestFormat {
 		return fmt.Errorf("its format is version %d, this release reads versions %d to %d, which Mosquitto 1.4 to 2.1 write", r.format, oldestFormat, newestFormat)
 	}
-	return r.pass(len(first))
+	return r.skip(len(first))
 }
 
-func (r *reader) pass(n int) error {
+func (r *reader) skip(n int) error {
 	r.offset += int64(n)
 	_, err := r.in.Discard(n)
 	return err
@@ -116,7 +116,7 @@ func (r *reader) chunk() (any, error) {
 		return nil, errors.New("the file ends within the head of a chunk")
 	}
 	kind, length := uint32(binary.BigEndian.Uint16(head[kindSize-2:])), int64(binary.BigEndian.Uint32(head[kindSize:]))
-	if err := r.pass(len(head)); err != nil {
+	if err := r.skip(len(head)); err != nil {
 		return nil, err
 	}
 	if length > r.size-r.offset {

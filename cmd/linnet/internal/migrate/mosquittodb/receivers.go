@@ -11,77 +11,77 @@ import (
 // this is held until the second pass. Mosquitto may have queued tens of millions: a message takes 16 bytes
 // here, and each recipient 32.
 type receivers struct {
-	messages []known    // in the order of their numbers, after expect
-	all      []receiver // the first element stands for nobody
-	ids      [][]uint32 // Subscription Identifiers: one list for all receivers that have the same
+	messages []messageEntry // sorted by number, after reserve
+	all      []receiver     // linked lists, one per message; index 0 is unused and ends a list
+	ids      [][]uint32     // Subscription Identifier lists, shared by all receivers that have the same list
 	idsAt    map[string]uint32
 }
 
-// known is a message.
-type known struct {
+// messageEntry is the index entry of a message.
+type messageEntry struct {
 	number uint64
 	size   uint32
-	last   uint32 // the last of its receivers in all, 0 if there is none
+	last   uint32 // index in all of its last receiver; 0 if there is none
 }
 
 // receiver is one session's delivery of a message.
 type receiver struct {
-	place, total uint64 // as in mqtt.StoredReference
-	session      uint32 // counted from 1; 0 means future subscribers: the message is retained
-	ids          uint32
-	before       uint32 // another receiver of the message in all
-	qos          byte
-	retain       bool
+	position, total uint64 // as in mqtt.StoredReference
+	session         uint32 // counted from 1; 0 means future subscribers: the message is retained
+	ids             uint32
+	previous        uint32 // index in all of the message's previous receiver
+	qos             byte
+	retain          bool
 }
 
-// add records a message. Call it only before expect.
-func (im *receivers) add(number uint64, size int) {
-	im.messages = append(im.messages, known{number: number, size: uint32(size)})
+// add records a message. Call it only before reserve.
+func (rs *receivers) add(number uint64, size int) {
+	rs.messages = append(rs.messages, messageEntry{number: number, size: uint32(size)})
 }
 
-// expect makes room for n receivers.
-func (im *receivers) expect(n int) {
-	byNumber := func(a, b known) int { return cmp.Compare(a.number, b.number) }
-	if !slices.IsSortedFunc(im.messages, byNumber) {
-		slices.SortFunc(im.messages, byNumber)
+// reserve sorts the messages and allocates room for n receivers.
+func (rs *receivers) reserve(n int) {
+	byNumber := func(a, b messageEntry) int { return cmp.Compare(a.number, b.number) }
+	if !slices.IsSortedFunc(rs.messages, byNumber) {
+		slices.SortFunc(rs.messages, byNumber)
 	}
-	im.all, im.ids, im.idsAt = make([]receiver, 1, n+1), make([][]uint32, 1), map[string]uint32{}
+	rs.all, rs.ids, rs.idsAt = make([]receiver, 1, n+1), make([][]uint32, 1), map[string]uint32{}
 }
 
 // find returns a message, nil if the file does not have it.
-func (im *receivers) find(number uint64) *known {
-	i, found := slices.BinarySearchFunc(im.messages, number, func(m known, number uint64) int { return cmp.Compare(m.number, number) })
+func (rs *receivers) find(number uint64) *messageEntry {
+	i, found := slices.BinarySearchFunc(rs.messages, number, func(m messageEntry, number uint64) int { return cmp.Compare(m.number, number) })
 	if !found {
 		return nil
 	}
-	return &im.messages[i]
+	return &rs.messages[i]
 }
 
-// give adds a receiver of a message. It may be changed until the next is added.
-func (im *receivers) give(m *known, to receiver) *receiver {
-	to.before, m.last = m.last, uint32(len(im.all))
-	im.all = append(im.all, to)
-	return &im.all[m.last]
+// addReceiver adds a receiver to a message. The returned pointer is valid until the next call.
+func (rs *receivers) addReceiver(m *messageEntry, to receiver) *receiver {
+	to.previous, m.last = m.last, uint32(len(rs.all))
+	rs.all = append(rs.all, to)
+	return &rs.all[m.last]
 }
 
 // of returns the receivers of a message, the last one first.
-func (im *receivers) of(m *known) iter.Seq[*receiver] {
+func (rs *receivers) of(m *messageEntry) iter.Seq[*receiver] {
 	return func(yield func(*receiver) bool) {
-		for i := m.last; i != 0 && yield(&im.all[i]); i = im.all[i].before {
+		for i := m.last; i != 0 && yield(&rs.all[i]); i = rs.all[i].previous {
 		}
 	}
 }
 
-// shared returns the index of a list in the ids field.
-func (im *receivers) shared(ids []uint32) uint32 {
+// internIDs returns the index of a list in the ids field, adding the list if it is new.
+func (rs *receivers) internIDs(ids []uint32) uint32 {
 	if len(ids) == 0 {
 		return 0
 	}
 	text := fmt.Sprint(ids)
-	at, known := im.idsAt[text]
+	at, known := rs.idsAt[text]
 	if !known {
-		at = uint32(len(im.ids))
-		im.ids, im.idsAt[text] = append(im.ids, ids), at
+		at = uint32(len(rs.ids))
+		rs.ids, rs.idsAt[text] = append(rs.ids, ids), at
 	}
 	return at
 }

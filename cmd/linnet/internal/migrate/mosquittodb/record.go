@@ -10,15 +10,15 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// header is what the file says of itself.
+// header holds the file's metadata.
 type header struct {
 	format uint32
 	// final reports whether Mosquitto wrote the file on shutdown, rather than while running.
 	final bool
 }
 
-// message is a message that is retained or on its way to or from clients. They name it by
-// its number, which grows with time.
+// message is a retained, queued or in-flight message. Other records refer to it by its number, which
+// increases over time.
 type message struct {
 	number     uint64
 	topic      string
@@ -33,9 +33,9 @@ type message struct {
 // client is a session. Its user name is not read: Mosquitto before 2.0.16 writes that of
 // another client for those without one.
 type client struct {
-	clientID string
-	expiry   uint32 // Session Expiry Interval
-	left     time.Time
+	clientID       string
+	expiry         uint32 // Session Expiry Interval
+	disconnectedAt time.Time
 }
 
 // delivery is a message in transit to or from a client.
@@ -50,7 +50,7 @@ type delivery struct {
 	ids      []uint32
 }
 
-// expiryNever is the Session Expiry Interval of a session without an end.
+// expiryNever is the Session Expiry Interval of a session that never expires.
 const expiryNever = 0xFFFFFFFF
 
 // state is enum mosquitto_msg_state of lib/mosquitto_internal.h.
@@ -62,7 +62,7 @@ const (
 	queued         state = 11
 )
 
-// released reports whether PUBREC came for a message of QoS 2.
+// released reports whether PUBREC was received for a QoS 2 message.
 func (s state) released() bool { return s == resendPubrel || s == waitForPubcomp }
 
 type subscription struct {
@@ -112,7 +112,7 @@ func (c *chunk) header(format uint32) header {
 	if format < 5 {
 		h.final, size = c.byte() != 0, int(c.byte())
 	} else {
-		c.skip(8) // the last number
+		c.skip(8) // the last message number
 		h.final, size = c.byte() != 0, int(c.byte())
 	}
 	if c.err == nil && size != 8 {
@@ -154,7 +154,7 @@ func (c *chunk) client(format uint32) *client {
 		s := &client{clientID: c.text(c.uint16()), expiry: expiryNever}
 		c.skip(2)             // the last packet identifier
 		if len(c.rest) == 8 { // some machines write 4 bytes
-			s.left = unixTime(c.native64())
+			s.disconnectedAt = unixTime(c.native64())
 		}
 		return s
 	}
@@ -169,7 +169,7 @@ func (c *chunk) client(format uint32) *client {
 	}
 	s.clientID = c.text(uint16(length))
 	if !ends.IsZero() && s.expiry != expiryNever {
-		s.left = ends.Add(-time.Duration(s.expiry) * time.Second)
+		s.disconnectedAt = ends.Add(-time.Duration(s.expiry) * time.Second)
 	}
 	return s
 }
@@ -237,7 +237,7 @@ func (c *chunk) uint16() uint16 { return binary.BigEndian.Uint16(c.take(2)) }
 
 func (c *chunk) uint32() uint32 { return binary.BigEndian.Uint32(c.take(4)) }
 
-// native64 is a number as the machine had it in memory. Most are little-endian.
+// native64 reads a number in the byte order of the machine that wrote the file, assumed to be little-endian.
 func (c *chunk) native64() uint64 { return binary.LittleEndian.Uint64(c.take(8)) }
 
 func (c *chunk) text(n uint16) string {
@@ -248,7 +248,7 @@ func (c *chunk) text(n uint16) string {
 	return string(text)
 }
 
-// properties decodes what is left, with its length before it, as in a PUBLISH.
+// properties decodes the rest of the chunk as length-prefixed properties, as in a PUBLISH.
 func (c *chunk) properties() (p packets.Properties) {
 	if c.err == nil && len(c.rest) > 0 {
 		if _, err := p.Decode(c.rest, packets.TypePublish); err != nil {
@@ -258,8 +258,8 @@ func (c *chunk) properties() (p packets.Properties) {
 	return p
 }
 
-// unixTime is a time as the machine had it in memory: one that is far from now is that of
-// a big-endian machine. Zero is none.
+// unixTime converts seconds that were read with native64. An implausibly large value comes from a big-endian
+// machine, and is byte-swapped. 0 yields the zero Time.
 func unixTime(seconds uint64) time.Time {
 	if seconds>>40 != 0 {
 		seconds = bits.ReverseBytes64(seconds)

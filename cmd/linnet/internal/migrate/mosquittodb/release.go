@@ -22,7 +22,7 @@ func (im *importer) release(record any) error {
 		im.unreleased[r.number] = &m
 		if m.retain && m.number >= im.lastRetained[m.topic] {
 			im.lastRetained[m.topic] = m.number
-			im.receivers.give(im.receivers.find(m.number), receiver{})
+			im.receivers.addReceiver(im.receivers.find(m.number), receiver{})
 		}
 	case *subscription:
 		for number, m := range im.unreleased {
@@ -39,20 +39,20 @@ func (im *importer) releaseTo(r *subscription, number uint64, m *message) {
 	if s == nil || qos == 0 || r.NoLocal && m.origin == r.clientID {
 		return
 	}
-	known := im.receivers.find(number)
+	entry := im.receivers.find(number)
 	var to *receiver
-	for one := range im.receivers.of(known) {
-		if one.session == s.index {
-			to = one
+	for recipient := range im.receivers.of(entry) {
+		if recipient.session == s.index {
+			to = recipient
 		}
 	}
 	if to == nil {
-		to = im.receivers.give(known, s.receive(known))
-		im.found.Messages++
+		to = im.receivers.addReceiver(entry, s.enqueue(entry))
+		im.result.Messages++
 	}
 	to.qos = max(to.qos, qos) // [MQTT-3.3.4-2]
 	to.retain = m.retain && r.RetainAsPublished
 	if r.id != 0 {
-		to.ids = im.receivers.shared(append(slices.Clip(im.receivers.ids[to.ids]), r.id))
+		to.ids = im.receivers.internIDs(append(slices.Clip(im.receivers.ids[to.ids]), r.id))
 	}
 }
