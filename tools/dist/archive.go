@@ -23,7 +23,7 @@ type entry struct {
 	owner   int
 }
 
-// entries collects files, and what has gone wrong in reading them.
+// entries collects files, and any errors from reading them.
 type entries struct {
 	all []entry
 	err error
@@ -41,7 +41,7 @@ func (e *entries) read(file string) []byte {
 
 func (e *entries) copy(name, file string) { e.add(name, 0o644, e.read(file)) }
 
-// archiveFiles are the files of a platform's archive.
+// archiveFiles returns the files of a platform's archive.
 func (b *build) archiveFiles() *entries {
 	e := new(entries)
 	if b.os == "windows" {
@@ -83,7 +83,7 @@ const chartDir = "deploy/helm/linnet"
 
 var chartVersions = regexp.MustCompile(`(?m)^(version|appVersion): .+$`)
 
-// chart does what "helm package" does with a version, but for the time of the files.
+// chart writes the Helm chart like "helm package" with a version, but with reproducible file times.
 func (r *release) chart(w io.Writer) error {
 	e := new(entries)
 	err := fs.WalkDir(os.DirFS(r.path(chartDir)), ".", func(name string, d fs.DirEntry, err error) error {
@@ -122,11 +122,11 @@ func (r *release) tar(w io.Writer, files *entries) error {
 	return errors.Join(files.err, t.Close())
 }
 
-// compressed is what "gzip -n" makes.
+// compressed compresses content like "gzip -n".
 func compressed(content []byte, level int) []byte {
 	var b bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&b, level) // the level is valid
-	_, _ = z.Write(content)                // to memory
+	_, _ = z.Write(content)                // writing to memory cannot fail
 	_ = z.Close()
 	return b.Bytes()
 }

@@ -32,26 +32,26 @@ const overrides = `linnet: statically-linked-binary [usr/bin/linnet]
 linnet: initial-upload-closes-no-bugs *
 `
 
-// debFiles are the files of the Debian package.
+// debFiles returns the files of the Debian package.
 func (b *build) debFiles() *entries {
 	e := new(entries)
 	e.add("/usr/bin/linnet", 0o755, b.program)
 	e.copy("/usr/lib/systemd/system/linnet.service", b.path("deploy/systemd/linnet.service"))
 	e.copy(defaults, b.path("deploy/deb/default"))
-	e.add("/usr/share/man/man1/linnet.1.gz", 0o644, document(e.read(filepath.Join(b.work, "linnet.1"))))
+	e.add("/usr/share/man/man1/linnet.1.gz", 0o644, compressDoc(e.read(filepath.Join(b.work, "linnet.1"))))
 	e.copy("/usr/share/bash-completion/completions/linnet", filepath.Join(b.work, "linnet.bash"))
 	e.add("/usr/share/lintian/overrides/linnet", 0o644, []byte(overrides))
 	e.add(docs+"copyright", 0o644, fmt.Appendf(nil, copyright, b.time.Year(), b.homepage()))
-	e.add(docs+"NOTICES.gz", 0o644, document(notices(b.modules)))
-	e.add(docs+"changelog.gz", 0o644, document(e.read(b.path("CHANGELOG.md"))))
-	e.add(docs+"changelog.Debian.gz", 0o644, document(fmt.Appendf(nil, "linnet (%s-1) stable; urgency=medium\n\n  * Built from commit %s.\n\n -- %s  %s\n",
+	e.add(docs+"NOTICES.gz", 0o644, compressDoc(notices(b.modules)))
+	e.add(docs+"changelog.gz", 0o644, compressDoc(e.read(b.path("CHANGELOG.md"))))
+	e.add(docs+"changelog.Debian.gz", 0o644, compressDoc(fmt.Appendf(nil, "linnet (%s-1) stable; urgency=medium\n\n  * Built from commit %s.\n\n -- %s  %s\n",
 		strings.Replace(b.version, "-", "~", 1), b.commit, b.maintainer, b.time.Format(time.RFC1123Z))))
 	e.copy(docs+"examples/linnet.socket", b.path("deploy/systemd/linnet.socket"))
 	return e
 }
 
-// document is compressed as Debian's policy asks.
-func document(text []byte) []byte { return compressed(text, gzip.BestCompression) }
+// compressDoc compresses a document as Debian policy requires.
+func compressDoc(text []byte) []byte { return compressed(text, gzip.BestCompression) }
 
 func (b *build) deb(w io.Writer) error {
 	info := nfpm.WithDefaults(&nfpm.Info{
@@ -69,7 +69,7 @@ func (b *build) deb(w io.Writer) error {
 		return packaged.err
 	}
 	for i, e := range packaged.all {
-		content := &files.Content{ // nfpm reads files alone
+		content := &files.Content{ // nfpm can only read content from files
 			Source: filepath.Join(b.work, strconv.Itoa(i)), Destination: e.name,
 			FileInfo: &files.ContentFileInfo{Mode: fs.FileMode(e.mode), MTime: b.time},
 		}

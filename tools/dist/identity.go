@@ -17,7 +17,7 @@ const (
 	appFile     = "deploy/homeassistant/config.yaml"
 )
 
-// releaseTag is what "linnet version" takes for a release.
+// releaseTag matches the tags that "linnet version" treats as releases.
 var releaseTag = regexp.MustCompile(`^v(\d+\.\d+\.\d+(-(alpha|beta|rc)[.\d]*)?)$`)
 
 // identify determines the version and metadata of the release. All of it comes from the commit and its tag,
@@ -50,7 +50,7 @@ func (r *release) identify() error {
 	return r.checkApp()
 }
 
-// identifyUntagged creates a version that leads to the next release. That of a later commit is higher.
+// identifyUntagged generates a prerelease version of the next release. Later commits get higher versions.
 func (r *release) identifyUntagged() error {
 	next, err := r.find(versionFile, `const nextRelease = "(.+)"`)
 	if err != nil {
@@ -63,7 +63,7 @@ func (r *release) identifyUntagged() error {
 	}
 	earlier, err := r.tags("--merged")
 	for _, t := range earlier {
-		// apt and Helm would take the newer files for older ones.
+		// apt and Helm would consider the new files older than that release.
 		if v, err := semver.NewVersion(t.version); err == nil && v.Prerelease() == "" && v.GreaterThan(own) {
 			return fmt.Errorf("v%s is released, but nextRelease in %s is %s: raise it", t.version, versionFile, next)
 		}
@@ -71,7 +71,8 @@ func (r *release) identifyUntagged() error {
 	return err
 }
 
-// checkApp refuses a release that Home Assistant would not offer: it reads the version in the repository.
+// checkApp rejects a release that Home Assistant would not offer, because it reads the version from appFile
+// in the repository.
 func (r *release) checkApp() error {
 	if strings.Contains(r.version, "-") { // do not offer a release candidate to all users
 		return nil
@@ -83,10 +84,10 @@ func (r *release) checkApp() error {
 	return err
 }
 
-// tag is that of a release or a candidate. Only an annotated one has a tagger.
+// tag is the Git tag of a release or release candidate. Only an annotated tag has a tagger.
 type tag struct{ version, tagger string }
 
-// tags lists those that an option of "git tag" selects for the commit, the highest first.
+// tags lists the release tags that an option of "git tag" selects for the commit, highest version first.
 func (r *release) tags(option string) (found []tag, err error) {
 	list, err := r.command(nil, "git", "-c", "versionsort.suffix=-", "tag", option, "HEAD", "--sort=-version:refname",
 		"--format=%(refname:strip=2) %(taggername) %(taggeremail)")
@@ -99,7 +100,7 @@ func (r *release) tags(option string) (found []tag, err error) {
 	return found, err
 }
 
-// find returns the group of a pattern, from the first line of a file that begins with it.
+// find returns the first capture group of a pattern, from the first line of a file that begins with it.
 func (r *release) find(file, pattern string) (string, error) {
 	text, err := os.ReadFile(r.path(file))
 	if err != nil {
@@ -114,7 +115,7 @@ func (r *release) find(file, pattern string) (string, error) {
 
 func (r *release) homepage() string { return "https://" + r.module }
 
-// repository is the name of the image: GitHub's registry has that of github.com/OWNER/NAME at
+// repository returns the image name. GitHub's registry has the image of github.com/OWNER/NAME at
 // ghcr.io/owner/name. scripts/publish.sh can push it elsewhere.
 func (r *release) repository() string {
 	_, name, _ := strings.Cut(r.module, "/") //arch:ok the path of a module

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// nonRoot owns the data in the broker's image.
+// nonRoot is the user ID that owns the data in the broker's image.
 const nonRoot = 65532
 
 // brokerConfig returns the image configuration, which matches deploy/docker/Dockerfile.
@@ -31,7 +31,7 @@ func brokerConfig() v1.Config {
 
 func (b *build) brokerImage(w io.Writer) error { return b.image(w, b.repository(), brokerConfig()) }
 
-// appImage is that of deploy/homeassistant. The Supervisor gives no command, and mounts files that
+// appImage writes the image for deploy/homeassistant. The Supervisor passes no command, and mounts files that
 // only root can read.
 func (b *build) appImage(w io.Writer) error {
 	c := brokerConfig()
@@ -41,7 +41,7 @@ func (b *build) appImage(w io.Writer) error {
 	return b.image(w, b.repository()+"-homeassistant", c)
 }
 
-// image writes what "docker load" and "podman load" read:
+// image writes an image archive for "docker load" and "podman load":
 // https://github.com/moby/docker-image-spec/blob/main/spec.md#combined-image-json--filesystem-changeset-format
 func (b *build) image(w io.Writer, repository string, c v1.Config) error {
 	for key, value := range map[string]string{"title": "Linnet", "source": b.homepage(), "licenses": "Apache-2.0", "version": b.version, "revision": b.commit} {
@@ -73,13 +73,13 @@ func (b *build) image(w io.Writer, repository string, c v1.Config) error {
 	e := new(entries)
 	e.add("manifest.json", 0o644, manifest)
 	e.add(configName, 0o644, config)
-	e.add(layerName, 0o644, compressed(layer.Bytes(), gzip.DefaultCompression)) // podman 4.3 reads no archive that is compressed as a whole
+	e.add(layerName, 0o644, compressed(layer.Bytes(), gzip.DefaultCompression)) // podman 4.3 cannot read an archive that is compressed as a whole
 	return b.tar(w, e)
 }
 
 const rootsNotice = "\nThe certificates in /etc/ssl/certs are those of Mozilla's NSS, under the Mozilla Public License 2.0: https://mozilla.org/MPL/2.0/\n"
 
-// imageFiles are the files of an image.
+// imageFiles returns the files of an image.
 func (b *build) imageFiles() *entries {
 	e := &entries{all: []entry{{name: "data/", mode: 0o700, owner: nonRoot}}}
 	for dir := range strings.FieldsSeq("etc/ etc/ssl/ etc/ssl/certs/ usr/ usr/bin/ usr/share/ usr/share/doc/ usr/share/doc/linnet/") {

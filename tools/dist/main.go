@@ -1,11 +1,11 @@
-// Command dist makes the files of a release: archives, Debian packages, images, the Helm chart, and
-// for each program an SBOM. scripts/dist.sh and scripts/deb.sh run it:
+// Command dist builds the files of a release: archives, Debian packages, images, the Helm chart, and an SBOM
+// for each binary. scripts/dist.sh and scripts/deb.sh run it:
 //
 //	dist -source DIR -out DIR [-version VERSION] [-trial] PLATFORM...
 //
-// It prints the path of each file. With the same commit and the same Go they have the same bytes:
-// nothing in them comes from the clock or from this machine. It is a module of its own, so that
-// users of the library do not download what it needs.
+// It prints the path of each file. The output is reproducible for a given commit and Go version: nothing in
+// it depends on the clock or the build host. It is a separate module, so that users of the library do not
+// download its dependencies.
 package main
 
 import (
@@ -93,13 +93,13 @@ func (r *release) makeFor(p platform) error {
 // platform is a build target, with its names in Debian and Home Assistant.
 type platform struct {
 	os, arch              string
-	debian, homeAssistant string // "" where there is no such thing
+	debian, homeAssistant string // "" if the platform has no such package
 }
 
 var platforms = []platform{
 	{"linux", "amd64", "amd64", "amd64"},
 	{"linux", "arm64", "arm64", "aarch64"},
-	{"linux", "arm", "armhf", ""}, // Home Assistant has given up 32 bits
+	{"linux", "arm", "armhf", ""}, // Home Assistant has dropped 32-bit support
 	{os: "darwin", arch: "amd64"},
 	{os: "darwin", arch: "arm64"},
 	{os: "windows", arch: "amd64"},
@@ -108,7 +108,7 @@ var platforms = []platform{
 
 func (p platform) String() string { return p.os + "/" + p.arch }
 
-// label is the architecture in the names of files.
+// label returns the architecture name used in file names.
 func (p platform) label() string {
 	if p.arch == "arm" {
 		return "armv7"
@@ -131,5 +131,5 @@ func choose(names []string) (chosen []platform, err error) {
 	return chosen, nil
 }
 
-// path is the path of a file of the repository.
+// path returns the path of a file in the repository.
 func (r *release) path(name string) string { return filepath.Join(r.source, filepath.FromSlash(name)) }

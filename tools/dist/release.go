@@ -21,8 +21,8 @@ type release struct {
 
 	version, commit string
 	time            time.Time // the commit time, used for all files
-	module          string    // its path
-	maintainer      string    // name and address
+	module          string    // the module path
+	maintainer      string    // name and email address
 	sums            map[string]string
 }
 
@@ -50,7 +50,7 @@ func (r *release) build(p platform) (*build, error) {
 // goCommand runs go for a platform, or for the host, without the user's own settings.
 func (r *release) goCommand(p platform, args ...string) (string, error) {
 	flags := "-mod=readonly -trimpath -buildvcs=true"
-	if r.trial { // then other builds have compiled most of it
+	if r.trial { // reuse the build cache of ordinary builds
 		flags = "-mod=readonly"
 	}
 	return r.command([]string{
@@ -90,7 +90,7 @@ func (r *release) write(name string, content func(io.Writer) error) error {
 
 func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
-// checksums are those of all files so far, for "sha256sum -c".
+// checksums writes the checksums of all files so far, for "sha256sum -c".
 func (r *release) checksums(w io.Writer) error {
 	for _, name := range slices.Sorted(maps.Keys(r.sums)) {
 		if _, err := fmt.Fprintf(w, "%s  %s\n", r.sums[name], name); err != nil {
