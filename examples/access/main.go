@@ -35,7 +35,7 @@ func main() {
 		log.Fatal(err)
 	}
 	access, err := auth.New(auth.Options{
-		Sources: []auth.Source{acl}, // asked first
+		Sources: []auth.Source{acl}, // consulted before the ledger
 		Ledger: &auth.Ledger{Users: auth.Users{
 			"ann": {Password: "correct horse"},
 			"t1":  {Password: "battery staple"},

@@ -50,7 +50,7 @@ func main() {
 	fmt.Println("stopped")
 }
 
-// work stands for the program's real job.
+// work is a placeholder for the program's real job.
 func work(ctx context.Context, server *mqtt.Server) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()

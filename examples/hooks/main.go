@@ -48,7 +48,7 @@ func (shouter) OnDisconnect(cl *mqtt.Client, err error, _ bool) {
 	fmt.Printf("%s is gone: %v\n", cl.ID(), err)
 }
 
-// These lines make the compiler find a wrong signature.
+// These assertions turn a wrong signature into a compile error.
 var (
 	_ mqtt.OnPublish    = shouter{}
 	_ mqtt.OnPublished  = shouter{}

@@ -35,7 +35,7 @@ func (t *turnstile) Listen(*slog.Logger) (err error) {
 	return err
 }
 
-// Serve accepts until Close. establish returns when a connection is over.
+// Serve accepts connections until Close. establish blocks until its connection is closed.
 func (t *turnstile) Serve(establish func(net.Conn) error) error {
 	var connections sync.WaitGroup
 	defer connections.Wait()
@@ -54,7 +54,7 @@ func (t *turnstile) Serve(establish func(net.Conn) error) error {
 		connections.Go(func() {
 			defer func() { <-t.slots }()
 			fmt.Println("seated", len(t.slots))
-			_ = establish(conn) // the server has logged it
+			_ = establish(conn) // the server has logged the error
 		})
 	}
 }

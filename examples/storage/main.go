@@ -32,7 +32,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	server := mqtt.New(&mqtt.Options{Store: store}) // which closes it at the end
+	server := mqtt.New(&mqtt.Options{Store: store}) // the server closes the store at shutdown
 	tcp := listeners.NewTCP("t1", *addr, nil)
 	if err := errors.Join(server.AddHook(new(auth.AllowHook), nil), server.AddListener(tcp)); err != nil {
 		log.Fatal(err)

@@ -8,9 +8,9 @@ import (
 
 var errNotUTF8 = errors.New("a string in the payload is not valid UTF-8, so it cannot be shown as JSON: have the device send UTF-8")
 
-// Preview returns a payload as JSON for inspection, with the name of its format: the one
-// given, or else that of FormatOf. Without a format there is no JSON. Sparkplug is decoded
-// with the device's latest birth.
+// Preview returns a payload as JSON for inspection, and the name of the format it used. An empty format
+// defaults to the result of FormatOf; if that is empty too, no JSON is returned. Sparkplug is decoded with
+// the device's latest birth.
 func (d *Decoder) Preview(format, topic, contentType string, b []byte) (used string, json []byte, err error) {
 	return d.preview(format, topic, contentType, b, birthSelector{latest: true})
 }
