@@ -64,7 +64,7 @@ type timeline struct {
 	local   *localBirth // nil unless a birth was published at this member since it started
 	renewed int64       // the time of the last birth, even if it changed nothing
 
-	lruElement *list.Element   // in Births.used
+	lruElement *list.Element   // in Births.lru
 	replaced   []*list.Element // in Births.replaced
 }
 
