@@ -65,8 +65,8 @@ func (s *Server) newClient(conn net.Conn, listener string) *Client {
 		if _, ok := c.transport.(parkable); ok {
 			c.parkable = s.startParker() != nil
 		}
-		if t, layered := c.transport.(interface{ OnOwing(f func()) }); layered {
-			t.OnOwing(c.flushTransport)
+		if t, layered := c.transport.(interface{ OnPendingWrite(f func()) }); layered {
+			t.OnPendingWrite(c.flushTransport)
 		}
 	}
 	c.shard = uint32(s.nextKey())

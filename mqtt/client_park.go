@@ -56,7 +56,7 @@ type parkable interface {
 	// poller under the generation that note returns. again reports whether the descriptor was registered
 	// before. Park fails without calling note if the connection is closed.
 	Park(poller *socket.Poller, register func(fd int32, again bool) (generation uint32)) error
-	// Unpark reacquires what Park released, so that Serve blocks again. Otherwise Serve returns socket.ErrDry
+	// Unpark reacquires what Park released, so that Serve blocks again. Otherwise Serve returns socket.ErrWouldBlock
 	// when there is nothing to read.
 	Unpark() error
 }

@@ -144,7 +144,7 @@ func (in *inbound) handleIdle(silence error) error {
 		if !in.releaseInputWait(0) {
 			return nil
 		}
-		often := errors.Is(silence, socket.ErrDry) && c.parksTooOften(in.server.clock.Now())
+		often := errors.Is(silence, socket.ErrWouldBlock) && c.parksTooOften(in.server.clock.Now())
 		if !often && in.park() {
 			return errParked
 		}

@@ -171,7 +171,7 @@ type discardLogger struct{}
 
 func (discardLogger) Print(...any) {}
 
-// Away lists the error numbers of a server that refuses connections or is shutting
+// UnavailableCodes lists the error numbers of a server that refuses connections or is shutting
 // down: too many connections, no access to the database, shutdown, blocked or unknown
 // host, user quotas (MariaDB's list of error codes).
-var Away = []uint16{1040, 1044, 1045, 1049, 1053, 1129, 1130, 1203, 1226, 1698}
+var UnavailableCodes = []uint16{1040, 1044, 1045, 1049, 1053, 1129, 1130, 1203, 1226, 1698}

@@ -84,9 +84,9 @@ func findDivertible(conn net.Conn) divertible {
 	}
 }
 
-// OnOwing sets the function called when the layers have written on their own,
+// OnPendingWrite sets the function called when the layers have written on their own,
 // such as the answer to a ping. The reader calls it.
-func (t *layeredTransport) OnOwing(f func()) { t.onPendingWrite = f }
+func (t *layeredTransport) OnPendingWrite(f func()) { t.onPendingWrite = f }
 
 // maxEmptyReads is how many consecutive reads may yield no payload, as with WebSocket pings, before the read
 // deadline is checked. Otherwise only the Feeder ends the reading of a socket that always has data.
@@ -147,7 +147,7 @@ func (t *layeredTransport) decode(buf []byte) ([]byte, error) {
 	for len(buf) < cap(buf) {
 		n, err := t.conn.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
-		if errors.Is(err, ErrDry) {
+		if errors.Is(err, ErrWouldBlock) {
 			t.drained.Store(true)
 			buffer.GiveBack(t.rawIn)
 			t.rawIn, t.used = nil, 0
@@ -181,7 +181,7 @@ func (t *layeredTransport) Read(p []byte) (int, error) {
 	if t.isBlocking() {
 		return t.socket.Read(p)
 	}
-	return 0, ErrDry
+	return 0, ErrWouldBlock
 }
 
 // encodeChunkSize is how much is passed through the layers before it is written:

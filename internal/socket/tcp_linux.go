@@ -127,7 +127,7 @@ func (s *socket) serveBare(call *serveCall) (open *bare.Open, err error) {
 		}
 		if !more {
 			call.buf = buffer.Shrink(call.buf)
-			return nil, ErrDry
+			return nil, ErrWouldBlock
 		}
 	}
 }

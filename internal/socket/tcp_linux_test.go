@@ -81,7 +81,7 @@ func TestBareSocketReadsAndWrites(t *testing.T) {
 	if s.RemoteAddr().String() != peer.LocalAddr().String() || s.LocalAddr().String() != peer.RemoteAddr().String() {
 		t.Errorf("addresses %v and %v, want %v and %v", s.LocalAddr(), s.RemoteAddr(), peer.RemoteAddr(), peer.LocalAddr())
 	}
-	if buf, err := readOnce(s); buf != nil || !errors.Is(err, ErrDry) {
+	if buf, err := readOnce(s); buf != nil || !errors.Is(err, ErrWouldBlock) {
 		t.Errorf("read %q, %v; want nothing, dry", buf, err)
 	}
 	if err := errors.Join(s.SetDeadline(time.Now()), s.SetDeadline(time.Time{})); err != nil || s.Opened() != nil {

@@ -11,12 +11,12 @@ import (
 //
 //   - Park and Unpark: the connection waits without a goroutine, see Poller.
 //   - TryWriteParts: TryWrite from several slices at once.
-//   - OnOwing and Block: layers above the socket, TLS or WebSocket, write on their own.
+//   - OnPendingWrite and Block: layers above the socket, TLS or WebSocket, write on their own.
 type Transport interface {
 	// Serve repeatedly appends incoming bytes to buf and calls feed with the number of new bytes, until feed
 	// or a read returns an error. feed returns the unconsumed bytes, in a buffer that Serve continues with
 	// and finally returns. While it waits, Serve holds no more memory than those bytes. buf may be nil. A
-	// non-blocking transport returns ErrDry when there is no more data.
+	// non-blocking transport returns ErrWouldBlock when there is no more data.
 	Serve(buf []byte, feed Feeder) ([]byte, error)
 	// Unread reports whether Serve would find data or EOF. known is false if that cannot be determined
 	// without reading. Any goroutine may call it.
@@ -99,12 +99,12 @@ func (t *streamTransport) WriteAll(b []byte) error {
 	return err
 }
 
-// ErrDry means that a socket has no more data for now, and the transport does
+// ErrWouldBlock means that a socket has no more data for now, and the transport does
 // not wait for more.
-var ErrDry net.Error = dryError{}
+var ErrWouldBlock net.Error = wouldBlockError{}
 
-type dryError struct{}
+type wouldBlockError struct{}
 
-func (dryError) Error() string   { return "nothing to read for now" }
-func (dryError) Timeout() bool   { return true }
-func (dryError) Temporary() bool { return true }
+func (wouldBlockError) Error() string   { return "nothing to read for now" }
+func (wouldBlockError) Timeout() bool   { return true }
+func (wouldBlockError) Temporary() bool { return true }

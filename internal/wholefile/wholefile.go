@@ -13,21 +13,21 @@ import (
 	"syscall"
 )
 
-// Rights specifies the owner and permissions of the new file.
-type Rights bool
+// Permissions specifies the owner and permissions of the new file.
+type Permissions bool
 
 const (
 	// Own files belong to the user of this process, and nobody else may read them.
-	Own Rights = false
+	Own Permissions = false
 	// Kept files belong to the owner and the group of the old one. The group may read the new
 	// one if it could read the old one.
-	Kept Rights = true
+	Kept Permissions = true
 )
 
 // Replace replaces the content of the file at path, which need not exist. When it returns nil,
 // the new content is on disk. If path is a symbolic link, its target is replaced. After an
 // error the file is as it was, unless the error is that the directory cannot be synced.
-func Replace(path string, content []byte, rights Rights) error {
+func Replace(path string, content []byte, rights Permissions) error {
 	path = Target(path)
 	// Use a fresh name, so that nobody else can have created the file we write to.
 	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")

@@ -16,7 +16,7 @@ func TestReplace(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		before os.FileMode // 0: there is none
-		rights wholefile.Rights
+		rights wholefile.Permissions
 		want   os.FileMode
 	}{
 		{"a new file", 0, wholefile.Own, 0o600},

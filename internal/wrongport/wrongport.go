@@ -11,14 +11,14 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Speech is the protocol that a client speaks.
-type Speech string
+// Protocol is the protocol that a client speaks.
+type Protocol string
 
 // The protocols that are recognized.
 const (
-	MQTT Speech = "MQTT"
-	HTTP Speech = "HTTP"
-	TLS  Speech = "TLS"
+	MQTT Protocol = "MQTT"
+	HTTP Protocol = "HTTP"
+	TLS  Protocol = "TLS"
 )
 
 // proxyPrefix begins a version 1 PROXY header.
@@ -29,7 +29,7 @@ const minBytes = 3
 
 // Of returns the protocol of a client that sent these first bytes, "" if it is none of these or
 // not yet known.
-func Of(first []byte) Speech {
+func Of(first []byte) Protocol {
 	switch {
 	case len(first) > 0 && first[0] == byte(packets.TypeConnect)<<4:
 		return MQTT
@@ -54,7 +54,7 @@ var portPurposes = map[string]string{
 }
 
 // intendedProtocol returns the protocol of the listener that a client on the wrong port probably wanted.
-func intendedProtocol(s Speech, here string) string {
+func intendedProtocol(s Protocol, here string) string {
 	switch {
 	case s == MQTT:
 		return "tcp"
@@ -70,7 +70,7 @@ func intendedProtocol(s Speech, here string) string {
 
 // Explain says what a port is for, and which port serves the client's protocol. here is the protocol of this
 // listener, and port returns the port for another protocol, "" if there is none. port may be nil.
-func Explain(s Speech, here string, port func(protocol string) string) string {
+func Explain(s Protocol, here string, port func(protocol string) string) string {
 	text := "this port is for " + portPurposes[here]
 	if port == nil {
 		return text

@@ -10,7 +10,7 @@ import (
 
 func TestOf(t *testing.T) {
 	t.Parallel()
-	for first, want := range map[string]Speech{
+	for first, want := range map[string]Protocol{
 		"\x10": MQTT, "\x10\x0c\x00\x04MQTT": MQTT, "GET / HTTP/1.1\r\n": HTTP, "POST": HTTP, "\x16\x03\x01\x02\x00": TLS,
 		"": "", "G": "", "\x16": "", "\x16\x00\x00": "", "\x50\x02\x00\x01": "", "PRI": HTTP, "PRO": "", "PROXY TCP4 192.0.2.1 ": "", "PROPFIND": HTTP, "\xe0\x00": "",
 	} {
@@ -26,7 +26,7 @@ func TestExplain(t *testing.T) {
 		return map[string]string{"tcp": "1883", "tls": "8883", "ws": "8083", "wss": "8084", "http": "8080"}[protocol]
 	}
 	for _, tt := range []struct {
-		speech Speech
+		speech Protocol
 		here   string
 		want   string
 	}{

@@ -136,7 +136,7 @@ var (
 // classify distinguishes errors in one query from those of an unavailable server.
 func classify(err error) error {
 	my, ok := errors.AsType[*driver.MySQLError](err)
-	if !ok || slices.Contains(mysqlurl.Away, my.Number) {
+	if !ok || slices.Contains(mysqlurl.UnavailableCodes, my.Number) {
 		return err
 	}
 	if slices.Contains(invalidValue, my.Number) {

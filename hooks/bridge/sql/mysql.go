@@ -141,7 +141,7 @@ func (m *mySQL) writeEach(ctx context.Context, rows []batch.Item, skipBad bool) 
 	return refusals, tx.Commit()
 }
 
-// transientCodes are the error codes of a server that cannot write now, besides those of mysqlurl.Away: disk
+// transientCodes are the error codes of a server that cannot write now, besides those of mysqlurl.UnavailableCodes: disk
 // or table full, memory, read-only, a query or connection that was ended, a lock that took too long, a
 // deadlock (MariaDB's list of error codes; 3024 and 1836 are MySQL's). 1047 is a Galera node outside the
 // primary component, which still prepares statements (MariaDB's page on wsrep_cluster_status, and
@@ -174,7 +174,7 @@ func (m *mySQL) classify(err error) errorClass {
 		return badRow
 	case !ok:
 		return hungUp
-	case slices.Contains(slices.Concat(transientCodes, schemaCodes, mysqlurl.Away), my.Number):
+	case slices.Contains(slices.Concat(transientCodes, schemaCodes, mysqlurl.UnavailableCodes), my.Number):
 		return transient
 	case string(my.SQLState[:2]) == "22", string(my.SQLState[:2]) == "23", slices.Contains(rowCodes, my.Number):
 		return badRow
