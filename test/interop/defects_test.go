@@ -24,7 +24,7 @@ func TestDefectsPageNamesRealTests(t *testing.T) {
 	lines := 0
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(line, " | ")
-		if !strings.HasPrefix(line, "| ") || len(cells) != 2 || strings.HasPrefix(line, "| what") || strings.HasPrefix(line, "| ---") {
+		if !strings.HasPrefix(line, "| ") || len(cells) != 2 || strings.HasPrefix(line, "| Defect |") || strings.HasPrefix(line, "| ---") {
 			continue
 		}
 		lines++
