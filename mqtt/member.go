@@ -430,14 +430,6 @@ func (m *Members) run() {
 // recheckReady wakes the run goroutine so that it checks again whether the server is ready.
 func (m *Members) recheckReady() { signal(m.wake) }
 
-// signal fills a channel that holds one, unless it is full.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}
-
 // isReady reports whether clients may connect. late means that linkproto.PeerTimeout has passed since the start, and
 // isNew that the server started without retained messages.
 func (m *Members) isReady(late, isNew bool) bool {

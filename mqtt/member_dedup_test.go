@@ -241,7 +241,7 @@ func TestTargetKnowsWhatTheClientHasPublished(t *testing.T) {
 	})
 }
 
-// The target has not noticed that its client has left, and goes on sending to that connection.
+// The target has not noticed that its client has left, and keeps sending to that connection.
 func TestTargetWithAConnectionThatItsClientHasLeft(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")

@@ -218,7 +218,7 @@ func TestMergeEndsWhenTheThirdMemberIsRemoved(t *testing.T) {
 	})
 }
 
-// The client's member is away, and then its provisional session is, too. The second provisional session is merged into the first,
+// The client's member is down, and then so is that of its provisional session. The second provisional session is merged into the first,
 // which is merged into the oldest session.
 func TestMergeIntoASessionThatIsMergedItself(t *testing.T) {
 	inMesh(t, func(t *testing.T) {

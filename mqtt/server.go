@@ -400,3 +400,11 @@ func (s *Server) wait(d time.Duration) bool {
 		return true
 	}
 }
+
+// signal wakes the goroutine that receives from a channel of capacity 1, without blocking.
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}

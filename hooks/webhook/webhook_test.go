@@ -279,7 +279,7 @@ func TestReceiverIsMended(t *testing.T) {
 	}
 }
 
-// TestStopWhileDown ends a server whose receiver is away in one way or another. That takes five
+// TestStopWhileDown ends a server whose receiver is unreachable in one way or another. That takes five
 // seconds, and each event is counted.
 func TestStopWhileDown(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Of very many messages it counts a sample, whose figures are about right.
+// With very many messages it counts a sample, and the results are approximately right.
 func TestBusiestTopicsOfVeryMany(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
