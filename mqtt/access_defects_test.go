@@ -45,7 +45,7 @@ func (r *rejecting) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Pub
 	return pk, nil
 }
 
-func TestARefusedPublishIsAcknowledgedAndNeitherKeptNorDelivered(t *testing.T) {
+func TestRefusedPublishIsAcknowledgedButNotRetainedOrDelivered(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name  string
@@ -127,7 +127,7 @@ func TestPubackNeverEchoesUserProperties(t *testing.T) {
 	}
 }
 
-func TestAccessIsAskedOncePerPublishNotPerDelivery(t *testing.T) {
+func TestAccessIsCheckedOncePerPublishNotPerDelivery(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64
 	s := mqtttest.NewServer(t, &gate{func(_ *mqtt.Client, topic string, _ bool) mqtt.Decision {
@@ -156,7 +156,7 @@ func TestAccessIsAskedOncePerPublishNotPerDelivery(t *testing.T) {
 	}
 }
 
-func TestTheFirstDecisionCounts(t *testing.T) {
+func TestFirstAccessDecisionWins(t *testing.T) {
 	t.Parallel()
 	always := func(d mqtt.Decision) *gate {
 		return &gate{func(*mqtt.Client, string, bool) mqtt.Decision { return d }}
@@ -281,7 +281,7 @@ func (d *slowDoor) OnConnectAuthenticate(cl *mqtt.Client, _ *packets.Connect) (m
 	return mqtt.Allow, nil
 }
 
-func TestASlowAuthenticationHoldsUpNobodyElse(t *testing.T) {
+func TestSlowAuthenticationDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	door := &slowDoor{make(chan struct{}), make(chan struct{})}
 	s := mqtttest.NewServer(t, door)
@@ -322,7 +322,7 @@ func (w *witness) OnPublished(cl *mqtt.Client, pk *packets.Publish) {
 	}
 }
 
-func TestAWillGoesTheWayOfAPublish(t *testing.T) {
+func TestWillIsHandledLikeAPublish(t *testing.T) {
 	t.Parallel()
 	w := new(witness)
 	s := mqtttest.NewServer(t, w, denying("secret"))

@@ -112,7 +112,7 @@ func TestSessionsSelected(t *testing.T) {
 	}
 }
 
-func TestCursorsOfOthersAreRefused(t *testing.T) {
+func TestForeignCursorsAreRefused(t *testing.T) {
 	t.Parallel()
 	s, other := mqtttest.NewServer(t, manySessions(50)), mqtttest.NewServer(t, manySessions(50))
 	next := sessions(t, s, mqtt.SessionQuery{Limit: 10}).Next
@@ -306,7 +306,7 @@ func TestSubscriptionsPageByPage(t *testing.T) {
 }
 
 // A search that finds next to nothing gives the caller a word now and then.
-func TestSessionsSearchedBitByBit(t *testing.T) {
+func TestSessionsAreSearchedIncrementally(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t, manySessions(110_000))
 	q, found, pages := mqtt.SessionQuery{Search: "c109999"}, 0, 0
@@ -322,7 +322,7 @@ func TestSessionsSearchedBitByBit(t *testing.T) {
 }
 
 // A session in a store tells of all that waits for it, also of what is not in memory.
-func TestDurableSessionTellsWhatWaits(t *testing.T) {
+func TestDurableSessionReportsItsBacklog(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Store: newDisk().store(t)})
 	c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))

@@ -12,7 +12,7 @@ import (
 // A client may leave while messages are on their way to it. The connection cannot be written
 // then, and what the client has sent before still counts: its last message, and the DISCONNECT
 // that spares it its Will [MQTT-3.14.4-3].
-func TestClientLeavesWhileMessagesCome(t *testing.T) {
+func TestClientDisconnectsWhileMessagesArrive(t *testing.T) {
 	t.Parallel()
 	overVersions(t, func(t *testing.T, v packets.Version) {
 		keeper := newDoorkeeper()

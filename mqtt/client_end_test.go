@@ -31,7 +31,7 @@ func (h *busyAtTheEnd) OnDisconnect(*mqtt.Client, error, bool) { close(h.over) }
 
 // A client is told why its connection ends also if its reader sees that first
 // [MQTT-4.13.2-1].
-func TestReaderWaitsForTheLastWord(t *testing.T) {
+func TestReaderWaitsUntilDisconnectIsSent(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))

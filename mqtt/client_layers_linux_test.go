@@ -65,7 +65,7 @@ func TestLayersPark(t *testing.T) {
 }
 
 // The socket below the layers is bare while it is parked, and stays so when it is written to.
-func TestLayersRestBare(t *testing.T) {
+func TestSocketUnderLayersIsBareWhileParked(t *testing.T) {
 	t.Parallel()
 	for _, transport := range layered {
 		t.Run(transport, func(t *testing.T) {

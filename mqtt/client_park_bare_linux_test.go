@@ -126,7 +126,7 @@ func TestTricklingConnect(t *testing.T) {
 
 // The end of a connection that comes with its last bytes is seen at once: nothing
 // else would tell of it.
-func TestEndBehindTheLastBytes(t *testing.T) {
+func TestEOFArrivesWithTheLastBytes(t *testing.T) {
 	t.Parallel()
 	for _, awake := range []bool{false, true} {
 		s, addr := parkServer(t)
@@ -153,7 +153,7 @@ func TestEndBehindTheLastBytes(t *testing.T) {
 
 // A reset that comes with the last bytes is not announced by Go's poller; it is found
 // when the silent connection is to be parked, also where that is not possible.
-func TestResetBehindTheLastBytes(t *testing.T) {
+func TestResetArrivesWithTheLastBytes(t *testing.T) {
 	t.Parallel()
 	for name, missing := range map[string]int{"whole packets": 0, "half a packet": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -185,7 +185,7 @@ func TestResetBehindTheLastBytes(t *testing.T) {
 }
 
 // Memory is given back when a wave of parking is over, not while it goes on.
-func TestMemoryIsGivenBackAfterAWave(t *testing.T) {
+func TestMemoryIsReleasedAfterAConnectionBurst(t *testing.T) {
 	t.Parallel()
 	p := &parker{wave: waveSize}
 	for i, tc := range []struct {
@@ -202,7 +202,7 @@ func TestMemoryIsGivenBackAfterAWave(t *testing.T) {
 // What a new connection needed for its CONNECT and SUBSCRIBE is given back, though it
 // never was open; what one needs to say something once in a while is not, nor is what
 // it gives up while few are awake.
-func TestWhichParkingGivesMemoryBack(t *testing.T) {
+func TestWhichParkingReleasesMemory(t *testing.T) {
 	t.Parallel()
 	p := &parker{awake: make(map[*Client]struct{})}
 	c := new(Client)
@@ -223,7 +223,7 @@ func TestWhichParkingGivesMemoryBack(t *testing.T) {
 
 // A parked client that comes rarely is handled without opening its socket; one
 // that comes often is not parked in between.
-func TestRareClientsStayBare(t *testing.T) {
+func TestRarelyActiveClientsStayBare(t *testing.T) {
 	t.Parallel()
 	s, addr := parkServer(t)
 	p := dialPeer(t, addr, packets.Connect{ClientID: "p", CleanStart: true})

@@ -136,7 +136,7 @@ func eventually(t *testing.T, what string, is func() bool) {
 	}
 }
 
-func TestParkedConnectionGoesOn(t *testing.T) {
+func TestParkedConnectionResumes(t *testing.T) {
 	t.Parallel()
 	s, addr := parkServer(t)
 	p := dialPeer(t, addr, packets.Connect{ClientID: "p", CleanStart: true})
@@ -386,7 +386,7 @@ func TestParkScanAllocatesNothing(t *testing.T) {
 
 // The more there is to look at, the longer the pause: a twentieth of a core is
 // the most that it takes.
-func TestSparing(t *testing.T) {
+func TestParkScanLimitsItsCPUTime(t *testing.T) {
 	t.Parallel()
 	for took, want := range map[time.Duration]time.Duration{
 		0: parkInterval, parkInterval / 20: parkInterval, parkInterval / 10: 2 * parkInterval, time.Second: 20 * time.Second,
@@ -397,8 +397,8 @@ func TestSparing(t *testing.T) {
 	}
 }
 
-// BenchmarkSweep is what one look at all connections that are awake costs.
-func BenchmarkSweep(b *testing.B) {
+// BenchmarkParkScan is what one look at all connections that are awake costs.
+func BenchmarkParkScan(b *testing.B) {
 	for _, n := range []int{100, 10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			p := awakeParker(n)

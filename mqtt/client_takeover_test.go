@@ -100,7 +100,7 @@ func TestTakeoverDuringConnect(t *testing.T) {
 
 // A session that a clean start discards tells copies of QoS 2 messages apart
 // while the connection it had handles its last packets [MQTT-4.3.3-10].
-func TestDiscardedSessionTellsCopiesApart(t *testing.T) {
+func TestDiscardedSessionDetectsDuplicates(t *testing.T) {
 	t.Parallel()
 	dropping, held := make(chan struct{}), make(chan struct{})
 	goOn := sync.OnceFunc(func() { close(held) })

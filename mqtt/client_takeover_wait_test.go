@@ -32,7 +32,7 @@ func ownedBy(user string) *packets.Connect {
 }
 
 // A CONNECT waits for the connection that it replaces, for as long as there is a reason.
-func TestTakeOverWaitsNoLonger(t *testing.T) {
+func TestTakeoverWaitsNoLongerThanNeeded(t *testing.T) {
 	t.Parallel()
 	const most = 6 * time.Second // of one that waits in vain
 	for name, tt := range map[string]struct {
@@ -116,7 +116,7 @@ func (l noisyListener) Serve(establish func(net.Conn) error) error {
 }
 
 // What is unread on a connection may be nothing for its reader, who waits for more then.
-func TestTakeOverFromNoise(t *testing.T) {
+func TestTakeoverWithUnreadBytesThatAreNoPacket(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		keeper := newDoorkeeper()
@@ -262,7 +262,7 @@ func TestReasonIsWhatTheClientDid(t *testing.T) {
 }
 
 // A full server takes a client that comes back while its old connection ends: that one makes room.
-func TestComeBackToFullServer(t *testing.T) {
+func TestReconnectToFullServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		published := make(chan struct{})

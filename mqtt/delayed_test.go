@@ -18,7 +18,7 @@ func answerTo(c *mqtttest.Client, topic, payload string) packets.Code {
 	return mqtttest.Expect[*packets.Puback](c).Code
 }
 
-func TestDelayedMessageComesWhenItIsDue(t *testing.T) {
+func TestDelayedMessageIsPublishedWhenDue(t *testing.T) {
 	inVersions(t, []packets.Version{packets.V311, packets.V5}, func(t *testing.T, v packets.Version) {
 		s := newServer(t)
 		sub, pub := mqtttest.Dial(t, s, cleanConnect(v, "sub")), mqtttest.Dial(t, s, cleanConnect(v, "pub"))
@@ -224,7 +224,7 @@ func TestDelayedMessagesAreBoundedListedAndDeleted(t *testing.T) {
 	})
 }
 
-func TestAccessToADelayedTopicIsAskedTwice(t *testing.T) {
+func TestAccessToADelayedTopicIsCheckedTwice(t *testing.T) {
 	inVersions(t, only5, func(t *testing.T, v packets.Version) {
 		var revoked atomic.Bool
 		rules := fnACL(func(c *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
@@ -265,7 +265,7 @@ func TestPrefixesThatAreSwitchedOffAreOrdinaryTopics(t *testing.T) {
 	})
 }
 
-func TestDelayedMessagesWaitForAnAccessSourceThatIsDown(t *testing.T) {
+func TestDelayedMessagesWaitForAnAuthBackendThatIsDown(t *testing.T) {
 	inVersions(t, only5, func(t *testing.T, v packets.Version) {
 		var down atomic.Bool
 		rules := fnACL(func(c *mqtt.Client, _ string, _ bool) (mqtt.Decision, error) {

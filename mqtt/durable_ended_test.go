@@ -209,7 +209,7 @@ func TestAnEndedSessionAndASlowPublisher(t *testing.T) {
 
 // A QoS 2 message that a member got at QoS 1 goes to another one when it is stored: else
 // that one would get the copy that the publisher sends again, too [MQTT-4.3.3-10].
-func TestAnEndedSessionAndASecondCopy(t *testing.T) {
+func TestAnEndedSessionAndADuplicate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		ends := sc.connect("ends")

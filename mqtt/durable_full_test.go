@@ -12,7 +12,7 @@ import (
 
 // A full disk keeps nobody from what is queued there, also where nothing can be written
 // at all. What was taken meanwhile is removed when there is space again.
-func TestSessionsTakeTheirQueuesFromAFullDisk(t *testing.T) {
+func TestQueuesAreDeliveredWhileTheDiskIsFull(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		fill func(*scenario)

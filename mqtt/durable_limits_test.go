@@ -96,7 +96,7 @@ func TestQueuesInTheStoreKeepTheirLimits(t *testing.T) {
 
 // A message in flight at the head of a queue does not make it look full after a
 // crash.
-func TestAQueueIsNotFullOfWhatIsGone(t *testing.T) {
+func TestRemovedMessagesDoNotFillAQueueAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk()
 		opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 3}}
@@ -121,7 +121,7 @@ func TestAQueueIsNotFullOfWhatIsGone(t *testing.T) {
 }
 
 // Who comes back to a full store takes what is queued there, and so makes room.
-func TestQueuesOfAFullStoreAreTaken(t *testing.T) {
+func TestDeliveringQueuesMakesRoomInAFullStore(t *testing.T) {
 	overVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			sc := newScenario(t, v)

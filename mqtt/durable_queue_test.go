@@ -16,7 +16,7 @@ import (
 
 // A message that was refused does not come, although the store has it, and what
 // was acknowledged after it does.
-func TestRefusedMessagesDoNotCome(t *testing.T) {
+func TestRefusedMessagesAreNotDelivered(t *testing.T) {
 	overVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			sc := newScenario(t, v)
@@ -94,7 +94,7 @@ func TestTheNewerOfTwoSessionsSurvives(t *testing.T) {
 
 // Retained messages for a new subscription wait for a long queue, which goes on
 // though its messages have expired.
-func TestAQueueInTheStoreGoesOnBesideRetainedMessages(t *testing.T) {
+func TestStoredQueueAdvancesAlongsideRetainedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("sub", "t", 1)
@@ -237,7 +237,7 @@ func TestARefusedConnectionChangesNothing(t *testing.T) {
 }
 
 // What an earlier run left in a queue counts when somebody asks about the session.
-func TestSessionCountsWhatWaitsSinceAnEarlierRun(t *testing.T) {
+func TestSessionCountsMessagesQueuedBeforeARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("sub", "t", 1)
@@ -255,7 +255,7 @@ func TestSessionCountsWhatWaitsSinceAnEarlierRun(t *testing.T) {
 
 // While the store cannot be read, a connected client's queue is tried again now and then:
 // not all the time, in which time would stand still here, and not for each new message.
-func TestAnUnreadableQueueIsTriedNowAndThen(t *testing.T) {
+func TestUnreadableQueueIsRetriedPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("sub", "t", 1)

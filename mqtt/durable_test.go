@@ -270,7 +270,7 @@ func TestStoreThatFails(t *testing.T) {
 	}
 }
 
-func TestTheStateIsMended(t *testing.T) {
+func TestStoredStateIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		c := sc.connect("c")
@@ -350,7 +350,7 @@ func TestEndedSessionsLeaveTheStore(t *testing.T) {
 	}
 }
 
-func TestTimeDownCountsAgainstExpiries(t *testing.T) {
+func TestDowntimeCountsTowardExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("c", "t", 1)

@@ -97,7 +97,7 @@ func TestQueuesOfAllSessionsAreBounded(t *testing.T) {
 
 // What waits for a session that outlives its connection has an age at most,
 // whatever its own expiry, also over a restart; others have not.
-func TestQueuedMessagesHaveAnAge(t *testing.T) {
+func TestQueuedMessagesHaveAMaximumAge(t *testing.T) {
 	for _, stored := range []bool{true, false} {
 		t.Run(fmt.Sprintf("stored %t", stored), func(t *testing.T) {
 			t.Parallel()

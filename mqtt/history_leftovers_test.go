@@ -11,7 +11,7 @@ import (
 
 // When all sessions have ended, and the store works, it has nothing of them, whatever
 // the store went through, and also if the server crashed in the middle of it.
-func TestNothingLingersInTheStore(t *testing.T) {
+func TestNothingIsLeftInTheStore(t *testing.T) {
 	t.Parallel()
 	seeds := 4
 	if long {

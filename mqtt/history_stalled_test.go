@@ -10,7 +10,7 @@ import (
 )
 
 // So it is while the store stands still in the middle of everything, and then fails.
-func TestDeliveriesAreConservedWhileTheStoreStands(t *testing.T) {
+func TestDeliveriesAreConservedWhileTheStoreIsStalled(t *testing.T) {
 	t.Parallel()
 	seeds := 20
 	if long {

@@ -77,7 +77,7 @@ const lastReturn = 60
 // What one connection has sent happened before what the next one under the same identifier
 // does: messages, Wills, subscriptions, the DISCONNECT with what it says about the session,
 // and events [MQTT-4.6.0-5] [MQTT-3.1.4-3].
-func TestQuickReturns(t *testing.T) {
+func TestQuickReconnects(t *testing.T) {
 	t.Parallel()
 	for _, transport := range append([]string{"memory", "tcp", "unknown"}, layered...) {
 		for seed := range uint64(6) {

@@ -83,7 +83,7 @@ func TestAddHookRefuses(t *testing.T) {
 }
 
 // A refused hook must not be asked: one good method beside a bad one.
-func TestRefusedHookIsNotAsked(t *testing.T) {
+func TestRefusedHookIsNotCalled(t *testing.T) {
 	t.Parallel()
 	s := mqtt.New(quiet())
 	type half struct {

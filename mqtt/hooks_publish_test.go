@@ -224,7 +224,7 @@ func TestPublishHookAddsProperties(t *testing.T) {
 }
 
 // A hook that makes a message nobody may send gets nothing through.
-func TestPublishHookMakesNonsense(t *testing.T) {
+func TestPublishHookProducesInvalidMessages(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string
@@ -432,7 +432,7 @@ func TestSelectedMemberIsLost(t *testing.T) {
 
 // OnRouted is told how many receivers a message has: each session once, whether
 // it takes the message or not, shared subscriptions, and this process.
-func TestRoutedTellsReceivers(t *testing.T) {
+func TestRoutedReportsReceivers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log diary

@@ -256,7 +256,7 @@ func TestRestoredTotals(t *testing.T) {
 }
 
 // Records that do not fit together are left out, and nothing else.
-func TestRestoredNonsense(t *testing.T) {
+func TestRestoredInvalidData(t *testing.T) {
 	t.Parallel()
 	bad := packets.Properties{ContentType: "\xff"}
 	s := newServer(t, &archive{

@@ -89,7 +89,7 @@ func TestArrivalsAreBounded(t *testing.T) {
 }
 
 // A PUBLISH waits until who was woken before it has begun, but not for ever.
-func TestTurns(t *testing.T) {
+func TestPublishWaitsForReadersWokenEarlier(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	var a arrivals
 	first := new(wakeTicket)

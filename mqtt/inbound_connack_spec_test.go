@@ -101,7 +101,7 @@ func (failingHook) OnConnectAuthenticate(*mqtt.Client, *packets.Connect) (mqtt.D
 	return mqtt.Allow, errors.New("database password is 1234")
 }
 
-func TestRefusalTellsNoSecrets(t *testing.T) {
+func TestRefusalRevealsNoSecrets(t *testing.T) {
 	// [MQTT-3.1.4-2] [MQTT311-3.2.2-6]
 	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t, failingHook{})

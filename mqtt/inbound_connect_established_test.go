@@ -34,7 +34,7 @@ func (h *closesAtConnack) tell(event string) {
 
 // Whoever is told of the end of a connection was told of its beginning, so that
 // hooks can count connections.
-func TestEveryDisconnectHasItsBeginning(t *testing.T) {
+func TestEveryDisconnectEventFollowsAConnectEvent(t *testing.T) {
 	t.Parallel()
 	h := &closesAtConnack{}
 	s := mqtttest.NewServer(t, h)

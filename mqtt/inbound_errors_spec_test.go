@@ -11,7 +11,7 @@ import (
 
 // [MQTT-4.13.1-1] [MQTT-4.13.2-1] [MQTT311-4.8.0-1]
 // What breaks the protocol ends the connection it came on, and no other.
-func TestBreachesEndTheConnection(t *testing.T) {
+func TestProtocolViolationsCloseTheConnection(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name  string

@@ -140,7 +140,7 @@ func wrongWay(t *testing.T, v packets.Version) []breach {
 	return list
 }
 
-func TestBreaches(t *testing.T) {
+func TestProtocolViolations(t *testing.T) {
 	// [MQTT31-2.1-3] [MQTT31-2.4-2] [MQTT31-3.3-2] [MQTT31-3.8-4]
 	// [MQTT-2.1.3-1] [MQTT311-2.2.2-2]
 	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {

@@ -48,7 +48,7 @@ func TestLeftOutCredentialsIn31(t *testing.T) {
 // What waits for a client has an identifier of the server's, which the client may
 // use for its own requests at the same time.
 // [MQTT31-2.4-1]
-func TestIdentifiersOfBothWaysIn31(t *testing.T) {
+func TestIdentifiersOfBothDirectionsIn31(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestRunIsExtendedOnlyByItsLike(t *testing.T) {
+func TestInboundBatchIsExtendedOnlyBySimilarPackets(t *testing.T) {
 	t.Parallel()
 	like := []byte{0x32, 7, 0, 1, 't', 1, 2, 0, 'p'}
 	for name, other := range map[string][]byte{

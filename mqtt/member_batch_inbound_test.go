@@ -23,7 +23,7 @@ func inTurn(n int, topics ...string) (batch []packets.Packet, payloads []string)
 	return batch, payloads
 }
 
-func TestRunsKeepOrderAndQoS(t *testing.T) {
+func TestInboundBatchesKeepOrderAndQoS(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		one, zero, pub := m.clean("b", "one"), m.clean("b", "zero"), m.clean("a", "pub")
@@ -69,7 +69,7 @@ func TestRunsKeepOrderAndQoS(t *testing.T) {
 	})
 }
 
-func TestRunWaitsForTheReceiveMaximum(t *testing.T) {
+func TestInboundBatchRespectsTheReceiveMaximum(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		connect := mqtttest.Connect("sub")
@@ -89,7 +89,7 @@ func TestRunWaitsForTheReceiveMaximum(t *testing.T) {
 }
 
 // What comes behind such a message reaches the others as a degraded copy, and is not answered.
-func TestNoRunOvertakesAMessageThatWaitsForTheStore(t *testing.T) {
+func TestInboundBatchDoesNotOvertakeAnUncommittedMessage(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "t", 1)
@@ -124,7 +124,7 @@ func (d deniesClient) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) boo
 }
 
 // In each case the member has more to do than to send a plain message to its one receiver.
-func TestRunsLeaveNothingOut(t *testing.T) {
+func TestInboundBatchesSkipNothing(t *testing.T) {
 	type scene struct {
 		*mesh
 		b   *mqtttest.Server
@@ -218,7 +218,7 @@ func TestRunsLeaveNothingOut(t *testing.T) {
 	}
 }
 
-func TestNoRunTakesAMembersOwnTopics(t *testing.T) {
+func TestInboundBatchExcludesControlTopics(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m, b := playMember(t)
 		sub := m.clean("a", "sub")
@@ -228,7 +228,7 @@ func TestNoRunTakesAMembersOwnTopics(t *testing.T) {
 	})
 }
 
-func TestPubacksOfARunFollowThoseThatWaitForTheStore(t *testing.T) { // [MQTT-4.6.0-2]
+func TestPubacksOfAnInboundBatchFollowThoseThatWaitForTheStore(t *testing.T) { // [MQTT-4.6.0-2]
 	inMesh(t, func(t *testing.T) {
 		m, b := playMember(t, func(m *mesh) {
 			offline(t, m.at("a"), durable("offline"), "stored", 1)

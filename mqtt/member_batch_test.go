@@ -113,7 +113,7 @@ func TestStoredBatchKeepsProperties(t *testing.T) {
 	})
 }
 
-func TestBatchIsStoredIfItsLinkEndsBeforeItDeparts(t *testing.T) {
+func TestBatchIsStoredIfItsLinkClosesBeforeItIsSent(t *testing.T) {
 	begin := func(t *testing.T) (m *mesh, pub *mqtttest.Client, release func()) {
 		m = newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "t", 1)
@@ -174,7 +174,7 @@ func playMember(t *testing.T, before ...func(*mesh)) (*mesh, *mqtttest.Client) {
 }
 
 // With a full disk, the publisher's answers show which messages counted as answered by the member.
-func TestBatchIsAnsweredInAnyOrder(t *testing.T) {
+func TestBatchIsAcknowledgedInAnyOrder(t *testing.T) {
 	for name, answered := range map[string][]int{
 		"the first ones": {0, 1}, "the last one": {3}, "in order, then not": {0, 2}, "one twice": {0, 0}, "all backwards": {3, 2, 1, 0},
 	} {
@@ -231,7 +231,7 @@ func (m *mesh) holdBatchForProvisional() (pub *mqtttest.Client, release func()) 
 }
 
 // The message was routed to the provisional session alone, which must not end before it has come.
-func TestMergeWaitsForABatchThatHasNotDeparted(t *testing.T) {
+func TestMergeWaitsForAnUnsentBatch(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
 		_, release := m.holdBatchForProvisional()
@@ -322,7 +322,7 @@ func TestWhatOnPublishedPublishesDoesNotOvertakeABatch(t *testing.T) {
 }
 
 // The link's reader sends the PUBACKs of long batches, and the completer those that have waited for the store.
-func TestPubacksOfLongBatchesKeepTheirPlaces(t *testing.T) {
+func TestPubacksOfLongBatchesStayInOrder(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("a"), durable("here"), "stored", 1)
@@ -453,7 +453,7 @@ func TestMergeDoesNotWaitForABatchWhoseStoreHasPanicked(t *testing.T) {
 }
 
 // Readers of a history wait for the commit of each message that it keeps.
-func TestHandlerReadsAKeptMessageThatCameInTheSameBatch(t *testing.T) {
+func TestHandlerReadsAHistoryMessageFromTheSameBatch(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "b" {

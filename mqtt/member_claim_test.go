@@ -26,7 +26,7 @@ func (m *mesh) expectSessionAt(clientID string, want ...string) {
 	}
 }
 
-func TestClientIsHandedOnToItsSession(t *testing.T) {
+func TestClientIsProxiedToItsSession(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
 		first := m.durable("b", "x")
@@ -50,7 +50,7 @@ func TestClientIsHandedOnToItsSession(t *testing.T) {
 	})
 }
 
-func TestClientThatCannotBeHandedOnIsRefused(t *testing.T) {
+func TestClientThatCannotBeProxiedIsRefused(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMeshWith(t, func(_ string, o *mqtt.Options) {
 			o.Members.HandOn = func(string, *mqtt.Client, []byte) error { return errors.New("no route") }
@@ -97,7 +97,7 @@ func TestClaimHoldsWhileItWaitsForASlowMember(t *testing.T) {
 	})
 }
 
-func TestSessionMadeWhileItsMemberWasAway(t *testing.T) {
+func TestSessionCreatedWhileItsMemberWasUnreachable(t *testing.T) {
 	stranger := mqtttest.Login("x", "stranger", "")
 	for _, tc := range []struct {
 		name    string
@@ -138,7 +138,7 @@ func TestSessionMadeWhileItsMemberWasAway(t *testing.T) {
 	}
 }
 
-func TestSessionsMadeOnBothSidesOfACut(t *testing.T) {
+func TestSessionsCreatedOnBothSidesOfAPartition(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		m.wire("a", "b").cut()

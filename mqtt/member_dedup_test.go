@@ -47,7 +47,7 @@ func (m *mesh) expectNoDedupSets() {
 	}
 }
 
-func TestQoS2AtAProvisionalDoesNotComeAgain(t *testing.T) {
+func TestQoS2ReceivedInAProvisionalSessionIsNotRedelivered(t *testing.T) {
 	for name, tc := range map[string]struct {
 		messages      int
 		retain        bool
@@ -161,7 +161,7 @@ func expectRelease(t *testing.T, c *mqtttest.Client, id uint16) {
 }
 
 // They go first: the client would swallow a message of the target that has the packet identifier of one.
-func TestTargetFinishesTheFlowsOfAProvisional(t *testing.T) {
+func TestTargetFinishesTheFlowsOfAProvisionalSession(t *testing.T) {
 	for name, tc := range map[string]struct{ before, after func(*mesh) }{
 		"nothing happens":       {},
 		"the stand-in restarts": {before: func(m *mesh) { m.crash("a") }},
@@ -200,7 +200,7 @@ func TestTargetFinishesTheFlowsOfAProvisional(t *testing.T) {
 	}
 }
 
-func TestFlowKeepsToTheTargetsAccessRules(t *testing.T) {
+func TestFlowObeysTheTargetsACL(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		c := m.failOver()
@@ -319,7 +319,7 @@ func TestMergeSendsQoS2OfANewFilterOnce(t *testing.T) {
 }
 
 // A session gets these twice with one broker, too.
-func TestDedupSetLeavesWhatIsNoSecondCopy(t *testing.T) {
+func TestDedupSetSuppressesOnlyMergeDuplicates(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		c := m.standIn()
@@ -336,7 +336,7 @@ func TestDedupSetLeavesWhatIsNoSecondCopy(t *testing.T) {
 	})
 }
 
-func TestWhatAStrangerGotAtTheProvisionalComesAgain(t *testing.T) {
+func TestMessagesAnotherUserGotInAProvisionalSessionAreRedelivered(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		owner := durable("x")
@@ -477,7 +477,7 @@ func TestInflightStateFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
 }
 
 // The target notices late that its client has left, so it cannot tell where that was last.
-func TestIdentifiersOfBothSessionsAreFreedProvisional(t *testing.T) {
+func TestPacketIDsOfBothMergedSessionsAreFreed(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "out", 2)

@@ -122,7 +122,7 @@ func TestMergeOfTwoFullQueuesDropsNothing(t *testing.T) {
 }
 
 // Equal payloads are different messages.
-func TestMergeSkipsOnlyTheVeryMessagesThatWereAcknowledged(t *testing.T) {
+func TestMergeSkipsOnlyAcknowledgedMessages(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("x"), "old", 1)

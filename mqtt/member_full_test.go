@@ -90,7 +90,7 @@ func TestFullWorkersDoNotPassMessagesBackAndForth(t *testing.T) {
 	})
 }
 
-func TestQueueForAMemberKeepsWhatItWants(t *testing.T) {
+func TestQueueForAMemberKeepsMessagesItSubscribesTo(t *testing.T) {
 	for name, tc := range map[string]struct {
 		topics  string // a letter each; the member wants t
 		restart bool
@@ -124,7 +124,7 @@ func TestQueueForAMemberKeepsWhatItWants(t *testing.T) {
 	}
 }
 
-func TestFullDiskOfAMemberHoldsUpOnlyDurableSessions(t *testing.T) {
+func TestFullDiskOfAMemberBlocksOnlyDurableSessions(t *testing.T) {
 	for name, meanwhile := range map[string]func(*mesh){
 		"one link":                    func(*mesh) {},
 		"the link ends":               func(m *mesh) { m.wire("a", "b").cut(); m.wire("a", "b").mend() },

@@ -87,7 +87,7 @@ func TestMemberLeavesWithAllSessions(t *testing.T) {
 }
 
 // The client comes back at once and subscribes again: what had waited still comes first.
-func TestClientOfALeavingMemberGoesOn(t *testing.T) {
+func TestClientOfALeavingMemberResumesInOrder(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		one := durable("x")
@@ -113,7 +113,7 @@ func TestClientOfALeavingMemberGoesOn(t *testing.T) {
 	})
 }
 
-func TestLeavingMemberTakesNoDurableSession(t *testing.T) {
+func TestLeavingMemberAcceptsNoDurableSession(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
 		m.wire("a", "c").cut()

@@ -44,7 +44,7 @@ func expectByTopic(t *testing.T, c *mqtttest.Client, want map[string][]string) {
 	expectAcross(t, c)
 }
 
-func TestSessionAtAProvisionalIsMerged(t *testing.T) {
+func TestProvisionalSessionIsMerged(t *testing.T) {
 	for name, tc := range map[string]struct {
 		messages  int
 		inMemory  bool
@@ -167,7 +167,7 @@ func TestMergedMessagesComeBeforeNewOnes(t *testing.T) {
 }
 
 // The client gets all else meanwhile, and nothing twice that was published at the other two.
-func TestMergeLosesNothingOfAThirdMemberThatIsAway(t *testing.T) {
+func TestMergeLosesNothingFromAnUnreachableThirdMember(t *testing.T) {
 	for name, meanwhile := range map[string]func(*mesh){
 		"nothing happens":       func(*mesh) {},
 		"the stand-in restarts": func(m *mesh) { m.crash("a") },
@@ -362,7 +362,7 @@ func TestMergeMovesWhatTheTargetUnsubscribesFrom(t *testing.T) {
 	})
 }
 
-func TestClientComesToADrainingSession(t *testing.T) {
+func TestClientConnectsToADrainingSession(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before  func(*mesh)
 		present bool
@@ -396,7 +396,7 @@ func TestClientComesToADrainingSession(t *testing.T) {
 }
 
 // A client without a user name makes the provisional session, and then the owner of the older session resumes that.
-func TestMergeIgnoresWhatAStrangerDid(t *testing.T) {
+func TestMergeIgnoresChangesByAnAnonymousClient(t *testing.T) {
 	for name, clean := range map[string]bool{"UNSUBSCRIBE": false, "Clean Start": true} {
 		t.Run(name, func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
@@ -474,7 +474,7 @@ func TestUnsubscribeHoldsAfterAMerge(t *testing.T) {
 	}
 }
 
-func TestMergeKeepsToTheLimitOfSubscriptions(t *testing.T) {
+func TestMergeRespectsTheSubscriptionLimit(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Capabilities.MaximumSubscriptionsPerClient = 3 }, "a", "b")
 		offline(t, m.at("b"), durable("x"), "other", 1)
@@ -488,7 +488,7 @@ func TestMergeKeepsToTheLimitOfSubscriptions(t *testing.T) {
 	})
 }
 
-func TestDurableSessionsOnBothSidesOfACutAreMerged(t *testing.T) {
+func TestDurableSessionsOnBothSidesOfAPartitionAreMerged(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		m.wire("a", "b").cut()
@@ -563,7 +563,7 @@ func TestMergeSparesALaterSessionOfAnotherUser(t *testing.T) {
 	})
 }
 
-func TestMergeRenewsTheSessionThatStays(t *testing.T) {
+func TestMergeRenewsTheTargetSession(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		nameless, named := durable("x"), durable("x")
@@ -581,7 +581,7 @@ func TestMergeRenewsTheSessionThatStays(t *testing.T) {
 	})
 }
 
-func TestCleanStartAtAProvisionalCountsAfterItsRestart(t *testing.T) {
+func TestCleanStartOfAProvisionalSessionSurvivesARestart(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		m.standIn().Close()
@@ -599,7 +599,7 @@ func TestCleanStartAtAProvisionalCountsAfterItsRestart(t *testing.T) {
 	})
 }
 
-func TestMergedSubscriptionKeepsToAccessRules(t *testing.T) {
+func TestMergedSubscriptionObeysTheACL(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := planMesh(t, nil, "a", "b")
 		m.start("a")

@@ -73,7 +73,7 @@ func TestRetainedAtTwoMembersAtOnce(t *testing.T) {
 }
 
 // Messages of QoS 0 do not wait for a member: the comparison brings them.
-func TestRetainedAfterALongSeparation(t *testing.T) {
+func TestRetainedAfterALongPartition(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		a, b := m.at("a"), m.at("b")
@@ -114,7 +114,7 @@ func TestRetainedReachesTheThirdMemberWhenTheFirstDies(t *testing.T) {
 	})
 }
 
-func TestRetainedCopyGoesOnToAThirdMember(t *testing.T) {
+func TestRetainedCopyIsForwardedToAThirdMember(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b", "c")
 		m.wire("a", "b").cut()
@@ -145,7 +145,7 @@ func TestRetainedIsCopiedAfterItWasDroppedForALinkedMember(t *testing.T) {
 	})
 }
 
-func TestRetainedFromAMemberMeetsTheHooksOfItsReceivers(t *testing.T) {
+func TestRetainedFromAMemberRunsTheReceiversHooks(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m, retained := planMesh(t, nil, "a", "b"), make(chan string, 1)
 		m.start("a")
@@ -194,7 +194,7 @@ func TestNewMemberHasAllRetainedBeforeItServes(t *testing.T) {
 	})
 }
 
-func TestMemberServesThoughTheOthersAreAway(t *testing.T) {
+func TestMemberServesWhileTheOthersAreUnreachable(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := planMesh(t, nil, "a", "b")
 		m.start("a")

@@ -37,7 +37,7 @@ func received(c *mqtttest.Client) (payloads []string) {
 	}
 }
 
-func TestSharedSubscriptionGoesByConnectedClients(t *testing.T) {
+func TestSharedSubscriptionIsBalancedByConnectedClients(t *testing.T) {
 	for qos := range byte(3) {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestMessagesForADeadMemberGoToWorkersHere(t *testing.T) {
 	})
 }
 
-func TestSharedSubscriptionMadeWhileTheLinkIsCut(t *testing.T) {
+func TestSharedSubscriptionCreatedWhileTheLinkIsDown(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		pub, here := m.clean("a", "pub"), m.clean("a", "here")

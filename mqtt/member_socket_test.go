@@ -84,7 +84,7 @@ func TestLinkOverSockets(t *testing.T) {
 
 // A payload with many receivers is not copied for a socket, but written from where it is at the end of the
 // batch. A batch that is stored before that leaves its memory to the next one.
-func TestStoredPassThroughReachTheMemberUnchanged(t *testing.T) {
+func TestStoredPassThroughMessagesReachTheMemberUnchanged(t *testing.T) {
 	t.Parallel()
 	a, b := linkOverSockets(t, &mqtt.Options{Store: newDisk().store(t), Durability: mqtt.DurabilityNone}, noLayers)
 	for range 100 {

@@ -77,7 +77,7 @@ func TestMembersGetEachMessageOnce(t *testing.T) {
 	}
 }
 
-func TestMembersLeaveHooksAndCollectorsWhereItWasPublished(t *testing.T) {
+func TestHooksAndCollectorsRunOnlyAtThePublishersMember(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := planMesh(t, nil, "a", "b")
 		var seen, chosen atomic.Int32
@@ -110,7 +110,7 @@ func TestMembersLeaveHooksAndCollectorsWhereItWasPublished(t *testing.T) {
 	})
 }
 
-func TestNoMessageEndsALink(t *testing.T) {
+func TestMessagesCannotCloseALink(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "b" {
@@ -230,7 +230,7 @@ func TestReplacedServerDoesNotKeepItsFiltersKnown(t *testing.T) {
 	})
 }
 
-func TestSilentLinkEndsAndComesBack(t *testing.T) {
+func TestSilentLinkClosesAndReconnects(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		m.wire("a", "b").slow(10 * time.Millisecond)
@@ -294,7 +294,7 @@ func TestListenersDurabilityHoldsAtAnotherMember(t *testing.T) {
 	})
 }
 
-func TestWhatAMemberDoesNotAnswerIsStored(t *testing.T) {
+func TestMessagesAMemberDoesNotAcknowledgeAreStored(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		offline(t, m.at("b"), durable("sub"), "t", 1)
@@ -373,7 +373,7 @@ func TestOrderSurvivesTheDeathOfThePublishersMember(t *testing.T) {
 }
 
 // Messages that pass through use the memory of those before them again, but not of those that are unanswered.
-func TestPassThroughKeepTheirPayloads(t *testing.T) {
+func TestPassThroughMessagesKeepTheirPayloads(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		sub, pub := m.clean("b", "sub"), m.clean("a", "pub")
@@ -392,7 +392,7 @@ func TestPassThroughKeepTheirPayloads(t *testing.T) {
 }
 
 // The memory of messages that pass through is used again while the first of them still wait for their answers.
-func TestManyPassThroughKeepTheirPayloads(t *testing.T) {
+func TestManyPassThroughMessagesKeepTheirPayloads(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		sub, pub := m.clean("b", "sub"), m.clean("a", "pub")
@@ -624,7 +624,7 @@ func TestLeaseCountsFromThePingreq(t *testing.T) {
 }
 
 // Filters that take several round trips are not known after the first.
-func TestPingrespStandsBehindAllFilters(t *testing.T) {
+func TestPingrespFollowsAllFilters(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m := newMesh(t, "a", "b")
 		w, sub := m.wire("a", "b"), m.clean("b", "sub")

@@ -366,7 +366,7 @@ func TestRemovedMemberLeavesNoMergeBehind(t *testing.T) {
 }
 
 // The client moves from a to b, and on when b goes down too. a returns before b, whose Will is then that of an old connection.
-func TestOnlyTheWillOfTheLatestConnectionCounts(t *testing.T) {
+func TestOnlyTheWillOfTheLatestConnectionApplies(t *testing.T) {
 	pk := device(false, 3600, 0)
 	for name, tc := range map[string]struct {
 		history func(m *mesh)

@@ -132,7 +132,7 @@ func TestReadersDoNotWaitLongForAMemberThatHangs(t *testing.T) {
 }
 
 // A reader waits for all of a fetch that makes progress, however long it is.
-func TestInterruptedFetchGoesOnWhereItWas(t *testing.T) {
+func TestInterruptedFetchResumes(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		const pages, trip = 16, time.Second
 		m := keepingMesh(t, mqtt.MessageHistory{}, "a", "b", "c")

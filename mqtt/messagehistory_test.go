@@ -137,7 +137,7 @@ func TestLastMessagesOfEachTopic(t *testing.T) {
 	})
 }
 
-func TestWishesThatAreRefused(t *testing.T) {
+func TestInvalidHistoryFiltersAreRefused(t *testing.T) {
 	inVersions(t, only5, func(t *testing.T, v packets.Version) {
 		c := newScenarioWith(t, v, keeping(mqtt.MessageHistory{})).connectClean("sub")
 		for _, filter := range []string{
@@ -159,7 +159,7 @@ func TestWishesThatAreRefused(t *testing.T) {
 	})
 }
 
-func TestSubscriptionsWithTheSamePlainFilterAreApart(t *testing.T) {
+func TestSubscriptionsWithTheSamePlainFilterAreIndependent(t *testing.T) {
 	inVersions(t, only5, func(t *testing.T, v packets.Version) {
 		sc := newScenarioWith(t, v, keeping(mqtt.MessageHistory{}))
 		c := sc.connectClean("sub")
@@ -172,7 +172,7 @@ func TestSubscriptionsWithTheSamePlainFilterAreApart(t *testing.T) {
 	})
 }
 
-func TestAccessRulesHoldForOldMessages(t *testing.T) {
+func TestACLAppliesToOldMessages(t *testing.T) {
 	inVersions(t, []packets.Version{packets.V311, packets.V5}, func(t *testing.T, v packets.Version) {
 		sc := newScenarioWith(t, v, keeping(mqtt.MessageHistory{}), secretsHook{})
 		sc.keep("s/secret", "hidden")
@@ -204,7 +204,7 @@ func (secretsHook) OnDeliveryCheck(*mqtt.Client, string) func(string) bool {
 	return func(topic string) bool { return topic != "s/secret" }
 }
 
-func TestHistoryEndsAtItsAge(t *testing.T) {
+func TestHistoryExpiresAtItsMaximumAge(t *testing.T) {
 	inVersions(t, only5, func(t *testing.T, v packets.Version) {
 		sc := newScenarioWith(t, v, keeping(mqtt.MessageHistory{MaximumAge: time.Hour}))
 		sc.keep("s/a", "first")
@@ -426,7 +426,7 @@ func TestHistoryHasOnlyWhatWasAcknowledged(t *testing.T) {
 	})
 }
 
-func TestReplayWaitsForAStoreInTrouble(t *testing.T) {
+func TestReplayWaitsForAFailingStore(t *testing.T) {
 	inVersions(t, only5, func(t *testing.T, v packets.Version) {
 		sc := newScenarioWith(t, v, keeping(mqtt.MessageHistory{}))
 		sc.keep("s/a", "1", "2")

@@ -7,7 +7,7 @@ import (
 
 // After a connection has failed nothing that waits in the session is sent to
 // it, though it is not detached yet: a QoS 0 message would be lost.
-func TestFailedConnectionTakesNothing(t *testing.T) {
+func TestNothingIsSentToAFailedConnection(t *testing.T) {
 	t.Parallel()
 	s := New(&Options{Capabilities: Capabilities{QueueQoS0Messages: true}})
 	defer s.Close()

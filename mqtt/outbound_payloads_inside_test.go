@@ -46,7 +46,7 @@ func (t *scattered) contains(b []byte) bool {
 	return false
 }
 
-func TestLoans(t *testing.T) {
+func TestBorrowedPayloads(t *testing.T) {
 	t.Parallel()
 	const everything = 1 << 30
 	small, large := bytes.Repeat([]byte("s"), minimumBorrowed-1), bytes.Repeat([]byte("l"), minimumBorrowed)

@@ -14,7 +14,7 @@ import (
 
 // A receiver that reads nothing at all holds up neither the publisher nor the
 // other receivers; what it does not take is dropped and counted.
-func TestDeadReceiverHoldsUpNobody(t *testing.T) {
+func TestDeadReceiverDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		qos    byte

@@ -13,7 +13,7 @@ import (
 // A v3 client whose message could not be stored is disconnected and sends it
 // again. What stands behind it must not be acknowledged, else the messages change
 // places [MQTT-4.6.0-2]; a v5 client is told and goes on.
-func TestNothingIsAcknowledgedBehindARefusalThatEnds(t *testing.T) {
+func TestNothingIsAcknowledgedAfterARefusalThatDisconnects(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name    string
@@ -60,7 +60,7 @@ func (f duringSent) OnPacketSent(*Client, packets.Packet, []byte) { f() }
 
 // A connection is not parked, which forgets the queue, while an acknowledgement is
 // leaving: the next could overtake it.
-func TestQueueOfWhatIsLeavingIsKept(t *testing.T) {
+func TestAckQueueIsKeptWhileAnAckIsBeingSent(t *testing.T) {
 	t.Parallel()
 	s := New(nil)
 	defer s.Close()

@@ -62,7 +62,7 @@ func (refusing) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Publis
 
 // [MQTT-3.4.2-1] [MQTT-3.5.2-1]
 // Whatever code a hook gives, the client's decoder finds one that the packet may carry.
-func TestRefusalsKeepToTheTableOfTheirPacket(t *testing.T) {
+func TestRefusalsUseReasonCodesValidForTheirPacket(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t, refusing{})
 	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))

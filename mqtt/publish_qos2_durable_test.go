@@ -10,7 +10,7 @@ import (
 )
 
 // Nor is one forgotten whose acknowledgement waits for nothing [MQTT-4.3.3-10].
-func TestPubrelTwiceBesideATopicThatIsNotStored(t *testing.T) {
+func TestPubrelTwiceWithATopicThatIsNotStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenarioWith(t, packets.V311, &mqtt.Options{TopicDurability: []mqtt.TopicDurability{{Filter: "weak", Durability: mqtt.DurabilityNone}}})
 		live := sc.connectClean("live")
@@ -33,7 +33,7 @@ func TestPubrelTwiceBesideATopicThatIsNotStored(t *testing.T) {
 }
 
 // A copy whose answer is due after the packet identifier was freed is answered all the same.
-func TestACopyBehindItsPubrel(t *testing.T) {
+func TestDuplicateIsAnsweredAfterItsPubrel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V311)
 		sc.offline("sub", "t", 2)

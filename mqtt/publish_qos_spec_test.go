@@ -55,7 +55,7 @@ func TestFirstSending(t *testing.T) {
 
 // [MQTT-4.3.2-1] [MQTT-4.3.3-1]
 // An identifier in use is passed over when the numbers come round again.
-func TestIdentifiersInUseArePassedOver(t *testing.T) {
+func TestIdentifiersInUseAreSkipped(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueMessages: 100_000}})
 	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))

@@ -12,7 +12,7 @@ import (
 )
 
 // With RejectPublish a publisher is refused, or its message is kept.
-func TestRefusedOrKept(t *testing.T) {
+func TestMessageIsEitherRefusedOrQueued(t *testing.T) {
 	t.Parallel()
 	six := string(make([]byte, 6000))
 	for _, tt := range []struct {
@@ -59,7 +59,7 @@ func TestRefusedOrKept(t *testing.T) {
 
 // A publisher that has sent QoS 0 is not told of a refusal. What a hook has raised goes to
 // those who have room.
-func TestRaisedMessageBesideAFullQueue(t *testing.T) {
+func TestRaisedMessageWithAFullQueue(t *testing.T) {
 	t.Parallel()
 	for _, inStore := range []bool{false, true} {
 		t.Run(fmt.Sprint("store ", inStore), func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestRaisedMessageBesideAFullQueue(t *testing.T) {
 }
 
 // A spent memory budget refuses nothing to those who have nothing that waits.
-func TestIdleReceiversWhileMemoryIsSpent(t *testing.T) {
+func TestIdleReceiversWhileMemoryIsExhausted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{

@@ -16,7 +16,7 @@ import (
 // them a message is refused where its publisher can be told, and else routed
 // without being retained. What is there may be replaced and removed, and
 // clients are welcome.
-func TestRetainedMessagesKeepToTheMemoryBudget(t *testing.T) {
+func TestRetainedMessagesRespectTheMemoryBudget(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		v    packets.Version

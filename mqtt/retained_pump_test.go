@@ -13,7 +13,7 @@ import (
 
 // A filter that matches few of many retained messages must not hold the lock of
 // its session while it looks for them: publishers wait for it.
-func TestPumpLooksForAWhileOnly(t *testing.T) {
+func TestPumpScansForALimitedTime(t *testing.T) {
 	t.Parallel()
 	s := New(nil)
 	defer s.Close()

@@ -14,7 +14,7 @@ import (
 // A subscription gets each retained message that was there when it was made once,
 // also if the server crashes meanwhile, over and over, and those stored later as
 // they are published.
-func TestRetainedMessagesStillToComeSurviveCrashes(t *testing.T) {
+func TestPendingRetainedMessagesSurviveCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const all, crashes = 300, 4
 		name := func(i int) string { return fmt.Sprintf("r/%03d", i) }
@@ -67,7 +67,7 @@ func TestRetainedMessagesStillToComeSurviveCrashes(t *testing.T) {
 
 // What must be stored before it is sent is not lost to a store that is down for a
 // while, nor is it when the server crashes afterwards.
-func TestRetainedMessagesStillToComeWaitForTheStore(t *testing.T) {
+func TestPendingRetainedMessagesWaitForTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		pub := sc.connectClean("pub")

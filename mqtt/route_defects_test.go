@@ -187,7 +187,7 @@ func busy(c *mqtttest.Client, seed, rounds int) {
 	}
 }
 
-func TestPublishingFromGoTakesAnyBytes(t *testing.T) {
+func TestPublishingFromGoAcceptsAnyBytes(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))

@@ -348,7 +348,7 @@ func feed(t *testing.T, address string, qos byte, n int, d time.Duration) {
 }
 
 // Packets that are announced large and do not come hold as much memory as has come.
-func TestPartialPacketsHoldWhatHasCome(t *testing.T) { // not parallel: it measures memory
+func TestPartialPacketsHoldOnlyTheBytesReceived(t *testing.T) { // not parallel: it measures memory
 	const clients, came = 200, 5000
 	_, address := serveTCP(t, &mqtt.Options{SysTopicResendInterval: -1})
 	before := heap()

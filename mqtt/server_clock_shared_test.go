@@ -12,7 +12,7 @@ import (
 
 // A server crashes, and another one goes on with its store, on a machine whose clock is an hour
 // ahead. With a time that both share nothing expires early.
-func TestServersOnTwoMachinesShareATime(t *testing.T) {
+func TestServersOnTwoHostsShareAClock(t *testing.T) {
 	t.Parallel()
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

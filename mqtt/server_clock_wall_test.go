@@ -23,7 +23,7 @@ func expiring(topic, payload string, retain bool) *packets.Publish {
 // Whatever is to happen after some time does so, neither sooner nor later, when
 // somebody sets the wall clock meanwhile: also the end of messages that wait in a
 // store, where their time is kept.
-func TestSettingTheWallClockHurtsNoTimer(t *testing.T) {
+func TestSettingTheWallClockDoesNotAffectTimers(t *testing.T) {
 	t.Parallel()
 	for name, jump := range jumps {
 		t.Run(name, func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestSettingTheWallClockHurtsNoTimer(t *testing.T) {
 
 // Over a restart only the wall clock has gone on. What was stored after somebody
 // has set it goes by the new time.
-func TestAStoredMessageGoesByTheWallClockOverARestart(t *testing.T) {
+func TestStoredMessageExpiresByTheWallClockAcrossARestart(t *testing.T) {
 	t.Parallel()
 	for name, jump := range jumps {
 		t.Run(name, func(t *testing.T) {

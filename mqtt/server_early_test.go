@@ -15,7 +15,7 @@ import (
 )
 
 // What a program publishes and subscribes before Serve meets what an earlier run left.
-func TestEarlyMessagesMeetTheStore(t *testing.T) {
+func TestMessagesBeforeServeSeeTheStoredState(t *testing.T) {
 	t.Parallel()
 	d := newDisk()
 	before := d.serve(t, nil)
@@ -68,7 +68,7 @@ func TestEarlyMessagesMeetTheStore(t *testing.T) {
 
 // Members of a shared subscription whose sessions expired while the server was down have
 // nobody but each other, before Serve and when it ends them.
-func TestExpiredMembersHaveOnlyEachOther(t *testing.T) {
+func TestSharedSubscriptionWithOnlyExpiredSessions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk()
@@ -117,7 +117,7 @@ func TestEarlyMessagesReachCollectors(t *testing.T) {
 	}
 }
 
-func TestClosedServerTakesNoHandler(t *testing.T) {
+func TestClosedServerAcceptsNoHandler(t *testing.T) {
 	t.Parallel()
 	s := mqtt.New(quiet())
 	if err := s.Close(); err != nil {

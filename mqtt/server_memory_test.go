@@ -127,7 +127,7 @@ func TestReadersSlowDownWhileMemoryIsShort(t *testing.T) {
 }
 
 // While the memory budget is spent, a message makes room in a queue for itself and no more.
-func TestQueuesStayWhileMemoryIsSpent(t *testing.T) {
+func TestQueuesStayWhileMemoryIsExhausted(t *testing.T) {
 	t.Parallel()
 	for _, inStore := range []bool{false, true} {
 		t.Run(fmt.Sprint("store ", inStore), func(t *testing.T) {

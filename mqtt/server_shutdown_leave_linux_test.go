@@ -75,7 +75,7 @@ func TestLeaveIdle(t *testing.T) {
 }
 
 // When its turn has come a client is told as by Shutdown.
-func TestLeftClientsHaveTheirTurn(t *testing.T) {
+func TestLeftOpenClientsAreDisconnectedOnSchedule(t *testing.T) {
 	t.Parallel()
 	s, connect := serveLayered(t, "tcp", nil)
 	var clients []*mqtttest.Client

@@ -34,7 +34,7 @@ func newServerInMemory(t *testing.T, hooks ...any) *mqtttest.Server {
 }
 
 // Clients that read and acknowledge get all that waits for them before they are told.
-func TestShutdownLetsClientsTakeWhatWaits(t *testing.T) {
+func TestShutdownDeliversQueuedMessages(t *testing.T) {
 	t.Parallel()
 	for _, qos := range []byte{1, 2} {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestShutdownLetsClientsTakeWhatWaits(t *testing.T) {
 
 // A client that acknowledges nothing is waited for a few seconds, one that does not come
 // to an end until shortly before the time is over. Both are told.
-func TestShutdownDoesNotWaitForEver(t *testing.T) {
+func TestShutdownDoesNotWaitForever(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name   string

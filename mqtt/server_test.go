@@ -104,7 +104,7 @@ func TestRunEndsWithClose(t *testing.T) {
 	})
 }
 
-func TestShutdownTellsClients(t *testing.T) {
+func TestShutdownNotifiesClients(t *testing.T) {
 	t.Parallel()
 	for _, v := range versions {
 		t.Run(v.String(), func(t *testing.T) {
@@ -290,7 +290,7 @@ func (l *placedListener) Address() string                    { return l.address 
 func (l *placedListener) KnowPorts(port func(string) string) { l.port = port }
 
 // Clients at the wrong port learn the right one only where they reach it.
-func TestPortsOfOthers(t *testing.T) {
+func TestWrongPortHintNamesOnlyReachablePorts(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ here, other, want string }{
 		{"[::]:8883", "[::]:1883", "1883"},
@@ -337,7 +337,7 @@ func addSlowly(s *mqtt.Server, l *slowListener) (added <-chan error) {
 
 // A listener that takes long to bind, or cannot be bound, holds up nothing else,
 // and nobody else gets its ID meanwhile.
-func TestBindingAListenerHoldsUpNobody(t *testing.T) {
+func TestBindingAListenerDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	s := mqtt.New(quiet())
 	m := listeners.NewMemory("m")

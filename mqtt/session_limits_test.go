@@ -14,7 +14,7 @@ import (
 
 // The log says that a queue is full, whose it is and what bounds it: once until the queue
 // was half empty.
-func TestTheLogTellsOfAFullQueue(t *testing.T) {
+func TestFullQueueIsLogged(t *testing.T) {
 	const size = 200 // of a message, with what it is counted for beside its payload
 	for _, tt := range []struct {
 		name string
@@ -57,7 +57,7 @@ func TestTheLogTellsOfAFullQueue(t *testing.T) {
 }
 
 // The limit of all queues together is told of once, too, and not for each message.
-func TestTheLogTellsOfFullQueuesTogether(t *testing.T) {
+func TestFullQueuesAreLoggedTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log lineDiary

@@ -80,7 +80,7 @@ func TestWindowGivesAllIdentifiers(t *testing.T) {
 
 // Identifiers that come in turn are free but for those in use, also where a few stay in
 // use for long, and the window grows with what is in flight, not with how long that is.
-func TestWindowSetsAsideWhatStays(t *testing.T) {
+func TestWindowHandlesLongLivedIdentifiers(t *testing.T) {
 	t.Parallel()
 	var w window
 	stays := make(map[uint16]uint64)

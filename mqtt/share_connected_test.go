@@ -66,8 +66,8 @@ func TestConnectedMembers(t *testing.T) {
 	}
 }
 
-// BenchmarkSharePickAway has one member connected, and many that are away.
-func BenchmarkSharePickAway(b *testing.B) {
+// BenchmarkSharePickMostlyOffline has one member connected, and many that are away.
+func BenchmarkSharePickMostlyOffline(b *testing.B) {
 	for _, away := range []int{10, 500, 5000} {
 		b.Run(fmt.Sprint("away=", away), func(b *testing.B) {
 			s := New(nil)

@@ -187,7 +187,7 @@ func unacknowledgedNow(c *mqtttest.Client) map[string]int {
 
 // What is on its way to the store for a member whose session ends, or loses its
 // connection, goes to another member when it is there.
-func TestSharedMessagesOnTheirWayToTheStore(t *testing.T) {
+func TestSharedMessagesWithAPendingCommit(t *testing.T) {
 	for _, ends := range []bool{false, true} {
 		t.Run(fmt.Sprint("ends ", ends), func(t *testing.T) {
 			t.Parallel()

@@ -34,7 +34,7 @@ func TestStoredSharedQoS2AndQoS0Members(t *testing.T) {
 
 // Where nobody waits for the store, it may have what is complete for a moment: that is not
 // read again with an older message that comes back from a move.
-func TestAMessageThatComesBackBehindWhatHasLeft(t *testing.T) {
+func TestReturnedMessageDoesNotRedeliverCompletedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenarioWith(t, packets.V5, &mqtt.Options{Durability: mqtt.DurabilityNone})
 		leaves := sc.connect("leaves")
@@ -91,7 +91,7 @@ func expectRest(t *testing.T, d *disk, s *mqtttest.Server) {
 }
 
 // A message that the only connected member may not have stays with one that is away.
-func TestSharedMessagesDoNotWander(t *testing.T) {
+func TestSharedMessagesAreNotMovedNeedlessly(t *testing.T) {
 	for _, denied := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("denied ", denied), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestSharedMessagesDoNotWander(t *testing.T) {
 }
 
 // The same where part of the queue was read to make room in it.
-func TestSharedMessagesDoNotWanderInAFullQueue(t *testing.T) {
+func TestSharedMessagesAreNotMovedNeedlesslyFromAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, rules := newDisk(), new(changingRules)
 		o := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 5, QueuePolicy: mqtt.DropOldest}}

@@ -25,7 +25,7 @@ func expectOnce(t *testing.T, c *mqtttest.Client, want []string) {
 }
 
 // What waits while all members are away goes to whoever comes first, wherever it waits.
-func TestSharedMessagesGoToWhoeverComes(t *testing.T) {
+func TestSharedMessagesGoToWhoeverConnects(t *testing.T) {
 	t.Parallel()
 	for _, qos := range []byte{1, 2} {
 		for _, comes := range []string{"one", "two", "new"} {
@@ -51,7 +51,7 @@ func TestSharedMessagesGoToWhoeverComes(t *testing.T) {
 }
 
 // The same for what an earlier run has left.
-func TestSharedMessagesOfAnEarlierRunGoToWhoeverComes(t *testing.T) {
+func TestSharedMessagesOfAnEarlierRunGoToWhoeverConnects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
@@ -123,7 +123,7 @@ func TestSharedMessagesWaitForBusyMembers(t *testing.T) {
 
 // What waits for a member that leaves, or whose session ends, is not lost while the memory
 // budget is spent.
-func TestSharedMessagesMoveWhileMemoryIsSpent(t *testing.T) {
+func TestSharedMessagesMoveWhileMemoryIsExhausted(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest, mqtt.DisconnectSlow, mqtt.RejectPublish} {
 		for _, ends := range []bool{false, true} {

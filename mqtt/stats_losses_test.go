@@ -12,7 +12,7 @@ import (
 
 // Whoever lost a message can be found: the receiver of what did not arrive, the publisher of
 // what was refused. What nobody who is left has lost is a figure of its own.
-func TestLossesHaveOwners(t *testing.T) {
+func TestLossesAreAttributedToClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := quiet()

@@ -49,7 +49,7 @@ func TestTimings(t *testing.T) {
 }
 
 // What waits for a receiver counts until it is handed over, also if it could be sent again.
-func TestTimingsOfWhatWaits(t *testing.T) {
+func TestTimingsOfQueuedMessages(t *testing.T) {
 	t.Parallel()
 	for _, retry := range []time.Duration{0, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {

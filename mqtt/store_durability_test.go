@@ -13,7 +13,7 @@ import (
 
 // What must not wait for the store is acknowledged while it stands still, and is
 // stored when it goes on.
-func TestDurabilitySaysWhatWaits(t *testing.T) {
+func TestDurabilityDecidesWhichAcksWaitForTheStore(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		opts  mqtt.Options

@@ -66,7 +66,7 @@ func TestUnknownOutcomeIsRolledBackAtomically(t *testing.T) {
 
 // What is written again after a failure does not have the packet identifier of a
 // message that is still on its way: a crash would leave it alone in the store.
-func TestMendingIsNotAheadOfMessages(t *testing.T) {
+func TestRepairDoesNotStoreAPacketIDBeforeItsMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, held := newDisk(), make(chan struct{})
 		s := d.serve(t, nil, fnPublish(func(c *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
@@ -95,7 +95,7 @@ func TestMendingIsNotAheadOfMessages(t *testing.T) {
 
 // Mending does not forget a packet identifier whose message is on its way to the
 // store: it is there when both are.
-func TestMendingLeavesWhatIsOnItsWay(t *testing.T) {
+func TestRepairKeepsThePacketIDOfAPendingMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("sub", "t", 2)
@@ -121,7 +121,7 @@ func TestMendingLeavesWhatIsOnItsWay(t *testing.T) {
 // A QoS 2 message that is refused while the store may have an earlier copy of it
 // ends the connection: after a refusal its packet identifier could come to mean
 // another message, which would be taken for that copy.
-func TestRefusalsBesideAnUnknownCopy(t *testing.T) {
+func TestRefusalsWhileACopyHasAnUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, refuse := newDisk(), false
 		hold, release := holdPuback(6)
@@ -168,7 +168,7 @@ func TestRefusalsBesideAnUnknownCopy(t *testing.T) {
 
 // What has an unknown outcome leaves the store before a later message enters it: a
 // crash would have it come after that [MQTT-4.6.0-5].
-func TestWhatIsUnknownDoesNotComeLate(t *testing.T) {
+func TestUnknownOutcomeIsRolledBackBeforeLaterMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("sub", "t", 1)
@@ -189,7 +189,7 @@ func TestWhatIsUnknownDoesNotComeLate(t *testing.T) {
 
 // While the store may have a message that is refused, and that a crash would bring
 // back, what came after it is not sent [MQTT-4.6.0-6].
-func TestNothingOvertakesWhatMayComeBack(t *testing.T) {
+func TestNothingOvertakesAMessageThatACrashMayRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk()
 		hold, release := holdPuback(6)

@@ -302,7 +302,7 @@ func TestUnknownOutcomeOfSubscribe(t *testing.T) {
 
 // The state of a session that nobody needed yet since the start is written again as
 // it was: what may have been sent to it comes with DUP [MQTT-3.3.1-1].
-func TestTheStateOfAnUnopenedSessionIsMended(t *testing.T) {
+func TestStateOfAnUnopenedSessionIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		c := sc.connect("c")
@@ -490,7 +490,7 @@ func TestAnotherMessageAfterARefusal(t *testing.T) {
 
 // A copy that is refused changes nothing for receivers that have the message: its
 // publisher may not learn of that, and send the message once more.
-func TestReceiversInMemoryGetItOnceBesideARefusal(t *testing.T) {
+func TestReceiversInMemoryGetItOnceDespiteARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, refuse := newDisk(), false
 		s := d.serve(t, nil, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
@@ -524,7 +524,7 @@ func TestReceiversInMemoryGetItOnceBesideARefusal(t *testing.T) {
 }
 
 // Nor does a hook that panics over a copy change anything for them.
-func TestReceiversInMemoryGetItOnceBesideAPanic(t *testing.T) {
+func TestReceiversInMemoryGetItOnceDespiteAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		panics := false
 		sc := newScenario(t, packets.V5, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {

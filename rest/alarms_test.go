@@ -14,7 +14,7 @@ import (
 
 // /readyz fails while a new client is refused for lack of room, and not for a silent subscriber,
 // whom Why names.
-func TestReadyWhileClientsGetIn(t *testing.T) {
+func TestReadyWhileClientsCanConnect(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1, MemoryBudget: 1 << 20})

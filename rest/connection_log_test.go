@@ -58,7 +58,7 @@ func TestEndedConnections(t *testing.T) {
 }
 
 // What strangers call themselves and their way to log in is kept in part, and found by the whole.
-func TestEndedAreShort(t *testing.T) {
+func TestEndedConnectionFieldsAreTruncated(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewBareServer(t, &mqtt.Options{SysTopicResendInterval: -1})
 	h := newGmqtt(t, s)

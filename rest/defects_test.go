@@ -12,7 +12,7 @@ import (
 
 // Nothing of the API answers who does not log in, or with what everybody knows,
 // and no page of a browser may read it.
-func TestTheAPIAnswersNobodyUnknown(t *testing.T) {
+func TestAPIRejectsUnauthenticatedRequests(t *testing.T) {
 	t.Parallel()
 	logins := map[string]func(*http.Request){
 		"no login":              func(r *http.Request) { r.Header.Del("Authorization") },

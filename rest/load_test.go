@@ -33,7 +33,7 @@ const (
 // Listings beside a flow of messages are all answered. With LINNET_LONG=1, 100,000
 // sessions and 100,000 messages per second, the flow falls by less than 5 %, 99 of
 // 100 listings take less than 100 ms, and memory stays bounded.
-func TestListingsBesideTheFlow(t *testing.T) {
+func TestListingsUnderMessageLoad(t *testing.T) {
 	sessions, window, rounds := 2000, 200*time.Millisecond, 1
 	if long {
 		sessions, window, rounds = 100_000, 3*time.Second, 5

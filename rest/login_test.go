@@ -256,7 +256,7 @@ func TestGuessesFromOneNetwork(t *testing.T) {
 	}
 }
 
-func TestThrottleForgives(t *testing.T) {
+func TestThrottleRecovers(t *testing.T) {
 	t.Parallel()
 	x := newThrottle()
 	now := time.Now()

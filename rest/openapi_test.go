@@ -325,7 +325,7 @@ func scopeOf(op *huma.Operation) Scope { return Scope(op.Security[1]["key"][0]) 
 
 // What a key may look at grows with its scope: one for Prometheus sees no client, and one for a
 // dashboard on the wall no payload.
-func TestScopesThatLook(t *testing.T) {
+func TestReadScopes(t *testing.T) {
 	t.Parallel()
 	a := populated(t)
 	const payload = "what nobody else should read"
@@ -362,7 +362,7 @@ func TestScopesThatLook(t *testing.T) {
 	}
 }
 
-func TestDocumentIsWhole(t *testing.T) {
+func TestOpenAPIDocumentIsComplete(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
 	doc := want[map[string]any](a, 200, "GET", "/api/v1/openapi.json", "")

@@ -12,7 +12,7 @@ import (
 
 // A program that gets no answer publishes again, so one must come however long the
 // network takes for large messages, and the store for each.
-func TestPublishTakesItsTime(t *testing.T) {
+func TestSlowPublishIsAnswered(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
 	for path, text := range map[string]string{
@@ -59,7 +59,7 @@ func TestRequestsInACodePage(t *testing.T) {
 
 // Whatever route a message takes, the API publishes nothing that clients may not
 // send: on the broker's own topics, or larger than their packets.
-func TestPublishKeepsTheRulesOfClients(t *testing.T) {
+func TestPublishObeysTheRulesForClients(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
 	big := strings.Repeat("x", 1<<20)

@@ -49,7 +49,7 @@ func TestEqualListingsShareAnAnswer(t *testing.T) {
 // A listing that waits for its turn serves all that ask the same meanwhile, also
 // when the client that asked first has gone; one that found nobody's turn over is
 // not kept.
-func TestListingsWaitForTheSame(t *testing.T) {
+func TestWaitingListingServesIdenticalRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, offline(scan.ManySessions))

@@ -48,7 +48,7 @@ func TestForwardsInOrder(t *testing.T) {
 	})
 }
 
-func TestGoesOnAfterRestart(t *testing.T) {
+func TestResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, away := bridgetest.NewDisk(), &target{away: true}
 		s := mqtttest.NewServerWith(t, d.Options(t), newBridge(t, bridge.Options{Filters: []string{"#"}, Target: away}))
@@ -92,7 +92,7 @@ func TestAddsToMessages(t *testing.T) {
 	})
 }
 
-func TestRetainedMessagesComeOnce(t *testing.T) {
+func TestRetainedMessagesAreForwardedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := bridgetest.NewDisk()
 		var seen []string
@@ -214,8 +214,8 @@ func (denial) OnDeliveryCheck(*mqtt.Client, string) func(string) bool {
 	return func(string) bool { return false }
 }
 
-// TestNobodyElse: no rule applies to a bridge, and no client can take its place.
-func TestNobodyElse(t *testing.T) {
+// TestBridgeBypassesACLAndCannotBeTakenOver: no rule applies to a bridge, and no client can take its place.
+func TestBridgeBypassesACLAndCannotBeTakenOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to := &target{}
 		options := &mqtt.Options{ServerKeepAlive: 1, Capabilities: mqtt.Capabilities{
@@ -268,7 +268,7 @@ func TestPauseAndRefusal(t *testing.T) {
 	})
 }
 
-func TestRemovedBridgeKeepsWhatWaits(t *testing.T) {
+func TestRemovedBridgeKeepsItsQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, to := bridgetest.NewDisk(), &target{away: true}
 		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to})
@@ -377,9 +377,9 @@ func TestSessionDeleted(t *testing.T) {
 	})
 }
 
-// TestMuchOfQoS0: messages of QoS 0 that do not wait leave room for the others, and a bridge
+// TestQoS0Flood: messages of QoS 0 that do not wait leave room for the others, and a bridge
 // ends however many there are.
-func TestMuchOfQoS0(t *testing.T) {
+func TestQoS0Flood(t *testing.T) {
 	for _, resume := range []bool{true, false} {
 		t.Run(fmt.Sprint("resumed ", resume), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

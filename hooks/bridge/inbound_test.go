@@ -18,7 +18,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-func TestBringsMessages(t *testing.T) {
+func TestPublishesInboundMessages(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		to := &target{}
 		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to})
@@ -54,7 +54,7 @@ func TestBringsMessages(t *testing.T) {
 	})
 }
 
-func TestRefusesWhatItBrings(t *testing.T) {
+func TestRefusesInboundMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to := &target{}
 		options := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumPacketSize: 100, RetainAvailable: mqtt.Unavailable}}
@@ -102,9 +102,9 @@ func TestRefusesWhatItBrings(t *testing.T) {
 	})
 }
 
-// TestBringsAfterCrash: a message is new though an earlier run of the broker has left one under
+// TestInboundMessagesAfterCrash: a message is new though an earlier run of the broker has left one under
 // its packet identifier without PUBREL.
-func TestBringsAfterCrash(t *testing.T) {
+func TestInboundMessagesAfterCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := bridgetest.NewDisk()
 		s := mqtttest.NewServerWith(t, d.Options(t))
@@ -138,8 +138,8 @@ func TestBringsAfterCrash(t *testing.T) {
 	})
 }
 
-// TestBringsAgain: what was not answered when the session was lost is sent to the next.
-func TestBringsAgain(t *testing.T) {
+// TestUnacknowledgedInboundMessagesAreResent: what was not answered when the session was lost is sent to the next.
+func TestUnacknowledgedInboundMessagesAreResent(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		to := &target{}
 		s := mqtttest.NewServerWith(t, options, newBridge(t, bridge.Options{Target: to}))

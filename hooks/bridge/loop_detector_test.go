@@ -23,7 +23,7 @@ func (x *otherBroker) KeepsMarks() bool { return x.keepsMarks }
 func (x *otherBroker) EndLoop()         { x.ended++ }
 
 // A message that goes round between two brokers is told, with its bridge.
-func TestLoopIsNoticed(t *testing.T) {
+func TestLoopIsDetected(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		isBridge   bool // the client that publishes, or is connected at least

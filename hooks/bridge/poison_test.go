@@ -184,7 +184,7 @@ func TestOutageDeadLettersNothing(t *testing.T) {
 }
 
 // An error that looks like an outage may be a message's doing, too.
-func TestSuspectsOrAway(t *testing.T) {
+func TestPoisonMessageThatLooksLikeAnOutage(t *testing.T) {
 	for _, tt := range []struct {
 		name, published, want string
 		window, aside         int
@@ -283,7 +283,7 @@ func TestSuspectsAreNotDiscarded(t *testing.T) {
 	}
 }
 
-func TestSuspectIsDiscardedIfNoneIsWanted(t *testing.T) {
+func TestSuspectIsDiscardedWithoutADeadLetterQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: newService(), Refused: bridge.RefusedOptions{MaximumMessages: -1}})
 		publishEach(t, mqtttest.NewServer(t, b), "bad 1")
@@ -333,7 +333,7 @@ func TestSuspectReplacesNoLaterRetainedMessage(t *testing.T) {
 }
 
 // Started says that no client is connected, so it must not be the last word on one that is.
-func TestProbeIsResentBehindStarted(t *testing.T) {
+func TestProbeIsResentAfterStartedEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to := newService()
 		to.fails = failing("", 8)

@@ -49,7 +49,7 @@ func payloadsOf(all []*bridge.Refused) (payloads []string) {
 func refusing() *target { return &target{refuse: bridge.Refuse(errors.New("too hot"))} }
 
 // What is refused is kept as it was, also over a restart, and arrives so when it is sent again.
-func TestRefusedIsKeptAndSentAgain(t *testing.T) {
+func TestDeadLetterIsStoredAndResent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, from := bridgetest.NewDisk(), refusing()
 		o := bridge.Options{Filters: []string{"#", "$events/#"}, Events: []bridge.Event{bridge.Connected}, Target: from}
@@ -96,7 +96,7 @@ func TestRefusedIsKeptAndSentAgain(t *testing.T) {
 	})
 }
 
-func TestSomeRefusedAreSentAgainOrDeleted(t *testing.T) {
+func TestSelectedDeadLettersAreResentOrDeleted(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusing()})
 		c := dial(t, mqtttest.NewServerWith(t, options, b), "device")
@@ -123,7 +123,7 @@ func TestSomeRefusedAreSentAgainOrDeleted(t *testing.T) {
 }
 
 // Sending again pushes nothing out of a full queue, and revives nothing that has expired.
-func TestSendAgainKeepsToLimits(t *testing.T) {
+func TestResendRespectsLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := bridge.Options{Filters: []string{"#"}, Target: refusing(), Window: 1, Queue: mqtt.CollectorOptions{MaximumMessages: 2}}
 		b := newBridge(t, o)
@@ -145,7 +145,7 @@ func TestSendAgainKeepsToLimits(t *testing.T) {
 	})
 }
 
-func TestRefusedAreBounded(t *testing.T) {
+func TestDeadLetterQueueIsBounded(t *testing.T) {
 	large := strings.Repeat("x", 1000)
 	for _, tt := range []struct {
 		name      string
@@ -197,7 +197,7 @@ func (d *failingDisk) Apply(b *kv.Batch, sync bool) error {
 	return d.KV.Apply(b, sync)
 }
 
-func TestRefusedStaysInTheQueueUntilItIsStored(t *testing.T) {
+func TestRefusedMessageStaysQueuedUntilItIsStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, to := &failingDisk{KV: bridgetest.NewDisk()}, refusing()
 		to.away = true
@@ -279,7 +279,7 @@ func TestTransientRefusedOnFullDisk(t *testing.T) {
 }
 
 // Refused messages reach a topic, and by it another bridge. Two that refuse everything come to an end.
-func TestRefusedIsPublished(t *testing.T) {
+func TestRefusedMessageIsPublished(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		o := bridge.Options{Filters: []string{"#"}, Target: refusing(), Refused: bridge.RefusedOptions{Topic: "refused"}}
 		b, to := newBridge(t, o), refusing()
@@ -306,7 +306,7 @@ func TestRefusedIsPublished(t *testing.T) {
 }
 
 // A message that is kept nowhere else stays in the queue until its topic takes it.
-func TestRefusedIsPublishedAgain(t *testing.T) {
+func TestRefusedMessageIsPublishedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBridge(t, bridge.Options{Filters: []string{"t"}, Target: refusing(), Refused: bridge.RefusedOptions{MaximumMessages: -1, Topic: "refused"}})
 		to := &target{away: true}
@@ -381,7 +381,7 @@ func TestDeliver(t *testing.T) {
 }
 
 // Refused messages that fill the window stop a bridge on a full disk. It goes on if none is to be kept.
-func TestRefusedFillTheWindowOnFullDisk(t *testing.T) {
+func TestRefusedMessagesFillTheWindowOnFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &fullDisk{KV: bridgetest.NewDisk()}
 		o := bridge.Options{Filters: []string{"#"}, Target: refusing(), Window: 1}

@@ -253,7 +253,7 @@ func TestUndecodablePayloadIsNoJSONValue(t *testing.T) {
 	}
 }
 
-func TestOtherPlaces(t *testing.T) {
+func TestCustomPlaceholders(t *testing.T) {
 	t.Parallel()
 	places := bridge.Places{"key", "header.name", "payload"}
 	template, err := places.Parse("${key}/${header.X-Kind}/${payload.temp}", bridge.Topic)

@@ -25,7 +25,7 @@ func remembering(t *testing.T, disk bridgetest.Disk, limit string) (*mqtttest.Se
 	return s, mqtttest.Dial(t, s, mqtttest.Connect("device")), listen(t, s, "out/#")
 }
 
-func TestRememberedOverRestart(t *testing.T) {
+func TestStateSurvivesARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := bridgetest.NewDisk()
 		s, c, _ := remembering(t, disk, "5m")
@@ -95,7 +95,7 @@ func TestStoredWhileItRuns(t *testing.T) {
 }
 
 // While nothing waits a rule publishes along with the message; never past what does wait.
-func TestShortcut(t *testing.T) {
+func TestInlineRepublish(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		h := mustHook(t, publishing(t, "copy", "in", "out", rules.Options{}))
 		s := mqtttest.NewServerWith(t, options, h)
@@ -131,7 +131,7 @@ func TestShortcut(t *testing.T) {
 }
 
 // What a rule has published for a durable session is stored when the publisher is acknowledged.
-func TestShortcutIsStored(t *testing.T) {
+func TestInlineRepublishIsStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, away := bridgetest.NewDisk(), mqtttest.Connect("away")
 		away.CleanStart, away.Properties.SessionExpiryInterval = false, 3600
@@ -152,7 +152,7 @@ func TestShortcutIsStored(t *testing.T) {
 }
 
 // SQL bridges tell messages apart by client, topic and time. All that a rule publishes has one client.
-func TestShortcutsHaveTimesOfTheirOwn(t *testing.T) {
+func TestInlineRepublishesHaveDistinctTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t, mustHook(t, publishing(t, "copy", "in", "out", rules.Options{})))
 		came := make(chan int64, 6)
@@ -173,7 +173,7 @@ func TestShortcutsHaveTimesOfTheirOwn(t *testing.T) {
 }
 
 // Whether a rule comes first and reads a message, or later and uses its sieve, it decides alike.
-func TestPrefilterDecidesAsTheExpression(t *testing.T) {
+func TestPrefilterAgreesWithTheExpression(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conditions := []string{
 			"payload.a > 1", "payload.a >= 1.5", "payload.a < -1", "payload.a == 1", "payload.a != 1", "payload.a == 'x'", "payload.a != 'x'", "payload.a <= 'x'",

@@ -234,7 +234,7 @@ func TestLoopDetection(t *testing.T) {
 }
 
 // What a rule has chosen is not lost when its target is away, nor by a restart.
-func TestChosenWaits(t *testing.T) {
+func TestMatchedMessagesAreQueuedForTheTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := bridgetest.NewDisk()
 		o := rules.HookOptions{Name: "hot", Filters: []string{"a/#"}, Options: rules.Options{When: "payload > 30", Value: "payload * 2"}, Target: &held{}}

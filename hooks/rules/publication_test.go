@@ -100,7 +100,7 @@ func (s *sending) check(t *testing.T, published, done string) {
 }
 
 // What the broker cannot take now is published again, before what comes later.
-func TestRefusedForNow(t *testing.T) {
+func TestTemporaryRefusal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSending(t)

@@ -69,7 +69,7 @@ func TestPublisher(t *testing.T) {
 }
 
 // A client cannot have a rule publish below $SYS.
-func TestPublisherKeepsOffSys(t *testing.T) {
+func TestPublisherCannotPublishToSys(t *testing.T) {
 	t.Parallel()
 	for topic, payload := range map[string]string{"${payload}/x": "$SYS", "$delayed/1/${payload}/x": "$SYS", "${payload}/1/x": "$delayed"} {
 		p := mustPublisher(t, rules.PublisherOptions{Topic: topic, Within: []string{"#", "$SYS/#", "$delayed/#"}})

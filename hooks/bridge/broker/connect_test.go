@@ -13,7 +13,7 @@ import (
 )
 
 // A broker that refuses what the bridge would like gets what it can.
-func TestGreetings(t *testing.T) {
+func TestHandshakeFallbacks(t *testing.T) {
 	t.Parallel()
 	refuse := func(code packets.Code) *packets.Connack { return &packets.Connack{Code: code} }
 	for _, tt := range []struct {

@@ -188,7 +188,7 @@ func TestRingOfThree(t *testing.T) {
 }
 
 // Each of three brokers has a bridge to both others, and a message comes once everywhere.
-func TestEachWithEach(t *testing.T) {
+func TestFullMeshOfThree(t *testing.T) {
 	t.Parallel()
 	for _, version := range []packets.Version{packets.V311, packets.V5} {
 		t.Run(version.String(), func(t *testing.T) {

@@ -62,7 +62,7 @@ func (l line) sent(c *conn) (all []packets.Packet) {
 }
 
 // A connection may end while a message that the other broker has half taken waits to be sent again.
-func TestHalfTakenMessageWaits(t *testing.T) {
+func TestPartlyAcknowledgedMessageAwaitsResend(t *testing.T) {
 	t.Parallel()
 	t.Run("alone", func(t *testing.T) {
 		t.Parallel()

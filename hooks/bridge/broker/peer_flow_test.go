@@ -155,7 +155,7 @@ func TestReasonCodes(t *testing.T) {
 }
 
 // A message from there is acknowledged when it is stored here, and one of QoS 2 taken once.
-func TestMessagesFromThere(t *testing.T) {
+func TestInboundMessages(t *testing.T) {
 	t.Parallel()
 	p := newPeer(t)
 	link := &slowLink{Link: bridgetest.NewLink(), done: make(chan func(error), 10)}
@@ -203,7 +203,7 @@ func TestMessagesFromThere(t *testing.T) {
 
 // What this broker cannot take now is tried until it can, and keeps its order. Messages on
 // other topics go on, and one that comes again after a lost connection is not taken twice.
-func TestNoRoomForMessagesFromThere(t *testing.T) {
+func TestNoRoomForInboundMessages(t *testing.T) {
 	t.Parallel()
 	p := newPeer(t)
 	link := &fullLink{Link: bridgetest.NewLink()}
@@ -260,7 +260,7 @@ func (l *fullLink) Publish(pk *packets.Publish, done func(error)) {
 }
 
 // Messages that wait do not overtake each other when there is room for one at a time.
-func TestLittleRoomForMessagesFromThere(t *testing.T) {
+func TestLittleRoomForInboundMessages(t *testing.T) {
 	t.Parallel()
 	p := newPeer(t)
 	link := &narrowLink{Link: bridgetest.NewLink(), verdicts: make(chan func(), 100)}
@@ -313,7 +313,7 @@ func (l *narrowLink) Publish(_ *packets.Publish, done func(error)) {
 
 // A broker that numbers anew what it sends again does not lose a message whose packet identifier
 // is that of one that waits here.
-func TestMessagesFromThereAreNumberedAnew(t *testing.T) {
+func TestInboundMessagesAreRenumbered(t *testing.T) {
 	t.Parallel()
 	p := newPeer(t)
 	link := &fullLink{Link: bridgetest.NewLink()}
@@ -340,7 +340,7 @@ func TestMessagesFromThereAreNumberedAnew(t *testing.T) {
 }
 
 // Close waits for what is not stored here yet, so that it does not come twice.
-func TestCloseWaitsForMessagesFromThere(t *testing.T) {
+func TestCloseWaitsForInboundMessages(t *testing.T) {
 	t.Parallel()
 	p := newPeer(t)
 	link := &slowLink{Link: bridgetest.NewLink(), done: make(chan func(error), 10)}

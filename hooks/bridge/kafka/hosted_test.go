@@ -133,7 +133,7 @@ func TestRefusedAtOnce(t *testing.T) {
 }
 
 // Errors that are due to a setting say which.
-func TestCures(t *testing.T) {
+func TestErrorsNameTheSettingToFix(t *testing.T) {
 	t.Parallel()
 	for cure, err := range map[string]*kerr.Error{"set compression to none": kerr.UnsupportedForMessageFormat, "and Create": kerr.TopicAuthorizationFailed} {
 		c := cluster(t)

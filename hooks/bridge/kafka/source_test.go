@@ -161,8 +161,8 @@ func TestSourceRecords(t *testing.T) {
 	r.expect("committed", "last")
 }
 
-// TestSourceGoesOn has things happen to a topic while its source is away.
-func TestSourceGoesOn(t *testing.T) {
+// TestSourceResumes has things happen to a topic while its source is away.
+func TestSourceResumes(t *testing.T) {
 	t.Parallel()
 	r := newReading(t, bridgetest.NewDisk().Options(t))
 	r.produce(r.producer, "0")
@@ -283,7 +283,7 @@ func TestSourceFindsNewPartitions(t *testing.T) {
 }
 
 // A source and a bridge with the same topic of Kafka make no loop.
-func TestSourceKnowsItsOwn(t *testing.T) {
+func TestSourceSkipsRecordsOfItsOwnBridge(t *testing.T) {
 	t.Parallel()
 	r := newReading(t, nil)
 	target, err := kafka.New(kafka.Options{Brokers: r.kafka.ListenAddrs(), Topic: "in"})

@@ -260,8 +260,8 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// TestRightRefused has a topic from the message to which the user may not publish.
-func TestRightRefused(t *testing.T) {
+// TestPermissionDenied has a topic from the message to which the user may not publish.
+func TestPermissionDenied(t *testing.T) {
 	t.Parallel()
 	s := start(t, false)
 	s.users = map[string]string{"reader": "secret"}

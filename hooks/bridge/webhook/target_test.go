@@ -228,9 +228,9 @@ func openInside(t *testing.T, r *receiver, o webhook.Options) *webhook.Target {
 	return target
 }
 
-// TestOneCausesErrors has a receiver, or a firewall before it, that fails for one message:
+// TestOneMessageCausesErrors has a receiver, or a firewall before it, that fails for one message:
 // only that one is dropped.
-func TestOneCausesErrors(t *testing.T) {
+func TestOneMessageCausesErrors(t *testing.T) {
 	t.Parallel()
 	for _, status := range []int{http.StatusInternalServerError, http.StatusForbidden, http.StatusNotFound} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
@@ -253,9 +253,9 @@ func TestOneCausesErrors(t *testing.T) {
 	}
 }
 
-// TestSettingsAreMended has a wrong password, or address, for five minutes: that costs no
+// TestSettingsAreFixed has a wrong password, or address, for five minutes: that costs no
 // message.
-func TestSettingsAreMended(t *testing.T) {
+func TestSettingsAreFixed(t *testing.T) {
 	t.Parallel()
 	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusFound} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
@@ -279,8 +279,8 @@ func TestSettingsAreMended(t *testing.T) {
 	}
 }
 
-// TestOneNeedsLong has a receiver that needs longer than Timeout for a single message.
-func TestOneNeedsLong(t *testing.T) {
+// TestOneMessageExceedsTheTimeout has a receiver that needs longer than Timeout for a single message.
+func TestOneMessageExceedsTheTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
@@ -309,8 +309,8 @@ func TestOneNeedsLong(t *testing.T) {
 	})
 }
 
-// TestOneLooksLikeOutage has a message on which the receiver hangs, or crashes behind a proxy.
-func TestOneLooksLikeOutage(t *testing.T) {
+// TestOneMessageLooksLikeAnOutage has a message on which the receiver hangs, or crashes behind a proxy.
+func TestOneMessageLooksLikeAnOutage(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name       string
@@ -362,8 +362,8 @@ func TestOneLooksLikeOutage(t *testing.T) {
 	}
 }
 
-// TestOneHangs has a full batch with a message for which the receiver needs long, or forever.
-func TestOneHangs(t *testing.T) {
+// TestOneMessageHangs has a full batch with a message for which the receiver needs long, or forever.
+func TestOneMessageHangs(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name           string
@@ -438,7 +438,7 @@ func TestCloseKeepsTheRest(t *testing.T) {
 	<-sent
 }
 
-func TestRetainedBeforeIsNoNews(t *testing.T) {
+func TestPreviouslyRetainedMessageIsSkipped(t *testing.T) {
 	t.Parallel()
 	r := newReceiver(t, nil)
 	target, _ := open(t, r, webhook.Options{})

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestMiddle(t *testing.T) {
+func TestMedianClock(t *testing.T) {
 	t.Parallel()
 	right := time.Unix(1e9, 0)
 	for name, c := range map[string]struct {

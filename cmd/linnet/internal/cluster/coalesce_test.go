@@ -75,7 +75,7 @@ func TestRecordsAreWrittenTogether(t *testing.T) {
 	}
 }
 
-func TestCloseEndsAGatheredWrite(t *testing.T) {
+func TestCloseEndsACoalescedWrite(t *testing.T) {
 	t.Parallel()
 	client, server, _ := gatheringPair(t)
 	written := make(chan error, 1)

@@ -88,7 +88,7 @@ func TestStoreContract(t *testing.T) {
 }
 
 // The check of TestCrashWithAWrongClock can fail: a broker that goes by its own clock loses sessions.
-func TestCrashByOneClock(t *testing.T) {
+func TestCrashCheckDetectsUseOfTheLocalClock(t *testing.T) {
 	t.Parallel()
 	m := newNodes(t, ahead)
 	m.clock = (*Node).wallClock

@@ -186,7 +186,7 @@ func TestCrash(t *testing.T) {
 }
 
 // The checks of TestCrash can fail: a leader that does not wait for the others loses messages.
-func TestCrashOfAHastyLeader(t *testing.T) {
+func TestCrashCheckDetectsALeaderThatSkipsTheQuorum(t *testing.T) {
 	t.Parallel()
 	m := newNodes(t, func(o *Options) { o.ackEarly = true })
 	r := run(t, m, crash.Config{Seed: 2, Kills: 10, Events: 300, Patience: 300 * time.Millisecond, Seek: crash.MessageLost})

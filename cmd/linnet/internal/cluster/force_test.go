@@ -18,7 +18,7 @@ import (
 func agree(ForcePreview) error { return nil }
 
 // Of two generations that meet, the one goes on that has served all the time.
-func TestParted(t *testing.T) {
+func TestSplitBrainResolution(t *testing.T) {
 	t.Parallel()
 	const recent = time.Minute
 	now := time.Now()
@@ -78,7 +78,7 @@ func TestParted(t *testing.T) {
 
 // Only what lasts counts as service: machines that come back may begin to serve before they hear
 // of the one that was forced.
-func TestServiceLasts(t *testing.T) {
+func TestOnlySustainedServiceCounts(t *testing.T) {
 	t.Parallel()
 	var s serviceTracker
 	now := time.Now()
@@ -95,7 +95,7 @@ func TestServiceLasts(t *testing.T) {
 
 // A machine that was cut off is forced to go on alone, while the others serve. When they meet,
 // those go on as if nothing had happened, and have nothing of what the forced one wrote.
-func TestForcedBesideACluster(t *testing.T) {
+func TestForcedWhileTheClusterRuns(t *testing.T) {
 	t.Parallel()
 	l, g := linked(t)
 	leader := g.write("a", 10)
@@ -163,7 +163,7 @@ func TestForcedBesideACluster(t *testing.T) {
 
 // The others serve while a machine is forced, and are all restarted just before they meet it. They
 // go on all the same, whatever their clocks show.
-func TestForcedBesideARestart(t *testing.T) {
+func TestForcedWhileOthersRestart(t *testing.T) {
 	t.Parallel()
 	l, g := linked(t)
 	g.stop(0, 1, 2)
@@ -195,7 +195,7 @@ func TestForcedBesideARestart(t *testing.T) {
 
 // A machine that was suspended when the others were lost goes on as if it had served just now. It can
 // serve nobody alone, so the forced one goes on.
-func TestForcedBesideASuspendedMachine(t *testing.T) {
+func TestForcedWhileANodeIsSuspended(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)
@@ -288,7 +288,7 @@ func TestBothForced(t *testing.T) {
 }
 
 // A machine that was given up may be forced in its turn when the others are lost.
-func TestForceAMachineThatWasGivenUp(t *testing.T) {
+func TestForceAnAbandonedNode(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)
@@ -312,7 +312,7 @@ func TestForceAMachineThatWasGivenUp(t *testing.T) {
 
 // What is said to whoever starts such a machine again holds for one that was a single broker, too: its
 // store from that time is in the data directory.
-func TestPartingsSayWhatHelps(t *testing.T) {
+func TestSplitBrainErrorsGiveARemedy(t *testing.T) {
 	t.Parallel()
 	for note, reason := range withdrawReasons {
 		for _, want := range []string{"its data directory", "with an empty one", "linnet cluster force"} {
@@ -373,7 +373,7 @@ func TestForceFails(t *testing.T) {
 }
 
 // A machine that was removed is told so.
-func TestForceARemovedMachine(t *testing.T) {
+func TestForceARemovedNode(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)
@@ -389,7 +389,7 @@ func TestForceARemovedMachine(t *testing.T) {
 }
 
 // Two of three are enough, whichever has more. So nobody is told to force one of them.
-func TestForceWhereTwoAreLeft(t *testing.T) {
+func TestForceIsNotSuggestedWithAQuorum(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)

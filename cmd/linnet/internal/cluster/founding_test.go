@@ -46,7 +46,7 @@ func TestExitDuringBootstrap(t *testing.T) {
 }
 
 // A machine that has only waited for the others is in no cluster yet.
-func TestBegun(t *testing.T) {
+func TestWaitingNodeIsNotBootstrapped(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 2, quick)
 	expect := func(want bool) {

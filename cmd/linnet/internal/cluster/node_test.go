@@ -106,7 +106,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 
 // Any machine may end, then all: the others go on with all that was done, and those that
 // come back get what they missed.
-func TestLoseMachines(t *testing.T) {
+func TestLoseNodes(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)
@@ -144,7 +144,7 @@ func TestLoseMachines(t *testing.T) {
 }
 
 // One machine alone does not serve: it cannot know whether it is the only one.
-func TestOneMachineIsTooFew(t *testing.T) {
+func TestOneNodeIsNoQuorum(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)
@@ -166,7 +166,7 @@ func TestOneMachineIsTooFew(t *testing.T) {
 
 // A machine whose disk was replaced gets everything from the others; then any other one may end. Of a
 // store that it has from the time before the cluster nothing stays.
-func TestReplaceMachine(t *testing.T) {
+func TestReplaceNode(t *testing.T) {
 	t.Parallel()
 	for name, before := range map[string]int{"empty disk": 0, "disk of a single broker": 10} {
 		t.Run(name, func(t *testing.T) {
@@ -220,7 +220,7 @@ func TestLogIsNeeded(t *testing.T) {
 }
 
 // A cluster begins with the store that one of the machines has.
-func TestBeginWithAStore(t *testing.T) {
+func TestBootstrapFromAnExistingStore(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, quick)
 	store, err := pebble.Open(pebble.Options{Dir: filepath.Join(g.opts[2].Dir, stateDir)})
@@ -280,7 +280,7 @@ func (c holding) Write(p []byte) (int, error) {
 }
 
 // A leader whose successor does not answer leads on.
-func TestHandOverInVain(t *testing.T) {
+func TestFailedLeadershipTransfer(t *testing.T) {
 	t.Parallel()
 	held := make(chan net.Conn, 3)
 	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
@@ -309,7 +309,7 @@ func TestHandOverInVain(t *testing.T) {
 }
 
 // Raft may shut down without answering a request. Nobody waits for the answer then.
-func TestEndWithoutAnswer(t *testing.T) {
+func TestShutdownWithAnUnansweredRequest(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*group){
 		"closed": func(g *group) { g.stop(0) },

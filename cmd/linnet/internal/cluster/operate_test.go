@@ -87,7 +87,7 @@ func TestCertificates(t *testing.T) {
 
 // Machines whose certificates end while they run say so to whoever wants to reach the one that leads,
 // also after a restart, when none does.
-func TestCertificatesEnd(t *testing.T) {
+func TestCertificatesExpire(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
 	about := testcert.ForHosts(loopbackHost())
@@ -307,7 +307,7 @@ func TestOperate(t *testing.T) {
 
 // A machine that is gone leaves the cluster when the others' options do not name it any more,
 // and the one in its place joins.
-func TestReplaceByAnotherMachine(t *testing.T) {
+func TestReplaceWithAnotherNode(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 4, quick)
 	four := g.opts[0].Machines
@@ -331,7 +331,7 @@ func TestReplaceByAnotherMachine(t *testing.T) {
 }
 
 // A dead machine gives way to a new one, and the leader serves all the time.
-func TestReplaceADeadMachine(t *testing.T) {
+func TestReplaceADeadNode(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 4, nil)
 	four := g.opts[0].Machines

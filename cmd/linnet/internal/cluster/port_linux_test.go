@@ -11,7 +11,7 @@ import (
 )
 
 // A machine that ends does not wait for an answer of one that is gone.
-func TestEndWhileDialing(t *testing.T) {
+func TestCloseWhileDialing(t *testing.T) {
 	t.Parallel()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
 	if err != nil {

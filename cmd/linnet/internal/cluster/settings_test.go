@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestDiffering(t *testing.T) {
+func TestDifferingSettingsAreListed(t *testing.T) {
 	t.Parallel()
 	own := report{Release: "1", Settings: map[string]string{"access": "a", "limits": "b"}}
 	for name, tt := range map[string]struct {

@@ -28,7 +28,7 @@ func TestNoPipeline(t *testing.T) {
 
 // A leader is lost. The first that stands for election has the others' help when the leader is
 // silent for them, too, though Raft has not noticed yet.
-func TestSilentLeaderBindsNobody(t *testing.T) {
+func TestSilentLeaderDoesNotBlockAnElection(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 2, nil)
 	g.start(0, 1)
@@ -58,7 +58,7 @@ func TestSilentLeaderBindsNobody(t *testing.T) {
 }
 
 // Connections to a machine that was started again are dead, and may be as many as are kept.
-func TestAskOnALivingConnection(t *testing.T) {
+func TestRequestSkipsDeadConnections(t *testing.T) {
 	t.Parallel()
 	gone := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 	for name, c := range map[string]struct {

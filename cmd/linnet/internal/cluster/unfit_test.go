@@ -10,7 +10,7 @@ import (
 
 // A machine that could not serve leaves the lead to another one, also when the leader ends and
 // hands over. It helps that one, and says what it lacks.
-func TestUnfitMachine(t *testing.T) {
+func TestUnfitNode(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, t.TempDir(), 3, func(_ int, o *Options) { o.Timeout = 3 * time.Second }) // which bounds a hand-over, too
 	g.start(0, 1, 2)
