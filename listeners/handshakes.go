@@ -96,7 +96,7 @@ func (h *handshakeLimiter) begin(j *rawTransport) error {
 	if _, ok := h.logLimit.allow(); ok {
 		h.log.Info("many clients connect at once, their handshakes wait", "waiting", h.queue.Waiting(), "waited", waited.Round(time.Millisecond).String())
 	}
-	if hangup.Seen(j) {
+	if hangup.Detected(j) {
 		return errGaveUp
 	}
 	return nil

@@ -177,7 +177,7 @@ func (in *inbound) teardown(err error) {
 	}
 	c.setEnding(reason)
 	s.deadlines.Retire(&c.deadline)
-	buffer.GiveBack(in.buf)
+	buffer.Release(in.buf)
 	in.buf = nil
 	in.releaseMemory()
 	connected := c.session.Load() != nil
@@ -242,7 +242,7 @@ func linger(conn net.Conn, passive bool) {
 		return
 	}
 	buf := buffer.Borrow(buffer.Small)
-	defer buffer.GiveBack(buf)
+	defer buffer.Release(buf)
 	for read := 0; read < lingerBytes; {
 		n, err := conn.Read(buf[:cap(buf)])
 		if err != nil {

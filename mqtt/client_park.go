@@ -280,7 +280,7 @@ func (in *inbound) park() bool {
 	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil || in.acks != nil && !in.acks.isIdle() {
 		return false
 	}
-	buffer.GiveBack(in.buf)
+	buffer.Release(in.buf)
 	in.buf = nil
 	if sess != nil {
 		sess.trim()

@@ -35,7 +35,7 @@ func (c *Client) expireConnect() {
 		c.connectWait = notWaiting
 	}
 	c.mu.Unlock()
-	if was == notWaiting || was == waiting && hangup.Seen(c.conn) {
+	if was == notWaiting || was == waiting && hangup.Detected(c.conn) {
 		c.stop(errConnectTimeout)
 		return
 	}

@@ -270,7 +270,7 @@ func (in *inbound) keepUnused(used int) {
 	if b := in.buf; used < len(b) {
 		in.buf = b[:copy(b, b[used:])]
 	} else {
-		buffer.GiveBack(b)
+		buffer.Release(b)
 		in.buf = nil
 	}
 }
@@ -297,7 +297,7 @@ func (in *inbound) awaitPause() {
 	}
 	c, s := in.client, in.server
 	if len(in.buf) == 0 {
-		buffer.GiveBack(in.buf)
+		buffer.Release(in.buf)
 		in.buf = nil
 	}
 	for !c.Ending() {

@@ -154,7 +154,7 @@ func (s peerSession) removeBatch() {
 	batch := state.batches.first()
 	s.countBatched(batch.acked-batch.n, -batch.size)
 	batch.ackGroup.release()
-	buffer.GiveBack(batch.frames)
+	buffer.Release(batch.frames)
 	state.batches.pop()
 }
 

@@ -156,7 +156,7 @@ func (r *router) sendBatch(p *peer) {
 	} else if !x.sendPassThrough(r) {
 		x.sendStored()
 	}
-	buffer.GiveBack(x.frames)
+	buffer.Release(x.frames)
 	if x.link.out.pendingHint.Load() >= linkWriteSize {
 		x.link.flushFor(r)
 	}

@@ -85,7 +85,7 @@ func (in *inbound) releaseClaim(x *migration.Claim) {
 func (in *inbound) proxy(to *proxyError) {
 	c, s := in.client, in.server
 	s.deadlines.Retire(&c.deadline)
-	buffer.GiveBack(in.buf)
+	buffer.Release(in.buf)
 	in.releasePreConnect()
 	in.recycle()
 	if c.parkable {

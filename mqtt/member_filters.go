@@ -49,7 +49,7 @@ func (m *Members) countFilter(filter string, subscriptions, connected int32) {
 // advertise queues pending filter changes and PINGRESPs, as far as the window allows.
 func (l *link) advertise() {
 	scratch := buffer.Borrow(buffer.Large) // appendPacket would grow a small buffer for each batch
-	defer buffer.GiveBack(scratch)
+	defer buffer.Release(scratch)
 	for pk := l.advertiser.Next(); pk != nil; pk = l.advertiser.Next() {
 		if pk.Type() == packets.TypePingresp { // a server that was replaced as leader must not renew the lease on its filters
 			if err := l.members.server.options.checkLease(); err != nil {

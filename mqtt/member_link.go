@@ -158,7 +158,7 @@ func (l *link) serve(dialed bool, ours, theirs linkproto.Hello) {
 
 	c.setEnding(in.run())
 	in.flush()
-	buffer.GiveBack(in.buf)
+	buffer.Release(in.buf)
 	in.recycle()
 }
 

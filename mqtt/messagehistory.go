@@ -140,7 +140,7 @@ func (p *publisher) appendRecord(h *history.History, pub *publication, from prov
 	}, from)
 	pub.historyTime = record.At
 	p.putRecord(commitRecord{notebook: messagesNotebook, key: record.Key, size: int64(len(record.Key) + len(record.Value)), owner: h}, record.Value)
-	buffer.GiveBack(record.Value)
+	buffer.Release(record.Value)
 	if pub.isSparkplug() {
 		pub.recordAppended(record.From)
 	}

@@ -217,7 +217,7 @@ func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 		return nil, linkproto.Unexpected("question about a history")
 	}
 	reader := l.history.reader.Swap(nil)
-	if reader == nil || reader.Began != q.until || reader.Member != q.member {
+	if reader == nil || reader.StartedAt != q.until || reader.Member != q.member {
 		reader = s.histories.NewReader("", q.until)
 		reader.Member = q.member
 	}

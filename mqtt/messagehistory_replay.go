@@ -299,7 +299,7 @@ func (s *session) readReplay(c *Client, r *replay, after seqTime) {
 	hs := &s.server.histories
 	if r.reader == nil {
 		r.reader = hs.NewReader(r.sub.plain(), seqTime(r.began.Load()))
-		r.reader.LimitToLast(r.last, r.reader.Began)
+		r.reader.LimitToLast(r.last, r.reader.StartedAt)
 	}
 	reader, until, filter := r.reader, r.until, r.sub.filter
 	r.deletions = hs.Deletions()

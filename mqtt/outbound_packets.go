@@ -28,9 +28,9 @@ func (c *Client) appendPacket(pk packets.Packet) (err error) {
 		}
 	}
 	if cap(b) != cap(scratch) {
-		buffer.GiveBack(b)
+		buffer.Release(b)
 	}
-	buffer.GiveBack(scratch)
+	buffer.Release(scratch)
 	return err
 }
 

@@ -94,7 +94,7 @@ func (l *output) put(buf []byte, p payload) {
 
 // release returns the output's memory to the pools.
 func (l *output) release() {
-	buffer.GiveBack(l.buf)
+	buffer.Release(l.buf)
 	if l.external != nil {
 		l.external.release()
 	}
@@ -138,7 +138,7 @@ func (l *output) copyBorrowed(r *router) {
 		p.size += len(item.b)
 	}
 	whole = append(whole, l.buf[from:]...)
-	buffer.GiveBack(l.buf)
+	buffer.Release(l.buf)
 	clear(p.list[len(stay):])
 	p.list, p.owner, l.buf = stay, nil, whole
 	if len(stay) == 0 {

@@ -30,9 +30,9 @@ func newFileState(path string) *fileState {
 func (f *fileState) read() (content []byte, sum [sha256.Size]byte, fresh bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.watch.Known() // before reading, so that later changes are detected
+	f.watch.SetBaseline() // before reading, so that later changes are detected
 	content, err = readWhole(f.path)
-	f.watch.Tried(err)
+	f.watch.RecordResult(err)
 	if err != nil {
 		return nil, sum, false, err
 	}

@@ -214,7 +214,7 @@ func (c *forwarder) publishRefused(all []pendingDeadLetter, isRetry bool) <-chan
 // announceFailed logs why a message was not published, and reports whether to retry it.
 func (c *forwarder) announceFailed(err error) (again bool) {
 	if again = c.refused.MaximumMessages < 0 && IsPassing(err); again {
-		c.bridge.stats.target.Note(fmt.Errorf("refused messages stay in the queue until %s takes them: %w", c.refused.Topic, err))
+		c.bridge.stats.target.RecordError(fmt.Errorf("refused messages stay in the queue until %s takes them: %w", c.refused.Topic, err))
 	}
 	if _, isNews := c.announcing.Refuse(err); isNews {
 		c.bridge.log.Warn("a refused message cannot be published", "topic", c.refused.Topic, "tried_again", again, "err", err)

@@ -271,7 +271,7 @@ func (c *forwarder) checkLoop(from, topic string, payload []byte, marks int) {
 	if marks > 0 && c.broker.KeepsMarks() || marks == 0 && !x.mayLoop(from) || !x.observe(topic, payload) {
 		return
 	}
-	c.bridge.stats.target.Note(errLoop)
+	c.bridge.stats.target.RecordError(errLoop)
 	c.bridge.log.Warn("a message may go round in a loop", "topic", topic, "client_id", from, "err", errLoop)
 	c.broker.EndLoop()
 }
@@ -387,7 +387,7 @@ func (c *forwarder) close() {
 		defer stop()
 		// An unreachable target would finish nothing. Another broker may still be connected, with a full queue
 		// on either side; its target does its own waiting, and only if it is connected.
-		if c.broker == nil && !c.bridge.stats.target.Standing().Answers {
+		if c.broker == nil && !c.bridge.stats.target.Snapshot().Reachable {
 			stop()
 		}
 		if err := c.target.Close(finish); err != nil {

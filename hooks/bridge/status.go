@@ -63,8 +63,8 @@ func (b *Bridge) Status() Status {
 	b.mu.Unlock()
 	f := &b.stats
 	st.Forwarded, st.Received = f.forwarded.Load(), f.received.Load()
-	now := f.target.Standing()
-	st.Connected, st.Since, st.LastErrorAt = now.Answers, now.Since, now.ErrAt
+	now := f.target.Snapshot()
+	st.Connected, st.Since, st.LastErrorAt = now.Reachable, now.Since, now.ErrAt
 	if now.Err != nil {
 		st.LastError = now.Err.Error()
 	}

@@ -111,7 +111,7 @@ var errRefusesAll = errors.New("refused messages have filled the dead-letter que
 func (c *forwarder) stallOnRefusals(why error) {
 	c.stalled.Store(true)
 	target := &c.bridge.stats.target
-	target.Note(why)
+	target.RecordError(why)
 	if target.Up(); !c.refusing.Swap(true) {
 		c.bridge.log.Warn("the target of a bridge refuses every message; fix the cause, then resend the refused messages", "err", why)
 	}

@@ -134,13 +134,13 @@ func (in *Intake) Behind(n int64) { in.source.stats.behind.Store(n) }
 // Lost reports records that were gone before they were read; n is 0 if their number is unknown.
 func (in *Intake) Lost(n int64, err error) {
 	in.source.stats.expired.Add(n)
-	in.source.stats.origin.Note(err)
+	in.source.stats.origin.RecordError(err)
 	in.source.log.Warn("records were deleted before a source read them", "err", err)
 }
 
 // Reset reports why the stored position no longer applies, so that the origin starts over as a new one would.
 func (in *Intake) Reset(err error) {
-	in.source.stats.origin.Note(err)
+	in.source.stats.origin.RecordError(err)
 	in.source.log.Warn("a source cannot resume at its stored position", "err", err)
 }
 
@@ -157,7 +157,7 @@ func (in *Intake) refused(err error) {
 // dedupLimitReached reports that no more request IDs will be stored today.
 func (in *Intake) dedupLimitReached(limit int) {
 	err := fmt.Errorf("%d identifiers are stored today: until midnight UTC, a new post that comes twice is published twice", limit)
-	in.source.stats.origin.Note(err)
+	in.source.stats.origin.RecordError(err)
 	in.source.log.Warn("a source stores no more identifiers of posts", "err", err)
 }
 

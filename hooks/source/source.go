@@ -187,11 +187,11 @@ type Status struct {
 // Status returns the source's current state and counters.
 func (s *Source) Status() Status {
 	f := &s.stats
-	now := f.origin.Standing()
+	now := f.origin.Snapshot()
 	st := Status{
-		Name: s.name, Connected: now.Answers, Since: now.Since, LastErrorAt: now.ErrAt,
+		Name: s.name, Connected: now.Reachable, Since: now.Since, LastErrorAt: now.ErrAt,
 		Received: f.received.Load(), Repeated: f.repeated.Load(), Refused: f.refused.Load(), Expired: f.expired.Load(),
-		Denied: f.denied.Load(), Behind: f.behind.Load(), Blocked: !now.Answers && f.blocked.Load(),
+		Denied: f.denied.Load(), Behind: f.behind.Load(), Blocked: !now.Reachable && f.blocked.Load(),
 	}
 	if now.Err != nil {
 		st.LastError = now.Err.Error()

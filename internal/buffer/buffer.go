@@ -35,8 +35,8 @@ func Borrow(n int) []byte {
 	return make([]byte, 0, n)
 }
 
-// GiveBack returns a borrowed buffer to its pool. No slice of it may be used afterward.
-func GiveBack(b []byte) {
+// Release returns a borrowed buffer to its pool. No slice of it may be used afterward.
+func Release(b []byte) {
 	switch cap(b) {
 	case Small:
 		smallBuffers.Put((*[Small]byte)(b[:Small]))
@@ -58,7 +58,7 @@ func Grow(b []byte, n int) []byte {
 		need = max(need, 2*cap(b))
 	}
 	grown := append(Borrow(need), b...)
-	GiveBack(b)
+	Release(b)
 	return grown
 }
 
@@ -66,7 +66,7 @@ func Grow(b []byte, n int) []byte {
 // much larger than the contents.
 func Shrink(b []byte) []byte {
 	if len(b) == 0 {
-		GiveBack(b)
+		Release(b)
 		return nil
 	}
 	if cap(b) <= Small || cap(b) <= 2*len(b) {
@@ -76,6 +76,6 @@ func Shrink(b []byte) []byte {
 	if cap(small) == cap(b) {
 		small = append(make([]byte, 0, len(b)), b...)
 	}
-	GiveBack(b)
+	Release(b)
 	return small
 }

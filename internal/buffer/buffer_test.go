@@ -12,7 +12,7 @@ func TestBorrow(t *testing.T) {
 		if len(b) != 0 || cap(b) != want {
 			t.Errorf("for %d bytes: length %d, capacity %d, want 0, %d", n, len(b), cap(b), want)
 		}
-		GiveBack(b)
+		Release(b)
 	}
 }
 

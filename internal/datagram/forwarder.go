@@ -40,7 +40,7 @@ func (f *Forwarder) Close(ctx context.Context) error {
 // forward sends what the socket receives into a tunnel until the socket is closed.
 func forward(ctx context.Context, socket Conn, proxy func(net.Conn) error, wg *sync.WaitGroup) {
 	var t *tunnel
-	buf := make([]byte, Largest)
+	buf := make([]byte, MaximumSize)
 	for {
 		n, from, err := socket.ReadFrom(buf)
 		if err != nil {
@@ -64,7 +64,7 @@ func openTunnel(ctx context.Context, socket Conn, proxy func(net.Conn) error, wg
 	wg.Go(func() {
 		defer near.Close()
 		defer context.AfterFunc(ctx, func() { near.Close() })()
-		buf := make([]byte, Largest)
+		buf := make([]byte, MaximumSize)
 		for {
 			n, to, err := t.ReadFrom(buf)
 			if err != nil {

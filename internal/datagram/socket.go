@@ -14,8 +14,8 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// Largest is the size of the largest datagram.
-const Largest = 1<<16 - 1
+// MaximumSize is the size of the largest datagram.
+const MaximumSize = 1<<16 - 1
 
 // Conn carries the datagrams of many peers. Its addresses are Paths. Only one goroutine may read from it.
 type Conn interface {

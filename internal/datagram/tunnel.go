@@ -30,7 +30,7 @@ type tunnel struct {
 const tunnelTimeout = 30 * time.Second
 
 func newTunnel(conn net.Conn) *tunnel {
-	return &tunnel{Conn: conn, in: bufio.NewReader(conn), field: make([]byte, Largest)}
+	return &tunnel{Conn: conn, in: bufio.NewReader(conn), field: make([]byte, MaximumSize)}
 }
 
 // acceptTunnel opens the leader's end of a tunnel.

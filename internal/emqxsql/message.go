@@ -47,8 +47,8 @@ func (q *Query) selectsAll() bool {
 // Plain reports whether the query passes on every message as it is.
 func (q *Query) Plain() bool { return len(q.fields) == 1 && q.selectsAll() && q.where == nil }
 
-// Keeps reports whether the query selects a field of the message, like clientid, under its own name.
-func (q *Query) Keeps(name string) bool {
+// SelectsField reports whether the query selects a field of the message, like clientid, under its own name.
+func (q *Query) SelectsField(name string) bool {
 	kept := false
 	for _, f := range q.fields {
 		switch {

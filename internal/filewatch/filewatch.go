@@ -25,8 +25,8 @@ type Watcher struct {
 	paths   []string
 	seen    []fingerprint
 	retry   bool   // forces the next check to report a change
-	lastErr string // the last error passed to Tried
-	dirty   bool   // there was a change since Known, seen by Settled
+	lastErr string // the last error passed to RecordResult
+	dirty   bool   // there was a change since SetBaseline, seen by Settled
 }
 
 // fingerprint is the metadata that changes with a file's content. A missing file has the zero value.
@@ -55,16 +55,16 @@ func (w *Watcher) Due(now time.Time) bool {
 
 // Changed reports whether a file has changed since the last check, if a check is
 // due.
-func (w *Watcher) Changed(now time.Time) bool { return w.Due(now) && w.Look() }
+func (w *Watcher) Changed(now time.Time) bool { return w.Due(now) && w.CheckNow() }
 
-// Look is like Changed, but checks immediately.
-func (w *Watcher) Look() bool {
+// CheckNow is like Changed, but checks immediately.
+func (w *Watcher) CheckNow() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.checkLocked()
 }
 
-// Settled reports whether a file has changed since Known and is no longer being written, that is, it is
+// Settled reports whether a file has changed since SetBaseline and is no longer being written, that is, it is
 // unchanged since the previous check. A caller that polls too rarely to wait for a second check passes a
 // time: files written before it are considered settled.
 func (w *Watcher) Settled(before time.Time) bool {
@@ -77,8 +77,8 @@ func (w *Watcher) Settled(before time.Time) bool {
 	return !slices.ContainsFunc(w.seen, func(s fingerprint) bool { return s.info == nil || s.modified.After(before) })
 }
 
-// Known makes the files' current state the baseline. Call it before reading them.
-func (w *Watcher) Known() {
+// SetBaseline makes the files' current state the baseline. Call it before reading them.
+func (w *Watcher) SetBaseline() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.checkLocked()
@@ -96,10 +96,10 @@ func (w *Watcher) checkLocked() bool {
 	return changed
 }
 
-// Tried records the result of using the files, nil for success. After an error the next
+// RecordResult stores the result of using the files, nil for success. After an error the next
 // check reports a change, since the problem may be fixed without a trace in the file, for
-// example by chmod. Tried reports whether the error differs from the last one.
-func (w *Watcher) Tried(err error) (isNewError bool) {
+// example by chmod. RecordResult reports whether the error differs from the last one.
+func (w *Watcher) RecordResult(err error) (isNewError bool) {
 	text := ""
 	if err != nil {
 		text = err.Error()

@@ -52,7 +52,7 @@ func TestLook(t *testing.T) {
 		if err := step.do(); err != nil {
 			t.Fatal(err)
 		}
-		if got := w.Look(); got != step.changed {
+		if got := w.CheckNow(); got != step.changed {
 			t.Errorf("%s: changed %t, want %t", step.name, got, step.changed)
 		}
 	}
@@ -61,10 +61,10 @@ func TestLook(t *testing.T) {
 		isNews  bool
 		changed bool
 	}{{os.ErrPermission, true, true}, {os.ErrPermission, false, true}, {os.ErrClosed, true, true}, {nil, false, false}, {os.ErrClosed, true, true}} {
-		if news := w.Tried(try.err); news != try.isNews {
+		if news := w.RecordResult(try.err); news != try.isNews {
 			t.Errorf("%v: news %t, want %t", try.err, news, try.isNews)
 		}
-		if got := w.Look(); got != try.changed {
+		if got := w.CheckNow(); got != try.changed {
 			t.Errorf("after %v: changed %t, want %t", try.err, got, try.changed)
 		}
 	}
@@ -96,7 +96,7 @@ func TestSettled(t *testing.T) {
 			t.Errorf("step %d: settled %t, want %t", i, got, step.settled)
 		}
 	}
-	w.Known()
+	w.SetBaseline()
 	if w.Settled(time.Time{}) {
 		t.Error("what is known has changed")
 	}

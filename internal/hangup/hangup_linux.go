@@ -8,8 +8,8 @@ import (
 // established is TCP_ESTABLISHED of the kernel's include/net/tcp_states.h.
 const established = 1
 
-// Seen reports whether the TCP connection below conn's layers is known to be closed by its peer.
-func Seen(conn net.Conn) (closed bool) {
+// Detected reports whether the TCP connection below conn's layers is known to be closed by its peer.
+func Detected(conn net.Conn) (closed bool) {
 	checkState := func(fd int) {
 		// The first byte of struct tcp_info is the state. Package syscall has no other way to get bytes.
 		info, err := syscall.GetsockoptInet4Addr(fd, syscall.IPPROTO_TCP, syscall.TCP_INFO)

@@ -25,15 +25,15 @@ func TestSeen(t *testing.T) {
 	defer conn.Close()
 	layered := tls.Server(conn, nil)
 	peer.Write([]byte("early"))
-	if Seen(conn) || Seen(layered) {
+	if Detected(conn) || Detected(layered) {
 		t.Error("a peer that has only written counts as gone")
 	}
 	peer.Close()
 	io.Copy(io.Discard, conn) // until the end has come
-	if !Seen(conn) || !Seen(layered) {
+	if !Detected(conn) || !Detected(layered) {
 		t.Error("a peer that has closed counts as there")
 	}
-	if pipe, _ := net.Pipe(); Seen(pipe) {
+	if pipe, _ := net.Pipe(); Detected(pipe) {
 		t.Error("a connection that cannot be asked counts as closed")
 	}
 }

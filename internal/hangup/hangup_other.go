@@ -4,5 +4,5 @@ package hangup
 
 import "net"
 
-// Seen returns false, because detection is implemented only on Linux.
-func Seen(net.Conn) bool { return false }
+// Detected returns false, because detection is implemented only on Linux.
+func Detected(net.Conn) bool { return false }

@@ -153,8 +153,8 @@ func (s *Births) Record(a Arrival) {
 	s.flush(false)
 }
 
-// Knows reports whether any birth has been recorded for the device of a topic.
-func (s *Births) Knows(topic string) bool {
+// Has reports whether any birth has been recorded for the device of a topic.
+func (s *Births) Has(topic string) bool {
 	device, _ := sparkplugTopic(topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()

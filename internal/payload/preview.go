@@ -50,6 +50,7 @@ func (d *Decoder) DecodeTime(topic string) time.Time {
 
 // Witness makes a message the latest birth of its device, if it is a Sparkplug birth certificate. It is for
 // programs that read messages in order, such as "linnet sub", and does nothing after Births.Open.
+// It implements rest.Payloads.
 func (d *Decoder) Witness(topic string, b []byte) {
 	if _, kind := sparkplugTopic(topic); kind == birthMessage && !d.births.opened.Load() {
 		d.births.Record(Arrival{Topic: topic, Payload: b, At: time.UnixMicro(1)})

@@ -12,26 +12,26 @@ import (
 // yet.
 type State struct {
 	mu         sync.Mutex
-	standing   Standing
+	current    Snapshot
 	reason     string // of the last Down
 	refused    int64
 	reportedAt time.Time // when a refusal was last reported as new
 }
 
-// Standing is a snapshot of a State.
-type Standing struct {
-	Answers bool
-	Since   time.Time // when that changed; zero if it never answered
-	Err     error     // the most recent error, or nil
-	ErrAt   time.Time // when Err occurred
+// Snapshot is a copy of a State at one moment.
+type Snapshot struct {
+	Reachable bool
+	Since     time.Time // when Reachable changed; zero if it never answered
+	Err       error     // the most recent error, or nil
+	ErrAt     time.Time // when Err occurred
 }
 
 // Up records that the other system is reachable.
 func (s *State) Up() (isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if isNew = !s.standing.Answers; isNew {
-		s.standing.Answers, s.standing.Since = true, time.Now()
+	if isNew = !s.current.Reachable; isNew {
+		s.current.Reachable, s.current.Since = true, time.Now()
 	}
 	return isNew
 }
@@ -41,11 +41,11 @@ func (s *State) Up() (isNew bool) {
 func (s *State) Down(err error) (isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, before, reason := time.Now(), &s.standing, reasonOf(err)
-	isNew = before.Answers || err != nil && reason != s.reason
+	now, before, reason := time.Now(), &s.current, reasonOf(err)
+	isNew = before.Reachable || err != nil && reason != s.reason
 	s.reason = reason
-	if before.Answers {
-		before.Answers, before.Since = false, now
+	if before.Reachable {
+		before.Reachable, before.Since = false, now
 	}
 	if before.Err, before.ErrAt = err, now; err == nil {
 		before.ErrAt = time.Time{}
@@ -78,20 +78,20 @@ func (s *State) Refuse(err error) (refused int64, isNew bool) {
 	if isNew = now.Sub(s.reportedAt) > refusalLogInterval; isNew {
 		s.reportedAt = now
 	}
-	s.standing.Err, s.standing.ErrAt = err, now
+	s.current.Err, s.current.ErrAt = err, now
 	return s.refused, isNew
 }
 
-// Note records a problem although the other system answers and accepts everything.
-func (s *State) Note(err error) {
+// RecordError records a problem although the other system answers and accepts everything.
+func (s *State) RecordError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.standing.Err, s.standing.ErrAt = err, time.Now()
+	s.current.Err, s.current.ErrAt = err, time.Now()
 }
 
-// Standing returns a snapshot of the state.
-func (s *State) Standing() Standing {
+// Snapshot returns the current state.
+func (s *State) Snapshot() Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.standing
+	return s.current
 }

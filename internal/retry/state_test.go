@@ -40,14 +40,14 @@ func TestStateIsReportedOnce(t *testing.T) {
 				t.Errorf("step %d: news %t, want %t", i, step.isNews, step.want)
 			}
 		}
-		if now := s.Standing(); now.Answers || !now.Since.Equal(began) || now.Err != nil || !now.ErrAt.IsZero() {
+		if now := s.Snapshot(); now.Reachable || !now.Since.Equal(began) || now.Err != nil || !now.ErrAt.IsZero() {
 			t.Errorf("at the end: %+v", now)
 		}
 		<-time.After(refusalLogInterval + 1)
 		if refused, isNews := s.Refuse(away); refused != 4 || !isNews {
 			t.Errorf("later refusal %d, news %t", refused, isNews)
 		}
-		if now := s.Standing(); !errors.Is(now.Err, away) || !now.ErrAt.Equal(time.Now()) {
+		if now := s.Snapshot(); !errors.Is(now.Err, away) || !now.ErrAt.Equal(time.Now()) {
 			t.Errorf("after it: %+v", now)
 		}
 	})

@@ -113,7 +113,7 @@ func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	for err == nil {
 		var empty []byte
 		empty, err = t.parkableTransport.Serve(nil, pass)
-		buffer.GiveBack(empty)
+		buffer.Release(empty)
 		if errors.Is(err, errNoPayload) {
 			err = t.Unpark() // a bare socket has no deadline
 		}
@@ -149,7 +149,7 @@ func (t *layeredTransport) decode(buf []byte) ([]byte, error) {
 		buf = buf[:len(buf)+n]
 		if errors.Is(err, ErrWouldBlock) {
 			t.drained.Store(true)
-			buffer.GiveBack(t.rawIn)
+			buffer.Release(t.rawIn)
 			t.rawIn, t.used = nil, 0
 			break
 		}
@@ -231,7 +231,7 @@ func (t *layeredTransport) flush(write func([]byte) (int, bool, error)) (all boo
 		out, t.out = t.out, out
 		all = false
 	}
-	buffer.GiveBack(out)
+	buffer.Release(out)
 	return all, err
 }
 

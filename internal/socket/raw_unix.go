@@ -202,7 +202,7 @@ func nextReadSize(n, limit int) int { return min(max(4*n, buffer.Small), limit) 
 // it gets room for as much as it already holds, between buffer.Small and size.
 func growForRead(b []byte, size int) []byte {
 	if len(b) == 0 && cap(b) < size {
-		buffer.GiveBack(b)
+		buffer.Release(b)
 		b = buffer.Borrow(size)
 	}
 	return buffer.Grow(b, max(buffer.Small, min(len(b), size)))

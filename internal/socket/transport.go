@@ -67,7 +67,7 @@ func (t *streamTransport) read(buf []byte) ([]byte, error) {
 		want = min(t.size, buffer.Large) // held while it waits
 	}
 	if len(buf) == 0 && cap(buf) > want { // a waiting connection holds no large buffer
-		buffer.GiveBack(buf)
+		buffer.Release(buf)
 		buf = nil
 	}
 	if buf == nil {

@@ -46,7 +46,7 @@ func Read(path string) ([]byte, error) {
 // be in any encoding.
 func ReadPEM(path string) ([]byte, error) {
 	raw, err := readFile(path)
-	return Unmark(raw), err
+	return StripBOM(raw), err
 }
 
 // Decode converts raw to UTF-8 without a byte order mark, with "\n" line endings. An error is an *Error,
@@ -66,7 +66,7 @@ func Decode(name string, raw []byte) ([]byte, error) {
 // Lines is like Decode without validation, for a file whose comments may be in any encoding. The caller
 // checks the lines that matter.
 func Lines(raw []byte) []byte {
-	text := Unmark(raw)
+	text := StripBOM(raw)
 	if bytes.IndexByte(text, '\r') >= 0 {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
@@ -90,8 +90,8 @@ var (
 	errCodePage = errors.New(`this line is not UTF-8, but probably Windows-1252 ("ANSI") or Latin-1: save the file as UTF-8`)
 )
 
-// Unmark removes a byte order mark, and turns UTF-16 that has one into UTF-8.
-func Unmark(raw []byte) []byte {
+// StripBOM removes a byte order mark, and turns UTF-16 that has one into UTF-8.
+func StripBOM(raw []byte) []byte {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(raw, []byte("\xEF\xBB\xBF")):

@@ -93,7 +93,7 @@ func (e *endpoint) stop() {
 }
 
 func (e *endpoint) read(ctx context.Context) error {
-	buf := make([]byte, datagram.Largest)
+	buf := make([]byte, datagram.MaximumSize)
 	for {
 		n, from, err := e.datagrams.ReadFrom(buf)
 		if err != nil {

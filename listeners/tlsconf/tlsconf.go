@@ -191,9 +191,9 @@ func pick(all []tls.Certificate, hello *tls.ClientHelloInfo) *tls.Certificate {
 
 // Reload reads the files now. After an error the old ones stay in effect.
 func (s *Source) Reload() error {
-	s.watch.Look()
+	s.watch.CheckNow()
 	err := s.load()
-	s.watch.Tried(err)
+	s.watch.RecordResult(err)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (s *Source) fresh() *loaded {
 	s.o.Tickets.rotate()
 	if s.watch.Changed(time.Now()) {
 		err := s.load()
-		if s.watch.Tried(err) {
+		if s.watch.RecordResult(err) {
 			s.log.Error("changed TLS files cannot be used, the old ones stay in force", "err", err)
 		}
 		if err == nil {

@@ -145,10 +145,10 @@ func (f *File) Reload() error {
 // read reloads the file. isNews reports an error that may not have been logged yet. A file that cannot be
 // opened is retried; an invalid one may be large, so it is reread only after its next change.
 func (f *File) read() (isNews bool, err error) {
-	f.watch.Known()
+	f.watch.SetBaseline()
 	err = f.reload()
 	if _, unreadable := errors.AsType[*fs.PathError](err); err == nil || unreadable {
-		return f.watch.Tried(err), err
+		return f.watch.RecordResult(err), err
 	}
 	return true, err
 }

@@ -58,14 +58,16 @@ func toWrite(db *badger.DB, dir string) uint64 {
 
 // room returns an error unless the disk has space for a table for each log, which Badger writes when it is
 // opened or closed, plus the given amount.
-func room(dir string, extra uint64) error { return space.Room(dir, space.Used(dir, logSuffix)+extra) }
+func room(dir string, extra uint64) error {
+	return space.CheckFree(dir, space.Used(dir, logSuffix)+extra)
+}
 
 // roomForCopy aborts a copy in dir long before the store would have to refuse batches
 // because of it.
 func (s *Store) roomForCopy(db *badger.DB, dir string) error {
 	copying := toWrite(db, dir)
 	s.copying.Store(copying)
-	return space.Room(dir, s.toWrite()+copying+2*defaultReserve)
+	return space.CheckFree(dir, s.toWrite()+copying+2*defaultReserve)
 }
 
 // collectValues reclaims the space of removed values in the value log, from files in

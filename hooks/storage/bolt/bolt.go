@@ -248,7 +248,7 @@ func (s *Store) Snapshot(dir string) error {
 		return err
 	}
 	defer s.gate.Leave()
-	if err := space.Room(filepath.Dir(dir), s.Stats().DiskBytes+defaultReserve); err != nil {
+	if err := space.CheckFree(filepath.Dir(dir), s.Stats().DiskBytes+defaultReserve); err != nil {
 		return fmt.Errorf("snapshot store: %w", err)
 	}
 	if err := os.Mkdir(dir, 0o750); err != nil {

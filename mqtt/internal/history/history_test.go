@@ -49,10 +49,10 @@ func add(t *testing.T, hs *Set, payloads string) {
 func read(ctx context.Context, hs *Set, filter string, last int) (string, error) {
 	r := hs.NewReader(filter, hs.Latest())
 	defer r.Release()
-	r.LimitToLast(last, r.Began)
+	r.LimitToLast(last, r.StartedAt)
 	var payloads []string
-	for after := Time(0); after < r.Began; {
-		page, reached, err := r.Page(ctx, after, r.Began)
+	for after := Time(0); after < r.StartedAt; {
+		page, reached, err := r.Page(ctx, after, r.StartedAt)
 		if err != nil {
 			return "", err
 		}

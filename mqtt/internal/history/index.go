@@ -16,10 +16,10 @@ type Index struct {
 func (hs *Set) NewIndex(ctx context.Context, member string, after Time) (*Index, error) {
 	r := hs.NewReader("", hs.Latest())
 	r.Member = member
-	if err := hs.awaitCommitted(ctx, r.Began); err != nil {
+	if err := hs.awaitCommitted(ctx, r.StartedAt); err != nil {
 		return nil, err
 	}
-	return &Index{iter: r.newIterator(after, r.Began, keysInOrder)}, nil
+	return &Index{iter: r.newIterator(after, r.StartedAt, keysInOrder)}, nil
 }
 
 // Has reports whether the message with this provenance is known. Calls must be in order of time.

@@ -95,10 +95,10 @@ func (it *mergeIterator) addSpans(h *History) {
 	defer h.owner.mu.Unlock()
 	for _, seg := range h.segments[max(0, h.indexLocked(after+1)-openSegments):] {
 		first, last := seg.first, min(seg.last, it.until)
-		if first <= it.reader.Began {
+		if first <= it.reader.StartedAt {
 			first = seg.earliest
 		}
-		if seg.last <= it.reader.Began {
+		if seg.last <= it.reader.StartedAt {
 			last = min(last, seg.latest)
 		}
 		if first = max(first, after+1); first <= last {

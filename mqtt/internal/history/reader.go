@@ -19,12 +19,12 @@ import (
 // time. For a later one it is its sequence timestamp, the order in which a live subscriber sees it, because the message
 // may still have been in transit from a peer when the reader passed its time.
 type Reader struct {
-	owner   *Set
-	sources []*History
-	filter  string // "" for all topics
-	Member  string // only messages published at this member; "" for all
-	Began   Time
-	iter    *mergeIterator // the iterator that produced the last page
+	owner     *Set
+	sources   []*History
+	filter    string // "" for all topics
+	Member    string // only messages published at this member; "" for all
+	StartedAt Time
+	iter      *mergeIterator // the iterator that produced the last page
 
 	// If last is not 0, only the last messages of each topic up to lastUntil are returned, at most last per
 	// topic.
@@ -64,7 +64,7 @@ type topicTail struct {
 
 // NewReader returns a reader for a filter, or for all topics if that is "". began is a result of Latest; see Reader.
 func (hs *Set) NewReader(filter string, start Time) *Reader {
-	r := &Reader{owner: hs, filter: filter, Began: start}
+	r := &Reader{owner: hs, filter: filter, StartedAt: start}
 	for _, h := range hs.active {
 		if filter == "" || slices.ContainsFunc(h.Filters, func(own string) bool { return topics.Overlaps(own, filter) }) {
 			r.sources = append(r.sources, h)
@@ -74,7 +74,7 @@ func (hs *Set) NewReader(filter string, start Time) *Reader {
 }
 
 func (r *Reader) positionOf(record *storedMessage) Time {
-	if record.at <= r.Began {
+	if record.at <= r.StartedAt {
 		return record.time
 	}
 	return record.at
@@ -84,11 +84,11 @@ func (r *Reader) positionOf(record *storedMessage) Time {
 // complete. It reads little more than one segment of each history, so it may return no message without
 // reaching until.
 func (r *Reader) Page(ctx context.Context, after, until Time) (messages []Entry, reached Time, err error) {
-	if err := r.owner.awaitCommitted(ctx, max(until, r.Began)); err != nil {
+	if err := r.owner.awaitCommitted(ctx, max(until, r.StartedAt)); err != nil {
 		return nil, after, err
 	}
-	if after < r.Began {
-		until = min(until, r.Began) // began is constant, so the iterator can be reused
+	if after < r.StartedAt {
+		until = min(until, r.StartedAt) // StartedAt is constant, so the iterator can be reused
 	}
 	if r.last > 0 && after < r.lastUntil {
 		if err := r.findTails(ctx, after); err != nil {
@@ -134,7 +134,7 @@ func (r *Reader) scan(ctx context.Context, h *History, seg, after Time, f func(*
 // matches reports whether the reader selects a record. A copy fetched from a peer after the reader began is
 // skipped, since it is not a live message.
 func (r *Reader) matches(record *storedMessage) bool {
-	return (record.at <= r.Began || record.flags&flagCopied == 0) && (r.Member == "" || r.Member == record.member) &&
+	return (record.at <= r.StartedAt || record.flags&flagCopied == 0) && (r.Member == "" || r.Member == record.member) &&
 		(r.filter == "" || topics.Match(r.filter, record.topic)) && r.isInPart(record.topic) && r.isInTail(record)
 }
 

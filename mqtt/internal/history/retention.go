@@ -181,7 +181,7 @@ const maximumCompactParts = 1 << 10
 // compactPart compacts one hash partition of the topics, small enough for a reader's memory limit.
 func (h *History) compactPart(ctx context.Context, until Time, part uint64) error {
 	reader := &Reader{
-		owner: h.owner, sources: []*History{h}, Began: until, last: h.MaximumMessages, lastUntil: until, part: part, parts: h.compactParts,
+		owner: h.owner, sources: []*History{h}, StartedAt: until, last: h.MaximumMessages, lastUntil: until, part: part, parts: h.compactParts,
 	}
 	defer reader.Release()
 	if err := reader.findTails(ctx, 0); err != nil || !reader.surplus {

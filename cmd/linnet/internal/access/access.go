@@ -79,7 +79,7 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 
 // addRules adds the hook that authenticates and authorizes clients.
 func (a *Access) addRules(sources []auth.Source) error {
-	if len(sources) == 1 && !a.config.KnowsUsers() && !a.config.Access.Order.Given() {
+	if len(sources) == 1 && !a.config.DefinesUsers() && !a.config.Access.Order.Given() {
 		if err := a.explainer.Init(&auth.Options{Sources: sources, Private: a.anonymous.private}); err != nil {
 			return err
 		}

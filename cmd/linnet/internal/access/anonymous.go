@@ -39,7 +39,7 @@ func NewAnonymous(cfg *config.Config) *Anonymous {
 
 // use applies the rules of a configuration, and reports whether they changed.
 func (h *Anonymous) use(cfg *config.Config) (changed bool) {
-	r := &anonymousRules{listeners: map[string]string{}, users: cfg.KnowsUsers()}
+	r := &anonymousRules{listeners: map[string]string{}, users: cfg.DefinesUsers()}
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
 		r.listeners[l.ID] = cfg.AnonymousAt(l)

@@ -46,7 +46,7 @@ func openByListener[F comparable](cfg *config.Config, key, general string, own f
 // file already have its line numbers.
 func annotateOpenError(cfg *config.Config, key string, err error) error {
 	if _, missing := errors.AsType[*fs.PathError](err); missing {
-		return cfg.Blame(key, err)
+		return cfg.KeyError(key, err)
 	}
 	return err
 }

@@ -75,7 +75,7 @@ func completeListener(cfg *config.Config, r *auth.Request) error {
 		ids = append(ids, l.ID)
 		r.Listener = cmp.Or(r.Listener, l.ID)
 		if l.ID == r.Listener {
-			if seen := SeenAt(l, r.Remote); seen != r.Remote {
+			if seen := RemoteAtListener(l, r.Remote); seen != r.Remote {
 				r.Remote, r.Via = seen, r.Remote.Addr()
 			}
 			return nil
@@ -84,8 +84,8 @@ func completeListener(cfg *config.Config, r *auth.Request) error {
 	return cli.Usagef("flag --listener: there is no listener %q for clients: use %s", r.Listener, strings.Join(ids, " or "))
 }
 
-// SeenAt returns where a listener sees a client of which only the address is known.
-func SeenAt(l *config.Listener, r mqtt.Remote) mqtt.Remote {
+// RemoteAtListener returns where a listener sees a client of which only the address is known.
+func RemoteAtListener(l *config.Listener, r mqtt.Remote) mqtt.Remote {
 	switch l.Protocol {
 	case config.Unix:
 		r.Local = r.Local || !r.IsValid()

@@ -168,20 +168,20 @@ func newPasswdList(std cli.Streams) *cobra.Command {
 // showing it, twice if it is new, or from standard input.
 func (f *passwdFlags) password(std cli.Streams, prompt string, isNew bool) ([]byte, error) {
 	if f.from != "" {
-		return PasswordIn(f.from)
+		return ReadPasswordFile(f.from)
 	}
 	in, ok := std.Terminal()
 	if !ok {
 		return firstLine(std.In, "standard input")
 	}
 	if isNew {
-		return AskNew(std, in, prompt)
+		return PromptNewPassword(std, in, prompt)
 	}
 	return promptPassword(std, in, prompt)
 }
 
-// PasswordIn is the password in the first line of a file.
-func PasswordIn(file string) ([]byte, error) {
+// ReadPasswordFile returns the password in the first line of a file.
+func ReadPasswordFile(file string) ([]byte, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("password file: %w", err)
@@ -189,8 +189,8 @@ func PasswordIn(file string) ([]byte, error) {
 	return firstLine(bytes.NewReader(text), file)
 }
 
-// AskNew asks for a new password on a terminal, and for confirmation unless it is empty.
-func AskNew(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
+// PromptNewPassword asks for a new password on a terminal, and for confirmation unless it is empty.
+func PromptNewPassword(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
 	password, err := promptPassword(std, in, prompt)
 	if err != nil || len(password) == 0 {
 		return password, err
@@ -218,7 +218,7 @@ func firstLine(from io.Reader, name string) ([]byte, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read password from %s: %w", name, err)
 	}
-	line = bytes.TrimRight(textfile.Unmark(line), "\r\n")
+	line = bytes.TrimRight(textfile.StripBOM(line), "\r\n")
 	if err := textfile.Check(line); err != nil {
 		return nil, fmt.Errorf("read password from %s: %w", name, err)
 	}

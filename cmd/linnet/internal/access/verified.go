@@ -14,11 +14,11 @@ func openVerified(cfg *config.Config, log *slog.Logger) (*verified.Passwords, er
 	}
 	key, err := cfg.Access.RememberKey.Reveal()
 	if err != nil {
-		return nil, cfg.Blame("access.remember_key_file", err)
+		return nil, cfg.KeyError("access.remember_key_file", err)
 	}
 	p, err := verified.New([]byte(key), log)
 	if err != nil {
-		return nil, cfg.Blame("access.remember_key", err)
+		return nil, cfg.KeyError("access.remember_key", err)
 	}
 	return p, nil
 }

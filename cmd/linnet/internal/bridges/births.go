@@ -48,7 +48,7 @@ func (hook *Births) OnStarting() {
 	}
 	now := time.Now()
 	_ = hook.server.EachRetained("$sparkplug/certificates/#", func(m mqtt.RetainedMessage) bool { // the filter is valid
-		if pk := m.Packet(); !hook.births.Knows(pk.Topic) {
+		if pk := m.Packet(); !hook.births.Has(pk.Topic) {
 			hook.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now})
 			if len(hook.server.Options().MessageHistories) > 0 {
 				hook.births.Record(payload.Arrival{Topic: pk.Topic, Payload: pk.Payload, At: now, InHistory: true})

@@ -39,7 +39,7 @@ func (set *Set) Prepare(next *config.Config) (apply func() error, err error) {
 		if old := set.named(b.Name); old == nil || !reflect.DeepEqual(old.config, b) || old.deps != e.deps || !isWorking(old.hook.Status()) {
 			o, err := set.optionsOf(&b)
 			if err != nil {
-				errs = append(errs, next.Blame(config.Element("bridges", i)+"."+b.Target(), err))
+				errs = append(errs, next.KeyError(config.Element("bridges", i)+"."+b.Target(), err))
 			}
 			e.options = &o
 		}

@@ -101,7 +101,7 @@ func annotateRuleError(cfg *config.Config, number int, err error) error {
 	if m, ok := errors.AsType[*rules.Mistake](err); ok {
 		key, err = key+"."+m.Option, m.Err
 	}
-	return cfg.Blame(key, err)
+	return cfg.KeyError(key, err)
 }
 
 // bridgesOf returns the bridges that a rule forwards to.

@@ -43,9 +43,9 @@ func (ss *Sources) Prepare(next *config.Config) (apply func() error, err error) 
 			path := config.Element("sources", i)
 			e.options = &source.Options{Name: s.Name, Topic: s.Publish, Within: s.Within, Payload: s.Payload, QoS: s.QoS, Retain: s.Retain, Logger: ss.log}
 			if e.options.Origin, err = newOrigin(&s, ss.log.With("source", s.Name)); err != nil {
-				errs = append(errs, next.Blame(path+"."+s.Kind(), err))
+				errs = append(errs, next.KeyError(path+"."+s.Kind(), err))
 			} else if err := e.options.Check(); err != nil {
-				errs = append(errs, next.Blame(path, err))
+				errs = append(errs, next.KeyError(path, err))
 			}
 		}
 		entries = append(entries, e)

@@ -62,10 +62,10 @@ func webhookOptions(cfg *config.Config, log *slog.Logger) ([]webhook.Options, er
 		}
 		var err error
 		if o.Secret, err = w.Secret.Reveal(); err != nil {
-			errs = append(errs, cfg.Blame(config.Element("webhooks", i)+".secret_file", err))
+			errs = append(errs, cfg.KeyError(config.Element("webhooks", i)+".secret_file", err))
 		}
 		if o.Header, err = config.HeaderOf(w.Header); err != nil {
-			errs = append(errs, cfg.Blame(config.Element("webhooks", i)+".header", err))
+			errs = append(errs, cfg.KeyError(config.Element("webhooks", i)+".header", err))
 		}
 		o.Header = withMember(o.Header, cfg.Members.Name)
 		all = append(all, o)

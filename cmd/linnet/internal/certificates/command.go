@@ -64,9 +64,9 @@ later. No file is ever overwritten.`,
 	return cmd
 }
 
-// MakeServer creates a certificate for the hosts of a server, and a CA that signs it if there is none, as the
+// CreateForServer creates a certificate for the hosts of a server, and a CA that signs it if there is none, as the
 // command does. It is valid for 825 days, the most that Apple devices allow: https://support.apple.com/103769
-func MakeServer(std cli.Streams, dir string, hosts []string) error {
+func CreateForServer(std cli.Streams, dir string, hosts []string) error {
 	f := certsFlags{dir: dir, hosts: hosts, days: 824} // plus one hour, see issue
 	return f.run(std)
 }

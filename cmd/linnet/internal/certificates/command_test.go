@@ -16,7 +16,7 @@ import (
 func TestServerForTelephones(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := MakeServer(cli.Streams{Out: io.Discard}, dir, []string{"192.0.2.7", "box.local"}); err != nil {
+	if err := CreateForServer(cli.Streams{Out: io.Discard}, dir, []string{"192.0.2.7", "box.local"}); err != nil {
 		t.Fatal(err)
 	}
 	cert := pemfile.Certificates(filepath.Join(dir, "server.pem"))[0]

@@ -13,8 +13,8 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Soon is how long before a certificate expires the warnings begin.
-const Soon = 30 * 24 * time.Hour
+// ExpiryWarningPeriod is how long before a certificate expires the warnings begin.
+const ExpiryWarningPeriod = 30 * 24 * time.Hour
 
 // Watch warns of certificates that expire soon, now and once a day, until stop is called.
 func (s Set) Watch(log *slog.Logger) (stop func()) {
@@ -49,7 +49,7 @@ func (s Set) warn(log *slog.Logger) {
 			switch {
 			case left <= 0:
 				log.Warn("the certificate has expired, clients refuse it: replace it; no restart is needed", facts...)
-			case left < Soon:
+			case left < ExpiryWarningPeriod:
 				log.Warn("the certificate expires soon: replace it; no restart is needed", facts...)
 			}
 		}
@@ -95,7 +95,7 @@ func (s Set) Alarms() (all []rest.Alarm) {
 	for listener, certs := range s {
 		end := certs.expires()
 		left := time.Until(end)
-		if left >= Soon {
+		if left >= ExpiryWarningPeriod {
 			continue
 		}
 		alarm := rest.Alarm{
@@ -110,9 +110,9 @@ func (s Set) Alarms() (all []rest.Alarm) {
 	return all
 }
 
-// Ends returns the earliest expiry of the configured listeners' certificates, the zero time if
+// EarliestExpiry returns the earliest expiry of the configured listeners' certificates, the zero time if
 // none can be read.
-func Ends(cfg *config.Config) (first time.Time) {
+func EarliestExpiry(cfg *config.Config) (first time.Time) {
 	for _, l := range append(slices.Clone(cfg.Listeners), cfg.Admin.Listener()) {
 		if !l.Secure() {
 			continue

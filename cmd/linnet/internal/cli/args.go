@@ -28,8 +28,8 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// HostAlone refuses a --host value that is more than a host.
-func HostAlone(host string) error {
+// CheckHostFlag refuses a --host value that is more than a host.
+func CheckHostFlag(host string) error {
 	if strings.Contains(host, "://") {
 		return Usagef("flag --host: %q is a URL: give its host alone, and the port with --port", host)
 	}

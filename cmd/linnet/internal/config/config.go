@@ -71,13 +71,13 @@ type Access struct {
 	Order             Order
 }
 
-// KnowsUsers reports whether files, databases or certificates define users, so that a user name must be
+// DefinesUsers reports whether files, databases or certificates define users, so that a user name must be
 // authenticated.
-func (c *Config) KnowsUsers() bool {
+func (c *Config) DefinesUsers() bool {
 	if slices.Contains(c.Access.Order.Users, None) {
-		return c.KnowsCertificates()
+		return c.HasCertificateUsers()
 	}
-	return len(c.UserFiles()) > 0 || len(c.Access.Databases()) > 0 || c.KnowsCertificates()
+	return len(c.UserFiles()) > 0 || len(c.Access.Databases()) > 0 || c.HasCertificateUsers()
 }
 
 // UserFiles returns the files that define users, without duplicates.
@@ -91,8 +91,8 @@ func (c *Config) UserFiles() []string {
 	return slices.DeleteFunc(files, func(f string) bool { return f == "" })
 }
 
-// KnowsCertificates reports whether a listener takes user names from client certificates.
-func (c *Config) KnowsCertificates() bool {
+// HasCertificateUsers reports whether a listener takes user names from client certificates.
+func (c *Config) HasCertificateUsers() bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS.Identity != "" })
 }
 

@@ -104,7 +104,7 @@ func NewListener(id, protocol, address string) Listener {
 
 // complete fills in the defaults that depend on the protocol.
 func (l *Listener) complete() {
-	l.Address = cmp.Or(l.Address, l.Speaks().address)
+	l.Address = cmp.Or(l.Address, l.ProtocolInfo().address)
 	if l.IsWebSocket() {
 		l.Path = cmp.Or(l.Path, DefaultWSPath)
 	}
@@ -191,5 +191,5 @@ func (l *Listener) UnixPermissions() (os.FileMode, error) {
 // IsOptional reports whether a listener exists only by default, so that another program may
 // be using its address.
 func (c *Config) IsOptional(l *Listener) bool {
-	return l.Protocol == WebSocket && !c.AskedFor(l.ID) || l.ID == AdminID && l.Address == DefaultAdmin
+	return l.Protocol == WebSocket && !c.ListenerRequested(l.ID) || l.ID == AdminID && l.Address == DefaultAdmin
 }

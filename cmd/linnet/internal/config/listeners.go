@@ -46,13 +46,13 @@ func (c *Config) Remove(id string) {
 	c.Listeners = slices.DeleteFunc(c.Listeners, func(l Listener) bool { return l.ID == id })
 }
 
-// AskFor records that the listener with an ID was requested explicitly.
-func (c *Config) AskFor(id string) { c.positions["listener "+id] = Place{} }
+// RequestListener records that the listener with an ID was requested explicitly.
+func (c *Config) RequestListener(id string) { c.positions["listener "+id] = Place{} }
 
-// AskedFor reports whether the listener was requested explicitly, or the file
+// ListenerRequested reports whether the listener was requested explicitly, or the file
 // or the environment configures any listeners. Otherwise it exists only by
 // default.
-func (c *Config) AskedFor(id string) bool {
+func (c *Config) ListenerRequested(id string) bool {
 	for path := range c.positions {
 		if strings.HasPrefix(path, "listeners") || path == "listener "+id {
 			return true
@@ -73,7 +73,7 @@ func (c *Config) CompleteListeners() {
 		if l.ID != "" {
 			continue
 		}
-		first := l.Speaks().id
+		first := l.ProtocolInfo().id
 		l.ID = first
 		for n := 2; taken[l.ID]; n++ {
 			l.ID = first + "-" + strconv.Itoa(n)
@@ -110,7 +110,7 @@ func (c *Config) ClientIDsAt(l *Listener) string { return cmp.Or(l.ClientIDs, c.
 // AnonymousAt is the rule of a listener: its own, or the general one.
 func (c *Config) AnonymousAt(l *Listener) string {
 	general := Loopback
-	if c.KnowsUsers() {
+	if c.DefinesUsers() {
 		general = Nobody
 	}
 	return cmp.Or(l.Anonymous, c.Access.Anonymous, general)

@@ -42,8 +42,8 @@ var protocols = []Protocol{
 	{Sources, "posts to sources", "http", "sources", "0.0.0.0:8090"},
 }
 
-// Speaks returns what is known of the listener's protocol; the zero value if it is unknown.
-func (l *Listener) Speaks() Protocol {
+// ProtocolInfo returns what is known of the listener's protocol; the zero value if it is unknown.
+func (l *Listener) ProtocolInfo() Protocol {
 	i := slices.IndexFunc(protocols, func(p Protocol) bool { return p.Name == l.Protocol })
 	if i < 0 {
 		return Protocol{}

@@ -103,8 +103,8 @@ func (c *Config) positionOf(path string) Place {
 	return at
 }
 
-// Blame adds to an error the key whose value is the cause, and where it was given.
-func (c *Config) Blame(key string, err error) error {
+// KeyError adds to an error the key whose value is the cause, and where it was given.
+func (c *Config) KeyError(key string, err error) error {
 	if at := c.positionOf(key).String(); at != "" {
 		key = at + ": " + key
 	}

@@ -27,7 +27,7 @@ const (
 // Announce lets local commands find the management API that listens at an address, and returns its URL.
 // certificate is the file of the certificate that it presents, "" without TLS.
 func Announce(dir, address, certificate string) (url string, err error) {
-	here, _ := loopback.Reach(address)
+	here, _ := loopback.DialAddress(address)
 	if url = "http://" + here; certificate != "" {
 		url = "https://" + here
 	}

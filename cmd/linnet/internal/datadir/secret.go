@@ -33,10 +33,10 @@ func Secret(dir string) (secret string, created bool, err error) {
 	return secret, false, nil
 }
 
-// Tighten makes the credentials files that the program created readable by their owner only. Their
+// RestrictPermissions makes the credentials files that the program created readable by their owner only. Their
 // modes can change through nobody's fault: Kubernetes lets the group of a pod (fsGroup) read and
 // write each file of a volume at each mount. The error names the files that others can still read.
-func Tighten(dir string) error {
+func RestrictPermissions(dir string) error {
 	if filepath.Separator != '/' {
 		return nil // Windows has no modes
 	}

@@ -52,7 +52,7 @@ func TestAdminSecret(t *testing.T) {
 func TestTighten(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := Tighten(dir); err != nil {
+	if err := RestrictPermissions(dir); err != nil {
 		t.Errorf("without files: %v", err)
 	}
 	for _, name := range []string{SecretFile, KeysFile} {
@@ -64,7 +64,7 @@ func TestTighten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := Tighten(dir); err != nil {
+	if err := RestrictPermissions(dir); err != nil {
 		t.Error(err)
 	}
 	for _, name := range []string{SecretFile, KeysFile} {

@@ -213,7 +213,7 @@ func (s *Set) reportProblems(own *report, n *peerState) []problem {
 }
 
 func expiring(end time.Time) []problem {
-	if end.IsZero() || time.Until(end) >= certificates.Soon {
+	if end.IsZero() || time.Until(end) >= certificates.ExpiryWarningPeriod {
 		return nil
 	}
 	return []problem{{alarm: "member_certificate", text: "its certificate ends on " + end.Format(time.DateOnly), help: "replace its two files; no restart is needed", lasting: true}}

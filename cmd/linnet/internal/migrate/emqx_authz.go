@@ -187,7 +187,7 @@ func (im *emqxImporter) superusers() string {
 	if len(names) == 0 {
 		return ""
 	}
-	if im.authn.order[0] != "password_file" || im.Config.KnowsCertificates() {
+	if im.authn.order[0] != "password_file" || im.Config.HasCertificateUsers() {
 		im.skipImportant("%d superusers, such as %q, are ordinary users: a client that is admitted in another way could have such a name. Give them rules in the acl_file.", len(names), names[0])
 		return ""
 	}

@@ -223,7 +223,7 @@ func (im *emqxImporter) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Q
 	k.Brokers, k.Topic = splitList(a.connector.Get("bootstrap_hosts")), arguments.viaProperties("topic", p.Get("topic").Text(""))
 	arguments["payload"] = p.Get("message.value").Text(emqxsql.Whole)
 	switch key := p.Get("message.key").Text("${.clientid}"); {
-	case (key == "${.clientid}" || key == "${clientid}") && q.Keeps("clientid"):
+	case (key == "${.clientid}" || key == "${clientid}") && q.SelectsField("clientid"):
 		k.Key = "${client_id}"
 	case key == "":
 		k.Key = "${properties.no_key}" // an empty key would mean the default

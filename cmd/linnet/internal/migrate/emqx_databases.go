@@ -174,7 +174,7 @@ func (im *emqxImporter) sqlAuthorizer(kind string, n *hocon.Node) (err error) {
 		im.note("access."+kind+".users_query", "This database has only rights. The query gives every client a row, and admits nobody.")
 	case s.URL != address:
 		return errors.New("users and rights must be in the same database, with the same login")
-	case len(im.authn.order) > 1 || im.Config.KnowsCertificates() || slices.ContainsFunc(im.Config.Listeners, func(l config.Listener) bool { return l.Anonymous == config.Everybody }):
+	case len(im.authn.order) > 1 || im.Config.HasCertificateUsers() || slices.ContainsFunc(im.Config.Listeners, func(l config.Listener) bool { return l.Anonymous == config.Everybody }):
 		return fmt.Errorf("%w: its rules apply only to users who are in its table of users", errPartialImport)
 	}
 	return nil

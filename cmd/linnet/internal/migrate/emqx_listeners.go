@@ -315,7 +315,7 @@ func (im *emqxImporter) setAnonymous(l *emqxListener) {
 	default:
 		l.Anonymous = config.Everybody
 		im.authn.open = append(im.authn.open, l.ID)
-		if l.TLS.Identity == "" && (len(im.authn.order) > 0 || im.Config.KnowsCertificates()) {
+		if l.TLS.Identity == "" && (len(im.authn.order) > 0 || im.Config.HasCertificateUsers()) {
 			l.IgnoreUsers, l.ClientIDs = true, ""
 			im.note(l.path+".ignore_users", "Nobody checks user names here, so rules about them do not apply. In EMQX they do.")
 		}

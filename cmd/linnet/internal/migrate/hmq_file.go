@@ -40,7 +40,7 @@ type hmqFile struct {
 // parseHMQ reads the text of an hmq file, in JSON. It is strict: an unknown key, a duplicate key and a value
 // of the wrong type are errors that name file, line and key.
 func parseHMQ(name string, text []byte) (h hmqFile, err error) {
-	f := &jsonFile{name: name, text: textfile.Unmark(text)}
+	f := &jsonFile{name: name, text: textfile.StripBOM(text)}
 	members, err := f.object(0, f.text, "", hmqKeys)
 	if err != nil {
 		return h, err

@@ -76,7 +76,7 @@ func (im *importer) applyEnvironment(err error, environ []string) (*config.Confi
 		return nil, err
 	}
 	for i := range im.Config.Listeners {
-		im.Config.AskFor(im.Config.Listeners[i].ID)
+		im.Config.RequestListener(im.Config.Listeners[i].ID)
 	}
 	return im.Config, nil
 }

@@ -59,7 +59,7 @@ func TestLoadAsksForListeners(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !c.AskedFor("websocket") {
+		if !c.ListenerRequested("websocket") {
 			t.Errorf("nobody asked for the listener of %s", text)
 		}
 	}

@@ -208,7 +208,7 @@ func (m *mosquittoFile) hoistAnonymous() {
 		if !l.IgnoreUsers {
 			m.noteAnonymous(path, l.Anonymous)
 		}
-		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" && c.KnowsUsers() {
+		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" && c.DefinesUsers() {
 			if l.ClientIDs != "" {
 				m.im.closeListener(l, path, l.Address, restriction("use_username_as_clientid where nobody has to log in", "users"))
 				continue
@@ -216,11 +216,11 @@ func (m *mosquittoFile) hoistAnonymous() {
 			l.IgnoreUsers = true
 			m.im.note(path+".ignore_users", "Mosquitto asks nobody for a password here. A user name that nothing proves is no user's of another listener.")
 		}
-		if l.ACLFile != "" && !c.KnowsUsers() {
+		if l.ACLFile != "" && !c.DefinesUsers() {
 			m.im.note(path+".acl_file", "A user name proves nothing without access.password_file.")
 		}
 	}
-	if c.Access.ACLFile != "" && !c.KnowsUsers() {
+	if c.Access.ACLFile != "" && !c.DefinesUsers() {
 		m.im.note("access.acl_file", "A user name proves nothing without access.password_file.")
 	}
 }

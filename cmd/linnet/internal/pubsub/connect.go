@@ -167,7 +167,7 @@ func (f *connectFlags) will(o *client.Options, flags *pflag.FlagSet) error {
 // target sets the URL and the TLS configuration, checks that a password has a user name, and returns the
 // URL's topic.
 func (f *connectFlags) target(o *client.Options) (topic string, err error) {
-	if err := cli.HostAlone(f.host); err != nil {
+	if err := cli.CheckHostFlag(f.host); err != nil {
 		return "", err
 	}
 	secure := f.useTLS || f.cafile != "" || f.cert != "" || f.insecure

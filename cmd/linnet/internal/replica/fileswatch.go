@@ -64,7 +64,7 @@ func (c *Files) poll(cfg func() *config.Config, check func(*config.Config) error
 	var unfit error
 	var watch *filewatch.Watcher
 	pollOnce := func() {
-		now, changed := cfg(), watch != nil && watch.Look()
+		now, changed := cfg(), watch != nil && watch.CheckNow()
 		if now != known {
 			files := now.Files()
 			for _, f := range c.files {
@@ -74,7 +74,7 @@ func (c *Files) poll(cfg func() *config.Config, check func(*config.Config) error
 		}
 		if changed {
 			c.node.SetSettings(now.SharedSettings())
-			c.node.SetExpiry(certificates.Ends(now))
+			c.node.SetExpiry(certificates.EarliestExpiry(now))
 		}
 		if do(changed) || unfit != nil {
 			unfit = check(now)

@@ -97,7 +97,7 @@ func (s *followerAPI) ensureLocalAPI() error {
 			return err
 		}
 	}
-	if s.logins != nil && !s.logins.Look() {
+	if s.logins != nil && !s.logins.CheckNow() {
 		return nil
 	}
 	s.logins = nil

@@ -141,7 +141,7 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 		if time.Until(end) <= 0 {
 			does = "expired"
 		}
-		say(!end.IsZero() && time.Until(end) < certificates.Soon,
+		say(!end.IsZero() && time.Until(end) < certificates.ExpiryWarningPeriod,
 			"its certificate for %s %s on %s: replace it; no restart is needed", whom, does, end.UTC().Format(time.DateOnly))
 	}
 	expires("the other machines", m.Expires)

@@ -86,7 +86,9 @@ func TestClusterProblems(t *testing.T) {
 			s.Leader, b.Unfit = b.Address, "no users"
 		}, "leads", 0, []string{"if one more", "b:1: it serves, but could not after a restart: no users"}},
 		{
-			"certificate for clients", func(_ *cluster.Status, b *cluster.Machine) { b.Clients = time.Now().Add(certificates.Soon / 2) }, "follows", 1,
+			"certificate for clients", func(_ *cluster.Status, b *cluster.Machine) {
+				b.Clients = time.Now().Add(certificates.ExpiryWarningPeriod / 2)
+			}, "follows", 1,
 			[]string{"b:1: its certificate for clients expires on 2"},
 		},
 		{
@@ -94,7 +96,9 @@ func TestClusterProblems(t *testing.T) {
 			[]string{"b:1: its clock differs by 3s from that of a:1"},
 		},
 		{
-			"certificate", func(_ *cluster.Status, b *cluster.Machine) { b.Expires = time.Now().Add(certificates.Soon / 2) }, "follows", 1,
+			"certificate", func(_ *cluster.Status, b *cluster.Machine) {
+				b.Expires = time.Now().Add(certificates.ExpiryWarningPeriod / 2)
+			}, "follows", 1,
 			[]string{"b:1: its certificate for the other machines expires on 2"},
 		},
 		{

@@ -46,12 +46,12 @@ func summarize(cfg *config.Config, srv *mqtt.Server) summary {
 		if c == nil {
 			continue // not from any configuration
 		}
-		address, everywhere := loopback.Reach(l.Address())
+		address, everywhere := loopback.DialAddress(l.Address())
 		path := c.Path
 		if path == "*" {
 			path = config.DefaultWSPath // as good as any
 		}
-		speaks := c.Speaks()
+		speaks := c.ProtocolInfo()
 		url := speaks.Scheme + "://" + address + path
 		s.urls = append(s.urls, url)
 		if everywhere {
@@ -82,7 +82,7 @@ func acceptsLocalTools(cfg *config.Config, l *config.Listener) bool {
 	case l.Protocol == config.TCP, l.Protocol == config.Unix:
 		return true
 	case l.Protocol == config.WebSocket:
-		return cfg.AnonymousAt(l) != config.Loopback || access.SeenAt(l, here).Local
+		return cfg.AnonymousAt(l) != config.Loopback || access.RemoteAtListener(l, here).Local
 	}
 	return false
 }
@@ -105,9 +105,9 @@ func (s *summary) describeAccess(cfg *config.Config) {
 		}
 	}
 	switch {
-	case cfg.KnowsUsers() && len(s.open) == 0 && !local:
+	case cfg.DefinesUsers() && len(s.open) == 0 && !local:
 		known := append(cfg.UserFiles(), cfg.Access.Databases()...)
-		if cfg.KnowsCertificates() {
+		if cfg.HasCertificateUsers() {
 			known = append(known, "certificates")
 		}
 		s.access = "users of " + strings.Join(known, " and ")
@@ -132,7 +132,7 @@ func connectArgs(protocol, address, path string) string {
 	if protocol == config.Unix {
 		return " -L unix://" + address
 	}
-	address, _ = loopback.Reach(address)
+	address, _ = loopback.DialAddress(address)
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return ""

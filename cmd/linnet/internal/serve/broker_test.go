@@ -54,7 +54,7 @@ func TestTakenPortOfWebSocket(t *testing.T) {
 		cfg := config.Default()
 		cfg.Listeners[0].Address, cfg.Listeners[1].Address = "127.0.0.1:0", taken.Addr().String()
 		if asked {
-			cfg.AskFor(cfg.Listeners[1].ID)
+			cfg.RequestListener(cfg.Listeners[1].ID)
 		}
 		b, err := newBroker(cfg, slog.New(slog.DiscardHandler), nil)
 		if (err != nil) != asked {

@@ -164,7 +164,7 @@ func (c *checker) webhooks(cfg *config.Config) {
 // names warns about ACLs for user names that nothing authenticates.
 func (c *checker) names(cfg *config.Config) {
 	warn := func(key, file string) {
-		if file != "" && !cfg.KnowsUsers() {
+		if file != "" && !cfg.DefinesUsers() {
 			c.warn(key, "any client can give a user name that has rights there, since nothing proves it: add access.password_file, or another source of users")
 		}
 	}
@@ -373,7 +373,7 @@ func (c *checker) dates(key, file string, all []*x509.Certificate) {
 			c.fail(key, fmt.Errorf("%s: the certificate of %s expired on %s: renew it", file, name, end.Format(time.DateOnly)))
 		case c.now.Before(cert.NotBefore):
 			c.fail(key, fmt.Errorf("%s: the certificate of %s is not valid before %s: look at the clock, or wait", file, name, cert.NotBefore.Format(time.DateOnly)))
-		case end.Sub(c.now) < certificates.Soon:
+		case end.Sub(c.now) < certificates.ExpiryWarningPeriod:
 			c.warn(key, "%s: the certificate of %s expires on %s", file, name, end.Format(time.DateOnly))
 		}
 	}

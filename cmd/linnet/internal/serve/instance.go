@@ -91,7 +91,7 @@ func (in *instance) openLogAndDataDir() (err error) {
 		return err
 	}
 	in.onClose(data.Close)
-	if err := datadir.Tighten(in.config.DataDir); err != nil {
+	if err := datadir.RestrictPermissions(in.config.DataDir); err != nil {
 		in.log.Warn("others may read the logins of the management api: give the files to the user of the broker, with mode 600", "err", err)
 	}
 	stopProfile, err := startProfile(&in.config.Profile)

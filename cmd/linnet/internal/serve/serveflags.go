@@ -79,7 +79,7 @@ func (f *serveFlags) config(flags *pflag.FlagSet, environ []string) (*config.Con
 	if err != nil {
 		return nil, err
 	}
-	if err := cli.HostAlone(f.host); err != nil {
+	if err := cli.CheckHostFlag(f.host); err != nil {
 		return nil, err
 	}
 	if flags.Changed("host") {
@@ -173,7 +173,7 @@ func (f *serveFlags) listen(cfg *config.Config, flag, value string, l config.Lis
 	}
 	l.Address = address
 	cfg.Put(l)
-	cfg.AskFor(l.ID)
+	cfg.RequestListener(l.ID)
 	return nil
 }
 

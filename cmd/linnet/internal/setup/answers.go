@@ -58,9 +58,9 @@ func (s *setup) ask(given func(flag string) bool) error {
 	password, err := []byte(nil), error(nil)
 	switch {
 	case s.passwordFile != "":
-		password, err = access.PasswordIn(s.passwordFile)
+		password, err = access.ReadPasswordFile(s.passwordFile)
 	case interactive:
-		password, err = access.AskNew(s.std, in, "Password of "+s.user+", not shown [one is made]: ")
+		password, err = access.PromptNewPassword(s.std, in, "Password of "+s.user+", not shown [one is made]: ")
 	}
 	s.password = string(password)
 	return err

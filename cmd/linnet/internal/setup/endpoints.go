@@ -116,10 +116,10 @@ func (e *endpoints) missing() string {
 	}
 	certificate := fmt.Sprintf("tls: {cert_file: %s, key_file: %s}}   # linnet certs --dir %s --host %s makes them",
 		config.Quote(e.dir+"/server.pem"), config.Quote(e.dir+"/server.key"), shellQuote(e.dir), e.host)
-	if !e.cfg.KnowsUsers() {
+	if !e.cfg.DefinesUsers() {
 		lack("users", "access", "  password_file: "+config.Quote(e.users)+"   # linnet passwd add "+shellQuote(e.users)+" NAME")
 	}
-	if !e.cfg.AskedFor("") {
+	if !e.cfg.ListenerRequested("") {
 		var defaults []string
 		for _, l := range e.cfg.Listeners {
 			defaults = append(defaults, fmt.Sprintf("  - {protocol: %s, address: %q}", l.Protocol, l.Address))

@@ -120,7 +120,7 @@ func (s *setup) makeCertificate() error {
 		}
 		return nil
 	}
-	return certificates.MakeServer(s.std, dir, localHostNames(cmp.Or(s.host, localHostName())))
+	return certificates.CreateForServer(s.std, dir, localHostNames(cmp.Or(s.host, localHostName())))
 }
 
 // makeUser adds the first user, unless the file already has that name. It returns the password to show in the

@@ -19,7 +19,7 @@ const (
 func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 	current := stateFunc(cfg.Engine, store)
 	return func() []rest.Alarm {
-		if trouble := Trouble(store); trouble != nil { // reading the statistics of a hung disk would block
+		if trouble := WriteProblems(store); trouble != nil { // reading the statistics of a hung disk would block
 			return []rest.Alarm{{
 				Name: "store_down", Critical: true, Text: strings.Join(trouble, "; "),
 				Help: "it is tried again by itself; the system's log says what is wrong with the disk",
@@ -40,7 +40,7 @@ func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 
 // notReady returns why the broker should not receive clients: it could store nothing for them.
 func notReady(store mqtt.Store) []string {
-	why := Trouble(store)
+	why := WriteProblems(store)
 	if s, ok := store.(*storage.Store); ok && why == nil && s.Full() {
 		why = []string{fullText}
 	}

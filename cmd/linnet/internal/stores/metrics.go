@@ -61,7 +61,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	count := func(name string, v uint64) {
 		out <- prometheus.MustNewConstMetric(c.descs[name], prometheus.CounterValue, float64(v))
 	}
-	gauge("up", boolToFloat(Trouble(c.store) == nil))
+	gauge("up", boolToFloat(WriteProblems(c.store) == nil))
 	gauge("full", boolToFloat(st.Full))
 	gauge("synced", boolToFloat(st.Durability == kv.Disk))
 	gauge("pending_bytes", float64(n.Pending))

@@ -34,7 +34,7 @@ func TestStoreMetrics(t *testing.T) {
 	if err := srv.Publish("kept", []byte("x"), true, 1); err != nil {
 		t.Fatal(err)
 	}
-	if trouble := Trouble(store); trouble != nil {
+	if trouble := WriteProblems(store); trouble != nil {
 		t.Errorf("trouble %q", trouble)
 	}
 	lines := scrape(page)
@@ -49,7 +49,7 @@ func TestStoreMetrics(t *testing.T) {
 	if err := srv.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if Collectors(nil) != nil || Trouble(nil) != nil {
+	if Collectors(nil) != nil || WriteProblems(nil) != nil {
 		t.Error("no store has figures")
 	}
 }
@@ -79,16 +79,16 @@ func TestHangingDisk(t *testing.T) {
 		tx.Retain(&mqtt.StoredBody{Topic: "t"})
 		tx.Commit(mqtt.StoreSynced, nil)
 		<-time.After(time.Second) // on the test's clock
-		if trouble := Trouble(store); trouble != nil {
+		if trouble := WriteProblems(store); trouble != nil {
 			t.Errorf("after a second: %q", trouble)
 		}
 		<-time.After(time.Minute)
-		if trouble := Trouble(store); len(trouble) != 1 || !strings.Contains(trouble[0], "a write has taken 1m1s") {
+		if trouble := WriteProblems(store); len(trouble) != 1 || !strings.Contains(trouble[0], "a write has taken 1m1s") {
 			t.Errorf("after a minute: %q", trouble)
 		}
 		close(d.write)
 		synctest.Wait()
-		if trouble := Trouble(store); trouble != nil {
+		if trouble := WriteProblems(store); trouble != nil {
 			t.Errorf("when it goes on: %q", trouble)
 		}
 		if err := store.Close(); err != nil {

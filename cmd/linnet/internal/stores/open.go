@@ -96,8 +96,8 @@ func opener(cfg *config.Store, dir string, log *slog.Logger) (open func() (kv.KV
 // seconds.
 const diskHangThreshold = 5 * time.Second
 
-// Trouble returns the reasons why a store is not accepting writes.
-func Trouble(s mqtt.Store) []string {
+// WriteProblems returns the reasons why a store is not accepting writes.
+func WriteProblems(s mqtt.Store) []string {
 	if s == nil {
 		return nil
 	}

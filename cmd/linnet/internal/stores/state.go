@@ -22,7 +22,7 @@ func stateFunc(engine string, store mqtt.Store) func() rest.StoreState {
 		return nil
 	}
 	return func() rest.StoreState {
-		st, trouble := s.Stats(), Trouble(s)
+		st, trouble := s.Stats(), WriteProblems(s)
 		n := &st.Committer
 		return rest.StoreState{
 			Engine: engine, Up: trouble == nil, Full: st.Full, Synced: st.Durability == kv.Disk,

@@ -74,7 +74,7 @@ func (s *Set) Prepare(cfg *config.Config) (apply func(), err error) {
 			t.loadErr.Store(new(fmt.Errorf("table %s is not read yet: its database has not answered", c.Name)))
 		}
 		if next[c.Name] = t; err != nil {
-			errs = append(errs, cfg.Blame(config.Element("tables", i)+key, err))
+			errs = append(errs, cfg.KeyError(config.Element("tables", i)+key, err))
 		}
 	}
 	return func() { s.replace(next) }, errors.Join(errs...)
@@ -127,7 +127,7 @@ func (s *Set) watch(ctx context.Context, t *table) {
 	if t.watcher != nil {
 		for retry.Wait(ctx.Done(), filewatch.Every) {
 			if t.watcher.Settled(time.Time{}) {
-				t.watcher.Known()
+				t.watcher.SetBaseline()
 				s.refresh(ctx, t)
 			}
 		}

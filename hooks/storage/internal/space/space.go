@@ -139,8 +139,8 @@ func (g *Guard) requestReclaim() {
 	}
 }
 
-// Room returns kv.ErrNoSpace if the disk of a directory has fewer free bytes than needed.
-func Room(dir string, needed uint64) error {
+// CheckFree returns kv.ErrNoSpace if the disk of a directory has fewer free bytes than needed.
+func CheckFree(dir string, needed uint64) error {
 	free, err := Free(dir)
 	if err != nil || free >= needed {
 		return nil // no directory yet, or free space unknown: leave it to the writes to fail
