@@ -85,7 +85,7 @@ type Members struct {
 	localFilters *interest.Local
 	peerFilters  interest.Remote
 	retained     *retainsync.Replica
-	migration    *migration.Coordinator
+	coordinator  *migration.Coordinator // moves and merges sessions between members
 	dedupSets    dedupSets
 	suspension   suspensionDetector
 
@@ -99,13 +99,13 @@ type Members struct {
 
 // peer is the local state for another member. It exists whether or not the link is up.
 type peer struct {
-	members  *Members
-	name     string
-	session  *session        // queues the messages for the peer; set, like bit, before the peer is added to Members.peers
-	bit      uint32          // represents the peer in bit sets
-	linkSlot chan struct{}   // semaphore, held while a link is served
-	filters  *interest.Peer  // set with session
-	merges   *migration.Peer // set when the peer is configured
+	members       *Members
+	name          string
+	session       *session        // queues the messages for the peer; set, like bit, before the peer is added to Members.peers
+	bit           uint32          // represents the peer in bit sets
+	linkSlot      chan struct{}   // semaphore, held while a link is served
+	filters       *interest.Peer  // set with session
+	migrationPeer *migration.Peer // the coordinator's state for this peer; set when the peer is configured
 
 	lease            atomic.Pointer[interest.Lease] // nil while the peer's filters are unknown
 	queueLen         atomic.Int64                   // length of the session's queue, readable without its lock
@@ -154,7 +154,7 @@ func newMembers(s *Server, o *MembersOptions) (*Members, error) {
 		byName: make(map[string]*peer), localFilters: interest.NewLocal(s.clock),
 	}
 	m.retained = retainsync.New(retainedHost{m})
-	m.migration = migration.New(migration.Config{
+	m.coordinator = migration.New(migration.Config{
 		Name: o.Name, Host: migrationHost{m}, Clock: s.clock, Stored: s.options.Store != nil, OpenToAnyUser: s.options.SessionsOpenToAnyUser,
 		Log: s.log, MayLog: s.limitedInfo.allows, Go: s.spawn, Done: s.done,
 	})
@@ -222,7 +222,7 @@ func (m *Members) Add(name string) error {
 		return fmt.Errorf("add member %s: there may be %d members at most", name, MaximumMembers)
 	}
 	p := m.peerOf(MemberPrefix + name)
-	p.merges = m.migration.AddPeer(name, peerQueue{p})
+	p.migrationPeer = m.coordinator.AddPeer(name, peerQueue{p})
 	m.mu.Lock()
 	p.configured = true
 	m.mu.Unlock()
@@ -247,7 +247,7 @@ func (m *Members) Remove(name string) error {
 	delete(m.byName, name)
 	links := m.linkCount
 	m.mu.Unlock()
-	m.migration.RemovePeer(p.merges)
+	m.coordinator.RemovePeer(p.migrationPeer)
 	if !m.started {
 		return nil
 	}

@@ -44,28 +44,28 @@ func (in *inbound) claimSession(pk *packets.Connect) (*migration.Claim, error) {
 	if m.isAbandoned(c) {
 		return nil, errAbandoned
 	}
-	if m.migration.HasSession(c.clientID) {
+	if m.coordinator.HasSession(c.clientID) {
 		if !pk.CleanStart {
-			m.migration.AwaitInflightState(c.clientID)
+			m.coordinator.AwaitInflightState(c.clientID)
 		}
-		if m.migration.HasSession(c.clientID) { // otherwise it lost a conflict in the meantime
+		if m.coordinator.HasSession(c.clientID) { // otherwise it lost a conflict in the meantime
 			return nil, nil
 		}
 	}
-	x := m.migration.Claim(c.clientID)
-	m.migration.AwaitClaims(x)
+	x := m.coordinator.Claim(c.clientID)
+	m.coordinator.AwaitClaims(x)
 	in.claimed = x.Answers()
 	if owner := x.Owner(); owner != "" {
 		return x, &proxyError{owner, bytes.Clone(in.buf)}
 	}
-	m.migration.EndDraining(x)
+	m.coordinator.EndDraining(x)
 	return x, m.checkMayCreate(x, !pk.CleanStart, in.server.sessionExpiry(c, pk) > 0)
 }
 
 // checkMayCreate returns an error if a client whose claim found no session must not get a new one.
 func (m *Members) checkMayCreate(x *migration.Claim, resumes, durable bool) error {
 	switch {
-	case durable && m.migration.Leaving():
+	case durable && m.coordinator.Leaving():
 		return protocolErrorf(packets.ErrServerUnavailable, "this member is leaving: connect to another one")
 	case (durable || resumes) && !x.Answers().Complete() && m.refuseWhileDown.Load():
 		return protocolErrorf(packets.ErrServerUnavailable, "a member that may have the session of this client identifier is away")
@@ -76,7 +76,7 @@ func (m *Members) checkMayCreate(x *migration.Claim, resumes, durable bool) erro
 // releaseClaim drops a CONNECT's reference to a claim, which may be nil.
 func (in *inbound) releaseClaim(x *migration.Claim) {
 	if x != nil {
-		in.server.members.migration.Release(x)
+		in.server.members.coordinator.Release(x)
 	}
 }
 

@@ -127,7 +127,7 @@ func (s *session) openDedupSet(asTarget bool) *dedupSet {
 	}
 	m.dedupSets.add(s)
 	if asTarget {
-		x.IsTarget, x.barrier, x.quiescent, x.until = true, m.migration.LastBarrier(), false, 0
+		x.IsTarget, x.barrier, x.quiescent, x.until = true, m.coordinator.LastBarrier(), false, 0
 	}
 	return x
 }

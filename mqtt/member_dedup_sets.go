@@ -43,12 +43,12 @@ func (d *dedupSets) list() []*session {
 // server.
 func (m *Members) closeDedupSets() {
 	for m.server.wait(quiescenceInterval) {
-		quiescent, needed := m.migration.Quiescent(), false
+		quiescent, needed := m.coordinator.Quiescent(), false
 		for _, sess := range m.dedupSets.list() {
 			needed = sess.closeDedupSetIfDone(quiescent) || needed
 		}
 		if needed {
-			m.migration.CheckQuiescence()
+			m.coordinator.CheckQuiescence()
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (s *session) closeDedupSetIfDone(quiescent uint64) (needsCheck bool) {
 	m, x := s.server.members, s.dedup
 	switch x.quiescent = x.barrier < quiescent; {
 	case s.ended:
-	case m.migration.InConflict(s.clientID):
+	case m.coordinator.InConflict(s.clientID):
 		return false
 	case !x.IsTarget:
 	case !x.quiescent:

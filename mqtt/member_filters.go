@@ -152,7 +152,7 @@ func (l *link) renewLease() error {
 	if err != nil {
 		return err
 	}
-	l.migration.PingAnswered(sentAt)
+	l.migrationLink.PingAnswered(sentAt)
 	l.lease.Store(next)
 	if old == nil {
 		l.finishFilterSync()

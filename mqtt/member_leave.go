@@ -20,17 +20,17 @@ func (m *Members) Leave() error {
 	if len(*m.peers.Load()) == 0 {
 		return fmt.Errorf("leave: %w: there is no other one", ErrMemberAway)
 	}
-	if name := m.anyUnlinked(); name != "" && !m.migration.Leaving() {
+	if name := m.anyUnlinked(); name != "" && !m.coordinator.Leaving() {
 		return fmt.Errorf("leave: %w: wait until %s is linked, or remove it", ErrMemberAway, name)
 	}
-	m.migration.Leave()
+	m.coordinator.Leave()
 	return nil
 }
 
 // Leaving reports whether Leave was called and, if so, how many durable client sessions remain. It scans all
 // sessions.
 func (m *Members) Leaving() (leaving bool, sessions int) {
-	if !m.migration.Leaving() {
+	if !m.coordinator.Leaving() {
 		return false, 0
 	}
 	return true, len(migrationHost{m}.DurableSessions())

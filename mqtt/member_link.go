@@ -60,9 +60,9 @@ type link struct {
 	history    historyRequests
 	recv       receiveState // owned by the reader
 
-	pings      interest.Pings
-	advertiser *interest.Advertiser // set by up
-	migration  *migration.Link      // set by up
+	pings         interest.Pings
+	advertiser    *interest.Advertiser // set by up
+	migrationLink *migration.Link      // the coordinator's state for this link; set by up
 }
 
 func (p *peer) newLink(conn net.Conn) (*link, error) {
@@ -165,7 +165,7 @@ func (l *link) serve(dialed bool, ours, theirs linkproto.Hello) {
 func (l *link) up(hasFlags bool) {
 	m := l.members
 	l.advertiser = l.filters.LinkUp(l.wakeControlLoop)
-	l.migration = l.merges.LinkUp(migrationConn{l}, hasFlags)
+	l.migrationLink = l.migrationPeer.LinkUp(migrationConn{l}, hasFlags)
 	m.mu.Lock()
 	m.linkCount++
 	l.number = m.linkCount
@@ -191,9 +191,9 @@ func (l *link) down() {
 	l.passThrough.degraded = false
 	sess.unlock()
 	sess.detach(c, nil)
-	if l.migration != nil { // nil after a panic before up
+	if l.migrationLink != nil { // nil after a panic before up
 		l.advertiser.Close()
-		l.migration.Down()
+		l.migrationLink.Down()
 	}
 	reason := c.endingReason()
 	m.mu.Lock()
@@ -291,7 +291,7 @@ func (l *link) control(pk *packets.Publish) error {
 	case linkproto.TopicHistory:
 		l.handleHistory(body, flag)
 	default:
-		return l.migration.HandleControl(pk.Topic, flag, body)
+		return l.migrationLink.HandleControl(pk.Topic, flag, body)
 	}
 	return nil
 }
@@ -309,7 +309,7 @@ func (l *link) controlLoop() {
 	defer ticker.Stop()
 	l.ping()
 	for {
-		l.migration.SendPending()
+		l.migrationLink.SendPending()
 		l.advertise() // last, so that a PINGRESP follows everything that was known when its PINGREQ arrived
 		l.client.flush()
 		select {
@@ -338,7 +338,7 @@ func (l *link) checkHealth() {
 	default:
 		c.kill(errors.New("the store works again: a new link brings what could not be stored"))
 	}
-	l.migration.Tick(now)
+	l.migrationLink.Tick(now)
 	l.checkAcks(now)
 }
 

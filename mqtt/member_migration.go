@@ -38,7 +38,7 @@ func (m *Members) recordConflicts(c *Client, a *attachment, answers migration.An
 		ClientID: c.clientID, Owner: a.session.owner(), At: clock.Microseconds(c.connectedAt),
 		CleanStart: c.cleanStart, SessionPresent: a.present, Answers: answers,
 	}
-	m.migration.SessionOpened(connect, m.conflictWriter(changes), func() {
+	m.coordinator.SessionOpened(connect, m.conflictWriter(changes), func() {
 		a.session.enableDedup(false)
 		if !a.present {
 			migratingSession{a.session}.offsetPacketIDs()
@@ -49,7 +49,7 @@ func (m *Members) recordConflicts(c *Client, a *attachment, answers migration.An
 // recordUnsubscribe tells package migration about an UNSUBSCRIBE. m may be nil.
 func (m *Members) recordUnsubscribe(clientID string, filters []string, changes *storeChanges) {
 	if m != nil {
-		m.migration.Unsubscribed(clientID, filters, m.conflictWriter(changes))
+		m.coordinator.Unsubscribed(clientID, filters, m.conflictWriter(changes))
 	}
 }
 
@@ -57,7 +57,7 @@ func (m *Members) recordUnsubscribe(clientID string, filters []string, changes *
 // for that. m may be nil.
 func (m *Members) recordSessionEnd(c *Client) {
 	if m != nil && !c.cleanStart && !c.mayReturn() && !errors.Is(c.endingReason(), errSessionElsewhere) {
-		m.migration.SessionDiscarded(c.clientID, clock.Microseconds(c.connectedAt))
+		m.coordinator.SessionDiscarded(c.clientID, clock.Microseconds(c.connectedAt))
 	}
 }
 
@@ -76,7 +76,7 @@ func (m *Members) loadConflicts() {
 		m.server.log.Error("cannot read which sessions were made while a member was away: two members may keep one client identifier", "err", err)
 	}
 	for _, record := range records {
-		if sess := m.clientSession(m.migration.Load(record)); sess != nil {
+		if sess := m.clientSession(m.coordinator.Load(record)); sess != nil {
 			sess.enableDedup(false)
 		}
 	}
@@ -107,7 +107,7 @@ func (l *link) handleTransfer(in *inbound, pub *publication) {
 	if pub.topic != linkproto.TopicTransfer || x == nil {
 		return
 	}
-	forTarget, ended := l.migration.HandleRecord(x, in.now)
+	forTarget, ended := l.migrationLink.HandleRecord(x, in.now)
 	if !forTarget {
 		return
 	}
@@ -116,7 +116,7 @@ func (l *link) handleTransfer(in *inbound, pub *publication) {
 		if sess != nil {
 			migratingSession{sess}.importSubscriptions(x.Subscriptions, ended, in.changes(""))
 		}
-		l.migration.SubscriptionsArrived(x.ClientID)
+		l.migrationLink.SubscriptionsArrived(x.ClientID)
 	case sess == nil:
 		in.traffic.matched++
 		pub.countDropped(DropSessionEnded, nil)

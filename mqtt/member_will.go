@@ -63,7 +63,7 @@ func (m *Members) awaitsReports() bool {
 	if m.server.clock.Now()-wokeAt >= instant(m.server.options.WillRestartDelay) {
 		return false
 	}
-	return !m.migration.HasReportsSince(wokeAt)
+	return !m.coordinator.HasReportsSince(wokeAt)
 }
 
 // mayHaveMissedReturn reports whether the client of a connection may have returned at another member unnoticed. m may be nil.
@@ -141,21 +141,21 @@ func (m *Members) cancelReturned(clients []*Client) {
 	}
 	claims := make([]*migration.Claim, len(clients))
 	for i, c := range clients {
-		claims[i] = m.migration.Claim(c.clientID)
+		claims[i] = m.coordinator.Claim(c.clientID)
 	}
-	m.migration.AwaitClaims(claims...)
+	m.coordinator.AwaitClaims(claims...)
 	for i, c := range clients {
-		if m.migration.HasReturned(claims[i], c.username) {
+		if m.coordinator.HasReturned(claims[i], c.username) {
 			c.will.Store(nil)
 		}
-		m.migration.Release(claims[i])
+		m.coordinator.Release(claims[i])
 	}
 }
 
 func (h migrationHost) CancelWills(clientID, user string, before int64) (removed bool) {
 	s := h.server
 	isEarlier := func(c *Client) bool { // a merge may already have brought the Will of the reported connection itself
-		return h.migration.IsOpenTo(c.username, user) && clock.Microseconds(c.connectedAt) < before
+		return h.coordinator.IsOpenTo(c.username, user) && clock.Microseconds(c.connectedAt) < before
 	}
 	if sess := h.clientSession(clientID); sess != nil {
 		migratingSession{sess}.cancelWill(isEarlier)

@@ -159,7 +159,7 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 	}
 	p.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !p.client.isCollector
 	if p.server.members != nil && !isSystemTopic(pub.topic) {
-		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && p.server.members.migration.AssignsIDs() {
+		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && p.server.members.coordinator.AssignsIDs() {
 			pub.assignVersionIDs()
 		}
 	}

@@ -104,7 +104,7 @@ func (l *Link) sendInflightState(d *conflict) bool {
 	defer c.mu.Unlock()
 	if d.TransferID == id {
 		d.stateSentOn = l
-		signal(l.merges)
+		signal(l.wakeMerges)
 	}
 	return true
 }

@@ -24,12 +24,12 @@ const (
 
 // Link is the protocol's state on one connection to a peer.
 type Link struct {
-	c         *Coordinator
-	peer      *Peer
-	conn      Conn
-	hasFlags  bool // false if the peer runs release 0.3.0
-	startedAt clock.Instant
-	merges    chan struct{} // capacity 1; wakes mergeSessions
+	c          *Coordinator
+	peer       *Peer
+	conn       Conn
+	hasFlags   bool // false if the peer runs release 0.3.0
+	startedAt  clock.Instant
+	wakeMerges chan struct{} // capacity 1; wakes mergeSessions
 
 	claims    []*Claim // unanswered, oldest first
 	transfers stateTransfers
@@ -42,7 +42,7 @@ type Link struct {
 func (p *Peer) LinkUp(conn Conn, hasFlags bool) *Link {
 	c := p.c
 	l := &Link{
-		c: c, peer: p, conn: conn, hasFlags: hasFlags, startedAt: c.now(), merges: make(chan struct{}, 1),
+		c: c, peer: p, conn: conn, hasFlags: hasFlags, startedAt: c.now(), wakeMerges: make(chan struct{}, 1),
 		transfers: stateTransfers{wake: make(chan struct{}, 1), allKnown: make(chan struct{})},
 	}
 	c.mu.Lock()

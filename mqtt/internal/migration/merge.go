@@ -36,7 +36,7 @@ func (l *Link) mergeSessions() {
 		select {
 		case <-l.conn.Done():
 			return
-		case <-l.merges:
+		case <-l.wakeMerges:
 		case <-again:
 		}
 	}
