@@ -24,11 +24,7 @@ const (
 
 // suspensionDetector detects that the process was suspended.
 type suspensionDetector struct {
-	mu sync.Mutex // a leaf lock
-	suspension
-}
-
-type suspension struct {
+	mu          sync.Mutex // a leaf lock
 	checkedAt   instant
 	checkedWall int64   // the monotonic clock stops while a machine sleeps
 	wokeAt      instant // the start, or the end of the last suspension
@@ -37,12 +33,13 @@ type suspension struct {
 	staleUntil instant
 }
 
-// checkSuspension is called twice a second, and returns the current state. A gap of migration.ClaimTimeout is long
-// enough for another member to accept a client without this one's answer.
-func (m *Members) checkSuspension() suspension {
-	m.suspension.mu.Lock()
-	defer m.suspension.mu.Unlock()
-	x, now, wall := &m.suspension.suspension, m.server.clock.Now(), wallNow()
+// checkSuspension is called twice a second, and returns the detector's current times. A gap of
+// migration.ClaimTimeout is long enough for another member to accept a client without this one's answer.
+func (m *Members) checkSuspension() (wokeAt, staleUntil instant) {
+	x := &m.suspension
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	now, wall := m.server.clock.Now(), wallNow()
 	switch {
 	case x.checkedWall == 0:
 		x.wokeAt, x.staleUntil = now, now
@@ -50,7 +47,7 @@ func (m *Members) checkSuspension() suspension {
 		x.wokeAt, x.staleUntil = now, now+instant(migration.ClaimTimeout)
 	}
 	x.checkedAt, x.checkedWall = now, wall
-	return *x
+	return x.wokeAt, x.staleUntil
 }
 
 // awaitsReports reports whether a member has yet to report the clients that returned while this one was down
@@ -59,7 +56,7 @@ func (m *Members) awaitsReports() bool {
 	if m == nil || m.proxy == nil {
 		return false
 	}
-	wokeAt := m.checkSuspension().wokeAt
+	wokeAt, _ := m.checkSuspension()
 	if m.server.clock.Now()-wokeAt >= instant(m.server.options.WillRestartDelay) {
 		return false
 	}
@@ -68,7 +65,11 @@ func (m *Members) awaitsReports() bool {
 
 // mayHaveMissedReturn reports whether the client of a connection may have returned at another member unnoticed. m may be nil.
 func (m *Members) mayHaveMissedReturn(c *Client) bool {
-	return m.awaitsReports() && m.server.clock.At(c.connectedAt) < m.checkSuspension().staleUntil
+	if !m.awaitsReports() {
+		return false
+	}
+	_, staleUntil := m.checkSuspension()
+	return m.server.clock.At(c.connectedAt) < staleUntil
 }
 
 // errAbandoned refuses a CONNECT whose client has stopped waiting for the answer.
@@ -78,7 +79,7 @@ var errAbandoned = protocolErrorf(packets.ErrServerUnavailable, "the client stop
 // it would take over the connection that the client has made at another member in the meantime. A client that still waits
 // has sent nothing more, so any further input is treated as the end of the connection.
 func (m *Members) isAbandoned(c *Client) bool {
-	if staleUntil := m.checkSuspension().staleUntil; m.server.clock.Now() >= staleUntil {
+	if _, staleUntil := m.checkSuspension(); m.server.clock.Now() >= staleUntil {
 		return false
 	}
 	more, known := c.transport.Unread()

@@ -390,16 +390,7 @@ func (s *Server) panicked(p any) {
 }
 
 // wait sleeps for d. It returns false immediately if the server stops.
-func (s *Server) wait(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-s.done:
-		return false
-	case <-timer.C:
-		return true
-	}
-}
+func (s *Server) wait(d time.Duration) bool { return clock.Sleep(s.done, d) }
 
 // signal wakes the goroutine that receives from a channel of capacity 1, without blocking.
 func signal(wake chan<- struct{}) {

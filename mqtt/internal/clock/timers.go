@@ -140,3 +140,15 @@ func (h *timerHeap) Pop() any {
 	t.index = 0
 	return t
 }
+
+// Sleep waits for d and returns true. It returns false as soon as done is closed.
+func Sleep(done <-chan struct{}, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-done:
+		return false
+	case <-timer.C:
+		return true
+	}
+}

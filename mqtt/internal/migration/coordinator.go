@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
@@ -179,18 +178,6 @@ func (c *Coordinator) now() clock.Instant { return c.config.Clock.Now() }
 
 // wallNow returns the wall clock in microseconds since 1970.
 func (c *Coordinator) wallNow() int64 { return clock.Microseconds(c.config.Clock.WallNow()) }
-
-// sleep waits for d, and reports whether the server is still running.
-func (c *Coordinator) sleep(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-c.config.Done:
-		return false
-	case <-timer.C:
-		return true
-	}
-}
 
 // logSession logs an event that concerns one session, unless there have been too many.
 func (c *Coordinator) logSession(message string, args ...any) {

@@ -269,7 +269,7 @@ func (c *conn) SendPaced(topic string, flag bool, body []byte) { c.Send(topic, f
 func (c *conn) Flush()                                         {}
 func (c *conn) Wake()                                          { signal(c.wake) }
 func (c *conn) Done() <-chan struct{}                          { return c.m.done }
-func (c *conn) Pause(d time.Duration) bool                     { return c.m.sleep(d) }
+func (c *conn) Pause(d time.Duration) bool                     { return clock.Sleep(c.m.config.Done, d) }
 func (c *conn) Stalled() bool                                  { return false }
 func (c *conn) ResumeBacklog()                                 {}
 func (c *conn) AwaitRouted() bool                              { return true }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
 
@@ -35,12 +36,12 @@ func (c *Coordinator) moveSessions() {
 		for batch := range slices.Chunk(c.host.DurableSessions(), leaveBatch) {
 			offered := c.offer(batch, round)
 			for slices.ContainsFunc(offered, func(d *conflict) bool { return c.InConflict(d.ClientID) }) {
-				if !c.sleep(pollInterval) {
+				if !clock.Sleep(c.config.Done, pollInterval) {
 					return
 				}
 			}
 		}
-		if !c.sleep(leaveRetryInterval) {
+		if !clock.Sleep(c.config.Done, leaveRetryInterval) {
 			return
 		}
 	}
