@@ -157,11 +157,17 @@ func (d *drainBench) start(ctx context.Context, settings string) (b *broker, err
 		text += fmt.Sprintf("bridges: [{name: other, queue: {maximum_messages: %d}, %s}]\n", d.n, settings)
 	}
 	b.process, err = (&bridgeSetup{program: d.linnet, args: []string{"--data", "data"}}).start(ctx, b.port, b.dir, "linnet.yaml", text)
-	return b, err
+	if err != nil {
+		b.end()
+		return nil, err
+	}
+	return b, nil
 }
 
 func (b *broker) end() {
-	_ = b.process.Kill() // it may have exited already
+	if b.process != nil {
+		_ = b.process.Kill() // it may have exited already
+	}
 	_ = os.RemoveAll(b.dir)
 	b.release()
 }

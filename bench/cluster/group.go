@@ -55,7 +55,26 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 		}
 		g.nodes = append(g.nodes, &node{p, addresses[n+i]})
 	}
-	return g.nodes[0].Await(ctx, g.findLeader)
+	var exited error
+	err = g.nodes[0].Await(ctx, func() error {
+		if exited = g.checkRunning(); exited != nil {
+			return nil // stop waiting
+		}
+		return g.findLeader()
+	})
+	return errors.Join(err, exited)
+}
+
+// checkRunning returns an error if a node has exited.
+func (g *group) checkRunning() error {
+	for _, m := range g.nodes {
+		select {
+		case <-m.Done():
+			return fmt.Errorf("a node exited during startup: %s\n%s", m.State(), m.Log())
+		default:
+		}
+	}
+	return nil
 }
 
 // findLeader moves the node that has logged "ready" to the front, or returns an error if none has.

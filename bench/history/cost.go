@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"io"
 	"slices"
 	"sync"
@@ -114,5 +115,17 @@ func dial(ctx context.Context, address string, connect *packets.Connect) (*rawcl
 	if err != nil {
 		return nil, err
 	}
-	return c, c.SetDeadline(time.Now().Add(10 * time.Minute))
+	c.Conn = idleConn{c.Conn}
+	return c, nil
+}
+
+// idleConn fails if the broker is silent for a minute.
+type idleConn struct{ net.Conn }
+
+// Read implements io.Reader.
+func (c idleConn) Read(b []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(b)
 }
