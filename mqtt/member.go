@@ -138,7 +138,8 @@ type peer struct {
 // clients do not have.
 type peerSession struct{ *session }
 
-// forPeer may be called only if s.peer is not nil.
+// forPeer requires that s.peer is not nil. Only retireMember also works without a peer, for the queue of a
+// former member that is left in the store.
 func (s *session) forPeer() peerSession { return peerSession{s} }
 
 // cacheLine is padding against false sharing.

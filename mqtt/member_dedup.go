@@ -207,8 +207,8 @@ func (set *dedupSet) recordAck(d *delivery) {
 	}
 }
 
-// add adds keys to the dedup set, and stores them in the same transaction as the acknowledgment. s.mu is
-// held.
+// add adds keys to the dedup set, and stores them in the same transaction as the acknowledgment.
+// session.mu is held.
 func (set *dedupSet) add(all ...dedupKey) {
 	var added []byte
 	for _, id := range all {
@@ -239,13 +239,13 @@ func (set *dedupSet) insert(id dedupKey) bool {
 func (set *dedupSet) hasRoom(limit int64) bool {
 	s := set.session
 	server := s.server
-	noted := server.members.dedupSets.entries.Load()
-	if noted < limit && !server.memory.tight.Load() {
+	entries := server.members.dedupSets.entries.Load()
+	if entries < limit && !server.memory.tight.Load() {
 		return true
 	}
 	if server.limitedWarnings.allows() {
 		server.log.Warn("no room to record more acknowledged messages while a member is unreachable: clients with a session there may get them twice",
-			"client_id", s.clientID, "noted", noted)
+			"client_id", s.clientID, "noted", entries)
 	}
 	return false
 }

@@ -156,8 +156,8 @@ func (l *link) acceptDegradedCopy(pub *publication, pk *packets.Publish) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, received := s.qos2.received[packetIDFor(seq)]
-	first, given := s.qos2.failed[packetIDFor(seq)]
-	return !received && (!given || first.contentHash != hashContent(pk))
+	first, failed := s.qos2.failed[packetIDFor(seq)]
+	return !received && (!failed || first.contentHash != hashContent(pk))
 }
 
 // metadataFor returns the metadata to send to the peer with a delivery. session.mu is held.

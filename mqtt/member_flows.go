@@ -171,8 +171,8 @@ func (set *dedupSet) sendFlows(c *Client) {
 	}
 }
 
-// advanceFlow handles an acknowledgment if it belongs to an imported flow, and reports whether it did. s.mu
-// is held.
+// advanceFlow handles an acknowledgment if it belongs to an imported flow, and reports whether it did.
+// session.mu is held.
 func (set *dedupSet) advanceFlow(c *Client, t packets.Type, packetID uint16, code packets.Code) bool {
 	i := slices.IndexFunc(set.flows, func(f *flow) bool { return f.PacketID == packetID })
 	if i < 0 || set.session.online.Load() != c {

@@ -57,7 +57,7 @@ func ParseHistoryQuery(text string, now time.Time) (HistoryQuery, error) {
 	return HistoryQuery{}, fmt.Errorf("%.40q is not a time like 1h or 7d, a date like 2026-12-21T10:00:00Z, or a number of messages", text)
 }
 
-// parseAge is duration.Parse, limited to 65535 days. After the days it accepts no sign or bare 0.
+// parseAge is duration.Parse, limited to 65535 days. It rejects "1d+1h" and "1d0".
 func parseAge(text string) (time.Duration, bool) {
 	if days, rest, found := strings.Cut(text, "d"); found {
 		if _, err := strconv.ParseUint(days, 10, 16); err != nil || rest == "0" || strings.ContainsAny(rest, "+-") {

@@ -12,7 +12,8 @@ type publisher struct {
 	unroutedID uint16
 }
 
-// newPublisher returns a publisher for c. The caller must call finish.
+// newPublisher returns a publisher for c. The caller must call finish. A caller that only appends to histories
+// passes nil, and commits the records itself.
 func (s *Server) newPublisher(c *Client) *publisher {
 	return &publisher{router: router{server: s, now: s.clock.Now()}, client: c}
 }

@@ -1,7 +1,7 @@
 package mqtt
 
 // incomingQoS2 is a session's state for the QoS 2 messages that its client publishes, by packet identifier. It
-// makes each message be delivered once, even if the client retransmits it or its commit fails. It does no locking
+// ensures exactly-once delivery, even if the client retransmits it or its commit fails. It does no locking
 // or I/O; session.mu guards it.
 type incomingQoS2 struct {
 	received map[uint16]receipt       // messages that await PUBREL

@@ -93,8 +93,8 @@ func (o *Options) strictestDurability() Durability {
 // effectiveDurability returns d, lowered to DurabilityOS if the store cannot guarantee more, such as a
 // database server that does not sync its writes.
 func (o *Options) effectiveDurability(d Durability) Durability {
-	store, says := o.Store.(interface{ Synced() bool })
-	if d == DurabilityFsync && says && !store.Synced() {
+	store, ok := o.Store.(interface{ Synced() bool })
+	if d == DurabilityFsync && ok && !store.Synced() {
 		return DurabilityOS
 	}
 	return d

@@ -12,8 +12,8 @@
 // rest/adapt provides those fields of Options for the hooks of this module.
 //
 // Handler authenticates and routes requests (handler.go). Each group of related operations is a type
-// such as clientAPI, which holds only the dependencies that it needs; v1.go lists them all. Everything
-// that is not routing is in packages under rest/internal:
+// such as clientAPI, which holds its dependencies; v1.go lists them all. Supporting packages are under
+// rest/internal:
 //
 //   - compat serves the routes of gmqtt and comqtt.
 //   - fanout queries all members and combines their responses.

@@ -200,8 +200,8 @@ func (api *ruleAPI) ruleOperations(a huma.API) {
 	}, func(ctx context.Context, in *struct{ Body RuleTrial }) (*body[RuleTrialResult], error) {
 		result := RuleTrialResult{Mistakes: []RuleMistake{}, Outcomes: []RuleOutcome{}}
 		if rules, ok := api.rules.(RuleTrier); ok {
-			came := rules.Trial(ctx, in.Body)
-			result.Mistakes, result.Outcomes = append(result.Mistakes, came.Mistakes...), append(result.Outcomes, came.Outcomes...)
+			trial := rules.Trial(ctx, in.Body)
+			result.Mistakes, result.Outcomes = append(result.Mistakes, trial.Mistakes...), append(result.Outcomes, trial.Outcomes...)
 		} else {
 			result.Mistakes = append(result.Mistakes, RuleMistake{Message: "this broker cannot try rules"})
 		}

@@ -11,7 +11,7 @@
 //
 // Each of these is a dataset, which persister.go loads from the server's notebook at startup and
 // saves in the background. The keys and JSON names in that notebook are a storage format and must
-// not change. The package knows nothing about HTTP, but the struct tags of its exported types also
+// not change. The package serves no HTTP requests, but the struct tags of its exported types also
 // define their OpenAPI schemas.
 package recorder
 
