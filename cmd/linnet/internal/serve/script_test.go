@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,6 +37,8 @@ import (
 //	says name regexp                    wait for the regexp in what it has logged, or will
 //	exits code program args...          run and compare the exit code
 //	eventually program args...          run again and again until it succeeds
+//	stallproof command args...          exec, start or api in a cluster; retried only if a node has stalled
+//	! stallproof regexp exec args...    the same for a program that must exit with 1 and print the regexp
 //	urls name                           set MQTT, WS, ... and PORT from a broker's line "ready"
 //	api METHOD path [body]              ask the API of the broker in linnet-data; prints status and body
 //	freeport VAR                        set a variable to a port that is reserved for the script
@@ -57,7 +60,7 @@ func TestScripts(t *testing.T) {
 		Setup:               func(env *testscript.Env) error { env.Setenv("PATH", path); return nil },
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"start": start, "await": await, "says": says, "finish": finish, "signal": sendSignal, "exits": exits,
-			"urls": urls, "freeport": freePort, "certificates": makeCertificates, "eventually": eventually,
+			"urls": urls, "freeport": freePort, "certificates": makeCertificates, "eventually": eventually, "stallproof": stallProof,
 			"fillstore": fillStore, "storeversion": setStoreVersion, "damage": damage, "api": callAPI, "collector": startCollector, "collected": collected,
 		},
 	})
@@ -133,6 +136,12 @@ func start(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 3 {
 		ts.Fatalf("usage: start name regexp program args...")
 	}
+	ts.Check(tryStart(ts, args))
+}
+
+// tryStart is like start, but returns an error if the program exits before its output matches.
+func tryStart(ts *testscript.TestScript, args []string) error {
+	args = slices.Clone(args)
 	want := regexp.MustCompile(args[1])
 	var env []string
 	for strings.Contains(args[2], "=") {
@@ -164,11 +173,12 @@ func start(ts *testscript.TestScript, neg bool, args []string) {
 		select {
 		case <-found:
 		default:
-			ts.Fatalf("%s has ended without %q: %s%s", args[0], args[1], p.out, p.err)
+			return fmt.Errorf("%s has ended without %q: %s%s", args[0], args[1], p.out, p.err)
 		}
 	case <-time.After(patience):
 		ts.Fatalf("waited in vain for %q: %s%s", args[1], p.out, p.err)
 	}
+	return nil
 }
 
 // await sends a signal, if one is named, and waits for what comes of it.
@@ -275,17 +285,24 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: eventually program args...")
 	}
+	if err := poll(func() error { return ts.Exec(args[0], args[1:]...) }); err != nil {
+		ts.Fatalf("never succeeded: %v", err)
+	}
+}
+
+// poll calls try until it succeeds. It returns the last error if that takes too long.
+func poll(try func() error) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.After(patience); ; {
-		err := ts.Exec(args[0], args[1:]...)
+		err := try()
 		if err == nil {
-			return
+			return nil
 		}
 		select {
 		case <-tick.C:
 		case <-end:
-			ts.Fatalf("never succeeded: %v", err)
+			return err
 		}
 	}
 }
@@ -317,19 +334,31 @@ func callAPI(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 || len(args) > 3 {
 		ts.Fatalf("usage: api METHOD path [body]")
 	}
+	status, text, err := requestAPI(ts, args)
+	ts.Check(err)
+	_, err = fmt.Fprintf(ts.Stdout(), "%d\n%s\n", status, text)
+	ts.Check(err)
+}
+
+// requestAPI sends the request that the arguments of the api command describe.
+func requestAPI(ts *testscript.TestScript, args []string) (status int, text []byte, err error) {
+	address, err := os.ReadFile(ts.MkAbs("linnet-data/admin-url")) // missing while a node changes its role
+	if err != nil {
+		return 0, nil, err
+	}
 	body := strings.Join(args[2:], "")
-	r, err := http.NewRequestWithContext(context.Background(), args[0], strings.TrimSpace(ts.ReadFile("linnet-data/admin-url"))+args[1], strings.NewReader(body))
+	r, err := http.NewRequestWithContext(context.Background(), args[0], strings.TrimSpace(string(address))+args[1], strings.NewReader(body))
 	ts.Check(err)
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}
 	r.SetBasicAuth("admin", strings.TrimSpace(ts.ReadFile("linnet-data/admin-secret")))
 	resp, err := (&http.Client{Timeout: patience}).Do(r)
-	ts.Check(err)
-	text, err := io.ReadAll(resp.Body)
-	ts.Check(errors.Join(err, resp.Body.Close()))
-	_, err = fmt.Fprintf(ts.Stdout(), "%d\n%s\n", resp.StatusCode, text)
-	ts.Check(err)
+	if err != nil {
+		return 0, nil, err
+	}
+	text, err = io.ReadAll(resp.Body)
+	return resp.StatusCode, text, errors.Join(err, resp.Body.Close())
 }
 
 func freePort(ts *testscript.TestScript, neg bool, args []string) {
