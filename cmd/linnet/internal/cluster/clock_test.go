@@ -41,11 +41,14 @@ func TestClocksDiffer(t *testing.T) {
 	defer g.stop(0, 1, 2)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	leader, _ := g.lead()
-	ahead := g.opts[1].Address
-	if _, err := g.nodes[leader].Successor(ahead); leader != 1 && (err == nil || !strings.Contains(err.Error(), "clock")) {
-		t.Errorf("handed over to a machine whose clock is an hour ahead: %v", err)
-	}
+	eventually(t, "a refusal because of the clock", func() bool { // after a stall there are other reasons for a while
+		leader, _ := g.lead()
+		_, err := g.nodes[leader].Successor(g.opts[1].Address)
+		if err == nil {
+			t.Fatal("handed over to a machine whose clock is an hour ahead")
+		}
+		return leader == 1 || strings.Contains(err.Error(), "clock")
+	})
 	for range 2 {
 		leader, _ := g.lead()
 		for i, n := range g.nodes {

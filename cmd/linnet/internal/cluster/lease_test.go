@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -66,7 +65,7 @@ func dialFormer(t *testing.T, s *mqtttest.Server, clientID string) *mqtttest.Cli
 func TestMessageToAFormerLeader(t *testing.T) {
 	t.Parallel()
 	for _, leased := range []bool{true, false} {
-		g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) { o.Timeout = 2 * time.Second })
+		g := newGroup(t, t.TempDir(), 3, noTimeout)
 		g.start(0, 1, 2)
 		defer g.stop(0, 1, 2)
 		former, term := g.lead()

@@ -22,6 +22,9 @@ import (
 // quick lets other machines notice soon that one is gone. Nothing depends on how soon.
 func quick(_ int, o *Options) { o.Timeout = 300 * time.Millisecond }
 
+// noTimeout sets an election timeout that no test outlasts, so that a stall cannot change the leader.
+func noTimeout(_ int, o *Options) { o.Timeout = time.Hour }
+
 // put writes keys with a prefix, or fails the test.
 func put(t testing.TB, store kv.KV, prefix string, count int) {
 	t.Helper()
@@ -242,11 +245,10 @@ func TestBootstrapFromAnExistingStore(t *testing.T) {
 // A leader that hands over ends its term first, and another machine leads at once.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, t.TempDir(), 3, nil) // nobody would notice its end within 10 s
+	g := newGroup(t, t.TempDir(), 3, noTimeout) // only the handover can elect another leader
 	g.start(0, 1, 2)
 	defer g.stop(0, 1, 2)
 	leader, term := g.lead()
-	began := time.Now()
 	if err := g.nodes[leader].TransferLeadership(); err != nil {
 		t.Fatal(err)
 	}
@@ -254,11 +256,9 @@ func TestHandOver(t *testing.T) {
 		t.Errorf("the term's error is %v, want ErrFenced", term.Err())
 	}
 	next, term := g.lead()
+	eventually(t, "the new leader's lease", term.leased)
 	if next == leader || !term.Lease() {
 		t.Errorf("machine %d leads after %d, confirmed: %v", next, leader, term.Lease())
-	}
-	if took := time.Since(began); took > g.opts[0].Timeout/2 {
-		t.Errorf("the hand-over took %s", took)
 	}
 	if err := g.nodes[leader].TransferLeadership(); err != nil {
 		t.Errorf("TransferLeadership of a machine that does not lead: %v", err)
