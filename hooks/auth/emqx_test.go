@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
@@ -225,22 +226,46 @@ func TestEMQXCertificate(t *testing.T) {
 // what the login told holds, though it cannot be asked for again.
 func TestEMQXExpires(t *testing.T) {
 	t.Parallel()
-	b, _ := emqxBroker(t, httpauth.Options{Options: directory.Options{Refresh: soon}}, func(_ string, q map[string]string) (int, string) {
-		expires := time.Now().Add(time.Hour)
-		if q["clientid"] == "dev" {
-			expires = time.Now().Add(2 * time.Second)
+	web := httptest.NewServer(http.NotFoundHandler()) // only for the health check, which dials without the transport
+	t.Cleanup(web.Close)
+	synctest.Test(t, func(t *testing.T) {
+		const lifetime = 2 * time.Second
+		service := inMemoryService(func(w http.ResponseWriter, r *http.Request) {
+			var q map[string]string
+			must(t, json.NewDecoder(r.Body).Decode(&q))
+			expires := time.Now().Add(time.Hour)
+			if q["clientid"] == "dev" {
+				expires = time.Now().Add(lifetime)
+			}
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprintf(w, `{"result": "allow", "is_superuser": true, "expire_at": %d}`, expires.Unix())
+		})
+		source, err := httpauth.New(httpauth.Options{
+			LoginURL: web.URL, EMQX: new(httpauth.EMQX), Transport: service, Options: directory.Options{Refresh: soon},
+		})
+		must(t, err)
+		s := mqtttest.NewBareServer(t, nil, &configured{o: auth.Options{Sources: []auth.Source{source}}})
+		boss := mqtttest.Dial(t, s, user("boss", "boss", "x"))
+		boss.Subscribe("gone", 0)
+		pk := user("dev", "ann", "x")
+		pk.WillFlag, pk.Will = true, packets.Will{Topic: "gone", Payload: []byte("x")}
+		began := time.Now()
+		mqtttest.Dial(t, s, pk).ExpectDisconnect(packets.ErrMaximumConnectTime)
+		if took := time.Since(began); took != lifetime {
+			t.Errorf("disconnected after %v, want %v", took, lifetime)
 		}
-		return 200, fmt.Sprintf(`{"result": "allow", "is_superuser": true, "expire_at": %d}`, expires.Unix())
+		wantTopics(t, boss, "gone")
+		wantCode(t, "publish", publish(t, boss, "a"), packets.CodeSuccess)
 	})
-	boss := b.dial(t, "", user("boss", "boss", "x"))
-	boss.Subscribe("gone", 0)
-	pk := user("dev", "ann", "x")
-	pk.WillFlag, pk.Will = true, packets.Will{Topic: "gone", Payload: []byte("x")}
-	if end := mqtttest.Expect[*packets.Disconnect](b.dial(t, "", pk)); end.Code != packets.ErrMaximumConnectTime {
-		t.Errorf("it ends with %v", end.Code)
-	}
-	wantTopics(t, boss, "gone")
-	wantCode(t, "publish", publish(t, boss, "a"), packets.CodeSuccess)
+}
+
+// inMemoryService is an HTTP transport that calls a handler without a network, so that it works in fake time.
+type inMemoryService http.HandlerFunc
+
+func (f inMemoryService) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	f(w, r)
+	return w.Result(), nil
 }
 
 // A service that takes connections and fails is away until it answers, and the log says

@@ -183,27 +183,36 @@ func TestReceiverDown(t *testing.T) {
 // TestSlowReceiver has one that cannot handle more than three events in time.
 func TestSlowReceiver(t *testing.T) {
 	t.Parallel()
-	var handled atomic.Int64
-	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		var batch struct{ Events []events.Notice }
-		if err := json.NewDecoder(req.Body).Decode(&batch); err != nil {
-			t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		var handled atomic.Int64
+		slow := transport(func(req *http.Request) (*http.Response, error) {
+			var batch struct{ Events []events.Notice }
+			if err := json.NewDecoder(req.Body).Decode(&batch); err != nil {
+				t.Error(err)
+			}
+			httptrace.ContextClientTrace(req.Context()).GotConn(httptrace.GotConnInfo{})
+			if len(batch.Events) > 3 {
+				<-req.Context().Done() // the target does not wait any more
+				return nil, req.Context().Err()
+			}
+			handled.Add(int64(len(batch.Events)))
+			return httptest.NewRecorder().Result(), nil
+		})
+		target, err := webhook.New(webhook.Options{
+			URL: "http://receiver", Client: &http.Client{Transport: slow}, BatchSize: 12, BatchDelay: time.Second, Timeout: 200 * time.Millisecond,
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if len(batch.Events) > 3 {
-			<-req.Context().Done() // the target does not wait any more
-			return
+		link := bridgetest.Open(t, target)
+		if got := results(t, target, numbered(12)...); got != "............" {
+			t.Error(got)
 		}
-		handled.Add(int64(len(batch.Events)))
-	}))
-	t.Cleanup(func() { _ = slow.Config.Close() }) // see newReceiver
-	target, link := open(t, &receiver{Server: slow}, webhook.Options{BatchSize: 12, BatchDelay: time.Second, Timeout: 200 * time.Millisecond})
-	if got := results(t, target, numbered(12)...); got != "............" {
-		t.Error(got)
-	}
-	if n := handled.Load(); n < 12 {
-		t.Errorf("the receiver has handled %d events", n)
-	}
-	link.AwaitUp(t)
+		if n := handled.Load(); n < 12 {
+			t.Errorf("the receiver has handled %d events", n)
+		}
+		link.AwaitUp(t)
+	})
 }
 
 // transport is a network that only passes requests to a function.
