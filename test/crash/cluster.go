@@ -71,7 +71,7 @@ const nodeCount = 3
 func (c *Cluster) prepare() error {
 	c.random = rand.New(rand.NewPCG(c.Seed, 0))
 	c.Env = append(slices.Clip(c.Env), "LINNET_SESSIONS_WILL_RESTART_DELAY="+willDelay.String())
-	hosts := loopbackHosts(c.random)
+	hosts := loopbackHosts()
 	if c.Network != nil {
 		hosts = c.Network.hosts()
 	}
@@ -107,9 +107,18 @@ func (c *Cluster) prepare() error {
 	return nil
 }
 
+// networksUsed counts the calls of loopbackNetwork.
+var networksUsed atomic.Uint32
+
+// loopbackNetwork returns a prefix such as "127.68.5.". It counts instead of choosing at random, because
+// parallel tests use the same ports and must not get the same network.
+func loopbackNetwork() string {
+	return fmt.Sprintf("127.%d.%d.", os.Getpid()%250+1, networksUsed.Add(1)%256)
+}
+
 // loopbackHosts are addresses on which nothing else listens.
-func loopbackHosts(random *rand.Rand) (all []string) {
-	network := fmt.Sprintf("127.%d.%d.", os.Getpid()%250+1, random.IntN(250))
+func loopbackHosts() (all []string) {
+	network := loopbackNetwork()
 	for i := range nodeCount {
 		all = append(all, network+fmt.Sprint(i+1))
 	}

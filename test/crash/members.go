@@ -62,7 +62,7 @@ func hostOf(p *Process) string {
 // prepare creates the nodes and the proxies between them.
 func (m *Members) prepare(ctx context.Context) error {
 	m.random = rand.New(rand.NewPCG(m.Seed, 0))
-	network := fmt.Sprintf("127.%d.%d.", os.Getpid()%250+1, rand.IntN(250))
+	network := loopbackNetwork()
 	for i := range m.members {
 		machines := 1
 		if m.Clustered && i == memberCount-1 {
