@@ -271,3 +271,44 @@ func TestAnExpiredMessageThatCannotBeStored(t *testing.T) {
 		})
 	}
 }
+
+// A QoS 1 message is sent before it is stored. If its commit fails, the copy that its publisher resends joins
+// the end of the queue. After a crash only that copy is left, and it waits for room in the window.
+func TestResentCopyIsQueuedAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenario(t, packets.V311)
+		connect := func() *mqtttest.Client {
+			return mqtttest.Dial(t, sc.Server, withReceiveMaximum(durableConnect(packets.V5, "sub"), 1))
+		}
+		sub := connect()
+		sub.Subscribe("t", 1)
+		pub := sc.connect("pub")
+		synctest.Wait()
+		resume := sc.stop()
+		message := &packets.Publish{Topic: "t", Payload: []byte("resent"), QoS: 1, PacketID: 7}
+		pub.Send(message)
+		isPublish(t, mqtttest.Expect[*packets.Publish](sub), "resent", 1, false)
+		sc.fail(errDisk)
+		resume()
+		expectUnanswered(t, pub)
+		sc.fail(nil)
+		advance(time.Second)
+		sc.publish("t", "other", 1)
+		pub = sc.connect("pub")
+		message.Dup = true
+		pub.Send(message)
+		if ack := mqtttest.Expect[*packets.Puback](pub); ack.Code.Failed() {
+			t.Fatalf("PUBACK %v", ack.Code)
+		}
+		isPublish(t, mqtttest.Expect[*packets.Publish](connect()), "resent", 1, true) // the first copy, from memory
+
+		sc.crash()
+		sub = connect()
+		other := mqtttest.Expect[*packets.Publish](sub)
+		isPublish(t, other, "other", 2, true)
+		synctest.Wait()
+		sub.Ping() // the window is full
+		sub.Send(&packets.Puback{PacketID: other.PacketID})
+		expectMessages(t, sub, "resent")
+	})
+}

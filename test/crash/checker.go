@@ -116,7 +116,8 @@ func Check(events []Event) []Violation {
 //     session throughout. At QoS 2 it reaches exactly one session; at QoS 1 it reaches a second one only if a
 //     connection was lost. Its order is not checked. It must have arrived by the first Drained event.
 //   - A message that a session received and did not acknowledge is resent on its next connection, before the
-//     client's Waited or Drained event.
+//     client's Waited or Drained event. After a crash, a QoS 1 message that was published again may first wait
+//     for room in the client's window.
 //   - A Will Message is published after its client's Died event, and otherwise only after OfflineTooLong. It
 //     may be repeated once after a crash.
 //   - All clients of a crowd reconnect in time; a NotReconnected event is a violation.

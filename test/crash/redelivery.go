@@ -9,6 +9,11 @@ import (
 // There are two exceptions after a crash. The message may be gone if its publisher has no acknowledgment. So
 // may a retained QoS 1 message for a new subscription: it is sent before its queue entry is stored, and after
 // a crash the subscription receives whatever is retained then.
+//
+// A third case only changes when the message is due. A QoS 1 message is sent before it is stored. If it never
+// reaches the disk, its publisher resends it, and that copy is acknowledged and joins the end of the queue. A
+// crash leaves only the queued copy, which a client that acknowledges nothing may have no room for. The
+// message then stays owed until there is room, at the latest until the client's Drained event.
 
 // trackUnacked records a delivery that needs an acknowledgment. Shared messages are excluded, since they may
 // be reassigned.
@@ -17,6 +22,10 @@ func (c *Checker) trackUnacked(s *session, e *Event) {
 	if e.QoS > 0 && c.group(e.Topic) == nil {
 		s.unacked[e.ID] = e.Message
 	}
+	delete(s.copies, e.Message)
+	if e.QoS == 1 && !e.Retain {
+		s.copies[e.Message] = copies{connected: s.connecting.Seq, count: s.countUnacked(e.Message)}
+	}
 	delete(s.unstored, e.Message)
 	if e.QoS == 1 && e.Retain {
 		s.unstored[e.Message] = s.connecting.Seq
@@ -24,6 +33,22 @@ func (c *Checker) trackUnacked(s *session, e *Event) {
 			s.uncertainAt = e.Seq
 		}
 	}
+}
+
+// copies describes the QoS 1 deliveries of a message on the last connection that received it.
+type copies struct {
+	connected int // sequence number of that connection's CONNECT
+	count     int // how many were in flight, each under its own packet identifier
+}
+
+// countUnacked returns the number of unacknowledged deliveries of a message on the current connection.
+func (s *session) countUnacked(name Message) (n int) {
+	for _, other := range s.unacked {
+		if other == name {
+			n++
+		}
+	}
+	return n
 }
 
 // connectionEnded marks the session's unacknowledged messages as to be resent.
@@ -47,6 +72,14 @@ func (c *Checker) outdated(s *session, name Message) bool {
 	return all[len(all)-1].name != name || s.uncertainAt > connected
 }
 
+// mayBeQueued reports whether an owed QoS 1 message may be queued behind the mute client's full window: the
+// broker that sent it has crashed, and the copy that it stored may be one that the client has not received.
+func (c *Checker) mayBeQueued(s *session, name Message) bool {
+	had, ok := s.copies[name]
+	m := c.messages[name]
+	return ok && m.qos == 1 && had.count < m.sendings && had.connected < c.started && len(s.unacked) >= muteMaximum
+}
+
 // stillOwed returns the messages that must still be resent to the session, in publishing order.
 func (c *Checker) stillOwed(s *session) []Message {
 	owed := slices.SortedFunc(maps.Keys(s.owed), func(a, b Message) int { return c.messages[a].sent - c.messages[b].sent })
@@ -61,13 +94,18 @@ func (c *Checker) Owed(clientID string) int {
 	return 0
 }
 
-// forgotten reports the messages that were not resent.
+// forgotten reports the messages that were not resent. At a Waited event, those that may be queued stay owed.
 func (c *Checker) forgotten(e *Event) {
 	s := c.session(e.Client)
-	for _, name := range c.stillOwed(s) {
+	owed := c.stillOwed(s)
+	clear(s.owed)
+	for _, name := range owed {
+		if e.Kind == Waited && c.mayBeQueued(s, name) {
+			s.owed[name] = true
+			continue
+		}
 		missing := *e
 		missing.Message, missing.Topic = name, c.messages[name].topic
 		c.violate(Forgotten, &missing, "%s to %q did not come again, and was never acknowledged", name, missing.Topic)
 	}
-	clear(s.owed)
 }

@@ -39,6 +39,7 @@ type session struct {
 	unacked    map[uint16]Message    // unacknowledged deliveries on the current connection
 	owed       map[Message]bool      // unacknowledged deliveries on earlier connections, which must be resent
 	unstored   map[Message]int       // retained QoS 1 deliveries, with the CONNECT of their connection
+	copies     map[Message]copies    // the other QoS 1 deliveries
 	lastMatch  map[string]int        // the last delivery that matched each filter
 }
 
@@ -74,6 +75,7 @@ func (s *session) begin(seq int) {
 	s.unacked = make(map[uint16]Message)
 	s.owed = make(map[Message]bool)
 	s.unstored = make(map[Message]int)
+	s.copies = make(map[Message]copies)
 	s.lastMatch = make(map[string]int)
 }
 
