@@ -22,7 +22,9 @@ func stopProcess(p *os.Process) error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(stopTimeout); ; time.Sleep(time.Millisecond) {
+	poll := time.NewTicker(time.Millisecond) // only a parent is notified of a stop, and p may not be a child
+	defer poll.Stop()
+	for deadline := time.Now().Add(stopTimeout); ; <-poll.C {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Pid))
 		if err != nil || !slices.ContainsFunc(threads, threadCanRun) {
 			return err
@@ -35,7 +37,7 @@ func stopProcess(p *os.Process) error {
 
 // threadCanRun reports whether the thread with the given stat file has neither stopped nor exited.
 func threadCanRun(statFile string) bool {
-	stat, err := os.ReadFile(statFile) //nolint:gosec // a path under /proc
+	stat, err := os.ReadFile(statFile)
 	if err != nil {
 		return false // the thread has exited
 	}
