@@ -45,10 +45,10 @@ func TestAttackPage(t *testing.T) {
 	}
 }
 
-// The example files of docs/security.md are valid.
-func TestSecurityPage(t *testing.T) {
+// The example files of docs/acl.md are valid.
+func TestACLPage(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "security.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "acl.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
