@@ -130,7 +130,7 @@ func (a *background) every(interval time.Duration, f func() error) {
 			}
 			if err := f(); err != nil {
 				if !a.ended() {
-					a.b.fail(fmt.Errorf("beside the measured messages: %w", err))
+					a.b.fail(fmt.Errorf("background load: %w", err))
 				}
 				return
 			}

@@ -42,7 +42,7 @@ type bench struct {
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	s := patternNamed(cfg.Pattern)
 	if s == nil {
-		return nil, fmt.Errorf("pattern %q is none of %v", cfg.Pattern, Patterns())
+		return nil, fmt.Errorf("unknown pattern %q; use one of %v", cfg.Pattern, Patterns())
 	}
 	return runWith(ctx, cfg, s.run)
 }

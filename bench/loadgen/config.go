@@ -103,19 +103,19 @@ type pattern struct {
 
 // patterns lists the patterns in the order of the help text.
 var patterns = []pattern{
-	{name: "connect", about: "connections per second, then memory of an idle one", subscribers: 1000, run: runConnect},
-	{name: "pub", about: "publishers whose messages nobody wants", publishers: 10, run: runTraffic},
+	{name: "connect", about: "connections per second, then memory per idle connection", subscribers: 1000, run: runConnect},
+	{name: "pub", about: "publishers without subscribers", publishers: 10, run: runTraffic},
 	{name: "sub", about: "subscriptions per second", subscribers: 100, filters: 10_000, run: runSubscribe},
-	{name: "p2p", about: "pairs of publisher and subscriber", publishers: 10, subscribers: 10, run: runTraffic},
-	{name: "fanout", about: "every message to many subscribers", publishers: 1, subscribers: 100, run: runTraffic},
+	{name: "p2p", about: "one-to-one pairs of publishers and subscribers", publishers: 10, subscribers: 10, run: runTraffic},
+	{name: "fanout", about: "one publisher to many subscribers", publishers: 1, subscribers: 100, run: runTraffic},
 	{name: "fanin", about: "many publishers to one subscriber", publishers: 100, subscribers: 1, run: runTraffic},
-	{name: "shared", about: "each message to one member of a shared subscription", publishers: 10, subscribers: 10, run: runTraffic},
-	{name: "wildcard", about: "many filters with a wildcard; subscribe rate, then publish rate", publishers: 10, subscribers: 1000, filters: 100_000, run: runTraffic},
-	{name: "retained", about: "store messages, then one wildcard subscription receives them", publishers: 10, subscribers: 1, count: 100_000, run: runRetained},
+	{name: "shared", about: "messages distributed over a shared subscription", publishers: 10, subscribers: 10, run: runTraffic},
+	{name: "wildcard", about: "many wildcard filters: subscribe rate, then publish rate", publishers: 10, subscribers: 1000, filters: 100_000, run: runTraffic},
+	{name: "retained", about: "publish retained messages, then receive them with one wildcard subscription", publishers: 10, subscribers: 1, count: 100_000, run: runRetained},
 	{name: "offline", about: "queue messages for a durable session, then drain it", publishers: 1, subscribers: 1, count: 50_000, run: runOffline},
-	{name: "latency", about: "messages on a fixed schedule; a stall counts against every message behind it", publishers: 1, subscribers: 1, rate: 1000, run: runTraffic},
-	{name: "wave", about: "devices come back at once, and take a queue and a retained message; time until the last is served", subscribers: 2000, rate: 20_000, count: 5, run: runWave},
-	{name: "stress", about: "all messages at once, then received; the three figures of mqtt-stresser", publishers: 10, subscribers: 10, size: 20, count: 10_000, run: runStress},
+	{name: "latency", about: "latency at a fixed rate, measured from each message's scheduled send time", publishers: 1, subscribers: 1, rate: 1000, run: runTraffic},
+	{name: "wave", about: "reconnect storm: time until every device has its queued and retained messages", subscribers: 2000, rate: 20_000, count: 5, run: runWave},
+	{name: "stress", about: "publish all messages at once, then receive them; reports mqtt-stresser's metrics", publishers: 10, subscribers: 10, size: 20, count: 10_000, run: runStress},
 }
 
 func patternNamed(name string) *pattern {
@@ -144,7 +144,7 @@ const (
 func (c Config) withDefaults() (Config, error) {
 	s := patternNamed(c.Pattern)
 	if s == nil {
-		return c, fmt.Errorf("pattern %q is none of %v", c.Pattern, Patterns())
+		return c, fmt.Errorf("unknown pattern %q; use one of %v", c.Pattern, Patterns())
 	}
 	setDefault(&c.Version, packets.V311)
 	setDefault(&c.Publishers, s.publishers)
@@ -179,27 +179,27 @@ func (c Config) withDefaults() (Config, error) {
 func (c *Config) validate() error {
 	switch {
 	case c.Version < packets.V31 || c.Version > packets.V5:
-		return fmt.Errorf("protocol version %d, want 3, 4 or 5", byte(c.Version))
+		return fmt.Errorf("invalid protocol version %d; use 3, 4 or 5", byte(c.Version))
 	case c.QoS > 2:
-		return fmt.Errorf("QoS %d, want 0, 1 or 2", c.QoS)
+		return fmt.Errorf("invalid QoS %d; use 0, 1 or 2", c.QoS)
 	case c.Size < stampSize:
-		return fmt.Errorf("payloads of %d bytes, want at least %d for the stamp", c.Size, stampSize)
+		return fmt.Errorf("a payload of %d bytes is too small for the timestamp and sequence number; use at least %d", c.Size, stampSize)
 	case min(c.Publishers, c.Subscribers, c.Filters, c.Bystanders, c.Deaf, c.Slow, c.Brisk) < 0:
-		return fmt.Errorf("numbers of publishers, subscribers and filters must not be negative")
+		return fmt.Errorf("the number of publishers, subscribers and filters must not be negative")
 	case c.Deaf+c.Slow+c.Brisk > 0 && !slices.Contains([]string{"p2p", "fanout", "latency"}, c.Pattern):
-		return fmt.Errorf("subscribers that do not read are for p2p, fanout and latency, not for %s", c.Pattern)
+		return fmt.Errorf("-deaf, -slow and -brisk apply only to p2p, fanout and latency, not to %s", c.Pattern)
 	case c.Rate < 0 || c.Churn < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0 || c.Idle < 0 || c.IdleTimeout < 0:
-		return fmt.Errorf("rate, count and times must not be negative")
+		return fmt.Errorf("rate, count and durations must not be negative")
 	case c.Inflight < 1 || c.Inflight > 65535:
-		return fmt.Errorf("%d messages in flight, want 1 to 65535", c.Inflight)
+		return fmt.Errorf("invalid in-flight limit %d; use 1 to 65535", c.Inflight)
 	case c.Window < 1:
-		return fmt.Errorf("a window of %d messages, want at least 1", c.Window)
+		return fmt.Errorf("invalid window of %d messages; use at least 1", c.Window)
 	case !strings.Contains(c.Topic, "%i") && c.Publishers > 1 && c.Subscribers > 1 && c.Pattern != "fanout":
-		return fmt.Errorf("topic %q needs %%i where the number of the pair goes", c.Topic)
+		return fmt.Errorf("topic %q must contain the placeholder %%i for the pair number", c.Topic)
 	case c.Pattern == "wave" && !strings.Contains(c.Topic, "%i"):
-		return fmt.Errorf("topic %q needs %%i where the number of the device goes", c.Topic)
+		return fmt.Errorf("topic %q must contain the placeholder %%i for the device number", c.Topic)
 	case c.Count > 1<<32-1:
-		return fmt.Errorf("%d messages, want at most %d", c.Count, uint32(1<<32-1))
+		return fmt.Errorf("a count of %d messages is too large; the maximum is %d", c.Count, uint32(1<<32-1))
 	}
 	return nil
 }

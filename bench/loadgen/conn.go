@@ -87,7 +87,7 @@ func (c *conn) handshake(pk *packets.Connect) error {
 	case !ok:
 		return fmt.Errorf("the broker answered CONNECT with %s", answer.Type())
 	case connack.Code.Failed():
-		return fmt.Errorf("the broker refused: %w %s", connack.Code, connack.Properties.ReasonString)
+		return fmt.Errorf("the broker refused the connection: %w %s", connack.Code, connack.Properties.ReasonString)
 	}
 	c.connack = *connack
 	return c.net.SetReadDeadline(time.Time{})
@@ -196,7 +196,7 @@ func (c *conn) serve(h handler, clock func() int64) error {
 	case c.closing.Load():
 		return nil
 	}
-	return fmt.Errorf("the connection ended: %w", err)
+	return fmt.Errorf("connection closed: %w", err)
 }
 
 // readBuffer holds the unprocessed input of a connection. It grows on demand.
@@ -286,7 +286,7 @@ func unexpected(first byte, body []byte, v packets.Version) error {
 		return err
 	}
 	if d, ok := pk.(*packets.Disconnect); ok {
-		return fmt.Errorf("the broker disconnects: %w %s", d.Code, d.Properties.ReasonString)
+		return fmt.Errorf("disconnected by the broker: %w %s", d.Code, d.Properties.ReasonString)
 	}
 	return fmt.Errorf("unexpected %s from the broker", pk.Type())
 }

@@ -31,41 +31,41 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 		printf(stderr, "usage: linnet bench %s [flags] [url]\n%s\n\n", s.name, s.about)
 		fs.PrintDefaults()
 	}
-	fs.StringVar(&c.URL, "url", "tcp://127.0.0.1:1883", "broker: tcp, tls, ws, wss with host and port, or unix with a path")
-	fs.BoolVar(&c.AllowRemote, "allow-remote", false, "permit a broker that is not on this machine")
-	fs.BoolVar(&c.Insecure, "insecure", false, "accept any certificate")
-	fs.TextVar((*group)(&c.Group), "group", group(0), "only key-exchange group of TLS: X25519, P-256, P-384, P-521 or X25519MLKEM768 (default: several)")
-	fs.StringVar(&o.sources, "source", "", "local addresses to connect from, in turn, such as 127.0.0.1,127.0.0.2")
+	fs.StringVar(&c.URL, "url", "tcp://127.0.0.1:1883", "broker URL: tcp, tls, ws or wss with host and port, or unix with a path")
+	fs.BoolVar(&c.AllowRemote, "allow-remote", false, "allow a broker that is not on localhost")
+	fs.BoolVar(&c.Insecure, "insecure", false, "skip verification of the broker's certificate")
+	fs.TextVar((*group)(&c.Group), "group", group(0), "offer only this TLS key-exchange group: X25519, P-256, P-384, P-521 or X25519MLKEM768 (default: several)")
+	fs.StringVar(&o.sources, "source", "", "local addresses to connect from, used round-robin, such as 127.0.0.1,127.0.0.2")
 	fs.IntVar(&o.version, "version", 4, "MQTT version: 3 (3.1), 4 (3.1.1) or 5")
-	fs.StringVar(&c.Username, "username", "", "user name; %i is the number of a device in a wave")
-	fs.StringVar(&c.Password, "password", "", "password; %i as in -username")
-	fs.StringVar(&c.Topic, "topic", "", "pattern of topics, %i is a number (default bench/"+s.name+"/%i)")
+	fs.StringVar(&c.Username, "username", "", "user name; in the wave pattern, %i is replaced by the device number")
+	fs.StringVar(&c.Password, "password", "", "password; %i is replaced as in -username")
+	fs.StringVar(&c.Topic, "topic", "", "topic template; %i is replaced by a number (default bench/"+s.name+"/%i)")
 	fs.IntVar(&o.qos, "qos", 0, "QoS of messages and subscriptions")
-	fs.BoolVar(&c.Durable, "durable", false, "subscribers with durable sessions, and the times of acknowledgements; QoS 1 at least (p2p, fanout, fanin, wildcard, latency)")
-	fs.IntVar(&c.Size, "size", max(s.size, stampSize), "bytes of payload, at least 16")
-	fs.IntVar(&o.clients, "clients", 0, "sets the larger of -publishers and -subscribers, or the number of pairs")
-	fs.IntVar(&c.Publishers, "publishers", s.publishers, "publishing connections")
-	fs.IntVar(&c.Subscribers, "subscribers", s.subscribers, "subscribing connections")
-	fs.IntVar(&c.Filters, "filters", s.filters, "subscriptions of all connections (sub, wildcard, connect)")
-	fs.IntVar(&c.Bystanders, "bystanders", 0, "subscriptions that match nothing, held by further connections")
-	fs.Float64Var(&c.Churn, "churn", 0, "further subscriptions per second, made while messages pass")
-	fs.IntVar(&c.Deaf, "deaf", 0, "further subscribers that never read (p2p, fanout, latency)")
-	fs.IntVar(&c.Slow, "slow", 0, "further subscribers that read 64 KiB a second (p2p, fanout, latency)")
-	fs.IntVar(&c.Brisk, "brisk", 0, "further subscribers like these that read everything, to compare with (p2p, fanout, latency)")
-	fs.Float64Var(&c.Rate, "rate", s.rate, "messages or connections per second of all together; 0: as fast as it goes")
-	fs.Int64Var(&c.Count, "count", s.count, "messages of each publisher (retained, offline: in all; wave: queued for each device); 0: until -duration")
-	fs.DurationVar(&c.Duration, "duration", 0, "time to measure (default 10s without a count)")
-	fs.DurationVar(&c.Warmup, "warmup", 0, "time before the measurement")
-	fs.IntVar(&c.Window, "window", 0, "messages on their way to a subscriber (default about 1 MiB, at most 4096)")
-	fs.IntVar(&c.Inflight, "inflight", 128, "unacknowledged QoS 1 and 2 messages of a publisher")
-	fs.DurationVar(&c.IdleTimeout, "patience", 10*time.Second, "give up when nothing came for so long")
-	fs.DurationVar(&c.Idle, "idle", 30*time.Second, "let connections rest before their memory is measured (connect with -pid)")
+	fs.BoolVar(&c.Durable, "durable", false, "give subscribers durable sessions and report acknowledgment latency; implies at least QoS 1 (p2p, fanout, fanin, wildcard, latency)")
+	fs.IntVar(&c.Size, "size", max(s.size, stampSize), "payload size in bytes, at least 16")
+	fs.IntVar(&o.clients, "clients", 0, "number of clients: sets the larger of -publishers and -subscribers, or the number of pairs")
+	fs.IntVar(&c.Publishers, "publishers", s.publishers, "number of publishing connections")
+	fs.IntVar(&c.Subscribers, "subscribers", s.subscribers, "number of subscribing connections")
+	fs.IntVar(&c.Filters, "filters", s.filters, "total number of subscriptions (sub, wildcard, connect)")
+	fs.IntVar(&c.Bystanders, "bystanders", 0, "number of extra subscriptions that match nothing, on separate connections")
+	fs.Float64Var(&c.Churn, "churn", 0, "extra subscriptions to create per second during the run")
+	fs.IntVar(&c.Deaf, "deaf", 0, "number of extra subscribers that never read (p2p, fanout, latency)")
+	fs.IntVar(&c.Slow, "slow", 0, "number of extra subscribers that read 64 KiB per second (p2p, fanout, latency)")
+	fs.IntVar(&c.Brisk, "brisk", 0, "number of extra subscribers that read at full speed, as a baseline for -deaf and -slow (p2p, fanout, latency)")
+	fs.Float64Var(&c.Rate, "rate", s.rate, "total messages or connections per second; 0 for unlimited")
+	fs.Int64Var(&c.Count, "count", s.count, "messages per publisher (retained, offline: in total; wave: queued per device); 0 to run for -duration")
+	fs.DurationVar(&c.Duration, "duration", 0, "how long to measure (default 10s without -count)")
+	fs.DurationVar(&c.Warmup, "warmup", 0, "warm-up time before the measurement starts")
+	fs.IntVar(&c.Window, "window", 0, "maximum undelivered messages per subscriber (default about 1 MiB, at most 4096)")
+	fs.IntVar(&c.Inflight, "inflight", 128, "maximum unacknowledged QoS 1 and 2 messages per publisher")
+	fs.DurationVar(&c.IdleTimeout, "patience", 10*time.Second, "abort if nothing is received for this long")
+	fs.DurationVar(&c.Idle, "idle", 30*time.Second, "how long connections stay idle before memory is measured (connect with -pid)")
 	if s.name == "wave" {
-		fs.BoolVar(&c.Resume, "resume", false, "devices resume their TLS sessions")
-		fs.StringVar(&o.restart, "restart", "", "command that restarts the broker before the wave, such as \"systemctl restart linnet\"; no shell reads it")
-		fs.BoolVar(&c.Keep, "keep", false, "leave the sessions and retained messages in the broker")
+		fs.BoolVar(&c.Resume, "resume", false, "resume TLS sessions when devices reconnect")
+		fs.StringVar(&o.restart, "restart", "", `command that restarts the broker before the wave, such as "systemctl restart linnet"; runs without a shell`)
+		fs.BoolVar(&c.Keep, "keep", false, "do not delete the sessions and retained messages afterward")
 	}
-	fs.IntVar(&c.PID, "pid", 0, "process of the broker, to report its CPU time and memory")
+	fs.IntVar(&c.PID, "pid", 0, "process ID of the broker, to report its CPU time and memory")
 	fs.BoolVar(&o.json, "json", false, "print the result as JSON")
 	return fs
 }
@@ -73,10 +73,10 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 // apply moves the options into the Config.
 func (o *options) apply(s *pattern, c *Config) error {
 	if o.version < 3 || o.version > 5 {
-		return fmt.Errorf("-version is %d, want 3, 4 or 5", o.version)
+		return fmt.Errorf("invalid -version %d; use 3, 4 or 5", o.version)
 	}
 	if o.qos < 0 || o.qos > 2 {
-		return fmt.Errorf("-qos is %d, want 0, 1 or 2", o.qos)
+		return fmt.Errorf("invalid -qos %d; use 0, 1 or 2", o.qos)
 	}
 	c.Version, c.QoS = packets.Version(o.version), byte(o.qos)
 	if o.sources != "" {
@@ -91,7 +91,7 @@ func (o *options) apply(s *pattern, c *Config) error {
 		}
 	}
 	if o.clients < 0 {
-		return fmt.Errorf("-clients is %d, want a number of connections", o.clients)
+		return fmt.Errorf("invalid -clients %d; it must not be negative", o.clients)
 	}
 	if o.clients > 0 && s.publishers >= s.subscribers {
 		c.Publishers = o.clients
@@ -116,13 +116,13 @@ func (g group) MarshalText() ([]byte, error) {
 			return []byte(name), nil
 		}
 	}
-	return nil, fmt.Errorf("group %d has no name here", g)
+	return nil, fmt.Errorf("unknown key-exchange group %d", g)
 }
 
 func (g *group) UnmarshalText(text []byte) error {
 	id, ok := groups[string(text)]
 	if !ok {
-		return fmt.Errorf("no key-exchange group is called %q", text)
+		return fmt.Errorf("unknown key-exchange group %q", text)
 	}
 	*g = group(id)
 	return nil

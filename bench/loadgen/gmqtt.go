@@ -56,22 +56,22 @@ func (g *gmqttProgram) flags(f *gmqttFlags, stderr io.Writer) *flag.FlagSet {
 	fs.StringVar(&f.user, "u", "", "user name")
 	fs.StringVar(&f.password, "pwd", "", "password")
 	fs.IntVar(&f.clients, "c", 1000, "number of clients")
-	fs.IntVar(&f.connectInterval, "ci", 100, "milliseconds between connects")
+	fs.IntVar(&f.connectInterval, "ci", 100, "milliseconds between connection attempts")
 	fs.BoolVar(&f.clean, "C", true, "clean session")
 	fs.IntVar(&f.seconds, "t", 0, "time limit in seconds, 0 for none")
-	fs.BoolVar(&f.allowRemote, "allow-remote", false, "permit a broker that is not on this machine")
+	fs.BoolVar(&f.allowRemote, "allow-remote", false, "allow a broker that is not on localhost")
 	fs.BoolVar(&f.json, "json", false, "print the result as JSON")
 	if g.name == "gmqtt-connect" {
 		return fs
 	}
-	fs.IntVar(&f.qos, "qos", 1, "QoS of publishing or subscribing")
+	fs.IntVar(&f.qos, "qos", 1, "QoS for publishing or subscribing")
 	fs.StringVar(&f.topic, "topic", "topic_name", "topic; gmqtt-sub appends a number")
 	fs.IntVar(&f.interval, "i", 100, "milliseconds between messages or subscriptions")
-	fs.IntVar(&f.count, "n", 200, "messages or subscriptions of each client")
+	fs.IntVar(&f.count, "n", 200, "messages or subscriptions per client")
 	if g.name == "gmqtt-pub" {
-		fs.IntVar(&f.size, "s", 256, "bytes of payload, at least 16")
-		fs.IntVar(&f.subscribers, "sub", 0, "clients that subscribe to #")
-		fs.IntVar(&f.subQoS, "subqos", 0, "QoS of their subscriptions")
+		fs.IntVar(&f.size, "s", 256, "payload size in bytes, at least 16")
+		fs.IntVar(&f.subscribers, "sub", 0, "number of clients that subscribe to #")
+		fs.IntVar(&f.subQoS, "subqos", 0, "QoS of the -sub subscriptions")
 	}
 	return fs
 }
@@ -80,11 +80,11 @@ func (g *gmqttProgram) flags(f *gmqttFlags, stderr io.Writer) *flag.FlagSet {
 func (f *gmqttFlags) config() (Config, error) {
 	switch {
 	case f.qos < 0 || f.qos > 2 || f.subQoS < 0 || f.subQoS > 2:
-		return Config{}, fmt.Errorf("QoS %d and %d for subscribers, want 0, 1 or 2", f.qos, f.subQoS)
+		return Config{}, fmt.Errorf("invalid QoS %d or subscriber QoS %d; use 0, 1 or 2", f.qos, f.subQoS)
 	case f.clients < 1 || f.subscribers < 0 || f.count < 0:
-		return Config{}, errors.New("numbers of clients, subscribers and messages must not be negative")
+		return Config{}, errors.New("the number of clients, subscribers and messages must not be negative")
 	case f.connectInterval < 0 || f.interval < 0 || f.seconds < 0:
-		return Config{}, errors.New("intervals and times must not be negative")
+		return Config{}, errors.New("intervals and time limits must not be negative")
 	}
 	return Config{
 		Pattern: "pub", URL: "tcp://" + net.JoinHostPort(f.host, strings.TrimPrefix(f.port, ":")), AllowRemote: f.allowRemote,

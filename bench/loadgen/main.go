@@ -32,7 +32,7 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	s := patternNamed(args[0])
 	if s == nil {
-		printf(stderr, "linnet bench: no pattern is called %q\n\n", args[0])
+		printf(stderr, "linnet bench: unknown pattern %q\n\n", args[0])
 		usage(stderr)
 		return exitUsage
 	}
@@ -47,7 +47,7 @@ func usage(stderr io.Writer) {
 	for _, g := range gmqttPrograms {
 		printf(stderr, "  %-14s %s\n", g.name, g.about)
 	}
-	printf(stderr, "\nflags of a pattern: linnet bench <pattern> -help\n")
+	printf(stderr, "\nRun \"linnet bench <pattern> -help\" for the flags of a pattern.\n")
 }
 
 // main runs one pattern.

@@ -27,11 +27,11 @@ func (r *Result) Print(w io.Writer) error {
 		line(f.Name, "%s %s", number(f.Value), f.Unit)
 	}
 	if r.BrokerMemory > 0 {
-		line("broker", "%.3f us CPU per message, %.1f MB resident, %.1f MB at its peak", r.BrokerCPU, float64(r.BrokerMemory)/1e6, float64(r.BrokerPeak)/1e6)
+		line("broker", "%.3f us CPU per message, %.1f MB resident, %.1f MB peak", r.BrokerCPU, float64(r.BrokerMemory)/1e6, float64(r.BrokerPeak)/1e6)
 	}
 	line("client", "%.3f us CPU per message", r.ClientCPU)
 	line("verified", "published %d, expected %d, received %d", r.Published, r.Expected, r.Received)
-	line("faults", "lost %d, repeated %d, disordered %d, corrupt %d, unacknowledged %d", r.Lost, r.Duplicates, r.Disordered, r.Corrupt, r.Unacknowledged)
+	line("faults", "lost %d, duplicated %d, out of order %d, corrupt %d, unacknowledged %d", r.Lost, r.Duplicates, r.Disordered, r.Corrupt, r.Unacknowledged)
 	if r.Error != "" {
 		line("error", "%s", r.Error)
 	}

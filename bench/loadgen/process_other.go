@@ -12,7 +12,7 @@ type process struct{}
 
 func newProcess(pid int) (*process, error) {
 	if pid != 0 {
-		return nil, errors.New("broker process: its time and memory can be read on Linux only")
+		return nil, errors.New("broker process: CPU time and memory can be measured only on Linux")
 	}
 	return nil, nil //nolint:nilnil // no process is not an error
 }

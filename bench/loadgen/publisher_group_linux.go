@@ -148,7 +148,7 @@ func (g *publisherGroup) handleInput(m *member, t *bare.Transfer) error {
 		err = io.EOF
 	}
 	if err != nil {
-		return fmt.Errorf("client %s: the connection ended: %w", m.conn.clientID, err)
+		return fmt.Errorf("client %s: connection closed: %w", m.conn.clientID, err)
 	}
 	if err := m.read.consume(t.N); err != nil {
 		return fmt.Errorf("client %s: %w", m.conn.clientID, err)

@@ -39,7 +39,7 @@ func newTarget(ctx context.Context, c *Config) (*target, error) {
 	}
 	port, known := defaultPorts[u.Scheme]
 	if !known {
-		return nil, fmt.Errorf("broker URL %s: scheme %q is none of tcp, tls, ws, wss, unix", c.URL, u.Scheme)
+		return nil, fmt.Errorf("broker URL %s: unknown scheme %q; use tcp, tls, ws, wss or unix", c.URL, u.Scheme)
 	}
 	if u.Port() != "" {
 		port = u.Port()
@@ -49,7 +49,7 @@ func newTarget(ctx context.Context, c *Config) (*target, error) {
 		return nil, fmt.Errorf("broker URL %s: %w", c.URL, err)
 	}
 	if !ip.IsLoopback() && !c.AllowRemote {
-		return nil, fmt.Errorf("broker %s is %s, which is not this machine: pass --allow-remote if you are allowed to load test it", u.Host, ip)
+		return nil, fmt.Errorf("broker %s resolves to %s, which is not localhost; pass --allow-remote if you are allowed to load test it", u.Host, ip)
 	}
 	t.address = net.JoinHostPort(ip.String(), port)
 	if u.Scheme == "tls" || u.Scheme == "mqtts" || u.Scheme == "wss" {
@@ -65,7 +65,7 @@ func newTarget(ctx context.Context, c *Config) (*target, error) {
 // address that was checked is the one put under load.
 func resolve(ctx context.Context, host string) (netip.Addr, error) {
 	if host == "" {
-		return netip.Addr{}, fmt.Errorf("it names no host")
+		return netip.Addr{}, fmt.Errorf("the host is missing")
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {

@@ -117,7 +117,7 @@ func (c *wsConn) nextFrame() error {
 		_, err := c.r.Discard(int(size))
 		return err
 	default:
-		return errors.New("a WebSocket frame that is not binary")
+		return errors.New("received a non-binary WebSocket frame")
 	}
 }
 

@@ -40,27 +40,25 @@ func NewCommand(std cli.Streams) *cobra.Command {
 	var f certsFlags
 	cmd := &cobra.Command{
 		Use:   "certs",
-		Short: "Make an authority and certificates to try TLS with",
-		Long: `Make a small authority, a certificate for the server and, with --client, one for
-each client named, signed by it: ca.pem, ca.key, server.pem, server.key and
-NAME.pem, NAME.key. The keys are of ECDSA P-256; with --rsa of RSA, 2048 bits,
-which is all that some small devices take, such as those with Tasmota.
-
-With --machine it makes what the machines of a cluster, or of members, know each other
-by: HOST.pem and HOST.key for each. An authority of their own is safer: use another --dir.
-
-Where ca.pem and ca.key exist already they sign; so more clients can be made
-later. No file is ever overwritten.`,
+		Short: "Generate a CA and certificates for testing TLS",
+		Long: "Generate a small certificate authority (CA) and a server certificate signed by\n" +
+			"it: ca.pem, ca.key, server.pem and server.key. Each --client adds a client\n" +
+			"certificate for mTLS: NAME.pem and NAME.key. Keys use ECDSA P-256. Use --rsa for\n" +
+			"2048-bit RSA keys, which some small devices require, such as those running Tasmota.\n\n" +
+			"Each --machine adds HOST.pem and HOST.key, which cluster nodes and members use to\n" +
+			"authenticate each other. It is safer to give them a separate CA: use another --dir.\n\n" +
+			"If ca.pem and ca.key already exist, they are reused, so you can add clients\n" +
+			"later. Existing files are never overwritten.",
 		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return f.run(std) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.dir, "dir", "certs", "`directory` for the files, made when missing")
-	flags.StringSliceVar(&f.hosts, "host", nil, "`name` or IP address of the server, as clients write it (default localhost, 127.0.0.1, ::1)")
-	flags.StringSliceVar(&f.clients, "client", nil, "`name` of a client, its user name; without --host no server certificate is made if there is one")
-	flags.StringSliceVar(&f.nodes, "machine", nil, "`host` of a machine of a cluster or of a member, as the others reach it")
-	flags.BoolVar(&f.rsa, "rsa", false, "make RSA keys, for devices that do not take ECDSA")
-	flags.IntVar(&f.days, "days", 365, "`number` of days the certificates are valid")
+	flags.StringVar(&f.dir, "dir", "certs", "output `directory`, created if it does not exist")
+	flags.StringSliceVar(&f.hosts, "host", nil, "host `name` or IP address that clients use to reach the server (default localhost, 127.0.0.1, ::1)")
+	flags.StringSliceVar(&f.clients, "client", nil, "user `name` to issue a client certificate for; an existing server certificate is kept unless --host is set")
+	flags.StringSliceVar(&f.nodes, "machine", nil, "`host` name or address of a cluster node or member, as its peers reach it")
+	flags.BoolVar(&f.rsa, "rsa", false, "generate RSA keys, for devices that do not support ECDSA")
+	flags.IntVar(&f.days, "days", 365, "validity of the certificates, as a `number` of days")
 	return cmd
 }
 
@@ -74,11 +72,11 @@ func CreateForServer(std cli.Streams, dir string, hosts []string) error {
 func (f *certsFlags) run(std cli.Streams) error {
 	for _, name := range slices.Concat(f.clients, f.nodes) {
 		if name == "ca" || name == "server" || name == "" || filepath.Base(name) != name || name[0] == '.' {
-			return cli.Usagef("%q: its name is that of a file; use another", name)
+			return cli.Usagef("%q cannot be used as the name of a certificate file; choose another name", name)
 		}
 	}
 	if f.days < 1 || f.days > 36500 {
-		return cli.Usagef("%d days: use 1 to 36500", f.days)
+		return cli.Usagef("invalid validity of %d days; use 1 to 36500", f.days)
 	}
 	if err := makeDir(f.dir); err != nil {
 		return fmt.Errorf("certs: %w", err)
@@ -158,16 +156,16 @@ func (m *certMaker) loadOrCreateCA() error {
 func (m *certMaker) loadCA() error {
 	certText, err := os.ReadFile(filepath.Join(m.dir, "ca.pem"))
 	if err != nil {
-		return fmt.Errorf("certs: load the authority: %w", err)
+		return fmt.Errorf("certs: cannot load the CA: %w", err)
 	}
 	keyText, err := os.ReadFile(filepath.Join(m.dir, "ca.key"))
 	if err != nil {
-		return fmt.Errorf("certs: load the authority: %w; it cannot sign without its key: put that back, or use another --dir", err)
+		return fmt.Errorf("certs: cannot load the CA: %w; its private key is required for signing, so restore the key or use another --dir", err)
 	}
 	certBlock, _ := pem.Decode(certText)
 	keyBlock, _ := pem.Decode(keyText)
 	if certBlock == nil || keyBlock == nil {
-		return fmt.Errorf("certs: ca.pem or ca.key in %s is no PEM file", m.dir)
+		return fmt.Errorf("certs: ca.pem or ca.key in %s is not a valid PEM file", m.dir)
 	}
 	if m.ca, err = x509.ParseCertificate(certBlock.Bytes); err != nil {
 		return fmt.Errorf("certs: %s: %w", filepath.Join(m.dir, "ca.pem"), err)
@@ -182,7 +180,7 @@ func (m *certMaker) loadCA() error {
 		ok = comparable && public.Equal(m.ca.PublicKey)
 	}
 	if !ok {
-		return fmt.Errorf("certs: ca.key in %s is not the key of ca.pem", m.dir)
+		return fmt.Errorf("certs: ca.key in %s does not match ca.pem", m.dir)
 	}
 	return nil
 }
@@ -260,7 +258,7 @@ func (m *certMaker) write(name, kind string, der []byte) error {
 	path := filepath.Join(m.dir, name)
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("certs: %s exists and is not overwritten; remove it, or use another --dir", path)
+		return fmt.Errorf("certs: %s already exists; remove it or use another --dir", path)
 	}
 	if err == nil {
 		err = errors.Join(pem.Encode(file, &pem.Block{Type: kind, Bytes: der}), file.Close())

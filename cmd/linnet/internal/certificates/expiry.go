@@ -48,16 +48,16 @@ func (s Set) warn(log *slog.Logger) {
 			facts := []any{"listener", listener, "file", end.File, "not_after", end.NotAfter.UTC(), "days", int(left / (24 * time.Hour))}
 			switch {
 			case left <= 0:
-				log.Warn("the certificate has expired, clients refuse it: replace it; no restart is needed", facts...)
+				log.Warn("certificate has expired and clients will reject it; replace it (no restart needed)", facts...)
 			case left < ExpiryWarningPeriod:
-				log.Warn("the certificate expires soon: replace it; no restart is needed", facts...)
+				log.Warn("certificate expires soon; replace it (no restart needed)", facts...)
 			}
 		}
 	}
 }
 
 var certificateRemaining = prometheus.NewDesc("linnet_certificate_remaining_seconds",
-	"Seconds until the first of a listener's certificates expires, negative afterwards.", []string{"listener"}, nil)
+	"Seconds until the listener's earliest certificate expiry; negative once it has expired.", []string{"listener"}, nil)
 
 // Describe sends the description.
 func (Set) Describe(c chan<- *prometheus.Desc) { c <- certificateRemaining }
@@ -99,11 +99,11 @@ func (s Set) Alarms() (all []rest.Alarm) {
 			continue
 		}
 		alarm := rest.Alarm{
-			Name: "certificate", Subject: listener, Text: fmt.Sprintf("the certificate of listener %s ends on %s", listener, end.Format(time.DateOnly)),
-			Help: "replace it; no restart is needed",
+			Name: "certificate", Subject: listener, Text: fmt.Sprintf("the certificate of listener %s expires on %s", listener, end.Format(time.DateOnly)),
+			Help: "replace the certificate; no restart is needed",
 		}
 		if left <= 0 {
-			alarm.Critical, alarm.Text = true, fmt.Sprintf("the certificate of listener %s has ended on %s, clients refuse it", listener, end.Format(time.DateOnly))
+			alarm.Critical, alarm.Text = true, fmt.Sprintf("the certificate of listener %s expired on %s, and clients will reject it", listener, end.Format(time.DateOnly))
 		}
 		all = append(all, alarm)
 	}

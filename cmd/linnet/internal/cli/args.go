@@ -12,12 +12,12 @@ func NoCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	return Usagef("there is no command %q: %s", args[0], suggestForWord(cmd, args[0]))
+	return Usagef("unknown command %q: %s", args[0], suggestForWord(cmd, args[0]))
 }
 
 // NameCommand is the action of a command that needs a subcommand.
 func NameCommand(cmd *cobra.Command, _ []string) error {
-	return Usagef("%s needs a command: %s", cmd.CommandPath(), strings.Join(commandsOf(cmd), ", "))
+	return Usagef("%s requires a subcommand: %s", cmd.CommandPath(), strings.Join(commandsOf(cmd), ", "))
 }
 
 // NoArgs refuses words that belong to no flag, and says what was probably meant.
@@ -31,10 +31,10 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 // CheckHostFlag refuses a --host value that is more than a host.
 func CheckHostFlag(host string) error {
 	if strings.Contains(host, "://") {
-		return Usagef("flag --host: %q is a URL: give its host alone, and the port with --port", host)
+		return Usagef("flag --host: %q is a URL; pass only the host name, and use --port for the port", host)
 	}
 	if name, port, err := net.SplitHostPort(host); err == nil {
-		return Usagef("flag --host: %q has a port: write --host %s --port %s", host, name, port)
+		return Usagef("flag --host: %q includes a port; use --host %s --port %s", host, name, port)
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func CheckHostFlag(host string) error {
 // AtMostOne refuses a second argument.
 func AtMostOne(cmd *cobra.Command, args []string) error {
 	if len(args) > 1 {
-		return Usagef("%s takes one argument, but got %q too", cmd.CommandPath(), args[1])
+		return Usagef("%s takes one argument, but also got %q", cmd.CommandPath(), args[1])
 	}
 	return nil
 }
@@ -51,10 +51,10 @@ func AtMostOne(cmd *cobra.Command, args []string) error {
 func Exactly(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > len(names) {
-			return Usagef("%s: %q is one too many: give %s", cmd.CommandPath(), args[len(names)], strings.Join(names, " and "))
+			return Usagef("%s: unexpected argument %q; expected %s", cmd.CommandPath(), args[len(names)], strings.Join(names, " and "))
 		}
 		if len(args) < len(names) {
-			return Usagef("%s: give %s", cmd.CommandPath(), strings.Join(names, " and "))
+			return Usagef("%s: missing argument; expected %s", cmd.CommandPath(), strings.Join(names, " and "))
 		}
 		return nil
 	}

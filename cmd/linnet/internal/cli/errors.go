@@ -33,7 +33,7 @@ func Usagef(format string, args ...any) error {
 type ExitCode int
 
 // Error is a fallback for callers that do not know the type.
-func (ExitCode) Error() string { return "the command has failed" }
+func (ExitCode) Error() string { return "command failed" }
 
 // PlainPath drops the path, which is already in the message.
 func PlainPath(err error) error {

@@ -11,7 +11,7 @@ import (
 func newACL(std cli.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acl",
-		Short: "Look at access rules",
+		Short: "Inspect ACL rules",
 		Args:  cli.NoCommand,
 		RunE:  cli.NameCommand,
 	}

@@ -15,7 +15,7 @@ import (
 func newBench(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:                "bench <pattern> [flags]",
-		Short:              "Measure a broker: rates, latency, loss, memory",
+		Short:              "Benchmark a broker: throughput, latency, message loss and memory",
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)

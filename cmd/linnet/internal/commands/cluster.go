@@ -19,7 +19,7 @@ import (
 
 func newCluster(std cli.Streams) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "cluster", Short: "See, change and repair a cluster", Args: cli.NoCommand,
+		Use: "cluster", Short: "Inspect, change and repair a high-availability cluster", Args: cli.NoCommand,
 		RunE: cli.NameCommand,
 	}
 	cmd.AddCommand(manage.ClusterCommands(std)...)
@@ -32,15 +32,15 @@ func newClusterForce(std cli.Streams) *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
 		Use:   "force",
-		Short: "Let this machine go on alone when most others are lost for good",
-		Long: `Let this machine of a cluster go on alone, with what it has, when so many others are
-lost for good that those left are not more than half. The broker must not run; start
-it afterwards. What only the lost machines had is lost: the command says since when
-that may be and, in a terminal, asks first. It refuses where other machines serve, or
-could with this one.
-
-Machines with empty data directories join it again. One of the lost that turns up with
-its data takes no part until that is removed.`,
+		Short: "Recover from a permanent loss of quorum by running this node alone",
+		Long: "Turn this node into a single-node cluster, using the data it has. Use this when\n" +
+			"so many nodes are permanently lost that the rest cannot form a quorum. Stop the\n" +
+			"broker first, and start it again afterward.\n\n" +
+			"Data that only the lost nodes had is lost. The command reports how far back the\n" +
+			"loss may reach and, on a terminal, asks for confirmation. It refuses to run if\n" +
+			"other nodes are serving clients or could form a quorum with this node.\n\n" +
+			"Nodes with empty data directories can then join again. A lost node that comes\n" +
+			"back with its old data cannot participate until that data is removed.",
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := migrate.Load(file, os.Environ())
@@ -56,7 +56,7 @@ its data takes no part until that is removed.`,
 				cfg.Cluster.Address = address
 			}
 			if cfg.Cluster.Address == "" {
-				return cli.Usagef("name this machine by --cluster, or the file with its configuration by --config")
+				return cli.Usagef("specify this node's address with --cluster, or its configuration file with --config")
 			}
 			o, err := replica.Options(cfg)
 			if err != nil {
@@ -64,7 +64,7 @@ its data takes no part until that is removed.`,
 			}
 			begun, err := cluster.Bootstrapped(o.Dir)
 			if err == nil && !begun {
-				err = fmt.Errorf("%s has no data of a cluster: name the broker's data directory by --data", cfg.DataDir)
+				err = fmt.Errorf("%s contains no cluster data; specify the broker's data directory with --data", cfg.DataDir)
 			}
 			if err == nil {
 				err = cluster.Force(cmd.Context(), o, func(p cluster.ForcePreview) error { return confirmForce(std, yes, describeLoss(p)) })
@@ -72,14 +72,14 @@ its data takes no part until that is removed.`,
 			if err != nil {
 				return err
 			}
-			return std.Print("this machine goes on alone when its broker is started\n")
+			return std.Print("this node will run as a single-node cluster when you start the broker\n")
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&file, "config", "c", "", "configuration `file` of the broker (or the variable LINNET_CONFIG)")
+	flags.StringVarP(&file, "config", "c", "", "the broker's configuration `file` (default: $LINNET_CONFIG)")
 	flags.StringVar(&data, "data", config.DefaultData, "the broker's data `directory`")
-	flags.StringVar(&address, "cluster", "", "`host:port` of this machine in the cluster")
-	flags.BoolVarP(&yes, "yes", "y", false, "do not ask")
+	flags.StringVar(&address, "cluster", "", "cluster address of this node, as `host:port`")
+	flags.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -89,7 +89,7 @@ func confirmForce(std cli.Streams, yes bool, text string) error {
 		cli.Eprintf(std.Err, "%s\n", text)
 		return nil
 	}
-	if !std.Confirm(text + "\nLet it go on alone?") {
+	if !std.Confirm(text + "\nRun this node alone?") {
 		return errors.New("nothing was changed")
 	}
 	return nil
@@ -99,11 +99,11 @@ func confirmForce(std cli.Streams, yes bool, text string) error {
 func describeLoss(p cluster.ForcePreview) string {
 	var text strings.Builder
 	if len(p.Silent) > 0 {
-		fmt.Fprintf(&text, "No answer from %s: look whether they run, clients may be served there.\n", strings.Join(p.Silent, ", "))
+		fmt.Fprintf(&text, "No response from %s. Check that these nodes are down; they may still be serving clients.\n", strings.Join(p.Silent, ", "))
 	}
-	since := "It is not known since when this machine lacks what the others have"
+	since := "It is unknown when this node was last up to date"
 	if !p.Current.IsZero() {
-		since = fmt.Sprintf("This machine had everything on %s, %v ago", p.Current.UTC().Format("2006-01-02 at 15:04 MST"), time.Since(p.Current).Round(time.Minute))
+		since = fmt.Sprintf("This node was last up to date on %s, %v ago", p.Current.UTC().Format("2006-01-02 at 15:04 MST"), time.Since(p.Current).Round(time.Minute))
 	}
-	return text.String() + since + ": what clients have sent since then may be lost."
+	return text.String() + since + ". Anything that clients have sent since then may be lost."
 }

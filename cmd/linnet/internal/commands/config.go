@@ -16,7 +16,7 @@ import (
 func newConfig(std cli.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Explain, check, print and import configuration files",
+		Short: "Check, document and import configuration files",
 		Args:  cli.NoCommand,
 		RunE:  cli.NameCommand,
 	}
@@ -27,7 +27,7 @@ func newConfig(std cli.Streams) *cobra.Command {
 func newConfigDefault(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "default",
-		Short: "Print a file with every key, its default and what it means",
+		Short: "Print a configuration file with every setting, its default and its description",
 		Args:  cli.NoArgs,
 		RunE:  func(*cobra.Command, []string) error { return std.Print(config.DefaultFile()) },
 	}
@@ -36,7 +36,7 @@ func newConfigDefault(std cli.Streams) *cobra.Command {
 func newConfigSchema(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
-		Short: "Print the JSON Schema of the file, for editors",
+		Short: "Print the JSON Schema of the configuration file, for editors",
 		Args:  cli.NoArgs,
 		RunE:  func(*cobra.Command, []string) error { return std.Print(config.Schema()) },
 	}
@@ -45,7 +45,7 @@ func newConfigSchema(std cli.Streams) *cobra.Command {
 func newConfigDoc(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:     "doc [key]",
-		Short:   "Explain every key, or one and those below it",
+		Short:   "Describe all settings, or one setting or section",
 		Example: "  linnet config doc log\n  linnet config doc listeners.tls.cert_file",
 		Args:    cli.AtMostOne,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -84,12 +84,12 @@ func explainKeys(key string) (string, error) {
 func newConfigCheck(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [file]",
-		Short: "Examine a configuration and everything it refers to",
-		Long: `Examine a configuration, with the environment variables that count, and
-everything it refers to: files that must exist and be valid, certificates that
-expire, directories that must be writable, addresses that must be free (those of
-a running broker with the same data directory are). Without a file it examines
-the one that LINNET_CONFIG names, or the defaults.`,
+		Short: "Validate a configuration and the files and addresses it refers to",
+		Long: "Validate a configuration, including LINNET_* environment variables. The command\n" +
+			"also checks that referenced files exist and are valid, certificates are not about\n" +
+			"to expire, directories are writable and addresses are free. Addresses are not\n" +
+			"checked if a broker is running with the same data directory.\n\n" +
+			"Without a file, it checks the file in LINNET_CONFIG, or else the defaults.",
 		Args: cli.AtMostOne,
 		RunE: func(_ *cobra.Command, args []string) error {
 			name := ""

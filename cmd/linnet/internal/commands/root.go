@@ -50,9 +50,9 @@ func newRoot(std cli.Streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "linnet",
 		Short: "An MQTT broker for MQTT 3.1, 3.1.1 and 5.0",
-		Long: `Linnet is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0, over TCP, TLS, WebSocket
-and Unix sockets. Without a command it serves, on port 1883, and over WebSocket
-on port 8083. "linnet <command> --help" tells more about a command.`,
+		Long: "Linnet is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0 over TCP, TLS, WebSocket,\n" +
+			"QUIC and Unix sockets, with a CoAP gateway. Without a command, linnet runs the\n" +
+			"broker with MQTT on port 1883 and WebSocket on port 8083.",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cli.NoCommand,

@@ -27,7 +27,7 @@ type Dir struct {
 // locks it. The lock ends with the process, however that ends.
 func Open(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("data directory %s: %w; make it, or name another with --data", path, cli.PlainPath(err))
+		return nil, fmt.Errorf("data directory %s: %w; create it, or choose another with --data", path, cli.PlainPath(err))
 	}
 	name := filepath.Join(path, "lock")
 	lock, err := lockFile(name)
@@ -35,7 +35,7 @@ func Open(path string) (*Dir, error) {
 		return nil, &inUseError{path, Holder(name)}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("data directory %s: lock it: %w; see that this user may write there, or name another with --data", path, cli.PlainPath(err))
+		return nil, fmt.Errorf("cannot lock data directory %s: %w; make it writable for this user, or choose another with --data", path, cli.PlainPath(err))
 	}
 	_ = writePID(lock) // may fail on a full disk; others then report "another process"
 	return &Dir{path, lock}, nil
@@ -45,7 +45,7 @@ func Open(path string) (*Dir, error) {
 type inUseError struct{ path, holder string }
 
 func (e *inUseError) Error() string {
-	return fmt.Sprintf("data directory %s is in use by %s: stop that one, or give this one a directory of its own with --data", e.path, e.holder)
+	return fmt.Sprintf("data directory %s is in use by %s; stop that process, or choose another directory with --data", e.path, e.holder)
 }
 
 // Unwrap returns ErrLocked.

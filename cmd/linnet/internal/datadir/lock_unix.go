@@ -41,5 +41,5 @@ func OwnedByUs(path string) error {
 	if !ok || s.Uid == 0 || int(s.Uid) == os.Geteuid() {
 		return nil
 	}
-	return fmt.Errorf("%s belongs to another user (%d), who knows what is in it: chown it if that is you, or remove it to get a new one", path, s.Uid)
+	return fmt.Errorf("%s is owned by another user (%d), who can read it; chown it if that user is you, or remove it to generate a new one", path, s.Uid)
 }

@@ -28,7 +28,7 @@ func Secret(dir string) (secret string, created bool, err error) {
 	}
 	secret = strings.TrimSpace(string(text))
 	if len(secret) < 16 {
-		return "", false, fmt.Errorf("admin secret %s: it has %d characters, at least 16 are needed; remove the file to get a new one", path, len(secret))
+		return "", false, fmt.Errorf("admin secret %s is too short (%d characters, minimum 16); remove the file to generate a new one", path, len(secret))
 	}
 	return secret, false, nil
 }

@@ -30,7 +30,7 @@ type app struct {
 func NewCommand(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:    "homeassistant",
-		Short:  "Run the broker as an app of Home Assistant",
+		Short:  "Run the broker as a Home Assistant app",
 		Hidden: true,
 		Args:   cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -45,7 +45,7 @@ func (a *app) path(name ...string) string { return filepath.Join(a.root, filepat
 
 func (a *app) run(ctx context.Context, std cli.Streams) error {
 	if a.supervisor.token == "" {
-		return errors.New(`SUPERVISOR_TOKEN is not set: this command is for the app of Home Assistant; elsewhere run "linnet serve"`)
+		return errors.New(`SUPERVISOR_TOKEN is not set; this command is only for the Home Assistant app, so use "linnet serve" elsewhere`)
 	}
 	opts, err := readOptions(a.path("data", "options.json"))
 	if err != nil {
@@ -69,7 +69,7 @@ func (a *app) run(ctx context.Context, std cli.Streams) error {
 	return serve.Run(ctx, load, std, func(log *slog.Logger) {
 		first.Do(func() {
 			if !a.hasCertificate(opts) {
-				log.Info("the ports for tls stay closed until certfile and keyfile are in the folder ssl", "certfile", opts.CertFile, "keyfile", opts.KeyFile)
+				log.Info("tls ports are disabled until certfile and keyfile exist in the ssl folder", "certfile", opts.CertFile, "keyfile", opts.KeyFile)
 			}
 			announcing.Go(func() { a.supervisor.announce(ctx, host, own, log) })
 		})

@@ -34,7 +34,7 @@ func readOptions(file string) (*options, error) {
 		err = json.Unmarshal(text, opts)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the options of the app: %w", err)
+		return nil, fmt.Errorf("cannot read the app options: %w", err)
 	}
 	if opts.DashboardPassword != "" && len(opts.DashboardPassword) < config.MinPasswordLength {
 		return nil, fmt.Errorf("option dashboard_password: use at least %d characters", config.MinPasswordLength)

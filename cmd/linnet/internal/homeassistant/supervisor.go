@@ -40,11 +40,11 @@ func (s supervisor) announce(ctx context.Context, host string, own map[string]se
 	for {
 		err := s.register(ctx, as(coreUser), as(appsUser))
 		if err == nil {
-			log.Info("home assistant and its apps know the broker", "host", host)
+			log.Info("broker registered with home assistant and its apps", "host", host)
 			return
 		}
 		if ctx.Err() == nil && state.Down(err) {
-			log.Warn("home assistant or its apps do not know the broker yet, trying again", "err", err)
+			log.Warn("cannot register the broker with home assistant or its apps, retrying", "err", err)
 		}
 		if !pauses.Wait(ctx.Done()) {
 			return
@@ -84,5 +84,5 @@ func (s supervisor) call(ctx context.Context, method, path string, body any) err
 	}
 	var answer struct{ Message string }
 	_ = json.NewDecoder(io.LimitReader(resp.Body, 4096)).Decode(&answer) // on error, report only the status
-	return fmt.Errorf("%s %s: the Supervisor answers %s %s", method, path, resp.Status, answer.Message)
+	return fmt.Errorf("%s %s: the Supervisor returned %s %s", method, path, resp.Status, answer.Message)
 }

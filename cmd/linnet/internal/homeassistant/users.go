@@ -46,7 +46,7 @@ func (a *app) writeUsers(logins []login) (map[string]secret, error) {
 	file, users := a.path("data", accountsFile), a.path("data", usersFile)
 	known, err := readAccounts(file)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; remove it to get new passwords for Home Assistant and other apps", file, err)
+		return nil, fmt.Errorf("%s: %w; remove the file to generate new passwords for Home Assistant and other apps", file, err)
 	}
 	for _, name := range known.Logins {
 		if _, stays := hashes[name]; stays {
@@ -99,7 +99,7 @@ func hashLogins(logins []login) (map[string]string, error) {
 	for _, l := range logins {
 		hash, err := l.hash()
 		if _, twice := hashes[l.Username]; twice {
-			err = errors.New("it is there twice")
+			err = errors.New("duplicate user name")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("option logins, user %q: %w", l.Username, err)
@@ -114,7 +114,7 @@ func (l *login) hash() (string, error) {
 	case err != nil:
 		return "", err
 	case l.Username == coreUser || l.Username == appsUser:
-		return "", errors.New("the app needs this name itself: choose another")
+		return "", errors.New("this name is reserved by the app; choose another")
 	case l.Password == "":
 		return "", errors.New("the password is empty")
 	case l.PreHashed:
@@ -130,7 +130,7 @@ func fromMosquitto(hash string) (string, error) {
 		return "$7$" + rest, nil
 	}
 	if !strings.HasPrefix(hash, "$") {
-		return "", errors.New("password_pre_hashed is set, but the password is no hash")
+		return "", errors.New("password_pre_hashed is set, but the password is not a hash")
 	}
 	return hash, nil
 }

@@ -89,7 +89,7 @@ func (f *File) Write(line []byte) (int, error) {
 func (f *File) rotateLocked() error {
 	old := f.file
 	if err := os.Rename(f.name, f.freeName()); err != nil {
-		return fmt.Errorf("put log file away: %w", err)
+		return fmt.Errorf("rotate log file: %w", err)
 	}
 	if err := f.openLocked(); err != nil {
 		return err // old is still written to, under its new name

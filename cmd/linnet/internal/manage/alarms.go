@@ -14,8 +14,9 @@ import (
 
 func newAlarms(std cli.Streams) *cobra.Command {
 	f, past := &apiFlags{}, false
-	cmd := apiCommand("alarms", "List what is wrong with a running broker, since when, and what helps",
-		"List what is wrong with a running broker, or soon will be, since when, and what helps.", f, 0, 0,
+	cmd := apiCommand("alarms", "List active alarms and how to resolve them",
+		"List the active alarms of a running broker: current and imminent problems, when\n"+
+			"each one started, and how to resolve it.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			var body json.RawMessage
 			if err := api.call(ctx, http.MethodGet, "/alarms", nil, nil, &body); err != nil {
@@ -35,7 +36,7 @@ func newAlarms(std cli.Streams) *cobra.Command {
 			}
 			return t.flush()
 		})
-	cmd.Flags().BoolVar(&past, "past", false, "those that have ended, the latest first")
+	cmd.Flags().BoolVar(&past, "past", false, "list resolved alarms instead, newest first")
 	return cmd
 }
 

@@ -41,13 +41,13 @@ type apiFlags struct {
 }
 
 func (f *apiFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&f.url, "api", "", "`URL` of the management API (default: $LINNET_API, or what the data directory says)")
-	flags.StringVar(&f.key, "api-key", "", "API `key` (default: $LINNET_API_KEY, or the secret in the data directory)")
-	flags.StringVar(&f.keyFile, "api-key-file", "", "`file` whose first line is the API key")
+	flags.StringVar(&f.url, "api", "", "`URL` of the management API (default: $LINNET_API, or the URL recorded in the data directory)")
+	flags.StringVar(&f.key, "api-key", "", "API `key` (default: $LINNET_API_KEY, or the admin secret in the data directory)")
+	flags.StringVar(&f.keyFile, "api-key-file", "", "read the API key from the first line of this `file`")
 	f.tls.register(flags)
-	flags.StringVar(&f.data, "data", config.FindData(), "data `directory` of the broker, to find its API and the secret")
-	flags.StringVar(&f.member, "member", "", "`name` of another member that is to answer; it makes no changes")
-	flags.BoolVar(&f.json, "json", false, "print JSON, lists one entry on each line")
+	flags.StringVar(&f.data, "data", config.FindData(), "the broker's data `directory`, used to find the API URL and the admin secret")
+	flags.StringVar(&f.member, "member", "", "`name` of another member to query (read-only requests)")
+	flags.BoolVar(&f.json, "json", false, "print JSON; lists have one entry per line")
 }
 
 // client finds the API: flags win over the environment, and that over the data
@@ -62,13 +62,13 @@ func (f *apiFlags) client() (*apiClient, error) {
 		case errors.Is(err, fs.ErrNotExist):
 			c.base = "http://" + config.DefaultAdmin
 		default:
-			return nil, fmt.Errorf("find the management API: %w", err)
+			return nil, fmt.Errorf("cannot find the management API: %w", err)
 		}
 	}
 	c.base = strings.TrimSuffix(c.base, "/")
 	u, err := url.Parse(c.base)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, cli.Usagef("URL of the management API %q: write it like http://127.0.0.1:8081", c.base)
+		return nil, cli.Usagef("%q is not a valid management API URL; use a URL such as http://127.0.0.1:8081", c.base)
 	}
 	if c.http, err = f.tls.client(u.Scheme == "https", pinned); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (f *apiFlags) credentials(c *apiClient) error {
 	if f.keyFile != "" {
 		text, err := textfile.Read(f.keyFile)
 		if err != nil {
-			return fmt.Errorf("read the API key: %w", err)
+			return fmt.Errorf("cannot read the API key: %w", err)
 		}
 		line, _, _ := strings.Cut(string(text), "\n")
 		c.key = strings.TrimSpace(line)
@@ -109,10 +109,10 @@ func (f *apiFlags) credentials(c *apiClient) error {
 	path := filepath.Join(f.data, datadir.SecretFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("no broker has run with the data directory %s: name its own with --data, or give --api and --api-key for one elsewhere", f.data)
+		return fmt.Errorf("no broker is running with the data directory %s; start one, pass its data directory with --data, or pass --api and --api-key for a remote broker", f.data)
 	}
 	if err != nil {
-		return fmt.Errorf("no login for the management API: give --api-key or LINNET_API_KEY, or with --data the broker's data directory (%w)", err)
+		return fmt.Errorf("no credentials for the management API (%w); pass --api-key, set LINNET_API_KEY, or pass the broker's data directory with --data", err)
 	}
 	c.secret = strings.TrimSpace(string(text))
 	return nil
@@ -163,7 +163,7 @@ func (c *apiClient) call(ctx context.Context, method, path string, query url.Val
 		return nil
 	}
 	if err := json.NewDecoder(answer).Decode(out); err != nil {
-		return fmt.Errorf("the answer of %s: %w", c.base, err)
+		return fmt.Errorf("invalid response from %s: %w", c.base, err)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 	}
 	resp, err := c.http.Do(r)
 	if err != nil {
-		return nil, fmt.Errorf("%w; is the broker running, and this its management API?", err)
+		return nil, fmt.Errorf("%w; check that the broker is running and that this is its management API", err)
 	}
 	if member := resp.Header.Get(rest.MemberOnlyHeader); member != "" {
 		c.changedMember = member
@@ -222,7 +222,7 @@ func errorFrom(resp *http.Response) error {
 	}
 	switch resp.StatusCode {
 	case http.StatusUnauthorized:
-		p.Detail = "the management API does not accept this login: look at --api-key and --data"
+		p.Detail = "the management API rejected the credentials; check --api-key and --data"
 	case http.StatusUnprocessableEntity:
 		return cli.Usagef("%s", p.Detail)
 	}

@@ -16,10 +16,10 @@ import (
 
 func newBackup(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("backup [name]", "Copy the store of a running broker, and verify the copy",
-		`Copy the store of a running broker to a directory of that name below "backups" in
-its data directory, read the copy back and count what is in it. Without a name it
-is the time. "linnet store restore" makes a data directory of it again.`, f, 0, 1,
+	return apiCommand("backup [name]", "Back up the store of a running broker and verify the backup",
+		"Copy the store of a running broker to backups/NAME in its data directory, then\n"+
+			"read the copy back to verify it. The name defaults to the current time. Use\n"+
+			`"linnet store restore" to restore a backup.`, f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			in := struct {
 				Name string `json:"name"`
@@ -28,7 +28,7 @@ is the time. "linnet store restore" makes a data directory of it again.`, f, 0, 
 				in.Name = args[0]
 			}
 			if strings.ContainsAny(in.Name, `/\`) {
-				return cli.Usagef("backup: %s is a path: give a name, the broker makes that directory below %q in its data directory", in.Name, datadir.BackupDir)
+				return cli.Usagef("backup: %s is a path; pass a name, and the broker creates that directory under %q in its data directory", in.Name, datadir.BackupDir)
 			}
 			var created rest.Backup
 			if err := api.call(ctx, http.MethodPost, "/backup", nil, in, &created); err != nil {
@@ -36,7 +36,7 @@ is the time. "linnet store restore" makes a data directory of it again.`, f, 0, 
 			}
 			_, err := fmt.Fprintf(std.Out, "backup %s: %d records, %d damaged\n", created.Directory, created.Records, created.Damaged)
 			if err == nil && created.Damaged > 0 {
-				return fmt.Errorf("backup %s is written, with what is damaged in the store: \"linnet store check\" lists that when the broker is stopped", created.Directory)
+				return fmt.Errorf(`backup %s was written, but the store has damaged records; stop the broker and run "linnet store check" to list them`, created.Directory)
 			}
 			return err
 		})

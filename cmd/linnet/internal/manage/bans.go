@@ -13,14 +13,14 @@ import (
 )
 
 func newBans(std cli.Streams) *cobra.Command {
-	cmd := newListBans(std, "bans", "List bans of a running broker, add or remove one")
-	cmd.AddCommand(newListBans(std, "list", "List the bans in force"), newAddBan(), newRemoveBan())
+	cmd := newListBans(std, "bans", "List, add and remove client bans")
+	cmd.AddCommand(newListBans(std, "list", "List active bans"), newAddBan(), newRemoveBan())
 	return cmd
 }
 
 func newListBans(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand(use, short, "List the bans in force, the newest first.", f, 0, 0,
+	return apiCommand(use, short, "List the active bans of a running broker, newest first.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			t := newTable(std.Out, f.json, "CLIENT", "USER", "NETWORK", "SINCE", "UNTIL", "BY", "REASON")
 			return printList(ctx, api, "/bans", t, banCells)
@@ -47,27 +47,27 @@ type banFlags struct {
 func (f *banFlags) criteria(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.client, "client", "", "client `ID`")
 	cmd.Flags().StringVarP(&f.username, "username", "u", "", "user `name`")
-	cmd.Flags().StringVar(&f.network, "network", "", "`address`, or network like 10.0.0.0/8")
+	cmd.Flags().StringVar(&f.network, "network", "", "IP `address`, or a network such as 10.0.0.0/8")
 }
 
 func (f *banFlags) check(command string) error {
 	if f.client == "" && f.username == "" && f.network == "" {
-		return cli.Usagef("%s needs --client, --username or --network, or several of them", command)
+		return cli.Usagef("%s requires at least one of --client, --username and --network", command)
 	}
 	return nil
 }
 
 func newAddBan() *cobra.Command {
 	f, reason, duration := &banFlags{}, "", time.Duration(0)
-	cmd := apiCommand("add", "Keep clients out, and disconnect those there are",
-		`Keep out the clients that fit everything given, and disconnect those there are. A
-ban outlives the broker; one with the same criteria is replaced.`, &f.apiFlags, 0, 0,
+	cmd := apiCommand("add", "Ban clients and disconnect them",
+		"Ban the clients that match all given criteria, and disconnect any that are\n"+
+			"connected. Bans persist across restarts. A ban with the same criteria is replaced.", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			if err := f.check("bans add"); err != nil {
 				return err
 			}
 			if duration < 0 {
-				return cli.Usagef("flag --for: %s: write a duration like 24h", duration)
+				return cli.Usagef("flag --for: %s is negative; use a duration such as 24h or 7d", duration)
 			}
 			in := rest.Ban{ClientID: f.client, Username: f.username, Network: f.network, Reason: reason}
 			if duration > 0 {
@@ -76,18 +76,18 @@ ban outlives the broker; one with the same criteria is replaced.`, &f.apiFlags, 
 			if err := api.call(ctx, http.MethodPost, "/bans", nil, in, nil); err != nil {
 				return err
 			}
-			api.memberNotice = "this ban holds at member %s only: add it at the other members, too"
+			api.memberNotice = "this ban applies only to member %s; add it on the other members too"
 			return nil
 		})
 	f.criteria(cmd)
-	cmd.Flags().DurationVar(&duration, "for", 0, "how long, like 24h (default: until it is removed)")
-	cmd.Flags().StringVar(&reason, "reason", "", "`text` for operators")
+	cmd.Flags().DurationVar(&duration, "for", 0, "`duration` of the ban, such as 24h or 7d (default: until it is removed)")
+	cmd.Flags().StringVar(&reason, "reason", "", "`text` to record with the ban, for operators")
 	return cmd
 }
 
 func newRemoveBan() *cobra.Command {
 	f := &banFlags{}
-	cmd := apiCommand("remove", "End the ban with exactly these criteria", "", &f.apiFlags, 0, 0,
+	cmd := apiCommand("remove", "Remove the ban with exactly these criteria", "", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			if err := f.check("bans remove"); err != nil {
 				return err

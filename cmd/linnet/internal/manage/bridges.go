@@ -14,11 +14,11 @@ import (
 )
 
 func newBridges(std cli.Streams) *cobra.Command {
-	cmd := newListBridges(std, "bridges", "List bridges of a running broker, pause, resume or try one, see what it has put aside")
+	cmd := newListBridges(std, "bridges", "List, pause, resume and test bridges, and manage their dead-letter queues")
 	cmd.AddCommand(
 		newListBridges(std, "list", "List bridges to other systems"),
-		newChangeBridges("pause", "Forward nothing until the bridges are resumed", "Messages wait meanwhile. A pause ends with the broker."),
-		newChangeBridges("resume", "Forward again", ""),
+		newChangeBridges("pause", "Pause forwarding until the bridges are resumed", "Messages are queued while a bridge is paused. A pause does not survive a restart."),
+		newChangeBridges("resume", "Resume forwarding", ""),
 		newTryBridge(std),
 		newRefused(std),
 	)
@@ -27,8 +27,8 @@ func newBridges(std cli.Streams) *cobra.Command {
 
 func newListBridges(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand(use, short, `List bridges to other systems: whether the target answers, how many messages wait
-for it and since when, what was forwarded, received and dropped, and the last error.`, f, 0, 0,
+	return apiCommand(use, short, "List bridges to other systems. For each bridge, show its connection state, the\n"+
+		"number and age of queued messages, the forwarded, received and dropped counts,\nand the last error.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			t := newTable(std.Out, f.json, "BRIDGE", "TARGET", "STATE", "WAITING", "OLDEST", "FORWARDED", "RECEIVED", "DROPPED", "LAST ERROR")
 			return printList(ctx, api, "/bridges", t, bridgeCells)
@@ -41,7 +41,7 @@ func bridgeCells(b *rest.Bridge) []string {
 		state = "connected"
 	}
 	if b.Connected && b.Refusing {
-		state = "refuses every message"
+		state = "rejecting all messages"
 	}
 	if b.Paused {
 		state = "paused, " + state
@@ -54,7 +54,7 @@ func bridgeCells(b *rest.Bridge) []string {
 	}
 	drops := digits(dropped)
 	if b.Refused > 0 {
-		drops += ", " + digits(b.Refused) + " kept"
+		drops += ", " + digits(b.Refused) + " dead-lettered"
 	}
 	return []string{
 		b.Name, b.Target, state, digits(b.Waiting), since(b.Oldest), digits(b.Forwarded), digits(b.Received), drops, lastError,
@@ -84,8 +84,9 @@ func newChangeBridges(action, short, long string) *cobra.Command {
 }
 
 func newTryBridge(std cli.Streams) *cobra.Command {
-	return apiCommand("try NAME", "Connect to the target now, and say what comes of it",
-		"Connect to the target now. Ends with 1 and the reason if the target cannot be reached.", &apiFlags{}, 1, 1,
+	return apiCommand("try NAME", "Test the connection to a bridge's target",
+		"Connect to a bridge's target now. If the target is unreachable, print the reason\n"+
+			"and exit with status 1.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			var attempt rest.BridgeAttempt
 			if err := api.call(ctx, http.MethodPost, bridgePath(args[0], "try"), nil, nil, &attempt); err != nil {

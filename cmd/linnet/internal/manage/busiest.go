@@ -30,10 +30,10 @@ type busyTopic struct {
 
 func newBusiestTopics(std cli.Streams) *cobra.Command {
 	f, limit, sort := &apiFlags{}, 0, ""
-	cmd := apiCommand("busiest", "List the topics of a running broker with most messages",
-		`List the topics on which most messages come, with messages received and delivered
-per second, lately. The broker counts while somebody asks: the first answer takes
-a second. Of more than 10,000 messages per second it counts a sample.`, f, 0, 0,
+	cmd := apiCommand("busiest", "List the topics with the highest message rates",
+		"List the busiest topics, with their recent rates of received and delivered\n"+
+			"messages. The broker measures only on demand, so the first request takes a\n"+
+			"second. Above 10,000 messages per second, the rates are based on a sample.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			list, err := api.busiestTopics(ctx, limit, sort)
 			for err == nil && list.Seconds < 1 {
@@ -49,8 +49,8 @@ a second. Of more than 10,000 messages per second it counts a sample.`, f, 0, 0,
 			}
 			return list.print(newTable(std.Out, f.json, busiestHeader...))
 		})
-	cmd.Flags().IntVarP(&limit, "limit", "n", 10, "print at most so many")
-	cmd.Flags().StringVar(&sort, "sort", "received", "by `what`: received, routed (to receivers) or bytes")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 10, "maximum `number` of entries to print")
+	cmd.Flags().StringVar(&sort, "sort", "received", "sort `order`: received, routed (to subscribers) or bytes")
 	return cmd
 }
 

@@ -53,16 +53,16 @@ type clientFlags struct {
 
 func (f *clientFlags) selection(cmd *cobra.Command) {
 	f.selectors(cmd)
-	cmd.Flags().StringVar(&f.sort, "sort", "", "`order`: client_id, connected_at, queued, dropped or delivery_time, the largest first")
-	cmd.Flags().BoolVar(&f.slow, "slow", false, "the slowest subscribers first: those that take longest to acknowledge messages")
+	cmd.Flags().StringVar(&f.sort, "sort", "", "sort `order`: client_id, connected_at, queued, dropped or delivery_time (largest first)")
+	cmd.Flags().BoolVar(&f.slow, "slow", false, "sort by the time taken to acknowledge messages, slowest first")
 	limitFlag(cmd, &f.limit)
 }
 
 // selectors are the flags that select clients.
 func (f *clientFlags) selectors(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&f.search, "search", "s", "", "only those whose client identifier or user name contains this `text`")
-	cmd.Flags().StringVarP(&f.username, "username", "u", "", "only those of this `user`")
-	cmd.Flags().StringVar(&f.listener, "listener", "", "only those that came by this `listener`")
+	cmd.Flags().StringVarP(&f.search, "search", "s", "", "only clients whose client ID or user name contains this `text`")
+	cmd.Flags().StringVarP(&f.username, "username", "u", "", "only clients of this `user`")
+	cmd.Flags().StringVar(&f.listener, "listener", "", "only clients that connected through this `listener`")
 }
 
 func (f *clientFlags) query(connected string) url.Values {
@@ -80,7 +80,7 @@ func (f *clientFlags) query(connected string) url.Values {
 
 func newClients(std cli.Streams) *cobra.Command {
 	f := &clientFlags{}
-	cmd := apiCommand("clients", "List connected clients of a running broker, show one, disconnect one",
+	cmd := apiCommand("clients", "List, inspect and disconnect connected clients",
 		"List the clients that are connected to a running broker.", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error { return f.list(ctx, api, std, "true") })
 	f.selection(cmd)
@@ -90,8 +90,8 @@ func newClients(std cli.Streams) *cobra.Command {
 
 func newSessions(std cli.Streams) *cobra.Command {
 	f := &clientFlags{}
-	cmd := apiCommand("sessions", "List sessions of a running broker, with and without connection, show or delete one",
-		"List the sessions of a running broker, with and without connection.", &f.apiFlags, 0, 0,
+	cmd := apiCommand("sessions", "List, inspect and delete sessions, including offline ones",
+		"List the sessions of a running broker, both connected and offline.", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error { return f.list(ctx, api, std, "") })
 	f.selection(cmd)
 	cmd.AddCommand(newShowClient(std), newDeleteSession(std))
@@ -100,7 +100,7 @@ func newSessions(std cli.Streams) *cobra.Command {
 
 func (f *clientFlags) list(ctx context.Context, api *apiClient, std cli.Streams, connected string) error {
 	if f.slow && f.sort != "" {
-		return cli.Usagef("--slow is an order of its own: leave out --sort")
+		return cli.Usagef("--slow and --sort cannot be used together")
 	}
 	query, columns, cells := f.query(connected), clientColumns, (*clientEntry).cells
 	if api.coversMembers(ctx) {
@@ -152,7 +152,7 @@ func clientPath(id string) string {
 
 func newShowClient(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("show CLIENT", "Show everything about one client", "", f, 1, 1,
+	return apiCommand("show CLIENT", "Show the details of a client", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			var v json.RawMessage
 			if err := api.call(ctx, http.MethodGet, clientPath(args[0]), nil, nil, &v); err != nil {
@@ -164,19 +164,20 @@ func newShowClient(std cli.Streams) *cobra.Command {
 
 func newDisconnect() *cobra.Command {
 	f, reason := &apiFlags{}, ""
-	cmd := apiCommand("disconnect CLIENT", "End a client's connection; its session stays", "", f, 1, 1,
+	cmd := apiCommand("disconnect CLIENT", "Disconnect a client without deleting its session", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			return api.call(ctx, http.MethodPost, clientPath(args[0])+"/disconnect", nil, map[string]string{"reason": reason}, nil)
 		})
-	cmd.Flags().StringVar(&reason, "reason", "", "`text` for the client")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason `text` to send to the client")
 	return cmd
 }
 
 func newDeleteSession(std cli.Streams) *cobra.Command {
 	f, offline, yes := &clientFlags{}, false, false
-	cmd := apiCommand("delete [CLIENT...]", "End sessions for good, with their connections, subscriptions and queued messages",
-		`End the named sessions for good, with their connections, subscriptions and queued
-messages, or all that the flags select. For a selection it asks first.`, &f.apiFlags, 0, math.MaxInt,
+	cmd := apiCommand("delete [CLIENT...]", "Delete sessions, with their subscriptions and queued messages",
+		"Permanently delete the named sessions, or all sessions that match the flags.\n"+
+			"Their clients are disconnected, and their subscriptions and queued messages are\n"+
+			"deleted. With flags, the command asks for confirmation.", &f.apiFlags, 0, math.MaxInt,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			connected := ""
 			if offline {
@@ -184,23 +185,23 @@ messages, or all that the flags select. For a selection it asks first.`, &f.apiF
 			}
 			query := f.query(connected)
 			if (len(query) == 0) == (len(args) == 0) {
-				return cli.Usagef("name the clients whose sessions to delete, or select them by --search, --username, --listener or --offline")
+				return cli.Usagef("pass either client IDs, or select sessions with --search, --username, --listener or --offline")
 			}
 			if len(args) > 0 {
 				return deleteSessions(ctx, api, args)
 			}
 			if !yes {
-				if err := confirm(std, "Delete all sessions that these flags select? \"linnet sessions\" lists them."); err != nil {
+				if err := confirm(std, `Delete all sessions that match these flags ("linnet sessions" lists them)?`); err != nil {
 					return err
 				}
 			}
-			api.memberNotice = "this deletes sessions at member %s only: run it at the other members, too" // "linnet sessions" lists the sessions of all members
+			api.memberNotice = "this deletes sessions only on member %s; run it on the other members too" // "linnet sessions" lists the sessions of all members
 			deleted, err := api.deleteAll(ctx, "/clients", query)
 			return errors.Join(err, std.Print(fmt.Sprintf("%d sessions deleted\n", deleted)))
 		})
 	f.selectors(cmd)
-	cmd.Flags().BoolVar(&offline, "offline", false, "only those without a connection")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVar(&offline, "offline", false, "only offline sessions")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 

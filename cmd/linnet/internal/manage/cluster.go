@@ -25,13 +25,13 @@ func ClusterCommands(std cli.Streams) []*cobra.Command {
 func newClusterStatus(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var wait time.Duration
-	cmd := apiCommand("status", "List the machines of a cluster, and what is wrong",
-		`List the machines of the cluster: which one leads, which follow, how far they are
-behind, the free space of their disks, and what is wrong and helps. Any machine
-may be asked.
-
-The exit code is 1 if something is wrong. With --wait it is 0 as soon as all machines
-take part, so that the next one may be restarted: releases and settings may differ then.`, f, 0, 0,
+	cmd := apiCommand("status", "Show the nodes of a cluster and any problems",
+		"List the nodes of the cluster with their role (leader or follower), replication\n"+
+			"lag and free disk space, followed by any problems and how to fix them. You can\n"+
+			"query any node.\n\n"+
+			"The exit status is 1 if there is a problem. With --wait, it is 0 as soon as all\n"+
+			"nodes are participating, which means that it is safe to restart the next one.\n"+
+			"Differences in version or settings are ignored in that case.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			raw, s, err := awaitCluster(ctx, f, api, wait)
 			if err == nil && f.json {
@@ -44,7 +44,7 @@ take part, so that the next one may be restarted: releases and settings may diff
 			}
 			return err
 		})
-	cmd.Flags().DurationVar(&wait, "wait", 0, "wait so long until all machines take part, like 2m")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "wait up to this `duration` for all nodes to participate, such as 2m")
 	return cmd
 }
 
@@ -81,7 +81,7 @@ func allParticipate(s *rest.ClusterState) bool {
 
 func showCluster(std cli.Streams, s *rest.ClusterState) error {
 	if !s.Clustered {
-		return std.Print("this broker is in no cluster\n")
+		return std.Print("this broker is not part of a cluster\n")
 	}
 	t := newTable(std.Out, false, "MACHINE", "STATE", "RELEASE", "BEHIND", "FREE", "HEARD", "PROBLEMS")
 	for i := range s.Machines {
@@ -102,38 +102,37 @@ func showCluster(std cli.Streams, s *rest.ClusterState) error {
 }
 
 func newClusterAdd(std cli.Streams) *cobra.Command {
-	return apiCommand("add HOST:PORT", "Take one more machine into a cluster",
-		`Take one more machine into the cluster. Its broker must run with an empty data
-directory, and with all machines in its cluster.machines. Write its address there
-on the other machines, too: they count it at their next restart as one that stays
-when it is away.`, &apiFlags{}, 1, 1,
+	return apiCommand("add HOST:PORT", "Add a node to a cluster",
+		"Add a node to the cluster. Its broker must be running with an empty data\n"+
+			"directory and with all nodes listed in cluster.machines. Add its address to\n"+
+			"cluster.machines on the other nodes too. Otherwise they drop it from the cluster\n"+
+			"when it goes offline. That change takes effect at their next restart.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if err := api.call(ctx, http.MethodPost, "/cluster/machines", nil, map[string]string{"address": args[0]}, nil); err != nil {
 				return err
 			}
-			return std.Print(args[0] + ` is getting what the others have, and counts when it has everything: see "linnet cluster status"` + "\n")
+			return std.Print(args[0] + " is copying the cluster's data and becomes a voting node once it has caught up; see \"linnet cluster status\"\n")
 		})
 }
 
 func newClusterRemove(std cli.Streams) *cobra.Command {
-	return apiCommand("remove HOST:PORT", "Take a machine out of a cluster for good",
-		`Take a machine out of the cluster for good. Stop its broker, too, and remove its
-address from cluster.machines of the others. It can come back with an empty data
-directory.`, &apiFlags{}, 1, 1,
+	return apiCommand("remove HOST:PORT", "Permanently remove a node from a cluster",
+		"Permanently remove a node from the cluster. Then stop its broker, and remove its\n"+
+			"address from cluster.machines on the other nodes. It can rejoin with an empty data\ndirectory.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if err := api.call(ctx, http.MethodDelete, "/cluster/machines/"+url.PathEscape(args[0]), nil, nil, nil); err != nil {
 				return err
 			}
-			return std.Print(args[0] + " is in the cluster no more: stop its broker, and remove it from cluster.machines of the others\n")
+			return std.Print(args[0] + " was removed from the cluster; stop its broker, and remove it from cluster.machines on the other nodes\n")
 		})
 }
 
 func newClusterTransfer(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("transfer [HOST:PORT]", "Have another machine of a cluster lead",
-		`Have another machine lead, before work on the one that does. Clients are
-disconnected, as at a restart, and wait when they connect again until the other
-one serves.`, f, 0, 1,
+	return apiCommand("transfer [HOST:PORT]", "Transfer leadership to another node",
+		"Transfer leadership to another node, for example before maintenance on the\n"+
+			"leader. Clients are disconnected, as in a restart. When they reconnect, their\n"+
+			"connections wait until the new leader is ready.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			query := url.Values{}
 			if len(args) == 1 {
@@ -157,8 +156,8 @@ one serves.`, f, 0, 1,
 				return err
 			}
 			if s.Leader != next.Machine {
-				return fmt.Errorf("%s leads, not %s: the log of both says why", s.Leader, next.Machine)
+				return fmt.Errorf("the leader is %s, not %s; see the logs of both nodes", s.Leader, next.Machine)
 			}
-			return std.Print(fmt.Sprintf("%s leads, after a pause of %v\n", next.Machine, pause))
+			return std.Print(fmt.Sprintf("%s is the leader, after a pause of %v\n", next.Machine, pause))
 		})
 }

@@ -37,11 +37,11 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) < minArgs:
-				return cli.Usagef("%s needs an argument: %s", cmd.CommandPath(), cmd.UseLine())
+				return cli.Usagef("%s requires an argument: %s", cmd.CommandPath(), cmd.UseLine())
 			case len(args) > maxArgs && maxArgs == 0:
 				return cli.NoArgs(cmd, args)
 			case len(args) > maxArgs:
-				return cli.Usagef("%s takes fewer arguments: %q is one too many", cmd.CommandPath(), args[maxArgs])
+				return cli.Usagef("%s: unexpected argument %q", cmd.CommandPath(), args[maxArgs])
 			}
 			return nil
 		},
@@ -52,7 +52,7 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 			}
 			err = run(cmd.Context(), api, args)
 			if api.changedMember != "" {
-				notice := cmp.Or(api.memberNotice, "this command acts on member %s only: to act on another member, run it there")
+				notice := cmp.Or(api.memberNotice, "this command applies only to member %s; to apply it to another member, run it there")
 				cli.Eprintf(cmd.ErrOrStderr(), "linnet: "+notice+"\n", printable(api.changedMember))
 			}
 			return err
@@ -64,7 +64,7 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 
 // limitFlag bounds how much a list command prints.
 func limitFlag(cmd *cobra.Command, limit *int) {
-	cmd.Flags().IntVarP(limit, "limit", "n", 100, "print at most so many; 0 for all")
+	cmd.Flags().IntVarP(limit, "limit", "n", 100, "maximum `number` of entries to print; 0 for all")
 }
 
 // pageSize is how many entries a command asks for at once.
@@ -80,7 +80,7 @@ type pages struct {
 // printPages prints a listing, and says so if that may not be all.
 func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p pages, t *table, cells func(*E) []string) error {
 	if p.limit < 0 {
-		return cli.Usagef("--limit %d: give how many to print, or 0 for all", p.limit)
+		return cli.Usagef("invalid --limit %d; use a positive number, or 0 for all", p.limit)
 	}
 	more, omitted := true, map[string]error{}
 	for left := p.limit; more && (p.limit == 0 || left > 0); {
@@ -106,7 +106,7 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 		return err
 	}
 	if more {
-		cli.Eprintf(std.Err, "linnet: these are the first %d, there may be more: --limit 0 prints all\n", p.limit)
+		cli.Eprintf(std.Err, "linnet: showing the first %d entries; use --limit 0 to print all\n", p.limit)
 	}
 	return errors.Join(slices.Collect(maps.Values(omitted))...)
 }

@@ -38,8 +38,9 @@ func (f *publisherFlags) query(q url.Values) url.Values {
 
 func newDelayed(std cli.Streams) *cobra.Command {
 	f, from, limit := &apiFlags{}, &publisherFlags{}, 0
-	cmd := apiCommand("delayed [FILTER]", "List and delete the delayed messages that wait in a running broker",
-		"List messages to $delayed/ that wait, those that are due first. A filter chooses them by the topic that they are for.", f, 0, 1,
+	cmd := apiCommand("delayed [FILTER]", "List and delete delayed messages",
+		"List the pending messages that were published to $delayed/, earliest due first.\n"+
+			"A filter selects them by their destination topic.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			t := newTable(std.Out, f.json, "ID", "DUE", "TOPIC", "PUBLISHER", "PAYLOAD")
 			return printPages(ctx, api, std, pages{"/delayed", "messages", from.query(filterQuery(args)), limit}, t, func(m *delayedEntry) []string {
@@ -55,14 +56,15 @@ func newDelayed(std cli.Streams) *cobra.Command {
 func newDeleteDelayed(std cli.Streams) *cobra.Command {
 	filter, from, yes := "", &publisherFlags{}, false
 	cmd := apiCommand("delete ID | [--filter FILTER] [--client ID] [--username NAME]", "Delete delayed messages by ID, topic or publisher",
-		"Delete a delayed message by its ID, or all that match every given flag. With flags it asks for confirmation.", &apiFlags{}, 0, 1,
+		"Delete a delayed message by its ID, or all messages that match the given flags.\n"+
+			"With flags, the command asks for confirmation.", &apiFlags{}, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if (len(args) == 1) == (filter != "" || *from != publisherFlags{}) {
-				return cli.Usagef("give either the ID of a message, which \"linnet delayed\" lists, or --filter, --client or --username")
+				return cli.Usagef(`pass either a message ID from "linnet delayed", or --filter, --client or --username`)
 			}
 			if len(args) == 1 {
 				if _, err := strconv.ParseInt(args[0], 10, 64); err != nil {
-					return cli.Usagef("%q is no ID: write --filter before a topic", args[0])
+					return cli.Usagef("%q is not a valid ID; use --filter to select messages by topic", args[0])
 				}
 				return api.call(ctx, http.MethodDelete, "/delayed/"+args[0], nil, nil, nil)
 			}
@@ -76,14 +78,14 @@ func newDeleteDelayed(std cli.Streams) *cobra.Command {
 			deleted, err := api.deleteAll(ctx, "/delayed", q)
 			return errors.Join(err, std.Print(fmt.Sprintf("%d delayed messages deleted\n", deleted)))
 		})
-	cmd.Flags().StringVar(&filter, "filter", "", "delete all for the topics that this `filter` matches")
+	cmd.Flags().StringVar(&filter, "filter", "", "delete all messages whose destination topic matches this `filter`")
 	from.add(cmd)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
 func (f *publisherFlags) describe(filter string) (text string) {
-	for _, part := range [][2]string{{" from client %q", f.client}, {" of user %q", f.username}, {" that %q matches", filter}} {
+	for _, part := range [][2]string{{" from client %q", f.client}, {" from user %q", f.username}, {" matching %q", filter}} {
 		if part[1] != "" {
 			text += fmt.Sprintf(part[0], part[1])
 		}

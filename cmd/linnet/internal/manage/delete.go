@@ -15,7 +15,7 @@ func confirm(std cli.Streams, question string) error {
 	if std.Confirm(question) {
 		return nil
 	}
-	return errors.New("nothing was deleted; --yes deletes without a question")
+	return errors.New("nothing was deleted; use --yes to delete without confirmation")
 }
 
 // deleteAll deletes page by page what a query selects, and returns how much it was.

@@ -27,12 +27,11 @@ func newHealthcheck() *cobra.Command {
 	var server tlsFlags
 	cmd := &cobra.Command{
 		Use:   "healthcheck [URL or host:port]",
-		Short: "Ask a broker whether it answers: exit code 0 if so, else 1",
-		Long: `Connect to a broker and wait for its answer. Any answer to CONNECT counts, also
-a refusal: who answers is alive. With an http or https URL the answer must be 200.
-
-Without an address it asks the management API of the broker on this machine, which
-it finds by the data directory, else mqtt://127.0.0.1:1883.`,
+		Short: "Check that a broker responds; exit with status 0 if it does, otherwise 1",
+		Long: "Connect to a broker and wait for its response. Any response to CONNECT counts as\n" +
+			"healthy, including a refusal. With an http or https URL, the status must be 200.\n\n" +
+			"Without an address, the command checks the management API of the local broker,\n" +
+			"which it finds through the data directory, or else mqtt://127.0.0.1:1883.",
 		Args: cli.AtMostOne,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -44,7 +43,7 @@ it finds by the data directory, else mqtt://127.0.0.1:1883.`,
 			}
 			if !strings.Contains(url, "://") {
 				if _, _, err := net.SplitHostPort(url); err != nil {
-					return cli.Usagef("healthcheck: %q: write a URL or host:port", url)
+					return cli.Usagef("healthcheck: %q is not a valid address; use a URL or host:port", url)
 				}
 				url = "mqtt://" + strings.TrimPrefix(url, "mqtt://")
 			}
@@ -53,8 +52,8 @@ it finds by the data directory, else mqtt://127.0.0.1:1883.`,
 			return healthcheck(ctx, url, pinned, &server)
 		},
 	}
-	cmd.Flags().StringVarP(&url, "url", "L", "mqtt://127.0.0.1:1883", "`URL` of the broker, or of its HTTP page")
-	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the answer")
+	cmd.Flags().StringVarP(&url, "url", "L", "mqtt://127.0.0.1:1883", "`URL` of the broker or of its HTTP health endpoint")
+	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	server.register(cmd.Flags())
 	return cmd
 }
@@ -104,7 +103,7 @@ func healthOverHTTP(ctx context.Context, url, pinned string, server *tlsFlags) e
 		return fmt.Errorf("healthcheck: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("healthcheck: %s answered %s", url, resp.Status)
+		return fmt.Errorf("healthcheck: %s returned %s", url, resp.Status)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ type historyFlags struct {
 // fetch gets the latest entries of a listing.
 func (f *historyFlags) fetch(ctx context.Context, api *apiClient, path string, query url.Values) (body json.RawMessage, err error) {
 	if f.limit < 1 || f.limit > pageSize {
-		return nil, cli.Usagef("--limit %d: give 1 to %d, and find others with --search", f.limit, pageSize)
+		return nil, cli.Usagef("invalid --limit %d; use 1 to %d, and narrow the results with --search", f.limit, pageSize)
 	}
 	set(query, "search", f.search)
 	query.Set("limit", strconv.Itoa(f.limit))
@@ -35,8 +35,8 @@ func (f *historyFlags) fetch(ctx context.Context, api *apiClient, path string, q
 }
 
 func (f *historyFlags) add(cmd *cobra.Command, where string) {
-	cmd.Flags().StringVar(&f.search, "search", "", "only those with this `text` in "+where)
-	cmd.Flags().IntVarP(&f.limit, "limit", "n", 100, "print at most so many")
+	cmd.Flags().StringVar(&f.search, "search", "", "only entries with this `text` in the "+where)
+	cmd.Flags().IntVarP(&f.limit, "limit", "n", 100, "maximum `number` of entries to print")
 }
 
 // connectionLogEntry is an entry of /connections/clients.
@@ -52,8 +52,9 @@ type connectionLogEntry struct {
 
 func newConnections(std cli.Streams) *cobra.Command {
 	f, refused := &historyFlags{}, false
-	cmd := apiCommand("connections", "List how connections ended and who was refused, by client and reason",
-		"List how connections ended and who was refused, by client and reason, the latest first,\nalso from before a restart. \"linnet clients\" lists those that are connected now.", &f.apiFlags, 0, 0,
+	cmd := apiCommand("connections", "Show the connection log: disconnects and refused connections",
+		"List disconnects and refused connections by client and reason, newest first. The\n"+
+			`log persists across restarts. Use "linnet clients" to list connected clients.`, &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			query := url.Values{}
 			if refused {
@@ -66,7 +67,7 @@ func newConnections(std cli.Streams) *cobra.Command {
 			return printConnectionLog(newTable(std.Out, f.json, "CLIENT", "USER", "ADDRESS", "LAST", "COUNT", "REASON"), body, f.json)
 		})
 	f.add(cmd, "client, user, address or reason")
-	cmd.Flags().BoolVar(&refused, "refused", false, "only refusals")
+	cmd.Flags().BoolVar(&refused, "refused", false, "only refused connections")
 	return cmd
 }
 
@@ -109,8 +110,10 @@ type change struct {
 
 func newChanges(std cli.Streams) *cobra.Command {
 	f, since, published := &historyFlags{}, time.Duration(0), false
-	cmd := apiCommand("changes", "List who changed what by the management API or the dashboard",
-		"List who changed what by the management API or the dashboard, the newest first, also from\nbefore a restart. A status of 400 or above means that nothing was changed.", &f.apiFlags, 0, 0,
+	cmd := apiCommand("changes", "Show the audit log of the management API and the dashboard",
+		"List the changes made through the management API or the dashboard, and who made\n"+
+			"them, newest first. The log persists across restarts. A status of 400 or above\n"+
+			"means that the request changed nothing.", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			query := url.Values{"published": {strconv.FormatBool(published)}}
 			if since != 0 {
@@ -127,7 +130,7 @@ func newChanges(std cli.Streams) *cobra.Command {
 			return t.flush()
 		})
 	f.add(cmd, "name, address, request or details")
-	cmd.Flags().DurationVar(&since, "since", 0, "only those of the last time, like 24h")
+	cmd.Flags().DurationVar(&since, "since", 0, "only changes within this `duration`, such as 24h or 7d")
 	cmd.Flags().BoolVar(&published, "published", false, "list the requests that published messages instead")
 	return cmd
 }

@@ -16,7 +16,7 @@ import (
 
 func newKeys(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	cmd := apiCommand("keys", "List, create and revoke API keys of a running broker", "List the API keys.", f, 0, 0,
+	cmd := apiCommand("keys", "List, create and revoke API keys", "List the API keys of a running broker.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			return printList(ctx, api, "/keys", newTable(std.Out, f.json, "ID", "NAME", "SCOPES", "CREATED", "EXPIRES", "USED"), (*keyEntry).cells)
 		})
@@ -43,7 +43,7 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var scopes []string
 	var duration time.Duration
-	cmd := apiCommand("create NAME", "Create an API key and print it; it is shown this once", "", f, 1, 1,
+	cmd := apiCommand("create NAME", "Create an API key and print it; it cannot be shown again", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			in := map[string]any{"name": args[0], "scopes": scopes}
 			if duration > 0 {
@@ -63,13 +63,13 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 			_, err := fmt.Fprintln(std.Out, created.Token)
 			return err
 		})
-	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "what it may do: metrics (and health), inspect (all but payloads), read, publish, admin")
-	cmd.Flags().DurationVar(&duration, "expires", 0, "`time` after which it ends, like 720h; never if it is missing")
+	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the key: metrics (includes health), inspect (read without payloads), read, publish or admin")
+	cmd.Flags().DurationVar(&duration, "expires", 0, "`duration` until the key expires, such as 12h or 365d (default: never)")
 	return cmd
 }
 
 func newRevokeKey() *cobra.Command {
-	return apiCommand("revoke ID", "End an API key at once", "", &apiFlags{}, 1, 1,
+	return apiCommand("revoke ID", "Revoke an API key immediately", "", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			return api.call(ctx, http.MethodDelete, "/keys/"+url.PathEscape(args[0]), nil, nil, nil)
 		})

@@ -16,7 +16,7 @@ import (
 
 // NewMembers returns the command "linnet members".
 func NewMembers(std cli.Streams) *cobra.Command {
-	cmd := &cobra.Command{Use: "members", Short: "See the brokers that share the load, have one leave", Args: cli.NoCommand, RunE: cli.NameCommand}
+	cmd := &cobra.Command{Use: "members", Short: "Inspect and drain the members of a scale-out deployment", Args: cli.NoCommand, RunE: cli.NameCommand}
 	cmd.AddCommand(newMembersStatus(std), newMembersLeave(std))
 	return cmd
 }
@@ -24,12 +24,11 @@ func NewMembers(std cli.Streams) *cobra.Command {
 func newMembersStatus(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var wait time.Duration
-	cmd := apiCommand("status", "List the members, and what is wrong",
-		`List the members: which are linked, their clients and messages, what waits here for
-each, and what is wrong and helps. Any member may be asked.
-
-The exit code is 1 if something is wrong. With --wait it is 0 as soon as all members are
-linked, so that the next one may be restarted: releases and settings may differ then.`, f, 0, 0,
+	cmd := apiCommand("status", "Show the members and any problems",
+		"List the members with their link state, clients, message counts and the backlog\n"+
+			"queued for each, followed by any problems and how to fix them. You can query any\n"+
+			"member.\n\nThe exit status is 1 if there is a problem. With --wait, it is 0 as soon as all\nmembers are linked, which means that it is "+
+			"safe to restart the next one.\nDifferences in version or settings are ignored in that case.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			raw, s, err := awaitMembers(ctx, f, api, wait, areLinked)
 			if err == nil && f.json {
@@ -43,7 +42,7 @@ linked, so that the next one may be restarted: releases and settings may differ 
 			}
 			return err
 		})
-	cmd.Flags().DurationVar(&wait, "wait", 0, "wait so long until all members are linked, like 2m")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "wait up to this `duration` for all members to be linked, such as 2m")
 	return cmd
 }
 
@@ -85,7 +84,7 @@ type omission struct{ Member, Reason string }
 
 // Error says which member is missing, and why.
 func (o omission) Error() string {
-	return "this lacks member " + printable(o.Member) + ": " + printableText(o.Reason)
+	return "the result does not include member " + printable(o.Member) + ": " + printableText(o.Reason)
 }
 
 // addOmissions adds the omissions of a page to all, once for each member.
@@ -107,7 +106,7 @@ func areLinked(s *rest.MembersState) bool {
 
 func showMembers(std cli.Streams, s *rest.MembersState) error {
 	if s.Member == "" {
-		return std.Print("this broker is no member\n")
+		return std.Print("this broker is not configured as a member\n")
 	}
 	t := newTable(std.Out, false, "MEMBER", "STATE", "RELEASE", "CLIENTS", "SUBSCRIPTIONS", "RECEIVED", "SENT", "WAITING", "INTAKE")
 	var problems strings.Builder
@@ -124,7 +123,7 @@ func showMembers(std cli.Streams, s *rest.MembersState) error {
 			return err
 		}
 		if m.Leaving {
-			problems.WriteString(m.Name + ": it is leaving, and has " + plural(m.SessionsLeft, "durable session") + " left\n")
+			problems.WriteString(m.Name + ": leaving, with " + plural(m.SessionsLeft, "durable session") + " left\n")
 		}
 		for _, p := range m.Problems {
 			problems.WriteString(m.Name + ": " + printable(p) + "\n")

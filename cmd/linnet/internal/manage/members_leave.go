@@ -18,15 +18,16 @@ import (
 func newMembersLeave(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var wait time.Duration
-	cmd := apiCommand("leave", "Move this member's durable sessions to the others, so that it can be removed",
-		`Move all durable sessions of this member to the others, with their subscriptions and
-queued messages of QoS 1 and 2. Their clients are disconnected once. Until it restarts,
-the member refuses clients that would get a new durable session: first have the load
-balancer send it no new connections. Do not have it close the existing ones, which would
-publish their Wills. All members must be linked, and have room for these messages.
-
-The exit code is 0 when no durable session is left, and the others have all messages
-for them. Leaving goes on if this command ends earlier: run it again to see how far it is.`, f, 0, 0,
+	cmd := apiCommand("leave", "Move this member's durable sessions to the other members before removing it",
+		"Move all durable sessions of this member to the other members, with their\n"+
+			"subscriptions and queued QoS 1 and 2 messages. Their clients are disconnected\n"+
+			"once. All members must be linked and have room for the messages.\n\n"+
+			"Until it restarts, the member refuses clients that would create a durable session,\n"+
+			"so first stop the load balancer from sending it new connections. Do not let the\n"+
+			"load balancer close existing connections, because that publishes their Wills.\n\n"+
+			"The exit status is 0 once no durable sessions are left and the other members have\n"+
+			"received all messages queued for them. If the command exits earlier, the move\n"+
+			"continues; run the command again to see its progress.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			if err := api.call(ctx, http.MethodPost, "/members/leave", nil, nil, nil); err != nil {
 				return err
@@ -43,10 +44,10 @@ for them. Leaving goes on if this command ends earlier: run it again to see how 
 			if f.json {
 				return printJSON(std.Out, raw)
 			}
-			return std.Print(fmt.Sprintf("member %[1]s has no durable sessions left, and the others have all its messages for them\n"+
-				"next: stop it, take %[1]s out of members.others at all other members, and run \"linnet reload\" there\n", printable(s.Member)))
+			return std.Print(fmt.Sprintf("member %[1]s has no durable sessions left, and the other members have received all messages queued for them\n"+
+				"next: stop it, remove %[1]s from members.others on all other members, and run \"linnet reload\" on each\n", printable(s.Member)))
 		})
-	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "wait at most so long until everything has moved")
+	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "maximum `duration` to wait for the move to finish")
 	return cmd
 }
 
@@ -76,11 +77,11 @@ func (d *leaveProgress) isDone(s *rest.MembersState) bool {
 func (d *leaveProgress) outcome(s *rest.MembersState, wait time.Duration) error {
 	switch left := remaining(s); {
 	case !localMember(s).Leaving && d.begun:
-		return errors.New("the member has restarted, and no longer leaves: run this command again")
+		return errors.New("the member restarted and is no longer leaving; run this command again")
 	case !localMember(s).Leaving:
-		return errors.New("the member has not said yet that it leaves: run this command again")
+		return errors.New("the member has not confirmed that it is leaving; run this command again")
 	case len(left) > 0:
-		return fmt.Errorf("still here after %v: %s; %s. Leaving goes on: do not stop the member, and run this command again",
+		return fmt.Errorf("not moved after %v: %s; %s. The move continues: keep the member running, and run this command again",
 			wait, strings.Join(left, ", "), strings.Join(obstacles(s), "; "))
 	}
 	return nil
@@ -104,7 +105,7 @@ func remaining(s *rest.MembersState) (all []string) {
 			all = append(all, plural(l.Waiting+l.Unanswered, "message")+" for member "+printable(s.Members[i].Name))
 		}
 		if m := &s.Members[i]; m.State == rest.MemberJoining && m.Name != s.Member {
-			all = append(all, "what member "+printable(m.Name)+" is copying")
+			all = append(all, "data that member "+printable(m.Name)+" is copying")
 		}
 	}
 	return all
@@ -115,14 +116,14 @@ func obstacles(s *rest.MembersState) (all []string) {
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.Leaving && m.Name != s.Member {
-			all = append(all, "member "+printable(m.Name)+" is leaving, too")
+			all = append(all, "member "+printable(m.Name)+" is also leaving")
 		}
 		for _, p := range m.Problems {
 			all = append(all, "member "+printable(m.Name)+": "+printable(p))
 		}
 	}
 	if len(all) == 0 {
-		return []string{"no link has a problem, but a member that is short of memory or disk takes no sessions, and clients that still publish here add messages"}
+		return []string{"all links are healthy, but a member that is low on memory or disk space accepts no sessions, and clients that still publish to this member add messages"}
 	}
 	return all
 }
@@ -136,19 +137,19 @@ func warnAboutUnmoved(ctx context.Context, std cli.Streams, api *apiClient) {
 	}
 	for _, path := range []string{"/delayed", "/bridges", "/rules"} {
 		if err := api.call(ctx, http.MethodGet, path, nil, nil, &found); err != nil {
-			cli.Eprintf(std.Err, "linnet: messages may still wait in %s: %v\n", path, err)
+			cli.Eprintf(std.Err, "linnet: cannot check %s for pending messages: %v\n", path, err)
 		}
 	}
 	warn := func(n int, noun, which string) {
 		if n > 0 {
-			cli.Eprintf(std.Err, "linnet: this does not move, and is lost if the member is removed now: %s %s\n", plural(n, noun), which)
+			cli.Eprintf(std.Err, "linnet: not moved, and lost if the member is removed now: %s %s\n", plural(n, noun), which)
 		}
 	}
 	warn(found.Total, "delayed message", "not yet due")
 	for i := range found.Bridges {
 		b := &found.Bridges[i]
 		warn(b.Waiting, "message", "queued for bridge "+printable(b.Name))
-		warn(b.Refused, "message", "put aside by bridge "+printable(b.Name))
+		warn(b.Refused, "message", "dead-lettered by bridge "+printable(b.Name))
 	}
 	for i := range found.Rules {
 		warn(found.Rules[i].Waiting, "message", "queued for rule "+printable(found.Rules[i].Name))

@@ -25,8 +25,9 @@ type historyEntry struct {
 
 func newMessageHistory(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	cmd := apiCommand("history", "List, export and delete the messages that a running broker has kept",
-		"List the histories that keep messages. \"linnet sub --since 1h\" prints old messages and then live ones.", f, 0, 0,
+	cmd := apiCommand("history", "List, export and delete message history",
+		"List the message histories of a running broker. To replay past messages and then\n"+
+			`receive live ones, use "linnet sub --since 1h".`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			t := newTable(std.Out, f.json, "NAME", "MESSAGES", "BYTES", "OLDEST", "FILTERS")
 			return printList(ctx, api, "/histories", t, func(h *historyEntry) []string {
@@ -43,7 +44,7 @@ func newMessageHistory(std cli.Streams) *cobra.Command {
 
 func newExportHistory(std cli.Streams) *cobra.Command {
 	since, until, last, csv := "", "", 0, false
-	cmd := apiCommand("export [FILTER]", "Write kept messages as JSON, one on each line, or as CSV", "", &apiFlags{}, 0, 1,
+	cmd := apiCommand("export [FILTER]", "Export message history as JSON Lines or CSV", "", &apiFlags{}, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			query := filterQuery(args)
 			set(query, "from", since)
@@ -58,10 +59,10 @@ func newExportHistory(std cli.Streams) *cobra.Command {
 			}
 			return printExport(std.Out, body)
 		})
-	cmd.Flags().StringVar(&since, "since", "", "the earliest `time`, like 1h, 7d or 2026-12-21T10:00:00Z")
-	cmd.Flags().StringVar(&until, "until", "", "the `time` before which it ends")
-	cmd.Flags().IntVar(&last, "last", 0, "only this `number` of the last messages of each topic")
-	cmd.Flags().BoolVar(&csv, "csv", false, "write CSV")
+	cmd.Flags().StringVar(&since, "since", "", "start `time`, such as 1h, 7d or 2026-12-21T10:00:00Z")
+	cmd.Flags().StringVar(&until, "until", "", "end `time` (exclusive), in the same formats as --since")
+	cmd.Flags().IntVar(&last, "last", 0, "export only this `number` of the most recent messages per topic")
+	cmd.Flags().BoolVar(&csv, "csv", false, "print CSV")
 	return cmd
 }
 
@@ -70,18 +71,19 @@ func printExport(to io.Writer, body io.ReadCloser) error {
 	defer func() { _ = body.Close() }() // read-only, so the error does not matter
 	out := bufio.NewWriterSize(to, 64<<10)
 	if _, err := io.Copy(out, body); err != nil {
-		return fmt.Errorf("the export is not complete: %w", err)
+		return fmt.Errorf("the export is incomplete: %w", err)
 	}
 	return out.Flush()
 }
 
 func newDeleteHistory(std cli.Streams) *cobra.Command {
 	yes := false
-	cmd := apiCommand("delete TOPIC|FILTER", "Delete the past of a topic, or of all topics that a filter matches",
-		"Delete what all histories have kept of these topics, at all members. It asks first. Retained messages stay: see \"linnet retained delete\".", &apiFlags{}, 1, 1,
+	cmd := apiCommand("delete TOPIC|FILTER", "Delete the history of a topic, or of all topics that match a filter",
+		"Delete the messages on these topics from all histories, on all members. The\n"+
+			"command asks for confirmation. Retained messages are not affected; see\n\"linnet retained delete\".", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if !yes {
-				if err := confirm(std, fmt.Sprintf("Delete all kept messages that %q matches?", args[0])); err != nil {
+				if err := confirm(std, fmt.Sprintf("Delete the message history of all topics matching %q?", args[0])); err != nil {
 					return err
 				}
 			}
@@ -91,6 +93,6 @@ func newDeleteHistory(std cli.Streams) *cobra.Command {
 			}
 			return std.Print(fmt.Sprintf("%d messages deleted\n", done.Deleted))
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }

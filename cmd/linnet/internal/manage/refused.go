@@ -18,10 +18,11 @@ import (
 
 func newRefused(std cli.Streams) *cobra.Command {
 	f, limit := &apiFlags{}, 0
-	cmd := apiCommand("refused [NAME]", "List, get, resend and delete messages that targets have refused",
-		`Without a name, count the refused messages of all bridges, rules and webhooks.
-With one of the names shown there, list its messages, oldest first.
-The name of a rule is rule:NAME, here and in the subcommands.`, f, 0, 1,
+	cmd := apiCommand("refused [NAME]", "List, inspect, resend and delete dead-lettered messages",
+		"Manage dead-letter queues, which hold the messages that a target has rejected.\n"+
+			"Without a name, count the dead-lettered messages of all bridges, rules and\n"+
+			"webhooks. With a name from that list, list its messages, oldest first.\n"+
+			"For a rule, use rule:NAME, here and in the subcommands.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if len(args) == 0 {
 				return countRefused(ctx, api, newTable(std.Out, f.json, "NAME", "MESSAGES", "SIZE", "DISCARDED"))
@@ -73,7 +74,7 @@ func refusedCells(r *refusedEntry) []string {
 
 func newGetRefused(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("get NAME ID", "Print a refused message", "Print the payload as it is, or with --json the whole message.", f, 2, 2,
+	return apiCommand("get NAME ID", "Print a dead-lettered message", "Print the raw payload, or the whole message with --json.", f, 2, 2,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if _, err := chosenRefused(args[1:]); err != nil {
 				return err
@@ -95,24 +96,27 @@ func newGetRefused(std cli.Streams) *cobra.Command {
 }
 
 func newResendRefused(std cli.Streams) *cobra.Command {
-	return apiCommand("resend NAME [ID...]", "Send refused messages again",
-		"Put refused messages behind those that wait for the target: all, or those with the IDs.\nFor a rule, the name is rule:NAME, and targets that have already accepted a message are skipped.", &apiFlags{}, 1, 1001,
+	return apiCommand("resend NAME [ID...]", "Resend dead-lettered messages",
+		"Move dead-lettered messages to the end of the target's queue: the messages with\n"+
+			"the given IDs, or all of them. For a rule, use rule:NAME; targets that have\n"+
+			"already accepted a message are skipped.", &apiFlags{}, 1, 1001,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			n, err := api.changeRefused(ctx, http.MethodPost, bridgePath(args[0], "refused/resend"), args[1:])
 			if err != nil {
 				return err
 			}
-			return std.Print(fmt.Sprintf("queued again: %d\n", n))
+			return std.Print(fmt.Sprintf("requeued: %d\n", n))
 		})
 }
 
 func newDeleteRefused(std cli.Streams) *cobra.Command {
 	yes := false
-	cmd := apiCommand("delete NAME [ID...]", "Delete refused messages",
-		"Delete the refused messages with the IDs. Without an ID it asks first, and deletes all.", &apiFlags{}, 1, 1001,
+	cmd := apiCommand("delete NAME [ID...]", "Delete dead-lettered messages",
+		"Delete the dead-lettered messages with the given IDs. Without an ID, delete all\n"+
+			"of them after asking for confirmation.", &apiFlags{}, 1, 1001,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if len(args) == 1 && !yes {
-				if err := confirm(std, fmt.Sprintf("Delete all refused messages of %q?", args[0])); err != nil {
+				if err := confirm(std, fmt.Sprintf("Delete all dead-lettered messages of %q?", args[0])); err != nil {
 					return err
 				}
 			}
@@ -122,7 +126,7 @@ func newDeleteRefused(std cli.Streams) *cobra.Command {
 			}
 			return std.Print(fmt.Sprintf("deleted: %d\n", n))
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -144,7 +148,7 @@ func chosenRefused(ids []string) (url.Values, error) {
 	}
 	for _, id := range ids {
 		if _, err := strconv.ParseUint(id, 10, 64); err != nil {
-			return nil, cli.Usagef("%q is no ID: linnet bridges refused NAME lists them", id)
+			return nil, cli.Usagef("%q is not a valid ID; linnet bridges refused NAME lists the IDs", id)
 		}
 	}
 	return url.Values{"id": {strings.Join(ids, ",")}}, nil

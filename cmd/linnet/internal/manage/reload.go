@@ -16,12 +16,12 @@ import (
 func newReload(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var inPlace bool
-	cmd := apiCommand("reload", "Have a running broker read its configuration again",
-		`Have a running broker read its configuration and the files it names again, as SIGHUP
-does, and print what has changed. After a mistake everything is as it was.
-
-Some keys count after a restart only. With --restart the broker serves anew with
-them: clients are disconnected, and wait when they connect again until it does.`, f, 0, 0,
+	cmd := apiCommand("reload", "Reload the configuration of a running broker",
+		"Reload the configuration and the files it refers to, as SIGHUP does, and print\n"+
+			"the settings that changed. If the configuration is invalid, nothing changes.\n\n"+
+			"Some settings take effect only after a restart. With --restart, the broker\n"+
+			"restarts in place to apply them. Clients are disconnected, and when they\n"+
+			"reconnect, their connections wait until the broker is ready.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			if inPlace {
 				return restart(ctx, std, f, api)
@@ -39,23 +39,23 @@ them: clients are disconnected, and wait when they connect again until it does.`
 			}
 			return showReloaded(std, &done)
 		})
-	cmd.Flags().BoolVar(&inPlace, "restart", false, "serve anew, so that every key counts")
+	cmd.Flags().BoolVar(&inPlace, "restart", false, "restart in place to apply all settings")
 	return cmd
 }
 
 func showReloaded(std cli.Streams, done *rest.Reloaded) error {
 	if len(done.Changed)+len(done.WaitingForRestart) == 0 {
-		_, err := fmt.Fprintln(std.Out, "nothing has changed")
+		_, err := fmt.Fprintln(std.Out, "no settings changed")
 		return err
 	}
 	t := newTable(std.Out, false, "KEY", "NEW VALUE")
 	for _, key := range done.Changed {
-		if err := t.row(nil, key, "in force"); err != nil {
+		if err := t.row(nil, key, "applied"); err != nil {
 			return err
 		}
 	}
 	for _, key := range done.WaitingForRestart {
-		if err := t.row(nil, key, "waits for a restart"); err != nil {
+		if err := t.row(nil, key, "requires a restart"); err != nil {
 			return err
 		}
 	}

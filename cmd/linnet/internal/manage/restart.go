@@ -16,11 +16,11 @@ import (
 // newUpgrade creates the command that replaces the running broker with a newly installed binary.
 func newUpgrade(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("upgrade", "Have the newly installed program take over from the running broker",
-		`Have the program that now stands in the place of the running broker take over from it.
-Who connects meanwhile waits and is not refused. If the new program does not run,
-does not accept the configuration or does not serve within a minute, the old one
-goes on.`, f, 0, 0,
+	return apiCommand("upgrade", "Replace the running broker with the newly installed binary",
+		"Replace the running broker with the binary that is now installed at the same path.\n"+
+			"New connections wait during the switch and are not refused. If the new binary\n"+
+			"fails to start, rejects the configuration or is not ready within a minute, the\n"+
+			"old one keeps running.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			before, next, err := requestRestart(ctx, api, "/upgrade")
 			if err != nil {
@@ -31,9 +31,9 @@ goes on.`, f, 0, 0,
 				return err
 			}
 			if after.PID == before.PID {
-				return fmt.Errorf("version %s failed to start, the previous one keeps running: its log says why", next.Version)
+				return fmt.Errorf("version %s failed to start, and the previous version is still running; see the broker's log", next.Version)
 			}
-			return std.Print(fmt.Sprintf("version %s serves, after a pause of %v\n", after.Version, pause))
+			return std.Print(fmt.Sprintf("version %s is running, after a pause of %v\n", after.Version, pause))
 		})
 }
 
@@ -52,9 +52,9 @@ func restart(ctx context.Context, std cli.Streams, f *apiFlags, api *apiClient) 
 		return err
 	}
 	if len(left.WaitingForRestart) > 0 {
-		return errors.New("the broker could not serve with its new configuration, and is using the previous one: its log says why")
+		return errors.New("the broker failed to start with the new configuration and is using the previous one; see its log")
 	}
-	return std.Print(fmt.Sprintf("the broker serves with its new configuration, after a pause of %v\n", pause))
+	return std.Print(fmt.Sprintf("the broker restarted with the new configuration, after a pause of %v\n", pause))
 }
 
 // node is the part of /node that identifies a running instance.
@@ -91,7 +91,7 @@ func awaitRestart(ctx context.Context, again func(*apiClient) *apiClient, api *a
 		}
 		select {
 		case <-ctx.Done():
-			return after, 0, errors.Join(errors.New("no server has begun yet: see its log"), err)
+			return after, 0, errors.Join(errors.New("the broker is not ready yet; see its log"), err)
 		case <-tick.C:
 		}
 	}

@@ -16,8 +16,8 @@ import (
 
 func newRetained(std cli.Streams) *cobra.Command {
 	f, limit := &apiFlags{}, 0
-	cmd := apiCommand("retained [FILTER]", "List, get, delete, export and import retained messages of a running broker",
-		"List retained messages, those whose topic a filter matches.", f, 0, 1,
+	cmd := apiCommand("retained [FILTER]", "List, get, delete, export and import retained messages",
+		"List the retained messages of a running broker, optionally only those whose topic\nmatches a filter.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			t := newTable(std.Out, f.json, "TOPIC", "QOS", "BYTES", "PAYLOAD")
 			return printPages(ctx, api, std, pages{"/retained", "messages", filterQuery(args), limit}, t, func(m *retainedEntry) []string {
@@ -64,7 +64,7 @@ func (m *retainedEntry) preview() string {
 
 func newGetRetained(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("get TOPIC", "Print the retained message of a topic", "Print the payload as it is, or with --json the whole message.", f, 1, 1,
+	return apiCommand("get TOPIC", "Print the retained message of a topic", "Print the raw payload, or the whole message with --json.", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			var raw json.RawMessage
 			if err := api.call(ctx, http.MethodGet, "/retained/message", url.Values{"topic": {args[0]}}, nil, &raw); err != nil {
@@ -84,8 +84,9 @@ func newGetRetained(std cli.Streams) *cobra.Command {
 
 func newDeleteRetained(std cli.Streams) *cobra.Command {
 	yes := false
-	cmd := apiCommand("delete TOPIC|FILTER", "Clear the retained message of a topic, or of all topics that a filter matches",
-		"Clear the retained message of a topic. For a filter, like 'home/+/state', it asks first.", &apiFlags{}, 1, 1,
+	cmd := apiCommand("delete TOPIC|FILTER", "Delete the retained message of a topic, or of all topics that match a filter",
+		"Delete the retained message of a topic. With a filter, such as 'home/+/state',\n"+
+			"the command asks for confirmation.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if topics.ValidName(args[0]) == nil {
 				return api.call(ctx, http.MethodDelete, "/retained/message", url.Values{"topic": {args[0]}}, nil, nil)
@@ -94,19 +95,19 @@ func newDeleteRetained(std cli.Streams) *cobra.Command {
 				return cli.Usagef("%q: %w", args[0], err)
 			}
 			if !yes {
-				if err := confirm(std, fmt.Sprintf("Delete all retained messages that %q matches?", args[0])); err != nil {
+				if err := confirm(std, fmt.Sprintf("Delete all retained messages matching %q?", args[0])); err != nil {
 					return err
 				}
 			}
 			deleted, err := api.deleteAll(ctx, "/retained", filterQuery(args))
 			return errors.Join(err, std.Print(fmt.Sprintf("%d retained messages deleted\n", deleted)))
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
 func newExport(std cli.Streams) *cobra.Command {
-	return apiCommand("export [FILTER]", "Write retained messages as JSON, one on each line", "", &apiFlags{}, 0, 1,
+	return apiCommand("export [FILTER]", "Export retained messages as JSON Lines", "", &apiFlags{}, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			body, err := api.open(ctx, http.MethodGet, "/retained/export", filterQuery(args), http.NoBody, "")
 			if err != nil {
@@ -117,7 +118,7 @@ func newExport(std cli.Streams) *cobra.Command {
 }
 
 func newImport(std cli.Streams) *cobra.Command {
-	return apiCommand("import", "Publish and retain the messages of an export, from standard input", "", &apiFlags{}, 0, 0,
+	return apiCommand("import", "Import retained messages from an export on standard input, and publish them", "", &apiFlags{}, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			body, err := api.open(ctx, http.MethodPost, "/retained/import", nil, std.In, "application/x-ndjson")
 			if err != nil {

@@ -22,17 +22,18 @@ import (
 type TryRules func(file, name string, messages func(filters []string) ([]rest.RuleMessage, error)) ([]rest.RuleOutcome, error)
 
 func newRules(std cli.Streams, local TryRules) *cobra.Command {
-	cmd := newListRules(std, "rules", "List rules of a running broker, or say what they make of a message")
-	cmd.AddCommand(newListRules(std, "list", "List rules, and what they have decided"), newTryRules(std, local))
+	cmd := newListRules(std, "rules", "List and test the rules of the rule engine")
+	cmd.AddCommand(newListRules(std, "list", "List rules and their statistics"), newTryRules(std, local))
 	return cmd
 }
 
 func newListRules(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand(use, short, `Show matched, passed, failed, forwarded and queued messages for each rule, how many keys it
-has state for, how many messages reached one of its limits, and why the first one failed. Below
-the list are problems with targets, and each kind of error with the last message that caused it.
-"linnet bridges refused rule:NAME" lists the messages that a rule's targets have refused.`, f, 0, 0,
+	return apiCommand(use, short, "Show matched, passed, failed, forwarded and queued messages for each rule, the\n"+
+		"number of keys it holds state for, the number of messages that hit one of its\n"+
+		"limits, and the first error. Target problems follow the table, along with each\n"+
+		"kind of error and the last message that caused it.\n\n"+
+		`Use "linnet bridges refused rule:NAME" to list a rule's dead-lettered messages.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			list, err := api.rules(ctx)
 			if err != nil {
@@ -59,12 +60,12 @@ func showFailures(out io.Writer, list []rest.Rule) error {
 	for i := range list {
 		switch r := &list[i]; {
 		case !r.Connected && r.LastError != "":
-			fmt.Fprintf(&text, "\n%s: a target accepts no messages: %s\n", r.Name, printable(r.LastError))
+			fmt.Fprintf(&text, "\n%s: a target is unreachable: %s\n", r.Name, printable(r.LastError))
 		case r.Refusing:
-			fmt.Fprintf(&text, "\n%s: a target refuses every message: %s\n", r.Name, printable(r.LastError))
+			fmt.Fprintf(&text, "\n%s: a target is rejecting all messages: %s\n", r.Name, printable(r.LastError))
 		}
 		for _, f := range list[i].Failures {
-			fmt.Fprintf(&text, "\n%s: %s failed: %s\n  the last at %s: %s\n", list[i].Name, digits(f.Count), printable(f.Error),
+			fmt.Fprintf(&text, "\n%s: %s failed: %s\n  most recently at %s: %s\n", list[i].Name, digits(f.Count), printable(f.Error),
 				f.At.Local().Format(time.DateTime), printable(messageLine(&f.Message)))
 		}
 	}

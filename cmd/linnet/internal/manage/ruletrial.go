@@ -35,41 +35,37 @@ const maxListen = 8 * time.Second
 
 func newTryRules(std cli.Streams, local TryRules) *cobra.Command {
 	t := &ruleTrial{std: std, local: local}
-	cmd := apiCommand("try", "Say what rules make of messages, step by step",
-		`Say what rules make of messages, and the value of each step. Nothing is published.
-
-With --config it tries the rules of a file, also those that are not enabled. With --topic
-it tries one message; both together need no broker. Without --topic it takes the last
-messages of the rules' topics from the running broker: retained ones, those that its
-rules have seen, and those that come during --listen.
-
-Without any of these flags it shows what the running rules made of their last messages.
-
-  linnet rules try --config new.yaml -t sensors/attic/temp -m 31
-  linnet rules try --config new.yaml --rule hot --listen 5s`, &t.apiFlags, 0, 0,
+	cmd := apiCommand("try", "Test rules against messages, step by step",
+		"Evaluate rules against messages and show the value of each step. Nothing is\n"+
+			"published.\n\n"+
+			"With --config, test the rules in a file, including disabled ones. With --topic,\n"+
+			"test a single message. With both flags, no broker is needed. Without --topic, the\n"+
+			"messages come from the running broker: retained messages on the rules' topics,\n"+
+			"the last messages that its rules processed, and any that arrive during --listen.\n\n"+
+			"Without these flags, show how the running rules evaluated their last messages.", &t.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error { return t.run(ctx, api) })
 	flags, m := cmd.Flags(), &t.message
-	flags.StringVarP(&t.file, "config", "c", "", "`file` with the rules to be tried")
-	flags.StringVar(&t.name, "rule", "", "`name` of the only rule to be tried")
+	flags.StringVarP(&t.file, "config", "c", "", "configuration `file` with the rules to test")
+	flags.StringVar(&t.name, "rule", "", "test only the rule with this `name`")
 	flags.StringVarP(&m.Topic, "topic", "t", "", "`topic` of the message")
-	flags.StringVarP(&m.Payload, "message", "m", "", "its `payload`")
-	flags.StringVar(&t.hex, "hex", "", "its payload as hexadecimal `digits`")
-	flags.StringVar(&m.ClientID, "client", "", "`client` that publishes it")
-	flags.StringVarP(&m.Username, "username", "u", "", "user `name` of that client")
-	flags.Uint8VarP(&m.QoS, "qos", "q", 0, "its `QoS`")
-	flags.BoolVarP(&m.Retain, "retain", "r", false, "it is retained")
-	flags.DurationVar(&t.listen, "listen", 0, "`time` to wait for new messages, at most 8s")
+	flags.StringVarP(&m.Payload, "message", "m", "", "`payload` of the message")
+	flags.StringVar(&t.hex, "hex", "", "payload as hexadecimal `digits`")
+	flags.StringVar(&m.ClientID, "client", "", "`ID` of the publishing client")
+	flags.StringVarP(&m.Username, "username", "u", "", "user `name` of the publishing client")
+	flags.Uint8VarP(&m.QoS, "qos", "q", 0, "`QoS` of the message")
+	flags.BoolVarP(&m.Retain, "retain", "r", false, "set the retain flag")
+	flags.DurationVar(&t.listen, "listen", 0, "`duration` to wait for new messages, at most 8s")
 	flags.BoolVar(&t.steps, "steps", true, "show the value of each step")
 	ask := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		raw, err := hex.DecodeString(strings.NewReplacer("0x", "", " ", "").Replace(t.hex))
 		switch m.Base64 = base64.StdEncoding.EncodeToString(raw); {
 		case err != nil || t.hex != "" && m.Payload != "":
-			return cli.Usagef("rules try: --hex takes two hexadecimal digits for each byte, in the place of --message")
+			return cli.Usagef("rules try: --hex requires two hexadecimal digits per byte and cannot be used with --message")
 		case m.Topic == "" && t.hex+m.Payload != "":
-			return cli.Usagef("rules try: a message needs a topic: give --topic")
+			return cli.Usagef("rules try: a message requires --topic")
 		case t.listen < 0 || t.listen > maxListen:
-			return cli.Usagef("rules try: --listen may be at most %s", maxListen)
+			return cli.Usagef("rules try: --listen must be between 0 and %s", maxListen)
 		case t.file != "" && m.Topic != "":
 			return t.run(cmd.Context(), nil)
 		}
@@ -102,7 +98,8 @@ func (t *ruleTrial) run(ctx context.Context, api *apiClient) (err error) {
 		return err
 	}
 	if len(outcomes) == 0 {
-		_, err := fmt.Fprintln(t.std.Err, "There is no rule, or no message is known for its topics: wait for some with --listen 5s, or give one with --topic and --message.")
+		_, err := fmt.Fprintln(t.std.Err, "Nothing to test: there are no rules, or no recent messages on their topics. Wait for messages with --listen 5s, "+
+			"or pass one with --topic and --message.")
 		return err
 	}
 	return t.show(outcomes)

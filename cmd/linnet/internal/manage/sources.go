@@ -11,8 +11,8 @@ import (
 
 func newSources(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("sources", "List sources of a running broker", `List sources, which take messages from Kafka or from posts of other services: whether
-they do, how far they are behind, what came of their records, and the last error.`, f, 0, 0,
+	return apiCommand("sources", "List message sources, such as Kafka consumers and incoming webhooks", "List the sources that import messages from Kafka or from HTTP requests. For "+
+		"each\nsource, show its state, its lag, its record counts by outcome, and the last error.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			t := newTable(std.Out, f.json, "SOURCE", "KIND", "STATE", "BEHIND", "RECEIVED", "REPEATED", "REFUSED", "EXPIRED", "DENIED", "LAST ERROR")
 			return printList(ctx, api, "/sources", t, sourceCells)

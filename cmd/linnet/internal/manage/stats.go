@@ -73,7 +73,7 @@ func formatValue(v any) string {
 
 func newStats(std cli.Streams) *cobra.Command {
 	f, all := &apiFlags{}, false
-	cmd := apiCommand("stats", "Print the figures of a running broker", "", f, 0, 0,
+	cmd := apiCommand("stats", "Show the statistics of a running broker", "", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			query := url.Values{}
 			if all {
@@ -87,6 +87,6 @@ func newStats(std cli.Streams) *cobra.Command {
 			addOmissions(lacks, raw)
 			return errors.Join(showObject(std.Out, f.json, raw), errors.Join(slices.Collect(maps.Values(lacks))...))
 		})
-	cmd.Flags().BoolVar(&all, "all-members", false, "print the sums over all members that share the load")
+	cmd.Flags().BoolVar(&all, "all-members", false, "show totals across all members")
 	return cmd
 }

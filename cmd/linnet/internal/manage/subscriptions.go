@@ -16,9 +16,9 @@ import (
 func newSubscriptions(std cli.Streams) *cobra.Command {
 	f, limit := &apiFlags{}, 0
 	var client, filter, topic string
-	cmd := apiCommand("subscriptions", "List subscriptions of a running broker, add or remove one",
-		`List subscriptions: all, those of a client, those with a filter, or all that a
-message on a topic could go to.`, f, 0, 0,
+	cmd := apiCommand("subscriptions", "List, add and remove subscriptions",
+		"List the subscriptions of a running broker. Use the flags to select them by client,\n"+
+			"by exact filter, or by a topic that they match.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			q := url.Values{}
 			set(q, "client_id", client)
@@ -32,9 +32,9 @@ message on a topic could go to.`, f, 0, 0,
 			}
 			return printPages(ctx, api, std, pages{"/subscriptions", "subscriptions", q, limit}, newTable(std.Out, f.json, columns...), cells)
 		})
-	cmd.Flags().StringVar(&client, "client", "", "only those of this `client`")
-	cmd.Flags().StringVar(&filter, "filter", "", "only those with exactly this `filter`")
-	cmd.Flags().StringVar(&topic, "topic", "", "only those that match this `topic`")
+	cmd.Flags().StringVar(&client, "client", "", "only subscriptions of this `client`")
+	cmd.Flags().StringVar(&filter, "filter", "", "only subscriptions with exactly this `filter`")
+	cmd.Flags().StringVar(&topic, "topic", "", "only subscriptions that match this `topic`")
 	limitFlag(cmd, &limit)
 	cmd.AddCommand(newSubscribeFor(std), newUnsubscribeFor(std))
 	return cmd

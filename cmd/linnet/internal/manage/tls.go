@@ -20,9 +20,9 @@ import (
 type tlsFlags struct{ caFile, certFile, keyFile string }
 
 func (t *tlsFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&t.caFile, "cacert", "", "PEM `file` with the authorities of an https server (default: $LINNET_API_CACERT, or the system's)")
-	flags.StringVar(&t.certFile, "api-cert", "", "PEM `file` with a certificate to show to an https server (default: $LINNET_API_CERT)")
-	flags.StringVar(&t.keyFile, "api-cert-key", "", "PEM `file` with that certificate's key (default: $LINNET_API_CERT_KEY)")
+	flags.StringVar(&t.caFile, "cacert", "", "PEM `file` with the CA certificates to trust for HTTPS (default: $LINNET_API_CACERT, or the system's CAs)")
+	flags.StringVar(&t.certFile, "api-cert", "", "PEM `file` with a client certificate for HTTPS (default: $LINNET_API_CERT)")
+	flags.StringVar(&t.keyFile, "api-cert-key", "", "PEM `file` with the client certificate's private key (default: $LINNET_API_CERT_KEY)")
 }
 
 // client returns an HTTP client, with TLS if secure is set. pinned may name a file that holds the path of the
@@ -57,11 +57,11 @@ func (t *tlsFlags) loadClientCert(c *tls.Config) error {
 		return nil
 	}
 	if cert == "" || key == "" {
-		return cli.Usagef("a certificate to show needs both --api-cert and --api-cert-key")
+		return cli.Usagef("a client certificate requires both --api-cert and --api-cert-key")
 	}
 	pair, err := pemfile.Pair(cert, key)
 	if err != nil {
-		return fmt.Errorf("the certificate to show: %w", err)
+		return fmt.Errorf("client certificate: %w", err)
 	}
 	c.Certificates = []tls.Certificate{pair}
 	return nil
@@ -89,7 +89,7 @@ func (t *tlsFlags) loadCAs(c *tls.Config, pinned string) error {
 		if slices.ContainsFunc(known, s.PeerCertificates[0].Equal) {
 			return nil
 		}
-		return fmt.Errorf("the server's certificate is not that of the broker; name its authorities with --cacert")
+		return fmt.Errorf("the server's certificate does not match the broker's; pass its CA with --cacert")
 	}
 	return nil
 }

@@ -16,12 +16,13 @@ import (
 // newTop makes the live view.
 func newTop(std cli.Streams) *cobra.Command {
 	f, every, rounds := &apiFlags{}, time.Duration(0), 0
-	cmd := apiCommand("top", "Watch a running broker: connections, rates, latency, queues, the busiest clients and topics",
-		`Show the figures of a running broker, its busiest topics and its clients, again and
-again. On a terminal it fills the screen: q ends it, m lists the busiest clients, s the
-slowest to acknowledge, u those with the longest queues, d those that lost most.
-While the broker is away it says so and tries again.
-Elsewhere it prints until Ctrl-C; with --json the figures, one line a round.`, f, 0, 0,
+	cmd := apiCommand("top", "Monitor rates, latency, queues and the busiest clients and topics",
+		"Continuously show the statistics, busiest topics and clients of a running broker.\n"+
+			"If the broker is unreachable, the command reports that and retries.\n\n"+
+			"On a terminal, it fills the screen. Press q to quit, or sort the clients with m\n"+
+			"(most messages), s (slowest to acknowledge), u (longest queue) or d (most dropped).\n"+
+			"Otherwise, it prints updates until you press Ctrl-C. With --json, it prints one\n"+
+			"line of statistics per update.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			v := &topView{api: api, flags: f, errOut: std.Err, order: topQueued}
 			every, rounds := max(every, 100*time.Millisecond), rounds
@@ -30,8 +31,8 @@ Elsewhere it prints until Ctrl-C; with --json the figures, one line a round.`, f
 			}
 			return v.print(ctx, std.Out, every, rounds)
 		})
-	cmd.Flags().DurationVar(&every, "every", time.Second, "`time` between rounds")
-	cmd.Flags().IntVar(&rounds, "rounds", 0, "end after so many rounds; 0 never")
+	cmd.Flags().DurationVar(&every, "every", time.Second, "`duration` between updates")
+	cmd.Flags().IntVar(&rounds, "rounds", 0, "exit after this `number` of updates; 0 for no limit")
 	return cmd
 }
 

@@ -12,9 +12,9 @@ import (
 
 func newTopics(std cli.Streams) *cobra.Command {
 	f, limit := &apiFlags{}, 0
-	cmd := apiCommand("topics [PREFIX]", "List one level of the topics of a running broker",
-		`List the levels that follow a prefix like home/ in subscriptions and retained
-messages; without a prefix, the first levels.`, f, 0, 1,
+	cmd := apiCommand("topics [PREFIX]", "Browse the topic tree, one level at a time",
+		"List the topic levels under a prefix such as home/, based on subscriptions and\n"+
+			"retained messages. Without a prefix, list the top level.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			q := url.Values{}
 			if len(args) == 1 && args[0] != "" {

@@ -85,9 +85,9 @@ type topLatency struct {
 // text is the latency in words.
 func (l topLatency) text() string {
 	if l.Samples == 0 {
-		return "none measured"
+		return "no samples"
 	}
-	return fmt.Sprintf("half in %s, 99 %% in %s", durationText(l.P50), durationText(l.P99))
+	return fmt.Sprintf("p50 %s, p99 %s", durationText(l.P50), durationText(l.P99))
 }
 
 // durationText is a time with three digits.
@@ -117,9 +117,9 @@ func (v *topView) next(ctx context.Context) (string, error) {
 	v.unreachable = true
 	switch {
 	case !v.flags.json:
-		return fmt.Sprintf("linnet top  %s  (q ends)\n\nthe broker does not answer, trying again:\n%s\n", time.Now().Format(time.TimeOnly), cli.Plain(err.Error())), nil
+		return fmt.Sprintf("linnet top  %s  (q to quit)\n\nthe broker is not responding, retrying:\n%s\n", time.Now().Format(time.TimeOnly), cli.Plain(err.Error())), nil
 	case !reported:
-		cli.Eprintf(v.errOut, "linnet: the broker does not answer, trying again: %v\n", err)
+		cli.Eprintf(v.errOut, "linnet: the broker is not responding, retrying: %v\n", err)
 	}
 	return "", nil
 }
@@ -163,12 +163,12 @@ func (v *topView) round(ctx context.Context) (string, error) {
 		}{p, busiest})
 		return b.String(), err
 	}
-	fmt.Fprintf(&b, "linnet top  %s  %s  (q ends)\n\n", time.Now().Format(time.TimeOnly), v.api.base)
+	fmt.Fprintf(&b, "linnet top  %s  %s  (q to quit)\n\n", time.Now().Format(time.TimeOnly), v.api.base)
 	fmt.Fprintf(&b, "clients   %d connected, %d offline, %d subscriptions, %d retained\n", p.ClientsConnected, p.SessionsOffline, p.Subscriptions, p.Retained)
 	fmt.Fprintf(&b, "messages  %.0f/s in, %.0f/s out, %.0f/s dropped\n", p.MessagesReceived, p.MessagesSent, p.MessagesDropped)
 	fmt.Fprintf(&b, "traffic   %s/s in, %s/s out\n", bytesText(int64(p.BytesReceived)), bytesText(int64(p.BytesSent)))
-	fmt.Fprintf(&b, "latency   handed over: %s (a sample)\n          acknowledged: %s\n", p.HandOver.text(), p.Acknowledgement.text())
-	fmt.Fprintf(&b, "waiting   %d queued (%s), %d in flight; memory %s\n\n", p.Queued, bytesText(p.QueuedBytes), p.Inflight, bytesText(p.MemoryBytes))
+	fmt.Fprintf(&b, "latency   delivery: %s (sampled)\n          acknowledgment: %s\n", p.HandOver.text(), p.Acknowledgement.text())
+	fmt.Fprintf(&b, "backlog   %d queued (%s), %d in flight; memory %s\n\n", p.Queued, bytesText(p.QueuedBytes), p.Inflight, bytesText(p.MemoryBytes))
 	if err := v.topics(&b, &busiest); err != nil {
 		return "", err
 	}
@@ -180,13 +180,13 @@ func (v *topView) round(ctx context.Context) (string, error) {
 func (v *topView) topics(b *strings.Builder, list *busiestTopics) error {
 	switch {
 	case list.Seconds == 0:
-		b.WriteString("topics: being counted from now on\n\n")
+		b.WriteString("topics: collecting data\n\n")
 		return nil
 	case len(list.Topics) == 0:
 		b.WriteString("topics: no messages\n\n")
 		return nil
 	case list.SampledOf > 1:
-		fmt.Fprintf(b, "topics: busiest (a sample, one of %d messages)\n", list.SampledOf)
+		fmt.Fprintf(b, "topics: busiest (sampling 1 in %d messages)\n", list.SampledOf)
 	default:
 		b.WriteString("topics: busiest\n")
 	}

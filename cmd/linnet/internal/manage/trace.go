@@ -23,14 +23,14 @@ func newTrace(std cli.Streams) *cobra.Command {
 	var client, user, ip, topic string
 	var duration time.Duration
 	var payload bool
-	cmd := apiCommand("trace", "Watch every packet and decision about a client or topic of a running broker",
-		`Print what happens to the packets of a client, a user or an address, or to the
-messages on topics that a filter matches, until the time is over. What is given
-must all fit. With --json, one JSON document on each line, fit for a file. A trace
-by topic alone looks at every message, which slows the broker while it runs.`, f, 0, 0,
+	cmd := apiCommand("trace", "Trace the packets and routing decisions for a client or topic",
+		"Trace the packets of a client, user or IP address, or the messages on topics that\n"+
+			"match a filter, for the time given by --for. All given criteria must match. With\n"+
+			"--json, print one JSON document per line. Tracing by topic alone inspects every\n"+
+			"message, which slows the broker while the trace runs.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			if client == "" && user == "" && ip == "" && topic == "" {
-				return cli.Usagef("say what to trace: --client, --username, --ip or --topic")
+				return cli.Usagef("specify what to trace with --client, --username, --ip or --topic")
 			}
 			q := url.Values{"seconds": {strconv.Itoa(int(duration / time.Second))}}
 			set(q, "client_id", client)
@@ -47,11 +47,11 @@ by topic alone looks at every message, which slows the broker while it runs.`, f
 			defer func() { _ = body.Close() }() // read-only, so the error does not matter
 			return showTrace(body, std, f.json)
 		})
-	cmd.Flags().StringVar(&client, "client", "", "`client` to watch")
-	cmd.Flags().StringVarP(&user, "username", "u", "", "`user` whose clients to watch")
-	cmd.Flags().StringVar(&ip, "ip", "", "`address` whose clients to watch")
-	cmd.Flags().StringVarP(&topic, "topic", "t", "", "`filter` of topics whose messages to watch")
-	cmd.Flags().DurationVar(&duration, "for", time.Minute, "`time` to watch, at most an hour")
+	cmd.Flags().StringVar(&client, "client", "", "trace the client with this `ID`")
+	cmd.Flags().StringVarP(&user, "username", "u", "", "trace the clients of this `user`")
+	cmd.Flags().StringVar(&ip, "ip", "", "trace the clients from this IP `address`")
+	cmd.Flags().StringVarP(&topic, "topic", "t", "", "trace the messages that match this topic `filter`")
+	cmd.Flags().DurationVar(&duration, "for", time.Minute, "`duration` of the trace, at most 1h")
 	cmd.Flags().BoolVar(&payload, "payload", false, "show payloads")
 	return cmd
 }
@@ -96,7 +96,7 @@ func showTrace(stream io.Reader, std cli.Streams, asJSON bool) error {
 			if err := json.Unmarshal([]byte(value), &o); err != nil {
 				return err
 			}
-			cli.Eprintf(std.Err, "linnet: the trace is partial: member %s: %s\n", printable(o.Member), printableText(o.Reason))
+			cli.Eprintf(std.Err, "linnet: the trace is incomplete: member %s: %s\n", printable(o.Member), printableText(o.Reason))
 		case asJSON:
 			if _, err := fmt.Fprintln(std.Out, value); err != nil {
 				return err
@@ -110,7 +110,7 @@ func showTrace(stream io.Reader, std cli.Streams, asJSON bool) error {
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("trace: %w", err)
 	}
-	return fmt.Errorf("trace: the broker has ended the connection")
+	return fmt.Errorf("trace: the broker closed the connection")
 }
 
 func showStep(out io.Writer, text string) error {
@@ -139,7 +139,7 @@ func showStep(out io.Writer, text string) error {
 		fmt.Fprintf(&b, "  %d subscriptions match", *s.Matched)
 	}
 	if len(s.Others) > 0 {
-		b.WriteString(" here, more at " + printable(strings.Join(s.Others, ", ")))
+		b.WriteString(" locally, more on " + printable(strings.Join(s.Others, ", ")))
 	}
 	if s.Reason != "" {
 		b.WriteString("  " + printableText(s.Reason))

@@ -13,10 +13,10 @@ import (
 )
 
 func newWatchTopics() *cobra.Command {
-	return apiCommand("watch FILTER...", "Count the messages of a running broker that filters match",
-		`Count the messages whose topics the filters match, until they are watched no more or
-the broker ends: for "linnet topics watched" and /metrics. At most 100
-filters are watched. Those in the key metrics.topics are watched from the start.`, &apiFlags{}, 1, mqtt.MaximumWatches,
+	return apiCommand("watch FILTER...", "Start counting messages for these filters",
+		"Count the messages whose topics match the filters, until you unwatch them or the\n"+
+			"broker stops. The counts appear in \"linnet topics watched\" and at /metrics. You\n"+
+			"can watch up to 100 filters. Filters in the metrics.topics setting are watched\nfrom startup.", &apiFlags{}, 1, mqtt.MaximumWatches,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			for _, filter := range args {
 				if err := api.call(ctx, http.MethodPost, "/topics/watched", nil, map[string]string{"filter": filter}, nil); err != nil {
@@ -28,7 +28,7 @@ filters are watched. Those in the key metrics.topics are watched from the start.
 }
 
 func newUnwatchTopics() *cobra.Command {
-	return apiCommand("unwatch FILTER...", "Count the messages that filters match no more", "", &apiFlags{}, 1, mqtt.MaximumWatches,
+	return apiCommand("unwatch FILTER...", "Stop counting messages for these filters", "", &apiFlags{}, 1, mqtt.MaximumWatches,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			for _, filter := range args {
 				if err := api.call(ctx, http.MethodDelete, "/topics/watched", url.Values{"filter": {filter}}, nil, nil); err != nil {
@@ -41,7 +41,8 @@ func newUnwatchTopics() *cobra.Command {
 
 func newWatchedTopics(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	return apiCommand("watched", "List the traffic of watched filters", "Rates are of the last second and the last minute, the others count since a filter is watched.", f, 0, 0,
+	return apiCommand("watched", "Show the traffic of watched filters", "Show the traffic of watched filters. Rates cover the last second and the "+
+		"last\nminute. Totals cover the time since the filter was added.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			t := newTable(std.Out, f.json, "FILTER", "IN/S", "IN/S 1M", "OUT/S", "OUT/S 1M", "IN", "BYTES IN", "OUT", "BYTES OUT", "UNMATCHED", "REFUSED", "DROPPED", "QUEUE FULL", "LOST")
 			return printList(ctx, api, "/topics/watched", t, (*watchedEntry).cells)

@@ -18,12 +18,12 @@ func newWhy(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var client, topic, publisher string
 	var qos, size int
-	cmd := apiCommand("why --client CLIENT --topic TOPIC", "Tell whether a message would reach a client, and what stands in the way",
-		`Tell whether a message on a topic would reach a client now, and what stands in the
-way. Ends with 1 if it would not.`, f, 0, 0,
+	cmd := apiCommand("why --client CLIENT --topic TOPIC", "Diagnose whether a message would reach a client, and if not, why",
+		"Check whether a message on a topic would reach a client right now, and show what\n"+
+			"would prevent it. The exit status is 1 if the message would not be delivered.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			if client == "" || topic == "" {
-				return cli.Usagef("why needs --client and --topic")
+				return cli.Usagef("why requires --client and --topic")
 			}
 			q := url.Values{"client_id": {client}, "topic": {topic}, "qos": {digits(qos)}, "size": {digits(size)}}
 			set(q, "publisher", publisher)
@@ -33,11 +33,11 @@ way. Ends with 1 if it would not.`, f, 0, 0,
 			}
 			return showWhy(std.Out, f.json, raw)
 		})
-	cmd.Flags().StringVar(&client, "client", "", "the receiving `client`")
+	cmd.Flags().StringVar(&client, "client", "", "`ID` of the receiving client")
 	cmd.Flags().StringVar(&topic, "topic", "", "`topic` of the message")
-	cmd.Flags().StringVar(&publisher, "publisher", "", "the publishing `client`, to look at its rights too")
+	cmd.Flags().StringVar(&publisher, "publisher", "", "`ID` of the publishing client, to check its permissions too")
 	cmd.Flags().IntVarP(&qos, "qos", "q", 1, "`QoS` of the message")
-	cmd.Flags().IntVar(&size, "size", 0, "`bytes` of its payload")
+	cmd.Flags().IntVar(&size, "size", 0, "payload `size`, such as 512 or 64KiB")
 	return cmd
 }
 

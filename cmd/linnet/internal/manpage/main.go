@@ -30,18 +30,10 @@ func main() {
 	}
 }
 
-const ending = `.SH EXIT STATUS
-0 for success, 1 for a failure, 2 for wrong usage, 3 if something that matters is missing.
-.SH FILES
-.TP
-.I /etc/linnet/linnet.yaml
-The configuration of the service, if it is there.
-.TP
-.I /var/lib/linnet
-Its data.
-.SH SEE ALSO
-A running broker serves its manual at http://127.0.0.1:8081/docs/.
-`
+const ending = ".SH EXIT STATUS\n" +
+	"0 on success, 1 on failure, 2 on a usage error, 3 if the command finished but its result is incomplete.\n" +
+	".SH FILES\n.TP\n.I /etc/linnet/linnet.yaml\nThe service's configuration file (optional).\n.TP\n.I /var/lib/linnet\nThe service's data " +
+	"directory.\n.SH SEE ALSO\nA running broker serves its manual at http://127.0.0.1:8081/docs/.\n"
 
 // page is the manual page, in the macros of man(7).
 func page(root *cobra.Command, version, date string) string {

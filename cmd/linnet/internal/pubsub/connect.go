@@ -42,30 +42,30 @@ type connectFlags struct {
 
 func (f *connectFlags) register(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.StringVarP(&f.host, "host", "h", "localhost", "`host` of the broker")
-	flags.StringVarP(&f.port, "port", "p", "", "`port` of the broker (default 1883, with TLS 8883); 8883 means TLS")
-	flags.StringVarP(&f.url, "url", "L", "", "`URL` of the broker, in place of host and port: mqtt, mqtts, ws, wss, quic or unix; mqtt, mqtts and quic may end in a topic")
+	flags.StringVarP(&f.host, "host", "h", "localhost", "broker `host`")
+	flags.StringVarP(&f.port, "port", "p", "", "broker `port` (default 1883, or 8883 with TLS); port 8883 implies TLS")
+	flags.StringVarP(&f.url, "url", "L", "", "broker `URL`, instead of host and port: mqtt, mqtts, ws, wss, quic or unix; mqtt, mqtts and quic URLs may end in a topic")
 	flags.StringVarP(&f.username, "username", "u", "", "user `name`")
-	flags.StringVarP(&f.password, "pw", "P", "", "`password`; others on this machine can see it, --pw-file is safer")
-	flags.StringVar(&f.passwordFile, "pw-file", "", "`file` with the password in its first line")
-	flags.StringVarP(&f.id, "id", "i", "", "client `identifier` (default: the broker chooses)")
-	flags.StringVarP(&f.version, "protocol-version", "V", "5", "MQTT `version`: 5, 311 or 31, also as mqttv5, mqttv311, mqttv31")
-	flags.IntVarP(&f.keepAlive, "keepalive", "k", 60, "keep alive in `seconds`, 0 for none")
-	flags.BoolVarP(&f.keepSession, "disable-clean-session", "c", false, "continue the session of the client identifier, and keep it")
-	flags.Int64VarP(&f.expiry, "session-expiry-interval", "x", -1, "`seconds` the session outlives the connection (MQTT 5), -1 for ever; without this flag for ever with -c, else 0")
-	flags.StringVar(&f.willTopic, "will-topic", "", "`topic` of a Will Message")
+	flags.StringVarP(&f.password, "pw", "P", "", "`password`; visible to other users of this host, so prefer --pw-file")
+	flags.StringVar(&f.passwordFile, "pw-file", "", "read the password from the first line of this `file`")
+	flags.StringVarP(&f.id, "id", "i", "", "client `ID` (default: assigned by the broker)")
+	flags.StringVarP(&f.version, "protocol-version", "V", "5", "MQTT `version`: 5, 311 or 31 (or mqttv5, mqttv311, mqttv31)")
+	flags.IntVarP(&f.keepAlive, "keepalive", "k", 60, "keep-alive interval in `seconds`; 0 to disable")
+	flags.BoolVarP(&f.keepSession, "disable-clean-session", "c", false, "use a durable session: resume it, and keep it after disconnecting")
+	flags.Int64VarP(&f.expiry, "session-expiry-interval", "x", -1, "session expiry interval in `seconds` (MQTT 5); -1 for never; without this flag, never with -c and otherwise 0")
+	flags.StringVar(&f.willTopic, "will-topic", "", "`topic` of the Will Message")
 	flags.StringVar(&f.willPayload, "will-payload", "", "`payload` of the Will Message")
 	flags.IntVar(&f.willQoS, "will-qos", 0, "`QoS` of the Will Message")
 	flags.BoolVar(&f.willRetain, "will-retain", false, "retain the Will Message")
 	flags.IntVarP(&f.qos, "qos", "q", 0, "`QoS`: 0, 1 or 2")
 	flags.StringArrayVarP(&f.properties, "property", "D", nil, "MQTT 5 `property`: -D connect session-expiry-interval 60, -D publish user-property key value")
 	flags.BoolVar(&f.useTLS, "tls", false, "connect over TLS")
-	flags.StringVar(&f.cafile, "cafile", "", "PEM `file` with the authorities to trust; means TLS")
-	flags.StringVar(&f.cert, "cert", "", "PEM `file` with the client's certificate; means TLS")
-	flags.StringVar(&f.key, "key", "", "PEM `file` with the key of the client's certificate")
-	flags.BoolVar(&f.insecure, "insecure", false, "do not check whose certificate the broker shows: for tests only")
-	flags.BoolVarP(&f.debug, "debug", "d", false, "tell on standard error what happens")
-	flags.BoolVar(&f.quiet, "quiet", false, "no warnings")
+	flags.StringVar(&f.cafile, "cafile", "", "PEM `file` with the CA certificates to trust; implies TLS")
+	flags.StringVar(&f.cert, "cert", "", "PEM `file` with the client certificate; implies TLS")
+	flags.StringVar(&f.key, "key", "", "PEM `file` with the client certificate's private key")
+	flags.BoolVar(&f.insecure, "insecure", false, "skip verification of the broker's certificate (for testing only)")
+	flags.BoolVarP(&f.debug, "debug", "d", false, "print debug messages to standard error")
+	flags.BoolVar(&f.quiet, "quiet", false, "suppress warnings")
 	flags.Bool("help", false, "print this help")
 }
 
@@ -94,9 +94,9 @@ func (f *connectFlags) options(flags *pflag.FlagSet) (o client.Options, topic st
 	case f.qos < 0 || f.qos > 2:
 		return o, "", cli.Usagef("flag -q: %d: use 0, 1 or 2", f.qos)
 	case f.keepSession && f.id == "":
-		return o, "", cli.Usagef("flag -c needs -i: a session belongs to a client identifier")
+		return o, "", cli.Usagef("flag -c requires -i, because a session is identified by its client ID")
 	case f.url != "" && (flags.Changed("host") || flags.Changed("port")):
-		return o, "", cli.Usagef("flag -L takes the place of -h and -p: give one or the other")
+		return o, "", cli.Usagef("flag -L cannot be used with -h or -p")
 	}
 	o.ClientID, o.KeepSession = f.id, f.keepSession
 	o.KeepAlive = time.Duration(f.keepAlive) * time.Second
@@ -125,9 +125,9 @@ func (f *connectFlags) session(o *client.Options, given bool) error {
 	case expiry > 1<<32-1 || f.expiry < -1:
 		return cli.Usagef("flag -x: %d: use -1 to 4294967295 seconds", f.expiry)
 	case given && f.expiry < 0 && f.id == "":
-		return cli.Usagef("flag -x -1 needs -i: a session without an end belongs to a client identifier")
+		return cli.Usagef("flag -x -1 requires -i, because a session that never expires needs a client ID")
 	case given && (f.expiry >= 0 || !f.keepSession) && o.Version != packets.V5:
-		return cli.Usagef("flag -x needs MQTT 5 (-V 5)")
+		return cli.Usagef("flag -x requires MQTT 5 (-V 5)")
 	case expiry > 0 && o.Version == packets.V5:
 		o.Properties.SessionExpiryInterval = uint32(expiry)
 	}
@@ -152,13 +152,13 @@ func (f *connectFlags) will(o *client.Options, flags *pflag.FlagSet) error {
 	if f.willTopic == "" {
 		for _, name := range []string{"will-payload", "will-qos", "will-retain"} {
 			if flags.Changed(name) {
-				return cli.Usagef("flag --%s needs --will-topic", name)
+				return cli.Usagef("flag --%s requires --will-topic", name)
 			}
 		}
 		return nil
 	}
 	if f.willQoS < 0 || f.willQoS > 2 {
-		return cli.Usagef("flag --will-qos: %d: use 0, 1 or 2", f.willQoS)
+		return cli.Usagef("flag --will-qos: invalid QoS %d; use 0, 1 or 2", f.willQoS)
 	}
 	o.Will = &packets.Will{Topic: f.willTopic, Payload: []byte(f.willPayload), QoS: byte(f.willQoS), Retain: f.willRetain}
 	return applyProperties(f.properties, "will", &o.Will.Properties, o.Version)
@@ -176,20 +176,20 @@ func (f *connectFlags) target(o *client.Options) (topic string, err error) {
 		o.URL = f.hostURL(secure)
 	}
 	if f.url == "" && !validPort(f.port) {
-		return "", cli.Usagef("flag -p: %q: use a number from 1 to 65535", f.port)
+		return "", cli.Usagef("flag -p: %q is not a valid port; use a number from 1 to 65535", f.port)
 	}
 	t, err := client.ParseURL(o.URL)
 	if err != nil {
 		return "", cli.WrongUsage(err)
 	}
 	if o.PasswordFlag && !o.UsernameFlag && !t.HasUser && o.Version != packets.V5 {
-		return "", cli.Usagef("flag -P needs -u before MQTT 5")
+		return "", cli.Usagef("flag -P requires -u, except with MQTT 5")
 	}
 	if t.Scheme == "mqtt" || t.Scheme == "mqtts" || t.Scheme == "quic" {
 		topic = t.Path
 	}
 	if secure && !t.Secure() {
-		return "", cli.Usagef("TLS flags need an mqtts or wss URL, not %s", t.Scheme)
+		return "", cli.Usagef("TLS flags require an mqtts or wss URL, not %s", t.Scheme)
 	}
 	if t.Secure() {
 		o.TLS, err = f.tls()
@@ -223,7 +223,7 @@ func (f *connectFlags) tls() (*tls.Config, error) {
 	}
 	if f.cert != "" || f.key != "" {
 		if f.cert == "" || f.key == "" {
-			return nil, cli.Usagef("flags --cert and --key need each other")
+			return nil, cli.Usagef("flags --cert and --key must be used together")
 		}
 		pair, err := pemfile.Pair(f.cert, f.key)
 		if err != nil {

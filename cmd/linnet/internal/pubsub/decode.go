@@ -19,9 +19,9 @@ type decodeFlags struct {
 }
 
 func (f *decodeFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&f.as, "decode", "", "print payloads of this `format` as JSON: cbor, msgpack, sparkplug, or auto for those that tell it by Content Type or topic")
-	flags.StringVar(&f.schema, "schema", "", "print Protobuf payloads as JSON, by this .proto `file` or descriptor set")
-	flags.StringVar(&f.message, "schema-message", "", "`name` of the payloads' type, if the schema has several")
+	flags.StringVar(&f.as, "decode", "", "decode payloads of this `format` and print them as JSON: cbor, msgpack, sparkplug, or auto to detect it from the Content Type or topic")
+	flags.StringVar(&f.schema, "schema", "", "decode Protobuf payloads with this .proto `file` or descriptor set, and print them as JSON")
+	flags.StringVar(&f.message, "schema-message", "", "`name` of the Protobuf message type, if the schema has several")
 }
 
 // decoder returns a function that converts a message's payload to JSON. A payload that cannot be decoded
@@ -72,18 +72,18 @@ func (f *decodeFlags) choices(filters []string) ([]payload.Choice, error) {
 	c := payload.Choice{Filters: append([]string{"#"}, filters...), Format: payload.Format(f.as)} // # matches no topics that begin with $
 	switch {
 	case f.schema != "" && f.as != "" && c.Format != payload.FormatProtobuf:
-		return nil, cli.Usagef("flag --schema is for Protobuf: leave out --decode %s, or the schema", f.as)
+		return nil, cli.Usagef("flag --schema is only for Protobuf and cannot be used with --decode %s", f.as)
 	case f.schema != "":
 		var err error
 		c.Format = payload.FormatProtobuf
 		c.Schema, err = payload.LoadSchema(f.schema, f.message)
 		return []payload.Choice{c}, err
 	case f.message != "" || c.Format == payload.FormatProtobuf:
-		return nil, cli.Usagef("Protobuf cannot be read without its schema: --schema FILE.proto")
+		return nil, cli.Usagef("decoding Protobuf requires a schema; pass --schema FILE.proto")
 	case f.as == "auto":
 		return nil, nil
 	case c.Format != payload.FormatCBOR && c.Format != payload.FormatMessagePack && c.Format != payload.FormatSparkplug:
-		return nil, cli.Usagef("flag --decode: %q is unknown: use cbor, msgpack, sparkplug or auto", f.as)
+		return nil, cli.Usagef("flag --decode: unknown format %q; use cbor, msgpack, sparkplug or auto", f.as)
 	}
 	return []payload.Choice{c}, nil
 }

@@ -28,15 +28,15 @@ func remedyFor(err error) string {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "no broker listens there; start one, or name its address with --host and --port"
+		return "no broker is listening at that address; start one, or pass its address with --host and --port"
 	case unknown:
-		return "name the file with the certificate of that authority: --cafile ca.pem"
+		return "pass the CA certificate with --cafile ca.pem"
 	case errors.Is(err, client.ErrNoTLS):
-		return "leave out the flags for TLS, or name the port for it, mostly --port 8883"
+		return "remove the TLS flags, or use the broker's TLS port, usually --port 8883"
 	case errors.Is(err, client.ErrTLS):
-		return "add --tls, or --cafile ca.pem for an authority of your own"
+		return "add --tls, or --cafile ca.pem for a private CA"
 	case errors.Is(err, client.ErrHTTP):
-		return "name the port for MQTT, mostly --port 1883, or connect by WebSocket: --url ws://HOST:PORT/mqtt"
+		return "use the broker's MQTT port, usually --port 1883, or connect over WebSocket with --url ws://HOST:PORT/mqtt"
 	}
 	return ""
 }

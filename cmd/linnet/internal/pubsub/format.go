@@ -14,13 +14,14 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-const formatHelp = `%t topic, %p payload, %q QoS, %r retain flag, %m packet
-identifier, %d dup flag, %l length, %x %X payload in hex, %I local time, %U unix
-time, %j JSON, %J JSON whose payload is JSON; of MQTT 5 %A topic alias, %C content
-type, %D correlation data, %E expiry interval, %F payload format, %R response
-topic, %S subscription identifiers, %P user properties; %% is %, \n \t \r \a \e \0 \\.
-@ and one of aAbBcCdDeFgGhHIjklmMnpPrRsStTuUVwWxXyYzZ is the time as strftime writes
-it, as in @Y-@m-@d @H:@M:@S.@N with nanoseconds; @@ is @.`
+const formatHelp = "%t topic, %p payload, %q QoS, %r retain flag, %m packet\n" +
+	"identifier, %d dup flag, %l length, %x %X payload in hex, %I local time, %U Unix\n" +
+	"time, %j JSON, %J JSON with the payload embedded as JSON. MQTT 5: %A topic alias,\n" +
+	"%C content type, %D correlation data, %E expiry interval, %F payload format,\n" +
+	"%R response topic, %S subscription identifiers, %P user properties.\n" +
+	"Escapes: %% @@ \\n \\t \\r \\a \\e \\0 \\\\.\n" +
+	"@ followed by one of aAbBcCdDeFgGhHIjklmMnpPrRsStTuUVwWxXyYzZ prints the time as\n" +
+	"strftime does, and @N prints nanoseconds, as in @Y-@m-@d @H:@M:@S.@N."
 
 // format is a parsed -F format: a sequence of pieces.
 type format []piece
@@ -75,11 +76,11 @@ func parseFormat(s string) (format, error) {
 			continue
 		}
 		if len(s) < 2 {
-			return nil, cli.Usagef("flag -F: a single %q at the end; write it twice for one", s)
+			return nil, cli.Usagef("flag -F: the format ends in a single %q; double it to print it literally", s)
 		}
 		p := sequences[s[0]][s[1]]
 		if p == nil {
-			return nil, cli.Usagef("flag -F: %c%c is unknown; known are %s", s[0], s[1], formatHelp)
+			return nil, cli.Usagef("flag -F: unknown placeholder %c%c; use %s", s[0], s[1], formatHelp)
 		}
 		out = append(out, p)
 		s = s[2:]

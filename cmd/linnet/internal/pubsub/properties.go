@@ -69,7 +69,7 @@ func addUserProperty(p *packets.Properties, words []string) error {
 func parseUint(value string, maximum uint64) (uint64, error) {
 	n, err := strconv.ParseUint(value, 10, 64)
 	if err != nil || n > maximum {
-		return 0, cli.Usagef("%q: use a number from 0 to %d", value, maximum)
+		return 0, cli.Usagef("invalid value %q; use a number from 0 to %d", value, maximum)
 	}
 	return n, nil
 }
@@ -108,7 +108,7 @@ func JoinProperties(flags *pflag.FlagSet, args []string) ([]string, error) {
 			words = 4
 		}
 		if i+words >= len(args) {
-			return nil, cli.Usagef("flag -D needs a packet, a property and its value: -D publish content-type text/plain")
+			return nil, cli.Usagef("flag -D requires a packet, a property and a value, as in -D publish content-type text/plain")
 		}
 		packet := strings.ToLower(args[i+1]) // mosquitto_pub's manual has capitals
 		out = append(out, "--property="+packet+separator+strings.Join(args[i+2:i+1+words], separator))
@@ -145,14 +145,14 @@ func applyProperties(all []string, packet string, p *packets.Properties, v packe
 		words := strings.Split(joined, separator)
 		t, ok := propertyPackets[words[0]]
 		if !ok || len(words) < 3 {
-			return cli.Usagef("flag -D: %q: use connect, publish, subscribe, unsubscribe, disconnect or will, then the property and its value", words[0])
+			return cli.Usagef("flag -D: invalid packet %q; use connect, publish, subscribe, unsubscribe, disconnect or will, followed by the property and its value", words[0])
 		}
 		prop, ok := properties[words[1]]
 		if !ok {
-			return cli.Usagef("flag -D: there is no property %q", words[1])
+			return cli.Usagef("flag -D: unknown property %q", words[1])
 		}
 		if v != packets.V5 {
-			return cli.Usagef("flag -D needs MQTT 5 (-V 5)")
+			return cli.Usagef("flag -D requires MQTT 5 (-V 5)")
 		}
 		if words[0] != packet {
 			continue
@@ -182,7 +182,7 @@ func (prop *property) allowedIn(t packets.Type) bool {
 func rejectUnusedPackets(all []string, used ...string) error {
 	for _, joined := range all {
 		if packet, _, _ := strings.Cut(joined, separator); !slices.Contains(used, packet) {
-			return cli.Usagef("flag -D: this command sets no properties of %q; it sets those of %s", packet, strings.Join(used, ", "))
+			return cli.Usagef("flag -D: this command cannot set properties of %q; use %s", packet, strings.Join(used, ", "))
 		}
 	}
 	return nil

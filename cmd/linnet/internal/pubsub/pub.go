@@ -53,24 +53,24 @@ func NewPub(std cli.Streams) *cobra.Command {
 	var f pubFlags
 	cmd := &cobra.Command{
 		Use:   "pub -t topic [-m message | -f file | -l | -s | -n]",
-		Short: "Publish messages, in the manner of mosquitto_pub",
-		Long: `Publish to a topic: a message from the command line (-m), a file (-f), each line
-of standard input (-l), all of it (-s), or nothing (-n, clears a retained message).
-
-It ends with 0 when the broker has acknowledged every message of QoS 1 and 2.`,
+		Short: "Publish messages, like mosquitto_pub",
+		Long: "Publish to a topic. The payload comes from the command line (-m), a file (-f),\n" +
+			"each line of standard input (-l) or all of standard input (-s). Use -n for an\n" +
+			"empty payload, which together with -r clears a retained message.\n\n" +
+			"The exit status is 0 once the broker has acknowledged every QoS 1 and 2 message.",
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), cmd.Flags(), std) },
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.topic, "topic", "t", "", "`topic` to publish to")
 	flags.StringVarP(&f.message, "message", "m", "", "`message` to publish")
-	flags.StringVarP(&f.file, "file", "f", "", "`file` whose content is the message")
-	flags.BoolVarP(&f.lines, "stdin-line", "l", false, "each line of standard input is a message")
-	flags.BoolVarP(&f.stdin, "stdin-file", "s", false, "all of standard input is the message")
-	flags.BoolVarP(&f.null, "null-message", "n", false, "an empty message")
-	flags.BoolVarP(&f.retain, "retain", "r", false, "the broker keeps the message for subscribers to come")
+	flags.StringVarP(&f.file, "file", "f", "", "publish the contents of this `file`")
+	flags.BoolVarP(&f.lines, "stdin-line", "l", false, "publish each line of standard input as a message")
+	flags.BoolVarP(&f.stdin, "stdin-file", "s", false, "publish all of standard input as one message")
+	flags.BoolVarP(&f.null, "null-message", "n", false, "publish an empty message")
+	flags.BoolVarP(&f.retain, "retain", "r", false, "retain the message for future subscribers")
 	flags.IntVar(&f.repeat, "repeat", 1, "publish the message this `number` of times")
-	flags.Var(&f.delay, "repeat-delay", "wait between repetitions, in seconds or as 500ms")
+	flags.Var(&f.delay, "repeat-delay", "delay between repeated messages, in seconds or as a duration such as 500ms")
 	f.register(flags)
 	return cmd
 }
@@ -120,7 +120,7 @@ func (f *pubFlags) publish(urlTopic string, v packets.Version) (*packets.Publish
 		return nil, err
 	}
 	if pk.Topic == "" {
-		return nil, cli.Usagef("pub needs a topic: -t topic")
+		return nil, cli.Usagef("pub requires a topic: -t topic")
 	}
 	if err := topics.ValidName(pk.Topic); err != nil {
 		return nil, cli.Usagef("flag -t: %q: %w", pk.Topic, err)
@@ -138,9 +138,9 @@ func (f *pubFlags) checkSource(flags *pflag.FlagSet) error {
 	}
 	switch {
 	case sources != 1:
-		return cli.Usagef("pub needs one message: -m text, -f file, -l, -s or -n")
+		return cli.Usagef("pub requires exactly one of -m text, -f file, -l, -s and -n")
 	case f.repeat < 1:
-		return cli.Usagef("flag --repeat: %d: use a positive number", f.repeat)
+		return cli.Usagef("flag --repeat: invalid count %d; use a positive number", f.repeat)
 	}
 	return nil
 }

@@ -42,30 +42,29 @@ func NewSub(std cli.Streams) *cobra.Command {
 	var f subFlags
 	cmd := &cobra.Command{
 		Use:   "sub -t filter [-t filter]...",
-		Short: "Subscribe and print messages, in the manner of mosquitto_sub",
-		Long: `Subscribe to Topic Filters and print each message on a line of its own.
-
-It ends with 0 after -C messages, after -W seconds without -C, or with Ctrl-C;
-with --retained-only also when other messages come and no retained one has for a second.
-If -W ends before -C messages have come, or the broker refuses it, it ends with 1.
-A connection that is lost is made again; retained messages, and those of --since, then come once more.
-
-The format of -F: ` + formatHelp,
+		Short: "Subscribe and print messages, like mosquitto_sub",
+		Long: "Subscribe to topic filters and print each message on its own line.\n\n" +
+			"The command exits with status 0 after -C messages, after -W seconds if -C is not\n" +
+			"set, or on Ctrl-C. With --retained-only, it also exits when live messages are\n" +
+			"arriving and no retained message has arrived for a second. It exits with status 1\n" +
+			"if -W expires before -C messages arrive, or if the broker refuses the client.\n\n" +
+			"If the connection is lost, the command reconnects. Retained messages and messages\n" +
+			"replayed by --since are then received again.\n\nPlaceholders for -F: " + formatHelp,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), cmd.Flags(), std) },
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&f.filters, "topic", "t", nil, "topic `filter` to subscribe to; may be given several times")
+	flags.StringArrayVarP(&f.filters, "topic", "t", nil, "topic `filter` to subscribe to; can be repeated")
 	flags.StringArrayVarP(&f.exclude, "filter-out", "T", nil, "do not print messages whose topic matches this `filter`")
-	flags.StringArrayVarP(&f.unsubscribe, "unsubscribe", "U", nil, "`filter` to unsubscribe from first, in a session that is continued")
-	flags.StringVar(&f.since, "since", "", "begin with what the broker has kept: since a `time` like 1h, 7d or 2026-12-21T10:00:00Z, or a number of the last of each topic")
-	flags.IntVarP(&f.count, "count", "C", 0, "end after this `number` of messages")
-	flags.IntVarP(&f.seconds, "timeout", "W", 0, "end after this number of `seconds`")
-	flags.StringVarP(&f.format, "format", "F", "", "`format` of what is printed")
+	flags.StringArrayVarP(&f.unsubscribe, "unsubscribe", "U", nil, "topic `filter` to unsubscribe from first, when resuming a session")
+	flags.StringVar(&f.since, "since", "", "first replay message history from a `time` such as 1h, 7d or 2026-12-21T10:00:00Z; a plain number replays that many messages per topic")
+	flags.IntVarP(&f.count, "count", "C", 0, "exit after this `number` of messages")
+	flags.IntVarP(&f.seconds, "timeout", "W", 0, "exit after this many `seconds`")
+	flags.StringVarP(&f.format, "format", "F", "", "output `format`; see the placeholders above")
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "print the topic before the message")
-	flags.BoolVarP(&f.noNewline, "no-eol", "N", false, "no end of line after a message")
-	flags.BoolVarP(&f.noRetained, "no-retained", "R", false, "do not print retained messages of before")
-	flags.BoolVar(&f.retainedOnly, "retained-only", false, "print retained messages only, and end when all have come")
+	flags.BoolVarP(&f.noNewline, "no-eol", "N", false, "do not print a newline after each message")
+	flags.BoolVarP(&f.noRetained, "no-retained", "R", false, "do not print previously retained messages")
+	flags.BoolVar(&f.retainedOnly, "retained-only", false, "print only retained messages, then exit")
 	flags.BoolVar(&f.retainAsPublished, "retain-as-published", false, "keep the retain flag as it was published (MQTT 5)")
 	f.decoding.register(flags)
 	f.register(flags)
@@ -110,13 +109,13 @@ func (f *subFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 func (f *subFlags) check(v packets.Version) (props packets.Properties, err error) {
 	switch {
 	case len(f.filters) == 0 && len(f.unsubscribe) == 0:
-		return props, cli.Usagef("sub needs a topic filter: -t 'sensors/#'")
+		return props, cli.Usagef("sub requires a topic filter: -t 'sensors/#'")
 	case f.count < 0 || f.seconds < 0:
-		return props, cli.Usagef("flags -C and -W: use positive numbers")
+		return props, cli.Usagef("flags -C and -W must not be negative")
 	case f.noRetained && f.retainedOnly:
-		return props, cli.Usagef("flags -R and --retained-only leave nothing to print")
+		return props, cli.Usagef("flags -R and --retained-only cannot be used together")
 	case f.retainAsPublished && v != packets.V5:
-		return props, cli.Usagef("flag --retain-as-published needs MQTT 5 (-V 5)")
+		return props, cli.Usagef("flag --retain-as-published requires MQTT 5 (-V 5)")
 	}
 	for _, list := range [][]string{f.filters, f.exclude, f.unsubscribe} {
 		for _, filter := range list {

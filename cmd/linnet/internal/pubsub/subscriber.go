@@ -89,7 +89,7 @@ func (s *subscriber) reconnect(ctx context.Context, lost error) (*client.Client,
 		}
 		wait := backoff.Next()
 		if !s.quiet {
-			cli.Eprintf(s.errOut, "linnet: %v; connecting again in %s\n", lost, wait)
+			cli.Eprintf(s.errOut, "linnet: %v; reconnecting in %s\n", lost, wait)
 		}
 		if !retry.Wait(ctx.Done(), wait) {
 			return nil, nil
@@ -109,7 +109,7 @@ func (s *subscriber) reconnect(ctx context.Context, lost error) (*client.Client,
 			lost = err
 			continue
 		case !s.quiet:
-			cli.Eprintf(s.errOut, "linnet: connected again\n")
+			cli.Eprintf(s.errOut, "linnet: reconnected\n")
 		}
 		return c, nil
 	}
@@ -119,7 +119,7 @@ func (s *subscriber) reconnect(ctx context.Context, lost error) (*client.Client,
 // interrupted the command, or enough messages arrived.
 func (s *subscriber) timeoutError(interrupted context.Context) error {
 	if n := s.printer.printed.Load(); interrupted.Err() == nil && n < int64(s.count) {
-		return fmt.Errorf("%d seconds are over, and %d of %d messages have come", s.seconds, n, s.count)
+		return fmt.Errorf("timed out after %d seconds with %d of %d messages received", s.seconds, n, s.count)
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	}
 	secret, made, keys, err := openLogins(cfg.DataDir)
 	if err != nil { // MQTT clients are still served
-		log.Error("the management api is off until its login files are fixed and the broker restarts", "err", err)
+		log.Error("management api disabled; fix its credential files and restart the broker", "err", err)
 		b.shared.Handler = http.NotFoundHandler()
 		return nil, datadir.Forget(cfg.DataDir)
 	}
@@ -149,14 +149,14 @@ func (a *admin) listen(cfg *config.Config, b *broker) error {
 	own := cfg.Admin.Listener()
 	address, err := a.serve(cfg, &own, b)
 	if err != nil {
-		return fmt.Errorf("management API: %w; choose another address with --admin, or --admin off", err)
+		return fmt.Errorf("management API: %w; choose another address with --admin, or disable it with --admin off", err)
 	}
 	a.url, err = datadir.Announce(cfg.DataDir, address, own.TLS.CertFile)
 	if host, _, err := net.SplitHostPort(address); !own.Secure() && (err != nil || !loopback.Host(host)) {
-		b.log.Warn("the management api is reachable from other machines without encryption", "address", address, "key", "admin.tls")
+		b.log.Warn("management api is reachable from the network without encryption", "address", address, "key", "admin.tls")
 	}
 	if err != nil { // for example on a full disk; clients are still served
-		b.log.Warn("commands do not find the management api by the data directory: give them --api", "url", a.url, "err", errors.Join(err, datadir.Forget(cfg.DataDir)))
+		b.log.Warn("cannot record the management api url in the data directory; pass --api to commands", "url", a.url, "err", errors.Join(err, datadir.Forget(cfg.DataDir)))
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (a *admin) serve(cfg *config.Config, own *config.Listener, b *broker) (addr
 	l := listeners.NewHTTP(config.AdminID, own.Address, options, a.page)
 	err = b.AddListener(l)
 	if err != nil && own.Address == config.DefaultAdmin {
-		b.log.Warn("the address of the management api is taken, it gets a free port", "address", own.Address, "err", err)
+		b.log.Warn("management api address is in use, using a free port instead", "address", own.Address, "err", err)
 		l = listeners.NewHTTP(config.AdminID, freeLoopback, options, a.page)
 		err = b.AddListener(l)
 	}

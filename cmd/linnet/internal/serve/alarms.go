@@ -36,7 +36,7 @@ func (t *instance) openAlarms() error {
 func (p *process) watchLeader(cfg *config.Config, m *replica.Replica, log *slog.Logger) (stop func()) {
 	channels, err := alarmChannels(cfg)
 	if err != nil {
-		log.Warn("nobody is told if no machine leads", "err", err)
+		log.Warn("cannot set up notifications for a cluster without a leader", "err", err)
 	}
 	p.followerAlarms = alarms.New(alarms.Options{Log: log, Before: p.followerAlarms, Channels: channels}, alarms.Leaderless(func() string {
 		leader, _ := m.Leader()
@@ -60,6 +60,6 @@ func (b *broker) publishAlarms(active []rest.Alarm) {
 		err = b.Publish(alarmsTopic, payload, true, 0)
 	}
 	if err != nil {
-		b.log.Warn("alarms are not published", "topic", alarmsTopic, "err", err)
+		b.log.Warn("cannot publish alarms", "topic", alarmsTopic, "err", err)
 	}
 }

@@ -55,7 +55,7 @@ func summarize(cfg *config.Config, srv *mqtt.Server) summary {
 		url := speaks.Scheme + "://" + address + path
 		s.urls = append(s.urls, url)
 		if everywhere {
-			url += "   (at every address of this machine)"
+			url += "   (on all interfaces)"
 		}
 		s.endpoints = append(s.endpoints, [2]string{speaks.Meaning, url})
 		if s.try == nil && acceptsLocalTools(cfg, c) {
@@ -110,20 +110,20 @@ func (s *summary) describeAccess(cfg *config.Config) {
 		if cfg.HasCertificateUsers() {
 			known = append(known, "certificates")
 		}
-		s.access = "users of " + strings.Join(known, " and ")
+		s.access = "users from " + strings.Join(known, " and ")
 		s.users = true
 	case all:
-		s.access = "EVERYBODY, without asking who it is"
+		s.access = "ANYONE, without authentication"
 	case len(s.open) > 0:
-		s.access = "EVERYBODY at " + strings.Join(s.open, ", ") + ", without asking who it is"
+		s.access = "ANYONE on " + strings.Join(s.open, ", ") + ", without authentication"
 	case local:
 		s.local = true
-		s.access = "clients of this machine only"
+		s.access = "localhost only"
 		s.remoteHints = []string{
 			"linnet passwd add users alice", "linnet serve --password-file users", "linnet serve --allow-anonymous",
 		}
 	default:
-		s.access = "nobody: access.anonymous says so, and there are no other rules"
+		s.access = "nobody: access.anonymous denies all clients, and no authentication is configured"
 	}
 }
 
@@ -160,7 +160,7 @@ func (s *summary) block() string {
 	for _, p := range s.endpoints {
 		line(p[0], p[1])
 	}
-	line("admitted", s.access)
+	line("access", s.access)
 	if s.admin != "" {
 		line("dashboard", s.admin)
 	}
@@ -177,9 +177,9 @@ func (s *summary) block() string {
 		}
 	}
 	commands("Try it in two other terminals", s.try)
-	commands("To let web pages of this machine in, if no HTTP proxy on it hides its clients", s.browserHints)
-	commands("To let clients of other machines and web pages in, add users and start with their file, or admit everybody", s.remoteHints)
-	b.WriteString("\nStop it with Ctrl-C.\n\n")
+	commands("To allow browsers on localhost (only if no HTTP proxy on this host forwards remote clients)", s.browserHints)
+	commands("To allow remote clients and browsers, create a password file and start with it, or allow anonymous access", s.remoteHints)
+	b.WriteString("\nPress Ctrl-C to stop.\n\n")
 	return cli.AsStarted(b.String())
 }
 
@@ -203,24 +203,24 @@ func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out i
 	}
 	switch {
 	case len(s.open) > 0:
-		log.Warn("every client is admitted from everywhere, without asking who it is", "listeners", s.open)
+		log.Warn("anonymous clients are allowed from any address", "listeners", s.open)
 	case shown: // it is in the block
 	case s.users:
-		log.Info("users of files are admitted", "files", s.access)
+		log.Info("authentication is required", "files", s.access)
 	case s.local:
 		ways := []any{"let_others_in", s.remoteHints}
 		if s.browserHints != nil {
 			ways = append(ways, "let_local_pages_in", s.browserHints)
 		}
-		log.Info("only clients of this machine are admitted", ways...)
+		log.Info("only localhost clients are allowed", ways...)
 	default:
-		log.Warn("nobody is admitted", "key", "access.anonymous")
+		log.Warn("no clients are allowed to connect", "key", "access.anonymous")
 	}
 	if cfg.Workers > 0 {
-		log.Info("the number of workers is only a hint and changes nothing", "workers", cfg.Workers)
+		log.Info("the worker setting has no effect", "workers", cfg.Workers)
 	}
 	if s.openFiles > 0 && s.openFiles < lowFileLimit {
-		log.Warn("few connections are possible, raise the limit of open files", "open_files", s.openFiles, "example", fmt.Sprintf("ulimit -Hn %d", 1<<20))
+		log.Warn("low open file limit restricts the number of connections", "open_files", s.openFiles, "example", fmt.Sprintf("ulimit -Hn %d", 1<<20))
 	}
 }
 

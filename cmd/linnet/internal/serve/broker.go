@@ -135,7 +135,7 @@ func (b *broker) addListeners() error {
 			err = b.AddListener(l)
 		}
 		if errors.Is(err, syscall.EADDRINUSE) && b.config.IsOptional(wanted) {
-			b.log.Warn("there is no mqtt over websocket: its address is taken; choose another one with --wsport", "address", wanted.Address, "err", err)
+			b.log.Warn("websocket listener disabled because its address is in use; choose another with --wsport", "address", wanted.Address, "err", err)
 			continue
 		}
 		if errors.Is(err, syscall.EADDRINUSE) {
@@ -152,10 +152,10 @@ func (b *broker) addListeners() error {
 // addressInUse adds a hint to err: what may be using the port, or how to choose another.
 func (b *broker) addressInUse(l *config.Listener, err error) error {
 	if im := b.config.Imported; im != nil {
-		return fmt.Errorf("%w; it may be %s, whose configuration this is", err, im.Broker)
+		return fmt.Errorf("%w; %s may still be running with this configuration", err, im.Broker)
 	}
 	if flag := portFlags[l.Protocol]; flag != "" {
-		return fmt.Errorf("%w, as with linnet %s PORT", err, flag)
+		return fmt.Errorf("%w, for example with linnet %s PORT", err, flag)
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func (b *broker) newListener(l *config.Listener) (mqtt.Listener, error) {
 	case config.HTTP:
 		return listeners.NewHTTP(l.ID, l.Address, c, listeners.StatsHandler(func() any { return b.Stats() })), nil
 	}
-	return nil, fmt.Errorf("listener %s: nothing listens for the protocol %q", l.ID, l.Protocol)
+	return nil, fmt.Errorf("listener %s: unsupported protocol %q", l.ID, l.Protocol)
 }
 
 func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {

@@ -50,7 +50,7 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 	}
 	c := &checker{now: time.Now()}
 	for _, name := range config.IgnoredPorts(environ) {
-		c.warn(name, "it has no effect: a port is part of an address, as in LINNET_LISTENERS_0_ADDRESS=:1884")
+		c.warn(name, "this variable has no effect; set the port as part of an address, as in LINNET_LISTENERS_0_ADDRESS=:1884")
 	}
 	c.examine(cfg)
 	if im := cfg.Imported; im != nil {
@@ -70,19 +70,19 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 	if err := c.err(); err != nil {
 		return err
 	}
-	return std.Print(strings.Join(append(tables, "the configuration is fine\n"), "\n"))
+	return std.Print(strings.Join(append(tables, "the configuration is valid\n"), "\n"))
 }
 
 // describeSource describes what is checked when no file is given, and suggests a file that may have been
 // meant.
 func describeSource(variable string) string {
 	if variable != "" {
-		return "examined: " + variable + ", which LINNET_CONFIG names"
+		return "checked: " + variable + " (from LINNET_CONFIG)"
 	}
-	text := "examined: the defaults and the environment, as no file is named"
+	text := "checked: the defaults and the environment, because no file was given"
 	for _, name := range []string{"linnet.yaml", "linnet.yml", "/etc/linnet/linnet.yaml"} {
 		if _, err := os.Stat(name); err == nil {
-			return text + "; there is one: linnet config check " + name
+			return text + "; to check the existing file, run: linnet config check " + name
 		}
 	}
 	return text
@@ -126,7 +126,7 @@ func (c *checker) examine(cfg *config.Config) {
 			c.address(key+".address", l)
 		}
 		if l.ForClients() && cfg.AnonymousAt(l) == config.Everybody {
-			c.warn(key, "everybody is admitted without credentials")
+			c.warn(key, "anyone can connect without credentials")
 		}
 	}
 	if admin := cfg.Admin.Listener(); admin.Secure() {
@@ -154,9 +154,9 @@ func (c *checker) webhooks(cfg *config.Config) {
 		w, key := &cfg.Webhooks[i], config.Element("webhooks", i)
 		switch published := slices.Contains(w.Events, "published"); {
 		case len(w.Filters) > 0 && len(w.Events) > 0 && !published:
-			c.warn(key+".filters", "no message is posted: add published to events")
+			c.warn(key+".filters", "no messages will be sent; add published to events")
 		case len(w.Filters) == 0 && published:
-			c.warn(key+".events", "no message is posted: name their topics in filters, like [alarm/#]")
+			c.warn(key+".events", "no messages will be sent; list their topics in filters, such as [alarm/#]")
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (c *checker) webhooks(cfg *config.Config) {
 func (c *checker) names(cfg *config.Config) {
 	warn := func(key, file string) {
 		if file != "" && !cfg.DefinesUsers() {
-			c.warn(key, "any client can give a user name that has rights there, since nothing proves it: add access.password_file, or another source of users")
+			c.warn(key, "user names are not authenticated, so any client can claim the permissions of a user in this file; add access.password_file or another authentication backend")
 		}
 	}
 	warn("access.acl_file", cfg.Access.ACLFile)
@@ -204,7 +204,7 @@ func (c *checker) files(cfg *config.Config) {
 		c.errs = append(c.errs, strings.Split(err.Error(), "\n")...) // each names its file
 	}
 	for _, file := range access.Exposed(cfg) {
-		c.warn("access", "everybody on this machine can read %s, which has users: chmod o= %s", file, file)
+		c.warn("access", "%s contains credentials and is readable by all users of this host; run chmod o= %s", file, file)
 	}
 	if _, _, err := cfg.Admin.Credentials(); err != nil {
 		c.errs = append(c.errs, err.Error())
@@ -253,7 +253,7 @@ func (c *checker) dataDir(path string) (running bool) {
 		c.fail("data_dir", err)
 		return false
 	}
-	c.warn("data_dir", "%s is in use by %s, so its addresses are not tried", path, datadir.Holder(filepath.Join(path, "lock")))
+	c.warn("data_dir", "%s is in use by %s, so addresses were not checked", path, datadir.Holder(filepath.Join(path, "lock")))
 	return true
 }
 
@@ -264,7 +264,7 @@ func (c *checker) readable(key, path string) {
 		err = f.Close()
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w: let the user that runs Linnet read it", err)
+		err = fmt.Errorf("%w; make it readable by the user that runs Linnet", err)
 	}
 	if err != nil {
 		c.fail(key, err)
@@ -281,7 +281,7 @@ func (c *checker) writable(key, path string) {
 	for {
 		info, err := os.Stat(dir)
 		if err == nil && !info.IsDir() {
-			c.fail(key, fmt.Errorf("%s is no directory: name another place", dir))
+			c.fail(key, fmt.Errorf("%s is not a directory; choose another path", dir))
 			return
 		}
 		if err == nil {
@@ -296,7 +296,7 @@ func (c *checker) writable(key, path string) {
 	}
 	probe, err := os.CreateTemp(dir, ".linnet-check-*")
 	if err != nil {
-		c.fail(key, fmt.Errorf("%s cannot be made: %w; let this user write in %s or name another place", path, cli.PlainPath(err), dir))
+		c.fail(key, fmt.Errorf("cannot create %s: %w; make %s writable for this user, or choose another path", path, cli.PlainPath(err), dir))
 		return
 	}
 	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
@@ -321,7 +321,7 @@ func (c *checker) address(key string, l *config.Listener) {
 func (c *checker) port(key, address string) {
 	ln, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
-		c.fail(key, fmt.Errorf("%w; choose another address or stop who uses it", err))
+		c.fail(key, fmt.Errorf("%w; choose another address, or stop the process that is using it", err))
 		return
 	}
 	ln.Close()
@@ -360,7 +360,7 @@ func (c *checker) chain(key, file, authorities string) {
 		}
 	}
 	if issuer := pemfile.MissingIssuer(sent, roots); issuer != "" {
-		c.warn(key, "%s: clients can verify it only if they know %s: append the certificate of that authority to the file, unless it is a root that they trust", file, issuer)
+		c.warn(key, "%s: clients can verify this certificate only if they know %s; append that CA certificate to the file, unless it is a root that they trust", file, issuer)
 	}
 }
 
@@ -370,9 +370,9 @@ func (c *checker) dates(key, file string, all []*x509.Certificate) {
 		name, end := cert.Subject.String(), cert.NotAfter
 		switch {
 		case c.now.After(end):
-			c.fail(key, fmt.Errorf("%s: the certificate of %s expired on %s: renew it", file, name, end.Format(time.DateOnly)))
+			c.fail(key, fmt.Errorf("%s: the certificate of %s expired on %s; renew it", file, name, end.Format(time.DateOnly)))
 		case c.now.Before(cert.NotBefore):
-			c.fail(key, fmt.Errorf("%s: the certificate of %s is not valid before %s: look at the clock, or wait", file, name, cert.NotBefore.Format(time.DateOnly)))
+			c.fail(key, fmt.Errorf("%s: the certificate of %s is not valid before %s; check the system clock, or wait", file, name, cert.NotBefore.Format(time.DateOnly)))
 		case end.Sub(c.now) < certificates.ExpiryWarningPeriod:
 			c.warn(key, "%s: the certificate of %s expires on %s", file, name, end.Format(time.DateOnly))
 		}

@@ -66,8 +66,8 @@ func (p *process) openStandalone(cfg *config.Config, log *slog.Logger) (mqtt.Sto
 		return nil, err
 	}
 	if begun {
-		return nil, fmt.Errorf("this machine belongs to a cluster, and has the cluster's messages in %s: add the section cluster to the configuration again; "+
-			"or move that directory away, to go on alone with the store from the time before the cluster", dir)
+		return nil, fmt.Errorf("this node belongs to a cluster and has cluster data in %s; restore the cluster section of the configuration, or move that "+
+			"directory away to run standalone with the store from before the cluster was formed", dir)
 	}
 	return stores.Open(cfg, log)
 }
@@ -108,12 +108,12 @@ const diskRetryInterval = 5 * time.Second
 // awaitDiskSpace stops the cluster node because the disk is full, and waits before it may start again. It
 // returns false if the process should exit.
 func (p *process) awaitDiskSpace(ctx context.Context, full error, log *slog.Logger) bool {
-	log.Error("this machine takes no part in the cluster while its disk is full: make room", "err", full)
+	log.Error("disk is full; this node cannot participate in the cluster until you free space", "err", full)
 	if err := p.leaveCluster(); err != nil {
-		log.Debug("the end of this machine's part was not clean", "err", err)
+		log.Debug("cluster node did not shut down cleanly", "err", err)
 	}
 	if err := p.sockets.Trim(); err != nil { // otherwise clients would wait in the backlog instead of trying another node
-		log.Debug("sockets were not closed", "err", err)
+		log.Debug("cannot close sockets", "err", err)
 	}
 	select {
 	case <-time.After(diskRetryInterval):
@@ -162,13 +162,13 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 	defer m.Files(cfg, log).Follow(cfg, CheckFiles)()
 	if p.served == nil && m.Unfit() != "" {
 		if err := couldLead(cfg, m.IsBlank()); err != nil {
-			return nil, nil, fmt.Errorf("this machine could not serve if it led the cluster: %w", err)
+			return nil, nil, fmt.Errorf("this node would be unable to serve clients as the leader: %w", err)
 		}
 	}
 	leader, _ := m.Leader()
-	log.Info("this machine hands clients on to the one that leads the cluster", "leader", leader)
+	log.Info("proxying clients to the cluster leader", "leader", leader)
 	if err := p.signalReady(); err != nil {
-		log.Warn("nobody knows that this machine is ready", "err", err)
+		log.Warn("cannot signal readiness", "err", err)
 	}
 	p.notifyReady(log)
 	defer p.watchLeader(cfg, m, log)()
@@ -183,7 +183,7 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 	case <-p.reloads:
 		read, err := p.load()
 		if err != nil {
-			log.Error("the configuration was not reloaded", "err", err)
+			log.Error("cannot reload configuration", "err", err)
 			read = cfg
 		}
 		next = &restartRequest{config: read, cause: restart}

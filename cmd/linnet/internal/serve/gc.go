@@ -16,12 +16,12 @@ func limitMemory(log *slog.Logger, allowed func() (bytes uint64, err error)) {
 	}
 	bytes, err := allowed()
 	if err != nil { // most often there is no limit
-		log.Debug("no limit of memory is known", "err", err)
+		log.Debug("no memory limit detected", "err", err)
 		return
 	}
 	limit := int64(bytes / 10 * 9)
 	if debug.SetMemoryLimit(limit) != limit {
-		log.Info("memory is limited by the system", "limit_bytes", bytes, "gomemlimit_bytes", limit)
+		log.Info("system memory limit detected", "limit_bytes", bytes, "gomemlimit_bytes", limit)
 	}
 }
 

@@ -47,9 +47,9 @@ func (h *handshakes) register(wanted *config.Listener, l mqtt.Listener) {
 
 var (
 	handshakesDone = prometheus.NewDesc("linnet_tls_handshakes_total",
-		"TLS handshakes that succeeded: full, or resumed with a session ticket.", []string{"listener", "kind"}, nil)
+		"Successful TLS handshakes, by kind: full, or resumed with a session ticket.", []string{"listener", "kind"}, nil)
 	handshakesWaiting = prometheus.NewDesc("linnet_tls_handshakes_waiting",
-		"TLS handshakes that wait for their turn.", []string{"listener"}, nil)
+		"TLS handshakes that are queued.", []string{"listener"}, nil)
 )
 
 // Describe sends the descriptions.

@@ -16,12 +16,12 @@ func logImportWarnings(cfg *config.Config, log *logs, stderr io.Writer) {
 	}
 	elsewhere := cfg.Log.Output == "off" || cfg.Log.Output != "both" && log.file != nil
 	for _, text := range im.StartupWarnings(cfg) {
-		log.Warn("part of the other broker's configuration is not applied", "broker", im.Broker, "what", text)
+		log.Warn("part of the imported configuration is not applied", "broker", im.Broker, "what", text)
 		if elsewhere {
 			cli.Eprintf(stderr, "linnet: %s\n", text)
 		}
 	}
 	if lost := im.Lost; len(lost) > 0 {
-		log.Info("settings of another broker have no equivalent", "broker", im.Broker, "settings", lost)
+		log.Info("imported settings have no equivalent", "broker", im.Broker, "settings", lost)
 	}
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // errSecondSignal is returned after a second signal.
-var errSecondSignal = errors.New("a second signal ended the shutdown, connections were cut")
+var errSecondSignal = errors.New("shutdown aborted by a second signal; connections were closed immediately")
 
 // instance is one run of the broker, from startup until shutdown or restart.
 type instance struct {
@@ -92,7 +92,7 @@ func (in *instance) openLogAndDataDir() (err error) {
 	}
 	in.onClose(data.Close)
 	if err := datadir.RestrictPermissions(in.config.DataDir); err != nil {
-		in.log.Warn("others may read the logins of the management api: give the files to the user of the broker, with mode 600", "err", err)
+		in.log.Warn("management api credential files may be readable by other users; make the broker's user their owner and set mode 600", "err", err)
 	}
 	stopProfile, err := startProfile(&in.config.Profile)
 	if err != nil {
@@ -175,10 +175,10 @@ func (in *instance) await(ctx context.Context, service *service) (next *restartR
 			in.log.Info("shutting down", "signal", s.String(), "timeout", in.reload.config().ShutdownTimeout.String())
 			return nil
 		case o := <-in.restarts:
-			in.log.Info("restarting, clients that connect wait meanwhile", "upgrade", o.cause == upgrade, "timeout", in.reload.config().ShutdownTimeout.String())
+			in.log.Info("restarting, new connections will wait", "upgrade", o.cause == upgrade, "timeout", in.reload.config().ShutdownTimeout.String())
 			return &o
 		case <-in.broker.Stopping(): // the server stops by itself only if it loses the store
-			in.log.Warn("restarting with what the store has now, clients that connect wait meanwhile")
+			in.log.Warn("restarting from the current state of the store, new connections will wait")
 			return &restartRequest{config: in.reload.config(), cause: storeLost}
 		case <-ctx.Done():
 			in.log.Info("shutting down", "timeout", in.reload.config().ShutdownTimeout.String())
@@ -192,7 +192,7 @@ func (in *instance) shutDown(next *restartRequest, service *service) (*restartRe
 	if next == nil {
 		service.end()
 		if err := in.closeSockets(); err != nil { // new clients are refused, and find another server
-			in.log.Warn("close sockets", "err", err)
+			in.log.Warn("cannot close sockets", "err", err)
 		}
 	} else {
 		service.pause()
@@ -225,7 +225,7 @@ func shutdown(srv *mqtt.Server, cfg *config.Config, log *slog.Logger, signals <-
 		select {
 		case err := <-done:
 			if errors.Is(err, context.DeadlineExceeded) {
-				log.Warn("connections were cut, they had not taken their last messages in time")
+				log.Warn("shutdown timeout reached, closed connections with undelivered messages")
 				err = nil
 			}
 			log.Info("stopped")

@@ -58,7 +58,7 @@ func openLogs(of *config.Config, stderr io.Writer) (*logs, error) {
 		l.Logger = slog.New(slog.NewJSONHandler(cli.PlainJSON(out), opts))
 	}
 	if unopened != nil {
-		l.Warn("the log goes to standard error", "err", unopened)
+		l.Warn("cannot open log file, logging to standard error", "err", unopened)
 	}
 	return l, nil
 }
@@ -67,7 +67,7 @@ func openLogs(of *config.Config, stderr io.Writer) (*logs, error) {
 func (l *logs) setLevel(word string) error {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(strings.ToUpper(word))); err != nil {
-		return errors.New("log level " + word + ": use debug, info, warn or error")
+		return errors.New("invalid log level " + word + "; use debug, info, warn or error")
 	}
 	l.level.Set(level)
 	return nil

@@ -62,7 +62,7 @@ func (f *serveFlags) membership(m *config.Members, flags *pflag.FlagSet) error {
 	for _, entry := range f.members {
 		name, address, ok := strings.Cut(entry, "=")
 		if !ok {
-			return cli.Usagef("flag --member-peers: %q: write name=host:port, as in a=127.0.0.1:7411,b=127.0.0.1:7412", entry)
+			return cli.Usagef("flag --member-peers: invalid entry %q; use name=host:port, as in a=127.0.0.1:7411,b=127.0.0.1:7412", entry)
 		}
 		i := slices.IndexFunc(m.Others, func(o config.Member) bool { return o.Name == name })
 		if i < 0 {

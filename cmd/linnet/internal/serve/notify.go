@@ -67,7 +67,7 @@ func notifyStart(n *notifier, srv *mqtt.Server, log *slog.Logger) *service {
 // notifyFollowing is like notifyStart for a node of a cluster that does not lead.
 func notifyFollowing(n *notifier, m *replica.Replica, log *slog.Logger) *service {
 	s := &service{n, log}
-	s.check(s.ready("handing clients on to the machine that leads"))
+	s.check(s.ready("proxying clients to the leader"))
 	s.close()
 	s.watch(func(context.Context) error { _ = m.Status(); return nil }) // it takes the cluster node's locks
 	return s
@@ -78,7 +78,7 @@ func (s *service) aroundReload(reload func() error) {
 	s.check(s.reloading())
 	status := "serving clients"
 	if reload() != nil {
-		status = "serving clients; the configuration was not reloaded"
+		status = "serving clients; configuration reload failed"
 	}
 	s.check(s.ready(status))
 }
@@ -96,7 +96,7 @@ func (s *service) pause() {
 
 func (s *service) check(err error) {
 	if err != nil {
-		s.log.Warn("systemd cannot be told", "err", err)
+		s.log.Warn("cannot notify systemd", "err", err)
 	}
 }
 

@@ -64,7 +64,7 @@ const (
 
 func newStarts() *prometheus.CounterVec {
 	starts := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "linnet_starts_total", Help: "How often this process has begun to serve, by cause.",
+		Name: "linnet_starts_total", Help: "Times this process has started serving, by cause.",
 	}, []string{"cause"})
 	for _, c := range []cause{firstStart, restart, upgrade, handover, storeLost, failedRestart, failedUpgrade} {
 		starts.WithLabelValues(string(c))
@@ -117,7 +117,7 @@ func (p *process) run(ctx context.Context, cfg *config.Config) error {
 	for {
 		next, started, err := p.runInstance(ctx, cfg, why)
 		if !started && lastGood != nil {
-			p.logRestartError(lastGood, "the new configuration does not serve, the last one does so again", err)
+			p.logRestartError(lastGood, "cannot start with the new configuration, reverting to the previous one", err)
 			cfg, lastGood, why = lastGood, nil, failedRestart
 			continue
 		}
@@ -125,23 +125,23 @@ func (p *process) run(ctx context.Context, cfg *config.Config) error {
 			return err
 		}
 		if err != nil {
-			p.logRestartError(cfg, "the end before a restart was not clean", err)
+			p.logRestartError(cfg, "the shutdown before the restart was not clean", err)
 		}
 		why = next.cause
 		if next.leader != "" {
 			if err := p.replica.TransferLeadershipTo(next.leader); err != nil {
-				p.logRestartError(next.config, "another machine does not lead, this one may go on", err)
+				p.logRestartError(next.config, "leadership transfer failed, this node may remain the leader", err)
 			}
 		}
 		if next.cause == upgrade {
 			if err := p.leaveCluster(); err != nil {
-				p.logRestartError(next.config, "this machine's part of the cluster did not end cleanly", err)
+				p.logRestartError(next.config, "cluster node did not shut down cleanly", err)
 			}
 			successor, err := p.startSuccessor()
 			if err == nil {
 				return p.supervise(ctx, successor)
 			}
-			p.logRestartError(next.config, "the new program does not serve, this one goes on", err)
+			p.logRestartError(next.config, "the new binary failed to start, the current one keeps running", err)
 			why = failedUpgrade
 		}
 		cfg, lastGood = next.config, nil
@@ -174,7 +174,7 @@ func (p *process) drainIdle(srv *mqtt.Server, over time.Duration, log *slog.Logg
 		return
 	}
 	clients, disconnect := srv.LeaveIdle()
-	log.Info("idle clients are disconnected one after another", "clients", clients, "over", over.String())
+	log.Info("disconnecting idle clients gradually", "clients", clients, "over", over.String())
 	p.draining.Go(func() { disconnect(over) })
 }
 
@@ -197,6 +197,6 @@ func (p *process) logRestartError(cfg *config.Config, what string, err error) {
 	if failed != nil {
 		return // the next instance reports this error
 	}
-	log.Error("a restart has gone wrong", "what", what, "err", err)
+	log.Error("error during restart", "what", what, "err", err)
 	_ = log.Close() // the next instance opens it again
 }

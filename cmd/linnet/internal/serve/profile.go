@@ -19,10 +19,10 @@ func startProfile(cfg *config.Profile) (stop func() error, err error) {
 	if cfg.CPUFile != "" {
 		file, err := os.OpenFile(cfg.CPUFile, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 		if err != nil {
-			return nil, fmt.Errorf("make CPU profile: %w", err)
+			return nil, fmt.Errorf("create CPU profile: %w", err)
 		}
 		if err := pprof.StartCPUProfile(file); err != nil {
-			return nil, errors.Join(fmt.Errorf("make CPU profile: %w", err), file.Close())
+			return nil, errors.Join(fmt.Errorf("create CPU profile: %w", err), file.Close())
 		}
 		stopCPU = func() error {
 			pprof.StopCPUProfile()
@@ -39,7 +39,7 @@ func writeHeap(name string) error {
 	}
 	file, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("make heap profile: %w", err)
+		return fmt.Errorf("create heap profile: %w", err)
 	}
 	runtime.GC() // the profile is that of the last collection
 	return errors.Join(pprof.WriteHeapProfile(file), file.Close())

@@ -88,11 +88,11 @@ func (r *reloader) reload() (rest.Reloaded, error) {
 	r.metrics.count(cmp.Or(err, applyErr))
 	switch {
 	case err != nil:
-		r.logs.Error("configuration not reloaded, everything stays as it was", "err", err)
+		r.logs.Error("cannot reload configuration, keeping the previous one", "err", err)
 		return done, err
 	case applyErr != nil:
-		r.logs.Error("a part of the broker does not follow the configuration", "err", applyErr)
-		return done, fmt.Errorf("the configuration is in force, but a part of the broker does not follow it: %w", applyErr)
+		r.logs.Error("configuration only partially applied", "err", applyErr)
+		return done, fmt.Errorf("the configuration was reloaded, but only partially applied: %w", applyErr)
 	}
 	r.logs.Info("configuration reloaded", "changed", done.Changed, "waiting_for_restart", done.WaitingForRestart)
 	return done, nil
@@ -172,7 +172,7 @@ func (l *logs) prepare(next *config.Config) (apply func(), err error) {
 	}
 	return func() {
 		if err := l.setLevel(next.Log.Level); err != nil {
-			l.Error("log level not changed", "err", err) // cannot happen with a validated configuration
+			l.Error("cannot change log level", "err", err) // cannot happen with a validated configuration
 		}
 	}, nil
 }

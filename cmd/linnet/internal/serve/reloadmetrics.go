@@ -11,10 +11,10 @@ type reloadMetrics struct {
 func newReloadMetrics() *reloadMetrics {
 	m := &reloadMetrics{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "linnet_config_reloads_total", Help: "Reloads of the configuration, by what came of them.",
+			Name: "linnet_config_reloads_total", Help: "Configuration reloads, by outcome.",
 		}, []string{"outcome"}),
 		last: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "linnet_config_last_reload_successful", Help: "Whether the configuration in force is what its last reload, or the start, read.",
+			Name: "linnet_config_last_reload_successful", Help: "Whether the last configuration reload, or the initial load, succeeded.",
 		}),
 	}
 	for _, outcome := range []string{"success", "failure"} {

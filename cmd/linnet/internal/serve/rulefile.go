@@ -74,12 +74,12 @@ func (f *ruleFile) Change(c rest.RuleChange) (name string, err error) {
 func readRules(cfg *config.Config) (text *config.RulesText, raw []byte, err error) {
 	switch {
 	case cfg.Imported != nil:
-		return nil, nil, fmt.Errorf(`%s is a file of %s, which has no rules: "linnet config import" converts it to a Linnet configuration`, cfg.Imported.File, cfg.Imported.Broker)
+		return nil, nil, fmt.Errorf(`%s is in the format of %s, which does not support rules; convert it with "linnet config import"`, cfg.Imported.File, cfg.Imported.Broker)
 	case cfg.FileName == "":
-		return nil, nil, errors.New("the broker has no configuration file: make one, which may be empty, and start it with --config linnet.yaml")
+		return nil, nil, errors.New("the broker has no configuration file; create one (it can be empty) and start the broker with --config linnet.yaml")
 	}
 	if info, err := os.Stat(cfg.FileName); err == nil && !info.Mode().IsRegular() { // reading a pipe may never end
-		return nil, nil, fmt.Errorf("%s is no plain file: start the broker with one", cfg.FileName)
+		return nil, nil, fmt.Errorf("%s is not a regular file; start the broker with a regular configuration file", cfg.FileName)
 	}
 	if raw, err = os.ReadFile(cfg.FileName); err != nil {
 		return nil, nil, err
@@ -91,10 +91,10 @@ func readRules(cfg *config.Config) (text *config.RulesText, raw []byte, err erro
 // checkWritable returns an error if the broker must not or cannot write the file.
 func checkWritable(cfg *config.Config) error {
 	if cfg.Cluster.Address != "" {
-		return errors.New("each machine of a cluster has its own file, and a rule in one of them would end with a failover: write it into all of them")
+		return errors.New("each cluster node has its own configuration file, so a rule saved on one node would be lost on failover; add the rule to the file on every node")
 	}
 	if err := wholefile.Replaceable(cfg.FileName); err != nil {
-		return fmt.Errorf("the broker may not write its configuration (%w): change the file yourself, or keep it in a directory of the broker's user", err)
+		return fmt.Errorf("the broker cannot write its configuration file (%w); edit the file manually, or move it to a directory owned by the broker's user", err)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func changeRule(text *config.RulesText, c rest.RuleChange) (_ *config.RulesText,
 func (f *ruleFile) check(current *config.Config, old, next *config.RulesText) error {
 	loaded, err := f.reloader.load()
 	if err != nil {
-		return fmt.Errorf("mend the file first: %w", err)
+		return fmt.Errorf("fix the configuration file first: %w", err)
 	}
 	var waiting []string
 	for _, c := range config.Changes(current, loaded) {
@@ -138,7 +138,7 @@ func (f *ruleFile) check(current *config.Config, old, next *config.RulesText) er
 		}
 	}
 	if len(waiting) > 0 {
-		return fmt.Errorf("the file has changes that are not in force (%s): reload it first, or take them back", strings.Join(waiting, ", "))
+		return fmt.Errorf("the configuration file has changes that are not applied yet (%s); reload it first, or revert them", strings.Join(waiting, ", "))
 	}
 	cfg, err := next.With(loaded, old)
 	if err != nil {

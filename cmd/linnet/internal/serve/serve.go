@@ -30,15 +30,13 @@ func NewCommand(std cli.Streams) *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Run the broker (what linnet does without a command)",
-		Long: `Run the broker until it gets SIGINT or SIGTERM.
-
-Without configuration it serves MQTT on port 1883 and MQTT over WebSocket on
-port 8083, path /mqtt. Flags win over environment variables (LINNET_...), those
-over the file, the file over the defaults. "linnet config" tells about files.
-Long flags may have one dash or two: -ws 8083, -config file.
-
-SIGHUP makes it read the configuration again.`,
+		Short: "Run the broker (the default command)",
+		Long: "Run the broker until it receives SIGINT or SIGTERM. SIGHUP reloads the\n" +
+			"configuration.\n\n" +
+			"By default, the broker serves MQTT on port 1883 and MQTT over WebSocket on port\n" +
+			"8083, path /mqtt. Flags override environment variables (LINNET_*), which override\n" +
+			"the configuration file. Run \"linnet config doc\" for all settings.\n\n" +
+			"Long flags can be written with one dash or two: -ws 8083, -config file.",
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			load := func() (*config.Config, error) { return f.config(cmd.Flags(), os.Environ()) }

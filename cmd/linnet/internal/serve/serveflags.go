@@ -40,35 +40,35 @@ type serveFlags struct {
 
 func (f *serveFlags) register(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.IntVarP(&f.workers, "worker", "w", 1024, "worker `number`, accepted for hmq's sake: only a hint, Linnet needs no workers")
-	flags.StringVarP(&f.port, "port", "p", "1883", "`port` or host:port for MQTT; off for none")
-	flags.StringVar(&f.host, "host", config.DefaultHost, "`host` or address of this machine to listen on, for every port")
-	flags.StringVar(&f.wsPort, "wsport", "8083", "`port` or host:port for MQTT over WebSocket (-ws); off for none")
+	flags.IntVarP(&f.workers, "worker", "w", 1024, "`number` of workers; accepted for compatibility with hmq, and ignored")
+	flags.StringVarP(&f.port, "port", "p", "1883", "`port` or host:port for MQTT; off to disable")
+	flags.StringVar(&f.host, "host", config.DefaultHost, "`host` name or address to listen on, for all ports")
+	flags.StringVar(&f.wsPort, "wsport", "8083", "`port` or host:port for MQTT over WebSocket (-ws); off to disable")
 	flags.StringVar(&f.wsPath, "wspath", config.DefaultWSPath, "`path` for MQTT over WebSocket (-wsp)")
-	flags.StringVar(&f.tlsPort, "tls-port", "", "`port` or host:port for MQTT over TLS; 8883 when --cert is given")
-	flags.StringVar(&f.wssPort, "wss-port", "", "`port` or host:port for MQTT over WebSocket and TLS, with --cert: for web pages loaded by https")
-	flags.StringVar(&f.cert, "cert", "", "PEM `file` with the server's certificate")
+	flags.StringVar(&f.tlsPort, "tls-port", "", "`port` or host:port for MQTT over TLS (default: 8883 with --cert)")
+	flags.StringVar(&f.wssPort, "wss-port", "", "`port` or host:port for MQTT over secure WebSocket, which HTTPS pages need; requires --cert")
+	flags.StringVar(&f.cert, "cert", "", "PEM `file` with the server certificate")
 	flags.StringVar(&f.key, "key", "", "PEM `file` with the certificate's private key")
-	flags.StringVar(&f.ca, "ca", "", "PEM `file` with authorities; clients must show a certificate of theirs")
+	flags.StringVar(&f.ca, "ca", "", "PEM `file` with CA certificates; requires clients to present a certificate signed by one (mTLS)")
 	flags.StringVar(&f.unix, "unix", "", "`path` of a Unix socket for MQTT")
-	flags.StringVar(&f.http, "http", "", "`port` or host:port for statistics and health over HTTP; a port alone is for this machine only")
-	flags.StringVar(&f.admin, "admin", config.DefaultAdmin, "`port` or host:port of the management API; a port alone is for this machine only; off for none")
-	flags.BoolVar(&f.allowAnonymous, "allow-anonymous", false, "admit every client from everywhere without asking who it is")
-	flags.StringVar(&f.passwordFile, "password-file", "", "`file` of users and their passwords, made by linnet passwd")
-	flags.StringVar(&f.aclFile, "acl-file", "", "`file` of access rules with five columns: who may publish and subscribe what")
-	flags.StringVar(&f.data, "data", config.DefaultData, "`directory` for the broker's data, made when missing")
-	flags.StringVar(&f.durability, "durability", config.Fsync, "what acknowledgements wait for: fsync, os or none")
-	flags.StringVar(&f.cluster, "cluster", "", "`host:port` of this machine in a cluster, see docs/cluster.md")
-	flags.StringSliceVar(&f.clusterPeers, "cluster-peers", nil, "`addresses` of all machines of the cluster")
-	flags.StringVar(&f.member, "member", "", "`name` of this broker among members, or name=host:port; see docs/members.md")
-	flags.StringSliceVar(&f.members, "member-peers", nil, "all members as `name=host:port`, once for each of their machines")
-	flags.DurationVar(&f.shutdownTimeout, "shutdown-timeout", 10*time.Second, "how long clients may take their last messages at the end")
-	flags.StringVarP(&f.configFile, "config", "c", "", "configuration `file`: YAML, or hmq's JSON (or the variable LINNET_CONFIG)")
-	flags.BoolVarP(&f.debug, "debug", "d", false, "log what every client does")
-	flags.StringVar(&f.logLevel, "log-level", "info", "`level`: debug, info, warn or error")
-	flags.StringVar(&f.logFormat, "log-format", "", "`format`: text or json (default: text on a terminal, else json)")
-	flags.StringVar(&f.file, "log-file", "", "`file` to append the log to, instead of standard error")
-	flags.BoolVar(&f.logEnable, "log-enable", true, "log at all")
+	flags.StringVar(&f.http, "http", "", "`port` or host:port for HTTP statistics and health checks; a bare port listens on localhost only")
+	flags.StringVar(&f.admin, "admin", config.DefaultAdmin, "`port` or host:port for the dashboard and management API; a bare port listens on localhost only; off to disable")
+	flags.BoolVar(&f.allowAnonymous, "allow-anonymous", false, "allow clients from any address without authentication")
+	flags.StringVar(&f.passwordFile, "password-file", "", "password `file`, created with linnet passwd")
+	flags.StringVar(&f.aclFile, "acl-file", "", "ACL `file`, in the five-column, Mosquitto or EMQX format")
+	flags.StringVar(&f.data, "data", config.DefaultData, "data `directory`, created if it does not exist")
+	flags.StringVar(&f.durability, "durability", config.Fsync, "durability `level` that a message must reach before it is acknowledged: fsync, os or none")
+	flags.StringVar(&f.cluster, "cluster", "", "cluster address of this node, as `host:port`; see docs/cluster.md")
+	flags.StringSliceVar(&f.clusterPeers, "cluster-peers", nil, "`addresses` of all cluster nodes")
+	flags.StringVar(&f.member, "member", "", "member `name` of this broker, or name=host:port; see docs/members.md")
+	flags.StringSliceVar(&f.members, "member-peers", nil, "all members as `name=host:port`, with one entry per node")
+	flags.DurationVar(&f.shutdownTimeout, "shutdown-timeout", 10*time.Second, "time allowed for delivering pending messages at shutdown")
+	flags.StringVarP(&f.configFile, "config", "c", "", "configuration `file`: Linnet's YAML, mosquitto.conf or hmq's JSON (default: $LINNET_CONFIG)")
+	flags.BoolVarP(&f.debug, "debug", "d", false, "enable debug logging, which includes all client activity")
+	flags.StringVar(&f.logLevel, "log-level", "info", "log `level`: debug, info, warn or error")
+	flags.StringVar(&f.logFormat, "log-format", "", "log `format`: text or json (default: text on a terminal, otherwise json)")
+	flags.StringVar(&f.file, "log-file", "", "append the log to this `file` instead of standard error")
+	flags.BoolVar(&f.logEnable, "log-enable", true, "enable logging")
 	f.comqtt.Register(flags)
 }
 
@@ -184,10 +184,10 @@ func address(value, host string) (string, error) {
 		given, port, err = host, value, nil
 	}
 	if err != nil {
-		return "", cli.Usagef("address %q: write a port or host:port, for example 1883 or 127.0.0.1:1883", value)
+		return "", cli.Usagef("%q is not a valid address; use a port or host:port, for example 1883 or 127.0.0.1:1883", value)
 	}
 	if err := config.ValidPort(port); err != nil {
-		return "", fmt.Errorf("%w, or with a host before it, as in 127.0.0.1:1883", err)
+		return "", fmt.Errorf("%w, optionally with a host, as in 127.0.0.1:1883", err)
 	}
 	return net.JoinHostPort(given, port), nil
 }
@@ -197,7 +197,7 @@ func (f *serveFlags) webSocket(cfg *config.Config, flags *pflag.FlagSet) error {
 	l := target(cfg, "websocket", config.WebSocket, config.WebSockets)
 	if flags.Changed("wspath") {
 		if !strings.HasPrefix(f.wsPath, "/") {
-			return cli.Usagef("flag --wspath: %q: begin it with a slash", f.wsPath)
+			return cli.Usagef("flag --wspath: %q must start with a slash", f.wsPath)
 		}
 		l.Path = f.wsPath
 	}
@@ -207,7 +207,7 @@ func (f *serveFlags) webSocket(cfg *config.Config, flags *pflag.FlagSet) error {
 	case cfg.Listener(l.ID) != nil:
 		cfg.Put(l)
 	case flags.Changed("wspath"):
-		return cli.Usagef("flag --wspath needs --wsport: the file switches WebSocket off")
+		return cli.Usagef("flag --wspath requires --wsport, because the configuration file disables WebSocket")
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ func (f *serveFlags) secure(cfg *config.Config, flag, port string, l config.List
 		l.TLS.CAFile, l.TLS.VerifyClient = f.ca, config.Required
 	}
 	if l.TLS.CertFile == "" || l.TLS.KeyFile == "" {
-		return cli.Usagef("TLS needs both --cert and --key")
+		return cli.Usagef("TLS requires both --cert and --key")
 	}
 	return f.listen(cfg, flag, port, l)
 }

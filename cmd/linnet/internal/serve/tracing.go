@@ -93,7 +93,7 @@ type spanExporter struct {
 
 func newSpanExporter(e trace.SpanExporter, log *slog.Logger) *spanExporter {
 	s := &spanExporter{SpanExporter: e, log: log, total: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "linnet_tracing_spans_total", Help: "Spans of messages, by what came of them.",
+		Name: "linnet_tracing_spans_total", Help: "Message spans, by outcome.",
 	}, []string{"outcome"})}
 	for _, outcome := range []string{"exported", "lost"} {
 		s.total.WithLabelValues(outcome)
@@ -111,9 +111,9 @@ func (s *spanExporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySp
 	s.total.WithLabelValues(outcome).Add(float64(len(spans)))
 	switch {
 	case err != nil && !s.failed:
-		s.log.Warn("traces do not reach the collector", "err", err)
+		s.log.Warn("cannot export traces", "err", err)
 	case err == nil && s.failed:
-		s.log.Info("traces reach the collector again")
+		s.log.Info("trace export recovered")
 	}
 	s.failed = err != nil
 	return nil

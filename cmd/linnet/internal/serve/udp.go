@@ -38,6 +38,6 @@ func (c *checker) udpPort(key, address string) {
 		err = socket.Close()
 	}
 	if err != nil {
-		c.fail(key, fmt.Errorf("%w; choose another address or stop who uses it", err))
+		c.fail(key, fmt.Errorf("%w; choose another address, or stop the process that is using it", err))
 	}
 }

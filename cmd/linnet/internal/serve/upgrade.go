@@ -61,19 +61,19 @@ func inherit() (h inheritance, sockets *listeners.Sockets, err error) {
 	switch {
 	case ours != "":
 		if err := json.Unmarshal([]byte(ours), &h); err != nil {
-			return h, nil, fmt.Errorf("%s is for linnet upgrade alone: unset it (%w)", inheritVariable, err)
+			return h, nil, fmt.Errorf("%s is reserved for linnet upgrade; unset it (%w)", inheritVariable, err)
 		}
-		h.readyPipe = file("sign for the program before")
+		h.readyPipe = file("readiness pipe to the previous process")
 		for _, s := range h.Sockets {
 			given = append(given, listeners.Socket{ID: s.ID, Address: s.Address, Owned: s.Owned, File: file(s.Address)})
 		}
 	case pid == strconv.Itoa(os.Getpid()):
 		n, err := strconv.Atoi(count)
 		if err != nil {
-			return h, nil, fmt.Errorf("LISTEN_FDS is %q: it must be a number", count)
+			return h, nil, fmt.Errorf("LISTEN_FDS must be a number, but is %q", count)
 		}
 		for range n {
-			given = append(given, listeners.Socket{File: file("socket of the service manager")})
+			given = append(given, listeners.Socket{File: file("socket from the service manager")})
 		}
 	}
 	sockets, err = listeners.NewSockets(given...)
@@ -98,7 +98,7 @@ func (p *process) upgrade(ctx context.Context) (version string, err error) {
 		return "", err
 	}
 	if runtime.GOOS == "windows" {
-		return "", errors.New("sockets cannot be handed over on Windows: stop the broker and start the new one")
+		return "", errors.New("in-place upgrades are not supported on Windows; stop the broker and start the new version")
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -106,7 +106,7 @@ func (p *process) upgrade(ctx context.Context) (version string, err error) {
 	var out, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("the new program does not start, this one goes on: %w: %s", err, lastLine(stderr.String()))
+		return "", fmt.Errorf("the new binary failed to start, and the current one keeps running: %w: %s", err, lastLine(stderr.String()))
 	}
 	next, err := p.load()
 	if err != nil {
@@ -262,7 +262,7 @@ func awaitReady(ready *os.File) error {
 		return err
 	}
 	if n, err := ready.Read(make([]byte, 1)); n == 0 {
-		return fmt.Errorf("it did not serve within %v: %w", upgradeTimeout, err)
+		return fmt.Errorf("the new process was not ready within %v: %w", upgradeTimeout, err)
 	}
 	return nil
 }

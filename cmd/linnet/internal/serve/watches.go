@@ -26,7 +26,7 @@ func (w *watches) follow(filters []string) {
 	w.filters = filters
 	for _, filter := range filters {
 		if err := w.server.Watch(filter); err != nil { // others were asked for over the API
-			w.log.Error("topics not watched", "filter", filter, "err", err)
+			w.log.Error("cannot watch topic filter", "filter", filter, "err", err)
 		}
 	}
 }

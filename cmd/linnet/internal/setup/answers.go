@@ -29,13 +29,13 @@ type answers struct {
 
 func (a *answers) register(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.StringVar(&a.dir, "dir", "", "`directory` for the files, such as /etc/linnet (default: this one)")
-	flags.StringVar(&a.host, "host", "", "`name` or IP address by which others reach this machine (default: its address)")
-	flags.StringVar(&a.cert, "cert", "", "PEM `file` with a certificate that you have, such as Let's Encrypt's fullchain.pem (default: one is made)")
-	flags.StringVar(&a.key, "key", "", "PEM `file` with its key")
+	flags.StringVar(&a.dir, "dir", "", "output `directory`, such as /etc/linnet (default: the current directory)")
+	flags.StringVar(&a.host, "host", "", "host `name` or IP address that clients use to reach this host (default: its IP address)")
+	flags.StringVar(&a.cert, "cert", "", "PEM `file` with an existing certificate, such as Let's Encrypt's fullchain.pem (default: generate one)")
+	flags.StringVar(&a.key, "key", "", "PEM `file` with the certificate's private key")
 	flags.StringVar(&a.user, "user", "mqtt", "`name` of the first user")
-	flags.StringVar(&a.passwordFile, "password-file", "", "`file` whose first line is the user's password (default: one is made)")
-	flags.BoolVar(&a.plain, "plain", false, "let other machines connect without encryption, too, at port 1883")
+	flags.StringVar(&a.passwordFile, "password-file", "", "read the user's password from the first line of this `file` (default: generate one)")
+	flags.BoolVar(&a.plain, "plain", false, "also allow unencrypted connections from the network, on port 1883")
 }
 
 // question is a prompt that is shown on a terminal if its flag was not given.
@@ -53,14 +53,14 @@ func (s *setup) ask(given func(flag string) bool) error {
 		}
 	}
 	if (s.cert == "") != (s.key == "") {
-		return cli.Usagef("a certificate and its key belong together: give both --cert and --key")
+		return cli.Usagef("--cert and --key must be used together")
 	}
 	password, err := []byte(nil), error(nil)
 	switch {
 	case s.passwordFile != "":
 		password, err = access.ReadPasswordFile(s.passwordFile)
 	case interactive:
-		password, err = access.PromptNewPassword(s.std, in, "Password of "+s.user+", not shown [one is made]: ")
+		password, err = access.PromptNewPassword(s.std, in, "Password for "+s.user+" (hidden) [generate one]: ")
 	}
 	s.password = string(password)
 	return err
@@ -72,25 +72,25 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 		if given(q.flag) {
 			return nil
 		}
-		cli.Eprintf(s.std.Err, "%s [%s]: ", q.text, cmp.Or(*q.answer, "one is made"))
+		cli.Eprintf(s.std.Err, "%s [%s]: ", q.text, cmp.Or(*q.answer, "generate one"))
 		line, err := in.ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
-			return fmt.Errorf("read the answer: %w", err)
+			return fmt.Errorf("read input: %w", err)
 		}
 		if err != nil {
-			return errors.New("there was no answer; nothing was made")
+			return errors.New("no input; nothing was created")
 		}
 		*q.answer = cmp.Or(strings.TrimSpace(line), *q.answer)
 		return nil
 	}
-	cli.Eprintf(s.std.Err, "Enter takes what stands in brackets.\n\n")
+	cli.Eprintf(s.std.Err, "Press Enter to accept the default in brackets.\n\n")
 	plain := "no"
 	s.host = cmp.Or(s.host, localHostName())
 	for _, q := range []question{
-		{"cert", "File of a certificate, if you have one, such as Let's Encrypt's fullchain.pem", &s.cert},
-		{"key", "File of its key", &s.key},
-		{"host", "Name or address by which others reach this machine", &s.host},
-		{"plain", "May devices that know no TLS connect from other machines? Their passwords can be read on the way", &plain},
+		{"cert", "Certificate file, if you have one, such as Let's Encrypt's fullchain.pem", &s.cert},
+		{"key", "Private key file", &s.key},
+		{"host", "Host name or IP address that clients will connect to", &s.host},
+		{"plain", "Allow unencrypted connections from the network? Passwords would be sent in clear text", &plain},
 		{"user", "Name of the first user", &s.user},
 	} {
 		switch {

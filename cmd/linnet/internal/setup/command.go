@@ -40,12 +40,13 @@ func NewCommand(std cli.Streams, check Check) *cobra.Command {
 	s := &setup{std: std, check: check}
 	cmd := &cobra.Command{
 		Use:   "setup",
-		Short: "Make a configuration with a password, TLS and secure WebSocket",
-		Long: `Make what a broker needs for other machines, telephones and web pages: linnet.yaml, a user in the file users, certificates, and browser.html, a page that
-connects. It says what to type next.
-
-On a terminal it asks what no flag has answered; elsewhere the defaults count. It overwrites
-nothing: where linnet.yaml is there, it says how to use it, and what it lacks.`,
+		Short: "Create a configuration with a user, TLS and secure WebSocket",
+		Long: "Create the files that a broker needs to accept remote devices, phones and\n" +
+			"browsers: linnet.yaml, a password file named users, certificates, and a test page\n" +
+			"named browser.html. Then print the next steps.\n\n" +
+			"On a terminal, the command prompts for anything that is not set by a flag.\n" +
+			"Otherwise, it uses the defaults. It never overwrites files: if linnet.yaml exists,\n" +
+			"it explains how to use the file and what is missing from it.",
 		Example: `  linnet setup
   linnet setup --user alice --cert fullchain.pem --key privkey.pem`,
 		Args: cli.NoArgs,
@@ -83,7 +84,7 @@ func (s *setup) path(name string) string { return filepath.ToSlash(filepath.Join
 func (s *setup) mentionMosquitto() {
 	for _, file := range []string{"mosquitto.conf", "/etc/mosquitto/mosquitto.conf"} {
 		if _, err := os.Stat(file); err == nil {
-			cli.Eprintf(s.std.Err, "There is %s, which \"linnet -c %s\" runs as it is. What follows is a new configuration beside it.\n\n", file, file)
+			cli.Eprintf(s.std.Err, "Found %s, which you can run unchanged with \"linnet -c %s\". Setup creates a separate, new configuration.\n\n", file, file)
 			return
 		}
 	}
@@ -93,11 +94,11 @@ func (s *setup) mentionMosquitto() {
 func (s *setup) handleExisting() error {
 	cfg, err := s.load()
 	if err != nil {
-		return fmt.Errorf("%s is there, and stays as it is: %w", s.path(configFile), err)
+		return fmt.Errorf("%s already exists and was not changed: %w", s.path(configFile), err)
 	}
 	d := s.endpoints(cfg)
 	missing := d.missing()
-	if err := s.std.Print(s.path(configFile) + " is there, and stays as it is.\n" + missing + d.nextSteps("NAME", "PASSWORD")); err != nil {
+	if err := s.std.Print(s.path(configFile) + " already exists and was not changed.\n" + missing + d.nextSteps("NAME", "PASSWORD")); err != nil {
 		return err
 	}
 	if missing != "" {
@@ -117,7 +118,7 @@ func (s *setup) load() (*config.Config, error) {
 		return nil, err
 	}
 	if err := s.check(cli.Streams{Out: io.Discard, Err: s.std.Err}, s.path(configFile), os.Environ()); err != nil {
-		cli.Eprintf(s.std.Err, "\nThe broker would not start now:\n  %v\n", err)
+		cli.Eprintf(s.std.Err, "\nThe broker cannot start with this configuration:\n  %v\n", err)
 	}
 	return cfg, nil
 }

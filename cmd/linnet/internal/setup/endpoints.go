@@ -68,7 +68,7 @@ func (e *endpoints) inspectCertificate(file, requested string) {
 	case bytes.Equal(chain[0].RawIssuer, chain[0].RawSubject):
 		e.caFile = file
 	default:
-		e.caFile, e.issuer = "AUTHORITY.pem", chain[len(chain)-1].Issuer.String()
+		e.caFile, e.issuer = "CA.pem", chain[len(chain)-1].Issuer.String()
 	}
 }
 
@@ -112,9 +112,9 @@ func shellQuote(text string) string {
 func (e *endpoints) missing() string {
 	var b strings.Builder
 	lack := func(what, where, lines string) {
-		fmt.Fprintf(&b, "\nIt has no %s. Add below %s:\n\n%s\n", what, where, lines)
+		fmt.Fprintf(&b, "\nIt has no %s. Add this under %s:\n\n%s\n", what, where, lines)
 	}
-	certificate := fmt.Sprintf("tls: {cert_file: %s, key_file: %s}}   # linnet certs --dir %s --host %s makes them",
+	certificate := fmt.Sprintf("tls: {cert_file: %s, key_file: %s}}   # generate with: linnet certs --dir %s --host %s",
 		config.Quote(e.dir+"/server.pem"), config.Quote(e.dir+"/server.key"), shellQuote(e.dir), e.host)
 	if !e.cfg.DefinesUsers() {
 		lack("users", "access", "  password_file: "+config.Quote(e.users)+"   # linnet passwd add "+shellQuote(e.users)+" NAME")
@@ -124,13 +124,13 @@ func (e *endpoints) missing() string {
 		for _, l := range e.cfg.Listeners {
 			defaults = append(defaults, fmt.Sprintf("  - {protocol: %s, address: %q}", l.Protocol, l.Address))
 		}
-		lack("listeners, so it has the default ones, which go when it gets others", "listeners, to keep them", strings.Join(defaults, "\n"))
+		lack("listeners, so it uses the default ones, which no longer apply once you add any", "listeners to keep them", strings.Join(defaults, "\n"))
 	}
 	if e.tls == nil {
 		lack("TLS", "listeners", `  - {protocol: tls, address: ":8883", `+certificate)
 	}
 	if e.wss == nil {
-		lack("secure WebSocket, for web pages", "listeners", `  - {protocol: wss, address: ":8084", `+certificate)
+		lack("secure WebSocket listener for browsers", "listeners", `  - {protocol: wss, address: ":8084", `+certificate)
 	}
 	return cli.AsStarted(b.String())
 }
@@ -159,27 +159,28 @@ func (e *endpoints) nextSteps(user, password string) string {
 			trust = " --cafile " + e.caFile
 		}
 		to := fmt.Sprintf(" -h %s -p %s%s -u %s -P %s", e.host, port(e.tls), trust, shellQuote(user), password)
-		fmt.Fprintf(&b, "\nTry it in two other terminals, here or on other machines:\n\n  linnet sub%s -t 'hello/#' -v\n  linnet pub%s -t hello/world -m hi\n", to, to)
-		fmt.Fprintf(&b, "\nAn app on a telephone: server %s, port %s, with TLS, user %s, password %s.\n", e.host, port(e.tls), user, password)
+		fmt.Fprintf(&b, "\nTry it in two other terminals, on this host or another:\n\n  linnet sub%s -t 'hello/#' -v\n  linnet pub%s -t hello/world -m hi\n", to, to)
+		fmt.Fprintf(&b, "\nFrom a phone app: server %s, port %s, TLS on, user %s, password %s.\n", e.host, port(e.tls), user, password)
 	}
 	if e.wss != nil {
-		fmt.Fprintf(&b, "A web page: connect to %s", e.webSocketURL())
+		fmt.Fprintf(&b, "From a browser: connect to %s", e.webSocketURL())
 		if exists(e.testPage) {
-			b.WriteString(", as " + e.testPage + " does; open it in a browser")
+			b.WriteString(", or open the test page " + e.testPage)
 		}
 		b.WriteString(".\n")
 	}
 	if e.caFile != "" {
-		fmt.Fprintf(&b, "First import %s on the telephone and in the browser, as a certificate authority.\n", e.caFile)
+		fmt.Fprintf(&b, "First import %s as a trusted certificate authority (CA) on the phone and in the browser.\n", e.caFile)
 	}
 	if dir, made := strings.CutSuffix(e.caFile, "ca.pem"); made && exists(dir+"ca.key") {
-		fmt.Fprintf(&b, "\nMove %sca.key off this machine: whoever gets it can pose as any web site to those who have\nimported %s. Only linnet certs needs it, to make more certificates.\n", dir, e.caFile)
+		fmt.Fprintf(&b, "\nMove %sca.key off this host: anyone who obtains it can impersonate any website to devices that\ntrust %s. It is needed only to "+
+			"issue more certificates with linnet certs.\n", dir, e.caFile)
 	}
 	if e.issuer != "" {
-		fmt.Fprintf(&b, "%s stands for the certificate of %s, which signed yours.\n", e.caFile, e.issuer)
+		fmt.Fprintf(&b, "Replace %s with the certificate of %s, the CA that signed yours.\n", e.caFile, e.issuer)
 	}
 	if e.cfg.Access.PasswordFile != "" {
-		fmt.Fprintf(&b, "\nSomebody who may only read, also while the broker runs:\n\n  linnet passwd add %s NAME --read-only\n", e.cfg.Access.PasswordFile)
+		fmt.Fprintf(&b, "\nTo add a read-only user, even while the broker is running:\n\n  linnet passwd add %s NAME --read-only\n", e.cfg.Access.PasswordFile)
 	}
 	return cli.AsStarted(b.String())
 }

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	fullText   = "the store is full: what has to be kept is refused"
-	fullRemedy = "make room on its disk, raise store.maximum_bytes, or delete sessions that nobody uses: linnet sessions --sort queued"
+	fullText   = "the store is full, so anything that must be persisted is rejected"
+	fullRemedy = "free disk space, raise store.maximum_bytes, or delete unused sessions (see linnet sessions --sort queued)"
 )
 
 // Alarms reports a store that does not accept what must be stored, or is near its size limit.
@@ -22,7 +22,7 @@ func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 		if trouble := WriteProblems(store); trouble != nil { // reading the statistics of a hung disk would block
 			return []rest.Alarm{{
 				Name: "store_down", Critical: true, Text: strings.Join(trouble, "; "),
-				Help: "it is tried again by itself; the system's log says what is wrong with the disk",
+				Help: "the broker retries automatically; check the system log for disk errors",
 			}}
 		}
 		if current == nil {
@@ -32,7 +32,7 @@ func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 		case s.Full:
 			return []rest.Alarm{{Name: "store_full", Critical: true, Text: fullText, Help: fullRemedy}}
 		case cfg.Maximum > 0 && s.DiskBytes > cfg.Maximum/10*9:
-			return []rest.Alarm{{Name: "store_nearly_full", Text: fmt.Sprintf("the store takes %d %% of store.maximum_bytes", s.DiskBytes*100/cfg.Maximum), Help: fullRemedy}}
+			return []rest.Alarm{{Name: "store_nearly_full", Text: fmt.Sprintf("the store is using %d%% of store.maximum_bytes", s.DiskBytes*100/cfg.Maximum), Help: fullRemedy}}
 		}
 		return nil
 	}

@@ -24,7 +24,7 @@ import (
 func backups(kind string, store mqtt.Store, parent string) func(context.Context, string) (rest.Backup, error) {
 	if kind == config.Redis {
 		return func(context.Context, string) (rest.Backup, error) {
-			return rest.Backup{}, errors.New("the store is in a Redis server, which has its own backup command: run \"redis-cli BGSAVE\" there and keep the file that it writes")
+			return rest.Backup{}, errors.New(`the store is in Redis; to back it up, run "redis-cli BGSAVE" on the Redis server and copy the resulting file`)
 		}
 	}
 	source, ok := store.(*storage.Store)
@@ -96,10 +96,10 @@ func RemovePartial(log *slog.Logger, dirs ...string) {
 	for _, dir := range dirs {
 		removed, err := storage.RemovePartial(dir)
 		if len(removed) > 0 {
-			log.Info("removed what an interrupted backup or restore has left", "paths", removed)
+			log.Info("removed files left by an interrupted backup or restore", "paths", removed)
 		}
 		if err != nil {
-			log.Warn("an interrupted backup or restore has left something that cannot be removed", "err", err)
+			log.Warn("cannot remove files left by an interrupted backup or restore", "err", err)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func CopyForCluster(cfg *config.Config, replica string, log *slog.Logger) error 
 		return nil // there is none
 	}
 	if existing.name != config.Pebble {
-		return fmt.Errorf("the store in %s is of %s, and machines of a cluster store with pebble: move the directory away to begin anew", dir, existing.name)
+		return fmt.Errorf("the store in %s uses the %s engine, but a cluster requires pebble; move the directory away to start with an empty store", dir, existing.name)
 	}
 	store, err := pebble.Open(pebble.Options{Dir: dir, Logger: log})
 	if err != nil {
@@ -51,6 +51,6 @@ func CopyForCluster(cfg *config.Config, replica string, log *slog.Logger) error 
 	if err != nil {
 		return fmt.Errorf("copy the store %s for the cluster: %w", dir, err)
 	}
-	log.Info("the cluster begins with a copy of this broker's store, which can be removed when it serves", "store", dir)
+	log.Info("cluster initialized from a copy of the standalone store, which can be removed once the cluster is running", "store", dir)
 	return nil
 }

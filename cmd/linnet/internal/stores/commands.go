@@ -36,9 +36,9 @@ func NewCommand(std cli.Streams, hold func(data string) (io.Closer, error)) *cob
 	s := &storeCommand{std: std, hold: hold}
 	cmd := &cobra.Command{
 		Use:   "store",
-		Short: "Check, back up and repair the broker's store",
-		Long: `Work on the store of a broker that is not running: sessions, queued and retained
-messages, in the directory "store" of the data directory.`,
+		Short: "Check, back up and repair the store of a stopped broker",
+		Long: "Work with the store of a stopped broker. The store holds sessions, queued messages\n" +
+			`and retained messages, in the "store" subdirectory of the data directory.`,
 		Args: cli.NoCommand,
 		RunE: cli.NameCommand,
 	}
@@ -62,7 +62,7 @@ func (s *storeCommand) withStore(do func(offlineStore) error) func(*cobra.Comman
 func withPath(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return cli.Usagef("%s: name %s", cmd.CommandPath(), what)
+			return cli.Usagef("%s requires one argument: %s", cmd.CommandPath(), what)
 		}
 		return nil
 	}
@@ -71,7 +71,7 @@ func withPath(what string) cobra.PositionalArgs {
 func (s *storeCommand) newCheck() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
-		Short: "Verify every record; exit code 1 if anything is damaged",
+		Short: "Verify every record; exit with status 1 if any is damaged",
 		Args:  cli.NoArgs,
 		RunE:  s.withStore(s.check),
 	}
@@ -86,7 +86,7 @@ func (s *storeCommand) check(store offlineStore) error {
 		if found.Damaged > 0 {
 			return fmt.Errorf("store %s: %d problems in %d records", store.dir, found.Damaged, countRecords(found))
 		}
-		_, err = fmt.Fprintf(s.std.Out, "store %s: %d records, all whole\n", store.dir, countRecords(found))
+		_, err = fmt.Fprintf(s.std.Out, "store %s: %d records, all intact\n", store.dir, countRecords(found))
 		return err
 	})
 }
@@ -101,11 +101,11 @@ func countRecords(found *storage.Inventory) (n int64) {
 func (s *storeCommand) newStats() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stats",
-		Short: "Count the records and their bytes",
+		Short: "Show the number and size of records, by kind",
 		Args:  cli.NoArgs,
 		RunE:  s.withStore(s.stats),
 	}
-	cmd.Flags().BoolVar(&s.json, "json", false, "write JSON")
+	cmd.Flags().BoolVar(&s.json, "json", false, "print JSON")
 	return cmd
 }
 
@@ -149,10 +149,10 @@ func (stats *storeStats) write(out io.Writer) error {
 	}
 	fmt.Fprintf(&b, "%d\t\t  references to shared bodies\n", found.Shared)
 	fmt.Fprintf(&b, "%d\t\t  references without a body, released\n", found.Released)
-	fmt.Fprintf(&b, "%d\t\t  bodies nobody needs\n", found.Unneeded)
+	fmt.Fprintf(&b, "%d\t\t  unreferenced bodies\n", found.Unneeded)
 	fmt.Fprintf(&b, "%d\t\t  records of unknown sessions\n", found.Orphans)
 	fmt.Fprintf(&b, "%d\t\t  damaged\n", found.Damaged)
-	fmt.Fprintf(&b, "\t%d\t  on the disk\n", stats.DiskBytes)
+	fmt.Fprintf(&b, "\t%d\t  on disk\n", stats.DiskBytes)
 	if _, err := fmt.Fprintf(out, "%s store %s, format %d\n", stats.Engine, stats.Directory, found.FormatVersion); err != nil {
 		return err
 	}
@@ -165,9 +165,9 @@ func (stats *storeStats) write(out io.Writer) error {
 func (s *storeCommand) newDump() *cobra.Command {
 	return &cobra.Command{
 		Use:   "dump",
-		Short: "Write every record as a line of JSON",
-		Long: `Write every record as a line of JSON, in the order of the keys. Payloads and
-properties are base64. It shows everything that clients sent.`,
+		Short: "Print every record as a line of JSON",
+		Long: "Print every record as a line of JSON, in key order. Payloads and properties are\n" +
+			"base64-encoded. The output includes all stored client data.",
 		Args: cli.NoArgs,
 		RunE: s.withStore(s.dump),
 	}
@@ -201,7 +201,7 @@ func (s *storeCommand) dump(store offlineStore) error {
 func (s *storeCommand) newCompact() *cobra.Command {
 	return &cobra.Command{
 		Use:   "compact",
-		Short: "Remove what nobody needs and give space back",
+		Short: "Remove unused records and reclaim disk space",
 		Args:  cli.NoArgs,
 		RunE:  s.withStore(s.compact),
 	}
@@ -225,8 +225,8 @@ func (s *storeCommand) compact(store offlineStore) error {
 func (s *storeCommand) newBackup() *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup <directory>",
-		Short: "Copy the store to a directory that does not exist yet, and verify the copy",
-		Args:  withPath("a directory for the backup, which does not exist yet"),
+		Short: "Copy the store to a new directory and verify the copy",
+		Args:  withPath("a backup directory that does not exist yet"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return s.withStore(func(store offlineStore) error { return s.backup(store, args[0]) })(nil, nil)
 		},
@@ -237,16 +237,16 @@ func (s *storeCommand) backup(store offlineStore, dir string) error {
 	return store.use(func(opened kv.KV) error {
 		source, ok := opened.(kv.Snapshotter)
 		if !ok {
-			return fmt.Errorf("a %s store cannot be copied while it is open: copy %s", store.name, store.dir)
+			return fmt.Errorf("a %s store cannot be copied while it is open; copy %s manually", store.name, store.dir)
 		}
 		m, err := storage.Backup(source, dir, store.name, store.inspect(context.Background()))
 		if err != nil {
 			return store.withRemedy(err)
 		}
 		if m.Inventory.Damaged > 0 {
-			return fmt.Errorf("backup %s is written, with %d problems that the store has: \"linnet store check\" lists them", dir, m.Inventory.Damaged)
+			return fmt.Errorf(`backup %s was written, but the store has %d problems; run "linnet store check" to list them`, dir, m.Inventory.Damaged)
 		}
-		_, err = fmt.Fprintf(s.std.Out, "backup %s: %d records, all whole\n", dir, countRecords(&m.Inventory))
+		_, err = fmt.Fprintf(s.std.Out, "backup %s: %d records, all intact\n", dir, countRecords(&m.Inventory))
 		return err
 	})
 }
@@ -254,8 +254,8 @@ func (s *storeCommand) backup(store offlineStore, dir string) error {
 func (s *storeCommand) newRestore() *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore <backup>",
-		Short: "Make the store from a backup, verified; the data directory must not have one",
-		Args:  withPath("the directory of a backup"),
+		Short: "Restore and verify a backup, into a data directory that has no store",
+		Args:  withPath("the backup directory"),
 		RunE:  func(_ *cobra.Command, args []string) error { return s.restore(args[0]) },
 	}
 }
@@ -267,7 +267,7 @@ func (s *storeCommand) restore(dir string) error {
 	}
 	eng, known := engines[m.Engine]
 	if !known {
-		return fmt.Errorf("backup %s is of a store of kind %q, which this release does not know", dir, m.Engine)
+		return fmt.Errorf("backup %s uses the store engine %q, which this version does not support", dir, m.Engine)
 	}
 	target, release, err := s.newDir(s.data)
 	if err != nil {
@@ -278,7 +278,7 @@ func (s *storeCommand) restore(dir string) error {
 		return err
 	}
 	if err := (offlineStore{eng, target}).deleteLogins(); err != nil {
-		return fmt.Errorf("store %s is restored, but its logins to the dashboard still hold: log everybody out there: %w", target, err)
+		return fmt.Errorf("store %s was restored, but its dashboard logins are still valid; log out all users in the dashboard: %w", target, err)
 	}
 	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records restored, as of %s\n", target, countRecords(&m.Inventory), m.Made.Format("2006-01-02 15:04:05 UTC"))
 	return err
@@ -295,7 +295,7 @@ func (s *storeCommand) newDir(data string) (dir string, release func(), err erro
 	dir = filepath.Join(data, dirName)
 	if _, err := os.Lstat(dir); err == nil {
 		release()
-		return "", nil, fmt.Errorf("%s is already there: move it away or name another data directory", dir)
+		return "", nil, fmt.Errorf("%s already exists; move it away or choose another data directory", dir)
 	}
 	return dir, release, nil
 }
@@ -303,12 +303,12 @@ func (s *storeCommand) newDir(data string) (dir string, release func(), err erro
 func (s *storeCommand) newSalvage() *cobra.Command {
 	return &cobra.Command{
 		Use:   "salvage <directory>",
-		Short: "Copy what can be read of a damaged store into a new data directory",
-		Long: `Copy every record that can be read of a damaged store into the store of a new
-data directory, and list what is lost. The damaged store is not changed. When
-the result is good, give it to the broker with --data, or put its directory
-"store" in the place of the damaged one.`,
-		Args: withPath("a new data directory for what is recovered"),
+		Short: "Copy the readable records of a damaged store into a new data directory",
+		Long: "Copy every readable record of a damaged store into a new data directory, and list\n" +
+			"what was lost. The damaged store is not modified. To use the result, start the\n" +
+			"broker with --data set to the new directory, or replace the damaged \"store\"\n" +
+			"directory with the new one.",
+		Args: withPath("a new data directory for the recovered records"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return s.withStore(func(store offlineStore) error { return s.salvage(store, args[0]) })(nil, nil)
 		},

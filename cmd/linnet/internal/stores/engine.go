@@ -68,7 +68,7 @@ func findEngine(dir string) (engine, error) {
 			return engines["pebble"], nil
 		}
 	}
-	return engine{}, fmt.Errorf("there is no store in %s: name the broker's data directory with --data; a store in a Redis server is copied there, with \"redis-cli BGSAVE\"", dir)
+	return engine{}, fmt.Errorf(`no store found in %s; pass the broker's data directory with --data (to back up a Redis store, run "redis-cli BGSAVE")`, dir)
 }
 
 // offlineStore is a store that no broker uses.
@@ -100,7 +100,7 @@ func (e engine) withRemedy(err error) error {
 	}
 	remedy := "restore a backup with \"linnet store restore\""
 	if e.name == config.Pebble {
-		remedy += ", or recover what can be read with \"linnet store salvage\""
+		remedy += `, or recover the readable records with "linnet store salvage"`
 	}
 	return fmt.Errorf("%w\n%s", err, remedy)
 }

@@ -22,22 +22,22 @@ func Collectors(store mqtt.Store) []prometheus.Collector {
 	}
 	c := &collector{store: s, descs: make(map[string]*prometheus.Desc)}
 	for name, help := range map[string]string{
-		"up":                        "Whether the store takes what must be kept (1), or has failed or hangs (0).",
-		"full":                      "Whether what needs space is refused for lack of it (1) or not (0).",
-		"synced":                    "Whether what it has committed survives a crash of the machine (1) or not (0).",
-		"commits_total":             "Writes to the engine, each for one or more transactions.",
+		"up":                        "Whether the store accepts writes (1), or has failed or is stalled (0).",
+		"full":                      "Whether writes are rejected for lack of space (1) or not (0).",
+		"synced":                    "Whether committed data survives a crash of the host (1) or not (0).",
+		"commits_total":             "Writes to the engine, each containing one or more transactions.",
 		"transactions_total":        "Transactions.",
-		"written_bytes_total":       "Bytes of all transactions written.",
-		"refused_total":             "Transactions refused for lack of space.",
+		"written_bytes_total":       "Total bytes of the transactions written.",
+		"refused_total":             "Transactions rejected for lack of space.",
 		"failed_total":              "Transactions that failed.",
-		"reopens_total":             "How often the engine was opened again after a failure.",
-		"pending_bytes":             "Bytes on their way to the engine.",
+		"reopens_total":             "Times the engine was reopened after a failure.",
+		"pending_bytes":             "Bytes queued for writing to the engine.",
 		"corruptions_total":         "Records that could not be read.",
-		"disk_bytes":                "Size of the store.",
-		"memory_bytes":              "Caches and write buffers of the engine.",
-		"commit_duration_seconds":   "Time from the first transaction of a write until it is done.",
-		"write_duration_seconds":    "Time the engine takes for a write, with its sync.",
-		"commit_batch_transactions": "Transactions in one write.",
+		"disk_bytes":                "Size of the store on disk.",
+		"memory_bytes":              "Memory used by the engine's caches and write buffers.",
+		"commit_duration_seconds":   "Time from the first transaction of a write until the write completes.",
+		"write_duration_seconds":    "Time the engine takes for a write, including the sync.",
+		"commit_batch_transactions": "Transactions per write.",
 	} {
 		c.descs[name] = prometheus.NewDesc("linnet_store_"+name, help, nil, nil)
 	}

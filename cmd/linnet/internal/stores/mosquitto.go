@@ -82,7 +82,8 @@ func importIfNew(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
 		return warnUsed(s, cfg, log)
 	}
 	if imported(cfg) {
-		log.Warn("this store is new, and does not get what Mosquitto has stored: that was taken over before, or an earlier store was in use already. To have it all the same, stop the broker and remove the store and the mark",
+		log.Warn("skipping the Mosquitto import for this new store, because the data was already imported or an earlier store was in use; to import it "+
+			"anyway, stop the broker and remove the store and the marker file",
 			"file", cfg.Store.MosquittoDB, "mark", filepath.Join(cfg.DataDir, importMark))
 		return nil
 	}
@@ -114,30 +115,30 @@ func importInto(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
 	file := cfg.Store.MosquittoDB
 	found, err := mosquittodb.Import(file, s)
 	if _, unreadable := errors.AsType[*mosquittodb.FileError](err); unreadable {
-		without := "remove this key"
+		without := "remove this setting"
 		if cfg.Imported != nil {
 			without = "move the file away"
 		}
-		err = fmt.Errorf("%w; to go on, put a backup of the file in its place, or begin without what Mosquitto has stored: %s", err, without)
+		err = fmt.Errorf("%w; restore the file from a backup, or, to start without Mosquitto's data, %s", err, without)
 	}
 	if err != nil {
 		return fmt.Errorf("store.mosquitto_db: %w", err)
 	}
-	log.Info("took over what Mosquitto had stored", "file", file, "sessions", found.Sessions, "subscriptions", found.Subscriptions,
+	log.Info("imported Mosquitto data", "file", file, "sessions", found.Sessions, "subscriptions", found.Subscriptions,
 		"messages", found.Messages, "retained", found.Retained)
 	warnings := found.Warnings(file)
 	if im := cfg.Imported; im != nil {
 		warnings = append(warnings, im.Unstored...)
 	}
 	for _, w := range warnings {
-		log.Warn("not everything that Mosquitto had stored is here", "reason", w)
+		log.Warn("some Mosquitto data was not imported", "reason", w)
 	}
 	return nil
 }
 
 func recordImport(cfg *config.Config, log *slog.Logger) {
 	if err := markImport(cfg.DataDir); err != nil {
-		log.Warn("the next start will not know that Mosquitto's data was taken over", "err", err)
+		log.Warn("cannot record that the Mosquitto data was imported", "err", err)
 	}
 }
 
@@ -154,14 +155,14 @@ func warnUsed(s *storage.Store, cfg *config.Config, log *slog.Logger) error {
 		return err
 	}
 	if empty {
-		log.Warn("the data of Mosquitto is not imported, since this store was in use before: to import it, start with a new store, for example with another --data",
+		log.Warn("skipping the Mosquitto import because this store was already in use; to import the data, start with a new store, for example with another --data",
 			"file", cfg.Store.MosquittoDB, "data_dir", cfg.DataDir)
 		return nil
 	}
-	log.Warn("this store was in use before, so store.mosquitto_db is not read; if its data was taken over earlier, all is well. If not, stop the broker and remove the store and the mark to have it",
+	log.Warn("store.mosquitto_db is ignored because this store was already in use; if the data was not imported earlier, stop the broker and remove the store and the marker file",
 		"file", cfg.Store.MosquittoDB, "mark", filepath.Join(cfg.DataDir, importMark))
 	if err := markImport(cfg.DataDir); err != nil {
-		log.Warn("the next start will warn again", "err", err)
+		log.Warn("cannot write the import marker file, so this warning will repeat", "err", err)
 	}
 	return nil
 }
@@ -170,21 +171,21 @@ func (s *storeCommand) newImport() *cobra.Command {
 	var engine string
 	cmd := &cobra.Command{
 		Use:   "import <mosquitto.db>",
-		Short: "Make the store from what Mosquitto has stored; the data directory must not have one",
-		Long: `Make the store from mosquitto.db, the file in which Mosquitto keeps retained
-messages, sessions, their subscriptions and what is queued for them. The file is
-not changed. Stop Mosquitto first: it writes the file when it ends.`,
-		Args: withPath("the file mosquitto.db"),
+		Short: "Import Mosquitto's persistence file into a data directory that has no store",
+		Long: "Create the store from mosquitto.db, the file in which Mosquitto persists retained\n" +
+			"messages, sessions, subscriptions and queued messages. The file is not modified.\n" +
+			"Stop Mosquitto first, because it writes the file when it exits.",
+		Args: withPath("the path of mosquitto.db"),
 		RunE: func(_ *cobra.Command, args []string) error { return s.importMosquitto(args[0], engine) },
 	}
-	cmd.Flags().StringVar(&engine, "engine", config.Pebble, "`kind` of the store: pebble, bolt or badger, as store.engine says")
+	cmd.Flags().StringVar(&engine, "engine", config.Pebble, "storage `engine`: pebble, bolt or badger; must match store.engine")
 	return cmd
 }
 
 func (s *storeCommand) importMosquitto(file, kind string) error {
 	eng, known := engines[kind]
 	if !known {
-		return cli.Usagef("store import: engine %q: use pebble, bolt or badger; a store in a Redis server is filled by the broker, with store.mosquitto_db", kind)
+		return cli.Usagef("store import: invalid engine %q; use pebble, bolt or badger (for a Redis store, set store.mosquitto_db and start the broker)", kind)
 	}
 	target, release, err := s.newDir(s.data)
 	if err != nil {

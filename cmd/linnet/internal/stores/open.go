@@ -79,7 +79,7 @@ func Close(s mqtt.Store) error {
 // error for a directory with the files of another engine.
 func opener(cfg *config.Store, dir string, log *slog.Logger) (open func() (kv.KV, error), name string, err error) {
 	if existing, err := findEngine(dir); err == nil && existing.name != cfg.Engine {
-		return nil, "", fmt.Errorf("the store in %s is of %s, not of %s: set store.engine to %s, or move the directory away to begin anew", dir, existing.name, cfg.Engine, existing.name)
+		return nil, "", fmt.Errorf("the store in %s uses the %s engine, not %s; set store.engine to %s, or move the directory away to start with an empty store", dir, existing.name, cfg.Engine, existing.name)
 	}
 	switch cfg.Engine { // the engines that take a logger
 	case config.Pebble:
@@ -105,7 +105,7 @@ func WriteProblems(s mqtt.Store) []string {
 		return []string{"the store has failed: " + err.Error()}
 	}
 	if ours, ok := s.(*storage.Store); ok && ours.Waits() > diskHangThreshold {
-		return []string{fmt.Sprintf("the store does not answer, a write has taken %v: see the system's log about its disk", ours.Waits().Round(time.Second))}
+		return []string{fmt.Sprintf("the store is not responding: a write has been pending for %v; check the system log for disk errors", ours.Waits().Round(time.Second))}
 	}
 	return nil
 }

@@ -30,23 +30,23 @@ func logFile() string { return filepath.Join(home(), "linnet.log") }
 func Commands(std cli.Streams) []*cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "service",
-		Short: "Install, upgrade and remove the service of Windows",
+		Short: "Install, upgrade and remove the Windows service",
 		Args:  cli.NoCommand,
 		RunE:  cli.NameCommand,
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "install",
-		Short: "Install this program as the service, or in place of an older one, and start it",
+		Short: "Install or upgrade the service with this binary, and start it",
 		Args:  cli.NoArgs,
 		RunE:  managing(std, install),
 	}, &cobra.Command{
 		Use:   "remove",
-		Short: "Stop the service and remove it, but not its data",
+		Short: "Stop and remove the service, keeping its data",
 		Args:  cli.NoArgs,
 		RunE:  managing(std, remove),
 	}, &cobra.Command{
 		Use:    "run",
-		Short:  "Run the broker for the service manager",
+		Short:  "Run the broker under the service manager",
 		Hidden: true,
 		Args:   cli.NoArgs,
 		RunE:   func(cmd *cobra.Command, _ []string) error { return run(cmd.Context()) },
@@ -59,10 +59,10 @@ func managing(std cli.Streams, do func(cli.Streams, *mgr.Mgr) error) func(*cobra
 	return func(*cobra.Command, []string) error {
 		m, err := mgr.Connect()
 		if errors.Is(err, windows.ERROR_ACCESS_DENIED) {
-			return errors.New(`only administrators may change services: open the terminal with "Run as administrator"`)
+			return errors.New(`changing services requires administrator rights; open the terminal with "Run as administrator"`)
 		}
 		if err != nil {
-			return fmt.Errorf("ask the service manager: %w", err)
+			return fmt.Errorf("connect to the service manager: %w", err)
 		}
 		return errors.Join(do(std, m), m.Disconnect())
 	}

@@ -51,7 +51,7 @@ func restrictHome(wanted *windows.SECURITY_DESCRIPTOR) error {
 		return err
 	}
 	if !owner.IsWellKnown(windows.WinBuiltinAdministratorsSid) && !owner.IsWellKnown(windows.WinLocalSystemSid) && !owner.Equals(me.User.Sid) {
-		return errors.New("another user has made it, and could decide whom the broker admits: move it away")
+		return errors.New("it was created by another user, who could control access to the broker; move it away")
 	}
 	list, _, err := wanted.DACL()
 	if err != nil {

@@ -25,7 +25,7 @@ func install(std cli.Streams, m *mgr.Mgr) error {
 		return err
 	}
 	if _, err := load(); err != nil { // check before stopping the running version
-		return fmt.Errorf("nothing is installed, since the service would not start: %w", err)
+		return fmt.Errorf("nothing was installed, because the service would fail to start: %w", err)
 	}
 	s, err := m.OpenService(name)
 	if errors.Is(err, windows.ERROR_SERVICE_DOES_NOT_EXIST) {
@@ -42,7 +42,8 @@ func install(std cli.Streams, m *mgr.Mgr) error {
 	if err := errors.Join(copied, start(s)); err != nil { // if the copy failed, this restarts the old version
 		return err
 	}
-	return std.Print(fmt.Sprintf("The service %s runs, and starts with Windows.\n\n  program        %s\n  configuration  %s, if it is there\n  data           %s\n  log            %s\n",
+	return std.Print(fmt.Sprintf("The service %s is running and will start with Windows.\n\n"+
+		"  executable     %s\n  configuration  %s (optional)\n  data           %s\n  log            %s\n",
 		name, program(), config.ServiceFile(), config.ServiceData(), logFile()))
 }
 
@@ -57,7 +58,7 @@ func create(std cli.Streams, m *mgr.Mgr) (*mgr.Service, error) {
 	}
 	again := []mgr.RecoveryAction{{Type: mgr.ServiceRestart, Delay: 5 * time.Second}} // the last action repeats
 	if err := errors.Join(s.SetRecoveryActions(again, 0), s.SetRecoveryActionsOnNonCrashFailures(true)); err != nil {
-		cli.Eprintf(std.Err, "The service may not start again after a failure: %v\n", err)
+		cli.Eprintf(std.Err, "Cannot enable automatic restarts of the service after a failure: %v\n", err)
 	}
 	return s, nil
 }
@@ -83,7 +84,7 @@ func copyProgram() error {
 	}
 	if err != nil {
 		_ = os.Remove(next) // it may not be there
-		return fmt.Errorf("replace the program, which must not run elsewhere: %w", err)
+		return fmt.Errorf("cannot replace the executable; make sure that it is not running: %w", err)
 	}
 	return nil
 }
@@ -103,10 +104,10 @@ func remove(std cli.Streams, m *mgr.Mgr) error {
 		return fmt.Errorf("remove the service: %w", err)
 	}
 	if err := whenFree(func() error { return os.Remove(program()) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cli.Eprintf(std.Err, "%s is in use, perhaps by this command: delete its folder afterwards.\n", program())
+		cli.Eprintf(std.Err, "%s is in use, possibly by this command; delete its folder afterward.\n", program())
 	}
 	_ = os.Remove(filepath.Dir(program())) // fails if the folder is not empty
-	return std.Print("The service is removed. Configuration, data and log stay in " + home() + ".\n")
+	return std.Print("The service was removed. Its configuration, data and log remain in " + home() + ".\n")
 }
 
 // pollInterval is the pause between checks of the service's state.
@@ -156,7 +157,7 @@ func start(s *mgr.Service) error {
 	}
 	state, err := awaitStable(s)
 	if err == nil && state != svc.Running {
-		err = fmt.Errorf("the service is installed, but does not run: the last line of %s says why", logFile())
+		err = fmt.Errorf("the service is installed but not running; see the last line of %s", logFile())
 	}
 	return err
 }

@@ -26,7 +26,7 @@ func run(ctx context.Context) error {
 		return supervise(ctx, requests, status)
 	}))
 	if errors.Is(err, windows.ERROR_FAILED_SERVICE_CONTROLLER_CONNECT) {
-		return errors.New(`this command is for the service manager: run "linnet service install", or "linnet serve"`)
+		return errors.New(`this command is only for the service manager; use "linnet service install" or "linnet serve"`)
 	}
 	return err
 }
@@ -41,7 +41,7 @@ func (h handler) Execute(_ []string, requests <-chan svc.ChangeRequest, status c
 		return false, 0
 	}
 	if file, openErr := logfile.Open(logFile(), logLimits); openErr == nil {
-		slog.New(slog.NewJSONHandler(cli.PlainJSON(file), cli.LogOptions(slog.LevelInfo))).Error("the service has ended", "err", err)
+		slog.New(slog.NewJSONHandler(cli.PlainJSON(file), cli.LogOptions(slog.LevelInfo))).Error("service stopped", "err", err)
 		_ = file.Close() // a write error cannot be reported
 	}
 	return true, cli.ExitFailed
