@@ -1,11 +1,10 @@
-// Package docs has the pages of the manual for the program, which shows them by
-// dashboard/internal/manual. It is no part of what the module promises.
+// Package docs embeds the manual, which dashboard/internal/manual renders. It is not part of the
+// stable API.
 package docs
 
 import "embed"
 
-// Files are the pages in Markdown, and their pictures. Those for people who change
-// Linnet are not among them.
+// Files holds the Markdown pages and their images, without the developer documentation.
 //
-//go:embed *.md benchmarks/README.md benchmarks/*.svg dashboard/*.png
+//go:embed *.md benchmarks/README.md benchmarks/*.svg dashboard/*.png diagrams/*.svg
 var Files embed.FS

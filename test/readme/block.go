@@ -11,6 +11,7 @@ const (
 	markCompile   = "test:compile"
 	markRun       = "test:run"
 	markRunBroker = "test:run broker"
+	markElsewhere = "test:elsewhere" // another module has the dependencies, and tests the block
 )
 
 // counted matches the marker of a block with a fixed number of commands, one per line. A command that ends
@@ -57,7 +58,7 @@ func blocks(page, markdown string) ([]block, error) {
 			end, mark = text[:ticks], ""
 		case strings.HasPrefix(text, "<!-- test:"):
 			mark = strings.TrimSpace(strings.TrimSuffix(strings.TrimPrefix(text, "<!--"), "-->"))
-			if mark != markCompile && mark != markRun && mark != markRunBroker && !counted.MatchString(mark) {
+			if mark != markCompile && mark != markRun && mark != markRunBroker && mark != markElsewhere && !counted.MatchString(mark) {
 				return nil, fmt.Errorf("%s:%d: unknown marker %q", page, i+1, mark)
 			}
 		case mark != "" && text != "":

@@ -35,6 +35,8 @@ type runner struct {
 // failed command.
 func (r *runner) do(ctx context.Context, b block) error {
 	switch {
+	case b.mark == markElsewhere:
+		return nil
 	case b.lang == "go" && (b.mark != "" || b.program()):
 		if !b.program() {
 			return fmt.Errorf("%s: make it a whole program, beginning with package main", b)
