@@ -105,7 +105,7 @@ func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, erro
 		return nil, err
 	}
 	for _, file := range Exposed(cfg) {
-		log.Warn("everybody on this machine can read a file with users", "file", file, "cure", "chmod o= "+file)
+		log.Warn("credentials file is world-readable", "file", file, "cure", "chmod o= "+file)
 	}
 	return a, a.explainer.Init(&auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private})
 }

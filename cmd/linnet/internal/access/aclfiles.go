@@ -44,7 +44,7 @@ func (f *aclFiles) Explain(r *auth.Request) []auth.Step {
 	if one := f.of(r.Listener); one != nil {
 		return one.Explain(r)
 	}
-	return []auth.Step{{Rule: f.Name(), Why: "the listener has none"}}
+	return []auth.Step{{Rule: f.Name(), Why: "none is configured for this listener"}}
 }
 
 // Warnings are those of all files.

@@ -104,9 +104,9 @@ func (r *anonymousRules) denialReason(cl *mqtt.Client) string {
 		if cl.Remote().Local {
 			return ""
 		}
-		return "without credentials only clients of this machine are admitted: " + loopback.Elsewhere(cl.Conn()) + "; " + accessHint(cl.Conn())
+		return "anonymous access is allowed from localhost only: " + loopback.Elsewhere(cl.Conn()) + "; " + accessHint(cl.Conn())
 	}
-	return "the configuration admits nobody without credentials at this listener"
+	return "anonymous access is disabled on this listener"
 }
 
 // accessHint explains how to allow a client that is not treated as local.
@@ -114,9 +114,9 @@ func accessHint(conn net.Conn) string {
 	remote, _, _ := net.SplitHostPort(fmt.Sprint(conn.RemoteAddr())) // an address without a port is not local
 	local, _, _ := net.SplitHostPort(fmt.Sprint(conn.LocalAddr()))
 	if remote != "" && remote == local && !loopback.Host(remote) {
-		return "this machine is localhost for its own clients, not " + local
+		return "local clients must connect to localhost instead of " + local
 	}
-	return "to let others in, add users: linnet passwd add FILE USER, then --password-file FILE; or admit everybody with --allow-anonymous"
+	return "to allow remote clients, create users with linnet passwd add FILE USER and start with --password-file FILE, or allow all clients with --allow-anonymous"
 }
 
 // anonymousSource is the last backend. It decides about clients that no other one knows.
@@ -158,15 +158,15 @@ func (s *anonymousSource) Foretell(r *auth.Request) (step auth.Step, byPassword 
 	step = auth.Step{Rule: s.Name(), Decision: mqtt.Deny}
 	switch rule := rules.listeners[r.Listener]; {
 	case rules.users && r.Username != "":
-		step.Decision, step.Why = mqtt.Pass, "there is a user name, which no file admits"
+		step.Decision, step.Why = mqtt.Pass, "the client sent a user name that no authentication backend accepts"
 	case rule == config.Everybody:
-		step.Decision, step.Why = mqtt.Allow, "everybody is admitted at this listener"
+		step.Decision, step.Why = mqtt.Allow, "this listener allows anonymous clients"
 	case rule == config.Loopback && r.Remote.Local:
-		step.Decision, step.Why = mqtt.Allow, "clients of this machine are admitted at this listener"
+		step.Decision, step.Why = mqtt.Allow, "this listener allows anonymous clients from localhost"
 	case rule == config.Loopback:
-		step.Why = "only clients of this machine are admitted at this listener without credentials, and WebSockets only with proxy_trusted"
+		step.Why = "this listener allows anonymous clients from localhost only, and over WebSocket only if proxy_trusted is set"
 	default:
-		step.Why = "nobody is admitted at this listener without credentials"
+		step.Why = "this listener does not allow anonymous clients"
 	}
 	return step, false
 }

@@ -42,14 +42,14 @@ func (all clientIDs) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 // denialReason returns why a user may not use a client identifier, or "" if it may.
 func (all clientIDs) denialReason(clientID, username, listener string) string {
 	if strings.HasPrefix(clientID, rest.TryPrefix) {
-		return "identifiers that begin with " + rest.TryPrefix + " are those of the dashboard"
+		return "client IDs that start with " + rest.TryPrefix + " are reserved for the dashboard"
 	}
 	allowed := all[listener]
 	if allowed == "" {
 		return ""
 	}
 	if username == "" && strings.Contains(allowed, "%u") {
-		return "by client_ids it belongs to a user, and the client gives no user name: have it log in"
+		return "client_ids requires a user name, but the client sent none; configure the client to log in"
 	}
 	text, begins := strings.CutSuffix(allowed, "*")
 	text = strings.ReplaceAll(text, "%u", username)
@@ -57,9 +57,9 @@ func (all clientIDs) denialReason(clientID, username, listener string) string {
 	case clientID == text, begins && strings.HasPrefix(clientID, text):
 		return ""
 	case begins:
-		return fmt.Sprintf("by client_ids it has to begin with %q here: change it in the client", text)
+		return fmt.Sprintf("client_ids requires a client ID that starts with %q; change it in the client", text)
 	}
-	return fmt.Sprintf("by client_ids it has to be %q here: change it in the client", text)
+	return fmt.Sprintf("client_ids requires the client ID %q; change it in the client", text)
 }
 
 var _ mqtt.OnConnect = clientIDs(nil)

@@ -145,16 +145,16 @@ func (a *Access) Alarms() (all []rest.Alarm) {
 	for _, d := range a.databases {
 		if s := d.Stats(); s.Err != nil {
 			all = append(all, rest.Alarm{
-				Name: "access_source", Subject: d.Name(), Text: fmt.Sprintf("access source %s is away since %s", d.Name(), s.Since.Format(time.RFC3339)),
-				Help: "it is asked again by itself; the log has its error",
+				Name: "access_source", Subject: d.Name(), Text: fmt.Sprintf("authentication backend %s has been unreachable since %s", d.Name(), s.Since.Format(time.RFC3339)),
+				Help: "the broker retries automatically; see the log for the error",
 			})
 		}
 	}
 	if a.tokens != nil {
 		if err := a.tokens.Err(); err != nil {
 			all = append(all, rest.Alarm{
-				Name: "access_source", Subject: "jwt", Text: "access source jwt cannot read its key set",
-				Help: "it is read again by itself; the log has its error",
+				Name: "access_source", Subject: "jwt", Text: "authentication backend jwt cannot load its key set",
+				Help: "the broker retries automatically; see the log for the error",
 			})
 		}
 	}

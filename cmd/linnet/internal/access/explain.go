@@ -32,7 +32,7 @@ func (a *Access) Explain(ctx context.Context, q rest.AccessQuestion) (rest.Acces
 func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
 	asked := r.Remote.Addr()
 	if err := completeListener(a.config, r); err != nil {
-		return auth.Explanation{}, fmt.Errorf("no such listener %q", r.Listener)
+		return auth.Explanation{}, fmt.Errorf("unknown listener %q", r.Listener)
 	}
 	if cl, ok := a.server.Client(r.ClientID); ok && cl.Username() == r.Username {
 		live := auth.RequestOf(cl)
@@ -43,7 +43,7 @@ func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
 	}
 	if ban, banned := a.bans.Find(r.ClientID, r.Username, asked); banned && r.Action == auth.Connect {
 		return auth.Explanation{Decision: mqtt.Deny, Rule: "the client is banned", Steps: []auth.Step{{
-			Rule: datadir.BansFile, Text: ban.Reason, Decision: mqtt.Deny, Why: "all criteria of the ban fit",
+			Rule: datadir.BansFile, Text: ban.Reason, Decision: mqtt.Deny, Why: "the client matches all criteria of the ban",
 		}}}, nil
 	}
 	return a.explain(r)
@@ -54,7 +54,7 @@ func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
 func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
 	if r.Action == auth.Connect && r.ClientID != "" {
 		if why := clientIDsOf(a.config).denialReason(r.ClientID, r.Username, r.Listener); why != "" {
-			return auth.Explanation{Decision: mqtt.Deny, Rule: "the client identifier is not the client's: " + why}, nil
+			return auth.Explanation{Decision: mqtt.Deny, Rule: "the client ID is not allowed: " + why}, nil
 		}
 	}
 	if r.Action == auth.Publish && a.config.Capabilities.ControlTopicsReserved &&
@@ -81,7 +81,7 @@ func completeListener(cfg *config.Config, r *auth.Request) error {
 			return nil
 		}
 	}
-	return cli.Usagef("flag --listener: there is no listener %q for clients: use %s", r.Listener, strings.Join(ids, " or "))
+	return cli.Usagef("flag --listener: unknown client listener %q; use %s", r.Listener, strings.Join(ids, " or "))
 }
 
 // RemoteAtListener returns where a listener sees a client of which only the address is known.

@@ -30,30 +30,29 @@ func NewExplainCommand(std cli.Streams) *cobra.Command {
 	var f explainFlags
 	cmd := &cobra.Command{
 		Use:   "explain",
-		Short: "Say which access rule decides, and why those before it do not",
-		Long: `Ask the rules of a configuration, or of ACL files and ledgers in this order, what a
-client may do, and show every rule asked. The exit code is 0 if it may, 1 if it may
-not, or if the password decides. Whether a client is banned, or has a certificate,
-does not count. Among members, ask the files of the one that has the client's session:
-"linnet members status" says whether they differ.
-
-  linnet acl explain --config linnet.yaml --username joe --action connect
-  linnet acl explain --acl-file acl.conf --client dev1 --username joe \
-    --ip 192.0.2.7 --action publish --topic toCloud/dev1`,
+		Short: "Show which ACL rule allows or denies a request, and why",
+		Long: "Evaluate a request against the ACL rules of a configuration, or against ACL files and\n" +
+			"then ledgers, and show every rule that was checked. The exit code is 0 if the request\n" +
+			"is allowed, and 1 if it is denied or the result depends on the password. Bans and\n" +
+			"client certificates are not considered. With members, use the files of the member that\n" +
+			"holds the client's session; \"linnet members status\" shows whether the files differ.\n\n" +
+			"  linnet acl explain --config linnet.yaml --username joe --action connect\n" +
+			"  linnet acl explain --acl-file acl.conf --client dev1 --username joe \\\n" +
+			"    --ip 192.0.2.7 --action publish --topic toCloud/dev1",
 		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return f.run(std.Out) },
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringVarP(&f.configFile, "config", "c", "", "configuration `file` whose access files are asked, as the broker does")
-	flags.StringArrayVar(&f.aclFiles, "acl-file", nil, "ACL `file` of five columns; may be given several times")
-	flags.StringArrayVar(&f.ledgers, "ledger", nil, "ledger `file` in JSON or YAML; may be given several times")
+	flags.StringVarP(&f.configFile, "config", "c", "", "configuration `file` whose access settings are evaluated, as in the broker")
+	flags.StringArrayVar(&f.aclFiles, "acl-file", nil, "ACL `file` in the five-column format (repeatable)")
+	flags.StringArrayVar(&f.ledgers, "ledger", nil, "ledger `file` in JSON or YAML (repeatable)")
 	flags.StringVar(&f.client, "client", "", "client `ID`")
 	flags.StringVar(&f.username, "username", "", "user `name`")
-	flags.StringVar(&f.ip, "ip", "", "`address` of the client, with or without port")
-	flags.StringVar(&f.listener, "listener", "", "`ID` of the listener it comes by (default with --config: its first)")
+	flags.StringVar(&f.ip, "ip", "", "client IP `address`, with an optional port")
+	flags.StringVar(&f.listener, "listener", "", "`ID` of the listener that the client connects to (default with --config: the first listener)")
 	flags.StringVar(&f.action, "action", "", "`action`: connect, publish, subscribe or receive")
-	flags.StringVar(&f.topic, "topic", "", "`topic` to publish or receive, or filter to subscribe")
+	flags.StringVar(&f.topic, "topic", "", "`topic` to publish to or receive from, or topic filter to subscribe to")
 	return cmd
 }
 
@@ -91,7 +90,7 @@ func (f *explainFlags) rules(r *auth.Request) (func(*auth.Request) (auth.Explana
 	var sources []auth.Source
 	if f.configFile != "" {
 		if len(f.aclFiles)+len(f.ledgers) > 0 {
-			return nil, cli.Usagef("flag --config: the configuration names the files; leave out --acl-file and --ledger")
+			return nil, cli.Usagef("flag --config cannot be combined with --acl-file or --ledger; the configuration specifies the files")
 		}
 		return configuredRules(f.configFile, r)
 	}
@@ -110,7 +109,7 @@ func (f *explainFlags) rules(r *auth.Request) (func(*auth.Request) (auth.Explana
 		sources = append(sources, s)
 	}
 	if len(sources) == 0 {
-		return nil, cli.Usagef("acl explain: name the rules with --config, or with --acl-file or --ledger")
+		return nil, cli.Usagef("acl explain: --config, --acl-file or --ledger is required")
 	}
 	hook := new(auth.Hook)
 	return hook.Explain, hook.Init(&auth.Options{Sources: sources})
@@ -141,7 +140,7 @@ func printExplanation(out io.Writer, e *auth.Explanation) error {
 	var b strings.Builder
 	b.WriteString(e.Decision.String() + ": " + e.Rule + "\n")
 	if e.Narrower {
-		b.WriteString("A rule denies a part of what the filter matches: those messages are not delivered.\n")
+		b.WriteString("An ACL rule denies some of the topics that this filter matches. Messages on those topics are not delivered.\n")
 	}
 	for _, s := range e.Steps {
 		b.WriteString("  " + strings.Join([]string{s.Rule, s.Decision.String(), s.Text, s.Why}, "\t") + "\n")

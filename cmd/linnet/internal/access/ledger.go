@@ -43,6 +43,6 @@ func (a *Access) recordLedgerRules() {
 		return
 	}
 	if err := wholefile.Replace(path, []byte(marker), wholefile.Own); err != nil {
-		a.log.Warn("cannot record that the ledger has ACL rules: if they are all removed, everything is allowed after a restart", "err", err)
+		a.log.Warn("cannot record that the ledger has ACL rules; removing all of them would allow everything after a restart", "err", err)
 	}
 }

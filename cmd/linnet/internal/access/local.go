@@ -21,8 +21,8 @@ func LocalRequests(log *slog.Logger) func(r *http.Request) bool {
 		const often = 60
 		if now, last := time.Now().Unix(), lastWarning.Load(); now-last >= often && lastWarning.CompareAndSwap(last, now) {
 			user, _, _ := r.BasicAuth()
-			log.Warn("a user of the management api with loopback: true is refused",
-				"user", user, "remote", r.RemoteAddr, "err", why, "cure", "a password of 8 characters or more without loopback: true, or admin.proxy_trusted")
+			log.Warn("management API login refused for a user with loopback: true",
+				"user", user, "remote", r.RemoteAddr, "err", why, "cure", "set admin.proxy_trusted, or remove loopback: true and use a password of at least 8 characters")
 		}
 		return false
 	}

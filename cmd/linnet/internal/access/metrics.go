@@ -12,7 +12,7 @@ func (a *Access) Collectors() []prometheus.Collector {
 	all := []prometheus.Collector{databaseMetrics(a.databases)}
 	if a.guard != nil {
 		all = append(all, loginMetrics{a.guard}, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "linnet_logins_waiting", Help: "Logins that wait for their turn to hash a password or to ask a database.",
+			Name: "linnet_logins_waiting", Help: "Logins queued for password hashing or a database query.",
 		}, a.queuedLogins))
 	}
 	return all
@@ -31,7 +31,7 @@ func (a *Access) queuedLogins() float64 {
 type loginMetrics struct{ guard *guard.Guard }
 
 var logins = prometheus.NewDesc("linnet_logins_total",
-	"Logins by password: admitted by the password file without hashing (remembered) or with (verified), or refused: wrong, limited after too many wrong ones, busy, failed.",
+	"Password logins by outcome. Accepted by the password file: remembered (cached), verified (hashed). Refused: wrong, limited (too many failed attempts), busy, failed.",
 	[]string{"outcome"}, nil)
 
 // Describe sends the description.
@@ -54,11 +54,11 @@ type databaseMetrics []*directory.Source
 
 var (
 	databaseUp = prometheus.NewDesc("linnet_access_source_up",
-		"Whether a database with users answers.", []string{"source"}, nil)
+		"Whether an authentication database is reachable.", []string{"source"}, nil)
 	databaseQueries = prometheus.NewDesc("linnet_access_source_questions_total",
-		"Questions to a database with users, answered or failed.", []string{"source", "outcome"}, nil)
+		"Queries to an authentication database, by outcome: answered or failed.", []string{"source", "outcome"}, nil)
 	databaseUsers = prometheus.NewDesc("linnet_access_source_users",
-		"Users of a database that are remembered.", []string{"source"}, nil)
+		"Cached users of an authentication database.", []string{"source"}, nil)
 )
 
 // Describe sends the descriptions.

@@ -76,7 +76,7 @@ func (s *ignoreUsersSource) CheckUser(_ context.Context, r *auth.Request) (bool,
 // Foretell is a dry run of Authenticate.
 func (s *ignoreUsersSource) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	if !s.at[r.Listener] {
-		return auth.Step{Rule: "ignore_users", Why: "it is off at this listener"}, false
+		return auth.Step{Rule: "ignore_users", Why: "it is disabled on this listener"}, false
 	}
 	return s.anonymousSource.Foretell(r)
 }

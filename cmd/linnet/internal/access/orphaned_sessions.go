@@ -41,7 +41,7 @@ func (a *Access) logOrphanedSessions(usernames []string) {
 		}
 	}
 	if sessions > 0 {
-		a.log.Warn("users no longer exist, but their sessions still queue messages for whoever gets the user name next",
+		a.log.Warn("sessions of deleted users still queue messages, which a new user with the same name would receive",
 			"users", owners, "sessions", sessions, "cure", "linnet sessions delete --username NAME")
 	}
 }

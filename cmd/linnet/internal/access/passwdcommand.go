@@ -26,14 +26,13 @@ type passwdFlags struct {
 func NewPasswdCommand(std cli.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "passwd",
-		Short: "Add users to a password file, delete, verify and list them",
-		Long: `Change a password file: a user name and the hash of a password on each line.
-It may be one that mosquitto_passwd made. A broker that uses the file follows
-the change within two seconds, and disconnects clients whose user is gone or has
-another password. Members do not share users: make the change in the file of each.
-
-A password is asked for on a terminal, without showing it. Scripts give it on
-standard input or with --password-file; its first line counts.`,
+		Short: "Manage the users in a password file",
+		Long: "Manage a password file, which has one user name and password hash per line. Files\n" +
+			"created by mosquitto_passwd are supported. A running broker picks up changes within\n" +
+			"two seconds and disconnects clients whose user was deleted or whose password changed.\n" +
+			"Members do not share users, so update the file on each member.\n\n" +
+			"On a terminal, the command prompts for the password without echoing it. In scripts,\n" +
+			"pass the password on standard input or with --password-file; only the first line is read.",
 		Args: cli.NoCommand,
 		RunE: cli.NameCommand,
 	}
@@ -42,16 +41,17 @@ standard input or with --password-file; its first line counts.`,
 }
 
 func (f *passwdFlags) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.from, "password-file", "", "`file` whose first line is the password")
+	cmd.Flags().StringVar(&f.from, "password-file", "", "read the password from the first line of this `file`")
 }
 
 func newPasswdAdd(std cli.Streams) *cobra.Command {
 	var f passwdFlags
 	cmd := &cobra.Command{
 		Use:   "add file user",
-		Short: "Add a user, or give one another password",
-		Long: `Add a user, or give one another password. Who is added with --read-only may subscribe
-to everything that the access rules allow, and publish nothing, until the user is deleted.`,
+		Short: "Add a user or change a password",
+		Long: "Add a user, or change the password of an existing user. A user added with --read-only\n" +
+			"can subscribe to any topic that the ACL allows but cannot publish. The restriction\n" +
+			"applies until the user is deleted.",
 		Args: cli.Exactly("a file", "a user name"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := passwd.ValidUsername(args[1]); err != nil {
@@ -77,15 +77,15 @@ to everything that the access rules allow, and publish nothing, until the user i
 				what = "has a new password"
 			}
 			if f.readOnly {
-				what += ", and may only read"
+				what += " (read-only)"
 			}
 			_, err = fmt.Fprintf(std.Out, "user %s %s\n", args[1], what)
 			return err
 		},
 	}
 	f.register(cmd)
-	cmd.Flags().BoolVar(&f.readOnly, "read-only", false, "the user may publish nothing")
-	cmd.Flags().StringVar(&f.hash, "hash", string(passwd.Argon2id), "`kind` of hash: argon2id, bcrypt or pbkdf2-sha512 (which Mosquitto reads too)")
+	cmd.Flags().BoolVar(&f.readOnly, "read-only", false, "do not allow the user to publish")
+	cmd.Flags().StringVar(&f.hash, "hash", string(passwd.Argon2id), "hash `algorithm`: argon2id, bcrypt or pbkdf2-sha512 (compatible with Mosquitto)")
 	return cmd
 }
 
@@ -98,7 +98,7 @@ func newPasswdDelete(std cli.Streams) *cobra.Command {
 			if err := passwd.Delete(args[0], args[1]); err != nil {
 				return err
 			}
-			cli.Eprintf(std.Err, "To end the user's sessions, too, at a running broker: linnet sessions delete --username %q\n", args[1])
+			cli.Eprintf(std.Err, "To also delete the user's sessions from a running broker, run: linnet sessions delete --username %q\n", args[1])
 			_, err := fmt.Fprintf(std.Out, "user %s deleted\n", args[1])
 			return err
 		},
@@ -109,7 +109,7 @@ func newPasswdVerify(std cli.Streams) *cobra.Command {
 	var f passwdFlags
 	cmd := &cobra.Command{
 		Use:   "verify file user",
-		Short: "Check a user's password: exit code 0 if it is right, else 1",
+		Short: "Verify a password (exit code 0 if correct, otherwise 1)",
 		Args:  cli.Exactly("a file", "a user name"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			file, err := passwd.Open(args[0], nil)
@@ -126,9 +126,9 @@ func newPasswdVerify(std cli.Streams) *cobra.Command {
 			case !known:
 				return fmt.Errorf("%s: user %q: %w", args[0], args[1], passwd.ErrNoUser)
 			case !ok:
-				return fmt.Errorf("the password of %q is wrong", args[1])
+				return fmt.Errorf("incorrect password for user %q", args[1])
 			}
-			_, err = fmt.Fprintln(std.Out, "the password is right")
+			_, err = fmt.Fprintln(std.Out, "the password is correct")
 			return err
 		},
 	}
@@ -139,7 +139,7 @@ func newPasswdVerify(std cli.Streams) *cobra.Command {
 func newPasswdList(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list file",
-		Short: "List the users and how their passwords are hashed",
+		Short: "List users and their hash algorithms",
 		Args:  cli.Exactly("a file"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			entries, err := passwd.List(args[0])
@@ -153,7 +153,7 @@ func newPasswdList(std cli.Streams) *cobra.Command {
 					note = "\tread-only"
 				}
 				if e.Kind == passwd.SHA512 {
-					note += "\tweak: set the password again"
+					note += "\tweak hash: reset the password"
 				}
 				if _, err := fmt.Fprintf(out, "%s\t%s%s\n", cli.Plain(e.Username), e.Kind, note); err != nil {
 					return err
@@ -195,9 +195,9 @@ func PromptNewPassword(std cli.Streams, in *os.File, prompt string) ([]byte, err
 	if err != nil || len(password) == 0 {
 		return password, err
 	}
-	again, err := promptPassword(std, in, "The same again: ")
+	again, err := promptPassword(std, in, "Confirm password: ")
 	if err == nil && !bytes.Equal(password, again) {
-		err = errors.New("the two passwords differ; nothing was changed")
+		err = errors.New("the passwords do not match; nothing was changed")
 	}
 	return password, err
 }

@@ -14,16 +14,14 @@ import (
 func newPasswdGenerate(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "generate file [user...]",
-		Short: "Give devices random passwords, and print them",
-		Long: `Give users random passwords of 130 bits, and print a line user:password for each.
-Without names they are read from standard input, one on each line.
-
-Nobody can guess such passwords, so the file holds a hash that is verified in a
-tenth of a millisecond: thousands of devices can log in at once. Mosquitto reads
-it too.`,
+		Short: "Generate random passwords for devices and print them",
+		Long: "Generate a random 130-bit password for each user and print one user:password line\n" +
+			"per user. If no user names are given, they are read from standard input, one per line.\n\n" +
+			"Because these passwords cannot be guessed, the file stores a fast hash that takes about\n" +
+			"0.1 ms to verify, so thousands of devices can log in at once. The hash is compatible\nwith Mosquitto.",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return cli.Usagef("%s: give a file, and user names here or on standard input", cmd.CommandPath())
+				return cli.Usagef("%s: a file is required, followed by user names as arguments or on standard input", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -43,7 +41,7 @@ func usersOf(std cli.Streams, names []string) ([]string, error) {
 		return names, nil
 	}
 	if _, ok := std.Terminal(); ok {
-		return nil, cli.Usagef("name the users, or give their names on standard input")
+		return nil, cli.Usagef("user names are required, as arguments or on standard input")
 	}
 	lines := bufio.NewScanner(std.In)
 	for lines.Scan() {
@@ -55,7 +53,7 @@ func usersOf(std cli.Streams, names []string) ([]string, error) {
 		return nil, fmt.Errorf("read user names from standard input: %w", err)
 	}
 	if len(names) == 0 {
-		return nil, cli.Usagef("standard input has no user name")
+		return nil, cli.Usagef("no user names on standard input")
 	}
 	return names, nil
 }
@@ -70,7 +68,7 @@ func generate(std cli.Streams, path string, users []string) error {
 			return cli.WrongUsage(err)
 		}
 		if hashes[user] != "" {
-			return cli.Usagef("the user %q is named twice", user)
+			return cli.Usagef("duplicate user %q", user)
 		}
 		secret, encoded, err := passwd.NewSecret()
 		if err != nil {
@@ -84,7 +82,7 @@ func generate(std cli.Streams, path string, users []string) error {
 		return err
 	}
 	if replaced > 0 {
-		cli.Eprintf(std.Err, "%d of them had another password, which does not count any more\n", replaced)
+		cli.Eprintf(std.Err, "existing passwords replaced: %d; the old ones are no longer valid\n", replaced)
 	}
 	return std.Print(lines.String())
 }

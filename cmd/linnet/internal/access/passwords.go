@@ -199,17 +199,17 @@ func (p *passwords) Authorize(_ context.Context, r *auth.Request) (auth.Verdict,
 func (p *passwords) Foretell(r *auth.Request) (s auth.Step, byPassword bool) {
 	u := p.of(r.Listener)
 	if u == nil {
-		return auth.Step{Rule: p.Name(), Why: "the listener has none"}, false
+		return auth.Step{Rule: p.Name(), Why: "none is configured for this listener"}, false
 	}
 	s.Rule = u.path
 	switch {
 	case r.Username == "":
-		s.Why = "there is no user name"
+		s.Why = "the client sent no user name"
 	case u.file.Knows(r.Username):
-		s.Why = "it knows the user; the password decides"
+		s.Why = "the user exists; the result depends on the password"
 		return s, true
 	default:
-		s.Why = "it does not know the user"
+		s.Why = "unknown user"
 	}
 	return s, false
 }
@@ -245,7 +245,7 @@ func (*passwords) Prepare() (apply func(), err error) { return nil, nil }
 func (p *passwords) reload() {
 	for _, u := range p.all {
 		if err := u.file.Reload(); err != nil {
-			p.log.Error("password file cannot be read, the old one stays in force", "file", u.path, "err", err)
+			p.log.Error("cannot reload password file, keeping the previous version", "file", u.path, "err", err)
 		}
 	}
 }

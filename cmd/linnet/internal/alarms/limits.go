@@ -36,7 +36,7 @@ func Delayed(stats func() mqtt.DelayedStats) Source {
 		if n := refused.update(now.Refused); n > 0 {
 			all = append(all, rest.Alarm{
 				Name: "delayed_limit", Text: fmt.Sprintf("delayed messages were refused: %d recently, with %d pending", n, now.Messages),
-				Help: "the log names the publisher and the limit; delete messages with linnet delayed delete, or raise the limit under delayed",
+				Help: "see the log for the publisher and the limit; delete messages with linnet delayed delete, or raise the limit in the delayed settings",
 			})
 		}
 		if now.Postponed == 0 {
@@ -45,7 +45,7 @@ func Delayed(stats func() mqtt.DelayedStats) Source {
 		if time.Since(onTime) >= time.Minute {
 			all = append(all, rest.Alarm{
 				Name: "delayed_overdue", Text: fmt.Sprintf("%d delayed messages are due but cannot be published yet", now.Postponed),
-				Help: "the log line \"delayed message postponed\" has the reason, such as a full queue, a full store or an unreachable database",
+				Help: `see the log message "delayed message postponed" for the reason, such as a full queue, a full store or an unreachable database`,
 			})
 		}
 		return all
@@ -59,14 +59,14 @@ func History(stats func() mqtt.MessageHistoryStats) Source {
 		now := stats()
 		if n := refused.update(now.Refused); n > 0 {
 			all = append(all, rest.Alarm{
-				Name: "history_limit", Text: fmt.Sprintf("%d requests for the last messages of each topic were refused: they covered too many topics", n),
+				Name: "history_limit", Text: fmt.Sprintf("%d requests for the latest messages per topic were refused because they matched too many topics", n),
 				Help: "use narrower filters, or raise limits.maximum_history_topics and limits.memory_budget",
 			})
 		}
 		if now.ClockLead > 2*time.Minute { // members follow each other's clocks for up to a minute
 			all = append(all, rest.Alarm{
-				Name: "history_clock", Text: fmt.Sprintf("new messages in the history get timestamps that are %v ahead of the clock", now.ClockLead.Round(time.Minute)),
-				Help: "check the system time; if it is right, the alarm ends when the clock has caught up",
+				Name: "history_clock", Text: fmt.Sprintf("timestamps of new messages in the message history are %v ahead of the system clock", now.ClockLead.Round(time.Minute)),
+				Help: "check the system time; if it is correct, the alarm clears when the clock catches up",
 			})
 		}
 		return all

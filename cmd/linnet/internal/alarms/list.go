@@ -172,7 +172,7 @@ func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
 			changed = true
 			if alarm.Critical {
 				l.enqueue(alarm)
-				l.log.Warn("alarm, critical now", "name", alarm.Name, "subject", alarm.Subject, "text", alarm.Text, "help", alarm.Help)
+				l.log.Warn("alarm escalated to critical", "name", alarm.Name, "subject", alarm.Subject, "text", alarm.Text, "help", alarm.Help)
 			}
 		}
 		e.Alarm = alarm
@@ -186,7 +186,7 @@ func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
 		case now.Sub(e.Ended) >= clearDelay:
 			e.Over = true
 			l.enqueue(e.Alarm)
-			l.log.Info("alarm ended", "name", e.Name, "subject", e.Subject, "lasted", e.Ended.Sub(e.Since).Round(time.Second))
+			l.log.Info("alarm cleared", "name", e.Name, "subject", e.Subject, "lasted", e.Ended.Sub(e.Since).Round(time.Second))
 		}
 	}
 	tooMany := len(l.All) - maxAlarms
@@ -248,7 +248,7 @@ func (l *List) Past() []rest.Alarm {
 	return list
 }
 
-var desc = prometheus.NewDesc("linnet_alarms", "What is wrong now, by the name of the alarm.", []string{"alarm", "critical"}, nil)
+var desc = prometheus.NewDesc("linnet_alarms", "Active alarms, by name.", []string{"alarm", "critical"}, nil)
 
 // Describe implements prometheus.Collector.
 func (l *List) Describe(out chan<- *prometheus.Desc) { out <- desc }

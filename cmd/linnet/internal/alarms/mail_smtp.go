@@ -23,7 +23,7 @@ const implicitTLSPort = "465"
 var (
 	errNoSTARTTLS = errors.New("the mail server does not offer STARTTLS, which is required except on localhost: " +
 		"set alarms.mail.server to a port with TLS, usually 587 or 465")
-	errNoMechanism = errors.New("the mail server offers no supported way to log in")
+	errNoMechanism = errors.New("the mail server offers no supported authentication mechanism")
 )
 
 // submit sends a mail, and returns what deliver does. A server on localhost is first tried without TLS, and
@@ -83,9 +83,9 @@ func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(sessio
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		if session == nil && port != implicitTLSPort {
-			err = fmt.Errorf("%w; if it expects TLS from the start, use port %s", err, implicitTLSPort)
+			err = fmt.Errorf("%w; if the server expects implicit TLS, use port %s", err, implicitTLSPort)
 		}
-		return fmt.Errorf("the mail server did not answer within %v: %w", sendTimeout, err)
+		return fmt.Errorf("the mail server did not respond within %v: %w", sendTimeout, err)
 	}
 	return explainCertificate(err)
 }
@@ -94,14 +94,14 @@ func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(sessio
 func sendEHLO(conn net.Conn, host string) (*smtp.Client, error) {
 	name, err := os.Hostname()
 	if err != nil {
-		return nil, fmt.Errorf("find the host name for EHLO: %w", err)
+		return nil, fmt.Errorf("get the host name for EHLO: %w", err)
 	}
 	session, err := smtp.NewClient(conn, host)
 	if err == nil {
 		err = session.Hello(name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("greet the mail server: %w", err)
+		return nil, fmt.Errorf("SMTP handshake: %w", err)
 	}
 	return session, nil
 }
@@ -151,10 +151,10 @@ func (m *mailer) logIn(session *smtp.Client, host string) error {
 	case has("LOGIN"):
 		auth = smtp.LoginAuth(user, password, host, !secure)
 	default:
-		return fmt.Errorf("%w (it offers %q): if it needs no login, remove alarms.mail.username", errNoMechanism, names)
+		return fmt.Errorf("%w (it offers %q); if it does not require authentication, remove alarms.mail.username", errNoMechanism, names)
 	}
 	if err := session.Auth(auth); err != nil {
-		return fmt.Errorf("log in at the mail server: %w", err)
+		return fmt.Errorf("log in to the mail server: %w", err)
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func transact(session *smtp.Client, msg *mail.Msg, to []string) (refused map[str
 		err = body.Close()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("send the mail: %w", err)
+		return nil, fmt.Errorf("send email: %w", err)
 	}
 	_ = session.Quit() // the server has the mail
 	return refused, nil

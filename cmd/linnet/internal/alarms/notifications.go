@@ -99,7 +99,7 @@ func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
 			return
 		}
 		pause := backoff.Next() // back off, because repeated failed logins lock some accounts
-		l.log.Warn("alarms are not sent, which is tried again", "channel", c.Name, "pause", pause, "err", err)
+		l.log.Warn("cannot send alarm notification, retrying", "channel", c.Name, "pause", pause, "err", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -112,7 +112,7 @@ func (l *List) followUp(ctx context.Context, c Channel) {
 		return
 	}
 	if err := c.followUp(ctx); err != nil && ctx.Err() == nil {
-		l.log.Warn("some recipients did not get an alarm notification; temporary failures are retried", "channel", c.Name, "err", err)
+		l.log.Warn("alarm notification not delivered to some recipients; temporary failures are retried", "channel", c.Name, "err", err)
 	}
 }
 
@@ -142,7 +142,7 @@ func headline(broker string, changes []rest.Alarm) string {
 	first := changes[max(0, slices.IndexFunc(changes, urgent))]
 	what := oneLine(first.Text)
 	if !first.Ended.IsZero() {
-		what = "no longer: " + what
+		what = "resolved: " + what
 	}
 	if more := len(changes) - 1; more > 0 {
 		what += fmt.Sprintf(" (and %d more)", more)
@@ -155,19 +155,19 @@ func report(changes []rest.Alarm) string {
 	var b strings.Builder
 	for _, a := range changes {
 		if a.Ended.IsZero() {
-			fmt.Fprintf(&b, "Since %s: %s", a.Since.Format(time.RFC1123), oneLine(a.Text))
+			fmt.Fprintf(&b, "Active since %s: %s", a.Since.Format(time.RFC1123), oneLine(a.Text))
 		} else {
-			fmt.Fprintf(&b, "Well again since %s, after %v: %s", a.Ended.Format(time.RFC1123), a.Ended.Sub(a.Since).Round(time.Second), oneLine(a.Text))
+			fmt.Fprintf(&b, "Resolved at %s, after %v: %s", a.Ended.Format(time.RFC1123), a.Ended.Sub(a.Since).Round(time.Second), oneLine(a.Text))
 		}
 		if a.Subject != "" {
 			fmt.Fprintf(&b, " (%q)", a.Subject)
 		}
 		if a.Ended.IsZero() {
-			fmt.Fprintf(&b, "\nWhat helps: %s", a.Help)
+			fmt.Fprintf(&b, "\nSuggested action: %s", a.Help)
 		}
 		b.WriteString("\n\n")
 	}
-	b.WriteString("\"linnet alarms\" shows what is wrong now.\n")
+	b.WriteString("Run \"linnet alarms\" to list the active alarms.\n")
 	return b.String()
 }
 

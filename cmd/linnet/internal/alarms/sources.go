@@ -23,8 +23,8 @@ func Disk(dir string) Source {
 		}
 		return []rest.Alarm{{
 			Name: "disk_space", Subject: dir,
-			Text: fmt.Sprintf("%s of %s are free on the disk of %s", size(disk.AvailBytes), size(disk.TotalBytes), dir),
-			Help: "make room there: once it is full, nothing that must be kept is accepted",
+			Text: fmt.Sprintf("only %s of %s is free on the disk that contains %s", size(disk.AvailBytes), size(disk.TotalBytes), dir),
+			Help: "free up disk space; when the disk is full, the broker refuses everything that it would have to store",
 		}}
 	}
 }
@@ -38,8 +38,8 @@ func Memory(s *mqtt.Server) Source {
 		}
 		return []rest.Alarm{{
 			Name: "memory_budget", Critical: errors.Is(s.Crowded(), packets.ErrQuotaExceeded),
-			Text: fmt.Sprintf("messages take %s of the memory budget of %s", size(uint64(held)), size(uint64(budget))),
-			Help: "linnet sessions --sort queued names whom they wait for; limits.memory_budget is the bound",
+			Text: fmt.Sprintf("messages use %s of the %s memory budget", size(uint64(held)), size(uint64(budget))),
+			Help: "run linnet sessions --sort queued to find the largest queues, or raise limits.memory_budget",
 		}}
 	}
 }
@@ -52,8 +52,8 @@ func Connections(s *mqtt.Server) Source {
 			return nil
 		}
 		return []rest.Alarm{{
-			Name: "connections", Critical: taken >= limit, Text: fmt.Sprintf("%d of %d connections are taken", taken, limit),
-			Help: "raise limits.maximum_clients and reload, or see in linnet clients who should not be there",
+			Name: "connections", Critical: taken >= limit, Text: fmt.Sprintf("%d of %d connections are in use", taken, limit),
+			Help: "raise limits.maximum_clients and reload, or run linnet clients to look for unexpected clients",
 		}}
 	}
 }
@@ -79,8 +79,8 @@ func StalledBridges(list func() []rest.Bridge) Source {
 			if stood := time.Since(p.at); stood >= time.Minute {
 				all = append(all, rest.Alarm{
 					Name: "bridge", Subject: b.Name,
-					Text: fmt.Sprintf("the target of bridge %s has taken nothing for %v: %d messages wait", b.Name, stood.Round(time.Second), b.Waiting),
-					Help: "look at the target, which may be full or hang; linnet bridges has the last error",
+					Text: fmt.Sprintf("the target of bridge %s has not accepted a message for %v: %d messages are queued", b.Name, stood.Round(time.Second), b.Waiting),
+					Help: "check whether the target is full or unresponsive; linnet bridges shows the last error",
 				})
 			}
 		}
@@ -99,8 +99,8 @@ func Leaderless(leader func() string) Source {
 			return nil
 		}
 		return []rest.Alarm{{
-			Name: "no_leader", Critical: true, Text: "this machine reaches none that leads the cluster, and serves no client",
-			Help: "linnet cluster status on this machine says why",
+			Name: "no_leader", Critical: true, Text: "this node cannot reach a cluster leader and is not serving clients",
+			Help: "run linnet cluster status on this node to see the cause",
 		}}
 	}
 }
@@ -145,8 +145,8 @@ func Clients(s *mqtt.Server) Source {
 			if c.Silence >= silence {
 				silent = append(silent, rest.Alarm{
 					Name: SilentClient, Subject: c.ClientID,
-					Text: fmt.Sprintf("a client has acknowledged nothing for %v: %d messages are sent, %d wait", c.Silence.Round(time.Second), c.Inflight, c.Queued),
-					Help: "look at the client; if it hangs, linnet clients disconnect has it begin anew",
+					Text: fmt.Sprintf("a client has not acknowledged a message for %v: %d messages are in flight, %d are queued", c.Silence.Round(time.Second), c.Inflight, c.Queued),
+					Help: "check the client; if it is unresponsive, force it to reconnect with linnet clients disconnect",
 				})
 			}
 		}

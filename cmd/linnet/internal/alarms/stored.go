@@ -37,7 +37,7 @@ func (l *List) resume(before *List) {
 	}
 	switch {
 	case err != nil:
-		l.log.Warn("alarms from before the start are missing", "err", err)
+		l.log.Warn("cannot load alarm history", "err", err)
 	case stored.At.After(l.At):
 		l.state = stored
 	default:

@@ -13,8 +13,8 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 	for _, b := range set.running() {
 		if s := b.hook.Status(); !s.Connected && s.LastError != "" {
 			all = append(all, rest.Alarm{
-				Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s does not answer: %s", s.Name, quote.Omit(s.LastError)),
-				Help: "messages for it wait; linnet bridges try " + s.Name + " connects at once and says what is wrong",
+				Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s is unreachable: %s", s.Name, quote.Omit(s.LastError)),
+				Help: "messages are being queued; run linnet bridges try " + s.Name + " to reconnect immediately and see the error",
 			})
 		}
 	}
@@ -49,13 +49,13 @@ func (rs *Rules) Alarms() (all []rest.Alarm) {
 	for _, r := range rs.running() {
 		if s := r.hook.Stats(); s.LastLimit != nil && time.Since(s.LastLimitAt) < limitAlarmTime {
 			all = append(all, rest.Alarm{
-				Name: "rule_limit", Subject: r.name, Text: fmt.Sprintf("rule %s is at a limit: %v", r.name, s.LastLimit),
-				Help: fmt.Sprintf("%d messages were affected so far; linnet rules shows examples", s.Limited),
+				Name: "rule_limit", Subject: r.name, Text: fmt.Sprintf("rule %s reached a limit: %v", r.name, s.LastLimit),
+				Help: fmt.Sprintf("%d messages have been affected so far; linnet rules shows examples", s.Limited),
 			})
 		}
 		if s := r.hook.Status(); !s.Connected && s.LastError != "" && s.Waiting > 0 {
 			all = append(all, rest.Alarm{
-				Name: "rule_target", Subject: r.name, Text: fmt.Sprintf("a target of rule %s accepts no messages: %d are queued", r.name, s.Waiting),
+				Name: "rule_target", Subject: r.name, Text: fmt.Sprintf("a target of rule %s is not accepting messages: %d are queued", r.name, s.Waiting),
 				Help: "linnet rules shows the cause",
 			})
 		}

@@ -30,7 +30,7 @@ func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slo
 		store = birthStore{buckets}
 	}
 	if err := set.births.Open(store, log); err != nil {
-		log.Warn("the metrics of Sparkplug devices are unknown until their next birth", "err", err)
+		log.Warn("cannot load Sparkplug birth certificates; device metrics are unknown until the next birth", "err", err)
 	}
 	return set, srv.AddHook(set, nil)
 }
@@ -84,9 +84,10 @@ func (s birthStore) Save(records map[string][]byte, done func(error)) {
 }
 
 var (
-	birthsBytes   = prometheus.NewDesc("linnet_sparkplug_births_bytes", "Estimated memory of the recorded Sparkplug birth certificates.", nil, nil)
-	birthsEvicted = prometheus.NewDesc("linnet_sparkplug_births_evicted_total", "Sparkplug birth certificates that were deleted to stay within the limits.", nil, nil)
-	birthsUnknown = prometheus.NewDesc("linnet_sparkplug_birth_unknown_total", "Times that a rule or bridge decoded Sparkplug metrics that no known birth certificate defines.", nil, nil)
+	birthsBytes   = prometheus.NewDesc("linnet_sparkplug_births_bytes", "Estimated memory used by stored Sparkplug birth certificates.", nil, nil)
+	birthsEvicted = prometheus.NewDesc("linnet_sparkplug_births_evicted_total", "Sparkplug birth certificates evicted to stay within the limits.", nil, nil)
+	birthsUnknown = prometheus.NewDesc("linnet_sparkplug_birth_unknown_total", "Times a rule or bridge decoded Sparkplug metrics that are not defined in "+
+		"any known birth certificate.", nil, nil)
 )
 
 // Describe sends the descriptions of the metrics.

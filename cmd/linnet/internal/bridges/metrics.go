@@ -7,14 +7,14 @@ import (
 )
 
 var (
-	bridgeConnected = prometheus.NewDesc("linnet_bridge_connected", "Whether the target of a bridge answers.", []string{"bridge", "target"}, nil)
-	bridgeWaiting   = prometheus.NewDesc("linnet_bridge_waiting_messages", "Messages that the target of a bridge does not have yet.", []string{"bridge"}, nil)
-	bridgeBytes     = prometheus.NewDesc("linnet_bridge_waiting_bytes", "Size of what waits for the target of a bridge, without messages in flight.", []string{"bridge"}, nil)
-	bridgeOldest    = prometheus.NewDesc("linnet_bridge_oldest_seconds", "How long the first of the messages has waited that the target of a bridge does not have; 0 if there is none.", []string{"bridge"}, nil)
-	bridgeForwarded = prometheus.NewDesc("linnet_bridge_forwarded_total", "Messages and events that the target of a bridge has acknowledged.", []string{"bridge"}, nil)
-	bridgeReceived  = prometheus.NewDesc("linnet_bridge_received_total", "Messages that came from the target of a bridge.", []string{"bridge"}, nil)
-	bridgeDropped   = prometheus.NewDesc("linnet_bridge_dropped_total", "Messages that the target of a bridge will never get, by reason.", []string{"bridge", "reason"}, nil)
-	bridgeRemoved   = prometheus.NewDesc("linnet_bridge_removed_files_total", "Old files that a bridge has removed to keep to maximum_files.", []string{"bridge"}, nil)
+	bridgeConnected = prometheus.NewDesc("linnet_bridge_connected", "Whether the target of a bridge is reachable.", []string{"bridge", "target"}, nil)
+	bridgeWaiting   = prometheus.NewDesc("linnet_bridge_waiting_messages", "Messages not yet delivered to the target of a bridge.", []string{"bridge"}, nil)
+	bridgeBytes     = prometheus.NewDesc("linnet_bridge_waiting_bytes", "Size of the messages queued for the target of a bridge, excluding messages in flight.", []string{"bridge"}, nil)
+	bridgeOldest    = prometheus.NewDesc("linnet_bridge_oldest_seconds", "Age of the oldest message not yet delivered to the target of a bridge, or 0 if the queue is empty.", []string{"bridge"}, nil)
+	bridgeForwarded = prometheus.NewDesc("linnet_bridge_forwarded_total", "Messages and events acknowledged by the target of a bridge.", []string{"bridge"}, nil)
+	bridgeReceived  = prometheus.NewDesc("linnet_bridge_received_total", "Messages received from the target of a bridge.", []string{"bridge"}, nil)
+	bridgeDropped   = prometheus.NewDesc("linnet_bridge_dropped_total", "Messages dropped by a bridge, by reason.", []string{"bridge", "reason"}, nil)
+	bridgeRemoved   = prometheus.NewDesc("linnet_bridge_removed_files_total", "Old files deleted by a bridge to stay within maximum_files.", []string{"bridge"}, nil)
 )
 
 // Describe sends the descriptions of the metrics.

@@ -64,9 +64,9 @@ func (dlq Refused) Delete(ctx context.Context, name string, ids []uint64) (int, 
 func (dlq Refused) Manage(o *rest.Options) { o.Refused = dlq }
 
 var (
-	refusedMessages  = prometheus.NewDesc("linnet_bridge_refused_messages", "Messages that a bridge has put aside and keeps.", []string{"bridge"}, nil)
-	refusedBytes     = prometheus.NewDesc("linnet_bridge_refused_bytes", "Size of the messages that a bridge has put aside and keeps.", []string{"bridge"}, nil)
-	refusedDiscarded = prometheus.NewDesc("linnet_bridge_refused_discarded_total", "Refused messages for which a bridge had no more room.", []string{"bridge"}, nil)
+	refusedMessages  = prometheus.NewDesc("linnet_bridge_refused_messages", "Messages in the dead-letter queue of a bridge.", []string{"bridge"}, nil)
+	refusedBytes     = prometheus.NewDesc("linnet_bridge_refused_bytes", "Size of the messages in the dead-letter queue of a bridge.", []string{"bridge"}, nil)
+	refusedDiscarded = prometheus.NewDesc("linnet_bridge_refused_discarded_total", "Messages discarded because the dead-letter queue of a bridge was full.", []string{"bridge"}, nil)
 )
 
 // Describe sends the descriptions of the metrics.

@@ -3,16 +3,16 @@ package bridges
 import "github.com/prometheus/client_golang/prometheus"
 
 var (
-	ruleMatched   = prometheus.NewDesc("linnet_rule_matched_total", "Messages that a rule was asked about.", []string{"rule"}, nil)
-	rulePassed    = prometheus.NewDesc("linnet_rule_passed_total", "Messages that a rule let pass.", []string{"rule"}, nil)
-	ruleFailed    = prometheus.NewDesc("linnet_rule_failed_total", "Messages with which the expressions of a rule could not work.", []string{"rule"}, nil)
+	ruleMatched   = prometheus.NewDesc("linnet_rule_matched_total", "Messages evaluated by a rule.", []string{"rule"}, nil)
+	rulePassed    = prometheus.NewDesc("linnet_rule_passed_total", "Messages that passed a rule.", []string{"rule"}, nil)
+	ruleFailed    = prometheus.NewDesc("linnet_rule_failed_total", "Messages for which an expression of a rule failed.", []string{"rule"}, nil)
 	ruleLimited   = prometheus.NewDesc("linnet_rule_limited_total", "Messages that reached a limit of a rule.", []string{"rule"}, nil)
-	ruleKeys      = prometheus.NewDesc("linnet_rule_state_keys", "Keys that a rule has state for.", []string{"rule"}, nil)
-	ruleBytes     = prometheus.NewDesc("linnet_rule_state_bytes", "Estimated memory of the state of a rule.", []string{"rule"}, nil)
-	ruleExpired   = prometheus.NewDesc("linnet_rule_expired_keys_total", "Idle keys that a rule deleted to make room for new ones.", []string{"rule"}, nil)
-	ruleForwarded = prometheus.NewDesc("linnet_rule_forwarded_total", "Messages of a rule that its targets have.", []string{"rule"}, nil)
-	ruleWaiting   = prometheus.NewDesc("linnet_rule_waiting_messages", "Messages of a rule that its targets do not have yet.", []string{"rule"}, nil)
-	ruleDropped   = prometheus.NewDesc("linnet_rule_dropped_total", "Messages of a rule that its targets will never get, by reason.", []string{"rule", "reason"}, nil)
+	ruleKeys      = prometheus.NewDesc("linnet_rule_state_keys", "Keys in the state of a rule.", []string{"rule"}, nil)
+	ruleBytes     = prometheus.NewDesc("linnet_rule_state_bytes", "Estimated memory used by the state of a rule.", []string{"rule"}, nil)
+	ruleExpired   = prometheus.NewDesc("linnet_rule_expired_keys_total", "Idle keys evicted from the state of a rule to make room for new keys.", []string{"rule"}, nil)
+	ruleForwarded = prometheus.NewDesc("linnet_rule_forwarded_total", "Messages delivered to the targets of a rule.", []string{"rule"}, nil)
+	ruleWaiting   = prometheus.NewDesc("linnet_rule_waiting_messages", "Messages not yet delivered to the targets of a rule.", []string{"rule"}, nil)
+	ruleDropped   = prometheus.NewDesc("linnet_rule_dropped_total", "Messages dropped before reaching the targets of a rule, by reason.", []string{"rule", "reason"}, nil)
 )
 
 // Describe sends the descriptions of the metrics.

@@ -129,9 +129,9 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 	}
 	for table, option := range rule.Tables() {
 		if names := cfg.TableNames(); len(names) == 0 {
-			return o, &rules.Mistake{Option: option, Err: fmt.Errorf("there is no table %s: add it to tables, like [{name: %[1]s, file: %[1]s.csv}]", table)}
+			return o, &rules.Mistake{Option: option, Err: fmt.Errorf("unknown table %s; add it to tables, for example [{name: %[1]s, file: %[1]s.csv}]", table)}
 		} else if !slices.Contains(names, table) {
-			return o, &rules.Mistake{Option: option, Err: fmt.Errorf("there is no table %s: use %s, or add it to tables", table, config.Either(names))}
+			return o, &rules.Mistake{Option: option, Err: fmt.Errorf("unknown table %s; use %s, or add it to tables", table, config.Either(names))}
 		}
 	}
 	var to []bridge.Target

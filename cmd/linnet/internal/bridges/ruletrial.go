@@ -93,7 +93,7 @@ func messagesOf(written []rest.RuleMessage) (all []*bridge.Message, err error) {
 	for i := range written {
 		m, err := ruleview.Message(&written[i], at)
 		if err != nil {
-			return nil, config.Problems{{Key: fmt.Sprintf("messages[%d].payload_base64", i), Text: "it is not Base64"}}
+			return nil, config.Problems{{Key: fmt.Sprintf("messages[%d].payload_base64", i), Text: "not valid Base64"}}
 		}
 		at = m.At // a message without a time gets that of the previous one
 		all = append(all, m)
@@ -150,7 +150,7 @@ func (rs *Rules) trialsOf(request *rest.RuleTrial) (all []*trial, alone bool, er
 // hasRule returns an error for a name, other than "", that no rule has.
 func hasRule(cfg *config.Config, name string) error {
 	if name != "" && !slices.ContainsFunc(cfg.Rules, func(r config.Rule) bool { return r.Name == name }) {
-		return fmt.Errorf("there is no rule %q: write its name as in the configuration", name)
+		return fmt.Errorf("unknown rule %q; use the name from the configuration", name)
 	}
 	return nil
 }

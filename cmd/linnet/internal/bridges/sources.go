@@ -100,5 +100,5 @@ func (ss *Sources) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.hook.ServeHTTP(w, r)
 		return
 	}
-	http.Error(w, "there is no such source: post to /NAME", http.StatusNotFound)
+	http.Error(w, "unknown source; send POST requests to /NAME", http.StatusNotFound)
 }

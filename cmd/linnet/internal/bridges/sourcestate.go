@@ -30,8 +30,8 @@ func (ss *Sources) Alarms() (all []rest.Alarm) {
 	for _, s := range ss.List() {
 		if !s.Connected && s.LastError != "" {
 			all = append(all, rest.Alarm{
-				Name: "source", Subject: s.Name, Text: fmt.Sprintf("source %s takes no records: %s", s.Name, quote.Omit(s.LastError)),
-				Help: "it goes on by itself when that is mended; linnet sources shows how far it is behind",
+				Name: "source", Subject: s.Name, Text: fmt.Sprintf("source %s is not receiving records: %s", s.Name, quote.Omit(s.LastError)),
+				Help: "the source resumes automatically when the cause is fixed; linnet sources shows its lag",
 			})
 		}
 	}
@@ -39,10 +39,10 @@ func (ss *Sources) Alarms() (all []rest.Alarm) {
 }
 
 var (
-	sourceConnected = prometheus.NewDesc("linnet_source_connected", "Whether a source takes records.", []string{"source", "kind"}, nil)
-	sourceBehind    = prometheus.NewDesc("linnet_source_behind_records", "Records in Kafka that a source has not read.", []string{"source"}, nil)
+	sourceConnected = prometheus.NewDesc("linnet_source_connected", "Whether a source is receiving records.", []string{"source", "kind"}, nil)
+	sourceBehind    = prometheus.NewDesc("linnet_source_behind_records", "Kafka records that a source has not read yet (consumer lag).", []string{"source"}, nil)
 	sourceRecords   = prometheus.NewDesc("linnet_source_records_total",
-		"Records and posts by what came of them: received as a message, repeated, refused, expired before they were read, denied for their login.",
+		"Records and HTTP requests by outcome: received (published as a message), repeated, refused, expired (before being read) or denied (authentication failed).",
 		[]string{"source", "outcome"}, nil)
 )
 

@@ -48,7 +48,7 @@ func (set *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error
 	}
 	began, before := time.Now(), b.hook.Status()
 	if isIdle(&b.config, &before) {
-		return rest.BridgeAttempt{Error: "a bridge with start: lazy connects when it has something to send, and there is nothing"}, nil
+		return rest.BridgeAttempt{Error: "a bridge with start: lazy connects only when it has messages to send, and its queue is empty"}, nil
 	}
 	if !isWorking(before) {
 		if err := set.reconnect(name); err != nil {
@@ -71,7 +71,7 @@ func (set *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			attempt.Error = "the target has not answered in time: see whether a firewall is in the way, or whether it is very busy"
+			attempt.Error = "the target did not respond in time; check whether a firewall blocks the connection or the target is overloaded"
 			return attempt, nil
 		}
 	}

@@ -38,7 +38,7 @@ func newHTTP(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	o.Header = withMember(o.Header, h.Member)
 	if h.HasTLS() {
 		if !strings.HasPrefix(strings.ToLower(o.URL), "https:") {
-			return nil, errors.New("tls: it has no effect unless the address begins with https")
+			return nil, errors.New("tls: has no effect unless the URL starts with https")
 		}
 		if o.TLS, err = certificates(&h.TLS, log); err != nil {
 			return nil, err

@@ -26,7 +26,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	}
 	host, err := os.Hostname()
 	if err != nil && m.ClientID == "" {
-		return nil, fmt.Errorf("client_id: this machine has no name to make one of: %w", err)
+		return nil, fmt.Errorf("client_id is required because the host name is unavailable: %w", err)
 	}
 	o := remote.Options{
 		URLs: m.Addresses, RoundRobin: m.RoundRobin, TLS: secure, DialQUIC: quic.Dial, LocalAddress: m.LocalAddress,

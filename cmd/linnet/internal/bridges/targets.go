@@ -23,7 +23,7 @@ var targets = map[string]func(b *config.Bridge, log *slog.Logger) (bridge.Target
 func newTarget(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	create := targets[b.Target()]
 	if create == nil {
-		return nil, errors.New("there is no target: name one of those in docs/bridges.md")
+		return nil, errors.New("a target is required; see docs/bridges.md for the supported targets")
 	}
 	return create(b, log.With("bridge", b.Name))
 }

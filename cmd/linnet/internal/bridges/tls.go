@@ -43,7 +43,7 @@ func certificates(t *config.BridgeTLS, log *slog.Logger) (*tls.Config, error) {
 	}
 	c.InsecureSkipVerify = t.Verify != "host"
 	if t.Verify == "none" {
-		log.Warn("the certificate of the target is not verified: anyone in between can read and change the traffic")
+		log.Warn("target certificate is not verified; the connection is open to man-in-the-middle attacks")
 	}
 	if t.Verify == "authority" {
 		c.VerifyConnection = func(state tls.ConnectionState) error { return verifyAuthority(state, c.RootCAs) }
@@ -54,7 +54,7 @@ func certificates(t *config.BridgeTLS, log *slog.Logger) (*tls.Config, error) {
 // verifyAuthority verifies the certificate chain, but not the host name.
 func verifyAuthority(state tls.ConnectionState, roots *x509.CertPool) error {
 	if len(state.PeerCertificates) == 0 {
-		return errors.New("the target shows no certificate")
+		return errors.New("the target presented no certificate")
 	}
 	_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: pemfile.Pool(state.PeerCertificates[1:])})
 	return err

@@ -86,9 +86,9 @@ func withMember(h http.Header, member string) http.Header {
 
 var (
 	webhookEvents = prometheus.NewDesc("linnet_webhook_events_total",
-		"Events for webhooks, numbered as in the configuration, by what came of them: posted, dropped since the queue was full, failed after all attempts.",
+		"Webhook events by outcome: posted, dropped (queue full) or failed (after all attempts). Webhooks are numbered in configuration order.",
 		[]string{"webhook", "outcome"}, nil)
-	webhookWaiting = prometheus.NewDesc("linnet_webhook_waiting", "Events that wait to be posted.", []string{"webhook"}, nil)
+	webhookWaiting = prometheus.NewDesc("linnet_webhook_waiting", "Events queued for a webhook.", []string{"webhook"}, nil)
 )
 
 // Describe sends the descriptions of the metrics.

@@ -47,7 +47,7 @@ func (a *Admin) Credentials() (all, local map[string]string, err error) {
 	return all, local, nil
 }
 
-var errShortPassword = fmt.Errorf("the password has fewer than %d characters, which can be guessed: use a longer one, or loopback: true", MinPasswordLength)
+var errShortPassword = fmt.Errorf("the password is shorter than %d characters and easy to guess; use a longer one, or set loopback: true", MinPasswordLength)
 
 // AdminID is the ID of the listener of the management API, TryID that of the
 // dashboard's test clients.
@@ -87,17 +87,17 @@ func (v *validation) admin() {
 	v.adminUsers(v.c.Admin.Users)
 	_, port, err := net.SplitHostPort(address)
 	if err != nil || ValidPort(port) != nil {
-		v.add("admin.address", "%q: write host:port, for example %s, or off", address, DefaultAdmin)
+		v.add("admin.address", "%q is not a valid address; use host:port, for example %s, or off", address, DefaultAdmin)
 	}
 	i := slices.IndexFunc(v.c.Listeners, func(l Listener) bool { return l.Address == address && !l.OverUDP() })
 	if i >= 0 && port != "0" && v.c.Listeners[i].Protocol != WebSocket {
-		v.add("admin.address", "%s is the address of %s, which speaks %s; only listeners with the protocol ws share it", address, Element("listeners", i), v.c.Listeners[i].Protocol)
+		v.add("admin.address", "%s is already used by %s, whose protocol is %s; the management API can share an address only with a ws listener", address, Element("listeners", i), v.c.Listeners[i].Protocol)
 	}
 	if v.c.AdminAt() != nil && v.c.Admin.TLS.Given() {
-		v.add("admin.tls", "%s is the address of a ws listener, which speaks no TLS: give the API an address of its own", address)
+		v.add("admin.tls", "%s is shared with a ws listener, which does not use TLS; give the management API its own address", address)
 	}
 	if v.c.AdminAt() != nil && len(v.c.Admin.ProxyTrusted) > 0 {
-		v.add("admin.proxy_trusted", "%s is the address of a ws listener: write it there", address)
+		v.add("admin.proxy_trusted", "%s is shared with a ws listener; set proxy_trusted on that listener instead", address)
 	}
 }
 
@@ -108,12 +108,12 @@ func (v *validation) adminUsers(users []AdminUser) {
 		if why := LoginNameProblem(name); why != "" {
 			v.add(path+".name", "%s", why)
 		} else if j, twice := first[name]; twice {
-			v.add(path+".name", "%q is the name of %s already", name, Element("admin.users", j))
+			v.add(path+".name", "the name %q is already used by %s", name, Element("admin.users", j))
 		} else {
 			first[name] = i
 		}
 		if !users[i].Password.Given() {
-			v.add(path+".password", "there is none: write it, or name a file in password_file")
+			v.add(path+".password", "password or password_file is required")
 		}
 	}
 }
@@ -122,9 +122,9 @@ func (v *validation) adminUsers(users []AdminUser) {
 func LoginNameProblem(name string) string {
 	switch {
 	case name == "":
-		return "there is none: write one"
+		return "a name is required"
 	case strings.Contains(name, ":"):
-		return "a name cannot have a colon in basic auth: use another one"
+		return "HTTP basic authentication does not allow a colon in a user name; choose another name"
 	}
 	return ""
 }

@@ -112,6 +112,6 @@ func (s *Scalar) copy(v Value) {
 		return
 	}
 	if err := s.read(from.revealed()); err != nil && !errors.Is(err, errTwice) { // the conflicting _file option is reset as well
-		panic("config: a value is not valid any more: " + err.Error()) // it was read before
+		panic("config: a value is no longer valid: " + err.Error()) // it was read before
 	}
 }

@@ -60,15 +60,15 @@ func (d *decoder) syntaxError(text []byte, path string, err error) {
 	}
 	switch {
 	case one == nil:
-		d.problems.Add(d.at(0, 0), path, "not YAML: %v", err)
+		d.problems.Add(d.at(0, 0), path, "invalid YAML: %v", err)
 	case strings.Contains(one.Message, "<document start>"): // as for TOML
-		d.problems.Add(d.at(one.Mark.Line, one.Mark.Column), path, "not YAML, which a configuration must be: write \"key: value\"")
+		d.problems.Add(d.at(one.Mark.Line, one.Mark.Column), path, `invalid YAML: the configuration must be in YAML format, with lines such as "key: value"`)
 	case one.Mark.Line > 0:
-		d.problems.Add(d.at(one.Mark.Line, one.Mark.Column), path, "not YAML: %s", textfile.WhyNotYAML(text, one.Mark.Line, one.Message))
+		d.problems.Add(d.at(one.Mark.Line, one.Mark.Column), path, "invalid YAML: %s", textfile.WhyNotYAML(text, one.Mark.Line, one.Message))
 	case strings.Contains(one.Message, "multiple"):
-		d.problems.Add(d.at(0, 0), path, "more than one document: leave one, without --- between")
+		d.problems.Add(d.at(0, 0), path, "multiple YAML documents are not supported; remove the --- separator")
 	case strings.TrimLeft(string(text), " \r\n\t") != "" && !onlyComments(text):
-		d.problems.Add(d.at(0, 0), path, "not YAML in UTF-8")
+		d.problems.Add(d.at(0, 0), path, "invalid YAML, or not encoded in UTF-8")
 	}
 }
 
@@ -115,11 +115,11 @@ func (d *decoder) scalar(n *yaml.Node, path string, s *Scalar) {
 	switch {
 	case d.lax && n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null":
 	case n.Kind != yaml.ScalarNode:
-		d.fail(n, path, "this is a %s: use %s", kindOf(n), s.want)
+		d.fail(n, path, "found a %s, expected %s", kindOf(n), s.want)
 	case n.ShortTag() == "!!null":
-		d.fail(n, path, "there is no value: use %s, or leave the key out", s.want)
+		d.fail(n, path, "the value is missing; use %s, or remove the setting", s.want)
 	case s.plain && !d.lax && n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0:
-		d.fail(n, path, "%q is a text: use %s, without quotes", n.Value, s.want)
+		d.fail(n, path, "%q is a string; use %s, without quotes", n.Value, s.want)
 	default:
 		d.text(d.at(n.Line, n.Column), path, s, n.Value)
 	}
@@ -130,7 +130,7 @@ func (d *decoder) text(at Place, path string, s *Scalar, text string) {
 	err := s.read(text)
 	switch {
 	case s.typeName == "path" && hasCurlyQuotes(text):
-		d.problems.Add(at, path, "%s stands in the quotes of a text program: write ' or \" around it, or none", strconv.Quote(text))
+		d.problems.Add(at, path, `%s is enclosed in typographic quotes; use straight quotes (' or ") or none`, strconv.Quote(text))
 	case errors.Is(err, hosts.ErrPassword):
 		d.problems.Add(at, path, "%v", err)
 	case err != nil && s.typeName == "secret":
@@ -139,7 +139,7 @@ func (d *decoder) text(at Place, path string, s *Scalar, text string) {
 		if s.secret {
 			text = redactURL(text)
 		}
-		d.problems.Add(at, path, "%s is not allowed: use %s", strconv.Quote(text), s.want)
+		d.problems.Add(at, path, "%s is not valid; use %s", strconv.Quote(text), s.want)
 	}
 }
 
@@ -153,7 +153,7 @@ func hasCurlyQuotes(text string) bool {
 // stringList decodes a list of strings.
 func (d *decoder) stringList(n *yaml.Node, path string, w *stringList) {
 	if n.Kind != yaml.SequenceNode {
-		d.fail(n, path, "this is a %s: use %s, like [a, b]", kindOf(n), allowed(w))
+		d.fail(n, path, "found a %s, expected %s; write lists as [a, b]", kindOf(n), allowed(w))
 		return
 	}
 	*w.p = nil
@@ -162,7 +162,7 @@ func (d *decoder) stringList(n *yaml.Node, path string, w *stringList) {
 			e = e.Alias
 		}
 		if e.Kind != yaml.ScalarNode || e.ShortTag() == "!!null" {
-			d.fail(e, Element(path, i), "this is a %s: use %s", kindOf(e), w.want)
+			d.fail(e, Element(path, i), "found a %s, expected %s", kindOf(e), w.want)
 			continue
 		}
 		d.word(d.at(e.Line, e.Column), Element(path, i), w, e.Value)
@@ -172,7 +172,7 @@ func (d *decoder) stringList(n *yaml.Node, path string, w *stringList) {
 // word appends one string to a list.
 func (d *decoder) word(at Place, path string, w *stringList, text string) {
 	if w.check != nil && w.check(text) != nil {
-		d.problems.Add(at, path, "%s is not allowed: use %s", strconv.Quote(text), w.want)
+		d.problems.Add(at, path, "%s is not valid; use %s", strconv.Quote(text), w.want)
 		return
 	}
 	*w.p = append(*w.p, text)
@@ -184,7 +184,7 @@ func (d *decoder) mappingList(n *yaml.Node, path string, b *mappingList) {
 		return
 	}
 	if n.Kind != yaml.SequenceNode {
-		d.fail(n, path, "this is a %s: %s", kindOf(n), listFor(n, path, b))
+		d.fail(n, path, "unexpected %s; %s", kindOf(n), listFor(n, path, b))
 		return
 	}
 	b.resize(0)
@@ -200,7 +200,7 @@ func (d *decoder) pairs(n *yaml.Node, path string, p *pairs) {
 		return
 	}
 	if n.Kind != yaml.MappingNode {
-		d.fail(n, path, "this is a %s: use a mapping of names to %s", kindOf(n), p.want)
+		d.fail(n, path, "found a %s, expected a mapping of names to %s", kindOf(n), p.want)
 		return
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -210,9 +210,9 @@ func (d *decoder) pairs(n *yaml.Node, path string, p *pairs) {
 		}
 		switch at := join(path, name.Value); {
 		case name.Kind != yaml.ScalarNode || text.Kind != yaml.ScalarNode:
-			d.fail(name, at, "use a name and one of %s", p.want)
+			d.fail(name, at, "expected a mapping of names to %s", p.want)
 		case slices.ContainsFunc(*p.p, func(have Pair) bool { return have.Name == name.Value }):
-			d.fail(name, at, "the name stands there already: leave one of them")
+			d.fail(name, at, "duplicate name; remove one of the entries")
 		default:
 			*p.p = append(*p.p, Pair{name.Value, text.Value})
 		}
@@ -225,7 +225,7 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 		return // all its keys are commented out
 	}
 	if n.Kind != yaml.MappingNode {
-		d.fail(n, path, "this is a %s: %s", kindOf(n), mappingFor(n, path, ks))
+		d.fail(n, path, "unexpected %s; %s", kindOf(n), mappingFor(n, path, ks))
 		return
 	}
 	seen := map[string]int{}
@@ -234,11 +234,11 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 		k := ks.named(name.Value)
 		switch first, twice := seen[name.Value]; {
 		case name.Kind != yaml.ScalarNode:
-			d.fail(name, path, "a key that is a %s: use %s", kindOf(name), Either(ks.Names()))
+			d.fail(name, path, "found a %s instead of a setting name; use %s", kindOf(name), Either(ks.Names()))
 		case k == nil:
 			d.fail(name, join(path, name.Value), "%s", d.unknownKey(path, name.Value, ks.Names()))
 		case twice:
-			d.fail(name, join(path, name.Value), "the key stands in line %d already: leave one of them", first)
+			d.fail(name, join(path, name.Value), "already set on line %d; remove one of the entries", first)
 		default:
 			seen[name.Value] = name.Line
 			d.value(n.Content[i+1], join(path, name.Value), k.Value)
@@ -250,11 +250,11 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 func listFor(n *yaml.Node, path string, b *mappingList) string {
 	switch {
 	case n.Kind == yaml.MappingNode && len(n.Content) > 0 && strings.HasPrefix(n.Content[0].Value, "-"):
-		return "a blank is missing behind the dash: write - " + n.Content[0].Value[1:]
+		return "add a space after the dash: - " + n.Content[0].Value[1:]
 	case path == "listeners":
 		return listenerHint
 	}
-	return "use " + allowed(b) + ", each behind a dash"
+	return "use " + allowed(b) + ", and start each entry with a dash"
 }
 
 // mappingFor says what to write in place of a node that is not a mapping.
@@ -262,7 +262,7 @@ func mappingFor(n *yaml.Node, path string, ks Keys) string {
 	name, value, found := strings.Cut(n.Value, ":")
 	switch {
 	case found && ks.named(name) != nil:
-		return "a blank is missing behind the colon: write " + name + ": " + value
+		return "add a space after the colon: " + name + ": " + value
 	case parent(path) == "listeners":
 		return listenerHint
 	}
@@ -274,7 +274,7 @@ func (d *decoder) unknownKey(path, name string, known []string) string {
 	meant := ""
 	switch {
 	case name == "<<":
-		return "merging with << is not supported: repeat the keys"
+		return "YAML merge keys (<<) are not supported; repeat the settings"
 	case !d.lax:
 		meant = suggestKey(path, name, known)
 	default: // of another broker's file
@@ -283,11 +283,11 @@ func (d *decoder) unknownKey(path, name string, known []string) string {
 		}
 	}
 	if meant != "" {
-		return "there is no such key: " + meant
+		return "unknown setting; " + meant
 	}
 	known = slices.Clone(known)
 	slices.Sort(known)
-	return "there is no such key (known here: " + strings.Join(known, ", ") + ")"
+	return "unknown setting (valid here: " + strings.Join(known, ", ") + ")"
 }
 
 // kindOf names what a node is.

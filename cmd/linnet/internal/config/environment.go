@@ -110,7 +110,7 @@ func (d *decoder) assignElement(rest, text, path string, b *mappingList) bool {
 		return false
 	}
 	if i > b.length() {
-		d.problems.Add(Place{variable: d.variable}, path, "there are %d entries, so the next %s has the number %d", b.length(), b.elemName, b.length())
+		d.problems.Add(Place{variable: d.variable}, path, "the list has %d entries, so the next %s must have index %d", b.length(), b.elemName, b.length())
 		return true
 	}
 	fresh := i == b.length()
@@ -153,11 +153,11 @@ func unknownVariable(name string, ks Keys) string {
 			known = append(known, environmentName(path))
 		}
 	})
-	text := "there is no such setting"
+	text := "unknown setting"
 	if answer := foreignKey(strings.ToLower(strings.TrimPrefix(name, envPrefix))); answer != "" {
 		text += ": " + answer
 	} else if like := suggest.Nearest(name, known); like != "" {
 		text += "; did you mean " + like + "?"
 	}
-	return text + " (the name is LINNET_ and the path of a key of the file, in upper case and with _ between)"
+	return text + " (a variable name is LINNET_ followed by the path of the setting in upper case, joined with _)"
 }

@@ -246,7 +246,7 @@ func typeOf(v Value) string {
 	case *Scalar:
 		return v.typeName
 	case *stringList:
-		return "list of texts"
+		return "list of strings"
 	case *mappingList:
 		return "list of mappings"
 	}
@@ -259,9 +259,9 @@ func allowed(v Value) string {
 	case *Scalar:
 		return v.want
 	case *stringList:
-		return "a list of " + cmp.Or(v.want, "texts")
+		return "a list of " + cmp.Or(v.want, "strings")
 	case *mappingList:
-		return "a list of mappings, one for each " + v.elemName
+		return "a list of mappings, one per " + v.elemName
 	}
-	return "a mapping of keys"
+	return "a mapping"
 }

@@ -17,13 +17,13 @@ type Mail struct {
 func (m *Mail) keys() Keys {
 	return append(Keys{
 		{
-			"server", restart, Checked(&m.Server, "", "host:port, like smtp.example.com:587", validHostPort),
-			"Mail server (SMTP). At port 465 TLS comes first, at any other STARTTLS; only a server on this machine is spoken to without. Not given: nobody is told by mail.",
+			"server", restart, Checked(&m.Server, "", "host:port, such as smtp.example.com:587", validHostPort),
+			"SMTP server. Port 465 uses implicit TLS, and all other ports use STARTTLS. Unencrypted connections are allowed only to localhost. Default: no email is sent.",
 		},
-		{"from", restart, Checked(&m.From, "", "an address like linnet@example.com", validMail), "Address of the sender."},
-		{"to", restart, Words(&m.To, "addresses like admin@example.com", validMail), "Who is told."},
-		{"username", restart, AnyText(&m.Username, "", "a text"), "Login at the server. Not given: none is needed."},
-	}, secret("password", &m.Password, "Password of the login.")...)
+		{"from", restart, Checked(&m.From, "", "an email address such as linnet@example.com", validMail), "Sender address."},
+		{"to", restart, Words(&m.To, "email addresses such as admin@example.com", validMail), "Recipient addresses."},
+		{"username", restart, AnyText(&m.Username, "", "a string"), "SMTP user name. Default: no authentication."},
+	}, secret("password", &m.Password, "SMTP password.")...)
 }
 
 // AlarmWebhook says where alarms are posted; without a URL, they are not.
@@ -33,12 +33,13 @@ type AlarmWebhook struct {
 }
 
 func (w *AlarmWebhook) keys() Keys {
-	ks := Keys{{"url", restart, Address(&w.URL, "", "an http or https URL", validHTTP), "Address, such as an incoming webhook of Slack or Mattermost. Not given: nothing is posted."}}
-	ks = append(ks, secret("secret", &w.Secret, "Signs each notice, so that the receiver knows whom it is from.")...)
+	ks := Keys{{"url", restart, Address(&w.URL, "", "an http or https URL", validHTTP), "URL to send notifications to, such as a Slack or Mattermost " +
+		"incoming webhook. Default: no notifications are sent."}}
+	ks = append(ks, secret("secret", &w.Secret, "Secret used to sign each notification, so that the receiver can verify the sender.")...)
 	return append(ks, header(&w.Header)...)
 }
 
-var errMail = errors.New("not a mail address")
+var errMail = errors.New("invalid email address")
 
 func validMail(text string) error {
 	if a, err := mail.ParseAddress(text); err != nil || a.Address != text {
@@ -49,15 +50,15 @@ func validMail(text string) error {
 
 func (v *validation) alarms() {
 	if w := &v.c.AlarmWebhook; w.URL == "" && (w.Secret.Given() || w.Header.Given()) {
-		v.add("alarms.webhook", "nothing is posted without a url: write it")
+		v.add("alarms.webhook", "url is required")
 	}
 	m := &v.c.Mail
 	switch {
 	case m.Server == "" && (m.From != "" || len(m.To) > 0 || m.Username != ""):
-		v.add("alarms.mail", "nothing is sent without a server: write it, like smtp.example.com:587")
+		v.add("alarms.mail", "server is required, for example smtp.example.com:587")
 	case m.Server != "" && m.From == "":
-		v.add("alarms.mail.from", "there is none: write the address of the sender")
+		v.add("alarms.mail.from", "a sender address is required")
 	case m.Server != "" && len(m.To) == 0:
-		v.add("alarms.mail.to", "there is nobody: write who is told")
+		v.add("alarms.mail.to", "at least one recipient is required")
 	}
 }

@@ -46,23 +46,25 @@ func (b *Bridge) keys() Keys {
 	ks := Keys{
 		{
 			"name", reload, Checked(&b.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
-			"What it is called in commands, metrics and the log. What waits is found by it after a restart: a bridge with another name begins with an empty queue.",
+			"Name used in commands, metrics and logs. It also identifies the bridge's queue across restarts, so a renamed bridge starts with an empty queue.",
 		},
 		{
-			"filters", reload, Words(&b.Filters, "topic filters like sensors/#, without $share", validPlainFilter),
-			"Topics whose messages are forwarded. A bridge to an MQTT broker has mqtt.topics.",
+			"filters", reload, Words(&b.Filters, "topic filters such as sensors/#, without $share", validPlainFilter),
+			"Topic filters that select the messages to forward. MQTT bridges use mqtt.topics instead.",
 		},
 		{
 			"events", reload, Words(&b.Events, Either(bridgeEvents), validBridgeEvent),
-			"Events that are forwarded, but not to an MQTT broker: those of clients, and started, by which the broker says that it begins and nobody is connected. Not given: none.",
+			"Events to forward: client events, and started, which indicates that the broker has started and no clients are connected. Not supported by MQTT bridges. Default: none.",
 		},
 		{
 			"hops", reload, or(Number(&b.Hops, 0, 1, 100), &b.Hops, "any").defaulting("any"),
-			"How many bridges a message may take on its way, with this one. 1 leaves out what came by another bridge, so that three and more brokers can each have a bridge to all others.",
+			"Maximum number of bridges that a message can pass through, including this one. With 1, messages received from another bridge are not forwarded, " +
+				"which allows a full mesh of three or more brokers.",
 		},
-		{"window", reload, Number(&b.Window, 10_000, 1, math.MaxUint16), "Messages that the target may have at a time without having acknowledged them. After a crash so many may reach it twice."},
-		{"queue", reload, Group(b.Queue.keys()), "Bounds of what waits for the target while it is slow or away."},
-		{"refused", reload, Group(b.Refused.keys()), "What becomes of messages that the target does not take. See docs/bridges.md."},
+		{"window", reload, Number(&b.Window, 10_000, 1, math.MaxUint16), "Maximum number of messages in flight to the target. After a crash, up to this " +
+			"many messages can be delivered twice."},
+		{"queue", reload, Group(b.Queue.keys()), "Limits on the messages queued while the target is slow or unreachable."},
+		{"refused", reload, Group(b.Refused.keys()), "Dead-letter queue for messages that the target refuses. See docs/bridges.md."},
 	}
 	for _, k := range b.kinds() {
 		ks = append(ks, Key{k.name, reload, Group(k.settings.keys()), k.doc})
@@ -101,13 +103,15 @@ func (ks Keys) files() (files []string) {
 
 func (q *BridgeQueue) keys() Keys {
 	return Keys{
-		{"maximum_messages", reload, Number(&q.MaximumMessages, 1_000_000, 1, math.MaxInt32), "Messages that may wait."},
-		{"maximum_bytes", reload, Size(&q.MaximumBytes, 1<<30, 1<<10, math.MaxInt64), "Their size."},
+		{"maximum_messages", reload, Number(&q.MaximumMessages, 1_000_000, 1, math.MaxInt32), "Maximum number of queued messages."},
+		{"maximum_bytes", reload, Size(&q.MaximumBytes, 1<<30, 1<<10, math.MaxInt64), "Maximum total size of the queued messages."},
 		{
 			"policy", reload, Choice(&q.Policy, "drop_oldest", "drop_newest", "drop_oldest", "reject_publish"),
-			"What happens when the queue is full: the new message is dropped; the oldest is; or the publisher is refused before anybody gets the message.",
+			"Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest message. reject_publish: refuse the message before " +
+				"it is delivered to any subscriber.",
 		},
-		{"qos0_messages", reload, Boolean(&q.QoS0, true), "Whether messages of QoS 0 wait as those of QoS 1 do. Else they are forwarded only while the target takes them."},
+		{"qos0_messages", reload, Boolean(&q.QoS0, true), "Queue QoS 0 messages in the same way as QoS 1 messages. If false, they are forwarded only while " +
+			"the target is accepting messages."},
 	}
 }
 
@@ -123,7 +127,7 @@ func validBridgeEvent(text string) error {
 	return nil
 }
 
-var errBridgeName = errors.New("not the name of a bridge")
+var errBridgeName = errors.New("invalid bridge name")
 
 // ValidBridgeName returns an error unless a bridge or a rule can have the name.
 func ValidBridgeName(text string) error {
@@ -154,9 +158,9 @@ func (v *validation) bridges() {
 // names to where they are.
 func (v *validation) uniqueName(taken map[string]string, path, name, example string) {
 	if before, twice := taken[name]; name == "" {
-		v.add(path+".name", "there is none: write one, like %s", example)
+		v.add(path+".name", "a name is required, for example %s", example)
 	} else if twice {
-		v.add(path+".name", "%s is the name of %s already: give this one another", name, before)
+		v.add(path+".name", "the name %s is already used by %s; choose another name", name, before)
 	} else {
 		taken[name] = path
 	}
@@ -166,21 +170,21 @@ func (v *validation) bridge(path string, b *Bridge) {
 	given := b.given()
 	switch {
 	case len(given) == 0:
-		v.add(path, "it has no target: give it one of %s", Either(BridgeKinds()))
+		v.add(path, "a target is required; set one of %s", Either(BridgeKinds()))
 		return
 	case len(given) > 1:
-		v.add(path+"."+given[1].name, "the bridge has the target %s already: make a bridge for each", given[0].name)
+		v.add(path+"."+given[1].name, "the bridge already has the target %s; create a separate bridge for each target", given[0].name)
 		return
 	}
 	kind := &given[0]
 	switch {
 	case !kind.topics && len(b.Filters)+len(b.Events) == 0 && !v.c.usedByRule(b.Name):
-		v.add(path+".filters", "nothing is forwarded: write topic filters like [sensors/#], or events")
+		v.add(path+".filters", "nothing to forward; set filters, for example [sensors/#], or events")
 	case kind.topics && len(b.Filters) > 0:
-		v.add(path+".filters", "it has no effect with %s: use %s.topics", kind.name, kind.name)
+		v.add(path+".filters", "has no effect with the %s target; use %s.topics", kind.name, kind.name)
 	}
 	if kind.topics && len(b.Events) > 0 {
-		v.add(path+".events", "it has no effect with %s, only with other targets: leave it out", kind.name)
+		v.add(path+".events", "has no effect with the %s target; remove it", kind.name)
 	}
 	kind.settings.validate(v, path+"."+kind.name)
 }
@@ -188,13 +192,13 @@ func (v *validation) bridge(path string, b *Bridge) {
 // bridgeAddresses refuses a bridge that has no address.
 func (v *validation) bridgeAddresses(path string, all []string, example string) {
 	if len(all) == 0 {
-		v.add(path, "there are none: write one like %s", example)
+		v.add(path, "at least one address is required, for example %s", example)
 	}
 }
 
 // bridgePassword refuses a password without a user name.
 func (v *validation) bridgePassword(path, username string, password Secret) {
 	if username == "" && password.Given() {
-		v.add(path+".password", "it has no effect without a username")
+		v.add(path+".password", "has no effect unless username is set")
 	}
 }

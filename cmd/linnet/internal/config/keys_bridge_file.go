@@ -18,25 +18,25 @@ type BridgeFile struct {
 
 func (f *BridgeFile) keys() Keys {
 	return Keys{
-		{"directory", reload, File(&f.Directory, ""), "Directory that the files are in. It is made if it is missing."},
+		{"directory", reload, File(&f.Directory, ""), "Directory for the output files. It is created if missing."},
 		{
-			"name", reload, AnyText(&f.Name, "", "a text like ${topic[1]}"),
-			"What their names begin with; the time follows. Values from messages never name another directory. Not given: the name of the bridge.",
+			"name", reload, AnyText(&f.Name, "", "a string such as ${topic[1]}"),
+			"File name prefix, which is followed by a timestamp. Placeholder values cannot select another directory. Default: the bridge name.",
 		},
 		{
-			"payload", reload, AnyText(&f.Payload, "", `a text like {"temp": ${payload.temp}}`),
-			"What a line has, in JSON. Not given: the JSON of webhooks.",
+			"payload", reload, AnyText(&f.Payload, "", `a string such as {"temp": ${payload.temp}}`),
+			"JSON template for each line. Default: the webhook JSON format.",
 		},
-		{"maximum_size", reload, Size(&f.MaximumSize, 100<<20, 1<<10, math.MaxInt64), "Size at which a new file is begun."},
-		{"maximum_age", reload, Duration(&f.MaximumAge, day, time.Minute, 365*day, 1), "Age at which a new file is begun."},
-		{"maximum_files", reload, Number(&f.MaximumFiles, 30, 1, 1_000_000), "How many files of one name are kept. The oldest are removed."},
-		{"maximum_names", reload, Number(&f.MaximumNames, 1000, 1, 1_000_000), "How many names there may be. Messages with one more are put aside."},
+		{"maximum_size", reload, Size(&f.MaximumSize, 100<<20, 1<<10, math.MaxInt64), "Size at which a new file is started."},
+		{"maximum_age", reload, Duration(&f.MaximumAge, day, time.Minute, 365*day, 1), "Age at which a new file is started."},
+		{"maximum_files", reload, Number(&f.MaximumFiles, 30, 1, 1_000_000), "Maximum number of files to keep per name. The oldest files are deleted."},
+		{"maximum_names", reload, Number(&f.MaximumNames, 1000, 1, 1_000_000), "Maximum number of distinct names. Messages that would exceed the limit are dead-lettered."},
 	}
 }
 
 func (f *BridgeFile) validate(v *validation, path string) {
 	if f.Directory == "" {
-		v.add(path+".directory", "there is none: write one like /var/lib/linnet/history")
+		v.add(path+".directory", "a directory is required, for example /var/lib/linnet/history")
 	}
 }
 

@@ -42,48 +42,53 @@ type BridgeOAuth struct {
 
 func (h *BridgeHTTP) keys() Keys {
 	return slices.Concat(Keys{
-		{"url", reload, Address(&h.URL, "", "an http or https URL without places in its host", validHTTP), "Where requests go. Path and query may have places like ${topic[1]}, see docs/templates.md."},
-		{"url_file", reload, File(&h.SecretURL.file, ""), "File with one line, the value of url, for an address that has a secret in it."},
-		{"method", reload, AnyText(&h.Method, "POST", "POST, PUT, PATCH, DELETE, GET or a place"), "Method of the requests."},
-		{"headers", reload, Words(&h.Headers, `lines in quotes like "X-Device: ${client_id}"`, nil), "Headers of the requests; their values may have places. Secrets belong into header_file."},
-		{"body", reload, AnyText(&h.Body, "", `a text like {"text": ${payload}}`), "What is sent of a message, with places. Not given: the JSON of webhooks."},
+		{"url", reload, Address(&h.URL, "", "an http or https URL without placeholders in the host", validHTTP), "Request URL. The path and query can contain placeholders " +
+			"such as ${topic[1]}. See docs/templates.md."},
+		{"url_file", reload, File(&h.SecretURL.file, ""), "File that contains the value of url on a single line. Use it if the URL includes a secret."},
+		{"method", reload, AnyText(&h.Method, "POST", "POST, PUT, PATCH, DELETE, GET or a placeholder"), "HTTP method."},
+		{"headers", reload, Words(&h.Headers, `quoted strings such as "X-Device: ${client_id}"`, nil), "Request headers. Values can contain placeholders. Put " +
+			"headers that contain secrets in header_file."},
+		{"body", reload, AnyText(&h.Body, "", `a string such as {"text": ${payload}}`), "Template for the request body, with placeholders. Default: the webhook JSON format."},
 		{
 			"format", reload, Choice(&h.Format, "auto", "auto", "json", "json_lines", "line_protocol", "form", "text"),
-			"Format of body, which says how values are escaped. With auto a body that begins with a brace or bracket is json, any other text.",
+			"Format of body, which determines how values are escaped. With auto, a body that starts with a brace or bracket is json, and any other body is text.",
 		},
-		{"batch", reload, AnyText(&h.Batch, "", `a text like {"rows": [${bodies}]}`), "JSON around the bodies of several messages. Not given: a body in JSON has a request of its own."},
-		{"answer", reload, Group(h.Answer.keys()), "What is read of answers that are JSON, for receivers that tell of failures with a status of 200."},
-	}, secret("secret", &h.Secret, "Signs each batch, so that the receiver knows whom it is from."), header(&h.Header), Keys{
-		{"oauth", reload, Group(h.OAuth.keys()), "Login by the client credentials of OAuth 2."},
-		{"tls", reload, Group(h.TLS.keys()), "Certificates, for an https address."},
-		{"batch_size", reload, Number(&h.BatchSize, 100, 1, 10_000), "Messages and events in one request at most."},
-		{"batch_delay", reload, Duration(&h.BatchDelay, 100*time.Millisecond, time.Millisecond, time.Minute, 1), "How long the first of a batch waits for others."},
-		{"timeout", reload, Duration(&h.Timeout, 10*time.Second, 100*time.Millisecond, time.Hour, 1), "How long the receiver has for a request. While it is slow with all messages, that doubles, up to two minutes."},
+		{"batch", reload, AnyText(&h.Batch, "", `a string such as {"rows": [${bodies}]}`), "JSON template that wraps the bodies of several messages in one " +
+			"request. Default: each JSON body is sent in a separate request."},
+		{"answer", reload, Group(h.Answer.keys()), "Fields to read from JSON responses, for services that report failures with status 200."},
+	}, secret("secret", &h.Secret, "Secret used to sign each batch, so that the receiver can verify the sender."), header(&h.Header), Keys{
+		{"oauth", reload, Group(h.OAuth.keys()), "Authentication with the OAuth 2 client credentials flow."},
+		{"tls", reload, Group(h.TLS.keys()), "TLS settings for an https URL."},
+		{"batch_size", reload, Number(&h.BatchSize, 100, 1, 10_000), "Maximum number of messages and events per request."},
+		{"batch_delay", reload, Duration(&h.BatchDelay, 100*time.Millisecond, time.Millisecond, time.Minute, 1), "Maximum time to wait for a batch to fill."},
+		{"timeout", reload, Duration(&h.Timeout, 10*time.Second, 100*time.Millisecond, time.Hour, 1), "Request timeout. If requests time out for all messages, the " +
+			"timeout doubles, up to two minutes."},
 		{
 			"attempts", reload, or(Number(&h.Attempts, 0, 1, 1000), &h.Attempts, "unlimited").defaulting("unlimited"),
-			"How often an event in the JSON of webhooks is sent that causes an error, before it is put aside. With unlimited that happens only if the receiver takes others. While it is away, or its address or the login is wrong, events wait.",
+			"Number of times a failing event in the webhook JSON format is sent before it is dead-lettered. With unlimited, it is dead-lettered only if the " +
+				"service accepts other events. Events stay queued while the service is unreachable or the URL or credentials are wrong.",
 		},
 	})
 }
 
 func (a *BridgeAnswer) keys() Keys {
-	const path = "a path like index.status"
+	const path = "a path such as index.status"
 	return Keys{
-		{"list", reload, AnyText(&a.List, "", path), "Where the answer has a list with a result for each message. Not given: the whole answer is the result."},
-		{"status", reload, AnyText(&a.Status, "", path), "Where a result has its status: one of HTTP, or true or false."},
-		{"reason", reload, AnyText(&a.Reason, "", path), "Where a result says what is wrong."},
-		{"retry_after", reload, AnyText(&a.RetryAfter, "", path), "Where the answer says how many seconds to wait."},
+		{"list", reload, AnyText(&a.List, "", path), "Path of the list that contains one result per message. Default: the entire response is the result."},
+		{"status", reload, AnyText(&a.Status, "", path), "Path of the status within a result: an HTTP status code, or true or false."},
+		{"reason", reload, AnyText(&a.Reason, "", path), "Path of the error message within a result."},
+		{"retry_after", reload, AnyText(&a.RetryAfter, "", path), "Path of the number of seconds to wait before retrying."},
 	}
 }
 
 func (o *BridgeOAuth) keys() Keys {
 	return slices.Concat(Keys{
-		{"token_url", reload, Address(&o.TokenURL, "", "an http or https URL", validHTTP), "Where the provider gives tokens."},
-		{"client_id", reload, AnyText(&o.ClientID, "", "a text"), "What the provider calls the broker."},
-	}, secret("client_secret", &o.ClientSecret, "Its secret."), Keys{
-		{"scopes", reload, Words(&o.Scopes, "", nil), "Scopes to ask for."},
-		{"audience", reload, AnyText(&o.Audience, "", "a text"), "Audience to ask for, if the provider needs one."},
-		{"ca_file", reload, File(&o.CAFile, ""), "File of authorities in PEM that the provider's certificate is verified by. Not given: the system's."},
+		{"token_url", reload, Address(&o.TokenURL, "", "an http or https URL", validHTTP), "Token endpoint of the OAuth provider."},
+		{"client_id", reload, AnyText(&o.ClientID, "", "a string"), "OAuth client ID."},
+	}, secret("client_secret", &o.ClientSecret, "OAuth client secret."), Keys{
+		{"scopes", reload, Words(&o.Scopes, "", nil), "Scopes to request."},
+		{"audience", reload, AnyText(&o.Audience, "", "a string"), "Audience to request, if the provider requires one."},
+		{"ca_file", reload, File(&o.CAFile, ""), "PEM file of CA certificates used to verify the provider. Default: the system's CAs."},
 	})
 }
 
@@ -96,11 +101,11 @@ func (h *BridgeHTTP) HasTLS() bool { return !isDefault(Group(h.TLS.keys())) }
 func (h *BridgeHTTP) validate(v *validation, path string) {
 	switch {
 	case h.URL == "" && !h.SecretURL.Given():
-		v.add(path+".url", "there is none: write an address like https://example.com/mqtt")
+		v.add(path+".url", "url is required, for example https://example.com/mqtt")
 	case h.URL != "" && h.SecretURL.Given():
-		v.add(path+".url_file", "it takes the place of url: set one of them")
+		v.add(path+".url_file", "set either url or url_file, not both")
 	case hasLogin(h.URL):
-		v.add(path+".url", "a password here would be shown with the configuration: write a line Authorization: Basic ... into a file and name it in header_file")
+		v.add(path+".url", "a password in the URL would be visible when the configuration is displayed; put the line Authorization: Basic ... in a file and set header_file")
 	}
 }
 

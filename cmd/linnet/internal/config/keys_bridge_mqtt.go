@@ -48,49 +48,57 @@ type BridgeTopic struct {
 func (m *BridgeMQTT) keys() Keys {
 	ks := Keys{
 		{
-			"addresses", reload, Words(&m.Addresses, "addresses like mqtt://host:1883", nil),
-			"Where the broker is: mqtt://host:1883, mqtts://host:8883, ws://host/mqtt, wss://host/mqtt, quic://host:14567 or unix:///path. Of several the first that answers is used, and left again when one before it does.",
+			"addresses", reload, Words(&m.Addresses, "URLs such as mqtt://host:1883", nil),
+			"URLs of the remote broker: mqtt://host:1883, mqtts://host:8883, ws://host/mqtt, wss://host/mqtt, quic://host:14567 or unix:///path. The bridge " +
+				"uses the first reachable address and fails back when an earlier one becomes reachable again.",
 		},
-		{"round_robin", reload, Boolean(&m.RoundRobin, false), "Whether all addresses are equal: a connection stays where it is, and the next begins with the address behind it."},
+		{"round_robin", reload, Boolean(&m.RoundRobin, false), "Treat all addresses as equal. The bridge does not fail back, and each reconnect starts with " +
+			"the next address in the list."},
 		{
 			"topics", reload, ListOf("topic", &m.Topics, (*BridgeTopic).keys, func() []BridgeTopic { return nil }),
-			"What is shared. The first that matches a message counts.",
+			"Topics to bridge. The first entry that matches a message applies.",
 		},
-		{"client_id", reload, AnyText(&m.ClientID, "", "a text"), "Client identifier there, which no other client of that broker may have. Not given: the name of this machine, a dot and the name of the bridge."},
-		{"username", reload, AnyText(&m.Username, "", "a text"), "User name there."},
+		{"client_id", reload, AnyText(&m.ClientID, "", "a string"), "Client ID on the remote broker, where it must be unique. Default: the host name, a dot and the bridge name."},
+		{"username", reload, AnyText(&m.Username, "", "a string"), "User name on the remote broker."},
 	}
-	ks = append(ks, secret("password", &m.Password, "Its password.")...)
+	ks = append(ks, secret("password", &m.Password, "Password for username.")...)
 	ks = append(ks, Keys{
-		{"tls", reload, Group(m.TLS.keys()), "Certificates for mqtts, wss and quic."},
-		{"local_address", reload, Checked(&m.LocalAddress, "", "an IP address", validIP), "Address of this machine to connect from. Not given: the system's choice."},
-		{"version", reload, Choice(&m.Version, "auto", "auto", "5.0", "3.1.1", "3.1"), "Version of MQTT. auto: 5.0, or 3.1.1 with a broker that refuses it."},
+		{"tls", reload, Group(m.TLS.keys()), "TLS settings for mqtts, wss and quic."},
+		{"local_address", reload, Checked(&m.LocalAddress, "", "an IP address", validIP), "Local IP address to connect from. Default: chosen by the operating system."},
+		{"version", reload, Choice(&m.Version, "auto", "auto", "5.0", "3.1.1", "3.1"), "MQTT version. auto tries 5.0 and falls back to 3.1.1 if the remote broker refuses it."},
 		{
 			"announce", reload, Boolean(&m.Private, true),
-			"Whether MQTT 3 tells that a bridge connects, by which many brokers send nothing back to it and leave retained messages retained. If that is refused, the bridge connects without.",
+			"With MQTT 3.x, identify the connection as a bridge (Mosquitto's try_private). Many brokers then do not echo messages back and preserve the retain " +
+				"flag. If the remote broker refuses, the bridge connects as an ordinary client.",
 		},
-		{"clean_start", reload, Boolean(&m.CleanStart, false), "Whether the other broker forgets the subscriptions when the connection ends, and so all messages until the next one."},
+		{"clean_start", reload, Boolean(&m.CleanStart, false), "Use a clean session. The remote broker then discards the subscriptions on disconnect, so " +
+			"messages published while the bridge is disconnected are not received."},
 		{
 			"session_expiry", reload, or(Duration(&m.SessionExpiry, 0, time.Second, math.MaxUint32*time.Second, time.Second), &m.SessionExpiry, "never").defaulting("never"),
-			"How long a broker of MQTT 5.0 keeps them for a bridge that is away.",
+			"How long a remote MQTT 5.0 broker keeps the session of a disconnected bridge.",
 		},
-		{"keep_alive", reload, Duration(&m.KeepAlive, time.Minute, 5*time.Second, 65535*time.Second, time.Second), "How long the connection may be silent before it is given up."},
-		{"timeout", reload, Duration(&m.Timeout, 30*time.Second, time.Millisecond, time.Hour, 1), "How long an attempt to connect may take."},
-		{"retry_minimum", reload, Duration(&m.RetryMinimum, time.Second, time.Millisecond, time.Hour, 1), "Shortest pause between attempts to connect. The pauses grow and are random, so that many bridges do not come back at once."},
-		{"retry_maximum", reload, Duration(&m.RetryMaximum, 30*time.Second, time.Millisecond, 2*time.Hour, 1), "Longest pause. If it is the shortest too, all are so long."},
+		{"keep_alive", reload, Duration(&m.KeepAlive, time.Minute, 5*time.Second, 65535*time.Second, time.Second), "Keep Alive interval, used to detect a dead connection."},
+		{"timeout", reload, Duration(&m.Timeout, 30*time.Second, time.Millisecond, time.Hour, 1), "Timeout for each connection attempt."},
+		{"retry_minimum", reload, Duration(&m.RetryMinimum, time.Second, time.Millisecond, time.Hour, 1), "Minimum delay between connection attempts. The delay " +
+			"increases with random jitter, so that many bridges do not reconnect at the same time."},
+		{"retry_maximum", reload, Duration(&m.RetryMaximum, 30*time.Second, time.Millisecond, 2*time.Hour, 1), "Maximum delay between connection attempts. If it equals " +
+			"retry_minimum, the delay is constant."},
 		{
 			"start", reload, Choice(&m.Start, "automatic", "automatic", "lazy", "once"),
-			"automatic: the connection is made again whenever it ends. lazy: it lasts only while there is something to send. once: it stays away when it has ended.",
+			"When to connect. automatic: reconnect whenever the connection is lost. lazy: connect only while there are messages to send. once: do not reconnect.",
 		},
-		{"idle_timeout", reload, Duration(&m.IdleTimeout, time.Minute, time.Second, day, 1), "With lazy: how long the connection lasts when there is nothing to send."},
-		{"receive_maximum", reload, Number(&m.ReceiveMaximum, math.MaxUint16, 1, math.MaxUint16), "Messages that a broker of MQTT 5.0 may send before the first of them is stored here. Those that the bridge sends are bounded by window."},
+		{"idle_timeout", reload, Duration(&m.IdleTimeout, time.Minute, time.Second, day, 1), "With start: lazy, how long an idle connection stays open."},
+		{"receive_maximum", reload, Number(&m.ReceiveMaximum, math.MaxUint16, 1, math.MaxUint16), "Maximum number of messages that a remote MQTT 5.0 broker " +
+			"can send before the first is stored locally. Outgoing messages are limited by window."},
 		{
 			"maximum_packet_size", reload, or(Size(&m.MaximumPacket, 0, 20, MaxPacketSize), &m.MaximumPacket, "off").defaulting("off"),
-			"Largest packet to send, for a broker of MQTT 3; those of 5.0 say it themselves. What is larger is dropped, counted and logged.",
+			"Maximum size of a packet sent to an MQTT 3.x broker; MQTT 5.0 brokers advertise their own limit. Larger messages are dropped, counted and logged.",
 		},
-		{"retain", reload, Boolean(&m.Retain, true), "Whether retained messages are retained there, too."},
-		{"unsubscribe", reload, Boolean(&m.Unsubscribe, true), "Whether the bridge ends subscriptions there, as an earlier configuration may have left them, to topics that only go out now."},
-		{"state", reload, Choice(&m.State, "both", "both", "here", "off"), "Where a retained message says whether the bridge is connected, 1 or 0: in both brokers, only in this one, or nowhere."},
-		{"state_topic", reload, AnyText(&m.StateTopic, "", "a topic"), "Its topic. Not given: $SYS/broker/connection/CLIENT_ID/state."},
+		{"retain", reload, Boolean(&m.Retain, true), "Preserve the retain flag on messages sent to the remote broker."},
+		{"unsubscribe", reload, Boolean(&m.Unsubscribe, true), "Unsubscribe on the remote broker from outgoing-only topics, to remove subscriptions left by an earlier configuration."},
+		{"state", reload, Choice(&m.State, "both", "both", "here", "off"), "Where to publish the connection state (1 or 0) as a retained message. both: on " +
+			"both brokers. here: on the local broker only. off: do not publish it."},
+		{"state_topic", reload, AnyText(&m.StateTopic, "", "a topic"), "Topic for the connection state. Default: $SYS/broker/connection/CLIENT_ID/state."},
 	}...)
 	return ks
 }
@@ -98,13 +106,15 @@ func (m *BridgeMQTT) keys() Keys {
 func (t *BridgeTopic) keys() Keys {
 	return Keys{
 		{
-			"filter", reload, AnyText(&t.Filter, "", "a topic filter like sensors/#"),
-			"Topic filter behind the prefixes. Not given: the prefixes are two whole topics, of which the one here is the other there. With direction in, $share/GROUP/ before it joins a shared subscription there.",
+			"filter", reload, AnyText(&t.Filter, "", "a topic filter such as sensors/#"),
+			"Topic filter, appended to the prefixes. If it is omitted, local_prefix and remote_prefix are complete topics that map to each other. With " +
+				"direction in, a leading $share/GROUP/ joins a shared subscription on the remote broker.",
 		},
-		{"direction", reload, Choice(&t.Direction, "out", "out", "in", "both"), "out: from this broker to the other. in: from there to here."},
-		{"qos", reload, Number(&t.QoS, 1, 0, 2), "Highest QoS with which messages go on. With 0, what is on the wire is lost when the connection is."},
-		{"local_prefix", reload, AnyText(&t.Local, "", "a text like site1/"), "What topics begin with here, before what the filter matches."},
-		{"remote_prefix", reload, AnyText(&t.Remote, "", "a text like site1/"), "What they begin with there."},
+		{"direction", reload, Choice(&t.Direction, "out", "out", "in", "both"), "Direction of the messages. out: from the local to the remote broker. in: " +
+			"from the remote to the local broker. both: in both directions."},
+		{"qos", reload, Number(&t.QoS, 1, 0, 2), "Maximum QoS of forwarded messages. With 0, messages in transit are lost if the connection drops."},
+		{"local_prefix", reload, AnyText(&t.Local, "", "a string such as site1/"), "Topic prefix on the local broker, placed before the filter."},
+		{"remote_prefix", reload, AnyText(&t.Remote, "", "a string such as site1/"), "Topic prefix on the remote broker, placed before the filter."},
 	}
 }
 
@@ -117,17 +127,17 @@ func (m *BridgeMQTT) validate(v *validation, path string) {
 	v.bridgeAddresses(path+".addresses", m.Addresses, "mqtt://host:1883")
 	for i, address := range m.Addresses {
 		if hasLogin(address) {
-			v.add(Element(path+".addresses", i), "a password here would be shown with the configuration: write the login in username and password_file")
+			v.add(Element(path+".addresses", i), "a password in the URL would be visible when the configuration is displayed; use username and password_file")
 		}
 	}
 	if len(m.Topics) == 0 {
-		v.add(path+".topics", "nothing is shared: write topics like [{filter: sensors/#}]")
+		v.add(path+".topics", "at least one topic is required, for example [{filter: sensors/#}]")
 	}
 	if m.RetryMaximum < m.RetryMinimum {
-		v.add(path+".retry_maximum", "it is less than retry_minimum: make it at least as long")
+		v.add(path+".retry_maximum", "must not be less than retry_minimum")
 	}
 	if (m.TLS.CertFile == "") != (m.TLS.KeyFile == "") {
-		v.add(path+".tls", "a certificate needs both cert_file and key_file: name them")
+		v.add(path+".tls", "cert_file and key_file must be set together")
 	}
 }
 

@@ -10,13 +10,13 @@ type BridgePayload struct {
 func (p *BridgePayload) keys(what, formats string, words ...string) Keys {
 	return Keys{
 		{"format", reload, Choice(&p.Format, "raw", words...), what + ": " + formats},
-		{"payload", reload, AnyText(&p.Payload, "", `a text like {"temp": ${payload.temp}}`), what + " with places, in the place of a format."},
+		{"payload", reload, AnyText(&p.Payload, "", `a string such as {"temp": ${payload.temp}}`), what + " as a template with placeholders. Use it instead of format."},
 	}
 }
 
 func (p *BridgePayload) validate(v *validation, path string) {
 	if p.Payload != "" && p.Format != "raw" {
-		v.add(path+".payload", "it takes the place of format: set one of them")
+		v.add(path+".payload", "set either payload or format, not both")
 	}
 }
 

@@ -22,22 +22,23 @@ type BridgeRabbitMQ struct {
 
 func (r *BridgeRabbitMQ) keys() Keys {
 	return slices.Concat(Keys{
-		{"addresses", reload, Words(&r.Addresses, "addresses like rabbit1:5672", validHostPort), "Nodes of RabbitMQ, of which the first that answers is used."},
-		{"virtual_host", reload, AnyText(&r.VirtualHost, "/", "a text like /"), "Virtual host in RabbitMQ."},
-		{"exchange", reload, AnyText(&r.Exchange, "amq.topic", "a name like amq.topic"), "Exchange that gets the messages. It must exist. An empty text is the default exchange, where the routing key is the name of a queue."},
+		{"addresses", reload, Words(&r.Addresses, "addresses such as rabbit1:5672", validHostPort), "RabbitMQ nodes. The first reachable node is used."},
+		{"virtual_host", reload, AnyText(&r.VirtualHost, "/", "a string such as /"), "RabbitMQ virtual host."},
+		{"exchange", reload, AnyText(&r.Exchange, "amq.topic", "a name such as amq.topic"), "Exchange to publish to. It must already exist. An empty string " +
+			"selects the default exchange, where the routing key is the name of a queue."},
 		{
-			"routing_key", reload, AnyText(&r.RoutingKey, "${topic}", "a text like ${topic}"),
-			"Routing key. It may have places like ${topic[0]}, see docs/bridge-rabbitmq.md; in ${topic} a slash becomes a dot.",
+			"routing_key", reload, AnyText(&r.RoutingKey, "${topic}", "a string such as ${topic}"),
+			"Routing key. It can contain placeholders such as ${topic[0]}; slashes in ${topic} are replaced with dots. See docs/bridge-rabbitmq.md.",
 		},
 		{
 			"mandatory", reload, Boolean(&r.Mandatory, true),
-			"Whether a message that no queue takes counts as refused, and is logged. Else it counts as forwarded.",
+			"Treat a message that is not routed to any queue as refused, and log it. If false, it is counted as forwarded.",
 		},
 	}, r.BridgePayload.keys(
-		"Body of the messages", "the payload as it was published, with the rest in headers; or the JSON of webhooks.", "raw", "json",
+		"Message body", "raw is the payload as published, with metadata in headers; json is the webhook JSON format.", "raw", "json",
 	), Keys{
-		{"username", reload, AnyText(&r.Username, "", "a text"), "User name in RabbitMQ. Not given: the certificate in tls logs in."},
-	}, secret("password", &r.Password, "Its password."), r.BridgeEncryption.keys())
+		{"username", reload, AnyText(&r.Username, "", "a string"), "RabbitMQ user name. Default: authenticate with the client certificate in tls."},
+	}, secret("password", &r.Password, "Password for username."), r.BridgeEncryption.keys())
 }
 
 func (r *BridgeRabbitMQ) validate(v *validation, path string) {
@@ -46,7 +47,7 @@ func (r *BridgeRabbitMQ) validate(v *validation, path string) {
 	r.BridgeEncryption.validate(v, path)
 	v.bridgePassword(path, r.Username, r.Password)
 	if r.Username == "" && r.TLS.CertFile == "" {
-		v.add(path+".username", "there is none, and RabbitMQ asks for a login: write it, and password_file")
+		v.add(path+".username", "RabbitMQ requires authentication; set username and password_file")
 	}
 }
 

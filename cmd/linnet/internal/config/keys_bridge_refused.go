@@ -20,20 +20,21 @@ func (r *BridgeRefused) keys() Keys {
 	return Keys{
 		{
 			"tries", reload, Number(&r.Tries, 10, 2, 100),
-			"How often a message is sent that fails for no known reason. It is put aside then only if the target takes another one meanwhile.",
+			"Number of times a message that fails for an unknown reason is sent. It is then dead-lettered, but only if the target has accepted another message in the meantime.",
 		},
-		{"maximum_messages", reload, Number(&r.MaximumMessages, 10_000, 0, 1_000_000), "Refused messages that are kept. Beyond that the oldest are discarded, except suspects, and unless the target refuses every message: then the bridge waits."},
-		{"maximum_bytes", reload, Size(&r.MaximumBytes, 64<<20, 1<<10, math.MaxInt64), "Their size."},
+		{"maximum_messages", reload, Number(&r.MaximumMessages, 10_000, 0, 1_000_000), "Maximum number of messages in the dead-letter queue. Above the " +
+			"limit, the oldest are discarded, except for suspected poison messages. If the target refuses every message, the bridge pauses instead of discarding."},
+		{"maximum_bytes", reload, Size(&r.MaximumBytes, 64<<20, 1<<10, math.MaxInt64), "Maximum total size of the queued messages."},
 		{
-			"topic", reload, Checked(&r.Topic, "", "a topic like refused/warehouse, without wildcards, that does not begin with $", refusedTopic),
-			"Where each refused message is published, too, as JSON with the reason. Another bridge can take it from there to a file or any other target.",
+			"topic", reload, Checked(&r.Topic, "", "a topic such as refused/warehouse, without wildcards or a leading $", refusedTopic),
+			"Topic to which each dead-lettered message is also published, as JSON that includes the reason. Another bridge can forward this topic to a file or any other target.",
 		},
 	}
 }
 
 func refusedTopic(text string) error {
 	if strings.HasPrefix(text, "$") {
-		return errors.New("such topics are the broker's own")
+		return errors.New("topics that start with $ are reserved for the broker")
 	}
 	return topics.ValidName(text)
 }

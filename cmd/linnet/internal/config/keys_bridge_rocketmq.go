@@ -20,23 +20,25 @@ type BridgeRocketMQ struct {
 
 func (r *BridgeRocketMQ) keys() Keys {
 	return slices.Concat(Keys{
-		{"endpoints", reload, Words(&r.Endpoints, "addresses like rocketmq1:8081", validHostPort), "Proxies of RocketMQ 5, of which the first that answers is used."},
-		{"namespace", reload, AnyText(&r.Namespace, "", "a text"), "Namespace of the topics, where RocketMQ has several."},
+		{"endpoints", reload, Words(&r.Endpoints, "addresses such as rocketmq1:8081", validHostPort), "RocketMQ 5 proxies. The first reachable proxy is used."},
+		{"namespace", reload, AnyText(&r.Namespace, "", "a string"), "RocketMQ namespace of the topics, if namespaces are in use."},
 		{
-			"topic", reload, AnyText(&r.Topic, "mqtt", "a name like mqtt"),
-			"Topic in RocketMQ, of type FIFO or NORMAL. It must exist. It may have places like ${topic[0]}, see docs/bridge-rocketmq.md; a slash becomes a hyphen.",
+			"topic", reload, AnyText(&r.Topic, "mqtt", "a name such as mqtt"),
+			"RocketMQ topic, of type FIFO or NORMAL. It must already exist. It can contain placeholders such as ${topic[0]}; slashes are replaced with " +
+				"hyphens. See docs/bridge-rocketmq.md.",
 		},
 		{
-			"message_group", reload, AnyText(&r.MessageGroup, "${client_id}", "a text like ${client_id}"),
-			"Messages of one group stay in their order. It may have places.",
+			"message_group", reload, AnyText(&r.MessageGroup, "${client_id}", "a string such as ${client_id}"),
+			"Message group. Messages in the same group stay in order. It can contain placeholders.",
 		},
-		{"tag", reload, AnyText(&r.Tag, "", "a text like ${topic[0]}"), "Tag, by which consumers choose. It may have places."},
-		{"keys", reload, AnyText(&r.Keys, "", "a text like ${client_id}"), "Keys, by which RocketMQ's tools find messages, with spaces between them. It may have places."},
+		{"tag", reload, AnyText(&r.Tag, "", "a string such as ${topic[0]}"), "Message tag, which consumers can filter on. It can contain placeholders."},
+		{"keys", reload, AnyText(&r.Keys, "", "a string such as ${client_id}"), "Space-separated message keys, which RocketMQ's tools use to look up " +
+			"messages. They can contain placeholders."},
 	}, r.BridgePayload.keys(
-		"Body of the messages", "the payload as it was published, with the rest in properties; or the JSON of webhooks.", "raw", "json",
+		"Message body", "raw is the payload as published, with metadata in properties; json is the webhook JSON format.", "raw", "json",
 	), Keys{
-		{"access_key", reload, AnyText(&r.AccessKey, "", "a text"), "User in RocketMQ. Not given: no login."},
-	}, secret("secret_key", &r.SecretKey, "Its password."), r.BridgeEncryption.keys())
+		{"access_key", reload, AnyText(&r.AccessKey, "", "a string"), "RocketMQ access key (user name). Default: no authentication."},
+	}, secret("secret_key", &r.SecretKey, "Password for username."), r.BridgeEncryption.keys())
 }
 
 func (r *BridgeRocketMQ) validate(v *validation, path string) {
@@ -44,7 +46,7 @@ func (r *BridgeRocketMQ) validate(v *validation, path string) {
 	r.BridgePayload.validate(v, path)
 	r.BridgeEncryption.validate(v, path)
 	if (r.AccessKey != "") != r.SecretKey.Given() {
-		v.add(path+".access_key", "a login needs both: write access_key, and secret_key_file")
+		v.add(path+".access_key", "access_key and secret_key (or secret_key_file) must be set together")
 	}
 }
 

@@ -12,22 +12,22 @@ type BridgeSQL struct {
 
 func (s *BridgeSQL) keys() Keys {
 	return append(
-		secret("url", &s.URL, "Where it is, like postgres://user:password@host/database or, also for MariaDB, mysql://user:password@host/database."),
+		secret("url", &s.URL, "Database URL, such as postgres://user:password@host/database or mysql://user:password@host/database (also for MariaDB)."),
 		Key{
-			"statement", reload, AnyText(&s.Statement, "", "a statement like INSERT INTO readings (at, topic, value) VALUES (${at}, ${topic}, ${payload})"),
-			"What is run for each message. Names in ${} become parameters, see docs/bridge-sql.md.",
+			"statement", reload, AnyText(&s.Statement, "", "a statement such as INSERT INTO readings (at, topic, value) VALUES (${at}, ${topic}, ${payload})"),
+			"SQL statement to execute for each message. Placeholders in ${} are passed as bound parameters. See docs/bridge-sql.md.",
 		},
-		Key{"batch_size", reload, Number(&s.BatchSize, 1000, 1, 65_535), "Rows in one transaction at most."},
-		Key{"timeout", reload, Duration(&s.Timeout, time.Minute, time.Second, time.Hour, 1), "How long a transaction may take before it is tried again."},
+		Key{"batch_size", reload, Number(&s.BatchSize, 1000, 1, 65_535), "Maximum number of rows per transaction."},
+		Key{"timeout", reload, Duration(&s.Timeout, time.Minute, time.Second, time.Hour, 1), "Transaction timeout, after which the transaction is retried."},
 	)
 }
 
 func (s *BridgeSQL) validate(v *validation, path string) {
 	if !s.URL.Given() {
-		v.add(path+".url", "there is none: write one like postgres://user:password@host/database, or a file with it in url_file")
+		v.add(path+".url", "url or url_file is required, for example postgres://user:password@host/database")
 	}
 	if s.Statement == "" {
-		v.add(path+".statement", "there is none: write one like INSERT INTO readings (at, topic, value) VALUES (${at}, ${topic}, ${payload})")
+		v.add(path+".statement", "a statement is required, for example INSERT INTO readings (at, topic, value) VALUES (${at}, ${topic}, ${payload})")
 	}
 }
 

@@ -10,15 +10,16 @@ type BridgeTLS struct {
 
 func (t *BridgeTLS) keys() Keys {
 	return Keys{
-		{"ca_file", reload, File(&t.CAFile, ""), "File of authorities in PEM that the other broker's certificate is verified by, or a directory made by openssl rehash. Not given: the system's."},
-		{"cert_file", reload, File(&t.CertFile, ""), "Certificate that the bridge shows, with its chain."},
-		{"key_file", reload, File(&t.KeyFile, ""), "Its private key."},
+		{"ca_file", reload, File(&t.CAFile, ""), "CA certificates used to verify the server: a PEM file, or a directory prepared with openssl rehash. Default: the system's CAs."},
+		{"cert_file", reload, File(&t.CertFile, ""), "Client certificate for mTLS, including its chain."},
+		{"key_file", reload, File(&t.KeyFile, ""), "Private key for the client certificate."},
 		{
 			"verify", reload, Choice(&t.Verify, "host", "host", "authority", "none"),
-			"What the other broker's certificate must be: for the host in the address; for any host; or anything, by which whoever sits between the brokers can read and change all.",
+			"How the server certificate is verified. host: verify the CA and the host name. authority: verify the CA only. none: do not verify, which allows a " +
+				"man-in-the-middle to read and modify all traffic.",
 		},
-		{"alpn", reload, AnyText(&t.ALPN, "", "a text"), "Protocol to ask for in the handshake (ALPN), for brokers that have several at one port."},
-		{"minimum_version", reload, Choice(&t.MinimumVersion, "1.2", "1.2", "1.3"), "The oldest version of TLS that is accepted."},
+		{"alpn", reload, AnyText(&t.ALPN, "", "a string"), "ALPN protocol name to request, for servers that offer several protocols on one port."},
+		{"minimum_version", reload, Choice(&t.MinimumVersion, "1.2", "1.2", "1.3"), "Minimum TLS version."},
 	}
 }
 
@@ -30,13 +31,13 @@ type BridgeEncryption struct {
 
 func (e *BridgeEncryption) keys() Keys {
 	return Keys{
-		{"encrypted", reload, Boolean(&e.Encrypted, false), "Whether connections are made with TLS."},
-		{"tls", reload, Group(e.TLS.keys()), "Certificates, if the connections are encrypted."},
+		{"encrypted", reload, Boolean(&e.Encrypted, false), "Connect with TLS."},
+		{"tls", reload, Group(e.TLS.keys()), "TLS settings, used if encrypted is true."},
 	}
 }
 
 func (e *BridgeEncryption) validate(v *validation, path string) {
 	if !e.Encrypted && !isDefault(Group(e.TLS.keys())) {
-		v.add(path+".tls", "it has no effect without encrypted: true")
+		v.add(path+".tls", "has no effect unless encrypted is true")
 	}
 }

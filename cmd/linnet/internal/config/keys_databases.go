@@ -89,19 +89,22 @@ type Tokens struct {
 func (t *Tokens) Given() bool { return t.Secret.Given() || t.PublicKeyFile != "" || t.JWKS != "" }
 
 func (t *Tokens) keys() Keys {
-	ks := secret("secret", &t.Secret, "Secret that tokens are signed with by HMAC.")
+	ks := secret("secret", &t.Secret, "Shared secret for verifying HMAC-signed tokens.")
 	return append(ks, Keys{
-		{"public_key_file", restart, File(&t.PublicKeyFile, ""), "In place of a secret: file with a public key or certificate in PEM."},
-		{"jwks_url", restart, Address(&t.JWKS, "", "an address", nil), "In place of both: address of a JSON Web Key Set."},
-		{"refresh", restart, Duration(&t.Refresh, time.Hour, time.Second, 365*day, 1), "How often the key set is read again. It is also when a token names a new key."},
-		{"algorithms", restart, Words(&t.Algorithms, "algorithms like ES256", nil), "Algorithms that are allowed. Not given: HS256 with a secret, else RS256 and ES256."},
-		{"token_in", restart, Choice(&t.In, "password", "password", "username"), "Where clients put the token."},
-		{"issuer", restart, AnyText(&t.Issuer, "", "a text"), "What the claim iss must be."},
-		{"audience", restart, AnyText(&t.Audience, "", "a text"), "What must be in the claim aud."},
-		{"claims", restart, Words(&t.Claims, "claims like client_id=%c", pairLike("client_id=%c")), "Values that further claims must have; %c is the client identifier, %u the user name that the client gives."},
-		{"user_claim", restart, AnyText(&t.User, "sub", "a text, or none"), "Claim that becomes the user name, whatever name the client gives. With none it may give any."},
-		{"rights_claim", restart, AnyText(&t.Rights, "acl", "a text, or none"), "Claim that says what the client may do. None leaves it to acl_file and the others."},
-		{"lenient_times", restart, Boolean(&t.LenientTimes, false), "Accept a number in quotes for the claims exp and nbf, and ignore iat, as EMQX does."},
+		{"public_key_file", restart, File(&t.PublicKeyFile, ""), "PEM file with a public key or certificate for verifying tokens. Use it instead of secret."},
+		{"jwks_url", restart, Address(&t.JWKS, "", "a URL", nil), "URL of a JSON Web Key Set (JWKS). Use it instead of secret or public_key_file."},
+		{"refresh", restart, Duration(&t.Refresh, time.Hour, time.Second, 365*day, 1), "Interval at which the key set is reloaded. It is also reloaded when " +
+			"a token refers to an unknown key."},
+		{"algorithms", restart, Words(&t.Algorithms, "algorithms such as ES256", nil), "Allowed signing algorithms. Default: HS256 with a secret, otherwise RS256 and ES256."},
+		{"token_in", restart, Choice(&t.In, "password", "password", "username"), "CONNECT field that contains the token."},
+		{"issuer", restart, AnyText(&t.Issuer, "", "a string"), "Required value of the iss claim."},
+		{"audience", restart, AnyText(&t.Audience, "", "a string"), "Value that the aud claim must contain."},
+		{"claims", restart, Words(&t.Claims, "claims such as client_id=%c", pairLike("client_id=%c")), "Required values of other claims. %c stands for the client " +
+			"ID and %u for the user name that the client sends."},
+		{"user_claim", restart, AnyText(&t.User, "sub", "a string, or none"), "Claim that is used as the user name, regardless of the name that the client " +
+			"sends. With none, the client can send any name."},
+		{"rights_claim", restart, AnyText(&t.Rights, "acl", "a string, or none"), "Claim that contains the client's permissions. With none, acl_file and the other backends decide."},
+		{"lenient_times", restart, Boolean(&t.LenientTimes, false), "Accept quoted numbers in the exp and nbf claims, and ignore iat, as EMQX does."},
 	}...)
 }
 
@@ -109,7 +112,7 @@ func (t *Tokens) keys() Keys {
 func pairLike(example string) func(text string) error {
 	return func(text string) error {
 		if name, value, ok := strings.Cut(text, "="); !ok || name == "" || value == "" {
-			return errors.New("write it like " + example)
+			return errors.New("use the form " + example)
 		}
 		return nil
 	}
@@ -133,23 +136,23 @@ type database struct {
 func (a *Access) databases() []database {
 	return []database{
 		{
-			Key{"postgresql", restart, Group(a.PostgreSQL.keys("like postgres://user:password@host/database?sslmode=verify-full", "mqtt_user", "mqtt_acl")), "Users and rights in PostgreSQL. See docs/databases.md."},
+			Key{"postgresql", restart, Group(a.PostgreSQL.keys("such as postgres://user:password@host/database?sslmode=verify-full", "mqtt_user", "mqtt_acl")), "Authentication and authorization with PostgreSQL. See docs/databases.md."},
 			a.PostgreSQL.URL.Given(), "url",
 		},
 		{
-			Key{"mysql", restart, Group(a.MySQL.keys("like mysql://user:password@host/database?tls=true", "auth", "acl")), "Users and rights in MySQL or MariaDB. See docs/databases.md."},
+			Key{"mysql", restart, Group(a.MySQL.keys("such as mysql://user:password@host/database?tls=true", "auth", "acl")), "Authentication and authorization with MySQL or MariaDB. See docs/databases.md."},
 			a.MySQL.URL.Given(), "url",
 		},
 		{
-			Key{"redis", restart, Group(a.Redis.keys()), "Users and rights in Redis. See docs/databases.md."},
+			Key{"redis", restart, Group(a.Redis.keys()), "Authentication and authorization with Redis. See docs/databases.md."},
 			a.Redis.URL.Given(), "url",
 		},
 		{
-			Key{"http", restart, Group(a.HTTP.keys()), "Users and rights from an HTTP service. See docs/databases.md."},
+			Key{"http", restart, Group(a.HTTP.keys()), "Authentication and authorization with an HTTP service. See docs/databases.md."},
 			a.HTTP.URL.Given(), "url",
 		},
 		{
-			Key{"jwt", restart, Group(a.JWT.keys()), "Clients that come with a JSON Web Token. See docs/databases.md."},
+			Key{"jwt", restart, Group(a.JWT.keys()), "Authentication with JSON Web Tokens (JWT). See docs/databases.md."},
 			a.JWT.Given(), "secret, public_key_file or jwks_url",
 		},
 	}
@@ -176,52 +179,62 @@ func (a *Access) databaseKeys() Keys {
 }
 
 func (s *SQLUsers) keys(url, users, rights string) Keys {
-	return append(append(secret("url", &s.URL, "Where it is, "+url+"."), Keys{
+	return append(append(secret("url", &s.URL, "Database URL, "+url+"."), Keys{
 		{
 			"users_query", restart, AnyText(&s.Users, "SELECT username, password, allow FROM "+users+" WHERE username = ${username}", "a query"),
-			"Query for a user, with ${username}, ${clientid}, ${cert_common_name} and others of docs/databases.md. Its columns are password, and maybe salt, allow and is_superuser.",
+			"Query that looks up a user. It returns the column password, and optionally salt, allow and is_superuser. It can contain ${username}, ${clientid}, " +
+				"${cert_common_name} and the other placeholders listed in docs/databases.md.",
 		},
 		{
 			"rights_query", restart, AnyText(&s.Rights, "SELECT topic, access FROM "+rights+" WHERE username = ${username}", "a query, or none"),
-			"Query for what the user may do, with columns topic and access, or permission, action and topic, or topic alone. None leaves it to acl_file and ledger_file.",
+			"Query that returns the user's permissions. The columns are topic and access; or permission, action and topic; or only topic. With none, acl_file and ledger_file decide.",
 		},
 		{
 			"changes_query", restart, AnyText(&s.Changes, "", "a query"),
-			"Query whose result changes whenever a user or a right does. While it stays the same, the users of connected clients are read again only once an hour, not at every refresh.",
+			"Query whose result changes whenever a user or permission changes. While the result stays the same, the users of connected clients are reloaded " +
+				"only once an hour instead of at every refresh.",
 		},
-		{"connections", restart, Number(&s.Connections, 8, 1, 1000), "How many connections there may be."},
+		{"connections", restart, Number(&s.Connections, 8, 1, 1000), "Maximum number of database connections."},
 	}...), s.passwordKeys()...)
 }
 
 func (r *RedisUsers) keys() Keys {
-	return append(append(secret("url", &r.URL, "Where it is, like redis://user:password@host:6379/0, rediss:// or unix://. For Redis Cluster and Sentinel see docs/databases.md."), Keys{
-		{"layout", restart, Choice(&r.Layout, "comqtt", "comqtt", "emqx", "go-auth"), "Whose keys it has: those of comqtt, EMQX or mosquitto-go-auth."},
-		{"users_key", restart, AnyText(&r.Users, comqttUsers, "a text"), "Hash with a field for each user: JSON with password and allow. With layout: emqx, what the names of the users' hashes begin with, by default mqtt_user."},
-		{"rights_key", restart, AnyText(&r.Rights, comqttRights, "a text"), "What the names of hashes with rights begin with; a colon and the user follow. Their fields are topic filters. With layout: emqx the default is mqtt_acl."},
-		{"by_client_id", restart, Boolean(&r.ByClientID, false), "Whether users are called by their client identifier there."},
-		{"ca_file", restart, File(&r.CAFile, ""), "File of authorities in PEM that the certificate behind rediss:// is verified by, in place of the system's."},
+	return append(append(secret("url", &r.URL, "Redis URL, such as redis://user:password@host:6379/0. The schemes rediss:// and unix:// are also "+
+		"supported. For Redis Cluster and Sentinel, see docs/databases.md."), Keys{
+		{"layout", restart, Choice(&r.Layout, "comqtt", "comqtt", "emqx", "go-auth"), "Layout of the Redis keys: that of comqtt, EMQX or mosquitto-go-auth."},
+		{"users_key", restart, AnyText(&r.Users, comqttUsers, "a string"), "Name of the Redis hash that has one field per user, containing JSON with password " +
+			"and allow. With layout: emqx, this is the key prefix of the per-user hashes and defaults to mqtt_user."},
+		{"rights_key", restart, AnyText(&r.Rights, comqttRights, "a string"), "Key prefix of the hashes that contain permissions. The full key is the prefix, " +
+			"a colon and the user name, and its fields are topic filters. With layout: emqx, the default is mqtt_acl."},
+		{"by_client_id", restart, Boolean(&r.ByClientID, false), "Look up users by client ID instead of user name."},
+		{"ca_file", restart, File(&r.CAFile, ""), "PEM file of CA certificates used to verify a rediss:// server. Default: the system's CAs."},
 	}...), r.passwordKeys()...)
 }
 
 func (h *HTTPUsers) keys() Keys {
-	ks := append(secret("url", &h.URL, "Address that is asked about each login."), Keys{
-		{"format", restart, Choice(&h.Format, "comqtt", "comqtt", "go-auth", "emqx"), "Whose requests and answers the service knows: comqtt's, or those of mosquitto-go-auth or EMQX 5, which ask about each topic."},
-		{"rights_url", restart, Address(&h.Rights, "", "an address, or none", nil), "Address that is asked what a user may do. Not given, or none: left to acl_file and ledger_file. With format: emqx and none given, the acl in the answer about the login counts."},
-		{"method", restart, Choice(&h.Method, "post", "post", "get", "put"), "How it is asked."},
-		{"body", restart, Choice(&h.Body, "json", "json", "form"), "What is posted."},
-		{"superuser_url", restart, Address(&h.Superuser, "", "an address", nil), "With format: go-auth, address that is asked whether a user may do everything."},
-		{"answer", restart, Choice(&h.Answer, "json", "json", "status", "text"), "With format: go-auth, what means yes: {\"ok\":true}, any status 2xx, or the word ok."},
-		{"wildcards", restart, Boolean(&h.Wildcards, false), "With format: go-auth or emqx, whether the service judges filters with wildcards as MQTT does. They are refused otherwise."},
+	ks := append(secret("url", &h.URL, "URL that is called to authenticate each login."), Keys{
+		{"format", restart, Choice(&h.Format, "comqtt", "comqtt", "go-auth", "emqx"), "Request and response format of the service: that of comqtt, " +
+			"mosquitto-go-auth or EMQX 5. The last two send an authorization request for each topic."},
+		{"rights_url", restart, Address(&h.Rights, "", "a URL, or none", nil), "URL that is called for authorization. If it is unset or none, acl_file " +
+			"and ledger_file decide. With format: emqx and no URL, the acl field of the authentication response applies."},
+		{"method", restart, Choice(&h.Method, "post", "post", "get", "put"), "HTTP method."},
+		{"body", restart, Choice(&h.Body, "json", "json", "form"), "Encoding of the request body."},
+		{"superuser_url", restart, Address(&h.Superuser, "", "a URL", nil), "With format: go-auth, the URL that is called to check whether a user is a superuser."},
+		{"answer", restart, Choice(&h.Answer, "json", "json", "status", "text"), `With format: go-auth, the response that grants access. json: {"ok":true}. ` +
+			"status: any 2xx status. text: the word ok."},
+		{"wildcards", restart, Boolean(&h.Wildcards, false), "With format: go-auth or emqx, set this to true if the service evaluates wildcard filters " +
+			"according to MQTT rules. If false, wildcard subscriptions are refused."},
 		{
-			"parameters", restart, Words(&h.Parameters, "parameters like user=${username}", pairLike("user=${username}")),
-			"With format: emqx, what is sent: names with ${username}, ${password}, ${clientid}, ${peerhost}, ${topic}, ${action} and others of docs/databases.md. Not given: these, by their names.",
+			"parameters", restart, Words(&h.Parameters, "parameters such as user=${username}", pairLike("user=${username}")),
+			"With format: emqx, the request parameters. Values can contain ${username}, ${password}, ${clientid}, ${peerhost}, ${topic}, ${action} and the " +
+				"other placeholders listed in docs/databases.md. Default: these placeholders, each under its own name.",
 		},
 		{
-			"rights_parameters", restart, Words(&h.RightsParameters, "parameters like topic=${topic}, or none", pairOrNone),
-			"With format: emqx, what is sent to rights_url. Not given: the same as to url.",
+			"rights_parameters", restart, Words(&h.RightsParameters, "parameters such as topic=${topic}, or none", pairOrNone),
+			"With format: emqx, the parameters sent to rights_url. Default: the same as parameters.",
 		},
-		{"by_client_id", restart, Boolean(&h.ByClientID, false), "Whether users are called by their client identifier there."},
-		{"ca_file", restart, File(&h.CAFile, ""), "File of authorities in PEM that its certificate is verified by, in place of the system's."},
+		{"by_client_id", restart, Boolean(&h.ByClientID, false), "Look up users by client ID instead of user name."},
+		{"ca_file", restart, File(&h.CAFile, ""), "PEM file of CA certificates used to verify the service. Default: the system's CAs."},
 	}...)
 	return append(append(ks, header(&h.Header)...), h.timingKeys()...)
 }
@@ -230,25 +243,28 @@ func (h *HTTPUsers) keys() Keys {
 func (d *Directory) passwordKeys() Keys {
 	hash := Keys{{
 		"password_hash", restart, Choice(&d.Hash, "auto", "auto", "bcrypt", "pbkdf2", "plain", "md5", "sha1", "sha256", "sha512", "hmac-sha1", "hmac-sha256", "hmac-sha512"),
-		"How passwords are stored: auto for bcrypt, argon2id and PBKDF2 that say so themselves, else the name.",
+		"Hash algorithm of the stored passwords. auto detects bcrypt, argon2id and PBKDF2 hashes that include an algorithm prefix. For other hashes, specify the algorithm.",
 	}}
-	hash = append(hash, secret("password_key", &d.HashKey, "Key of the hashes hmac-*.")...)
+	hash = append(hash, secret("password_key", &d.HashKey, "Key for the hmac-* hash algorithms.")...)
 	return append(append(hash, Keys{
-		{"salt", restart, Choice(&d.Salted, "before", "before", "behind"), "Where a salt from a column of its own stands, before or behind the password."},
-		{"salt_encoding", restart, Choice(&d.SaltEncoding, "base64", "base64", "utf-8"), "How the salt is written in hashes of mosquitto-go-auth that begin with PBKDF2$: its hasher_salt_encoding."},
-		{"pbkdf2_digest", restart, Choice(&d.PBKDF2Digest, "sha256", "sha1", "sha256", "sha512"), "Digest of the hash pbkdf2."},
-		{"pbkdf2_rounds", restart, Number(&d.PBKDF2Rounds, 4096, 1, 10_000_000), "Its rounds."},
+		{"salt", restart, Choice(&d.Salted, "before", "before", "behind"), "Position of a salt that is stored in a separate column: before or after (behind) the password."},
+		{"salt_encoding", restart, Choice(&d.SaltEncoding, "base64", "base64", "utf-8"), "Encoding of the salt in mosquitto-go-auth hashes that start with " +
+			"PBKDF2$. It corresponds to hasher_salt_encoding."},
+		{"pbkdf2_digest", restart, Choice(&d.PBKDF2Digest, "sha256", "sha1", "sha256", "sha512"), "Digest for password_hash: pbkdf2."},
+		{"pbkdf2_rounds", restart, Number(&d.PBKDF2Rounds, 4096, 1, 10_000_000), "Number of iterations for password_hash: pbkdf2."},
 	}...), d.timingKeys()...)
 }
 
 // timingKeys are the keys of every directory.
 func (d *Directory) timingKeys() Keys {
 	return Keys{
-		{"timeout", restart, Duration(&d.Timeout, 5*time.Second, time.Millisecond, time.Minute, 1), "How long a question may take. Clients that need the answer are then refused as \"server unavailable\"."},
-		{"refresh", restart, Duration(&d.Refresh, time.Minute, time.Second, day, 1), "How often what is known of connected clients is read again. Changes count no later, and soon after a reload."},
+		{"timeout", restart, Duration(&d.Timeout, 5*time.Second, time.Millisecond, time.Minute, 1), "Timeout for a request to the backend. Clients that depend " +
+			`on a request that timed out are refused with "server unavailable".`},
+		{"refresh", restart, Duration(&d.Refresh, time.Minute, time.Second, day, 1), "Interval at which the users and permissions of connected clients are " +
+			"reloaded. Changes take effect within this interval, or shortly after a configuration reload."},
 		{
 			"admit_known", restart, or(Duration(&d.AdmitKnown, 0, time.Second, 365*day, 1), &d.AdmitKnown, "off").defaulting("off"),
-			"How long a client is still admitted after its last answer about it, while it is away, with the same password.",
+			"While the backend is unreachable, how long after its last successful lookup a client can still log in with the same password.",
 		},
 	}
 }
@@ -269,7 +285,7 @@ func (v *validation) databases() {
 		{"by_client_id", h.ByClientID, []string{"comqtt"}},
 	} {
 		if one.given && h.URL.Given() && !slices.Contains(one.formats, h.Format) {
-			v.add("access.http."+one.key, "it has no effect without format: %s", strings.Join(one.formats, " or "))
+			v.add("access.http."+one.key, "has no effect unless format is %s", strings.Join(one.formats, " or "))
 		}
 	}
 	for _, d := range v.c.Access.databases() {
@@ -279,7 +295,7 @@ func (v *validation) databases() {
 		}
 		for i := range g.keys {
 			if s, ok := g.keys[i].Value.(*Scalar); ok && s.write() != s.def {
-				v.add("access."+d.key.Name+"."+g.keys[i].Name, "it has no effect without %s", d.needs)
+				v.add("access."+d.key.Name+"."+g.keys[i].Name, "has no effect unless %s is set", d.needs)
 			}
 		}
 	}

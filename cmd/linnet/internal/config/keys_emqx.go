@@ -41,53 +41,54 @@ func oneOf(all ...string) func(string) error {
 func (e *EMQX) keys() Keys {
 	events := []string{"connected", "disconnected", "subscribed", "unsubscribed", None}
 	return Keys{
-		{"enabled", restart, Boolean(&e.Enabled, false), "Whether clients get $queue/ subscriptions, the topics below $SYS/brokers, and what the other keys here say."},
-		{"node", restart, AnyText(&e.Node, "emqx@127.0.0.1", "a name like emqx@127.0.0.1"), "The level after $SYS/brokers."},
+		{"enabled", restart, Boolean(&e.Enabled, false), "Enable EMQX compatibility: $queue/ subscriptions, the topics under $SYS/brokers, and the other settings in this section."},
+		{"node", restart, AnyText(&e.Node, "emqx@127.0.0.1", "a name such as emqx@127.0.0.1"), "Node name, used as the topic level after $SYS/brokers."},
 		{
 			"events", restart, Words(&e.Events, Either(events), oneOf(events...)),
-			"What is published about clients below $SYS/brokers. Only access rules let clients read it. Not given: connected and disconnected.",
+			"Client events to publish under $SYS/brokers. Clients can read them only if an ACL rule allows it. Default: connected and disconnected.",
 		},
 		{
 			"rewrite", restart, ListOf("rule", &e.Rewrites, (*Rewrite).keys, func() []Rewrite { return nil }),
-			"Other names for the topics of clients. Only the first rule whose filter matches is tried.",
+			"Topic rewrite rules. Only the first rule whose filter matches is tried.",
 		},
 		{
 			"subscriptions", restart, ListOf("subscription", &e.Subscriptions, (*AutoSubscription).keys, func() []AutoSubscription { return nil }),
-			"Subscriptions that each client gets when it connects, if the access rules allow them.",
+			"Automatic subscriptions, created for each client when it connects if the ACL allows them.",
 		},
 	}
 }
 
 func (r *Rewrite) keys() Keys {
 	return Keys{
-		{"action", restart, Choice(&r.Action, "all", "all", "publish", "subscribe"), "Which packets it is for."},
-		{"filter", restart, AnyText(&r.Filter, "", "a topic filter like old/#"), "Which topics."},
-		{"match", restart, AnyText(&r.Match, "", "a regular expression like ^old/(.+)$"), "A topic that it does not match stays as it is."},
-		{"to", restart, AnyText(&r.To, "", "a topic like new/$1"), "The new topic, with $1 to $9 for the groups of match, ${clientid} and ${username}."},
+		{"action", restart, Choice(&r.Action, "all", "all", "publish", "subscribe"), "Operations that the rule applies to."},
+		{"filter", restart, AnyText(&r.Filter, "", "a topic filter such as old/#"), "Topic filter that this entry applies to."},
+		{"match", restart, AnyText(&r.Match, "", "a regular expression such as ^old/(.+)$"), "Regular expression applied to the topic. A topic that does not match is not rewritten."},
+		{"to", restart, AnyText(&r.To, "", "a topic such as new/$1"), "New topic. It can contain $1 to $9 for the capture groups of match, ${clientid} and ${username}."},
 	}
 }
 
 func (s *AutoSubscription) keys() Keys {
 	return Keys{
-		{"filter", restart, AnyText(&s.Filter, "", "a topic filter like commands/${clientid}"), "The filter, with ${clientid}, ${username}, ${host} and ${port} of the client."},
-		{"qos", restart, Number(&s.QoS, 0, 0, 2), "Its highest QoS."},
-		{"no_local", restart, Boolean(&s.NoLocal, false), "Whether the client's own messages are left out."},
-		{"retain_as_published", restart, Boolean(&s.RetainAsPublished, false), "Whether messages keep their retain flag."},
-		{"retain_handling", restart, Number(&s.RetainHandling, 0, 0, 2), "Retained messages are sent each time (0), if the subscription is new (1), or never (2)."},
+		{"filter", restart, AnyText(&s.Filter, "", "a topic filter such as commands/${clientid}"), "Topic filter. It can contain the client's ${clientid}, " +
+			"${username}, ${host} and ${port}."},
+		{"qos", restart, Number(&s.QoS, 0, 0, 2), "Maximum QoS of the subscription."},
+		{"no_local", restart, Boolean(&s.NoLocal, false), "Do not deliver the client's own messages."},
+		{"retain_as_published", restart, Boolean(&s.RetainAsPublished, false), "Preserve the retain flag of delivered messages."},
+		{"retain_handling", restart, Number(&s.RetainHandling, 0, 0, 2), "When to send retained messages: on every subscribe (0), only for a new subscription (1), or never (2)."},
 	}
 }
 
 func (v *validation) emqx() {
 	e := &v.c.EMQX
 	if !e.Enabled && !isDefault(Group(e.keys())) {
-		v.add("emqx", "it has no effect without enabled: true")
+		v.add("emqx", "has no effect unless enabled is true")
 	}
 	if e.Node == "" || strings.ContainsAny(e.Node, "+#/") {
-		v.add("emqx.node", "%q is not one level of a topic: use a name like emqx@127.0.0.1", e.Node)
+		v.add("emqx.node", "%q is not a single topic level; use a name such as emqx@127.0.0.1", e.Node)
 	}
 	filter := func(path, text string) {
 		if err := topics.ValidFilter(text); err != nil {
-			v.add(path+".filter", "%v: write a topic filter like sensors/#", err)
+			v.add(path+".filter", "%v; use a topic filter such as sensors/#", err)
 		}
 	}
 	for i, r := range e.Rewrites {
@@ -97,7 +98,7 @@ func (v *validation) emqx() {
 			v.add(path+".match", "%v", err)
 		}
 		if r.To == "" {
-			v.add(path+".to", "there is none: write a topic like new/$1")
+			v.add(path+".to", "a topic is required, for example new/$1")
 		}
 	}
 	for i, s := range e.Subscriptions {

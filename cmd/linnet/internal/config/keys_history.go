@@ -20,17 +20,17 @@ func (h *MessageHistory) keys() Keys {
 	return Keys{
 		{
 			"name", restart, Checked(&h.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
-			"What the store, the log and metrics call it. With another name it begins empty.",
+			"Name used in the store, logs and metrics. A renamed history starts empty.",
 		},
 		{
-			"filters", restart, Words(&h.Filters, "topic filters like sensors/#, without $share", validPlainFilter),
-			"Topics whose messages it keeps, unless an earlier entry does.",
+			"filters", restart, Words(&h.Filters, "topic filters such as sensors/#, without $share", validPlainFilter),
+			"Topic filters that select the messages to store. A message is stored only by the first entry that matches.",
 		},
 		{"keep", restart, Group(Keys{
-			{"age", restart, or(Duration(&h.Age, 0, time.Second, 36500*day, time.Second), &h.Age, "none").defaulting("none"), "How long a message is kept."},
-			{"bytes", restart, Size(&h.Bytes, 1<<30, 64<<10, 1<<50), "How much is kept, before the store compresses it. The oldest messages go first."},
-			{"messages", restart, or(Number(&h.Messages, 0, 1, math.MaxInt32), &h.Messages, "none").defaulting("none"), "How many messages of each topic are kept."},
-		}), "Its bounds, all of which hold."},
+			{"age", restart, or(Duration(&h.Age, 0, time.Second, 36500*day, time.Second), &h.Age, "none").defaulting("none"), "Maximum age of a message."},
+			{"bytes", restart, Size(&h.Bytes, 1<<30, 64<<10, 1<<50), "Maximum total size, before compression by the store. The oldest messages are deleted first."},
+			{"messages", restart, or(Number(&h.Messages, 0, 1, math.MaxInt32), &h.Messages, "none").defaulting("none"), "Maximum number of messages per topic."},
+		}), "Retention limits. All of them apply."},
 	}
 }
 
@@ -46,18 +46,19 @@ type Delayed struct {
 
 func (d *Delayed) keys() Keys {
 	return Keys{
-		{"enabled", restart, Boolean(&d.Enabled, true), "Whether a message to $delayed/60/a/b is published to a/b after 60 seconds; else that is an ordinary topic."},
-		{"maximum_messages", restart, Number(&d.MaximumMessages, 100_000, 1, 100_000_000), "How many may wait. Publishers of more are refused."},
-		{"maximum_bytes", restart, Size(&d.MaximumBytes, 64<<20, 1<<10, 1<<50), "How much may wait. Publishers of more are refused."},
+		{"enabled", restart, Boolean(&d.Enabled, true), "Enable delayed messages: a message sent to $delayed/60/a/b is published to a/b after 60 seconds. " +
+			"If false, $delayed/60/a/b is an ordinary topic."},
+		{"maximum_messages", restart, Number(&d.MaximumMessages, 100_000, 1, 100_000_000), "Maximum number of pending delayed messages. Additional messages are refused."},
+		{"maximum_bytes", restart, Size(&d.MaximumBytes, 64<<20, 1<<10, 1<<50), "Maximum total size of pending delayed messages. Additional messages are refused."},
 		{
 			"maximum_messages_per_publisher", restart,
 			or(Number(&d.MaximumMessagesPerPublisher, 0, 1, 100_000_000), &d.MaximumMessagesPerPublisher, "none").defaulting("none"),
-			"How many delayed messages one user may have pending. Clients without a user name are counted by client identifier.",
+			"Maximum number of pending delayed messages per user. Clients without a user name are counted by client ID.",
 		},
 		{
 			"maximum_bytes_per_publisher", restart,
 			or(Size(&d.MaximumBytesPerPublisher, 0, 1<<10, 1<<50), &d.MaximumBytesPerPublisher, "none").defaulting("none"),
-			"The total size of the delayed messages that one user may have pending.",
+			"Maximum total size of pending delayed messages per user.",
 		},
 	}
 }
@@ -68,11 +69,11 @@ func (v *validation) messageHistories() {
 		path := Element("history", i)
 		v.uniqueName(taken, path, h.Name, "sensors")
 		if len(h.Filters) == 0 {
-			v.add(path+".filters", "there are none: write topic filters like [sensors/#]")
+			v.add(path+".filters", "at least one topic filter is required, for example [sensors/#]")
 		}
 	}
 	if len(v.c.History) > 0 && v.c.Store.Engine == None {
-		v.add("history", "store.engine none has no store to keep it in: use another engine")
+		v.add("history", "message history requires a store; set store.engine to an engine other than none")
 	}
 }
 

@@ -14,123 +14,134 @@ import (
 
 func (l *Listener) keys() Keys {
 	return Keys{
-		{"id", restart, AnyText(&l.ID, "", "a unique name"), "Its name in log lines and figures. Not given: the protocol's, mqtt for the first of tcp."},
+		{"id", restart, AnyText(&l.ID, "", "a unique name"), "Name used in logs and metrics. Default: derived from the protocol; the first tcp listener is named mqtt."},
 		{
 			"protocol", restart, Choice(&l.Protocol, TCP, protocolNames()...),
-			"What is spoken: MQTT over TCP, TLS, WebSocket (ws, wss), a Unix socket or QUIC (docs/quic.md); CoAP, plain or over DTLS (coap, coaps, docs/coap.md); http, statistics in JSON whose answer 200 is also a sign of health; or sources, posts of other services, see docs/sources.md.",
+			"Protocol of the listener. tcp, tls, ws, wss, unix and quic carry MQTT over TCP, TLS, WebSocket, a Unix socket or QUIC (see docs/quic.md). coap " +
+				"and coaps carry CoAP, unencrypted or over DTLS (see docs/coap.md). http serves statistics as JSON, and its status 200 can be used as " +
+				"a health check. sources accepts HTTP requests from other services (see docs/sources.md).",
 		},
 		{
 			"address", restart, AnyText(&l.Address, "", "host:port, or a path for protocol unix"),
-			"Address of this machine and port, :1883 for every address, port 0 for a free one; of a Unix socket its path. " +
-				"Not given: " + defaultAddresses() + ".",
+			"Host and port to listen on, or the path of a Unix socket. Omit the host (:1883) to listen on all interfaces, and use port 0 to pick a free port. Default: " +
+				defaultAddresses() + ".",
 		},
 		{
 			"anonymous", reload, Choice(&l.Anonymous, "", Everybody, Loopback, Nobody),
-			"Who is admitted here without credentials. Not given: as access.anonymous says.",
+			"Which clients can connect to this listener without credentials. Default: the value of access.anonymous.",
 		},
 		{
 			"ignore_users", restart, Boolean(&l.IgnoreUsers, false),
-			"Whether user names and passwords do not count here: everybody is a client without credentials, which anonymous decides about.",
+			"Ignore user names and passwords on this listener. All clients are treated as anonymous, so the anonymous setting decides whether they can connect.",
 		},
 		{
 			"password_file", restart, File(&l.PasswordFile, ""),
-			"File of users for clients of this listener, in place of access.password_file. The same name is the same user at every listener. " + reloadedDoc,
+			"Password file for this listener, used instead of access.password_file. A user name identifies the same user on all listeners. " + reloadedDoc,
 		},
 		{
 			"acl_file", restart, File(&l.ACLFile, ""),
-			"File of access rules for clients of this listener, in place of access.acl_file. What no rule allows is refused here. " + reloadedDoc,
+			"ACL file for this listener, used instead of access.acl_file. Anything that no ACL rule allows is denied. " + reloadedDoc,
 		},
 		{
 			"client_ids", restart, Checked(&l.ClientIDs, "", clientIDsWant, validClientIDs),
-			"Which client identifiers a user may have here, in place of access.client_ids; * for every one.",
+			"Pattern that client IDs must match on this listener, used instead of access.client_ids. * allows any client ID.",
 		},
-		{"path", restart, Checked(&l.Path, "", "a path like /mqtt, or * for every path", ValidPath), "Of ws and wss: the path that clients ask for. Not given: /mqtt. * stands for every path."},
+		{"path", restart, Checked(&l.Path, "", "a path such as /mqtt, or * for any path", ValidPath), "URL path that WebSocket clients connect to (ws and wss " +
+			"only). * accepts any path. Default: /mqtt."},
 		{
 			"origins", restart, Words(&l.Origins, origin.Want, origin.Valid),
-			`Of ws and wss: web origins whose pages may connect, besides those of the host that was asked. "*" lets every page in, "null" those without an origin.`,
+			`Web origins that can connect, in addition to the origin of the requested host (ws and wss only). "*" allows any origin, and "null" allows pages without an origin.`,
 		},
-		{"proxy_protocol", restart, Boolean(&l.ProxyProtocol, false), "Whether every connection begins with a PROXY protocol header, whose address counts as the client's."},
+		{"proxy_protocol", restart, Boolean(&l.ProxyProtocol, false), "Require a PROXY protocol header on every connection, and use the address in it as the client's address."},
 		{
-			"proxy_trusted", restart, Words(&l.ProxyTrusted, "networks like 10.0.0.0/8", validNetwork),
-			"Networks of the proxies. With proxy_protocol others are closed; not given, every peer is believed, which is right only where nobody else reaches the listener. " +
-				"Of ws and wss without proxy_protocol: the address that these proxies name in X-Forwarded-For or Forwarded counts as the client's. " +
-				"WebSockets from loopback addresses count as clients of this machine only where these are listed here, and no other client is named.",
+			"proxy_trusted", restart, Words(&l.ProxyTrusted, "networks such as 10.0.0.0/8", validNetwork),
+			"Networks of trusted proxies. With proxy_protocol, connections from other addresses are closed; if the list is empty, all peers are trusted, which " +
+				"is safe only if nothing but the proxy can reach the listener. On ws and wss listeners without proxy_protocol, the address that these " +
+				"proxies report in X-Forwarded-For or Forwarded is used as the client's address. WebSocket connections from a loopback address are " +
+				"treated as local only if that address is listed here and no other client address is reported.",
 		},
-		{"handshake_timeout", restart, Duration(&l.HandshakeTimeout, 10*time.Second, time.Millisecond, time.Hour, 1), "Time for the PROXY header, the handshake of TLS, QUIC or DTLS, and the WebSocket upgrade, each."},
+		{"handshake_timeout", restart, Duration(&l.HandshakeTimeout, 10*time.Second, time.Millisecond, time.Hour, 1), "Timeout for each of these steps: the PROXY header, the TLS, " +
+			"QUIC or DTLS handshake, and the WebSocket upgrade."},
 		{
 			"tcp_keep_alive", restart, or(Duration(&l.TCPKeepAlive, 15*time.Second, time.Second, day, 1), &l.TCPKeepAlive, "off"),
-			"Idle time before and between the TCP probes that find dead peers.",
+			"Idle time before and between TCP keepalive probes, which detect dead peers.",
 		},
 		{
 			"durability", restart, Choice(&l.Durability, "", Fsync, OS, None),
-			"What acknowledgements to clients of this listener wait for. Not given: as store.durability says.",
+			"Durability level for acknowledgments to clients of this listener. Default: the value of store.durability.",
 		},
 		{
 			"maximum_packet_size", restart, or(Size(&l.PacketSize, 0, 16, MaxPacketSize), &l.PacketSize, "default").defaulting("default"),
-			"The largest packet a client of this listener may send; default: as capabilities.maximum_packet_size says, which it cannot exceed.",
+			"Maximum size of a packet from a client of this listener. It defaults to capabilities.maximum_packet_size and cannot exceed that value.",
 		},
-		{"maximum_qos", restart, Number(&l.MaximumQoS, 2, 0, 2), "The highest QoS of clients of this listener, if capabilities.maximum_qos is not lower."},
+		{"maximum_qos", restart, Number(&l.MaximumQoS, 2, 0, 2), "Highest QoS for clients of this listener. A lower capabilities.maximum_qos takes precedence."},
 		{
 			"maximum_connections", restart, or(Number(&l.Connections, 0, 1, math.MaxInt32), &l.Connections, "default").defaulting("default"),
-			"Connections at a time; default: as limits.connections_per_listener says.",
+			"Maximum number of concurrent connections. Defaults to limits.connections_per_listener.",
 		},
-		{"connect_rate", restart, Group(l.Connects.keys("CONNECTs", "default")), "CONNECTs from an address to this listener; default: as limits.connect_rate says."},
-		{"message_rate", restart, Group(l.Messages.keys("Messages", "default")), "Messages that a client of this listener publishes; default: as limits.message_rate says."},
-		{"byte_rate", restart, Group(l.Bytes.sizes("default")), "Bytes that a client of this listener sends; default: as limits.byte_rate says."},
-		{"unix_mode", restart, Checked(&l.UnixMode, "", "permission bits like 0660", validMode), "Of unix: permission of the socket's file. Not given: as the process's umask says."},
-		{"tls", reload, Group(l.TLS.keys()), "Certificates, for tls, wss, quic, coaps and, where wanted, http."},
+		{"connect_rate", restart, Group(l.Connects.keys("CONNECTs", "default")), "Rate limit for CONNECT packets per IP address on this listener. Defaults to limits.connect_rate."},
+		{"message_rate", restart, Group(l.Messages.keys("Messages", "default")), "Rate limit for the messages that each client of this listener publishes. " +
+			"Defaults to limits.message_rate."},
+		{"byte_rate", restart, Group(l.Bytes.sizes("default")), "Rate limit for the bytes that each client of this listener sends. Defaults to limits.byte_rate."},
+		{"unix_mode", restart, Checked(&l.UnixMode, "", "permission bits such as 0660", validMode), "Permissions of the socket file (unix only). Default: " +
+			"determined by the process's umask."},
+		{"tls", reload, Group(l.TLS.keys()), "TLS settings. Required for tls, wss, quic and coaps, and optional for http."},
 	}
 }
 
 func (c *Certificates) keys() Keys {
 	return slices.Insert(c.serverKeys(), 5, Key{
 		"old_devices", reload, Boolean(&c.OldDevices, false),
-		"Whether TLS 1.0 and 1.1, CBC ciphers and RSA key exchange are accepted as well, which devices without updates need. They can be attacked: use a listener of its own.",
+		"Also accept TLS 1.0 and 1.1, CBC ciphers and RSA key exchange, for legacy devices. These have known weaknesses, so enable them only on a dedicated listener.",
 	}, Key{
 		"alpn", reload, Words(&c.ALPN, "protocol names of 1 to 255 bytes, or *", validALPN),
-		`For protocol tls: the ALPN names that are accepted, such as x-amzn-mqtt-ca; "*" accepts any. Clients that offer no name are always accepted. Default: mqtt.`,
+		`Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that do not use ALPN are always accepted. Default: mqtt.`,
 	}, Key{
 		"identity", restart, Choice(&c.Identity, "", CommonName, SANDNS, SANEmail, SANURI),
-		"What of a client's certificate is its user name, by which it is admitted: the common name, or the first alternative name of a kind. " +
-			"A CONNECT with another user name is refused, unless ignore_username says otherwise. Behind a proxy that ends TLS it is the name in the PROXY header, see docs/proxy.md. " +
-			"Not given: a certificate says nothing about the user.",
+		"Field of the client certificate that authenticates the client and becomes its user name: the common name, or the first subject alternative name of " +
+			"the given type. A CONNECT with a different user name is refused unless ignore_username is set. Behind a proxy that terminates TLS, " +
+			"the name comes from the PROXY header (see docs/proxy.md). Default: certificates are not used to identify users.",
 	}, Key{
 		"ignore_username", restart, Boolean(&c.IgnoreUsername, false),
-		"Whether the user name and password of a CONNECT do not count beside identity.",
+		"Ignore the user name and password in CONNECT when identity is set.",
 	}, Key{
 		"ticket_keys_in_memory", restart, Boolean(&c.TicketsInMemory, false),
-		"Whether the keys of session tickets stay out of the data directory. Clients then cannot resume their TLS sessions after a restart or a failover. See docs/reconnects.md.",
+		"Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients then cannot resume TLS sessions after a " +
+			"restart or failover. See docs/reconnects.md.",
 	})
 }
 
 // serverKeys are the keys of a listener for programs that are not MQTT clients.
 func (c *Certificates) serverKeys() Keys {
 	return Keys{
-		{"cert_file", reload, File(&c.CertFile, ""), "PEM file with the server's certificate and those that lead to its authority."},
-		{"key_file", reload, File(&c.KeyFile, ""), "PEM file with the certificate's private key."},
-		{"chain_file", reload, File(&c.ChainFile, ""), "PEM file with certificates that lead from the server's to its authority, for those that cert_file lacks. Others in it do not matter."},
-		{"client_ca_file", reload, File(&c.CAFile, ""), "PEM file with the authorities of clients' certificates, or a directory with such files, named by their hash as OpenSSL wants it."},
-		{"verify_client", reload, Choice(&c.VerifyClient, "", Optional, Required), "Whether clients must show a certificate of those authorities, or may. Not given: they are not asked for one."},
-		{"crl_file", reload, File(&c.CRLFile, ""), "File with those authorities' lists of revoked certificates, in PEM or DER. Clients whose issuer has no list there, or an outdated one, are refused; those whose certificate is revoked while they are connected are disconnected."},
-		{"minimum_version", reload, Choice(&c.MinimumVersion, "1.2", "1.2", "1.3"), "The oldest version of TLS that is accepted."},
+		{"cert_file", reload, File(&c.CertFile, ""), "PEM file with the server certificate and its intermediate certificates."},
+		{"key_file", reload, File(&c.KeyFile, ""), "PEM file with the private key for the certificate."},
+		{"chain_file", reload, File(&c.ChainFile, ""), "PEM file with intermediate certificates that are missing from cert_file. Unrelated certificates in it are ignored."},
+		{"client_ca_file", reload, File(&c.CAFile, ""), "CA certificates used to verify client certificates (mTLS): a PEM file, or a directory prepared with openssl rehash."},
+		{"verify_client", reload, Choice(&c.VerifyClient, "", Optional, Required), "Whether a client certificate signed by one of those CAs is required or " +
+			"optional (mTLS). Default: no client certificate is requested."},
+		{"crl_file", reload, File(&c.CRLFile, ""), "File with the certificate revocation lists (CRLs) of the client CAs, in PEM or DER. Clients are refused " +
+			"if the CRL of their issuer is missing or out of date. Connected clients are disconnected when their certificate is revoked."},
+		{"minimum_version", reload, Choice(&c.MinimumVersion, "1.2", "1.2", "1.3"), "Minimum TLS version."},
 		{
 			"certificates", reload, ListOf("certificate", &c.Others, (*CertificatePair).keys, func() []CertificatePair { return nil }),
-			"Further certificates, each with cert_file and key_file, offered by the server name that a client asks for; who asks for none, or for one that no certificate has, gets cert_file.",
+			"Additional server certificates, each with cert_file and key_file, selected by the server name (SNI) that the client requests. The main cert_file " +
+				"is used if the client sends no name or none matches.",
 		},
 	}
 }
 
 func (p *CertificatePair) keys() Keys {
 	return Keys{
-		{"cert_file", reload, File(&p.CertFile, ""), "PEM file with the certificate and those that lead to its authority."},
-		{"key_file", reload, File(&p.KeyFile, ""), "PEM file with its private key."},
+		{"cert_file", reload, File(&p.CertFile, ""), "PEM file with the certificate and its intermediate certificates."},
+		{"key_file", reload, File(&p.KeyFile, ""), "PEM file with the private key for the certificate."},
 	}
 }
 
 var (
-	errPath    = errors.New("not a path")
-	errNetwork = errors.New("not a network")
-	errMode    = errors.New("not a file mode")
+	errPath    = errors.New("invalid path")
+	errNetwork = errors.New("invalid network")
+	errMode    = errors.New("invalid file mode")
 )
 
 // ValidPath returns an error unless a WebSocket can have the path.
@@ -158,7 +169,7 @@ func validMode(text string) error {
 // validALPN checks the length of a protocol name (RFC 7301, 3.1).
 func validALPN(name string) error {
 	if name == "" || len(name) > 255 {
-		return errors.New("a name has 1 to 255 bytes")
+		return errors.New("a name must be 1 to 255 bytes long")
 	}
 	return nil
 }

@@ -35,11 +35,11 @@ type Member struct {
 // MembersID is the name of the listener for other members.
 const MembersID = "members"
 
-const memberNameWant = "at most 32 small letters, digits and hyphens"
+const memberNameWant = "at most 32 lowercase letters, digits and hyphens"
 
 var (
 	memberName    = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
-	errMemberName = errors.New("not the name of a member")
+	errMemberName = errors.New("invalid member name")
 )
 
 func validMemberName(text string) error {
@@ -51,31 +51,37 @@ func validMemberName(text string) error {
 
 func (m *Members) keys() Keys {
 	return Keys{
-		{"name", restart, Checked(&m.Name, "", memberNameWant, validMemberName), "What this member is called, the same on all machines of its cluster. Not given: this broker is no member."},
-		{"address", restart, Checked(&m.Address, "", "host:port", validHostPort), "Host and port at which other members reach this machine. Not given: this member's address in others, if it has only one."},
-		{"listen", restart, Checked(&m.Listen, "", "host:port", validHostPort), "Where this machine listens for other members. Not given: at address, or at its port on all addresses of this machine if that is a name."},
-		{"others", reload, ListOf("member", &m.Others, (*Member).keys, func() []Member { return nil }), "All other members. This one may be listed, too, so that the list is the same everywhere. What waits for a member that a reload takes out is dropped."},
+		{"name", restart, Checked(&m.Name, "", memberNameWant, validMemberName), "Name of this member. If the member is a cluster, use the same name on all " +
+			"of its nodes. Default: this broker is not a member."},
+		{"address", restart, Checked(&m.Address, "", "host:port", validHostPort), "Host and port at which other members reach this node. Default: this " +
+			"member's address in others, if it has exactly one."},
+		{"listen", restart, Checked(&m.Listen, "", "host:port", validHostPort), "Address on which this node listens for other members. Default: the value " +
+			"of address, or its port on all interfaces if it contains a host name."},
+		{"others", reload, ListOf("member", &m.Others, (*Member).keys, func() []Member { return nil }), "The other members. The list can include this member, so " +
+			"that all members can use the same list. When a reload removes a member, the messages queued for it are dropped."},
 		{
 			"cert_file", restart, File(&m.CertFile, ""),
-			"File with this machine's certificate, which names the host of its address, made by \"linnet certs --machine\". Without it only loopback addresses work.",
+			`Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in address. Without a certificate, only loopback addresses are allowed.`,
 		},
-		{"key_file", restart, File(&m.KeyFile, ""), "File with the certificate's private key."},
-		{"ca_file", restart, File(&m.CAFile, ""), "File with the authority that has signed the certificates of all members."},
+		{"key_file", restart, File(&m.KeyFile, ""), "Private key file for the certificate."},
+		{"ca_file", restart, File(&m.CAFile, ""), "Certificate file of the CA that signed the certificates of all members."},
 		{
 			"refuse_while_away", reload, Boolean(&m.RefuseWhileAway, false),
-			"Whether a client is refused that asks for a durable session which a member that is away may have. Else it gets a new one, which is merged later, and a QoS 2 message may then come twice.",
+			"Refuse a client that requests a durable session if an unreachable member might hold that session. If false, the client gets a new session that is " +
+				"merged later, and a QoS 2 message might be delivered twice.",
 		},
 		{"queue", restart, Group(Keys{
-			{"maximum_messages", restart, Number(&m.MaximumMessages, 10_000_000, 1, math.MaxInt32), "Messages that may wait."},
-			{"maximum_bytes", restart, Size(&m.MaximumBytes, 10<<30, 1<<10, math.MaxInt64), "Their size."},
-		}), "Bounds of what waits for each member that is away or slow. Together they also get at most half of the free disk, but each at least 16 MiB of it. Then messages are dropped and counted, first those that the member had no subscriber for."},
+			{"maximum_messages", restart, Number(&m.MaximumMessages, 10_000_000, 1, math.MaxInt32), "Maximum number of queued messages."},
+			{"maximum_bytes", restart, Size(&m.MaximumBytes, 10<<30, 1<<10, math.MaxInt64), "Maximum total size of the queued messages."},
+		}), "Limits on the messages queued for each slow or unreachable member. Together, these queues use at most half of the free disk space, but each is " +
+			"allowed at least 16 MiB. Above the limits, messages are dropped and counted, starting with those for which the member had no subscriber."},
 	}
 }
 
 func (m *Member) keys() Keys {
 	return Keys{
-		{"name", reload, Checked(&m.Name, "", memberNameWant, validMemberName), "Its members.name."},
-		{"addresses", reload, Words(&m.Addresses, "addresses like b.example:7402", validHostPort), "The members.address of each of its machines."},
+		{"name", reload, Checked(&m.Name, "", memberNameWant, validMemberName), "The members.name of that member."},
+		{"addresses", reload, Words(&m.Addresses, "addresses such as b.example:7402", validHostPort), "The members.address of each node of that member."},
 	}
 }
 
@@ -99,24 +105,24 @@ func (v *validation) members() {
 	m := &v.c.Members
 	if m.Name == "" {
 		if !isDefault(Group(m.keys())) {
-			v.add("members.name", "there is none: say which member this broker is, here or by --member")
+			v.add("members.name", "the name of this member is required; set it here or with --member")
 		}
 		return
 	}
 	if m.OwnAddress() == "" {
-		v.add("members.address", "there is none: write the host and port at which other members reach this machine, like a.example:7402")
+		v.add("members.address", "the host and port at which other members reach this node are required, for example a.example:7402")
 	}
 	if m.OwnAddress() != "" && m.OwnAddress() == v.c.Cluster.Address {
-		v.add("members.address", "the cluster has this port: give the members another one")
+		v.add("members.address", "this address is already used by cluster.address; choose another port")
 	}
 	if m.HasCertificates() && (m.CertFile == "" || m.KeyFile == "" || m.CAFile == "") {
-		v.add("members", "certificates need cert_file, key_file and ca_file: name all three")
+		v.add("members", "cert_file, key_file and ca_file must be set together")
 	}
 	if v.c.Store.Engine == None {
-		v.add("store.engine", "members keep messages for each other in the store: use another engine")
+		v.add("store.engine", "members require a store to queue messages for each other; use an engine other than none")
 	}
 	if i := slices.IndexFunc(v.c.Listeners, func(l Listener) bool { return l.ID == MembersID }); i >= 0 {
-		v.add(Element("listeners", i)+".id", "%s is the name of the listener for other members: give this one another", MembersID)
+		v.add(Element("listeners", i)+".id", "the name %s is reserved for the member listener; choose another name", MembersID)
 	}
 	v.memberAddresses("members.address", m.Address)
 	v.memberAddresses("members.listen", m.Listen)
@@ -127,30 +133,30 @@ func (v *validation) members() {
 func (v *validation) otherMembers() {
 	m := &v.c.Members
 	if !slices.ContainsFunc(m.Others, func(o Member) bool { return o.Name != m.Name }) {
-		v.add("members.others", "there is no other member: name them here or by --member-peers, or leave the section out")
+		v.add("members.others", "at least one other member is required; list the members here or with --member-peers, or remove the members section")
 	}
 	if len(m.Others) > mqtt.MaximumMembers {
-		v.add("members.others", "%d members: there can be at most %d", len(m.Others), mqtt.MaximumMembers)
+		v.add("members.others", "%d members are listed; the maximum is %d", len(m.Others), mqtt.MaximumMembers)
 	}
 	names, owners := map[string]bool{}, map[string]string{m.Address: m.Name}
 	for i, o := range m.Others {
 		path := Element("members.others", i)
 		switch {
 		case o.Name == "":
-			v.add(path+".name", "there is none: write the member's name")
+			v.add(path+".name", "a name is required")
 		case names[o.Name]:
-			v.add(path+".name", "%s is listed already: write all its addresses there", o.Name)
+			v.add(path+".name", "%s is listed twice; put all of its addresses in one entry", o.Name)
 		case len(o.Addresses) == 0:
-			v.add(path+".addresses", "there is none: write addresses like [b.example:7402]")
+			v.add(path+".addresses", "at least one address is required, for example [b.example:7402]")
 		}
 		names[o.Name] = true
 		for _, a := range o.Addresses {
 			if owner, taken := owners[a]; taken && owner != o.Name {
-				v.add(path+".addresses", "%s is an address of member %s: give each one its own", a, owner)
+				v.add(path+".addresses", "%s is already used by member %s; each member needs its own address", a, owner)
 			}
 			owners[a] = o.Name
 			if err := validHostPort(a); err != nil {
-				v.add(path+".addresses", "%q is not allowed: use host:port", a)
+				v.add(path+".addresses", "%q is not valid; use host:port", a)
 			}
 		}
 		v.memberAddresses(path+".addresses", o.Addresses...)
@@ -161,8 +167,8 @@ func (v *validation) otherMembers() {
 func (v *validation) memberAddresses(path string, addresses ...string) {
 	for _, a := range addresses {
 		if host, _, err := net.SplitHostPort(a); err == nil && !loopback.Host(host) && !v.c.Members.HasCertificates() {
-			v.add(path, "%s is no loopback address, and there are no certificates by which members know each other: "+
-				"make some with \"linnet certs --machine\", or use 127.0.0.1 to try members on one machine", a)
+			v.add(path, `%s is not a loopback address, so members need certificates to authenticate each other; create them with "linnet certs --machine", or `+
+				"use 127.0.0.1 to try members on a single host", a)
 		}
 	}
 }
@@ -171,10 +177,11 @@ func (v *validation) bridgesOfMembers() {
 	for i := range v.c.Bridges {
 		m, path := &v.c.Bridges[i].MQTT, Element("bridges", i)+".mqtt"
 		if j := slices.IndexFunc(m.Topics, func(t BridgeTopic) bool { return t.Direction == "both" }); j >= 0 {
-			v.add(Element(path+".topics", j)+".direction", "with members, what one sends would come back to another: use in and out, for different topics")
+			v.add(Element(path+".topics", j)+".direction", "direction both is not supported with members, because a message sent by one member would return "+
+				"through another; use in and out with different topics")
 		}
 		if len(m.directed("in")) > 0 && m.ClientID == "" {
-			v.add(path+".client_id", "there is none, and a member that takes over must find the same session there: write one, the same on all members")
+			v.add(path+".client_id", "client_id is required so that another member can resume the remote session on failover; use the same value on all members")
 		}
 	}
 }

@@ -17,45 +17,47 @@ var events = []string{"started", "connected", "disconnected", "subscribed", "uns
 
 func (w *Webhook) keys() Keys {
 	ks := Keys{
-		{"url", restart, Address(&w.URL, "", "an http or https URL", validHTTP), "Where batches are posted."},
-		{"events", restart, Words(&w.Events, Either(events), validEvent), "What is posted. Not given: all but started, by which the broker says that it begins and nobody is connected."},
-		{"filters", restart, Words(&w.Filters, "topic filters like alarm/#", topics.ValidFilter), "Topics whose messages are posted. Not given: none are."},
+		{"url", restart, Address(&w.URL, "", "an http or https URL", validHTTP), "URL that receives the batches as POST requests."},
+		{"events", restart, Words(&w.Events, Either(events), validEvent), "Events to send. Default: all except started, which indicates that the broker has " +
+			"started and no clients are connected."},
+		{"filters", restart, Words(&w.Filters, "topic filters such as alarm/#", topics.ValidFilter), "Topic filters that select the messages to send. Default: no messages are sent."},
 	}
-	ks = append(ks, secret("secret", &w.Secret, "Signs each batch, so that the receiver knows whom it is from.")...)
+	ks = append(ks, secret("secret", &w.Secret, "Secret used to sign each batch, so that the receiver can verify the sender.")...)
 	ks = append(ks, header(&w.Header)...)
 	return append(
 		ks,
-		Key{"queue_size", restart, Number(&w.QueueSize, 10_000, 1, 10_000_000), "Events that wait at most; what comes then is dropped and counted."},
-		Key{"batch_size", restart, Number(&w.BatchSize, 100, 1, 100_000), "Events in one request at most."},
-		Key{"batch_delay", restart, Duration(&w.BatchDelay, 100*time.Millisecond, time.Millisecond, time.Minute, 1), "How long the first event of a batch waits for others."},
-		Key{"attempts", restart, Number(&w.Attempts, 8, 1, 1000), "How often an event is sent that causes an error, before it is put aside. While the receiver is away, or its address or the login is wrong, events wait."},
+		Key{"queue_size", restart, Number(&w.QueueSize, 10_000, 1, 10_000_000), "Maximum number of queued events. Additional events are dropped and counted."},
+		Key{"batch_size", restart, Number(&w.BatchSize, 100, 1, 100_000), "Maximum number of events per request."},
+		Key{"batch_delay", restart, Duration(&w.BatchDelay, 100*time.Millisecond, time.Millisecond, time.Minute, 1), "Maximum time to wait for a batch to fill."},
+		Key{"attempts", restart, Number(&w.Attempts, 8, 1, 1000), "Number of times a failing event is sent before it is dead-lettered. Events stay queued " +
+			"while the receiver is unreachable or the URL or credentials are wrong."},
 	)
 }
 
 func (t *Tracing) keys() Keys {
 	ks := Keys{
 		{
-			"endpoint", restart, orOff(&t.Endpoint, Address(&t.Endpoint, "off", "a URL like http://localhost:4318", validHTTP)),
-			"Collector that spans are sent to by OTLP over HTTP; without a path it is /v1/traces. off: nothing is traced.",
+			"endpoint", restart, orOff(&t.Endpoint, Address(&t.Endpoint, "off", "a URL such as http://localhost:4318", validHTTP)),
+			"URL of the collector that receives spans by OTLP over HTTP. The path defaults to /v1/traces. With off, tracing is disabled.",
 		},
 		{
 			"sample_ratio", restart, ratio(&t.Ratio, 0.01),
-			"Part of the messages that are traced, of those that carry no trace of their own; whether others are is up to their publisher.",
+			"Fraction of messages to trace among those that carry no trace context. For messages that do, the publisher's sampling decision applies.",
 		},
-		{"filters", restart, Words(&t.Filters, "topic filters like orders/#", topics.ValidFilter), "Topics whose messages are traced. Not given: all."},
+		{"filters", restart, Words(&t.Filters, "topic filters such as orders/#", topics.ValidFilter), "Topic filters that select the messages to trace. Default: all topics."},
 	}
 	ks = append(ks, header(&t.Header)...)
-	return append(ks, Key{"service_name", restart, AnyText(&t.Service, "linnet", "a text"), "The name of this broker in traces."})
+	return append(ks, Key{"service_name", restart, AnyText(&t.Service, "linnet", "a string"), "Service name of this broker in traces."})
 }
 
 func header(p *Secret) Keys {
-	return secret("header", p, "Header of each request, like Authorization: Bearer and a token.")
+	return secret("header", p, "Header added to each request, such as Authorization: Bearer TOKEN.")
 }
 
 // ratio holds a fraction.
 func ratio(p *float64, def float64) *Scalar {
 	return &Scalar{
-		typeName: "number", want: "a number from 0 to 1, like 0.01", def: strconv.FormatFloat(def, 'f', -1, 64), plain: true,
+		typeName: "number", want: "a number from 0 to 1, such as 0.01", def: strconv.FormatFloat(def, 'f', -1, 64), plain: true,
 		read: func(text string) error {
 			f, err := strconv.ParseFloat(text, 64)
 			if err != nil || !(f >= 0 && f <= 1) {
@@ -70,8 +72,8 @@ func ratio(p *float64, def float64) *Scalar {
 }
 
 var (
-	errEvent  = errors.New("not an event")
-	errHeader = errors.New("not a header: write it as Name: value")
+	errEvent  = errors.New("unknown event")
+	errHeader = errors.New("invalid header; use the form Name: value")
 )
 
 func validHTTP(text string) error {

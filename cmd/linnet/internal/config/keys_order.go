@@ -32,12 +32,12 @@ func (o *Order) Asked() (users, rights []string) {
 func (o *Order) keys() Keys {
 	users := append(slices.Clone(userSources), None)
 	return Keys{
-		{"users", restart, Words(&o.Users, Either(users), oneOf(users...)), "Sources that are asked who may connect; others are not. Not given: all."},
+		{"users", restart, Words(&o.Users, Either(users), oneOf(users...)), "Backends used for authentication, in order. Backends that are not listed are skipped. Default: all."},
 		{
 			"rights", restart, Words(&o.Rights, Either(rightsSources), oneOf(rightsSources...)),
-			"Sources that are asked what a client may do, after the rights that came with its login; others are not. Not given: all.",
+			"Backends used for authorization, in order, after any permissions returned at login. Backends that are not listed are skipped. Default: all.",
 		},
-		{"otherwise", restart, Choice(&o.Otherwise, "deny", "deny", "allow"), "The answer to a PUBLISH or SUBSCRIBE about which none of them decides."},
+		{"otherwise", restart, Choice(&o.Otherwise, "deny", "deny", "allow"), "Result of a PUBLISH or SUBSCRIBE that no backend allows or denies."},
 	}
 }
 
@@ -54,10 +54,10 @@ func (v *validation) order() {
 	}
 	for _, name := range slices.Concat(a.Order.Users, a.Order.Rights) {
 		if !has[name] {
-			v.add("access.order", "it names %s, which is not given: give access.%s, or leave the name out", name, name)
+			v.add("access.order", "%s is listed but not configured; set access.%s, or remove it from the list", name, name)
 		}
 	}
 	if len(a.Order.Users) > 1 && slices.Contains(a.Order.Users, None) {
-		v.add("access.order.users", "none stands alone: leave it out, or the others")
+		v.add("access.order.users", "none cannot be combined with other entries")
 	}
 }

@@ -16,13 +16,13 @@ type Payload struct {
 
 func (p *Payload) keys() Keys {
 	return Keys{
-		{"filters", reload, Words(&p.Filters, "topic filters like sensors/#, without $share", validPlainFilter), "Topics whose payloads have this format."},
+		{"filters", reload, Words(&p.Filters, "topic filters such as sensors/#, without $share", validPlainFilter), "Topic filters that select the messages with this format."},
 		{
 			"format", reload, Choice(&p.Format, "", "cbor", "msgpack", "protobuf", "sparkplug"),
-			"How they are encoded. Not given: protobuf, if there is a schema_file.",
+			"Payload encoding. Default: protobuf if schema_file is set.",
 		},
-		{"schema_file", reload, File(&p.Schema, ""), "For protobuf: a .proto file, with its imports in the same directory, or a descriptor set."},
-		{"message", reload, AnyText(&p.Message, "", "a name like plant.Reading"), "The type of the payloads. Not given: the only one in the schema."},
+		{"schema_file", reload, File(&p.Schema, ""), "Protobuf schema: a .proto file, with its imports in the same directory, or a descriptor set."},
+		{"message", reload, AnyText(&p.Message, "", "a name such as plant.Reading"), "Protobuf message type of the payloads. Default: the only type in the schema."},
 	}
 }
 
@@ -30,15 +30,15 @@ func (v *validation) payloads() {
 	for i, p := range v.c.Payloads {
 		path := Element("payloads", i)
 		if len(p.Filters) == 0 {
-			v.add(path+".filters", "there are none: write topic filters like [sensors/#]")
+			v.add(path+".filters", "at least one topic filter is required, for example [sensors/#]")
 		}
 		switch protobuf := p.Format == "" || p.Format == "protobuf"; {
 		case p.Format == "" && p.Schema == "":
-			v.add(path+".format", "there is none: write cbor, msgpack or sparkplug, or name a schema_file for protobuf")
+			v.add(path+".format", "a format is required; use cbor, msgpack or sparkplug, or set schema_file for protobuf")
 		case protobuf && p.Schema == "":
-			v.add(path+".schema_file", "protobuf cannot be read without one: name a .proto file")
+			v.add(path+".schema_file", "protobuf requires a schema; specify a .proto file")
 		case !protobuf && p.Schema+p.Message != "":
-			v.add(path, "schema_file and message have no effect with %s, only with protobuf: leave them out", p.Format)
+			v.add(path, "schema_file and message apply only to protobuf, not to %s; remove them", p.Format)
 		}
 	}
 }

@@ -37,11 +37,11 @@ func (s *RuleState) keys() Keys {
 	return Keys{
 		{
 			"maximum_keys", reload, Number(&s.MaximumKeys, 10_000, 1, 100_000_000),
-			"How many topics, or values of per, the rule has state for. At the limit, messages with a new key fail and an alarm is raised.",
+			"Maximum number of keys (topics, or values of per) for which the rule holds state. At the limit, messages with a new key fail and an alarm is raised.",
 		},
 		{
 			"idle_timeout", reload, Duration(&s.IdleTimeout, time.Hour, time.Second, 366*day, time.Second),
-			"How long a key must have been unused before a new one may replace it. Keys expire only when there is no room.",
+			"Time that a key must be idle before a new key can replace it. Keys are evicted only when the state is full.",
 		},
 	}
 }
@@ -71,53 +71,54 @@ func (r *Rule) keys() Keys {
 	return Keys{
 		{
 			"name", reload, Checked(&r.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
-			"What it is called in commands, metrics and the log. What waits is found by it after a restart.",
+			"Name used in commands, metrics and logs. It also identifies the rule's queue across restarts.",
 		},
-		{"enabled", reload, Boolean(&r.Enabled, true), "Whether it runs. One that does not is still checked, and can be tried."},
-		{"filters", reload, Words(&r.Filters, "topic filters like sensors/#, without $share", validPlainFilter), "Topics whose messages the rule looks at."},
+		{"enabled", reload, Boolean(&r.Enabled, true), "Enable the rule. A disabled rule is still validated and can be tested."},
+		{"filters", reload, Words(&r.Filters, "topic filters such as sensors/#, without $share", validPlainFilter), "Topic filters that select the rule's input messages."},
 		{
-			"when", reload, AnyText(&r.When, "", `an expression like payload.temp > 30`),
-			"Which of them go on: an expression that is true or false. Not given: all.",
-		},
-		{
-			"value", reload, AnyText(&r.Value, "", `an expression like payload.temp * 1.8 + 32`),
-			"The payload with which they go on: an expression. Not given: as it came.",
+			"when", reload, AnyText(&r.When, "", "an expression such as payload.temp > 30"),
+			"Condition: a boolean expression that selects which messages pass. Default: all messages pass.",
 		},
 		{
-			"split", reload, AnyText(&r.Split, "", `an expression like payload.values`),
-			"A list, each element of which goes on as the payload of a message of its own: an expression.",
+			"value", reload, AnyText(&r.Value, "", "an expression such as payload.temp * 1.8 + 32"),
+			"Expression that computes the output payload. Default: the payload is unchanged.",
+		},
+		{
+			"split", reload, AnyText(&r.Split, "", "an expression such as payload.values"),
+			"Expression that returns a list. Each element becomes the payload of a separate message.",
 		},
 		{
 			"envelope", reload, Boolean(&r.Envelope, false),
-			"Whether value or split gives whole messages, like {topic: \"a/b\", payload: 1, retain: true}, instead of payloads. See docs/rules.md.",
+			`Treat the result of value or split as complete messages, such as {topic: "a/b", payload: 1, retain: true}, instead of payloads. See docs/rules.md.`,
 		},
 		{
 			"window", reload, or(Duration(&r.Window, 0, time.Second, 31*day, time.Second), &r.Window, "off").defaulting("off"),
-			"Sums messages up: one goes on at the end of each such span of the clock. Expressions name window.count, window.average(payload) and the like.",
+			"Length of an aggregation window, aligned to the clock. The rule emits one message at the end of each window. Expressions can use window.count, " +
+				"window.average(payload) and similar aggregates.",
 		},
 		{
 			"every", reload, or(Duration(&r.Every, 0, time.Second, 31*day, time.Second), &r.Every, "window").defaulting("window"),
-			"How often a window ends, if windows are to overlap. It goes into window at most 60 times.",
+			"Interval between the ends of overlapping (sliding) windows. The window can be at most 60 times this interval.",
 		},
 		{
-			"per", reload, AnyText(&r.Per, "", `an expression like topic[1]`),
-			"For what windows, and functions like changed(), remember things separately: an expression. Not given: for each topic.",
+			"per", reload, AnyText(&r.Per, "", "an expression such as topic[1]"),
+			"Expression for the grouping key. Windows and functions such as changed() hold separate state for each key. Default: the topic.",
 		},
 		{
-			"watch", reload, Words(&r.Watch, "topic filters like limits/+, without $share", validPlainFilter),
-			"Topics whose last messages latest() knows, besides those that it names in quotes. Not given: those of filters.",
+			"watch", reload, Words(&r.Watch, "topic filters such as limits/+, without $share", validPlainFilter),
+			"Topic filters whose latest messages are available to latest(), in addition to topics passed to it as string literals. Default: the value of filters.",
 		},
 		{
 			"silence", reload, or(Duration(&r.Silence, 0, time.Second, 31*day, time.Second), &r.Silence, "off").defaulting("off"),
-			"Turns the rule around: the last message of a topic goes on when no further one has come for so long.",
+			"Detect inactivity: instead of passing messages as they arrive, emit the last message of a topic when no new message has arrived for this long.",
 		},
-		{"state", reload, Group(r.State.keys()), "Limits on the state of windows, silence, and functions like changed() and latest()."},
+		{"state", reload, Group(r.State.keys()), "Limits on the state used by windows, silence, and functions such as changed() and latest()."},
 		{
 			"to", reload, ListOf("target", &r.To, (*RuleTarget).keys, func() []RuleTarget { return nil }),
-			"Where they go, all of them to each. The rule takes the next when all targets have the one before.",
+			"Targets of the rule. Every output message is sent to every target. The rule processes the next message after all targets have accepted the previous one.",
 		},
-		{"queue", reload, Group(r.queue()), "Bounds of what waits for a target that is slow or away."},
-		{"refused", reload, Group(r.Refused.keys()), "What becomes of messages that a target does not take. See docs/bridges.md."},
+		{"queue", reload, Group(r.queue()), "Limits on the messages queued while a target is slow or unreachable."},
+		{"refused", reload, Group(r.Refused.keys()), "Dead-letter queue for messages that a target refuses. See docs/bridges.md."},
 	}
 }
 
@@ -128,7 +129,7 @@ func (r *Rule) queue() Keys {
 	for i := range all {
 		if k := &all[i]; k.Name == "policy" {
 			k.Value = Choice(&r.Queue.Policy, "drop_oldest", "drop_newest", "drop_oldest")
-			k.doc = "What happens when the queue is full: the new message is dropped, or the oldest."
+			k.doc = "Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest message."
 		}
 	}
 	return all
@@ -137,25 +138,26 @@ func (r *Rule) queue() Keys {
 func (t *RuleTarget) keys() Keys {
 	return Keys{
 		{
-			"publish", reload, AnyText(&t.Publish, "", "a topic like alarms/${topic[1]}"),
-			"Topic of this broker to publish to. Names in ${} stand for what a message has, see docs/rules.md.",
+			"publish", reload, AnyText(&t.Publish, "", "a topic such as alarms/${topic[1]}"),
+			"Topic on this broker to publish to. Placeholders in ${} are replaced with values from the message. See docs/rules.md.",
 		},
 		{
-			"payload", reload, AnyText(&t.Payload, "", `a text like {"temp": ${payload.temp}}`),
-			"What is sent. Not given: the payload of the message.",
+			"payload", reload, AnyText(&t.Payload, "", `a string such as {"temp": ${payload.temp}}`),
+			"Payload template. Default: the payload of the message.",
 		},
-		{"qos", reload, Number(&t.QoS, 1, 0, 2), "QoS with which it is published."},
-		{"retain", reload, Boolean(&t.Retain, false), "Whether it is retained."},
+		{"qos", reload, Number(&t.QoS, 1, 0, 2), "QoS of the published message."},
+		{"retain", reload, Boolean(&t.Retain, false), "Publish the message as retained."},
 		{
-			"within", reload, Words(&t.Within, "topic filters like alarms/#", validPlainFilter),
-			"Filters that the topic must match. They are needed when its first level comes from a message.",
+			"within", reload, Words(&t.Within, "topic filters such as alarms/#", validPlainFilter),
+			"Topic filters that the output topic must match. Required if the first topic level comes from the message.",
 		},
 		{
 			"bridge", reload, AnyText(&t.Bridge, "", "the name of a bridge"),
-			"Bridge whose target it goes to. The rule has a connection of its own with the settings of that bridge.",
+			"Bridge whose target receives the message. The rule opens its own connection with that bridge's settings.",
 		},
-		{"topic", reload, AnyText(&t.Topic, "", "a topic like alarms/${topic[1]}"), "Topic there. Not given: as the bridge has it."},
-		{"key", reload, AnyText(&t.Key, "", "a text like ${client_id}"), "Key there, in the place of " + Either(ruleKeys()) + ". Not given: as the bridge has it."},
+		{"topic", reload, AnyText(&t.Topic, "", "a topic such as alarms/${topic[1]}"), "Topic at the bridge's target. Default: the bridge's setting."},
+		{"key", reload, AnyText(&t.Key, "", "a string such as ${client_id}"), "Key at the bridge's target, which overrides " + Either(ruleKeys()) +
+			". Default: the bridge's setting."},
 	}
 }
 
@@ -166,13 +168,13 @@ func (v *validation) rules() {
 		r, path := &v.c.Rules[i], Element("rules", i)
 		v.uniqueName(taken, path, r.Name, "hot")
 		if len(r.Filters) == 0 {
-			v.add(path+".filters", "the rule looks at nothing: write topic filters like [sensors/#]")
+			v.add(path+".filters", "at least one topic filter is required, for example [sensors/#]")
 		}
 		if r.Envelope && r.Value+r.Split == "" {
-			v.add(path+".envelope", `the rule computes no message: write a value like {topic: "a/b", payload: 1}`)
+			v.add(path+".envelope", `envelope requires value or split, for example the value {topic: "a/b", payload: 1}`)
 		}
 		if len(r.To) == 0 {
-			v.add(path+".to", `its messages go nowhere: write a topic like [{publish: "alarms/${topic[1]}"}], or a bridge`)
+			v.add(path+".to", `at least one target is required: a topic, for example [{publish: "alarms/${topic[1]}"}], or a bridge`)
 		}
 		for j := range r.To {
 			v.ruleTarget(Element(path+".to", j), &r.To[j])
@@ -183,27 +185,27 @@ func (v *validation) rules() {
 func (v *validation) ruleTarget(path string, t *RuleTarget) {
 	switch {
 	case t.Publish == "" && t.Bridge == "":
-		v.add(path+".publish", "there is no topic: write one like alarms/${topic[1]}, or name a bridge")
+		v.add(path+".publish", "publish or bridge is required, for example the topic alarms/${topic[1]}")
 		return
 	case t.Publish != "" && t.Bridge != "":
-		v.add(path+".bridge", "the target has publish already: make a target for each")
+		v.add(path+".bridge", "publish and bridge cannot be combined; create a separate target for each")
 		return
 	case t.Bridge == "":
 		if t.Topic+t.Key != "" {
-			v.add(path, "topic and key have no effect with publish, only with bridge: leave them out")
+			v.add(path, "topic and key apply only to bridge, not to publish; remove them")
 		}
 		return
 	}
 	if t.Retain || t.QoS != 1 || len(t.Within) > 0 {
-		v.add(path, "qos, retain and within have no effect with bridge, only with publish: leave them out")
+		v.add(path, "qos, retain and within apply only to publish, not to bridge; remove them")
 	}
 	b := v.c.Bridge(t.Bridge)
 	if b == nil {
-		v.add(path+".bridge", "there is no bridge %s: write its name as in bridges", t.Bridge)
+		v.add(path+".bridge", "unknown bridge %s; use a name from bridges", t.Bridge)
 		return
 	}
 	if given := b.given(); t.Key != "" && len(given) > 0 && given[0].key == "" {
-		v.add(path+".key", "it takes the place of %s, and %s forwards by %s: leave it out", Either(ruleKeys()), t.Bridge, given[0].name)
+		v.add(path+".key", "key overrides %s, but bridge %s has the target %s; remove it", Either(ruleKeys()), t.Bridge, given[0].name)
 	}
 }
 

@@ -50,15 +50,16 @@ func (s *Source) keys() Keys {
 	ks := Keys{
 		{
 			"name", reload, Checked(&s.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
-			"What it is called in metrics and the log, and the path that services post to. How far it has come is found by it: a source with another name begins anew.",
+			"Name used in metrics and logs, and the URL path of an HTTP source. It also identifies the source's stored position, so a renamed source starts over.",
 		},
-		{"publish", reload, AnyText(&s.Publish, "", "a topic like orders/${key}"), "Topic of its messages, with places."},
-		{"within", reload, Words(&s.Within, "topic filters like devices/#", validPlainFilter), "Topics that publish may give. It is needed if the first level comes from the records."},
-		{"payload", reload, AnyText(&s.Payload, "", `a text like {"temp": ${payload.temp}}`), "Payload of its messages, with places. Not given: the record's value, or the body of the post."},
-		{"qos", reload, Number(&s.QoS, 2, 0, 2), "QoS with which they are published. Only with 2 does no subscriber get one twice."},
-		{"retain", reload, Boolean(&s.Retain, false), "Whether they are retained."},
-		{"kafka", reload, Group(s.Kafka.keys()), "The source reads topics of Apache Kafka."},
-		{"http", reload, Group(s.HTTP.keys()), "The source takes posts, at the listeners with the protocol sources."},
+		{"publish", reload, AnyText(&s.Publish, "", "a topic such as orders/${key}"), "Topic to publish to. It can contain placeholders."},
+		{"within", reload, Words(&s.Within, "topic filters such as devices/#", validPlainFilter), "Topic filters that the resulting topic must match. Required " +
+			"if the first topic level comes from the record."},
+		{"payload", reload, AnyText(&s.Payload, "", `a string such as {"temp": ${payload.temp}}`), "Payload template, with placeholders. Default: the record value or the request body."},
+		{"qos", reload, Number(&s.QoS, 2, 0, 2), "QoS of the published messages. Only QoS 2 guarantees that subscribers receive no duplicates."},
+		{"retain", reload, Boolean(&s.Retain, false), "Publish the messages as retained."},
+		{"kafka", reload, Group(s.Kafka.keys()), "Consume records from Apache Kafka topics."},
+		{"http", reload, Group(s.HTTP.keys()), "Accept HTTP POST requests (incoming webhooks) on listeners with the protocol sources."},
 	}
 	ks.walk("", func(_ string, k *Key) { k.when = reload }) // secrets, too: a reload compares whole sources
 	return ks
@@ -66,35 +67,38 @@ func (s *Source) keys() Keys {
 
 func (k *SourceKafka) keys() Keys {
 	return slices.Concat(Keys{
-		{"brokers", reload, Words(&k.Brokers, "addresses like kafka1:9092", validHostPort), "Some of the brokers of the cluster; they tell of the others."},
-		{"topics", reload, Words(&k.Topics, "names like orders", nil), "Topics in Kafka, which are read with all their partitions."},
-		{"start", reload, Choice(&k.Start, "latest", "latest", "earliest"), "Where the source begins in a topic that is new to it: at the next record that comes, or at the first that Kafka has."},
+		{"brokers", reload, Words(&k.Brokers, "addresses such as kafka1:9092", validHostPort), "Bootstrap brokers. The other brokers of the Kafka cluster are discovered automatically."},
+		{"topics", reload, Words(&k.Topics, "names such as orders", nil), "Kafka topics to consume. All partitions are read."},
+		{"start", reload, Choice(&k.Start, "latest", "latest", "earliest"), "Where to start in a topic that the source has not read before. latest: at the " +
+			"next new record. earliest: at the oldest available record."},
 		{
 			"maximum_wait", reload, or(Duration(&k.MaximumWait, 30*time.Second, time.Second, day, 1), &k.MaximumWait, "off"),
-			"How long in all the source waits for connected subscribers whose queues are full, before queues.policy applies to them.",
+			"Maximum total time that the source pauses for connected subscribers with full queues. After that, queues.policy applies to them.",
 		},
-		{"username", reload, AnyText(&k.Username, "", "a text"), "User name in Kafka. Not given: the source does not log in."},
-	}, secret("password", &k.Password, "Its password."), Keys{
-		{"mechanism", reload, Choice(&k.Mechanism, "scram-sha-512", "scram-sha-512", "scram-sha-256", "plain"), "How the source logs in (SASL), which Kafka must know for that user."},
+		{"username", reload, AnyText(&k.Username, "", "a string"), "SASL user name. Default: no authentication."},
+	}, secret("password", &k.Password, "Password for username."), Keys{
+		{"mechanism", reload, Choice(&k.Mechanism, "scram-sha-512", "scram-sha-512", "scram-sha-256", "plain"), "SASL mechanism. It must be enabled for this user in Kafka."},
 	}, k.BridgeEncryption.keys())
 }
 
 func (h *SourceHTTP) keys() Keys {
-	return slices.Concat(secret("header", &h.Header, "Header that each post must have, like Authorization: Bearer and a token."), Keys{
-		{"username", reload, AnyText(&h.Username, "", "a text"), "User name that each post must have, by Basic authentication."},
-	}, secret("password", &h.Password, "Its password."), Keys{
-		{"signature", reload, Group(h.Signature.keys()), "The HMAC-SHA256 that each post must have."},
-		{"id", reload, AnyText(&h.ID, "", "a text like ${header.X-Request-ID}"), "What identifies a post, with places. One that comes again within a day is not published again."},
-		{"maximum_size", reload, Size(&h.MaximumSize, 1<<20, 1<<10, 32<<20), "Largest body of a post."},
+	return slices.Concat(secret("header", &h.Header, "Header that every request must include, such as Authorization: Bearer TOKEN."), Keys{
+		{"username", reload, AnyText(&h.Username, "", "a string"), "User name that every request must send with HTTP basic authentication."},
+	}, secret("password", &h.Password, "Password for username."), Keys{
+		{"signature", reload, Group(h.Signature.keys()), "HMAC-SHA256 signature that every request must include."},
+		{"id", reload, AnyText(&h.ID, "", "a string such as ${header.X-Request-ID}"), "Template for a request ID used for deduplication. A request whose ID was " +
+			"seen within the last day is not published again."},
+		{"maximum_size", reload, Size(&h.MaximumSize, 1<<20, 1<<10, 32<<20), "Maximum size of a request body."},
 	})
 }
 
 func (s *SourceSignature) keys() Keys {
 	return slices.Concat(Keys{
-		{"header", reload, AnyText(&s.Header, "", "a name like X-Hub-Signature-256"), "Header that has the signature, in hex or Base64."},
-	}, secret("secret", &s.Secret, "What the sender signs with."), Keys{
-		{"signed", reload, AnyText(&s.Signed, "", "a text like ${header.X-Timestamp}.${payload}"), "What is signed, with places. Not given: the body."},
-		{"timestamp_header", reload, AnyText(&s.TimestampHeader, "", "a name like X-Timestamp"), "Header with the time of the post in seconds since 1970. One that is more than five minutes off is denied."},
+		{"header", reload, AnyText(&s.Header, "", "a name such as X-Hub-Signature-256"), "Header that contains the signature, in hex or Base64."},
+	}, secret("secret", &s.Secret, "Secret that the sender signs requests with."), Keys{
+		{"signed", reload, AnyText(&s.Signed, "", "a string such as ${header.X-Timestamp}.${payload}"), "Template for the signed content, with placeholders. Default: the request body."},
+		{"timestamp_header", reload, AnyText(&s.TimestampHeader, "", "a name such as X-Timestamp"), "Header that contains the time of the request as a Unix " +
+			"timestamp in seconds. Requests that are more than five minutes off are denied."},
 	})
 }
 
@@ -122,18 +126,18 @@ func (v *validation) sources() {
 		s, path := &v.c.Sources[i], Element("sources", i)
 		v.uniqueName(taken, path, s.Name, "orders")
 		if s.Publish == "" {
-			v.add(path+".publish", "there is none: write the topic of its messages, like orders/new")
+			v.add(path+".publish", "a topic is required, for example orders/new")
 		}
 		switch posts := !isDefault(Group(s.HTTP.keys())); s.Kind() {
 		case "":
-			v.add(path, "it has no input: give it kafka, or http with a login")
+			v.add(path, "an input is required; set kafka, or http with credentials")
 		case "http":
 			if !slices.ContainsFunc(v.c.Listeners, func(l Listener) bool { return l.Protocol == Sources }) {
-				v.add(path+".http", "nothing listens for posts: add {protocol: sources} to listeners, beside those for clients")
+				v.add(path+".http", "no listener accepts HTTP requests for sources; add {protocol: sources} to listeners, in addition to the client listeners")
 			}
 		default:
 			if posts {
-				v.add(path+".http", "the source reads from kafka already: make a source for each")
+				v.add(path+".http", "kafka and http cannot be combined; create a separate source for each")
 			}
 			v.bridgeAddresses(path+".kafka.brokers", s.Kafka.Brokers, "kafka1:9092")
 			s.Kafka.BridgeEncryption.validate(v, path+".kafka")

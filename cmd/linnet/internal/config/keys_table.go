@@ -16,28 +16,28 @@ type Table struct {
 }
 
 func (t *Table) keys() Keys {
-	url := secret("url", &t.URL, "Instead of file: a database, like postgres://user:password@host/database or mysql://user:password@host/database.")
+	url := secret("url", &t.URL, "Database URL, such as postgres://user:password@host/database or mysql://user:password@host/database. Use it instead of file.")
 	for i := range url {
 		url[i].when = reload
 	}
 	return append(append(Keys{
 		{
 			"name", reload, Checked(&t.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
-			`What rules call it, like lookup("devices", client_id).`,
+			`Name used in rules, as in lookup("devices", client_id).`,
 		},
-		{"file", reload, File(&t.File, ""), "A file in CSV, with the names of its columns in the first line, or in JSON. It is read again when it changes."},
-		{"key", reload, AnyText(&t.Key, "", "the name of a column"), "The column by which rows are found. Not given: the first."},
+		{"file", reload, File(&t.File, ""), "CSV file with column names in the first line, or JSON file. It is reloaded when it changes."},
+		{"key", reload, AnyText(&t.Key, "", "the name of a column"), "Column used to look up rows. Default: the first column."},
 		{
 			"decimal_mark", reload, Choice(&t.DecimalMark, "", "point", "comma"),
-			"The decimal mark of numbers in a CSV file. The other mark then separates thousands. Default: detected from the cells.",
+			"Decimal mark of numbers in a CSV file. The other mark is treated as the thousands separator. Default: detected from the cells.",
 		},
 		{
-			"string_columns", reload, Words(&t.StringColumns, "names of columns like firmware", func(string) error { return nil }),
+			"string_columns", reload, Words(&t.StringColumns, "column names such as firmware", func(string) error { return nil }),
 			"Columns of a CSV file whose cells stay strings even if they look like numbers, such as version 1.10.",
 		},
 	}, url...),
-		Key{"query", reload, AnyText(&t.Query, "", "a query like SELECT id, room FROM devices"), "With url: what gives the rows."},
-		Key{"refresh", reload, Duration(&t.Refresh, time.Minute, time.Second, 31*day, time.Second), "With url: how often the query is run."},
+		Key{"query", reload, AnyText(&t.Query, "", "a query such as SELECT id, room FROM devices"), "SQL query that returns the rows. Requires url."},
+		Key{"refresh", reload, Duration(&t.Refresh, time.Minute, time.Second, 31*day, time.Second), "Interval at which the query is run. Requires url."},
 	)
 }
 
@@ -48,13 +48,13 @@ func (v *validation) tables() {
 		v.uniqueName(taken, path, t.Name, "devices")
 		switch {
 		case t.File == "" && !t.URL.Given():
-			v.add(path+".file", "the table has no rows: name a file like devices.csv, or write url and query")
+			v.add(path+".file", "a data source is required; set file, for example devices.csv, or url and query")
 		case t.File != "" && (t.URL.Given() || t.Query != ""):
-			v.add(path, "url and query have no effect with file: leave them out, or the file")
+			v.add(path, "set either file, or url and query, not both")
 		case t.File == "" && (t.DecimalMark != "" || len(t.StringColumns) > 0):
-			v.add(path, "decimal_mark and string_columns apply only to a CSV file: remove them")
+			v.add(path, "decimal_mark and string_columns apply only to a CSV file; remove them")
 		case t.File == "" && t.Query == "":
-			v.add(path+".query", "there is none: write one like SELECT id, room FROM devices")
+			v.add(path+".query", "a query is required, for example SELECT id, room FROM devices")
 		}
 	}
 }

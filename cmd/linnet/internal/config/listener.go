@@ -145,7 +145,7 @@ func (l *Listener) collides(other Listener) bool {
 // choose one.
 func ValidPort(port string) error {
 	if n, err := strconv.Atoi(port); err != nil || n < 0 || n > 65535 {
-		return fmt.Errorf("port %q: use a number from 0 to 65535", port)
+		return fmt.Errorf("invalid port %q; use a number from 0 to 65535", port)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (l *Listener) TrustedProxies() (all []netip.Prefix, err error) {
 	for _, text := range l.ProxyTrusted {
 		network, err := netip.ParsePrefix(text)
 		if err != nil {
-			return nil, fmt.Errorf("trusted proxy %q: write a network like 10.0.0.0/8", text)
+			return nil, fmt.Errorf("invalid trusted proxy %q; use a network such as 10.0.0.0/8", text)
 		}
 		all = append(all, network)
 	}
@@ -183,7 +183,7 @@ func (l *Listener) UnixPermissions() (os.FileMode, error) {
 	}
 	mode, err := strconv.ParseUint(l.UnixMode, 8, 32)
 	if err != nil {
-		return 0, fmt.Errorf("mode %q of the socket: write permission bits like 0660", l.UnixMode)
+		return 0, fmt.Errorf("invalid socket mode %q; use permission bits such as 0660", l.UnixMode)
 	}
 	return os.FileMode(mode), nil
 }

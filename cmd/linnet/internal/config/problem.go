@@ -59,7 +59,7 @@ func (ps Problems) Error() string {
 		return ps[0].Error()
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d mistakes in the configuration:", len(ps))
+	fmt.Fprintf(&b, "%d errors in the configuration:", len(ps))
 	for _, p := range ps {
 		b.WriteString("\n  " + p.Error())
 	}

@@ -39,7 +39,7 @@ var protocols = []Protocol{
 	{CoAP, "CoAP", "coap", "coap", "0.0.0.0:5683"},
 	{CoAPs, "CoAP over DTLS", "coaps", "coaps", "0.0.0.0:5684"},
 	{HTTP, "statistics, health", "http", "http", "127.0.0.1:8080"},
-	{Sources, "posts to sources", "http", "sources", "0.0.0.0:8090"},
+	{Sources, "HTTP sources", "http", "sources", "0.0.0.0:8090"},
 }
 
 // ProtocolInfo returns what is known of the listener's protocol; the zero value if it is unknown.

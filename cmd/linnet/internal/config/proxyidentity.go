@@ -12,10 +12,10 @@ func (v *validation) proxyIdentity(path string, l *Listener) {
 	rest.Identity = ""
 	switch {
 	case rest.Given():
-		v.add(path, "the proxy ends TLS for the protocol %s: leave out all but identity and ignore_username", l.Protocol)
+		v.add(path, "with the protocol %s, the proxy terminates TLS; remove all TLS settings except identity and ignore_username", l.Protocol)
 	case l.TLS.Identity != CommonName:
-		v.add(path+".identity", "a proxy passes on only the common name: use %s", CommonName)
+		v.add(path+".identity", "a proxy forwards only the common name; use %s", CommonName)
 	case len(l.ProxyTrusted) == 0 && l.Protocol != Unix:
-		v.add(path+".identity", "everybody could claim any name: put the networks of the proxies into proxy_trusted")
+		v.add(path+".identity", "any client could claim any name; list the networks of your proxies in proxy_trusted")
 	}
 }

@@ -63,7 +63,7 @@ type section struct {
 
 // sections are the mappings that have keys of their own, in the order of the file.
 func sections() []*section {
-	all := []*section{{name: "At the top"}}
+	all := []*section{{name: "Top-level settings"}}
 	byPath := map[string]*section{"": all[0]}
 	for _, e := range Reference() {
 		if e.Holds {
@@ -82,7 +82,7 @@ func sections() []*section {
 // each mapping.
 func Markdown() string {
 	var b strings.Builder
-	b.WriteString(pageHead + "\n| mapping | keys |\n| --- | --- |\n")
+	b.WriteString(pageHead + "\n| Section | Settings |\n| --- | --- |\n")
 	all := sections()
 	for _, s := range all {
 		names := make([]string, len(s.keys))
@@ -97,7 +97,7 @@ func Markdown() string {
 			fmt.Fprintf(&b, "\n%s\n", escape(s.doc))
 		}
 		if len(s.keys) > 0 {
-			b.WriteString("\n| key | default | allowed | change | meaning |\n| --- | --- | --- | --- | --- |\n")
+			b.WriteString("\n| Setting | Default | Allowed values | Applied on | Description |\n| --- | --- | --- | --- | --- |\n")
 		}
 		for i := range s.keys {
 			e := &s.keys[i]
@@ -147,9 +147,9 @@ func Lookup(key string) ([]Entry, error) {
 		return found, nil
 	}
 	if meant := suggestKey("", wanted, known); meant != "" {
-		return nil, fmt.Errorf("there is no key %s: %s", key, meant)
+		return nil, fmt.Errorf("unknown setting %s; %s", key, meant)
 	}
-	return nil, fmt.Errorf("there is no key %s: linnet config doc lists all", key)
+	return nil, fmt.Errorf("unknown setting %s; run linnet config doc to list all settings", key)
 }
 
 var indexes = regexp.MustCompile(`\[[0-9]+\]`)
@@ -164,5 +164,5 @@ func (e *Entry) Lines() []string {
 	if e.Default != "" {
 		lines = append(lines, "default: "+e.Default)
 	}
-	return append(lines, "environment: "+e.Environment, "a change needs: a "+e.Change)
+	return append(lines, "environment: "+e.Environment, "applied on: "+e.Change)
 }

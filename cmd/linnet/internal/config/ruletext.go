@@ -50,7 +50,7 @@ func ReadRules(name string, raw []byte) (*RulesText, error) {
 		return nil, err
 	}
 	if bytes.IndexByte(raw, 0) >= 0 {
-		return nil, fmt.Errorf("%s is saved as UTF-16: save it as UTF-8", name)
+		return nil, fmt.Errorf("%s is encoded in UTF-16; save it as UTF-8", name)
 	}
 	t := &RulesText{name: name, config: c, lineEnd: "\n"}
 	if bytes.HasPrefix(raw, []byte(byteOrderMark)) {
@@ -66,7 +66,7 @@ func ReadRules(name string, raw []byte) (*RulesText, error) {
 		t.top = root.Content[0]
 	}
 	if bytes.ContainsAny(text, oddLineEnds) || !t.findEntries() {
-		return nil, fmt.Errorf(`%s has a layout that cannot be changed line by line: write "rules:" in a line of its own, and each rule below it behind a dash`, name)
+		return nil, fmt.Errorf(`the layout of %s cannot be edited automatically; put "rules:" on its own line and start each rule below it with a dash`, name)
 	}
 	return t, nil
 }
@@ -173,7 +173,7 @@ func (t *RulesText) Switch(i int, on bool) (*RulesText, error) {
 		return t, nil
 	}
 	if len(e.node.Content) == 0 {
-		return nil, errors.New("the rule has no keys: write name, filters and to")
+		return nil, errors.New("the rule is empty; set name, filters and to")
 	}
 	const off = "enabled: false"
 	switch at, first := keyAt(e.node, "enabled"), e.node.Content[0]; {
@@ -198,7 +198,7 @@ func (t *RulesText) Switch(i int, on bool) (*RulesText, error) {
 	}
 	next, err := t.next(lines, i, 1, 1)
 	if err == nil && next.entries[i].Enabled != on {
-		return nil, errors.New("enabled of this rule is not written as true or false: change it in the file")
+		return nil, errors.New("the enabled setting of this rule is not a literal true or false; edit the file directly")
 	}
 	return next, err
 }
@@ -214,7 +214,7 @@ func (t *RulesText) next(lines []string, i, removed, added int) (*RulesText, err
 	was, is := t.config.Rules, next.config.Rules
 	if len(is) != len(was)-removed+added || !sameRules(slices.Concat(was[:i], was[i+removed:]), slices.Concat(is[:i], is[i+added:])) ||
 		slices.ContainsFunc(Changes(t.config, next.config), func(c Change) bool { return c.Key != "rules" }) {
-		return nil, errors.New("this would change more than one rule: make the change in the file")
+		return nil, errors.New("this would change more than one rule; edit the file directly")
 	}
 	return next, nil
 }
@@ -243,7 +243,7 @@ func (t *RulesText) entryOf(text string) ([]string, error) {
 		node, dash = node.Content[0], slices.IndexFunc(lines, isDash)
 	}
 	if node.Kind != yaml.MappingNode || bytes.ContainsAny(plain, oddLineEnds) {
-		return nil, Problems{{Text: "this is not one rule: write its keys, such as name, filters and to, one in a line"}}
+		return nil, Problems{{Text: "expected a single rule; write its settings, such as name, filters and to, one per line"}}
 	}
 	lines = undashed(lines, dash, node)
 	for i, line := range lines {
@@ -281,7 +281,7 @@ func undashed(lines []string, dash int, node *yaml.Node) []string {
 // whose text was from, and is not used anymore.
 func (t *RulesText) With(c *Config, from *RulesText) (*Config, error) {
 	if !sameRules(c.Rules, from.config.Rules) {
-		return nil, errors.New("environment variables say what the rules are, not the file: change those")
+		return nil, errors.New("the rules are defined by environment variables, not by the file; change the variables instead")
 	}
 	c.Rules = t.config.Rules
 	for path, place := range t.config.positions {

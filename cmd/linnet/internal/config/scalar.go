@@ -97,7 +97,7 @@ type integer interface {
 // Number holds a whole number from least to most.
 func Number[T integer](p *T, def, lo, hi T) *Scalar {
 	return &Scalar{
-		typeName: "number", want: fmt.Sprintf("a whole number from %d to %d", lo, hi), def: fmt.Sprint(def), plain: true,
+		typeName: "number", want: fmt.Sprintf("an integer from %d to %d", lo, hi), def: fmt.Sprint(def), plain: true,
 		read: func(text string) error {
 			n, err := strconv.ParseInt(text, 10, 64)
 			if err != nil || n < int64(lo) || n > int64(hi) {
@@ -114,7 +114,7 @@ func Number[T integer](p *T, def, lo, hi T) *Scalar {
 // Size holds a number of bytes from least to most.
 func Size[T integer](p *T, def, lo, hi T) *Scalar {
 	return &Scalar{
-		typeName: "size", want: "a size from " + formatSize(int64(lo)) + " to " + formatSize(int64(hi)) + ", like 64KiB or 1MiB",
+		typeName: "size", want: "a size from " + formatSize(int64(lo)) + " to " + formatSize(int64(hi)) + ", such as 64KiB or 1MiB",
 		def: formatSize(int64(def)),
 		read: func(text string) error {
 			n, err := parseSize(text)
@@ -131,7 +131,7 @@ func Size[T integer](p *T, def, lo, hi T) *Scalar {
 
 // Duration holds a time span from least to most, in whole steps.
 func Duration(p *time.Duration, def, lo, hi, step time.Duration) *Scalar {
-	want := "a duration from " + formatDuration(lo) + " to " + formatDuration(hi) + ", like 10s, 5m or 1h30m"
+	want := "a duration from " + formatDuration(lo) + " to " + formatDuration(hi) + ", such as 10s, 5m or 1h30m"
 	if step == time.Second {
 		want += ", in whole seconds"
 	}

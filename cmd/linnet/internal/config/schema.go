@@ -14,7 +14,7 @@ func Schema() string {
 	root := schemaOf(Group(Default().keys()))
 	root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	root["title"] = "Linnet"
-	root["description"] = "Configuration of the MQTT broker Linnet"
+	root["description"] = "Configuration file of the Linnet MQTT broker"
 	var b strings.Builder
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)

@@ -34,10 +34,10 @@ func (s Secret) Reveal() (string, error) {
 	}
 	one, more, _ := strings.Cut(strings.TrimSuffix(string(text), "\n"), "\n")
 	if more != "" {
-		return "", fmt.Errorf("read secret: %s has more than one line: leave only the secret in it", s.file)
+		return "", fmt.Errorf("read secret: %s has more than one line; it must contain only the secret", s.file)
 	}
 	if one == "" {
-		return "", fmt.Errorf("read secret: %s is empty: write the secret into it", s.file)
+		return "", fmt.Errorf("read secret: %s is empty; it must contain the secret", s.file)
 	}
 	return one, nil
 }
@@ -69,7 +69,7 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 // in _file.
 func secret(name string, p *Secret, doc string) Keys {
 	open := &Scalar{
-		typeName: "secret", want: "a text", secret: true,
+		typeName: "secret", want: "a string", secret: true,
 		read:   func(text string) error { p.text = text; return p.checkExclusive() },
 		write:  p.redacted,
 		reveal: func() string { return p.text },
@@ -77,15 +77,15 @@ func secret(name string, p *Secret, doc string) Keys {
 	}
 	twin := File(&p.file, "")
 	twin.read = func(text string) error { p.file = text; return p.checkExclusive() }
-	twin.want = "a path, and only one of " + name + " and " + name + "_file"
-	open.want = "a text, and only one of " + name + " and " + name + "_file"
+	twin.want = "a path; set either " + name + " or " + name + "_file, not both"
+	open.want = "a string; set either " + name + " or " + name + "_file, not both"
 	return Keys{
-		{name, restart, open, doc + " It appears in no log and no output."},
-		{name + "_file", restart, twin, "File with one line, the value of " + name + "."},
+		{name, restart, open, doc + " The value is never logged or displayed."},
+		{name + "_file", restart, twin, "File that contains the value of " + name + " on a single line."},
 	}
 }
 
-var errTwice = errors.New("given twice")
+var errTwice = errors.New("set twice")
 
 // checkExclusive refuses a secret that is given both ways.
 func (s *Secret) checkExclusive() error {

@@ -9,9 +9,9 @@ import (
 
 // How a listener and a bridge begin, shown to users who put their keys elsewhere.
 const (
-	listenerHint = `write listeners: [{protocol: tcp, address: ":1883"}]; the protocol may be tls, ws or wss, too`
-	bridgeHint   = `write mqtt: {addresses: ["mqtt://HOST:1883"]}, and topics there`
-	users        = "write access: {password_file: FILE}; linnet passwd add FILE USER makes the file"
+	listenerHint = `use listeners: [{protocol: tcp, address: ":1883"}]; the protocol can also be tls, ws or wss`
+	bridgeHint   = `use mqtt: {addresses: ["mqtt://HOST:1883"]}, and list the topics in mqtt.topics`
+	users        = "use access: {password_file: FILE}, and create the file with linnet passwd add FILE USER"
 )
 
 // foreignKeys are keys of other programs, and what to write in place of them. One without
@@ -19,27 +19,27 @@ const (
 var foreignKeys = []struct{ keys, answer string }{
 	{"port host bind bind_address address listen ip interface protocol tcp mqtt server", listenerHint},
 	{"websocket websockets ws wss ws_port websocket_port tls_port ssl tls certfile keyfile cafile cert_file key_file", listenerHint},
-	{"listeners.port listeners.host listeners.bind listeners.bind_address listeners.listen listeners.ip", `write address: ":1883", or with a host before the colon`},
-	{"listeners.certfile listeners.cert listeners.keyfile listeners.key", "write tls: {cert_file: FILE, key_file: FILE}"},
+	{"listeners.port listeners.host listeners.bind listeners.bind_address listeners.listen listeners.ip", `use address: ":1883", with an optional host before the colon`},
+	{"listeners.certfile listeners.cert listeners.keyfile listeners.key", "use tls: {cert_file: FILE, key_file: FILE}"},
 	{"users user username password access.users access.user access.username access.password", users},
-	{"allow_anonymous allow-anonymous access.allow_anonymous", "write access: {anonymous: everybody}"},
-	{"acl access.acl access.rules", "write access: {acl_file: FILE}"},
-	{"persistence persistence_location persistence_file storage database db", "data_dir is where all is stored, and store.engine says how"},
-	{"log_dest logfile", "write log: {file: FILE}"},
-	{"log_type loglevel verbose debug", "write log: {level: debug}"},
+	{"allow_anonymous allow-anonymous access.allow_anonymous", "use access: {anonymous: everybody}"},
+	{"acl access.acl access.rules", "use access: {acl_file: FILE}"},
+	{"persistence persistence_location persistence_file storage database db", "use data_dir for the storage location and store.engine for the storage engine"},
+	{"log_dest logfile", "use log: {file: FILE}"},
+	{"log_type loglevel verbose debug", "use log: {level: debug}"},
 	{"logging logger", "did you mean log?"},
-	{"dashboard api http_api management rest ui admin.port admin.host", `write admin: {address: "127.0.0.1:8081"}, for dashboard and management API`},
-	{"http health prometheus monitoring metrics.enabled metrics.port", "write listeners: [{protocol: http}], for /metrics and /healthz"},
+	{"dashboard api http_api management rest ui admin.port admin.host", `use admin: {address: "127.0.0.1:8081"} for the dashboard and the management API`},
+	{"http health prometheus monitoring metrics.enabled metrics.port", "use listeners: [{protocol: http}] for /metrics and /healthz"},
 	{"max_connections max_clients", "did you mean limits.maximum_clients?"},
 	{"max_inflight_messages", "did you mean capabilities.maximum_inflight?"},
 	{"max_queued_messages", "did you mean queues.maximum_messages?"},
 	{"max_packet_size", "did you mean capabilities.maximum_packet_size?"},
 	{"message_size_limit", "did you mean capabilities.maximum_payload_size?"},
-	{"keepalive keep_alive max_keepalive", "clients choose it; capabilities.server_keep_alive overrules them"},
+	{"keepalive keep_alive max_keepalive", "clients choose their Keep Alive; use capabilities.server_keep_alive to limit it"},
 	{"bridge connection connections", "did you mean bridges?"},
 	{"bridges.url bridges.address bridges.addresses bridges.host bridges.remote bridges.mqtt.url bridges.mqtt.host bridges.mqtt.port bridges.mqtt.server", bridgeHint},
-	{"plugin plugins", "there are none: access, bridges, rules and webhooks do what they are for elsewhere"},
-	{"include include_dir", "there is one file; environment variables can change parts of it"},
+	{"plugin plugins", "Linnet has no plugins; use the built-in access, bridges, rules and webhooks settings"},
+	{"include include_dir", "includes are not supported; use a single file, and override settings with environment variables"},
 	{"cluster.nodes cluster.peers cluster.members", "did you mean machines?"},
 }
 

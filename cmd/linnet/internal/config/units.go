@@ -40,7 +40,7 @@ func parseSize(text string) (int64, error) {
 	}
 	n, err := strconv.ParseUint(digits, 10, 63)
 	if err != nil || int64(n) > math.MaxInt64/unit {
-		return 0, fmt.Errorf("size %q: write a whole number with a unit, like 64KiB", text)
+		return 0, fmt.Errorf("%q is not a valid size; use a value such as 64KiB", text)
 	}
 	return int64(n) * unit, nil
 }
@@ -62,7 +62,7 @@ const day = duration.Day
 func parseDuration(text string) (time.Duration, error) {
 	d, ok := duration.Parse(text)
 	if !ok || strings.ContainsAny(text, "+-") {
-		return 0, fmt.Errorf("duration %q: write a number with a unit, like 10s", text)
+		return 0, fmt.Errorf("%q is not a valid duration; use a value such as 30s or 7d", text)
 	}
 	return d, nil
 }

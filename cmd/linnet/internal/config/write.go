@@ -11,8 +11,8 @@ import (
 // explained.
 func DefaultFile() string {
 	w := &writer{comments: true}
-	w.line(0, "# Linnet's configuration. These are the defaults: a key that is left out keeps its default.")
-	w.line(0, "# linnet config check FILE examines a file; linnet config doc KEY tells more about a key.")
+	w.line(0, "# Linnet configuration file. All values shown are defaults, which also apply to omitted settings.")
+	w.line(0, "# Validate a file with linnet config check FILE. Look up a setting with linnet config doc KEY.")
 	w.group(0, "", Default().keys())
 	return w.b.String()
 }
@@ -115,12 +115,12 @@ func (w *writer) explain(indent int, path string, k *Key) {
 func allowedHint(v Value) string {
 	switch v := v.(type) {
 	case *Scalar:
-		if v.typeName == "boolean" || v.typeName == "path" || v.want == "a text" {
+		if v.typeName == "boolean" || v.typeName == "path" || v.want == "a string" {
 			return ""
 		}
-		return " Use " + v.want + "."
+		return " Allowed: " + v.want + "."
 	case *stringList:
-		return " Use " + v.want + "."
+		return " Allowed: " + v.want + "."
 	}
 	return ""
 }
@@ -173,7 +173,7 @@ func (w *writer) mappingList(indent int, path, name string, b *mappingList) {
 	if !w.comments {
 		return
 	}
-	w.comment(indent+1, "All keys of one "+b.elemName+":")
+	w.comment(indent+1, "All settings of one "+b.elemName+":")
 	all := &writer{comments: true, example: true, narrow: 4}
 	all.group(1, "", b.fresh())
 	lead := "# - "

@@ -41,7 +41,7 @@ func (im *importer) comqttListeners(q *comqttFile) {
 	add := func(protocol, address string) {
 		l, path := im.addListener(config.NewListener("", protocol, cmp.Or(address, ":0")))
 		if address == "" {
-			im.note(path+".address", "comqtt takes a random port where none is named.")
+			im.note(path+".address", "comqtt uses a random port if none is specified.")
 		}
 		if l.Secure() {
 			l.TLS = config.Certificates{CertFile: q.tls.cert, KeyFile: q.tls.key, CAFile: q.tls.ca, MinimumVersion: "1.2"}
@@ -57,7 +57,8 @@ func (im *importer) comqttListeners(q *comqttFile) {
 	add(protocolOf(true, secure), q.ws)
 	if q.http != "" {
 		add(config.HTTP, q.http)
-		im.note(config.Element("listeners", 2)+".address", "Only statistics in JSON are offered here, without a login as in comqtt: let nobody else reach the address, or use 127.0.0.1.")
+		im.note(config.Element("listeners", 2)+".address", "This listener serves only statistics as JSON, without authentication, as in comqtt. Restrict "+
+			"access to the address, or use 127.0.0.1.")
 	}
 	if q.quic != "" && q.tls.cert != "" {
 		add(config.QUIC, q.quic)
@@ -69,10 +70,10 @@ func (im *importer) comqttAccess(q *comqttFile) error {
 	switch {
 	case q.authWay == 0:
 		*a = config.Everybody
-		im.note("access.anonymous", "comqtt with auth.way 0 admits everybody. Linnet's default is loopback: clients of this machine only.")
+		im.note("access.anonymous", "With auth.way 0, comqtt allows all clients. Linnet's default is loopback, which allows only clients on localhost.")
 	case q.authData == 0:
 		*a = config.Nobody
-		im.note("access.anonymous", "comqtt with auth.way %d and auth.datasource 0 admits nobody.", q.authWay)
+		im.note("access.anonymous", "With auth.way %d and auth.datasource 0, comqtt refuses all clients.", q.authWay)
 	default:
 		if err := im.comqttUsers(q.authData, q.authFile); err != nil {
 			return err
@@ -88,12 +89,13 @@ func (im *importer) comqttBlacklist(q *comqttFile) {
 	switch {
 	case q.blacklist == "":
 	case q.authWay == 0, q.authData == 0: // anyone its rules allow could connect
-		im.skipMinor("auth.blacklist-path: comqtt does not read it with auth.way or auth.datasource 0. access.ledger_file takes such a file.")
+		im.skipMinor("auth.blacklist-path: comqtt ignores this file if auth.way or auth.datasource is 0. To use it, set access.ledger_file.")
 	case im.Config.Access.Anonymous == config.Nobody && im.lacksACL(q.blacklist): // anyone its rules allow could do everything
-		im.skipMinor("auth.blacklist-path: it has no acl, and the data source that says what clients may do is missing. access.ledger_file takes such a file.")
+		im.skipMinor("auth.blacklist-path: the file has no acl section, and the data source that provides permissions is missing. To use the file, set access.ledger_file.")
 	default:
 		im.Config.Access.LedgerFile = q.blacklist
-		im.note("access.ledger_file", "comqtt's blacklist as it is. The first rule that fits decides, as in comqtt, but of several filters of a rule the most specific one; and what none of its rules decides is refused. For single clients there is linnet bans add, too.")
+		im.note("access.ledger_file", "comqtt's blacklist file, unchanged. As in comqtt, the first matching rule applies. Unlike in comqtt, the most "+
+			"specific filter within a rule applies, and anything that no rule covers is denied. To ban individual clients, you can also use linnet bans add.")
 	}
 }
 
@@ -126,20 +128,20 @@ func (im *importer) comqttStore(q *comqttFile) {
 	case config.None:
 		loss := ""
 		if q.bridge != 0 {
-			loss = " Without it a restart loses what waits for Kafka."
+			loss = " Without a store, messages queued for Kafka are lost on restart."
 		}
-		im.note("store.engine", "comqtt with storage-way 0 keeps nothing. Linnet's default is pebble, which does, in data_dir.%s", loss)
+		im.note("store.engine", "With storage-way 0, comqtt persists nothing. Linnet's default is pebble, which stores data in data_dir.%s", loss)
 		return
 	case config.Redis:
 		if q.redis.password != "" {
-			im.note("store.redis_url", "There is a password in it: let only its owner read this file, or put the URL into a file of its own and name that in redis_url_file.")
+			im.note("store.redis_url", "This URL contains a password. Make this file readable only by its owner, or move the URL to a separate file and set redis_url_file.")
 		}
 		s.RedisURL = redisURL(q.redis.addr, q.redis.username, q.redis.password, q.redis.db)
 		s.RedisName = q.redis.prefix
 	default:
-		im.note("store.engine", "Its files are in data_dir. Linnet's default, pebble, is faster.")
+		im.note("store.engine", "The store's files are in data_dir. Linnet's default engine, pebble, is faster.")
 	}
-	im.skipMinor("What comqtt has stored is not read: its records are others.")
+	im.skipMinor("storage-way: data stored by comqtt is not imported, because its record format is different.")
 }
 
 func (im *importer) comqttCapabilities(o *comqttOptions) {
@@ -150,21 +152,21 @@ func (im *importer) comqttCapabilities(o *comqttOptions) {
 	}
 	c.MaximumMessageExpiryInterval = time.Duration(o.messageExpiry) * time.Second
 	if o.messageExpiry > 0 {
-		im.note("capabilities.maximum_message_expiry_interval", "It counts for retained messages too, as in comqtt. Linnet's default is never.")
+		im.note("capabilities.maximum_message_expiry_interval", "This also applies to retained messages, as in comqtt. Linnet's default is never.")
 	}
 	c.ReceiveMaximum = uint16(max(o.receiveMaximum, 1))
 	c.MaximumQoS = byte(o.maximumQoS)
 	c.MaximumPacketSize = uint32(o.packetSize)
 	if o.packetSize == 0 || o.packetSize > config.MaxPacketSize {
 		c.MaximumPacketSize = config.MaxPacketSize
-		im.note("capabilities.maximum_packet_size", "comqtt has no limit, so this is the largest that MQTT knows. Linnet's default is 16MiB.")
+		im.note("capabilities.maximum_packet_size", "comqtt has no limit, so this is the maximum that MQTT allows. Linnet's default is 16MiB.")
 	}
 	c.TopicAliasMaximum = uint16(o.aliases)
 	c.RetainAvailable, c.WildcardSubscriptionAvailable = o.retain == 1, o.wildcard == 1
 	c.SubscriptionIdentifierAvailable, c.SharedSubscriptionAvailable = o.ids == 1, o.shared == 1
 	for name, available := range map[string]int64{"wildcard_subscription": o.wildcard, "subscription_identifiers": o.ids, "shared_subscription": o.shared} {
 		if available == 0 {
-			im.note("capabilities."+name+"_available", "comqtt announces and enforces nothing of this; Linnet does.")
+			im.note("capabilities."+name+"_available", "comqtt neither advertises nor enforces this setting; Linnet does both.")
 		}
 	}
 	c.MinimumProtocolVersion = map[int64]string{4: "3.1.1", 5: "5.0"}[o.minimumVersion]
@@ -178,7 +180,7 @@ func (im *importer) comqttLog(from *comqttLog, given func(string) bool) {
 	l := &im.Config.Log
 	if !from.enable {
 		l.Output = "off"
-		im.note("log.output", "comqtt logs nothing without log.enable.")
+		im.note("log.output", "comqtt does not log unless log.enable is set.")
 		return
 	}
 	l.Format = []string{"text", "json"}[from.format]
@@ -190,7 +192,7 @@ func (im *importer) comqttLog(from *comqttLog, given func(string) bool) {
 	}
 	for _, theirs := range []string{"age", "backups"} {
 		if given("log.max-" + theirs) {
-			im.skipMinor("log.max-%s: comqtt does not read this key, but log.max%s. Here it is log.maximum_%s.", theirs, theirs, theirs)
+			im.skipMinor("log.max-%s: comqtt ignores this setting and reads log.max%s instead. The Linnet equivalent is log.maximum_%s.", theirs, theirs, theirs)
 		}
 	}
 }
@@ -214,14 +216,18 @@ func (im *importer) comqttUnsupported(q *comqttFile, given func(string) bool) {
 		when bool
 		text string
 	}{
-		{given("storage-path") && (q.storage == 1 || q.storage == 2), "storage-path: the store is in the directory store of data_dir."},
-		{q.quic != "" && q.tls.cert == "", "mqtt.quic: QUIC needs a certificate: add a listener with the protocol quic and one, see docs/quic.md."},
-		{q.pprof, "pprof-enable: comqtt offers profiles at every address, Linnet at admin.address alone, below /debug/pprof/, to who logs in there."},
-		{q.dashboard, "dashboard-enable: the dashboard is always there, at admin.address, for who logs in."},
-		{given("cluster"), "cluster: this broker begins alone. cluster.address is in place of bind-addr and the ports, cluster.machines in place of members, and the machines need no Redis: see docs/cluster.md."},
-		{given("mqtt.options.client-write-buffer-size") || given("mqtt.options.client-read-buffer-size"), "mqtt.options.client-write-buffer-size, client-read-buffer-size: buffers are not a client's own but borrowed while there is something to read or write; limits.read_buffer_size and write_buffer_size have their sizes."},
-		{given("mqtt.options.capabilities.maximum-client-writes-pending"), "mqtt.options.capabilities.maximum-client-writes-pending: comqtt counts messages and drops those beyond it, also of QoS 1 and 2. Here limits.maximum_client_writes_pending counts bytes, and QoS 1 and 2 wait in the queue."},
-		{o.inline, "mqtt.options.inline-client: publishing from Go is always possible."},
+		{given("storage-path") && (q.storage == 1 || q.storage == 2), "storage-path: Linnet's store is always in the store subdirectory of data_dir."},
+		{q.quic != "" && q.tls.cert == "", "mqtt.quic: QUIC requires a certificate. Add a quic listener with a certificate; see docs/quic.md."},
+		{q.pprof, "pprof-enable: comqtt serves profiles on all interfaces. Linnet serves them only on admin.address, under /debug/pprof/, and requires a login."},
+		{q.dashboard, "dashboard-enable: the dashboard is always available on admin.address and requires a login."},
+		{given("cluster"), "cluster: this broker starts as a single node. Use cluster.address instead of bind-addr and the ports, and cluster.machines " +
+			"instead of members. Redis is not required. See docs/cluster.md."},
+		{given("mqtt.options.client-write-buffer-size") || given("mqtt.options.client-read-buffer-size"), "mqtt.options.client-write-buffer-size, " +
+			"client-read-buffer-size: Linnet takes buffers from a shared pool only while a client has data to read or write. Set their sizes with " +
+			"limits.read_buffer_size and limits.write_buffer_size."},
+		{given("mqtt.options.capabilities.maximum-client-writes-pending"), "mqtt.options.capabilities.maximum-client-writes-pending: comqtt counts messages " +
+			"and drops those over the limit, even at QoS 1 and 2. Linnet's limits.maximum_client_writes_pending counts bytes, and QoS 1 and 2 messages stay queued."},
+		{o.inline, "mqtt.options.inline-client: publishing from Go code is always enabled."},
 	} {
 		if m.when {
 			im.skipMinor("%s", m.text)

@@ -21,8 +21,8 @@ var comqttCompressions = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 func (f *comqttBridgeFile) keys() config.Keys {
 	return config.Keys{
 		group("kafka-options",
-			key("brokers", config.Words(&f.brokers, "addresses like localhost:9092", nil)),
-			key("topic", config.AnyText(&f.topic, "", "a text")),
+			key("brokers", config.Words(&f.brokers, "addresses such as localhost:9092", nil)),
+			key("topic", config.AnyText(&f.topic, "", "a string")),
 			ignored("balancer"),
 			ignored("async"),
 			ignored("required-acks"),
@@ -41,10 +41,11 @@ func (f *comqttBridgeFile) keys() config.Keys {
 func (im *importer) comqttBridge(path string) error {
 	text, err := im.readReferenced(path)
 	if path == "" {
-		err = errors.New("there is none")
+		err = errors.New("no file is specified")
 	}
 	if err != nil {
-		im.skipImportant("bridge-path: %v. Run the import where the file is, or write a bridge yourself: docs/bridge-kafka.md. Until then nothing goes to Kafka.", err)
+		im.skipImportant("bridge-path: %v. Run the import where the file is available, or configure the bridge manually (see docs/bridge-kafka.md). Until "+
+			"then, no messages are sent to Kafka.", err)
 		return nil
 	}
 	f := new(comqttBridgeFile)
@@ -63,10 +64,11 @@ func (im *importer) comqttBridge(path string) error {
 		k.Brokers = []string{"localhost:9092"}
 	}
 	path = config.Element("bridges", len(im.Config.Bridges))
-	im.note(path+".kafka.key", "comqtt's keys spread the messages of a device over all partitions. Here its client identifier is the key, and they stay in order.")
-	im.note(path+".name", "Messages wait while Kafka is away, and count as sent when all its replicas in sync have them: async, required-acks and write-timeout have no equivalent.")
+	im.note(path+".kafka.key", "comqtt's record keys spread a device's messages over all partitions. Linnet uses the client ID as the key, so they stay in order.")
+	im.note(path+".name", "Messages are queued while Kafka is unreachable and are considered sent when all in-sync replicas have them. async, "+
+		"required-acks and write-timeout have no equivalent.")
 	if len(f.filters) > 0 {
-		im.skipMinor("rules.filters of %s: subscriptions to all filters are forwarded.", path)
+		im.skipMinor("rules.filters of %s: subscription events are forwarded for all topic filters.", path)
 	}
 	im.Config.Bridges = append(im.Config.Bridges, b)
 	return nil

@@ -38,16 +38,16 @@ type comqttAuthFile struct {
 var comqttHashes = []string{"plain", "bcrypt", "md5", "sha1", "sha256", "sha512", "hmac-sha1", "hmac-sha256", "hmac-sha512"}
 
 func (f *comqttAuthFile) keys() config.Keys {
-	t := func(name string, p *string) config.Key { return key(name, config.AnyText(p, "", "a text")) }
+	t := func(name string, p *string) config.Key { return key(name, config.AnyText(p, "", "a string")) }
 	n := func(name string, p *int64, hi int64) config.Key { return key(name, config.Number(p, 0, 0, hi)) }
 	hash := config.Keys{n("password-hash", &f.hash, 8), t("hash-key", &f.key)}
 	return append(config.Keys{
 		n("auth-mode", &f.authMode, 2), n("acl-mode", &f.aclMode, 2),
 		group("redis-options",
-			key("addr", config.AnyText(&f.redis.addr, "localhost:6379", "an address")), t("username", &f.redis.username), t("password", &f.redis.password), n("db", &f.redis.db, 1<<30),
+			key("addr", config.AnyText(&f.redis.addr, "localhost:6379", "a URL")), t("username", &f.redis.username), t("password", &f.redis.password), n("db", &f.redis.db, 1<<30),
 		),
-		key("auth-prefix", config.AnyText(&f.authPrefix, "comqtt:auth", "a text")),
-		key("acl-prefix", config.AnyText(&f.aclPrefix, "comqtt:acl", "a text")),
+		key("auth-prefix", config.AnyText(&f.authPrefix, "comqtt:auth", "a string")),
+		key("acl-prefix", config.AnyText(&f.aclPrefix, "comqtt:acl", "a string")),
 		group("dsn",
 			t("host", &f.host), n("port", &f.port, 65535), t("schema", &f.schema), t("login-name", &f.login), t("login-password", &f.secret),
 			t("sslmode", &f.sslmode), n("max-open-conns", &f.connections, 1000),
@@ -85,13 +85,14 @@ func (im *importer) readReferenced(path string) ([]byte, error) {
 // to the main file.
 func (im *importer) comqttUsers(source int64, path string) error {
 	if path == "" {
-		im.skipMinor("auth.conf-path: there is none, so that nobody is admitted by a password.")
+		im.skipMinor("auth.conf-path: not set, so no client can log in with a password.")
 		im.Config.Access.Anonymous = config.Nobody
 		return nil
 	}
 	text, err := im.readReferenced(path)
 	if err != nil {
-		im.skipMinor("auth.conf-path: %v. Run the import where the file is, or write access.%s yourself: docs/databases.md. Until then nobody is admitted by a password.", err, comqttSources[source])
+		im.skipMinor("auth.conf-path: %v. Run the import where the file is available, or configure access.%s manually (see docs/databases.md). Until then, "+
+			"no client can log in with a password.", err, comqttSources[source])
 		im.Config.Access.Anonymous = config.Nobody
 		return nil
 	}
@@ -101,11 +102,11 @@ func (im *importer) comqttUsers(source int64, path string) error {
 	}
 	switch {
 	case f.authMode == 0 && f.aclMode != 0: // an ACL for users who are not authenticated
-		im.closeAllListeners(restriction(fmt.Sprintf("acl-mode %d with auth-mode 0", f.aclMode), "an auth-mode that asks for passwords"))
+		im.closeAllListeners(restriction(fmt.Sprintf("acl-mode %d with auth-mode 0", f.aclMode), "an auth-mode that requires passwords"))
 		return nil
 	case f.authMode == 0:
 		im.Config.Access.Anonymous = config.Everybody
-		im.note("access.anonymous", "comqtt with auth-mode 0 admits everybody.")
+		im.note("access.anonymous", "With auth-mode 0, comqtt allows all clients.")
 		return nil
 	}
 	switch comqttSources[source] {
@@ -132,7 +133,8 @@ func (im *importer) comqttRedis(f *comqttAuthFile) {
 	r.Users, r.Rights, r.ByClientID = f.authPrefix, f.aclPrefix, f.authMode == 2
 	f.setHash(&r.Directory)
 	if f.aclMode == 0 {
-		im.skipImportant("acl-mode 0: comqtt allows everything to users in Redis, here they may do what Redis says. For the same, write \"pattern readwrite #\" into a file and name it in access.acl_file.")
+		im.skipImportant("acl-mode 0: comqtt gives users in Redis full access, but Linnet enforces the permissions stored in Redis. To allow everything, " +
+			`put "pattern readwrite #" in a file and set access.acl_file to it.`)
 	}
 	im.comqttModes(f, "access.redis", true)
 }
@@ -173,7 +175,7 @@ var sqlName = regexp.MustCompile(`^[\p{L}\p{N}_.$]+$`)
 func (im *importer) comqttSQL(s *config.SQLUsers, f *comqttAuthFile, address, path string) error {
 	for _, name := range []string{f.auth.table, f.auth.user, f.auth.password, f.auth.allow, f.acl.table, f.acl.user, f.acl.topic, f.acl.access} {
 		if !sqlName.MatchString(name) && (name != "" || f.aclMode != 0) {
-			return fmt.Errorf("%s: table or column %q: use letters, digits and _, as the database has it", im.File, name)
+			return fmt.Errorf("%s: invalid table or column name %q; use only letters, digits and _, spelled as in the database", im.File, name)
 		}
 	}
 	as := func(column, name string) string {
@@ -202,14 +204,14 @@ func (im *importer) comqttSQL(s *config.SQLUsers, f *comqttAuthFile, address, pa
 // authorization by client identifier.
 func (im *importer) comqttModes(f *comqttAuthFile, path string, sharedKey bool) {
 	if f.secret != "" || f.redis.password != "" {
-		im.note(path+".url", "There is a password in it: let only its owner read this file, or put the URL into a file of its own and name that in url_file.")
+		im.note(path+".url", "This URL contains a password. Make this file readable only by its owner, or move the URL to a separate file and set url_file.")
 	}
 	switch {
 	case f.aclMode == 0 || f.aclMode == f.authMode:
 	case sharedKey:
-		im.skipMinor("acl-mode %d: passwords and rights are looked up by the same name, that of auth-mode.", f.aclMode)
+		im.skipMinor("acl-mode %d: passwords and permissions are both looked up by the name that auth-mode selects.", f.aclMode)
 	default:
-		im.note(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode %d. If the column has user names, as in its samples, write ${username} here.", f.aclMode, f.authMode)
+		im.note(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode is %d. If the column contains user names, as in comqtt's samples, use ${username} here.", f.aclMode, f.authMode)
 	}
 }
 
@@ -220,7 +222,7 @@ func readSmall(path string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > 1<<20 {
-		return nil, fmt.Errorf("%s is no configuration file", path)
+		return nil, fmt.Errorf("%s is not a configuration file", path)
 	}
 	return os.ReadFile(path)
 }

@@ -65,7 +65,7 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 		return nil, errors.New(strings.Join(append([]string{im.File + " has no listener that can be imported."}, im.Missing...), "\n"))
 	}
 	if dir == "" && len(im.Files) > 0 {
-		im.skipImportant("files that are written only with --dir: %s.", strings.Join(slices.Sorted(maps.Keys(im.Files)), ", "))
+		im.skipImportant("these files are written only with --dir: %s.", strings.Join(slices.Sorted(maps.Keys(im.Files)), ", "))
 	}
 	return im.finish()
 }
@@ -74,8 +74,8 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 var emqx4Setting = regexp.MustCompile(`(?m)^\s*(allow_anonymous\s*=|listener\.\w+\.)`)
 
 func errEMQX4(name string) error {
-	return fmt.Errorf("%s is for EMQX 4, and the import reads only the settings of EMQX 5 and 6. Run linnet setup for a new configuration: "+
-		"databases.md shows how to keep users that are in MySQL, PostgreSQL or Redis", name)
+	return fmt.Errorf("%s is for EMQX 4, but only EMQX 5 and 6 can be imported. Run linnet setup to create a new configuration; databases.md explains "+
+		"how to keep using users stored in MySQL, PostgreSQL or Redis", name)
 }
 
 // describeSetting returns a setting's position and name, like "emqx.conf:3: mqtt.upgrade_qos". For an
@@ -106,7 +106,7 @@ func (im *emqxImporter) choice(n *hocon.Node, words ...string) string {
 		return words[0]
 	}
 	if !slices.Contains(words, n.Text("")) {
-		im.fail(n, "%q is not allowed: use %s", n.Text(""), config.Either(words))
+		im.fail(n, "%q is not valid; use %s", n.Text(""), config.Either(words))
 	}
 	return n.Text("")
 }
@@ -132,7 +132,7 @@ func (im *emqxImporter) enabled(n *hocon.Node) bool {
 // emqxUnsupported lists features without an equivalent, and what to do about them.
 var emqxUnsupported = []struct{ path, advice string }{
 	{"schema_validation.validations", "Messages are not validated. A rule can republish the valid ones"},
-	{"message_transformation.transformations", "Messages are not transformed. A rule can republish them changed"},
+	{"message_transformation.transformations", "Messages are not transformed. A rule can republish them in modified form"},
 	{"schema_registry", "Linnet reads Protobuf schemas from files: see payloads.md"},
 	{"cluster.links", "Connect to the other clusters with bridges: see bridge-mqtt.md"},
 }
@@ -142,7 +142,7 @@ func (im *emqxImporter) extensions() {
 	for _, path := range []string{"exhook.servers", "plugins.states"} {
 		for _, n := range im.root.Get(path).List() {
 			if im.enabled(n) {
-				im.disableAll(describeSetting(n.Take())+" is not imported, and might refuse clients", "Replace it with access.http, or with a hook in Go")
+				im.disableAll(describeSetting(n.Take())+" is not imported, and it might be used to refuse clients", "Replace it with access.http or a Go hook")
 			}
 		}
 	}
@@ -153,17 +153,17 @@ func (im *emqxImporter) extensions() {
 	}
 	for _, n := range []*hocon.Node{im.root.Get("multi_tenancy.allow_only_managed_namespaces"), im.root.Get("multi_tenancy.post_auth_tns_expression")} {
 		if !n.Empty() && n.Text("") != "false" {
-			im.disableAll(describeSetting(n)+" is not imported, since Linnet has no namespaces", "Give each tenant its topics in an acl_file")
+			im.disableAll(describeSetting(n)+" is not imported, because Linnet does not support namespaces", "Use an acl_file to restrict each tenant to its own topics")
 		}
 	}
 	for _, path := range []string{"psk_authentication", "file_transfer"} {
 		if n := im.root.Get(path).Take(); im.boolean(n.Get("enable"), false) {
-			im.skipImportant("%s is not imported, since Linnet has no such feature.", describeSetting(n))
+			im.skipImportant("%s is not imported, because Linnet does not support this feature.", describeSetting(n))
 		}
 	}
 	for name, n := range im.root.Get("gateway").Fields() {
 		if name != "coap" && im.enabled(n) {
-			im.skipImportant("%s: the gateway for %s is not imported, since Linnet does not speak that protocol.", n.Take().At(), name)
+			im.skipImportant("%s: the %s gateway is not imported, because Linnet does not support that protocol.", n.Take().At(), name)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type emqxAuthn struct {
 }
 
 // errPartialImport is wrapped by the error for a backend that is only partly imported.
-var errPartialImport = errors.New("only a part is imported")
+var errPartialImport = errors.New("only partially imported")
 
 // authentication imports the authenticators in order. It stops after one that is not fully imported, since a
 // later one might accept a client that this one rejects. See
@@ -33,7 +33,7 @@ var errPartialImport = errors.New("only a part is imported")
 func (im *emqxImporter) authentication() {
 	chain := im.root.Get("authentication")
 	if chain == nil && im.partial {
-		im.disableAll(im.File+" has no authentication, but emqx.conf or EMQX's variables may", "Also name emqx.conf or the Compose file")
+		im.disableAll(im.File+" has no authentication settings, but emqx.conf or EMQX's environment variables might", "Also pass emqx.conf or the Compose file")
 	}
 	var gap, tokenGap *hocon.Node // the first one not imported; after a JWT authenticator, only an HTTP service could accept a token
 	for _, n := range chain.List() {
@@ -48,12 +48,12 @@ func (im *emqxImporter) authentication() {
 		}
 		switch {
 		case mechanism == "scram" || mechanism == "gssapi": // these ignore clients that use other mechanisms
-			im.skipImportant("%s: clients that log in by %s are refused.", n.Take().At(), mechanism)
+			im.skipImportant("%s: %s authentication is not supported, so clients that use it are refused.", n.Take().At(), mechanism)
 		case gap != nil:
-			im.skipImportant("%s: the authenticator %s is left out, since it might admit clients whom the one at %s refuses.", n.Take().At(), kind, gap.At())
+			im.skipImportant("%s: the %s authenticator is not imported, because it might accept clients that the authenticator at %s refuses.", n.Take().At(), kind, gap.At())
 		default:
 			if err := im.authenticator(kind, n); err != nil {
-				im.skipImportant("%s: the authenticator %s: %v.", n.At(), kind, err)
+				im.skipImportant("%s: %s authenticator: %v.", n.At(), kind, err)
 				if kind == "jwt" {
 					tokenGap = n
 				} else {
@@ -85,7 +85,7 @@ func (im *emqxImporter) authenticator(kind string, n *hocon.Node) (err error) {
 	case "http":
 		err = im.httpAuthenticator(n)
 	default:
-		err = errors.New("it has no equivalent, so its users are refused. A service for access.http can ask it")
+		err = errors.New("it has no equivalent, so its users are refused. You can put an HTTP service in front of it and use access.http")
 	}
 	if !n.Get("precondition").Empty() {
 		err = errors.New("precondition has no equivalent, so its users are refused")
@@ -97,7 +97,7 @@ func (im *emqxImporter) authenticator(kind string, n *hocon.Node) (err error) {
 	}
 	checksPassword := func(before string) bool { return before != "jwt" && before != "http" }
 	if (kind == "http" || kind == "jwt" && im.Config.Access.JWT.In == "username") && slices.ContainsFunc(im.authn.order, checksPassword) {
-		im.warn("%s: this authenticator is not asked about clients without a password, as in EMQX 5.8. To admit them, put it first in access.order.users.", n.At())
+		im.warn("%s: this authenticator is skipped for clients without a password, as in EMQX 5.8. To allow them, list it first in access.order.users.", n.At())
 	}
 	im.authn.order = append(im.authn.order, kind)
 	return err
@@ -128,7 +128,7 @@ func (im *emqxImporter) importJWT(n *hocon.Node) error {
 		}
 	}
 	if !t.Given() {
-		return errors.New("it has no key")
+		return errors.New("no key is configured")
 	}
 	claim := func(name, value string) { t.Claims = append(t.Claims, name+"="+value) }
 	for _, c := range n.Get("verify_claims").List() {
@@ -143,7 +143,7 @@ func (im *emqxImporter) importJWT(n *hocon.Node) error {
 	for i, c := range t.Claims {
 		t.Claims[i] = strings.NewReplacer("${clientid}", "%c", "${username}", "%u").Replace(c)
 		if strings.Contains(t.Claims[i], "${") || strings.Contains(c, "%") || strings.Count(c, "=") > 1 || strings.HasSuffix(c, "=") {
-			return fmt.Errorf("the claim %s cannot be checked here: see access.jwt.claims", c)
+			return fmt.Errorf("the claim %s cannot be verified by Linnet; see access.jwt.claims", c)
 		}
 	}
 	return nil
@@ -154,7 +154,7 @@ func (im *emqxImporter) importJWTSecret(n *hocon.Node) error {
 	if im.boolean(n.Get("secret_base64_encoded"), false) {
 		decoded, err := base64.StdEncoding.DecodeString(secret)
 		if secret = string(decoded); err != nil || !utf8.Valid(decoded) {
-			return errors.New("its secret is not a text, which access.jwt.secret must be: sign the tokens with another")
+			return errors.New("its secret is binary, but access.jwt.secret must be a UTF-8 string; sign the tokens with a different secret")
 		}
 	}
 	t.Secret, t.Algorithms = config.NewSecret(secret), nil
@@ -164,7 +164,7 @@ func (im *emqxImporter) importJWTSecret(n *hocon.Node) error {
 		}
 	}
 	if t.Algorithms == nil {
-		return errors.New("its secret has fewer than 32 bytes, which Linnet does not take: sign the tokens with a longer one")
+		return errors.New("its secret is shorter than the 32 bytes that Linnet requires; sign the tokens with a longer secret")
 	}
 	return nil
 }

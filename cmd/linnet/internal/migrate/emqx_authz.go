@@ -42,7 +42,7 @@ func (im *emqxImporter) authorization() {
 		}
 		kind := source.Get("type").Text("file")
 		if err := im.authorizer(kind, source, &authz); err != nil {
-			im.skipImportant("%s: the authorizer %s: %v. What it might deny stays closed: later authorizers and no_match allow nothing.", cmp.Or(source.At(), im.File), kind, err)
+			im.skipImportant("%s: %s authorizer: %v. Because it might deny requests, later authorizers and no_match do not allow anything.", cmp.Or(source.At(), im.File), kind, err)
 			order.Otherwise = "deny"
 			for _, left := range sources[i:] {
 				left.Take()
@@ -52,13 +52,13 @@ func (im *emqxImporter) authorization() {
 	}
 	if im.partial && n.Get("no_match") == nil && order.Otherwise == "allow" {
 		order.Otherwise = "deny"
-		im.note("access.order.otherwise", "EMQX allows, unless emqx.conf has authorization.no_match = deny.")
+		im.note("access.order.otherwise", "EMQX allows unmatched requests unless emqx.conf sets authorization.no_match = deny.")
 	}
 	if n.Get("no_match") == nil && order.Otherwise == "allow" && im.version == (emqxVersion{}) && !authz.hasCatchAll {
-		im.warn("authorization.no_match is not set. The import assumes EMQX 5, which allows what no rule matches. If this is EMQX 6, set access.order.otherwise to deny.")
+		im.warn("authorization.no_match is not set. The import assumes EMQX 5, which allows requests that no ACL rule matches. For EMQX 6, set access.order.otherwise to deny.")
 	}
 	if order.Otherwise == "allow" {
-		im.note("access.order.otherwise", "Unlike in EMQX, reading $SYS/brokers/+/clients/# still needs a rule.")
+		im.note("access.order.otherwise", "Unlike in EMQX, subscribing to $SYS/brokers/+/clients/# still requires an ACL rule.")
 	}
 	im.writeACL(&authz)
 	order.Rights = authz.order
@@ -86,11 +86,11 @@ func (im *emqxImporter) authorizer(kind string, n *hocon.Node, to *emqxAuthz) (e
 		err = im.httpAuthorizer(n)
 	case "redis":
 		if err := im.redisAuthorizer(n); err != nil { // it only allows, so omitting it grants nothing
-			im.skipImportant("%s: the authorizer redis is left out: %v.", n.Take().At(), err)
+			im.skipImportant("%s: the redis authorizer is not imported: %v.", n.Take().At(), err)
 			return nil
 		}
 	default:
-		err = errors.New("it has no equivalent. A service for access.http can ask it")
+		err = errors.New("it has no equivalent. You can put an HTTP service in front of it and use access.http")
 	}
 	if err != nil && !errors.Is(err, errPartialImport) {
 		im.Config.Access = before
@@ -103,7 +103,7 @@ func (im *emqxImporter) authorizer(kind string, n *hocon.Node, to *emqxAuthz) (e
 // ruleFile adds the rules of acl.conf, or of the built-in database, to the acl_file.
 func (im *emqxImporter) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err error) {
 	if len(to.parts) > 0 && to.order[len(to.order)-1] != "acl_file" {
-		return errors.New("the file and the built-in database become one acl_file, so no other source can come between them")
+		return errors.New("the file and the built-in database are merged into one acl_file, so no other authorizer can be placed between them")
 	}
 	name, text, path := "the built-in database", n.Get("rules").Text(""), ""
 	switch {
@@ -112,7 +112,7 @@ func (im *emqxImporter) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err
 	case n.Get("rules") != nil:
 		name = "rules"
 	case im.partial:
-		err = errors.New("acl.conf is not in this file: name emqx.conf before it")
+		err = errors.New("this file does not include acl.conf; pass emqx.conf before it")
 	default:
 		path = im.aclPath(n)
 		var content []byte
@@ -141,7 +141,7 @@ func (im *emqxImporter) ruleFile(kind string, n *hocon.Node, to *emqxAuthz) (err
 	}
 	for _, form := range forms {
 		if matchesOnAddress(form.Term) {
-			im.recordAddressUse(fmt.Sprintf("the rule at %s:%d", name, form.Line))
+			im.recordAddressUse(fmt.Sprintf("the ACL rule at %s:%d", name, form.Line))
 		}
 	}
 	for _, rule := range rules.Stricter() {
@@ -176,7 +176,7 @@ func (im *emqxImporter) writeACL(authz *emqxAuthz) {
 		im.Config.Access.ACLFile = authz.file
 		return
 	}
-	text := "%% Access rules in the form of EMQX's acl.conf. The first that fits decides.\n\n" + super + strings.Join(authz.parts, "\n")
+	text := "%% ACL rules in the format of EMQX's acl.conf. The first matching rule applies.\n\n" + super + strings.Join(authz.parts, "\n")
 	im.Config.Access.ACLFile = im.write("emqx-acl.conf", text)
 }
 
@@ -188,7 +188,8 @@ func (im *emqxImporter) superusers() string {
 		return ""
 	}
 	if im.authn.order[0] != "password_file" || im.Config.HasCertificateUsers() {
-		im.skipImportant("%d superusers, such as %q, are ordinary users: a client that is admitted in another way could have such a name. Give them rules in the acl_file.", len(names), names[0])
+		im.skipImportant("%d superusers, such as %q, are imported as ordinary users, because a client that authenticates in another way could use the same "+
+			"name. Add ACL rules for them to the acl_file.", len(names), names[0])
 		return ""
 	}
 	var b strings.Builder

@@ -58,11 +58,11 @@ func (im *emqxImporter) action(r *emqxRule, id string) error {
 	case emqxsql.MQTT:
 		im.mqttBridge(&b, a.connector)
 		b.MQTT.Topics = []config.BridgeTopic{{Filter: "$SYS/unused", Direction: "out", QoS: 1}}
-		im.note(config.Element("bridges", len(im.Config.Bridges))+".mqtt.topics", "Only a rule uses this bridge, which needs a topic all the same.")
+		im.note(config.Element("bridges", len(im.Config.Bridges))+".mqtt.topics", "This bridge is used only by a rule, but every MQTT bridge requires at least one topic.")
 		arguments["topic"], arguments["payload"] = p.Get("topic").Text("${topic}"), p.Get("payload").Text(emqxsql.Whole)
 		arguments["qos"], arguments["retain"] = p.Get("qos").Text("1"), p.Get("retain").Text("false")
 		if topic := arguments["topic"]; strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "${") {
-			err = errors.New("a rule cannot send to a topic that starts with $: forward it with the bridge's topics and a remote_prefix")
+			err = errors.New("a rule cannot send to a topic that starts with $; forward it with the bridge's topics and a remote_prefix")
 		}
 	case emqxsql.HTTP:
 		im.httpBridge(&b, a, arguments)
@@ -71,7 +71,7 @@ func (im *emqxImporter) action(r *emqxRule, id string) error {
 	case "pgsql", "mysql":
 		err = im.sqlBridge(&b, a, arguments)
 	default:
-		err = errors.New("this kind of action is not supported: see bridges.md for those that Linnet has")
+		err = errors.New("this type of action is not supported; see bridges.md for the supported targets")
 	}
 	if err == nil {
 		err = im.checkAction(r, a.node, arguments)
@@ -148,15 +148,15 @@ func (im *emqxImporter) inboundBridge(id string, local *hocon.Node, payload stri
 	}
 	switch {
 	case a.kind != "mqtt":
-		return errors.New("this kind of source is not supported: see sources.md for those that Linnet has")
+		return errors.New("this type of source is not supported; see sources.md for the supported sources")
 	case local.Get("payload").Text(payload) != "${payload}" || strings.Contains(t.Local, "${") || !prefixed && topics.ValidName(remote) != nil:
-		return errors.New("a bridge brings messages in as they are, below a local_prefix: let a rule change them from there")
+		return errors.New("a bridge receives messages unchanged, under a local_prefix; use a rule to transform them from there")
 	}
 	if n := local.Get("retain"); n.Text("${retain}") != "${retain}" {
-		im.skipImportant("%s = %s is not imported. The bridge keeps the retain flag with which it receives a message.", describeSetting(n), n.Text(""))
+		im.skipImportant("%s = %s is not imported. The bridge preserves the retain flag of each received message.", describeSetting(n), n.Text(""))
 	}
 	if n := local.Get("qos"); n.Text("${qos}") != "${qos}" && (n.Text("") != "0" || t.QoS != 0) {
-		im.skipImportant("%s = %s is not imported. The bridge keeps the QoS with which it receives a message.", describeSetting(n), n.Text(""))
+		im.skipImportant("%s = %s is not imported. The bridge preserves the QoS of each received message.", describeSetting(n), n.Text(""))
 	}
 	b := im.newBridge(a.name)
 	im.mqttBridge(&b, a.connector)
@@ -175,7 +175,7 @@ func (im *emqxImporter) httpBridge(b *config.Bridge, a emqxAction, arguments emq
 	}
 	h.URL, h.Method = arguments.viaProperties("url", address), strings.ToUpper(im.choice(p.Get("method"), "post", "put", "get", "delete"))
 	if path, _, _ := strings.Cut(h.URL, "?"); strings.Contains(path, "${") {
-		im.skipImportant("%s has a placeholder in its URL path. Linnet escapes the value, so a slash in it becomes %%2F, while EMQX inserts it as it is.", describeSetting(a.node))
+		im.skipImportant("%s has a placeholder in its URL path. Linnet escapes the value, so a slash becomes %%2F, whereas EMQX inserts it unescaped.", describeSetting(a.node))
 	}
 	h.TLS, _ = im.clientTLS(a.connector, b.Name)
 	headers := map[string]bool{}
@@ -209,7 +209,7 @@ func (im *emqxImporter) sqlBridge(b *config.Bridge, a emqxAction, arguments emqx
 		return "${payload[" + strconv.Itoa(len(values)-1) + "]}"
 	})
 	if len(values) == 0 {
-		return errors.New("it has no sql with a placeholder")
+		return errors.New("its sql setting is missing or has no placeholder")
 	}
 	arguments["action"], arguments["payload"] = emqxsql.SQL, strings.Join(values, " ")
 	return nil
@@ -233,11 +233,11 @@ func (im *emqxImporter) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Q
 	for _, header := range p.Get("kafka_ext_headers").List() {
 		name := header.Get("kafka_ext_header_key").Text("")
 		if strings.Contains(name, "${") {
-			return errors.New("the name of a header cannot have a placeholder")
+			return errors.New("a header name cannot contain a placeholder")
 		}
 		arguments[emqxsql.HeaderPrefix+name] = header.Get("kafka_ext_header_value").Text("")
 	}
-	im.note(config.Element("bridges", len(im.Config.Bridges))+".kafka.topic", "Records also have Linnet's own headers, and those with the same key share a partition.")
+	im.note(config.Element("bridges", len(im.Config.Bridges))+".kafka.topic", "Records also include Linnet's own headers, and records with the same key go to the same partition.")
 	k.TLS, k.Encrypted = im.clientTLS(a.connector, b.Name)
 	k.CreateTopics = im.boolean(a.connector.Get("allow_auto_topic_creation"), false)
 	if compression := im.choice(p.Get("compression"), "no_compression", "gzip", "snappy", "lz4", "zstd"); compression != "no_compression" {
@@ -246,7 +246,7 @@ func (im *emqxImporter) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Q
 	if login := a.connector.Get("authentication"); login != nil && login.Text("") != "none" {
 		k.Username, k.Password = login.Get("username").Text(""), config.NewSecret(im.secret(login.Get("password")))
 		if k.Mechanism = emqxMechanisms[login.Get("mechanism").Text("")]; k.Mechanism == "" {
-			return errors.New("its authentication mechanism is not supported: see bridge-kafka.md")
+			return errors.New("its authentication mechanism is not supported; see bridge-kafka.md")
 		}
 	}
 	return nil

@@ -68,20 +68,20 @@ func (im *emqxImporter) builtInUsers(n *hocon.Node) error {
 	records, exported := im.tables["emqx_authn_mnesia"]
 	for _, r := range records {
 		if len(r) < 5 {
-			return errors.New("the export has users in an unknown form")
+			return errors.New("the export contains users in an unknown format")
 		}
 		if group, name := erlang.Tagged(r[1]); group == "mqtt:global" && len(name) == 1 { // other groups belong to listeners and gateways
 			users[textOf(name[0])] = emqxUser{hash: textOf(r[2]), salt: textOf(r[3]), super: r[4] == erlang.Atom("true")}
 		}
 	}
 	if !exported && len(users) == 0 {
-		return errors.New("its users are in no file: " + exportHint)
+		return errors.New("its users are not in any of the given files; " + exportHint)
 	}
 	if by := n.Get("user_id_type"); im.choice(by, "username", "clientid") == "clientid" {
 		im.authn.byClientID = by
 	}
 	if err = im.writeUsers(users, &format, salted); err == nil && !exported {
-		err = fmt.Errorf("%w, the users of its bootstrap_file with their first passwords. For what has changed since, %s", errPartialImport, exportHint)
+		err = fmt.Errorf("%w: the users in its bootstrap_file, with their initial passwords. To include later changes, %s", errPartialImport, exportHint)
 	}
 	return err
 }
@@ -112,10 +112,10 @@ func (im *emqxImporter) writeUsers(users map[string]emqxUser, format *passwd.For
 	}
 	im.Config.Access.PasswordFile = im.write("emqx-users", file.String())
 	if weak := format.Weak(); weak != "" && format.Hash != "plain" {
-		im.note("access.password_file", "EMQX has hashed these passwords with %s: %s. linnet passwd add hashes a new one better.", format.Hash, weak)
+		im.note("access.password_file", "EMQX hashed these passwords with %s: %s. Passwords set with linnet passwd add use a stronger hash.", format.Hash, weak)
 	}
 	if len(refused) > 0 {
-		return fmt.Errorf("%w. Left out: %d of %d users, such as %w", errPartialImport, len(refused), len(users), refused[0])
+		return fmt.Errorf("%w. Skipped %d of %d users, such as %w", errPartialImport, len(refused), len(users), refused[0])
 	}
 	return nil
 }
@@ -193,10 +193,10 @@ func rowsOf(name string, text []byte) (rows []map[string]any, err error) {
 func (im *emqxImporter) builtInACL() (string, error) {
 	records, exported := im.tables["emqx_acl"]
 	if !exported {
-		return "", errors.New("its rules are in no file: " + exportHint)
+		return "", errors.New("its rules are not in any of the given files; " + exportHint)
 	}
 	var groups [3]strings.Builder
-	unknown := errors.New("the export has rules in an unknown form")
+	unknown := errors.New("the export contains ACL rules in an unknown format")
 	for _, r := range records {
 		if len(r) != 3 {
 			return "", unknown
@@ -236,7 +236,7 @@ func aclSubject(key any) (who any, group int, ok bool) {
 // bans writes the unexpired bans into the new data directory.
 func (im *emqxImporter) bans() {
 	if _, exported := im.tables["emqx_banned"]; !exported {
-		im.warn("Banned clients are not imported, since EMQX keeps them in its database. If there are any, %s.", exportHint)
+		im.warn("Banned clients are not imported, because EMQX stores them in its database. To import them, %s.", exportHint)
 	}
 	if n := im.root.Get("banned.bootstrap_file").Take(); !n.Empty() && im.tables["emqx_banned"] == nil {
 		im.disableAll(describeSetting(n)+" is not imported, so banned clients could connect", "To import the bans, "+exportHint)
@@ -252,7 +252,7 @@ func (im *emqxImporter) bans() {
 			im.recordAddressUse("the ban of " + ban.Network)
 		}
 		if !ok {
-			im.disableAll("The export has bans by regular expression, which Linnet does not support", "Ban each client with linnet bans")
+			im.disableAll("The export contains bans by regular expression, which Linnet does not support", "Ban each client individually with linnet bans")
 		}
 	}
 	if all = slices.DeleteFunc(all, func(b limits.Ban) bool { return b.ClientID+b.Username+b.Network == "" }); len(all) > 0 {

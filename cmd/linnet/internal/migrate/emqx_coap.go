@@ -22,14 +22,14 @@ func (im *emqxImporter) coapListener(l *emqxListener) {
 		l.unsupportedRestriction(n, "the gateway's own authentication", "the listener's password_file")
 	}
 	if n := gateway.Get("mountpoint"); !n.Empty() {
-		l.unsupportedRestriction(n, "mountpoint", "an acl_file that gives each client its topics")
+		l.unsupportedRestriction(n, "mountpoint", "an acl_file that restricts each client to its own topics")
 	}
 	if n := cmp.Or(gateway.Get("clientinfo_override.username"), gateway.Get("clientinfo_override.clientid")); !n.Empty() {
 		l.unsupportedRestriction(n, "clientinfo_override", "client_ids")
 	}
 	if n := gateway.Get("connection_required"); im.boolean(n, false) {
-		im.skipImportant("%s: at %s there is no /mqtt/connection: devices give their login with each request. See coap.md.", n.At(), l.ID)
+		im.skipImportant("%s: connection_required is not imported. Listener %s has no /mqtt/connection endpoint, so devices must send credentials with each request. See coap.md.", n.At(), l.ID)
 	} else if l.authenticates {
-		im.skipImportant("%s: at %s devices must log in as MQTT clients do, which EMQX does not ask of them. See coap.md.", gateway.At(), l.ID)
+		im.skipImportant("%s: gateway.coap: on listener %s, devices must authenticate in the same way as MQTT clients, which EMQX does not require. See coap.md.", gateway.At(), l.ID)
 	}
 }

@@ -69,7 +69,7 @@ func (im *emqxImporter) readCompose(f emqxFile, process map[string]string) (err 
 		return !emqxImage.MatchString(c.expand(s.Image)) && (s.Build == nil || !strings.Contains(name, "emqx"))
 	})
 	if len(names) == 0 {
-		return errors.New("no service has an image like emqx/emqx: pass the output of `docker exec CONTAINER env` as emqx.env instead")
+		return errors.New("no service uses an EMQX image such as emqx/emqx; save the output of `docker exec CONTAINER env` as emqx.env and pass that instead")
 	}
 	if len(names) > 1 {
 		im.skipImportant("%s has several EMQX services, and only %s is imported. To run Linnet on several nodes, see cluster.md.", f.name, names[0])
@@ -87,7 +87,7 @@ func (im *emqxImporter) readService(c *compose, s *composeService) error {
 		return errEMQX4("the image " + c.expand(s.Image))
 	}
 	if s.Extends != nil {
-		return errors.New("extends is not supported: import the output of `docker compose config`")
+		return errors.New("extends is not supported; import the output of `docker compose config` instead")
 	}
 	variables, err := c.environment(s)
 	maps.Copy(im.variables, variables)
@@ -97,7 +97,7 @@ func (im *emqxImporter) readService(c *compose, s *composeService) error {
 	}
 	if len(c.unset) > 0 {
 		slices.Sort(c.unset)
-		im.skipImportant("The Compose file uses variables that are not set, and so are empty: %s. Set them as you do for docker compose.", strings.Join(slices.Compact(c.unset), ", "))
+		im.skipImportant("The Compose file uses variables that are not set and are treated as empty: %s. Set them as you would for docker compose.", strings.Join(slices.Compact(c.unset), ", "))
 	}
 	return err
 }

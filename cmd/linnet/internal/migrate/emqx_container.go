@@ -27,10 +27,10 @@ func (im *emqxImporter) containerMainFile() (*emqxFile, error) {
 		if !slices.ContainsFunc(im.variableNames(), func(name string) bool {
 			return settingOf(name, im.variables[name]) != nil || emqx4Variable.MatchString(name)
 		}) {
-			return nil, errors.New("there is nothing to import: name emqx.conf, a Compose file or an export, or set EMQX's variables")
+			return nil, errors.New("nothing to import; pass emqx.conf, a Compose file or an export, or set EMQX's environment variables")
 		}
 		im.container = &emqxContainer{}
-		im.warn("Only variables were given, so the import assumes the default emqx.conf and acl.conf of EMQX's image. If you changed those, name emqx.conf too.")
+		im.warn("Only environment variables were given, so the import assumes the default emqx.conf and acl.conf of the EMQX image. If you changed those files, also pass emqx.conf.")
 	}
 	im.etc = cmp.Or(im.variables["EMQX_ETC_DIR"], filepath.Join(imageHome, "etc"))
 	found, err := im.filesIn(im.etc, "emqx.conf")
@@ -41,8 +41,8 @@ func (im *emqxImporter) containerMainFile() (*emqxFile, error) {
 	}
 	name := filepath.Join(im.etc, "emqx.conf")
 	if !im.isFromImage(name, "emqx.conf") {
-		im.disableAll("Cannot read "+im.onHost(name)+", which is not the default file of EMQX's image",
-			"Copy the directory with `docker compose cp SERVICE:/opt/emqx/etc .`, and also name etc/emqx.conf")
+		im.disableAll("Cannot read "+im.onHost(name)+", which is not a default file of the EMQX image",
+			"Copy the directory with `docker compose cp SERVICE:/opt/emqx/etc .`, and also pass etc/emqx.conf")
 	}
 	return &emqxFile{name: im.File}, nil
 }
@@ -97,7 +97,7 @@ func (im *emqxImporter) publishedPort(l *emqxListener) {
 		return
 	}
 	l.Address = net.JoinHostPort("127.0.0.1", port)
-	im.warn("The listener %s is bound to %s, since the Compose file does not publish its port. If other containers use it, change its address.", l.ID, l.Address)
+	im.warn("Listener %s is bound to %s, because the Compose file does not publish its port. If other containers connect to it, change its address.", l.ID, l.Address)
 }
 
 // published returns the address at which the Compose file publishes a listener's port, "" if it does not.

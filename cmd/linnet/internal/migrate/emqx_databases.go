@@ -24,7 +24,7 @@ func checkPlaceholders(text string, more ...string) error {
 	known := append([]string{"username", "clientid", "peerhost", "peerport", "listener", "cert_common_name", "cert_subject"}, more...)
 	for _, found := range placeholder.FindAllStringSubmatch(text, -1) {
 		if !slices.Contains(known, found[1]) {
-			return fmt.Errorf("%s cannot be filled in here: see databases.md", found[0])
+			return fmt.Errorf("the placeholder %s is not supported; see databases.md", found[0])
 		}
 	}
 	return nil
@@ -79,7 +79,7 @@ func (im *emqxImporter) clientTLS(n *hocon.Node, name string) (t config.BridgeTL
 // EMQX does not.
 func (im *emqxImporter) alwaysVerified(n *hocon.Node, address, remedy string) (on, verified bool) {
 	if on, verified = im.usesTLS(n, address); on && !verified {
-		im.skipImportant("%s has ssl.verify = verify_none, but Linnet always checks this server's certificate, and refuses clients if that fails. %s.", describeSetting(n), remedy)
+		im.skipImportant("%s has ssl.verify = verify_none, but Linnet always verifies this server's certificate and refuses clients if verification fails. %s.", describeSetting(n), remedy)
 	}
 	return on, verified
 }
@@ -130,7 +130,7 @@ func (im *emqxImporter) sqlOf(kind string) *config.SQLUsers {
 func (im *emqxImporter) queryOf(n *hocon.Node) (string, error) {
 	query := quotedPlaceholder.ReplaceAllString(strings.TrimSpace(n.Get("query").Text("")), "$1")
 	if !placeholder.MatchString(query) {
-		return "", errors.New("its query has no placeholder, and Linnet needs one")
+		return "", errors.New("its query has no placeholder, which Linnet requires")
 	}
 	im.readsPeerHost(n, query)
 	return query, checkPlaceholders(query)
@@ -140,7 +140,7 @@ func (im *emqxImporter) queryOf(n *hocon.Node) (string, error) {
 func (im *emqxImporter) importPasswordHash(d *config.Directory, n *hocon.Node, readsSalt bool) error {
 	f, salted, err := im.hashFormat(n)
 	if !salted && readsSalt {
-		im.skipImportant("%s = disable is not imported. Linnet uses a salt whenever the database returns one, so remove the salts or leave them out of the query.",
+		im.skipImportant("%s = disable is not imported. Linnet uses a salt whenever the database returns one, so delete the salts or omit them from the query.",
 			describeSetting(n.Get("password_hash_algorithm.salt_position")))
 	}
 	if d.Hash, d.Salted = f.Hash, f.Salted; f.Hash == "pbkdf2" {
@@ -166,16 +166,17 @@ func (im *emqxImporter) sqlAuthorizer(kind string, n *hocon.Node) (err error) {
 	if s.Rights, err = im.queryOf(n); err != nil {
 		return err
 	}
-	im.note("access."+kind+".rights_query", "Rows that allow and have a qos, retain or ipaddress are ignored. In topics only ${username} and ${clientid} are filled in: with another placeholder a row allows nothing, or denies whatever it may stand for.")
+	im.note("access."+kind+".rights_query", "Allow rows that have a qos, retain or ipaddress are ignored. Only ${username} and ${clientid} are expanded "+
+		"in topics. With any other placeholder, an allow row allows nothing, and a deny row denies every topic that it could match.")
 	address := config.NewSecret(im.sqlURL(kind, n, kind))
 	switch {
 	case !s.URL.Given():
 		s.URL, s.Users = address, "SELECT '' AS password FROM (SELECT 1 AS one) AS everybody WHERE length(${clientid}) >= 0"
-		im.note("access."+kind+".users_query", "This database has only rights. The query gives every client a row, and admits nobody.")
+		im.note("access."+kind+".users_query", "This database is used only for authorization. The query returns a row for every client but authenticates none.")
 	case s.URL != address:
-		return errors.New("users and rights must be in the same database, with the same login")
+		return errors.New("users and permissions must be in the same database and use the same credentials")
 	case len(im.authn.order) > 1 || im.Config.HasCertificateUsers() || slices.ContainsFunc(im.Config.Listeners, func(l config.Listener) bool { return l.Anonymous == config.Everybody }):
-		return fmt.Errorf("%w: its rules apply only to users who are in its table of users", errPartialImport)
+		return fmt.Errorf("%w: its rules apply only to users in its user table", errPartialImport)
 	}
 	return nil
 }
@@ -197,14 +198,15 @@ func (im *emqxImporter) redisURL(n *hocon.Node) (address config.Secret, caFile s
 func (im *emqxImporter) redisAuthenticator(n *hocon.Node) error {
 	found := redisAuthnCommand.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
 	if found == nil {
-		return errors.New("its cmd is not like HMGET mqtt_user:${username} password_hash salt")
+		return errors.New("its cmd does not have the form HMGET mqtt_user:${username} password_hash salt")
 	}
 	r := &im.Config.Access.Redis
 	r.Layout, r.Users, r.ByClientID = "emqx", found[1], found[2] == "clientid"
 	r.URL, r.CAFile = im.redisURL(n)
 	im.authn.usernameOptional = im.authn.usernameOptional || r.ByClientID
 	if !strings.Contains(found[3], "is_superuser") {
-		im.skipImportant("%s: a user whose hash in Redis has is_superuser may do everything here, although cmd does not read that field. Remove it from users who are not superusers.", n.At())
+		im.skipImportant("%s: Linnet gives full access to users whose Redis hash has is_superuser set, even though cmd does not read that field. Remove the "+
+			"field from users who are not superusers.", n.At())
 	}
 	return im.importPasswordHash(&r.Directory, n, true)
 }
@@ -213,10 +215,10 @@ func (im *emqxImporter) redisAuthorizer(n *hocon.Node) error {
 	r := &im.Config.Access.Redis
 	found := redisAuthzCommand.FindStringSubmatch(strings.TrimSpace(n.Get("cmd").Text("")))
 	if found == nil {
-		return errors.New("its cmd is not like HGETALL mqtt_acl:${username}")
+		return errors.New("its cmd does not have the form HGETALL mqtt_acl:${username}")
 	}
 	if address, _ := im.redisURL(n); r.URL != address || r.ByClientID != (found[2] == "clientid") {
-		return errors.New("Redis gives rights only to users that it has itself, in the same database and by the same name") //nolint:staticcheck // a name
+		return errors.New("Redis can authorize only users that it also authenticates, in the same database and under the same name") //nolint:staticcheck // a name
 	}
 	r.Rights = found[1]
 	return nil
@@ -245,19 +247,19 @@ func (im *emqxImporter) service(n *hocon.Node, allowed ...string) (s emqxService
 			s.body = "form"
 		case slices.Contains(standardHeaders, strings.ToLower(name)):
 		case s.header != "" || strings.Contains(text, "${"):
-			return s, errors.New("access.http sends one header of yours, without placeholders")
+			return s, errors.New("access.http supports only one custom header, without placeholders")
 		default:
 			s.header = name + ": " + text
 		}
 	}
 	for name, value := range n.Get("body").Fields() {
 		if value.Text("") == "" || strings.ContainsAny(name, "=$") {
-			return s, fmt.Errorf("%s of its body is not a text", name)
+			return s, fmt.Errorf("the field %s of its body is not a string", name)
 		}
 		s.parameters = append(s.parameters, name+"="+value.Text(""))
 	}
 	if before, _, _ := strings.Cut(s.url, "?"); before == "" || strings.Contains(before, "${") {
-		return s, errors.New("its url may have placeholders only after the question mark")
+		return s, errors.New("its url can contain placeholders only in the query string")
 	}
 	sent := s.url + strings.Join(s.parameters, " ")
 	im.readsPeerHost(n, sent)
@@ -285,13 +287,13 @@ func (im *emqxImporter) httpAuthorizer(n *hocon.Node) error {
 	}
 	if !h.URL.Given() {
 		s.applyTo(h)
-		im.note("access.http.url", "It is not asked about logins, since order.users does not name http.")
+		im.note("access.http.url", "This URL is not used for authentication, because order.users does not list http.")
 	}
 	if h.Method != s.method || h.Body != s.body || h.Header != config.NewSecret(s.header) {
-		return errors.New("it must be asked as the authenticator is: by the same method and with the same headers")
+		return errors.New("it must use the same method and headers as the authenticator")
 	}
 	if im.contentOf(h.CAFile) != im.contentOf(s.caFile) {
-		im.skipImportant("%s has another CA certificate than the authenticator. Put both into one file, and name it in access.http.ca_file.", describeSetting(n))
+		im.skipImportant("%s uses a different CA certificate than the authenticator. Combine both in one file, and set access.http.ca_file to it.", describeSetting(n))
 	}
 	h.Rights, h.Wildcards = s.url, true
 	switch {

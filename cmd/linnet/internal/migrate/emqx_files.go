@@ -46,7 +46,7 @@ func (im *emqxImporter) unpack(export emqxFile) (cluster *emqxFile, err error) {
 	for files := tar.NewReader(io.LimitReader(unzipped, maxExportBytes)); ; {
 		header, err := files.Next()
 		if errors.Is(err, io.EOF) && cluster == nil {
-			return nil, errors.New("it has no cluster.hocon: make it with emqx ctl data export of EMQX 5")
+			return nil, errors.New("the archive has no cluster.hocon; create it with emqx ctl data export on EMQX 5")
 		} else if errors.Is(err, io.EOF) {
 			return cluster, nil
 		} else if err != nil {
@@ -58,7 +58,7 @@ func (im *emqxImporter) unpack(export emqxFile) (cluster *emqxFile, err error) {
 		}
 		text, err := io.ReadAll(files)
 		if _, duplicate := im.tables[name]; duplicate || name == "cluster.hocon" && cluster != nil {
-			err = errors.New("there are several, as with namespaces, which have no equivalent")
+			err = errors.New("it occurs more than once, as in an export with namespaces, which are not supported")
 		} else if err == nil && name == "cluster.hocon" {
 			cluster = &emqxFile{filepath.Join(export.name, name), text}
 		} else if err == nil && name == "META.hocon" {
@@ -94,7 +94,7 @@ func (im *emqxImporter) read(files []emqxFile) (err error) {
 		case main == nil && !isExport(f.text) && !isCompose(f):
 			main = &files[i]
 		default:
-			return fmt.Errorf("%s is one file too many: name at most one emqx.conf, one Compose file and one export", f.name)
+			return fmt.Errorf("unexpected extra file %s; pass at most one emqx.conf, one Compose file and one export", f.name)
 		}
 	}
 	maps.Copy(im.variables, process)
@@ -105,7 +105,7 @@ func (im *emqxImporter) read(files []emqxFile) (err error) {
 		main, err = im.containerMainFile()
 	default:
 		im.partial, im.etc = true, cmp.Or(im.variables["EMQX_ETC_DIR"], "/etc/emqx")
-		im.warn("%s has only what was set in the dashboard or by the API. Also name emqx.conf or the Compose file, which may override it.", im.File)
+		im.warn("%s contains only settings made in the dashboard or through the API. Also pass emqx.conf or the Compose file, which can override them.", im.File)
 		im.root, err = im.mergeLayers(&hocon.Document{Alone: true}, []emqxFile{*cluster}, nil)
 		return err
 	}
@@ -125,7 +125,7 @@ func (im *emqxImporter) readInstalled(main emqxFile, exported *emqxFile) error {
 	cluster, err2 := im.filesIn(configs, "cluster.hocon")
 	overrides, err3 := im.filesIn(configs, "cluster-override.conf", "local-override.conf")
 	if err := errors.Join(err1, err2, err3); err != nil {
-		return fmt.Errorf("read what EMQX has saved: %w", err)
+		return fmt.Errorf("read EMQX's saved configuration: %w", err)
 	}
 	switch _, err := os.Stat(im.onHost(configs)); {
 	case len(overrides) > 0:

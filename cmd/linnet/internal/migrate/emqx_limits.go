@@ -97,7 +97,7 @@ func (im *emqxImporter) amount(n *hocon.Node, def, unit string) int64 {
 		amount = d.Milliseconds()
 	}
 	if !ok {
-		im.fail(n, "%q is not allowed: use something like %s", text, def)
+		im.fail(n, "%q is not valid; use a value such as %s", text, def)
 	}
 	return amount
 }
@@ -112,7 +112,7 @@ func (im *emqxImporter) set(from *hocon.Node, path string, amount int64, unit st
 		return
 	}
 	if err := im.Config.Overlay([]string{"LINNET_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_")) + "=" + text}); err != nil {
-		im.skipImportant("%s is not imported, since Linnet's %s cannot be %s.", describeSetting(from), path, text)
+		im.skipImportant("%s is not imported, because Linnet's %s cannot be %s.", describeSetting(from), path, text)
 	}
 }
 
@@ -136,7 +136,7 @@ func (im *emqxImporter) limits() {
 		}
 		lo := slices.Min(amounts)
 		if lo != slices.Max(amounts) {
-			im.skipImportant("mqtt.%s differs between zones. Linnet has one value, %s, so the lowest applies to all listeners.", l.key, l.ours)
+			im.skipImportant("mqtt.%s differs between zones. Linnet has a single setting, %s, so the lowest value applies to all listeners.", l.key, l.ours)
 		}
 		if l.unit == asSize {
 			lo = min(lo, 268_435_455) // 256MB stands for the most that MQTT allows
@@ -145,7 +145,7 @@ func (im *emqxImporter) limits() {
 	}
 	for name, zone := range im.root.Get("zones").Fields() {
 		if !slices.Contains(im.zones, name) && zone.Unread() != nil {
-			im.skipMinor("%s, which no imported listener uses.", describeSetting(zone.Take()))
+			im.skipMinor("%s: not used by any imported listener.", describeSetting(zone.Take()))
 		}
 	}
 	im.sessions()
@@ -175,9 +175,9 @@ func (im *emqxImporter) sessions() {
 	c.Queues.MaximumDurableQueueMessages = max(c.Queues.MaximumDurableQueueMessages, c.Queues.MaximumMessages)
 	strategy := cmp.Or(im.mqtt("default", "shared_subscription_strategy"), im.root.Get("broker.shared_subscription_strategy").Take())
 	if c.Sessions.SharedStrategy = emqxStrategies[strategy.Text("round_robin")]; c.Sessions.SharedStrategy == "" {
-		im.fail(strategy, "%q is not allowed: use %s", strategy.Text(""), config.Either(slices.Sorted(maps.Keys(emqxStrategies))))
+		im.fail(strategy, "%q is not valid; use %s", strategy.Text(""), config.Either(slices.Sorted(maps.Keys(emqxStrategies))))
 	}
-	im.note("capabilities.maximum_session_expiry_interval", "EMQX expires durable sessions of MQTT 3 after 2h by default. A time here would also limit those of MQTT 5.0.")
+	im.note("capabilities.maximum_session_expiry_interval", "By default, EMQX expires durable MQTT 3.x sessions after 2h. A limit set here would also apply to MQTT 5.0 sessions.")
 }
 
 func (im *emqxImporter) retainer() {
@@ -222,7 +222,7 @@ func (im *emqxImporter) clients() {
 		e.Subscriptions = append(e.Subscriptions, config.AutoSubscription{
 			Filter: n.Get("topic").Text(""), QoS: number("qos"), RetainHandling: number("rh"), NoLocal: number("nl") > 0, RetainAsPublished: number("rap") > 0,
 		})
-		im.note("emqx.subscriptions", "Unlike in EMQX, the ACL must allow these, and they are not made for a client whose identifier or user name has a slash.")
+		im.note("emqx.subscriptions", "Unlike in EMQX, the ACL must allow these subscriptions, and they are not created for a client whose client ID or user name contains a slash.")
 	}
 	im.rewrites()
 }
@@ -235,12 +235,12 @@ func (im *emqxImporter) rewrites() {
 			Filter: n.Get("source_topic").Text(""), Match: n.Get("re").Text(""), To: n.Get("dest_topic").Text(""),
 		}
 		if _, err := regexp.Compile(r.Match); err != nil || topics.ValidFilter(r.Filter) != nil {
-			im.skipImportant("%s: the rule that rewrites %s is left out: write its regular expression without what only PCRE has.", n.At(), r.Filter)
+			im.skipImportant("%s: the rewrite rule for %s is not imported. Rewrite its regular expression without PCRE-only features.", n.At(), r.Filter)
 			continue
 		}
 		im.Config.EMQX.Rewrites = append(im.Config.EMQX.Rewrites, r)
 		if r.Action != "publish" {
-			im.skipImportant("%s: write the access rules that allow or deny these subscriptions for %s. EMQX asks them before it rewrites a filter, Linnet afterwards.", n.At(), r.To)
+			im.skipImportant("%s: rewrite: write the ACL rules for these subscriptions in terms of %s. EMQX checks the ACL before it rewrites a filter; Linnet checks it afterward.", n.At(), r.To)
 		}
 	}
 }

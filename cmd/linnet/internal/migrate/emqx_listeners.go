@@ -73,7 +73,7 @@ func (im *emqxImporter) listeners() {
 		im.skipImportant("No authenticator could be imported, so these listeners are disabled: %s. Add a password_file or a database under access.", strings.Join(names, ", "))
 	}
 	if names := im.authn.open; len(names) > 0 {
-		im.warn("Anybody can connect without a password at %s, as in the imported settings. If EMQX has more of them in EMQX_... variables, pass those too.", strings.Join(names, ", "))
+		im.warn("Any client can connect without a password on %s, as in the imported settings. If more EMQX settings are in EMQX_... environment variables, pass those too.", strings.Join(names, ", "))
 	}
 }
 
@@ -133,7 +133,7 @@ func (im *emqxImporter) certificates(l *emqxListener) bool {
 		if l.from == nil && im.published(l) == "" { // nothing suggests that it is used
 			report = im.skipMinor
 		}
-		report("the listener %s is left out, since its certificate cannot be read: %v. Copy the file there, and import again.", l.ID, err)
+		report("listener %s is not imported, because its certificate cannot be read: %v. Copy the file to that path, and import again.", l.ID, err)
 		return false
 	}
 	if im.choice(o.Get("verify"), "verify_none", "verify_peer") == "verify_peer" {
@@ -147,7 +147,7 @@ func (im *emqxImporter) certificates(l *emqxListener) bool {
 		}
 	}
 	if n := o.Get("password"); !n.Empty() {
-		im.skipImportant("%s is not imported, since Linnet reads only unencrypted keys. Decrypt the key with openssl pkey.", describeSetting(n.Take()))
+		im.skipImportant("%s is not imported, because Linnet reads only unencrypted private keys. Decrypt the key with openssl pkey.", describeSetting(n.Take()))
 	}
 	versions := splitList(o.Get("versions"))
 	t.OldDevices = !l.OverUDP() && (slices.Contains(versions, "tlsv1") || slices.Contains(versions, "tlsv1.1"))
@@ -167,14 +167,15 @@ func (im *emqxImporter) certificateChecks(l *emqxListener, o *hocon.Node) {
 		l.unsupportedRestriction(n, "enable_crl_check", "tls.crl_file")
 	}
 	if n := o.Get("verify_peer_ext_key_usage"); !n.Empty() {
-		l.unsupportedRestriction(n, "verify_peer_ext_key_usage", "an authority of its own for these clients")
+		l.unsupportedRestriction(n, "verify_peer_ext_key_usage", "a dedicated CA for these clients")
 	}
 	if n := o.Get("depth"); l.TLS.VerifyClient != "" {
 		switch depth := im.amount(n, strconv.Itoa(emqxDepth), asCount); {
 		case depth == 0:
-			l.unsupportedRestriction(n, "depth = 0", "an authority that has signed no other")
+			l.unsupportedRestriction(n, "depth = 0", "a CA that has not signed any intermediate CA")
 		case depth < emqxDepth:
-			im.skipImportant("%s: depth = %d has no equivalent: %s also admits clients with longer chains, unless the path length in the authority's certificate forbids them.", n.At(), depth, l.ID)
+			im.skipImportant("%s: depth = %d has no equivalent. Listener %s also accepts longer certificate chains, unless the path length constraint in the "+
+				"CA certificate forbids them.", n.At(), depth, l.ID)
 		}
 	}
 	switch n := o.Get("ciphers"); {
@@ -202,13 +203,13 @@ func (im *emqxImporter) webSocket(l *emqxListener) {
 		im.skipImportant("%s is not imported. Linnet reads the client's address only from X-Forwarded-For and Forwarded.", describeSetting(header))
 	}
 	if l.forwarded = !l.ProxyProtocol && header.Text("x-forwarded-for") != ""; l.forwarded {
-		im.note(l.path+".proxy_trusted", "EMQX believes every X-Forwarded-For. Behind a proxy name it here, or rules and bans see its address.")
+		im.note(l.path+".proxy_trusted", "EMQX trusts every X-Forwarded-For header. If you use a proxy, list it here; otherwise ACL rules and bans see the proxy's address.")
 	}
 	if !im.boolean(o.Get("check_origin_enable"), false) {
 		l.Origins = []string{"*"}
 		o.Get("check_origins").Take()
 		o.Get("allow_origin_absence").Take()
-		im.note(l.path+".origins", "EMQX lets every web page connect; name the origins of your own pages instead.")
+		im.note(l.path+".origins", "EMQX allows WebSocket connections from any origin. Consider listing only the origins of your own web pages.")
 		return
 	}
 	l.Origins = slices.DeleteFunc(splitList(o.Get("check_origins")), func(o string) bool { return o == "*" || origin.Valid(o) != nil })
@@ -231,13 +232,13 @@ func (im *emqxImporter) listenerLimits(l *emqxListener) {
 		count, ok1 := emqxSize(amount)
 		span, ok2 := emqxDuration(per)
 		if !ok1 || !ok2 || span == 0 {
-			im.fail(n, "%q is not a rate like 1000/s", n.Text(""))
+			im.fail(n, "%q is not a valid rate; use a value such as 1000/s", n.Text(""))
 			continue
 		}
 		to.PerSecond = max(1, int64(float64(count)/span.Seconds()))
 	}
 	if l.Connects.PerSecond > 0 {
-		im.note(l.path+".connect_rate", "This counts for each address; EMQX counts for the whole listener.")
+		im.note(l.path+".connect_rate", "Linnet applies this limit per IP address; EMQX applies it to the entire listener.")
 	}
 }
 
@@ -247,7 +248,7 @@ func (im *emqxImporter) listenerAccess(l *emqxListener) {
 	authn := im.choice(n.Get("enable_authn"), "true", "false", "quick_deny_anonymous")
 	l.authenticates = authn != "false" && im.authn.any
 	if own := n.Get("authentication").Take(); len(own.List()) > 0 && authn != "false" {
-		l.unsupportedRestriction(own, "its own authentication", "the listener's password_file")
+		l.unsupportedRestriction(own, "per-listener authentication", "the listener's password_file")
 	}
 	if authn == "quick_deny_anonymous" && (!im.authn.any || im.authn.usernameOptional) {
 		l.unsupportedRestriction(n.Get("enable_authn"), authn, "client_ids, or a password_file")
@@ -256,10 +257,10 @@ func (im *emqxImporter) listenerAccess(l *emqxListener) {
 		l.unsupportedRestriction(rules, "access_rules", "a firewall, or linnet bans")
 	}
 	if m := n.Get("mountpoint"); !m.Empty() {
-		l.unsupportedRestriction(m, "mountpoint", "an acl_file that gives each client its topics")
+		l.unsupportedRestriction(m, "mountpoint", "an acl_file that restricts each client to its own topics")
 	}
 	if m := im.mqtt(l.zone, "namespace_as_mountpoint"); im.boolean(m, false) {
-		l.unsupportedRestriction(m, "namespace_as_mountpoint", "an acl_file that gives each tenant its topics")
+		l.unsupportedRestriction(m, "namespace_as_mountpoint", "an acl_file that restricts each tenant to its own topics")
 	}
 }
 
@@ -273,7 +274,7 @@ func (im *emqxImporter) identity(l *emqxListener) {
 	case as == "cn" && !l.authenticates && !l.ProxyProtocol:
 		l.TLS.Identity, l.TLS.IgnoreUsername = config.CommonName, true
 	default:
-		l.unsupportedRestriction(name, "peer_cert_as_username = "+as+" with these settings", "tls.identity, which needs no password, or ${cert_common_name} in a query")
+		l.unsupportedRestriction(name, "peer_cert_as_username = "+as+" with these settings", "tls.identity, which requires no password, or ${cert_common_name} in a query")
 	}
 	tied := im.mqtt(l.zone, "use_username_as_clientid").Take() // a certificate overrides it
 	switch as := id.Text("disabled"); {
@@ -293,7 +294,7 @@ func (im *emqxImporter) identity(l *emqxListener) {
 
 func (im *emqxImporter) bindClientIDs(l *emqxListener, why *hocon.Node) {
 	l.ClientIDs = "%u"
-	im.skipImportant("%s is imported only in part: at %s, Linnet refuses clients whose user name and client identifier differ.", describeSetting(why), l.ID)
+	im.skipImportant("%s is only partially imported: on listener %s, Linnet refuses clients whose user name and client ID differ.", describeSetting(why), l.ID)
 }
 
 // setAnonymous decides whether a listener allows anonymous clients.
@@ -306,7 +307,7 @@ func (im *emqxImporter) setAnonymous(l *emqxListener) {
 	case len(l.restrictions) > 0:
 		im.closeListener(l.Listener, l.path, l.ID, strings.Join(l.restrictions, "; "))
 	case len(im.disableReasons) > 0:
-		im.disable(l.Listener, l.path, "the import is incomplete, as the top of this file explains")
+		im.disable(l.Listener, l.path, "the import is incomplete (see the top of this file)")
 	case noUsers:
 		im.disable(l.Listener, l.path, "no authenticator could be imported")
 		im.authn.disabled = append(im.authn.disabled, l.ID)
@@ -317,7 +318,7 @@ func (im *emqxImporter) setAnonymous(l *emqxListener) {
 		im.authn.open = append(im.authn.open, l.ID)
 		if l.TLS.Identity == "" && (len(im.authn.order) > 0 || im.Config.HasCertificateUsers()) {
 			l.IgnoreUsers, l.ClientIDs = true, ""
-			im.note(l.path+".ignore_users", "Nobody checks user names here, so rules about them do not apply. In EMQX they do.")
+			im.note(l.path+".ignore_users", "User names are not authenticated on this listener, so ACL rules for specific users do not apply. In EMQX, they do.")
 		}
 	}
 }

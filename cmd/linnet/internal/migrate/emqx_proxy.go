@@ -54,7 +54,7 @@ func matchesOnAddress(term any) bool {
 // reportProxies reports the listeners where a proxy would hide client addresses that access depends on.
 func (im *emqxImporter) reportProxies() {
 	if p := &im.proxies; p.byAddress != "" && len(p.listeners) > 0 {
-		im.skipImportant("%s depends on the client's address, but behind a proxy Linnet sees the proxy's at %s. If there is one, name it in the listener's proxy_trusted.",
+		im.skipImportant("%s depends on the client's address, but behind a proxy, Linnet sees the proxy's address on %s. If you use a proxy, list it in the listener's proxy_trusted.",
 			p.byAddress, strings.Join(p.listeners, ", "))
 	}
 }

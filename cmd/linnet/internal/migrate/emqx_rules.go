@@ -28,19 +28,19 @@ type emqxArguments map[string]string
 func (im *emqxImporter) rules() {
 	for name, n := range im.root.Get("rule_engine.rules").Fields() {
 		if !im.enabled(n) || len(n.Get("actions").List()) == 0 {
-			im.skipMinor("%s: the rule %s, which is disabled or has no action.", n.Take().At(), name)
+			im.skipMinor("%s: rule %s is disabled or has no action.", n.Take().At(), name)
 		} else if err := im.rule(name, n); err != nil {
-			im.skipImportant("%s: the rule %s is left out: %v.", cmp.Or(n.Take().Get("sql"), n).At(), name, err)
+			im.skipImportant("%s: rule %s is not imported: %v.", cmp.Or(n.Take().Get("sql"), n).At(), name, err)
 		}
 	}
 	im.eachIntegration([]string{"actions", "sources", "bridges"}, func(id string, n *hocon.Node) {
 		if err := im.importStandalone(id, n); err != nil {
-			im.skipImportant("%s works without a rule, but is not imported: %v.", describeSetting(n.Take()), err)
+			im.skipImportant("%s is active without a rule, but is not imported: %v.", describeSetting(n.Take()), err)
 		}
 	})
 	im.eachIntegration([]string{"actions", "sources", "bridges", "connectors"}, func(_ string, n *hocon.Node) {
 		if !im.used[n] && n.Unread() != nil {
-			im.skipMinor("%s, which no imported rule uses.", describeSetting(n.Take()))
+			im.skipMinor("%s: not used by any imported rule.", describeSetting(n.Take()))
 		}
 	})
 }
@@ -66,7 +66,7 @@ func (im *emqxImporter) rule(name string, n *hocon.Node) (err error) {
 	actions := n.Get("actions").List()
 	if source, ok := strings.CutPrefix(r.query.From[0], "$bridges/"); ok { //arch:ok not a topic
 		if len(r.query.From) > 1 || len(actions) > 1 || !r.query.Plain() || actions[0].Get("function").Text("") != "republish" {
-			return errors.New("bring the messages in by a bridge with direction: in, and let a rule read those topics")
+			return errors.New("receive the messages through a bridge with direction: in, and use a rule to read those topics")
 		}
 		return im.inboundBridge(source, actions[0].Get("args"), "${payload}")
 	}
@@ -87,7 +87,7 @@ func (im *emqxImporter) rule(name string, n *hocon.Node) (err error) {
 			}
 		case function == "console":
 			err = nil
-			im.skipMinor("%s: the action console of the rule %s. linnet rules try shows what a rule does.", action.Take().At(), name)
+			im.skipMinor("%s: the console action of rule %s. Use linnet rules try to see a rule's output.", action.Take().At(), name)
 		default:
 			err = fmt.Errorf("the action %s has no equivalent", function)
 		}
@@ -102,7 +102,7 @@ func (im *emqxImporter) rule(name string, n *hocon.Node) (err error) {
 	if len(failed) > 0 && len(im.Config.Rules) == before {
 		return errors.New(strings.Join(failed, "; "))
 	} else if len(failed) > 0 {
-		im.skipImportant("%s: the rule %s lacks an action: %s.", n.At(), name, strings.Join(failed, "; "))
+		im.skipImportant("%s: an action of rule %s is not imported: %s.", n.At(), name, strings.Join(failed, "; "))
 	}
 	return nil
 }
@@ -111,11 +111,11 @@ func (r *emqxRule) checkFilters() error {
 	for _, filter := range r.query.From {
 		switch _, _, shared := topics.SplitShare(filter); {
 		case topics.FirstLevel(filter) == "$events":
-			return errors.New("rules read messages. For events give a bridge the key events, or read $SYS/brokers/+/clients/#")
+			return errors.New("rules process messages, not events. To forward events, set events on a bridge, or read $SYS/brokers/+/clients/#")
 		case topics.FirstLevel(filter) == "$SYS":
 			return errors.New("it reads $SYS topics, which EMQX's rules ignore by default")
 		case shared || topics.ValidFilter(filter) != nil || slices.Contains([]string{"$bridges", "$sources"}, topics.FirstLevel(filter)):
-			return fmt.Errorf("%s is not a topic filter", filter)
+			return fmt.Errorf("%s is not a valid topic filter", filter)
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func (r *emqxRule) checkFilters() error {
 func (im *emqxImporter) checkAction(r *emqxRule, n *hocon.Node, arguments emqxArguments) error {
 	action, err := emqxsql.NewAction(r.query, arguments)
 	if err == nil && action.Incomplete {
-		im.skipImportant("%s sends the whole message as JSON, which in Linnet lacks the fields %s.", describeSetting(n), emqxsql.MissingColumns)
+		im.skipImportant("%s sends the entire message as JSON, but Linnet does not provide the fields %s.", describeSetting(n), emqxsql.MissingColumns)
 	}
 	return err
 }
@@ -151,7 +151,7 @@ func (im *emqxImporter) addRule(from *emqxRule, to config.RuleTarget, actions ..
 	}
 	r.Filters, r.Split, r.Envelope, r.To = from.query.From, "emqx("+strings.Join(parts, ", ")+")", true, []config.RuleTarget{to}
 	im.Config.Rules = append(im.Config.Rules, r)
-	im.note("rules", "emqx(...) runs EMQX's SQL and fills in its templates as EMQX does: see coming-from-emqx.md. Test these with linnet rules try.")
+	im.note("rules", "emqx(...) evaluates EMQX's SQL and templates in the same way as EMQX; see coming-from-emqx.md. Test these rules with linnet rules try.")
 }
 
 // quote writes a string for an expression, without escapes if it can.
@@ -209,7 +209,7 @@ func publishTarget(actions []emqxArguments) config.RuleTarget {
 // (get_matched_egress_bridges in emqx_bridge_v2.erl, maybe_publish_local in emqx_bridge_mqtt_ingress.erl).
 func (im *emqxImporter) importStandalone(id string, n *hocon.Node) error {
 	if !cmp.Or(n.Get("parameters.topic_mapping"), n.Get("topic_mapping")).Empty() {
-		return errors.New("write a source for its topic_mapping: see sources.md")
+		return errors.New("configure a source for its topic_mapping; see sources.md")
 	}
 	local := cmp.Or(n.Get("ingress.local"), n.Get("parameters.local"))
 	if n.Path()[0] != "actions" && !local.Get("topic").Empty() {

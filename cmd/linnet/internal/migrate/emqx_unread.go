@@ -14,7 +14,7 @@ import (
 // that is new in EMQX, misspelled, or forgotten by the import is never dropped silently.
 func (im *emqxImporter) reportUnread() {
 	if n := im.root.Get("cluster.discovery_strategy"); n.Text("manual") != "manual" && n.Text("") != "singleton" {
-		im.warn("%s is not imported: this configuration is for one node. For several, see cluster.md.", describeSetting(n))
+		im.warn("%s is not imported: this configuration is for a single node. To run several nodes, see cluster.md.", describeSetting(n))
 	}
 	var groups []string // of harmless settings, in their order
 	members := map[string][]string{}
@@ -32,7 +32,7 @@ func (im *emqxImporter) reportUnread() {
 			}
 			members[why] = append(members[why], strings.Join(n.Path(), "."))
 		} else {
-			im.skipImportant("%s is not imported, and may affect messages or access. Look for an equivalent in configuration-reference.md.", describeSetting(n))
+			im.skipImportant("%s is not imported, and might affect messages or access control. Look for an equivalent in configuration-reference.md.", describeSetting(n))
 		}
 	}
 	for _, why := range groups {

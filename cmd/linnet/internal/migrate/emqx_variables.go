@@ -55,11 +55,12 @@ func (im *emqxImporter) reportIgnoredVariables() {
 		switch value := im.variables[name]; {
 		case !strings.HasPrefix(name, "EMQX_") || settingOf(name, value) != nil:
 		case name == "EMQX_ALLOW_ANONYMOUS" && strings.Trim(value, `"'`) != "true" && !im.authn.any:
-			im.skipImportant("%s has no effect since EMQX 5, which lets anybody connect unless an authenticator is configured. To require passwords, add a password_file under access.", name)
+			im.skipImportant("%s has no effect in EMQX 5 and later, which allow all clients unless an authenticator is configured. To require passwords, add a "+
+				"password_file under access.", name)
 		case emqx4Variable.MatchString(name):
-			im.skipImportant("%s is a setting of EMQX 4. Later versions ignore it, and so does the import.", name)
+			im.skipImportant("%s is an EMQX 4 setting. Later versions ignore it, and so does the import.", name)
 		case !startupVariable.MatchString(name):
-			im.warn("%s is ignored, since it names no setting of EMQX. The parts of a setting's name are joined by two underscores.", name)
+			im.warn("%s is ignored, because it does not match an EMQX setting. The parts of a setting's name must be joined by two underscores.", name)
 		}
 	}
 }

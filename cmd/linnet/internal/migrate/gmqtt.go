@@ -35,7 +35,7 @@ func (g *gmqttFile) keys() config.Keys {
 		key("max_msgqueue_messages", config.Number(&g.queue, 2048, 0, math.MaxInt32)),
 		group("profile", key("cpu", config.File(&g.cpu, "")), key("mem", config.File(&g.memory, ""))),
 		key("logging", config.Boolean(&g.logging, false)),
-		group("http_server", key("addr", config.AnyText(&g.http.addr, "", "an address like :8080")), key("user", config.Pairs(&g.http.users, "passwords"))),
+		group("http_server", key("addr", config.AnyText(&g.http.addr, "", "an address such as :8080")), key("user", config.Pairs(&g.http.users, "passwords"))),
 		key("listener", config.ListOf("listener", &g.listeners, (*gmqttListener).keys, func() []gmqttListener { return nil })),
 	}
 }
@@ -43,7 +43,7 @@ func (g *gmqttFile) keys() config.Keys {
 func (l *gmqttListener) keys() config.Keys {
 	return config.Keys{
 		key("protocol", config.Choice(&l.protocol, "mqtt", "mqtt", "websocket", "websockets")),
-		key("addr", config.AnyText(&l.addr, "", "an address like :1883")),
+		key("addr", config.AnyText(&l.addr, "", "an address such as :1883")),
 		key("certfile", config.File(&l.cert, "")),
 		key("keyfile", config.File(&l.key, "")),
 	}
@@ -66,12 +66,12 @@ func (im *importer) gmqtt(text []byte) error {
 	}
 	c := im.Config
 	c.Access.Anonymous = config.Everybody
-	im.note("access.anonymous", "gmqtt's built-in broker admits everybody. Linnet's default is loopback: clients of this machine only.")
+	im.note("access.anonymous", "gmqtt's built-in broker allows all clients. Linnet's default is loopback, which allows only clients on localhost.")
 	im.gmqttLimits(&g)
 	c.Profile = config.Profile{CPUFile: g.cpu, MemoryFile: g.memory}
 	if g.logging {
 		c.Log.Level = "debug"
-		im.note("log.level", "gmqtt's logging shows packets; debug shows what clients do, not every packet.")
+		im.note("log.level", "gmqtt's logging shows every packet. Linnet's debug level logs client activity, but not every packet.")
 	}
 	im.gmqttListeners(&g)
 	im.gmqttAPI(&g)
@@ -90,23 +90,25 @@ func (im *importer) gmqttAPI(g *gmqttFile) {
 			continue
 		}
 		if im.Config.Listeners[i].Protocol != config.WebSocket {
-			im.skipMinor("http_server.addr: %s, which is the %s listener's, too. The management API has a port of its own, admin.address, by default %s.", g.http.addr, l.protocol, config.DefaultAdmin)
+			im.skipMinor("http_server.addr: %s is also used by the %s listener. The management API has its own port, admin.address, which defaults to %s.", g.http.addr, l.protocol, config.DefaultAdmin)
 			im.gmqttUsers(g)
 			return
 		}
 		im.Config.Admin.Address = g.http.addr
 		im.warnOpenAdmin("http_server")
-		im.note("admin.address", "The management API, with gmqtt's routes, shares the port of the WebSocket listener, as in gmqtt's document, and is not encrypted. Linnet's default is %s, for programs of this machine only.", config.DefaultAdmin)
+		im.note("admin.address", "The management API, including gmqtt's routes, shares the port of the WebSocket listener, as in gmqtt's documentation, and "+
+			"is not encrypted. Linnet's default is %s, which is reachable from localhost only.", config.DefaultAdmin)
 		im.gmqttUsers(g)
 		return
 	}
 	if _, _, err := net.SplitHostPort(g.http.addr); err != nil {
-		im.skipMinor("http_server.addr: %s is no address like :9090; admin.address keeps its default.", g.http.addr)
+		im.skipMinor("http_server.addr: %s is not a valid address such as :9090, so admin.address keeps its default.", g.http.addr)
 		return
 	}
 	im.Config.Admin.Address = g.http.addr
 	im.warnOpenAdmin("http_server")
-	im.note("admin.address", "It has gmqtt's routes, and is not encrypted unless admin.tls names a certificate. Linnet's default is %s, for programs of this machine only.", config.DefaultAdmin)
+	im.note("admin.address", "The management API includes gmqtt's routes and is not encrypted unless admin.tls specifies a certificate. Linnet's default "+
+		"is %s, which is reachable from localhost only.", config.DefaultAdmin)
 	im.gmqttUsers(g)
 }
 
@@ -117,15 +119,16 @@ func (im *importer) gmqttUsers(g *gmqttFile) {
 		case why != "":
 			im.skipMinor("http_server.user %s: %s.", strconv.Quote(user.Name), why)
 		case user.Text == "":
-			im.skipMinor("http_server.user %s: there is no password.", strconv.Quote(user.Name))
+			im.skipMinor("http_server.user %s: the password is empty.", strconv.Quote(user.Name))
 		default:
 			short := len(user.Text) < config.MinPasswordLength
 			im.Config.Admin.Users = append(im.Config.Admin.Users, config.AdminUser{Name: user.Name, Password: config.NewSecret(user.Text), Loopback: short})
 			if short {
-				im.warn("http_server.user %q: the password has fewer than %d characters, which can be guessed, so that it works from this machine only.", user.Name, config.MinPasswordLength)
+				im.warn("http_server.user %q: the password is shorter than %d characters and easy to guess, so this user can log in from localhost only.", user.Name, config.MinPasswordLength)
 				im.trustLoopback()
 			}
-			im.note("admin.users", "The users of http_server. Here they may do more, since the management API can; password_file keeps a password out of this file.")
+			im.note("admin.users", "The users from http_server. They have more permissions in Linnet, because its management API has more features. Use "+
+				"password_file to keep passwords out of this file.")
 		}
 	}
 }
@@ -139,13 +142,14 @@ func (im *importer) trustLoopback() {
 		}
 	}
 	*trusted = []string{"127.0.0.0/8", "::1/128"}
-	im.note(path, "Users with loopback: true need this. Remove it if an HTTP proxy on this machine forwards requests without X-Forwarded-For or Forwarded, since its clients would count as local.")
+	im.note(path, "Required for users with loopback: true. Remove it if a local HTTP proxy forwards requests without X-Forwarded-For or Forwarded, "+
+		"because the proxy's clients would be treated as local.")
 }
 
 func (im *importer) gmqttLimits(g *gmqttFile) {
 	c := im.Config
 	c.Sessions.RetryInterval = time.Duration(g.retry) * time.Second
-	im.note("sessions.retry_interval", "It counts for clients of MQTT 3.x only: MQTT 5.0 forbids it.")
+	im.note("sessions.retry_interval", "Applies only to MQTT 3.x clients, because MQTT 5.0 does not allow such retries.")
 	c.Capabilities.MaximumInflight = uint16(g.inflight)
 	if g.inflight == 0 || g.inflight > math.MaxUint16 {
 		c.Capabilities.MaximumInflight = math.MaxUint16
@@ -153,10 +157,10 @@ func (im *importer) gmqttLimits(g *gmqttFile) {
 	c.Queues.MaximumMessages, c.Queues.MaximumDurableQueueMessages = int(g.queue), int(g.queue)
 	if g.queue == 0 {
 		c.Queues.MaximumMessages, c.Queues.MaximumDurableQueueMessages = math.MaxInt32, math.MaxInt32
-		im.note("queues.maximum_messages", "gmqtt has no limit with 0; here the size of the queue is bounded too, by maximum_bytes and durable_maximum_bytes.")
+		im.note("queues.maximum_messages", "In gmqtt, 0 means unlimited. Linnet also limits the size of a queue, with maximum_bytes and durable_maximum_bytes.")
 	}
 	c.Queues.Policy, c.Queues.QoS0 = "drop_oldest", g.queueQoS0
-	im.note("queues.qos0_messages", "gmqtt 2018 ignores queue_qos0_messages and always queues them.")
+	im.note("queues.qos0_messages", "gmqtt 2018 ignores queue_qos0_messages and always queues QoS 0 messages.")
 }
 
 func (im *importer) gmqttListeners(g *gmqttFile) {

@@ -63,13 +63,13 @@ func (g *gmqttdFile) keys() config.Keys {
 		group("persistence",
 			key("type", config.Choice(&g.store, "memory", "memory", "redis")),
 			group("redis",
-				key("addr", config.AnyText(&g.redis.addr, "127.0.0.1:6379", "an address like localhost:6379")),
-				key("password", config.AnyText(&g.redis.password, "", "a text")),
+				key("addr", config.AnyText(&g.redis.addr, "127.0.0.1:6379", "an address such as localhost:6379")),
+				key("password", config.AnyText(&g.redis.password, "", "a string")),
 				key("database", config.Number(&g.redis.database, 0, 0, math.MaxInt32)),
 				skip("max_idle"), skip("max_active"), skip("idle_timeout"),
 			),
 		),
-		key("plugin_order", config.Words(&g.order, "names of plugins", nil)),
+		key("plugin_order", config.Words(&g.order, "plugin names", nil)),
 		group("log",
 			key("level", config.Choice(&g.level, "info", "debug", "info", "warn", "error")),
 			key("format", config.Choice(&g.format, "text", "text", "json")),
@@ -81,14 +81,14 @@ func (g *gmqttdFile) keys() config.Keys {
 
 func (l *gmqttdListener) keys() config.Keys {
 	return config.Keys{
-		key("address", config.AnyText(&l.address, "", "an address like :1883")),
+		key("address", config.AnyText(&l.address, "", "an address such as :1883")),
 		group("tls", l.tls.keys()...),
 		group("websocket", key("path", config.AnyText(&l.path, "", "a path"))),
 	}
 }
 
 func (a *gmqttdAPI) keys() config.Keys {
-	return config.Keys{key("address", config.AnyText(&a.address, "", "an address like tcp://127.0.0.1:8083")), ignored("map"), group("tls", a.tls.keys()...)}
+	return config.Keys{key("address", config.AnyText(&a.address, "", "an address such as tcp://127.0.0.1:8083")), ignored("map"), group("tls", a.tls.keys()...)}
 }
 
 func (t *gmqttdTLS) keys() config.Keys {
@@ -153,29 +153,29 @@ func (im *importer) gmqttd(text []byte) error {
 	}
 	c := im.Config
 	c.Access.Anonymous = config.Everybody
-	im.note("access.anonymous", "gmqtt admits everybody without its plugin auth. Linnet's default is loopback: clients of this machine only.")
+	im.note("access.anonymous", "Without its auth plugin, gmqtt allows all clients. Linnet's default is loopback, which allows only clients on localhost.")
 	c.Log.Level, c.Log.Format = g.level, g.format
 	im.gmqttdListeners(&g)
 	im.gmqttdOptions(&g.mqtt)
 	if g.store == "redis" {
 		c.Store.Engine = config.Redis
 		c.Store.RedisURL = redisURL(g.redis.addr, "", g.redis.password, g.redis.database)
-		im.skipMinor("What gmqtt has stored is not read: its records are others.")
+		im.skipMinor("persistence: data stored by gmqtt is not imported, because its record format is different.")
 	}
 	for _, api := range g.http {
 		address, isTCP := strings.CutPrefix(api.address, "tcp://")
 		if _, _, err := net.SplitHostPort(address); err != nil || !isTCP && strings.Contains(address, "://") {
-			im.skipMinor("api.http %s: the management API has an address like 127.0.0.1:8083.", api.address)
+			im.skipMinor("api.http %s: the management API requires a TCP address such as 127.0.0.1:8083.", api.address)
 			continue
 		}
 		c.Admin.Address = address
 		api.tls.applyTo(&c.Admin.TLS)
 		im.openAdmin("api.http")
-		im.skipMinor("api.http: programs find other routes here: docs/rest.md.")
+		im.skipMinor("api.http: Linnet's management API has different routes; see docs/rest.md.")
 		break
 	}
 	if slices.Contains(g.order, "federation") {
-		im.skipImportant("plugin federation: the clients of other nodes are not reached. Use a bridge, see docs/bridge-mqtt.md, or a cluster, see docs/cluster.md.")
+		im.skipImportant("plugin federation: messages do not reach the clients of other nodes. Use a bridge (docs/bridge-mqtt.md) or a cluster (docs/cluster.md).")
 	}
 	for _, name := range g.order {
 		if !slices.Contains([]string{"prometheus", "admin", "federation"}, name) { // the auth plugin, or a custom one
@@ -183,7 +183,7 @@ func (im *importer) gmqttd(text []byte) error {
 		}
 	}
 	if given("plugins.prometheus") || slices.Contains(g.order, "prometheus") {
-		im.skipMinor("plugin prometheus: metrics are at /metrics of the management API.")
+		im.skipMinor("plugin prometheus: metrics are served at /metrics on the management API.")
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (im *importer) gmqttdListeners(g *gmqttdFile) {
 		from.tls.applyTo(&l.TLS)
 		if from.path != "" {
 			l.Path, l.Origins = from.path, []string{"*"}
-			im.note(path+".origins", "gmqtt lets every web page connect; name the origins of your own pages instead.")
+			im.note(path+".origins", "gmqtt allows WebSocket connections from any origin. Consider listing only the origins of your own web pages.")
 		}
 	}
 }
@@ -215,6 +215,6 @@ func (im *importer) gmqttdOptions(o *gmqttdOptions) {
 	q.MaximumMessages, q.MaximumDurableQueueMessages = cmp.Or(o.queue, math.MaxInt32), cmp.Or(o.queue, math.MaxInt32)
 	q.QoS0 = o.qos0
 	if !o.allowEmptyClientID {
-		im.skipMinor("mqtt.allow_zero_length_clientid: clients without an identifier get one.")
+		im.skipMinor("mqtt.allow_zero_length_clientid: clients that connect without a client ID are assigned one.")
 	}
 }

@@ -16,25 +16,26 @@ func (im *importer) hmq(text []byte) error {
 		return err
 	}
 	im.Config.Access.Anonymous = config.Everybody
-	im.note("access.anonymous", "hmq asks nobody for a password. Linnet's default is loopback: clients of this machine only.")
+	im.note("access.anonymous", "hmq does not require passwords. Linnet's default is loopback, which allows only clients on localhost.")
 	if h.wantsACL() {
-		im.note("access.acl_file", "Unlike hmq: a rule counts for its direction only, %%c and %%u stand for client ID and user name in rules of every kind, and a filter covers no deeper topics than it says. A user name proves nothing without access.password_file.")
+		im.note("access.acl_file", "Unlike in hmq, an ACL rule applies only to its own direction, %%c and %%u stand for the client ID and user name in all "+
+			"rule types, and a filter does not match deeper topics than it specifies. User names are not authenticated unless access.password_file is set.")
 	}
 	im.Config.Notices.Enabled = true
 	if h.workers > 0 {
-		im.skipMinor("workerNum: %d. Linnet needs no workers.", h.workers)
+		im.skipMinor("workerNum: %d. Linnet does not use a worker pool.", h.workers)
 	}
 	for i := range im.Config.Listeners {
 		l, path := &im.Config.Listeners[i], config.Element("listeners", i)
 		if l.Protocol == config.WebSockets && l.TLS.VerifyClient != "" {
-			im.note(path+".tls", "hmq does not ask WebSocket clients for certificates. Leave verify_client and client_ca_file out for the same.")
+			im.note(path+".tls", "hmq does not request certificates from WebSocket clients. For the same behavior, remove verify_client and client_ca_file.")
 		}
 		if l.IsWebSocket() && h.host != "" && h.host != config.DefaultHost {
-			im.note(path+".address", "hmq ignores host for WebSocket and listens at every address.")
+			im.note(path+".address", "hmq ignores host for WebSocket and listens on all interfaces.")
 		}
 		if l.IsWebSocket() {
 			l.Origins = []string{"*"}
-			im.note(path+".origins", "hmq lets every web page connect; name the origins of your own pages instead.")
+			im.note(path+".origins", "hmq allows WebSocket connections from any origin. Consider listing only the origins of your own web pages.")
 		}
 	}
 	im.hmqOtherSettings(h)
@@ -82,16 +83,17 @@ func (im *importer) hmqOtherSettings(h *hmqFile) {
 		im.Config.Log.Level = "debug"
 	}
 	if h.pipe != "" {
-		im.skipMinor("windowsPipeName: named pipes are not offered.")
+		im.skipMinor("windowsPipeName: named pipes are not supported.")
 	}
 	switch {
 	case h.router != "":
-		im.skipImportant("router %s: this broker begins alone, and the clients of other nodes are not reached. cluster.address and cluster.machines join machines without a router, see docs/cluster.md.", h.router)
+		im.skipImportant("router %s: this broker starts as a single node, so messages do not reach the clients of other nodes. Use cluster.address and "+
+			"cluster.machines to form a cluster without a router; see docs/cluster.md.", h.router)
 	case h.cluster:
-		im.skipMinor("cluster: this broker begins alone. cluster.address is in place of host and port, see docs/cluster.md.")
+		im.skipMinor("cluster: this broker starts as a single node. Use cluster.address instead of host and port; see docs/cluster.md.")
 	}
 	if h.bridging == "kafka" || h.bridging == "csvlog" {
-		im.skipImportant("plugins.bridge %s: nothing is bridged: write a bridge yourself, see docs/bridges.md.", h.bridging)
+		im.skipImportant("plugins.bridge %s: no messages are forwarded. Configure a bridge manually; see docs/bridges.md.", h.bridging)
 	}
 	switch h.authPlugin {
 	case "authhttp":
@@ -108,10 +110,10 @@ func (h *hmqFile) apply(c *config.Config) error {
 	}
 	needsTLS := h.tlsPort != "" || h.wsPort != "" && h.wsTLS
 	if needsTLS && (h.certificates.CertFile == "" || h.certificates.KeyFile == "") {
-		return fmt.Errorf("tlsPort and wsTLS need tlsInfo with certFile and keyFile")
+		return fmt.Errorf("tlsPort and wsTLS require tlsInfo with certFile and keyFile")
 	}
 	if needsTLS && h.certificates.VerifyClient != "" && h.certificates.CAFile == "" {
-		return fmt.Errorf("tlsInfo.verify needs tlsInfo.caFile, the authorities of the clients' certificates")
+		return fmt.Errorf("tlsInfo.verify requires tlsInfo.caFile, the CA certificates for verifying clients")
 	}
 	host := cmp.Or(h.host, config.DefaultHost)
 	if h.port == "" && h.wsPort == "" && h.tlsPort == "" && h.unixPath == "" {

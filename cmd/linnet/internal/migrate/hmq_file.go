@@ -68,7 +68,7 @@ func (h *hmqFile) set(m *jsonMember) (err error) {
 		h.wsPort, err = m.port()
 	case "wsPath":
 		if h.wsPath, err = m.text(); err == nil && h.wsPath != "" && config.ValidPath(h.wsPath) != nil {
-			err = m.typeError(`a path like "/ws"`)
+			err = m.typeError(`a path such as "/ws"`)
 		}
 	case "wsTLS":
 		h.wsTLS, err = m.bool()

@@ -47,7 +47,7 @@ func (f *jsonFile) object(from int64, text []byte, prefix string, known []string
 		return nil, f.errorAt(here(), "%w", explainJSONError(err))
 	}
 	if first != json.Delim('{') {
-		return nil, f.errorAt(here(), "want an object { ... }")
+		return nil, f.errorAt(here(), "expected a JSON object { ... }")
 	}
 	var all []jsonMember
 	for dec.More() {
@@ -70,7 +70,7 @@ func (f *jsonFile) object(from int64, text []byte, prefix string, known []string
 		return nil, f.errorAt(here(), "%w", explainJSONError(err))
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, f.errorAt(here(), "there is something behind the closing }")
+		return nil, f.errorAt(here(), "unexpected text after the closing }")
 	}
 	return all, nil
 }
@@ -79,7 +79,7 @@ func (f *jsonFile) object(from int64, text []byte, prefix string, known []string
 func (f *jsonFile) checkKey(m jsonMember, known []string, before []jsonMember, at int64) error {
 	for _, b := range before {
 		if b.key == m.key {
-			return f.errorAt(at, "key %q comes twice", m.path)
+			return f.errorAt(at, "duplicate key %q", m.path)
 		}
 	}
 	if slices.Contains(known, m.key) {
@@ -94,13 +94,13 @@ func (f *jsonFile) checkKey(m jsonMember, known []string, before []jsonMember, a
 // explainJSONError describes an unexpected end of input in plain words.
 func explainJSONError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the JSON text ends too early")
+		return errors.New("unexpected end of JSON input")
 	}
 	return err
 }
 
 func (m *jsonMember) typeError(want string) error {
-	return m.file.errorAt(m.end, "key %q is %s, want %s", m.path, m.value, want)
+	return m.file.errorAt(m.end, "key %q is %s, expected %s", m.path, m.value, want)
 }
 
 // text returns the value as a string.
@@ -123,7 +123,7 @@ func (m *jsonMember) bool() (bool, error) {
 
 // port returns the value as a port, which may be written as a number or a string. "" means none.
 func (m *jsonMember) port() (string, error) {
-	const want = "a port number like \"1883\", or \"\" for none"
+	const want = `a port number such as "1883", or "" for none`
 	s, err := m.text()
 	if err != nil {
 		var n int

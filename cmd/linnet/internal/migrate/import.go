@@ -20,7 +20,7 @@ const (
 func Importers() []string { return []string{HMQ, GMQTT, Comqtt, Mosquitto, EMQX} }
 
 func errUnknownBroker(broker string) error {
-	return fmt.Errorf("there is no import from %q: use %s", broker, config.Either(Importers()))
+	return fmt.Errorf("cannot import from %q; use %s", broker, config.Either(Importers()))
 }
 
 // Import reads a file of another broker, strictly, and returns our equivalent, with its
@@ -51,7 +51,7 @@ func Import(broker, name string, text []byte) (*config.Config, error) {
 func (im *importer) finish() (*config.Config, error) {
 	im.Config.CompleteListeners()
 	if err := im.Config.Validate(); err != nil {
-		return nil, fmt.Errorf("%s leads to a configuration that is not valid: %w", im.File, err)
+		return nil, fmt.Errorf("the configuration imported from %s is not valid: %w", im.File, err)
 	}
 	return im.Config, nil
 }

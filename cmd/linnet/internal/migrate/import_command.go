@@ -21,22 +21,21 @@ func NewConfigImport(std cli.Streams, check func(*config.Config) error) *cobra.C
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "import " + strings.Join(Importers(), "|") + " file...",
-		Short: "Take over another broker's configuration",
-		Long: `Print the file that is equivalent to another broker's, with comments where
-something has no equivalent or another meaning. With --dir it is written into a new
-directory, together with the files of users and rules it refers to, from which the
-broker runs.
-
-A listener where something without an equivalent kept clients out admits nobody.
-What matters and is missing is told on standard error, and the exit code is 3.
-
-For EMQX, name emqx.conf or a Compose file, and the archive from "emqx ctl data export",
-which has the built-in users, ACL rules and bans. EMQX_... variables apply as they do in
-EMQX. They can also come from a file like emqx.env; with no file at all, only they are read.`,
+		Short: "Import another broker's configuration",
+		Long: "Convert another broker's configuration and print the result. Comments mark settings that\n" +
+			"have no equivalent or behave differently. With --dir, write the configuration to a new\n" +
+			"directory, together with the password and ACL files that the broker needs.\n\n" +
+			"If a listener has an access restriction that cannot be imported, the listener refuses all\n" +
+			"clients. Important settings that were not imported are reported on standard error, and\n" +
+			"the exit code is 3.\n\n" +
+			"For EMQX, pass emqx.conf or a Compose file, and the archive from \"emqx ctl data export\",\n" +
+			"which contains the built-in users, ACL rules and bans. EMQX_... environment variables\n" +
+			"apply as they do in EMQX, and can also be read from a file such as emqx.env. If no file\n" +
+			"is given, only the environment variables are imported.",
 		ValidArgs: Importers(),
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 && (len(args) == 0 || args[0] != EMQX) {
-				return cli.Usagef("name the broker (%s) and its file", strings.Join(Importers(), ", "))
+				return cli.Usagef("a broker (%s) and its configuration file are required", strings.Join(Importers(), ", "))
 			}
 			if !slices.Contains(Importers(), args[0]) {
 				return errUnknownBroker(args[0])
@@ -66,7 +65,7 @@ EMQX. They can also come from a file like emqx.env; with no file at all, only th
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "`directory` to make, with all that the broker needs")
+	cmd.Flags().StringVar(&dir, "dir", "", "`directory` to create, with all files that the broker needs")
 	return cmd
 }
 
@@ -105,7 +104,7 @@ func writeImport(cfg *config.Config, dir string, check func(*config.Config) erro
 	}
 	name := filepath.Join(dir, importedFile)
 	if _, err := os.Stat(name); err == nil {
-		return fmt.Errorf("%s is there already: name another directory, or remove it", name)
+		return fmt.Errorf("%s already exists; choose another directory, or remove the file", name)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -125,7 +124,7 @@ func writeImport(cfg *config.Config, dir string, check func(*config.Config) erro
 		return err
 	}
 	if err := check(cfg); err != nil {
-		return fmt.Errorf("%s is written, but a start would fail: %w", name, err)
+		return fmt.Errorf("wrote %s, but the broker would fail to start: %w", name, err)
 	}
 	return nil
 }
@@ -137,10 +136,10 @@ func nextStep(cfg *config.Config, dir string) (text string) {
 	}
 	name := filepath.Join(dir, importedFile)
 	if cfg.DataDir != filepath.Join(dir, importedData) {
-		text = "The data stay in " + cfg.DataDir + ", where Linnet has left them. Stop the broker that uses them.\n"
+		text = "The existing data directory " + cfg.DataDir + " remains in use. Stop the broker that is using it first.\n"
 	}
 	if allListenersDisabled(cfg) {
-		return text + "Wrote " + name + ", but no client can connect with it. Fix what is reported above and import again, or edit the file.\n"
+		return text + "Wrote " + name + ", but no client can connect with it. Fix the problems reported above and import again, or edit the file.\n"
 	}
 	return text + "To start the broker: linnet -c " + name + "\n"
 }

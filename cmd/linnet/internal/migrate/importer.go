@@ -49,8 +49,8 @@ func (im *importer) skipImportant(format string, args ...any) {
 // closeListener makes a listener reject all clients, because its access restrictions have no equivalent here.
 // It also gets a loopback address, so that exposing it is a separate decision.
 func (im *importer) closeListener(l *config.Listener, path, name, what string) {
-	if im.disable(l, path, "there is no equivalent of "+what) {
-		im.skipImportant("listener %s: nobody is admitted, since there is no equivalent of %s.", name, what)
+	if im.disable(l, path, "Linnet has no equivalent of "+what) {
+		im.skipImportant("listener %s: all clients are refused, because Linnet has no equivalent of %s.", name, what)
 	}
 }
 
@@ -64,10 +64,11 @@ func (im *importer) disable(l *config.Listener, path, why string) bool {
 		return false
 	}
 	if l.PasswordFile != "" {
-		im.note(path+".address", "Its users are in %s.", l.PasswordFile)
+		im.note(path+".address", "The password file for this listener is %s.", l.PasswordFile)
 	}
 	l.Anonymous, l.IgnoreUsers, l.PasswordFile, l.ClientIDs, l.TLS.Identity, l.TLS.IgnoreUsername = config.Nobody, true, "", "", "", false
-	im.note(path+".address", "Nobody is admitted here, since %s. To open it, write who may come in and what they may do (access), remove ignore_users, and give it the address that clients use.", why)
+	im.note(path+".address", "This listener refuses all clients, because %s. To enable it, configure authentication and authorization (access), remove "+
+		"ignore_users, and set the address that clients connect to.", why)
 	return true
 }
 
@@ -91,7 +92,7 @@ func (im *importer) closeAllListeners(what string) {
 
 // openAdmin warns about the management API when it inherits the address of another broker's API.
 func (im *importer) openAdmin(key string) {
-	im.note("admin.address", "The address of %s's %s. Linnet's default is %s, for programs of this machine only.", im.Broker, key, config.DefaultAdmin)
+	im.note("admin.address", "The address of %s's %s. Linnet's default is %s, which is reachable from localhost only.", im.Broker, key, config.DefaultAdmin)
 	im.warnOpenAdmin(key)
 }
 
@@ -99,7 +100,7 @@ func (im *importer) openAdmin(key string) {
 func (im *importer) warnOpenAdmin(key string) {
 	host, _, _ := net.SplitHostPort(im.Config.Admin.Address) // Validate reports an error
 	if !isLocalHost(host) {
-		im.warn("the management API is at %s, as %s of %s was, where other machines reach it. It asks for a login.", im.Config.Admin.Address, key, im.Broker)
+		im.warn("the management API listens on %s, the address of %s in %s, and is reachable from other hosts. It requires a login.", im.Config.Admin.Address, key, im.Broker)
 	}
 }
 
@@ -126,8 +127,8 @@ func protocolOf(web, secure bool) string {
 // openWebSocket makes a WebSocket listener accept any path and origin, as the imported broker does.
 func (im *importer) openWebSocket(l *config.Listener, path string) {
 	l.Path, l.Origins = "*", []string{"*"}
-	im.note(path+".path", "%s accepts every path; name the one your clients use, like /mqtt.", im.Broker)
-	im.note(path+".origins", "%s lets every web page connect; name the origins of your own pages instead.", im.Broker)
+	im.note(path+".path", "%s accepts any path. Consider setting the path that your clients use, such as /mqtt.", im.Broker)
+	im.note(path+".origins", "%s allows WebSocket connections from any origin. Consider listing only the origins of your own web pages.", im.Broker)
 }
 
 // restriction names a setting that restricts access, and what to use instead.

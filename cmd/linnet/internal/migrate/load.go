@@ -59,7 +59,7 @@ func parse(name string, text []byte, environ []string) (*config.Config, error) {
 	c, err := config.Parse(name, text, environ...)
 	if errs, ok := errors.AsType[config.Problems](err); ok {
 		if broker := detectBroker(name, text); broker != "" {
-			like := config.Problem{At: name, Text: fmt.Sprintf("this looks like a file of %s: linnet config import %s %s prints the equivalent", broker, broker, name)}
+			like := config.Problem{At: name, Text: fmt.Sprintf("this looks like a configuration file for %s; convert it with linnet config import %s %s", broker, broker, name)}
 			return nil, append(config.Problems{like}, errs...)
 		}
 	}

@@ -91,7 +91,7 @@ func (im *importer) mosquitto(text []byte) error {
 	}
 	if c.Capabilities.MaximumPacketSize == 0 {
 		c.Capabilities.MaximumPacketSize = config.MaxPacketSize
-		im.note("capabilities.maximum_packet_size", "Mosquitto 2.0 has no limit, so this is the largest that MQTT knows; that of 2.1 is 2000000B.")
+		im.note("capabilities.maximum_packet_size", "Mosquitto 2.0 has no limit, so this is the maximum that MQTT allows. The default in Mosquitto 2.1 is 2000000B.")
 	}
 	m.importGoAuth()
 	m.importListeners()
@@ -130,13 +130,13 @@ func (m *mosquittoFile) line(line string) {
 	case strings.HasPrefix(name, "auth_opt_"), strings.HasPrefix(name, "plugin_opt_"): // a plugin option; the plugin was already reported
 		m.option(name, value)
 	case set == nil:
-		m.fail(name, "Mosquitto has no such setting%s", m.suggestSetting(name))
+		m.fail(name, "unknown Mosquitto setting%s", m.suggestSetting(name))
 	case value == "":
-		m.fail(name, "there is no value")
+		m.fail(name, "the value is missing")
 	case strings.HasPrefix(value, "= "):
-		m.fail(name, "a file of Mosquitto has no =: write %s %s", name, value[2:])
+		m.fail(name, "Mosquitto files do not use =; write %s %s", name, value[2:])
 	case !utf8.ValidString(value):
-		m.fail(name, "the value is not in UTF-8: convert the file")
+		m.fail(name, "the value is not valid UTF-8; convert the file to UTF-8")
 	default:
 		set(m, name, value)
 	}
@@ -219,7 +219,7 @@ func (m *mosquittoFile) importPersistence() {
 		m.im.Stays = config.KeepDefaultData(m.im.Place)
 		if !m.im.Stays {
 			m.im.Config.DataDir = m.im.Place
-			m.im.note("data_dir", "Below Mosquitto's persistence_location.")
+			m.im.note("data_dir", "A subdirectory of Mosquitto's persistence_location.")
 		}
 	}
 	if !m.database.kept {
@@ -228,12 +228,13 @@ func (m *mosquittoFile) importPersistence() {
 	file := filepath.Join(m.database.dir, cmp.Or(m.database.file, "mosquitto.db"))
 	if _, err := os.Stat(file); err == nil {
 		m.im.Config.Store.MosquittoDB = file
-		m.im.note("store.mosquitto_db", "Stop Mosquitto before the first start of Linnet: it writes the file when it ends.")
+		m.im.note("store.mosquitto_db", "Stop Mosquitto before you start Linnet for the first time, because Mosquitto writes this file when it exits.")
 		if len(m.bridges) > 0 {
-			m.im.Unstored = append(m.im.Unstored, "what waits in Mosquitto for other brokers is not taken over: let its bridges connect before you stop it.")
+			m.im.Unstored = append(m.im.Unstored, "persistence: messages queued in Mosquitto for remote brokers are not imported. Let its bridges connect and "+
+				"deliver them before you stop it.")
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		m.im.skipImportant("persistence: what Mosquitto has stored is not taken over: %v.", err)
+		m.im.skipImportant("persistence: Mosquitto's stored data is not imported: %v.", err)
 	}
 }
 
@@ -250,7 +251,7 @@ func (m *mosquittoFile) importLogging() {
 		case "stdout", "stderr":
 			console = true
 		case "syslog", "topic", "dlt", "android":
-			m.im.skipMinor("log_dest %s: the log goes to standard error or to a file.", kind)
+			m.im.skipMinor("log_dest %s: Linnet logs only to standard error or to a file.", kind)
 		}
 	}
 	switch {

@@ -16,14 +16,14 @@ import (
 func NewACLImport(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "import mosquitto file",
-		Short: "Examine an acl_file of Mosquitto's, and print it",
-		Long: `Examine an acl_file of Mosquitto's, and print it in UTF-8. It needs no change: the
-key access.acl_file takes it as it is, and hmq's ACL file, too. comqtt's ledger and
-blacklist are access.ledger_file.`,
+		Short: "Validate a Mosquitto ACL file and print it",
+		Long: "Validate a Mosquitto acl_file and print it in UTF-8. No conversion is needed:\n" +
+			"access.acl_file accepts Mosquitto and hmq ACL files unchanged. For a comqtt ledger or\n" +
+			"blacklist, use access.ledger_file.",
 		ValidArgs: []string{Mosquitto},
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 || args[0] != Mosquitto {
-				return cli.Usagef("acl import: give the word mosquitto and its acl_file")
+				return cli.Usagef("acl import: expected the word mosquitto followed by the path of its acl_file")
 			}
 			return nil
 		},

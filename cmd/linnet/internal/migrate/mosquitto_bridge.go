@@ -39,7 +39,7 @@ func (m *mosquittoFile) connection(_, name string) {
 func bridgeSetting(setting func(b *mosquittoBridge) mosquittoSetting) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if m.bridge == nil {
-			m.fail(name, "it is about a bridge: write it behind a line that begins with connection")
+			m.fail(name, "this is a bridge setting; put it after a connection line")
 			return
 		}
 		setting(m.bridge)(m, name, value)
@@ -87,16 +87,16 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 		"clientid": clientID, "remote_clientid": clientID,
 		"username": username, "remote_username": username,
 		"password": password, "remote_password": password,
-		"local_clientid":     ignoredSetting("the queue of a bridge is found by the bridge's name"),
-		"local_username":     ignoredSetting("a bridge needs no login here"),
-		"local_password":     ignoredSetting("a bridge needs no login here"),
-		"local_cleansession": ignoredSetting("what waits for a bridge waits over a restart too"),
+		"local_clientid":     ignoredSetting("a bridge's queue is identified by the bridge name"),
+		"local_username":     ignoredSetting("a bridge needs no local credentials"),
+		"local_password":     ignoredSetting("a bridge needs no local credentials"),
+		"local_cleansession": ignoredSetting("messages queued for a bridge always survive a restart"),
 		"cleansession":       bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.CleanStart = on }),
 		"round_robin":        bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.RoundRobin = on }),
 		"try_private":        bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.Private = on }),
 		"keepalive_interval": bridgeInt(5, math.MaxUint16, func(b *mosquittoBridge, n int64) { b.MQTT.KeepAlive = time.Duration(n * seconds) }),
 		"idle_timeout":       bridgeInt(1, 86400, func(b *mosquittoBridge, n int64) { b.MQTT.IdleTimeout = time.Duration(n * seconds) }),
-		"threshold":          ignoredSetting("a lazy bridge connects for the first message"),
+		"threshold":          ignoredSetting("a lazy bridge connects as soon as one message is queued"),
 		"restart_timeout":    bridgeSetting(func(b *mosquittoBridge) mosquittoSetting { return b.restart }),
 		"start_type":         bridgeEnum([]string{"automatic", "lazy", "once"}, func(b *mosquittoBridge, word string) { b.MQTT.Start = word }),
 
@@ -135,10 +135,10 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 		"bridge_require_ocsp": bridgeSetting(func(*mosquittoBridge) mosquittoSetting { return ifOn(unsupportedSecurity) }),
 
 		"bridge_ciphers": ignoredSetting(noCiphers), "bridge_ciphers_tls1.3": ignoredSetting(noCiphers),
-		"bridge_max_topic_alias":  ignoredSetting("bridges use no aliases"),
-		"bridge_reload_type":      ignoredSetting("a bridge that changed connects anew at a reload, and the others stay"),
-		"bridge_tcp_keepalive":    ignoredSetting("keep_alive finds dead connections"),
-		"bridge_tcp_user_timeout": ignoredSetting("keep_alive finds dead connections"),
+		"bridge_max_topic_alias":  ignoredSetting("bridges do not use topic aliases"),
+		"bridge_reload_type":      ignoredSetting("on a reload, only bridges whose settings changed reconnect"),
+		"bridge_tcp_keepalive":    ignoredSetting("keep_alive detects dead connections"),
+		"bridge_tcp_user_timeout": ignoredSetting("keep_alive detects dead connections"),
 	}
 }
 
@@ -159,7 +159,7 @@ func untilComment(value string) []string {
 
 func (b *mosquittoBridge) address(m *mosquittoFile, name, value string) {
 	if len(b.addresses) > 0 {
-		m.fail(name, "there is such a line for this bridge already: write all addresses into one")
+		m.fail(name, "already set for this bridge; list all addresses on one line")
 	}
 	for _, word := range untilComment(value) {
 		host, port := word, "1883"
@@ -167,7 +167,7 @@ func (b *mosquittoBridge) address(m *mosquittoFile, name, value string) {
 			host, port = word[:i], word[i+1:]
 		}
 		if n, ok := atoi(port); !ok || n < 1 || n > math.MaxUint16 || host == "" {
-			m.fail(name, "%q is not allowed: use host:port", word)
+			m.fail(name, "%q is not valid; use host:port", word)
 		}
 		b.addresses = append(b.addresses, net.JoinHostPort(strings.Trim(host, "[]"), port))
 	}
@@ -188,12 +188,12 @@ func (b *mosquittoBridge) topic(m *mosquittoFile, name, value string) {
 		switch i {
 		case 0:
 			if t.Direction = strings.ToLower(word); !slices.Contains([]string{"out", "in", "both"}, t.Direction) {
-				m.fail(name, "%q is not allowed: use out, in or both", word)
+				m.fail(name, "%q is not valid; use out, in or both", word)
 			}
 		case 1:
 			n, _ := atoi(word) // otherwise it is 0, as in Mosquitto
 			if t.QoS = byte(n); n < 0 || n > 2 {
-				m.fail(name, "%q is not allowed: use QoS 0, 1 or 2", word)
+				m.fail(name, "%q is not valid; use QoS 0, 1 or 2", word)
 			}
 		case 2:
 			t.Local = word
@@ -211,7 +211,7 @@ func (b *mosquittoBridge) restart(m *mosquittoFile, name, value string) {
 	for _, word := range words[:min(len(words), 2)] {
 		n, ok := atoi(word)
 		if !ok {
-			m.fail(name, "%q is not allowed: use a number of seconds", word)
+			m.fail(name, "%q is not valid; use a number of seconds", word)
 		}
 		pauses = append(pauses, time.Duration(min(max(n, 1), 3600))*time.Second)
 	}
@@ -224,7 +224,7 @@ func (b *mosquittoBridge) restart(m *mosquittoFile, name, value string) {
 func (m *mosquittoFile) importBridges() {
 	for _, b := range m.bridges {
 		if len(b.unsupported) > 0 {
-			m.im.skipImportant("connection %s: nothing is bridged, since there is no equivalent of %s: use certificates, and write the bridge yourself.", b.name, strings.Join(b.unsupported, ", "))
+			m.im.skipImportant("connection %s: the bridge is not imported, because Linnet has no equivalent of %s. Use certificates, and configure the bridge manually.", b.name, strings.Join(b.unsupported, ", "))
 			continue
 		}
 		scheme := "mqtt://"
@@ -245,7 +245,8 @@ func (m *mosquittoFile) importBridges() {
 		// of their order. So topics with prefixes go first.
 		slices.SortStableFunc(b.MQTT.Topics, func(a, b config.BridgeTopic) int { return remapRank(b) - remapRank(a) })
 		if b.Name != b.name && b.MQTT.ClientID == "" {
-			m.im.note(config.Element("bridges", len(m.im.Config.Bridges))+".name", "Mosquitto's client identifier ends with %s; give client_id to go on with the session there.", b.name)
+			m.im.note(config.Element("bridges", len(m.im.Config.Bridges))+".name", "Mosquitto's client ID for this bridge ends with %s. Set client_id to "+
+				"resume the existing session on the remote broker.", b.name)
 		}
 		m.im.Config.Bridges = append(m.im.Config.Bridges, b.Bridge)
 	}

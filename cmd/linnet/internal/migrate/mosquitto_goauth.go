@@ -32,10 +32,10 @@ func (m *mosquittoFile) importGoAuth() {
 		return
 	}
 	if m.security.passwordFile != "" || m.security.aclFile != "" { // in Mosquitto only one of them decides, depending on the version
-		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so beside password_file or acl_file", useDatabase))
+		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so combined with password_file or acl_file", useDatabase))
 	}
 	if m.options["use_clientid_as_username"] == "true" {
-		m.im.skipImportant("auth_opt_use_clientid_as_username: clients log in by their user name here, so it must be what their identifier was.")
+		m.im.skipImportant("auth_opt_use_clientid_as_username: Linnet authenticates clients by user name, so each client must send its client ID as its user name.")
 	}
 	a := &m.im.Config.Access
 	for backend := range strings.SplitSeq(strings.ReplaceAll(m.options["backends"], " ", ""), ",") {
@@ -69,7 +69,7 @@ func (m *mosquittoFile) importGoAuth() {
 		case "files":
 			m.files()
 		default:
-			m.security.restrictions = append(m.security.restrictions, restriction("the backend "+backend+" of go-auth.so", useDatabase))
+			m.security.restrictions = append(m.security.restrictions, restriction("the go-auth.so backend "+backend, useDatabase))
 		}
 	}
 }
@@ -79,7 +79,7 @@ func (m *mosquittoFile) service(h *config.HTTPUsers) {
 	option := func(name string) string { return m.options["http_"+name] }
 	for _, name := range []string{"host", "port", "getuser_uri", "aclcheck_uri"} {
 		if option(name) == "" {
-			m.im.skipMinor("auth_opt_http_%s: there is none, so that nobody is admitted by access.http.", name)
+			m.im.skipMinor("auth_opt_http_%s: not set, so no client can log in through access.http.", name)
 			m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so without http_"+name, useDatabase))
 			return
 		}
@@ -88,11 +88,12 @@ func (m *mosquittoFile) service(h *config.HTTPUsers) {
 	if option("with_tls") == "true" {
 		at = "https" + strings.TrimPrefix(at, "http")
 		if option("verify_peer") != "true" {
-			m.im.note("access.http.url", "Its certificate is verified, as it was not with http_verify_peer false: name its authority in ca_file if it is your own.")
+			m.im.note("access.http.url", "Linnet verifies the service's certificate, unlike go-auth with http_verify_peer false. If you use a private CA, set ca_file.")
 		}
 	}
 	h.Format, h.URL, h.Rights = "go-auth", config.NewSecret(at+option("getuser_uri")), at+option("aclcheck_uri")
-	m.im.note("access.http.rights_url", "Mosquitto asks about each message that it delivers, Linnet about the subscription: filters with wildcards are refused unless wildcards is true. See docs/databases.md.")
+	m.im.note("access.http.rights_url", "Mosquitto authorizes each delivered message, whereas Linnet authorizes the subscription. Wildcard filters are "+
+		"refused unless wildcards is true. See docs/databases.md.")
 	if uri := option("superuser_uri"); uri != "" && m.checksSuperusers("http_") {
 		h.Superuser = at + uri
 	}
@@ -150,7 +151,7 @@ func (m *mosquittoFile) checksSuperusers(prefix string) bool {
 	return m.options["disable_superuser"] != "true" && m.usesBackendFor(prefix, "superuser")
 }
 
-const keepURLPrivate = "There is a password in it: let only its owner read this file, or put the URL into a file of its own and name that in url_file."
+const keepURLPrivate = "This URL contains a password. Make this file readable only by its owner, or move the URL to a separate file and set url_file."
 
 // queries imports the user, superuser and ACL queries. The superuser query becomes a column of the user
 // query.
@@ -165,14 +166,14 @@ func (m *mosquittoFile) queries(s *config.SQLUsers, u url.URL, prefix, path stri
 	}
 	users, super, rights := m.options[prefix+"userquery"], m.options[prefix+"superquery"], m.options[prefix+"aclquery"]
 	if users == "" {
-		m.im.skipMinor("auth_opt_%suserquery: there is none, so that nobody is admitted by %s.", prefix, path)
-		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so without a query for users", useDatabase))
+		m.im.skipMinor("auth_opt_%suserquery: not set, so no client can log in through %s.", prefix, path)
+		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so without a user query", useDatabase))
 		return
 	}
 	s.URL, s.Users, s.Rights = config.NewSecret(u.String()), named(users), "none"
 	if super != "" && m.checksSuperusers(prefix) {
 		s.Users = "SELECT (" + s.Users + ") AS password, (" + named(super) + ") AS is_superuser"
-		m.im.note(path+".users_query", "Made of go-auth's userquery and superquery. Each must have one row at most.")
+		m.im.note(path+".users_query", "Combines go-auth's userquery and superquery. Each must return at most one row.")
 	}
 	if rights != "" {
 		s.Rights = named(rights)

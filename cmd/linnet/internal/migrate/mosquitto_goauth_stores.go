@@ -24,7 +24,7 @@ func (m *mosquittoFile) hasTextSalts(prefix string) bool {
 func (m *mosquittoFile) redis(r *config.RedisUsers) {
 	option := func(name string) string { return m.options["redis_"+name] }
 	if option("disable_superuser") == "true" || !m.checksSuperusers("redis_") {
-		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so that ignores the superusers in Redis", "no such option, and delete the keys that end in :su"))
+		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so with Redis superusers disabled", "a configuration without that option, and delete the keys that end in :su"))
 		return
 	}
 	at := net.JoinHostPort(cmp.Or(option("host"), "localhost"), cmp.Or(option("port"), "6379")) + "/" + cmp.Or(option("db"), "1")
@@ -49,7 +49,7 @@ func (m *mosquittoFile) files() {
 	case passwords == "":
 		s.restrictions = append(s.restrictions, restriction("go-auth.so without files_password_path", "password_file"))
 	case m.hasTextSalts("files_"):
-		s.restrictions = append(s.restrictions, restriction("a password file of go-auth.so with hasher_salt_encoding utf-8", "salts in base64, or "+useDatabase))
+		s.restrictions = append(s.restrictions, restriction("a go-auth.so password file with hasher_salt_encoding utf-8", "base64 salts, or "+useDatabase))
 	case what != "":
 		s.restrictions = append(s.restrictions, restriction(what, remedy))
 	default:
@@ -78,14 +78,14 @@ func findACLDifference(file string) (what, remedy string) {
 			ofUser = true
 		case kind != "topic" && kind != "pattern":
 		case access == "subscribe":
-			remedy = "read in place of subscribe"
+			remedy = "read instead of subscribe"
 		case access == "deny" && (kind == "pattern" || !ofUser): // in go-auth it overrides what a user's own lines allow
-			remedy = "a line topic deny below each user"
+			remedy = "a topic deny line under each user"
 		case kind == "topic" && !ofUser: // in go-auth it applies to everybody
-			remedy = "pattern in place of topic above the first user"
+			remedy = "pattern instead of topic before the first user"
 		}
 		if remedy != "" {
-			return fmt.Sprintf("go-auth.so's meaning of %s, line %d", file, n), remedy
+			return fmt.Sprintf("go-auth.so's interpretation of %s, line %d", file, n), remedy
 		}
 	}
 	return "", ""

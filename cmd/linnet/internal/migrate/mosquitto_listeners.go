@@ -46,7 +46,7 @@ func (m *mosquittoFile) checkPortCollisions() {
 	for _, l := range m.listeners {
 		if m.defaultListener.configured && l.port == cmp.Or(m.defaultListener.port, 1883) && l.host == m.defaultListener.host {
 			m.at = l.at
-			m.fail("listener", "the default listener is at this port, since settings of a listener stand above this line: write them below")
+			m.fail("listener", "the default listener already uses this port, because listener settings appear before this line; move them after it")
 		}
 	}
 }
@@ -54,7 +54,7 @@ func (m *mosquittoFile) checkPortCollisions() {
 // warnUnusedFile warns about a file that is set for the default listener, when that listener is not opened.
 func (m *mosquittoFile) warnUnusedFile(name, file string) {
 	if file != "" {
-		m.im.warn("%s %s: with per_listener_settings it is of the default listener, which there is not.", name, file)
+		m.im.warn("%s %s: has no effect, because with per_listener_settings it applies to the default listener, which is not in use.", name, file)
 	}
 }
 
@@ -71,11 +71,11 @@ func (m *mosquittoFile) securityOf(l *mosquittoListener) mosquittoSecurity {
 		s.anonymous = config.Nobody
 	}
 	if l.usernameAsClientID && m.prefix != "" {
-		s.restrictions = append(s.restrictions, restriction("use_username_as_clientid beside clientid_prefixes", "one of them"))
+		s.restrictions = append(s.restrictions, restriction("use_username_as_clientid combined with clientid_prefixes", "only one of them"))
 	}
 	switch {
 	case l.port == 0 && l.tls.CertFile != "":
-		s.restrictions = append(s.restrictions, restriction("certfile "+l.tls.CertFile+" at a Unix socket", "a port"))
+		s.restrictions = append(s.restrictions, restriction("certfile "+l.tls.CertFile+" on a Unix socket", "a port"))
 	case l.tls.CertFile == "" && (l.tls.VerifyClient != "" || l.tls.Identity != ""):
 		s.restrictions = append(s.restrictions, restriction("require_certificate or use_identity_as_username without a certfile", "a certfile and a keyfile"))
 	case l.tls.Identity != "" && l.tls.VerifyClient == "": // Mosquitto needs a certificate here, but never requests one
@@ -97,7 +97,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 		if slices.ContainsFunc(m.listeners, func(o *mosquittoListener) bool {
 			return o != l && o.port == l.port && (o.host == "" || isLocalHost(o.host))
 		}) {
-			m.im.skipImportant("listener %s: it is left out, since there is no equivalent of %s.", name, what)
+			m.im.skipImportant("listener %s: not imported, because Linnet has no equivalent of %s.", name, what)
 			return
 		}
 		l.host = "127.0.0.1"
@@ -114,7 +114,8 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	}
 	if l.usernameAsClientID && what == "" {
 		out.ClientIDs = "%u"
-		m.im.warn("listener %s: clients whose identifier is not their user name are refused, though Mosquitto gives it to them (use_username_as_clientid): change it in the clients.", name)
+		m.im.warn("listener %s: use_username_as_clientid: Linnet refuses clients whose client ID differs from their user name, whereas Mosquitto replaces "+
+			"the ID. Set the client ID to the user name in each client.", name)
 	}
 	if out.Secure() {
 		out.TLS = m.certificates(l)
@@ -134,7 +135,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 		m.im.closeListener(out, path, name, what)
 	case rule != config.Nobody || m.goAuth:
 	case !m.reachable, s.anonymous == "" && m.perListener && l == m.defaultListener: // contrary to its manual
-		m.im.warn("listener %s: clients without a user name are refused, though Mosquitto 2.0 admits them at its default listener: to admit them, write allow_anonymous true.", name)
+		m.im.warn("listener %s: clients without a user name are refused, although Mosquitto 2.0 allows them on its default listener. To allow them, set allow_anonymous true.", name)
 	case s.passwordFile == "" && l.tls.Identity == "":
 		m.warnNoAccess(name)
 	}
@@ -143,11 +144,11 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 // warnNoAccess warns about a listener that rejects all clients because the file has no access settings for
 // it. They may be in the wrong place.
 func (m *mosquittoFile) warnNoAccess(name string) {
-	remedy := "add one of them."
+	remedy := "add one of these settings."
 	if len(m.defaultAccessLines) > 0 {
-		remedy = fmt.Sprintf("with per_listener_settings, what stands above the line listener (%s) is for the default listener: write it below.", strings.Join(m.defaultAccessLines, ", "))
+		remedy = fmt.Sprintf("with per_listener_settings, settings before the listener line (%s) apply to the default listener; move them after it.", strings.Join(m.defaultAccessLines, ", "))
 	}
-	m.im.warn("listener %s: nobody is admitted, as in Mosquitto, since it has neither password_file nor allow_anonymous true: %s", name, remedy)
+	m.im.warn("listener %s: all clients are refused, as in Mosquitto, because it has neither password_file nor allow_anonymous true: %s", name, remedy)
 }
 
 // name returns the listener's port and host, as in its "listener" line.
@@ -172,11 +173,11 @@ func (m *mosquittoFile) certificates(l *mosquittoListener) config.Certificates {
 func (m *mosquittoFile) api(l *mosquittoListener) {
 	a := &m.im.Config.Admin
 	if a.Address != config.DefaultAdmin {
-		m.im.skipMinor("listener %s: there is one management API, at admin.address.", l.name())
+		m.im.skipMinor("listener %s: Linnet has a single management API, on admin.address.", l.name())
 		return
 	}
 	if len(l.restrictions) > 0 && !isLocalHost(l.host) {
-		m.im.skipImportant("listener %s: only this machine reaches the management API, since there is no equivalent of %s.", l.name(), strings.Join(l.restrictions, ", "))
+		m.im.skipImportant("listener %s: the management API is reachable from localhost only, because Linnet has no equivalent of %s.", l.name(), strings.Join(l.restrictions, ", "))
 		l.host = "127.0.0.1"
 	}
 	a.Address = net.JoinHostPort(l.host, strconv.FormatInt(l.port, 10))
@@ -210,18 +211,19 @@ func (m *mosquittoFile) hoistAnonymous() {
 		}
 		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" && c.DefinesUsers() {
 			if l.ClientIDs != "" {
-				m.im.closeListener(l, path, l.Address, restriction("use_username_as_clientid where nobody has to log in", "users"))
+				m.im.closeListener(l, path, l.Address, restriction("use_username_as_clientid without authentication", "users"))
 				continue
 			}
 			l.IgnoreUsers = true
-			m.im.note(path+".ignore_users", "Mosquitto asks nobody for a password here. A user name that nothing proves is no user's of another listener.")
+			m.im.note(path+".ignore_users", "Mosquitto does not check passwords on this listener. User names are ignored so that clients cannot impersonate "+
+				"the users of other listeners.")
 		}
 		if l.ACLFile != "" && !c.DefinesUsers() {
-			m.im.note(path+".acl_file", "A user name proves nothing without access.password_file.")
+			m.im.note(path+".acl_file", "User names are not authenticated unless access.password_file is set.")
 		}
 	}
 	if c.Access.ACLFile != "" && !c.DefinesUsers() {
-		m.im.note("access.acl_file", "A user name proves nothing without access.password_file.")
+		m.im.note("access.acl_file", "User names are not authenticated unless access.password_file is set.")
 	}
 }
 
@@ -229,10 +231,10 @@ func (m *mosquittoFile) hoistAnonymous() {
 func (m *mosquittoFile) noteAnonymous(path, rule string) {
 	switch {
 	case rule == config.Everybody:
-		m.im.note(path+".anonymous", "Mosquitto admits everybody here. Linnet's default is loopback: clients of this machine only.")
+		m.im.note(path+".anonymous", "Mosquitto allows all clients here. Linnet's default is loopback, which allows only clients on localhost.")
 	case rule == config.Nobody && m.goAuth:
-		m.im.note(path+".anonymous", "go-auth.so admits nobody without a user name, whatever allow_anonymous says.")
+		m.im.note(path+".anonymous", "go-auth.so refuses clients without a user name, regardless of allow_anonymous.")
 	case rule == config.Nobody:
-		m.im.note(path+".anonymous", "Mosquitto 2 admits nobody without allow_anonymous or other means of access.")
+		m.im.note(path+".anonymous", "Mosquitto 2 refuses all clients unless allow_anonymous or an authentication method is configured.")
 	}
 }

@@ -35,14 +35,14 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 		}),
 		"websockets_origin": func(m *mosquittoFile, name, value string) {
 			if origin.Valid(value) != nil {
-				m.fail(name, `%q is not allowed: use scheme and host like https://app.example.com`, value)
+				m.fail(name, "%q is not valid; use a scheme and host, such as https://app.example.com", value)
 				return
 			}
 			m.current.origins = append(m.current.origins, value)
 		},
 		"enable_proxy_protocol":    intSetting(1, 2, onCurrentListener(func(l *mosquittoListener, _ int64) { l.proxy = true })),
-		"http_dir":                 ignoredSetting("files are not served"),
-		"accept_protocol_versions": warnedSetting("capabilities.minimum_protocol_version is for all listeners"),
+		"http_dir":                 ignoredSetting("Linnet does not serve static files"),
+		"accept_protocol_versions": warnedSetting("Linnet has one setting for all listeners, capabilities.minimum_protocol_version"),
 
 		"certfile": listenerFile(func(l *mosquittoListener) *string { return &l.tls.CertFile }),
 		"keyfile":  listenerFile(func(l *mosquittoListener) *string { return &l.tls.KeyFile }),
@@ -65,18 +65,18 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 				m.current.tls.MinimumVersion = "1.3"
 			case "tlsv1.2":
 			default:
-				m.im.skipMinor("%s, tls_version %s: the oldest version offered is 1.2; old_devices: true below tls accepts older ones.", m.where(), version)
+				m.im.skipMinor("%s, tls_version %s: the minimum version is TLS 1.2. To accept older versions, set old_devices: true under tls.", m.where(), version)
 			}
 		}),
 		"ciphers": ignoredSetting(noCiphers), "ciphers_tls1.3": ignoredSetting(noCiphers), "dhparamfile": ignoredSetting(noCiphers),
 		"tls_engine": ignoredSetting(noEngine), "tls_engine_kpass_sha1": ignoredSetting(noEngine), "tls_keyform": ignoredSetting(noEngine),
-		"disable_client_cert_date_checks": ifOn(warnedSetting("certificates that have expired are refused")),
+		"disable_client_cert_date_checks": ifOn(warnedSetting("expired certificates are always refused")),
 
 		"psk_hint":                      unsupportedRestriction("certificates"),
 		"mount_point":                   unsupportedRestriction(useRules),
 		"use_subject_as_username":       ifOn(unsupportedRestriction("use_identity_as_username")),
 		"use_username_as_clientid":      listenerFlag(func(l *mosquittoListener, on bool) { l.usernameAsClientID = on }),
-		"proxy_protocol_v2_require_tls": ifOn(unsupportedRestriction("a port that the proxy offers with TLS alone")),
+		"proxy_protocol_v2_require_tls": ifOn(unsupportedRestriction("a port on which the proxy accepts only TLS")),
 		"bind_interface": func(m *mosquittoFile, name, value string) {
 			if value == "lo" {
 				if m.current.configured = true; !isLocalHost(m.current.host) {
@@ -102,7 +102,7 @@ func mosquittoListenerLine(m *mosquittoFile, name, value string) {
 	words := strings.Fields(value)
 	port, ok := atoi(words[0])
 	if !ok || port < 0 || port > math.MaxUint16 {
-		m.fail(name, "port %q is not allowed: use a whole number from 0 to %d", words[0], math.MaxUint16)
+		m.fail(name, "port %q is not valid; use an integer from 0 to %d", words[0], math.MaxUint16)
 		return
 	}
 	l := newMosquittoListener()
@@ -111,7 +111,7 @@ func mosquittoListenerLine(m *mosquittoFile, name, value string) {
 		l.host = words[1]
 	}
 	if port == 0 && l.host == "" {
-		m.fail(name, "port 0 stands for a Unix socket: name its path behind it")
+		m.fail(name, "port 0 selects a Unix socket; add the socket path after it")
 	}
 	m.listeners = append(m.listeners, l)
 	m.current = l

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	noCiphers = "Go's choice of ciphers is used"
-	noSaving  = "nothing is saved at intervals: what is acknowledged is stored"
-	noEngine  = "keys are read from files in PEM"
+	noCiphers = "Linnet uses Go's default cipher suites"
+	noSaving  = "not needed, because data is stored before it is acknowledged"
+	noEngine  = "private keys are read only from PEM files"
 
 	useFiles    = "password_file and acl_file"
 	useRules    = "an acl_file with %u and %c"
-	useDatabase = "a database, see docs/databases.md"
+	useDatabase = "a database; see docs/databases.md"
 )
 
 // mosquittoSettings are all the settings that Mosquitto 2.0 and 2.1 know.
@@ -45,25 +45,25 @@ func mosquittoSettings() map[string]mosquittoSetting {
 		}, func(m *mosquittoFile, kind string) { m.levels = append(m.levels, kind) }),
 
 		"autosave_interval": ignoredSetting(noSaving), "autosave_on_changes": ignoredSetting(noSaving),
-		"pid_file":                 ignoredSetting("the data directory holds the process number, in the file lock"),
-		"user":                     ignoredSetting("start it as the user it is to run as"),
-		"log_timestamp":            ignoredSetting("each line has its time"),
-		"log_timestamp_format":     ignoredSetting("each line has its time"),
-		"log_facility":             ignoredSetting("the log goes to standard error or to a file"),
-		"connection_messages":      ignoredSetting("log.level says what is logged"),
-		"websockets_log_level":     ignoredSetting("log.level says what is logged"),
-		"websockets_headers_size":  ignoredSetting("limits.read_buffer_size has the size of buffers"),
-		"packet_buffer_size":       ignoredSetting("limits.read_buffer_size has the size of buffers"),
-		"set_tcp_nodelay":          ignoredSetting("it is always on"),
-		"allow_duplicate_messages": ignoredSetting("a client with several subscriptions that match gets a message once for each"),
-		"upgrade_outgoing_qos":     ignoredSetting("no message is sent with a higher QoS than it was published with"),
-		"check_retain_source":      ifOn(warnedSetting("retained messages stay when who published them may not do so any more")),
-		"retain_expiry_interval":   warnedSetting("capabilities.maximum_message_expiry_interval is for all messages, not for retained ones alone"),
-		"retry_interval":           ignoredSetting("Mosquitto ignores it, too"),
-		"max_inflight_bytes":       ignoredSetting("limits.maximum_client_writes_pending bounds what is sent at a time"),
-		"global_max_clients":       ignoredSetting("limits.maximum_clients counts connected clients only"),
-		"enable_control_api":       ignoredSetting("the management API does what topics below $CONTROL are for"),
-		"max_topic_alias_broker":   ignoredSetting("clients say how many aliases they take"),
+		"pid_file":                 ignoredSetting("the process ID is written to the file named lock in the data directory"),
+		"user":                     ignoredSetting("Linnet does not switch users; start it as the intended user"),
+		"log_timestamp":            ignoredSetting("every log line has a timestamp"),
+		"log_timestamp_format":     ignoredSetting("every log line has a timestamp"),
+		"log_facility":             ignoredSetting("Linnet logs only to standard error or to a file"),
+		"connection_messages":      ignoredSetting("use log.level to control logging"),
+		"websockets_log_level":     ignoredSetting("use log.level to control logging"),
+		"websockets_headers_size":  ignoredSetting("use limits.read_buffer_size to set the buffer size"),
+		"packet_buffer_size":       ignoredSetting("use limits.read_buffer_size to set the buffer size"),
+		"set_tcp_nodelay":          ignoredSetting("TCP_NODELAY is always enabled"),
+		"allow_duplicate_messages": ignoredSetting("a client with overlapping subscriptions receives a message once per matching subscription"),
+		"upgrade_outgoing_qos":     ignoredSetting("messages are never delivered with a higher QoS than they were published with"),
+		"check_retain_source":      ifOn(warnedSetting("retained messages are still delivered after their publisher loses permission to publish them")),
+		"retain_expiry_interval":   warnedSetting("the closest setting, capabilities.maximum_message_expiry_interval, applies to all messages, not only retained messages"),
+		"retry_interval":           ignoredSetting("Mosquitto also ignores this setting"),
+		"max_inflight_bytes":       ignoredSetting("use limits.maximum_client_writes_pending to limit the bytes in flight"),
+		"global_max_clients":       ignoredSetting("the closest setting, limits.maximum_clients, counts only connected clients"),
+		"enable_control_api":       ignoredSetting("use the management API instead of the $CONTROL topics"),
+		"max_topic_alias_broker":   ignoredSetting("each client specifies how many topic aliases it accepts"),
 	}
 	maps.Copy(all, mosquittoLimits())
 	maps.Copy(all, mosquittoAccessSettings())
@@ -83,7 +83,7 @@ func mosquittoLimits() map[string]mosquittoSetting {
 			q.MaximumMessages = int(orUnlimited(n, math.MaxInt32))
 			q.MaximumDurableQueueMessages = q.MaximumMessages
 			if n <= 0 {
-				m.im.note("queues.maximum_messages", "Mosquitto has no limit with 0; here the size of the queue is bounded too, by maximum_bytes and durable_maximum_bytes.")
+				m.im.note("queues.maximum_messages", "In Mosquitto, 0 means unlimited. Linnet also limits the size of a queue, with maximum_bytes and durable_maximum_bytes.")
 			}
 		}),
 		"max_queued_bytes": intSetting(math.MinInt32, math.MaxInt64, func(m *mosquittoFile, n int64) {
@@ -102,7 +102,7 @@ func mosquittoLimits() map[string]mosquittoSetting {
 		"memory_limit": intSetting(0, math.MaxInt64, func(m *mosquittoFile, n int64) {
 			if n > 0 {
 				m.im.Config.Limits.MemoryBudget = max(n, 1<<20)
-				m.im.note("limits.memory_budget", "Mosquitto's memory_limit counts all memory; this counts what queues and buffers hold.")
+				m.im.note("limits.memory_budget", "Mosquitto's memory_limit covers all memory; this setting covers only queues and buffers.")
 			}
 		}),
 		"max_keepalive": intSetting(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
@@ -134,7 +134,7 @@ func (m *mosquittoFile) expiry(name, value string) time.Duration {
 	unit := units[value[len(value)-1]]
 	n, ok := atoi(value)
 	if unit == 0 || !ok || n < 1 || n > int64(math.MaxUint32*time.Second/unit) {
-		m.fail(name, "%q is not allowed: use a number with h, d, w, m or y", value)
+		m.fail(name, "%q is not valid; use a number followed by h, d, w, m or y", value)
 		return 0
 	}
 	return time.Duration(n) * unit
@@ -143,7 +143,7 @@ func (m *mosquittoFile) expiry(name, value string) time.Duration {
 func mosquittoPerListener(m *mosquittoFile, name, value string) {
 	boolSetting(func(m *mosquittoFile, on bool) {
 		if on && m.accessSeen {
-			m.fail(name, "it must stand before every other setting about access")
+			m.fail(name, "must appear before all other authentication and ACL settings")
 		}
 		m.perListener = on
 	})(m, name, value)
@@ -174,7 +174,7 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		"acl_file": stringSetting(func(m *mosquittoFile) *string { return &m.access().aclFile }),
 		"psk_file": func(m *mosquittoFile, name, value string) {
 			m.access()
-			ignoredSetting("it counts at listeners with a psk_hint, which are shut")(m, name, value)
+			ignoredSetting("it applies only to listeners with a psk_hint, which are disabled")(m, name, value)
 		},
 		"plugin": plugin, "auth_plugin": plugin,
 		"global_plugin": func(m *mosquittoFile, name, file string) {
@@ -188,7 +188,7 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		},
 		"plugin_use": func(m *mosquittoFile, name, value string) {
 			if file, loaded := m.plugins[value]; !loaded {
-				m.fail(name, "no plugin_load before it names %s", value)
+				m.fail(name, "%s is not defined by an earlier plugin_load", value)
 			} else if !m.importPlugin(file) {
 				unsupportedRestriction(useFiles)(m, name, value)
 			}
@@ -198,16 +198,16 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 				m.security.restrictions = append(m.security.restrictions, restriction(name+" "+value, "a prefix without * and %"))
 			}
 		},
-		"auth_plugin_deny_special_chars": ignoredSetting("there are no plugins"),
+		"auth_plugin_deny_special_chars": ignoredSetting("Linnet does not support plugins"),
 		"allow_zero_length_clientid": boolSetting(func(m *mosquittoFile, on bool) {
 			c := &m.im.Config.Capabilities.Compatibilities
 			c.RefuseEmptyClientIDs = c.RefuseEmptyClientIDs || !on
 			if m.perListener && !on {
-				m.im.warn("%s, allow_zero_length_clientid: clients without an identifier are refused at all listeners.", m.where())
+				m.im.warn("%s, allow_zero_length_clientid: clients without a client ID are refused on all listeners.", m.where())
 			}
 		}),
 		"auto_id_prefix":          stringSetting(func(m *mosquittoFile) *string { return &m.im.Config.Capabilities.AssignedClientIDPrefix }),
-		"listener_auto_id_prefix": ignoredSetting("clients without an identifier get one that the server chooses"),
+		"listener_auto_id_prefix": ignoredSetting("clients without a client ID are assigned one chosen by the broker"),
 	}
 }
 

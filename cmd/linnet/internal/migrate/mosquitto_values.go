@@ -15,7 +15,7 @@ type mosquittoSetting func(m *mosquittoFile, name, value string)
 func stringSetting(to func(m *mosquittoFile) *string) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if p := to(m); *p != "" && *p != value {
-			m.fail(name, "%s was named before: leave one of them", *p)
+			m.fail(name, "already set to %s; remove one of the lines", *p)
 		} else {
 			*p = value
 		}
@@ -26,7 +26,7 @@ func stringSetting(to func(m *mosquittoFile) *string) mosquittoSetting {
 func enumSetting(words []string, set func(m *mosquittoFile, word string)) mosquittoSetting {
 	return func(m *mosquittoFile, name, value string) {
 		if value = strings.Fields(value)[0]; !slices.Contains(words, value) {
-			m.fail(name, "%q is not allowed: use %s", value, config.Either(words))
+			m.fail(name, "%q is not valid; use %s", value, config.Either(words))
 			return
 		}
 		set(m, value)
@@ -42,7 +42,7 @@ func boolSetting(set func(m *mosquittoFile, on bool)) mosquittoSetting {
 		case "false", "0":
 			set(m, false)
 		default:
-			m.fail(name, "%q is not allowed: use true or false", value)
+			m.fail(name, "%q is not valid; use true or false", value)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func intSetting(lo, hi int64, set func(m *mosquittoFile, n int64)) mosquittoSett
 		value = strings.Fields(value)[0]
 		n, ok := atoi(value)
 		if !ok || n < lo || n > hi {
-			m.fail(name, "%q is not allowed: use a whole number from %d to %d", value, lo, hi)
+			m.fail(name, "%q is not valid; use an integer from %d to %d", value, lo, hi)
 			return
 		}
 		set(m, n)

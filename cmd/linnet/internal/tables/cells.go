@@ -125,12 +125,12 @@ const (
 
 // The kinds of warnings about a cell. Each continues the sentence "1.800 is read as".
 const (
-	mayBeNumber    = "a string: if it is a number, " + hintSetMark
-	mayBeFraction  = "a whole number, because other cells have the other decimal mark: " + hintSetMark
-	mayBeThousands = "a fraction, but may be a whole number with a thousands separator: " + hintSetMark
-	mayBeVersion   = "a number, which drops the last zero: if it is a version, " + hintSetString
-	mayBeRounded   = "a string, and the spreadsheet may have rounded it: save the column with all of its digits"
-	amongNumbers   = "a string, but other cells are numbers: save it as a plain number, or " + hintSetString
+	mayBeNumber    = "a string; if it is a number, " + hintSetMark
+	mayBeFraction  = "an integer, because other cells use the other decimal mark; " + hintSetMark
+	mayBeThousands = "a decimal number, but might be an integer with a thousands separator; " + hintSetMark
+	mayBeVersion   = "a number, which drops the trailing zero; if it is a version, " + hintSetString
+	mayBeRounded   = "a string, and the spreadsheet might have rounded it; save the column with all of its digits"
+	amongNumbers   = "a string, but other cells are numbers; save it as a plain number, or " + hintSetString
 )
 
 // convert returns a cell as JSON. If the cell is ambiguous, warning explains that and how to resolve it.

@@ -23,7 +23,7 @@ type sheet struct {
 	titleLine int // the last line above the header that is not empty; 0 if there is none
 }
 
-var errEmpty = errors.New("it is empty: write the names of the columns into the first line")
+var errEmpty = errors.New("the file is empty; put the column names in the first line")
 
 // readCSV reads a file twice: how a number is written depends on the other cells of its column.
 func readCSV(found *rows, text []byte, c *config.Table) error {
@@ -32,7 +32,7 @@ func readCSV(found *rows, text []byte, c *config.Table) error {
 		return err
 	}
 	if s.titleLine > 0 {
-		found.warn("title", "line %d is taken for a title, and line %d for the names of the columns: if that is right, delete the title", s.titleLine, s.line)
+		found.warn("title", "line %d is treated as a title and line %d as the header row; if that is correct, delete the title", s.titleLine, s.line)
 	}
 	columns := make([]column, len(s.header))
 	if err := s.eachRow(func(cells []string, _ int) error {
@@ -49,7 +49,7 @@ func readCSV(found *rows, text []byte, c *config.Table) error {
 	chooseMarks(columns, s.separator, c.DecimalMark)
 	return s.eachRow(func(cells []string, line int) error {
 		if cells[found.key] == "" {
-			found.warn("no key", "line %d is left out, because it has no value in the key column %s", line, excerpt(found.keyName))
+			found.warn("no key", "line %d is skipped because its key column %s is empty", line, excerpt(found.keyName))
 		}
 		return found.addCells(cells[found.key], func(i int) []byte {
 			value, warning := columns[i].convert(cells[i])
@@ -73,12 +73,12 @@ func (s *sheet) nameColumns(found *rows, columns []column, c *config.Table) erro
 	for i, name := range s.header {
 		columns[i].name, columns[i].isKey, columns[i].isString = name, i == found.key, slices.Contains(c.StringColumns, name)
 		if name == "" && columns[i].values > 0 {
-			found.warn("unnamed", "column %d has values but no name in line %d, so rules cannot read it: name it, or delete any lines above the names", i+1, s.line)
+			found.warn("unnamed", "column %d has values but no name in line %d, so rules cannot read it; name the column, or delete any lines above the header row", i+1, s.line)
 		}
 	}
 	for _, name := range c.StringColumns {
 		if !slices.Contains(s.header, name) {
-			return fmt.Errorf("there is no column %s for string_columns, only %s", name, excerpt(strings.Join(found.columns, ", ")))
+			return fmt.Errorf("string_columns: unknown column %s; the columns are %s", name, excerpt(strings.Join(found.columns, ", ")))
 		}
 	}
 	return nil
@@ -173,7 +173,7 @@ func (s *sheet) eachRow(f func(cells []string, line int) error) error {
 		case line <= s.line:
 			return nil
 		case len(cells) < width && countNonEmpty(s.header[len(cells):]) > 0, len(cells) > width && countNonEmpty(cells[width:]) > 0:
-			return fmt.Errorf("record on line %d: %w: each line needs as many as line %d, and a field with %q in it needs double quotes",
+			return fmt.Errorf("record on line %d: %w; every line must have as many fields as line %d, and a field that contains %q must be in double quotes",
 				line, csv.ErrFieldCount, s.line, s.separator)
 		}
 		for len(cells) < width {

@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	errYAML     = errors.New("tables in YAML are not supported: convert it to JSON or CSV")
-	errWorkbook = errors.New("it is a spreadsheet in its own format: save it as CSV in UTF-8")
+	errYAML     = errors.New("YAML tables are not supported; convert the file to JSON or CSV")
+	errWorkbook = errors.New("spreadsheet workbooks are not supported; save the file as CSV in UTF-8")
 )
 
 // readFile reads JSON if the file begins like JSON, else CSV.
@@ -38,7 +38,7 @@ func readFile(c *config.Table) (*rows, error) {
 		err = errYAML
 	default:
 		if err = readCSV(found, text, c); err != nil && extension == ".json" {
-			err = errors.New("it is not JSON: it must begin with { or [, without a comment before it")
+			err = errors.New("invalid JSON: the file must start with { or [, with no comment before it")
 		}
 	}
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 func readJSON(found *rows, text []byte, key string) error {
 	var whole json.RawMessage
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, &whole)); ok {
-		return fmt.Errorf("line %d: it is no JSON: %w", 1+bytes.Count(text[:min(syntax.Offset, int64(len(text)))], []byte("\n")), syntax)
+		return fmt.Errorf("line %d: invalid JSON: %w", 1+bytes.Count(text[:min(syntax.Offset, int64(len(text)))], []byte("\n")), syntax)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	opening, err := d.Token()
@@ -69,7 +69,7 @@ func (r *rows) keyIn(row []byte, key string, number int) (any, error) {
 	d := json.NewDecoder(bytes.NewReader(row))
 	d.UseNumber()
 	if opening, _ := d.Token(); opening != json.Delim('{') {
-		return nil, errors.New(`it is no object, like {"id": "pump7", "room": "cellar"}`)
+		return nil, errors.New(`expected an object, such as {"id": "pump7", "room": "cellar"}`)
 	}
 	for d.More() {
 		var value any
@@ -80,11 +80,11 @@ func (r *rows) keyIn(row []byte, key string, number int) (any, error) {
 		if number == 1 {
 			r.keyName = fmt.Sprint(name)
 		} else if name != r.keyName {
-			r.warn("key", "row %d is found by its first field, %s, but row 1 by %s: name the identifying field in key", number, excerpt(fmt.Sprint(name)), excerpt(r.keyName))
+			r.warn("key", "row %d is keyed by its first field, %s, but row 1 by %s; set key to the identifying field", number, excerpt(fmt.Sprint(name)), excerpt(r.keyName))
 		}
 		return value, nil
 	}
-	return nil, fmt.Errorf("it has no field %s for the key", key)
+	return nil, fmt.Errorf("the key field %s is missing", key)
 }
 
 // checkDefaultKey warns if the first field of a list's objects does not look like their identifier. The
@@ -94,7 +94,7 @@ func (r *rows) checkDefaultKey() {
 		return strings.EqualFold(name, "id") || strings.HasSuffix(strings.ToLower(name), "_id") || strings.HasSuffix(name, "Id")
 	}
 	if i := slices.IndexFunc(r.columns, isID); i >= 0 && !isID(r.keyName) {
-		r.warn("key", "rows are found by their first field, %s, and not by %s: name the identifying field in key", excerpt(r.keyName), excerpt(r.columns[i]))
+		r.warn("key", "rows are keyed by their first field, %s, not by %s; set key to the identifying field", excerpt(r.keyName), excerpt(r.columns[i]))
 	}
 }
 
@@ -111,6 +111,6 @@ func (r *rows) checkWrapper(key string) {
 		}
 	}
 	if len(lists) == 1 || len(lists) > 1 && key != "" {
-		r.warn("wrapper", "the list %s is one row of this table: if its elements are the rows, make that list the whole file", excerpt(slices.Min(lists)))
+		r.warn("wrapper", "the list %s is read as a single row; if its elements are the rows, make that list the top-level value of the file", excerpt(slices.Min(lists)))
 	}
 }

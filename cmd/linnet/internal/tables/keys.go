@@ -34,7 +34,7 @@ func (r *rows) indexValue(key string, value []byte) {
 	}
 }
 
-var errSeveralKeys = errors.New("several keys of the table have this value, like 1.10 and 1.100: remove all but one, or look up a string")
+var errSeveralKeys = errors.New("several keys in the table have this numeric value, such as 1.10 and 1.100; remove all but one, or look up a string")
 
 // withValue returns the row for a number or a Boolean as rules write it. A key that is written that way wins.
 func (r *rows) withValue(text string) ([]byte, error) {

@@ -26,7 +26,7 @@ func queryOf(c *config.Table) (func(context.Context) (*rows, error), error) {
 		database, err := mysqlurl.Parse(url, false)
 		return func(ctx context.Context) (*rows, error) { return queryMySQL(ctx, database, c) }, err
 	}
-	return nil, errors.New("write it like postgres://user:password@host/database or mysql://user:password@host/database")
+	return nil, errors.New("use a URL such as postgres://user:password@host/database or mysql://user:password@host/database")
 }
 
 func queryPostgreSQL(ctx context.Context, database *pgurl.Database, c *config.Table) (*rows, error) {

@@ -17,7 +17,7 @@ const (
 	maxBytes = 256 << 20
 )
 
-var errLarge = errors.New("it has more than 1,000,000 rows, or more than 256 MiB: leave out what rules do not need")
+var errLarge = errors.New("the table exceeds 1,000,000 rows or 256 MiB; remove data that rules do not need")
 
 // rows are the rows of a table, each as JSON.
 type rows struct {
@@ -42,7 +42,7 @@ func (r *rows) warn(subject, format string, args ...any) {
 	switch {
 	case r.warned[subject] || len(r.warnings) > maxWarnings:
 	case len(r.warnings) == maxWarnings:
-		r.warnings = append(r.warnings, "there are more warnings: fix these to see them")
+		r.warnings = append(r.warnings, "more warnings are not shown; fix these first")
 	default:
 		r.warned[subject], r.warnings = true, append(r.warnings, fmt.Sprintf(format, args...))
 	}
@@ -55,11 +55,11 @@ func newRows() *rows { return &rows{byKey: make(map[string][]byte), warned: make
 // setColumns records the column names and the key column, which is the first if key is "".
 func (r *rows) setColumns(columns []string, key string) error {
 	if len(columns) == 0 {
-		return errors.New("it has no columns")
+		return errors.New("the table has no columns")
 	}
 	if key != "" {
 		if r.key = slices.Index(columns, key); r.key < 0 {
-			return fmt.Errorf("there is no column %s for the key, only %s", key, excerpt(strings.Join(columns, ", ")))
+			return fmt.Errorf("unknown key column %s; the columns are %s", key, excerpt(strings.Join(columns, ", ")))
 		}
 	}
 	r.keyName, r.names = columns[r.key], make([][]byte, len(columns))
@@ -69,7 +69,7 @@ func (r *rows) setColumns(columns []string, key string) error {
 			continue
 		}
 		if before, repeated := last[name]; repeated {
-			r.warn("name "+name, "columns %d and %d are both named %s, and rules get only the last: rename one", before+1, i+1, excerpt(name))
+			r.warn("name "+name, "columns %d and %d are both named %s, so rules see only the last one; rename one of them", before+1, i+1, excerpt(name))
 			r.names[before] = nil
 		} else {
 			r.columns = append(r.columns, name)
@@ -101,7 +101,7 @@ func (r *rows) add(key string, keyValue, row []byte) error {
 	case key == "":
 		return nil
 	case r.byKey[key] != nil:
-		return fmt.Errorf("the key %s comes twice: remove one of the rows, or name another column in key", textfile.Excerpt(key, 100))
+		return fmt.Errorf("duplicate key %s; remove one of the rows, or set key to another column", textfile.Excerpt(key, 100))
 	case len(r.byKey) >= maxRows || r.bytes > maxBytes:
 		return errLarge
 	}

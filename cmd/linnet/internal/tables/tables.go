@@ -71,7 +71,7 @@ func (s *Set) Prepare(cfg *config.Config) (apply func(), err error) {
 		} else {
 			key = ".url"
 			t.read, err = queryOf(&c)
-			t.loadErr.Store(new(fmt.Errorf("table %s is not read yet: its database has not answered", c.Name)))
+			t.loadErr.Store(new(fmt.Errorf("table %s is not loaded yet because its database has not responded", c.Name)))
 		}
 		if next[c.Name] = t; err != nil {
 			errs = append(errs, cfg.KeyError(config.Element("tables", i)+key, err))
@@ -156,21 +156,21 @@ func (s *Set) refresh(ctx context.Context, t *table) {
 	}
 	wasFailing := t.failing.Swap(err != nil)
 	if err != nil {
-		t.loadErr.Store(new(fmt.Errorf("table %s cannot be read: %w", t.config.Name, err)))
+		t.loadErr.Store(new(fmt.Errorf("cannot load table %s: %w", t.config.Name, err)))
 		if !wasFailing || t.watcher != nil {
-			s.log.Warn("a table cannot be read; rules go on with the rows that it had, if any", "table", t.config.Name, "err", err)
+			s.log.Warn("cannot load table, keeping any previous rows", "table", t.config.Name, "err", err)
 		}
 		return
 	}
 	if before := t.rows.Swap(found); before == nil || wasFailing || t.watcher != nil {
-		s.log.Info("table read", "table", t.config.Name, "rows", len(found.byKey))
+		s.log.Info("table loaded", "table", t.config.Name, "rows", len(found.byKey))
 		s.logWarnings(t, found)
 	}
 }
 
 func (s *Set) logWarnings(t *table, found *rows) {
 	for _, text := range found.warnings {
-		s.log.Warn("a table may be misread", "table", t.config.Name, "err", text)
+		s.log.Warn("table might be parsed incorrectly", "table", t.config.Name, "err", text)
 	}
 }
 
@@ -195,7 +195,7 @@ func (s *Set) LookupValue(name, key string) ([]byte, error) {
 func (s *Set) rowsOf(name string) (*rows, error) {
 	t := (*s.all.Load())[name]
 	if t == nil {
-		return nil, fmt.Errorf("there is no table %s", name)
+		return nil, fmt.Errorf("unknown table %s", name)
 	}
 	if found := t.rows.Load(); found != nil {
 		return found, nil
@@ -213,8 +213,8 @@ func (s *Set) OnStopped() {
 }
 
 var (
-	tableRows    = prometheus.NewDesc("linnet_table_rows", "Rows of a table that rules look things up in.", []string{"table"}, nil)
-	tableFailing = prometheus.NewDesc("linnet_table_failing", "1 if a table could not be read the last time, else 0.", []string{"table"}, nil)
+	tableRows    = prometheus.NewDesc("linnet_table_rows", "Rows in a lookup table.", []string{"table"}, nil)
+	tableFailing = prometheus.NewDesc("linnet_table_failing", "1 if the last attempt to load a lookup table failed, otherwise 0.", []string{"table"}, nil)
 )
 
 // Describe sends the descriptions of the metrics.

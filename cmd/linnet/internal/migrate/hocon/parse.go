@@ -55,7 +55,7 @@ func (d *Document) Set(variable string, path []string, value string) error {
 			return err
 		}
 		if p.tokens[0].kind != "" {
-			return p.syntaxError("there is more than one value")
+			return p.syntaxError("expected a single value")
 		}
 	}
 	d.root = merge(d.root, nest(path, n))
@@ -77,7 +77,7 @@ func (d *Document) parse(name string, content []byte, depth int) (*Node, error) 
 	}
 	n, err := p.object("}", depth)
 	if err == nil && !p.accept("") {
-		err = p.syntaxError("the file goes on after its last }")
+		err = p.syntaxError("unexpected text after the closing }")
 	}
 	return n, err
 }
@@ -152,9 +152,9 @@ func (p *parser) field(depth int) (*Node, error) {
 	case n == 0 && p.atInclude():
 		return p.include(depth)
 	case p.tokens[0].kind == "":
-		return nil, p.syntaxError("a } is missing")
+		return nil, p.syntaxError("missing }")
 	case n == 0:
-		return nil, p.syntaxError("expected key = value; a text with : or other special characters needs quotes")
+		return nil, p.syntaxError("expected key = value; a string that contains : or other special characters must be quoted")
 	}
 	p.tokens = p.tokens[n:]
 	appends := p.accept("+=")
@@ -177,10 +177,10 @@ func (p *parser) include(depth int) (*Node, error) {
 	required := p.tokens[0].text == "required(" && p.accept("w")
 	t := p.next()
 	if p.d.includes++; t.kind != `"` || required && p.next().text != ")" {
-		return nil, errors.New(at + `: write include "file"`)
+		return nil, errors.New(at + `: expected include "file"`)
 	}
 	if p.d.Alone || p.d.includes > maximumIncludes || depth > maximumDepth {
-		return nil, errors.New(at + ": there are too many includes, or a file includes itself")
+		return nil, errors.New(at + ": too many includes, or a file includes itself")
 	}
 	for _, dir := range append([]string{filepath.Dir(p.name)}, p.d.Dirs...) {
 		name := t.text
@@ -195,7 +195,7 @@ func (p *parser) include(depth int) (*Node, error) {
 			return nil, fmt.Errorf("%s: include: %w", at, err)
 		}
 	}
-	return nil, fmt.Errorf("%s: the included file %s is not there: put it beside this one, or remove the line", at, t.text)
+	return nil, fmt.Errorf("%s: included file %s not found; put it in the same directory as this file, or remove the line", at, t.text)
 }
 
 // value reads the parts of a value, up to the next key.
@@ -213,7 +213,7 @@ func (p *parser) value(depth int) (*Node, error) {
 	}
 	switch {
 	case len(n.items) == 0:
-		return nil, p.syntaxError("a value is missing, or a ]")
+		return nil, p.syntaxError("missing value or ]")
 	case len(n.items) == 1 && n.items[0].kind != reference:
 		return n.items[0], nil
 	}

@@ -41,7 +41,7 @@ func (r *resolver) resolve(n *Node) *Node {
 	}
 	switch {
 	case r.work > maxWork || r.depth > maximumDepth:
-		r.fail(n, "substitutions make too much of this value")
+		r.fail(n, "substitutions make this value too large")
 		return nil
 	case n.kind == reference:
 		return r.substitute(n)
@@ -86,7 +86,7 @@ func (r *resolver) substitute(ref *Node) *Node {
 		return &Node{at: ref.at, kind: text, text: value}
 	}
 	if !ref.optional {
-		r.fail(ref, "${%s} is neither a key nor a variable: set it as EMQX has it", ref.text)
+		r.fail(ref, "${%s} is neither a setting nor an environment variable; set it to the value that EMQX uses", ref.text)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (r *resolver) join(n *Node) *Node {
 		case whole == nil:
 			whole = part
 		case whole.kind != part.kind:
-			r.fail(n, "texts, lists and objects cannot be joined: is a comma or an = missing?")
+			r.fail(n, "strings, lists and objects cannot be concatenated; check for a missing comma or =")
 		case part.kind == object:
 			whole = merge(whole, part)
 		default:

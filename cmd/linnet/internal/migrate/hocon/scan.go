@@ -54,7 +54,7 @@ func scan(name, rest string) (all []token, err error) {
 	}
 }
 
-var errQuote = errors.New("a quote is not closed, or a text with special characters needs quotes")
+var errQuote = errors.New("unterminated quote, or an unquoted string with special characters")
 
 func unescape(sequence string) string {
 	text, err := strconv.Unquote(`"` + sequence + `"`)

@@ -32,16 +32,16 @@ type Imported struct {
 // Warnings say which parts of the file were not imported.
 func (i *Imported) Warnings(file string) (list []string) {
 	if !i.Final {
-		list = append(list, file+" was written while Mosquitto ran: what has changed since then is missing. Stop Mosquitto first, it writes the file when it ends")
+		list = append(list, file+" was saved while Mosquitto was running, so later changes are missing. Stop Mosquitto first; it writes the file when it exits")
 	}
 	if i.LeftOut > 0 {
-		list = append(list, fmt.Sprintf("%d records of %s are left out: queued messages of QoS 0, or topics, filters and client identifiers that MQTT does not allow", i.LeftOut, file))
+		list = append(list, fmt.Sprintf("skipped %d records in %s: queued QoS 0 messages, or topics, filters and client IDs that are not valid in MQTT", i.LeftOut, file))
 	}
 	return list
 }
 
 // ErrUsed is matched by the error of Import for a store that a server has used.
-var ErrUsed = errors.New("the store has been used already")
+var ErrUsed = errors.New("the store has already been used")
 
 // Import writes the contents of a mosquitto.db into a store that no server has ever used and that
 // is not in use now. The file is not changed. After an error the store may hold a partial import,
@@ -288,7 +288,7 @@ func (im *importer) secondPass(record any) error {
 	}
 	var err error
 	if body.Properties, err = forwardedProperties(&r.properties); err != nil {
-		return fmt.Errorf("%s: a message to %q: %w", im.file, r.topic, err)
+		return fmt.Errorf("%s: message on topic %q: %w", im.file, r.topic, err)
 	}
 	if len(to) > 0 {
 		im.tx.Enqueue(body, to)

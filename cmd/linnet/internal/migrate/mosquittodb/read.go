@@ -22,7 +22,7 @@ const (
 	newestFormat = 6
 )
 
-var errSQLite = errors.New("it is an SQLite database of Mosquitto's plugin persist-sqlite, which is not read: begin without it, devices subscribe and publish anew")
+var errSQLite = errors.New("SQLite databases of Mosquitto's persist-sqlite plugin are not supported; start without it, and let devices subscribe and publish again")
 
 // FileError says why a file cannot be read: it is damaged, or not one of Mosquitto's.
 type FileError struct {
@@ -78,11 +78,11 @@ func (r *reader) readHeader() error {
 		return errSQLite
 	}
 	if len(first) < len(magic)+8 || !bytes.HasPrefix(first, []byte(magic)) {
-		return errors.New("it is no mosquitto.db: it does not begin as Mosquitto's files do")
+		return errors.New("not a mosquitto.db file: the header is not recognized")
 	}
 	r.format = binary.BigEndian.Uint32(first[len(magic)+4:]) // after an unused checksum
 	if r.format < oldestFormat || r.format > newestFormat {
-		return fmt.Errorf("its format is version %d, this release reads versions %d to %d, which Mosquitto 1.4 to 2.1 write", r.format, oldestFormat, newestFormat)
+		return fmt.Errorf("unsupported format version %d; this release reads versions %d to %d, written by Mosquitto 1.4 to 2.1", r.format, oldestFormat, newestFormat)
 	}
 	return r.skip(len(first))
 }
@@ -101,7 +101,7 @@ func (r *reader) next() (any, error) {
 	at := r.offset
 	record, err := r.chunk()
 	if err != nil {
-		return nil, fmt.Errorf("damaged at byte %d of %d: %w", at, r.size, err)
+		return nil, fmt.Errorf("corrupt at byte %d of %d: %w", at, r.size, err)
 	}
 	return record, nil
 }
@@ -113,14 +113,14 @@ func (r *reader) chunk() (any, error) {
 	}
 	head, err := r.in.Peek(kindSize + 4)
 	if err != nil {
-		return nil, errors.New("the file ends within the head of a chunk")
+		return nil, errors.New("unexpected end of file in a chunk header")
 	}
 	kind, length := uint32(binary.BigEndian.Uint16(head[kindSize-2:])), int64(binary.BigEndian.Uint32(head[kindSize:]))
 	if err := r.skip(len(head)); err != nil {
 		return nil, err
 	}
 	if length > r.size-r.offset {
-		return nil, fmt.Errorf("a chunk has %d bytes, and the file only %d more", length, r.size-r.offset)
+		return nil, fmt.Errorf("a chunk has %d bytes, but only %d remain in the file", length, r.size-r.offset)
 	}
 	if int64(cap(r.buffer)) < length {
 		r.buffer = make([]byte, length)
@@ -132,7 +132,7 @@ func (r *reader) chunk() (any, error) {
 	}
 	record, err := c.record(r.format, kind)
 	if err != nil {
-		return nil, fmt.Errorf("a chunk of kind %d and %d bytes: %w", kind, length, err)
+		return nil, fmt.Errorf("chunk of type %d with %d bytes: %w", kind, length, err)
 	}
 	return record, nil
 }

@@ -116,7 +116,7 @@ func (c *chunk) header(format uint32) header {
 		h.final, size = c.byte() != 0, int(c.byte())
 	}
 	if c.err == nil && size != 8 {
-		c.err = fmt.Errorf("message numbers have %d bytes, those that are known have 8", size)
+		c.err = fmt.Errorf("message IDs have %d bytes, but only 8 is supported", size)
 	}
 	return h
 }
@@ -215,7 +215,7 @@ type chunk struct {
 	err  error
 }
 
-var errShort = errors.New("it is shorter than its contents say")
+var errShort = errors.New("the chunk is truncated")
 
 func (c *chunk) take(n int) []byte {
 	if c.err == nil && (n < 0 || n > len(c.rest)) {
@@ -252,7 +252,7 @@ func (c *chunk) text(n uint16) string {
 func (c *chunk) properties() (p packets.Properties) {
 	if c.err == nil && len(c.rest) > 0 {
 		if _, err := p.Decode(c.rest, packets.TypePublish); err != nil {
-			c.err = fmt.Errorf("its properties: %w", err)
+			c.err = fmt.Errorf("properties: %w", err)
 		}
 	}
 	return p
