@@ -83,20 +83,20 @@ const introduction = `# Benchmarks
 
 <!-- Written by "go run ./bench/compare" from results.json and notes.md; do not edit. -->
 
-%s, %s. Machine: %s.
+Measured on %s with %s. Host: %s.
 
-Medians of %d runs of %s each. Every run has a fresh broker; logging is off, limits of queues are high, and nothing is kept on disk
-unless a row says so. What storing costs: [sizing.md](../sizing.md#what-storing-costs).
+Each result is the median of %d runs of %s. Every run starts a new broker with logging off and high queue limits. Nothing is stored on
+disk unless the row says so; see [the cost of durability](../sizing.md#the-cost-of-durability) for durable messages.
 
-- **Bold** is the best of a row. (In parentheses): messages were lost, repeated or out of order, or a run failed. -: the broker
-  cannot do it, or no run came to its end.
-- p2p: as many publishers as subscribers, in pairs. Fan-out and fan-in: many on one side. Open loop: messages on a schedule,
-  whatever the broker does; all others: as fast as it takes them.
-- Where the load generator shares the processors, a rate measures that too; processor time per message is the steadier figure.
+- **Bold** marks the best result in a row. Parentheses mean that messages were lost, duplicated or reordered, or that a run failed.
+  A dash means that the broker does not support the case, or that no run completed.
+- "p2p" pairs each publisher with one subscriber. "Fan-out" has many subscribers, and "fan-in" many publishers. "Open loop" sends at a
+  fixed rate; all other cases send as fast as the broker accepts messages.
+- The load generator competes with the broker for CPU, so CPU time per message is a more stable measure than throughput.
 
-To repeat: ` + "`go run ./bench/compare`" + ` in a clone. It measures all brokers that it finds (` + "`-help`" + ` lists the flags) and prints every
-figure, also those left out here. ` + "`-page`" + ` prints them from [results.json](results.json) without measuring. One row alone is
-` + "`linnet bench`" + ` with the flags of [the row](../../bench/compare/cases.go).
+To reproduce the results, run ` + "`go run ./bench/compare`" + ` in a clone. It measures every broker that it finds, and prints more metrics
+than this page shows. ` + "`-help`" + ` lists its flags, and ` + "`-page`" + ` prints the [saved results](results.json) without measuring. To run a single
+case, use ` + "`linnet bench`" + ` with the flags from [its definition](../../bench/compare/cases.go).
 
 `
 
@@ -118,11 +118,11 @@ var sections = []struct {
 	title   string
 	columns []string
 }{
-	{"Messages a second", []string{rate}},
-	{"Latency at a fixed rate, us", []string{p50, p99, p999}},
-	{"Memory, bytes", []string{eachIdle, eachStored}},
-	{"Connections, subscriptions and retained messages a second", []string{connected, subscribed, stored}},
-	{"Processor time of the broker for a message or connection, us", []string{cpu}},
+	{"Messages per second", []string{rate}},
+	{"Latency at a fixed rate in microseconds", []string{p50, p99, p999}},
+	{"Memory in bytes", []string{eachIdle, eachStored}},
+	{"Connections, subscriptions and retained messages per second", []string{connected, subscribed, stored}},
+	{"Broker CPU time per message or connection in microseconds", []string{cpu}},
 }
 
 // page is the Markdown page.
@@ -145,7 +145,7 @@ func (r *report) page(plots []string) []byte {
 		}
 	}
 	if rows := r.linnetOnly(); len(rows) > 1 {
-		b.WriteString("## Linnet beside slow clients, rules and hooks\n\n")
+		b.WriteString("## Linnet with slow clients, rules and hooks\n\n")
 		writeTable(&b, rows)
 	}
 	b.WriteString("## Plots\n\n")
